@@ -31,8 +31,10 @@ var allowed = map[string]string{
 	"column/pope":              "",
 	"compute":                  "client dprf internal/config internal/he internal/he/plan internal/he/wire internal/labelhash internal/members internal/p2p internal/tabular internal/textfile protocol",
 	"compute/scalarprod":       "internal/labelhash internal/secret",
-	"dprf":                     "dprf/ristretto internal/aesrows internal/labelhash internal/secret",
-	"dprf/ristretto":           "",
+	"dprf":                     "dprf/internal/point dprf/internal/xmd dprf/ristretto internal/aesrows internal/labelhash internal/secret",
+	"dprf/internal/point":      "",
+	"dprf/internal/xmd":        "",
+	"dprf/ristretto":           "dprf/internal/xmd",
 	"internal/aesrows":         "",
 	"internal/agent":           "client internal/atomicfile internal/config internal/secret internal/textfile internal/transit protocol",
 	"internal/armor":           "internal/textfile protocol",
@@ -113,7 +115,7 @@ var allowed = map[string]string{
 
 // pure packages are cryptography and protocol only: no network, disk, clock, lock or
 // log. (uae splits blocks over goroutines, so it may use sync.)
-var pure = []string{"dprf", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/aesrows", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
+var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/aesrows", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
 
 var impure = []string{"net", "os", "time", "sync", "log", "log/slog", "math/rand", "math/rand/v2"}
 

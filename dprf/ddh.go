@@ -8,6 +8,7 @@ import (
 
 	"github.com/gtank/ristretto255"
 
+	"github.com/tae/tae/dprf/internal/point"
 	"github.com/tae/tae/dprf/ristretto"
 	"github.com/tae/tae/internal/secret"
 )
@@ -31,14 +32,14 @@ var ErrElement = errors.New("dprf: not a canonical group element")
 type Inputs struct {
 	ops    *operations // nil except in tests
 	ids    [][IDSize]byte
-	points []*ristretto255.Element
+	points []*point.Point
 }
 
 // NewInputs hashes the identities. There must be at least one.
 func NewInputs(ids [][IDSize]byte) *Inputs { return newInputs(nil, ids) }
 
 func newInputs(ops *operations, ids [][IDSize]byte) *Inputs {
-	in := &Inputs{ops: ops, ids: ids, points: make([]*ristretto255.Element, len(ids))}
+	in := &Inputs{ops: ops, ids: ids, points: make([]*point.Point, len(ids))}
 	for i := range ids {
 		in.points[i] = ops.hash(ids[i][:])
 	}
@@ -113,7 +114,7 @@ func ProvenShare(p Params, public *ristretto255.Element) [ElementSize]byte {
 // Evaluate returns the node's encoded value for each input. It takes constant time.
 func (s *DDHShare) Evaluate(in *Inputs) [][ElementSize]byte {
 	values := make([][ElementSize]byte, in.Len())
-	var v ristretto255.Element
+	var v point.Point
 	for i, p := range in.points {
 		in.ops.mult(&v, &s.k, p).Encode(values[i][:0])
 	}

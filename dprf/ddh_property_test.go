@@ -75,10 +75,10 @@ func TestInputsAreSeparated(t *testing.T) {
 	ids[1] = ids[0]
 	ids[1][31] ^= 1
 	in := NewInputs(ids)
-	if in.points[0].Equal(in.points[1]) == 1 || in.points[0].Equal(ristretto255.NewElement()) == 1 {
+	if in.elements()[0].Equal(in.elements()[1]) == 1 || in.elements()[0].Equal(ristretto255.NewElement()) == 1 {
 		t.Error("two identities hash to one element, or one to the identity")
 	}
-	if again := NewInputs(ids); again.points[0].Equal(in.points[0]) != 1 || again.points[1].Equal(in.points[1]) != 1 {
+	if again := NewInputs(ids); again.elements()[0].Equal(in.elements()[0]) != 1 || again.elements()[1].Equal(in.elements()[1]) != 1 {
 		t.Error("hashing is not deterministic")
 	}
 }

@@ -56,7 +56,7 @@ func TestDDHEveryQuorum(t *testing.T) {
 	for _, c := range []Params{{2, 2}, {3, 2}, {5, 3}, {6, 4}, {7, 7}, {16, 3}, {17, 2}, {24, 12}} {
 		p, key, shares, public := dealDDH(t, c.N, c.T)
 		in := NewInputs(someIDs(1))
-		want := ristretto255.NewElement().ScalarMult(key, in.points[0])
+		want := ristretto255.NewElement().ScalarMult(key, in.elements()[0])
 		count := 0
 		check := func(q Set) {
 			var values []*ristretto255.Element
@@ -247,4 +247,13 @@ func BenchmarkDDH(b *testing.B) {
 			c.Combine(values)
 		}
 	})
+}
+
+// elements returns the hashes in the portable implementation, which the tests compute with.
+func (in *Inputs) elements() []*ristretto255.Element {
+	list := make([]*ristretto255.Element, len(in.points))
+	for i, p := range in.points {
+		list[i], _ = ParseElement(p.Encode(nil))
+	}
+	return list
 }

@@ -3,7 +3,8 @@ package dprf
 import (
 	"github.com/gtank/ristretto255"
 
-	"github.com/tae/tae/dprf/ristretto"
+	"github.com/tae/tae/dprf/internal/point"
+	"github.com/tae/tae/dprf/internal/xmd"
 )
 
 // operations does the group operations of evaluating, proving and verifying, which take
@@ -16,28 +17,40 @@ type operations struct {
 	points int // points of multi-scalar multiplications with short or public scalars
 }
 
-func (o *operations) hash(id []byte) *ristretto255.Element {
+// hash is ristretto.HashToGroup.
+func (o *operations) hash(id []byte) *point.Point {
 	if o != nil {
 		o.hashes++
 	}
-	return ristretto.HashToGroup(ristretto255.NewElement(), id, []byte(groupDST))
+	var uniform [64]byte
+	xmd.Expand(uniform[:], id, []byte(groupDST))
+	return new(point.Point).FromUniformBytes(uniform[:])
 }
 
-func (o *operations) mult(e *ristretto255.Element, k *ristretto255.Scalar, p *ristretto255.Element) *ristretto255.Element {
+func (o *operations) mult(e *point.Point, k *ristretto255.Scalar, p *point.Point) *point.Point {
 	if o != nil {
 		o.mults++
 	}
 	return e.ScalarMult(k, p)
 }
 
-func (o *operations) base(e *ristretto255.Element, k *ristretto255.Scalar) *ristretto255.Element {
+func (o *operations) base(e *point.Point, k *ristretto255.Scalar) *point.Point {
 	if o != nil {
 		o.bases++
 	}
 	return e.ScalarBaseMult(k)
 }
 
-func (o *operations) sum(k []*ristretto255.Scalar, p []*ristretto255.Element) *ristretto255.Element {
+func (o *operations) sum(k []*ristretto255.Scalar, p []*point.Point) *point.Point {
+	if o != nil {
+		o.points += len(p)
+	}
+	return new(point.Point).VarTimeMultiScalarMult(k, p)
+}
+
+// sumValues is sum for the decoded values of a response. To convert each would cost more
+// than the faster arithmetic saves.
+func (o *operations) sumValues(k []*ristretto255.Scalar, p []*ristretto255.Element) *ristretto255.Element {
 	if o != nil {
 		o.points += len(p)
 	}
@@ -50,9 +63,9 @@ func (o *operations) sum(k []*ristretto255.Scalar, p []*ristretto255.Element) *r
 }
 
 // sumWithBase returns a p + b B, where B is the generator.
-func (o *operations) sumWithBase(a *ristretto255.Scalar, p *ristretto255.Element, b *ristretto255.Scalar) *ristretto255.Element {
+func (o *operations) sumWithBase(a *ristretto255.Scalar, p *point.Point, b *ristretto255.Scalar) *point.Point {
 	if o != nil {
 		o.points += 2
 	}
-	return ristretto255.NewElement().VarTimeDoubleScalarBaseMult(a, p, b)
+	return new(point.Point).VarTimeDoubleScalarBaseMult(a, p, b)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gtank/ristretto255"
 
+	"github.com/tae/tae/dprf/internal/point"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -76,22 +77,35 @@ func weights(seed *[32]byte, count int) []*ristretto255.Scalar {
 // tables do not fit the processor's cache.
 const msmChunk = 256
 
-func weighted(w []*ristretto255.Scalar, points []*ristretto255.Element) *ristretto255.Element {
+func weighted(w []*ristretto255.Scalar, points []*point.Point) *point.Point {
 	return (*operations)(nil).weighted(w, points)
 }
 
-func (o *operations) weighted(w []*ristretto255.Scalar, points []*ristretto255.Element) *ristretto255.Element {
+func (o *operations) weighted(w []*ristretto255.Scalar, points []*point.Point) *point.Point {
 	if len(points) == 1 { // the weight is 1
 		e := *points[0]
 		return &e
 	}
-	sum := ristretto255.NewElement()
-	for len(points) > 0 {
-		n := min(msmChunk, len(points))
-		sum.Add(sum, o.sum(w[:n], points[:n]))
-		w, points = w[n:], points[n:]
+	n := min(msmChunk, len(points))
+	sum := o.sum(w[:n], points[:n])
+	for from := n; from < len(points); from += msmChunk {
+		to := min(from+msmChunk, len(points))
+		sum.Add(sum, o.sum(w[from:to], points[from:to]))
 	}
 	return sum
+}
+
+// weightedValues is weighted for the values of a response. It also returns the sum's encoding.
+func (o *operations) weightedValues(w []*ristretto255.Scalar, values []*ristretto255.Element) (*point.Point, []byte) {
+	sum := values[0] // its weight is 1
+	if len(values) > 1 {
+		sum = o.sumValues(w, values)
+	}
+	p, encoded := new(point.Point), sum.Encode(nil)
+	if p.Decode(encoded) != nil {
+		panic("internal error: an element's encoding is canonical")
+	}
+	return p, encoded
 }
 
 // wide hashes the fields to 64 bytes and reduces them to a scalar.
@@ -123,15 +137,15 @@ func (s *DDHShare) prove(st *Statement, system *[32]byte) (proof [ProofSize]byte
 	a := ops.weighted(weights(&seed, len(points)), points)
 	ea, eb := a.Encode(nil), st.Values[0][:] // for a single item, whose weight is 1, the sum is its value
 	if len(points) > 1 {
-		eb = ops.mult(ristretto255.NewElement(), &s.k, a).Encode(nil)
+		eb = ops.mult(new(point.Point), &s.k, a).Encode(nil)
 	}
 	key := s.k.Encode(nil)
 	defer clear(key)
 	// The nonce is also a hash of share and statement. So a bad random number generator
 	// cannot give two statements the same nonce, which would reveal the share.
 	r := wide(labelNonce, key, system[:], seed[:], ea, eb)
-	t1 := ops.base(ristretto255.NewElement(), r)
-	t2 := ops.mult(ristretto255.NewElement(), r, a)
+	t1 := ops.base(new(point.Point), r)
+	t2 := ops.mult(new(point.Point), r, a)
 	c := challenge(&seed, ea, eb, t1, t2)
 	response := ristretto255.NewScalar().Multiply(c, &s.k)
 	response.Subtract(r, response)
@@ -140,7 +154,7 @@ func (s *DDHShare) prove(st *Statement, system *[32]byte) (proof [ProofSize]byte
 	return proof
 }
 
-func challenge(seed *[32]byte, a, b []byte, t1, t2 *ristretto255.Element) *ristretto255.Scalar {
+func challenge(seed *[32]byte, a, b []byte, t1, t2 *point.Point) *ristretto255.Scalar {
 	return wide(labelChallenge, seed[:], a, b, t1.Encode(nil), t2.Encode(nil))
 }
 
@@ -148,7 +162,8 @@ func challenge(seed *[32]byte, a, b []byte, t1, t2 *ristretto255.Element) *ristr
 // and does not take constant time.
 func (st *Statement) Verify(proof []byte) ([]*ristretto255.Element, bool) {
 	points, ops := st.Inputs.points, st.Inputs.ops
-	public, err := ParseElement(st.Public[:])
+	public := new(point.Point)
+	err := public.Decode(st.Public[:])
 	if err != nil || len(points) == 0 || len(points) != len(st.Values) || len(points) != len(st.Positions) || len(proof) != ProofSize {
 		return nil, false
 	}
@@ -164,8 +179,9 @@ func (st *Statement) Verify(proof []byte) ([]*ristretto255.Element, bool) {
 	}
 	seed := st.seed()
 	w := weights(&seed, len(points))
-	a, b := ops.weighted(w, points), ops.weighted(w, values)
+	a := ops.weighted(w, points)
+	b, eb := ops.weightedValues(w, values)
 	t1 := ops.sumWithBase(&c, public, &s)
-	t2 := ops.sum([]*ristretto255.Scalar{&s, &c}, []*ristretto255.Element{a, b})
-	return values, challenge(&seed, a.Encode(nil), b.Encode(nil), t1, t2).Equal(&c) == 1
+	t2 := ops.sum([]*ristretto255.Scalar{&s, &c}, []*point.Point{a, b})
+	return values, challenge(&seed, a.Encode(nil), eb, t1, t2).Equal(&c) == 1
 }

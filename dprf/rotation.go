@@ -5,6 +5,7 @@ import (
 
 	"github.com/gtank/ristretto255"
 
+	"github.com/tae/tae/dprf/internal/point"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -49,7 +50,7 @@ func (s *RotationStatement) seed() [32]byte {
 // Only this difference may leave the node, not the two values. It takes constant time.
 func Difference(from, to *DDHShare, old, next *Inputs) [][ElementSize]byte {
 	values := make([][ElementSize]byte, old.Len())
-	var v, w ristretto255.Element
+	var v, w point.Point
 	for i := range values {
 		v.ScalarMult(&to.k, next.points[i])
 		w.ScalarMult(&from.k, old.points[i])
@@ -82,7 +83,7 @@ func proveDifference(from, to *DDHShare, st *RotationStatement, system *[32]byte
 	defer clear(kb)
 	ra := wide(labelRotationNonce, []byte{0}, ka, kb, system[:], seed[:], ea, eb, ec)
 	rb := wide(labelRotationNonce, []byte{1}, ka, kb, system[:], seed[:], ea, eb, ec)
-	t1, t2 := ristretto255.NewElement().ScalarBaseMult(ra), ristretto255.NewElement().ScalarBaseMult(rb)
+	t1, t2 := new(point.Point).ScalarBaseMult(ra), new(point.Point).ScalarBaseMult(rb)
 	e := wide(labelRotationChallenge, seed[:], ea, eb, ec, t1.Encode(nil), t2.Encode(nil), linear(ra, rb, a, b).Encode(nil))
 	e.Encode(proof[:0])
 	response(e, ra, &from.k).Encode(proof[:32])
@@ -91,9 +92,9 @@ func proveDifference(from, to *DDHShare, st *RotationStatement, system *[32]byte
 }
 
 // linear returns yB - xA. It takes constant time.
-func linear(x, y *ristretto255.Scalar, a, b *ristretto255.Element) *ristretto255.Element {
-	v := ristretto255.NewElement().ScalarMult(y, b)
-	return v.Subtract(v, ristretto255.NewElement().ScalarMult(x, a))
+func linear(x, y *ristretto255.Scalar, a, b *point.Point) *point.Point {
+	v := new(point.Point).ScalarMult(y, b)
+	return v.Subtract(v, new(point.Point).ScalarMult(x, a))
 }
 
 // response returns r - ck.
@@ -106,8 +107,8 @@ func response(c, r, k *ristretto255.Scalar) *ristretto255.Scalar {
 // public data and does not take constant time.
 func (s *RotationStatement) Verify(proof []byte) ([]*ristretto255.Element, bool) {
 	n := s.Old.Len()
-	public, err1 := ParseElement(s.Public[:])
-	next, err2 := ParseElement(s.NewPublic[:])
+	public, next := new(point.Point), new(point.Point)
+	err1, err2 := public.Decode(s.Public[:]), next.Decode(s.NewPublic[:])
 	if err1 != nil || err2 != nil || n == 0 || s.New.Len() != n || len(s.Values) != n || len(proof) != RotationProofSize {
 		return nil, false
 	}
@@ -124,11 +125,12 @@ func (s *RotationStatement) Verify(proof []byte) ([]*ristretto255.Element, bool)
 	}
 	seed := s.seed()
 	w := weights(&seed, n)
-	a, b, c := weighted(w, s.Old.points), weighted(w, s.New.points), weighted(w, values)
-	t1 := ristretto255.NewElement().VarTimeDoubleScalarBaseMult(&e, public, &za)
-	t2 := ristretto255.NewElement().VarTimeDoubleScalarBaseMult(&e, next, &zb)
-	t3 := ristretto255.NewElement().VarTimeMultiScalarMult([]*ristretto255.Scalar{&zb, ristretto255.NewScalar().Negate(&za), &e},
-		[]*ristretto255.Element{b, a, c})
-	want := wide(labelRotationChallenge, seed[:], a.Encode(nil), b.Encode(nil), c.Encode(nil), t1.Encode(nil), t2.Encode(nil), t3.Encode(nil))
+	a, b := weighted(w, s.Old.points), weighted(w, s.New.points)
+	c, ec := s.New.ops.weightedValues(w, values)
+	t1 := new(point.Point).VarTimeDoubleScalarBaseMult(&e, public, &za)
+	t2 := new(point.Point).VarTimeDoubleScalarBaseMult(&e, next, &zb)
+	t3 := new(point.Point).VarTimeMultiScalarMult([]*ristretto255.Scalar{&zb, ristretto255.NewScalar().Negate(&za), &e},
+		[]*point.Point{b, a, c})
+	want := wide(labelRotationChallenge, seed[:], a.Encode(nil), b.Encode(nil), ec, t1.Encode(nil), t2.Encode(nil), t3.Encode(nil))
 	return values, want.Equal(&e) == 1
 }

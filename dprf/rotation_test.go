@@ -48,8 +48,8 @@ func TestGameRotationProof(t *testing.T) {
 			t.Fatal("a true statement does not verify")
 		}
 		for i, v := range values { // the value is what it should be
-			want := ristretto255.NewElement().ScalarMult(&to.k, st.New.points[i])
-			if want.Subtract(want, ristretto255.NewElement().ScalarMult(&from.k, st.Old.points[i])).Equal(v) != 1 {
+			want := ristretto255.NewElement().ScalarMult(&to.k, st.New.elements()[i])
+			if want.Subtract(want, ristretto255.NewElement().ScalarMult(&from.k, st.Old.elements()[i])).Equal(v) != 1 {
 				t.Fatal("another value")
 			}
 		}

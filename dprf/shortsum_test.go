@@ -13,7 +13,7 @@ func distinctPoints(count int) []*ristretto255.Element {
 	for i := range ids {
 		ids[i][0] = byte(i)
 	}
-	return NewInputs(ids).points
+	return NewInputs(ids).elements()
 }
 
 func TestShortSumEqualsLibrary(t *testing.T) {

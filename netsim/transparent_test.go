@@ -38,7 +38,7 @@ func runTransparent(t *testing.T, root, scenario string, seeds int, flags ...str
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	return runScenario(t, root, scenario, seeds, append(flags, "-modfile", mod)...)
+	return runScenario(t, root, scenario, seeds, append(flags, "-modfile", mod, "-tags", "transparent")...)
 }
 
 // runScenario runs a scenario in another build.

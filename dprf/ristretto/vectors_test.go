@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/gtank/ristretto255"
+
+	"github.com/tae/tae/dprf/internal/xmd"
 )
 
 // unhex is a byte string that JSON writes in hexadecimal.
@@ -110,7 +112,7 @@ func TestRFC9380(t *testing.T) {
 	}
 	for _, x := range v.Vectors {
 		out := make([]byte, x.Len)
-		expandXMD(out, []byte(x.Msg), []byte(v.DST))
+		xmd.Expand(out, []byte(x.Msg), []byte(v.DST))
 		if !bytes.Equal(out, x.Out) {
 			t.Errorf("%q to %d bytes: %x", x.Msg, x.Len, out)
 		}
