@@ -22,7 +22,7 @@ var variableTime = map[string]bool{"bytes.Equal": true, "bytes.Compare": true, "
 
 // constantTime are functions whose arguments are plain bytes, among them secrets or what only
 // somebody with the keys can know. They must compare with crypto/subtle, and not with ==.
-var constantTime = []string{"dprf.Share.VerifyTags", "protocol.encryptRequest.checkOpening", "protocol.Header.fits", "secret.Bytes.Equal", "protocol.Header.planted"}
+var constantTime = []string{"dprf.Share.VerifyEach", "protocol.encryptRequest.checkOpening", "protocol.Header.fits", "secret.Bytes.Equal", "protocol.Header.planted"}
 
 const planted = `package protocol
 
@@ -118,7 +118,7 @@ func methodName(pkg string, f *ast.FuncDecl) string {
 func callsConstantTime(info *types.Info, f *ast.FuncDecl) (calls bool) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
-		calls = calls || ok && calledFunction(info, call) == "subtle.ConstantTimeCompare"
+		calls = calls || ok && slices.Contains([]string{"subtle.ConstantTimeCompare", "subtle.ConstantTimeEq"}, calledFunction(info, call))
 		return true
 	})
 	return calls

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/tae/tae/internal/secret"
@@ -248,4 +249,40 @@ func BenchmarkMask(b *testing.B) {
 		shares[1].AddMask(&sc, &out, &id, 0)
 	}
 	sc.Flush()
+}
+
+// One wrong bit fails its own identity only, wherever it is in a batch.
+func TestVerifyEach(t *testing.T) {
+	l, _, shares := deal(t, 6, 3) // a node holds more than tagsTogether keys
+	const count = 2*idsTogether + 3
+	ids, held := make([][IDSize]byte, count), l.HeldBy(4)
+	var sc Scratch
+	for _, heldOnly := range []bool{false, true} {
+		stride := TagSize*l.Keys() + 5
+		tags := make([]byte, count*stride)
+		tag := func(i, j int) *[TagSize]byte {
+			if !heldOnly {
+				j = held[j]
+			}
+			return (*[TagSize]byte)(tags[i*stride+j*TagSize:])
+		}
+		for i := range ids {
+			ids[i][0] = byte(i)
+			for j, key := range held {
+				shares[4].AddTag(&sc, tag(i, j), 1, &ids[i], key)
+			}
+		}
+		sc.Flush()
+		for trial := range count * len(held) {
+			bad, valid := trial%count, make([]bool, count)
+			altered := &tag(bad, trial/count)[trial%TagSize]
+			*altered ^= 0x80
+			sc.macs = 0
+			shares[4].VerifyEach(&sc, valid, 1, ids, tags, stride, heldOnly)
+			*altered ^= 0x80
+			if slices.Index(valid, false) != bad || slices.Contains(valid[bad+1:], false) || sc.macs != count*len(held) {
+				t.Fatalf("held only %v, item %d altered: %v after %d MACs", heldOnly, bad, valid, sc.macs)
+			}
+		}
+	}
 }

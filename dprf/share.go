@@ -3,7 +3,6 @@ package dprf
 import (
 	"crypto/hkdf"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/binary"
 	"fmt"
 
@@ -176,10 +175,8 @@ func (s *Share) Layout() *Layout { return s.layout }
 type Scratch struct {
 	rows aesrows.Rows
 	macs int // number of evaluations collected; each takes two calls of AES
-	tags [tagsTogether][TagSize]byte
+	tags [tagsTogether][idsTogether * TagSize]byte
 }
-
-const tagsTogether = 8
 
 // Flush makes the evaluations that are still outstanding.
 func (sc *Scratch) Flush() { sc.rows.Flush() }
@@ -239,18 +236,7 @@ func (s *Share) VerifyTags(sc *Scratch, mode uint8, id *[IDSize]byte, tags []byt
 	if len(tags) != TagSize*s.layout.Keys() {
 		return false
 	}
-	good := 1
-	for held := s.layout.HeldBy(s.node); len(held) > 0; {
-		n := min(tagsTogether, len(held))
-		clear(sc.tags[:n])
-		for i, key := range held[:n] {
-			s.AddTag(sc, &sc.tags[i], mode, id, key)
-		}
-		sc.Flush()
-		for i, key := range held[:n] {
-			good &= subtle.ConstantTimeCompare(sc.tags[i][:], tags[key*TagSize:][:TagSize])
-		}
-		held = held[n:]
-	}
-	return good == 1
+	var valid [1]bool
+	s.VerifyEach(sc, valid[:], mode, [][IDSize]byte{*id}, tags, len(tags), false)
+	return valid[0]
 }

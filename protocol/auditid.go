@@ -76,8 +76,11 @@ func eachIdentity(t *target, items []byte, count int, visit func(i int, id, next
 	r, w := rotateItems{b: items, count: count, size: size, target: t}, newWork()
 	defer w.done()
 	for i := range count {
-		r.item(w, i)
-		visit(i, w.id[:], w.next[:])
+		k := i % together
+		if k == 0 {
+			r.identify(w, i, min(together, count-i))
+		}
+		visit(i, w.ids[k][:], w.next[k][:])
 	}
 }
 

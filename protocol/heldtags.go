@@ -22,14 +22,6 @@ func (t *target) tagsPerItem(layout *dprf.Layout) int {
 	return layout.Keys()
 }
 
-// verifyTags verifies the tags of the item w.id.
-func (t *target) verifyTags(share *dprf.Share, w *work, tags []byte) bool {
-	if t.heldTags {
-		return share.VerifyHeldTags(&w.sc, uint8(t.mode), (*[32]byte)(&w.id), tags)
-	}
-	return share.VerifyTags(&w.sc, uint8(t.mode), (*[32]byte)(&w.id), tags)
-}
-
 // ShortRequest returns the request for one node, with only the tags that it can verify; for
 // a ring mode it returns Request. The node must have Capabilities.HeldTags. Send the same form
 // to the whole quorum, or the nodes' audit logs will not match.

@@ -44,11 +44,11 @@ func (s *Server) spend(caller Caller, cert *Certificate, d *decryptItems, share 
 	var items []Identity
 	var at []int
 	for i := range d.count {
-		if !d.check(share, w, i) {
+		if d.check(share, w, i, 1); !w.accepted[0] {
 			status[i] = byte(CodeBadProof)
 			continue
 		}
-		items, at = append(items, w.opening.X0), append(at, i)
+		items, at = append(items, d.opening(i).X0), append(at, i)
 	}
 	if len(items) == 0 {
 		return nil

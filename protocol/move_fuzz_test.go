@@ -99,8 +99,8 @@ func FuzzRotateRequest(f *testing.F) {
 			w := newWork()
 			defer w.done()
 			for i := range r.count {
-				proof, good := r.item(w, i)
-				id, next := w.id, w.next
+				r.identify(w, i, 1)
+				proof, id, next := r.fromProof(i)[:3*dprf.TagSize], Identity(w.ids[0]), Identity(w.next[0])
 				last := r.b[(i+1)*r.size-32:][:32]
 				switch {
 				case target.mode == ModeLayered:
@@ -108,7 +108,7 @@ func FuzzRotateRequest(f *testing.F) {
 					continue
 				case target.mode.Ring():
 					o, err := readOpening(r.b[(i+1)*r.size-32-openingSize:], target.epoch)
-					if err != nil || good != (id == o.identity(target.keyset, target.suite)) || next == id {
+					if err != nil || o != r.opening(i) || next == id {
 						t.Error("another identity")
 					}
 					out = append(o.Append(append(append(out, id[:]...), proof...)), last...)

@@ -71,45 +71,64 @@ func readRotate(b []byte, t *target, keys int) (r rotateItems, err error) {
 	return r, nil
 }
 
-// item sets w.id to the present identity of item i, and w.next to its identity after the
-// move. It returns the item's proof. good is false if the item has an opening that does
-// not belong to the identity. The items must be taken in order, since those of sealed
-// objects are hashed together.
-func (r *rotateItems) item(w *work, i int) (proof []byte, good bool) {
-	b, t := r.b[i*r.size:][:r.size], r.target
-	last := (*[32]byte)(b[r.size-32:])
-	switch {
-	case t.mode == ModeLayered:
-		w.id = Identity(b)
-		w.next = layeredIdentity(t.keyset, t.suite, t.epoch, &w.id, last)
-		return b[32 : r.size-32], true
-	case t.mode.Ring():
-		w.id = Identity(b)
-		end := r.size - 32 - openingSize
-		w.opening, _ = readOpening(b[end:], t.epoch) // cannot fail, since readRotate has checked it
-		child := w.opening.child(t.keyset, t.suite, t.epoch, last)
-		w.next = child.identity(t.keyset, t.suite)
-		return b[32:end], w.opening.opens(t.keyset, t.suite, &w.id)
+// identify sets w.ids to the present identities of the n items from number from on, and
+// w.next to their identities after the move.
+func (r *rotateItems) identify(w *work, from, n int) {
+	t := r.target
+	if t.mode != ModeLayered && !t.mode.Ring() {
+		r.identifySealed(w, from, n)
+		return
 	}
-	if i%together == 0 {
-		r.sealed(w, i)
+	for k := range n {
+		b := r.b[(from+k)*r.size:][:r.size]
+		id, last := Identity(b), (*[32]byte)(b[r.size-32:])
+		w.ids[k] = id
+		if t.mode == ModeLayered {
+			w.next[k] = layeredIdentity(t.keyset, t.suite, t.epoch, &id, last)
+			continue
+		}
+		opening := r.opening(from + k)
+		child := opening.child(t.keyset, t.suite, t.epoch, last)
+		w.next[k] = child.identity(t.keyset, t.suite)
 	}
-	w.id, w.next = w.sources[i%together].IDSrc, w.moved[i%together]
-	return b[sourceSize:], true
 }
 
-// sealed computes the sources and identities after the move for the sealed items from
-// number from on, at most `together` of them, and stores them in w.
-func (r *rotateItems) sealed(w *work, from int) {
-	t, n := r.target, min(together, r.count-from)
+// identifySealed hashes the sources of sealed items together.
+func (r *rotateItems) identifySealed(w *work, from, n int) {
+	t := r.target
 	for k := range n {
 		w.sources[k], _ = readSource(r.b[(from+k)*r.size:], t.epoch) // cannot fail, since readRotate has checked it
 	}
-	w.hashes.movedIDs(t.keyset, t.suite, w.sources[:n], w.moved[:n])
+	w.hashes.movedIDs(t.keyset, t.suite, w.sources[:n], w.ids[:n])
 	for k := range n {
-		w.sources[k] = w.sources[k].childOf(t.epoch, w.moved[k])
+		w.sources[k] = w.sources[k].childOf(t.epoch, w.ids[k])
 	}
-	w.hashes.movedIDs(t.keyset, t.suite, w.sources[:n], w.moved[:n])
+	w.hashes.movedIDs(t.keyset, t.suite, w.sources[:n], w.next[:n])
+}
+
+func (r *rotateItems) opening(i int) Opening {
+	opening, _ := readOpening(r.b[(i+1)*r.size-32-openingSize:], r.target.epoch) // cannot fail, since readRotate has checked it
+	return opening
+}
+
+// fromProof returns the request from the proof of item i on.
+func (r *rotateItems) fromProof(i int) []byte {
+	if mode := r.target.mode; mode == ModeLayered || mode.Ring() {
+		return r.b[i*r.size+dprf.IDSize:]
+	}
+	return r.b[i*r.size+sourceSize:]
+}
+
+// check is identify, and accepts the items whose proof and, if they have one, whose opening
+// verify.
+func (r *rotateItems) check(share *dprf.Share, w *work, from, n int) {
+	r.identify(w, from, n)
+	t := r.target
+	share.VerifyEach(&w.sc, w.accepted[:], uint8(t.mode), w.ids[:n], r.fromProof(from), r.size, false)
+	for k := 0; k < n && t.mode.Ring(); k++ {
+		opening := r.opening(from + k)
+		w.accepted[k] = opening.opens(t.keyset, t.suite, (*Identity)(&w.ids[k])) && w.accepted[k]
+	}
 }
 
 // rotate answers a rotate request of TAE1 with the differences, and with the tags of the
@@ -138,16 +157,9 @@ func (s *Server) rotate(caller Caller, from, to *Epoch, t *target, keys []int, r
 	w := newWork()
 	defer w.done()
 	w.moves(&form, t.mode, from.Share, to.Share)
-	for i := range r.count {
-		item := items[:form.itemSize(len(keys), t.detail)]
-		items = items[len(item):]
-		proof, good := r.item(w, i)
-		if !from.Share.VerifyTags(&w.sc, uint8(t.mode), (*[32]byte)(&w.id), proof) || !good {
-			answer[2+i] = byte(CodeBadProof)
-			continue
-		}
-		w.putTags(w.putValues(item, keys, t.detail), to.Share, t.mode, &w.next, keys)
-	}
-	w.sc.Flush()
+	w.fill(items, r.count, t, keys, func(first, n int) {
+		r.check(from.Share, w, first, n)
+		w.setCodes(answer[2+first:][:n])
+	})
 	return answer, nil
 }

@@ -147,7 +147,7 @@ func (r *Rotation) request(t target) []byte {
 // at a time.
 func (r *Rotation) name() {
 	r.tokens = make([]Token, len(r.headers)) // one allocation for all
-	var ids [together]Identity
+	var ids identities
 	var old [together][32]byte
 	w := newWork()
 	defer w.done()

@@ -27,21 +27,18 @@ func (h *hashes) room(n int) [][hashrows.Size]byte {
 	return h.sums[:n]
 }
 
-// freshIdentities computes the identities of the items of a request from number `from`
-// on, at most `together` of them.
-func (h *hashes) freshIdentities(context *[32]byte, r *encryptRequest, from int) [][hashrows.Size]byte {
-	count := min(together, r.items-from)
-	h.identities.Reset(count, encSize)
-	for k := range count {
+// freshIdentities fills out with the identities of the items of a request from number
+// `from` on.
+func (h *hashes) freshIdentities(context *[32]byte, r *encryptRequest, from int, out [][hashrows.Size]byte) {
+	h.identities.Reset(len(out), encSize)
+	for k := range out {
 		putEnc(h.identities.Row(k), context, (*[32]byte)(r.item(from+k)))
 	}
-	sums := h.room(count)
-	h.identities.Sum(sums)
-	return sums
+	h.identities.Sum(out)
 }
 
 // movedIDs writes the identities of at most `together` sources to out.
-func (h *hashes) movedIDs(keyset KeysetID, suite Suite, sources []Source, out []Identity) {
+func (h *hashes) movedIDs(keyset KeysetID, suite Suite, sources []Source, out [][hashrows.Size]byte) {
 	var at [together]int
 	moved := 0
 	for k := range sources {

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/hashrows"
 )
 
 // EpochState is the state of an epoch's keys at a node.
@@ -317,24 +316,19 @@ func (s *Server) encrypt(caller Caller, e *Epoch, t *target, keys []int, rest []
 	}
 	answer := make([]byte, 2+form.size(r.items, len(keys), t.detail))
 	answer[0], answer[1] = wireVersion, byte(CodeOK)
-	items := answer[2:]
-	x := newWork()
-	defer x.done()
-	x.masks(&form, e.Share)
-	var fresh [][hashrows.Size]byte
-	for i := range r.items {
-		if i%together == 0 {
-			fresh = x.hashes.freshIdentities(&context, &r, i)
+	w := newWork()
+	defer w.done()
+	w.masks(&form, e.Share)
+	w.fill(answer[2:], r.items, t, keys, func(from, n int) {
+		w.hashes.freshIdentities(&context, &r, from, w.ids[:n])
+		for k := range n {
+			w.accepted[k] = true
+			if t.mode.Ring() {
+				opening := Opening{Source{X0: w.ids[k]}, [32]byte(r.item(from + k)[32:])}
+				w.ids[k] = opening.identity(t.keyset, t.suite)
+			}
 		}
-		x.id = fresh[i%together]
-		if t.mode.Ring() {
-			x.opening = Opening{Source{X0: x.id}, [32]byte(r.item(i)[32:])}
-			x.id = x.opening.identity(t.keyset, t.suite)
-		}
-		x.putTags(x.putValues(items, keys, t.detail), e.Share, t.mode, &x.id, keys)
-		items = items[form.itemSize(len(keys), t.detail):]
-	}
-	x.sc.Flush()
+	})
 	return answer, nil
 }
 
@@ -355,21 +349,24 @@ type decryptItems struct {
 	target      *target
 }
 
-// check verifies the proof of item i and, if it has one, its opening. It sets w.id to the
-// item's identity. It verifies the tags of all keys that the node holds, not only of the
-// assigned ones: so any t honest nodes together verify all tags.
-func (d *decryptItems) check(share *dprf.Share, w *work, i int) bool {
-	item := d.b[i*d.size:][:d.size]
-	w.id = Identity(item)
-	tags := item[dprf.IDSize:]
-	good := true
-	if d.withOpening() {
-		var opening []byte
-		tags, opening = tags[:len(tags)-openingSize], tags[len(tags)-openingSize:]
-		w.opening, _ = readOpening(opening, d.target.epoch) // cannot fail, since readDecrypt has checked it
-		good = w.opening.opens(d.target.keyset, d.target.suite, &w.id)
+// check makes the n items from number from on the chunk of w. It accepts those whose proof
+// and, if they have one, whose opening verify. It verifies the tags of all keys that the node
+// holds, not only of the assigned ones: so any t honest nodes together verify all tags.
+func (d *decryptItems) check(share *dprf.Share, w *work, from, n int) {
+	items, t := d.b[from*d.size:], d.target
+	for k := range n {
+		put32(w.ids[k][:], (*[32]byte)(items[k*d.size:]))
 	}
-	return d.target.verifyTags(share, w, tags) && good
+	share.VerifyEach(&w.sc, w.accepted[:], uint8(t.mode), w.ids[:n], items[dprf.IDSize:], d.size, t.heldTags)
+	for k := 0; k < n && d.withOpening(); k++ {
+		opening := d.opening(from + k)
+		w.accepted[k] = opening.opens(t.keyset, t.suite, (*Identity)(&w.ids[k])) && w.accepted[k]
+	}
+}
+
+func (d *decryptItems) opening(i int) Opening {
+	opening, _ := readOpening(d.b[(i+1)*d.size-openingSize:], d.target.epoch) // cannot fail, since readDecrypt has checked it
+	return opening
 }
 
 func (d *decryptItems) withOpening() bool { return d.target.mode.Ring() && d.target.op == OpDecrypt }
@@ -407,15 +404,9 @@ func (s *Server) decrypt(caller Caller, e *Epoch, t *target, keys []int, rest []
 	w := newWork()
 	defer w.done()
 	w.masks(&form, e.Share)
-	for i := range d.count {
-		if answer[2+i] == byte(CodeOK) && !d.check(e.Share, w, i) {
-			answer[2+i] = byte(CodeBadProof)
-		}
-		if answer[2+i] == byte(CodeOK) {
-			w.putValues(items, keys, t.detail)
-		}
-		items = items[form.itemSize(len(keys), t.detail):]
-	}
-	w.sc.Flush()
+	w.fill(items, d.count, t, keys, func(from, n int) {
+		d.check(e.Share, w, from, n)
+		w.setCodes(answer[2+from:][:n])
+	})
 	return answer, nil
 }

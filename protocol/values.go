@@ -1,51 +1,13 @@
 package protocol
 
 import (
-	"sync/atomic"
-
 	"github.com/tae/tae/dprf"
 )
-
-// A work is the memory in which a node computes the answer to one request. It is reused
-// for later requests.
-type work struct {
-	sc       dprf.Scratch
-	id, next Identity // the present identity of the item, and the one after a rotation
-	opening  Opening
-	values   []value
-	ring     ringValue
-	hashes   hashes
-	sources  [together]Source   // of sealed items after a move
-	moved    [together]Identity // the identities of sources
-}
-
-// spareWork pools work memory: as much as a usual machine needs for the answers that it
-// computes at the same time.
-var spareWork [16]atomic.Pointer[work]
-
-func newWork() *work {
-	for i := range spareWork {
-		if w := spareWork[i].Swap(nil); w != nil {
-			return w
-		}
-	}
-	return new(work)
-}
-
-func (w *work) done() {
-	clear(w.values)
-	*w = work{values: w.values[:0], hashes: w.hashes}
-	for i := range spareWork {
-		if spareWork[i].CompareAndSwap(nil, w) {
-			return
-		}
-	}
-}
 
 // A term is one value of the PRF: a mask for an identity, under the keys of one epoch.
 type term struct {
 	share *dprf.Share
-	id    *Identity
+	ids   *identities
 	slot  int // 0 is the mask of the secret; a negative slot is mask -slot-1 of the opening
 }
 
@@ -59,7 +21,7 @@ type value [2]term // the share of the second term is nil if there is only one
 type ringValue struct {
 	mode     Mode // if it is not a ring mode, there is no value
 	from, to *dprf.Share
-	id, next *Identity
+	id, next *identities
 }
 
 // A shape is the format of a TAE1 answer. The parts that an operation does not have are
@@ -92,38 +54,42 @@ func (s shape) of(mode Mode, layers uint8) shape {
 	return s
 }
 
-// masks sets the values to the masks for encrypting or decrypting the item w.id.
+// masks sets the values to the masks for encrypting or decrypting the items w.ids.
 func (w *work) masks(s *shape, share *dprf.Share) {
+	if s.tags {
+		w.tags = term{share: share, ids: &w.ids}
+	}
 	switch {
 	case s.open:
-		w.rotMasks(share, &w.id)
+		w.rotMasks(share, &w.ids)
 		return
 	case s.ring == 0:
 		for slot := range s.values {
-			w.values = append(w.values, value{{share, &w.id, slot}})
+			w.values = append(w.values, value{{share, &w.ids, slot}})
 		}
 		return
 	}
-	w.values = append(w.values, value{{share, &w.id, 0}})
+	w.values = append(w.values, value{{share, &w.ids, 0}})
 	if s.tags {
-		w.rotMasks(share, &w.id)
+		w.rotMasks(share, &w.ids)
 	}
-	w.ring = ringValue{mode: s.ring, to: share, next: &w.id}
+	w.ring = ringValue{mode: s.ring, to: share, next: &w.ids}
 }
 
 // rotMasks adds the masks of an opening.
-func (w *work) rotMasks(share *dprf.Share, id *Identity) {
+func (w *work) rotMasks(share *dprf.Share, id *identities) {
 	for i := range dprf.RotMasks {
 		w.values = append(w.values, value{{share, id, -i - 1}})
 	}
 }
 
-// moves sets the values to those of a rotation from w.id to w.next. The masked secret of
+// moves sets the values to those of a rotation from w.ids to w.next. The masked secret of
 // a layered object moves into slot 1, and the value of each slot into the next one. An
 // object of a ring mode gets the masks of its new opening, and the difference of its body
 // keys.
 func (w *work) moves(s *shape, mode Mode, from, to *dprf.Share) {
-	id, next := &w.id, &w.next
+	id, next := &w.ids, &w.next
+	w.tags = term{share: to, ids: next}
 	if mode == ModeLayered {
 		w.values = append(w.values, value{{to, next, 0}})
 		for slot := range s.values - 1 {
@@ -206,71 +172,38 @@ func (s shape) size(items, keys int, detail bool) int {
 	return s.start(items) + items*s.itemSize(keys, detail)
 }
 
-// putValues computes the values of an item and writes them to item, which must be zero.
-// They may be complete only after the next flush of w.sc. Without detail each value is
-// the sum over the keys; with detail the values come key by key. It returns the rest of
-// item.
-func (w *work) putValues(item []byte, keys []int, detail bool) []byte {
-	if !detail {
-		return w.putSums(item, keys)
-	}
-	for i := range keys {
-		item = w.putSums(item, keys[i:i+1])
-	}
-	return item
-}
-
-func (w *work) putSums(item []byte, keys []int) []byte {
-	for i := range w.values {
-		for _, key := range keys {
-			w.values[i].add(&w.sc, (*[dprf.MaskSize]byte)(item), key)
-		}
-		item = item[dprf.MaskSize:]
-	}
-	if !w.ring.mode.Ring() {
-		return item
-	}
-	return w.ring.put(item, &w.sc, keys)
-}
-
-// put writes the sum of the shares of the keys to item. For a rotation it subtracts the
-// old shares, so that only the difference leaves the node.
-func (r *ringValue) put(item []byte, sc *dprf.Scratch, keys []int) []byte {
+// put writes the sum of the shares of the keys to item k of the chunk. For a rotation it
+// subtracts the old shares, so that only the difference leaves the node.
+func (r *ringValue) put(item []byte, sc *dprf.Scratch, k int, keys []int) {
 	sum := newRingKey(r.mode)
 	defer sum.Wipe()
 	var seed [dprf.MaskSize]byte
 	defer clear(seed[:])
 	for _, key := range keys {
-		r.to.RingSeed(sc, &seed, (*[dprf.IDSize]byte)(r.next), key)
+		r.to.RingSeed(sc, &seed, &r.next[k], key)
 		sum.AddSeed(&seed)
 		if r.from != nil {
-			r.from.RingSeed(sc, &seed, (*[dprf.IDSize]byte)(r.id), key)
+			r.from.RingSeed(sc, &seed, &r.id[k], key)
 			sum.SubSeed(&seed)
 		}
 	}
 	sum.Append(item[:0])
-	return item[r.mode.elementSize():]
 }
 
-func (v *value) add(sc *dprf.Scratch, sum *[dprf.MaskSize]byte, key int) {
-	for i := range v {
-		switch t := &v[i]; {
-		case t.share == nil:
-		case t.slot == 0:
-			t.share.AddMask(sc, sum, (*[dprf.IDSize]byte)(t.id), key)
-		case t.slot < 0:
-			t.share.AddRot(sc, sum, (*[dprf.IDSize]byte)(t.id), key, -t.slot-1)
-		default:
-			t.share.AddSlot(sc, sum, (*[dprf.IDSize]byte)(t.id), key, t.slot)
-		}
-	}
-}
-
-// putTags computes the tags of an item and writes them to item. As with putValues, they
-// may be complete only after the next flush.
-func (w *work) putTags(item []byte, share *dprf.Share, mode Mode, id *Identity, keys []int) {
+// add XORs the masks of ids[i] under the keys into sums[i*stride:].
+func (t *term) add(sc *dprf.Scratch, sums []byte, stride int, ids [][dprf.IDSize]byte, keys []int) {
 	for _, key := range keys {
-		share.AddTag(&w.sc, (*[dprf.TagSize]byte)(item), uint8(mode), (*[32]byte)(id), key)
-		item = item[dprf.TagSize:]
+		if t.slot == 0 {
+			t.share.AddMasks(sc, sums, stride, ids, key)
+			continue
+		}
+		for i := range ids {
+			sum := (*[dprf.MaskSize]byte)(sums[i*stride:])
+			if t.slot < 0 {
+				t.share.AddRot(sc, sum, &ids[i], key, -t.slot-1)
+			} else {
+				t.share.AddSlot(sc, sum, &ids[i], key, t.slot)
+			}
+		}
 	}
 }

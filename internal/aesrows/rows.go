@@ -104,6 +104,21 @@ func (r *Rows) Add(dst *[BlockSize]byte, key *Key, first *[BlockSize]byte, in *[
 	}
 }
 
+// AddColumn is Add for many inputs under one key. The MAC of in[i] goes to dst[i*stride:].
+func (r *Rows) AddColumn(dst []byte, stride int, key *Key, first *[BlockSize]byte, in [][InputSize]byte) {
+	done := 0
+	if accelerated && len(in) >= lanes {
+		done = len(in) - len(in)%lanes
+		if stride < 0 || len(dst) < BlockSize || (len(dst)-BlockSize)/(done-1) < stride {
+			panic("aesrows: destination too short") // the assembly checks no bounds
+		}
+		column(&dst[0], stride, key, first, &in[0], done/lanes)
+	}
+	for i := done; i < len(in); i++ {
+		r.Add((*[BlockSize]byte)(dst[i*stride:]), key, first, &in[i])
+	}
+}
+
 // Flush computes what waits.
 func (r *Rows) Flush() {
 	switch {

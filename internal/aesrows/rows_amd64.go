@@ -20,3 +20,8 @@ func four(rows *[lanes]row)
 
 //go:noescape
 func eight(rows *[lanes]row)
+
+// column computes runs times eight MACs under one key. runs must be positive.
+//
+//go:noescape
+func column(dst *byte, stride int, key *Key, first *[BlockSize]byte, in *[InputSize]byte, runs int)

@@ -125,6 +125,70 @@ TEXT ·eight(SB), NOSPLIT, $0-8
 	PUT(7, X7)
 	RET
 
+// In a column all rows have the round keys at AX.
+#define SHARED(OP, K) \
+	VMOVDQU K(AX), X8  \
+	OP      X8, X0, X0 \
+	OP      X8, X1, X1 \
+	OP      X8, X2, X2 \
+	OP      X8, X3, X3 \
+	OP      X8, X4, X4 \
+	OP      X8, X5, X5 \
+	OP      X8, X6, X6 \
+	OP      X8, X7, X7
+
+#define NEXT(X) \
+	VPXOR   (DI), X, X \
+	VMOVDQU X, (DI)    \
+	ADDQ    DX, DI
+
+// func column(dst *byte, stride int, key *Key, first *[16]byte, in *[32]byte, runs int)
+// Requires: AES, AVX
+TEXT ·column(SB), NOSPLIT, $0-48
+	MOVQ    dst+0(FP), DI
+	MOVQ    stride+8(FP), DX
+	MOVQ    key+16(FP), AX
+	MOVQ    first+24(FP), BX
+	MOVQ    in+32(FP), SI
+	MOVQ    runs+40(FP), CX
+	VMOVDQU (BX), X9
+
+run:
+	VPXOR 0(SI), X9, X0
+	VPXOR 32(SI), X9, X1
+	VPXOR 64(SI), X9, X2
+	VPXOR 96(SI), X9, X3
+	VPXOR 128(SI), X9, X4
+	VPXOR 160(SI), X9, X5
+	VPXOR 192(SI), X9, X6
+	VPXOR 224(SI), X9, X7
+	ENCRYPT(SHARED)
+	VPXOR 16(SI), X0, X0
+	VPXOR 48(SI), X1, X1
+	VPXOR 80(SI), X2, X2
+	VPXOR 112(SI), X3, X3
+	VPXOR 144(SI), X4, X4
+	VPXOR 176(SI), X5, X5
+	VPXOR 208(SI), X6, X6
+	VPXOR 240(SI), X7, X7
+	ENCRYPT(SHARED)
+	NEXT(X0)
+	NEXT(X1)
+	NEXT(X2)
+	NEXT(X3)
+	NEXT(X4)
+	NEXT(X5)
+	NEXT(X6)
+	NEXT(X7)
+	ADDQ  $256, SI
+	DECQ  CX
+	JNZ   run
+
+	// Both are key material.
+	VPXOR X8, X8, X8
+	VPXOR X9, X9, X9
+	RET
+
 // func subWord(w uint32) uint32
 // Requires: AES, AVX
 TEXT ·subWord(SB), NOSPLIT, $0-12

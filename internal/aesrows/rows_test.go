@@ -1,6 +1,7 @@
 package aesrows
 
 import (
+	"bytes"
 	"crypto/aes"
 	"encoding/hex"
 	"fmt"
@@ -167,4 +168,39 @@ func BenchmarkMAC(b *testing.B) {
 		}
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N), "ns/mac")
 	})
+}
+
+// A column has the MACs of crypto/aes, and the bytes between them are left alone.
+func TestAddColumn(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	var raw [KeySize]byte
+	var first [BlockSize]byte
+	fill(r, raw[:])
+	fill(r, first[:])
+	key, err := NewKey(raw[:])
+	if err != nil {
+		t.Fatal(err)
+	}
+	var rows Rows
+	for count := range 4*lanes + 2 {
+		for _, stride := range []int{0, BlockSize, 49} {
+			in, got := make([][InputSize]byte, count), make([]byte, count*stride+BlockSize)
+			fill(r, got)
+			want := bytes.Clone(got)
+			for i := range in {
+				fill(r, in[i][:])
+				reference(t, (*[BlockSize]byte)(want[i*stride:]), &raw, first, in[i])
+			}
+			rows.AddColumn(got, stride, key, &first, in)
+			if rows.Flush(); !bytes.Equal(got, want) {
+				t.Fatalf("%d inputs, stride %d: got %x, want %x", count, stride, got, want)
+			}
+		}
+	}
+	defer func() {
+		if recover() == nil {
+			t.Error("a destination that lacks one byte was accepted")
+		}
+	}()
+	rows.AddColumn(make([]byte, lanes*BlockSize)[:lanes*BlockSize-1], BlockSize, key, &first, make([][InputSize]byte, lanes))
 }

@@ -57,10 +57,8 @@ func (n *Node) masks(r *request) []byte {
 	keys := owner.Keys(n.node)
 	answer := make([]byte, dprf.MaskSize*len(r.inputs))
 	sc := new(dprf.Scratch)
-	for i := range r.inputs {
-		for _, key := range keys {
-			n.share.AddMask(sc, (*[dprf.MaskSize]byte)(answer[i*dprf.MaskSize:]), &r.inputs[i], key)
-		}
+	for _, key := range keys {
+		n.share.AddMasks(sc, answer, dprf.MaskSize, r.inputs, key)
 	}
 	sc.Flush()
 	return answer
