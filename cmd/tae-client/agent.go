@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"runtime"
 	"strings"
 	"time"
 
@@ -14,14 +13,13 @@ import (
 	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/heapfloor"
 )
 
 const (
 	// agentLogDelay is how long a log line may wait to share a write with others.
 	agentLogDelay = 100 * time.Millisecond
-	// agentHeapFloor is allocated and never touched. The live heap is so small that the garbage
-	// collector would otherwise run every few hundred requests, and a higher GOGC would also
-	// multiply the memory of large ones.
+	// agentHeapFloor is in bytes; see package heapfloor.
 	agentHeapFloor = 32 << 20
 )
 
@@ -110,7 +108,7 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	defer runtime.KeepAlive(make([]byte, agentHeapFloor))
+	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)
 	return a.Serve(ctx, listeners...)
 }

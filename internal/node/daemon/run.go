@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/audit"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
@@ -97,6 +98,9 @@ type process struct {
 	reloading sync.Mutex // so that older files never replace newer rules
 }
 
+// heapFloor is in bytes; see package heapfloor.
+const heapFloor = 16 << 20
+
 // Run runs the node of a directory until ctx ends.
 func Run(ctx context.Context, o Options) error {
 	cfg, cluster, policy, err := Check(o.Dir)
@@ -113,6 +117,7 @@ func Run(ctx context.Context, o Options) error {
 		return fmt.Errorf("%s: %w; is the node running already?", o.Dir, err)
 	}
 	defer release()
+	defer heapfloor.Hold(heapFloor)()
 	pass, err := cfg.Passphrase.Read()
 	if err != nil {
 		return err
