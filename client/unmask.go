@@ -23,6 +23,7 @@ func checkKeyset(cert *protocol.Certificate, h *protocol.Header) error {
 func checkObject(cert *protocol.Certificate, h *protocol.Header) error {
 	err := protocol.CheckObject(cert, h)
 	switch {
+	case err == nil:
 	case errors.Is(err, protocol.ErrOtherKeyset):
 		return fmt.Errorf("%w: %w", ErrUnknownKeyset, err)
 	case errors.Is(err, protocol.ErrUnknownEpoch):

@@ -27,6 +27,7 @@ type Encryption struct {
 	layout  *dprf.Layout
 	author  ClientKey
 	shared  Params // of all items
+	header  int    // TAE1: length of each header
 	open    openings
 	items   []sealing
 	rhos    []Rho
@@ -58,7 +59,7 @@ func (e *Encryption) start(cert *Certificate, mode Mode, author *Author, kind Ki
 	e.items = slices.Grow(e.items[:0], items)[:items]
 	e.rhos = slices.Grow(e.rhos[:0], items)[:items]
 	if cert.Suite == SuiteTAE1 {
-		e.layout = cert.Layout()
+		e.layout, e.header = cert.Layout(), StreamHeaderSize(cert, mode)
 	}
 }
 
@@ -85,7 +86,7 @@ func (e *Encryption) headerSize(i int) int {
 	if e.cert.Suite == SuiteTAE3 {
 		return batchHeaderSize(uint16(i), uint16(len(e.items)))
 	}
-	return StreamHeaderSize(e.cert, e.shared.Mode)
+	return e.header
 }
 
 // EncryptMessages starts the encryption of messages under the certificate's epoch. There
@@ -177,9 +178,9 @@ func (e *Encryption) messages(cert *Certificate, author *Author, messages []Mess
 		m := &messages[i]
 		n := e.headerSize(i)
 		object := space.take(n + preludeSize + len(m.Plaintext))
-		n += copy(object[n:], author.Key[:])
-		n += copy(object[n:], e.open.r[:])
-		copy(object[n:], m.Plaintext)
+		put32(object[n:], (*[32]byte)(&author.Key))
+		put32(object[n+32:], &e.open.r)
+		copy(object[n+preludeSize:], m.Plaintext)
 		e.items[i].object = object
 	}
 	for from := 0; from < len(messages); from += together {
@@ -381,6 +382,10 @@ func (r *EncryptRound) Finish() error {
 			return report
 		}
 	}
+	if !r.detail && r.e.shared.Mode == ModeSealed {
+		r.finishSealed()
+		return nil
+	}
 	// With detail, all holders of a key have given the same values, so one of them is
 	// enough.
 	tags := r.layout.Keys()
@@ -409,6 +414,35 @@ func (r *EncryptRound) Finish() error {
 		r.e.appendMasked(b, i, masks)
 	}
 	return nil
+}
+
+// finishSealed is the usual case of Finish. The headers differ only in identity, tags and
+// masked secret, so it copies the first and then goes through each answer once.
+func (r *EncryptRound) finishSealed() {
+	e := r.e
+	template := binary.BigEndian.AppendUint16(e.shared.Append(e.items[0].object[:0]), e.cert.Epoch)
+	template = binary.BigEndian.AppendUint16(new(Source).append(template), uint16(r.layout.Keys()))
+	proofAt, maskedAt := len(template), e.header-maskedSize
+	for i := range e.items {
+		it := &e.items[i]
+		copy(it.object, template)
+		put32(it.object[paramsSize+2:], (*[32]byte)(&it.x))
+	}
+	for rest := r.quorum; rest != 0; rest &= rest - 1 {
+		node := rest.First()
+		keys := r.keysOf(node)
+		for i := range e.items {
+			object, item := e.items[i].object, r.item(node, i)
+			if rest == r.quorum {
+				putMasked(object[maskedAt:], &e.rhos[i], e.cert.Epoch, (*[32]byte)(item))
+			} else {
+				xor32((*[32]byte)(object[maskedAt:]), (*[32]byte)(item))
+			}
+			for pos, key := range keys {
+				*(*[dprf.TagSize]byte)(object[proofAt+key*dprf.TagSize:]) = [dprf.TagSize]byte(item[dprf.MaskSize+pos*dprf.TagSize:])
+			}
+		}
+	}
 }
 
 // combine XORs the masks of item i into masks, and copies its tags to proof.

@@ -92,7 +92,8 @@ func (h *hashes) wipe() {
 type sealer struct {
 	e       *Encryption
 	context [32]byte
-	ad      [32]byte
+	aad     []byte   // of the message before
+	ad      [32]byte // their hash
 }
 
 // seal does this for the messages whose numbers start with from, at most `together` of
@@ -108,8 +109,8 @@ func (s *sealer) seal(from int, messages []Message) {
 	h.commitments.Reset(len(messages), freshSize)
 	for k := range messages {
 		// The messages of a batch often have the same associated data.
-		if i := from + k; i == 0 || k == 0 || string(messages[k].AAD) != string(messages[k-1].AAD) {
-			s.ad = aadHash(&e.shared, messages[k].AAD)
+		if aad := messages[k].AAD; from+k == 0 || string(aad) != string(s.aad) {
+			s.aad, s.ad = aad, aadHash(&e.shared, aad)
 		}
 		putFresh(h.commitments.Row(k), &e.rhos[from+k], e.born(), &bodies[k], &s.ad)
 	}

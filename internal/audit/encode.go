@@ -1,7 +1,7 @@
 package audit
 
 import (
-	"encoding/hex"
+	"encoding/binary"
 	"strconv"
 
 	"github.com/tae/tae/internal/plainjson"
@@ -53,14 +53,28 @@ func appendList[T int | string](b []byte, opening string, list []T, appendValue 
 	return append(b, ']')
 }
 
-func appendIDs(b []byte, opening string, binary []byte, text []string) []byte {
-	if len(binary) < IDSize {
+func appendIDs(b []byte, opening string, ids []byte, text []string) []byte {
+	if len(ids) < IDSize {
 		return appendList(b, opening, text, plainjson.AppendString)
 	}
-	for b = append(b, opening...); len(binary) >= IDSize; binary = binary[IDSize:] {
-		b = append(hex.AppendEncode(append(b, '"'), binary[:IDSize]), `",`...)
+	be := binary.BigEndian
+	for b = append(b, opening...); len(ids) >= IDSize; ids = ids[IDSize:] {
+		b = be.AppendUint64(append(b, '"'), hexDigits(be.Uint32(ids)))
+		b = append(be.AppendUint64(b, hexDigits(be.Uint32(ids[4:]))), '"', ',')
 	}
 	return append(b[:len(b)-1], ']')
+}
+
+// hexDigits returns the eight lowercase digits of v, one per byte. encoding/hex, which goes
+// byte by byte, takes as long for an object's ID as AES for its mask.
+func hexDigits(v uint32) uint64 {
+	const ones = 0x0101010101010101
+	x := uint64(v)
+	x = (x | x<<16) & 0x0000ffff0000ffff
+	x = (x | x<<8) & 0x00ff00ff00ff00ff
+	x = (x | x<<4) & (0x0f * ones)
+	letters := (x + 6*ones) >> 4 & ones
+	return x + '0'*ones + letters*('a'-'9'-1)
 }
 
 func appendInt(b []byte, n int) []byte { return strconv.AppendInt(b, int64(n), 10) }
