@@ -14,9 +14,9 @@ import (
 
 // Calls of Encrypt or Decrypt that are made at the same time share requests, as a
 // database commits transactions in groups. The first calls are sent at once. Calls that
-// come while maxFlights requests are under way wait, and are sent together when one of
-// these is answered. No call waits for a timer. So a single caller is as fast as without
-// grouping, and many callers get the throughput of a batch.
+// come while maxFlights requests or a larger group are under way wait, and are sent together
+// when one of these is answered. No call waits for a timer. So a single caller is as fast as
+// without grouping, and many callers get the throughput of a batch.
 const (
 	// maxFlights is the number of requests under way from which on calls wait. A higher
 	// limit makes the groups smaller and the throughput lower.
@@ -54,6 +54,8 @@ type grouper struct {
 
 	mu      sync.Mutex
 	flights int
+	carried int  // calls in these flights
+	near    bool // the nodes respond within milliseconds
 	waiting []*single
 	bytes   int
 	timeout sharedTimeout // of the latest call without a deadline
@@ -122,7 +124,7 @@ func (k *Keyset) one(ctx context.Context, decrypt bool, item Item) Result {
 		}
 		clear(s.item.Data) // it is not sent from this copy
 	}
-	defer g.startFlight().end()
+	defer g.startFlight(1).end()
 	return alone(ctx, g.run, item)
 }
 
@@ -139,8 +141,10 @@ func alone(ctx context.Context, run func(context.Context, []Item) ([]Result, err
 func (g *grouper) admit(s *single) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.flights < maxFlights || len(g.waiting) >= maxWaiting || g.bytes >= maxWaitingBytes {
+	free := g.flights < maxFlights
+	if free && len(g.waiting) == 0 && g.worthSending(1) || len(g.waiting) >= maxWaiting || g.bytes >= maxWaitingBytes {
 		g.flights++
+		g.carried++
 		return true
 	}
 	if s != nil {
@@ -152,9 +156,17 @@ func (g *grouper) admit(s *single) bool {
 		}
 		g.waiting = append(g.waiting, s)
 		g.bytes += s.size()
+		if free {
+			g.launch()
+		}
 	}
 	return false
 }
+
+// worthSending reports whether so many calls get a request beside those under way. Otherwise
+// the first caller to return from a large group would take a whole request for itself. With
+// distant nodes the wait would cost more than the request. The caller holds mu.
+func (g *grouper) worthSending(calls int) bool { return !g.near || calls >= min(g.carried, chunkItems) }
 
 // wait waits for the result of a queued call.
 func (g *grouper) wait(s *single) Result {
@@ -230,34 +242,48 @@ func (s *single) size() int { return len(s.item.Data) + len(s.item.AAD) }
 // flight is a request under way that counts towards maxFlights.
 type flight struct {
 	g     *grouper
+	calls int
 	timer *time.Timer
 	once  sync.Once
 }
 
 // startFlight begins a flight that was counted already. A request that takes long, since
 // a node is slow or down, stops counting, so that it does not hold up other calls.
-func (g *grouper) startFlight() *flight {
-	f := &flight{g: g}
-	f.timer = time.AfterFunc(2*g.c.health.patience(), func() { f.once.Do(g.next) })
+func (g *grouper) startFlight(calls int) *flight {
+	f := &flight{g: g, calls: calls}
+	f.timer = time.AfterFunc(2*g.c.health.patience(), func() { f.once.Do(f.land) })
 	return f
 }
 
 func (f *flight) end() {
 	f.timer.Stop()
-	f.once.Do(f.g.next)
+	f.once.Do(f.land)
 }
 
-// next sends the queued calls in place of a flight that ended.
-func (g *grouper) next() {
+// land stops counting the flight, and sends the queued calls in its place.
+func (f *flight) land() {
+	g := f.g
 	g.mu.Lock()
-	list := g.fetch()
-	if len(list) == 0 {
-		g.flights--
-		g.mu.Unlock()
+	defer g.mu.Unlock()
+	g.flights--
+	g.carried -= f.calls
+	g.near = g.c.health.patience() <= minHedge
+	g.launch()
+}
+
+// launch sends queued calls if there are enough, which any number is when no flight is left.
+// The caller holds mu.
+func (g *grouper) launch() {
+	if !g.worthSending(len(g.waiting)) {
 		return
 	}
+	list := g.fetch()
+	if len(list) == 0 {
+		return
+	}
+	g.flights++
+	g.carried += len(list)
 	ctx, cancel := bind(list)
-	g.mu.Unlock()
 	go func() {
 		defer cancel()
 		g.serve(ctx, list)
@@ -310,7 +336,7 @@ func groupContext(list []*single) (context.Context, context.CancelFunc) {
 // serve sends the request of a group and gives each call its result. Calls that take longer
 // go on in a group of their own.
 func (g *grouper) serve(ctx context.Context, list []*single) {
-	f := g.startFlight()
+	f := g.startFlight(len(list))
 	run := g.run
 	if len(list) > 1 {
 		run = g.quick

@@ -28,7 +28,7 @@ func TestSingleIsWiped(t *testing.T) {
 	}
 	cancel()
 	g.wait(a)
-	g.next()
+	(&flight{g: g}).land()
 	g.wait(b)
 	if len(taken) != 1 {
 		t.Fatalf("%d calls left", len(taken))
