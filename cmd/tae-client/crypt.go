@@ -145,14 +145,14 @@ The last two read the input twice, and buffer a pipe in an encrypted temporary f
 }
 
 func encrypt(ctx context.Context, k *client.Keyset, in io.Reader, out *output.Target, armored bool, aad []byte) error {
-	return out.Write(func(w io.Writer) error {
+	return out.Write(output.Pipelined(func(w io.Writer) error {
 		// The header of the file form is made last. If the nodes have another epoch by then,
 		// the input has to be read again.
 		if _, again := in.(io.Seeker); armored || !again || !out.Atomic() {
 			return encryptPipe(ctx, k, w, in, armored, aad)
 		}
 		return k.EncryptFile(ctx, w.(client.File), in, aad)
-	})
+	}))
 }
 
 func encryptPipe(ctx context.Context, k *client.Keyset, out io.Writer, in io.Reader, armored bool, aad []byte) error {

@@ -77,7 +77,7 @@ func (f *decryptFlags) run(c *cobra.Command, g *global, args []string) error {
 	defer cl.Close()
 	defer showProgress(c, in, f.output)()
 	var author [32]byte
-	err = out.WriteSecret(func(w io.Writer) error {
+	err = out.WriteSecret(output.Pipelined(func(w io.Writer) error {
 		if f.output == "" && cli.IsTerminal(w) {
 			w = textOnly{w}
 		}
@@ -88,7 +88,7 @@ func (f *decryptFlags) run(c *cobra.Command, g *global, args []string) error {
 		_, err = io.CopyBuffer(onlyWriter{w}, onlyReader{r}, make([]byte, 64<<10))
 		author = r.Author()
 		return errors.Join(err, r.Close())
-	})
+	}))
 	if err != nil {
 		return f.aad.explain(err, aad)
 	}

@@ -78,6 +78,17 @@ func (t *Target) CreateSecret(write func(io.Writer) error) error {
 	return t.write(atomicfile.Options{Secret: true, Exclusive: true}, write)
 }
 
+// Pipelined adapts write, which produces a long stream, so that an Atomic target is written on
+// another core. Its writer can still seek. Other targets get their data without delay.
+func Pipelined(write func(io.Writer) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		if f, ok := w.(*atomicfile.File); ok {
+			return f.WriteBehind(func(b *atomicfile.Behind) error { return write(b) })
+		}
+		return write(w)
+	}
+}
+
 func (t *Target) write(opts atomicfile.Options, write func(io.Writer) error) error {
 	switch {
 	case t.isStdout():
