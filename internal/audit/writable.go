@@ -28,6 +28,9 @@ func (l *Log) prepare() error {
 // replaced or truncated: writes to it would still succeed, and be lost. The check is one
 // stat per request. The caller holds mu.
 func (l *Log) leaveDisplacedFile() error {
+	if surelyInPlace(l.file.Name(), l.info, l.size) {
+		return nil
+	}
 	var what string
 	switch info, err := os.Stat(l.file.Name()); {
 	case errors.Is(err, os.ErrNotExist):

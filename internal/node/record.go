@@ -145,7 +145,9 @@ func (a *auditor) asked(server *protocol.Server, s protocol.Summary) (places []i
 		return nil
 	}
 	members := server.Members(s.Keyset)
-	for _, index := range s.Quorum.Nodes() {
+	places = make([]int, 0, s.Quorum.Size())
+	for rest := s.Quorum; rest != 0; rest &= rest - 1 {
+		index := rest.First()
 		if index > len(members) {
 			continue
 		}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package audit
+
+import "os"
+
+func surelyInPlace(string, os.FileInfo, int64) bool { return false }
