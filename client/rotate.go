@@ -255,7 +255,7 @@ func (r *rotation) sweep(ctx context.Context) error {
 }
 
 // groups divides the objects into requests. Those of one request have the same epoch and
-// mode, and different identities.
+// mode. Their identities differ, except that copies of a sealed tae1 object can share a request.
 func (r *rotation) groups(list []*entry) (groups [][]*moving) {
 	type key struct {
 		epoch uint16
@@ -263,13 +263,16 @@ func (r *rotation) groups(list []*entry) (groups [][]*moving) {
 		copy  int // how many objects of the same identity came before it
 	}
 	at := map[key]int{}
-	seen := make(map[protocol.Identity]int, len(list))
+	seen := map[protocol.Identity]int{}
 	for m := range pendingOf(list) {
-		id := m.header.ID()
-		k := key{m.header.Epoch, m.header.Mode, seen[id]}
-		seen[id]++
+		k, limit := key{epoch: m.header.Epoch, mode: m.header.Mode}, r.size
+		if r.to.Suite != protocol.SuiteTAE1 || k.mode != protocol.ModeSealed {
+			id := m.header.ID()
+			k.copy, limit = seen[id], r.k.rotateChunk(r.to, k.mode, r.o.NoVerify)
+			seen[id]++
+		}
 		i, ok := at[k]
-		if !ok || len(groups[i]) == r.k.rotateChunk(r.to, m.header.Mode, r.o.NoVerify) {
+		if !ok || len(groups[i]) == limit {
 			i = len(groups)
 			at[k], groups = i, append(groups, nil)
 		}
