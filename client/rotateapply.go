@@ -37,8 +37,8 @@ func ApplyToken(ctx context.Context, store Store, name string, token []byte) (ch
 	if err := cmp.Or(m.result.Err, m.checkExtent(false)); err != nil {
 		return false, err
 	}
-	if _, changed, err := nextHeader(t, new(protocol.Header), m.header); err != nil || !changed {
-		return false, err
+	if _, changed, err := t.Apply(m.header); err != nil || !changed {
+		return false, tokenError(err)
 	}
 	m.token, m.result.To = t, int(t.To)
 	err = e.replace(ctx, store, applyToken)
@@ -174,7 +174,6 @@ func (r *rotation) unchecked() error {
 // tokenScratch is the memory that applyToken needs.
 type tokenScratch struct {
 	old  headerRoom
-	next protocol.Header
 	body unbroken
 }
 
@@ -188,9 +187,9 @@ func applyToken(ctx context.Context, m *moving, dst io.Writer, src io.Reader) er
 	if err != nil {
 		return err
 	}
-	next, changed, err := nextHeader(m.token, &scratch.next, h)
+	next, changed, err := m.token.Apply(h)
 	if err != nil || !changed {
-		return cmp.Or(err, ErrChanged)
+		return cmp.Or(tokenError(err), ErrChanged)
 	}
 	chunk := bodyBuffers.Get().(*[protocol.ChunkSize]byte)
 	defer bodyBuffers.Put(chunk)
@@ -198,12 +197,12 @@ func applyToken(ctx context.Context, m *moving, dst io.Writer, src io.Reader) er
 	return writeMoved(ctx, dst, next, src, m.token.Body(&scratch.body), chunk[:])
 }
 
-func nextHeader(t *protocol.Token, into, h *protocol.Header) (next *protocol.Header, changed bool, err error) {
-	next, changed, err = t.ApplyInto(into, h)
+// tokenError translates an error of Token.Apply into those of this package.
+func tokenError(err error) error {
 	if errors.Is(err, protocol.ErrTokenObject) {
-		err = fmt.Errorf("%w: %w", ErrChanged, err)
+		return fmt.Errorf("%w: %w", ErrChanged, err)
 	}
-	return next, changed, err
+	return err
 }
 
 // writeMoved writes an object's header and body, in one piece if both fit into buf, as

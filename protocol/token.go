@@ -158,10 +158,10 @@ func ParseToken(b []byte) (*Token, error) {
 //   - h has the token's new epoch and identity already: Apply returns h. To add the
 //     difference once more would undo the move.
 //   - Every other header is refused with ErrTokenObject.
-func (t *Token) Apply(h *Header) (*Header, bool, error) { return t.ApplyInto(new(Header), h) }
+func (t *Token) Apply(h *Header) (*Header, bool, error) { return t.apply(new(Header), h) }
 
-// ApplyInto is Apply with the caller's memory for the new header. next must not be h.
-func (t *Token) ApplyInto(next, h *Header) (*Header, bool, error) {
+// apply is separate so that Apply is inlined, and the new header can stay on the caller's stack.
+func (t *Token) apply(next, h *Header) (*Header, bool, error) {
 	if h.Keyset == t.Keyset && h.Suite == t.Suite && h.Mode == t.Mode && h.Epoch == t.To && h.ID() == t.ID {
 		return h, false, nil
 	}
