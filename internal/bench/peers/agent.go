@@ -13,8 +13,12 @@ import (
 
 var agentResult = regexp.MustCompile(`(?m)^BenchmarkAgentAgainstVault/(\w+)/callers=(\d+)/batch=(\d+)\S*\s+1\s(.*)$`)
 
-// agent runs the benchmark against Vault, which fails if any request is refused.
-func (c *comparison) agent(ctx context.Context) error {
+// agent runs the benchmark against Vault, which fails if any request is refused. The
+// released agent refuses most, so it is not measured.
+func (c *comparison) agent(ctx context.Context, v version) error {
+	if v == before {
+		return nil
+	}
 	var out strings.Builder
 	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench=AgentAgainstVault", "-benchtime=1x", "./internal/e2e"); err != nil {
 		return fmt.Errorf("%w%s", err, &out)
@@ -33,9 +37,11 @@ func (c *comparison) agent(ctx context.Context) error {
 		}
 		name := "agent " + op + ", " + load
 		if share, overloaded := metrics["of-best"]; overloaded {
-			c.add(now, fmt.Sprintf("%s (peak %.0f MiB) ÷ best rate", name, metrics["peak-MiB"]), share, goal{min: 0.8})
+			c.add(now, name+", peak memory in MiB", metrics["peak-MiB"], goal{})
+			c.add(now, name+" ÷ best rate", share, goal{min: 0.8})
 		} else {
-			c.add(now, fmt.Sprintf("%s (%.0f/s) ÷ Vault", name, metrics["items/s"]), metrics["x-vault"], target)
+			c.add(now, name+", 1000/s", metrics["items/s"]/1000, goal{})
+			c.add(now, name+" ÷ Vault", metrics["x-vault"], target)
 		}
 	}
 	return nil

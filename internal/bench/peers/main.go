@@ -19,7 +19,7 @@ import (
 	"syscall"
 )
 
-var rounds = flag.Int("rounds", 3, "how often the versions are measured in turn")
+var rounds = flag.Int("rounds", 7, "how often the versions are measured in turn")
 
 // A comparison is one run. Its sections add values to the table.
 type comparison struct {
@@ -41,7 +41,7 @@ func compare(names []string) (err error) {
 	defer stop()
 	c := new(comparison)
 	sections := map[string]func(context.Context) error{
-		"agent": c.agent, "streams": c.streams, "batch": c.inTurn(*rounds, c.batch), "tae1": c.inTurn(*rounds, c.tae1),
+		"agent": c.inTurn(*rounds, c.agent), "streams": c.streams, "batch": c.inTurn(*rounds, c.batch), "tae1": c.inTurn(*rounds, c.tae1),
 		"bytes": c.inTurn(1, c.bytes), "tae3": c.inTurn(*rounds, c.tae3), "rotation": c.inTurn(*rounds, c.rotation),
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return sections[name] == nil }); i >= 0 {
@@ -65,12 +65,13 @@ func compare(names []string) (err error) {
 	return err
 }
 
-// inTurn alternates between the versions, so that a drift of the machine affects both.
+// inTurn alternates between the versions, so that a drift of the machine affects both. They
+// take turns in going first.
 func (c *comparison) inTurn(times int, measure func(context.Context, version) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		for range times {
+		for round := range times {
 			for v := range versions {
-				if err := measure(ctx, v); err != nil {
+				if err := measure(ctx, (v+version(round))%versions); err != nil {
 					return err
 				}
 			}

@@ -20,7 +20,7 @@ type results []bench.Row
 func (c *comparison) bench(ctx context.Context, v version, only string, args ...string) (results, error) {
 	var out bytes.Buffer
 	command := append([]string{c.path(v, "tae-client"), "bench"}, args...)
-	if _, err := run(ctx, &out, append(command, "--json", "--reps=3", "--duration=100ms", "--only", only)...); err != nil {
+	if _, err := run(ctx, &out, append(command, "--json", "--reps=7", "--duration=100ms", "--only", only)...); err != nil {
 		return nil, err
 	}
 	var report bench.Report

@@ -49,12 +49,14 @@ func (c *comparison) streams(ctx context.Context) error {
 	if err := resetPeakMemory(); err != nil {
 		return err
 	}
-	for range *rounds {
-		if err := c.streamRound(ctx, tools, medium{"tmpfs", memory, false}); err != nil {
-			return err
+	for _, to := range []medium{{"tmpfs", memory, false}, {"disk", c.dir, true}} {
+		for range *rounds {
+			if err := c.streamRound(ctx, tools, to); err != nil {
+				return err
+			}
 		}
 	}
-	return c.streamRound(ctx, tools, medium{"disk", c.dir, true})
+	return nil
 }
 
 // resetPeakMemory lowers this process's recorded peak, which its children inherit as theirs.
