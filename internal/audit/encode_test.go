@@ -2,7 +2,9 @@ package audit
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"math/rand"
 	"reflect"
 	"testing"
@@ -54,5 +56,16 @@ func TestAppendAllocations(t *testing.T) {
 	const most = 4 // the time, the hash, and two to check the file
 	if got > most {
 		t.Errorf("%v allocations per line, want at most %d", got, most)
+	}
+}
+
+func TestHexDigitsOfEveryByte(t *testing.T) {
+	for shift := 0; shift < 32; shift += 8 {
+		for b := range uint32(256) {
+			v := 0x9af09af0 ^ b<<shift
+			if got := binary.BigEndian.AppendUint64(nil, hexDigits(v)); string(got) != fmt.Sprintf("%08x", v) {
+				t.Fatalf("%08x is written as %q", v, got)
+			}
+		}
 	}
 }

@@ -113,7 +113,7 @@ func TestGuardAllocations(t *testing.T) {
 		{protocol.SuiteTAE1, 1, 50, 45, 45},
 		{protocol.SuiteTAE1, 128, 10, 0.34, 0.34},
 		{protocol.SuiteTAE1, 512, 5, 0.11, 0.11},
-		{protocol.SuiteTAE3, 128, 1, 60, 45},
+		{protocol.SuiteTAE3, 128, 1, 52, 36},
 	} {
 		t.Run(fmt.Sprintf("%v/%d", c.suite, c.batch), func(t *testing.T) {
 			n := newNetwork(t, c.suite, dprf.Params{N: 3, T: 2})
