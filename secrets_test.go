@@ -24,6 +24,9 @@ var variableTime = map[string]bool{"bytes.Equal": true, "bytes.Compare": true, "
 // somebody with the keys can know. They must compare with crypto/subtle, and not with ==.
 var constantTime = []string{"dprf.Share.VerifyEach", "protocol.encryptRequest.checkOpening", "protocol.Header.fits", "secret.Bytes.Equal", "protocol.Header.planted"}
 
+// branchFree are functions that accumulate differences of such bytes. They may compare indices only.
+var branchFree = []string{"dprf.Share.tagDifferences", "protocol.Header.planted"}
+
 const planted = `package protocol
 
 import "bytes"
@@ -53,8 +56,8 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 		}
 		t.Error(f)
 	}
-	if control != 3 {
-		t.Errorf("%d of 3 planted comparisons found", control)
+	if control != 4 {
+		t.Errorf("%d of 4 planted faults found", control)
 	}
 }
 
@@ -81,6 +84,9 @@ func variableTimeComparisons(t *testing.T, overlay map[string][]byte) (found []s
 					if seen[name] = true; slices.Contains(constantTime, name) && !callsConstantTime(p.TypesInfo, n) {
 						report(n.Pos(), name+" without a constant-time comparison")
 					}
+					if slices.Contains(branchFree, name) && comparesData(p.TypesInfo, n) {
+						report(n.Pos(), name+" compares data")
+					}
 				case *ast.BinaryExpr:
 					if (n.Op == token.EQL || n.Op == token.NEQ) && (holdsSecret(p.TypesInfo, n.X) || holdsSecret(p.TypesInfo, n.Y)) {
 						report(n.Pos(), n.Op.String())
@@ -99,7 +105,7 @@ func variableTimeComparisons(t *testing.T, overlay map[string][]byte) (found []s
 			})
 		}
 	}
-	for _, name := range constantTime {
+	for _, name := range slices.Concat(constantTime, branchFree) {
 		if !seen[name] {
 			found = append(found, name+" is listed here, and gone")
 		}
@@ -113,6 +119,19 @@ func methodName(pkg string, f *ast.FuncDecl) string {
 		return pkg + "." + f.Name.Name
 	}
 	return pkg + "." + strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*") + "." + f.Name.Name
+}
+
+func comparesData(info *types.Info, f *ast.FuncDecl) (compares bool) {
+	ast.Inspect(f, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.BinaryExpr:
+			compares = compares || n.Op.Precedence() == token.EQL.Precedence() && info.TypeOf(n.X) != types.Typ[types.Int]
+		case *ast.CallExpr:
+			compares = compares || variableTime[calledFunction(info, n)]
+		}
+		return true
+	})
+	return compares
 }
 
 func callsConstantTime(info *types.Info, f *ast.FuncDecl) (calls bool) {

@@ -40,7 +40,7 @@ func (s *Share) AddTags(sc *Scratch, dst []byte, stride int, mode uint8, ids [][
 
 // VerifyEach sets valid[i] to the result of VerifyTags for ids[i] and the tags at
 // tags[i*stride:]. With heldOnly these are only the tags of the keys that the node holds, in
-// the order of Layout.HeldBy. It panics if valid or tags is too short.
+// the order of Layout.HeldBy. It takes constant time, and panics if valid or tags is too short.
 func (s *Share) VerifyEach(sc *Scratch, valid []bool, mode uint8, ids [][IDSize]byte, tags []byte, stride int, heldOnly bool) {
 	for from := 0; from < len(ids); from += idsTogether {
 		part := ids[from:min(from+idsTogether, len(ids))]
@@ -52,7 +52,7 @@ func (s *Share) VerifyEach(sc *Scratch, valid []bool, mode uint8, ids [][IDSize]
 }
 
 // tagDifferences returns, for each identity, the OR of the differences between the given and
-// the correct tags.
+// the correct tags. It must not branch on them; see VerifyTags.
 func (s *Share) tagDifferences(sc *Scratch, mode uint8, ids [][IDSize]byte, tags []byte, stride int, heldOnly bool) (differences [idsTogether]uint64) {
 	held, le := s.layout.HeldBy(s.node), binary.LittleEndian
 	for from := 0; from < len(held); from += tagsTogether {
