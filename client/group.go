@@ -15,8 +15,8 @@ import (
 // Calls of Encrypt or Decrypt that are made at the same time share requests, as a
 // database commits transactions in groups. The first calls are sent at once. Calls that
 // come while maxFlights requests or a larger group are under way wait, and are sent together
-// when one of these is answered. No call waits for a timer. So a single caller is as fast as
-// without grouping, and many callers get the throughput of a batch.
+// when one of these is answered or overdue. No call waits for others to come. So a single
+// caller is as fast as without grouping, and many callers get the throughput of a batch.
 const (
 	// maxFlights is the number of requests under way from which on calls wait. A higher
 	// limit makes the groups smaller and the throughput lower.
@@ -25,6 +25,9 @@ const (
 	// beyond them is sent alone.
 	maxWaiting      = 4096
 	maxWaitingBytes = 32 << 20
+	// A call with less time than shortDeadline does not wait for a larger group: if that
+	// stalls, it holds others up for 2*minHedge.
+	shortDeadline = 10 * minHedge
 	// maxRecycled is the size in bytes of the largest call whose memory is reused.
 	maxRecycled = 4 << 10
 	// detailGrace is how long a call whose deadline has passed still waits for the error
@@ -56,6 +59,7 @@ type grouper struct {
 	flights int
 	carried int  // calls in these flights
 	near    bool // the nodes respond within milliseconds
+	urgent  bool // a waiting call has less than shortDeadline left
 	waiting []*single
 	bytes   int
 	timeout sharedTimeout // of the latest call without a deadline
@@ -148,12 +152,14 @@ func (g *grouper) admit(s *single) bool {
 		return true
 	}
 	if s != nil {
+		left := g.c.opts.timeout
 		if deadline, ok := s.ctx.Deadline(); ok {
-			s.timeout.deadline = deadline
+			s.timeout.deadline, left = deadline, time.Until(deadline)
 		} else {
 			g.timeout = g.timeout.renewed(g.c.opts.timeout)
 			s.timeout = g.timeout
 		}
+		g.urgent = g.urgent || left < shortDeadline
 		g.waiting = append(g.waiting, s)
 		g.bytes += s.size()
 		if free {
@@ -166,7 +172,9 @@ func (g *grouper) admit(s *single) bool {
 // worthSending reports whether so many calls get a request beside those under way. Otherwise
 // the first caller to return from a large group would take a whole request for itself. With
 // distant nodes the wait would cost more than the request. The caller holds mu.
-func (g *grouper) worthSending(calls int) bool { return !g.near || calls >= min(g.carried, chunkItems) }
+func (g *grouper) worthSending(calls int) bool {
+	return !g.near || g.urgent || calls >= min(g.carried, chunkItems)
+}
 
 // wait waits for the result of a queued call.
 func (g *grouper) wait(s *single) Result {
@@ -319,6 +327,7 @@ func (g *grouper) fetch() (list []*single) {
 		}
 	}
 	g.waiting = slices.Delete(g.waiting, 0, n)
+	g.urgent = g.urgent && len(g.waiting) > 0
 	return list
 }
 

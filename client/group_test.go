@@ -12,13 +12,14 @@ import (
 // then the other, and then more calls arrive while the group of four is under way.
 func TestGroupSizes(t *testing.T) {
 	for name, test := range map[string]struct {
-		roundTrip time.Duration
-		late      int
-		sent, all []int // sizes of the requests before and after the rest is answered
+		roundTrip, deadline time.Duration
+		late                int
+		sent, all           []int // sizes of the requests before and after the rest is answered
 	}{
-		"a few calls wait for a larger group": {time.Millisecond, 3, []int{1, 1, 4}, []int{1, 1, 4, 3}},
-		"as many calls do not":                {time.Millisecond, 5, []int{1, 1, 4, 4}, []int{1, 1, 4, 4, 1}},
-		"no call waits for distant nodes":     {50 * time.Millisecond, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
+		"a few calls wait for a larger group": {time.Millisecond, time.Second, 3, []int{1, 1, 4}, []int{1, 1, 4, 3}},
+		"as many calls do not":                {time.Millisecond, time.Second, 5, []int{1, 1, 4, 4}, []int{1, 1, 4, 4, 1}},
+		"nor does one with a short deadline":  {time.Millisecond, 15 * time.Millisecond, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
+		"no call waits for distant nodes":     {50 * time.Millisecond, time.Second, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -35,9 +36,11 @@ func TestGroupSizes(t *testing.T) {
 					return make([]Result, len(items)), nil
 				}
 				g.quick = g.run
+				ctx, cancel := context.WithTimeout(t.Context(), test.deadline)
+				defer cancel()
 				call := func(count int) {
 					for range count {
-						go k.one(t.Context(), false, Item{})
+						go k.one(ctx, false, Item{})
 						synctest.Wait()
 					}
 				}
