@@ -47,6 +47,9 @@ func (f *File) WriteBehind(write func(*Behind) error) error {
 
 // Write implements io.Writer.
 func (b *Behind) Write(p []byte) (n int, err error) {
+	for len(b.written) > 0 { // so that a slow producer learns of an error soon
+		b.collect()
+	}
 	for n < len(p) && b.err == nil {
 		if b.filling == nil {
 			b.filling = b.emptyBlock()

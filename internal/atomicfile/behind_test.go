@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 )
 
 var behindSizes = []int{10, behindBlock - 1, behindBlock, behindBlock + 1, 3*behindBlocks*behindBlock + 7}
@@ -61,4 +62,22 @@ func TestWriteBehindReportsLateErrors(t *testing.T) {
 			t.Errorf("%d bytes: %d accepted, error %v", size, accepted, err)
 		}
 	}
+}
+
+func TestWriteBehindStopsASlowProducer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, err := Create(filepath.Join(t.TempDir(), "file"), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Abort()
+		_ = f.WriteBehind(func(b *Behind) error {
+			_, _ = b.Write(make([]byte, behindBlock))
+			synctest.Wait()
+			if n, err := b.Write([]byte{0}); n != 0 || !errors.Is(err, os.ErrClosed) {
+				t.Errorf("after a failed block: wrote %d, %v", n, err)
+			}
+			return nil
+		})
+	})
 }
