@@ -11,7 +11,7 @@ const (
 )
 
 // A streamHash hashes a long body in the background, because SHA-256 takes as long as
-// reading, encrypting and writing together. Each goroutine ends with its block, so an
+// reading and encrypting together. Each goroutine ends with its block, so an
 // abandoned stream needs no cleanup. Not safe for concurrent use.
 type streamHash struct {
 	hash    labelhash.Hash
