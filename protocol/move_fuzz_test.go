@@ -108,7 +108,9 @@ func FuzzRotateRequest(f *testing.F) {
 					continue
 				case target.mode.Ring():
 					o, err := readOpening(r.b[(i+1)*r.size-32-openingSize:], target.epoch)
-					if err != nil || o != r.opening(i) || next == id {
+					w.accepted[0] = true
+					w.checkOpening(&target, 0, r.opening(i))
+					if err != nil || o != r.opening(i) || w.accepted[0] != (id == o.identity(target.keyset, target.suite)) || next == id {
 						t.Error("another identity")
 					}
 					out = append(o.Append(append(append(out, id[:]...), proof...)), last...)

@@ -126,8 +126,7 @@ func (r *rotateItems) check(share *dprf.Share, w *work, from, n int) {
 	t := r.target
 	share.VerifyEach(&w.sc, w.accepted[:], uint8(t.mode), w.ids[:n], r.fromProof(from), r.size, false)
 	for k := 0; k < n && t.mode.Ring(); k++ {
-		opening := r.opening(from + k)
-		w.accepted[k] = opening.opens(t.keyset, t.suite, (*Identity)(&w.ids[k])) && w.accepted[k]
+		w.checkOpening(t, k, r.opening(from+k))
 	}
 }
 

@@ -359,8 +359,7 @@ func (d *decryptItems) check(share *dprf.Share, w *work, from, n int) {
 	}
 	share.VerifyEach(&w.sc, w.accepted[:], uint8(t.mode), w.ids[:n], items[dprf.IDSize:], d.size, t.heldTags)
 	for k := 0; k < n && d.withOpening(); k++ {
-		opening := d.opening(from + k)
-		w.accepted[k] = opening.opens(t.keyset, t.suite, (*Identity)(&w.ids[k])) && w.accepted[k]
+		w.checkOpening(t, k, d.opening(from+k))
 	}
 }
 

@@ -77,6 +77,11 @@ func (w *work) fill(items []byte, count int, t *target, keys []int, load func(fr
 	w.sc.Flush()
 }
 
+// checkOpening rejects item k of the chunk unless the opening belongs to its identity.
+func (w *work) checkOpening(t *target, k int, opening Opening) {
+	w.accepted[k] = opening.opens(t.keyset, t.suite, (*Identity)(&w.ids[k])) && w.accepted[k]
+}
+
 // setCodes gives the chunk's items that are not accepted the code for an invalid proof. An
 // item that has a code other than CodeOK keeps it and is not accepted.
 func (w *work) setCodes(codes []byte) {
