@@ -195,8 +195,7 @@ func (sc *Scratch) addMask(k *aesrows.Key, f *firsts, dst *[MaskSize]byte, id *[
 // after Flush. It takes four calls of AES, and constant time on processors with AES
 // instructions. It panics if the node does not hold the key.
 func (s *Share) AddMask(sc *Scratch, dst *[MaskSize]byte, id *[IDSize]byte, key int) {
-	k := &s.keys[s.slot[key]]
-	sc.addMask(k.mask, &k.dec, dst, id)
+	s.AddMasks(sc, dst[:], MaskSize, [][IDSize]byte{*id}, key)
 }
 
 // AddSlot is AddMask for the mask of a slot, from 1 to Slots().
@@ -224,8 +223,7 @@ func (s *Share) RingSeed(sc *Scratch, dst *[MaskSize]byte, id *[IDSize]byte, key
 // AddTag XORs the tag of id in the given mode under one key into dst; dst is complete
 // only after Flush. It takes two calls of AES.
 func (s *Share) AddTag(sc *Scratch, dst *[TagSize]byte, mode uint8, id *[IDSize]byte, key int) {
-	k := &s.keys[s.slot[key]]
-	sc.add(dst, k.tag, &k.tags[mode], id)
+	s.AddTags(sc, dst[:], TagSize, mode, [][IDSize]byte{*id}, key)
 }
 
 // VerifyTags verifies the tags under all keys that the node holds. tags are all Keys()
