@@ -135,9 +135,13 @@ func comparesData(info *types.Info, f *ast.FuncDecl) (compares bool) {
 }
 
 func callsConstantTime(info *types.Info, f *ast.FuncDecl) (calls bool) {
+	want := "subtle.ConstantTimeCompare"
+	if f.Name.Name == "VerifyEach" { // it gets one word from tagDifferences; see branchFree
+		want = "subtle.ConstantTimeEq"
+	}
 	ast.Inspect(f, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
-		calls = calls || ok && slices.Contains([]string{"subtle.ConstantTimeCompare", "subtle.ConstantTimeEq"}, calledFunction(info, call))
+		calls = calls || ok && calledFunction(info, call) == want
 		return true
 	})
 	return calls
