@@ -52,7 +52,7 @@ completions: build
 
 # Statistics of the time that secrets take; wants a quiet machine.
 timing:
-	go run ./internal/timing
+	go run ./internal/testing/timing
 
 # Static programs for people, with the version that git knows. The same commit gives the same
 # bytes wherever it is built with the same Go. A node runs on Linux and macOS, a client on Windows too.

@@ -16,7 +16,7 @@ import (
 	"testing/iotest"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 

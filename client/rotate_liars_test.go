@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )

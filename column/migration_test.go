@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 func testInvalidMigrations(x *fixture) {

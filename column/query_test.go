@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltest"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A domain draws values in the form in which Select returns them.

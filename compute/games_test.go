@@ -18,7 +18,7 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/he"
 	"github.com/tae/tae/internal/he/wire"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )

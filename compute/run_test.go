@@ -19,7 +19,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
 	"github.com/tae/tae/internal/node/jobs"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 

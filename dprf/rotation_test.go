@@ -7,7 +7,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func randomDDHShare(t testing.TB, node int) *DDHShare {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // mutant is a build with a deliberate fault: in one file, the passage old is replaced by

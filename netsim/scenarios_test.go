@@ -17,7 +17,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"

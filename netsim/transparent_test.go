@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // transparent are the modules that replace the real groups in a build of the simulator.

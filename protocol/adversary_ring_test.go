@@ -9,7 +9,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // askRing asks all nodes in detail for a rotation in a ring mode. It returns the sums, or

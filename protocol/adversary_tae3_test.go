@@ -11,7 +11,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // Games against TAE3. As for TAE1, each has a control: one rule is removed and the same

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The span check of rotations. Epochs are 1, stolen with all its keys, 2 and 3, each

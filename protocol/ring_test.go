@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 var ringModes = []Mode{ModeRecrypt, ModeLattice}

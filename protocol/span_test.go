@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The span check is a model of everything that nodes answer: every value of a PRF

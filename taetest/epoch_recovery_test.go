@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A node is restored from a backup that was made before an epoch, or while it was made,

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 )

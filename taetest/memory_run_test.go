@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 )

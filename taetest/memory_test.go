@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A crashGame interrupts an operation at every write, and requires that repeating it succeeds.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/s3test"
+	"github.com/tae/tae/internal/testing/s3test"
 )
 
 // commitSizes has a size for each method that commits an upload.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/s3test"
+	"github.com/tae/tae/internal/testing/s3test"
 )
 
 // sendHalf sends the first half of a response.

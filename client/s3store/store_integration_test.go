@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
-	"github.com/tae/tae/internal/s3test"
+	"github.com/tae/tae/internal/testing/s3test"
 )
 
 func TestIntegrationSeaweed(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/s3test"
+	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/taetest"
 )
 

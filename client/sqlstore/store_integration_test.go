@@ -11,7 +11,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 func TestIntegrationPostgres(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )

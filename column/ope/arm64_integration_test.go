@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestIntegrationVectorsOnARM64(t *testing.T) {

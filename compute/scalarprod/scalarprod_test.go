@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func seeded(seed byte) source { return keyStream([32]byte{seed}) }

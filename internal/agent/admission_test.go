@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"
 )
 

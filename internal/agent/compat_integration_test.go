@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/testtier"
-	"github.com/tae/tae/internal/vaulttest"
+	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/vaulttest"
 	"github.com/tae/tae/taetest"
 )
 

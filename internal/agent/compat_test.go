@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/vaulttest"
+	"github.com/tae/tae/internal/testing/vaulttest"
 	"github.com/tae/tae/taetest"
 )
 

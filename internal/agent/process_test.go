@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/taetest"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/he"
 	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func decimal(v int64, decimals int) *big.Rat {

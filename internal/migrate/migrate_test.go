@@ -21,7 +21,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/taetest"
 )
@@ -31,7 +31,7 @@ func mockSeal(plaintext, context string) string {
 	return "vault:v1:" + base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%28s%s", context, plaintext))
 }
 
-// A fixture is a cluster and a mock Vault. The tests in internal/e2e use a real one.
+// A fixture is a cluster and a mock Vault. The tests in internal/testing/e2e use a real one.
 type fixture struct {
 	*testing.T
 	cluster   *taetest.Cluster

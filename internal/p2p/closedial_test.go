@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A host that is closed while it dials, as a client that ends at once, does not bring the

@@ -17,7 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 var memFor = flag.Duration("mem-for", 0, "how long TestMemory runs; default 500ms, in the long tier 2s")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/sqlopen"
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 func TestIntegrationQueue(t *testing.T) {

@@ -5,7 +5,7 @@ package sqltable_test
 import (
 	"testing"
 
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 func TestIntegrationPostgres(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/sqltable"
-	"github.com/tae/tae/internal/sqltest"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 // A keyCase is a column type with SQL literals in ascending order.

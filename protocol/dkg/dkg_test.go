@@ -13,7 +13,7 @@ import (
 	"go.dedis.ch/kyber/v3/share"
 
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func random32() (b [32]byte) {

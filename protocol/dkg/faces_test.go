@@ -8,7 +8,7 @@ import (
 
 	"go.dedis.ch/kyber/v3"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // Who shows two things may go unnamed here (its two signatures name it), but nobody

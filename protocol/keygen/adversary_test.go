@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )

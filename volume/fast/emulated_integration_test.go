@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The older x86 processors show that no kernel uses an instruction beyond its feature check.

@@ -3,7 +3,7 @@ package dotbench
 import (
 	"testing"
 
-	"github.com/tae/tae/internal/testtier"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestRunChecksProductsInBoundedMemory(t *testing.T) {

@@ -20,7 +20,7 @@ func (c *comparison) agent(ctx context.Context, v version) error {
 		return nil
 	}
 	var out strings.Builder
-	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench=AgentAgainstVault", "-benchtime=1x", "./internal/e2e"); err != nil {
+	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench=AgentAgainstVault", "-benchtime=1x", "./internal/testing/e2e"); err != nil {
 		return fmt.Errorf("%w%s", err, &out)
 	}
 	matches := agentResult.FindAllStringSubmatch(out.String(), -1)

@@ -1,0 +1,137 @@
+package compat
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// bin holds the programs of this tree.
+var bin string
+
+func TestMain(m *testing.M) {
+	var err error
+	if bin, err = os.MkdirTemp("", "tae-compat-"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(bin)
+	build := exec.Command("go", "build", "-ldflags=-s", "-o", bin, "../../../cmd/tae-node", "../../../cmd/tae-client")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		panic(fmt.Sprintf("build: %v\n%s", err, out))
+	}
+	m.Run()
+}
+
+var (
+	nodes   = []string{"n1", "n2", "n3"}
+	keysets = []string{"default", "ring", "verified"}
+)
+
+// fixture is a private copy of what the release stored. Names are relative to dir.
+type fixture struct {
+	*testing.T
+	dir string
+}
+
+func unpack(t *testing.T) fixture {
+	f := fixture{t, t.TempDir()}
+	archive, err := zip.OpenReader("testdata/333640b.zip")
+	f.check(err)
+	defer archive.Close()
+	f.check(os.CopyFS(f.dir, archive))
+	for _, entry := range archive.File {
+		f.check(os.Chmod(f.path(entry.Name), entry.Mode().Perm()))
+	}
+
+	// The frozen ports may belong to another program by now.
+	ports, release, err := devcluster.FreePorts(len(nodes))
+	f.check(err)
+	t.Cleanup(release)
+	cluster, err := config.LoadCluster(f.path("cluster/cluster.yaml"))
+	f.check(err)
+	for i, port := range ports {
+		cluster.Members[i].Addrs = []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", port)}
+	}
+	f.check(cluster.Save(f.path("cluster/cluster.yaml")))
+	return f
+}
+
+func (f fixture) check(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f fixture) path(name string) string { return filepath.Join(f.dir, name) }
+
+func (f fixture) read(name string) []byte {
+	f.Helper()
+	b, err := os.ReadFile(f.path(name))
+	f.check(err)
+	return b
+}
+
+func (f fixture) glob(pattern string, want int) []string {
+	f.Helper()
+	names, err := fs.Glob(os.DirFS(f.dir), pattern)
+	if err != nil || len(names) != want {
+		f.Fatalf("%s matches %d files, want %d: %v", pattern, len(names), want, err)
+	}
+	return names
+}
+
+// run requires an exit code of a program and returns its standard output.
+func (f fixture) run(code int, program string, args ...string) []byte {
+	f.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(f.Context(), filepath.Join(bin, program), args...)
+	cmd.Dir, cmd.Stderr = f.dir, &stderr
+	cmd.Env = append(os.Environ(), "TAE_CONFIG=cluster/client.yaml")
+	out, err := cmd.Output()
+	if cmd.ProcessState.ExitCode() != code {
+		f.Fatalf("%s %q: %v, want exit code %d\n%.2000s%s", program, args, err, code, out, &stderr)
+	}
+	return out
+}
+
+// start runs the nodes and waits until each serves the active epoch of every keyset.
+func (f fixture) start() *devcluster.Cluster {
+	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+	defer cancel()
+	c, err := devcluster.Start(ctx, devcluster.Options{Dir: f.path("cluster"), Nodes: len(nodes), Threshold: 2, Program: filepath.Join(bin, "tae-node")})
+	f.check(err)
+	f.Cleanup(c.Stop)
+	for _, dir := range c.NodeDirs() {
+		for _, keyset := range keysets {
+			// Every directory is a copy, so no member can vouch for another. The command
+			// is refused once enough members serve; the status below decides.
+			out, _ := exec.CommandContext(ctx, filepath.Join(bin, "tae-node"), "keyset", "serve", keyset, "--dir", dir).CombinedOutput()
+			active := func(k node.KeysetInfo) bool { return k.Name == keyset && k.Epoch == 4 && k.Serving }
+			for ; ; time.Sleep(20 * time.Millisecond) {
+				status, err := admin.Status(ctx, dir)
+				if err != nil {
+					f.Fatalf("%s does not serve %s: %v\n%s", dir, keyset, err, out)
+				}
+				if slices.ContainsFunc(status.Keysets, active) {
+					break
+				}
+			}
+		}
+	}
+	return c
+}

@@ -1,0 +1,148 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// The commands of docs/install.md work as written, with a directory for each machine. Only
+// descriptors travel between the machines.
+func TestInstallGuide(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/install.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	install, rest, _ := strings.Cut(string(page), "\n## Check the installation\n")
+	check, application, _ := strings.Cut(rest, "\n## Add another application\n")
+	site := newInstallSite(t)
+
+	counts, out := site.play(install)
+	total := 0
+	for _, count := range counts {
+		total += count
+	}
+	if total > 15 || !strings.Contains(install, fmt.Sprintf("take %d commands", total)) {
+		t.Errorf("%d commands to the first decryption: %v", total, counts)
+	}
+	hashes := regexp.MustCompile(`cluster hash \w{64}`).FindAllString(out, -1)
+	if len(hashes) != 4 || len(slices.Compact(hashes)) != 1 || !strings.HasSuffix(out, "my secret\n") {
+		t.Fatalf("want four equal hashes and the plaintext:\n%s", out)
+	}
+	if counts, _ = site.play(check); len(counts) != 4 {
+		t.Errorf("checked machines: %v", counts)
+	}
+	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
+		t.Errorf("commands to add an application: %v", counts)
+	}
+	site.run("billing", "tae-client --config client.yaml doctor")
+	if out := site.run("billing", "tae-client --config client.yaml decrypt --aad demo ../app/secret.tae"); out != "my secret\n" {
+		t.Errorf("the new application decrypts %q", out)
+	}
+}
+
+type installSite struct {
+	*testing.T
+	ctx   context.Context
+	dir   string
+	ports map[string]int // by node
+}
+
+func newInstallSite(t *testing.T) *installSite {
+	ports, release, err := devcluster.FreePorts(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}}
+}
+
+// play runs the blocks of a text, and returns the number of commands for each machine.
+func (s *installSite) play(text string) (counts map[string]int, out string) {
+	counts = map[string]int{}
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
+		lines := strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")
+		machines, ok := strings.CutPrefix(lines[0], "# on ")
+		if !ok || strings.ContainsAny(block[1], ";&>") {
+			s.Fatalf("a block names no machines, joins commands or writes a file by hand:\n%s", block[1])
+		}
+		for machine := range strings.SplitSeq(machines, ", ") {
+			for _, line := range lines[1:] {
+				counts[machine]++
+				out += s.step(machine, line)
+			}
+		}
+	}
+	return counts, out
+}
+
+// step runs a line, and waits wherever a person would.
+func (s *installSite) step(machine, line string) string {
+	switch {
+	case strings.Contains(line, "tae-node run"), strings.Contains(line, "keyset create"):
+		cmd := s.command(machine, "exec "+line)
+		cmd.Stderr = s.Output()
+		if err := cmd.Start(); err != nil {
+			s.Fatal(err)
+		}
+		s.Cleanup(func() { _ = cmd.Wait() })
+		s.await(machine, func([]admin.KeysetInfo) bool { return true })
+		return ""
+	case strings.Contains(line, "keyset accept"):
+		s.await(machine, func(list []admin.KeysetInfo) bool { return len(list) > 0 })
+	case strings.Contains(line, " encrypt "):
+		for node := range s.ports {
+			s.await(node, func(list []admin.KeysetInfo) bool { return len(list) > 0 && list[0].Serving })
+		}
+	case strings.Contains(line, ".pub"):
+		s.run(machine, `for f in ../*/*.pub; do [ -e "${f##*/}" ] || cp "$f" .; done`)
+	}
+	return s.run(machine, line)
+}
+
+func (s *installSite) command(machine, line string) *exec.Cmd {
+	line = strings.NewReplacer("NAME.example.org:7700", fmt.Sprint("127.0.0.1:", s.ports[machine]), "NAME", machine,
+		"/var/lib/tae", "node", "/etc/tae", "etc").Replace(line)
+	if strings.Contains(line, "example.") || strings.Contains(line, " /") {
+		s.Fatalf("the command would leave its machine: %s", line)
+	}
+	cmd := exec.CommandContext(s.ctx, "sh", "-c", line)
+	cmd.Dir, cmd.Env = filepath.Join(s.dir, machine), []string{"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+	if err := os.MkdirAll(cmd.Dir, 0o700); err != nil {
+		s.Fatal(err)
+	}
+	return cmd
+}
+
+func (s *installSite) run(machine, line string) string {
+	cmd := s.command(machine, line)
+	cmd.Stderr = s.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		s.Fatalf("%s: %s: %v\n%s", machine, line, err, out)
+	}
+	return string(out)
+}
+
+func (s *installSite) await(node string, done func([]admin.KeysetInfo) bool) {
+	for ; s.ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		if status, err := admin.Status(s.ctx, filepath.Join(s.dir, node, "node")); err == nil && done(status.Keysets) {
+			return
+		}
+	}
+	s.Fatalf("timed out waiting for %s", node)
+}

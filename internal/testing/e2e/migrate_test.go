@@ -1,0 +1,109 @@
+//go:build unix && integration
+
+package e2e
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/vaulttest"
+)
+
+// What a real Vault encrypted opens through the agent after the migration.
+func TestIntegrationMigrateTransit(t *testing.T) {
+	cluster, err := startCluster(t.TempDir(), 3, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Stop()
+	m := transitMigration{vault: vaulttest.Start(t), config: cluster.ClientConfig()}
+	m.agent, _ = startLoopbackAgent(t, m.config)
+	t.Run("lines", m.lines)
+	t.Run("column", m.column)
+}
+
+type transitMigration struct {
+	vault, agent vaulttest.Server
+	config       string
+}
+
+func (m transitMigration) run(t *testing.T, code int, want string, args ...string) {
+	t.Helper()
+	cmd := exec.Command(filepath.Join(bin, "tae-client"), append([]string{"migrate", "transit", "--config", m.config}, args...)...)
+	cmd.Env = m.vault.Env(t)
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
+		t.Fatalf("%v, want exit code %d and %q:\n%.2000s", err, code, want, out)
+	}
+}
+
+func (m transitMigration) seal(t *testing.T, key, plaintext, fields string) string {
+	return m.vault.Post(t, "transit/encrypt/"+key, fmt.Sprintf(`{"plaintext":%q%s}`, base64.StdEncoding.EncodeToString([]byte(plaintext)), fields)).Ciphertext
+}
+
+func (m transitMigration) lines(t *testing.T) {
+	values := []struct{ plaintext, fields string }{{"", ""}, {"one", `,"context":"YQ=="`}, {"two", `,"associated_data":"Yg=="`}, {strings.Repeat("m", 200_000), ""}}
+	var in []byte
+	for _, v := range values {
+		line := fmt.Sprintf("{\"ciphertext\":%q%s}\n", m.seal(t, "default", v.plaintext, v.fields), v.fields)
+		if code, body := m.agent.Do(t, "POST", "transit/decrypt/default", line, nil); code != 400 || !strings.Contains(string(body), "docs/migration.md") {
+			t.Errorf("before the migration: %d %s", code, body)
+		}
+		in = append(in, line...)
+		m.vault.Post(t, "transit/keys/default/rotate", "")
+	}
+	file := filepath.Join(t.TempDir(), "rows.jsonl")
+	if err := os.WriteFile(file, in, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.run(t, exit.Config, "--vault-key-name", "--vault-key-name", "absent", file, "-o", file)
+	m.run(t, exit.Partial, "4 failed", "--vault-key-name", "derived", file, "-o", file)
+	m.run(t, exit.OK, "dry run", "--vault-key-name", "default", file, "-o", file, "--dry-run")
+	m.run(t, exit.OK, "4 migrated", "--vault-key-name", "default", file, "-o", file)
+	out, err := os.ReadFile(file)
+	if left, _ := os.ReadDir(filepath.Dir(file)); err != nil || len(left) != 1 {
+		t.Fatal(left, err)
+	}
+	for i, line := range strings.SplitN(string(out), "\n", len(values)) {
+		if got := m.agent.Post(t, "transit/decrypt/default", line).Plaintext; string(got) != values[i].plaintext {
+			t.Errorf("line %d: %.20q", i+1, got)
+		}
+	}
+}
+
+func (m transitMigration) column(t *testing.T) {
+	const rows = 300
+	url := sqltest.StartPostgres(t).URL
+	db := sqltest.Open(t, url)
+	sqltest.Exec(t, db, `CREATE TABLE orders (id int PRIMARY KEY, card varchar(400))`)
+	row := func(id int) (plaintext, context string) {
+		if plaintext = fmt.Sprint("card ", id); id == 7 {
+			plaintext = strings.Repeat("long", 25)
+		}
+		return plaintext, fmt.Sprintf(`,"context":%q`, base64.StdEncoding.EncodeToString(fmt.Append(nil, id)))
+	}
+	for id := range rows {
+		plaintext, context := row(id)
+		sqltest.Exec(t, db, `INSERT INTO orders VALUES ($1, $2)`, id, m.seal(t, "derived", plaintext, context))
+	}
+	args := []string{"--vault-key-name", "derived", "--db", url, "--table", "orders", "--column", "card"}
+	m.run(t, exit.Partial, "300 failed", args...)
+	args = append(args, "--context-column", "id")
+	m.run(t, exit.OK, "300 migrated", append(args, "--dry-run")...)
+	m.run(t, exit.Partial, `row 7: column "card" is too narrow`, args...)
+	sqltest.Exec(t, db, `ALTER TABLE orders ALTER card TYPE text`)
+	m.run(t, exit.OK, "1 migrated, 299 already migrated", args...)
+	for id := range rows {
+		want, context := row(id)
+		cell := sqltest.Value[string](t, db, `SELECT card FROM orders WHERE id = $1`, id)
+		if got := m.agent.Post(t, "transit/decrypt/default", fmt.Sprintf(`{"ciphertext":%q%s}`, cell, context)).Plaintext; string(got) != want {
+			t.Fatalf("row %d: %q", id, got)
+		}
+	}
+}

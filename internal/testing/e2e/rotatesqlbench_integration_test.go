@@ -1,0 +1,176 @@
+//go:build integration && unix
+
+package e2e
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/client/sqlstore"
+	"github.com/tae/tae/internal/testing/sqltest"
+)
+
+// A tableBench has rows of an old epoch, of which each measurement gets a fresh copy.
+type tableBench struct {
+	server *sqltest.Postgres
+	db     *sql.DB
+	config string
+}
+
+func newTableBench(b *testing.B, rows int) *tableBench {
+	cluster, k := rotateCluster(b, 3)
+	server := sqltest.StartPostgres(b)
+	db := sqltest.Open(b, server.URL)
+	fillAccounts(b, db, k, "original", rows)
+	sqltest.Exec(b, db, "VACUUM ANALYZE original")
+	newEpoch(b, cluster, "files")
+	return &tableBench{server, db, cluster.ClientConfig()}
+}
+
+// rate returns the rows per second at which work processes a fresh table, accounts.
+func (tb *tableBench) rate(b *testing.B, rows int, work func()) float64 {
+	for _, statement := range []string{"DROP TABLE IF EXISTS accounts", fmt.Sprint("CREATE TABLE accounts AS SELECT * FROM original WHERE id < ", rows),
+		"ALTER TABLE accounts ADD PRIMARY KEY (id)", "VACUUM ANALYZE accounts", "CHECKPOINT"} {
+		sqltest.Exec(b, tb.db, statement)
+	}
+	begun := time.Now()
+	work()
+	return float64(rows) / time.Since(begun).Seconds()
+}
+
+// rotate runs the command, expects it to print want, and returns its peak memory in KiB.
+func (tb *tableBench) rotate(b *testing.B, want string, args ...string) (peak int64) {
+	p := startQueueProcess(b, tb.config, append(args, "--keyset", "files", "--table", "accounts", "--column", "secret")...)
+	for now := int64(1); now > 0; now = peakMemory(p.Process.Pid) {
+		peak = now
+		time.Sleep(10 * time.Millisecond)
+	}
+	p.succeed(b)
+	p.await(b, want)
+	return peak
+}
+
+// rewrite issues the reads and updates of a rotation, without cryptography.
+func (tb *tableBench) rewrite(b *testing.B) {
+	store, err := sqlstore.New(b.Context(), tb.db, sqlstore.Config{Table: "accounts", Column: "secret"})
+	if err != nil {
+		b.Fatal(err)
+	}
+	var writers sync.WaitGroup
+	batches := make(chan []client.Entry, 10)
+	for range store.Concurrency() {
+		writers.Go(func() {
+			for batch := range batches {
+				if err := errors.Join(store.ReplaceBatch(b.Context(), batch)...); err != nil {
+					b.Error(err)
+				}
+			}
+		})
+	}
+	var batch []client.Entry
+	err = store.Scan(b.Context(), "", func(e client.Entry) bool {
+		slices.Reverse(e.Data)
+		if batch = append(batch, e); len(batch) == 128 {
+			batches <- batch
+			batch = nil
+		}
+		return true
+	})
+	batches <- batch
+	close(batches)
+	if writers.Wait(); err != nil {
+		b.Fatal(err)
+	}
+}
+
+func BenchmarkRotateTable(b *testing.B) {
+	for _, rows := range []int{100_000, 1_000_000} {
+		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
+			tb := newTableBench(b, rows)
+			var plain, rotated float64
+			var peak int64
+			for b.Loop() {
+				plain += tb.rate(b, rows, func() { tb.rewrite(b) })
+				rotated += tb.rate(b, rows, func() {
+					peak = max(peak, tb.rotate(b, fmt.Sprintf("%d of %[1]d objects moved", rows), "--db", tb.server.URL))
+				})
+			}
+			b.ReportMetric(plain/float64(b.N), "plain-rows/s")
+			b.ReportMetric(rotated/float64(b.N), "rows/s")
+			b.ReportMetric(rotated/plain, "ratio")
+			b.ReportMetric(float64(peak)/1024, "peak-MiB")
+		})
+	}
+}
+
+// One worker and four, with 20 ms added to each round trip to the table.
+func BenchmarkRotateWorkers(b *testing.B) {
+	const rows = 160_000
+	tb := newTableBench(b, rows)
+	distant := strings.Replace(tb.server.URL, tb.server.Addr, startDelayRelay(b, tb.server.Addr, 20*time.Millisecond), 1)
+	rate := func(workers int) float64 {
+		for range workers {
+			defer startQueueWorker(b, tb.config, tb.server.URL, "--allow-store", distant).kill()
+		}
+		return tb.rate(b, rows, func() { tb.rotate(b, fmt.Sprint(rows, " moved"), "--db", distant, "--queue", tb.server.URL) })
+	}
+	var one, four float64
+	for b.Loop() {
+		one, four = one+rate(1), four+rate(4)
+	}
+	b.ReportMetric(one/float64(b.N), "one-rows/s")
+	b.ReportMetric(four/float64(b.N), "four-rows/s")
+	b.ReportMetric(four/one, "speedup")
+}
+
+// startDelayRelay returns an address that forwards to target and delays the requests.
+func startDelayRelay(b *testing.B, target string, delay time.Duration) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { listener.Close() })
+	relay := func(near net.Conn) {
+		defer near.Close()
+		if far, err := net.Dial("tcp", target); err == nil {
+			defer far.Close()
+			go io.Copy(near, far)
+			copyDelayed(far, near, delay)
+		}
+	}
+	go func() {
+		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
+			go relay(near)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+// copyDelayed adds latency without limiting the bandwidth.
+func copyDelayed(dst io.Writer, src io.Reader, delay time.Duration) {
+	type segment struct {
+		data []byte
+		due  time.Time
+	}
+	segments := make(chan segment, 64)
+	go func() {
+		defer close(segments)
+		buffer := make([]byte, 64<<10)
+		for n, err := src.Read(buffer); err == nil; n, err = src.Read(buffer) {
+			segments <- segment{slices.Clone(buffer[:n]), time.Now().Add(delay)}
+		}
+	}()
+	for s := range segments {
+		time.Sleep(time.Until(s.due))
+		dst.Write(s.data)
+	}
+}

@@ -1,0 +1,50 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The commands under "Try it" in the README work when they are pasted as a whole, and print
+// what it says. Cloning and building are left out.
+func TestReadmeTryIt(t *testing.T) {
+	readme, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(readme), "\n## Try it\n")
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, 3)
+	if len(blocks) < 3 {
+		t.Fatal("the README has no commands, output and end under \"Try it\"")
+	}
+	_, commands, ok := strings.Cut(blocks[0], "go build -o bin/ ./cmd/...\n")
+	if !ok {
+		t.Fatalf("the README builds nothing:\n%s", blocks[0])
+	}
+	dir := t.TempDir()
+	if err := os.Symlink(bin, dir+"/bin"); err != nil {
+		t.Fatal(err)
+	}
+	shell := exec.CommandContext(t.Context(), "sh", "-c", commands+"test -e cluster/n3 || exit 1\n"+blocks[2])
+	shell.Dir = dir
+	out, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, line := range strings.Split(strings.TrimSpace(blocks[1]), "\n") {
+		want, open := strings.CutSuffix(strings.TrimSpace(line), "...") // what follows differs
+		if !open {
+			want += "\n"
+		}
+		if !strings.Contains(string(out), want) {
+			t.Errorf("%q is not printed:\n%s", want, out)
+		}
+	}
+	left, err := os.ReadDir(dir)
+	if err != nil || len(left) != 1 {
+		t.Errorf("%v is left behind, %v", left, err)
+	}
+}

@@ -1,0 +1,181 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/nbd/nbdtest"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// A volumeHost runs programs in a directory, as a client of its own cluster.
+type volumeHost struct {
+	testing.TB
+	cluster     *devcluster.Cluster
+	dir, socket string
+}
+
+func newVolumeHost(t testing.TB) *volumeHost {
+	dir, err := os.MkdirTemp("", "vol") // short enough for sockets
+	h := &volumeHost{TB: t, dir: dir, socket: filepath.Join(dir, "a disk+1&.sock")}
+	h.check(err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	h.cluster, err = startCluster(filepath.Join(dir, "c"), 3, 2)
+	h.check(err)
+	t.Cleanup(h.cluster.Stop)
+	return h
+}
+
+func (h *volumeHost) check(err error) {
+	if h.Helper(); err != nil {
+		h.Fatal(err)
+	}
+}
+
+func (h *volumeHost) command(program string, args ...string) *exec.Cmd {
+	if program == "tae-client" {
+		program = filepath.Join(bin, program)
+	}
+	cmd := exec.Command(testtier.Program(h, program), args...)
+	cmd.Dir, cmd.Env = h.dir, append(os.Environ(), "TAE_CONFIG="+h.cluster.ClientConfig())
+	return cmd
+}
+
+func (h *volumeHost) run(program string, args ...string) string {
+	h.Helper()
+	out, err := h.command(program, args...).CombinedOutput()
+	if err != nil {
+		h.Fatalf("%s %q: %v\n%s", program, args, err, out)
+	}
+	return string(out)
+}
+
+func (h *volumeHost) start(cmd *exec.Cmd) {
+	cmd.Stderr = h.Output()
+	h.check(cmd.Start())
+	h.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+}
+
+func (h *volumeHost) serveCommand(flags ...string) *exec.Cmd {
+	return h.command("tae-client", append([]string{"volume", "serve", "--quiet", "--socket", h.socket, "disk.vol"}, flags...)...)
+}
+
+// serve starts a server and returns its URI once it is ready.
+func (h *volumeHost) serve(server *exec.Cmd) string {
+	out, err := server.StdoutPipe()
+	h.check(err)
+	h.start(server)
+	uri, err := bufio.NewReader(out).ReadString('\n')
+	h.check(err)
+	return strings.TrimSpace(uri)
+}
+
+func (h *volumeHost) stop(server *exec.Cmd) {
+	h.check(server.Process.Signal(syscall.SIGTERM))
+	h.check(server.Wait())
+}
+
+func volumeData(seed, n int) []byte {
+	b := make([]byte, n)
+	rand.NewChaCha8([32]byte{byte(seed)}).Read(b)
+	return b
+}
+
+func TestVolumeServer(t *testing.T) {
+	if runtime.GOOS != "linux" || testing.Short() {
+		t.Skip("needs /proc and sparse files")
+	}
+	t.Parallel()
+	h := newVolumeHost(t)
+	h.run("tae-client", "volume", "create", "--sparse", "--size", "8TiB", "disk.vol")
+	for name, test := range map[string]func(*volumeHost){
+		"kill -9":       (*volumeHost).testKill,
+		"second server": (*volumeHost).testSecondServer,
+		"full disk":     (*volumeHost).testFullDisk,
+		"memory":        (*volumeHost).testMemory,
+	} {
+		t.Run(name, func(t *testing.T) { test(&volumeHost{t, h.cluster, h.dir, h.socket}) })
+	}
+}
+
+// Writes in flight at the kill share a sector with the flushed ones.
+func (h *volumeHost) testKill() {
+	const n, stride = 10_000, 1 << 20
+	for round := range testtier.Pick(h, 3, 20) {
+		server := h.serveCommand()
+		h.serve(server)
+		c := nbdtest.Dial(h, h.socket, true)
+		for earlier := range round {
+			if !bytes.Equal(c.Do(nbdtest.Request{Offset: uint64(earlier * stride), Data: make([]byte, n)}), volumeData(earlier, n)) {
+				h.Fatalf("the write of round %d is lost", earlier)
+			}
+		}
+		c.Do(nbdtest.Request{Command: nbdtest.Write, Offset: uint64(round * stride), Data: volumeData(round, n)})
+		nbdtest.Dial(h, h.socket, false).Do(nbdtest.Request{Command: nbdtest.Flush})
+		for i := range 20 {
+			c.Send(nbdtest.Request{Command: nbdtest.Write, Offset: uint64(round*stride + n), Data: volumeData(i, 10*n)})
+		}
+		h.check(server.Process.Kill())
+		_ = server.Wait()
+	}
+}
+
+func (h *volumeHost) testSecondServer() {
+	server := h.serveCommand()
+	h.serve(server)
+	if out, err := h.serveCommand().CombinedOutput(); err == nil || !bytes.Contains(out, []byte("disk.vol: the volume is in use")) {
+		h.Errorf("a second server: %v, %s", err, out)
+	}
+	info, err := os.Stat(h.socket)
+	if h.check(err); info.Mode().Perm() != 0o600 {
+		h.Errorf("the socket has mode %v", info.Mode())
+	}
+	nbdtest.Dial(h, h.socket, true).Do(nbdtest.Request{Command: nbdtest.Flush})
+	h.stop(server)
+	if _, err := os.Stat(h.socket); err == nil {
+		h.Error("the socket was left behind")
+	}
+}
+
+// A limit on file offsets stands in for a full disk, which takes privileges to set up.
+func (h *volumeHost) testFullDisk() {
+	h.serve(h.command("sh", append([]string{"-c", `ulimit -f 65536 && exec "$@"`, "sh"}, h.serveCommand().Args...)...))
+	c, data := nbdtest.Dial(h, h.socket, true), volumeData(1, 5000)
+	c.Do(nbdtest.Request{Command: nbdtest.Write, Data: data})
+	c.Send(nbdtest.Request{Command: nbdtest.Write, Offset: 1 << 30, Data: data})
+	c.Await(28)
+	if !bytes.Equal(c.Do(nbdtest.Request{Data: make([]byte, len(data))}), data) {
+		h.Error("earlier data is lost")
+	}
+}
+
+// All workers of all connections hold a request of the largest size, each in another extent.
+func (h *volumeHost) testMemory() {
+	server := h.serveCommand()
+	h.serve(server)
+	data := make([]byte, 32<<20)
+	written := data[:testtier.Pick(h, 1<<20, len(data))]
+	for connection := range uint64(16) {
+		c := nbdtest.Dial(h, h.socket, true)
+		c.Do(nbdtest.Request{Command: nbdtest.Write, Data: written})
+		for i := range uint64(8) {
+			c.Send(nbdtest.Request{Offset: (8*connection + i) << 36, Data: data})
+		}
+		if connection == 15 {
+			c.Await(0)
+		}
+	}
+	peak := peakMemory(server.Process.Pid) >> 10
+	if h.Logf("peak memory: %d MiB", peak); peak == 0 || peak >= 128 {
+		h.Fail()
+	}
+}

@@ -1,0 +1,287 @@
+package repotest
+
+import (
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/tae/tae/"
+
+// allowed maps every package to the packages of this module that its non-test code
+// may import. A new package fails the test until it is added: the graph is changed
+// on purpose or not at all.
+var allowed = map[string]string{
+	"client":                     "dprf internal/armor internal/atomicfile internal/config internal/members internal/p2p internal/secret internal/tableformat internal/textfile protocol sig",
+	"client/s3store":             "client",
+	"client/sqlstore":            "client internal/sqltable",
+	"cmd/tae-client":             "client client/s3store client/sqlstore column compute compute/scalarprod dprf internal/agent internal/armor internal/atomicfile internal/awsenv internal/bench internal/cli internal/columnbench internal/columntext internal/config internal/devcluster internal/doctor internal/exit internal/he internal/he/plan internal/he/wire internal/heapfloor internal/migrate internal/nbd internal/output internal/p2p internal/plainjson internal/rotatequeue internal/sqlopen internal/sqltable internal/tabular internal/textfile internal/units protocol volume",
+	"cmd/tae-kms":                "client internal/agent internal/cli internal/exit internal/kms",
+	"cmd/tae-node":               "client dprf internal/audit internal/cli internal/config internal/devcluster internal/doctor internal/exit internal/node internal/node/admin internal/node/backup internal/node/daemon internal/node/jobs internal/node/policy internal/node/setup internal/node/store internal/secret internal/textfile internal/units protocol",
+	"column":                     "client column/ope column/pope internal/config internal/labelhash internal/secret internal/sqltable",
+	"column/example":             "client column",
+	"column/ope":                 "internal/labelhash internal/secret",
+	"column/pope":                "",
+	"compute":                    "client dprf internal/config internal/he internal/he/plan internal/he/wire internal/labelhash internal/members internal/p2p internal/tabular internal/textfile protocol",
+	"compute/scalarprod":         "internal/labelhash internal/secret",
+	"dprf":                       "dprf/internal/point dprf/internal/xmd dprf/ristretto internal/aesrows internal/labelhash internal/secret",
+	"dprf/internal/point":        "",
+	"dprf/internal/xmd":          "",
+	"dprf/ristretto":             "dprf/internal/xmd",
+	"internal/aesrows":           "",
+	"internal/agent":             "client internal/atomicfile internal/config internal/secret internal/textfile internal/transit protocol",
+	"internal/armor":             "internal/textfile protocol",
+	"internal/armor/armortest":   "internal/textfile",
+	"internal/atomicfile":        "",
+	"internal/audit":             "internal/labelhash internal/plainjson",
+	"internal/awsenv":            "internal/textfile",
+	"internal/bench":             "client compute dprf dprf/ristretto internal/bench/dotbench internal/config internal/devcluster internal/dise internal/he internal/he/plan internal/labelhash internal/node/admin internal/node/daemon internal/node/jobs internal/node/policy internal/p2p internal/secret protocol sig/bls uae uae/lattice uae/nested uae/recrypt volume/fast",
+	"internal/bench/dotbench":    "compute/scalarprod",
+	"internal/bench/peers":       "internal/bench internal/devcluster",
+	"internal/cli":               "internal/config internal/exit internal/units",
+	"internal/columnbench":       "client column column/ope column/pope internal/bench internal/exit internal/sqlopen internal/sqltable",
+	"internal/columntext":        "column internal/tabular",
+	"internal/testing/compat":    "",
+	"internal/config":            "internal/atomicfile internal/labelhash internal/secret internal/textfile internal/units internal/yamledit sig",
+	"internal/devcluster":        "dprf internal/config internal/disk internal/node internal/node/admin internal/node/daemon internal/node/store protocol",
+	"internal/dise":              "dprf dprf/ristretto internal/hashrows internal/labelhash internal/secret",
+	"internal/disk":              "",
+	"internal/doctor":            "client internal/audit internal/config internal/node internal/node/admin internal/node/daemon internal/node/policy internal/node/store internal/p2p protocol",
+	"internal/testing/e2e":       "",
+	"internal/exit":              "client internal/armor internal/config internal/p2p protocol",
+	"internal/hashrows":          "",
+	"internal/he":                "internal/labelhash internal/secret",
+	"internal/he/plan":           "internal/he internal/labelhash protocol sig",
+	"internal/he/wire":           "internal/he internal/he/plan internal/labelhash internal/tableformat protocol sig",
+	"internal/heapfloor":         "",
+	"internal/interop":           "", // a module of its own
+	"internal/kms":               "client",
+	"internal/labelhash":         "",
+	"internal/members":           "protocol sig",
+	"internal/migrate":           "client internal/config internal/exit internal/labelhash internal/secret internal/sqltable internal/textfile internal/transit protocol",
+	"internal/nbd":               "",
+	"internal/nbd/nbdtest":       "",
+	"internal/node":              "internal/audit internal/config internal/node/admin internal/node/keysets internal/node/ledger internal/node/peer internal/node/policy internal/node/store protocol",
+	"internal/node/admin":        "dprf protocol",
+	"internal/node/backup":       "internal/config internal/labelhash internal/node/admin internal/node/peer internal/node/store internal/secret protocol protocol/keygen",
+	"internal/node/daemon":       "internal/atomicfile internal/audit internal/config internal/disk internal/heapfloor internal/node internal/node/admin internal/node/backup internal/node/peer internal/node/policy internal/node/store internal/p2p internal/secret protocol",
+	"internal/node/jobs":         "internal/audit internal/he internal/he/plan internal/he/wire internal/node internal/node/peer internal/node/policy protocol",
+	"internal/node/keysets":      "dprf internal/node/admin internal/node/ledger internal/node/peer internal/node/store internal/secret protocol protocol/dkg protocol/keygen",
+	"internal/node/ledger":       "internal/disk internal/node/peer internal/node/store protocol",
+	"internal/node/peer":         "internal/config internal/labelhash internal/node/admin internal/secret protocol protocol/keygen",
+	"internal/node/policy":       "internal/config internal/labelhash internal/node/admin protocol",
+	"internal/node/setup":        "internal/atomicfile internal/config internal/disk internal/node/admin internal/node/daemon internal/node/policy internal/node/store internal/p2p",
+	"internal/node/store":        "internal/config internal/disk internal/labelhash internal/secret protocol/keygen",
+	"internal/output":            "internal/atomicfile internal/cli internal/exit",
+	"internal/p2p":               "",
+	"internal/plainjson":         "",
+	"internal/rotatequeue":       "internal/sqlopen internal/sqltable",
+	"internal/testing/s3test":    "internal/testing/testtier",
+	"internal/secret":            "",
+	"internal/sqlopen":           "internal/config internal/exit",
+	"internal/sqltable":          "",
+	"internal/testing/sqltest":   "internal/sqlopen internal/testing/testtier",
+	"internal/tableformat":       "",
+	"internal/tabular":           "internal/textfile",
+	"internal/testing/testtier":  "",
+	"internal/textfile":          "internal/units",
+	"internal/testing/timing":    "dprf internal/secret sig/bls",
+	"internal/transit":           "client internal/labelhash protocol",
+	"internal/units":             "",
+	"internal/testing/vaulttest": "internal/devcluster internal/testing/testtier",
+	"internal/yamledit":          "",
+	"netsim":                     "",
+	"protocol":                   "dprf dprf/ristretto internal/hashrows internal/labelhash sig sig/bls uae/lattice uae/recrypt",
+	"protocol/dkg":               "dprf/ristretto internal/labelhash internal/secret sig/bls",
+	"protocol/keygen":            "dprf internal/labelhash internal/secret protocol protocol/dkg sig sig/bls",
+	"sig":                        "internal/labelhash",
+	"sig/bls":                    "internal/secret",
+	"taetest":                    "client internal/audit internal/config internal/disk internal/node internal/node/admin internal/node/store internal/secret netsim protocol",
+	"uae":                        "internal/secret",
+	"uae/internal/frame":         "internal/labelhash uae",
+	"uae/internal/vectest":       "uae",
+	"uae/lattice":                "internal/labelhash uae uae/internal/frame",
+	"uae/nested":                 "uae uae/internal/frame",
+	"uae/recrypt":                "internal/labelhash uae uae/internal/frame",
+	"volume":                     "client internal/atomicfile internal/config internal/labelhash internal/secret protocol volume/fast",
+	"volume/fast":                "",
+}
+
+// pure packages are cryptography and protocol only: no network, disk, clock, lock or
+// log. (uae splits blocks over goroutines, so it may use sync.)
+var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/aesrows", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
+
+var impure = []string{"net", "os", "time", "sync", "log", "log/slog", "math/rand", "math/rand/v2"}
+
+type listed struct {
+	ImportPath string
+	Imports    []string
+}
+
+// list reads the imports of all non-test files. It opens the files itself, so that the
+// test cache knows what the result depends on.
+func list(t *testing.T) (all []listed) {
+	t.Helper()
+	at := map[string]int{}
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && path != "." && (strings.HasPrefix(d.Name(), ".") || strings.HasPrefix(d.Name(), "_") || d.Name() == "testdata" || d.Name() == "bin") {
+			return filepath.SkipDir
+		}
+		if d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		src, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		f, err := parser.ParseFile(token.NewFileSet(), path, src, parser.ImportsOnly)
+		if err != nil {
+			return err
+		}
+		dir := strings.TrimPrefix(filepath.ToSlash(filepath.Dir(path)), ".")
+		k, ok := at[dir]
+		if !ok {
+			k = len(all)
+			at[dir] = k
+			all = append(all, listed{ImportPath: dir})
+		}
+		for _, i := range f.Imports {
+			all[k].Imports = append(all[k].Imports, strings.Trim(i.Path.Value, `"`))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// violations says what is wrong with the imports of one package.
+func violations(l listed) (bad []string) {
+	may, known := allowed[l.ImportPath]
+	if !known {
+		return []string{"package " + l.ImportPath + " is not in the graph; add it on purpose"}
+	}
+	for _, i := range l.Imports {
+		if own, ok := strings.CutPrefix(i, module); ok {
+			if !slices.Contains(strings.Fields(may), own) {
+				bad = append(bad, l.ImportPath+" imports "+own)
+			}
+			continue
+		}
+		if slices.Contains(pure, l.ImportPath) && (slices.Contains(impure, i) || strings.Contains(i, "libp2p")) {
+			bad = append(bad, l.ImportPath+" must stay pure and imports "+i)
+		}
+		if strings.Contains(i, "libp2p") && l.ImportPath != "internal/p2p" {
+			bad = append(bad, l.ImportPath+" imports "+i+"; only internal/p2p may")
+		}
+	}
+	return bad
+}
+
+func TestImportGraph(t *testing.T) {
+	all := list(t)
+	if len(all) < 10 {
+		t.Fatalf("only %d packages found", len(all))
+	}
+	for _, l := range all {
+		for _, v := range violations(l) {
+			t.Error(v)
+		}
+	}
+}
+
+// docs/ARCHITECTURE.md describes every package. One row describes all of uae.
+func TestArchitectureNamesPackages(t *testing.T) {
+	text, err := os.ReadFile("docs/ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for p := range allowed {
+		if !strings.HasPrefix(p, "cmd/") && !strings.HasPrefix(p, "uae/") && !strings.Contains(string(text), "\n| `"+p+"` |") {
+			t.Errorf("the table lacks %s", p)
+		}
+	}
+}
+
+// The check itself must find what it is for.
+func TestImportGraphFindsViolations(t *testing.T) {
+	for _, l := range []listed{
+		{"protocol", []string{"time"}},
+		{"dprf", []string{module + "protocol"}},
+		{"client", []string{"github.com/libp2p/go-libp2p"}},
+		{"internal/newcomer", nil},
+	} {
+		if len(violations(l)) == 0 {
+			t.Errorf("%+v passes", l)
+		}
+	}
+}
+
+// links lists the packages of this module that a package brings into a program.
+func links(all []listed, from string, seen map[string]bool) {
+	for _, l := range all {
+		if l.ImportPath != from || seen[from] {
+			continue
+		}
+		seen[from] = true
+		for _, i := range l.Imports {
+			if own, ok := strings.CutPrefix(i, module); ok {
+				links(all, own, seen)
+			}
+		}
+	}
+}
+
+// A node of a cluster must not be able to answer the benchmarks' baselines: their
+// answers to an encryption are those to a decryption.
+func TestNodeDoesNotLinkBaselines(t *testing.T) {
+	all := list(t)
+	for program, want := range map[string]bool{"cmd/tae-node": false, "cmd/tae-client": true, "internal/node": false, "client": false} {
+		seen := map[string]bool{}
+		links(all, program, seen)
+		if !seen[program] {
+			t.Fatalf("%s not found", program)
+		}
+		if seen["internal/dise"] != want {
+			t.Errorf("%s links internal/dise: %v", program, seen["internal/dise"])
+		}
+	}
+}
+
+// heavyImports lists the database, S3, queue, gRPC and lattigo packages that a package
+// brings into a program.
+func heavyImports(all []listed, from string) (found []string) {
+	heavy := []string{"database/sql", "jackc/pgx", "modernc.org", "minio-go", "riverqueue", "grpc", "k8s.io", "lattigo"}
+	seen := map[string]bool{}
+	links(all, from, seen)
+	for _, l := range all {
+		for _, i := range l.Imports {
+			if seen[l.ImportPath] && slices.ContainsFunc(heavy, func(h string) bool { return strings.Contains(i, h) }) {
+				found = append(found, l.ImportPath+" imports "+i)
+			}
+		}
+	}
+	return found
+}
+
+// An application that only encrypts should not pay for the other features.
+func TestSDKLinksNoHeavyLibraries(t *testing.T) {
+	all := list(t)
+	for _, p := range []string{"client", "protocol", "taetest"} {
+		if found := heavyImports(all, p); len(found) > 0 {
+			t.Errorf("below %s: %q", p, found)
+		}
+	}
+	if len(heavyImports(all, "cmd/tae-client")) == 0 {
+		t.Error("the check does not find the database drivers of tae-client")
+	}
+}
