@@ -11,15 +11,15 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/bench"
+	"github.com/tae/tae/internal/bench/columns"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/columnbench"
 	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/protocol"
 )
 
 type benchColumnsFlags struct {
-	columnbench.Options
+	columns.Options
 	plot string
 }
 
@@ -73,9 +73,9 @@ func (f *benchColumnsFlags) run(c *cobra.Command, g *global) error {
 	cli.EndsItself(c.Context()) // to remove its schema
 	progress := cli.NewProgress(c, "steps")
 	f.Progress = progress.At
-	var report *columnbench.Report
+	var report *columns.Report
 	err = withBenchCluster(c, g, func(cl *client.Client, keyset *client.Keyset) (err error) {
-		report, err = columnbench.Run(c.Context(), cl, keyset, f.Options)
+		report, err = columns.Run(c.Context(), cl, keyset, f.Options)
 		return err
 	})
 	if progress.Clear(); err != nil {

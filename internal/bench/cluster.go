@@ -16,9 +16,9 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bench/dise"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/dise"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"

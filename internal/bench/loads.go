@@ -9,7 +9,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/dise"
+	"github.com/tae/tae/internal/bench/dise"
 	"github.com/tae/tae/protocol"
 )
 

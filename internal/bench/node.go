@@ -19,7 +19,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/dise"
+	"github.com/tae/tae/internal/bench/dise"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/jobs"
 	"github.com/tae/tae/internal/p2p"

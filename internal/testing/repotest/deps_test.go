@@ -20,7 +20,7 @@ var allowed = map[string]string{
 	"client":                     "dprf internal/armor internal/atomicfile internal/config internal/members internal/p2p internal/secret internal/tableformat internal/textfile protocol sig",
 	"client/s3store":             "client",
 	"client/sqlstore":            "client internal/sqltable",
-	"cmd/tae-client":             "client client/s3store client/sqlstore column compute compute/scalarprod dprf internal/agent internal/armor internal/atomicfile internal/awsenv internal/bench internal/cli internal/columnbench internal/columntext internal/config internal/devcluster internal/doctor internal/exit internal/he internal/he/plan internal/he/wire internal/heapfloor internal/migrate internal/nbd internal/output internal/p2p internal/plainjson internal/rotatequeue internal/sqlopen internal/sqltable internal/tabular internal/textfile internal/units protocol volume",
+	"cmd/tae-client":             "client client/s3store client/sqlstore column compute compute/scalarprod dprf internal/agent internal/armor internal/atomicfile internal/awsenv internal/bench internal/cli internal/bench/columns internal/columntext internal/config internal/devcluster internal/doctor internal/exit internal/he internal/he/plan internal/he/wire internal/heapfloor internal/migrate internal/nbd internal/output internal/p2p internal/plainjson internal/rotatequeue internal/sqlopen internal/sqltable internal/tabular internal/textfile internal/units protocol volume",
 	"cmd/tae-kms":                "client internal/agent internal/cli internal/exit internal/kms",
 	"cmd/tae-node":               "client dprf internal/audit internal/cli internal/config internal/devcluster internal/doctor internal/exit internal/node internal/node/admin internal/node/backup internal/node/daemon internal/node/jobs internal/node/policy internal/node/setup internal/node/store internal/secret internal/textfile internal/units protocol",
 	"column":                     "client column/ope column/pope internal/config internal/labelhash internal/secret internal/sqltable",
@@ -40,16 +40,16 @@ var allowed = map[string]string{
 	"internal/atomicfile":        "",
 	"internal/audit":             "internal/labelhash internal/plainjson",
 	"internal/awsenv":            "internal/textfile",
-	"internal/bench":             "client compute dprf dprf/ristretto internal/bench/dotbench internal/config internal/devcluster internal/dise internal/he internal/he/plan internal/labelhash internal/node/admin internal/node/daemon internal/node/jobs internal/node/policy internal/p2p internal/secret protocol sig/bls uae uae/lattice uae/nested uae/recrypt volume/fast",
+	"internal/bench":             "client compute dprf dprf/ristretto internal/bench/dotbench internal/config internal/devcluster internal/bench/dise internal/he internal/he/plan internal/labelhash internal/node/admin internal/node/daemon internal/node/jobs internal/node/policy internal/p2p internal/secret protocol sig/bls uae uae/lattice uae/nested uae/recrypt volume/fast",
 	"internal/bench/dotbench":    "compute/scalarprod",
 	"internal/bench/peers":       "internal/bench internal/devcluster",
 	"internal/cli":               "internal/config internal/exit internal/units",
-	"internal/columnbench":       "client column column/ope column/pope internal/bench internal/exit internal/sqlopen internal/sqltable",
+	"internal/bench/columns":     "client column column/ope column/pope internal/bench internal/exit internal/sqlopen internal/sqltable",
 	"internal/columntext":        "column internal/tabular",
 	"internal/testing/compat":    "",
 	"internal/config":            "internal/atomicfile internal/labelhash internal/secret internal/textfile internal/units internal/yamledit sig",
 	"internal/devcluster":        "dprf internal/config internal/disk internal/node internal/node/admin internal/node/daemon internal/node/store protocol",
-	"internal/dise":              "dprf dprf/ristretto internal/hashrows internal/labelhash internal/secret",
+	"internal/bench/dise":        "dprf dprf/ristretto internal/hashrows internal/labelhash internal/secret",
 	"internal/disk":              "",
 	"internal/doctor":            "client internal/audit internal/config internal/node internal/node/admin internal/node/daemon internal/node/policy internal/node/store internal/p2p protocol",
 	"internal/testing/e2e":       "",
@@ -251,8 +251,8 @@ func TestNodeDoesNotLinkBaselines(t *testing.T) {
 		if !seen[program] {
 			t.Fatalf("%s not found", program)
 		}
-		if seen["internal/dise"] != want {
-			t.Errorf("%s links internal/dise: %v", program, seen["internal/dise"])
+		if seen["internal/bench/dise"] != want {
+			t.Errorf("%s links internal/bench/dise: %v", program, seen["internal/bench/dise"])
 		}
 	}
 }

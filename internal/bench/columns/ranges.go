@@ -1,4 +1,4 @@
-package columnbench
+package columns
 
 import (
 	"context"

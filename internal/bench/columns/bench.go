@@ -1,7 +1,7 @@
-// Package columnbench measures encrypted columns on the workloads of Pallas and Grambow,
+// Package columns measures encrypted columns on the workloads of Pallas and Grambow,
 // "Three Tales of Disillusion" (TrustBus 2018), with generated data. The arms take turns,
 // and their answers are compared.
-package columnbench
+package columns
 
 import (
 	"context"
