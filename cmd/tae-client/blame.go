@@ -22,16 +22,16 @@ import (
 func keepEvidence(dir string, stderr io.Writer) client.Option {
 	return client.WithEvidence(func(e client.Evidence) {
 		if dir == "" {
-			fmt.Fprintf(stderr, "warning: node %s sent an invalid response: %s; run again with --evidence DIR to keep the evidence\n", e.Node, e.Reason)
+			cli.Warnf(stderr, "node %s sent an invalid response: %s; run again with --evidence DIR to keep the evidence", e.Node, e.Reason)
 			return
 		}
 		sum := sha256.Sum256(e.Bundle)
 		name := filepath.Join(dir, fmt.Sprintf("%s-%x.evidence", e.Node, sum[:6]))
 		if err := writeBundle(name, e.Bundle); err != nil {
-			fmt.Fprintf(stderr, "warning: node %s sent an invalid response: %s; cannot keep the evidence: %v\n", e.Node, e.Reason, err)
+			cli.Warnf(stderr, "node %s sent an invalid response: %s; cannot keep the evidence: %v", e.Node, e.Reason, err)
 			return
 		}
-		fmt.Fprintf(stderr, "warning: node %s sent an invalid response: %s; evidence in %s\n", e.Node, e.Reason, name)
+		cli.Warnf(stderr, "node %s sent an invalid response: %s; evidence in %s", e.Node, e.Reason, name)
 	})
 }
 

@@ -79,7 +79,7 @@ func (q *columnQuery) run(c *cobra.Command, config column.Config) error {
 	slices.Sort(used)
 	for _, name := range slices.Compact(used) {
 		if info, _ := table.Info(name); info.Plaintext {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: column %q still has its plaintext; changes to that show only after the next \"column encrypt\"\n", name)
+			cli.Warnf(c.ErrOrStderr(), "column %q still has its plaintext; changes to that show only after the next \"column encrypt\"", name)
 		}
 	}
 	if q.json {

@@ -87,7 +87,7 @@ func (g *global) withDataset(ctx context.Context, d *compute.Dataset, f func(con
 
 func warnOutvoted(c *cobra.Command, nodes []string) {
 	if len(nodes) > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: ignored invalid responses from %s\n", strings.Join(nodes, ", "))
+		cli.Warnf(c.ErrOrStderr(), "ignored invalid responses from %s", strings.Join(nodes, ", "))
 	}
 }
 

@@ -67,7 +67,7 @@ replaced, since it may be the only copy of another key; a FIFO is written direct
 			}
 			defer d.Wipe()
 			if len(d.Wrapped) > client.WrappedKeyLimit {
-				fmt.Fprintf(c.ErrOrStderr(), "warning: the wrapped key has %d bytes, since every object of keyset %s carries a tag per key; common envelope formats take at most %d\n",
+				cli.Warnf(c.ErrOrStderr(), "the wrapped key has %d bytes, since every object of keyset %s carries a tag per key; common envelope formats take at most %d",
 					len(d.Wrapped), g.keyset, client.WrappedKeyLimit)
 			}
 			return f.write(out, wrappedOut, g.keyset, d)

@@ -118,7 +118,7 @@ func (r *rotateReport) skip(name string, why *client.SkipError) {
 	}
 	r.atRisk++
 	if r.skipped[why.Reason] <= maxListed || r.run.check {
-		fmt.Fprintf(r.cmd.ErrOrStderr(), "warning: %s: %s\n", printableName(name), why.Reason)
+		cli.Warnf(r.cmd.ErrOrStderr(), "%s: %s", printableName(name), why.Reason)
 	}
 }
 

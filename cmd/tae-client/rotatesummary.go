@@ -29,13 +29,13 @@ func (r *rotateReport) summarize(cl *client.Client) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.others)) {
 		if name := r.names[id]; name != "" {
-			fmt.Fprintf(warnings, "warning: found %d of keyset %s; run again with --keyset %[2]s\n", r.others[id], name)
+			cli.Warnf(warnings, "found %d of keyset %s; run again with --keyset %[2]s", r.others[id], name)
 		} else {
-			fmt.Fprintf(warnings, "warning: found %d of keyset ID %s, which no node lists for this client\n", r.others[id], id)
+			cli.Warnf(warnings, "found %d of keyset ID %s, which no node lists for this client", r.others[id], id)
 		}
 	}
 	if r.atRisk > 0 && !r.run.check {
-		fmt.Fprintf(warnings, "warning: %d of the skipped items may hold objects that are lost when their epoch is destroyed\n", r.atRisk)
+		cli.Warnf(warnings, "%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.atRisk)
 	}
 	if r.kept > 0 {
 		fmt.Fprintf(warnings, "%d old objects are kept: %s\n", r.kept, r.keptAdvice(cl))
@@ -99,7 +99,7 @@ func (r *rotateReport) checkVerdict() (err error) {
 	case r.current == 0 && len(r.others) > 0 && !r.run.g.keysetGiven: // a forgotten flag must not clear the way for destroy
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: found objects of other keysets, but none of %s; name the keyset to check with --keyset", r.run.g.keyset))
 	case r.current == 0:
-		fmt.Fprintf(r.cmd.ErrOrStderr(), "warning: found no object of keyset %s\n", r.run.g.keyset)
+		cli.Warnf(r.cmd.ErrOrStderr(), "found no object of keyset %s", r.run.g.keyset)
 	}
 	out, counts := r.cmd.OutOrStdout(), r.epochCounts()
 	if !r.run.json {

@@ -39,7 +39,7 @@ func sourceAndDestination(c *cobra.Command, args []string) error {
 }
 
 func volumeWarning(c *cobra.Command, path string) func(error) {
-	return func(err error) { fmt.Fprintf(c.ErrOrStderr(), "warning: %s: %v\n", path, err) }
+	return func(err error) { cli.Warnf(c.ErrOrStderr(), "%s: %v", path, err) }
 }
 
 // volumeUnlockFlags are the flags of the commands that unwrap a volume key.

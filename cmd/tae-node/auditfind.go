@@ -117,7 +117,7 @@ func findAccesses(c *cobra.Command, files []string, q audit.Query, jsonOut bool)
 		return err
 	}
 	if unidentified > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: %d requests were logged by an earlier version without audit IDs; the result may be incomplete\n", unidentified)
+		cli.Warnf(c.ErrOrStderr(), "%d requests were logged by an earlier version without audit IDs; the result may be incomplete", unidentified)
 	}
 	report, err := audit.VerifyChains(files)
 	if err != nil {

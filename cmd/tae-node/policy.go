@@ -93,13 +93,13 @@ func testPolicyFile(c *cobra.Command, dir, client, keyset, op string) (denied, s
 	case errors.Is(err, admin.ErrNotRunning):
 		fmt.Fprintln(cli.Notes(c), "note: no running node was reached; only the file was tested")
 	case err != nil:
-		fmt.Fprintf(c.ErrOrStderr(), "warning: cannot compare with the running node, which may be an earlier version: %v\n", err)
+		cli.Warnf(c.ErrOrStderr(), "cannot compare with the running node, which may be an earlier version: %v", err)
 	case live.Digest != policy.Digest(rights) || live.ClusterHash != fmt.Sprintf("%x", cluster.Hash()):
 		decision := "allows"
 		if live.Denied != "" {
 			decision = "denies"
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "warning: the running node still %s this and has not loaded the current policy or cluster file; send it SIGHUP\n", decision)
+		cli.Warnf(c.ErrOrStderr(), "the running node still %s this and has not loaded the current policy or cluster file; send it SIGHUP", decision)
 	}
 	if _, ok := cluster.Clients[client]; !ok {
 		return "", "", fmt.Errorf("%w: %s lists no client %s", config.ErrConfig, cfg.Cluster, client)
