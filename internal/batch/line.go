@@ -1,4 +1,4 @@
-package main
+package batch
 
 import (
 	"bytes"
@@ -12,8 +12,8 @@ import (
 	"unicode/utf8"
 )
 
-// batchLine is one line of input. Bytes are base64, and nil if the field is absent.
-type batchLine struct {
+// request is one line of input. Bytes are base64, and nil if the field is absent.
+type request struct {
 	Op         string    `json:"op"`
 	Reference  reference `json:"reference"`
 	Plaintext  []byte    `json:"plaintext"`
@@ -107,14 +107,14 @@ func checkJSON(line []byte) error {
 }
 
 // decodeLine reads any valid line, and explains an invalid one.
-func decodeLine(line []byte) (l batchLine, err error) {
+func decodeLine(line []byte) (l request, err error) {
 	if err = checkJSON(line); err == nil {
 		err = fieldError(json.Unmarshal(line, &l))
 	}
 	return l, err
 }
 
-func (b *batch) parse(line []byte) (l batchLine, which int, err error) {
+func (b *batch) parse(line []byte) (l request, which int, err error) {
 	if len(line) > maxLine {
 		return l, 0, fmt.Errorf("the line is longer than %d bytes", maxLine)
 	}
@@ -127,12 +127,12 @@ func (b *batch) parse(line []byte) (l batchLine, which int, err error) {
 	}
 	op := l.Op
 	if op == "" {
-		op = b.op
+		op = b.Op
 	}
-	if b.op != "" && op != b.op {
-		return l, 0, fmt.Errorf("op is %.80q in a batch to %s", op, b.op)
+	if b.Op != "" && op != b.Op {
+		return l, 0, fmt.Errorf("op is %.80q in a batch to %s", op, b.Op)
 	}
-	which = slices.Index(batchOps[:], op)
+	which = slices.Index(Ops[:], op)
 	switch {
 	case which < 0:
 		return l, 0, errors.New("op must be encrypt, decrypt or rewrap")

@@ -1,4 +1,4 @@
-package main
+package batch
 
 import (
 	"encoding/json"
@@ -28,7 +28,7 @@ func FuzzScanLine(f *testing.F) {
 }
 
 func TestUsualBatchLineDoesNotAllocate(t *testing.T) {
-	b, line := &batch{op: "decrypt"}, []byte(`{"index":7,"reference":"r7","ciphertext":"AAEC"}`+"\n")
+	b, line := &batch{Config: Config{Op: "decrypt"}}, []byte(`{"index":7,"reference":"r7","ciphertext":"AAEC"}`+"\n")
 	out := make([]byte, 0, 256)
 	got := testing.AllocsPerRun(100, func() {
 		b.scanner.reset()
@@ -36,7 +36,7 @@ func TestUsualBatchLineDoesNotAllocate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		(&batchResult{Reference: l.Reference, Ciphertext: l.Ciphertext}).appendLine(out)
+		(&result{Reference: l.Reference, Ciphertext: l.Ciphertext}).appendLine(out)
 	})
 	if got != 0 {
 		t.Errorf("%v allocations per line, want none", got)
@@ -44,11 +44,11 @@ func TestUsualBatchLineDoesNotAllocate(t *testing.T) {
 }
 
 func TestBatchResultEqualsMarshal(t *testing.T) {
-	for _, r := range []batchResult{
+	for _, r := range []result{
 		{Index: 1, Reference: reference(`"r"`), Ciphertext: []byte{1, 2}},
 		{Plaintext: &[]byte{}, Author: "00"},
 		{Reference: reference(`12`), Plaintext: &[]byte{255}, Author: "00", AuthorName: `a"<`},
-		{Error: &batchError{Code: 3, Message: "a\nb", After: 2}},
+		{Error: &Error{Code: 3, Message: "a\nb", After: 2}},
 	} {
 		want, _ := json.Marshal(r)
 		if got := r.appendLine(nil); string(got) != string(want)+"\n" {

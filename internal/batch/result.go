@@ -1,4 +1,4 @@
-package main
+package batch
 
 import (
 	"encoding/base64"
@@ -12,27 +12,29 @@ import (
 	"github.com/tae/tae/internal/plainjson"
 )
 
-// batchResult is one line of output, in the order of the input.
-type batchResult struct {
-	Index      int         `json:"index"`
-	Reference  reference   `json:"reference,omitempty"`
-	Ciphertext []byte      `json:"ciphertext,omitempty"`
-	Plaintext  *[]byte     `json:"plaintext,omitempty"`
-	Author     string      `json:"author,omitempty"` // the author's public key
-	AuthorName string      `json:"author_name,omitempty"`
-	Error      *batchError `json:"error,omitempty"`
+// result is one line of output, in the order of the input.
+type result struct {
+	Index      int       `json:"index"`
+	Reference  reference `json:"reference,omitempty"`
+	Ciphertext []byte    `json:"ciphertext,omitempty"`
+	Plaintext  *[]byte   `json:"plaintext,omitempty"`
+	Author     string    `json:"author,omitempty"` // the author's public key
+	AuthorName string    `json:"author_name,omitempty"`
+	Error      *Error    `json:"error,omitempty"`
 }
 
-type batchError struct {
+// An Error is the JSON form of one item's failure.
+type Error struct {
 	Code      int    `json:"code"` // the exit code that this error would have for a single object
 	Message   string `json:"message"`
 	Retryable bool   `json:"retryable"`
 	After     int64  `json:"retry_after_seconds,omitempty"` // set if nodes have said when to try again
 }
 
-func itemError(err error) *batchError {
+// ErrorOf classifies err, which must not be nil.
+func ErrorOf(err error) *Error {
 	after := (client.RetryAfter(err) + time.Second - 1) / time.Second
-	e := &batchError{Code: exit.Code(err), Message: err.Error(), Retryable: client.Retryable(err), After: int64(after)}
+	e := &Error{Code: exit.Code(err), Message: err.Error(), Retryable: client.Retryable(err), After: int64(after)}
 	if errors.Is(err, client.ErrStream) {
 		e.Message = "the object is a file or a pipe; use tae-client decrypt"
 	}
@@ -41,7 +43,7 @@ func itemError(err error) *batchError {
 
 // appendLine appends what a json.Encoder writes for r, which would cost as much as the
 // encryption.
-func (r *batchResult) appendLine(b []byte) []byte {
+func (r *result) appendLine(b []byte) []byte {
 	b = strconv.AppendInt(append(b, `{"index":`...), int64(r.Index), 10)
 	if len(r.Reference) > 0 {
 		b = append(append(b, `,"reference":`...), r.Reference...)

@@ -1,4 +1,4 @@
-package main
+package batch
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ var knownFields = slices.Concat(fields, passedOver)
 func (s *lineScanner) reset() { s.decoded = s.decoded[:0] }
 
 // scan returns fields that refer to line and to the scanner's memory.
-func (s *lineScanner) scan(line []byte) (l batchLine, ok bool) {
+func (s *lineScanner) scan(line []byte) (l request, ok bool) {
 	if s.rest = line; !s.take('{') {
 		return l, false
 	}
@@ -39,7 +39,7 @@ func (s *lineScanner) scan(line []byte) (l batchLine, ok bool) {
 	}
 }
 
-func (s *lineScanner) field(l *batchLine, name string) (ok bool) {
+func (s *lineScanner) field(l *request, name string) (ok bool) {
 	switch name {
 	case "plaintext":
 		l.Plaintext, ok = s.base64()

@@ -1,4 +1,4 @@
-package main
+package batch
 
 import (
 	"strings"
@@ -8,12 +8,12 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-func TestItemError(t *testing.T) {
-	if e := itemError(client.ErrStream); e.Code != 3 || e.Retryable || !strings.Contains(e.Message, "tae-client decrypt") {
+func TestErrorOf(t *testing.T) {
+	if e := ErrorOf(client.ErrStream); e.Code != 3 || e.Retryable || !strings.Contains(e.Message, "tae-client decrypt") {
 		t.Errorf("%+v", e)
 	}
 	busy := &client.QuorumError{Kind: client.ErrBusy, Need: 1, Nodes: []client.NodeResult{{Err: &protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: 1001}}}}
-	if e := itemError(busy); e.Code != 14 || !e.Retryable || e.After != 2 {
+	if e := ErrorOf(busy); e.Code != 14 || !e.Retryable || e.After != 2 {
 		t.Errorf("%+v", e)
 	}
 }
