@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/tae/tae/internal/osutil"
 )
 
 type syncWriter interface {
@@ -116,4 +118,16 @@ func writeZeros(w io.WriterAt, offset, length int64) error {
 		offset += n
 	}
 	return nil
+}
+
+func (f *file) lock(a access) error {
+	lock := osutil.LockShared
+	if a == exclusive {
+		lock = osutil.Lock
+	}
+	err := lock(f.File)
+	if err == osutil.ErrLocked {
+		return ErrLocked
+	}
+	return err
 }

@@ -11,13 +11,15 @@ package disk
 import (
 	"errors"
 	"io/fs"
+
+	"github.com/tae/tae/internal/osutil"
 )
 
 var (
 	// ErrCrashed is what every operation of a Sim returns from its crash on.
 	ErrCrashed = errors.New("disk: simulated crash")
 	// ErrLocked says that another process holds a lock file.
-	ErrLocked = errors.New("disk: locked by another process")
+	ErrLocked = osutil.ErrLocked
 	// ErrIdentity says that this system does not tell a file from its copy.
 	ErrIdentity = errors.New("disk: files have no identity on this system")
 	// ErrName says that a name is not a plain relative path below the root.

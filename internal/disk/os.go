@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+
+	"github.com/tae/tae/internal/osutil"
 )
 
 // A Root is an FS on the operating system's disk, confined to one directory: no
@@ -41,7 +43,7 @@ func (r *Root) Lock(name string) (release func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := lockFile(f); err != nil {
+	if err := osutil.Lock(f); err != nil {
 		_ = f.Close()
 		return nil, &fs.PathError{Op: "lock", Path: r.root.Name() + "/" + name, Err: err}
 	}

@@ -1,12 +1,15 @@
 //go:build unix && !solaris && !aix
 
-package volume
+package osutil
 
-import "syscall"
+import (
+	"os"
+	"syscall"
+)
 
-func (f *file) lock(a access) error {
+func lock(f *os.File, exclusive bool) error {
 	how := syscall.LOCK_SH
-	if a == exclusive {
+	if exclusive {
 		how = syscall.LOCK_EX
 	}
 	err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
