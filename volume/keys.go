@@ -10,8 +10,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/protocol"
 )
 
 const keySize = 32
@@ -40,8 +40,8 @@ func (q quorum) generate(ctx context.Context, aad []byte) (volumeKey, []byte, er
 		if err != nil {
 			return volumeKey{}, nil, err
 		}
-		if info.Suite == protocol.SuiteTAE1.String() && info.N < 2*info.T-1 {
-			return volumeKey{}, nil, fewNodesError{info}
+		if err := members.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
+			return volumeKey{}, nil, fewNodesError{err}
 		}
 		k = k.CrossChecked()
 	}
@@ -53,13 +53,12 @@ func (q quorum) generate(ctx context.Context, aad []byte) (volumeKey, []byte, er
 }
 
 // fewNodesError is client.ErrFewNodes, whose own text speaks of rotation.
-type fewNodesError struct{ keyset *client.KeysetInfo }
+type fewNodesError struct{ reason error }
 
 func (e fewNodesError) Unwrap() error { return client.ErrFewNodes }
 
 func (e fewNodesError) Error() string {
-	return fmt.Sprintf("verifying a new volume key takes 2t-1 = %d nodes, and keyset %s has %d; use a tae3 keyset, or pass --no-verify (NoVerify) to trust every node",
-		2*e.keyset.T-1, e.keyset.Name, e.keyset.N)
+	return e.reason.Error() + "; use a tae3 keyset, or pass --no-verify (NoVerify) to trust every node"
 }
 
 func (q quorum) unwrap(ctx context.Context, wrapped, aad []byte) (volumeKey, error) {
