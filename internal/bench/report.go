@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tae/tae/internal/bench/stats"
 )
 
 // A Report is the result of a run, the JSON form included.
@@ -73,13 +75,7 @@ func statOf(values []float64) Stat {
 	if len(values) == 0 {
 		return Stat{}
 	}
-	v := slices.Clone(values)
-	slices.Sort(v)
-	m := v[len(v)/2]
-	if len(v)%2 == 0 {
-		m = (v[len(v)/2-1] + m) / 2
-	}
-	return Stat{m, v[0], v[len(v)-1]}
+	return Stat{stats.Median(values), slices.Min(values), slices.Max(values)}
 }
 
 func newReport(o *Options) *Report {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/compute/scalarprod"
+	"github.com/tae/tae/internal/bench/stats"
 )
 
 const (
@@ -67,8 +68,8 @@ func Run(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Report{Request: median(request), Respond: median(respond), Open: median(open), RespondMany: median(respondMany),
-		AESCTR: median(ctr), Paillier: perEntry * length, Allocated: after.TotalAlloc - before.TotalAlloc}, nil
+	return &Report{Request: stats.Median(request[:]), Respond: stats.Median(respond[:]), Open: stats.Median(open[:]), RespondMany: stats.Median(respondMany[:]),
+		AESCTR: stats.Median(ctr[:]), Paillier: perEntry * length, Allocated: after.TotalAlloc - before.TotalAlloc}, nil
 }
 
 // exchange times the three steps.
@@ -114,11 +115,6 @@ func timeCTR() float64 {
 		stream.XORKeyStream(piece, piece)
 	}
 	return time.Since(start).Seconds()
-}
-
-func median(times [rounds]float64) float64 {
-	slices.Sort(times[:])
-	return times[rounds/2]
 }
 
 // Print writes the report as a table.

@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strconv"
+
+	"github.com/tae/tae/internal/bench/stats"
 )
 
 // A goal bounds a row's value. The zero value is no goal.
@@ -39,12 +41,12 @@ func (t *table) print(w io.Writer) {
 		if len(values) > 1 {
 			spread = number(slices.Min(values)) + " to " + number(slices.Max(values))
 		}
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %s |\n", r.name, number(median(r.values[before])), number(median(values)), spread, r.verdict())
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s |\n", r.name, number(stats.Median(r.values[before])), number(stats.Median(values)), spread, r.verdict())
 	}
 }
 
 func (r *row) verdict() string {
-	value := median(r.values[now])
+	value := stats.Median(r.values[now])
 	outcome := map[bool]string{true: "met", false: "**missed**"}
 	switch g := r.goal; {
 	case g.min > 0:
@@ -52,17 +54,10 @@ func (r *row) verdict() string {
 	case g.max > 0:
 		return fmt.Sprintf("≤ %g: %s", g.max, outcome[value <= g.max])
 	case g.gain > 0:
-		gain := value / median(r.values[before])
+		gain := value / stats.Median(r.values[before])
 		return fmt.Sprintf("≥ %g × before: %s (%.2f)", g.gain, outcome[gain >= g.gain], gain)
 	}
 	return ""
-}
-
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return math.NaN()
-	}
-	return slices.Sorted(slices.Values(values))[len(values)/2]
 }
 
 func number(x float64) string {

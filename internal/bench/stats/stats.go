@@ -1,0 +1,17 @@
+// Package stats summarizes the repetitions of a benchmark.
+package stats
+
+import (
+	"math"
+	"slices"
+)
+
+// Median returns the middle value, the mean of the middle two, or NaN if there are none.
+func Median(values []float64) float64 {
+	n := len(values)
+	if n == 0 {
+		return math.NaN()
+	}
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(n-1)/2] + sorted[n/2]) / 2
+}
