@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -88,16 +87,7 @@ func optionalInput(_ *cobra.Command, args []string) error {
 }
 
 // configFile returns the name of the configuration file, from --config or TAE_CONFIG.
-func (g *global) configFile() string {
-	if g.config != "" {
-		return g.config
-	}
-	file := strings.TrimSpace(os.Getenv("TAE_CONFIG"))
-	if expanded, err := config.ExpandHome(file); err == nil {
-		return expanded
-	}
-	return file // opening it fails, with the name as given
-}
+func (g *global) configFile() string { return cli.ClientConfig(g.config) }
 
 func (g *global) needConfigFile() (string, error) {
 	file := g.configFile()
