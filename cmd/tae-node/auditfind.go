@@ -124,7 +124,7 @@ func findAccesses(c *cobra.Command, files []string, q audit.Query, jsonOut bool)
 		return verifyError(fmt.Errorf("the result may be incomplete: %w", err))
 	}
 	for _, note := range report.Notes {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", note)
+		cli.Warnf(c.ErrOrStderr(), "%s", note)
 	}
 	for _, r := range report.Records {
 		fmt.Fprintf(cli.Notes(c), "searched %s from %s to %s\n", r.Node, r.Begin.Format(time.RFC3339), r.End.Format(time.RFC3339))

@@ -98,7 +98,7 @@ func (t *Target) write(opts atomicfile.Options, write func(io.Writer) error) err
 	}
 	ctx := t.cmd.Context()
 	opts.Precommit = ctx.Err
-	opts.Warn = func(err error) { fmt.Fprintln(t.cmd.ErrOrStderr(), "warning:", err) }
+	opts.Warn = func(err error) { cli.Warnf(t.cmd.ErrOrStderr(), "%v", err) }
 	f, err := atomicfile.Create(t.name, opts)
 	if err != nil {
 		return err
