@@ -52,8 +52,12 @@ keyset or epoch, 14 nodes busy, 15 unsupported version, 16 invalid responses fro
 	f.StringVar(&g.receipts, "receipts", "", "directory for the nodes' signed audit receipts")
 	f.StringVar(&g.evidence, "evidence", "", "directory for evidence of invalid responses (tae3)")
 	cli.QuietFlag(c)
-	c.AddCommand(blameCommand(g), keygenCommand(), encryptCommand(g), decryptCommand(g), dataKeyCommand(g), batchCommand(g), rotateCommand(g), agentCommand(g), inspectObjectCommand(g), statusCommand(g), doctorCommand(g), configCommand(g), benchCommand(g), cli.VersionCommand(), cli.ManCommand())
-	c.AddCommand(initCommand(g), migrateCommand(g), volumeCommand(g), columnCommand(g), computeCommand(g), dotCommand(g))
+	cli.AddSection(c, "Encryption", encryptCommand(g), decryptCommand(g), batchCommand(g), dataKeyCommand(g), agentCommand(g))
+	cli.AddSection(c, "Storage", rotateCommand(g), migrateCommand(g), columnCommand(g), volumeCommand(g))
+	cli.AddSection(c, "Computation", computeCommand(g), dotCommand(g))
+	cli.AddSection(c, "Setup", initCommand(g), keygenCommand(), configCommand(g))
+	cli.AddSection(c, "Diagnostic", statusCommand(g), doctorCommand(g), inspectObjectCommand(g), blameCommand(g), benchCommand(g))
+	c.AddCommand(cli.VersionCommand(), cli.ManCommand())
 	hintKeyset(c, g)
 	return c
 }
