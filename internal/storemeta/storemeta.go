@@ -1,0 +1,42 @@
+// Package storemeta lets a client.Store show a rotation the metadata that it keeps beside
+// the content, so that both are examined by one read and replaced by one write.
+package storemeta
+
+import "io"
+
+// An Origin is the keyset and epoch that an object depends on.
+type Origin struct {
+	Keyset [16]byte
+	Epoch  uint16
+}
+
+// A Field is one item of metadata. Its value may hold objects as text.
+type Field struct{ Name, Value string }
+
+// Metadata describes one state of an entry.
+type Metadata struct {
+	Fields []Field
+	// Encoded is set if the content is declared to be compressed. Brotli and deflate cannot
+	// be recognized by their bytes.
+	Encoded bool
+	// Offline is set if the content cannot be read, but is known to depend only on Origins.
+	Offline bool
+	Origins []Origin
+}
+
+// A Reader may be returned by Store.Open.
+type Reader interface {
+	Metadata() Metadata
+}
+
+// An Examiner returns what content depends on, and whether that is known completely.
+type Examiner func(content io.Reader) (origins []Origin, complete bool)
+
+// A Writer is passed by the Replace of a store whose Open returns a Reader. Its methods are
+// called before the first Write.
+type Writer interface {
+	// ReplaceField fails with client.ErrChanged if the field no longer has its old value.
+	ReplaceField(old Field, value string) error
+	// SetExaminer lets the store record the origins of content that will go offline.
+	SetExaminer(Examiner)
+}
