@@ -46,7 +46,7 @@ func showProgress(c *cobra.Command, in *os.File, output string) (stop func()) {
 // rotateProgress shows how many objects of a store a rotation has processed.
 type rotateProgress struct {
 	*cli.Progress
-	store       client.Store
+	store       client.Store // nil to show no total
 	done, total atomic.Int64 // total is 0 until it is known
 }
 
@@ -56,7 +56,7 @@ func (p *rotateProgress) at(ctx context.Context, name string) {
 	if p.Progress == nil {
 		return
 	}
-	if p.done.Add(1) == 1 {
+	if p.done.Add(1) == 1 && p.store != nil {
 		go func() {
 			n := int64(1)
 			if p.store.List(ctx, name, func(string) bool { n++; return ctx.Err() == nil }) == nil {

@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/rotatequeue"
-	"github.com/tae/tae/volume"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/files"
+	"github.com/tae/tae/internal/rotation/sources"
 )
 
 const rotateHelp = `Rotate objects to the active epoch of the keyset without decrypting them. This needs the
@@ -33,27 +32,9 @@ kept as FILE` + client.KeptSuffix + `. For a keyset with fewer nodes, such as 3 
 Run with --check before destroying an epoch. The exit code is 20 if an object failed or
 the check did not pass.`
 
-// A rotateSource is a place other than local files where objects are stored.
-type rotateSource struct {
-	// selected reports whether the command line asks for this source.
-	selected func(args []string) bool
-	open     func(ctx context.Context, args []string) (*rotateTarget, error)
-}
-
-// A rotateTarget is an open store.
-type rotateTarget struct {
-	store client.Store
-	// mixed is set if the store is expected to hold other things too, as a directory is.
-	// Otherwise whatever is not an object of the keyset fails.
-	mixed bool
-	// terse lists only the first successes in text output, as suits the rows of a table.
-	terse bool
-
-	// The remaining fields are optional.
-	path   func(name string) string                   // of a local file
-	finish func(context.Context, *rotateReport) error // adds to the report after the last result
-	close  func() error
-}
+// A rotateSelector returns the location that the command line gives for its source, if any.
+// The command's Args reject a command line that selects two.
+type rotateSelector func(args []string) (location string, selected bool)
 
 // A rotateRun is one invocation of the rotate command.
 type rotateRun struct {
@@ -66,17 +47,14 @@ type rotateRun struct {
 	toKeyset, mode            string
 	aad                       aadFlags
 
-	allowed      rotatequeue.Allowlist  // of a worker
-	rangeOpeners map[string]rangeOpener // of a worker, by kind of range
-	sources      []rotateSource
+	sources   rotation.Sources          // with the settings of the flags
+	selectors map[string]rotateSelector // by kind of source
 	// delegate, if set, may run the validated command elsewhere, such as on a queue.
 	delegate func(c *cobra.Command, args []string) (handled bool, err error)
-	// volume, if set, rewraps the encrypted volume in a local file.
-	volume func(ctx context.Context, k *client.Keyset, path string, o client.RotateOptions) client.Rotated
 }
 
 func rotateCommand(g *global) *cobra.Command {
-	r := &rotateRun{g: g}
+	r := &rotateRun{g: g, sources: sources.Default(), selectors: map[string]rotateSelector{}}
 	c := &cobra.Command{
 		Use:     "rotate FILE... | DIRECTORY",
 		Aliases: []string{"rewrap"},
@@ -92,11 +70,10 @@ func rotateCommand(g *global) *cobra.Command {
 	}
 	r.addFlags(c)
 	c.AddCommand(rotateApplyCommand())
-	r.volume = volume.Rewrap
-	r.rangeOpeners = map[string]rangeOpener{fileRangeKind: r.openFileRange}
+	worker := rotateWorkerCommand(r)
 	addRotateSQL(r, c)
-	addRotateQueue(r, c)
-	addRotateS3(r, c) // last: it also adds flags to the worker command
+	addRotateS3(r, c, worker)
+	addRotateQueue(r, c, worker)
 	return c
 }
 
@@ -135,7 +112,6 @@ func (r *rotateRun) validate() error {
 	case !r.reencrypt && (r.toKeyset != "" || r.mode != "" || r.aad != aadFlags{}):
 		problem = "--to-keyset, --mode, --aad and --aad-file require --reencrypt"
 	default:
-		o.DryRun = o.DryRun || r.check
 		return nil
 	}
 	return exit.With(exit.Usage, errors.New(problem))
@@ -150,58 +126,27 @@ func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
 			return err
 		}
 	}
-	target, err := r.openTarget(c.Context(), args)
+	target, err := r.openTarget(c, args)
 	if err != nil {
 		return err
 	}
-	if target.close != nil {
-		defer func() { err = errors.Join(err, target.close()) }()
-	}
+	defer func() { err = errors.Join(err, target.Close()) }()
 	cl, err := r.g.open(c.Context())
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	report := newRotateReport(c, r, target.mixed)
-	if err := r.rotate(c, cl, target, report); err != nil {
-		report.summarize(cl)
-		return err
-	}
-	report.summarize(cl)
-	return report.verdict()
-}
-
-func (r *rotateRun) rotate(c *cobra.Command, cl *client.Client, target *rotateTarget, report *rotateReport) error {
-	ctx, stop := context.WithCancel(c.Context())
-	defer stop()
-	k := cl.Keyset(r.g.keyset)
-	o, err := r.sdkOptions(ctx, cl)
+	o, err := r.sdkOptions(c.Context(), cl)
 	if err != nil {
 		return err
 	}
-	o.Ignored, report.terse = report.skip, target.terse
-	o.Warn = func(err error) { fmt.Fprintln(c.ErrOrStderr(), "warning:", err) }
-	if r.volume != nil && target.path != nil {
-		o.Volume = func(ctx context.Context, name string) client.Rotated { return r.volume(ctx, k, target.path(name), o) }
+	report := newRotateReport(c, r)
+	err = report.rotate(cl.Keyset(r.g.keyset), target, o)
+	report.summarize(cl)
+	if err != nil {
+		return err
 	}
-	progress := &rotateProgress{Progress: cli.NewProgress(c, "objects"), store: target.store}
-	defer progress.Clear()
-	for result, err := range k.Rotate(ctx, target.store, o) {
-		progress.Clear() // makes room for the next lines
-		if err == nil {
-			err = report.add(result)
-		}
-		if err != nil {
-			return err
-		}
-		if result.Part <= 1 {
-			progress.at(ctx, result.Name)
-		}
-	}
-	if target.finish != nil {
-		return target.finish(ctx, report)
-	}
-	return nil
+	return report.verdict()
 }
 
 // sdkOptions returns the options that the flags stand for.
@@ -230,28 +175,15 @@ func (r *rotateRun) reencryption(cl *client.Client) (*client.Reencryption, error
 	return &client.Reencryption{To: to, AAD: func(string) ([]byte, error) { return aad, nil }}, nil
 }
 
-func (r *rotateRun) openTarget(ctx context.Context, args []string) (*rotateTarget, error) {
-	for _, source := range r.sources {
-		if source.selected(args) {
-			return source.open(ctx, args)
+func (r *rotateRun) openTarget(c *cobra.Command, args []string) (rotation.Target, error) {
+	for kind, selector := range r.selectors {
+		if location, selected := selector(args); selected {
+			return r.sources[kind].Open(c.Context(), location, rotateWarner(c))
 		}
 	}
-	return openLocalFiles(args)
+	return files.Open(args...)
 }
 
-func openLocalFiles(args []string) (*rotateTarget, error) {
-	if len(args) == 0 {
-		return nil, exit.With(exit.Usage, errors.New("give the files to rotate, or one directory"))
-	}
-	for _, arg := range args {
-		switch info, err := os.Stat(arg); {
-		case err != nil:
-			return nil, err
-		case info.IsDir() && len(args) > 1:
-			return nil, exit.With(exit.Usage, fmt.Errorf("%s is a directory; give files, or one directory, which is searched recursively", arg))
-		case info.IsDir():
-			return &rotateTarget{store: client.NewDirectory(arg), mixed: true, path: func(name string) string { return filepath.Join(arg, name) }}, nil
-		}
-	}
-	return &rotateTarget{store: client.NewFiles(args...), path: func(name string) string { return name }}, nil
+func rotateWarner(c *cobra.Command) func(error) {
+	return func(err error) { cli.Warnf(c.ErrOrStderr(), "%v", err) }
 }

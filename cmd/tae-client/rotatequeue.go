@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/rotatequeue"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/queue"
 	"github.com/tae/tae/internal/sqlopen"
 )
 
@@ -26,34 +25,20 @@ of machines, and the command waits for them. Interrupting it does not stop the r
 
 const queueUsage = "`URL` of the PostgreSQL database that holds the work queue, or env:VARIABLE"
 
-// The default sizes of a range.
-const (
-	rangeRows    = 20_000
-	rangeObjects = 500
-)
-
-// A divisibleStore can be divided into ranges of names, which rangeOpeners open.
-type divisibleStore interface {
-	describe() string // without credentials
-	// divide makes ranges of size names each, or of the store's default size for 0.
-	divide(ctx context.Context, size int) ([]rotatequeue.Range, error)
-}
-
 // A queuedRotation is the rotate command with --queue.
 type queuedRotation struct {
 	*rotateRun
 	queue      string
 	detach     bool
-	rangeSize  int
-	jobTimeout time.Duration
+	submission queue.SubmitOptions
 }
 
-func addRotateQueue(r *rotateRun, c *cobra.Command) {
+func addRotateQueue(r *rotateRun, c, worker *cobra.Command) {
 	q, f := &queuedRotation{rotateRun: r}, c.Flags()
 	f.StringVar(&q.queue, "queue", "", queueUsage)
 	f.BoolVar(&q.detach, "detach", false, "with --queue: print the run's ID and do not wait")
-	f.IntVar(&q.rangeSize, "range-size", 0, fmt.Sprintf("with --queue: size of a range (default: %d rows or %d objects)", rangeRows, rangeObjects))
-	f.DurationVar(&q.jobTimeout, "job-timeout", 2*time.Minute, "with --queue: time after which an unfinished range is tried again")
+	f.IntVar(&q.submission.RangeSize, "range-size", 0, fmt.Sprintf("with --queue: size of a range (default: %d rows or %d objects)", rotation.RangeRows, rotation.RangeObjects))
+	f.DurationVar(&q.submission.Timeout, "job-timeout", queue.DefaultTimeout, "with --queue: time after which an unfinished range is tried again")
 	c.Long += rotateQueueHelp
 	r.delegate = func(c *cobra.Command, args []string) (bool, error) {
 		if !f.Changed("queue") {
@@ -61,7 +46,7 @@ func addRotateQueue(r *rotateRun, c *cobra.Command) {
 		}
 		return true, q.submitAndWait(c, args)
 	}
-	for _, sub := range []*cobra.Command{rotateWorkerCommand(r), rotateStatusCommand(), rotateCancelCommand()} {
+	for _, sub := range []*cobra.Command{worker, rotateStatusCommand(), rotateCancelCommand()} {
 		if !meansLocalFile(sub.Name()) {
 			c.AddCommand(sub)
 		}
@@ -85,10 +70,10 @@ func rejectFlags(c *cobra.Command, reason string, names ...string) error {
 }
 
 func (q *queuedRotation) checkFlags(c *cobra.Command) error {
-	if c.Flags().Changed("range-size") && (q.rangeSize < 1 || q.rangeSize > 1_000_000) {
+	if c.Flags().Changed("range-size") && (q.submission.RangeSize < 1 || q.submission.RangeSize > 1_000_000) {
 		return exit.With(exit.Usage, errors.New("--range-size must be 1 to 1000000"))
 	}
-	if q.jobTimeout < rotatequeue.MinTimeout || q.jobTimeout > 24*time.Hour {
+	if q.submission.Timeout < queue.MinTimeout || q.submission.Timeout > 24*time.Hour {
 		return exit.With(exit.Usage, errors.New("--job-timeout must be 1s to 24h"))
 	}
 	return errors.Join(
@@ -105,7 +90,7 @@ func queueLogger(c *cobra.Command) *slog.Logger {
 	return slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))
 }
 
-func openQueue(c *cobra.Command, location string) (*rotatequeue.Queue, error) {
+func openQueue(c *cobra.Command, location string) (*queue.Queue, error) {
 	if location == "" {
 		return nil, exit.With(exit.Usage, errors.New("give --queue postgres://USER@HOST/DATABASE"))
 	}
@@ -113,19 +98,19 @@ func openQueue(c *cobra.Command, location string) (*rotatequeue.Queue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--queue: %w", err)
 	}
-	return rotatequeue.New(pool, queueLogger(c))
+	return queue.New(pool, queueLogger(c))
 }
 
 func (q *queuedRotation) submitAndWait(c *cobra.Command, args []string) error {
 	if err := q.checkFlags(c); err != nil {
 		return err
 	}
-	queue, err := openQueue(c, q.queue)
+	jobs, err := openQueue(c, q.queue)
 	if err != nil {
 		return err
 	}
-	defer queue.Close()
-	id, err := q.submit(c, queue, args)
+	defer jobs.Close()
+	id, err := q.submit(c, jobs, args)
 	if err != nil {
 		return err
 	}
@@ -134,52 +119,21 @@ func (q *queuedRotation) submitAndWait(c *cobra.Command, args []string) error {
 		return err
 	}
 	fmt.Fprintf(cli.Notes(c), "queued run %d\n", id)
-	return runView{wait: !q.detach, json: q.json}.show(c, queue, id)
+	return runView{wait: !q.detach, json: q.json}.show(c, jobs, id)
 }
 
-func (q *queuedRotation) submit(c *cobra.Command, queue *rotatequeue.Queue, args []string) (int64, error) {
+func (q *queuedRotation) submit(c *cobra.Command, jobs *queue.Queue, args []string) (int64, error) {
 	ctx := c.Context()
-	target, err := q.openTarget(ctx, args)
+	target, err := q.openTarget(c, args)
 	if err != nil {
 		return 0, err
 	}
-	if target.close != nil {
-		defer target.close()
-	}
+	defer target.Close()
 	cl, err := q.g.open(ctx)
 	if err != nil {
 		return 0, err
 	}
 	defer cl.Close()
-	k := cl.Keyset(q.g.keyset)
-	info, err := activeKeyset(ctx, k)
-	if err != nil {
-		return 0, err
-	}
-	run := rotatequeue.Run{Keyset: info.Name, KeysetID: info.ID, Epoch: info.Epoch}
-	var plan rotatequeue.Plan
-	switch store := target.store.(type) {
-	case divisibleStore:
-		ranges, err := store.divide(ctx, q.rangeSize)
-		if err != nil {
-			return 0, err
-		}
-		run.Store, plan = store.describe(), rotatequeue.PlanOf(ranges)
-	case *client.FileStore:
-		run.Store, plan = describeFiles(args), q.planFiles(c, k, target)
-	default:
-		return 0, exit.With(exit.Usage, errors.New("this store cannot be divided into ranges; omit --queue"))
-	}
-	return queue.Submit(ctx, run, q.jobTimeout, plan)
-}
-
-// activeKeyset is Info, which may hear only a node that is an epoch behind, after an empty
-// rotation, which asks them all.
-func activeKeyset(ctx context.Context, k *client.Keyset) (*client.KeysetInfo, error) {
-	for _, err := range k.Rotate(ctx, new(client.MemoryStore), client.RotateOptions{DryRun: true}) {
-		if err != nil {
-			return nil, err
-		}
-	}
-	return k.Info(ctx)
+	q.submission.Unqueued = newRotateReport(c, q.rotateRun).warnings()
+	return jobs.SubmitTarget(ctx, cl.Keyset(q.g.keyset), target, q.submission)
 }

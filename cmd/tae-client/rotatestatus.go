@@ -16,7 +16,8 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/rotatequeue"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/queue"
 )
 
 func rotateStatusCommand() *cobra.Command {
@@ -32,7 +33,7 @@ epoch can be destroyed.`,
 	}
 	c.Flags().BoolVar(&view.wait, "wait", false, "wait until the run has finished")
 	c.Flags().BoolVar(&view.json, "json", false, "print JSON")
-	return onQueuedRun(c, func(queue *rotatequeue.Queue, id int64) error { return view.show(c, queue, id) })
+	return onQueuedRun(c, func(jobs *queue.Queue, id int64) error { return view.show(c, jobs, id) })
 }
 
 func rotateCancelCommand() *cobra.Command {
@@ -43,8 +44,8 @@ func rotateCancelCommand() *cobra.Command {
 		Example: "  tae-client rotate cancel --queue postgres://rotator@db/queue 7",
 		Args:    cli.OneArg("the ID of the run"),
 	}
-	return onQueuedRun(c, func(queue *rotatequeue.Queue, id int64) error {
-		ranges, err := queue.Cancel(c.Context(), id)
+	return onQueuedRun(c, func(jobs *queue.Queue, id int64) error {
+		ranges, err := jobs.Cancel(c.Context(), id)
 		if err == nil {
 			fmt.Fprintf(cli.Notes(c), "ranges aborted: %d\n", ranges)
 		}
@@ -53,7 +54,7 @@ func rotateCancelCommand() *cobra.Command {
 }
 
 // onQueuedRun makes c act on the run in its argument, or on run 0, the latest.
-func onQueuedRun(c *cobra.Command, act func(queue *rotatequeue.Queue, id int64) error) *cobra.Command {
+func onQueuedRun(c *cobra.Command, act func(jobs *queue.Queue, id int64) error) *cobra.Command {
 	location := c.Flags().String("queue", "", queueUsage)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		var id int64
@@ -62,12 +63,12 @@ func onQueuedRun(c *cobra.Command, act func(queue *rotatequeue.Queue, id int64) 
 				return exit.With(exit.Usage, errors.New("RUN must be the number that `rotate --queue` printed"))
 			}
 		}
-		queue, err := openQueue(c, *location)
+		jobs, err := openQueue(c, *location)
 		if err != nil {
 			return err
 		}
-		defer queue.Close()
-		return act(queue, id)
+		defer jobs.Close()
+		return act(jobs, id)
 	}
 	return c
 }
@@ -75,10 +76,10 @@ func onQueuedRun(c *cobra.Command, act func(queue *rotatequeue.Queue, id int64) 
 // A runView prints the status of a queued rotation.
 type runView struct{ wait, json bool }
 
-func (v runView) show(c *cobra.Command, queue *rotatequeue.Queue, id int64) error {
-	s, err := queue.Status(c.Context(), id)
+func (v runView) show(c *cobra.Command, jobs *queue.Queue, id int64) error {
+	s, err := jobs.Status(c.Context(), id)
 	if err == nil && v.wait {
-		s, err = awaitRun(c, queue, s.ID)
+		s, err = awaitRun(c, jobs, s.ID)
 	}
 	if err != nil {
 		return err
@@ -87,7 +88,7 @@ func (v runView) show(c *cobra.Command, queue *rotatequeue.Queue, id int64) erro
 		err = json.NewEncoder(c.OutOrStdout()).Encode(struct {
 			SchemaVersion int  `json:"schema_version"`
 			Finished      bool `json:"finished"`
-			*rotatequeue.Status
+			*queue.Status
 		}{1, s.Finished(), s})
 	} else {
 		err = printRunStatus(c.OutOrStdout(), s)
@@ -98,11 +99,11 @@ func (v runView) show(c *cobra.Command, queue *rotatequeue.Queue, id int64) erro
 	return err
 }
 
-func awaitRun(c *cobra.Command, queue *rotatequeue.Queue, id int64) (*rotatequeue.Status, error) {
+func awaitRun(c *cobra.Command, jobs *queue.Queue, id int64) (*queue.Status, error) {
 	const workerDelay = 5 * time.Second
 	progress, begun, warned := cli.NewProgress(c, "ranges"), time.Now(), map[string]bool{}
 	defer progress.Clear()
-	return queue.Wait(c.Context(), id, func(s *rotatequeue.Status) {
+	return jobs.Wait(c.Context(), id, func(s *queue.Status) {
 		warnings := s.Errors
 		if s.Ranges.Waiting == s.Ranges.Total && time.Since(begun) > workerDelay {
 			warnings = []string{"no worker has taken a range yet; start one with `tae-client rotate worker --queue URL`"}
@@ -111,17 +112,17 @@ func awaitRun(c *cobra.Command, queue *rotatequeue.Queue, id int64) (*rotatequeu
 			if !warned[warning] {
 				warned[warning] = true
 				progress.Clear()
-				fmt.Fprintln(c.ErrOrStderr(), "warning:", printableName(warning))
+				cli.Warnf(c.ErrOrStderr(), "%s", rotation.Printable(warning))
 			}
 		}
 		progress.At(int64(s.Ranges.Done+s.Ranges.Aborted), int64(s.Ranges.Total), "")
 	})
 }
 
-func printRunStatus(out io.Writer, s *rotatequeue.Status) error {
+func printRunStatus(out io.Writer, s *queue.Status) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	line := func(label, format string, args ...any) {
-		fmt.Fprintf(w, "%s\t%s\n", label, printableName(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(w, "%s\t%s\n", label, rotation.Printable(fmt.Sprintf(format, args...)))
 	}
 	r, o := s.Ranges, s.Objects
 	line("run", "%d, queued %s", s.ID, s.Created.UTC().Format(time.RFC3339))

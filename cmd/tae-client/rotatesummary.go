@@ -12,33 +12,34 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/rotation"
 )
 
 // summarize prints the totals, and warnings that --quiet does not suppress.
 func (r *rotateReport) summarize(cl *client.Client) {
-	if len(r.others) > 0 || r.run.check && len(r.epochs) > 0 {
+	if len(r.Others) > 0 || r.run.check && len(r.Epochs) > 0 {
 		nodes, _ := cl.Status(r.cmd.Context()) // without it, keysets are shown by ID
-		for at := range r.epochs {
-			r.names[at.keyset] = mostReportedName(nodes, at.keyset)
+		for at := range r.Epochs {
+			r.names[at.Keyset] = mostReportedName(nodes, at.Keyset)
 		}
 	}
 	notes, warnings := cli.Notes(r.cmd), r.cmd.ErrOrStderr()
-	fmt.Fprintf(notes, "%d of %d objects %s, %d in the active epoch already, %d failed\n", r.moved, r.total(), r.outcome(), r.current, r.failed)
-	for _, reason := range slices.Sorted(maps.Keys(r.skipped)) {
-		fmt.Fprintf(notes, "%d skipped: %s\n", r.skipped[reason], reason)
+	fmt.Fprintf(notes, "%d of %d objects %s, %d in the active epoch already, %d failed\n", r.Moved, r.Total(), r.outcome(), r.Current, r.Failed)
+	for _, reason := range slices.Sorted(maps.Keys(r.Skipped)) {
+		fmt.Fprintf(notes, "%d skipped: %s\n", r.Skipped[reason], reason)
 	}
-	for _, id := range slices.Sorted(maps.Keys(r.others)) {
+	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
 		if name := r.names[id]; name != "" {
-			cli.Warnf(warnings, "found %d of keyset %s; run again with --keyset %[2]s", r.others[id], name)
+			cli.Warnf(warnings, "found %d of keyset %s; run again with --keyset %[2]s", r.Others[id], name)
 		} else {
-			cli.Warnf(warnings, "found %d of keyset ID %s, which no node lists for this client", r.others[id], id)
+			cli.Warnf(warnings, "found %d of keyset ID %s, which no node lists for this client", r.Others[id], id)
 		}
 	}
-	if r.atRisk > 0 && !r.run.check {
-		cli.Warnf(warnings, "%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.atRisk)
+	if r.AtRisk > 0 && !r.run.check {
+		cli.Warnf(warnings, "%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.AtRisk)
 	}
-	if r.kept > 0 {
-		fmt.Fprintf(warnings, "%d old objects are kept: %s\n", r.kept, r.keptAdvice(cl))
+	if r.Kept > 0 {
+		fmt.Fprintf(warnings, "%d old objects are kept: %s\n", r.Kept, r.keptAdvice(cl))
 	}
 }
 
@@ -91,28 +92,28 @@ type epochCount struct {
 // checkVerdict prints the counts by keyset and epoch, and fails unless it is safe to
 // destroy the old epochs as far as this store goes.
 func (r *rotateReport) checkVerdict() (err error) {
-	switch {
-	case r.moved+r.failed > 0:
-		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d left behind, %d unreadable or not rotatable; do not destroy old epochs yet", r.moved, r.failed))
-	case r.atRisk > 0 && !r.run.allowSkipped:
-		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d of the skipped items may hold old objects; resolve the warnings, or pass --allow-skipped", r.atRisk))
-	case r.current == 0 && len(r.others) > 0 && !r.run.g.keysetGiven: // a forgotten flag must not clear the way for destroy
+	switch r.Verdict(rotation.Policy{AllowSkipped: r.run.allowSkipped, KeysetNamed: r.run.g.keysetGiven}) {
+	case rotation.LeftBehind:
+		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d left behind, %d unreadable or not rotatable; do not destroy old epochs yet", r.Moved, r.Failed))
+	case rotation.NotExamined:
+		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d of the skipped items may hold old objects; resolve the warnings, or pass --allow-skipped", r.AtRisk))
+	case rotation.OtherKeyset:
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: found objects of other keysets, but none of %s; name the keyset to check with --keyset", r.run.g.keyset))
-	case r.current == 0:
+	case rotation.Empty:
 		cli.Warnf(r.cmd.ErrOrStderr(), "found no object of keyset %s", r.run.g.keyset)
 	}
 	out, counts := r.cmd.OutOrStdout(), r.epochCounts()
 	if !r.run.json {
 		return cmp.Or(printEpochCounts(out, counts), err)
 	}
-	summary := checkSummary{SchemaVersion: 1, OK: err == nil, Behind: r.moved, Failed: r.failed, AtRisk: r.atRisk, Epochs: counts, Skipped: r.skipped}
+	summary := checkSummary{SchemaVersion: 1, OK: err == nil, Behind: r.Moved, Failed: r.Failed, AtRisk: r.AtRisk, Epochs: counts, Skipped: r.Skipped}
 	return cmp.Or(json.NewEncoder(out).Encode(summary), err)
 }
 
 func (r *rotateReport) epochCounts() []epochCount {
 	counts := []epochCount{}
-	for at, objects := range r.epochs {
-		counts = append(counts, epochCount{r.names[at.keyset], at.keyset, at.epoch, objects})
+	for at, objects := range r.Epochs {
+		counts = append(counts, epochCount{r.names[at.Keyset], at.Keyset, at.Epoch, objects})
 	}
 	slices.SortFunc(counts, func(a, b epochCount) int {
 		return cmp.Or(cmp.Compare(a.Keyset, b.Keyset), cmp.Compare(a.KeysetID, b.KeysetID), a.Epoch-b.Epoch)

@@ -3,22 +3,18 @@ package main
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client/sqlstore"
-	"github.com/tae/tae/internal/exit"
+	sqlsource "github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/internal/sqlopen"
-	"github.com/tae/tae/internal/sqltable"
 )
 
 // sqlFlags select a column of a database.
 type sqlFlags struct {
-	db, table      string
-	key, columns   []string
-	after, through string // a range of a queued rotation
+	db, table    string
+	key, columns []string
 }
 
 func (f *sqlFlags) add(c *cobra.Command) {
@@ -37,24 +33,9 @@ func (f *sqlFlags) given() bool {
 
 // open returns the column and its database, which the caller closes.
 func (f *sqlFlags) open(ctx context.Context, warn func(error)) (*sqlstore.Store, *sql.DB, error) {
-	if f.db == "" || f.table == "" || len(f.columns) != 1 {
-		return nil, nil, exit.With(exit.Usage, errors.New("give --db, --table and exactly one --column"))
-	}
-	config := sqlstore.Config{Table: f.table, Column: f.columns[0], After: f.after, Through: f.through, Warn: warn}
-	for _, name := range f.key {
-		config.Key = append(config.Key, strings.TrimSpace(name))
-	}
-	db, err := sqlopen.Open(ctx, f.db)
-	if err != nil {
-		return nil, nil, err
-	}
-	store, err := sqlstore.New(ctx, db, config)
-	if err == nil {
-		return store, db, nil
-	}
-	db.Close()
-	if sqltable.Transient(err) {
-		return nil, nil, exit.With(exit.Input, err)
-	}
-	return nil, nil, exit.With(exit.Usage, err)
+	return f.source().OpenColumn(ctx, f.db, warn)
+}
+
+func (f *sqlFlags) source() sqlsource.Source {
+	return sqlsource.Source{Table: f.table, Key: f.key, Columns: f.columns}
 }

@@ -1,4 +1,4 @@
-package rotatequeue
+package queue
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river/rivertype"
 
+	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/sqltable"
 )
 
@@ -28,10 +29,10 @@ type Status struct {
 	ID      int64     `json:"run"`
 	Created time.Time `json:"created"`
 	Run
-	Ranges  Ranges   `json:"ranges"`
-	Objects Tally    `json:"objects"`           // as of each range's latest attempt
-	Workers []string `json:"workers,omitempty"` // that hold a range now
-	Errors  []string `json:"errors,omitempty"`  // up to ten distinct ones, of ranges not done
+	Ranges  Ranges         `json:"ranges"`
+	Objects rotation.Tally `json:"objects"`           // as of each range's latest attempt
+	Workers []string       `json:"workers,omitempty"` // that hold a range now
+	Errors  []string       `json:"errors,omitempty"`  // up to ten distinct ones, of ranges not done
 }
 
 // Ranges counts the ranges of a run by state.
@@ -60,13 +61,13 @@ func (q *Queue) Status(ctx context.Context, id int64) (*Status, error) {
 	}
 	var state rivertype.JobState
 	var worker, problem string
-	var tally Tally
+	var tally rotation.Tally
 	rows, _ := q.pool.Query(ctx, `SELECT state::text, coalesce(attempted_by[cardinality(attempted_by)], ''),
 		coalesce(errors[cardinality(errors)]->>'error', ''), coalesce(metadata->'output', '{}') `+jobsOfRun+" ORDER BY id", s.ID)
 	_, err = pgx.ForEachRow(rows, []any{&state, &worker, &problem, &tally}, func() error {
 		s.count(state, worker, problem)
-		s.Objects.add(tally)
-		tally = Tally{}
+		s.Objects.Add(tally)
+		tally = rotation.Tally{}
 		return nil
 	})
 	return s, err

@@ -1,11 +1,15 @@
-package rotatequeue
+package queue
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/rotation"
 )
 
 const (
@@ -23,18 +27,30 @@ WITH old AS (
 DELETE FROM tae_rotate.river_job USING old WHERE args @> jsonb_build_object('run_id', old.id)`
 
 // A Plan calls add for each range of a store, and counts what it leaves out of them.
-type Plan func(add func(Range) error) (unqueued Tally, err error)
+type Plan func(add func(rotation.Range) error) (unqueued rotation.Tally, err error)
 
-// PlanOf returns the plan that consists of these ranges.
-func PlanOf(ranges []Range) Plan {
-	return func(add func(Range) error) (Tally, error) {
-		for _, r := range ranges {
-			if err := add(r); err != nil {
-				return Tally{}, err
-			}
-		}
-		return Tally{}, nil
+// DefaultTimeout is the usual time limit for an attempt at a range.
+const DefaultTimeout = 2 * time.Minute
+
+// SubmitOptions are the settings of SubmitTarget. The zero value has the defaults.
+type SubmitOptions struct {
+	RangeSize int
+	Timeout   time.Duration
+	// Unqueued has the callbacks for what the ranges leave out.
+	Unqueued rotation.Options
+}
+
+// SubmitTarget queues the rotation of a target to the active epoch, and returns the run's ID.
+func (q *Queue) SubmitTarget(ctx context.Context, k *client.Keyset, t rotation.Target, o SubmitOptions) (int64, error) {
+	info, err := rotation.ActiveKeyset(ctx, k)
+	if err != nil {
+		return 0, err
 	}
+	run := Run{Store: t.String(), Keyset: info.Name, KeysetID: info.ID, Epoch: info.Epoch}
+	return q.Submit(ctx, run, cmp.Or(o.Timeout, DefaultTimeout), func(add func(rotation.Range) error) (rotation.Tally, error) {
+		report, err := rotation.Divide(ctx, k, t, o.Unqueued, o.RangeSize, add)
+		return report.Tally, err
+	})
 }
 
 // Submit queues all ranges of a run, or none, and returns its ID. It removes finished runs
@@ -64,7 +80,7 @@ func (q *Queue) insertJobs(ctx context.Context, tx pgx.Tx, job Job, plan Plan) e
 		}
 		return err
 	}
-	unqueued, err := plan(func(r Range) error {
+	unqueued, err := plan(func(r rotation.Range) error {
 		job.Range = r
 		batch = append(batch, river.InsertManyParams{Args: job, InsertOpts: &river.InsertOpts{MaxAttempts: maxAttempts}})
 		return flush(insertBatch)

@@ -1,4 +1,4 @@
-package rotatequeue
+package queue
 
 import (
 	"errors"

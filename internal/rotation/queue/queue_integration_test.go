@@ -1,6 +1,6 @@
 //go:build integration
 
-package rotatequeue
+package queue
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/sqlopen"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
@@ -29,9 +30,9 @@ func TestIntegrationQueue(t *testing.T) {
 
 	t.Run("a failed plan queues nothing", func(t *testing.T) {
 		lost := errors.New("listing failed")
-		_, err := q.Submit(ctx, Run{}, time.Minute, func(add func(Range) error) (Tally, error) {
-			_, err := PlanOf(make([]Range, 2*insertBatch))(add)
-			return Tally{}, errors.Join(err, lost)
+		_, err := q.Submit(ctx, Run{}, time.Minute, func(add func(rotation.Range) error) (rotation.Tally, error) {
+			_, err := emptyRanges(2 * insertBatch)(add)
+			return rotation.Tally{}, errors.Join(err, lost)
 		})
 		if _, missing := q.Status(ctx, 0); !errors.Is(err, lost) || missing != ErrNoRun || jobs() != 0 {
 			t.Errorf("%v; status: %v; %d jobs", err, missing, jobs())
@@ -41,7 +42,7 @@ func TestIntegrationQueue(t *testing.T) {
 	t.Run("only finished runs are pruned", func(t *testing.T) {
 		for want := 1; want <= 2; want++ {
 			sqltest.Exec(t, db, "UPDATE tae_rotate.run SET created_at = '2000-01-01'")
-			if _, err := q.Submit(ctx, Run{}, time.Minute, PlanOf(make([]Range, 1))); err != nil || jobs() != want {
+			if _, err := q.Submit(ctx, Run{}, time.Minute, emptyRanges(1)); err != nil || jobs() != want {
 				t.Errorf("%d jobs, %v; want %d", jobs(), err, want)
 			}
 		}
@@ -49,24 +50,33 @@ func TestIntegrationQueue(t *testing.T) {
 }
 
 func testSlowRange(t *testing.T, q *Queue) {
-	id, err := q.Submit(t.Context(), Run{}, MinTimeout, PlanOf(make([]Range, 1)))
+	id, err := q.Submit(t.Context(), Run{}, MinTimeout, emptyRanges(1))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan error)
 	go func() {
-		stopped <- q.Work(ctx, func(ctx context.Context, _ Job) (Tally, error) {
+		stopped <- q.Work(ctx, func(ctx context.Context, _ Job) (rotation.Tally, error) {
 			if deadline, _ := ctx.Deadline(); time.Until(deadline) > MinTimeout {
-				return Tally{Current: 4, Moved: 6}, nil
+				return rotation.Tally{Current: 4, Moved: 6}, nil
 			}
 			<-ctx.Done()
-			return Tally{Current: 1, Moved: 3}, ctx.Err()
+			return rotation.Tally{Current: 1, Moved: 3}, ctx.Err()
 		})
 	}()
 	s, err := q.Wait(ctx, id, func(*Status) {})
 	stop()
 	if err = errors.Join(err, <-stopped); err != nil || s.Ranges.Done != 1 || s.Objects.Moved != 9 || s.Objects.Current != 1 {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func emptyRanges(count int) Plan {
+	return func(add func(rotation.Range) error) (_ rotation.Tally, err error) {
+		for range count {
+			err = errors.Join(err, add(rotation.Range{}))
+		}
+		return rotation.Tally{}, err
 	}
 }

@@ -1,4 +1,4 @@
-package rotatequeue
+package queue
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+
+	"github.com/tae/tae/internal/rotation"
 )
 
 // MinTimeout is the smallest Job.Timeout.
@@ -28,7 +30,7 @@ const (
 var ErrObsolete = errors.New("the run is obsolete")
 
 // A Rotator rotates one range. With an error it returns what it has counted so far.
-type Rotator func(context.Context, Job) (Tally, error)
+type Rotator func(context.Context, Job) (rotation.Tally, error)
 
 // Work rotates ranges, one at a time, until ctx ends. A range that does not finish within
 // five more seconds then goes back to the queue.
@@ -88,9 +90,9 @@ func (w *worker) Work(ctx context.Context, job *river.Job[Job]) error {
 	log := w.log.With("run", job.Args.RunID, "range", job.ID, "attempt", job.Attempt)
 	log.Info("range started")
 	tally, err := w.rotate(ctx, job.Args)
-	var earlier Tally
+	var earlier rotation.Tally
 	if json.Unmarshal(job.Output(), &earlier) == nil {
-		tally.credit(earlier)
+		credit(&tally, earlier)
 	}
 	if err = errors.Join(w.outcome(ctx, job, tally, err), river.RecordOutput(ctx, tally)); err != nil {
 		log.Warn("range not finished", "error", err)
@@ -101,7 +103,7 @@ func (w *worker) Work(ctx context.Context, job *river.Job[Job]) error {
 }
 
 // outcome returns the error that tells River what to do with the job.
-func (w *worker) outcome(ctx context.Context, job *river.Job[Job], tally Tally, err error) error {
+func (w *worker) outcome(ctx context.Context, job *river.Job[Job], tally rotation.Tally, err error) error {
 	switch {
 	case err == nil && !tally.Retry:
 		return nil
@@ -112,7 +114,7 @@ func (w *worker) outcome(ctx context.Context, job *river.Job[Job], tally Tally, 
 	case errors.Is(err, ErrObsolete):
 		return river.JobCancel(err)
 	case err != nil:
-		return errors.New(storable(err.Error()))
+		return errors.New(rotation.Storable(err.Error()))
 	case job.Attempt < objectAttempts:
 		return errors.New("some objects failed; their range will be tried again")
 	}

@@ -1,4 +1,4 @@
-package rotatequeue
+package queue
 
 import (
 	"context"
@@ -12,26 +12,18 @@ import (
 
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/rivertype"
+
+	"github.com/tae/tae/internal/rotation"
 )
 
 // Jobs outlive the program that queued them.
 func TestJobFormatVersion1(t *testing.T) {
 	const frozen = `{"run_id":7,"run":{"store":"s","keyset":"k","keyset_id":"ab","epoch":2},` +
 		`"range":{"kind":"sql","settings":{},"after":"1","through":"2"},"timeout_ns":1000000000}`
-	want := Job{7, Run{"s", "k", "ab", 2}, Between("sql", []byte("{}"), []string{"1", "2"})[1], time.Second}
+	want := Job{7, Run{"s", "k", "ab", 2}, rotation.Between("sql", []byte("{}"), []string{"1", "2"})[1], time.Second}
 	var got Job
 	if err := json.Unmarshal([]byte(frozen), &got); err != nil || !reflect.DeepEqual(got, want) || got.Kind() != "tae_rotate_range_v1" {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
-	}
-}
-
-func TestTallyIsBounded(t *testing.T) {
-	var sum Tally
-	for range maxFailures + 1 {
-		sum.add(Tally{Failed: 1, Failures: []Failure{{"a\x00b", strings.Repeat("x", 2*maxText)}}})
-	}
-	if f := sum.Failures[0]; sum.Failed != maxFailures+1 || len(sum.Failures) != maxFailures || f.Name != "ab" || len(f.Error) != maxText {
-		t.Errorf("%d failed, %d named, the first %q", sum.Failed, len(sum.Failures), f)
 	}
 }
 
@@ -43,16 +35,16 @@ func TestOutcome(t *testing.T) {
 	for _, c := range []struct {
 		ctx     context.Context
 		attempt int
-		tally   Tally
+		tally   rotation.Tally
 		err     error
 		want    string
 	}{
-		{live, 1, Tally{Failed: 1}, nil, "<nil>"},
-		{live, 1, Tally{Failed: 1, Retry: true}, nil, "tried again"},
-		{live, objectAttempts, Tally{Failed: 1, Retry: true}, nil, "<nil>"},
-		{live, objectAttempts, Tally{}, errors.New("no quorum"), "no quorum"},
-		{live, 1, Tally{}, ErrObsolete, "JobCancel"},
-		{expired, 4, Tally{}, expired.Err(), "timed out after 4s"},
+		{live, 1, rotation.Tally{Failed: 1}, nil, "<nil>"},
+		{live, 1, rotation.Tally{Failed: 1, Retry: true}, nil, "tried again"},
+		{live, objectAttempts, rotation.Tally{Failed: 1, Retry: true}, nil, "<nil>"},
+		{live, objectAttempts, rotation.Tally{}, errors.New("no quorum"), "no quorum"},
+		{live, 1, rotation.Tally{}, ErrObsolete, "JobCancel"},
+		{expired, 4, rotation.Tally{}, expired.Err(), "timed out after 4s"},
 	} {
 		job := &river.Job[Job]{JobRow: &rivertype.JobRow{Attempt: c.attempt, Errors: history[:c.attempt-1]}, Args: Job{Timeout: time.Second}}
 		if got := fmt.Sprint(new(worker).outcome(c.ctx, job, c.tally, c.err)); !strings.Contains(got, c.want) {

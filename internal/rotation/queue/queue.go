@@ -1,6 +1,6 @@
-// Package rotatequeue distributes the ranges of a rotation to workers as River jobs in
+// Package queue distributes the ranges of a rotation to workers as River jobs in
 // PostgreSQL. It holds locations, names and counts: no object, token or credential.
-package rotatequeue
+package queue
 
 import (
 	"context"

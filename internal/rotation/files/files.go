@@ -1,0 +1,84 @@
+// Package files is the rotation source for local files, directories and volumes.
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/volume"
+)
+
+// Kind names this source in the queue.
+const Kind = "files"
+
+// Source implements rotation.Source.
+type Source struct{}
+
+// Open opens a file or a directory.
+func (Source) Open(_ context.Context, path string, _ func(error)) (rotation.Target, error) {
+	return Open(path)
+}
+
+// Open opens some files, or one directory.
+func Open(paths ...string) (rotation.Target, error) {
+	if len(paths) == 0 {
+		return nil, exit.With(exit.Usage, errors.New("give the files to rotate, or one directory"))
+	}
+	for _, path := range paths {
+		switch info, err := os.Stat(path); {
+		case err != nil:
+			return nil, err
+		case info.IsDir() && len(paths) > 1:
+			return nil, exit.With(exit.Usage, fmt.Errorf("%s is a directory; give files, or one directory, which is searched recursively", path))
+		case info.IsDir():
+			return &target{dir: path, mixed: true}, nil
+		}
+	}
+	return &target{paths: paths}, nil
+}
+
+// A target is either a directory or a list of paths.
+type target struct {
+	dir   string
+	paths []string
+	mixed bool
+}
+
+func (t *target) String() string {
+	switch len(t.paths) {
+	case 0:
+		return t.dir
+	case 1:
+		return t.paths[0]
+	}
+	return fmt.Sprintf("%s and %d more", t.paths[0], len(t.paths)-1)
+}
+
+func (t *target) Walk(ctx context.Context, p *rotation.Pass) error { return p.Rotate(ctx, t.store()) }
+
+func (*target) Close() error { return nil }
+
+func (t *target) store() rotation.Store {
+	items := client.NewFiles(t.paths...)
+	if t.dir != "" {
+		items = client.NewDirectory(t.dir)
+	}
+	return rotation.Store{Items: items, Mixed: t.mixed, Volume: t.rewrap}
+}
+
+func (t *target) rewrap(ctx context.Context, k *client.Keyset, name string, o client.RotateOptions) client.Rotated {
+	return volume.Rewrap(ctx, k, t.path(name), o)
+}
+
+func (t *target) path(name string) string {
+	if t.dir == "" {
+		return name
+	}
+	return filepath.Join(t.dir, name)
+}

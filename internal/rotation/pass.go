@@ -1,0 +1,188 @@
+package rotation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+
+	"github.com/tae/tae/client"
+)
+
+// Options are the settings of a pass. Its callbacks are optional.
+type Options struct {
+	client.RotateOptions // Ignored and Volume are set for each store
+	// Check makes it a dry run that also reads what cannot be rotated, such as old versions.
+	Check bool
+
+	// OnResult gets every result. Its error ends the pass.
+	OnResult func(Result) error
+	// OnUnexamined gets every skipped item that may hold old objects.
+	OnUnexamined func(name, reason string)
+}
+
+// A Result is the outcome for one object, or for an item without objects.
+type Result struct {
+	client.Rotated // its name begins with Store.Prefix
+	Store          *Store
+	// Notable is set if the object failed or was in an old epoch.
+	Notable bool
+}
+
+// A Pass is one rotation or check of a Target. It is not safe for concurrent use.
+type Pass struct {
+	keyset  *client.Keyset
+	options Options
+	report  *Report
+}
+
+func newPass(k *client.Keyset, o Options) *Pass {
+	o.DryRun = o.DryRun || o.Check
+	return &Pass{keyset: k, options: o, report: newReport()}
+}
+
+// Run rotates or checks a target. With an error, the report has the counts so far.
+func Run(ctx context.Context, k *client.Keyset, t Target, o Options) (*Report, error) {
+	p := newPass(k, o)
+	err := cmp.Or(t.Walk(ctx, p), ctx.Err())
+	p.report.complete = err == nil
+	return p.report, err
+}
+
+// Divide calls add with the ranges of a target, and reports on what they leave out.
+func Divide(ctx context.Context, k *client.Keyset, t Target, o Options, size int, add func(Range) error) (*Report, error) {
+	p := newPass(k, o)
+	return p.report, t.Divide(ctx, p, size, add)
+}
+
+// Keyset returns the keyset whose objects are rotated.
+func (p *Pass) Keyset() *client.Keyset { return p.keyset }
+
+// Checking reports whether the pass is a check.
+func (p *Pass) Checking() bool { return p.options.Check }
+
+// DryRun reports whether nothing is written, as in a check.
+func (p *Pass) DryRun() bool { return p.options.DryRun }
+
+// Reencrypting reports whether objects are decrypted and encrypted again.
+func (p *Pass) Reencrypting() bool { return p.options.Reencrypt != nil }
+
+// Rotate rotates or checks one store.
+func (p *Pass) Rotate(ctx context.Context, s Store) error {
+	o := p.options.RotateOptions
+	o.Cursor, o.Ignored = s.cursor(o.Cursor), p.Skip
+	if s.Volume != nil {
+		o.Volume = func(ctx context.Context, name string) client.Rotated { return s.Volume(ctx, p.keyset, name, o) }
+	}
+	for x, err := range p.keyset.Rotate(ctx, s.Items, o) {
+		if err == nil {
+			err = p.Record(ctx, &s, x)
+		}
+		if err != nil && s.Dependent != "" {
+			return fmt.Errorf("%s: %w", s.Dependent, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cursor gives each store a cursor file of its own, since a store that is finished removes it.
+func (s *Store) cursor(file string) string {
+	switch {
+	case file == "" || s.Dependent != "":
+		return ""
+	case s.Prefix == "":
+		return file
+	}
+	h := fnv.New32a() // a collision only makes a store start over
+	h.Write([]byte(s.Prefix))
+	return fmt.Sprintf("%s.%08x", file, h.Sum32())
+}
+
+// Record counts a result of a store. Rotate calls it for each of its own.
+func (p *Pass) Record(ctx context.Context, s *Store, x client.Rotated) error {
+	if x.State == client.RotateFailed && ctx.Err() != nil {
+		return nil // only interrupted, which the pass as a whole reports
+	}
+	if s.Revise != nil {
+		x = s.Revise(x)
+	}
+	x.Name = s.Prefix + x.Name
+	notable := p.count(s, x)
+	if p.options.OnResult == nil {
+		return nil
+	}
+	return p.options.OnResult(Result{x, s, notable})
+}
+
+func (p *Pass) count(s *Store, x client.Rotated) (notable bool) {
+	r := p.report
+	if x.Keyset != "" {
+		r.Epochs[KeysetEpoch{x.Keyset, x.Epoch}]++
+	}
+	if x.Kept != "" {
+		r.Kept++
+	}
+	if x.State == client.RotateOther {
+		r.Others[x.Keyset]++
+	}
+	why, skipped := errors.AsType[*client.SkipError](x.Err)
+	switch {
+	case x.State == client.RotateCurrent:
+		r.Current++
+	case x.Err == nil:
+		r.Moved++
+		return true
+	case skipped && (s.Mixed || why.Expected):
+		p.Skip(x.Name, why)
+	case x.State == client.RotateOther && (s.Mixed || s.Dependent != "" || p.Checking()):
+	default:
+		r.fail(x)
+		return true
+	}
+	return false
+}
+
+// Skip counts an item that is not rotated.
+func (p *Pass) Skip(name string, why *client.SkipError) {
+	p.report.Skipped[why.Reason]++
+	if !why.AtRisk {
+		return
+	}
+	p.report.AtRisk++
+	if p.options.OnUnexamined != nil {
+		p.options.OnUnexamined(name, why.Reason)
+	}
+}
+
+// NotExamined counts an item that may hold old objects. The reason is a constant phrase.
+func (p *Pass) NotExamined(name, reason string) {
+	p.Skip(name, &client.SkipError{Reason: reason, AtRisk: true})
+}
+
+// NeverCovered is NotCovered without a warning, for what no pass over this kind of location
+// can see.
+func (p *Pass) NeverCovered(what string) { p.report.NotCovered = append(p.report.NotCovered, what) }
+
+// NotCovered names something that the user's choice of scope leaves out, such as an
+// excluded table. It does not affect the verdict.
+func (p *Pass) NotCovered(what string) {
+	p.report.NotCovered = append(p.report.NotCovered, what)
+	if p.options.Warn != nil {
+		p.options.Warn(fmt.Errorf("not covered: %s", Printable(what)))
+	}
+}
+
+// ActiveKeyset is Info, which may hear only a node that is an epoch behind, after an empty
+// rotation, which asks them all.
+func ActiveKeyset(ctx context.Context, k *client.Keyset) (*client.KeysetInfo, error) {
+	for _, err := range k.Rotate(ctx, new(client.MemoryStore), client.RotateOptions{DryRun: true}) {
+		if err != nil {
+			return nil, err
+		}
+	}
+	return k.Info(ctx)
+}

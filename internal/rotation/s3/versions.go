@@ -1,0 +1,43 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/rotation"
+)
+
+// reportOldVersions counts the noncurrent versions. Only a check pays for reading them.
+func (b bucket) reportOldVersions(ctx context.Context, p *rotation.Pass) (err error) {
+	if p.Checking() {
+		err = p.Rotate(ctx, rotation.Store{Items: b.OldVersions(), Dependent: "old versions", Mixed: true, Revise: skipOldVersion})
+	} else {
+		err = b.OldVersions().List(ctx, "", func(name string) bool {
+			p.NotExamined(name, "old version, which stays in its epoch")
+			return true
+		})
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		p.NotExamined(b.String(), "old versions cannot be listed without s3:ListBucketVersions")
+		return nil
+	}
+	return err
+}
+
+// skipOldVersion turns a result into a skipped item, since no version can be rewritten.
+func skipOldVersion(x client.Rotated) client.Rotated {
+	return client.Rotated{Name: x.Name, Part: x.Part, State: client.RotateNotObject, Err: oldVersionRisk(x)}
+}
+
+func oldVersionRisk(x client.Rotated) *client.SkipError {
+	why, skipped := errors.AsType[*client.SkipError](x.Err)
+	switch {
+	case x.State == client.RotateCurrent, x.State == client.RotateOther, skipped && !why.AtRisk:
+		return &client.SkipError{Reason: "old version that needs no old epoch"}
+	case x.From > 0:
+		return &client.SkipError{Reason: "old version in an old epoch", AtRisk: true}
+	}
+	return &client.SkipError{Reason: "old version that could not be examined", AtRisk: true}
+}
