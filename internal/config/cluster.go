@@ -1,9 +1,11 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"sort"
 
 	"github.com/tae/tae/internal/labelhash"
@@ -16,6 +18,12 @@ type Cluster struct {
 	Name    string               `yaml:"cluster"`
 	Members []Member             `yaml:"members"`
 	Clients map[string]PublicKey `yaml:"clients"`
+
+	// Releases up to 0.2.0 reject the following fields, so they are set only when needed.
+
+	ClientKeys map[string]ClientKeys `yaml:"client_keys,omitempty"`
+	// MinThreshold is the default of Client.MinThreshold; 0 means a majority of the nodes.
+	MinThreshold int `yaml:"min_threshold,omitempty"`
 }
 
 // A Member is one node of the cluster.
@@ -84,7 +92,10 @@ func (c *Cluster) check(file string) error {
 		}
 		keys[key] = name
 	}
-	return nil
+	if c.MinThreshold < 0 || c.MinThreshold > len(c.Members) {
+		return fail(file, "min_threshold: must be 1 to %d, the number of nodes", len(c.Members))
+	}
+	return c.checkClientKeys(file, keys)
 }
 
 // Save writes the cluster file.
@@ -111,6 +122,18 @@ func (c *Cluster) Hash() [32]byte {
 		key := c.Clients[name]
 		h.Var([]byte(name)).Fixed(key[:])
 	}
+	if c.MinThreshold == 0 && len(c.ClientKeys) == 0 {
+		return h.Sum()
+	}
+	h.Var(nil).Uint32(uint32(c.MinThreshold)) // no client has an empty name
+	for _, name := range names {
+		for _, keys := range [][]PublicKey{c.ClientKeys[name].Additional, c.ClientKeys[name].Retired} {
+			h.Uint32(uint32(len(keys)))
+			for _, key := range slices.SortedFunc(slices.Values(keys), func(a, b PublicKey) int { return bytes.Compare(a[:], b[:]) }) {
+				h.Fixed(key[:])
+			}
+		}
+	}
 	return h.Sum()
 }
 
@@ -118,7 +141,7 @@ func (c *Cluster) Hash() [32]byte {
 // different clients.
 func (c *Cluster) SameMembers(other *Cluster) bool {
 	a, b := *c, *other
-	a.Clients, b.Clients = nil, nil
+	a.Clients, a.ClientKeys, b.Clients, b.ClientKeys = nil, nil, nil, nil
 	return a.Hash() == b.Hash()
 }
 
@@ -138,7 +161,7 @@ type Policy struct {
 	Clients map[string]map[string]PolicyRights `yaml:"clients"`
 }
 
-// AnyKeyset stands for all keysets for which a client has no entry of its own.
+// AnyKeyset stands for all keysets for which a client has no more specific entry.
 const AnyKeyset = "*"
 
 // PolicyRights are one client's rights under one keyset.
@@ -205,8 +228,8 @@ func LoadPolicy(file string, cluster *Cluster) (*Policy, error) {
 			if err := cmp.Or(rights.Limits.check(), rights.checkExpires()); err != nil {
 				return nil, fail(file, "clients.%s.%s.%v", client, shorten(keyset), err)
 			}
-			if keyset != AnyKeyset && !namePattern.MatchString(keyset) {
-				return nil, fail(file, "clients.%s.%s: %s", client, shorten(keyset), nameRule)
+			if !IsKeysetPattern(keyset) {
+				return nil, fail(file, "clients.%s.%s: %s; a final * matches any suffix", client, shorten(keyset), nameRule)
 			}
 		}
 	}

@@ -142,16 +142,24 @@ func (d *Descriptor) checkBeside(nodes []*Descriptor) error {
 
 // AddDescribedClient adds the client of a descriptor and returns its name.
 func (c *Cluster) AddDescribedClient(file string) (name string, err error) {
+	d, err := c.loadClientDescriptor(file)
+	if err != nil {
+		return "", err
+	}
+	return d.Client, c.AddClient(d.Client, d.Key)
+}
+
+func (c *Cluster) loadClientDescriptor(file string) (*Descriptor, error) {
 	d, err := loadDescriptor(file)
 	switch {
 	case err != nil:
-		return "", err
+		return nil, err
 	case d.Client == "":
-		return "", fail(file, "describes node %s, where a client's descriptor is expected", d.Node)
+		return nil, fail(file, "describes node %s, where a client's descriptor is expected", d.Node)
 	case d.Cluster != c.Name:
-		return "", fail(file, "cluster: is %s, but this is cluster %s", d.Cluster, c.Name)
+		return nil, fail(file, "cluster: is %s, but this is cluster %s", d.Cluster, c.Name)
 	}
-	return d.Client, c.AddClient(d.Client, d.Key)
+	return d, nil
 }
 
 // AddClient adds a client. Adding it again with the same key changes nothing.
@@ -164,13 +172,13 @@ func (c *Cluster) AddClient(name string, key PublicKey) error {
 			return fail("client "+name, "its key is also the key of node %s; each client needs its own", m.Name)
 		}
 	}
-	for other, otherKey := range c.Clients {
-		switch {
-		case other == name && otherKey != key:
-			return fail("client "+name, "exists with another key; choose another name, or run `tae-node client remove %s` first", name)
-		case other != name && otherKey == key:
-			return fail("client "+name, "its key is also the key of client %s; each client needs its own", other)
-		}
+	switch owner, active := c.ActiveClient(key); {
+	case owner == name && active:
+		return nil
+	case c.ActiveKeys(name) != nil:
+		return fail("client "+name, "exists with another key; choose another name, or give it a second key with `tae-node client add-key`")
+	case owner != "":
+		return fail("client "+name, "its key is also the key of client %s; each client needs its own", owner)
 	}
 	if c.Clients == nil {
 		c.Clients = map[string]PublicKey{}

@@ -20,9 +20,21 @@ type Edit struct {
 	before, after []byte
 }
 
-// EditClients prepares giving a cluster file the clients of c.
-func (c *Cluster) EditClients(file string) (*Edit, error) {
-	return prepareEdit(file, func(stored *Cluster) { stored.Clients = c.Clients })
+// Edit validates c and prepares giving a cluster file its content.
+func (c *Cluster) Edit(file string) (*Edit, error) {
+	if err := c.check(file); err != nil {
+		return nil, err
+	}
+	return prepareEdit(file, func(stored *Cluster) {
+		next := *c
+		next.Members = slices.Clone(c.Members)
+		for i, m := range c.Members {
+			if old := stored.Member(m.Name); old != nil && slices.Equal(Multiaddrs(old.Addrs), m.Addrs) {
+				next.Members[i].Addrs = old.Addrs // as the operator wrote them
+			}
+		}
+		*stored = next
+	})
 }
 
 // EditClients prepares giving a policy file the rights of p.

@@ -248,6 +248,8 @@ type Client struct {
 	// MinThreshold is the lowest threshold of a keyset that the client accepts if some
 	// nodes of the cluster are not members. The default is more than half of the cluster.
 	MinThreshold int `yaml:"min_threshold,omitempty"`
+	// Follow lets the client learn a changed node list from the nodes. The default is true.
+	Follow *bool `yaml:"follow,omitempty"`
 	// Keyset is the keyset that commands use without --keyset.
 	Keyset string `yaml:"keyset,omitempty"`
 
@@ -301,7 +303,7 @@ func (c *Client) check(file string) error {
 // Settings returns all settings of a client and their origins. n is the number of nodes
 // of the cluster.
 func (c *Client) Settings(n int) []Setting {
-	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "min_threshold": strconv.Itoa(MinThreshold(n))})
+	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true", "min_threshold": strconv.Itoa(MinThreshold(n))})
 }
 
 // LeastThreshold returns MinThreshold or, if it is not set, its default in a cluster of n

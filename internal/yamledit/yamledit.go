@@ -54,7 +54,7 @@ func (d *document) update(n, before, after *yaml.Node, depth int) {
 	case n.Kind == yaml.MappingNode:
 		d.updateMapping(n, values(before), after, depth)
 	default:
-		d.updateList(n, after)
+		d.updateList(n, before, after, depth)
 	}
 }
 
@@ -83,16 +83,30 @@ func (d *document) updateMapping(n *yaml.Node, before map[string]*yaml.Node, aft
 	n.Content = content
 }
 
-// updateList reuses the items that stay, for their comments.
-func (d *document) updateList(n, after *yaml.Node) {
+// updateList reuses the items that stay, for their comments. A mapping stays if its name does.
+func (d *document) updateList(n, before, after *yaml.Node, depth int) {
 	walk(n, d.detach)
 	content := clone(after).Content
 	for i, item := range content {
 		if old := slices.IndexFunc(n.Content, func(o *yaml.Node) bool { return Equal(o, item) }); old >= 0 {
 			content[i] = n.Content[old]
+		} else if old := indexByName(before, item); old >= 0 && len(before.Content) == len(n.Content) {
+			content[i] = n.Content[old]
+			d.update(content[i], before.Content[old], item, depth+1)
 		}
 	}
 	n.Content = content
+}
+
+func indexByName(list, item *yaml.Node) int {
+	if item.Kind != yaml.MappingNode {
+		return -1
+	}
+	name := values(item)["name"]
+	return slices.IndexFunc(list.Content, func(other *yaml.Node) bool {
+		otherName := values(other)["name"]
+		return name != nil && otherName != nil && Equal(name, otherName)
+	})
 }
 
 // detach replaces the aliases of n by copies, before n changes.

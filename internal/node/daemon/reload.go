@@ -53,7 +53,7 @@ func (d *process) readRules(files *config.Node, host admission) error {
 			return fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, running.Name)
 		}
 		wrong = fmt.Errorf("%w: %s: the members are not those that this node started with; its clients and the policy are in force, restart the node for the rest", config.ErrConfig, files.Cluster)
-		running.Clients = cluster.Clients
+		running.Clients, running.ClientKeys = cluster.Clients, cluster.ClientKeys
 		cluster = &running
 	}
 	rights, err := config.LoadPolicy(files.Policy, cluster)
@@ -103,8 +103,10 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 }
 
 func clientKeys(cluster *config.Cluster) (keys []ed25519.PublicKey) {
-	for _, key := range cluster.Clients {
-		keys = append(keys, ed25519.PublicKey(key[:]))
+	for name := range cluster.Clients {
+		for _, key := range cluster.ActiveKeys(name) {
+			keys = append(keys, key[:])
+		}
 	}
 	return keys
 }

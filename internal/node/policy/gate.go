@@ -31,8 +31,10 @@ type Rules struct {
 // NewRules indexes the clients of a cluster.
 func NewRules(cluster *config.Cluster, policy *config.Policy) *Rules {
 	r := &Rules{Cluster: cluster, Policy: policy, names: make(map[protocol.ClientKey]string, len(cluster.Clients))}
-	for name, key := range cluster.Clients {
-		r.names[protocol.ClientKey(key)] = name
+	for name := range cluster.Clients {
+		for _, key := range cluster.ActiveKeys(name) {
+			r.names[protocol.ClientKey(key)] = name
+		}
 	}
 	return r
 }
@@ -56,6 +58,12 @@ func (g *Gate) Client(from protocol.Caller) (name string, ok bool) {
 	return name, ok && from.Node == 0
 }
 
+// Visible reports whether the caller may know of a keyset: it is a node, or has a right on it.
+func (g *Gate) Visible(caller protocol.Caller, keyset string) bool {
+	rules := g.rules.Load()
+	return caller.Node != 0 || len(config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now).List()) > 0
+}
+
 // Decide checks a right and counts items against its limit.
 // It denies everything that the policy does not list,
 // and everything to members, since nodes are not clients.
@@ -65,11 +73,7 @@ func (g *Gate) Decide(caller protocol.Caller, keyset, resource string, rule *Rul
 	if caller.Node != 0 || !ok {
 		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "not a client of this cluster"}
 	}
-	keysets := rules.Policy.Clients[name]
-	r, ok := keysets[keyset]
-	if !ok {
-		r = keysets[config.AnyKeyset]
-	}
+	r := config.RightsFor(rules.Policy.Clients[name], keyset)
 	if rule == nil {
 		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "no right allows this operation"}
 	}

@@ -32,7 +32,7 @@ func usageError(format string, args ...any) error {
 func ParseGrants(args []string, expires config.Time) (grants []Grant, err error) {
 	for _, arg := range args {
 		keyset, rights, hasRights := strings.Cut(arg, "=")
-		if keyset != config.AnyKeyset && config.CheckName(keyset) != nil {
+		if !config.IsKeysetPattern(keyset) {
 			return nil, usageError("%.80q: expected KEYSET=RIGHTS, such as orders=encrypt,decrypt", arg)
 		}
 		g := Grant{Keyset: keyset, Expires: expires}
@@ -55,10 +55,17 @@ type entries map[string]config.PolicyRights
 // effective returns the rights that apply to a keyset. An entry of its own overrides the
 // wildcard, so a new one must start from the wildcard's rights and limits.
 func (e entries) effective(keyset string) config.PolicyRights {
-	if rights, ok := e[keyset]; ok {
-		return rights
+	return config.RightsFor(e, keyset)
+}
+
+// grantsAbove reports whether a wider entry has any right.
+func (e entries) grantsAbove(keyset string) bool {
+	for pattern, rights := range e {
+		if pattern != keyset && config.Covers(pattern, keyset) && len(rights.List()) > 0 {
+			return true
+		}
 	}
-	return e[config.AnyKeyset]
+	return false
 }
 
 // CheckClient fails unless the cluster file lists the client.
@@ -96,8 +103,8 @@ func (a *Access) Grant(client string, grants []Grant) error {
 	return nil
 }
 
-// Revoke removes rights: all of a keyset if a grant names none, and under every keyset if
-// it names the wildcard. A grant that matches nothing is an error, since a typing mistake
+// Revoke removes rights: all of a keyset if a grant names none, and under every keyset that
+// its pattern covers. A grant that matches nothing is an error, since a typing mistake
 // must not pass for a revocation. Limits stay, for a later grant.
 func (a *Access) Revoke(client string, grants []Grant) error {
 	if err := a.CheckClient(client); err != nil {
@@ -115,18 +122,18 @@ func (a *Access) Revoke(client string, grants []Grant) error {
 	}
 	// An emptied entry is needed only to override the wildcard. One that was empty before is
 	// a deliberate exception, which also applies to a later wildcard.
-	if len(own[config.AnyKeyset].List()) == 0 {
-		maps.DeleteFunc(own, func(keyset string, r config.PolicyRights) bool {
-			return len(before[keyset].List()) > 0 && len(r.List()) == 0 && r.Limits == nil
-		})
-	}
+	maps.DeleteFunc(own, func(keyset string, r config.PolicyRights) bool {
+		return len(before[keyset].List()) > 0 && len(r.List()) == 0 && r.Limits == nil && !own.grantsAbove(keyset)
+	})
 	return nil
 }
 
 func (e entries) revoke(g Grant) (matched bool) {
 	keysets := []string{g.Keyset}
-	if g.Keyset == config.AnyKeyset {
-		keysets = slices.Collect(maps.Keys(e))
+	for keyset := range e {
+		if config.Covers(g.Keyset, keyset) {
+			keysets = append(keysets, keyset)
+		}
 	}
 	for _, keyset := range keysets {
 		for _, right := range e.effective(keyset).List() {
@@ -138,10 +145,11 @@ func (e entries) revoke(g Grant) (matched bool) {
 	return matched
 }
 
-// Remove deletes a client's key, rights and limits.
+// Remove deletes a client's keys, rights and limits.
 func (a *Access) Remove(client string) error {
 	err := a.CheckClient(client)
 	delete(a.Cluster.Clients, client)
+	delete(a.Cluster.ClientKeys, client)
 	delete(a.Policy.Clients, client)
 	return err
 }
@@ -151,6 +159,7 @@ type ClientInfo struct {
 	Name    string                 `json:"name"`
 	Key     config.PublicKey       `json:"key"`
 	Keysets map[string][]RightInfo `json:"keysets"`
+	config.ClientKeys
 }
 
 // A RightInfo describes one right.
@@ -162,7 +171,7 @@ type RightInfo struct {
 
 // Describe returns a client's key and rights.
 func (a *Access) Describe(client string, now time.Time) ClientInfo {
-	info := ClientInfo{client, a.Cluster.Clients[client], map[string][]RightInfo{}}
+	info := ClientInfo{client, a.Cluster.Clients[client], map[string][]RightInfo{}, a.Cluster.ClientKeys[client]}
 	for keyset, rights := range a.Policy.Clients[client] {
 		list := []RightInfo{}
 		for _, right := range rights.List() {

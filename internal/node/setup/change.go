@@ -42,7 +42,7 @@ func Change(ctx context.Context, dir string, change func(*Access) (summary strin
 	if err != nil {
 		return false, err
 	}
-	clusterEdit, clusterErr := cluster.EditClients(cfg.Cluster)
+	clusterEdit, clusterErr := cluster.Edit(cfg.Cluster)
 	policyEdit, policyErr := rights.EditClients(cfg.Policy)
 	if err := errors.Join(clusterErr, policyErr); err != nil {
 		return false, err
