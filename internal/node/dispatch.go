@@ -56,7 +56,7 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 			return peer.Refusal(protocol.CodeDenied, "not a client of this cluster")
 		}
 	case Members:
-		if r.From.Node < 1 || r.From.Node > len(n.roster.Cluster.Members) {
+		if !n.roster.Has(r.From.Node) {
 			return peer.Refusal(protocol.CodeDenied, "only members of the cluster may ask this")
 		}
 	}

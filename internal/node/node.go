@@ -81,7 +81,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("node: the cluster file gives %s the key %v, but this directory holds the key %v; "+
 			"correct the cluster file or start with the right directory", me.Name, me.Key, config.PublicKey(cfg.Key.Public().(ed25519.PublicKey)))
 	}
-	n := &Node{cfg: cfg, roster: peer.Roster{Cluster: cfg.Cluster, Self: cfg.Self}, log: cfg.Logger}
+	n := &Node{cfg: cfg, roster: peer.NewRoster(cfg.Cluster, cfg.Self), log: cfg.Logger}
 	if n.log == nil {
 		n.log = zap.NewNop()
 	}
@@ -114,11 +114,14 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// status returns what this node reports about itself.
-func (n *Node) status() *protocol.NodeStatus {
+// status returns what this node reports about itself to a caller.
+func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 	s := &protocol.NodeStatus{Node: n.roster.Name(n.cfg.Self), Software: n.cfg.Software, ClusterHash: n.gate.Rules().Cluster.Hash()}
 	records := n.auditor.records()
 	for _, k := range n.keysets.Snapshot() {
+		if !n.gate.Visible(caller, k.Name) {
+			continue
+		}
 		if !records && k.Kind == admin.StateActive {
 			k.State = admin.StateNotServed.Because("this node cannot write its audit record") // and so decrypts and rotates nothing
 		}
@@ -154,9 +157,10 @@ type Control struct {
 	// the command must not be carried out.
 	RecordCommand func(op, keyset string, epoch int, detail string) error
 	Keysets       *keysets.Manager
+	Roster        peer.Roster
 }
 
 // ControlOf returns the Control of a node.
 func ControlOf(n *Node) Control {
-	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets}
+	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Roster: n.roster}
 }

@@ -62,7 +62,7 @@ func (n *Node) builtin() []Operation {
 		objects(protocol.OpOpen, policy.Open),
 		{Code: opKeysets, Callers: Anyone, Handle: serve, Unaudited: "returns certificates only"},
 
-		query(protocol.OpStatus, Anyone, func(*Request) []byte { return n.status().Append(nil) }),
+		query(protocol.OpStatus, Anyone, func(r *Request) []byte { return n.status(r.From).Append(nil) }),
 		query(protocol.OpShow, Anyone, func(r *Request) []byte { return n.keysets.HandleShow(r.From, r.Bytes) }),
 		query(protocol.OpReceipt, Clients, func(r *Request) []byte { return n.auditor.handleReceipt(r.From, r.Body()) }),
 		query(protocol.OpCapabilities, Anyone, func(*Request) []byte { return n.capabilities().Append(nil) }),

@@ -138,7 +138,7 @@ func (a *auditor) recordLeftOut(age time.Duration) {
 	}
 }
 
-// asked are the nodes that a request says it goes to, by their places in the cluster file,
+// asked are the nodes that a request says it goes to, by their indices in the cluster file,
 // which records are compared with. Under tae3 a request lists all members, whoever is asked.
 func (a *auditor) asked(server *protocol.Server, s protocol.Summary) (places []int) {
 	if s.Suite == protocol.SuiteTAE3 {
@@ -152,7 +152,7 @@ func (a *auditor) asked(server *protocol.Server, s protocol.Summary) (places []i
 			continue
 		}
 		if place := a.roster.PlaceOf(members[index-1]); place > 0 {
-			places = append(places, place)
+			places = append(places, a.roster.Node(place).Index)
 		}
 	}
 	return places
@@ -162,7 +162,7 @@ func (a *auditor) callerName(from protocol.Caller) string {
 	if name, ok := a.gate.Client(from); ok {
 		return name
 	}
-	if from.Node > 0 && from.Node <= len(a.roster.Cluster.Members) {
+	if a.roster.Has(from.Node) {
 		return a.roster.Name(from.Node)
 	}
 	return fmt.Sprintf("%x", from.Key)

@@ -54,7 +54,7 @@ func TestRecordedQuorum(t *testing.T) {
 	id := protocol.KeysetID{7}
 	// 5 has taken the place of 3, and 9 is in no cluster file any more.
 	cert := &protocol.Certificate{Terms: protocol.Terms{Members: [][32]byte{{1}, {2}, {5}, {4}, {9}}}}
-	a := &auditor{roster: peer.Roster{Cluster: cluster}}
+	a := &auditor{roster: peer.NewRoster(cluster, 1)}
 	server := protocol.NewServer(1, nil, map[protocol.KeysetID]*protocol.ServedKeyset{id: {Active: &protocol.Epoch{Certificate: cert}}})
 	for _, c := range []struct {
 		suite  protocol.Suite

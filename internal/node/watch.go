@@ -30,9 +30,18 @@ type monitor struct {
 func (m *monitor) run(ctx context.Context, t peer.Transport) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	for peer := range m.roster.Cluster.Members {
-		if peer++; peer != m.roster.Self {
-			group.Go(func() { m.watch(ctx, t, peer) })
+	started := map[int]bool{}
+	for {
+		for _, place := range m.roster.Others() {
+			if !started[place] {
+				started[place] = true
+				group.Go(func() { m.watch(ctx, t, place) })
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(watchEvery): // for nodes that were added
 		}
 	}
 }
@@ -73,10 +82,7 @@ func (m *monitor) see(peer int, s peer.Report) {
 func (m *monitor) watched() (list []peer.Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for place := range m.roster.Cluster.Members {
-		if place++; place == m.roster.Self {
-			continue
-		}
+	for _, place := range m.roster.Others() {
 		s, ok := m.last[place]
 		if !ok {
 			s = peer.Report{Name: m.roster.Name(place), Err: errNotAsked}

@@ -94,6 +94,7 @@ type KeysetState struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
 	N     int    `json:"n"`
+	T     int    `json:"t,omitempty"`
 	State string `json:"state"`
 }
 

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/tae/tae/internal/config"
@@ -25,31 +24,30 @@ func KindOf(err error) string {
 	return ""
 }
 
-// lookAll asks all nodes except self for their status, all at once.
-func lookAll(ctx context.Context, t peer.Transport, cluster *config.Cluster, self int) []admin.NodeAnswer {
-	answers := make([]admin.NodeAnswer, len(cluster.Members))
+// lookAll asks all other nodes for their status, all at once.
+func lookAll(ctx context.Context, t peer.Transport, roster peer.Roster) []admin.NodeAnswer {
+	others := roster.Others()
+	answers := make([]admin.NodeAnswer, len(others))
 	var group sync.WaitGroup
-	for i, m := range cluster.Members {
-		if m.Index == self {
-			continue
-		}
+	for i, place := range others {
 		group.Go(func() {
-			s := peer.Probe(ctx, t, m.Index, m.Name)
+			m := roster.Node(place)
+			s := peer.Probe(ctx, t, place, m.Name)
 			a := admin.NodeAnswer{Name: m.Name, Index: m.Index}
 			if s.Status == nil {
 				a.Error, a.Kind = s.Err.Error(), KindOf(s.Err)
 			} else {
 				a.RTTMillis, a.Software, a.ClusterHash = float64(s.Took.Microseconds())/1000, s.Status.Software, fmt.Sprintf("%x", s.Status.ClusterHash)
-				a.SkewMillis, a.Lacks = peer.AskCapabilities(ctx, t, m.Index)
+				a.SkewMillis, a.Lacks = peer.AskCapabilities(ctx, t, place)
 				for _, k := range s.Status.Keysets {
-					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), State: k.State})
+					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T), State: k.State})
 				}
 			}
 			answers[i] = a
 		})
 	}
 	group.Wait()
-	return slices.DeleteFunc(answers, func(a admin.NodeAnswer) bool { return a.Index == 0 })
+	return answers
 }
 
 // LookFrom asks the other nodes in the name of a node that is not running.
@@ -59,14 +57,18 @@ func LookFrom(ctx context.Context, cluster *config.Cluster, self int, key ed2551
 		return nil, err
 	}
 	defer host.Close()
-	return lookAll(ctx, host, cluster, self), nil
+	return lookAll(ctx, host, peer.NewRoster(cluster, self)), nil
 }
 
 // dialAs connects to the other nodes in the name of a node that is not running.
 func dialAs(cluster *config.Cluster, self int, key ed25519.PrivateKey, quic bool) (*p2p.Host, error) {
-	c := p2p.Config{Key: key, Self: self, QUIC: quic}
-	for _, m := range cluster.Members {
-		c.Nodes = append(c.Nodes, p2p.Peer{Index: m.Index, Name: m.Name, Key: ed25519.PublicKey(m.Key[:]), Addrs: m.Addrs})
+	return p2p.New(p2p.Config{Key: key, Self: self, QUIC: quic, Nodes: peersOf(peer.NewRoster(cluster, self))})
+}
+
+func peersOf(roster peer.Roster) (peers []p2p.Peer) {
+	for _, place := range roster.Places() {
+		m := roster.Node(place)
+		peers = append(peers, p2p.Peer{Index: place, Name: m.Name, Key: m.Key[:], Addrs: m.Addrs})
 	}
-	return p2p.New(c)
+	return peers
 }

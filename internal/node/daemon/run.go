@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -234,9 +233,7 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 func (d *process) transportConfig(cfg *config.Node) p2p.Config {
 	c := p2p.Config{Key: d.cfg.Key, Listen: cfg.Listen, Self: d.cfg.Self, QUIC: cfg.QUIC, MaxConns: cfg.Limits.Connections, MaxInFlight: cfg.Limits.InFlight,
 		Workers: cfg.Limits.Workers, Logger: d.log.Named("transport")}
-	for _, m := range d.cfg.Cluster.Members {
-		c.Nodes = append(c.Nodes, p2p.Peer{Index: m.Index, Name: m.Name, Key: ed25519.PublicKey(m.Key[:]), Addrs: m.Addrs})
-	}
+	c.Nodes = peersOf(d.control.Roster)
 	if len(c.Listen) == 0 {
 		c.Listen = p2p.ListenAddrs(d.cfg.Cluster.Members[d.cfg.Self-1].Addrs)
 	}

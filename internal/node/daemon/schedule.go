@@ -44,7 +44,7 @@ func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t peer
 func (d *process) proposeEpoch(ctx context.Context, t peer.Transport, active admin.KeysetInfo) error {
 	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
 	defer cancel()
-	for _, answer := range lookAll(ctx, t, d.cfg.Cluster, d.cfg.Self) {
+	for _, answer := range lookAll(ctx, t, d.control.Roster) {
 		if answer.Error != "" && slices.Contains(active.Members, answer.Name) {
 			return fmt.Errorf("%s is unreachable", answer.Name)
 		}

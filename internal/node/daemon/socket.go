@@ -92,13 +92,13 @@ func (a *adminServer) status(w http.ResponseWriter, _ *http.Request) {
 func (a *adminServer) describe() admin.NodeStatus {
 	d := a.process
 	hash := d.control.Gate.Rules().Cluster.Hash()
-	s := admin.NodeStatus{Schema: 1, Node: d.cfg.Cluster.Members[d.cfg.Self-1].Name, Index: d.cfg.Self, Cluster: d.cfg.Cluster.Name, ClusterHash: fmt.Sprintf("%x", hash),
+	s := admin.NodeStatus{Schema: 1, Node: d.cfg.Cluster.Members[d.cfg.Self-1].Name, Index: d.control.Roster.Node(d.cfg.Self).Index, Cluster: d.cfg.Cluster.Name, ClusterHash: fmt.Sprintf("%x", hash),
 		Software: d.cfg.Software, Addrs: a.host.Addrs(), Keysets: d.node.List()}
 	if d.cfg.Audit != nil {
 		s.AuditLines, s.AuditHead = d.cfg.Audit.Head()
 	}
 	for _, p := range a.host.Peers() {
-		info := admin.PeerInfo{Name: p.Name, Index: p.Index, Connected: p.Connected, Addr: p.Addr, RTTMillis: float64(p.RTT.Microseconds()) / 1000}
+		info := admin.PeerInfo{Name: p.Name, Index: d.control.Roster.Node(p.Index).Index, Connected: p.Connected, Addr: p.Addr, RTTMillis: float64(p.RTT.Microseconds()) / 1000}
 		if p.LastErr != nil {
 			info.Error = p.LastErr.Error()
 		}
@@ -239,5 +239,5 @@ func (a *adminServer) nodes(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), within)
 	defer cancel()
-	admin.Reply(w, lookAll(ctx, a.host, a.cfg.Cluster, a.cfg.Self), nil)
+	admin.Reply(w, lookAll(ctx, a.host, a.control.Roster), nil)
 }

@@ -39,10 +39,7 @@ var errNotNamed = errors.New("shows a certificate that does not name this node")
 // harmless.
 func (ft fetcher) askCertificates(ctx context.Context, t peer.Transport, name string, problems map[string]string) ([]shownCertificate, error) {
 	byEpoch, unsure := map[uint16][]shownCertificate{}, false
-	for place := 1; place <= len(ft.roster.Cluster.Members); place++ {
-		if place == ft.roster.Self {
-			continue
-		}
+	for _, place := range ft.roster.Others() {
 		certs, err := ft.askCertificate(ctx, t, place, name)
 		if err != nil {
 			problems[ft.roster.Name(place)] = err.Error()
@@ -91,7 +88,7 @@ func (ft fetcher) askCertificate(ctx context.Context, t peer.Transport, place in
 		return nil, err
 	}
 	for _, cert := range certs {
-		if _, err := cert.VerifyAmong(ft.roster.Cluster.MemberKeys()); err != nil {
+		if _, err := cert.VerifyAmong(ft.roster.Keys()); err != nil {
 			return valid, err
 		}
 		if cert.Name != name || ft.roster.OwnIndex(&cert.Terms) == 0 {
@@ -110,10 +107,7 @@ func (ft fetcher) askCertificate(ctx context.Context, t peer.Transport, place in
 // use for the attempt, or that does not answer, is enough to keep it.
 func (ft fetcher) overElsewhere(ctx context.Context, t peer.Transport, id keygen.ID) bool {
 	request := (&peer.Exchange{ID: id, Phase: keygen.AwaitCommits}).Request()
-	for place := range ft.roster.Cluster.Members {
-		if place++; place == ft.roster.Self {
-			continue
-		}
+	for _, place := range ft.roster.Others() {
 		body, err := peer.Ask(ctx, t, place, request)
 		if peer.RefusedWith(err, protocol.CodeUnknownKeyset) || peer.RefusedWith(err, protocol.CodeDenied) {
 			continue // it does not know the attempt, or not with this node as a member

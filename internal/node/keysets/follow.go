@@ -55,7 +55,7 @@ func (m *Manager) follow(from string, cert *protocol.Certificate, holders []int)
 	if c := m.table.attempts[id]; c != nil && c.attempt.Certified() && !cert.After(c.attempt.Terms()) {
 		return
 	}
-	_, err := cert.VerifyAmong(m.roster.Cluster.MemberKeys())
+	_, err := cert.VerifyAmong(m.roster.Keys())
 	if err == nil {
 		err = cert.CheckFollows(known)
 	}

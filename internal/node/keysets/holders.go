@@ -31,12 +31,12 @@ func (g *gossip) mayTake(cert *protocol.Certificate, places []int) bool {
 	}
 	verified := false
 	for _, place := range places {
-		key := g.roster.Cluster.Members[place-1].Key
+		key := g.roster.Node(place).Key
 		if g.holders.Noted(cert, key) {
 			continue
 		}
 		if !verified {
-			if _, err := cert.VerifyAmong(g.roster.Cluster.MemberKeys()); err != nil {
+			if _, err := cert.VerifyAmong(g.roster.Keys()); err != nil {
 				return false
 			}
 			verified = true

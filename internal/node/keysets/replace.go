@@ -87,7 +87,7 @@ func (m *Manager) catchUp(cert *protocol.Certificate) bool {
 	if c := m.table.attempts[keygen.IDOf(&cert.Terms)]; c != nil && (c.attempt.Phase() != keygen.Abandoning || c.attempt.Terms().Digest() != cert.Terms.Digest()) {
 		return false
 	}
-	if _, err := cert.VerifyAmong(m.roster.Cluster.MemberKeys()); err != nil {
+	if _, err := cert.VerifyAmong(m.roster.Keys()); err != nil {
 		return false
 	}
 	for id, c := range m.table.attempts {

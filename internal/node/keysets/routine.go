@@ -43,7 +43,7 @@ func proposerOf(a *keygen.Attempt) (key [32]byte) {
 func (ps *proposals) routine(p *proposal) bool {
 	switch {
 	case p.base == nil:
-		return p.terms.N == len(ps.roster.Cluster.Members) && ps.table.joined(offerOf(p).sender) < maxJoined
+		return p.terms.N == len(ps.roster.Places()) && ps.table.joined(offerOf(p).sender) < maxJoined
 	case p.beginsEra():
 		return false
 	case p.terms.Epoch > p.base.Epoch:

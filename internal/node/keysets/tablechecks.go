@@ -34,7 +34,7 @@ func (tb *table) checkPlace(t *protocol.Terms, base *protocol.Certificate) error
 			return err
 		}
 	}
-	if _, err := t.PlacesAmong(tb.roster.Cluster.MemberKeys()); err != nil {
+	if _, err := t.PlacesAmong(tb.roster.Keys()); err != nil {
 		return fmt.Errorf("%w; are the cluster files the same?", err)
 	}
 	if tb.roster.OwnIndex(t) == 0 {
@@ -137,7 +137,7 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 	if err := t.CheckReshare(&base.Terms); err != nil {
 		return err
 	}
-	if _, err := base.PlacesAmong(tb.roster.Cluster.MemberKeys()); err != nil {
+	if _, err := base.PlacesAmong(tb.roster.Keys()); err != nil {
 		return err
 	}
 	id := keygen.IDOf(t)
@@ -171,7 +171,7 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 			return fmt.Errorf("the proposal starts from generation %d attempt %d, the newest here is generation %d attempt %d",
 				base.Generation, base.Attempt, held.Generation, held.Attempt)
 		}
-	} else if base.Position(tb.roster.Cluster.Members[tb.roster.Self-1].Key) > 0 {
+	} else if base.Position(tb.roster.OwnKey()) > 0 {
 		return errors.New("this node has lost its share of the keyset, and cannot deal it")
 	}
 	return nil

@@ -37,7 +37,7 @@ func TestLyingCounts(t *testing.T) {
 	}
 	endless := uint64(0)
 	honest := entry{ledgerAtLeast, counted{cert.Keyset, protocol.Identity{7}}, clientNumber(1), 40}
-	l, nodes := Open(disk.NewSim()), peer.Roster{Cluster: cluster, Self: 1}
+	l, nodes := Open(disk.NewSim()), peer.NewRoster(cluster, 1)
 	m := members{
 		2: func([]byte) []byte { return peer.OK(make([]byte, ledgerEntry)) },
 		3: func([]byte) []byte {
