@@ -3,9 +3,10 @@ package s3store
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/tae/tae/internal/retry"
 )
 
 const (
@@ -21,41 +22,60 @@ type retrier struct {
 	patience time.Duration
 	warn     func(error)
 
-	mu           sync.Mutex
-	failingSince time.Time // zero if the last request got through
-	warned       time.Time
+	mu             sync.Mutex
+	failingSince   time.Time // zero if the last request got through
+	warned         time.Time
+	lastError      error
+	suspendedUntil time.Time
 }
 
 // do repeats request while it fails with a transient error.
 func (r *retrier) do(ctx context.Context, request func(context.Context) error) error {
-	var deadline time.Time
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
-		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
-		err := explain(request(attempt))
-		cancel()
-		switch {
-		case err != nil && ctx.Err() != nil:
-			return ctx.Err()
-		case err == nil || !transient(err):
-			r.reset()
-			return err
-		case deadline.IsZero():
-			deadline = time.Now().Add(r.patience)
-		}
-		if r.noteFailure(err); r.exhausted() || time.Now().After(deadline) {
-			return fmt.Errorf("S3 unavailable for %v: %v", r.patience, err)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pause/2 + rand.N(pause/2)):
-		}
+	if err := r.suspended(); err != nil {
+		return r.unavailable(err)
 	}
+	policy := retry.Policy{Initial: 15 * time.Millisecond, Max: 2 * time.Second, Timeout: r.patience}
+	err := policy.Do(ctx, func(err error) bool { return transient(err) && !r.exhausted() }, func() error {
+		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		begun := time.Now()
+		err := explain(request(attempt))
+		if err != nil && ctx.Err() == nil && transient(err) {
+			r.noteFailure(err, time.Since(begun))
+		}
+		return err
+	})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil && transient(err):
+		return r.unavailable(err)
+	}
+	r.reset()
+	return err
 }
 
-func (r *retrier) noteFailure(err error) {
+// unavailable does not wrap err, so that an enclosing request is not repeated.
+func (r *retrier) unavailable(err error) error {
+	return fmt.Errorf("S3 unavailable for %v: %v", r.patience, err)
+}
+
+// suspended returns the last error for as long as its request took, once the patience is
+// exhausted. A server that hangs would otherwise cost each remaining object a timeout.
+func (r *retrier) suspended() error {
+	exhausted := r.exhausted()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if exhausted && time.Now().Before(r.suspendedUntil) {
+		return r.lastError
+	}
+	return nil
+}
+
+func (r *retrier) noteFailure(err error, took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lastError, r.suspendedUntil = err, time.Now().Add(took)
 	if r.failingSince.IsZero() {
 		r.failingSince = time.Now()
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tae/tae/internal/testing/s3test"
@@ -94,7 +95,7 @@ func TestStalledDownloadEndsWithoutTruncating(t *testing.T) {
 	wantError(t, err, "download was interrupted")
 
 	requests.Store(0)
-	if wantError(t, appendMark(t.Context(), s, "k"), "S3 unavailable"); requests.Load() != 1 {
+	if wantError(t, appendMark(t.Context(), s, "k"), "S3 unavailable"); requests.Load() > 1 {
 		t.Errorf("the next object waited again, for %d requests", requests.Load())
 	}
 	wantData(t, fake.Objects()["k"].Data, data, "")
@@ -130,4 +131,22 @@ func TestIncompleteListingIsAnError(t *testing.T) {
 		})
 		return true
 	}), "SlowDown")
+}
+
+func TestHungServerDoesNotCostATimeoutPerObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, requests := retrier{patience: patience, warn: func(error) {}}, 0
+		for range 100 {
+			wantError(t, r.do(t.Context(), func(context.Context) error {
+				requests++
+				time.Sleep(patience)
+				return errInterrupted
+			}), "S3 unavailable")
+		}
+		if requests != 2 {
+			t.Errorf("%d requests, want 2", requests)
+		}
+		time.Sleep(patience)
+		wantError(t, r.do(t.Context(), func(context.Context) error { return nil }), "")
+	})
 }
