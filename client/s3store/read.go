@@ -73,6 +73,9 @@ func (s *Store) fetchHead(ctx context.Context, key string, query url.Values) (*h
 			return err
 		}
 		defer response.Body.Close()
+		if response.StatusCode == http.StatusOK && etagOf(response) == "" {
+			return fmt.Errorf("%w (expected an ETag)", errNotS3)
+		}
 		if h.size, err = objectSize(response, 0); err != nil {
 			return err
 		}

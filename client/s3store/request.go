@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/xml"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -17,10 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
-const (
-	emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	maxDocument = 1 << 20 // bytes of an ACL, a tag set or an error
-)
+const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 // locate finds the bucket's region and URL. Presigning is how minio-go reveals its choice
 // of host and addressing style.
@@ -75,11 +71,8 @@ func getDocument[T any](ctx context.Context, s *Store, key, subresource string) 
 		if err != nil {
 			return err
 		}
-		defer response.Body.Close()
-		if body, err = io.ReadAll(io.LimitReader(response.Body, maxDocument)); err != nil {
-			return fmt.Errorf("%w: %v", errInterrupted, err)
-		}
-		return nil
+		body, err = s.readDocument(response, rootElements[subresource]...)
+		return err
 	})
 	if statusOf(err) == http.StatusNotImplemented {
 		return document, nil

@@ -106,7 +106,7 @@ func New(ctx context.Context, c Config) (*Store, error) {
 	}
 	s := &Store{config: c, retry: retrier{patience: patience, warn: c.Warn}, buffers: semaphore.NewWeighted(bufferBudget)}
 	s.api, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: c.Credentials, Secure: endpoint.Scheme == "https", Region: c.Region, Transport: c.Transport,
+		Creds: c.Credentials, Secure: endpoint.Scheme == "https", Region: c.Region, Transport: checkedTransport{s},
 		MaxRetries: 1, // the retrier repeats requests
 	})
 	if err != nil {

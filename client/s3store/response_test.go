@@ -1,0 +1,40 @@
+package s3store
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/s3test"
+)
+
+func TestForeignResponseWithStatus200IsAnError(t *testing.T) {
+	fake := s3test.StartFake(t)
+	for _, key := range []string{"a", "b", "c"} {
+		fake.Set(key, []byte("old"), nil)
+	}
+	all := func(string) bool { return true }
+	replace := func(s *Store) error { return appendMark(t.Context(), s, "a") }
+	for request, run := range map[string]func(*Store) error{
+		"list-type":          func(s *Store) error { return s.List(t.Context(), "", all) },
+		"continuation-token": func(s *Store) error { return s.List(t.Context(), "", all) },
+		"version":            func(s *Store) error { return s.OldVersions().List(t.Context(), "", all) },
+		"GET /bucket/a":      func(s *Store) error { _, _, err := s.Open(t.Context(), "a"); return err },
+		"?acl":               replace,
+		"?tagging":           replace,
+	} {
+		for _, page := range []string{"<html><body>Back soon</body></html>", "<ListAllMyBucketsResult/>", "<ListBucketResult>", "{}", ""} {
+			fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+				if strings.Contains(r.Method+" "+r.RequestURI, request) {
+					fmt.Fprint(w, page)
+				} else {
+					next(w, r)
+				}
+			})
+			if err := run(open(t, fake.Server, Config{})); !strings.Contains(fmt.Sprint(err), "invalid response") {
+				t.Errorf("%s answered with %q: %v", request, page, err)
+			}
+		}
+	}
+}
