@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -31,18 +29,12 @@ var keptHeaders = []string{
 // attributes are the headers that give an upload the properties of the object it replaces.
 type attributes map[string]string
 
-// options passes the attributes as an encrypt.ServerSide, the one option whose headers
-// minio-go sends verbatim. Its UserTags are all dropped silently if one is not ASCII.
-func (a attributes) options() minio.PutObjectOptions {
-	return minio.PutObjectOptions{ServerSideEncryption: a, DisableContentSha256: true} // the signature covers Content-MD5
-}
-
-func (attributes) Type() encrypt.Type { return encrypt.S3 }
-
-func (a attributes) Marshal(header http.Header) {
+func (a attributes) header() http.Header {
+	header := http.Header{}
 	for name, value := range a {
 		header.Set(name, value)
 	}
+	return header
 }
 
 // only returns the attributes whose names have one of the prefixes.

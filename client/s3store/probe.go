@@ -114,6 +114,6 @@ func (s *Store) requireGrants(ctx context.Context, like attributes) error {
 
 func (s *Store) removeProbe(u *upload) {
 	u.cleanUp("test object", func(ctx context.Context) error {
-		return s.api.RemoveObject(ctx, s.config.Bucket, u.key, minio.RemoveObjectOptions{VersionID: u.created.VersionID})
+		return s.api.RemoveObject(ctx, s.config.Bucket, u.key, minio.RemoveObjectOptions{VersionID: u.versionID})
 	})
 }

@@ -148,3 +148,26 @@ func TestObjectsThatMustStay(t *testing.T) {
 		}
 	}
 }
+
+func TestBlankKeys(t *testing.T) {
+	fake := s3test.StartFake(t)
+	for key, size := range map[string]int{" ": 1, "\t\n": 1, "\u00a0": minPartSize} {
+		data := randomBytes(size)
+		fake.Set(key, data, nil)
+		wantError(t, appendMark(t.Context(), open(t, fake.Server, Config{}), key), "")
+		wantData(t, fake.Objects()[key].Data, data, "!")
+	}
+}
+
+func TestCompletionMayFailWithStatus200(t *testing.T) {
+	fake := s3test.StartFake(t)
+	fake.Set("k", randomBytes(minPartSize), nil)
+	fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") {
+			s3test.Refuse(w, http.StatusOK, "PreconditionFailed", "")
+		} else {
+			next(w, r)
+		}
+	})
+	wantError(t, appendMark(t.Context(), open(t, fake.Server, Config{}), "k"), "changed meanwhile")
+}

@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/xml"
@@ -31,28 +32,36 @@ func (s *Store) locate(ctx context.Context) (err error) {
 	return err
 }
 
-// get sends one signed GET and returns the response as it came. The getters of minio-go
-// would alter or reject what must be kept: encoded metadata, an Expires that is no date,
-// tags beyond ASCII.
 func (s *Store) get(ctx context.Context, key string, query url.Values, header http.Header) (*http.Response, error) {
+	return s.send(ctx, http.MethodGet, key, query, header, nil)
+}
+
+// send sends one signed request and returns a successful response as it came. The object
+// methods of minio-go would alter or reject what must be kept: blank keys, encoded metadata,
+// an Expires that is no date, tags beyond ASCII.
+func (s *Store) send(ctx context.Context, method, key string, query url.Values, header http.Header, body []byte) (*http.Response, error) {
 	u := s.bucketURL
 	u.Path += key
 	u.RawPath, u.RawQuery = s3utils.EncodePath(u.Path), s3utils.QueryEncode(query)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(request.Header, header)
 	request.Header.Set("X-Amz-Content-Sha256", emptySHA256)
+	if len(body) > 0 {
+		request.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers Content-MD5
+		request.Header.Set("Content-Md5", contentMD5(body))
+	}
 	id, err := s.api.GetCreds()
 	if err != nil {
 		return nil, err
 	}
 	response, err := s.config.Transport.RoundTrip(signer.SignV4(*request, id.AccessKeyID, id.SecretAccessKey, id.SessionToken, s.config.Region))
 	if err != nil {
-		return nil, &url.Error{Op: "Get", URL: u.String(), Err: err}
+		return nil, &url.Error{Op: method, URL: u.String(), Err: err}
 	}
-	if response.StatusCode == http.StatusOK || response.StatusCode == http.StatusPartialContent {
+	if response.StatusCode == http.StatusOK || response.StatusCode == http.StatusPartialContent || response.StatusCode == http.StatusNoContent && method != http.MethodGet {
 		return response, nil
 	}
 	defer response.Body.Close()

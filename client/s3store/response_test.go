@@ -21,6 +21,7 @@ func TestForeignResponseWithStatus200IsAnError(t *testing.T) {
 		"continuation-token": func(s *Store) error { return s.List(t.Context(), "", all) },
 		"version":            func(s *Store) error { return s.OldVersions().List(t.Context(), "", all) },
 		"GET /bucket/a":      func(s *Store) error { _, _, err := s.Open(t.Context(), "a"); return err },
+		"PUT /bucket/a":      replace,
 		"?acl":               replace,
 		"?tagging":           replace,
 	} {

@@ -1,11 +1,14 @@
 package s3store
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/xml"
 	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -24,11 +27,11 @@ type upload struct {
 	precommit  func() error // optional; runs before each attempt to commit
 	partSize   int
 
-	buffer  []byte
-	id      string // of an open multipart upload
-	parts   []minio.CompletePart
-	err     error // of Write
-	created minio.UploadInfo
+	buffer    []byte
+	id        string // of an open multipart upload
+	parts     []minio.CompletePart
+	err       error  // of Write
+	versionID string // of the committed object
 }
 
 func (u *upload) Write(p []byte) (written int, err error) {
@@ -50,18 +53,49 @@ func contentMD5(data []byte) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
+// put sends the buffer and returns the headers of the response.
+func (u *upload) put(ctx context.Context, query url.Values, header http.Header) (http.Header, error) {
+	response, err := u.store.send(ctx, http.MethodPut, u.key, query, header, u.buffer)
+	if err != nil {
+		return nil, err
+	}
+	response.Body.Close()
+	if etagOf(response) == "" {
+		return nil, fmt.Errorf("%w (expected an ETag)", errNotS3)
+	}
+	return response.Header, nil
+}
+
+func (u *upload) initiate(ctx context.Context) error {
+	response, err := u.store.send(ctx, http.MethodPost, u.key, url.Values{"uploads": {""}}, u.attributes.header(), nil)
+	if err != nil {
+		return err
+	}
+	body, err := u.store.readDocument(response, "InitiateMultipartUploadResult", "CreateMultipartUploadOutput")
+	if err != nil {
+		return err
+	}
+	var result struct {
+		ID string `xml:"UploadId"`
+	}
+	if xml.Unmarshal(body, &result) != nil || result.ID == "" {
+		return fmt.Errorf("%w (expected an upload ID)", errNotS3)
+	}
+	u.id = result.ID
+	return nil
+}
+
 func (u *upload) sendPart() error {
-	s, number := u.store, len(u.parts)+1
-	options := minio.PutObjectPartOptions{Md5Base64: contentMD5(u.buffer), DisableContentSha256: true}
-	err := s.retry.do(u.ctx, func(ctx context.Context) (err error) {
+	number := len(u.parts) + 1
+	err := u.store.retry.do(u.ctx, func(ctx context.Context) error {
 		if u.id == "" {
-			if u.id, err = s.api.NewMultipartUpload(ctx, s.config.Bucket, u.key, u.attributes.options()); err != nil {
+			if err := u.initiate(ctx); err != nil {
 				return err
 			}
 		}
-		part, err := s.api.PutObjectPart(ctx, s.config.Bucket, u.key, u.id, number, bytes.NewReader(u.buffer), int64(len(u.buffer)), options)
+		part, err := u.put(ctx, url.Values{"uploadId": {u.id}, "partNumber": {strconv.Itoa(number)}}, nil)
 		if err == nil {
-			u.parts, u.buffer = append(u.parts, minio.CompletePart{PartNumber: number, ETag: part.ETag}), u.buffer[:0]
+			u.parts, u.buffer = append(u.parts, minio.CompletePart{PartNumber: number, ETag: part.Get("ETag")}), u.buffer[:0]
 		}
 		return err
 	})
@@ -85,30 +119,50 @@ func (u *upload) commit() error {
 	return nil
 }
 
-func (u *upload) tryCommit(ctx context.Context) (err error) {
+func (u *upload) tryCommit(ctx context.Context) error {
 	if u.precommit != nil {
 		if err := u.precommit(); err != nil {
 			return err
 		}
 	}
-	s, options := u.store, u.attributes.options()
+	header, query, send := u.attributes.header(), url.Values{}, u.put
+	if u.id != "" { // the attributes were sent when the upload began
+		header, query, send = http.Header{"Content-Type": {"application/xml"}}, url.Values{"uploadId": {u.id}}, u.complete
+	}
 	if u.ifMatch != "" {
-		options.SetMatchETag(u.ifMatch)
+		header.Set("If-Match", `"`+u.ifMatch+`"`)
 	}
-	if u.id == "" {
-		u.created, err = s.api.PutObject(ctx, s.config.Bucket, u.key, bytes.NewReader(u.buffer), int64(len(u.buffer)), contentMD5(u.buffer), "", options)
-		return err
-	}
-	options.ServerSideEncryption = nil // the attributes were sent when the upload began
-	u.created, err = s.api.CompleteMultipartUpload(ctx, s.config.Bucket, u.key, u.id, u.parts, options)
+	created, err := send(ctx, query, header)
+	u.versionID = created.Get("X-Amz-Version-Id")
 	return err
+}
+
+// complete sends the list of parts and returns the headers of the response.
+func (u *upload) complete(ctx context.Context, query url.Values, header http.Header) (http.Header, error) {
+	body, err := xml.Marshal(struct {
+		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CompleteMultipartUpload"`
+		Part    []minio.CompletePart
+	}{Part: u.parts})
+	if err != nil {
+		return nil, err
+	}
+	response, err := u.store.send(ctx, http.MethodPost, u.key, query, header, body)
+	if err != nil {
+		return nil, err
+	}
+	_, err = u.store.readDocument(response, "CompleteMultipartUploadResult", "CompleteMultipartUploadOutput")
+	return response.Header, err
 }
 
 // abort discards the parts of an upload that was not committed.
 func (u *upload) abort() {
 	if u.id != "" {
 		u.cleanUp("incomplete upload", func(ctx context.Context) error {
-			return u.store.api.AbortMultipartUpload(ctx, u.store.config.Bucket, u.key, u.id)
+			response, err := u.store.send(ctx, http.MethodDelete, u.key, url.Values{"uploadId": {u.id}}, nil, nil)
+			if err != nil {
+				return err
+			}
+			return response.Body.Close()
 		})
 	}
 }
@@ -117,7 +171,7 @@ func (u *upload) abort() {
 func (u *upload) cleanUp(what string, remove func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), cleanUpTimeout)
 	defer cancel()
-	if err := u.store.retry.do(ctx, remove); err != nil && responseOf(err).Code != minio.NoSuchUpload {
+	if err := u.store.retry.do(ctx, remove); err != nil && statusOf(err) != http.StatusNotFound {
 		u.store.config.Warn(fmt.Errorf("the %s %q was not removed: %w", what, u.key, err))
 	}
 }

@@ -140,6 +140,8 @@ func (f *Fake) change(w http.ResponseWriter, r *http.Request, body []byte) {
 	defer f.mu.Unlock()
 	key, query, condition := Key(r), r.URL.Query(), r.Header.Get("If-Match")
 	upload, open := f.uploads[key]
+	sum := md5.Sum(body)
+	w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sum))
 	switch {
 	case query.Has("uploads"):
 		f.uploads[key] = Object{Header: r.Header}
