@@ -49,7 +49,12 @@ func transient(err error) bool {
 // conditionFailed reports whether the object was replaced or deleted.
 func conditionFailed(err error) bool {
 	r := responseOf(err)
-	return r.StatusCode == http.StatusPreconditionFailed || r.Code == minio.PreconditionFailed || r.Code == minio.NoSuchKey
+	return r.StatusCode == http.StatusPreconditionFailed || r.Code == minio.PreconditionFailed || deleted(err)
+}
+
+func deleted(err error) bool {
+	code := responseOf(err).Code
+	return code == minio.NoSuchKey || code == minio.NoSuchVersion
 }
 
 // asChanged turns a lost race into client.ErrChanged. An upload is also unknown when it was

@@ -28,11 +28,15 @@ func (s *Store) beyondRange(key string) bool {
 	return last != "" && key > last && slices.Compare(strings.Split(key, "/"), strings.Split(last, "/")) > 0
 }
 
-// listed reports whether a listing shows the key.
-func (s *Store) listed(ctx context.Context, key string) (found bool, err error) {
-	err = s.walk(ctx, minio.ListObjectsOptions{Prefix: key, MaxKeys: 1}, func(o *minio.ObjectInfo) bool {
-		found = o.Key == key
-		return false
+// listed reports whether a listing shows the key, with the version unless that is empty.
+func (s *Store) listed(ctx context.Context, key, version string) (found bool, err error) {
+	options := minio.ListObjectsOptions{Prefix: key, MaxKeys: 1}
+	if version != "" {
+		options = minio.ListObjectsOptions{Prefix: key, WithVersions: true}
+	}
+	err = s.walk(ctx, options, func(o *minio.ObjectInfo) bool {
+		found = o.Key == key && (version == "" || o.VersionID == version)
+		return o.Key == key && !found
 	})
 	return found, err
 }

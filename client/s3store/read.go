@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/minio/minio-go/v7"
 
 	"github.com/tae/tae/client"
 )
@@ -45,21 +44,27 @@ func (s *Store) recentHead(ctx context.Context, key string) (*head, error) {
 	if h := s.heads.get(key); h != nil {
 		return h, nil
 	}
-	h, err := s.fetchHead(ctx, key, nil)
+	h, err := s.listedHead(ctx, key, nil)
 	if err == nil {
 		s.heads.put(h)
 	}
-	if responseOf(err).Code != minio.NoSuchKey {
-		return h, err
+	return h, err
+}
+
+// listedHead returns fs.ErrNotExist only if a listing agrees: an object that is merely out of
+// reach must not pass for deleted. It tries again for one that was deleted and recreated.
+func (s *Store) listedHead(ctx context.Context, key string, query url.Values) (*head, error) {
+	const attempts = 10
+	for range attempts {
+		h, err := s.fetchHead(ctx, key, query)
+		if !deleted(err) {
+			return h, err
+		}
+		if listed, err := s.listed(ctx, key, query.Get("versionId")); !listed {
+			return nil, cmp.Or(err, fs.ErrNotExist)
+		}
 	}
-	// An object that is only out of reach must not pass for deleted.
-	switch listed, err := s.listed(ctx, key); {
-	case err != nil:
-		return nil, err
-	case listed:
-		return nil, errors.New("the key is listed but cannot be read; a proxy may be rewriting its path")
-	}
-	return nil, fs.ErrNotExist
+	return nil, errors.New("the key is listed but cannot be read; a proxy may be rewriting its path")
 }
 
 func (s *Store) fetchHead(ctx context.Context, key string, query url.Values) (*head, error) {

@@ -115,6 +115,18 @@ func TestDownloadNeverMixesVersions(t *testing.T) {
 	wantError(t, appendMark(t.Context(), s, "k"), "does not exist")
 }
 
+func TestKeyThatIsDeletedAndRecreatedIsRead(t *testing.T) {
+	fake := s3test.StartFake(t)
+	fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		if r.URL.Query().Has("list-type") {
+			fake.Set("k", []byte("again"), nil)
+		}
+		next(w, r)
+	})
+	wantError(t, appendMark(t.Context(), open(t, fake.Server, Config{}), "k"), "")
+	wantData(t, fake.Get(t, "k"), nil, "again!")
+}
+
 func TestIncompleteListingIsAnError(t *testing.T) {
 	fake := s3test.StartFake(t)
 	for _, key := range oddKeys {

@@ -88,6 +88,12 @@ func testVersions(t *testing.T, server s3test.Server) {
 	if slices.Sort(contents); !slices.Equal(contents, []string{"deleted", "kept", "second"}) {
 		t.Errorf("the old versions hold %q", contents)
 	}
+	for _, name := range names(t, s.OldVersions()) { // as if they expired after the listing
+		key, id, _ := strings.Cut(name, versionSeparator)
+		wantError(t, server.API.RemoveObject(t.Context(), s3test.Bucket, key, minio.RemoveObjectOptions{VersionID: id}), "")
+		_, _, err := s.OldVersions().Open(t.Context(), name)
+		wantError(t, err, "file does not exist")
+	}
 }
 
 func testLocks(t *testing.T, server s3test.Server) {

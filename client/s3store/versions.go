@@ -58,7 +58,7 @@ func (v oldVersions) Open(ctx context.Context, name string) (io.ReadCloser, stri
 	if at < 1 || err != nil {
 		return nil, "", fmt.Errorf("%q is not KEY%sID", name, versionSeparator)
 	}
-	h, err := v.store.fetchHead(ctx, name[:at], query)
+	h, err := v.store.listedHead(ctx, name[:at], query)
 	if err != nil {
 		return nil, "", err
 	}
