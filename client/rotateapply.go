@@ -62,7 +62,7 @@ func (e *entry) replace(ctx context.Context, store Store, convert converter) err
 	}
 	return store.Replace(ctx, e.Name, version, func(w io.Writer) error {
 		// Close the source before it is replaced: some systems insist on that.
-		return errors.Join(e.rewrite(ctx, w, src, convert), src.Close())
+		return errors.Join(e.rewriteWithMetadata(ctx, w, src, convert), src.Close())
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"iter"
 
 	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/internal/storemeta"
 	"github.com/tae/tae/protocol"
 )
 
@@ -29,6 +30,7 @@ type moving struct {
 	origin origin
 	header *protocol.Header // nil if it cannot be read
 	text   *armor.Object    // nil if the entry is this one binary object
+	field  *storemeta.Field // the metadata that holds it; nil for the content
 	token  *protocol.Token
 }
 
@@ -77,7 +79,9 @@ func (e *entry) size() int {
 	const perObject = 1 << 10
 	size := len(e.Data)
 	for i := 1; i < len(e.objects); i++ {
-		size += perObject + len(e.objects[i].text.Head)
+		if size += perObject; e.objects[i].text != nil {
+			size += len(e.objects[i].text.Head)
+		}
 	}
 	return size
 }
@@ -108,7 +112,7 @@ func (e *entry) read(ctx context.Context, store Store) (err error) {
 	if _, binaryOnly := store.(*rowStore); binaryOnly {
 		e.objects, err = e.finder.binaryObject(src)
 	} else {
-		e.objects, err = e.finder.findObjects(ctx, src)
+		e.objects, err = e.finder.findWithMetadata(ctx, src)
 	}
 	return err
 }
