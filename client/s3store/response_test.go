@@ -3,6 +3,7 @@ package s3store
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -18,16 +19,16 @@ func TestForeignResponseWithStatus200IsAnError(t *testing.T) {
 	replace := func(s *Store) error { return appendMark(t.Context(), s, "a") }
 	for request, run := range map[string]func(*Store) error{
 		"list-type":          func(s *Store) error { return s.List(t.Context(), "", all) },
-		"continuation-token": func(s *Store) error { return s.List(t.Context(), "", all) },
+		"continuation|after": func(s *Store) error { return s.List(t.Context(), "", all) },
 		"version":            func(s *Store) error { return s.OldVersions().List(t.Context(), "", all) },
 		"GET /bucket/a":      func(s *Store) error { _, _, err := s.Open(t.Context(), "a"); return err },
 		"PUT /bucket/a":      replace,
-		"?acl":               replace,
-		"?tagging":           replace,
+		"acl=":               replace,
+		"tagging=":           replace,
 	} {
 		for _, page := range []string{"<html><body>Back soon</body></html>", "<ListAllMyBucketsResult/>", "<ListBucketResult>", "{}", ""} {
 			fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
-				if strings.Contains(r.Method+" "+r.RequestURI, request) {
+				if regexp.MustCompile(request).MatchString(r.Method + " " + r.RequestURI) {
 					fmt.Fprint(w, page)
 				} else {
 					next(w, r)
