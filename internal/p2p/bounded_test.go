@@ -46,7 +46,7 @@ func TestRefusedDialsSeldom(t *testing.T) {
 		return err
 	}
 	eventually(t, "a refusal", func() bool { return call() != nil })
-	l := h.links[1]
+	l := h.nodes.Load().byIndex[1]
 	failed := func() time.Time {
 		l.mu.Lock()
 		defer l.mu.Unlock()

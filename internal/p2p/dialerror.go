@@ -16,7 +16,8 @@ import (
 )
 
 func (l *link) fail(kind error, addr string, detail error) *Error {
-	return &Error{Node: l.peer.Index, Name: l.peer.Name, Addr: addr, Kind: kind, Detail: detail}
+	p := l.peer.Load()
+	return &Error{Node: p.Index, Name: p.Name, Addr: addr, Kind: kind, Detail: detail}
 }
 
 // dialError turns libp2p's report of a failed dial into one line about one node.
@@ -26,7 +27,7 @@ func (l *link) dialError(err error) *Error {
 		err = errors.New("no address of it resolves")
 	}
 	if !errors.As(err, &dial) || len(dial.DialErrors) == 0 {
-		return l.fail(ErrUnreachable, strings.Join(l.peer.Addrs, ", "), err)
+		return l.fail(ErrUnreachable, strings.Join(l.peer.Load().Addrs, ", "), err)
 	}
 	var causes []string
 	for i := range dial.DialErrors {
@@ -41,7 +42,7 @@ func (l *link) dialError(err error) *Error {
 	if len(causes) == 1 {
 		return l.fail(ErrUnreachable, addr, dial.DialErrors[0].Cause)
 	}
-	return l.fail(ErrUnreachable, strings.Join(l.peer.Addrs, ", "), errors.New(strings.Join(causes, "; ")))
+	return l.fail(ErrUnreachable, strings.Join(l.peer.Load().Addrs, ", "), errors.New(strings.Join(causes, "; ")))
 }
 
 // presented returns the identity that a peer proved instead of the expected one.

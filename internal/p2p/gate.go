@@ -4,6 +4,8 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -95,12 +97,30 @@ func (g *gate) setClients(keys []ed25519.PublicKey) (removed []peer.ID, err erro
 // connections of those that no longer may. On an error nothing changes.
 func (h *Host) SetClients(keys []ed25519.PublicKey) error {
 	removed, err := h.gate.setClients(keys)
-	for _, id := range removed {
+	h.disconnect(removed)
+	return err
+}
+
+// setNodes replaces the nodes and returns the previous ones.
+func (g *gate) setNodes(targets []*target) (previous []peer.ID) {
+	nodes := make(map[peer.ID]Caller, len(targets))
+	for _, t := range targets {
+		nodes[t.id] = Caller{Key: [32]byte(t.Key), Node: t.Index}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	previous = slices.Collect(maps.Keys(g.nodes))
+	g.nodes = nodes
+	return previous
+}
+
+// disconnect ends the connections of those peers that are no longer configured.
+func (h *Host) disconnect(peers []peer.ID) {
+	for _, id := range peers {
 		if _, still := h.gate.caller(id); !still {
 			_ = h.swarm.ClosePeer(id)
 		}
 	}
-	return err
 }
 
 // InterceptPeerDial allows dialling nodes only.

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -24,18 +23,20 @@ import (
 // A Host is this process's end of the cluster's connections. It is safe for
 // concurrent use.
 type Host struct {
-	cfg      Config
-	log      *zap.Logger
-	self     Caller
-	selfName string
-	gate     *gate
-	stack    *stack
-	swarm    *swarm.Swarm
-	mux      *mss.MultistreamMuxer[string]
-	links    map[int]*link
-	workers  chan struct{} // bounds the handlers running at once
-	ctx      context.Context
-	cancel   context.CancelFunc
+	cfg     Config
+	log     *zap.Logger
+	key     [32]byte // own public key
+	gate    *gate
+	stack   *stack
+	swarm   *swarm.Swarm
+	mux     *mss.MultistreamMuxer[string]
+	nodes   atomic.Pointer[nodeTable]
+	workers chan struct{} // bounds the handlers running at once
+	ctx     context.Context
+	cancel  context.CancelFunc
+
+	reconfigure sync.Mutex                // serializes SetNodes and SetListen
+	listening   map[string][]ma.Multiaddr // bound addresses, by configured address
 
 	mu         sync.Mutex
 	closed     bool
@@ -52,7 +53,7 @@ type Host struct {
 // address that cannot be listened on.
 func New(cfg Config) (*Host, error) {
 	withDefaults(&cfg)
-	h := &Host{cfg: cfg, log: cfg.Logger, mux: newMux(cfg.Protocol), links: make(map[int]*link),
+	h := &Host{cfg: cfg, log: cfg.Logger, mux: newMux(cfg.Protocol), listening: make(map[string][]ma.Multiaddr),
 		workers: make(chan struct{}, cfg.Workers), inbound: make(map[network.Conn]*inbound), quotas: make(map[[32]byte]*quota)}
 	if len(cfg.Key) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("%w: own key: %w", ErrConfig, errKeyType)
@@ -64,15 +65,23 @@ func New(cfg Config) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: own key: %w", ErrConfig, err)
 	}
-	h.self = Caller{Key: [32]byte(cfg.Key.Public().(ed25519.PublicKey)), Node: cfg.Self}
+	h.key = [32]byte(cfg.Key.Public().(ed25519.PublicKey))
+	h.nodes.Store(&nodeTable{self: Peer{Index: cfg.Self}})
 	h.gate = &gate{log: h.log, maxConns: cfg.MaxConns, nodes: make(map[peer.ID]Caller),
 		unproven: newUnproven(perAddress, cfg.DialTimeout)}
 	if _, err := h.gate.setClients(cfg.Clients); err != nil {
 		return nil, err
 	}
-	if err := h.addNodes(); err != nil {
+	targets, err := h.checkNodes(cfg.Nodes)
+	if err != nil {
 		return nil, err
 	}
+	for _, t := range targets {
+		if ([32]byte(t.Key) == h.key) != (t.Index == cfg.Self) {
+			return nil, t.invalid(fmt.Errorf("own index is %d, but the own key says otherwise", cfg.Self))
+		}
+	}
+	h.gate.setNodes(targets)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if h.stack, err = newStack(key, &h.cfg, h.gate); err != nil {
 		h.cancel()
@@ -81,13 +90,11 @@ func New(cfg Config) (*Host, error) {
 	h.swarm = h.stack.swarm
 	h.gate.conns = func(id peer.ID) int { return len(h.swarm.ConnsToPeer(id)) }
 	h.swarm.SetStreamHandler(h.accept)
-	if err := h.listen(); err != nil {
+	if err := h.SetListen(cfg.Listen); err != nil {
 		_ = h.Close()
 		return nil, err
 	}
-	for _, l := range h.links {
-		h.wg.Go(l.run)
-	}
+	h.install(targets)
 	h.wg.Go(h.watch)
 	return h, nil
 }
@@ -124,75 +131,36 @@ func withDefaults(c *Config) {
 	c.Nodes = slices.Clone(c.Nodes)
 }
 
-// addNodes checks the configured nodes and makes a link to each other one.
-func (h *Host) addNodes() error {
-	for i := range h.cfg.Nodes {
-		p := h.cfg.Nodes[i]
-		if p.Name == "" {
-			p.Name = strconv.Itoa(p.Index)
-		}
-		bad := func(format string, args ...any) error {
-			return fmt.Errorf("%w: node %s (%d): %w", ErrConfig, p.Name, p.Index, fmt.Errorf(format, args...))
-		}
-		id, err := peerID(p.Key)
-		if err != nil {
-			return bad("key: %w", err)
-		}
-		if p.Index < 1 {
-			return bad("index must be 1 or more")
-		}
-		if _, dup := h.gate.nodes[id]; dup {
-			return bad("key used twice")
-		}
-		h.gate.nodes[id] = Caller{Key: [32]byte(p.Key), Node: p.Index}
-		if own := p.Key.Equal(h.cfg.Key.Public()); own != (p.Index == h.cfg.Self) {
-			return bad("own index is %d, but the own key says otherwise", h.cfg.Self)
-		} else if own {
-			h.selfName = p.Name
-			continue
-		}
-		if h.links[p.Index] != nil {
-			return bad("index used twice")
-		}
-		l := &link{host: h, peer: p, id: id, slots: make(chan struct{}, h.cfg.MaxInFlight), next: newAttempt()}
-		if l.addrs, err = parseAddrs(p.Addrs, h.cfg.QUIC); err != nil {
-			return bad("%w", err)
-		}
-		h.links[p.Index] = l
-	}
-	return nil
-}
-
-// listen opens every configured address; one that fails is an error.
-func (h *Host) listen() error {
-	for _, a := range h.cfg.Listen {
-		m, err := ma.NewMultiaddr(a)
-		if err != nil {
-			return fmt.Errorf("%w: listen address %q: %w", ErrConfig, a, err)
-		}
-		if err := h.swarm.AddListenAddr(m); err != nil {
-			if errors.Is(err, syscall.EADDRINUSE) {
-				return fmt.Errorf("p2p: listen on %s: %w; another program has the port: stop it, or set listen in node.yaml", a, err)
-			}
-			if errors.Is(err, syscall.EADDRNOTAVAIL) {
-				return fmt.Errorf("p2p: listen on %s: %w; this machine has no such address: behind NAT, set listen in node.yaml to one that it has", a, err)
-			}
-			return fmt.Errorf("p2p: listen on %s: %w", a, err)
-		}
-	}
-	return nil
-}
-
 // Call sends req to node to and returns its answer, which the caller owns. It
 // waits for a connection and for one of MaxInFlight places; a node that refuses
 // the connection fails the call at once. Errors are *Error, see ErrUnreachable
 // and the following. After ErrUnreachable or ErrTimeout the node may have handled
 // the request or not. Calls to the own index run the handler directly.
 func (h *Host) Call(ctx context.Context, to int, req []byte) ([]byte, error) {
-	l := h.links[to]
-	if l == nil {
-		return h.callSelf(ctx, to, req)
+	nodes := h.nodes.Load()
+	if l := nodes.byIndex[to]; l != nil {
+		return l.call(ctx, req)
 	}
+	if to == 0 || to != nodes.self.Index {
+		return nil, &Error{Node: to, Name: strconv.Itoa(to), Kind: ErrUnknownNode}
+	}
+	return h.callSelf(ctx, nodes.self, req)
+}
+
+// CallKey is Call to the node with this public key, whatever index SetNodes gives it.
+func (h *Host) CallKey(ctx context.Context, key [32]byte, req []byte) ([]byte, error) {
+	nodes := h.nodes.Load()
+	if l := nodes.byKey[key]; l != nil {
+		return l.call(ctx, req)
+	}
+	if key != h.key || nodes.self.Index == 0 {
+		return nil, &Error{Name: fmt.Sprintf("ed25519:%x", key), Kind: ErrUnknownNode}
+	}
+	return h.callSelf(ctx, nodes.self, req)
+}
+
+func (l *link) call(ctx context.Context, req []byte) ([]byte, error) {
+	h := l.host
 	if n := requestHeader + len(req); n > h.cfg.MaxFrame {
 		return nil, l.fail(ErrFrame, "", fmt.Errorf("request of %d bytes, limit %d", n, h.cfg.MaxFrame))
 	}
@@ -240,18 +208,18 @@ func (l *link) callError(err error, doing string) error {
 		return l.fail(ErrTimeout, "", fmt.Errorf("%s: %w", doing, err))
 	case err == context.Canceled:
 		return l.fail(err, "", errors.New(doing))
+	case context.Cause(l.ctx) == errRemoved:
+		return l.fail(ErrUnreachable, "", errRemoved)
 	case errors.Is(err, ErrClosed) || l.host.ctx.Err() != nil:
 		return l.fail(ErrClosed, "", nil)
 	}
 	return l.fail(ErrUnreachable, "", fmt.Errorf("connection ended while %s: %w", doing, err))
 }
 
-// callSelf handles a call to this node itself, and refuses one to an unknown node.
-func (h *Host) callSelf(ctx context.Context, to int, req []byte) ([]byte, error) {
-	if to == 0 || to != h.cfg.Self {
-		return nil, &Error{Node: to, Name: strconv.Itoa(to), Kind: ErrUnknownNode}
-	}
-	l := &link{host: h, peer: Peer{Index: to, Name: h.selfName}}
+// callSelf handles a call to this node itself.
+func (h *Host) callSelf(ctx context.Context, self Peer, req []byte) ([]byte, error) {
+	l := &link{host: h, ctx: h.ctx}
+	l.peer.Store(&target{Peer: self})
 	if n := requestHeader + len(req); n > h.cfg.MaxFrame {
 		return nil, l.fail(ErrFrame, "", fmt.Errorf("request of %d bytes, limit %d", n, h.cfg.MaxFrame))
 	}
@@ -261,7 +229,7 @@ func (h *Host) callSelf(ctx context.Context, to int, req []byte) ([]byte, error)
 	if err := ctx.Err(); err != nil {
 		return nil, l.callError(err, "before the call")
 	}
-	r := h.answer(ctx, h.self, frame{kind: kindRequest, body: slices.Clone(req)})
+	r := h.answer(ctx, Caller{Key: h.key, Node: self.Index}, frame{kind: kindRequest, body: slices.Clone(req)})
 	if r.kind == kindFailed {
 		return nil, l.fail(ErrFailed, "", fmt.Errorf("%.200q", r.body))
 	}

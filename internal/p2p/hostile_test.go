@@ -287,6 +287,7 @@ func TestDeadAddressHidesNoCause(t *testing.T) {
 // A stream that this host resets because its time is over is no refusal by the node.
 func TestTimeoutIsNoRefusal(t *testing.T) {
 	l := &link{host: start(t, Config{Key: testKey(9)})}
+	l.peer.Store(&target{})
 	if err := l.openError("", network.ErrReset); !errors.Is(err, ErrRefused) {
 		t.Error(err)
 	}

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	ma "github.com/multiformats/go-multiaddr"
 	mss "github.com/multiformats/go-multistream"
 	"go.uber.org/zap"
 )
@@ -46,11 +46,12 @@ func newAttempt() *attempt {
 // A link keeps one session to one node, and redials for ever. It does not use libp2p's
 // own backoff, which would not notice for minutes that a node has restarted.
 type link struct {
-	host  *Host
-	peer  Peer
-	id    peer.ID
-	addrs []ma.Multiaddr
-	slots chan struct{} // bounds the calls in flight
+	host   *Host
+	ctx    context.Context // ends when the node is removed or the host closes
+	remove context.CancelCauseFunc
+	peer   atomic.Pointer[target]
+	id     peer.ID
+	slots  chan struct{} // bounds the calls in flight
 
 	mu      sync.Mutex
 	cur     *session
@@ -86,14 +87,14 @@ func (l *link) get(ctx context.Context) (*session, error) {
 		return a.sess, a.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-l.host.ctx.Done():
+	case <-l.ctx.Done():
 		return nil, ErrClosed
 	}
 }
 
 // run dials, serves the session until it ends, and dials again.
 func (l *link) run() {
-	ctx := l.host.ctx
+	ctx := l.ctx
 	wait := redialMin
 	for ctx.Err() == nil {
 		s, err := l.connect(ctx)
@@ -126,8 +127,8 @@ func (l *link) publish(s *session, err error) {
 	l.next = newAttempt()
 	l.cur = s
 	if err != nil {
-		if l.host.ctx.Err() == nil && (l.lastErr == nil || l.lastErr.Error() != err.Error()) {
-			l.host.log.Info("cannot reach node", zap.String("node", l.peer.Name), zap.Error(err))
+		if l.ctx.Err() == nil && (l.lastErr == nil || l.lastErr.Error() != err.Error()) {
+			l.host.log.Info("cannot reach node", zap.String("node", l.peer.Load().Name), zap.Error(err))
 		}
 		l.lastErr, l.failed = err, time.Now()
 	} else {
@@ -141,8 +142,8 @@ func (l *link) publish(s *session, err error) {
 func (l *link) serve(s *session) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.out.run(s.done) })
-	l.host.log.Debug("connected", zap.String("node", l.peer.Name), zap.Stringer("addr", s.stream.Conn().RemoteMultiaddr()))
-	stop := context.AfterFunc(l.host.ctx, func() { s.end(ErrClosed) })
+	l.host.log.Debug("connected", zap.String("node", l.peer.Load().Name), zap.Stringer("addr", s.stream.Conn().RemoteMultiaddr()))
+	stop := context.AfterFunc(l.ctx, func() { s.end(ErrClosed) })
 	if id, _ := s.live.check(time.Now(), 0, l.host.cfg.PingTimeout); id != 0 {
 		s.out.add(&frame{kind: kindPing, id: id}, background) // measures the first round trip time
 	}
@@ -158,8 +159,8 @@ func (l *link) serve(s *session) {
 	if errors.Is(err, errSilent) {
 		_ = s.stream.Conn().Close()
 	}
-	if l.host.ctx.Err() == nil {
-		l.host.log.Info("connection ended", zap.String("node", l.peer.Name), zap.Error(err))
+	if l.ctx.Err() == nil {
+		l.host.log.Info("connection ended", zap.String("node", l.peer.Load().Name), zap.Error(err))
 	}
 }
 
@@ -173,7 +174,7 @@ func (l *link) pause(d time.Duration) {
 	select {
 	case <-t.C:
 	case <-wanted:
-	case <-l.host.ctx.Done():
+	case <-l.ctx.Done():
 	}
 }
 
@@ -185,7 +186,7 @@ func (l *link) connect(ctx context.Context) (*session, error) {
 	// another address.
 	ps := l.host.swarm.Peerstore()
 	ps.ClearAddrs(l.id)
-	ps.AddAddrs(l.id, l.addrs, peerstore.PermanentAddrTTL)
+	ps.AddAddrs(l.id, l.peer.Load().addrs, peerstore.PermanentAddrTTL)
 	// The link has its own pauses between attempts, so clear libp2p's backoff. Do not
 	// bypass it with network.WithForceDirectDial: that asks for the transport of the
 	// address, and panics if the swarm was closed meanwhile.

@@ -73,7 +73,7 @@ func (h *Host) watch() {
 }
 
 func (h *Host) watchOnce(now time.Time) {
-	for _, l := range h.links {
+	for _, l := range h.nodes.Load().byIndex {
 		l.mu.Lock()
 		s := l.cur
 		l.mu.Unlock()

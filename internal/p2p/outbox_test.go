@@ -76,7 +76,8 @@ func TestNodeHoldsNoCall(t *testing.T) {
 	s := &stalledStream{reset: make(chan struct{})}
 	c := newSession(s, &Config{MaxFrame: 4 << 20}, new(sync.Pool))
 	defer c.end(errors.New("the test is over"))
-	h := &Host{links: map[int]*link{1: {cur: c}}, cfg: Config{FrameTimeout: time.Hour, PingTimeout: time.Hour}}
+	h := &Host{cfg: Config{FrameTimeout: time.Hour, PingTimeout: time.Hour}}
+	h.nodes.Store(&nodeTable{byIndex: map[int]*link{1: {cur: c}}})
 	begun := time.Now()
 	ctx, cancel := context.WithDeadline(t.Context(), begun.Add(limit))
 	defer cancel()

@@ -65,7 +65,7 @@ type Config struct {
 	Key     ed25519.PrivateKey  // own identity
 	Listen  []string            // multiaddrs to listen on; none: a client
 	Self    int                 // own member index, 0 for a client
-	Nodes   []Peer              // all nodes; the own one may be among them
+	Nodes   []Peer              // all nodes; the own one may be among them; see SetNodes
 	Clients []ed25519.PublicKey // clients that may connect, see SetClients
 	Handler Handler             // answers requests; nil for a client
 

@@ -152,7 +152,7 @@ func TestNodeRestart(t *testing.T) {
 
 // A call does not wait for the end of the pause between two attempts to connect.
 func TestCallEndsPause(t *testing.T) {
-	l := &link{host: &Host{ctx: t.Context()}, next: newAttempt()}
+	l := &link{ctx: t.Context(), host: &Host{}, next: newAttempt()}
 	over := make(chan bool)
 	go func() {
 		l.pause(time.Hour)
@@ -310,7 +310,7 @@ func TestNothingLeaks(t *testing.T) {
 				_ = conn.Close()
 			}
 		} else {
-			_ = cl.links[1+i/2%2].cur0().stream.Reset()
+			_ = cl.nodes.Load().byIndex[1+i/2%2].cur0().stream.Reset()
 		}
 		eventually(t, "reconnected", func() bool {
 			_, err1 := cl.Call(within(t, time.Second), 1, nil)
@@ -354,7 +354,7 @@ func TestNames(t *testing.T) {
 		if _, err := cl.Call(within(t, limit), 1, nil); err != nil {
 			t.Fatal(err)
 		}
-		_ = cl.links[1].cur0().stream.Conn().Close()
+		_ = cl.nodes.Load().byIndex[1].cur0().stream.Conn().Close()
 		eventually(t, "noticed", func() bool { return !cl.Peers()[0].Connected })
 	}
 	bad := c.nodes[0]

@@ -278,7 +278,7 @@ func (st *inbound) handle(ctx *requestContext, f frame) {
 	reply := frame{kind: kindFailed, id: f.id, body: []byte("cancelled or late before it began")}
 	if st.turn(ctx) {
 		if acquire(ctx, st.host.workers) {
-			reply = st.host.answer(ctx, st.from, f)
+			reply = st.host.answer(ctx, st.caller(), f)
 			<-st.host.workers // before the write, which may have to wait for a slow reader
 		}
 		<-st.quota.turns
@@ -291,6 +291,12 @@ func (st *inbound) handle(ctx *requestContext, f frame) {
 	// send its next request as soon as it has the answer.
 	st.quota.give(len(f.body))
 	st.out.add(&reply, caller)
+}
+
+// caller returns the peer with its current index, which SetNodes may have changed.
+func (st *inbound) caller() Caller {
+	from, _ := st.host.gate.caller(st.stream.Conn().RemotePeer())
+	return Caller{Key: st.from.Key, Node: from.Node}
 }
 
 // turn waits for one of the peer's turns while not too many answers wait for this stream's

@@ -142,7 +142,7 @@ func (st *stack) addQUIC(key crypto.PrivKey, rm network.ResourceManager, g *gate
 // peers. Peers that keep to the protocol never reach them, since the quotas in serve.go
 // are lower.
 func newResources(cfg *Config) (network.ResourceManager, error) {
-	peers := len(cfg.Nodes) + max(len(cfg.Clients), 64) // SetClients may add some
+	peers := max(len(cfg.Nodes), 64) + max(len(cfg.Clients), 64) // SetNodes and SetClients may add some
 	conns := peers * cfg.MaxConns
 	window := int64(maxWindow)
 	limits := func(conns, streams int) rcmgr.ResourceLimits {

@@ -18,10 +18,11 @@ func (h *Host) Addrs() []string {
 
 // Peers returns the state of the connection to every other node, by index.
 func (h *Host) Peers() []PeerStatus {
-	out := make([]PeerStatus, 0, len(h.links))
-	for _, l := range h.links {
+	links := h.nodes.Load().byIndex
+	out := make([]PeerStatus, 0, len(links))
+	for index, l := range links {
 		l.mu.Lock()
-		st := PeerStatus{Index: l.peer.Index, Name: l.peer.Name, LastErr: l.lastErr}
+		st := PeerStatus{Index: index, Name: l.peer.Load().Name, LastErr: l.lastErr}
 		switch s := l.cur; {
 		case s == nil:
 		case s.ended():
