@@ -85,7 +85,7 @@ type DDHShare struct {
 func NewDDHShare(p Params, node int, share secret.Bytes) (*DDHShare, error) {
 	s := &DDHShare{node: node}
 	if node < 1 || node > p.N || share.Len() != ElementSize || s.k.Decode(share.Expose()) != nil {
-		return nil, fmt.Errorf("dprf: no usable share of node %d", node)
+		return nil, fmt.Errorf("dprf: invalid share for node %d", node)
 	}
 	var inverse ristretto255.Scalar
 	inverse.Invert(scalarOf(p.Delta()))

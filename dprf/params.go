@@ -13,7 +13,7 @@ const (
 
 // Errors of Params.Validate.
 var (
-	ErrThreshold   = errors.New("dprf: bad threshold")
+	ErrThreshold   = errors.New("dprf: invalid threshold")
 	ErrTooManyKeys = errors.New("dprf: too many keys")
 )
 
@@ -43,11 +43,11 @@ func (p Params) ValidateThreshold(allowOne bool) error {
 	}
 	switch {
 	case p.N < 1 || p.N > MaxNodes:
-		return fmt.Errorf("%w: n = %d, allowed are 1 to %d nodes", ErrThreshold, p.N, MaxNodes)
+		return fmt.Errorf("%w: n = %d, must be 1 to %d", ErrThreshold, p.N, MaxNodes)
 	case p.T > p.N:
 		return fmt.Errorf("%w: t = %d of n = %d nodes; t counts the nodes needed and cannot exceed n", ErrThreshold, p.T, p.N)
 	case p.T == 1 && !allowOne:
-		return fmt.Errorf("%w: t = 1 lets every single node decrypt; use t >= 2, or --insecure-threshold-one if that is what you want", ErrThreshold)
+		return fmt.Errorf("%w: t = 1 lets any single node decrypt; use t >= 2, or --insecure-threshold-one to accept this", ErrThreshold)
 	case p.T < low:
 		return fmt.Errorf("%w: t = %d, must be at least %d", ErrThreshold, p.T, low)
 	}

@@ -75,7 +75,7 @@ func (c *Capabilities) CommonWire(own []uint8) (best uint8) {
 }
 
 // ErrFeature reports a node of an earlier version, which cannot do what was asked.
-var ErrFeature = errors.New("the node runs an earlier version that cannot do this")
+var ErrFeature = errors.New("the node's version does not support this operation")
 
 // IsUnknownOperation reports whether a node refused a request because it does not know
 // the operation. Its code is that of a malformed request, which this program never sends.

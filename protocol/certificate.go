@@ -77,21 +77,21 @@ func (t *Terms) Validate(allowOne bool) error {
 		seen[m] = i + 1
 	}
 	if t.Modes == 0 || t.Modes>>4 != 0 {
-		return fmt.Errorf("protocol: modes %08b: at least one of sealed, layered, lattice, recrypt and nothing else", t.Modes)
+		return fmt.Errorf("protocol: invalid modes %08b: expected one or more of sealed, layered, lattice and recrypt", t.Modes)
 	}
 	if layered := t.Modes.Has(ModeLayered); layered != (t.Layers > 0) || t.Layers > MaxLayers {
-		return fmt.Errorf("protocol: %d layers: 1 to %d with mode layered, 0 without", t.Layers, MaxLayers)
+		return fmt.Errorf("protocol: %d layers: must be 1 to %d with mode layered, and 0 otherwise", t.Layers, MaxLayers)
 	}
 	if t.Modes.Has(ModeLattice) && t.Suite == SuiteTAE1 {
 		if size := shapeRotate.of(ModeLattice, 0).size(1, t.Params().Held(), true); size > MaxAnswer {
-			return fmt.Errorf("protocol: mode lattice with n = %d, t = %d: nodes hold %d keys, and an answer that can be compared has %d bytes, at most %d are possible; offer other modes", t.N, t.T, t.Params().Held(), size, MaxAnswer)
+			return fmt.Errorf("protocol: mode lattice with n = %d, t = %d: nodes hold %d keys, and a cross-checked response would take %d bytes (limit %d); choose other modes", t.N, t.T, t.Params().Held(), size, MaxAnswer)
 		}
 	}
 	if t.Limits.MaxBatch < 1 || t.Limits.MaxBatch > MaxBatchLimit {
-		return fmt.Errorf("protocol: at most %d items a request: must be 1 to %d", t.Limits.MaxBatch, MaxBatchLimit)
+		return fmt.Errorf("protocol: limit of %d items per request: must be 1 to %d", t.Limits.MaxBatch, MaxBatchLimit)
 	}
 	if t.Limits.ObjectsLog2 < 1 || t.Limits.ObjectsLog2 > ObjectsLog2 {
-		return fmt.Errorf("protocol: 2^%d objects an epoch: must be 2^1 to 2^%d", t.Limits.ObjectsLog2, ObjectsLog2)
+		return fmt.Errorf("protocol: 2^%d objects per epoch: must be 2^1 to 2^%d", t.Limits.ObjectsLog2, ObjectsLog2)
 	}
 	if t.Version < 1 || t.Epoch < 1 || t.Attempt < 1 {
 		return errors.New("protocol: version, epoch and attempt start at 1")
@@ -106,7 +106,7 @@ func (t *Terms) validateSuite(allowOne bool) error {
 	switch t.Suite {
 	case SuiteTAE1:
 		if t.Generation != 0 {
-			return errors.New("protocol: the generation of tae1 is 0")
+			return errors.New("protocol: a tae1 keyset must have generation 0")
 		}
 		return t.Params().Validate(allowOne)
 	case SuiteTAE3:
@@ -114,14 +114,14 @@ func (t *Terms) validateSuite(allowOne bool) error {
 			return errors.New("protocol: generations of tae3 start at 1")
 		}
 		if t.Modes != ModesOf(ModeSealed) {
-			return errors.New("protocol: tae3 offers mode sealed and no other")
+			return errors.New("protocol: tae3 supports only mode sealed")
 		}
 		if t.T == 1 {
 			return fmt.Errorf("%w: tae3 needs t >= 2", dprf.ErrThreshold) // with t = 1 every node would hold the whole key
 		}
 		return t.Params().ValidateThreshold(allowOne)
 	}
-	return fmt.Errorf("protocol: %v is not supported by this version; tae1 and tae3 are", t.Suite)
+	return fmt.Errorf("protocol: %v is not supported by this version; use tae1 or tae3", t.Suite)
 }
 
 // Append appends the canonical encoding of the terms.
@@ -179,7 +179,7 @@ func ParseTerms(b []byte) (*Terms, error) {
 	return t, nil
 }
 
-var errTerms = errors.New("protocol: malformed terms")
+var errTerms = errors.New("protocol: malformed keyset parameters")
 
 // ReadTerms is ParseTerms for terms at the start of b. It also returns the bytes that
 // follow them.
@@ -274,12 +274,12 @@ func (c *Certificate) VerifyMember(node int, signature []byte) bool {
 // certificate.
 func (c *Certificate) Verify(members [][32]byte) error {
 	if len(members) != c.N {
-		return fmt.Errorf("protocol: certificate of keyset %s has %d members, the configuration %d", c.Name, c.N, len(members))
+		return fmt.Errorf("protocol: certificate of keyset %s has %d members, but the configuration has %d", c.Name, c.N, len(members))
 	}
 	label, digest := c.signed()
 	for i := range members {
 		if members[i] != c.Members[i] {
-			return fmt.Errorf("protocol: certificate of keyset %s names another key for node %d than the configuration", c.Name, i+1)
+			return fmt.Errorf("protocol: certificate of keyset %s: the key of node %d does not match the configuration", c.Name, i+1)
 		}
 		if err := c.checkSignature(label, digest, i); err != nil {
 			return err
@@ -293,7 +293,7 @@ func (c *Certificate) checkSignature(label string, digest [32]byte, i int) error
 	if sig.Verify(c.Members[i][:], label, digest, c.Signatures[i][:]) {
 		return nil
 	}
-	return fmt.Errorf("protocol: certificate of keyset %s: bad signature of node %d", c.Name, i+1)
+	return fmt.Errorf("protocol: certificate of keyset %s: invalid signature from node %d", c.Name, i+1)
 }
 
 // Equal reports whether o is the same certificate with the same signatures. It need not

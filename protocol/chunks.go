@@ -169,7 +169,7 @@ func (c *Chunks) strip(b []byte, off int64) {
 // and its associated data.
 func (c *Chunks) Begin(chunk, aad []byte) (m []byte, author ClientKey, err error) {
 	if c.h.Kind != KindPipe {
-		return nil, author, errors.New("protocol: only a pipe proves its author at its beginning")
+		return nil, author, errors.New("protocol: only a pipe authenticates its author at the start of the stream")
 	}
 	prelude, m, err := c.open(0, chunk)
 	if err != nil {

@@ -31,11 +31,11 @@ func CheckObject(cert *Certificate, h *Header) error {
 	case h.Keyset != cert.Keyset:
 		return fmt.Errorf("%w: %v, keyset %s is %v", ErrOtherKeyset, h.Keyset, cert.Name, cert.Keyset)
 	case h.Suite != cert.Suite || !cert.Modes.Has(h.Mode) || h.Layers != cert.Layers:
-		return fmt.Errorf("%w: suite %v, mode %v, %d layers do not fit keyset %s", ErrAuthentication, h.Suite, h.Mode, h.Layers, cert.Name)
+		return fmt.Errorf("%w: suite %v, mode %v, %d layers do not match keyset %s", ErrAuthentication, h.Suite, h.Mode, h.Layers, cert.Name)
 	case h.Epoch != cert.Epoch:
 		return fmt.Errorf("%w: epoch %d of keyset %s", ErrUnknownEpoch, h.Epoch, cert.Name)
 	case h.Suite == SuiteTAE1 && len(h.Proof) != dprf.TagSize*cert.Params().Keys():
-		return fmt.Errorf("%w: %d tags, keyset %s has another number", ErrAuthentication, len(h.Proof)/dprf.TagSize, cert.Name)
+		return fmt.Errorf("%w: tag count %d does not match keyset %s", ErrAuthentication, len(h.Proof)/dprf.TagSize, cert.Name)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func NewOpening(cert *Certificate, headers []*Header) (*Decryption, error) {
 
 func newDecryption(cert *Certificate, headers []*Header, op Op, form shape) (*Decryption, error) {
 	if len(headers) == 0 || len(headers) > int(cert.Limits.MaxBatch) {
-		return nil, fmt.Errorf("protocol: %d objects in one request, allowed are 1 to %d", len(headers), cert.Limits.MaxBatch)
+		return nil, fmt.Errorf("protocol: %d objects in one request, must be 1 to %d", len(headers), cert.Limits.MaxBatch)
 	}
 	d := &Decryption{cert: cert, headers: headers, ids: make([]Identity, len(headers)), op: op, form: form.of(headers[0].Mode, cert.Layers)}
 	if cert.Suite == SuiteTAE1 {
@@ -87,7 +87,7 @@ func newDecryption(cert *Certificate, headers []*Header, op Op, form shape) (*De
 	return d, nil
 }
 
-var errNotOpen = errors.New("protocol: objects of a ring mode, and only those, are opened first")
+var errNotOpen = errors.New("protocol: the opening round applies to lattice and recrypt objects only, and is required for them")
 
 // Len returns the number of objects.
 func (d *Decryption) Len() int { return len(d.headers) }

@@ -100,7 +100,7 @@ func EncryptMessages(cert *Certificate, author *Author, messages []Message) (*En
 // zero value, or one after Reset. Objects that were made before stay valid.
 func (e *Encryption) Messages(cert *Certificate, author *Author, messages []Message) error {
 	if len(messages) == 0 || len(messages) > int(cert.Limits.MaxBatch) {
-		return fmt.Errorf("protocol: %d messages in one request, allowed are 1 to %d", len(messages), cert.Limits.MaxBatch)
+		return fmt.Errorf("protocol: %d messages in one request, must be 1 to %d", len(messages), cert.Limits.MaxBatch)
 	}
 	for i := range messages {
 		if len(messages[i].Plaintext) > MaxMessage {

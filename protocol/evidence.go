@@ -48,7 +48,7 @@ func (e *Evidence) Append(b []byte) []byte {
 
 // ParseEvidence parses evidence. Verify decides whether it convicts the node.
 func ParseEvidence(b []byte) (*Evidence, error) {
-	bad := fmt.Errorf("protocol: not evidence of this format")
+	bad := fmt.Errorf("protocol: malformed evidence")
 	head := len(evidenceMagic) + 1 + 4
 	if len(b) < head || string(b[:len(evidenceMagic)]) != evidenceMagic || b[len(evidenceMagic)] != evidenceVersion {
 		return nil, bad
@@ -103,7 +103,7 @@ func (e *Evidence) Verify(members [][32]byte) (string, error) {
 		return "", err
 	}
 	if !sig.Verify(a.cert.Members[a.node-1][:], labelAnswer, a.digest(), a.signature[:]) {
-		return "", fmt.Errorf("protocol: the answer is not signed by node %d", a.node)
+		return "", fmt.Errorf("protocol: the response is not signed by node %d", a.node)
 	}
 	if err := a.cert.Prepare(); err != nil {
 		return "", err
@@ -117,12 +117,12 @@ func (e *Evidence) Verify(members [][32]byte) (string, error) {
 		return "signed values with a proof that does not verify", nil
 	}
 	if a.op != OpDecrypt && !a.rootFits() {
-		return "signed another root than that of the identities", nil
+		return "signed a Merkle root that does not match the identities", nil
 	}
 	if a.op != OpDecrypt && !a.partialGood() {
-		return "signed an answer with a partial signature that does not verify", nil
+		return "signed a response with a partial signature that does not verify", nil
 	}
-	return "", fmt.Errorf("protocol: the answer of node %d is right", a.node)
+	return "", fmt.Errorf("protocol: the response of node %d is valid", a.node)
 }
 
 func (a *answer3) rootFits() bool {

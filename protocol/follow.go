@@ -70,7 +70,7 @@ func (t *Terms) same(o *Terms) bool {
 }
 
 // ErrNextEpoch reports terms that are not those of a next epoch.
-var ErrNextEpoch = errors.New("protocol: not a next epoch of this keyset")
+var ErrNextEpoch = errors.New("protocol: not a successor epoch of this keyset")
 
 // maxSkippedEpochs bounds how many epoch numbers may be skipped, because the attempts to
 // make these epochs were given up.
@@ -113,7 +113,7 @@ func (t *Terms) CheckReshare(base *Terms) error {
 			base.Version, base.Generation, base.Attempt)
 	}
 	if need := max(base.T, base.N/2+1); t.Staying(base) < need {
-		return fmt.Errorf("%w: %d of its %d members stay, at least %d must", ErrReshare, t.Staying(base), base.N, need)
+		return fmt.Errorf("%w: only %d of its %d members remain, need %d", ErrReshare, t.Staying(base), base.N, need)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (c *Certificate) CheckFollows(base *Certificate) error {
 		return err
 	}
 	if c.Staying(&base.Terms) < base.T {
-		return fmt.Errorf("%w: %d of the members known so far signed it, %d must", ErrReshare, c.Staying(&base.Terms), base.T)
+		return fmt.Errorf("%w: signed by %d known members, need %d", ErrReshare, c.Staying(&base.Terms), base.T)
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (c *Certificate) CheckSucceeds(base *Certificate) error {
 	case c.Epoch != base.Epoch: // another epoch has other keys
 		return nil
 	case c.KeyPoly[0] != base.KeyPoly[0] || c.SigPoly[0] != base.SigPoly[0]:
-		return fmt.Errorf("%w: it has other public keys", ErrReshare)
+		return fmt.Errorf("%w: its public keys differ", ErrReshare)
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (c *Certificate) checkSucceeds1(base *Certificate) error {
 	case c.N != base.N || c.T != base.T:
 		return fmt.Errorf("%w: n and t of a tae1 keyset never change", ErrReshare)
 	case c.Version == base.Version && !c.otherReplacement(base):
-		return fmt.Errorf("%w: members of a tae1 keyset change with its version only", ErrReshare)
+		return fmt.Errorf("%w: changing the members of a tae1 keyset requires a new version", ErrReshare)
 	case c.Epoch == base.Epoch && (c.Replacement == nil || c.OriginDigest() != base.OriginDigest()):
 		return fmt.Errorf("%w: the keys of a tae1 epoch never change", ErrReshare)
 	}

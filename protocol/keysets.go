@@ -36,7 +36,7 @@ func (s *Server) handleKeysets(caller Caller, req []byte) ([]byte, error) {
 	}
 	for _, k := range shown {
 		if !answer.add(k.Active.Encoded) {
-			return nil, refuse(CodeTooLarge, "the certificates of all keysets do not fit into an answer; name one")
+			return nil, refuse(CodeTooLarge, "the certificates exceed the response size limit; specify a keyset")
 		}
 	}
 	for _, k := range shown {

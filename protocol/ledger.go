@@ -37,7 +37,7 @@ func (s *Server) WithLedger(l Ledger) *Server {
 // status: first a code for each item, then the number of decryptions left for each.
 func (s *Server) spend(caller Caller, cert *Certificate, d *decryptItems, share *dprf.Share, status []byte) error {
 	if s.ledger == nil {
-		return refuse(CodeNotServing, "decryptions are not counted here")
+		return refuse(CodeNotServing, "this node has no decryption ledger")
 	}
 	w := newWork()
 	defer w.done()
@@ -55,7 +55,7 @@ func (s *Server) spend(caller Caller, cert *Certificate, d *decryptItems, share 
 	}
 	left, err := s.ledger(cert, caller.Key, items)
 	if err != nil {
-		return refuse(CodeNotServing, "decryptions cannot be counted here")
+		return refuse(CodeNotServing, "this node cannot update its decryption ledger")
 	}
 	for j, i := range at {
 		if left[j] < 0 {

@@ -33,7 +33,7 @@ func ParseSuite(s string) (Suite, error) {
 			return suite, nil
 		}
 	}
-	return 0, fmt.Errorf("protocol: unknown suite %q; there are tae1 and tae3", s)
+	return 0, fmt.Errorf("protocol: unknown suite %q; use tae1 or tae3", s)
 }
 
 // Mode is how an object moves to a new epoch (section 3).

@@ -214,7 +214,7 @@ func proofSize(suite Suite, b []byte) (int, error) {
 	}
 	tags := int(binary.BigEndian.Uint16(b))
 	if tags > dprf.MaxKeys {
-		return 0, notObject("its header claims %d tags, at most %d are possible", tags, dprf.MaxKeys)
+		return 0, notObject("its header claims %d tags, the limit is %d", tags, dprf.MaxKeys)
 	}
 	return dprf.TagSize * tags, nil
 }
@@ -239,9 +239,9 @@ func readSource(b []byte, epoch uint16) (Source, error) {
 	case b[32] > 1:
 		return s, notObject("source flag %d is neither 0 nor 1", b[32])
 	case !s.Moved && (s.EpochSrc != 0 || s.IDSrc != Identity{}):
-		return s, notObject("a fresh object names a source")
+		return s, notObject("an unrotated object names a source epoch")
 	case s.Moved && (s.EpochSrc < 1 || s.EpochSrc >= epoch):
-		return s, notObject("it was moved from epoch %d to epoch %d; only forward moves exist", s.EpochSrc, epoch)
+		return s, notObject("it claims a rotation from epoch %d to epoch %d, but epochs must increase", s.EpochSrc, epoch)
 	}
 	return s, nil
 }
@@ -259,9 +259,9 @@ func mangled(b []byte) error {
 	case len(b) >= 2 && (b[0] == 0xff && b[1] == 0xfe || b[0] == 0xfe && b[1] == 0xff):
 		return notObject("it was converted to UTF-16, as some shells do on redirection; write it with -o")
 	case len(b) >= 4 && string(b[:4]) == "\xc2\x89TA":
-		return notObject("it was converted to UTF-8 text on the way")
+		return notObject("it was converted to UTF-8 text in transit")
 	case len(b) >= len(Magic) && string(b[:4]) == Magic[:4]:
-		return notObject("its line ends were converted on the way")
+		return notObject("its line endings were converted in transit")
 	case len(b) >= 10 && string(b[:10]) == "-----BEGIN":
 		return notObject("it is armored text")
 	case len(b) < len(Magic) && string(b) == Magic[:len(b)]:
@@ -281,7 +281,7 @@ func HeaderSize(prefix []byte) (int, error) {
 		return 0, err
 	}
 	if len(prefix) < MinHeader {
-		return 0, notObject("its header is cut off after %d bytes", len(prefix))
+		return 0, notObject("its header is truncated after %d bytes", len(prefix))
 	}
 	p := readParams(prefix)
 	size, err := proofSize(p.Suite, prefix[p.proofStart():])
@@ -335,7 +335,7 @@ func (h *Header) Parse(b []byte) (body []byte, err error) {
 		return nil, err
 	}
 	if len(b) < size {
-		return nil, notObject("its header is cut off after %d of %d bytes", len(b), size)
+		return nil, notObject("its header is truncated after %d of %d bytes", len(b), size)
 	}
 	*h = Header{Params: readParams(b)}
 	if flags := b[len(Magic)+4]; flags != 0 {
@@ -378,17 +378,17 @@ func (h *Header) check() error {
 	case h.Mode < ModeSealed || h.Mode > ModeRecrypt:
 		return fmt.Errorf("%w: %v", ErrObjectVersion, h.Mode)
 	case h.Kind > KindPipe:
-		return notObject("unknown kind of body %d", h.Kind)
+		return notObject("unknown body type %d", h.Kind)
 	case h.Suite == SuiteTAE3 && h.Layers != 0:
 		return notObject("a tae3 object has no layers")
 	case h.Layers > MaxLayers:
-		return notObject("%d layers, at most %d are possible", h.Layers, MaxLayers)
+		return notObject("%d layers, the limit is %d", h.Layers, MaxLayers)
 	case h.Mode != ModeSealed && h.Suite != SuiteTAE1:
 		return fmt.Errorf("%w: %v of %v", ErrObjectVersion, h.Mode, h.Suite)
 	case h.Mode == ModeLayered && (h.Kind == KindMessage || h.Layers == 0 || len(h.Slots) != int(h.Layers)):
-		return notObject("a layered object is a file or a pipe, and has at least one layer")
+		return notObject("a layered object must be a file or a pipe with at least one layer")
 	case h.Mode.Ring() && h.Kind != KindFile:
-		return notObject("an object of mode %v is a file", h.Mode)
+		return notObject("an object of mode %v must be a file", h.Mode)
 	case h.Epoch == 0:
 		return notObject("epoch 0 does not exist")
 	case len(h.Proof) == 0:

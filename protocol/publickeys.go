@@ -126,14 +126,14 @@ func (c *Certificate) CheckShares(share *dprf.DDHShare, key *bls.KeyShare) error
 		return err
 	}
 	if share.PublicShare() != c.public.proven[share.Node()] {
-		return fmt.Errorf("protocol: the share of node %d does not fit the certificate's public polynomial", share.Node())
+		return fmt.Errorf("protocol: the share of node %d does not match the certificate's public polynomial", share.Node())
 	}
 	want, err := c.partialKey(share.Node())
 	if err != nil {
 		return err
 	}
 	if want.Bytes() != key.Public() {
-		return fmt.Errorf("protocol: the signature share of node %d does not fit the certificate's public polynomial", share.Node())
+		return fmt.Errorf("protocol: the signature share of node %d does not match the certificate's public polynomial", share.Node())
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (r *Receipt) Verify() error {
 	seen := make(map[uint64]bool, len(r.Requests))
 	for _, q := range r.Requests {
 		if q.Line > r.Head {
-			return fmt.Errorf("%w: it names line %d of a record of %d", ErrReceipt, q.Line, r.Head)
+			return fmt.Errorf("%w: it refers to line %d of an audit log with %d lines", ErrReceipt, q.Line, r.Head)
 		}
 		// Each request has a line of its own. A node that names one line for two requests
 		// has recorded at most one of them.
@@ -79,7 +79,7 @@ func (r *Receipt) Verify() error {
 		seen[q.Line] = true
 	}
 	if !sig.Verify(r.Node[:], labelReceipt, r.digest(), r.Signature[:]) {
-		return fmt.Errorf("%w: the signature is wrong", ErrReceipt)
+		return fmt.Errorf("%w: the signature is invalid", ErrReceipt)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func ParseReceipt(b []byte) (*Receipt, error) {
 	var magic [len(receiptMagic)]byte
 	var version uint8
 	if !s.CopyBytes(magic[:]) || string(magic[:]) != receiptMagic || !s.ReadUint8(&version) {
-		return nil, fmt.Errorf("%w: it does not begin as one", ErrReceipt)
+		return nil, fmt.Errorf("%w: missing magic bytes", ErrReceipt)
 	}
 	if version != receiptVersion {
 		return nil, fmt.Errorf("%w: version %d, this program reads %d", ErrReceipt, version, receiptVersion)
@@ -114,12 +114,12 @@ func ParseReceipt(b []byte) (*Receipt, error) {
 	r := new(Receipt)
 	var count uint16
 	if !s.CopyBytes(r.Node[:]) || !s.CopyBytes(r.Client[:]) || !s.ReadUint16(&count) || count < 1 || count > MaxReceipt {
-		return nil, fmt.Errorf("%w: it is cut off or has no request", ErrReceipt)
+		return nil, fmt.Errorf("%w: it is truncated or lists no request", ErrReceipt)
 	}
 	r.Requests = make([]ReceiptRequest, count)
 	for i := range r.Requests {
 		if q := &r.Requests[i]; !s.CopyBytes(q.Request[:]) || !s.ReadUint64(&q.Line) {
-			return nil, fmt.Errorf("%w: it is cut off", ErrReceipt)
+			return nil, fmt.Errorf("%w: it is truncated", ErrReceipt)
 		}
 	}
 	if !s.ReadUint64(&r.Head) || !s.CopyBytes(r.HeadHash[:]) || !s.CopyBytes(r.Signature[:]) || !s.Empty() {
@@ -168,11 +168,11 @@ func ParseReceiptAnswer(answer []byte, node [32]byte, client ClientKey, requests
 		return nil, err
 	}
 	if r.Node != node || r.Client != client || len(r.Requests) != len(requests) {
-		return nil, fmt.Errorf("%w: it is about something else", ErrReceipt)
+		return nil, fmt.Errorf("%w: it does not match the request", ErrReceipt)
 	}
 	for i, q := range r.Requests {
 		if q.Request != requests[i] {
-			return nil, fmt.Errorf("%w: it is about something else", ErrReceipt)
+			return nil, fmt.Errorf("%w: it does not match the request", ErrReceipt)
 		}
 	}
 	return r, r.Verify()

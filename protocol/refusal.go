@@ -121,18 +121,18 @@ func (e *NodeError) Unwrap() error { return e.Err }
 
 // ErrAnswer reports an answer that does not have the format that the request asks for:
 // the node is broken or lies.
-var ErrAnswer = errors.New("malformed answer")
+var ErrAnswer = errors.New("malformed response")
 
 // ErrUndecided reports an object whose proof some nodes refuse, but fewer than t, while
 // others have not answered. The object is bad, or those nodes lie.
-var ErrUndecided = errors.New("too few nodes answered to tell whether the object is bad")
+var ErrUndecided = errors.New("too few nodes responded to determine whether the object is invalid")
 
 // refusal returns the error of an item whose proof the nodes of refused do not accept, and
 // fewer than t accept it. A refusal is certain when one of them must be honest, or when
 // nobody is left to ask.
 func refusal(p dprf.Params, refused, answered dprf.Set) error {
 	if refused.Size() < p.T && answered.Size() < min(p.N, 2*p.T-1) {
-		return fmt.Errorf("%w: %d of %d refuse its proof", ErrUndecided, refused.Size(), answered.Size())
+		return fmt.Errorf("%w: %d of %d rejected its proof", ErrUndecided, refused.Size(), answered.Size())
 	}
 	return &NodeError{Node: refused.First(), Err: &Refusal{Code: CodeBadProof}}
 }

@@ -168,7 +168,7 @@ func (r *Replacement) validate() error {
 	}
 	for i, key := range r.Former {
 		if key == r.Old || i > 0 && bytes.Compare(key[:], r.Former[i-1][:]) <= 0 {
-			return errors.New("protocol: former members of a replacement are ascending, without the one that it replaces")
+			return errors.New("protocol: the former members in a replacement must be sorted and exclude the replaced member")
 		}
 		if err := sig.CheckPublicKey(key[:]); err != nil {
 			return fmt.Errorf("protocol: a former member: %w", err)
@@ -176,7 +176,7 @@ func (r *Replacement) validate() error {
 	}
 	for i, e := range r.Live {
 		if e.Epoch < 1 || e.Attempt < 1 || i > 0 && e.Epoch <= r.Live[i-1].Epoch {
-			return errors.New("protocol: live epochs of a replacement are ascending, with epochs and attempts from 1")
+			return errors.New("protocol: the live epochs in a replacement must be sorted, with nonzero epochs and attempts")
 		}
 	}
 	return nil
@@ -196,7 +196,7 @@ func NewReplacement(live []*Certificate, index int, newcomer [32]byte, attempt u
 		return nil, nil, fmt.Errorf("%w: no member %d", ErrReplacement, index)
 	}
 	if at := base.Position(newcomer); at > 0 {
-		return nil, nil, fmt.Errorf("%w: the node that is to come is a member already, with index %d", ErrReplacement, at)
+		return nil, nil, fmt.Errorf("%w: the new node is already a member, with index %d", ErrReplacement, at)
 	}
 	terms := base.Terms
 	terms.Version++
@@ -236,7 +236,7 @@ func CheckReplacement(t *Terms, r *Replacement, base *Certificate) error {
 	case base.Suite != SuiteTAE1 || !t.same(&base.Terms) || t.N != base.N || t.T != base.T || t.Epoch != base.Epoch || r.Epoch() != base.Epoch:
 		return ErrReplacement
 	case t.T >= t.N:
-		return fmt.Errorf("%w: with t = n nobody else holds the keys of a lost member", ErrReplacement)
+		return fmt.Errorf("%w: with t = n no other node holds the keys of a lost member", ErrReplacement)
 	case t.Version != base.Version+1 || t.Attempt <= base.Attempt:
 		return fmt.Errorf("%w: version %d, attempt %d do not come after %d, %d", ErrReplacement, t.Version, t.Attempt, base.Version, base.Attempt)
 	case r.Base != base.Digest() || r.Index < 1 || r.Index > t.N || r.Old != base.Members[r.Index-1]:
@@ -294,7 +294,7 @@ func (c *Certificate) validateReplaced() error {
 	case c.Suite != SuiteTAE1 || c.T >= c.N || !ok || r.Index < 1 || r.Index > c.N:
 		return ErrReplacement
 	case c.Version <= o.Version || o.Attempt != e.Attempt || !c.same(o) || c.N != o.N || c.T != o.T || c.Epoch != o.Epoch:
-		return fmt.Errorf("%w: the keys of epoch %d are of other terms", ErrReplacement, c.Epoch)
+		return fmt.Errorf("%w: the keys of epoch %d have different parameters", ErrReplacement, c.Epoch)
 	}
 	if err := o.Validate(true); err != nil {
 		return err
@@ -306,10 +306,10 @@ func (c *Certificate) validateReplaced() error {
 	}
 	for i, m := range c.Members {
 		if r.gone(m) {
-			return fmt.Errorf("%w: member %d was replaced before, and held keys of a live epoch; take another node, or destroy the epochs from before first", ErrReplacement, i+1)
+			return fmt.Errorf("%w: member %d was replaced earlier and held keys of a live epoch; use another node, or destroy those epochs first", ErrReplacement, i+1)
 		}
 		if was := o.Members[i]; was != m && (!r.gone(was) || o.Position(m) > 0) {
-			return fmt.Errorf("%w: member %d of epoch %d had another index, or is missing among those that were replaced", ErrReplacement, i+1, c.Epoch)
+			return fmt.Errorf("%w: member %d of epoch %d had a different index, or is not listed as a former member", ErrReplacement, i+1, c.Epoch)
 		}
 	}
 	if c.OriginDigest() != e.Digest {
@@ -362,9 +362,9 @@ func (r *Replacement) Matches(t *Terms, live []*Certificate) error {
 	case err != nil:
 		return err
 	case !bytes.Equal(want.appendLive(nil), r.appendLive(nil)):
-		return fmt.Errorf("%w: it lists epochs %s, and epochs %s are alive here; an epoch that some members have destroyed is to be destroyed by all first", ErrReplacement, epochList(r.Live), epochList(want.Live))
+		return fmt.Errorf("%w: it lists epochs %s, but epochs %s are live on this node; first destroy on all members any epoch that some have destroyed", ErrReplacement, epochList(r.Live), epochList(want.Live))
 	case !bytes.Equal(want.Append(nil), r.Append(nil)), !bytes.Equal(own.Append(nil), t.Append(nil)):
-		return fmt.Errorf("%w: it leaves out who was replaced before, or starts from another certificate", ErrReplacement)
+		return fmt.Errorf("%w: it omits a former member, or is based on a different certificate", ErrReplacement)
 	}
 	return nil
 }

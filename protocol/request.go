@@ -89,7 +89,7 @@ const targetFixed = 5 + 16 + 2 + 2 + 4 + 1
 // readTarget parses the target of a request and returns the bytes that follow it.
 func readTarget(b []byte) (t target, rest []byte, err error) {
 	if len(b) < targetFixed {
-		return t, nil, errors.New("request is cut off")
+		return t, nil, errors.New("request is truncated")
 	}
 	if b[0] != wireVersion {
 		return t, nil, &Refusal{Code: CodeVersion, Text: fmt.Sprintf("request version %d, this node speaks %d", b[0], wireVersion)}
@@ -107,7 +107,7 @@ func readTarget(b []byte) (t target, rest []byte, err error) {
 	count := int(b[29])
 	b = b[targetFixed:]
 	if len(b) < count {
-		return t, nil, errors.New("quorum is cut off")
+		return t, nil, errors.New("quorum is truncated")
 	}
 	last := byte(0)
 	for _, n := range b[:count] {
@@ -120,7 +120,7 @@ func readTarget(b []byte) (t target, rest []byte, err error) {
 	b = b[count:]
 	if t.op == OpRotate {
 		if len(b) < 4 {
-			return target{}, nil, errors.New("the new epoch is cut off")
+			return target{}, nil, errors.New("the new epoch is truncated")
 		}
 		t.toEpoch, t.toAttempt = binary.BigEndian.Uint16(b), binary.BigEndian.Uint16(b[2:])
 		b = b[4:]
@@ -144,7 +144,7 @@ func readEncrypt(b []byte, n int, mode Mode) (r encryptRequest, err error) {
 	}
 	b = b[1:]
 	if len(b) < 32*(n+1)+2 {
-		return r, errors.New("openings are cut off")
+		return r, errors.New("openings are truncated")
 	}
 	r.commitments, b = commitments(b[:32*n]), b[32*n:]
 	r.secret = [32]byte(b)
@@ -208,7 +208,7 @@ func readKeysetsRequest(b []byte) (name string, epoch uint16, err error) {
 	}
 	name, epoch = string(b[3:len(b)-2]), binary.BigEndian.Uint16(b[len(b)-2:])
 	if name == "" && epoch != 0 {
-		return "", 0, errors.New("a request for an epoch names its keyset")
+		return "", 0, errors.New("a request for an epoch must name its keyset")
 	}
 	return name, epoch, nil
 }

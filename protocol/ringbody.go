@@ -19,10 +19,10 @@ const (
 )
 
 // ErrRingBody reports a body that cannot be that of an object of a ring mode.
-var ErrRingBody = notObject("its body is damaged: it is cut off, or holds what is no element")
+var ErrRingBody = notObject("its body is truncated or contains an invalid element")
 
 // ErrInput reports that the second reading of the input gave other data than the first.
-var ErrInput = errors.New("protocol: the input changed while it was encrypted; nothing was made of it")
+var ErrInput = errors.New("protocol: the input changed during encryption; no object was produced")
 
 // A ringHash computes the hash of the coded plaintext of a ring body: j || R || m and the
 // padding, with a leaf for each chunk. The commitment of the object covers this hash and
@@ -259,7 +259,7 @@ func newRingMover(m Mode, key []byte, src io.Reader) *ringMover {
 	_, chunk, _, _ := m.ringSizes()
 	r := &ringMover{key: newRingKey(m), in: newRingChunks(m, src), chunk: chunk}
 	if !r.key.AddEncoded(key) {
-		r.err = badToken("its key is no element of the group of body keys")
+		r.err = badToken("its body key is not a valid group element")
 	}
 	return r
 }

@@ -15,7 +15,7 @@ import (
 // one. Neither the client that asks nor the storage learns a mask or a plaintext.
 
 // ErrMove reports two epochs between which objects cannot move.
-var ErrMove = errors.New("protocol: objects cannot move between these epochs")
+var ErrMove = errors.New("protocol: objects cannot be rotated between these epochs")
 
 // checkMove checks that objects of one epoch can move to the other.
 func checkMove(from, to *Certificate) error {
@@ -23,12 +23,12 @@ func checkMove(from, to *Certificate) error {
 	case from.Keyset != to.Keyset || from.Suite != to.Suite:
 		return fmt.Errorf("%w: they belong to different keysets", ErrMove)
 	case from.Epoch >= to.Epoch:
-		return fmt.Errorf("%w: from epoch %d to epoch %d; only forward moves exist", ErrMove, from.Epoch, to.Epoch)
+		return fmt.Errorf("%w: from epoch %d to epoch %d; the target epoch must be newer", ErrMove, from.Epoch, to.Epoch)
 	case from.N != to.N || from.T != to.T || from.Generation != to.Generation:
 		// Both epochs need the same quorum and the same assignment or factors.
-		return fmt.Errorf("%w: epochs %d and %d have other nodes, thresholds or generations", ErrMove, from.Epoch, to.Epoch)
+		return fmt.Errorf("%w: epochs %d and %d have different nodes, thresholds or generations", ErrMove, from.Epoch, to.Epoch)
 	case from.Layers != to.Layers:
-		return fmt.Errorf("%w: epochs %d and %d have other numbers of layers", ErrMove, from.Epoch, to.Epoch)
+		return fmt.Errorf("%w: epochs %d and %d have different numbers of layers", ErrMove, from.Epoch, to.Epoch)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (m *move3) append(b []byte) []byte {
 }
 
 func readMove3(b []byte, from *Certificate, count int) (*move3, []byte, error) {
-	bad := fmt.Errorf("protocol: not evidence of this format")
+	bad := fmt.Errorf("protocol: malformed evidence")
 	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
 		return nil, nil, bad
 	}

@@ -44,7 +44,7 @@ func NewRotation(from, to *Certificate, author *Author, headers []*Header) (*Rot
 // newRotation is NewRotation with a given seed, which is nil for sealed objects.
 func newRotation(from, to *Certificate, headers []*Header, seed *[32]byte) (*Rotation, error) {
 	if len(headers) == 0 || len(headers) > int(to.Limits.MaxBatch) {
-		return nil, fmt.Errorf("protocol: %d objects in one request, allowed are 1 to %d", len(headers), to.Limits.MaxBatch)
+		return nil, fmt.Errorf("protocol: %d objects in one request, must be 1 to %d", len(headers), to.Limits.MaxBatch)
 	}
 	if err := checkMove(from, to); err != nil {
 		return nil, err
@@ -289,7 +289,7 @@ func (r *RotateRound) proof(i int) []byte {
 // compares all that have come.
 func (r *RotateRound) Finish() ([]Rotated, error) {
 	if r.got.Size() < r.layout.T || !r.detail && r.got != r.quorum {
-		return nil, fmt.Errorf("%w: %d nodes answered, %d are needed", ErrAnswer, r.got.Size(), r.layout.T)
+		return nil, fmt.Errorf("%w: %d nodes responded, %d are needed", ErrAnswer, r.got.Size(), r.layout.T)
 	}
 	out := make([]Rotated, r.items)
 	sum := make([]byte, r.form.perKey())

@@ -64,9 +64,9 @@ func (r *round) Add(node int, answer []byte) error {
 	case err != nil:
 		return &NodeError{Node: node, Err: err}
 	case !r.quorum.Has(node):
-		return &NodeError{Node: node, Err: fmt.Errorf("%w: not asked", ErrAnswer)}
+		return &NodeError{Node: node, Err: fmt.Errorf("%w: unsolicited", ErrAnswer)}
 	case r.got.Has(node):
-		return &NodeError{Node: node, Err: fmt.Errorf("%w: answered twice", ErrAnswer)}
+		return &NodeError{Node: node, Err: fmt.Errorf("%w: duplicate", ErrAnswer)}
 	}
 	r.answers[node] = body
 	r.got |= dprf.SetOf(node)
@@ -96,7 +96,7 @@ func (e *DisputeError) Liars() (s dprf.Set) {
 
 func (e *DisputeError) Error() string {
 	if liars := e.Liars(); liars != 0 {
-		return fmt.Sprintf("nodes %v gave wrong values", liars)
+		return fmt.Sprintf("nodes %v returned invalid values", liars)
 	}
 	seen := map[dprf.Set]bool{}
 	var parts []string
@@ -110,7 +110,7 @@ func (e *DisputeError) Error() string {
 	if more := len(parts) - most; more > 0 {
 		parts = append(parts[:most], fmt.Sprintf("and %d other sets", more))
 	}
-	return "dispute between nodes " + strings.Join(parts, ", ") + ": too few answered to tell who is wrong"
+	return "dispute between nodes " + strings.Join(parts, ", ") + ": too few responses to identify the faulty node"
 }
 
 // compare compares the answers for every key of every item among the key's holders. It
@@ -205,7 +205,7 @@ func (r *round) checkBody(node int, body []byte) error {
 	keys, size := len(r.keysOf(node)), r.form.itemSize(len(r.keysOf(node)), r.detail)
 	for items := body[r.form.start(r.items):]; len(items) > 0; items = items[size:] {
 		if !r.form.canonical(items[:r.form.valuesSize(keys, r.detail)]) {
-			return fmt.Errorf("%w: not an element of the group of body keys", ErrAnswer)
+			return fmt.Errorf("%w: the body key is not a valid group element", ErrAnswer)
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ func expandPoints(seed *[32]byte, rhos []Rho) []*ristretto255.Element {
 
 // ErrProof reports an answer whose proof or signature does not verify: the node lies or
 // is broken.
-var ErrProof = errors.New("answer does not verify")
+var ErrProof = errors.New("response does not verify")
 
 // A LieError reports a node's lie. It has evidence for others if there is any.
 type LieError struct {
@@ -96,9 +96,9 @@ func (r *round3) check(node int, answer []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case node < 1 || node > r.cert.N || !r.asked.Has(node):
-		return nil, fmt.Errorf("%w: not asked", ErrAnswer)
+		return nil, fmt.Errorf("%w: unsolicited", ErrAnswer)
 	case r.got.Has(node):
-		return nil, fmt.Errorf("%w: answered twice", ErrAnswer)
+		return nil, fmt.Errorf("%w: duplicate", ErrAnswer)
 	}
 	return body, nil
 }
@@ -233,7 +233,7 @@ func (r *VerifiedDecryptRound) open(node int, answer []byte) (*opened3, error) {
 			v := [dprf.ElementSize]byte(values[i*dprf.ElementSize:])
 			a.positions, a.ids, a.values = append(a.positions, uint16(i)), append(a.ids, r.d.ids[i]), append(a.values, v)
 			if o.values[i], err = dprf.ParseElement(v[:]); err != nil && !r.proofs {
-				return nil, lieError(a, false, "a value that is no group element")
+				return nil, lieError(a, false, "an invalid group element")
 			}
 		case CodeBadProof:
 			o.refused = true
@@ -259,7 +259,7 @@ func (a *answer3) verify() error {
 		}
 	}
 	if !signed {
-		return lieError(a, false, "the answer is not signed by the node")
+		return lieError(a, false, "the response is not signed by the node")
 	}
 	return nil
 }
@@ -306,7 +306,7 @@ func (r *VerifiedDecryptRound) Unmask(i int) (Opened, error) {
 	served := r.Served(i)
 	if served.Size() < r.cert.T {
 		if r.got == served {
-			return Opened{}, fmt.Errorf("%w: %d nodes answered, %d are needed", ErrAnswer, r.got.Size(), r.cert.T)
+			return Opened{}, fmt.Errorf("%w: %d nodes responded, %d are needed", ErrAnswer, r.got.Size(), r.cert.T)
 		}
 		return Opened{}, refusal(r.cert.Params(), r.got&^served, r.got)
 	}

@@ -234,7 +234,7 @@ func (k *ServedKeyset) epochFor(t *target) (*Epoch, error) {
 	case t.op == OpEncrypt && e.State != EpochActive:
 		refusal = refuse(CodeEpochRetired, "epoch %d is retired; epoch %d is active", t.epoch, newest.Certificate.Epoch)
 	case t.op == OpDecrypt && e.State == EpochClosed:
-		refusal = refuse(CodeEpochRetired, "epoch %d is closed: it decrypts no more; objects move to epoch %d", t.epoch, newest.Certificate.Epoch)
+		refusal = refuse(CodeEpochRetired, "epoch %d is closed for decryption; rotate objects to epoch %d", t.epoch, newest.Certificate.Epoch)
 	case t.op == OpRotate:
 		refusal = k.refuseMove(t, e)
 	}
@@ -253,7 +253,7 @@ func (k *ServedKeyset) refuseMove(t *target, e *Epoch) *Refusal {
 	from, to := e.Certificate, k.Active.Certificate
 	switch {
 	case t.toEpoch != to.Epoch && k.Epochs[t.toEpoch] != nil:
-		return refuse(CodeEpochRetired, "epoch %d is retired; objects move to epoch %d", t.toEpoch, to.Epoch)
+		return refuse(CodeEpochRetired, "epoch %d is retired; rotate objects to epoch %d", t.toEpoch, to.Epoch)
 	case t.toEpoch != to.Epoch || t.toAttempt != to.Attempt:
 		return refuse(CodeUnknownEpoch, "epoch %d attempt %d is not held here; epoch %d is active", t.toEpoch, t.toAttempt, to.Epoch)
 	case to.Generation != t.generation:
@@ -336,7 +336,7 @@ func (s *Server) encrypt(caller Caller, e *Epoch, t *target, keys []int, rest []
 // many keys, a short request could otherwise make the node compute hundreds of megabytes.
 func checkAnswerSize(size int) error {
 	if size > MaxAnswer {
-		return refuse(CodeTooLarge, "the answer would have %d bytes, at most %d are possible; ask for fewer items", size, MaxAnswer)
+		return refuse(CodeTooLarge, "the response would take %d bytes (limit %d); request fewer items", size, MaxAnswer)
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (r *signed3) finish() error {
 			}
 		}
 		if r.got == before {
-			return errors.New("protocol: good partial signatures make a bad signature: the certificate's public polynomial is wrong")
+			return errors.New("protocol: valid partial signatures combine to an invalid signature: the certificate's public polynomial is wrong")
 		}
 		if r.got.Size() >= r.cert.T {
 			return r.finish()

@@ -94,7 +94,7 @@ func badToken(format string, args ...any) error {
 // ParseToken parses a token. It accepts the canonical form only.
 func ParseToken(b []byte) (*Token, error) {
 	if len(b) < tokenFixed+4 || string(b[:len(tokenMagic)]) != tokenMagic {
-		return nil, badToken("it is cut off or does not start with %s", tokenMagic)
+		return nil, badToken("it is truncated or does not start with %s", tokenMagic)
 	}
 	p := b[len(tokenMagic):]
 	if p[0] != tokenVersion {
@@ -144,7 +144,7 @@ func ParseToken(b []byte) (*Token, error) {
 		rest = append([]byte(nil), rest[32:]...)
 		t.Opening, t.Key = rest[:openingSize:openingSize], rest[openingSize:]
 		if !isElement(t.Mode, t.Key) {
-			return nil, badToken("its key is no element of the group of body keys")
+			return nil, badToken("its body key is not a valid group element")
 		}
 	}
 	return t, nil
@@ -174,7 +174,7 @@ func (t *Token) apply(next, h *Header) (*Header, bool, error) {
 		return nil, false, err
 	}
 	if err := next.check(); err != nil || !known && next.ID() != t.ID || h.Suite != t.Suite || h.Mode != t.Mode || h.Layers != t.Layers || h.Keyset != t.Keyset {
-		return nil, false, badToken("its parts do not fit together")
+		return nil, false, badToken("its fields are inconsistent")
 	}
 	return next, true, nil
 }
@@ -184,7 +184,7 @@ func (t *Token) apply(next, h *Header) (*Header, bool, error) {
 func (t *Token) applySums(h, next *Header) error {
 	if t.Mode.Ring() {
 		if len(t.Opening) != openingSize {
-			return badToken("its parts do not fit together")
+			return badToken("its fields are inconsistent")
 		}
 		next.Source, next.Masked, next.MaskedOpening = Source{X0: t.ID}, h.Masked, t.Opening
 		return t.addDelta(&next.Masked)
@@ -194,7 +194,7 @@ func (t *Token) applySums(h, next *Header) error {
 		return t.addDelta(&next.Masked)
 	}
 	if len(t.Slots) != len(h.Slots) {
-		return badToken("its parts do not fit together")
+		return badToken("its fields are inconsistent")
 	}
 	next.Source, next.Masked, next.Slots = Source{X0: t.ID}, t.Delta, make([][32]byte, len(h.Slots))
 	below := h.Masked
@@ -269,7 +269,7 @@ func (t *Token) addDelta(masked *[32]byte) error {
 	}
 	delta, err := dprf.ParseElement(t.Delta[:])
 	if err != nil {
-		return badToken("its difference is no group element")
+		return badToken("its key difference is not a valid group element")
 	}
 	ristretto255.NewElement().Add(e, delta).Encode(masked[:0])
 	return nil

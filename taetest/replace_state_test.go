@@ -187,7 +187,7 @@ func TestReplaceLyingProposal(t *testing.T) {
 			return err
 		}
 		last := live[0].Attempt
-		if err := propose(3, 6, last+1, func(r *protocol.Replacement) { r.Live = r.Live[1:] }); err == nil || !strings.Contains(err.Error(), "epochs 1, 2 are alive") {
+		if err := propose(3, 6, last+1, func(r *protocol.Replacement) { r.Live = r.Live[1:] }); err == nil || !strings.Contains(err.Error(), "epochs 1, 2 are live") {
 			t.Errorf("without epoch 1: %v", err)
 		}
 		if _, err := c.Node(1).Abort("default"); err != nil {
@@ -197,7 +197,7 @@ func TestReplaceLyingProposal(t *testing.T) {
 		forget := func(r *protocol.Replacement) {
 			r.Former = slices.DeleteFunc(slices.Clone(r.Former), func(k [32]byte) bool { return k == n4 })
 		}
-		if err := propose(3, 6, last+2, forget); err == nil || !strings.Contains(err.Error(), "replaced before") {
+		if err := propose(3, 6, last+2, forget); err == nil || !strings.Contains(err.Error(), "omits a former member") {
 			t.Errorf("without a former member: %v", err)
 		}
 		if _, err := c.Node(1).Abort("default"); err != nil {

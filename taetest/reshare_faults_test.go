@@ -177,7 +177,7 @@ func TestReshareLyingDealer(t *testing.T) {
 		time.Sleep(time.Minute)
 		for i := 1; i <= 2; i++ {
 			list := c.Node(i).List()
-			if len(list) != 2 || !list[0].Serving || list[0].Generation != 1 || !strings.Contains(list[1].State, "n3 sent a payload of deals that commits to another number") {
+			if len(list) != 2 || !list[0].Serving || list[0].Generation != 1 || !strings.Contains(list[1].State, "n3 sent a payload in the deals phase that commits to a polynomial of the wrong degree") {
 				t.Errorf("node %d: %+v", i, list)
 			}
 		}

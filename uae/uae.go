@@ -49,7 +49,7 @@ var (
 	ErrVersion = errors.New("uae: unsupported version")
 
 	// ErrScheme: the bytes, or the key, belong to another scheme or parameter.
-	ErrScheme = errors.New("uae: other scheme or parameter")
+	ErrScheme = errors.New("uae: scheme or parameter mismatch")
 
 	// ErrTarget: the token was made for another ciphertext, or was already
 	// applied to this one.

@@ -90,7 +90,7 @@ func (p *Point) Embed(_ []byte, rand cipher.Stream) kyber.Point { return p.Pick(
 
 // Data always fails: no data can be embedded.
 func (p *Point) Data() ([]byte, error) {
-	return nil, errors.New("ristretto: elements hold no data")
+	return nil, errors.New("ristretto: embedding data in an element is not supported")
 }
 
 // Add sets a+b.

@@ -85,7 +85,7 @@ func signedDeal(index int, sealed []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(nil, uint32(index)), sealed...)
 }
 
-var errDeal = errors.New("dkg: bad deal")
+var errDeal = errors.New("dkg: invalid deal")
 
 // open opens a sealed share with the Diffie-Hellman point of ephemeral key and
 // receiver's key, and judges it. It depends on nothing but what all members have and

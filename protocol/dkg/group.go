@@ -157,4 +157,4 @@ func (g *group) lagrange(among []int, index, x int) kyber.Scalar {
 	return num.Div(num, den)
 }
 
-var errNotDone = errors.New("dkg: the run is not done")
+var errNotDone = errors.New("dkg: key generation is not complete")

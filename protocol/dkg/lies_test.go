@@ -185,25 +185,25 @@ var lies = []struct {
 	name, reason string
 	lie          func(*Run, Phase, []byte) []byte
 }{
-	{"wrong share", "dealt node 1 a bad ristretto255 share", badShare(0, wrongShare, honestly)},
-	{"wrong BLS share", "dealt node 1 a bad BLS12-381 share", badShare(1, wrongShare, honestly)},
-	{"wrong share, empty justification", "does not justify", badShare(0, wrongShare, func(r *Run, _ []byte) []byte {
+	{"wrong share", "dealt node 1 an invalid ristretto255 share", badShare(0, wrongShare, honestly)},
+	{"wrong BLS share", "dealt node 1 an invalid BLS12-381 share", badShare(1, wrongShare, honestly)},
+	{"wrong share, empty justification", "did not justify", badShare(0, wrongShare, func(r *Run, _ []byte) []byte {
 		return append(appendDigests(r.header(PhaseJustifications), r.digests(PhaseResponses)), 0, 0)
 	})},
 	{"wrong share, wrong justification", "cannot open", badShare(1, wrongShare, func(_ *Run, b []byte) []byte { b[len(b)-1] ^= 1; return b })},
-	{"wrong share, another justified", "does not justify", badShare(0, wrongShare, func(_ *Run, b []byte) []byte { b[len(b)-33] = 2; return b })},
-	{"other coefficients for one member", "dealt node 1 a bad ristretto255 share", badShare(0, func(r *Run, _ []byte) []byte {
+	{"wrong share, another justified", "did not justify", badShare(0, wrongShare, func(_ *Run, b []byte) []byte { b[len(b)-33] = 2; return b })},
+	{"other coefficients for one member", "dealt node 1 an invalid ristretto255 share", badShare(0, func(r *Run, _ []byte) []byte {
 		polys, commits := morePolys(r.params.T, nil, nil)
 		return r.text(0, 1, polys[0], commits[0])
 	}, honestly)},
-	{"garbage in a seal", "dealt node 1 a bad BLS12-381 share", badShare(1, func(_ *Run, b []byte) []byte { _, _ = rand.Read(b); return b }, honestly)},
-	{"another receiver's share in a seal", "dealt node 1 a bad ristretto255 share", badShare(0, func(r *Run, _ []byte) []byte {
+	{"garbage in a seal", "dealt node 1 an invalid BLS12-381 share", badShare(1, func(_ *Run, b []byte) []byte { _, _ = rand.Read(b); return b }, honestly)},
+	{"another receiver's share in a seal", "dealt node 1 an invalid ristretto255 share", badShare(0, func(r *Run, _ []byte) []byte {
 		polys, commits := r.ownPolys()
 		return r.text(0, 2, polys[0], commits[0])
 	}, honestly)},
-	{"a coefficient too few", "another number of coefficients", longer(-1)},
-	{"a coefficient too many", "another number of coefficients", longer(1)},
-	{"coefficients that it did not commit to", "other polynomials than it committed to", only(PhaseDeals, func(r *Run, _ []byte) []byte {
+	{"a coefficient too few", "wrong degree", longer(-1)},
+	{"a coefficient too many", "wrong degree", longer(1)},
+	{"coefficients that it did not commit to", "do not match its commitment", only(PhaseDeals, func(r *Run, _ []byte) []byte {
 		polys, commits := morePolys(r.params.T, nil, nil)
 		return r.forge(commits, func(g, to int) []byte { return r.text(g, to, polys[g], commits[g]) })
 	})},
@@ -213,8 +213,8 @@ var lies = []struct {
 	{"no seal for the last member", "malformed", only(PhaseDeals, func(_ *Run, b []byte) []byte { return b[:len(b)-1] })},
 	{"another version", "malformed", only(PhaseKeys, func(_ *Run, b []byte) []byte { b[0]++; return b })},
 	{"an identity as group key", "malformed", only(PhaseKeys, func(_ *Run, b []byte) []byte { clear(b[headerSize:][:32]); return b })},
-	{"complains about a good share", "complains about a good ristretto255 share from node 1", complain(0)},
-	{"complains about a good BLS share", "complains about a good BLS12-381 share from node 1", complain(1)},
+	{"complains about a good share", "complained about a valid ristretto255 share from node 1", complain(0)},
+	{"complains about a good BLS share", "complained about a valid BLS12-381 share from node 1", complain(1)},
 	{"garbage for responses", "malformed", only(PhaseResponses, func(_ *Run, b []byte) []byte { b[len(b)-1] = 2; return b })},
 }
 
@@ -255,7 +255,7 @@ func TestStolenGroupKey(t *testing.T) {
 	}))
 	_, err := c.runs[1].Result()
 	var f *Fault
-	if !errors.As(err, &f) || f.Node != liar || !strings.Contains(f.Reason, "without proof") {
+	if !errors.As(err, &f) || f.Node != liar || !strings.Contains(f.Reason, "without a valid proof") {
 		t.Error(err)
 	}
 }
@@ -283,7 +283,7 @@ func TestCopiedEphemeralKey(t *testing.T) {
 	for m := 1; m <= 2; m++ {
 		_, err := c.runs[m].Result()
 		var f *Fault
-		if !errors.As(err, &f) || f.Node != liar || !strings.Contains(f.Reason, "cannot open what it dealt node 2") {
+		if !errors.As(err, &f) || f.Node != liar || !strings.Contains(f.Reason, "cannot open its deal to node 2") {
 			t.Errorf("member %d: %v", m, err)
 		}
 	}

@@ -78,7 +78,7 @@ func (r *Run) parse(phase Phase, from int, b []byte) (*payload, error) {
 		return nil, errors.New("is for another session")
 	}
 	if int(b[34]) != from {
-		return nil, errors.New("is another member's")
+		return nil, errors.New("belongs to another member")
 	}
 	p := &payload{digest: digestOf(b)}
 	s := cryptobyte.String(b[headerSize:])
@@ -150,7 +150,7 @@ func (r *Run) readKeys(p *payload, from int, s *cryptobyte.String) error {
 			return errPayload
 		}
 		if !groups[g].verify(key, groupKeyMessage(g, r.params.Session, from), sig) {
-			return errors.New("holds a group key without proof of its secret")
+			return errors.New("contains a group key without a valid proof of possession")
 		}
 		p.keys[g] = key
 	}
@@ -162,7 +162,7 @@ func (r *Run) readKeys(p *payload, from int, s *cryptobyte.String) error {
 
 // errLength is the fault that matters most: a polynomial of another length changes
 // how many shares reconstruct the secret.
-var errLength = errors.New("commits to another number of coefficients than the threshold")
+var errLength = errors.New("commits to a polynomial of the wrong degree")
 
 func (r *Run) readDeals(p *payload, from int, s *cryptobyte.String) error {
 	for g := range groups {

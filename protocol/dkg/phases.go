@@ -47,7 +47,7 @@ func (r *Run) closeKeys() error {
 			for other := 1; other < m; other++ {
 				// Both have proven that they know the secret, so both are to blame.
 				if h.keys[m].Equal(h.keys[other]) {
-					return r.blame(m, fmt.Sprintf("has the group key of node %d", other))
+					return r.blame(m, fmt.Sprintf("reused the group key of node %d", other))
 				}
 			}
 		}
@@ -109,10 +109,10 @@ func (r *Run) closeDeals() error {
 		p := r.in[PhaseDeals][d]
 		polys := [2][]kyber.Point{p.halves[0].commits, p.halves[1].commits}
 		if commitmentTo(r.params.Session, d, polys) != r.in[PhaseKeys][d].commitment {
-			return r.blame(d, "deals other polynomials than it committed to")
+			return r.blame(d, "dealt polynomials that do not match its commitment")
 		}
 		if r.reshare != nil && !r.reshare.continues(d, polys) {
-			return r.blame(d, "deals another secret than its old share")
+			return r.blame(d, "dealt a secret that does not match its old share")
 		}
 	}
 	b := appendDigests(r.header(PhaseResponses), r.digests(PhaseDeals))
@@ -206,23 +206,23 @@ func (r *Run) closeJustifications() error {
 func (r *Run) judge(dealer int, given []justified) error {
 	for i, owed := range r.owed[dealer] {
 		if len(given) != len(r.owed[dealer]) || given[i].complaint != owed {
-			return r.blame(dealer, fmt.Sprintf("does not justify what it dealt node %d", owed.receiver))
+			return r.blame(dealer, fmt.Sprintf("did not justify its deal to node %d", owed.receiver))
 		}
 	}
 	j := given[0]
 	h := &r.halves[j.group]
 	s := r.in[PhaseDeals][dealer].halves[j.group].sealed[j.receiver]
 	if !h.group.Point().Mul(j.ephemeral, nil).Equal(s.ephemeral) {
-		return r.blame(dealer, fmt.Sprintf("cannot open what it dealt node %d", j.receiver))
+		return r.blame(dealer, fmt.Sprintf("cannot open its deal to node %d", j.receiver))
 	}
 	_, err := r.open(j.group, dealer, j.receiver, h.group.Point().Mul(j.ephemeral, h.keys[j.receiver]))
 	switch {
 	case errors.Is(err, errDeal):
-		return r.blame(dealer, fmt.Sprintf("dealt node %d a bad %s share", j.receiver, h.group.name))
+		return r.blame(dealer, fmt.Sprintf("dealt node %d an invalid %s share", j.receiver, h.group.name))
 	case err != nil:
 		return err
 	}
-	return r.blame(j.receiver, fmt.Sprintf("complains about a good %s share from node %d", h.group.name, dealer))
+	return r.blame(j.receiver, fmt.Sprintf("complained about a valid %s share from node %d", h.group.name, dealer))
 }
 
 // finish takes the keys from kyber and checks them against what they must be.
@@ -231,7 +231,7 @@ func (r *Run) finish() error {
 	for g := range r.halves {
 		polys[g] = r.combine(g)
 		if groups[g].isIdentity(polys[g][0]) {
-			return r.blame(0, "the keys of this run are not usable")
+			return r.blame(0, "the generated keys are not usable")
 		}
 		if r.reshare != nil && !polys[g][0].Equal(r.reshare.polys[g][0]) {
 			return errors.New("dkg: internal error: the reshare changes the public key")

@@ -22,7 +22,7 @@ type Public struct {
 // Errors of reading and checking.
 var (
 	ErrPublic = errors.New("dkg: malformed public polynomials")
-	ErrShare  = errors.New("dkg: the share does not fit the public polynomials")
+	ErrShare  = errors.New("dkg: the share does not match the public polynomials")
 )
 
 // T is the threshold.
@@ -95,7 +95,7 @@ func (p *Public) CheckShare(index int, share, blsShare secret.Bytes) error {
 		return err
 	}
 	if index < 1 || index > MaxN {
-		return fmt.Errorf("dkg: no index %d", index)
+		return fmt.Errorf("dkg: index %d is out of range", index)
 	}
 	for g, s := range [2]secret.Bytes{share, blsShare} {
 		v, ok := groups[g].decodeScalar(s.Expose())

@@ -50,7 +50,7 @@ func (r *Repair) check() error {
 		ok = r.Helpers[i-1] < r.Helpers[i]
 	}
 	if !ok {
-		return fmt.Errorf("dkg: no repair of index %d by helpers %v", r.Index, r.Helpers)
+		return fmt.Errorf("dkg: cannot repair index %d with helpers %v", r.Index, r.Helpers)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (r *Repair) helper(self int, seed secret.Bytes) error {
 		return err
 	}
 	if !slices.Contains(r.Helpers, self) || seed.Len() != 32 {
-		return fmt.Errorf("dkg: node %d does not help, or has no seed of 32 bytes", self)
+		return fmt.Errorf("dkg: node %d is not a helper, or its seed is not 32 bytes", self)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (r *Repair) parseBlinds(public map[int][]byte) (map[int]blinding, []digest,
 	for _, h := range r.Helpers {
 		b, ok := public[h]
 		if !ok {
-			return nil, nil, fmt.Errorf("dkg: no blinding of node %d", h)
+			return nil, nil, fmt.Errorf("dkg: missing blinding from node %d", h)
 		}
 		points, err := r.parseBlind(h, b)
 		if err != nil {
@@ -219,7 +219,7 @@ func (r *Repair) Sum(self int, share, blsShare, seed secret.Bytes, public map[in
 		return none, err
 	}
 	if !bytes.Equal(own, public[self]) {
-		return none, errors.New("dkg: the own blinding is another one")
+		return none, errors.New("dkg: this node's blinding does not match the published one")
 	}
 	var terms [2]kyber.Scalar
 	for g, s := range [2]secret.Bytes{share, blsShare} {
@@ -229,7 +229,7 @@ func (r *Repair) Sum(self int, share, blsShare, seed secret.Bytes, public map[in
 	for _, from := range r.others(self) {
 		b, ok := private[from]
 		if !ok {
-			return none, fmt.Errorf("dkg: no blinding for this node from node %d", from)
+			return none, fmt.Errorf("dkg: missing private blinding from node %d", from)
 		}
 		masks, err := r.parsePrivate(from, self, b.Expose())
 		if err != nil {
@@ -237,7 +237,7 @@ func (r *Repair) Sum(self int, share, blsShare, seed secret.Bytes, public map[in
 		}
 		for g := range groups {
 			if !groups[g].Point().Mul(masks[g], nil).Equal(points[from][self][g]) {
-				return none, &Fault{from, "sent another blinding than it published"}
+				return none, &Fault{from, "sent a blinding that does not match the one it published"}
 			}
 			terms[g].Add(terms[g], r.mask(g, self, from, seed))
 			terms[g].Sub(terms[g], masks[g])
@@ -267,7 +267,7 @@ func (r *Repair) Recover(public map[int][]byte, sums map[int]secret.Bytes) (shar
 	for _, h := range r.Helpers {
 		b, ok := sums[h]
 		if !ok {
-			return none, none, fmt.Errorf("dkg: no term of node %d", h)
+			return none, none, fmt.Errorf("dkg: missing term from node %d", h)
 		}
 		theirs, terms, err := r.parseSum(h, b.Expose())
 		if err != nil {
@@ -275,12 +275,12 @@ func (r *Repair) Recover(public map[int][]byte, sums map[int]secret.Bytes) (shar
 		}
 		for i := range seen {
 			if theirs[i] != seen[i] {
-				return none, none, &Fault{0, fmt.Sprintf("this node and node %d have different blindings of node %d: it showed two, or one of the two is wrong", h, r.Helpers[i])}
+				return none, none, &Fault{0, fmt.Sprintf("this node and node %d have different blindings from node %d: the sender equivocated, or a recipient is faulty", h, r.Helpers[i])}
 			}
 		}
 		for g := range groups {
 			if !groups[g].Point().Mul(terms[g], nil).Equal(r.expected(g, h, polys[g], points)) {
-				return none, none, &Fault{h, "sent a wrong term"}
+				return none, none, &Fault{h, "sent an invalid term"}
 			}
 			total[g].Add(total[g], terms[g])
 		}

@@ -101,7 +101,7 @@ func TestRepairLiars(t *testing.T) {
 	s4 := good[4].Expose()
 	for g := range 2 {
 		_, _, err := m.Recover(m.public, sums(4, flip(s4, len(s4)-64+32*g+16)))
-		named("wrong term", err, 4, "wrong term")
+		named("wrong term", err, 4, "invalid term")
 	}
 	_, _, err := m.Recover(m.public, sums(4, s4[:len(s4)-1]))
 	named("short term", err, 4, "malformed")
@@ -111,7 +111,7 @@ func TestRepairLiars(t *testing.T) {
 	p := m.private[7][4]
 	m.private[7][4] = secret.New(flip(p.Expose(), 50))
 	_, err = m.sum(7)
-	named("wrong private blinding", err, 4, "another blinding than it published")
+	named("wrong private blinding", err, 4, "does not match the one it published")
 	m.private[7][4] = p
 
 	// Helper 4 shows the repaired node another blinding than the helpers: helper 2's
@@ -120,7 +120,7 @@ func TestRepairLiars(t *testing.T) {
 	other, _, _ := m.Blind(4, randomSeed())
 	shown[4] = other
 	_, _, err = m.Recover(shown, good)
-	named("two faces", err, 0, "it showed two")
+	named("two faces", err, 0, "equivocated")
 	shown[4] = other[:40]
 	_, _, err = m.Recover(shown, good)
 	named("malformed blinding", err, 4, "malformed")

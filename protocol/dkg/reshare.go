@@ -62,7 +62,7 @@ func NewReshare(p Params, old Old, seed secret.Bytes) (*Run, error) {
 func (re *reshare) check(p Params) error {
 	t := re.Public.T()
 	if t > re.N || re.N > MaxN || len(re.Index) != p.N {
-		return fmt.Errorf("dkg: no reshare of n = %d, t = %d with %d members", re.N, t, len(re.Index))
+		return fmt.Errorf("dkg: invalid reshare parameters: n = %d, t = %d, %d members", re.N, t, len(re.Index))
 	}
 	if err := p.check(); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (re *reshare) check(p Params) error {
 		}
 	}
 	if len(dealers) < t {
-		return fmt.Errorf("dkg: %d members deal, %d are needed", len(dealers), t)
+		return fmt.Errorf("dkg: got %d dealers, need %d", len(dealers), t)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func TestReshareOfAnotherSecret(t *testing.T) {
 	for m := 1; m <= 2; m++ {
 		_, err := c.runs[m].Result()
 		var f *Fault
-		if !errors.As(err, &f) || f.Node != liar || !strings.Contains(f.Reason, "another secret than its old share") {
+		if !errors.As(err, &f) || f.Node != liar || !strings.Contains(f.Reason, "does not match its old share") {
 			t.Errorf("member %d: %v", m, err)
 		}
 		if r := c.runs[m]; r.combine(1)[0].Equal(old[1].Public.key(1)) == (slices.Contains(r.reshare.first(), liar)) {

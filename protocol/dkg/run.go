@@ -102,7 +102,7 @@ type Run struct {
 
 func (p *Params) check() error {
 	if p.N < minT || p.N > MaxN || p.T < minT || p.T > p.N || p.Self < 1 || p.Self > p.N {
-		return fmt.Errorf("dkg: no run with member %d, n = %d, t = %d", p.Self, p.N, p.T)
+		return fmt.Errorf("dkg: invalid parameters: member %d, n = %d, t = %d", p.Self, p.N, p.T)
 	}
 	return nil
 }
@@ -228,23 +228,23 @@ func (r *Run) Say(phase Phase) []byte {
 // complaint in this member's responses.
 func (r *Run) Add(phase Phase, from int, b []byte) error {
 	if phase < PhaseKeys || phase >= PhaseDone || from < 1 || from > r.params.N {
-		return fmt.Errorf("dkg: no %v of member %d", phase, from)
+		return fmt.Errorf("dkg: unexpected %v from member %d", phase, from)
 	}
 	if err := r.failed(); err != nil || r.phase == PhaseDone {
 		return err
 	}
 	if phase == PhaseDeals && r.kyberIndex(from) < 0 {
-		return r.blame(from, "deals, but has no share to deal")
+		return r.blame(from, "sent a deal but holds no share")
 	}
 	if old := r.in[phase][from]; old != nil {
 		if old.digest != digestOf(b) {
-			return r.blame(from, fmt.Sprintf("said two different things in the phase of %v", phase))
+			return r.blame(from, fmt.Sprintf("sent conflicting messages in the %v phase", phase))
 		}
 		return nil
 	}
 	p, err := r.parse(phase, from, b)
 	if err != nil {
-		return r.blame(from, fmt.Sprintf("sent a payload of %v that %v", phase, err))
+		return r.blame(from, fmt.Sprintf("sent a payload in the %v phase that %v", phase, err))
 	}
 	r.in[phase][from] = p
 	return r.advance()
@@ -323,7 +323,7 @@ func (r *Run) say(phase Phase, b []byte) error {
 	r.own[phase] = b
 	if old := r.in[phase][r.params.Self]; old != nil {
 		if old.digest != digestOf(b) {
-			return r.blame(r.params.Self, fmt.Sprintf("said something else in the phase of %v before", phase))
+			return r.blame(r.params.Self, fmt.Sprintf("contradicted its earlier message in the %v phase", phase))
 		}
 		return nil
 	}
@@ -364,7 +364,7 @@ func (r *Run) checkSeen(phase Phase) error {
 		}
 		for i, seen := range r.in[phase][m].seen {
 			if seen != have[i] {
-				return r.blame(0, fmt.Sprintf("nodes %d and %d have different %v of node %d: it showed two, or one of the two is wrong", r.params.Self, m, phase-1, before[i]))
+				return r.blame(0, fmt.Sprintf("nodes %d and %d have different %v from node %d: the sender equivocated, or a recipient is faulty", r.params.Self, m, phase-1, before[i]))
 			}
 		}
 	}

@@ -22,7 +22,7 @@ import (
 func (a *Attempt) Abandon() error {
 	switch a.phase {
 	case Complete, Left, Destroyed, AwaitKeys:
-		return errors.New("keygen: the epoch is complete and cannot be abandoned")
+		return errors.New("keygen: the epoch is complete and cannot be aborted")
 	case Abandoning, Abandoned:
 		return nil
 	}

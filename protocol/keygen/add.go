@@ -24,7 +24,7 @@ func (a *Attempt) Add(s *Statement) (bool, error) {
 		return false, nil
 	}
 	if !s.Verify(a.terms.Members[s.Sender-1]) {
-		return false, fmt.Errorf("keygen: bad signature on a %v of node %d", s.Kind, s.Sender)
+		return false, fmt.Errorf("keygen: invalid signature on a %v from node %d", s.Kind, s.Sender)
 	}
 	if s.Terms != a.digest && s.Kind != Abandon {
 		return false, a.otherTerms(s)
@@ -33,11 +33,11 @@ func (a *Attempt) Add(s *Statement) (bool, error) {
 		// This does not end the attempt. A lying newcomer could otherwise show a good
 		// signature to some members only, who would then wait for the others for ever.
 		// Members that have the good signature pass it on.
-		return false, fmt.Errorf("keygen: the newcomer, node %d, signed another certificate", s.Sender)
+		return false, fmt.Errorf("keygen: the new member, node %d, signed a different certificate", s.Sender)
 	}
 	if old != nil {
 		if old.Digest() != s.Digest() && s.Kind != Proposal && s.Kind != Abandon {
-			return false, a.blame(s.Sender, fmt.Sprintf("signed two different statements of one kind: %v", s.Kind))
+			return false, a.blame(s.Sender, fmt.Sprintf("signed conflicting %v statements", s.Kind))
 		}
 		return false, nil
 	}
@@ -61,7 +61,7 @@ func (a *Attempt) otherTerms(s *Statement) error {
 		}
 		return errStatement // a competing proposal, which nobody has to follow
 	}
-	return a.blame(0, fmt.Sprintf("node %d works under other terms: two proposals were made for one attempt", s.Sender))
+	return a.blame(0, fmt.Sprintf("node %d uses different parameters: two proposals were made for one attempt", s.Sender))
 }
 
 func (a *Attempt) checkForm(s *Statement) error {
@@ -75,7 +75,7 @@ func (a *Attempt) checkForm(s *Statement) error {
 	}
 	if a.replaces() || s.Kind == Approve {
 		if !a.replaces() || !a.checkReplacementForm(s) {
-			return a.blame(s.Sender, fmt.Sprintf("signed a %v that has no place here", s.Kind))
+			return a.blame(s.Sender, fmt.Sprintf("signed an unexpected %v", s.Kind))
 		}
 		return nil
 	}

@@ -94,7 +94,7 @@ func StartNext(proposal *Statement, self int, key ed25519.PrivateKey, seed secre
 		return nil, err
 	}
 	if self < 1 || self > terms.N || terms.Members[self-1] != [32]byte(key.Public().(ed25519.PublicKey)) {
-		return nil, errors.New("keygen: the terms name another key for this node")
+		return nil, errors.New("keygen: the proposal lists a different key for this node")
 	}
 	if seed.Len() != 32 {
 		return nil, errors.New("keygen: the seed must have 32 bytes")
@@ -333,7 +333,7 @@ func (a *Attempt) makeCertificate() error {
 	own := a.statements[Check][a.self]
 	for _, s := range append([]*Statement{own}, a.statements[Check][1:]...) {
 		if [32]byte(s.Payload) != transcript {
-			return a.blame(0, fmt.Sprintf("node %d has other commitments than this node: a member showed two", s.Sender))
+			return a.blame(0, fmt.Sprintf("node %d and this node received different commitments: a member equivocated", s.Sender))
 		}
 		for i, key := range a.layout.HeldBy(s.Sender) {
 			check := [32]byte(s.Payload[32+32*i:])
@@ -342,9 +342,9 @@ func (a *Attempt) makeCertificate() error {
 				cert.Checks[key], from[key] = check, s.Sender
 			case cert.Checks[key] == check:
 			case from[key] == a.self:
-				return a.blame(s.Sender, fmt.Sprintf("has another key for nodes %v than this node", a.layout.Set(key)))
+				return a.blame(s.Sender, fmt.Sprintf("disagrees with this node on the key of nodes %v", a.layout.Set(key)))
 			default:
-				return a.blame(0, fmt.Sprintf("nodes %d and %d have different keys of nodes %v: one of the two is wrong", from[key], s.Sender, a.layout.Set(key)))
+				return a.blame(0, fmt.Sprintf("nodes %d and %d disagree on the key of nodes %v: one of them is faulty", from[key], s.Sender, a.layout.Set(key)))
 			}
 		}
 	}
@@ -360,7 +360,7 @@ func (a *Attempt) finish() error {
 	for node := 1; node <= a.terms.N; node++ {
 		s := a.statements[Certify][node]
 		if !a.cert.VerifyMember(node, s.Payload) {
-			return a.blame(0, fmt.Sprintf("node %d signed another certificate: a member showed two key checks", node))
+			return a.blame(0, fmt.Sprintf("node %d signed a different certificate: a member sent conflicting key checks", node))
 		}
 		signatures[node-1] = [sig.Size]byte(s.Payload)
 	}
@@ -405,7 +405,7 @@ func (a *Attempt) Adopt(cert *protocol.Certificate) (bool, error) {
 		}
 	}
 	if cert.Digest() != own.Digest() {
-		return false, errors.New("keygen: the certificate is for other keys than this node made")
+		return false, errors.New("keygen: the certificate does not match the keys that this node generated")
 	}
 	if err := cert.Verify(a.terms.Members); err != nil {
 		return false, err

@@ -18,7 +18,7 @@ func (a *Attempt) Destroy() error {
 		return nil
 	}
 	if a.phase != Complete {
-		return errors.New("keygen: only the keys of a complete epoch are destroyed")
+		return errors.New("keygen: cannot destroy an incomplete epoch")
 	}
 	s := &Statement{ID: IDOf(a.terms), Kind: Destroy, Sender: a.self, Terms: a.terms.Digest()}
 	a.statements[Destroy][a.self] = s.sign(a.key)
@@ -47,7 +47,7 @@ func (a *Attempt) addDestroy(s *Statement) (bool, error) {
 	case s.Terms != a.terms.Digest() || len(s.Payload) != 0:
 		return false, errStatement
 	case !s.Verify(a.terms.Members[s.Sender-1]):
-		return false, fmt.Errorf("keygen: bad signature on a %v of node %d", s.Kind, s.Sender)
+		return false, fmt.Errorf("keygen: invalid signature on a %v from node %d", s.Kind, s.Sender)
 	}
 	a.statements[Destroy][s.Sender] = s
 	return true, nil

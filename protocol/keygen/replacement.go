@@ -82,7 +82,7 @@ func (a *Attempt) certifyReplacement() error {
 			return nil
 		}
 		if !cert.VerifyMember(a.replacement.Index, first.Payload) {
-			return a.blame(a.replacement.Index, "signed another certificate")
+			return a.blame(a.replacement.Index, "signed a different certificate")
 		}
 	}
 	a.cert = cert
@@ -130,7 +130,7 @@ func (a *Attempt) adoptOwn(cert *protocol.Certificate) (bool, error) {
 		return false, err
 	}
 	if cert.Digest() != own.Digest() {
-		return false, errors.New("keygen: the certificate is for another replacement than this node approved")
+		return false, errors.New("keygen: the certificate does not match the replacement that this node approved")
 	}
 	if err := cert.Verify(a.terms.Members); err != nil {
 		return false, err

@@ -42,7 +42,7 @@ func (a *Attempt) Reveal(to int, transcript [32]byte) (secret.Bytes, error) {
 	case !ok || a.phase < AwaitReveals || a.phase >= Complete: // before AwaitReveals the commits are not stored
 		return secret.Bytes{}, fmt.Errorf("keygen: nothing to reveal while %v", a.phase)
 	case own != transcript:
-		return secret.Bytes{}, fmt.Errorf("keygen: node %d has other commitments than this node", to)
+		return secret.Bytes{}, fmt.Errorf("keygen: node %d and this node received different commitments", to)
 	case to < 1 || to > a.terms.N || to == a.self:
 		return secret.Bytes{}, fmt.Errorf("keygen: no member %d to reveal to", to)
 	}
@@ -70,7 +70,7 @@ func (a *Attempt) AddReveal(from int, reveal secret.Bytes) error {
 	}
 	body, signature := b[:item*len(keys)], b[item*len(keys):]
 	if !sig.Verify(a.terms.Members[from-1][:], labelReveal, a.revealDigest(from, a.self, body), signature) {
-		return a.blame(from, "sent a reveal with a bad signature")
+		return a.blame(from, "sent a reveal with an invalid signature")
 	}
 	held := a.layout.HeldBy(from)
 	commits := a.statements[Commit][from].Payload
@@ -85,7 +85,7 @@ func (a *Attempt) AddReveal(from int, reveal secret.Bytes) error {
 			at++
 		}
 		if dprf.Set(set) != a.layout.Set(key) || !a.session.CheckReveal(from, dprf.Set(set), r, [32]byte(commits[32*at:])) {
-			return a.blame(from, fmt.Sprintf("revealed another contribution to the key of nodes %v than it committed to", a.layout.Set(key)))
+			return a.blame(from, fmt.Sprintf("revealed a contribution to the key of nodes %v that does not match its commitment", a.layout.Set(key)))
 		}
 		revealed[key] = r
 	}

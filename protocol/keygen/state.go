@@ -101,7 +101,7 @@ func restoreState(s *cryptobyte.String, phase Phase, terms *protocol.Terms, self
 	a := newAttempt(terms, self, key)
 	a.phase = phase
 	if (terms.Position(own) == 0) != (a.phase == Left) || terms.Position(own) != self {
-		return nil, errors.New("keygen: the stored terms name another key for this node")
+		return nil, errors.New("keygen: the stored parameters list a different key for this node")
 	}
 	if err := a.restore(s); err != nil {
 		return nil, err

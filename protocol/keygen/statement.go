@@ -214,16 +214,16 @@ func OpenProposal(s *Statement) (*protocol.Terms, *protocol.Certificate, error) 
 		}
 	}
 	if s.ID != IDOf(terms) || s.Terms != digest || s.Sender > terms.N {
-		return nil, nil, errors.New("keygen: proposal does not match its terms")
+		return nil, nil, errors.New("keygen: proposal does not match its parameters")
 	}
 	if !s.Verify(terms.Members[s.Sender-1]) {
-		return nil, nil, fmt.Errorf("keygen: bad signature on the proposal of node %d", s.Sender)
+		return nil, nil, fmt.Errorf("keygen: invalid signature on the proposal of node %d", s.Sender)
 	}
 	if base == nil {
 		return terms, nil, nil
 	}
 	if base.Position(terms.Members[s.Sender-1]) == 0 {
-		return nil, nil, fmt.Errorf("keygen: node %d proposes what comes after keys of which it holds no share", s.Sender)
+		return nil, nil, fmt.Errorf("keygen: node %d proposed a successor to an epoch of which it holds no share", s.Sender)
 	}
 	switch {
 	case replacement != nil:
@@ -252,7 +252,7 @@ func readProposal(payload []byte) (*protocol.Terms, *protocol.Replacement, *prot
 	case len(rest) == 0 && !hasBase(terms):
 		return terms, nil, nil, nil
 	case !hasBase(terms) || len(rest) == 0:
-		return nil, nil, nil, errors.New("keygen: a proposal names what comes before it unless it is for a first epoch, and then only")
+		return nil, nil, nil, errors.New("keygen: a proposal must name a predecessor if and only if it is not for the first epoch")
 	}
 	var r *protocol.Replacement
 	if protocol.StartsReplacement(rest) {

@@ -120,7 +120,7 @@ func (a *Attempt) makeCertificate3() error {
 	own := a.statements[Check][a.self].Payload
 	for _, s := range a.statements[Check][1:] {
 		if !bytes.Equal(s.Payload, own) {
-			return a.blame(0, fmt.Sprintf("node %d has other public polynomials than this node: one of the two is wrong, or a member showed two things", s.Sender))
+			return a.blame(0, fmt.Sprintf("node %d and this node have different public polynomials: one of them is faulty, or a member equivocated", s.Sender))
 		}
 	}
 	cert, err := a.certificate3(own)

@@ -98,7 +98,7 @@ type KeyShare struct{ k fr.Element }
 func NewKeyShare(share secret.Bytes) (*KeyShare, error) {
 	var s Scalar
 	if s.UnmarshalBinary(share.Expose()) != nil || s.e.IsZero() {
-		return nil, errors.New("bls: no usable share")
+		return nil, errors.New("bls: invalid share")
 	}
 	return &KeyShare{s.e}, nil
 }
