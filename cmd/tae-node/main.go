@@ -3,7 +3,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +27,11 @@ Exit codes: 0 success, 1 other error, 2 usage, 3 I/O error, 4 configuration or p
 13 unknown keyset, 20 partial success, 130 interrupted.`,
 	}
 	cli.QuietFlag(c)
-	c.AddCommand(initCommand(), descriptorCommand(), clusterCommand(), clientCommand(), runCommand(), keysetCommand(), shareCommand(), statusCommand(), doctorCommand(), auditCommand(), configCommand(), policyCommand(), devCommand(), demoCommand(), cli.VersionCommand(), cli.ManCommand())
+	cli.AddSection(c, "Setup", initCommand(), descriptorCommand(), clusterCommand(), configCommand())
+	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), shareCommand(), clientCommand(), policyCommand())
+	cli.AddSection(c, "Diagnostic", statusCommand(), doctorCommand(), auditCommand())
+	cli.AddSection(c, "Development", devCommand(), demoCommand())
+	c.AddCommand(cli.VersionCommand(), cli.ManCommand())
 	return c
 }
 
@@ -52,6 +55,6 @@ func dirFlag(c *cobra.Command, dir *string) *cobra.Command {
 // printWarning prints a warning unless it is empty. --quiet does not suppress it.
 func printWarning(c *cobra.Command, text string) {
 	if text != "" {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", text)
+		cli.Warnf(c.ErrOrStderr(), "%s", text)
 	}
 }

@@ -28,7 +28,7 @@ import (
 // no core dump.
 func Main(root *cobra.Command, patience time.Duration) {
 	if err := noDumps(); err != nil {
-		fmt.Fprintf(os.Stderr, "%s: warning: %v\n", root.Name(), err)
+		Warnf(os.Stderr, "%v", err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	c := &cleanups{}
