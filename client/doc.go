@@ -10,9 +10,10 @@
 //
 // Messages of at most MaxMessage bytes: Encrypt and Decrypt take one, EncryptBatch and
 // DecryptBatch many, of which 512 (tae3: 128) share a round trip. Calls of Encrypt and
-// Decrypt that are made at the same time share requests too. So many concurrent callers
-// are as fast as a batch, a single caller is not slowed down, and a call that fails does
-// not fail the others. WithoutGrouping turns this off.
+// Decrypt that are made at the same time share requests too. That raises the throughput
+// of concurrent callers, though a batch is still faster (docs/performance.md). A single
+// caller is not delayed, and a call that fails does not fail the others. WithoutGrouping
+// turns this off.
 //
 // Data of any length: EncryptFile and EncryptWriter encrypt them in constant memory,
 // DecryptReader decrypts them in order, and DecryptReaderAt at any offset.
