@@ -76,7 +76,7 @@ func hintKeyset(c *cobra.Command, g *global) {
 		g.keysetGiven = c.Flags().Changed("keyset")
 		err := run(c, args)
 		if errors.Is(err, client.ErrUnknownKeyset) && !g.keysetGiven {
-			err = fmt.Errorf("%w\nno --keyset was given, so this was keyset %s; `tae-client status` lists those that this client may use", err, g.keyset)
+			err = fmt.Errorf("%w\nno --keyset was given, so keyset %s was used; `tae-client status` lists those that this client may use", err, g.keyset)
 		}
 		return err
 	}
@@ -103,7 +103,7 @@ func (g *global) needConfigFile() (string, error) {
 
 // open returns a client for the configuration. Without --keyset it sets g.keyset to the
 // configured keyset.
-func (g *global) open(ctx context.Context) (*client.Client, error) {
+func (g *global) open(ctx context.Context, extra ...client.Option) (*client.Client, error) {
 	if g.timeout < 0 {
 		return nil, exit.With(exit.Usage, errors.New("--timeout must not be negative"))
 	}
@@ -118,7 +118,7 @@ func (g *global) open(ctx context.Context) (*client.Client, error) {
 	if g.timeout > 0 {
 		opts = append(opts, client.WithTimeout(g.timeout))
 	}
-	cl, err := client.Open(ctx, opts...)
+	cl, err := client.Open(ctx, append(opts, extra...)...)
 	if err == nil && !g.keysetGiven {
 		g.keyset = cl.DefaultKeysetName()
 	}
