@@ -18,7 +18,7 @@ import (
 const WrappedKeyLimit = protocol.WrappedKeyLimit
 
 // ErrDataKeySize: data keys have 16, 32 or 64 bytes.
-var ErrDataKeySize = errors.New("client: a data key has 16, 32 or 64 bytes")
+var ErrDataKeySize = errors.New("client: a data key must have 16, 32 or 64 bytes")
 
 // A DataKey is a fresh symmetric key, and the same key encrypted under a keyset. Encrypt
 // data with the key, store the wrapped key beside the data, and wipe the key. Printing,

@@ -20,11 +20,11 @@ import (
 var (
 	// ErrSpent: so many nodes have used up their decryptions of this object that no
 	// quorum is left. The operators of the nodes can allow more.
-	ErrSpent = errors.New("no decryption of this object is left")
+	ErrSpent = errors.New("the decryption budget of this object is exhausted")
 	// ErrLocked: this client has failed to decrypt the object before, and does not try
 	// again. Otherwise storage that alters an object and watches whether it decrypts
 	// could learn its key.
-	ErrLocked = errors.New("the object did not verify before and is locked in this client")
+	ErrLocked = errors.New("the object failed verification earlier and is locked in this client")
 	// ErrInput: the input of an encryption changed between its two readings.
 	ErrInput = protocol.ErrInput
 )
@@ -163,7 +163,7 @@ func (k *Keyset) verifyRing(ctx, setup context.Context, cert *protocol.Certifica
 		return nil, failed
 	}
 	if err = errors.Join(err, first(errs)); errors.Is(err, ErrSpent) {
-		err = fmt.Errorf("%w; operators allow more with `tae-node keyset allow-decryptions %s --object %s`", ErrSpent, k.name, hex.EncodeToString(object[:]))
+		err = fmt.Errorf("%w; operators can raise it with `tae-node keyset allow-decryptions %s --object %s`", ErrSpent, k.name, hex.EncodeToString(object[:]))
 	}
 	return body, err
 }
@@ -231,6 +231,6 @@ func (l *lockedObjects) remove(id protocol.Identity) {
 // object.
 func (k *Keyset) warnLeft(cert *protocol.Certificate, left int) {
 	if _, each := protocol.DecryptionLimits(cert.N, cert.T); left >= 0 && 4*left < each {
-		k.c.log.Warn("few decryptions of a lattice object are left to this client", "keyset", k.name, "left", left)
+		k.c.log.Warn("this client's decryption budget for a lattice object is nearly exhausted", "keyset", k.name, "left", left)
 	}
 }

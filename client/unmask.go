@@ -186,7 +186,7 @@ func (k *Keyset) inDetail(ctx context.Context, cert *protocol.Certificate, heade
 		switch {
 		case r.Recombine(j, func(o protocol.Opened) bool { return try.one(i, o) }):
 			// The object is good, so the answer of some node was wrong.
-			k.c.log.Warn("a node gave a wrong answer to a decryption", "dispute", dispute)
+			k.c.log.Warn("a node sent an invalid decryption response", "dispute", dispute)
 		case r.Spent(j) && r.Served(j).Size() < cert.T:
 			errs[i] = ErrSpent
 		default:
@@ -218,7 +218,7 @@ func notOpened(ctx context.Context, cert *protocol.Certificate, served int, resu
 	case ctx.Err() != nil || served < cert.T:
 		return &QuorumError{Kind: ErrQuorum, Need: enoughToTell(cert), Have: answered, Nodes: results}
 	}
-	err := fmt.Errorf("%w, or one of the %d nodes that answered lies: %d would tell", ErrAuthentication, answered, enoughToTell(cert))
+	err := fmt.Errorf("%w, or one of the %d responding nodes is faulty: %d responses are needed to decide", ErrAuthentication, answered, enoughToTell(cert))
 	return errors.Join(err, dispute)
 }
 
@@ -270,7 +270,7 @@ func (k *Keyset) unmaskVerified(ctx context.Context, cert *protocol.Certificate,
 // decryption would count twice at the others.
 func (k *Keyset) wrong(cert *protocol.Certificate, nodes dprf.Set) {
 	for _, node := range nodes.Nodes() {
-		k.c.log.Warn("a node gave a wrong answer to a decryption", "node", k.c.name(k.c.places(cert)[node-1]))
+		k.c.log.Warn("a node sent an invalid decryption response", "node", k.c.name(k.c.places(cert)[node-1]))
 	}
 	k.failed(cert, nodes)
 }

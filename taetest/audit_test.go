@@ -12,7 +12,7 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// A node that cannot write its audit record neither decrypts nor rotates, and encrypts
+// A node that cannot write its audit neither decrypts nor rotates, and encrypts
 // only if its configuration allows that. The cluster works as long as the others are a
 // quorum.
 func TestAuditFailsClosed(t *testing.T) {
@@ -33,7 +33,7 @@ func TestAuditFailsClosed(t *testing.T) {
 				}
 			}
 			c.breakRecord(2) // node 3 alone is no quorum
-			if err := decrypts(); err == nil || !strings.Contains(err.Error(), "cannot write its audit record") {
+			if err := decrypts(); err == nil || !strings.Contains(err.Error(), "cannot write its audit log") {
 				t.Errorf("decrypted without a record, or %v", err)
 			}
 			if _, err := k.Encrypt(t.Context(), []byte("m"), nil); (err == nil) != unrecorded {

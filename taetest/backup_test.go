@@ -165,9 +165,9 @@ func TestShareRestoreRefuses(t *testing.T) {
 			}
 		}
 		c.Stop(3)
-		refuse(others, true, "another node's")
+		refuse(others, true, "another node")
 		foreign := NewCluster(t, 4, 2, opts...)
-		refuse(foreign.backup(t, 3, true), true, "another node's")
+		refuse(foreign.backup(t, 3, true), true, "another node")
 		foreign.config.Name = "elsewhere"
 		refuse(foreign.backup(t, 3, true), true, `of cluster "elsewhere"`)
 		altered := append([]byte(nil), both...)
@@ -188,7 +188,7 @@ func TestShareRestoreRefuses(t *testing.T) {
 		if err != nil || results[0].Result != backup.ResultRefused || results[1].Result != backup.ResultRestored {
 			t.Errorf("%+v %v", results, err)
 		}
-		refuse(old, false, "epoch 2 is there, which is newer")
+		refuse(old, false, "has the newer epoch 2")
 		c.Start(3)
 		if err := c.AwaitEpoch(3, "default", 2, time.Minute); err != nil {
 			t.Error(err)
@@ -217,7 +217,7 @@ func TestShareRestoreOldGeneration(t *testing.T) {
 			t.Errorf("%+v", results)
 		}
 		c.newDisk(t, 3, false)
-		if results, _ := c.restore(3, file, true); !strings.Contains(results[0].Why, "the others have generation 2") {
+		if results, _ := c.restore(3, file, true); !strings.Contains(results[0].Why, "the other members have generation 2") {
 			t.Errorf("%+v", results)
 		}
 		c.newDisk(t, 3, false)

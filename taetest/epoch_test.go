@@ -506,7 +506,7 @@ func TestEpochsAndGenerations(t *testing.T) {
 		old := mustSeal(t, k)
 		c.Rotate("default")
 		mustOpen(t, k, old, "an object of epoch 1")
-		if _, err := c.Node(1).Reshare("default", node.NewSharing{}); !errors.Is(err, node.ErrUsage) || !strings.Contains(err.Error(), "epoch 1 is still alive") {
+		if _, err := c.Node(1).Reshare("default", node.NewSharing{}); !errors.Is(err, node.ErrUsage) || !strings.Contains(err.Error(), "epoch 1 is still live") {
 			t.Errorf("with two epochs alive: %v", err)
 		}
 		c.destroy(t, 1, 1, 2)

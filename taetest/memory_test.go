@@ -200,7 +200,7 @@ func (m *memory) expect(what string, n uint64, got []byte) bool {
 func (m *memory) decryptFailed(what string, n uint64, err error) {
 	// If so many nodes are down that a liar cannot be distinguished from an altered
 	// object, the error says so.
-	if errors.Is(err, client.ErrNotObject) || errors.Is(err, client.ErrAuthentication) && !strings.Contains(err.Error(), "would tell") {
+	if errors.Is(err, client.ErrNotObject) || errors.Is(err, client.ErrAuthentication) && !strings.Contains(err.Error(), "needed to decide") {
 		m.t.Errorf("%s: message %d: %v", what, n, err)
 	}
 	m.failed(what, err)

@@ -61,7 +61,7 @@ func TestReplaceDestroyedByOne(t *testing.T) {
 			c.Stop(3)
 			_, err := c.Node(1).ReplaceMember("default", node.Newcomer{Old: "n3", New: "n4"})
 			if who == 2 {
-				if err == nil || !strings.Contains(err.Error(), "destroyed at n2") {
+				if err == nil || !strings.Contains(err.Error(), "destroyed on n2") {
 					t.Fatal(err)
 				}
 				c.destroy(t, 1, 1)
@@ -109,7 +109,7 @@ func TestReplaceShareBackup(t *testing.T) {
 				t.Fatal(err)
 			}
 			if i == 2 {
-				if !strings.Contains(results[0].Why, "the others have version 2") {
+				if !strings.Contains(results[0].Why, "the other members have version 2") {
 					t.Errorf("an old backup: %+v, %v", results, err)
 				}
 				continue

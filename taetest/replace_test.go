@@ -255,7 +255,7 @@ func TestReplaceLiar(t *testing.T) {
 				if k.Serving && (k.Version != 2 || refusals < 3 && k.Epoch == 2) {
 					t.Fatalf("%+v", k)
 				}
-				named = named || strings.Contains(k.Problems["n2"], "not the certificate's")
+				named = named || strings.Contains(k.Problems["n2"], "does not match the certificate")
 			}
 			time.Sleep(time.Millisecond)
 		}

@@ -83,7 +83,7 @@ func (b *benchFlags) options(c *cobra.Command, g *global) (bench.Options, error)
 	for _, name := range b.suites {
 		s, err := protocol.ParseSuite(name)
 		if err != nil {
-			return o, exit.With(exit.Usage, fmt.Errorf("unknown suite %q; there are tae1 and tae3", name))
+			return o, exit.With(exit.Usage, fmt.Errorf("unknown suite %q; use tae1 or tae3", name))
 		}
 		o.Suites = append(o.Suites, s)
 	}
@@ -224,7 +224,7 @@ func benchNodeCommand() *cobra.Command {
 	}
 	run.Flags().StringVar(&dir, "dir", "", "")
 	run.Flags().BoolVar(&withStdin, "exit-with-stdin", false, "")
-	parent := cli.Group(&cobra.Command{Use: "node", Hidden: true, Short: "Be one node of a benchmark"})
+	parent := cli.Group(&cobra.Command{Use: "node", Hidden: true, Short: "Run one node of a benchmark"})
 	parent.AddCommand(run)
 	return parent
 }

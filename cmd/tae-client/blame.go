@@ -22,13 +22,13 @@ import (
 func keepEvidence(dir string, stderr io.Writer) client.Option {
 	return client.WithEvidence(func(e client.Evidence) {
 		if dir == "" {
-			cli.Warnf(stderr, "node %s sent an invalid response: %s; run again with --evidence DIR to keep the evidence", e.Node, e.Reason)
+			cli.Warnf(stderr, "node %s sent an invalid response: %s; run again with --evidence DIR to save the evidence", e.Node, e.Reason)
 			return
 		}
 		sum := sha256.Sum256(e.Bundle)
 		name := filepath.Join(dir, fmt.Sprintf("%s-%x.evidence", e.Node, sum[:6]))
 		if err := writeBundle(name, e.Bundle); err != nil {
-			cli.Warnf(stderr, "node %s sent an invalid response: %s; cannot keep the evidence: %v", e.Node, e.Reason, err)
+			cli.Warnf(stderr, "node %s sent an invalid response: %s; cannot save the evidence: %v", e.Node, e.Reason, err)
 			return
 		}
 		cli.Warnf(stderr, "node %s sent an invalid response: %s; evidence in %s", e.Node, e.Reason, name)
@@ -64,7 +64,7 @@ evidence proves misbehavior and 12 if it does not. FILE may have up to 4 MiB.`,
 			}
 			what, err := e.Verify(members.MemberKeys())
 			if err != nil {
-				return exit.With(exit.Authentication, fmt.Errorf("%s convicts nobody: %w", args[0], err))
+				return exit.With(exit.Authentication, fmt.Errorf("%s does not prove misbehavior: %w", args[0], err))
 			}
 			cert := e.Certificate()
 			places, err := cert.PlacesAmong(members.MemberKeys())

@@ -93,17 +93,17 @@ func (f *dataKeyFlags) check(terminal bool) error {
 	case f.bits != 128 && f.bits != 256 && f.bits != 512:
 		return errors.New("--bits must be 128, 256 or 512")
 	case f.json && !f.wrappedOnly && f.output == "" && terminal:
-		return errors.New("the key would be shown on a terminal; use -o FILE, --wrapped-only, or -o - to insist")
+		return errors.New("the key would be shown on a terminal; use -o FILE, --wrapped-only, or -o - to print it anyway")
 	case f.json:
 		return absent(f.output)
 	case !f.wrappedOnly && f.output == "":
-		return errors.New("say where the plaintext key goes: -o FILE, or --json; with --wrapped-only none is given")
+		return errors.New("choose an output for the plaintext key: -o FILE or --json, or --wrapped-only to omit it")
 	case !f.wrappedOnly && f.output == "-" && (f.wrapped == "" || f.wrapped == "-"):
 		return errors.New("with the key on standard output, give --wrapped FILE for the wrapped key")
 	case !f.wrappedOnly && f.output != "" && filepath.Clean(f.output) == filepath.Clean(f.wrapped):
 		return errors.New("-o and --wrapped name the same file: the wrapped key would be lost")
 	case !f.armored && terminal && (f.wrappedOnly && f.output == "" || !f.wrappedOnly && f.wrapped == ""):
-		return errors.New("the wrapped key is binary and goes to a terminal; use a file, or --armor")
+		return errors.New("refusing to write the binary wrapped key to a terminal; use a file, or --armor")
 	}
 	return errors.Join(absent(f.output), absent(f.wrapped))
 }

@@ -26,7 +26,7 @@ func writeBundle(name string, bundle []byte) error {
 func keepReceipts(dir string, stderr io.Writer) client.Option {
 	return client.WithReceipts(func(r client.NodeReceipt) {
 		if r.Err != nil {
-			cli.Warnf(stderr, "no full receipt of %d requests: %v", r.Count, r.Err)
+			cli.Warnf(stderr, "incomplete receipt for %d requests: %v", r.Count, r.Err)
 		}
 		if r.Bundle == nil {
 			return
@@ -35,7 +35,7 @@ func keepReceipts(dir string, stderr io.Writer) client.Option {
 		sum := sha256.Sum256(r.Bundle)
 		name := filepath.Join(dir, fmt.Sprintf("%s-%x.receipt", r.Node, sum[:16]))
 		if err := writeBundle(name, r.Bundle); err != nil {
-			cli.Warnf(stderr, "cannot keep the receipt of node %s: %v", r.Node, err)
+			cli.Warnf(stderr, "cannot save the receipt of node %s: %v", r.Node, err)
 		}
 	})
 }

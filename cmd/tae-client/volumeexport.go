@@ -47,7 +47,7 @@ written sparsely, and appears or is replaced only when it is complete.`,
 
 func exportVolume(c *cobra.Command, w io.Writer, v *volume.Volume) error {
 	if cli.IsTerminal(w) {
-		return exit.With(exit.Usage, errors.New("a disk image is not written to a terminal; name a file or use a pipe"))
+		return exit.With(exit.Usage, errors.New("refusing to write a disk image to a terminal; name a file or use a pipe"))
 	}
 	progress := cli.NewProgress(c, "")
 	defer progress.Clear()

@@ -36,7 +36,7 @@ func auditVerifyCommand() *cobra.Command {
 		Short: "Verify the hash chain of audit logs and compare the logs of several nodes",
 		Long: `Verify the audit logs of one or more nodes. A directory stands for its audit files.
 Each line contains the hash of the previous one, so an altered, deleted or reordered line
-is reported, with exit code 12. The chain alone cannot show that its end was cut off:
+is reported, with exit code 12. The chain alone cannot show that the log was truncated:
 compare it with audit_head from an earlier ` + "`tae-node status --json`" + `, or use receipts.
 
 With --cluster, a request that is missing from the log of a node it was addressed to is
@@ -87,12 +87,12 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 				return err
 			}
 			if len(receipts) > 0 {
-				fmt.Fprintf(c.OutOrStdout(), "%d of %d receipts are of these nodes, and agree\n", report.Receipts.Agree, len(receipts))
+				fmt.Fprintf(c.OutOrStdout(), "%d of %d receipts are from these nodes and match their logs\n", report.Receipts.Agree, len(receipts))
 				if n := report.Receipts.Older; n > 0 {
-					fmt.Fprintf(cli.Notes(c), "note: %d receipts are about lines before the first that is here, and say nothing of these files\n", n)
+					fmt.Fprintf(cli.Notes(c), "note: %d receipts predate these files and were not checked\n", n)
 				}
 				if n := report.Receipts.Other; n > 0 {
-					fmt.Fprintf(cli.Notes(c), "note: %d receipts are of nodes whose record is not here\n", n)
+					fmt.Fprintf(cli.Notes(c), "note: %d receipts are from nodes whose audit log was not given\n", n)
 				}
 			}
 			for _, r := range report.Records {
@@ -114,7 +114,7 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 
 func needAuditFiles(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return exit.With(exit.Usage, errors.New("name audit files or their directory"))
+		return exit.With(exit.Usage, errors.New("give audit files or their directory"))
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func auditFiles(args []string) (files []string, err error) {
 			return nil, err
 		}
 		if len(in) == 0 {
-			return nil, fmt.Errorf("%s: no audit files in it", name)
+			return nil, fmt.Errorf("%s: contains no audit files", name)
 		}
 		files = append(files, in...)
 	}
@@ -196,7 +196,7 @@ func loadReceipt(file string, cluster *config.Cluster) (*audit.Receipt, error) {
 	}
 	at := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Key == config.PublicKey(r.Node) })
 	if at < 0 {
-		return nil, exit.With(exit.Authentication, fmt.Errorf("%s: the key %v is no node's of this cluster", file, config.PublicKey(r.Node)))
+		return nil, exit.With(exit.Authentication, fmt.Errorf("%s: key %v does not belong to a node of this cluster", file, config.PublicKey(r.Node)))
 	}
 	if err := r.Verify(); err != nil {
 		return nil, exit.With(exit.Authentication, fmt.Errorf("%s: %w", file, err))

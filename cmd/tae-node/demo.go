@@ -44,7 +44,7 @@ fails with two, and denies an unauthorized client. Exits 0 only if every check p
 				err = rmErr
 			}
 			if err == nil {
-				fmt.Fprintf(d.out, "all of it held, in %v\n", time.Since(d.begun).Round(time.Millisecond))
+				fmt.Fprintf(d.out, "all checks passed in %v\n", time.Since(d.begun).Round(time.Millisecond))
 			}
 			return err
 		},
@@ -102,25 +102,25 @@ func (d *demo) run(ctx context.Context) error {
 	var message []byte
 	steps := []demoStep{
 		{"start three node processes on loopback, each with its own directory and passphrase", func() error { return d.start(ctx) }},
-		{"make keyset \"default\" without a dealer: each key is held by two nodes, all by none", func() error { return d.makeKeys(ctx) }},
+		{"create keyset \"default\" without a dealer: no node holds all of its keys", func() error { return d.makeKeys(ctx) }},
 		{"connect a client and encrypt one message through two of the three nodes", func() (err error) {
 			message, err = d.keys.Encrypt(ctx, []byte("a short message"), []byte("context"))
 			return err
 		}},
 		{"encrypt a file of 8 MiB", func() error { return d.encryptFile(ctx, d.keys, object) }},
 		{"decrypt the file and compare", func() error { return d.decryptFile(ctx, d.keys, object) }},
-		{"encrypt and decrypt a batch of 128 messages, each with a result of its own", func() error { return d.batch(ctx) }},
-		{"refuse the message with other associated data", func() error {
+		{"encrypt and decrypt a batch of 128 messages", func() error { return d.batch(ctx) }},
+		{"reject the message when the associated data differs", func() error {
 			_, err := d.keys.Decrypt(ctx, message, []byte("other context"))
 			return expect(err, client.ErrAuthentication)
 		}},
-		{"refuse a client without the right to decrypt", func() error { return d.guest(ctx, message) }},
-		{"make keyset \"verified\" of suite tae3, where every node proves its answers, and use it", func() error { return d.verified(ctx) }},
+		{"deny a client that lacks the decrypt permission", func() error { return d.guest(ctx, message) }},
+		{"create and use keyset \"verified\" (tae3), whose responses carry proofs", func() error { return d.verified(ctx) }},
 	}
 	steps = append(steps, d.rotation(ctx, "default", "tae1", "layered")...)
 	steps = append(steps, d.rotation(ctx, "verified", "tae3", "sealed")...)
 	steps = append(steps, []demoStep{
-		{"encrypt file and message again: the first ones died with epoch 1", func() (err error) {
+		{"encrypt the file and message again, since epoch 1 is destroyed", func() (err error) {
 			if message, err = d.keys.Encrypt(ctx, []byte("a short message"), []byte("context")); err != nil {
 				return err
 			}
@@ -218,7 +218,7 @@ func (d *demo) batch(ctx context.Context) error {
 	}
 	for i, r := range opened {
 		if r.Err != nil || !bytes.Equal(r.Data, items[i].Data) {
-			return fmt.Errorf("item %d came back wrong: %w", i, r.Err)
+			return fmt.Errorf("item %d did not decrypt correctly: %w", i, r.Err)
 		}
 	}
 	return nil

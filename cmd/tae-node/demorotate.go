@@ -28,11 +28,11 @@ func (d *demo) rotation(ctx context.Context, keyset, suite, kind string) []demoS
 	m := &moved{d: d, keyset: keyset, message: "message to move", objects: filepath.Join(d.dir, keyset+"-objects"), old: filepath.Join(d.dir, keyset+"-old")}
 	return []demoStep{
 		{suite + ": encrypt a message and a " + kind + " file, and keep copies of both", func() error { return m.prepare(ctx) }},
-		{suite + ": make epoch 2 with new keys; epoch 1 is retired", func() error { return m.rotate(ctx) }},
-		{suite + ": move message and file to epoch 2; nobody sees a plaintext or a key", func() error { return m.move(ctx) }},
+		{suite + ": create epoch 2 with new keys; epoch 1 is retired", func() error { return m.rotate(ctx) }},
+		{suite + ": rotate the message and file to epoch 2 without exposing plaintext or keys", func() error { return m.move(ctx) }},
 		{suite + ": destroy epoch 1 on all nodes", func() error { return m.destroy(ctx) }},
 		{suite + ": fail to decrypt the copies from epoch 1", func() error { return m.opens(ctx, m.old, client.ErrEpoch) }},
-		{suite + ": decrypt what was moved and compare", func() error { return m.opens(ctx, m.objects, nil) }},
+		{suite + ": decrypt the rotated objects and compare", func() error { return m.opens(ctx, m.objects, nil) }},
 	}
 }
 
@@ -86,7 +86,7 @@ func (m *moved) move(ctx context.Context) error {
 		count++
 	}
 	if count != 2 {
-		return fmt.Errorf("%d objects moved, expected 2", count)
+		return fmt.Errorf("%d objects rotated, expected 2", count)
 	}
 	return nil
 }

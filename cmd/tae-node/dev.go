@@ -31,7 +31,7 @@ Not for production: the passphrases are stored next to the keys.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := protocol.ParseSuite(suite)
 			if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("unknown suite %q; there are tae1 and tae3", suite))
+				return exit.With(exit.Usage, fmt.Errorf("unknown suite %q; use tae1 or tae3", suite))
 			}
 			o.Suite = s
 			o.Log = c.ErrOrStderr()

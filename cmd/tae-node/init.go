@@ -49,7 +49,7 @@ func (f *descriptorFlags) forNewNode(name string) (*config.Descriptor, error) {
 		return nil, fmt.Errorf("--name: %w", err)
 	}
 	if _, err := os.Lstat(f.file(name)); err == nil && f.output != "-" {
-		return nil, fmt.Errorf("%s exists and is not replaced; remove it, or name another file with -o", f.file(name))
+		return nil, fmt.Errorf("%s already exists; remove it, or name another file with -o", f.file(name))
 	}
 	return setup.NewDescriptor(f.cluster, f.addrs)
 }
@@ -104,7 +104,7 @@ func (o *initOptions) run(c *cobra.Command) error {
 	}
 	printWarning(c, nodePassphraseHint(o.dir))
 	if descriptor == nil {
-		fmt.Fprintf(cli.Notes(c), "made %s; put this key under members in cluster.yaml, and the file into the directory\n", o.dir)
+		fmt.Fprintf(cli.Notes(c), "created %s; list this key under members in cluster.yaml, and copy that file into the directory\n", o.dir)
 		return nil
 	}
 	descriptor.Node, descriptor.Key = o.name, pub

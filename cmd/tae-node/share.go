@@ -36,17 +36,17 @@ func shareBackupCommand() *cobra.Command {
 		Long: `Write this node's key shares for the named keysets (default: all) to a file encrypted
 under a separate passphrase, then verify the file. The node may be running.
 
-A saved with the identity key restores the node on a new machine; anyone who has it and
-its passphrase can impersonate the node. A saved without it restores lost shares to a
-directory that still has node.key. Never objects the backups of t nodes together.
+A backup with the identity key restores the node on a new machine; anyone who has it and
+its passphrase can impersonate the node. A backup without it restores lost shares to a
+directory that still has node.key. Never store the backups of t nodes together.
 
-A saved contains only the epochs that were complete when it was taken. Take one after
+A backup contains only the epochs that were complete when it was taken. Take one after
 each new keyset, epoch or generation, and delete old backups when their epochs are
 destroyed. If key files are missing or damaged, the rest are saved and the exit code is 20.`,
 		Example: "  tae-node share backup --with-identity -o n1.backup --backup-passphrase-file /etc/tae/backup --dir /var/lib/tae",
 		RunE: func(c *cobra.Command, args []string) error {
 			if o.Identity == without {
-				return exit.With(exit.Usage, errors.New("say whether the backup is to hold the node's private key: --with-identity or --without-identity"))
+				return exit.With(exit.Usage, errors.New("choose whether to include the node's private key: --with-identity or --without-identity"))
 			}
 			if o.File == "" {
 				return exit.With(exit.Usage, errors.New("-o FILE is required"))
@@ -139,7 +139,7 @@ latest epoch and all destroyed ones. If too few are left, see "tae-node keyset s
 			}
 			results, err := daemon.RestoreShares(c.Context(), dir, b, !offline)
 			if info, err := os.Stat(dir); err == nil && info.Mode().Perm()&0o077 != 0 {
-				printWarning(c, fmt.Sprintf("%s: others may access it (mode %04o); run chmod 700 on it", dir, info.Mode().Perm()))
+				printWarning(c, fmt.Sprintf("%s: accessible by other users (mode %04o); run chmod 700 on it", dir, info.Mode().Perm()))
 			}
 			return reportRestore(c, results, err, jsonOut)
 		},
@@ -254,7 +254,7 @@ func printBackup(w io.Writer, b *backup.Backup, jsonOut bool) error {
 	if b.HasIdentity() {
 		identity = "with the identity"
 	}
-	fmt.Fprintf(w, "node %q of cluster %q, made %s, %s\n", b.Node, b.Cluster, b.Made.Format(time.RFC3339), identity)
+	fmt.Fprintf(w, "node %q of cluster %q, created %s, %s\n", b.Node, b.Cluster, b.Made.Format(time.RFC3339), identity)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "KEYSET\tSUITE\tT OF N\tINDEX\tEPOCH\tGENERATION\tKEYS\tCERTIFICATE")
 	for _, e := range list {

@@ -20,7 +20,7 @@ func (e bodyError) Unwrap() error { return e.error }
 
 func badBody(format string, args ...any) error { return bodyError{fmt.Errorf(format, args...)} }
 
-var errForm = badBody("the body is not JSON of the right form")
+var errForm = badBody("the body does not have the expected JSON structure")
 
 // jsonError leaves out what was in the body: the standard library's errors quote it.
 func jsonError(err error) error {
@@ -32,7 +32,7 @@ func jsonError(err error) error {
 	case errors.As(err, &syntax):
 		return badBody("the body is not JSON, at byte %d", syntax.Offset)
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return badBody("the body is not JSON: it ends too soon")
+		return badBody("the body is not JSON: unexpected end of input")
 	}
 	return errForm
 }
@@ -41,7 +41,7 @@ func jsonError(err error) error {
 func inField(name string, err error) error {
 	var kind *json.UnmarshalTypeError
 	if errors.As(err, &kind) {
-		return badBody("field %s has another type than %v", name, kind.Type)
+		return badBody("field %s must have type %v", name, kind.Type)
 	}
 	if errors.Is(err, errNumber) || errors.Is(err, errFlag) {
 		return badBody("field %s: %w", name, err)
@@ -150,9 +150,9 @@ func readObject(d *json.Decoder, value func(name string) error) error {
 		at := slices.IndexFunc(names, func(known string) bool { return strings.EqualFold(known, name) })
 		switch {
 		case at >= 0 && names[at] != name:
-			return badBody("a field is written otherwise than %s", names[at])
+			return badBody("field names are case-sensitive; use %s", names[at])
 		case slices.Contains(seen, name):
-			return badBody("field %s stands twice", name)
+			return badBody("duplicate field %s", name)
 		case at >= 0:
 			seen = append(seen, name)
 		}

@@ -26,7 +26,7 @@ func ListenLoopback(addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("%w: %q is not an address such as 127.0.0.1:8200", config.ErrConfig, addr)
 	}
 	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return nil, fmt.Errorf("%w: %s is not an address of loopback; the agent serves its own machine only", config.ErrConfig, addr)
+		return nil, fmt.Errorf("%w: %s is not a loopback address; the agent serves only the local machine", config.ErrConfig, addr)
 	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {

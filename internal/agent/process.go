@@ -26,7 +26,7 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	}
 	defer r.wipe(v)
 	if v == encrypting && len(r.items) > maxAnswer/info.WrappedKeySize {
-		return answer{keyset: name, err: fmt.Errorf("%w: objects of keyset %s have %d bytes and more; ask for fewer at once", errTooMuch, name, info.WrappedKeySize)}
+		return answer{keyset: name, err: fmt.Errorf("%w: objects of keyset %s take at least %d bytes each; send a smaller batch", errTooMuch, name, info.WrappedKeySize)}
 	}
 	if err := a.run(ctx, v, k, r); err != nil {
 		return answer{keyset: name, err: err}
@@ -122,7 +122,7 @@ func (a *Agent) checkVersions(ctx context.Context, k *client.Keyset, r *request)
 // checkVersion refuses a requested key version other than 0 (any) and the active one.
 func checkVersion(requested, active int) error {
 	if requested != 0 && requested != active {
-		return fmt.Errorf("key_version: is %d, only the active version %d encrypts", requested, active)
+		return fmt.Errorf("key_version: got %d, but only the active version %d can encrypt", requested, active)
 	}
 	return nil
 }

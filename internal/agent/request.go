@@ -131,7 +131,7 @@ func decodeRequest(v verb, body []byte, most int) (*request, error) {
 	}
 	// To pass over it would leave unbound, or bind to another key, what was to be bound.
 	if f := &b.fields; len(f.AssociatedData) > 0 || len(f.Context) > 0 || f.KeyVersion != 0 || f.refused() != nil {
-		return nil, errors.New("associated_data, context, key_version and the like stand in the items of a batch, not beside it")
+		return nil, errors.New("with batch_input, fields such as associated_data, context and key_version belong in each item")
 	}
 	r.items = make([]item, len(*b.BatchInput))
 	for i := range r.items {
@@ -181,9 +181,9 @@ func (f *fields) associatedData(v verb, mem *arena) ([]byte, error) {
 func (f *fields) refused() error {
 	switch {
 	case len(f.Nonce) > 0:
-		return errors.New("nonce: it cannot be chosen")
+		return errors.New("nonce: not supported")
 	case bool(f.Convergent), bool(f.Derived):
-		return errors.New("convergent_encryption and derived: not offered")
+		return errors.New("convergent_encryption and derived: not supported")
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func TestDecodeRequest(t *testing.T) {
 		`null`:                                 "missing plaintext",
 		`[]`:                                   "not a JSON object",
 		`{"plaintext":"bQ=="} {}`:              "more than one",
-		`{"plaintext":"bQ=="`:                  "ends too soon",
+		`{"plaintext":"bQ=="`:                  "unexpected end",
 		`{"plaintext":"bQ="}`:                  "plaintext: not base64",
 		`{"plaintext":7}`:                      "field plaintext",
 		`{"plaintext":"bQ==","bits":"many"}`:   "bits: not an integer",
@@ -49,7 +49,7 @@ func TestDecodeRequest(t *testing.T) {
 		`{"batch_input":[{},{},{},{}]}`:        "at most 3 items",
 		`{"plaintext":"","context":"YQ="}`:     "context",
 		`{"plaintext":"","nonce":"YQ=="}`:      "nonce",
-		`{"plaintext":"","derived":"true"}`:    "not offered",
+		`{"plaintext":"","derived":"true"}`:    "not supported",
 		`{"plaintext":"","associated_data":5}`: "associated_data",
 	} {
 		if _, err := decodeRequest(encrypting, []byte(body), 3); err == nil || !strings.Contains(err.Error(), text) {

@@ -190,7 +190,7 @@ func TestCompare(t *testing.T) {
 	if err != nil || len(r.Records) != 2 {
 		t.Fatal(r, err)
 	}
-	if len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "is not in the record of n2") {
+	if len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "is missing from the log of n2") {
 		t.Errorf("notes: %q", r.Notes) // the last request is behind the end of n1's record
 	}
 }

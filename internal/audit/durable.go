@@ -12,7 +12,7 @@ import (
 // failure.
 const mendEvery = time.Second
 
-var errSuspect = errors.New("audit: the disk has failed to keep the record; it is tried again")
+var errSuspect = errors.New("audit: cannot sync the log to disk; retrying")
 
 // durable waits until the record is durable up to line seq. While one caller waits for
 // the disk, others can append lines; those that wait for durable meanwhile share the next
@@ -70,7 +70,7 @@ func (l *Log) mend() error {
 	}
 	if l.size > 0 {
 		if p, err := readFile(name, nil); err != nil || p.head != l.prev {
-			l.broken = fmt.Errorf("audit: %s does not hold what was written to it: %w", name, errors.Join(err, errSuspect))
+			l.broken = fmt.Errorf("audit: %s does not contain what was written to it: %w", name, errors.Join(err, errSuspect))
 			return l.broken
 		}
 	}

@@ -71,7 +71,7 @@ var first = hex.EncodeToString(make([]byte, 32))
 func parse(b []byte) (*Line, error) {
 	l := new(Line)
 	if err := json.Unmarshal(b, l); err != nil {
-		return nil, fmt.Errorf("not a line of an audit file: %.200s", err.Error())
+		return nil, fmt.Errorf("malformed audit entry: %.200s", err.Error())
 	}
 	return l, nil
 }

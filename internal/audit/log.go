@@ -155,7 +155,7 @@ func (l *Log) begin(number int) error {
 func (l *Log) resume(files []string) (detail string, err error) {
 	name := files[len(files)-1]
 	if _, err := fmt.Sscanf(filepath.Base(name), prefix+"%d"+suffix, &l.number); err != nil {
-		return "", fmt.Errorf("%s: not a name of an audit file", name)
+		return "", fmt.Errorf("%s: invalid audit file name", name)
 	}
 	whole, lines, torn, err := tail(name)
 	if err != nil {
@@ -178,7 +178,7 @@ func (l *Log) resume(files []string) (detail string, err error) {
 			continue // `audit verify` finds it; the node can go on
 		}
 		if err != nil {
-			return "", fmt.Errorf("%s: last line: %w; move the audit files away to begin a new record", end, err)
+			return "", fmt.Errorf("%s: last line: %w; move the audit files away to start a new log", end, err)
 		}
 		l.seq, l.prev = line.Seq, b.hash
 		l.recent.add(line)
@@ -337,7 +337,7 @@ func (l *Log) write(line Line) error {
 		// follow it.
 		if n > 0 {
 			if cut := l.file.Truncate(l.size); cut != nil {
-				l.broken = fmt.Errorf("audit: a line was cut off and cannot be removed: %w", cut)
+				l.broken = fmt.Errorf("audit: cannot remove a partially written line: %w", cut)
 			}
 		}
 		return fmt.Errorf("audit: %w", err)

@@ -53,10 +53,10 @@ func (r *Report) CheckReceipts(receipts []Receipt) (n Receipts, err error) {
 
 func (r *Record) check(x *Receipt) error {
 	if x.Head > r.Last {
-		return fmt.Errorf("%s has signed that its record has %d lines, and it ends with line %d: its end was cut off, or this copy is older than the receipt", x.Node, x.Head, r.Last)
+		return fmt.Errorf("%s signed a receipt for %d lines, but its log ends at line %d: the log was truncated, or this copy is older than the receipt", x.Node, x.Head, r.Last)
 	}
 	if x.Head >= r.First && r.hashOf(x.Head) != x.Hash {
-		return fmt.Errorf("line %d of %s was another when the node signed the receipt: the record was rewritten", x.Head, x.Node)
+		return fmt.Errorf("line %d of %s has changed since the node signed the receipt: the log was rewritten", x.Head, x.Node)
 	}
 	seen := make(map[uint64]bool, len(x.Requests))
 	for _, q := range x.Requests {
@@ -66,7 +66,7 @@ func (r *Record) check(x *Receipt) error {
 		// Each request has a line of its own. A node that names one line for two requests
 		// has recorded at most one of them.
 		if seen[q.Number] {
-			return fmt.Errorf("%s has signed that line %d is about two requests", x.Node, q.Number)
+			return fmt.Errorf("%s signed a receipt that assigns line %d to two requests", x.Node, q.Number)
 		}
 		seen[q.Number] = true
 	}
@@ -76,16 +76,16 @@ func (r *Record) check(x *Receipt) error {
 func (r *Record) checkLine(x *Receipt, q ReceiptLine) error {
 	switch {
 	case q.Number > x.Head:
-		return fmt.Errorf("%s has signed that a request is in line %d of a record of %d", x.Node, q.Number, x.Head)
+		return fmt.Errorf("%s signed a receipt for line %d of a log with only %d lines", x.Node, q.Number, x.Head)
 	case q.Number < r.First:
 		return nil
 	}
 	l := r.lines[q.Number-r.First]
 	if l.Request != q.Request {
-		return fmt.Errorf("line %d of %s is not about the request that the node has signed to have recorded there", q.Number, x.Node)
+		return fmt.Errorf("line %d of %s does not record the request in the receipt", q.Number, x.Node)
 	}
 	if x.Client != "" && l.Client != x.Client {
-		return fmt.Errorf("line %d of %s says that %q made the request, and it was %q (or the cluster file has another name for its key since)", q.Number, x.Node, l.Client, x.Client)
+		return fmt.Errorf("line %d of %s attributes the request to %q, but it came from %q (unless the client has been renamed)", q.Number, x.Node, l.Client, x.Client)
 	}
 	return nil
 }

@@ -37,4 +37,4 @@ func scan(name string, visit func(number int, b []byte) error) error {
 	}
 }
 
-var errIncomplete = errors.New("is cut off or too long (the limit is 64 KiB)")
+var errIncomplete = errors.New("is truncated or too long (the limit is 64 KiB)")

@@ -133,7 +133,7 @@ func (p *parsed) add(b []byte) error {
 	case p.first == nil:
 		p.first = line
 	case line.Prev != p.head:
-		return errors.New("does not hold the hash of the line before it: a line here was altered, deleted or moved")
+		return errors.New("breaks the hash chain: a line was altered, deleted or moved")
 	case line.Seq != p.last.Seq+1 || line.Node != p.last.Node:
 		return fmt.Errorf("has number %d of node %.64s after number %d of node %.64s", line.Seq, line.Node, p.last.Seq, p.last.Node)
 	}
@@ -151,13 +151,13 @@ func chain(node string, list []*parsed) (*Record, error) {
 	list = slices.CompactFunc(slices.Clone(list), func(a, b *parsed) bool { return a.head == b.head && a.count == b.count }) // copies
 	r := &Record{Node: node, First: list[0].first.Seq, requests: map[string]bool{}, leftOut: map[string]int{}}
 	if r.First == 1 && list[0].first.Prev != first {
-		return nil, fmt.Errorf("%s: line 1: is the first of the record and names one before it", list[0].name)
+		return nil, fmt.Errorf("%s: line 1: starts the log but refers to a previous line", list[0].name)
 	}
 	for i, p := range list {
 		if i > 0 {
 			before := list[i-1]
 			if last := before.last; p.first.Seq != last.Seq+1 || p.first.Prev != before.head {
-				return nil, fmt.Errorf("%s: does not go on from %s: a file is missing between them, or the end of one was cut off", p.name, before.name)
+				return nil, fmt.Errorf("%s: does not continue %s: a file between them is missing, or one was truncated", p.name, before.name)
 			}
 		}
 		if p.first.Op == opDisplaced {
@@ -180,11 +180,11 @@ func chain(node string, list []*parsed) (*Record, error) {
 	}
 	var err error
 	if r.Begin, err = time.Parse(time.RFC3339Nano, list[0].first.Time); err != nil {
-		return nil, fmt.Errorf("%s: line 1: bad time", list[0].name)
+		return nil, fmt.Errorf("%s: line 1: invalid timestamp", list[0].name)
 	}
 	last := list[len(list)-1]
 	if r.End, err = time.Parse(time.RFC3339Nano, last.last.Time); err != nil {
-		return nil, fmt.Errorf("%s: last line: bad time", last.name)
+		return nil, fmt.Errorf("%s: last line: invalid timestamp", last.name)
 	}
 	return r, nil
 }
@@ -247,11 +247,11 @@ func (r *Report) compare(all []*parsed, names map[int]string) {
 	}
 	for of, lines := range absent {
 		if left := of.record.leftOut[of.client]; len(lines) <= left {
-			note("%d requests by %s, which others have, are not in the record of %s; it says that it refused %d that it left out", len(lines), of.client, of.record.Node, left)
+			note("%d requests by %s that other nodes logged are missing from the log of %s, which reports %d unlogged refusals", len(lines), of.client, of.record.Node, left)
 			continue
 		}
 		for _, l := range lines {
-			note("%s of %s by %s at %s, which %s has, is not in the record of %s", l.Op, l.Keyset, l.Client, l.Time, l.Node, of.record.Node)
+			note("%s of %s by %s at %s, logged by %s, is missing from the log of %s", l.Op, l.Keyset, l.Client, l.Time, l.Node, of.record.Node)
 		}
 	}
 	slices.Sort(r.Notes)

@@ -110,7 +110,7 @@ func awaitServing(ctx context.Context, dir, id string, attempt uint16) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s: the keyset was not made in %v", dir, startLimit)
+			return fmt.Errorf("%s: the keyset was not ready after %v", dir, startLimit)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -239,7 +239,7 @@ func (f *floor) decrypt(objects [][]byte) error {
 		f.reader.Messages(in[:n], out[:n])
 		for k := range n {
 			if out[k].Err != nil {
-				return errors.Join(errors.New("the floor's own object does not open"), out[k].Err)
+				return errors.Join(errors.New("the in-process baseline cannot decrypt its own object"), out[k].Err)
 			}
 		}
 	}

@@ -227,7 +227,7 @@ func (c *cluster) echoes() []*load {
 			answers, err := c.fanOut(ctx, req)
 			for _, a := range answers {
 				if err == nil && len(a) != echoSize {
-					err = errors.New("an echo of another length")
+					err = errors.New("the echo has the wrong length")
 				}
 			}
 			return err

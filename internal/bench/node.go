@@ -41,11 +41,11 @@ const (
 func RunNode(ctx context.Context, dir string, log *zap.Logger) error {
 	s, err := loadShared(filepath.Dir(dir))
 	if err != nil {
-		return fmt.Errorf("this is not a node of a benchmark: %w", err)
+		return fmt.Errorf("this is not a benchmark node: %w", err)
 	}
 	index, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(dir), "n"))
 	if err != nil || index < 1 || index > s.N {
-		return fmt.Errorf("%s is not a node of a benchmark", dir)
+		return fmt.Errorf("%s is not a benchmark node", dir)
 	}
 	reload := make(chan os.Signal, 1)
 	stop, err := serveBaselines(s, index, dir, reload)
@@ -158,7 +158,7 @@ func usageAnswer() []byte {
 
 func parseUsage(b []byte) (usage, error) {
 	if len(b) != 16 {
-		return usage{}, errors.New("malformed answer about usage")
+		return usage{}, errors.New("malformed resource usage response")
 	}
 	return usage{time.Duration(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}, nil
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrUsage marks options that cannot be measured.
-var ErrUsage = errors.New("bad benchmark options")
+var ErrUsage = errors.New("invalid benchmark options")
 
 // Options of a run. Every combination of the lists is measured.
 type Options struct {
@@ -79,7 +79,7 @@ func (o *Options) validate() error {
 	case o.NoAudit && o.Config != "":
 		return bad("--no-audit cannot change a running cluster; omit it or --config")
 	case o.NodeProcs < 0 || o.ClientProcs < 0:
-		return bad("a number of threads must not be negative")
+		return bad("the number of threads must not be negative")
 	}
 	return nil
 }

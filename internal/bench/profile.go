@@ -40,7 +40,7 @@ func (c *cluster) profile(ctx context.Context, dir string) (stop func() error, e
 		return func() error { return nil }, nil
 	}
 	if c.host == nil {
-		return nil, fmt.Errorf("%w: the nodes of a running cluster give no profiles", ErrUsage)
+		return nil, fmt.Errorf("%w: cannot profile the nodes of a running cluster", ErrUsage)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err

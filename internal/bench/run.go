@@ -130,7 +130,7 @@ func attach(ctx context.Context, o *Options) (*cluster, error) {
 		}
 	}
 	if err == nil && c.params.N == 0 {
-		err = fmt.Errorf("%w: no node serves a keyset %s; --keyset names another", client.ErrUnknownKeyset, o.Keyset)
+		err = fmt.Errorf("%w: no node serves keyset %s; choose another with --keyset", client.ErrUnknownKeyset, o.Keyset)
 	}
 	if err != nil {
 		c.close()
@@ -197,7 +197,7 @@ func (c *cluster) ready(ctx context.Context, o *Options, list *[]*load) error {
 	}
 	*list = all
 	if len(all) == 0 {
-		return fmt.Errorf("%w: nothing to measure matches", ErrUsage)
+		return fmt.Errorf("%w: no benchmark matches", ErrUsage)
 	}
 	for _, l := range all {
 		if l.supply != nil { // the first measurement says how much the next one needs

@@ -78,7 +78,7 @@ func (c *cluster) streams(ctx context.Context, size int) ([]*load, error) {
 			}
 			n, err := io.Copy(io.Discard, r)
 			if err == nil && n != int64(size)*mib {
-				err = fmt.Errorf("%d bytes came back", n)
+				err = fmt.Errorf("unexpected output length %d", n)
 			}
 			return err
 		}},
@@ -114,7 +114,7 @@ func (c *cluster) long(ctx context.Context, inFlight, size int) ([]*load, error)
 			}
 			n, err := io.Copy(io.Discard, r)
 			if err == nil && n != int64(size) {
-				err = fmt.Errorf("%d bytes came back", n)
+				err = fmt.Errorf("unexpected output length %d", n)
 			}
 			return err
 		}),

@@ -49,10 +49,10 @@ var thresholds = []struct {
 // batch at the smallest n with t = 2.
 func RunSweep(ctx context.Context, o Options, nodes []int) (*Sweep, error) {
 	if len(nodes) == 0 || slices.Min(nodes) < 3 || slices.Max(nodes) > dprf.MaxNodes {
-		return nil, fmt.Errorf("%w: a sweep needs numbers of nodes from 3 to %d", ErrUsage, dprf.MaxNodes)
+		return nil, fmt.Errorf("%w: a sweep needs cluster sizes from 3 to %d", ErrUsage, dprf.MaxNodes)
 	}
 	if len(o.Batches) == 0 || len(o.InFlight) == 0 || len(o.Sizes) == 0 {
-		return nil, fmt.Errorf("%w: a sweep needs a batch, a number in flight and a size", ErrUsage)
+		return nil, fmt.Errorf("%w: a sweep needs a batch size, a concurrency and a message size", ErrUsage)
 	}
 	curve := map[dprf.Params][]string{}
 	o.Params = nil

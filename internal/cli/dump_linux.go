@@ -12,7 +12,7 @@ import (
 // the kernel passes dumps to a program in core_pattern whatever it is.
 func noDumps() error {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
-		return fmt.Errorf("the system does not let this process forbid core dumps (%w); its keys may end up in one", err)
+		return fmt.Errorf("cannot disable core dumps (%w); a dump could contain keys", err)
 	}
 	// It may be refused where a service manager has set it and filters system calls.
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{})

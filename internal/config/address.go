@@ -48,7 +48,7 @@ func (c *Cluster) Warnings() (list []string) {
 			case strings.HasPrefix(addr, "/ip4/0.0.0.0/"), strings.HasPrefix(addr, "/ip6/::/"):
 				warning = fmt.Sprintf("member %s: other hosts cannot connect to %s; list the node's own address, and put the wildcard under listen in node.yaml", m.Name, shorten(addr))
 			case strings.HasSuffix(addr, "/tcp/0"):
-				warning = fmt.Sprintf("member %s: nobody can connect to port 0 in %s", m.Name, shorten(addr))
+				warning = fmt.Sprintf("member %s: port 0 in %s cannot be dialed", m.Name, shorten(addr))
 			case owners[addr] != m.Name:
 				warning = fmt.Sprintf("members %s and %s have the same address %s; only one can listen there", owners[addr], m.Name, shorten(addr))
 			}

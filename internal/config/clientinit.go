@@ -37,7 +37,7 @@ type newFile struct {
 func createAll(dir string, files []newFile) error {
 	for _, f := range files {
 		if _, err := os.Lstat(filepath.Join(dir, f.name)); err == nil {
-			return fail(filepath.Join(dir, f.name), "exists and is not replaced; choose another directory")
+			return fail(filepath.Join(dir, f.name), "already exists; choose another directory")
 		}
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -103,7 +103,7 @@ func TestParseErrors(t *testing.T) {
 		}
 	}
 	file := write(t, "version: 1\nclients:\n  app: ed25519:12")
-	if _, err := LoadCluster(file); err == nil || !strings.Contains(err.Error(), "line 3: clients.app: a public key is written") {
+	if _, err := LoadCluster(file); err == nil || !strings.Contains(err.Error(), "line 3: clients.app: a public key must be") {
 		t.Error(err)
 	}
 }

@@ -54,7 +54,7 @@ func overrides(environ []string, prefix string, v any, from origins) error {
 			continue
 		}
 		if text == "" {
-			return failVariable(name, "is set and empty; unset it to use the file's %s", l.name)
+			return failVariable(name, "is set but empty; unset it to use the file's %s", l.name)
 		}
 		if len(text) > maxValue {
 			return failVariable(name, "is longer than %d bytes", maxValue)
@@ -124,11 +124,11 @@ func refuseUnknown(given map[string]string, list []leaf) error {
 	name := unknown[0]
 	for _, secret := range []string{"PASSPHRASE", "PASSWORD", "KEY", "SECRET", "TOKEN"} {
 		if strings.HasSuffix(name, secret) {
-			return failVariable(name, "no secret is taken from the environment, which others can read; put it into a file, and its path into %s or %s",
+			return failVariable(name, "secrets are not read from the environment; store the secret in a file and set %s or %s to its path",
 				variable(NodeVariables, "passphrase.file"), variable(clientVariables, "key_file"))
 		}
 	}
-	return failVariable(name, "no setting has this name; `tae-node config show --effective` and `tae-client config show --effective` list those that have one, unset it if it is another program's")
+	return failVariable(name, "unknown setting; `tae-node config show --effective` and `tae-client config show --effective` list the valid names; unset it if it belongs to another program")
 }
 
 // blame adds to an error about a configuration the names of the variables that are part
@@ -144,7 +144,7 @@ func (from origins) blame(err error) error {
 		return err
 	}
 	slices.Sort(names)
-	return fmt.Errorf("%w (with %s of the environment)", err, strings.Join(names, ", "))
+	return fmt.Errorf("%w (with %s from the environment)", err, strings.Join(names, ", "))
 }
 
 // failVariable returns an error about a variable. It never contains the variable's value.

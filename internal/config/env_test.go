@@ -79,17 +79,17 @@ func TestEnvironmentComesFirst(t *testing.T) {
 // is refused. No error shows a value: it may be a secret in the wrong place.
 func TestEnvironmentErrors(t *testing.T) {
 	for _, c := range []struct{ entry, want string }{
-		{"TAE_NODE_WORKERS=hunter2", "no setting has this name"},
+		{"TAE_NODE_WORKERS=hunter2", "unknown setting"},
 		{"TAE_NODE_LIMITS_WORKERS=hunter2", "whole number"},
 		{"TAE_NODE_LIMITS_WORKERS=-1", "must not be negative"},
-		{"TAE_NODE_LIMITS_WORKERS=", "set and empty"},
+		{"TAE_NODE_LIMITS_WORKERS=", "set but empty"},
 		{"TAE_NODE_QUIC=hunter2", "neither true nor false"},
 		{"TAE_NODE_MIN_EPOCH_AGE=hunter2", "duration"},
-		{"TAE_NODE_VERSION=1", "no setting has this name"},
-		{"TAE_NODE_PASSPHRASE=hunter2", "no secret is taken from the environment"},
+		{"TAE_NODE_VERSION=1", "unknown setting"},
+		{"TAE_NODE_PASSPHRASE=hunter2", "secrets are not read from the environment"},
 		{"TAE_PASSPHRASE=hunter2", "TAE_NODE_PASSPHRASE_FILE"},
 		{"TAE_CLIENT_KEY=hunter2", "TAE_CLIENT_KEY_FILE"},
-		{"TAE_NODE_PORT=hunter2", "no setting has this name"},
+		{"TAE_NODE_PORT=hunter2", "unknown setting"},
 	} {
 		_, err := LoadNode(write(t, nodeFile), []string{c.entry})
 		name, _, _ := strings.Cut(c.entry, "=")

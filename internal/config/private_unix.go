@@ -20,7 +20,7 @@ func checkMode(file string, info os.FileInfo) error {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && readOnlyForGroup(perm, st, os.Geteuid(), append(groups, os.Getegid())) {
 		return nil
 	}
-	return fmt.Errorf("%s: others may access it (mode %04o); run chmod 600 on it, or mount it with mode 0440 for a group of this process", file, perm)
+	return fmt.Errorf("%s: accessible by other users (mode %04o); run chmod 600 on it, or mount it with mode 0440 for a group of this process", file, perm)
 }
 
 // readOnlyForGroup recognizes a secret that is provided through a group, as with fsGroup in

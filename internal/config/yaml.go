@@ -89,7 +89,7 @@ func (d *decoder) parse(text []byte, v any) error {
 		return errors.New(syntaxProblem(err))
 	}
 	if err := parser.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return errors.New("holds more than one document")
+		return errors.New("contains more than one document")
 	}
 	d.value(document.Content[0], "", reflect.ValueOf(v).Elem())
 	return d.err()
@@ -155,7 +155,7 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	digits, ok := strings.CutPrefix(string(text), keyPrefix)
 	b, err := hex.DecodeString(digits)
 	if !ok || err != nil || len(b) != 32 {
-		return fmt.Errorf("a public key is written %s and 64 hexadecimal digits", keyPrefix) // without the text, which may be a private one
+		return fmt.Errorf("a public key must be %s followed by 64 hexadecimal digits", keyPrefix) // without the text, which may be a private one
 	}
 	if err := sig.CheckPublicKey(b); err != nil {
 		return err

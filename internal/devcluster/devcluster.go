@@ -28,7 +28,7 @@ import (
 )
 
 // ErrUsage marks options that make no cluster.
-var ErrUsage = errors.New("bad cluster options")
+var ErrUsage = errors.New("invalid cluster options")
 
 // Options of a cluster.
 type Options struct {
@@ -136,7 +136,7 @@ func (c *Cluster) lock() error {
 	release, err := root.Lock(lockFile)
 	if err != nil {
 		root.Close()
-		return fmt.Errorf("%w: %s: %w; does dev run there already?", ErrUsage, c.o.Dir, err)
+		return fmt.Errorf("%w: %s: %w; is `tae-node dev` already running there?", ErrUsage, c.o.Dir, err)
 	}
 	c.unlock = func() {
 		_ = release()
@@ -224,7 +224,7 @@ func (c *Cluster) reap(n *child, cmd *exec.Cmd, done chan struct{}) {
 		if err == nil {
 			err = errors.New("stopped")
 		}
-		fmt.Fprintf(c.o.Log, "node %s ended: %v; see %s, start it again with `tae-node run --dir %s`\n",
+		fmt.Fprintf(c.o.Log, "node %s exited: %v; see %s, restart it with `tae-node run --dir %s`\n",
 			filepath.Base(n.dir), err, filepath.Join(n.dir, "log"), n.dir)
 	}
 	close(done)
@@ -244,9 +244,9 @@ func (c *Cluster) await(ctx context.Context, i int) error {
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return ctx.Err()
 			}
-			return fmt.Errorf("node %s does not start; see %s", filepath.Base(n.dir), filepath.Join(n.dir, "log"))
+			return fmt.Errorf("node %s failed to start; see %s", filepath.Base(n.dir), filepath.Join(n.dir, "log"))
 		case <-n.done:
-			return fmt.Errorf("node %s ended at its start: %s", filepath.Base(n.dir), lastLine(filepath.Join(n.dir, "log")))
+			return fmt.Errorf("node %s exited during startup: %s", filepath.Base(n.dir), lastLine(filepath.Join(n.dir, "log")))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -321,7 +321,7 @@ func (c *Cluster) EnsureKeyset(ctx context.Context, name string) (*node.KeysetIn
 	for _, k := range s.Keysets {
 		if k.Name == name {
 			if k.Suite != c.o.Suite.String() {
-				return nil, fmt.Errorf("%w: keyset %s in %s is of suite %s, not %v", ErrUsage, name, c.o.Dir, k.Suite, c.o.Suite)
+				return nil, fmt.Errorf("%w: keyset %s in %s uses suite %s, not %v", ErrUsage, name, c.o.Dir, k.Suite, c.o.Suite)
 			}
 			if k.T != c.o.Threshold {
 				return nil, fmt.Errorf("%w: keyset %s in %s has threshold %d, not %d", ErrUsage, name, c.o.Dir, k.T, c.o.Threshold)

@@ -76,7 +76,7 @@ func (c *Cluster) checkUnfinished() error {
 	}
 	for i := 1; i <= c.o.Nodes; i++ {
 		if _, err := os.Lstat(c.dir(i)); err == nil {
-			return fmt.Errorf("%w: %s exists, but %s has no %s: this is not a cluster that dev made, or its cluster file was lost; "+
+			return fmt.Errorf("%w: %s exists, but %s has no %s: it was not created by `tae-node dev`, or its cluster file was lost; "+
 				"nothing was changed; use another directory or restore the file", ErrUsage, c.dir(i), c.o.Dir, clusterFile)
 		}
 	}

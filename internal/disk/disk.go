@@ -23,7 +23,7 @@ var (
 	// ErrIdentity says that this system does not tell a file from its copy.
 	ErrIdentity = errors.New("disk: files have no identity on this system")
 	// ErrName says that a name is not a plain relative path below the root.
-	ErrName = errors.New("disk: bad file name")
+	ErrName = errors.New("disk: invalid file name")
 )
 
 // An FS is a directory tree with durable writes. Names are slash-separated and

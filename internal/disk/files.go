@@ -134,7 +134,7 @@ func finish(h handle, data []byte) error {
 // discard removes a temporary file after a failed write.
 func (f *files) discard(temp string) error {
 	if err := f.p.unlink(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("and its temporary file stays: %w", err)
+		return fmt.Errorf("cannot remove its temporary file: %w", err)
 	}
 	return nil
 }

@@ -195,7 +195,7 @@ func testTransit(t *testing.T, c *taetest.Cluster, s served, suite string) {
 		t.Errorf("%v %v", sealed, err)
 	}
 	_, err = s.write("transit/encrypt/default", map[string]any{"plaintext": b64("x"), "key_version": 1})
-	wantStatus(t, "an old version", err, 400, "only the active version 2 encrypts")
+	wantStatus(t, "an old version", err, 400, "only the active version 2 can encrypt")
 
 	if health, err := s.bao.Sys().Health(); err != nil || health.Sealed || !health.Initialized {
 		t.Errorf("%+v %v", health, err)
@@ -294,11 +294,11 @@ func TestTransitErrors(t *testing.T) {
 		"not base64":             {s, "transit/encrypt/default", map[string]any{"plaintext": "m"}, 400, "plaintext: not base64"},
 		"no ciphertext":          {s, "transit/decrypt/default", nil, 400, "missing ciphertext"},
 		"no prefix":              {s, "transit/decrypt/default", map[string]any{"ciphertext": ct[len("vault:v1:"):]}, 400, "invalid ciphertext"},
-		"another version":        {s, "transit/decrypt/default", map[string]any{"ciphertext": "vault:v2:" + ct[len("vault:v1:"):]}, 400, "it says version 2"},
+		"another version":        {s, "transit/decrypt/default", map[string]any{"ciphertext": "vault:v2:" + ct[len("vault:v1:"):]}, 400, "prefix has version 2"},
 		"altered":                {s, "transit/decrypt/default", map[string]any{"ciphertext": ct[:len(ct)-4] + "AAAA"}, 400, "authentication failed"},
 		"context":                {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "context": "c"}, 400, "context: not base64"},
 		"nonce":                  {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "nonce": b64("n")}, 400, "nonce"},
-		"convergent":             {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "convergent_encryption": true}, 400, "not offered"},
+		"convergent":             {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "convergent_encryption": true}, 400, "not supported"},
 		"a body too long":        {s, "transit/encrypt/default", map[string]any{"plaintext": strings.Repeat("A", 9<<20)}, 413, "at most 8388608 bytes"},
 		"odd bits":               {s, "transit/datakey/plaintext/default", map[string]any{"bits": 192}, 400, "bits must be"},
 		"odd data key":           {s, "transit/datakey/both/default", nil, 400, "must be 'plaintext' or 'wrapped'"},

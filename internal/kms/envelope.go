@@ -58,7 +58,7 @@ func unpack(r *kmsapi.DecryptRequest) ([]byte, error) {
 	}
 	// The API server decides by the key ID whether a resource must be rewritten.
 	if id != r.KeyId {
-		return nil, errors.New("the stored key ID does not match the ciphertext, which is of " + id)
+		return nil, errors.New("the stored key ID does not match the ciphertext, which belongs to " + id)
 	}
 	return object, nil
 }

@@ -96,19 +96,19 @@ type Metrics struct {
 func NewMetrics(software string) *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_requests_total",
-			Help: "Requests of clients that this node answered, by keyset, operation and result."}, []string{"keyset", "op", "result"}),
+			Help: "Client requests handled, by keyset, operation and result."}, []string{"keyset", "op", "result"}),
 		items: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_items_total",
-			Help: "Items of requests that were answered ok."}, []string{"keyset", "op"}),
+			Help: "Items in successful requests."}, []string{"keyset", "op"}),
 		auditFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "tae_audit_failures_total",
-			Help: "Lines that could not be written to the audit record."}),
+			Help: "Lines that could not be written to the audit log."}),
 	}
 	seconds := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "tae_request_seconds",
-		Help:    "Time this node took for a request, its audit record included and the network not.",
+		Help:    "Request processing time, including audit logging and excluding the network.",
 		Buckets: prometheus.ExponentialBuckets(0.00005, 4, 9)}, []string{"op"}) // 50 us to 3.3 s
 	throttled := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_throttled_total",
-		Help: "Requests that a client's rate or daily budget refused."}, []string{"op"})
+		Help: "Requests rejected by a client's rate limit or daily quota."}, []string{"op"})
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tae_build_info",
-		Help: "1; the labels say which program runs."}, []string{"version", "go"})
+		Help: "Always 1; the labels identify the build."}, []string{"version", "go"})
 	build.WithLabelValues(software, runtime.Version()).Set(1)
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		m.requests, m.items, seconds, throttled, m.auditFailures, build)

@@ -21,7 +21,7 @@ func (n *Node) Problems() []admin.Problem {
 		case k.Kind == admin.StateDamaged:
 			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: true})
 		case k.Newest && !k.Loaded:
-			problems = append(problems, admin.Problem{About: about, Reason: fmt.Sprintf("epoch %d, the newest here, is not served (%s); `tae-node keyset repair %s` gets later ones, and the node's log says more", k.Epoch, k.State, k.Name), Local: true})
+			problems = append(problems, admin.Problem{About: about, Reason: fmt.Sprintf("the latest epoch on this node, %d, is not served (%s); run `tae-node keyset repair %s` to fetch later ones, and see the node's log", k.Epoch, k.State, k.Name), Local: true})
 		case k.Newest && !k.Serving:
 			// Not local: the other members end the wait, and a restart does not.
 			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: false})
@@ -34,7 +34,7 @@ func (n *Node) Problems() []admin.Problem {
 	}
 	if n.cfg.Audit != nil {
 		if err := n.cfg.Audit.Writable(); err != nil {
-			problems = append(problems, admin.Problem{About: "audit record", Reason: err.Error() + "; nothing is decrypted or rotated until there is room and permission to write", Local: true})
+			problems = append(problems, admin.Problem{About: "audit record", Reason: err.Error() + "; decryption and rotation are disabled until it is writable; check disk space and permissions", Local: true})
 		}
 	}
 	return problems
@@ -52,7 +52,7 @@ func (n *Node) tooFew(k keysets.Status) string {
 		case s.Status == nil:
 			missing = append(missing, s.Name+" ("+s.Err.Error()+")")
 		default:
-			missing = append(missing, s.Name+" (answers, but does not serve this epoch)")
+			missing = append(missing, s.Name+" (reachable, but does not serve this epoch)")
 		}
 	}
 	return fmt.Sprintf("no quorum: %d of its members serve epoch %d, %d are needed; missing: %s", n.reachable(k), k.Epoch, k.T, strings.Join(missing, ", "))

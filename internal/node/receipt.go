@@ -18,7 +18,7 @@ func (a *auditor) handleReceipt(from protocol.Caller, body []byte) []byte {
 		return peer.Refusal(protocol.CodeMalformed, "%v", err)
 	}
 	if a.file == nil {
-		return peer.Refusal(protocol.CodeNotServing, "this node keeps no audit record")
+		return peer.Refusal(protocol.CodeNotServing, "this node keeps no audit log")
 	}
 	names := make([]string, len(requests))
 	for i, q := range requests {
@@ -28,7 +28,7 @@ func (a *auditor) handleReceipt(from protocol.Caller, body []byte) []byte {
 	if err != nil {
 		a.metrics.AuditFailed()
 		a.log.Error("audit record", zap.Error(err))
-		return peer.Refusal(protocol.CodeNotServing, "this node cannot write its audit record")
+		return peer.Refusal(protocol.CodeNotServing, "this node cannot write its audit log")
 	}
 	r := &protocol.Receipt{Client: from.Key, Head: head}
 	if _, err := hex.Decode(r.HeadHash[:], []byte(hash)); err != nil {

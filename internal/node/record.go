@@ -92,7 +92,7 @@ func (a *auditor) record(r *Request, answer []byte) []byte {
 	if r.op.Code == protocol.OpEncrypt && a.encryptWithout {
 		return answer
 	}
-	return withhold(answer, protocol.CodeNotServing, "this node cannot write its audit record")
+	return withhold(answer, protocol.CodeNotServing, "this node cannot write its audit log")
 }
 
 // appendRequest writes the line of a request. A caller's refusals get a limited number of

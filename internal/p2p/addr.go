@@ -33,7 +33,7 @@ func parseAddrs(addrs []string, useQUIC bool) (list []ma.Multiaddr, err error) {
 		list = append(list, m)
 	}
 	if !usable {
-		return nil, errors.New("no address of a transport in use: /tcp/PORT, or /udp/PORT/quic-v1 with quic: true")
+		return nil, errors.New("no address for an enabled transport: /tcp/PORT, or /udp/PORT/quic-v1 with quic: true")
 	}
 	return list, nil
 }

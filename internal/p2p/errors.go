@@ -14,11 +14,11 @@ var (
 	ErrIdentity    = errors.New("wrong identity")              // the address belongs to another key
 	ErrRefused     = errors.New("refused the connection")      // the node may not list our key; also ErrUnreachable
 	ErrBusy        = errors.New("busy")                        // over the node's bounds; may be retried
-	ErrFailed      = errors.New("node could not answer")       // the node's handler failed
+	ErrFailed      = errors.New("node failed to handle the request")       // the node's handler failed
 	ErrFrame       = errors.New("malformed or oversize frame") // a message outside the framing's limits
 	ErrClosed      = errors.New("transport closed")            // this host was closed
 	ErrUnknownNode = errors.New("not a node of this cluster")  // no such index in the configuration
-	ErrConfig      = errors.New("bad transport configuration")
+	ErrConfig      = errors.New("invalid transport configuration")
 )
 
 // An Error is the failure of one call or connection.

@@ -143,7 +143,7 @@ func (c *session) deliver(f *frame) error {
 	defer c.mu.Unlock()
 	p, ok := c.calls[f.id]
 	if !ok {
-		return fmt.Errorf("%w: answer to no request", ErrFrame)
+		return fmt.Errorf("%w: unsolicited response", ErrFrame)
 	}
 	delete(c.calls, f.id)
 	c.unacked -= p.size

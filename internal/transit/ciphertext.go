@@ -73,7 +73,7 @@ func checkObject(object []byte, version int) error {
 	case h.Kind != protocol.KindMessage && (h.Kind != protocol.KindFile || h.Mode != protocol.ModeSealed):
 		return fmt.Errorf("invalid ciphertext: the object is a %v in mode %v; use tae-client or package client for it", h.Kind, h.Mode)
 	case int(h.Epoch) != version:
-		return fmt.Errorf("invalid ciphertext: it says version %d and holds an object of epoch %d", version, h.Epoch)
+		return fmt.Errorf("invalid ciphertext: its prefix has version %d, but the object is from epoch %d", version, h.Epoch)
 	}
 	return nil
 }

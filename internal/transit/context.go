@@ -17,7 +17,7 @@ var contextMarker = labelhash.New("tae/v1/transit-context").Sum()
 func BindContext(context, aad []byte) ([]byte, error) {
 	switch {
 	case uint64(len(context)) > math.MaxUint32:
-		return nil, errors.New("context: it must be shorter than 4 GiB")
+		return nil, errors.New("context: must be shorter than 4 GiB")
 	case len(context) > 0:
 		return slices.Concat(contextMarker[:], binary.BigEndian.AppendUint32(nil, uint32(len(context))), context, aad), nil
 	case bytes.HasPrefix(aad, contextMarker[:]):

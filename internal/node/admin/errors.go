@@ -12,8 +12,8 @@ import (
 // Errors of administration.
 var (
 	ErrUnknownKeyset = errors.New("no such keyset")
-	ErrNameTaken     = errors.New("a keyset of this name exists")
-	ErrUsage         = errors.New("bad parameters of a keyset")
+	ErrNameTaken     = errors.New("a keyset with this name already exists")
+	ErrUsage         = errors.New("invalid keyset parameters")
 )
 
 // ErrNotRunning: no node is running in the directory.

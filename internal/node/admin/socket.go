@@ -81,7 +81,7 @@ func call(ctx context.Context, dir, method, path string, in, out any) error {
 	if resp.StatusCode != http.StatusOK {
 		var e adminError
 		if d.Decode(&e) != nil || e.Text == "" {
-			return fmt.Errorf("node: administration socket answered %s", resp.Status)
+			return fmt.Errorf("node: administration socket returned %s", resp.Status)
 		}
 		return &Error{e.Text, adminKinds[e.Kind]}
 	}

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrBackup reports a share backup that is damaged, or not one.
-var ErrBackup = errors.New("not a whole share backup")
+var ErrBackup = errors.New("invalid share backup")
 
 // A Backup has a node's keys of its keysets and, if wanted, its identity (docs/spec.md
 // section 11.8). It is secret.
@@ -122,11 +122,11 @@ func readBackup(content secret.Bytes) (*Backup, error) {
 	var count uint16
 	if !s.ReadUint8LengthPrefixed(&cluster) || !s.ReadUint8LengthPrefixed(&node) || !s.CopyBytes(b.Key[:]) || !s.ReadUint64(&made) ||
 		!s.ReadUint8LengthPrefixed(&seed) || len(seed) != 0 && len(seed) != ed25519.SeedSize || made > 1<<40 || !s.ReadUint16(&count) {
-		return nil, fmt.Errorf("%w: its content is cut off", ErrBackup)
+		return nil, fmt.Errorf("%w: its content is truncated", ErrBackup)
 	}
 	b.Cluster, b.Node, b.Made, b.seed = string(cluster), string(node), time.Unix(int64(made), 0).UTC(), secret.Copy(seed)
 	if len(seed) > 0 && b.Key != [32]byte(ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)) {
-		return nil, fmt.Errorf("%w: the identity in it is another node's", ErrBackup)
+		return nil, fmt.Errorf("%w: its identity key belongs to another node", ErrBackup)
 	}
 	for i := range count {
 		e, err := readBackupEntry(&s, b.Key)
@@ -139,7 +139,7 @@ func readBackup(content secret.Bytes) (*Backup, error) {
 		b.entries = append(b.entries, *e)
 	}
 	if !s.Empty() {
-		return nil, fmt.Errorf("%w: something follows its end", ErrBackup)
+		return nil, fmt.Errorf("%w: trailing data", ErrBackup)
 	}
 	return b, nil
 }
@@ -150,7 +150,7 @@ func readBackupEntry(s *cryptobyte.String, own [32]byte) (*backupEntry, error) {
 	var size uint32
 	var state []byte
 	if !s.ReadUint8(&flags) || flags > 1 || !s.ReadUint64(&since) || since > 1<<40 || !s.ReadUint32(&size) || uint64(size) > uint64(len(*s)) || !s.ReadBytes(&state, int(size)) {
-		return nil, errors.New("cut off")
+		return nil, errors.New("truncated")
 	}
 	a, err := keygen.ReadBackup(secret.New(state), own)
 	if err != nil {
@@ -209,17 +209,17 @@ func backupKey(passphrase secret.Bytes, salt []byte, cost store.SealCost) secret
 func Open(file []byte, passphrase secret.Bytes) (*Backup, error) {
 	n := len(file) - sha256.Size
 	if n < backupHead || string(file[:4]) != backupMagic {
-		return nil, fmt.Errorf("%w: it does not begin as one", ErrBackup)
+		return nil, fmt.Errorf("%w: missing magic bytes", ErrBackup)
 	}
 	if file[4] != backupVersion {
 		return nil, fmt.Errorf("%w: version %d, this program reads %d", ErrBackup, file[4], backupVersion)
 	}
 	if sha256.Sum256(file[:n]) != [32]byte(file[n:]) {
-		return nil, fmt.Errorf("%w: its checksum does not fit: it is damaged or cut off", ErrBackup)
+		return nil, fmt.Errorf("%w: checksum mismatch: it is damaged or truncated", ErrBackup)
 	}
 	cost := store.SealCost{Time: binary.BigEndian.Uint32(file[5:]), MemoryKiB: binary.BigEndian.Uint32(file[9:]), Threads: file[13]}
 	if !cost.Reasonable() {
-		return nil, fmt.Errorf("%w: unreasonable cost", ErrBackup)
+		return nil, fmt.Errorf("%w: key derivation cost is out of range", ErrBackup)
 	}
 	key := backupKey(passphrase, file[14:30], cost)
 	defer key.Wipe()
@@ -229,7 +229,7 @@ func Open(file []byte, passphrase secret.Bytes) (*Backup, error) {
 	}
 	content, err := aead.Open(nil, file[30:backupHead], file[backupHead:n], file[:backupHead])
 	if err != nil {
-		return nil, fmt.Errorf("%w: it does not open; the backup has a passphrase of its own", store.ErrPassphrase)
+		return nil, fmt.Errorf("%w: cannot decrypt the backup; use the backup's passphrase, not the node's", store.ErrPassphrase)
 	}
 	plain := secret.New(content)
 	defer plain.Wipe()

@@ -75,7 +75,7 @@ func Collect(s *store.Sealer, key ed25519.PrivateKey, cluster, node string, iden
 }
 
 // ErrIncomplete: the backup was made, but files of this directory are missing or damaged.
-var ErrIncomplete = errors.New("the backup lacks keys that this node should have; do not let it replace one that has them")
+var ErrIncomplete = errors.New("the backup is missing keys that this node should hold; keep earlier backups that contain them")
 
 // notForBackup returns why a stored file cannot be part of a backup, or "".
 func notForBackup(f store.KeysetFile) string {
@@ -85,7 +85,7 @@ func notForBackup(f store.KeysetFile) string {
 	case f.Attempt.Phase() == keygen.Complete:
 		return ""
 	case f.Attempt.Phase() == keygen.Destroyed || f.Attempt.Phase() == keygen.Left:
-		return "this node holds no keys of it: " + f.Attempt.Phase().String()
+		return "this node holds none of its keys: " + f.Attempt.Phase().String()
 	}
 	return "it is not complete: " + f.Attempt.Phase().String()
 }

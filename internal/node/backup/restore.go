@@ -19,8 +19,8 @@ import (
 
 // Errors of a restore that was refused as a whole. Nothing was written then.
 var (
-	ErrOtherNode = errors.New("the backup is another node's")
-	ErrNotNeeded = errors.New("nothing in the backup is to be restored here")
+	ErrOtherNode = errors.New("the backup belongs to another node")
+	ErrNotNeeded = errors.New("the backup contains nothing that can be restored to this node")
 )
 
 // A RestoredEpoch is the result for one epoch of a backup.
@@ -107,14 +107,14 @@ func RestoreInto(ctx context.Context, s *store.Sealer, b *Backup, cluster *confi
 func (r *restore) check() error {
 	me := r.cluster.Members[r.self-1]
 	if r.b.Cluster != r.cluster.Name {
-		return fmt.Errorf("%w: it is of cluster %q, this directory is of %s", ErrOtherNode, r.b.Cluster, r.cluster.Name)
+		return fmt.Errorf("%w: it is from cluster %q, but this directory belongs to %s", ErrOtherNode, r.b.Cluster, r.cluster.Name)
 	}
 	if r.b.Key != [32]byte(me.Key) {
-		return fmt.Errorf("%w: it is of %q, whose key is %v; this directory is of %s, whose key in the cluster file is %v", ErrOtherNode, r.b.Node, config.PublicKey(r.b.Key), me.Name, me.Key)
+		return fmt.Errorf("%w: it is from %q with key %v, but this directory belongs to %s with key %v", ErrOtherNode, r.b.Node, config.PublicKey(r.b.Key), me.Name, me.Key)
 	}
 	for _, e := range r.b.entries {
 		if _, err := e.attempt.Certificate().VerifyAmong(r.cluster.MemberKeys()); err != nil {
-			return fmt.Errorf("%w: keyset %s: its members are not those of the cluster file here; if one was removed since, restore with the cluster file from before: %w", ErrOtherNode, e.attempt.Terms().Name, err)
+			return fmt.Errorf("%w: keyset %s: its members do not match the cluster file; if one has been removed, restore with the earlier cluster file: %w", ErrOtherNode, e.attempt.Terms().Name, err)
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func (r *restore) check() error {
 func (r *restore) identity() (err error) {
 	if _, err := r.sealer.FS().ReadFile(store.KeyFile); errors.Is(err, fs.ErrNotExist) {
 		if !r.b.HasIdentity() {
-			return fmt.Errorf("%s is not here, and the backup was made without the identity: restore one that has it, or %s from a copy of the directory", store.KeyFile, store.KeyFile)
+			return fmt.Errorf("%s is missing and the backup was made without the identity key; use a backup that includes it, or restore %s from a copy of the directory", store.KeyFile, store.KeyFile)
 		}
 		r.newKey, r.key = true, ed25519.NewKeyFromSeed(r.b.seed.Expose())
 		return nil
@@ -134,7 +134,7 @@ func (r *restore) identity() (err error) {
 		return err
 	}
 	if [32]byte(r.key.Public().(ed25519.PublicKey)) != r.b.Key {
-		return fmt.Errorf("%w: the identity here is %v, that of the backup %v", ErrOtherNode, config.PublicKey(r.key.Public().(ed25519.PublicKey)), config.PublicKey(r.b.Key))
+		return fmt.Errorf("%w: this node's identity is %v, but the backup's is %v", ErrOtherNode, config.PublicKey(r.key.Public().(ed25519.PublicKey)), config.PublicKey(r.b.Key))
 	}
 	return nil
 }
@@ -158,13 +158,13 @@ func (r *restore) admit(e backupEntry) (present bool, err error) {
 	if s, ok := r.there[id]; ok {
 		switch {
 		case s.Attempt == nil:
-			return false, fmt.Errorf("%s is there and cannot be used; move it away first, nothing is overwritten (%w)", store.FileOf(id), s.Err)
+			return false, fmt.Errorf("%s exists but is unusable; move it away first, since files are never overwritten (%w)", store.FileOf(id), s.Err)
 		case s.Attempt.Phase() == keygen.Destroyed:
 			return false, errors.New("it has been destroyed here")
 		case s.Attempt.Certificate() != nil && s.Attempt.Holds() && s.Attempt.Certificate().Digest() == cert.Digest():
 			return true, nil
 		}
-		return false, fmt.Errorf("%s is there in another state: %v", store.FileOf(id), s.Attempt.Phase())
+		return false, fmt.Errorf("%s already exists in a different state: %v", store.FileOf(id), s.Attempt.Phase())
 	}
 	_, missed := r.index[id]
 	for _, s := range r.there {
@@ -174,11 +174,11 @@ func (r *restore) admit(e backupEntry) (present bool, err error) {
 		switch there := s.Attempt.Terms(); {
 		case s.Attempt.GivenUp() || !there.After(&cert.Terms):
 		case s.Attempt.Phase() == keygen.Left:
-			return false, errors.New("this node has left the keyset since")
+			return false, errors.New("this node has since left the keyset")
 		case there.Epoch == id.Epoch:
-			return false, fmt.Errorf("it is of %s, and %s is there", sharing(&cert.Terms), sharing(there))
+			return false, fmt.Errorf("the backup has %s, but this node has %s", sharing(&cert.Terms), sharing(there))
 		case !missed:
-			return false, fmt.Errorf("epoch %d is there, which is newer, and this one is not missed: it was destroyed or never was here", there.Epoch)
+			return false, fmt.Errorf("this node has the newer epoch %d and does not list this one as missing: it was destroyed or never held", there.Epoch)
 		}
 	}
 	return false, nil
@@ -200,7 +200,7 @@ func (r *restore) askOthers(ctx context.Context, t peer.Transport, e backupEntry
 	}
 	self := cert.Position(r.b.Key)
 	if gone := e.attempt.DestroyedBy(); slices.Contains(gone, self) {
-		return errors.New("this node has destroyed it, and said so to the others")
+		return errors.New("this node has destroyed it and notified the other members")
 	} else if len(gone) >= cert.T {
 		return fmt.Errorf("%d of its members have destroyed it", len(gone))
 	}
@@ -210,9 +210,9 @@ func (r *restore) askOthers(ctx context.Context, t peer.Transport, e backupEntry
 			// A lying member may have completed a replacement that all others have given
 			// up.
 		case c.Position(r.b.Key) == 0 && c.Version > cert.Version:
-			return errors.New("this node has left the keyset since")
+			return errors.New("this node has since left the keyset")
 		case c.Epoch == cert.Epoch:
-			return fmt.Errorf("it is of %s, and the others have %s; `tae-node keyset repair %s` gets the keys of that", sharing(&cert.Terms), sharing(&c.Terms), cert.Name)
+			return fmt.Errorf("the backup has %s, but the other members have %s; run `tae-node keyset repair %s` to fetch those keys", sharing(&cert.Terms), sharing(&c.Terms), cert.Name)
 		}
 	}
 	return nil

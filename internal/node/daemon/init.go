@@ -24,7 +24,7 @@ func Init(dir, name string, passphrase config.Passphrase, cost store.SealCost) (
 	}
 	defer root.Close()
 	if _, err := root.ReadFile(store.KeyFile); err == nil {
-		return config.PublicKey{}, fmt.Errorf("%s is a node directory already; nothing was changed", dir)
+		return config.PublicKey{}, fmt.Errorf("%s is already a node directory; nothing was changed", dir)
 	}
 	inside := passphrase
 	if inside.File != "" && !filepath.IsAbs(inside.File) {

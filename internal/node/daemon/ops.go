@@ -24,10 +24,10 @@ type opsServer struct {
 func (d *process) listenOps(addr string, status func() admin.NodeStatus) (*opsServer, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, fmt.Errorf("%s: ops: %w; choose another address, or remove the line to go without", ConfigFile, err)
+		return nil, fmt.Errorf("%s: ops: %w; choose another address, or remove the setting to disable the port", ConfigFile, err)
 	}
 	if host, _, err := net.SplitHostPort(l.Addr().String()); err == nil && !net.ParseIP(host).IsLoopback() {
-		d.log.Warn("the operations port is not on loopback: who reaches it learns names, addresses and load", zap.String("ops", addr))
+		d.log.Warn("the operations port is not on loopback: anyone who can reach it can read names, addresses and load", zap.String("ops", addr))
 	}
 	d.log.Info("operations port", zap.String("addr", l.Addr().String()))
 	return &opsServer{d, l, &http.Server{Handler: d.node.OpsHandler(status), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,

@@ -46,7 +46,7 @@ func BackupShares(ctx context.Context, o BackupOrder) (*backup.Backup, []string,
 	}
 	defer pass.Wipe()
 	if pass.Equal(o.Passphrase) {
-		return nil, nil, errors.New("the backup needs a passphrase of its own: whoever learns that of the node would else open both")
+		return nil, nil, errors.New("the backup needs a passphrase of its own, different from the node's")
 	}
 	sealer, err := store.OpenSealer(root, pass)
 	if err != nil {
@@ -67,7 +67,7 @@ func BackupShares(ctx context.Context, o BackupOrder) (*backup.Backup, []string,
 		if lost != nil {
 			notes = append(notes, lost.Error())
 		}
-		return nil, notes, errors.New("there is nothing to back up: " + strings.Join(append(notes, "no complete keyset is here"), "; "))
+		return nil, notes, errors.New("there is nothing to back up: " + strings.Join(append(notes, "this node has no complete keyset"), "; "))
 	}
 	if err := admin.RecordBackup(ctx, o.Dir, o.Identity, o.Keysets); err != nil {
 		return nil, nil, err
@@ -84,7 +84,7 @@ func BackupShares(ctx context.Context, o BackupOrder) (*backup.Backup, []string,
 		return nil, nil, err
 	}
 	if _, err := backup.Open(written, o.Passphrase); err != nil {
-		return nil, nil, fmt.Errorf("%s was written and does not read back: %w", o.File, err)
+		return nil, nil, fmt.Errorf("%s was written but failed verification: %w", o.File, err)
 	}
 	return b, notes, lost
 }
@@ -93,7 +93,7 @@ func BackupShares(ctx context.Context, o BackupOrder) (*backup.Backup, []string,
 func writeNew(file string, data []byte) error {
 	err := atomicfile.WriteBytes(file, data, atomicfile.Options{Exclusive: true})
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: nothing is overwritten", err)
+		return fmt.Errorf("%w: refusing to overwrite it", err)
 	}
 	return err
 }

@@ -36,11 +36,11 @@ func (m *Manager) sharesKeyset(keyset protocol.KeysetID, place int) bool {
 func (m *Manager) AllowDecryptions(name, object string, more uint32) (admin.KeysetInfo, error) {
 	b, err := hex.DecodeString(object)
 	if err != nil || len(b) != 32 || more == 0 || more > protocol.DecryptionBudget {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: the object is named by 64 hexadecimal digits, and 1 to %d decryptions are allowed at once", admin.ErrUsage, protocol.DecryptionBudget)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: the object ID must be 64 hexadecimal digits, and the number of decryptions 1 to %d", admin.ErrUsage, protocol.DecryptionBudget)
 	}
 	for _, k := range m.Snapshot() {
 		if k.Name == name && slices.Contains(k.Modes, protocol.ModeLattice.String()) {
-			m.log.Info("more decryptions allowed", zap.String("keyset", name), zap.Uint32("more", more))
+			m.log.Info("decryption budget increased", zap.String("keyset", name), zap.Uint32("more", more))
 			return k.KeysetInfo, m.ledger.Grant(k.Keyset, protocol.Identity(b), more)
 		}
 	}

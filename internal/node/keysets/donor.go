@@ -119,7 +119,7 @@ func (d *donor) repairSeed(r *peer.RepairRequest, member helpKey) (secret.Bytes,
 		return secret.Copy(run.seed.Expose()), nil
 	}
 	if r.Step != peer.RepairBlind {
-		return secret.Bytes{}, errors.New("this node knows nothing of the run; it begins with its blindings")
+		return secret.Bytes{}, errors.New("unknown repair session; request the blindings first")
 	}
 	count, oldest := 0, session
 	for s, run := range d.repairRuns {

@@ -38,7 +38,7 @@ func (m *Manager) NewEra(ctx context.Context, name string) (admin.KeysetInfo, er
 		return admin.KeysetInfo{}, err
 	}
 	if now.Digest() != base.Digest() {
-		return admin.KeysetInfo{}, fmt.Errorf("keyset %s has changed meanwhile; see `tae-node keyset list`", name)
+		return admin.KeysetInfo{}, fmt.Errorf("keyset %s was modified concurrently; see `tae-node keyset list`", name)
 	}
 	return m.propose(next, now, now.T == 1)
 }

@@ -31,7 +31,7 @@ type shownCertificate struct {
 var errNoMember = errors.New("no other node has a keyset of this name with this node as a member")
 
 // errNotNamed says that a node shows the certificate of a keyset without this node.
-var errNotNamed = errors.New("shows a certificate that does not name this node")
+var errNotNamed = errors.New("sent a certificate that does not name this node")
 
 // askCertificates asks all nodes for the certificates of the live epochs of a keyset. It
 // returns the newest one of each epoch that this node has signed as a member, so nobody
@@ -59,7 +59,7 @@ func (ft fetcher) askCertificates(ctx context.Context, t peer.Transport, name st
 		return nil, errNoMember
 	}
 	if len(byEpoch) == 0 {
-		return nil, errors.New("no member shows its certificate")
+		return nil, errors.New("no member sent its certificate")
 	}
 	var all []shownCertificate
 	for _, list := range byEpoch {
@@ -166,7 +166,7 @@ func (ft fetcher) fetchKeys1(ctx context.Context, t peer.Transport, cert *protoc
 			if session.KeyCheck(layout.Set(both[i]), keys[i]) == cert.Checks[both[i]] {
 				found[both[i]] = keys[i]
 			} else {
-				err = errors.New("gave a key that is not the certificate's")
+				err = errors.New("sent a key that does not match the certificate")
 			}
 		}
 		if err != nil {
@@ -176,7 +176,7 @@ func (ft fetcher) fetchKeys1(ctx context.Context, t peer.Transport, cert *protoc
 	all := make([]secret.Bytes, len(held))
 	for i, key := range held {
 		if all[i] = found[key]; all[i].Len() == 0 {
-			return nil, fmt.Errorf("no member that answers holds the key of nodes %v", layout.Set(key))
+			return nil, fmt.Errorf("no reachable member holds the key of nodes %v", layout.Set(key))
 		}
 	}
 	return all, nil
@@ -195,7 +195,7 @@ func (ft fetcher) fetchShares3(ctx context.Context, t peer.Transport, cert *prot
 	for asked := len(members); ; {
 		_, _ = rand.Read(r.Nonce[:])
 		if r.Helpers = pickHelpers(members, cert.T, r.Nonce); len(r.Helpers) < cert.T {
-			return nil, fmt.Errorf("%d of %d members that hold the certificate help; %d are needed", len(members), asked, cert.T)
+			return nil, fmt.Errorf("%d of %d members that hold the certificate are available for the repair; %d are needed", len(members), asked, cert.T)
 		}
 		keys, failed, err := ft.runRepair3(ctx, t, cert, r, members)
 		if len(failed) == 0 {

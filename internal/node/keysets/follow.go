@@ -29,7 +29,7 @@ func (m *Manager) takeCertificate(from string, cert *protocol.Certificate, holde
 	}
 	changed, err := c.attempt.Adopt(cert)
 	if err != nil {
-		m.log.Warn("certificate refused", zap.String("from", from), zap.Error(err))
+		m.log.Warn("certificate rejected", zap.String("from", from), zap.Error(err))
 	}
 	if !changed {
 		m.overtaken(c, cert, holders)
@@ -60,7 +60,7 @@ func (m *Manager) follow(from string, cert *protocol.Certificate, holders []int)
 		err = cert.CheckFollows(known)
 	}
 	if err != nil {
-		m.logOnce("certificate refused", id, err, zap.String("from", from))
+		m.logOnce("certificate rejected", id, err, zap.String("from", from))
 		return
 	}
 	if m.catchUp(cert) {

@@ -67,7 +67,7 @@ func (m *Manager) forgetOver(ctx context.Context, t peer.Transport, name string,
 			continue
 		}
 		if !m.fetcher.overElsewhere(ctx, t, id) {
-			stays = fmt.Errorf("%s stays until all other nodes answer that they have no use for it", store.FileOf(id))
+			stays = fmt.Errorf("%s is kept until all other nodes confirm that it is obsolete", store.FileOf(id))
 			continue
 		}
 		m.mu.Lock()
@@ -109,7 +109,7 @@ func (m *Manager) reread() {
 		m.startup.holdKeyset(id.Keyset)
 	}
 	if !m.startup.marked && m.startup.markOwn() != nil {
-		m.log.Debug("cannot mark the directory yet") // the next start will wait for the others again
+		m.log.Debug("cannot write the directory marker yet") // the next start will wait for the others again
 	}
 	if len(back) > 0 {
 		m.settle()
@@ -125,8 +125,8 @@ func (m *Manager) missing(cert, known *protocol.Certificate, holders []int) erro
 	if cert.Epoch == known.Epoch {
 		what = fmt.Sprintf("share of generation %d", cert.Generation)
 	}
-	err := fmt.Errorf("this node holds no %s, which is the newest and has its signature: its files were lost, or restored from a backup; "+
-		"`tae-node keyset repair %s` gets them from the other members", what, cert.Name)
+	err := fmt.Errorf("this node holds no %s, although it signed that latest certificate: its files were lost, or restored from a backup; "+
+		"run `tae-node keyset repair %s` to fetch them from the other members", what, cert.Name)
 	id := keygen.IDOf(&cert.Terms)
 	// The keys of a tae1 epoch never change, so the node has them even under another
 	// certificate.
@@ -143,7 +143,7 @@ func (m *Manager) missing(cert, known *protocol.Certificate, holders []int) erro
 		m.poke()
 	}
 	if !complete {
-		return fmt.Errorf("epoch %d has this node's signature, but too few members say that they hold its keys: it was given up, or this node will hear of it again", cert.Epoch)
+		return fmt.Errorf("this node signed epoch %d, but too few members report holding its keys: it was aborted, or has yet to be announced", cert.Epoch)
 	}
 	m.table.markDamaged(id, err)
 	m.rebuild()

@@ -32,7 +32,7 @@ func (m *Manager) Repair(name string) (admin.KeysetInfo, error) {
 	defer m.mu.Unlock()
 	for id, c := range m.table.attempts {
 		if c.attempt.Terms().Name == name && c == m.table.newest(id.Keyset) && c.attempt.Phase() == keygen.Left && !m.table.anyDamaged(name) {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: this node is no member of keyset %s any more", admin.ErrUsage, name)
+			return admin.KeysetInfo{}, fmt.Errorf("%w: this node is no longer a member of keyset %s", admin.ErrUsage, name)
 		}
 	}
 	j := m.recovery.beginRepair(name)

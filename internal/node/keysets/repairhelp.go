@@ -40,7 +40,7 @@ func (m *Manager) AnswerCertificate(from int, body []byte) []byte {
 	// With many keys the certificates are long, so only the newest ones may fit.
 	slices.SortFunc(certs, func(a, b *protocol.Certificate) int { return int(b.Epoch) - int(a.Epoch) })
 	if len(certs) == 0 && m.table.unfinished(name) {
-		return peer.Refusal(protocol.CodeNotServing, "keyset %s is being made, or its file here is lost", name)
+		return peer.Refusal(protocol.CodeNotServing, "keyset %s is still being generated, or this node has lost its file", name)
 	}
 	if len(certs) == 0 {
 		return peer.Refusal(protocol.CodeUnknownKeyset, "no keyset named %s here", name)
@@ -88,7 +88,7 @@ func (m *Manager) helper(from int, r *peer.RepairRequest) (*keygen.Attempt, erro
 		}
 	}
 	if c == nil {
-		return nil, errors.New("the epoch is not alive here")
+		return nil, errors.New("the epoch is not live on this node")
 	}
 	t := c.attempt.Terms()
 	asker, self := m.roster.Position(t, from), m.roster.OwnIndex(t)
@@ -102,9 +102,9 @@ func (m *Manager) helper(from int, r *peer.RepairRequest) (*keygen.Attempt, erro
 	case destroyedFor(c.attempt, r.Index):
 		return nil, errors.New("the epoch is destroyed")
 	case r.Index < 1 || r.Index > t.N || r.Index == self || asker == 0 || slices.ContainsFunc(r.Helpers, func(i int) bool { return i < 1 || i > t.N }):
-		return nil, errors.New("the repair is not for a member that this node can help")
+		return nil, errors.New("this node cannot repair the requested member")
 	case r.Step == peer.RepairPrivate && (!slices.Contains(r.Helpers, asker) || asker == self), r.Step != peer.RepairPrivate && asker != r.Index:
-		return nil, errors.New("the asker has no part in this step")
+		return nil, errors.New("the requester does not participate in this step")
 	}
 	return c.attempt, m.donor.mayHelp(t, r.Index)
 }
@@ -191,7 +191,7 @@ func (m *Manager) repairTerm(ctx context.Context, r *peer.RepairRequest, a *keyg
 	keys := a.Keys()
 	if len(keys) != 2 {
 		m.mu.Unlock()
-		return secret.Bytes{}, errors.New("the shares have been replaced meanwhile")
+		return secret.Bytes{}, errors.New("the shares were replaced during the repair")
 	}
 	share, blsShare := secret.Copy(keys[0].Expose()), secret.Copy(keys[1].Expose())
 	m.mu.Unlock()

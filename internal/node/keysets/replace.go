@@ -26,11 +26,11 @@ func (m *Manager) ReplaceMember(name string, who admin.Newcomer) (admin.KeysetIn
 	}
 	base := c.attempt.Certificate()
 	if base.Suite != protocol.SuiteTAE1 {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s is of suite %v; `tae-node keyset reshare` changes its members", admin.ErrUsage, name, base.Suite)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s uses suite %v; change its members with `tae-node keyset reshare`", admin.ErrUsage, name, base.Suite)
 	}
 	index := m.roster.MemberIndex(&base.Terms, who.Old)
 	if index == 0 {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s is no member of keyset %s", admin.ErrUsage, who.Old, name)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: %s is not a member of keyset %s", admin.ErrUsage, who.Old, name)
 	}
 	keys, err := m.roster.KeysOf([]string{who.New})
 	if err != nil {
@@ -112,7 +112,7 @@ func (m *Manager) newEpochAtOnce(cert *protocol.Certificate) {
 		return
 	}
 	if _, err := m.rotate(cert.Name); err != nil {
-		m.log.Warn("no new epoch is proposed; make one, since the keys of the replaced node count as stolen", zap.String("keyset", cert.Name), zap.Error(err))
+		m.log.Warn("cannot propose a new epoch; rotate the keyset, since the replaced node's keys must be treated as compromised", zap.String("keyset", cert.Name), zap.Error(err))
 	}
 }
 

@@ -20,7 +20,7 @@ func (m *Manager) Reshare(name string, to admin.NewSharing) (admin.KeysetInfo, e
 	}
 	base := c.attempt.Certificate()
 	if base.Suite != protocol.SuiteTAE3 {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s is of suite %v, whose keys are not shared as those of tae3 are: `tae-node keyset rotate` makes new ones, `tae-node keyset replace` puts another node in the place of a lost one", admin.ErrUsage, name, base.Suite)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s uses suite %v, which does not support resharing; use `tae-node keyset rotate` for new keys, or `tae-node keyset replace` for a lost node", admin.ErrUsage, name, base.Suite)
 	}
 	next := base.Terms
 	next.Version++
@@ -52,8 +52,8 @@ func checkLeavers(t *protocol.Terms, base *protocol.Certificate, gone bool) erro
 	if base == nil || gone || t.Suite == protocol.SuiteTAE1 || t.ForkSafe(&base.Terms) {
 		return nil
 	}
-	return fmt.Errorf("%w: only %d of %d members stay, so that a member that lies could share the keys a second time among those that leave; "+
-		"if you know that they are gone for good, say so with --leavers-are-gone", admin.ErrUsage, t.Staying(&base.Terms), base.N)
+	return fmt.Errorf("%w: only %d of %d members remain, so a malicious member could also reshare the keys among the departing ones; "+
+		"if they are permanently gone, pass --leavers-are-gone", admin.ErrUsage, t.Staying(&base.Terms), base.N)
 }
 
 // retryNext proposes a reshare or next epoch again that this node has given up. Callers
@@ -61,7 +61,7 @@ func checkLeavers(t *protocol.Terms, base *protocol.Certificate, gone bool) erro
 func (m *Manager) retryNext(next *protocol.Terms) (admin.KeysetInfo, error) {
 	c := m.table.newest(next.Keyset)
 	if c == nil || c.attempt.Phase() != keygen.Complete {
-		return admin.KeysetInfo{}, errors.New("this node holds no share to begin with; retry at a member that does")
+		return admin.KeysetInfo{}, errors.New("this node holds no share; retry on a member that does")
 	}
 	base := c.attempt.Certificate()
 	if next.Suite == protocol.SuiteTAE1 && next.Epoch == base.Epoch {

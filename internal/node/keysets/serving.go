@@ -34,8 +34,8 @@ func (m *Manager) rebuild() {
 		if k.Active != nil {
 			keysets[id.Keyset] = k
 		} else if len(c.attempt.DestroyedBy()) >= cert.T {
-			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the newest here, is destroyed: this node was restored from an old backup; "+
-				"`tae-node keyset repair %s` gets the keys of later ones", cert.Epoch, cert.Name)}
+			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the latest on this node, is destroyed: this node was restored from an old backup; "+
+				"run `tae-node keyset repair %s` to fetch later epochs", cert.Epoch, cert.Name)}
 		}
 	}
 	for id, why := range m.table.damaged {

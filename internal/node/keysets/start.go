@@ -78,14 +78,14 @@ func (m *Manager) askStart(ctx context.Context, t peer.Transport, q startQuestio
 	}
 	a, err := peer.ReadStartAnswer(body)
 	if err != nil {
-		m.log.Warn("answer to a start refused", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
+		m.log.Warn("invalid response to the startup query", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
 		return
 	}
 	// A backup has old counts. So a member's agreement counts only when its counts were
 	// taken over.
 	if q.counts != nil && a.Known {
 		if err := m.ledger.FetchCountsOf(ctx, t, q.counts, q.peer); err != nil && !errors.Is(err, ledger.ErrTooManyCounts) {
-			m.log.Warn("counts of decryptions not taken; the member is asked again", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
+			m.log.Warn("cannot merge decryption counts; retrying", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
 			return
 		}
 	}
@@ -97,7 +97,7 @@ func (m *Manager) askStart(ctx context.Context, t peer.Transport, q startQuestio
 // AnswerStart answers a member that starts with what this node knows about the keyset.
 func (m *Manager) AnswerStart(from int, body []byte) []byte {
 	if len(body) != 16 {
-		return peer.Refusal(protocol.CodeMalformed, "malformed question of a member that starts")
+		return peer.Refusal(protocol.CodeMalformed, "malformed startup query")
 	}
 	keyset := protocol.KeysetID(body)
 	if !m.sharesKeyset(keyset, from) {
@@ -125,7 +125,7 @@ func (m *Manager) decideStarts() int {
 // endStarts begins to serve keysets that do not wait any more. Callers hold mu.
 func (m *Manager) endStarts() {
 	if err := m.startup.markOwn(); err != nil {
-		m.log.Error("cannot mark the directory; the next start waits for other members again", zap.Error(err))
+		m.log.Error("cannot write the directory marker; the next start will wait for other members again", zap.Error(err))
 	}
 	m.rebuild()
 	m.poke()
@@ -142,12 +142,12 @@ func (m *Manager) Serve(name string) (admin.KeysetInfo, error) {
 			continue
 		}
 		m.startup.release(keyset)
-		m.log.Warn("served by the operator's order, without the agreement of other members", zap.String("keyset", name))
+		m.log.Warn("serving by operator override, without confirmation from other members", zap.String("keyset", name))
 		m.endStarts()
 		return m.info(keygen.IDOf(c.attempt.Terms())), nil
 	}
 	if m.table.served(name) == nil {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
 	}
-	return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s does not wait for anybody's agreement", admin.ErrUsage, name)
+	return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s is not waiting for confirmation", admin.ErrUsage, name)
 }

@@ -63,7 +63,7 @@ type startQuestion struct {
 func (su *startup) holdBack() error {
 	old, err := store.Restored(su.sealer)
 	if err != nil {
-		su.log.Warn("cannot tell whether this directory is a copy; it is taken for one", zap.Error(err))
+		su.log.Warn("cannot determine whether this directory is a copy; assuming that it is", zap.Error(err))
 	}
 	su.copied = old
 	for id, c := range su.table.attempts {
@@ -71,7 +71,7 @@ func (su *startup) holdBack() error {
 		su.holdKeyset(id.Keyset)
 	}
 	if old && len(su.starts) > 0 {
-		su.log.Warn("this directory is a copy or was restored from a backup, or was written by another program: nothing is served before other members agree",
+		su.log.Warn("this directory is a copy or was restored from a backup, or was written by another program: not serving until other members confirm its state",
 			zap.String("hint", ownershipHint))
 	}
 	return su.markOwn()
@@ -142,7 +142,7 @@ func (su *startup) renewMark() {
 		err = store.Renew(su.sealer)
 	}
 	if err != nil {
-		su.log.Error("cannot mark the directory anew; a backup of it that is copied over it may not be told", zap.Error(err))
+		su.log.Error("cannot renew the directory marker; a restore over this directory may go undetected", zap.Error(err))
 	}
 }
 
@@ -263,7 +263,7 @@ func (su *startup) waits(keyset protocol.KeysetID) (admin.State, string) {
 	case s == nil || newest == nil:
 		return admin.StateUnknown, ""
 	case !s.proof:
-		return admin.StateStarting, fmt.Sprintf("asks the other members what was destroyed meanwhile, at most %v", startWait)
+		return admin.StateStarting, fmt.Sprintf("checking with the other members for destroyed epochs, for up to %v", startWait)
 	}
 	cert := newest.attempt.Certificate()
 	agree, sure := su.agreeing(keyset, s)
@@ -272,8 +272,8 @@ func (su *startup) waits(keyset protocol.KeysetID) (admin.State, string) {
 		need = fmt.Sprintf("all %d other members", cert.N-1)
 	}
 	digest := cert.Digest()
-	why := fmt.Sprintf("this directory was restored or copied, or strict_start is set, and %s have to agree first; %d do, %d of them confirmed. "+
-		"Or compare epoch %d, certificate %x and destroyed epochs %v with operators of other members, and give `tae-node keyset serve %s`",
+	why := fmt.Sprintf("this directory was restored or copied, or strict_start is set, so %s must agree first; %d agree, %d of them confirmed. "+
+		"Or compare epoch %d, certificate %x and destroyed epochs %v with operators of other members, and run `tae-node keyset serve %s`",
 		need, agree, sure, cert.Epoch, digest[:8], su.table.destroyedEpochs(keyset), cert.Name)
 	if su.copied {
 		why += " (" + ownershipHint + ")"

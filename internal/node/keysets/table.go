@@ -68,7 +68,7 @@ func (tb *table) reconcile(all []store.KeysetFile) error {
 	}
 	if lost {
 		// Files of newer epochs may be gone unnoticed, as in an old backup.
-		tb.log.Error("index lost", zap.Error(store.ErrIndexLost))
+		tb.log.Error("keyset index is missing or damaged", zap.Error(store.ErrIndexLost))
 		if err := store.Unmark(tb.sealer); err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (tb *table) reconcile(all []store.KeysetFile) error {
 	}
 	for id := range x {
 		if !found[id] {
-			tb.damaged[id] = fmt.Sprintf("%s: missing; `tae-node keyset repair %s` gets its keys from the other members, or restore it from a backup of this directory", store.FileOf(id), x[id].Name)
+			tb.damaged[id] = fmt.Sprintf("%s: missing; run `tae-node keyset repair %s` to fetch its keys from the other members, or restore it from a backup", store.FileOf(id), x[id].Name)
 			tb.log.Error("keyset not served", zapKeyset(id), zap.String("error", tb.damaged[id]))
 		}
 	}
@@ -238,7 +238,7 @@ func (tb *table) eraseFile(id keygen.ID) bool {
 		tb.log.Error("cannot erase old shares; they are erased at the next start", zap.String("file", store.FileOf(id)), zap.Error(err))
 		return false
 	}
-	tb.log.Info("erased the file of an attempt that is over", zap.String("keyset", entry.Name), zap.Uint16("epoch", id.Epoch), zap.Uint16("attempt", id.Attempt))
+	tb.log.Info("erased the file of an obsolete attempt", zap.String("keyset", entry.Name), zap.Uint16("epoch", id.Epoch), zap.Uint16("attempt", id.Attempt))
 	return true
 }
 

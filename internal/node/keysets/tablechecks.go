@@ -45,7 +45,7 @@ func (tb *table) checkPlace(t *protocol.Terms, base *protocol.Certificate) error
 		return err
 	}
 	if tb.lost(id.Keyset) {
-		return errors.New("the keyset's file here is damaged")
+		return errors.New("this node's keyset file is damaged")
 	}
 	if base != nil && base.Epoch == t.Epoch && t.Suite == protocol.SuiteTAE1 {
 		return tb.checkReplacement(t, base)
@@ -72,7 +72,7 @@ func (tb *table) checkName(id keygen.ID, name string, next bool) error {
 	}
 	for other := range tb.damaged {
 		if !known && other.Keyset != id.Keyset && tb.nameOf(other) == name {
-			return fmt.Errorf("%w: a file of another keyset %s is lost here; `tae-node keyset repair %[2]s` gets it back, or forgets it", admin.ErrNameTaken, name)
+			return fmt.Errorf("%w: this node has lost the file of an existing keyset %s; run `tae-node keyset repair %[2]s` to recover or discard it", admin.ErrNameTaken, name)
 		}
 	}
 	return nil
@@ -87,7 +87,7 @@ func (tb *table) checkPrevious(id keygen.ID) error {
 	previous := id
 	previous.Attempt--
 	if c := tb.attempts[previous]; c == nil || c.attempt.Phase() != keygen.Abandoned {
-		return fmt.Errorf("attempt %d is not abandoned by all members", previous.Attempt)
+		return fmt.Errorf("attempt %d has not been aborted by all members", previous.Attempt)
 	}
 	return nil
 }
@@ -102,31 +102,31 @@ func (tb *table) checkNextEpoch(t *protocol.Terms, base *protocol.Certificate) e
 		return errors.New("this node does not hold the keys of the active epoch")
 	}
 	if held := c.attempt.Certificate(); held.Digest() != base.Digest() {
-		return fmt.Errorf("the proposal comes after epoch %d generation %d, the newest here is epoch %d generation %d", base.Epoch, base.Generation, held.Epoch, held.Generation)
+		return fmt.Errorf("the proposal comes after epoch %d generation %d, but this node is at epoch %d generation %d", base.Epoch, base.Generation, held.Epoch, held.Generation)
 	}
 	last := tb.lastAttempt(t.Keyset, t.Epoch)
 	if base.Replacement != nil {
 		last = max(last, base.Attempt) // see rotate
 	}
 	if int(t.Attempt) > int(last)+maxSkipped {
-		return fmt.Errorf("attempt %d is too far from %d, the last one known here", t.Attempt, last)
+		return fmt.Errorf("attempt %d is too far from %d, the latest known to this node", t.Attempt, last)
 	}
 	if tb.replacing(t.Keyset) {
 		// The replacement may be complete already. A node that follows it would never see
 		// this epoch.
-		return fmt.Errorf("%w: a member is being replaced; `tae-node keyset abort %s` gives that up", admin.ErrUsage, t.Name)
+		return fmt.Errorf("%w: a member is being replaced; cancel with `tae-node keyset abort %s`", admin.ErrUsage, t.Name)
 	}
 	for id, c := range tb.attempts {
 		switch {
 		case id.Keyset != t.Keyset || id == keygen.IDOf(t):
 		case c.running() && c.attempt.Phase() < keygen.Complete && id.Epoch > base.Epoch:
-			return fmt.Errorf("epoch %d is being made; `tae-node keyset abort %s` gives it up", id.Epoch, t.Name)
+			return fmt.Errorf("epoch %d is being generated; cancel with `tae-node keyset abort %s`", id.Epoch, t.Name)
 		case id.Epoch == t.Epoch && c.attempt.Certified():
 			// Its certificate may be complete somewhere. With two keys for one epoch
 			// number, objects would be lost.
-			return fmt.Errorf("this node has signed keys for epoch %d; the next attempt is for a later one", id.Epoch)
+			return fmt.Errorf("this node has signed keys for epoch %d; the next attempt must use a later epoch", id.Epoch)
 		case id.Epoch == base.Epoch && c.attempt.Phase() != keygen.Complete && (c.running() || c.attempt.GivenUp() && c.attempt.Holds()):
-			return errors.New("a reshare is under way, or was given up after it had been signed and may still be complete; refresh the keyset first")
+			return errors.New("a reshare is in progress, or was aborted after signing and may still complete; refresh the keyset first")
 		}
 	}
 	return nil
@@ -143,7 +143,7 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 	id := keygen.IDOf(t)
 	// A new member cannot know how many attempts there were. Those that stay do.
 	if last := max(base.Attempt, tb.lastAttempt(id.Keyset, id.Epoch)); base.Position(tb.roster.OwnKey()) > 0 && int(id.Attempt) > int(last)+maxSkipped {
-		return fmt.Errorf("attempt %d is too far from %d, the last one known here", id.Attempt, last)
+		return fmt.Errorf("attempt %d is too far from %d, the latest known to this node", id.Attempt, last)
 	}
 	for other, c := range tb.attempts {
 		switch {
@@ -152,14 +152,14 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 			// A liar may hold the certificate of that epoch. It would have a lower
 			// version than the new generation and a higher epoch, so that neither would
 			// follow the other.
-			return fmt.Errorf("%w: this node has signed keys for epoch %d, which may be complete; make the epoch after it first (`tae-node keyset rotate %[3]s`), "+
+			return fmt.Errorf("%w: this node has signed keys for epoch %d, which may be complete; create the next epoch first (`tae-node keyset rotate %[3]s`), "+
 				"or if no member serves it: `tae-node keyset destroy %[3]s --epoch %[2]d`", admin.ErrUsage, other.Epoch, t.Name)
 		case other.Epoch != id.Epoch && c.attempt.Phase() == keygen.Complete:
-			return fmt.Errorf("%w: epoch %d is still alive; move its objects and destroy it before the keys are shared again", admin.ErrUsage, other.Epoch)
+			return fmt.Errorf("%w: epoch %d is still live; rotate its objects and destroy it before resharing", admin.ErrUsage, other.Epoch)
 		case c.running() && !c.unsigned():
-			return fmt.Errorf("attempt %d at this keyset is under way; `tae-node keyset abort %s` gives it up", other.Attempt, t.Name)
+			return fmt.Errorf("attempt %d at this keyset is in progress; cancel with `tae-node keyset abort %s`", other.Attempt, t.Name)
 		case other.Epoch == id.Epoch && (other.Attempt == id.Attempt || other.Attempt > id.Attempt && !c.unsigned()):
-			return fmt.Errorf("attempt %d at this keyset is over, the proposal is for attempt %d", other.Attempt, id.Attempt)
+			return fmt.Errorf("attempt %d at this keyset has ended, but the proposal is for attempt %d", other.Attempt, id.Attempt)
 		}
 	}
 	if c := tb.newest(t.Keyset); c != nil {
@@ -168,11 +168,11 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 		// certificate that nobody else followed.
 		back := c.attempt.Phase() == keygen.Left && base.CheckSucceeds(held) == nil
 		if held.Digest() != base.Digest() && !back {
-			return fmt.Errorf("the proposal starts from generation %d attempt %d, the newest here is generation %d attempt %d",
+			return fmt.Errorf("the proposal starts from generation %d attempt %d, but this node is at generation %d attempt %d",
 				base.Generation, base.Attempt, held.Generation, held.Attempt)
 		}
 	} else if base.Position(tb.roster.OwnKey()) > 0 {
-		return errors.New("this node has lost its share of the keyset, and cannot deal it")
+		return errors.New("this node has lost its share of the keyset, and cannot reshare it")
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (tb *table) checkReplacement(t *protocol.Terms, base *protocol.Certificate)
 	// Only the lost node may be missing in the cluster file.
 	for i, member := range t.Members {
 		if tb.roster.PlaceOf(member) == 0 {
-			return fmt.Errorf("the cluster file here does not have member %d", i+1)
+			return fmt.Errorf("this node's cluster file does not list member %d", i+1)
 		}
 	}
 	id := keygen.IDOf(t)
@@ -198,16 +198,16 @@ func (tb *table) checkReplacement(t *protocol.Terms, base *protocol.Certificate)
 		case other.Epoch > id.Epoch && c.attempt.Holds():
 			// Its certificate may be complete somewhere, under the lower version.
 			return fmt.Errorf("%w: this node has signed keys for epoch %d, which may be complete; make sure that no member serves it, and "+
-				"`tae-node keyset destroy %s --epoch %[2]d` at every member", admin.ErrUsage, other.Epoch, t.Name)
+				"run `tae-node keyset destroy %s --epoch %[2]d` on every member", admin.ErrUsage, other.Epoch, t.Name)
 		case c.running() && !c.unsigned():
-			return fmt.Errorf("%w: attempt %d at epoch %d of this keyset is under way; `tae-node keyset abort %s` gives it up", admin.ErrUsage, other.Attempt, other.Epoch, t.Name)
+			return fmt.Errorf("%w: attempt %d at epoch %d of this keyset is in progress; cancel with `tae-node keyset abort %s`", admin.ErrUsage, other.Attempt, other.Epoch, t.Name)
 		case other.Epoch <= id.Epoch && (other.Attempt == id.Attempt || other.Attempt > id.Attempt && !c.unsigned()): // all live epochs get the number of this attempt
-			return fmt.Errorf("attempt %d at epoch %d is over, the proposal is for attempt %d", other.Attempt, other.Epoch, id.Attempt)
+			return fmt.Errorf("attempt %d at epoch %d has ended, but the proposal is for attempt %d", other.Attempt, other.Epoch, id.Attempt)
 		}
 	}
 	// A newcomer cannot know how many attempts there were. The members do.
 	if base.Position(tb.roster.OwnKey()) > 0 && int(id.Attempt) > int(last)+maxSkipped {
-		return fmt.Errorf("attempt %d is too far from %d, the last one known here", id.Attempt, last)
+		return fmt.Errorf("attempt %d is too far from %d, the latest known to this node", id.Attempt, last)
 	}
 	c := tb.newest(t.Keyset)
 	switch {
@@ -217,7 +217,7 @@ func (tb *table) checkReplacement(t *protocol.Terms, base *protocol.Certificate)
 		return errors.New("this node does not hold the keys of the active epoch; repair them first")
 	case c.attempt.Certificate().Digest() != base.Digest():
 		held := c.attempt.Terms()
-		return fmt.Errorf("the proposal starts from version %d epoch %d, the newest here is version %d epoch %d", base.Version, base.Epoch, held.Version, held.Epoch)
+		return fmt.Errorf("the proposal starts from version %d epoch %d, but this node is at version %d epoch %d", base.Version, base.Epoch, held.Version, held.Epoch)
 	}
 	return nil
 }
@@ -240,7 +240,7 @@ func (tb *table) matchReplacement(p *proposal) error {
 func checkModes(t *protocol.Terms) error {
 	for _, m := range t.Modes.List() {
 		if !protocol.ServedModes(t.Suite).Has(m) {
-			return fmt.Errorf("mode %v is not served by this version for keysets of suite %v; %[2]v offers %[3]s", m, t.Suite, servedModes(t.Suite))
+			return fmt.Errorf("mode %v is not supported for suite %v; %[2]v offers %[3]s", m, t.Suite, servedModes(t.Suite))
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ func TestModesOfKeysets(t *testing.T) {
 		{protocol.SuiteTAE1, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), ""},
 		{protocol.SuiteTAE1, protocol.ModesOf(protocol.ModeRecrypt), ""},
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLayered), "tae3 offers sealed"},
-		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), "mode lattice is not served by this version for keysets of suite tae3; tae3 offers sealed"},
+		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), "mode lattice is not supported for suite tae3; tae3 offers sealed"},
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeRecrypt), "mode recrypt is not served"},
 	} {
 		err := checkModes(&protocol.Terms{Suite: c.suite, Modes: c.modes})

@@ -125,12 +125,12 @@ func (tb *table) epochOf(name string, epoch uint16) (keygen.ID, *ceremony, error
 		return keygen.ID{}, nil, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
 	}
 	if t := served.attempt.Terms(); epoch == t.Epoch {
-		remedy := "`tae-node keyset rotate " + name + "` makes another first"
+		remedy := "`tae-node keyset rotate " + name + "` must create a successor first"
 		switch epoch {
 		case math.MaxUint16:
 			remedy = "it has no successor, so re-encrypt its objects under a new keyset"
 		case t.LastEpoch():
-			remedy = "`tae-node keyset rotate " + name + " --new-era` makes another first"
+			remedy = "`tae-node keyset rotate " + name + " --new-era` must create a successor first"
 		}
 		return keygen.ID{}, nil, fmt.Errorf("%w: epoch %d is the active one; %s", admin.ErrUsage, epoch, remedy)
 	}

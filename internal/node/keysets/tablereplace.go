@@ -46,7 +46,7 @@ func (tb *table) liveCertificates(keyset protocol.KeysetID, lost int) (live []*p
 		}
 		gone := slices.DeleteFunc(c.attempt.DestroyedBy(), func(i int) bool { return i == lost })
 		if len(gone) > 0 {
-			return nil, fmt.Errorf("%w: epoch %d is destroyed at %s and not here; `tae-node keyset destroy %s --epoch %[2]d` at every member first", admin.ErrUsage, id.Epoch,
+			return nil, fmt.Errorf("%w: epoch %d is destroyed on %s but not on this node; first run `tae-node keyset destroy %s --epoch %[2]d` on every member", admin.ErrUsage, id.Epoch,
 				strings.Join(tb.roster.MemberNames(c.attempt.Terms(), gone), ", "), c.attempt.Terms().Name)
 		}
 		live = append(live, c.attempt.Certificate())

@@ -135,7 +135,7 @@ func Open(d disk.FS) *Ledger {
 	return l
 }
 
-var errCountsLost = fmt.Errorf("%s: missing or %w; lattice objects are not decrypted here until `tae-node keyset repair NAME` has fetched the counts from the other members", ledgerFile, store.ErrDamaged)
+var errCountsLost = fmt.Errorf("%s: missing or %w; this node cannot decrypt lattice objects until `tae-node keyset repair NAME` has fetched the counts from the other members", ledgerFile, store.ErrDamaged)
 
 // Err returns why decryptions cannot be counted, or nil.
 func (l *Ledger) Err() error {

@@ -50,7 +50,7 @@ func (l *Ledger) AnswerCounts(body []byte, isMember func(protocol.KeysetID) bool
 		return peer.Refusal(protocol.CodeDenied, "not a member of the keyset")
 	}
 	if l.Err() != nil { // the asker would take partial counts for complete
-		return peer.Refusal(protocol.CodeNotServing, "%s is missing or damaged here", ledgerFile)
+		return peer.Refusal(protocol.CodeNotServing, "%s is missing or damaged on this node", ledgerFile)
 	}
 	var out []byte
 	for _, e := range l.pageOf(keyset, body[16:]) {
@@ -71,9 +71,9 @@ type reporter struct {
 }
 
 var (
-	errLedger = errors.New("counts of decryptions cannot be stored")
+	errLedger = errors.New("cannot store decryption counts")
 	// ErrTooManyCounts reports a member that exceeds the limit on reported counts.
-	ErrTooManyCounts = fmt.Errorf("it reports counts of more than %d decryptors and objects; the others are left out", ledgerReport)
+	ErrTooManyCounts = fmt.Errorf("it reported more than %d decryption counts; the rest were ignored", ledgerReport)
 )
 
 // readCounts parses a page of counts. They must be in order, and all after the given

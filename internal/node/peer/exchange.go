@@ -179,7 +179,7 @@ type Transport interface {
 // Ask sends a request to a member and returns the body of the answer.
 func Ask(ctx context.Context, t Transport, place int, req []byte) ([]byte, error) {
 	if place == 0 {
-		return nil, errors.New("not in the cluster file here")
+		return nil, errors.New("not in this node's cluster file")
 	}
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()

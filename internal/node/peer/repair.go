@@ -106,7 +106,7 @@ func ReadCertificateRequest(b []byte) (string, error) {
 // SplitKeys splits an answer into count keys of 32 bytes.
 func SplitKeys(b []byte, count int) ([]secret.Bytes, error) {
 	if len(b) != 32*count {
-		return nil, fmt.Errorf("an answer of %d bytes for %d keys", len(b), count)
+		return nil, fmt.Errorf("a response of %d bytes for %d keys", len(b), count)
 	}
 	keys := make([]secret.Bytes, count)
 	for i := range keys {

@@ -63,7 +63,7 @@ func (x *limits) take(key limitKey, limit config.Limit, items int) *protocol.Ref
 	}
 	if limit.PerDay > 0 && c.used+items > limit.PerDay {
 		left := time.Unix((day+1)*86400, 0).Sub(now)
-		return busy(left, "%d of %d items of today are used", c.used, limit.PerDay)
+		return busy(left, "daily quota: %d of %d items used", c.used, limit.PerDay)
 	}
 	if c.rate != nil {
 		if items > c.rate.Burst() {
@@ -72,7 +72,7 @@ func (x *limits) take(key limitKey, limit config.Limit, items int) *protocol.Ref
 		r := c.rate.ReserveN(now, items)
 		if wait := r.DelayFrom(now); wait > 0 {
 			r.CancelAt(now)
-			return busy(wait, "more than %d items a second", limit.PerSecond)
+			return busy(wait, "more than %d items per second", limit.PerSecond)
 		}
 	}
 	c.used += items
@@ -99,7 +99,7 @@ func (c *count) setRate(now time.Time, limit config.Limit) {
 
 // tooMany refuses more items than can ever come at once. The client sends fewer.
 func tooMany(op string, items, most int) *protocol.Refusal {
-	return &protocol.Refusal{Code: protocol.CodeTooLarge, Text: fmt.Sprintf("%d items at once; this client may %s at most %d", items, op, most)}
+	return &protocol.Refusal{Code: protocol.CodeTooLarge, Text: fmt.Sprintf("%d items in one request; this client may %s at most %d", items, op, most)}
 }
 
 func busy(wait time.Duration, format string, args ...any) *protocol.Refusal {

@@ -398,7 +398,7 @@ func TestDemoTwiceAtOnce(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "tae-node"), "demo")
 			cmd.Env = append(os.Environ(), "TMPDIR="+temp)
 			out, err := cmd.CombinedOutput()
-			if err != nil || !strings.Contains(string(out), "all of it held") {
+			if err != nil || !strings.Contains(string(out), "all checks passed") {
 				t.Errorf("demo %d: %v\n%s", i, err, out)
 			}
 		})
