@@ -202,11 +202,7 @@ func loadReceipt(file string, cluster *config.Cluster) (*audit.Receipt, error) {
 		return nil, exit.With(exit.Authentication, fmt.Errorf("%s: %w", file, err))
 	}
 	out := &audit.Receipt{Source: file, Node: cluster.Members[at].Name, Head: r.Head, Hash: hex.EncodeToString(r.HeadHash[:])}
-	for name, key := range cluster.Clients {
-		if key == config.PublicKey(r.Client) {
-			out.Client = name
-		}
-	}
+	out.Client = cluster.ClientNames()[r.Client]
 	for _, q := range r.Requests {
 		if q.Line > 0 {
 			out.Requests = append(out.Requests, audit.ReceiptLine{Number: q.Line, Request: hex.EncodeToString(q.Request[:])})
