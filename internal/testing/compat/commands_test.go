@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var freeze = flag.String("freeze", "", "directory with a release's programs, whose command lines are written to testdata/commands.txt")
+var freeze = flag.String("freeze", "", "directory with the latest release's programs, whose command lines are written to testdata")
 
 var (
 	commandsSection = regexp.MustCompile(`(?m)^.*Commands:\n((?:  .*\n)+)`)
@@ -58,23 +58,25 @@ var raisedLimits = strings.NewReplacer(
 )
 
 func TestReleasedCommandLinesRemain(t *testing.T) {
-	const file = "testdata/commands.txt"
-	both := func(dir string) []string {
-		return append(surface(t, dir, "tae-client"), surface(t, dir, "tae-node")...)
+	file := func(r release) string { return "testdata/" + string(r) + ".txt" }
+	all := func(dir string) []string {
+		return slices.Concat(surface(t, dir, "tae-client"), surface(t, dir, "tae-node"), surface(t, dir, "tae-kms"))
 	}
 	if *freeze != "" {
-		if err := os.WriteFile(file, []byte(strings.Join(both(*freeze), "\n")+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(file(releases[len(releases)-1]), []byte(strings.Join(all(*freeze), "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	released, err := os.ReadFile(file)
-	if err != nil || len(released) == 0 {
-		t.Fatalf("no released command lines: %v", err)
-	}
-	current := both(bin)
-	for line := range strings.Lines(raisedLimits.Replace(string(released))) {
-		if fact := strings.TrimSpace(line); !slices.Contains(current, fact) {
-			t.Errorf("removed or changed: %s", fact)
+	current := all(bin)
+	for _, r := range releases {
+		released, err := os.ReadFile(file(r))
+		if err != nil || len(released) == 0 {
+			t.Fatalf("no command lines of %s: %v", r, err)
+		}
+		for line := range strings.Lines(raisedLimits.Replace(string(released))) {
+			if fact := strings.TrimSpace(line); !slices.Contains(current, fact) {
+				t.Errorf("removed or changed since %s: %s", r, fact)
+			}
 		}
 	}
 }

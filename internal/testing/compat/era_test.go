@@ -1,10 +1,8 @@
 package compat
 
 import (
-	"context"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -14,7 +12,7 @@ import (
 // every epoch through two new eras, and each epoch behind them is destroyed.
 func TestReleasedKeysetOutlivesItsLastEpoch(t *testing.T) {
 	testtier.Long(t)
-	f := unpack(t)
+	f := v010.unpack(t)
 	dirs := f.start().NodeDirs()
 	objects := f.glob("objects/default.*", 11)
 	rotate := func(code int, flags ...string) {
@@ -48,7 +46,7 @@ func (f fixture) nextEpoch(dirs []string, epoch uint16, newEra bool) {
 		f.run(2, "tae-node", "keyset", "rotate", "default", "--dir", dirs[0])
 		f.run(0, "tae-node", "keyset", "rotate", "default", "--new-era", "--no-wait", "--dir", dirs[0])
 		for _, dir := range dirs[1:] {
-			f.await(dir, epoch, admin.StateProposed)
+			f.await(dir, "default", epoch, admin.StateProposed)
 			f.run(0, "tae-node", "keyset", "accept", "default", "--from", "n1", "--dir", dir)
 		}
 	} else {
@@ -56,23 +54,6 @@ func (f fixture) nextEpoch(dirs []string, epoch uint16, newEra bool) {
 		f.check(err)
 	}
 	for _, dir := range dirs {
-		f.await(dir, epoch, admin.StateActive)
-	}
-}
-
-func (f fixture) await(dir string, epoch uint16, state admin.State) {
-	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
-	defer cancel()
-	reached := func(k admin.KeysetInfo) bool {
-		return k.Name == "default" && k.Epoch == epoch && admin.ParseState(k.State) == state
-	}
-	for ; ; time.Sleep(10 * time.Millisecond) {
-		status, err := admin.Status(ctx, dir)
-		if err != nil {
-			f.Fatalf("%s: waiting for epoch %d to be %v: %v", dir, epoch, state, err)
-		}
-		if slices.ContainsFunc(status.Keysets, reached) {
-			return
-		}
+		f.await(dir, "default", epoch, admin.StateActive)
 	}
 }

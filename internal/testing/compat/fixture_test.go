@@ -15,8 +15,8 @@ import (
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // bin holds the programs of this tree.
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(bin)
-	build := exec.Command("go", "build", "-ldflags=-s", "-o", bin, "../../../cmd/tae-node", "../../../cmd/tae-client")
+	build := exec.Command("go", "build", "-ldflags=-s", "-o", bin, "../../../cmd/...")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(fmt.Sprintf("build: %v\n%s", err, out))
@@ -47,9 +47,33 @@ type fixture struct {
 	dir string
 }
 
-func unpack(t *testing.T) fixture {
+// A release is named by its commit.
+type release string
+
+const (
+	v010 release = "333640b"
+	v020 release = "74188fb"
+)
+
+var releases = []release{v010, v020}
+
+// eachRelease tests the formats that all releases have. The later ones wait for the long tier.
+func eachRelease(t *testing.T, test func(fixture)) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(string(r), func(t *testing.T) {
+			if r != v010 {
+				testtier.Long(t)
+			}
+			t.Parallel()
+			test(r.unpack(t))
+		})
+	}
+}
+
+func (r release) unpack(t *testing.T) fixture {
 	f := fixture{t, t.TempDir()}
-	archive, err := zip.OpenReader("testdata/333640b.zip")
+	archive, err := zip.OpenReader("testdata/" + string(r) + ".zip")
 	f.check(err)
 	defer archive.Close()
 	f.check(os.CopyFS(f.dir, archive))
@@ -58,9 +82,9 @@ func unpack(t *testing.T) fixture {
 	}
 
 	// The frozen ports may belong to another program by now.
-	ports, release, err := devcluster.FreePorts(len(nodes))
+	ports, free, err := devcluster.FreePorts(len(nodes))
 	f.check(err)
-	t.Cleanup(release)
+	t.Cleanup(free)
 	cluster, err := config.LoadCluster(f.path("cluster/cluster.yaml"))
 	f.check(err)
 	for i, port := range ports {
@@ -95,13 +119,18 @@ func (f fixture) glob(pattern string, want int) []string {
 	return names
 }
 
+func (f fixture) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(f.Context(), filepath.Join(bin, program), args...)
+	cmd.Dir, cmd.Env = f.dir, append(os.Environ(), "TAE_CONFIG=cluster/client.yaml")
+	return cmd
+}
+
 // run requires an exit code of a program and returns its standard output.
 func (f fixture) run(code int, program string, args ...string) []byte {
 	f.Helper()
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(f.Context(), filepath.Join(bin, program), args...)
-	cmd.Dir, cmd.Stderr = f.dir, &stderr
-	cmd.Env = append(os.Environ(), "TAE_CONFIG=cluster/client.yaml")
+	cmd := f.command(program, args...)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if cmd.ProcessState.ExitCode() != code {
 		f.Fatalf("%s %q: %v, want exit code %d\n%.2000s%s", program, args, err, code, out, &stderr)
@@ -116,22 +145,35 @@ func (f fixture) start() *devcluster.Cluster {
 	c, err := devcluster.Start(ctx, devcluster.Options{Dir: f.path("cluster"), Nodes: len(nodes), Threshold: 2, Program: filepath.Join(bin, "tae-node")})
 	f.check(err)
 	f.Cleanup(c.Stop)
-	for _, dir := range c.NodeDirs() {
-		for _, keyset := range keysets {
-			// Every directory is a copy, so no member can vouch for another. The command
-			// is refused once enough members serve; the status below decides.
-			out, _ := exec.CommandContext(ctx, filepath.Join(bin, "tae-node"), "keyset", "serve", keyset, "--dir", dir).CombinedOutput()
-			active := func(k node.KeysetInfo) bool { return k.Name == keyset && k.Epoch == 4 && k.Serving }
-			for ; ; time.Sleep(20 * time.Millisecond) {
-				status, err := admin.Status(ctx, dir)
-				if err != nil {
-					f.Fatalf("%s does not serve %s: %v\n%s", dir, keyset, err, out)
-				}
-				if slices.ContainsFunc(status.Keysets, active) {
-					break
-				}
-			}
-		}
+	for _, keyset := range keysets {
+		f.serve(keyset, 4)
 	}
 	return c
+}
+
+// serve waits until every node serves the keyset's active epoch.
+func (f fixture) serve(keyset string, epoch uint16) {
+	for _, n := range nodes {
+		// Every directory is a copy, so no member can vouch for another. The command
+		// is refused once enough members serve; the status decides.
+		_ = f.command("tae-node", "keyset", "serve", keyset, "--dir", "cluster/"+n).Run()
+		f.await(f.path("cluster/"+n), keyset, epoch, admin.StateActive)
+	}
+}
+
+func (f fixture) await(dir, keyset string, epoch uint16, state admin.State) {
+	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+	defer cancel()
+	reached := func(k admin.KeysetInfo) bool {
+		return k.Name == keyset && k.Epoch == epoch && admin.ParseState(k.State) == state
+	}
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		status, err := admin.Status(ctx, dir)
+		if err != nil {
+			f.Fatalf("%s: waiting for epoch %d of %s to be %v: %v", dir, epoch, keyset, state, err)
+		}
+		if slices.ContainsFunc(status.Keysets, reached) {
+			return
+		}
+	}
 }

@@ -16,7 +16,7 @@ import (
 // enough to overflow into the annotation.
 func TestKMSVersion1Opens(t *testing.T) {
 	t.Parallel()
-	f := unpack(t)
+	f := v010.unpack(t)
 	cl, err := client.Open(t.Context(), client.WithConfigFile(f.start().ClientConfig()))
 	f.check(err)
 	defer cl.Close()

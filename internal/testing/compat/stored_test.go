@@ -39,67 +39,68 @@ func (f fixture) verifyAudit() {
 }
 
 func TestReleasedClusterOpens(t *testing.T) {
-	t.Parallel()
-	f := unpack(t)
-	f.verifyAudit()
-	f.start()
-	objects := f.glob("objects/*", frozenObjects)
-	f.decrypt(0, objects)
-	f.decrypt(13, f.glob("closed/*", len(keysets)))
-	f.decrypt(13, f.glob("destroyed/*", len(keysets)))
+	eachRelease(t, func(f fixture) {
+		f.verifyAudit()
+		f.start()
+		objects := f.glob("objects/*", frozenObjects)
+		f.decrypt(0, objects)
+		f.decrypt(13, f.glob("closed/*", len(keysets)))
+		f.decrypt(13, f.glob("destroyed/*", len(keysets)))
 
-	for _, object := range objects {
-		f.run(0, "tae-client", "rotate", "apply", "tokens/"+url.PathEscape(object)+".token", object)
-	}
-	for _, keyset := range keysets {
-		f.run(0, "tae-client", "rotate", "--keyset", keyset, "closed/"+keyset+".short.message")
-		for _, n := range nodes {
-			f.run(0, "tae-node", "keyset", "destroy", keyset, "--epoch", "3", "--yes", "--dir", "cluster/"+n)
+		for _, object := range objects {
+			f.run(0, "tae-client", "rotate", "apply", "tokens/"+url.PathEscape(object)+".token", object)
 		}
-	}
-	f.decrypt(0, objects)
-	f.decrypt(0, f.glob("closed/*", len(keysets)))
-	f.verifyAudit() // now with lines of both versions in one chain
+		for _, keyset := range keysets {
+			f.run(0, "tae-client", "rotate", "--keyset", keyset, "closed/"+keyset+".short.message")
+			for _, n := range nodes {
+				f.run(0, "tae-node", "keyset", "destroy", keyset, "--epoch", "3", "--yes", "--dir", "cluster/"+n)
+			}
+		}
+		f.decrypt(0, objects)
+		f.decrypt(0, f.glob("closed/*", len(keysets)))
+		f.verifyAudit() // now with lines of both versions in one chain
+	})
 }
 
 func TestReleasedBackupsRestore(t *testing.T) {
-	t.Parallel()
-	f := unpack(t)
-	for _, n := range nodes {
-		dir := "cluster/" + n
-		f.check(os.Rename(f.path(dir), f.path(n)))
-		f.check(os.Mkdir(f.path(dir), 0o700))
-		for _, name := range []string{"/node.yaml", "/policy.yaml", "/passphrase"} {
-			f.check(os.Rename(f.path(n+name), f.path(dir+name)))
+	eachRelease(t, func(f fixture) {
+		for _, n := range nodes {
+			dir := "cluster/" + n
+			f.check(os.Rename(f.path(dir), f.path(n)))
+			f.check(os.Mkdir(f.path(dir), 0o700))
+			for _, name := range []string{"/node.yaml", "/policy.yaml", "/passphrase"} {
+				f.check(os.Rename(f.path(n+name), f.path(dir+name)))
+			}
+			f.run(0, "tae-node", "share", "restore", "backups/"+n, "--offline", "--backup-passphrase-file", "backups/passphrase", "--dir", dir)
 		}
-		f.run(0, "tae-node", "share", "restore", "backups/"+n, "--offline", "--backup-passphrase-file", "backups/passphrase", "--dir", dir)
-	}
-	f.start()
-	f.decrypt(0, f.glob("objects/*", frozenObjects))
-	f.decrypt(13, f.glob("destroyed/*", len(keysets)))
+		f.start()
+		f.decrypt(0, f.glob("objects/*", frozenObjects))
+		f.decrypt(13, f.glob("destroyed/*", len(keysets)))
+	})
 }
 
 func TestReleasedUAECiphertextsOpen(t *testing.T) {
-	f := unpack(t)
-	scheme := func(s uae.Scheme, err error) uae.Scheme {
-		f.check(err)
-		return s
-	}
-	for name, s := range map[string]uae.Scheme{
-		"uae/nested":  scheme(nested.New(4)),
-		"uae/r50":     scheme(lattice.New(lattice.R50)),
-		"uae/r60":     scheme(lattice.New(lattice.R60)),
-		"uae/recrypt": recrypt.New(),
-	} {
-		stored := f.read(name + ".ciphertext")
-		updated, err := s.ReEncrypt(nil, f.read(name+".token"), stored)
-		f.check(err)
-		for keyFile, ciphertext := range map[string][]byte{name + ".from": stored, name + ".to": updated} {
-			key, err := uae.ParseKey(f.read(keyFile))
+	eachRelease(t, func(f fixture) {
+		scheme := func(s uae.Scheme, err error) uae.Scheme {
 			f.check(err)
-			if got, err := s.Decrypt(nil, key, ciphertext, []byte("frozen")); err != nil || !bytes.Equal(got, f.read("short")) {
-				t.Errorf("%s: %q, %v", keyFile, got, err)
+			return s
+		}
+		for name, s := range map[string]uae.Scheme{
+			"uae/nested":  scheme(nested.New(4)),
+			"uae/r50":     scheme(lattice.New(lattice.R50)),
+			"uae/r60":     scheme(lattice.New(lattice.R60)),
+			"uae/recrypt": recrypt.New(),
+		} {
+			stored := f.read(name + ".ciphertext")
+			updated, err := s.ReEncrypt(nil, f.read(name+".token"), stored)
+			f.check(err)
+			for keyFile, ciphertext := range map[string][]byte{name + ".from": stored, name + ".to": updated} {
+				key, err := uae.ParseKey(f.read(keyFile))
+				f.check(err)
+				if got, err := s.Decrypt(nil, key, ciphertext, []byte("frozen")); err != nil || !bytes.Equal(got, f.read("short")) {
+					f.Errorf("%s: %q, %v", keyFile, got, err)
+				}
 			}
 		}
-	}
+	})
 }

@@ -7,11 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -41,23 +43,29 @@ const (
 	agreement = 4 * time.Second
 )
 
+// startPrevious runs a cluster of the earlier version until the test ends, or skips the test.
+func startPrevious(t *testing.T, nodes, threshold int) *previous {
+	p := &previous{t: t, dir: t.TempDir(), old: os.Getenv(previousVar)}
+	if p.old == "" {
+		t.Skip("needs the programs of an earlier commit in " + previousVar)
+	}
+	var err error
+	p.c, err = devcluster.Start(t.Context(), devcluster.Options{Dir: filepath.Join(p.dir, "c"), Nodes: nodes, Threshold: threshold, Program: filepath.Join(p.old, "tae-node")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.c.Stop)
+	return p
+}
+
 // A cluster is upgraded node by node, works meanwhile with the clients of both versions, makes
 // a new epoch, moves objects, loses nodes and gets them back, goes back by one node, and ends
 // with all nodes new. Everything that was ever encrypted decrypts after each step.
 func TestPreviousVersion(t *testing.T) {
-	old := os.Getenv(previousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + previousVar)
-	}
-	p := &previous{t: t, dir: t.TempDir(), old: old}
+	p := startPrevious(t, previousNodes, 3)
+	old := p.old
 	ctx, cancel := context.WithTimeout(t.Context(), 9*time.Minute)
 	defer cancel()
-	var err error
-	p.c, err = devcluster.Start(ctx, devcluster.Options{Dir: filepath.Join(p.dir, "c"), Nodes: previousNodes, Threshold: 3, Program: filepath.Join(old, "tae-node")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.c.Stop()
 	p.must(old, "tae-node", "keyset", "create", "orders", "--threshold", "3", "--dir", p.c.NodeDirs()[0])
 	p.must(old, "tae-node", "keyset", "create", "verified", "--suite", "tae3", "--threshold", "3", "--dir", p.c.NodeDirs()[0])
 	p.encryptWith(old, "all nodes old")
@@ -105,6 +113,39 @@ func TestPreviousVersion(t *testing.T) {
 	p.check("all nodes are new")
 	p.encryptWith(old, "all nodes are new")
 	p.check("the end")
+}
+
+// A table takes 9 MiB a column, too much for a frozen fixture, so the release writes one here.
+// Its approvals must hold after an upgrade, and nodes of both versions must agree on the result.
+func TestPreviousVersionComputeTable(t *testing.T) {
+	p := startPrevious(t, 3, 2)
+	cluster, err := config.LoadCluster(filepath.Join(p.dir, "c", "cluster.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		"pay.yaml":    fmt.Sprintf(`{keyset: default, min_rows: 2, tables: [{name: hr, source: "%v", columns: [wage 0 90.00]}]}`, cluster.Clients["dev"]),
+		"pay.formula": "twice = 2*wage",
+		"hr.csv":      "id,wage\na,12.50\nb,3\n",
+	} {
+		if err := os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hashes := regexp.MustCompile(`[0-9a-f]{64}`).FindAllString(p.must(p.old, "tae-client", "compute", "check", "pay.yaml", "pay.formula"), 2)
+	for _, dir := range p.c.NodeDirs() {
+		p.must(p.old, "tae-node", "client", "grant", "dev", "default=write:"+hashes[0]+",run:"+hashes[1], "--dir", dir)
+	}
+	p.must(p.old, "tae-client", "compute", "encrypt", "--batch", "may", "--table", "hr", "-o", "hr.tab", "pay.yaml", "hr.csv")
+	for _, i := range []int{1, 2} {
+		p.restart(t.Context(), i, bin)
+		p.serve(t.Context(), i, "default")
+	}
+	for _, version := range []string{p.old, bin} {
+		if got := p.must(version, "tae-client", "compute", "run", "pay.yaml", "pay.formula", "hr.tab"); got != "id,twice\na,25.00\nb,6.00\n" {
+			t.Errorf("the %s client computed %q", p.name(version), got)
+		}
+	}
 }
 
 // run runs a program of one version, with the client's configuration.

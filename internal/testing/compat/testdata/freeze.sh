@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Writes the fixture of a release with that release's own code:
-#   freeze.sh CHECKOUT /absolute/path/COMMIT.zip
+# Writes the fixture of a release with that release's own code, after `make build` in its checkout:
+#   FROZEN_DB=postgres://... freeze.sh /absolute/CHECKOUT /absolute/COMMIT.zip
+# FROZEN_DB is an empty database. Extend this script with each release's new formats.
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,destroyed,objects,receipts,tokens,uae}
-(cd "$1" && go build -o "$work/bin/" ./cmd/... && go run "$here/freeze_uae.go" "$work/fixture/uae")
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,objects,queued,receipts,tokens,uae,volumes}
+(cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 cd "$work/fixture"
-export PATH=$work/bin:$PATH TAE_CONFIG=cluster/client.yaml
+export PATH=$1/bin:$PATH TAE_CONFIG=cluster/client.yaml
 tae-node dev --dir cluster >"$work/log" &
 cluster=$!
 trap 'kill $cluster 2>/dev/null || true; rm -rf "$work"' EXIT
@@ -27,9 +28,27 @@ message() {
 	echo "{\"plaintext\":\"$(base64 <short)\"}" | client batch encrypt --aad frozen |
 		sed -E 's/.*"ciphertext":"([^"]*)".*/\1/' | base64 -d
 }
+columns() { # URL
+	for column in "n int order --accept-leakage" "pay decimal pope" "day date equal" "seen timestamp none" "name text pope"; do
+		read -r name type index <<<"$column"
+		client column encrypt --db "$1" --table staff --column "$name" --type "$type" --drop-plaintext --index $index
+	done
+	client column query --db "$1" --table staff --where pay=2.25 # splits the POPE tree
+}
+databases() {
+	local staff="CREATE TABLE staff (id integer PRIMARY KEY, n bigint, pay numeric, day date, seen timestamp, name text);
+		WITH RECURSIVE s(i) AS (SELECT 3 UNION ALL SELECT i+1 FROM s WHERE i < 80)
+		INSERT INTO staff SELECT i, i-40, i+0.25, '2001-01-01', '2001-01-01T00:00:00Z', 'Row ' || i FROM s;
+		INSERT INTO staff VALUES (1, -39, NULL, NULL, NULL, NULL), (2, -38, 2.25, '2024-02-29', '2024-02-29T00:00:00.5Z', 'Zoë 2');"
+	sqlite3 columns.db "$staff"
+	psql -c "$staff" "$FROZEN_DB"
+	columns sqlite:columns.db
+	columns env:FROZEN_DB
+}
 
 echo "stored by a release" >short
 seq 13000 >long # two chunks
+{ head -c 8192 long && head -c 8192 /dev/zero; } >image
 tae-node keyset create ring --threshold 2 --modes sealed,lattice,recrypt --dir cluster/n1
 tae-node keyset create verified --threshold 2 --suite tae3 --dir cluster/n1
 sleep 2
@@ -47,6 +66,12 @@ for entry in "default sealed layered" "ring lattice recrypt" "verified sealed"; 
 	next_epoch
 	client rotate "objects/$keyset".*
 	encrypt_all long
+	if [ "$keyset" = default ]; then
+		databases
+		cp objects/default.short.* queued
+		client volume import image volumes/dense
+		client volume import --sparse --sector-size 512 image volumes/sparse
+	fi
 	next_epoch
 	client rotate --token-only tokens "objects/$keyset".*
 	everywhere keyset destroy "$keyset" --epoch 1 --yes
@@ -54,6 +79,36 @@ for entry in "default sealed layered" "ring lattice recrypt" "verified sealed"; 
 done
 # Leaves a decryption count in the nodes' ledgers.
 tae-client decrypt --keyset ring --aad frozen --receipts receipts objects/ring.short.lattice-file
+tae-node audit find --json --keyset ring --op decrypt cluster/n?/audit >decryption.json
+
+# Three runs that no worker has begun.
+queue() { tae-client rotate --queue env:FROZEN_DB --detach --range-size 30 "$@"; }
+queue --db env:FROZEN_DB --table staff --column n_enc
+queue --db sqlite:columns.db --table staff --column n_enc
+queue queued
+pg_dump --no-owner "$FROZEN_DB" | sed -E "/^.(un)?restrict /d; s|$PWD|@FIXTURE@|g" >postgres.sql
+
+echo 1,2,3 >dot/vector
+tae-client dot request --max 9 --state dot/state -o dot/request dot/vector
+tae-client dot respond -o dot/response dot/request dot/vector
+
+# One object stays in the first era, one crosses into the second, and one is written there.
+keyset=eras
+tae-node keyset create eras --threshold 2 --dir cluster/n1
+for _ in $(seq 62); do next_epoch; done
+message | tee eras/eras.short.first >eras/eras.short.crossed
+tae-node keyset rotate eras --new-era --no-wait --dir cluster/n1
+sleep 5
+for n in n2 n3; do tae-node keyset accept eras --from n1 --dir cluster/$n; done
+sleep 5
+client rotate eras/eras.short.crossed
+client encrypt --aad frozen -o eras/eras.short.second short
+
+for n in n1 n2 n3; do
+	tae-node descriptor --cluster frozen --addr $n.example.org:7700 -o descriptors/$n.pub --dir cluster/$n
+done
+tae-client init --name app --dir descriptors --cluster cluster/cluster.yaml
+everywhere client add descriptors/app.pub --grant default=decrypt --for 1h
 (umask 077 && echo "passphrase of the frozen backups" >backups/passphrase)
 for n in n1 n2 n3; do
 	tae-node share backup --with-identity -o backups/$n --backup-passphrase-file backups/passphrase --dir cluster/$n

@@ -1,0 +1,60 @@
+//go:build integration
+
+package compat
+
+import (
+	"bytes"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// restorePostgres loads the release's dump into a new server and returns the database's URL.
+func (f fixture) restorePostgres() string {
+	url := sqltest.StartPostgres(f).URL
+	psql := exec.CommandContext(f.Context(), testtier.Program(f, "psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", url)
+	psql.Stdin = bytes.NewReader(bytes.ReplaceAll(f.read("postgres.sql"), []byte("@FIXTURE@"), []byte(f.dir)))
+	if out, err := psql.CombinedOutput(); err != nil {
+		f.Fatalf("psql: %v\n%s", err, out)
+	}
+	return url
+}
+
+func TestIntegrationReleasedColumnsOpen(t *testing.T) {
+	f := v020.unpack(t)
+	f.start()
+	f.openColumns(f.restorePostgres())
+}
+
+func TestIntegrationReleasedQueueFinishes(t *testing.T) {
+	f := v020.unpack(t)
+	f.start()
+	url := f.restorePostgres()
+	t.Setenv("FROZEN_DB", url)
+	db := sqltest.Open(t, url)
+	// The jobs must be due whatever the clock says, and a failure must not wait for retries.
+	sqltest.Exec(t, db, "UPDATE tae_rotate.river_job SET scheduled_at = now(), max_attempts = 1")
+	// A job holds the absolute paths of its files, in base64.
+	sqltest.Exec(t, db, `UPDATE tae_rotate.river_job SET args = jsonb_set(args, '{range,settings,paths}', (
+		SELECT jsonb_agg(encode(regexp_replace(encode(decode(p, 'base64'), 'escape'), '^.*/fixture', $1)::bytea, 'base64'))
+		FROM jsonb_array_elements_text(args #> '{range,settings,paths}') p)) WHERE args #>> '{range,kind}' = 'files'`, f.dir)
+
+	worker := f.command("tae-client", "rotate", "worker", "--queue", url, "--allow-store", f.dir)
+	worker.Stderr = t.Output()
+	f.check(worker.Start())
+	t.Cleanup(func() { _ = worker.Wait() }) // the test's context kills it
+	for i, store := range []string{
+		"--table staff --column n_enc --db " + url,
+		"--table staff --column n_enc --db sqlite:columns.db",
+		"queued",
+	} {
+		f.run(0, "tae-client", "rotate", "status", "--wait", "--queue", url, strconv.Itoa(i+1))
+		f.run(0, "tae-client", strings.Fields("rotate --check "+store)...)
+	}
+	f.decrypt(0, f.glob("queued/*", 6))
+	f.openColumns(url)
+}
