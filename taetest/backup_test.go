@@ -169,7 +169,7 @@ func TestShareRestoreRefuses(t *testing.T) {
 		foreign := NewCluster(t, 4, 2, opts...)
 		refuse(foreign.backup(t, 3, true), true, "another node")
 		foreign.config.Name = "elsewhere"
-		refuse(foreign.backup(t, 3, true), true, `of cluster "elsewhere"`)
+		refuse(foreign.backup(t, 3, true), true, `from cluster "elsewhere"`)
 		altered := append([]byte(nil), both...)
 		altered[len(altered)-40] ^= 1
 		refuse(altered, true, "checksum")
@@ -213,7 +213,7 @@ func TestShareRestoreOldGeneration(t *testing.T) {
 		file := c.backup(t, 3, true)
 		c.Reshare("default", 2, 1, 2, 3, 4)
 		c.Stop(3)
-		if results, _ := c.restore(3, file, false); !strings.Contains(results[0].Why, "generation 2 is there") {
+		if results, _ := c.restore(3, file, false); !strings.Contains(results[0].Why, "this node has generation 2") {
 			t.Errorf("%+v", results)
 		}
 		c.newDisk(t, 3, false)

@@ -20,7 +20,7 @@ func (m *Manager) Reshare(name string, to admin.NewSharing) (admin.KeysetInfo, e
 	}
 	base := c.attempt.Certificate()
 	if base.Suite != protocol.SuiteTAE3 {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s uses suite %v, which does not support resharing; use `tae-node keyset rotate` for new keys, or `tae-node keyset replace` for a lost node", admin.ErrUsage, name, base.Suite)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s uses suite %v, and only tae3 supports resharing; use `tae-node keyset rotate` for new keys, or `tae-node keyset replace` for a lost node", admin.ErrUsage, name, base.Suite)
 	}
 	next := base.Terms
 	next.Version++

@@ -20,7 +20,7 @@ func TestModesOfKeysets(t *testing.T) {
 		{protocol.SuiteTAE1, protocol.ModesOf(protocol.ModeRecrypt), ""},
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLayered), "tae3 offers sealed"},
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), "mode lattice is not supported for suite tae3; tae3 offers sealed"},
-		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeRecrypt), "mode recrypt is not served"},
+		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeRecrypt), "mode recrypt is not supported"},
 	} {
 		err := checkModes(&protocol.Terms{Suite: c.suite, Modes: c.modes})
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
