@@ -55,7 +55,7 @@ func (s *Store) attributesOf(ctx context.Context, h *head) (attributes, error) {
 		return nil, fmt.Errorf("reading the ACL: %w; allow s3:GetObjectAcl, or %s", err, noACLRemedy)
 	}
 	for name, values := range h.header {
-		if slices.Contains(keptHeaders, name) || strings.HasPrefix(name, "X-Amz-Meta-") || strings.HasPrefix(name, encryptionHeader) {
+		if slices.Contains(keptHeaders, name) || strings.HasPrefix(name, metadataHeader) || strings.HasPrefix(name, encryptionHeader) {
 			a[name] = strings.Join(values, ",")
 		}
 	}
@@ -76,6 +76,8 @@ func checkReplaceable(h *head) error {
 		}
 	}
 	switch {
+	case h.archived:
+		return errArchived
 	case h.header.Get("X-Amz-Object-Lock-Legal-Hold") == "ON":
 		return errors.New("the object is under a legal hold; keep its epoch until the hold is lifted")
 	case isPositive(h.header.Get("X-Amz-Missing-Meta")):

@@ -82,7 +82,7 @@ func (e serverError) Error() string {
 	text := fmt.Sprintf("the server responded %.300q", strings.TrimSuffix(e.Code+": "+e.Message, ": "))
 	switch message := strings.ToLower(e.Message); {
 	case e.Code == "InvalidObjectState":
-		return "the object is archived; restore it and run again, or keep its epoch"
+		return errArchived.Error()
 	case e.StatusCode == http.StatusBadRequest && (strings.Contains(message, "server side encryption") || strings.Contains(message, "customer")):
 		return text + "; objects under a customer-provided key (SSE-C) are not supported"
 	case e.Region != "" && (e.StatusCode == http.StatusMovedPermanently || e.Code == minio.AuthorizationHeaderMalformed):

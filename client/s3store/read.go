@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // headSize is the length of the first ranged read, which covers small objects entirely.
@@ -27,6 +28,9 @@ type head struct {
 	header  http.Header
 	data    []byte
 	fetched time.Time
+
+	archived bool // there is no data, but a valid epochRecord
+	origins  []storemeta.Origin
 }
 
 // Open implements [client.Store]; the version is the ETag. It fetches 32 KiB, or reuses what
@@ -73,6 +77,9 @@ func (s *Store) fetchHead(ctx context.Context, key string, query url.Values) (*h
 		response, err := s.get(ctx, key, query, http.Header{"Range": {fmt.Sprint("bytes=0-", headSize-1)}})
 		if statusOf(err) == http.StatusRequestedRangeNotSatisfiable { // the object is empty
 			response, err = s.get(ctx, key, query, nil)
+		}
+		if responseOf(err).Code == "InvalidObjectState" {
+			return s.fetchRecord(ctx, h)
 		}
 		if err != nil {
 			return err

@@ -22,7 +22,8 @@ const (
 
 // Replace implements [client.Store]. An object of more than 8 MiB is uploaded in parts.
 // Replace fails and leaves the object as it is if the server ignores If-Match, if the object
-// is locked, or if its attributes cannot be read.
+// is locked, or if its attributes cannot be read. An object of several parts passes through a
+// temporary file if it has a checksum of rclone or s3cmd, or an archive storage class.
 func (s *Store) Replace(ctx context.Context, name, version string, write func(io.Writer) error) error {
 	defer s.heads.forget(name)
 	h, err := s.recentHead(ctx, name)
@@ -44,12 +45,19 @@ func (s *Store) Replace(ctx context.Context, name, version string, write func(io
 	if err := s.prepare(u, version); err != nil {
 		return asChanged(err)
 	}
-	if err := write(u); err != nil {
+	before := maps.Clone(u.attributes)
+	d := newDraft(u)
+	defer d.close()
+	if err := write(d); err != nil {
 		return err
 	}
-	if u.id != "" || s.config.Unconditional {
-		u.precommit = func() error { return s.checkUnchanged(u, version) }
+	if err := d.flush(h); err != nil {
+		return err
 	}
+	if u.id != "" || s.config.Unconditional || d.fieldsChanged {
+		u.precommit = func() error { return s.checkUnchanged(u, version, before) }
+	}
+	s.warnOfOtherChecksums(before)
 	return asChanged(u.commit())
 }
 
@@ -68,10 +76,10 @@ func (s *Store) prepare(u *upload, version string) (err error) {
 }
 
 // checkUnchanged notices also what If-Match does not, such as tags set during a long upload.
-func (s *Store) checkUnchanged(u *upload, version string) error {
+func (s *Store) checkUnchanged(u *upload, version string, before attributes) error {
 	s.heads.forget(u.key)
 	now, err := s.attributesAt(u.ctx, u.key, version)
-	if err == nil && !maps.Equal(now, u.attributes) {
+	if err == nil && !maps.Equal(now, before) {
 		return client.ErrChanged
 	}
 	return err

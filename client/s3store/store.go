@@ -1,6 +1,8 @@
 // Package s3store lets [client.Keyset.Rotate] rotate the objects of an S3 bucket while
 // applications use it. Writes are conditional on the ETag, so a concurrent write is never
 // overwritten, and they keep metadata, tags, storage class, server-side encryption and ACL.
+// Objects in user metadata, such as wrapped data keys, are rotated with the content, and the
+// checksums that rclone and s3cmd keep there are renewed.
 //
 // The package reads no AWS variables or files: endpoint and credentials come from [Config].
 package s3store
@@ -60,8 +62,8 @@ type Config struct {
 	Unconditional bool
 	// NoACL neither reads nor keeps ACLs: rotated objects get the bucket's default.
 	NoACL bool
-	// Warn, if set, is told of retries and of leftovers that could not be removed. It may be
-	// called concurrently.
+	// Warn, if set, is told of retries, of leftovers that could not be removed, of objects that
+	// are archived again and of checksums that may be stale. It may be called concurrently.
 	Warn func(error)
 }
 
@@ -80,6 +82,7 @@ type Store struct {
 	askOwnership sync.Once
 	aclsDisabled bool
 	tagsCounted  atomic.Bool // responses can be trusted to announce an object's tags
+	warnings     sync.Map    // texts that are given only once
 }
 
 var (

@@ -24,6 +24,7 @@ type Object struct {
 	Data   []byte
 	Header http.Header
 	etag   string
+	parts  []byte // digests, during a multipart upload
 }
 
 // A Hook handles a request in place of a Fake, to which it may pass it on.
@@ -72,7 +73,7 @@ func (f *Fake) Set(key string, data []byte, header http.Header) {
 }
 
 func (f *Fake) set(key string, data []byte, header http.Header) {
-	f.objects[key] = Object{data, header, fmt.Sprintf(`"%x"`, md5.Sum(data))}
+	f.objects[key] = Object{Data: data, Header: header, etag: fmt.Sprintf(`"%x"`, md5.Sum(data))}
 }
 
 // Objects returns the objects by key.
@@ -101,7 +102,7 @@ func Refuse(w http.ResponseWriter, status int, code, message string) {
 func (f *Fake) serve(w http.ResponseWriter, r *http.Request) {
 	object, exists := f.Objects()[Key(r)]
 	switch query := r.URL.Query(); {
-	case r.Method != http.MethodGet:
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		if body, err := io.ReadAll(r.Body); err == nil {
 			f.change(w, r, body)
 		}
@@ -111,6 +112,8 @@ func (f *Fake) serve(w http.ResponseWriter, r *http.Request) {
 		Refuse(w, http.StatusNotImplemented, "NotImplemented", "")
 	case !exists:
 		Refuse(w, http.StatusNotFound, "NoSuchKey", "")
+	case r.Method == http.MethodGet && object.Header.Get("X-Amz-Storage-Class") == "DEEP_ARCHIVE" && object.Header.Get("X-Amz-Restore") == "":
+		Refuse(w, http.StatusForbidden, "InvalidObjectState", "")
 	default:
 		maps.Copy(w.Header(), object.Header)
 		w.Header().Set("ETag", object.etag)
@@ -149,7 +152,7 @@ func (f *Fake) change(w http.ResponseWriter, r *http.Request, body []byte) {
 	case query.Has("uploadId") && !open:
 		Refuse(w, http.StatusNotFound, "NoSuchUpload", "")
 	case query.Has("partNumber"):
-		f.uploads[key] = Object{Data: append(upload.Data, body...), Header: upload.Header}
+		f.uploads[key] = Object{Data: append(upload.Data, body...), Header: upload.Header, parts: append(upload.parts, sum[:]...)}
 	case r.Method == http.MethodDelete && query.Has("uploadId"):
 		delete(f.uploads, key)
 		w.WriteHeader(http.StatusNoContent)
@@ -161,7 +164,8 @@ func (f *Fake) change(w http.ResponseWriter, r *http.Request, body []byte) {
 	case condition != "" && f.objects[key].etag != condition:
 		Refuse(w, http.StatusPreconditionFailed, "PreconditionFailed", "")
 	case query.Has("uploadId"):
-		f.set(key, upload.Data, upload.Header)
+		upload.etag = fmt.Sprintf(`"%x-%d"`, md5.Sum(upload.parts), len(upload.parts)/md5.Size)
+		f.objects[key] = upload
 		delete(f.uploads, key)
 		fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>"+Bucket+"</Bucket></CompleteMultipartUploadResult>")
 	default:

@@ -1,0 +1,75 @@
+package s3store
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/storemeta"
+)
+
+const (
+	metadataHeader = "X-Amz-Meta-"
+	rcloneChecksum = metadataHeader + "Md5chksum"
+	s3cmdAttrs     = metadataHeader + "S3cmd-Attrs"
+	// s3cmdEncrypted marks content whose checksum s3cmd took before encrypting it.
+	s3cmdEncrypted = metadataHeader + "S3tools-Gpgenc"
+)
+
+var (
+	s3cmdChecksum = regexp.MustCompile(`\bmd5:[[:xdigit:]]{32}\b`)
+	checksumName  = regexp.MustCompile(`(?i)md5|sha-?\d|crc|checksum|digest|hash`)
+)
+
+// plainEncodings leave the content searchable. Uploaders often put a charset there.
+var plainEncodings = []string{"", "identity", "aws-chunked", "none", "binary", "7bit", "8bit", "base64", "utf-8", "utf8"}
+
+// Metadata implements storemeta.Reader.
+func (r *reader) Metadata() storemeta.Metadata {
+	h := r.head
+	m := storemeta.Metadata{Encoded: isEncoded(h.header), Offline: h.archived, Origins: h.origins}
+	for _, name := range slices.Sorted(maps.Keys(h.header)) {
+		if strings.HasPrefix(name, metadataHeader) {
+			m.Fields = append(m.Fields, storemeta.Field{Name: name, Value: strings.Join(h.header[name], ",")})
+		}
+	}
+	return m
+}
+
+func isEncoded(header http.Header) bool {
+	encodings := strings.Split(strings.ToLower(strings.Join(header["Content-Encoding"], ",")), ",")
+	return slices.ContainsFunc(encodings, func(e string) bool { return !slices.Contains(plainEncodings, strings.TrimSpace(e)) })
+}
+
+// checksums returns the metadata against which rclone and s3cmd verify a download, for
+// content with the given MD5 digest.
+func (a attributes) checksums(md5 []byte) attributes {
+	renewed := attributes{}
+	if a[rcloneChecksum] != "" {
+		renewed[rcloneChecksum] = base64.StdEncoding.EncodeToString(md5)
+	}
+	if s3cmdChecksum.MatchString(a[s3cmdAttrs]) && a[s3cmdEncrypted] == "" {
+		renewed[s3cmdAttrs] = s3cmdChecksum.ReplaceAllString(a[s3cmdAttrs], "md5:"+hex.EncodeToString(md5))
+	}
+	return renewed
+}
+
+// warnOfOtherChecksums cannot renew them, because they may describe the plaintext.
+func (s *Store) warnOfOtherChecksums(a attributes) {
+	for name := range a {
+		if strings.HasPrefix(name, metadataHeader) && name != rcloneChecksum && checksumName.MatchString(name) {
+			s.warnOnce(fmt.Errorf("the metadata %s is kept unchanged; if it is a checksum of the ciphertext, renew it", name))
+		}
+	}
+}
+
+func (s *Store) warnOnce(err error) {
+	if _, again := s.warnings.LoadOrStore(err.Error(), true); !again {
+		s.config.Warn(err)
+	}
+}
