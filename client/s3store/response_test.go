@@ -20,6 +20,7 @@ func TestForeignResponseWithStatus200IsAnError(t *testing.T) {
 	for request, run := range map[string]func(*Store) error{
 		"list-type":          func(s *Store) error { return s.List(t.Context(), "", all) },
 		"continuation|after": func(s *Store) error { return s.List(t.Context(), "", all) },
+		"uploads":            func(s *Store) error { _, err := s.OpenUploads(t.Context()); return err },
 		"version":            func(s *Store) error { return s.OldVersions().List(t.Context(), "", all) },
 		"GET /bucket/a":      func(s *Store) error { _, _, err := s.Open(t.Context(), "a"); return err },
 		"PUT /bucket/a":      replace,

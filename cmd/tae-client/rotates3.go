@@ -14,7 +14,8 @@ const rotateS3Help = `
 
 With s3://BUCKET/PREFIX, the objects of a bucket are rotated by conditional writes while
 applications use it. They keep metadata, tags, storage class, server-side encryption and
-ACL. Credentials come from the AWS variables and profiles.`
+ACL. Wrapped keys in metadata are rotated too. Credentials come from the AWS variables and
+profiles.`
 
 // s3Flags are the settings of the S3 source.
 type s3Flags struct{ s3.Source }
@@ -44,6 +45,7 @@ func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
 	f.add(c)
 	f.add(worker)
 	c.Flags().StringVar(&f.Region, "region", "", "region of the bucket (default: AWS_REGION, the profile's, or ask the server)")
+	f.UploadWait = c.Flags().Duration("wait-uploads", s3.DefaultUploadWait, "for S3: how long --check waits for open multipart uploads to end")
 	c.Long += rotateS3Help
 	c.Example += "\n  tae-client rotate s3://backups/daily/"
 	c.Args = cobra.MatchAll(c.Args, checkS3Usage)
@@ -63,7 +65,7 @@ func namesBucket(args []string) bool {
 func checkS3Usage(c *cobra.Command, args []string) error {
 	switch {
 	case !namesBucket(args):
-		return rejectFlags(c, "requires s3://BUCKET/PREFIX", append([]string{"endpoint", "region", "instance-role"}, s3WriterFlags...)...)
+		return rejectFlags(c, "requires s3://BUCKET/PREFIX", append([]string{"endpoint", "region", "instance-role", "wait-uploads"}, s3WriterFlags...)...)
 	case len(args) > 1:
 		return exit.With(exit.Usage, errors.New("give one s3://BUCKET/PREFIX, and no files"))
 	case c.Flags().Changed("queue"):

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
@@ -29,6 +30,8 @@ type Source struct {
 	Endpoint, Region                   string
 	InstanceRole, Unconditional, NoACL bool
 	Concurrency                        int
+	// UploadWait is how long a check waits for open multipart uploads; nil for the default.
+	UploadWait *time.Duration
 }
 
 // settings say where the objects are. They pass through the queue.
@@ -90,7 +93,7 @@ func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn fun
 	if err != nil {
 		return nil, err
 	}
-	b := bucket{store, s, aws.Transport}
+	b := bucket{store, s, aws.Transport, *cmp.Or(f.UploadWait, new(DefaultUploadWait))}
 	if r.Kind == "" {
 		if err := b.requireObjects(ctx); err != nil {
 			return nil, err
@@ -102,8 +105,9 @@ func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn fun
 // A bucket is the target of a prefix.
 type bucket struct {
 	*s3store.Store
-	settings  settings
-	transport *http.Transport
+	settings   settings
+	transport  *http.Transport
+	uploadWait time.Duration
 }
 
 // requireObjects keeps a mistyped prefix from passing the check.
@@ -140,6 +144,15 @@ func (b bucket) Divide(ctx context.Context, _ *rotation.Pass, size int, add func
 }
 
 func (b bucket) Walk(ctx context.Context, p *rotation.Pass) error {
+	if p.Checking() {
+		p.NeverCovered("replicas of the bucket, and uploads that begin during the check")
+		if b.settings.Prefix != "" {
+			p.NeverCovered(fmt.Sprintf("keys that do not begin with %q", b.settings.Prefix))
+		}
+		if err := b.checkUploads(ctx, p); err != nil {
+			return err
+		}
+	}
 	if err := p.Rotate(ctx, rotation.Store{Items: b.Store, Mixed: true}); err != nil {
 		return err
 	}

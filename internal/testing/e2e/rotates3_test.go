@@ -2,7 +2,10 @@ package e2e
 
 import (
 	"net/http"
+	"sync/atomic"
 	"testing"
+
+	"github.com/minio/minio-go/v7"
 
 	"github.com/tae/tae/internal/testing/s3test"
 )
@@ -54,5 +57,65 @@ func TestRotateBucket(t *testing.T) {
 	destroyEpoch(t, cluster, "files", 1)
 	for _, key := range []string{"50%/a", "50%/held", "b", "c"} {
 		c.run(0, "secret", fake.Get(t, key), "decrypt")
+	}
+}
+
+func beginUpload(t *testing.T, server s3test.Server, key string) (id string) {
+	id, err := server.API.NewMultipartUpload(t.Context(), s3test.Bucket, key, minio.PutObjectOptions{})
+	if err != nil {
+		t.Error(err)
+	}
+	return id
+}
+
+func abortUpload(t *testing.T, server s3test.Server, key, id string) {
+	if err := server.API.AbortMultipartUpload(t.Context(), s3test.Bucket, key, id); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCheckBucketWithOpenUploads(t *testing.T) {
+	t.Parallel()
+	cluster, _ := rotateCluster(t, 3)
+	fake, c := s3test.StartFake(t), filesClient{t, cluster.ClientConfig()}
+	check := func(code int, want string, args ...string) {
+		t.Helper()
+		c.run(code, want, nil, append([]string{"rotate", "--check", "--endpoint", fake.Endpoint, testBucket}, args...)...)
+	}
+	old := c.run(0, "", []byte("secret"), "encrypt")
+	newEpoch(t, cluster, "files")
+	id := beginUpload(t, fake.Server, "a")
+	beginUpload(t, fake.Server, "b")
+	check(20, "b?uploadId=1: multipart upload still open", "--wait-uploads=1ms")
+	check(0, "a?uploadId=1", "--wait-uploads=0", "--allow-skipped")
+	abortUpload(t, fake.Server, "b", id)
+
+	// While the check waits, one upload ends and the next begins.
+	endWhileWaiting := func(key string, data []byte) {
+		var listings atomic.Int64
+		fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+			if r.Method == http.MethodGet && r.URL.Query().Has("uploads") && listings.Add(1) == 5 {
+				fake.Set(key, data, nil)
+				abortUpload(t, fake.Server, key, id)
+				beginUpload(t, fake.Server, key+"a")
+			}
+			next(w, r)
+		})
+	}
+	endWhileWaiting("a", c.run(0, "", []byte("secret"), "encrypt"))
+	check(0, "files   2      1")
+	endWhileWaiting("aa", old)
+	check(20, "aa: left behind")
+
+	for status, want := range map[int]string{403: "s3:ListBucketMultipartUploads", 501: "does not list multipart uploads"} {
+		fake.Set("aa", nil, nil)
+		fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+			if r.URL.Query().Has("uploads") {
+				s3test.Refuse(w, status, "Refused", "")
+			} else {
+				next(w, r)
+			}
+		})
+		check(20, want)
 	}
 }

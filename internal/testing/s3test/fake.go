@@ -108,6 +108,8 @@ func (f *Fake) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	case query.Has("list-type"):
 		f.list(w, query)
+	case query.Has("uploads"):
+		f.listUploads(w, query)
 	case len(query) > 0:
 		Refuse(w, http.StatusNotImplemented, "NotImplemented", "")
 	case !exists:
@@ -135,6 +137,20 @@ func (f *Fake) list(w io.Writer, query url.Values) {
 		fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", url.QueryEscape(key))
 	}
 	fmt.Fprint(w, "</ListBucketResult>")
+}
+
+// listUploads returns one upload per page.
+func (f *Fake) listUploads(w io.Writer, query url.Values) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fmt.Fprint(w, "<ListMultipartUploadsResult><EncodingType>url</EncodingType>")
+	for _, key := range slices.Sorted(maps.Keys(f.uploads)) {
+		if key > query.Get("key-marker") && strings.HasPrefix(key, query.Get("prefix")) {
+			fmt.Fprintf(w, "<IsTruncated>true</IsTruncated><NextKeyMarker>%s</NextKeyMarker><Upload><Key>%[1]s</Key><UploadId>1</UploadId></Upload>", url.QueryEscape(key))
+			break
+		}
+	}
+	fmt.Fprint(w, "</ListMultipartUploadsResult>")
 }
 
 // change allows one multipart upload per key, with its parts in order.

@@ -1,0 +1,60 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/internal/retry"
+	"github.com/tae/tae/internal/rotation"
+)
+
+// DefaultUploadWait is the default of Source.UploadWait.
+const DefaultUploadWait = 10 * time.Second
+
+var errStillOpen = errors.New("multipart upload still open; abort it, or wait for it with --wait-uploads")
+
+// checkUploads must precede the listing of objects, which could otherwise miss an upload that
+// is completed meanwhile.
+func (b bucket) checkUploads(ctx context.Context, p *rotation.Pass) error {
+	open, err := b.OpenUploads(ctx)
+	if len(open) > 0 && b.uploadWait > 0 {
+		open, err = b.awaitUploads(ctx, open)
+	}
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		p.NotExamined(b.String(), "multipart uploads cannot be listed without s3:ListBucketMultipartUploads")
+	case errors.Is(err, errors.ErrUnsupported):
+		p.NotExamined(b.String(), "the server does not list multipart uploads")
+	case err != nil && err != errStillOpen:
+		return err
+	}
+	for _, name := range open {
+		p.NotExamined(name, errStillOpen.Error())
+	}
+	return nil
+}
+
+// awaitUploads returns those of the uploads that do not end in time. Later ones are ignored,
+// like any later write: a busy bucket always has some.
+func (b bucket) awaitUploads(ctx context.Context, open []string) ([]string, error) {
+	policy := retry.Policy{Initial: 100 * time.Millisecond, Max: 2 * time.Second, Timeout: b.uploadWait}
+	err := policy.Do(ctx, func(err error) bool { return err == errStillOpen }, func() error {
+		now, err := b.OpenUploads(ctx)
+		if err != nil {
+			return err
+		}
+		slices.Sort(now)
+		open = slices.DeleteFunc(open, func(name string) bool {
+			_, found := slices.BinarySearch(now, name)
+			return !found
+		})
+		if len(open) > 0 {
+			return errStillOpen
+		}
+		return nil
+	})
+	return open, err
+}
