@@ -14,9 +14,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/tae/tae/client/s3store"
-	"github.com/tae/tae/internal/awsenv"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/s3/awsconfig"
 )
 
 // Kind names this source in the queue.
@@ -65,7 +65,7 @@ func (f Source) OpenRange(ctx context.Context, r rotation.Range, _ rotation.Allo
 		return nil, err
 	}
 	// Whoever can write to the queue must not choose where the worker's signed requests go.
-	own, err := awsenv.Load(awsenv.Options{Endpoint: f.Endpoint, InstanceRole: f.InstanceRole})
+	own, err := awsconfig.Load(awsconfig.Options{Endpoint: f.Endpoint, InstanceRole: f.InstanceRole})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (f Source) OpenRange(ctx context.Context, r rotation.Range, _ rotation.Allo
 }
 
 func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn func(error)) (rotation.Target, error) {
-	aws, err := awsenv.Load(awsenv.Options{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: f.InstanceRole})
+	aws, err := awsconfig.Load(awsconfig.Options{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: f.InstanceRole})
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}

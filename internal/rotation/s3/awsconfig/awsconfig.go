@@ -1,6 +1,6 @@
-// Package awsenv reads S3 settings from the variables and files that the AWS tools use.
+// Package awsconfig reads S3 settings from the variables and files that the AWS tools use.
 // It sends no request.
-package awsenv
+package awsconfig
 
 import (
 	"cmp"
