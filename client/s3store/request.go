@@ -53,7 +53,9 @@ func (s *Store) send(ctx context.Context, method, key string, query url.Values, 
 		request.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers Content-MD5
 		request.Header.Set("Content-Md5", contentMD5(body))
 	}
-	id, err := s.api.GetCreds()
+	credContext := s.api.CredContext()
+	credContext.Context = ctx
+	id, err := s.config.Credentials.GetWithContext(credContext)
 	if err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (f Source) OpenRange(ctx context.Context, r rotation.Range, _ rotation.Allo
 		return nil, err
 	}
 	// Whoever can write to the queue must not choose where the worker's signed requests go.
-	own, err := awsconfig.Load(awsconfig.Options{Endpoint: f.Endpoint, InstanceRole: f.InstanceRole})
+	own, err := awsconfig.Load(ctx, awsconfig.Options{Endpoint: f.Endpoint, InstanceRole: f.InstanceRole})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (f Source) OpenRange(ctx context.Context, r rotation.Range, _ rotation.Allo
 }
 
 func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn func(error)) (rotation.Target, error) {
-	aws, err := awsconfig.Load(awsconfig.Options{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: f.InstanceRole})
+	aws, err := awsconfig.Load(ctx, awsconfig.Options{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: f.InstanceRole})
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}

@@ -5,6 +5,8 @@ package s3test
 import (
 	"bytes"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -25,7 +27,7 @@ const (
 func Credentials() *credentials.Credentials { return credentials.NewStaticV4(AccessKey, SecretKey, "") }
 
 // IsolateEnvironment replaces the AWS settings of this process and its children, so that no
-// test uses the developer's account.
+// test uses the developer's account or reaches a service beyond loopback.
 func IsolateEnvironment() {
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
@@ -35,9 +37,12 @@ func IsolateEnvironment() {
 	for name, value := range map[string]string{
 		"AWS_ACCESS_KEY_ID": AccessKey, "AWS_SECRET_ACCESS_KEY": SecretKey, "AWS_REGION": Region,
 		"AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull,
-		"AWS_ENDPOINT_URL": "none", // invalid, so a test that names no endpoint connects nowhere
 	} {
 		os.Setenv(name, value)
+	}
+	nowhere := httptest.NewServer(http.NotFoundHandler()) // runs until the process ends
+	for _, name := range []string{"ENDPOINT_URL", "ENDPOINT_URL_STS", "ENDPOINT_URL_SSO", "ENDPOINT_URL_SSO_OIDC", "EC2_METADATA_SERVICE_ENDPOINT", "CONTAINER_CREDENTIALS_FULL_URI"} {
+		os.Setenv("AWS_"+name, nowhere.URL)
 	}
 }
 

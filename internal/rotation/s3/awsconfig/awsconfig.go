@@ -1,11 +1,11 @@
 // Package awsconfig reads S3 settings from the variables and files that the AWS tools use.
-// It sends no request.
+// Credentials and regions are resolved by aws-sdk-go-v2.
 package awsconfig
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -37,19 +37,27 @@ type Settings struct {
 // env trims the line ending that a variable set from a file often has.
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
-// Load completes the options from the environment, and then from the profile.
-func Load(o Options) (*Settings, error) {
+// Load completes the options from the environment, and then from the profile. Credentials
+// are retrieved when they are first used, and renewed before they expire.
+func Load(ctx context.Context, o Options) (*Settings, error) {
 	p, err := loadProfile()
 	if err != nil {
 		return nil, err
 	}
-	s := &Settings{Region: cmp.Or(o.Region, env("AWS_REGION"), env("AWS_DEFAULT_REGION"), p["region"])}
-	s.Endpoint = cmp.Or(o.Endpoint, env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), p["s3.endpoint_url"], p["endpoint_url"], amazonEndpoint(s.Region))
-	if s.Credentials, err = provider(p, o.InstanceRole); err != nil {
+	t, caBundle, err := transport(cmp.Or(env("AWS_CA_BUNDLE"), p.values["ca_bundle"]))
+	if err != nil {
 		return nil, err
 	}
-	s.Transport, err = transport(cmp.Or(env("AWS_CA_BUNDLE"), p["ca_bundle"]))
-	return s, err
+	sdk, err := resolve(ctx, p, caBundle, o.InstanceRole)
+	if err != nil {
+		return nil, err
+	}
+	s := &Settings{Region: o.Region, Credentials: provider{sdk.Credentials}, Transport: t}
+	if s.Region == "" && sdk.Region != globalRegion {
+		s.Region = sdk.Region
+	}
+	s.Endpoint = cmp.Or(o.Endpoint, env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), p.values["s3.endpoint_url"], p.values["endpoint_url"], amazonEndpoint(s.Region))
+	return s, nil
 }
 
 // amazonEndpoint is turned into the region's own by minio-go.
@@ -60,54 +68,18 @@ func amazonEndpoint(region string) string {
 	return "https://s3.amazonaws.com"
 }
 
-func provider(p profile, instanceRole bool) (credentials.Provider, error) {
-	// With one of these, credentials.IAM does not use the instance metadata service.
-	workload := cmp.Or(env("AWS_WEB_IDENTITY_TOKEN_FILE"), env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), env("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != ""
-	switch {
-	case instanceRole && workload:
-		return nil, errors.New("the environment names a web identity or a container role; omit --instance-role")
-	case instanceRole:
-		return &credentials.IAM{Endpoint: env("AWS_EC2_METADATA_SERVICE_ENDPOINT")}, nil
-	case env("AWS_ACCESS_KEY_ID") != "" || env("AWS_SECRET_ACCESS_KEY") != "":
-		return staticKeys("the environment", env)
-	case p["role_arn"] != "":
-		return nil, errors.New("the AWS profile has role_arn, which is not supported; set the variables that `aws configure export-credentials --format env` prints")
-	case p["aws_access_key_id"] != "" || p["aws_secret_access_key"] != "":
-		return staticKeys("the AWS profile", func(name string) string { return p[strings.ToLower(name)] })
-	case p["credential_process"] != "" || p["sso_role_name"] != "":
-		return new(credentials.FileAWSCredentials), nil
-	case workload:
-		return new(credentials.IAM), nil
-	}
-	return nil, errors.New("no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or pass --instance-role on EC2")
-}
-
-func staticKeys(source string, get func(string) string) (credentials.Provider, error) {
-	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
-		if get(name) == "" {
-			return nil, fmt.Errorf("%s has half of an access key; set %s too", source, name)
-		}
-	}
-	return &credentials.Static{Value: credentials.Value{
-		AccessKeyID: get("AWS_ACCESS_KEY_ID"), SecretAccessKey: get("AWS_SECRET_ACCESS_KEY"), SessionToken: get("AWS_SESSION_TOKEN"),
-		SignerType: credentials.SignatureV4,
-	}}, nil
-}
-
-func transport(caBundle string) (*http.Transport, error) {
-	t, err := minio.DefaultTransport(true)
-	if err != nil {
-		return nil, err
+func transport(caBundle string) (t *http.Transport, pem []byte, err error) {
+	if t, err = minio.DefaultTransport(true); err != nil {
+		return nil, nil, err
 	}
 	if t.MaxIdleConnsPerHost = t.MaxIdleConns; caBundle == "" {
-		return t, nil
+		return t, nil, nil
 	}
-	pem, err := textfile.ReadFile(caBundle, maxFileSize)
-	if err != nil {
-		return nil, fmt.Errorf("AWS CA bundle: %w", err)
+	if pem, err = textfile.ReadFile(caBundle, maxFileSize); err != nil {
+		return nil, nil, fmt.Errorf("AWS CA bundle: %w", err)
 	}
 	if t.TLSClientConfig.RootCAs = x509.NewCertPool(); !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("AWS CA bundle %s contains no PEM certificate", caBundle)
+		return nil, nil, fmt.Errorf("AWS CA bundle %s contains no PEM certificate", caBundle)
 	}
-	return t, nil
+	return t, pem, nil
 }

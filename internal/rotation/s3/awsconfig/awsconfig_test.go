@@ -2,15 +2,12 @@ package awsconfig
 
 import (
 	"encoding/pem"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 const testConfig = `[default]
@@ -21,10 +18,35 @@ endpoint_url = general
 [services local]
 s3 =
   endpoint_url = specific
+[unprefixed]
+region = there
+aws_access_key_id = u
+aws_secret_access_key = v
+s3 =
+  endpoint_url = plugin
+[profile half]
+aws_access_key_id = id
 [profile role]
-role_arn = arn
-[profile process]
-credential_process = print keys
+role_arn = arn:aws:iam::123456789012:role/rotator
+source_profile = nested
+[profile mfa]
+role_arn = arn:aws:iam::123456789012:role/rotator
+source_profile = nested
+mfa_serial = device
+[profile keychain]
+region = there
+role_arn = arn:aws:iam::123456789012:role/rotator
+source_profile = default
+[profile ec2]
+role_arn = arn:aws:iam::123456789012:role/rotator
+credential_source = Ec2InstanceMetadata
+[profile sso]
+sso_session = work
+sso_account_id = 123456789012
+sso_role_name = rotator
+[sso-session work]
+sso_region = us-east-1
+sso_start_url = unused
 `
 
 const testKeys = "\ufeff[nested]\r\nAWS_ACCESS_KEY_ID = id # old\r\naws_secret_access_key=a#b;c\r\n"
@@ -37,29 +59,36 @@ func setFile(t *testing.T, variable, text string) {
 	t.Setenv(variable, path)
 }
 
-func setEnvironment(t *testing.T, settings string) {
+// setEnvironment points every service at a mock. In settings, MOCK stands for its URL and
+// TOKENFILE for a file.
+func setEnvironment(t *testing.T, settings string) *mockAWS {
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
 			t.Setenv(name, "")
+			os.Unsetenv(name)
 		}
 	}
 	setFile(t, "AWS_CONFIG_FILE", testConfig)
 	setFile(t, "AWS_SHARED_CREDENTIALS_FILE", testKeys)
+	mock := startMockAWS(t)
+	setFile(t, "TOKENFILE", "token")
+	expand := strings.NewReplacer("MOCK", mock.url, "TOKENFILE", os.Getenv("TOKENFILE"), `\n`, "\n")
 	for setting := range strings.FieldsSeq(settings) {
 		name, value, _ := strings.Cut(setting, "=")
-		t.Setenv("AWS_"+name, value)
+		t.Setenv("AWS_"+name, expand.Replace(value))
 	}
+	return mock
 }
 
-// describe never retrieves credentials, which would contact a service.
 func describe(s *Settings, err error) string {
 	if err != nil {
 		return err.Error()
 	}
-	if static, ok := s.Credentials.(*credentials.Static); ok {
-		return strings.Join([]string{s.Endpoint, s.Region, static.AccessKeyID, static.SecretAccessKey, static.SessionToken}, ",")
+	v, err := s.Credentials.RetrieveWithCredContext(nil)
+	if err != nil {
+		return err.Error()
 	}
-	return fmt.Sprintf("%T", s.Credentials)
+	return strings.Join([]string{s.Endpoint, s.Region, v.AccessKeyID, v.SecretAccessKey, v.SessionToken}, ",")
 }
 
 func TestPrecedence(t *testing.T) {
@@ -69,20 +98,38 @@ func TestPrecedence(t *testing.T) {
 		want    string
 	}{
 		{"", Options{}, "no S3 credentials"},
-		{"", Options{InstanceRole: true}, "IAM"},
-		{"WEB_IDENTITY_TOKEN_FILE=token", Options{}, "IAM"},
+		{"DEFAULTS_MODE=auto EC2_METADATA_DISABLED=false", Options{}, "no S3 credentials"},
+		{"PROFILE=ec2", Options{}, "pass --instance-role"},
+		{"", Options{InstanceRole: true}, ",instance,"},
+		{"PROFILE=nested EC2_METADATA_DISABLED=true", Options{InstanceRole: true}, ",instance,"},
+		{"PROFILE=ec2", Options{InstanceRole: true}, ",AssumeRole-instance,"},
+		{"WEB_IDENTITY_TOKEN_FILE=TOKENFILE ROLE_ARN=arn", Options{}, ",AssumeRoleWithWebIdentity-token,"},
+		{"WEB_IDENTITY_TOKEN_FILE=TOKENFILE ROLE_ARN=arn PROFILE=nested", Options{}, ",id,"},
+		{"CONTAINER_CREDENTIALS_FULL_URI=MOCK/container", Options{}, ",container,"},
+		{"CONTAINER_CREDENTIALS_FULL_URI=MOCK/container PROFILE=default CONFIG_FILE=missing", Options{}, ",,container,"},
+		{"CONTAINER_CREDENTIALS_FULL_URI=MOCK/container PROFILE=half", Options{}, "half of an access key"},
+		{`ACCESS_KEY_ID=i\n SECRET_ACCESS_KEY=s\n REGION=r\n`, Options{}, ",r,i,s,"},
+		{"ACCESS_KEY_ID=i SECRET_ACCESS_KEY=s PROFILE=keychain", Options{}, ",there,i,s,"},
+		{`PROFILE=unprefixed\n`, Options{}, "plugin,there,u,v,"},
 		{"ACCESS_KEY_ID=i", Options{}, "set AWS_SECRET_ACCESS_KEY too"},
 		{"ACCESS_KEY_ID=i SECRET_ACCESS_KEY=s SESSION_TOKEN=t ENDPOINT_URL=e", Options{}, "e,default-region,i,s,t"},
 		{"PROFILE=nested", Options{}, "specific,,id,a#b;c,"},
 		{"PROFILE=nested ENDPOINT_URL=e ENDPOINT_URL_S3=e3 DEFAULT_REGION=d REGION=r", Options{}, "e3,r,id"},
 		{"PROFILE=nested ENDPOINT_URL=e REGION=r", Options{Endpoint: "flag", Region: "here"}, "flag,here,id"},
-		{"PROFILE=process", Options{}, "FileAWSCredentials"},
-		{"PROFILE=role", Options{}, "export-credentials"},
+		{"PROFILE=role", Options{}, ",,AssumeRole-id,secret,session"},
+		{"PROFILE=mfa", Options{}, "export-credentials"},
+		{"PROFILE=sso", Options{}, "aws sso login"},
 		{"PROFILE=typo", Options{}, `no profile "typo"`},
 	} {
-		setEnvironment(t, c.env)
-		if got := describe(Load(c.options)); !strings.Contains(got, c.want) {
+		mock := setEnvironment(t, c.env)
+		if got := describe(Load(t.Context(), c.options)); !strings.Contains(got, c.want) {
 			t.Errorf("%s, %+v: got %q, want %q", c.env, c.options, got, c.want)
+		}
+		if asked := mock.metadataRequests.Load() > 0; asked != c.options.InstanceRole {
+			t.Errorf("%s, %+v: metadata service contacted: %v", c.env, c.options, asked)
+		}
+		if left, _ := filepath.Glob(filepath.Join(os.TempDir(), "tae-aws-*")); len(left) > 0 {
+			t.Errorf("%s: left %q", c.env, left)
 		}
 	}
 }
@@ -90,7 +137,7 @@ func TestPrecedence(t *testing.T) {
 func TestSyntaxErrorShowsNoSecret(t *testing.T) {
 	setEnvironment(t, "")
 	setFile(t, "AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_secret_access_key hunter2\n")
-	if got := describe(Load(Options{})); !strings.Contains(got, "NAME = VALUE") || strings.Contains(got, "hunter2") {
+	if got := describe(Load(t.Context(), Options{})); !strings.Contains(got, "NAME = VALUE") || strings.Contains(got, "hunter2") {
 		t.Error(got)
 	}
 }
@@ -100,7 +147,7 @@ func TestCABundle(t *testing.T) {
 	defer server.Close()
 	setEnvironment(t, "PROFILE=nested")
 	setFile(t, "AWS_CA_BUNDLE", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
-	s, err := Load(Options{})
+	s, err := Load(t.Context(), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +157,7 @@ func TestCABundle(t *testing.T) {
 	}
 	response.Body.Close()
 	setFile(t, "AWS_CA_BUNDLE", "text")
-	if got := describe(Load(Options{})); !strings.Contains(got, "no PEM certificate") {
+	if got := describe(Load(t.Context(), Options{})); !strings.Contains(got, "no PEM certificate") {
 		t.Error(got)
 	}
 }
