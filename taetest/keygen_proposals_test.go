@@ -98,11 +98,11 @@ func TestCreateFlood(t *testing.T) {
 		c := NewCluster(t, 3, 2)
 		terms := c.certificateAt(t, 1, "default").Terms
 		propose := func(i int) []error {
-			terms.Keyset, terms.Name = protocol.KeysetID{byte(i)}, fmt.Sprint("x", i)
+			terms.Keyset, terms.Name = protocol.KeysetID{byte(i), byte(i >> 8)}, fmt.Sprint("x", i)
 			return c.sendProposal(t, 3, &terms, nil, 1)
 		}
 		var refused []error
-		for i := range 100 {
+		for i := range 1100 {
 			refused = append(refused, propose(i)...)
 		}
 		waiting := 0
@@ -111,7 +111,7 @@ func TestCreateFlood(t *testing.T) {
 				waiting++
 			}
 		}
-		if joined := files(t, c, 1) - 1; joined != 32 || waiting != 16 || len(refused) != 100-32-16 {
+		if joined := files(t, c, 1) - 1; joined != 32 || waiting != 1024 || len(refused) != 1100-32-1024 {
 			t.Errorf("%d joined, %d waiting, %d refused", joined, waiting, len(refused))
 		}
 		if !strings.Contains(fmt.Sprint(refused), "too many proposals of this member wait here") {

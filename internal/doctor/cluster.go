@@ -44,7 +44,7 @@ func (r *Report) nodes(cluster *config.Cluster, list []admin.NodeAnswer, softwar
 		r.warn(clusterFile, "copy the current cluster.yaml from a node",
 			"differs from that of the nodes, as it does after a client is added; all %d members respond with the listed keys and agree with each other", answered)
 	case len(other) > 0:
-		r.fail(clusterFile, "compare the files and copy the right one to all nodes and clients, then send SIGHUP to the nodes that had another; where members differ, restart them",
+		r.fail(clusterFile, "compare the files and copy the right one to all nodes and clients, then send SIGHUP to the nodes that had another",
 			"%s have another cluster file than this one, whose hash is %.16s", strings.Join(other, ", "), own)
 	case answered > 0:
 		r.ok(clusterFile, "hash %.16s, the same at all %d nodes that answer", own, answered)
@@ -115,9 +115,9 @@ func (r *Report) silent(cluster *config.Cluster, n admin.NodeAnswer) {
 	case admin.KindRefused:
 		// The node closes the connection in the same way in both cases.
 		r.fail(check, "if many processes share this key, raise limits.connections in the node.yaml of "+n.Name+" and restart it (its log gives the reason); "+
-			"otherwise put this key into the cluster file of "+n.Name+"; then send it SIGHUP if this is a client, or restart it if this is a node", "%s", n.Error)
+			"otherwise put this key into the cluster file of "+n.Name+" with `tae-node client add` or `tae-node cluster add`", "%s", n.Error)
 	default:
-		r.fail(check, "start it, or correct its address in cluster.yaml, or open the port between the machines", "%s", n.Error)
+		r.fail(check, "start it, or open the port between the machines; run `tae-node cluster set-address` if it has moved, or `tae-node cluster replace` if it is lost", "%s", n.Error)
 	}
 }
 

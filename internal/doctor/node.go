@@ -81,6 +81,9 @@ func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster
 		return
 	}
 	r.nodes(cluster, list, software)
+	if status != nil {
+		r.membership(cluster, status.Keysets, list)
+	}
 	r.holdings(append(list, ownHoldings(cfg.Name, dir, status)))
 }
 
@@ -119,7 +122,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		return nil
 	}
 	if status.ClusterHash != fmt.Sprintf("%x", cluster.Hash()) {
-		r.warn("process", "send it SIGHUP; if members changed, restart it", "it runs with another cluster file than the one that is here now")
+		r.warn("process", "send it SIGHUP, and check its log", "it runs with another cluster file than the one that is here now")
 	} else {
 		r.ok("process", "the node runs, %s", status.Software)
 	}

@@ -66,6 +66,7 @@ type Node struct {
 	monitor *monitor
 	ledger  *ledger.Ledger
 	keysets *keysets.Manager
+	swapper *keysets.Swapper
 
 	operations operations
 }
@@ -103,6 +104,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
 	if n.operations, err = newOperations(append(n.builtin(), cfg.Operations...)); err != nil {
 		return nil, err
 	}
@@ -158,9 +160,10 @@ type Control struct {
 	RecordCommand func(op, keyset string, epoch int, detail string) error
 	Keysets       *keysets.Manager
 	Roster        peer.Roster
+	Swapper       *keysets.Swapper
 }
 
 // ControlOf returns the Control of a node.
 func ControlOf(n *Node) Control {
-	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Roster: n.roster}
+	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Roster: n.roster, Swapper: n.swapper}
 }

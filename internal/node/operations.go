@@ -7,6 +7,7 @@ import (
 	"github.com/tae/tae/internal/audit"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
 
@@ -63,6 +64,7 @@ func (n *Node) builtin() []Operation {
 		{Code: opKeysets, Callers: Anyone, Handle: serve, Unaudited: "returns certificates only"},
 
 		query(protocol.OpStatus, Anyone, func(r *Request) []byte { return n.status(r.From).Append(nil) }),
+		query(nodelist.Op, Clients, func(*Request) []byte { return nodelist.Answer(nodelist.FromCluster(n.gate.Rules().Cluster)) }),
 		query(protocol.OpShow, Anyone, func(r *Request) []byte { return n.keysets.HandleShow(r.From, r.Bytes) }),
 		query(protocol.OpReceipt, Clients, func(r *Request) []byte { return n.auditor.handleReceipt(r.From, r.Body()) }),
 		query(protocol.OpCapabilities, Anyone, func(*Request) []byte { return n.capabilities().Append(nil) }),
@@ -72,6 +74,7 @@ func (n *Node) builtin() []Operation {
 		member(peer.OpCertificate, n.keysets.AnswerCertificate),
 		member(peer.OpCounts, n.keysets.AnswerCounts),
 		member(peer.OpStart, n.keysets.AnswerStart),
+		member(peer.OpDependence, n.swapper.AnswerDependence),
 		{Code: peer.OpRepair, Callers: Members, Unaudited: lifecycle, quiet: true,
 			Handle: func(ctx context.Context, r *Request) []byte {
 				return n.keysets.HandleRepair(ctx, r.From.Node, r.Body())

@@ -62,7 +62,16 @@ type ReloadRequest struct {
 // Warnings returns what an operator should know about a suite and threshold before
 // proposing them.
 func Warnings(suite protocol.Suite, p dprf.Params) []string {
-	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt, decrypt and rotate objects, so up to %d may be down; generating keys needs all members", p.T, p.N, p.N-p.T)}
+	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt and decrypt, so up to %d may be down; generating keys needs all members", p.T, p.N, p.N-p.T)}
+	if need := 2*p.T - 1; suite == protocol.SuiteTAE1 && p.T > 1 {
+		line := fmt.Sprintf("rewrap, SQL and S3 rotation, `volume create` and `column encrypt` cross-check 2t-1 = %d nodes", need)
+		if need < p.N {
+			line += fmt.Sprintf(", so for them up to %d may be down", p.N-need)
+		} else {
+			line += fmt.Sprintf(", so they stop when one is down; with %d of %d or --suite tae3 they do not", p.T, need+1)
+		}
+		w = append(w, line)
+	}
 	if p.T == p.N {
 		w = append(w, "warning: with t = n the loss of one node loses the keyset")
 	}

@@ -30,6 +30,12 @@ type KeysetInfo struct {
 	// Replaced is the member whose place Newcomer takes, or took in the last replacement.
 	Replaced string `json:"replaced,omitempty"`
 	Newcomer string `json:"newcomer,omitempty"`
+	// Exposed is set while a replaced node has keys of this tae1 epoch.
+	Exposed bool `json:"exposed,omitempty"`
+	// Proposal is the digest of a pending proposal.
+	Proposal string `json:"proposal,omitempty"`
+	// RepairsAsked are the members whose repairs await this node's operator.
+	RepairsAsked []string `json:"repairs_asked,omitempty"`
 
 	AgeSeconds int64 `json:"age_seconds,omitempty"` // since the epoch was complete here
 	// Uses is the number of requests under the epoch since this node started. LastUse is

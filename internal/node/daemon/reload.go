@@ -12,14 +12,17 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/p2p"
 )
 
-// admission sets the clients that may connect. *p2p.Host implements it.
+// admission sets who may connect, and where. *p2p.Host implements it.
 type admission interface {
 	SetClients(keys []ed25519.PublicKey) error
+	SetNodes(nodes []p2p.Peer) error
+	SetListen(addrs []string) error
 }
 
-// reload reads the cluster file's clients and the policy again at every signal. A file that
+// reload reads the cluster file and the policy again at every signal. A file that
 // cannot be used changes nothing: a typing error must neither deny everything nor allow more.
 func (d *process) reload(ctx context.Context, signals <-chan os.Signal, files *config.Node, host admission) {
 	for {
@@ -34,7 +37,7 @@ func (d *process) reload(ctx context.Context, signals <-chan os.Signal, files *c
 	}
 }
 
-// readRules reads the clients and the policy, which apply to all requests from then on.
+// readRules reads the nodes, the clients and the policy, which apply to all requests from then on.
 // What clients have used of their limits stays counted.
 //
 // It goes on if the audit record cannot be written, as a restart does. A client that
@@ -47,14 +50,14 @@ func (d *process) readRules(files *config.Node, host admission) error {
 	if err != nil {
 		return err // with the clients from before, a new policy could give rights to a key that was replaced
 	}
-	var wrong error
-	if running := *d.cfg.Cluster; !cluster.SameMembers(&running) {
-		if cluster.Name != running.Name {
-			return fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, running.Name)
-		}
-		wrong = fmt.Errorf("%w: %s: the members are not those that this node started with; its clients and the policy are in force, restart the node for the rest", config.ErrConfig, files.Cluster)
-		running.Clients, running.ClientKeys = cluster.Clients, cluster.ClientKeys
-		cluster = &running
+	running := d.control.Gate.Rules().Cluster
+	if cluster.Name != running.Name {
+		return fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, running.Name)
+	}
+	wrong := d.setMembers(files, host, cluster)
+	if wrong != nil {
+		wrong = fmt.Errorf("%w: %s: its clients apply, but the nodes are unchanged: %w", config.ErrConfig, files.Cluster, wrong)
+		cluster.Members, cluster.MinThreshold = running.Members, running.MinThreshold
 	}
 	rights, err := config.LoadPolicy(files.Policy, cluster)
 	if err != nil { // a client that was taken out of the cluster file is still to lose its access
@@ -67,7 +70,11 @@ func (d *process) readRules(files *config.Node, host admission) error {
 	if wrong == nil {
 		d.log.Info("clients and policy read again", zap.Int("clients", len(cluster.Clients)), zap.Int("with_rights", len(rights.Clients)))
 	}
-	if err := d.control.RecordCommand("policy", "", 0, fmt.Sprintf("clients: %d, with rights: %d", len(cluster.Clients), len(rights.Clients))); err != nil {
+	summary := fmt.Sprintf("clients: %d, with rights: %d", len(cluster.Clients), len(rights.Clients))
+	if !cluster.SameMembers(running) {
+		summary += fmt.Sprintf("; nodes changed, cluster hash %x", cluster.Hash())
+	}
+	if err := d.control.RecordCommand("policy", "", 0, summary); err != nil {
 		d.log.Error("the new policy is in force, but not in the audit record", zap.Error(err))
 	}
 	return wrong
@@ -86,16 +93,17 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 	switch {
 	case err != nil:
 		return err
-	case !cluster.SameMembers(d.cfg.Cluster):
-		return fmt.Errorf("%s: the members are not those that this node started with; restart it first", files.Cluster)
 	case policy.Digest(rights) != want.Digest || fmt.Sprintf("%x", cluster.Hash()) != want.ClusterHash:
 		return fmt.Errorf("it reads %s and %s, which lack the change; run the command with the node's settings, or restart the node", files.Cluster, files.Policy)
+	}
+	if err := d.setMembers(files, host, cluster); err != nil {
+		return fmt.Errorf("%s: %w", files.Cluster, err)
 	}
 	if err := host.SetClients(clientKeys(cluster)); err != nil {
 		return err
 	}
 	d.control.Gate.SetRules(policy.NewRules(cluster, rights))
-	d.log.Info("clients and policy changed", zap.String("change", want.Summary))
+	d.log.Info("configuration changed", zap.String("change", want.Summary))
 	if err := d.control.RecordCommand("policy", "", 0, want.Summary); err != nil {
 		d.log.Error("the new policy is in force, but not in the audit record", zap.Error(err))
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 
@@ -31,7 +31,7 @@ func TestRulesWithoutRecord(t *testing.T) {
 	app := key()
 	cluster := &config.Cluster{Version: 1, Name: "test", Clients: map[string]config.PublicKey{"app": app},
 		Members: []config.Member{{Index: 1, Name: "n1", Key: key(), Addrs: []string{"/ip4/127.0.0.1/tcp/7700"}}}}
-	files := &config.Node{Cluster: filepath.Join(dir, "cluster.yaml"), Policy: filepath.Join(dir, "policy.yaml")}
+	files := &config.Node{Name: "n1", Cluster: filepath.Join(dir, "cluster.yaml"), Policy: filepath.Join(dir, "policy.yaml")}
 	if err := errors.Join(cluster.Save(files.Cluster), (&config.Policy{Version: 1}).Save(files.Policy)); err != nil {
 		t.Fatal(err)
 	}
@@ -48,10 +48,10 @@ func TestRulesWithoutRecord(t *testing.T) {
 	if len(*host) != 1 {
 		t.Errorf("%d clients may connect", len(*host))
 	}
-	// The same while the cluster file has another member. One that is of another cluster, or
+	// The same while the cluster file has nodes that are refused. One that is of another cluster, or
 	// cannot be read, changes nothing: its clients could have the names of ours.
 	more := *cluster
-	more.Members = append(slices.Clone(cluster.Members), config.Member{Index: 2, Name: "n2", Key: key(), Addrs: []string{"/ip4/127.0.0.1/tcp/7701"}})
+	more.Members = []config.Member{{Index: 1, Name: "n2", Key: key(), Addrs: []string{"/ip4/127.0.0.1/tcp/7701"}}}
 	other := *cluster
 	other.Name, other.Clients = "staging", map[string]config.PublicKey{"app": key()}
 	member, foreign, bad := filepath.Join(dir, "member.yaml"), filepath.Join(dir, "foreign.yaml"), filepath.Join(dir, "bad.yaml")
@@ -74,3 +74,5 @@ func TestRulesWithoutRecord(t *testing.T) {
 type admitted []ed25519.PublicKey
 
 func (a *admitted) SetClients(keys []ed25519.PublicKey) error { *a = keys; return nil }
+func (*admitted) SetNodes([]p2p.Peer) error                   { return errors.ErrUnsupported }
+func (*admitted) SetListen([]string) error                    { return errors.ErrUnsupported }

@@ -39,7 +39,7 @@ type Options struct {
 	Software string
 	Logger   *zap.Logger
 	Ready    func(addrs []string) // called once, when the node answers requests
-	// Each signal on Reload makes the node read the policy and the clients of the cluster
+	// Each signal on Reload makes the node read the policy and the cluster
 	// file again. If a file cannot be used, nothing changes.
 	Reload     <-chan os.Signal
 	Operations []node.Operation // see node.Config
@@ -60,10 +60,8 @@ func Check(dir string) (*config.Node, *config.Cluster, *config.Policy, error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	for _, m := range cluster.Members {
-		if err := p2p.CheckAddrs(m.Addrs, cfg.QUIC); err != nil {
-			return nil, nil, nil, fmt.Errorf("%w: %s: member %s: addrs: %w", config.ErrConfig, cfg.Cluster, m.Name, err)
-		}
+	if err := checkAddrs(cfg, cluster); err != nil {
+		return nil, nil, nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, cfg.Cluster, err)
 	}
 	if len(cfg.Listen) > 0 {
 		if err := p2p.CheckAddrs(cfg.Listen, cfg.QUIC); err != nil {
@@ -231,12 +229,9 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 }
 
 func (d *process) transportConfig(cfg *config.Node) p2p.Config {
-	c := p2p.Config{Key: d.cfg.Key, Listen: cfg.Listen, Self: d.cfg.Self, QUIC: cfg.QUIC, MaxConns: cfg.Limits.Connections, MaxInFlight: cfg.Limits.InFlight,
+	c := p2p.Config{Key: d.cfg.Key, Listen: listenAddrs(cfg, d.cfg.Cluster), Self: d.cfg.Self, QUIC: cfg.QUIC, MaxConns: cfg.Limits.Connections, MaxInFlight: cfg.Limits.InFlight,
 		Workers: cfg.Limits.Workers, Logger: d.log.Named("transport")}
 	c.Nodes = peersOf(d.control.Roster)
-	if len(c.Listen) == 0 {
-		c.Listen = p2p.ListenAddrs(d.cfg.Cluster.Members[d.cfg.Self-1].Addrs)
-	}
 	c.Clients = clientKeys(d.cfg.Cluster)
 	c.Handler = func(ctx context.Context, from p2p.Caller, req []byte) []byte {
 		return d.node.Handle(ctx, protocol.Caller{Key: from.Key, Node: from.Node}, req)

@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/osutil"
 	"github.com/tae/tae/internal/p2p"
 )
 
@@ -40,17 +41,9 @@ func (d *process) listenAdmin(dir string, files *config.Node, host *p2p.Host) (*
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	if p := admin.ShortPath(path); len(p) > admin.MaxSocketPath {
-		return nil, fmt.Errorf("administration socket: the path %s has %d bytes, a socket's may have %d; use a directory with a shorter path", p, len(p), admin.MaxSocketPath)
-	}
-	l, err := net.Listen("unix", admin.ShortPath(path))
+	l, err := osutil.ListenUnix(admin.ShortPath(path))
 	if err != nil {
-		return nil, fmt.Errorf("administration socket: %w", err)
-	}
-	// The directory is private, so nobody else can open the socket before this.
-	if err := os.Chmod(path, 0o600); err != nil {
-		l.Close()
-		return nil, err
+		return nil, fmt.Errorf("administration %w", err)
 	}
 	a := &adminServer{process: d, files: files, host: host, listener: l}
 	mux := http.NewServeMux()
@@ -67,6 +60,8 @@ func (d *process) listenAdmin(dir string, files *config.Node, host *p2p.Host) (*
 	mux.HandleFunc("POST /keysets/{name}/{verb}", a.verb)
 	mux.HandleFunc("POST /reload", a.reloadFiles)
 	mux.HandleFunc("POST /backup", a.backup)
+	mux.Handle("POST /approvals", withBody(a.approve))
+	a.routeMembership(mux)
 	a.http = &http.Server{Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: d.serverLog("admin")}
 	return a, nil
 }
@@ -156,6 +151,10 @@ func (a *adminServer) accept(w http.ResponseWriter, r *http.Request) {
 	a.act(w, "accept", name, 0, with.From, func() (admin.KeysetInfo, error) { return a.node.AcceptFrom(with.From, name, with.LeaversGone) })
 }
 
+func (a *adminServer) approve(w http.ResponseWriter, _ *http.Request, seen admin.Approval) {
+	a.act(w, "accept", seen.Keyset, 0, seen.From, func() (admin.KeysetInfo, error) { return a.control.Keysets.Approve(seen) })
+}
+
 func (a *adminServer) epoch(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	epoch, err := strconv.ParseUint(r.PathValue("epoch"), 10, 16)
@@ -194,6 +193,18 @@ func (a *adminServer) backup(w http.ResponseWriter, r *http.Request) {
 		err = fmt.Errorf("no backup was made, since it cannot be recorded: %w", err)
 	}
 	admin.Reply(w, struct{}{}, err)
+}
+
+// withBody decodes a request's body for a handler.
+func withBody[T any](handle func(http.ResponseWriter, *http.Request, T)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var body T
+		if err := decode(r, &body); err != nil {
+			admin.Reply(w, nil, err)
+			return
+		}
+		handle(w, r, body)
+	}
 }
 
 func decode(r *http.Request, v any) error {

@@ -20,8 +20,11 @@ const (
 	maxPoll = 2 * time.Second
 	// maxMessages bounds the messages of one visit.
 	maxMessages = 64
-	// maxPending bounds the proposals of one member that wait for the operator.
-	maxPending = 16
+	// maxPending proposals of one member may wait for the operator whatever their size, and
+	// up to maxSmallPending while they total less than maxPendingBytes.
+	maxPending      = 16
+	maxSmallPending = 1024
+	maxPendingBytes = 16 << 20
 )
 
 // ceremony is this node's part in one attempt.

@@ -112,6 +112,25 @@ func (m *Manager) AcceptFrom(proposer, name string, leaversGone bool) (admin.Key
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s proposes that %d of %s shall be able to decrypt; if that is what you want, add --from %[2]s", admin.ErrUsage, by, p.terms.T,
 			strings.Join(infoOf(m.roster, p.statement.ID, p.terms).Members, ", "))
 	}
+	return m.acceptChecked(p, leaversGone)
+}
+
+// Approve accepts exactly the proposal or repair that the operator has seen.
+func (m *Manager) Approve(a admin.Approval) (admin.KeysetInfo, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if a.Proposal == "" {
+		return m.acceptOther(a.From, a.Keyset)
+	}
+	p, others := m.proposals.proposedBy(a.From, a.Keyset)
+	if p == nil || others || p.digest() != a.Proposal {
+		return admin.KeysetInfo{}, refusal("the proposal is no longer pending, or %s has made another; see `tae-node keyset list --pending`", a.From)
+	}
+	return m.acceptChecked(p, a.LeaversGone)
+}
+
+// acceptChecked accepts a proposal that still fits this node's keys. Callers hold mu.
+func (m *Manager) acceptChecked(p *proposal, leaversGone bool) (admin.KeysetInfo, error) {
 	if err := m.table.checkTerms(p.terms, p.base, m.cfg.AllowOne); err != nil {
 		return admin.KeysetInfo{}, err
 	}

@@ -2,6 +2,7 @@ package keysets
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -39,6 +40,8 @@ type proposal struct {
 
 	replacement *protocol.Replacement // nil unless it is for a replacement
 }
+
+func (p *proposal) digest() string { return fmt.Sprintf("%x", p.statement.Digest()) }
 
 // changesHolders reports whether the proposal gives shares to other members or changes
 // the threshold.
@@ -103,15 +106,21 @@ func (ps *proposals) offers(id keygen.ID) (list []*proposal) {
 	return list
 }
 
-// waiting returns how many proposals of this sender wait for the operator. They are
-// counted for each member, so that none can use up the places of the others.
-func (ps *proposals) waiting(sender [32]byte) (count int) {
-	for _, p := range ps.pending {
-		if p.terms.Members[p.statement.Sender-1] == sender {
-			count++
+// full reports whether no further proposal of this sender may wait for the operator. They
+// are counted for each member, so that none can crowd out the others.
+func (ps *proposals) full(sender [32]byte) bool {
+	count, size := 0, 0
+	for o, p := range ps.pending {
+		if o.sender == sender {
+			count, size = count+1, size+len(p.statement.Payload)
 		}
 	}
-	return count
+	return count >= maxSmallPending || count >= maxPending && size >= maxPendingBytes
+}
+
+// has reports whether a statement is pending, and so need not be verified again.
+func (ps *proposals) has(s *keygen.Statement) bool {
+	return slices.ContainsFunc(ps.offers(s.ID), func(p *proposal) bool { return p.statement.Digest() == s.Digest() })
 }
 
 // refusedBefore reports whether the operator has refused a proposal of the same member for

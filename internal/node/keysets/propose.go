@@ -20,7 +20,7 @@ import (
 func (m *Manager) takeProposal(from int, e *peer.Exchange) error {
 	var refused error
 	for _, s := range e.Statements {
-		if s.Kind != keygen.Proposal || s.ID != e.ID {
+		if s.Kind != keygen.Proposal || s.ID != e.ID || m.proposals.has(s) {
 			continue
 		}
 		terms, base, err := m.proposals.openings.open(s, m.cfg.AllowOne)
@@ -33,7 +33,7 @@ func (m *Manager) takeProposal(from int, e *peer.Exchange) error {
 		if err == nil && m.proposals.refused[offerOf(&proposal{statement: s, terms: terms, base: base})] {
 			err = errors.New("the operator of this node refused it")
 		}
-		if err == nil && m.proposals.waiting(terms.Members[s.Sender-1]) >= maxPending {
+		if err == nil && m.proposals.full(terms.Members[s.Sender-1]) {
 			err = errors.New("too many proposals of this member wait here")
 		}
 		if err != nil {

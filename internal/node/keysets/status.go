@@ -58,7 +58,7 @@ func (m *Manager) Snapshot() []Status {
 		k := infoOf(m.roster, p.statement.ID, p.terms)
 		k.set(admin.StateProposed)
 		k.Proposer, k.ChangesHolders = m.roster.MemberName(p.terms, p.statement.Sender), p.changesHolders()
-		k.NewEra = p.beginsEra()
+		k.NewEra, k.Proposal = p.beginsEra(), p.digest()
 		if r := p.replacement; r != nil {
 			k.Replaced, k.Newcomer = m.roster.MemberName(&p.base.Terms, r.Index), m.roster.MemberName(p.terms, r.Index)
 		}
@@ -155,9 +155,11 @@ func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
 		return
 	}
 	k.set(epochStates[state])
+	k.Exposed = state != 0 && c.attempt.Certificate().Replacement != nil
 	gone := m.roster.MemberNames(c.attempt.Terms(), c.attempt.DestroyedBy())
 	switch names := m.donor.asking(c.attempt.Terms()); {
 	case state == protocol.EpochActive && len(names) > 0:
+		k.RepairsAsked = names
 		k.State += fmt.Sprintf("; %s lost its keys and asks for help (accept --from)", strings.Join(names, ", "))
 	case state == 0 && len(gone) == 0 && m.table.left(id.Keyset):
 		k.setBecause(admin.StateNotServed, "this node was replaced (destroy)")

@@ -11,10 +11,29 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// Access is the clients of a node and their rights.
+// Access is who may connect to a node, and with which rights.
 type Access struct {
 	Cluster *config.Cluster
 	Policy  *config.Policy
+}
+
+// Incompatibilities describes what earlier releases reject in the files.
+func (a *Access) Incompatibilities() (warnings []string) {
+	const rejected = ", which programs of 0.2.0 or older reject; "
+	if t := a.Cluster.MinThreshold; t != 0 {
+		warnings = append(warnings, fmt.Sprintf("the cluster file now has min_threshold: %d%sfor such a client, move that line to its client.yaml", t, rejected))
+	}
+	if len(a.Cluster.ClientKeys) > 0 {
+		warnings = append(warnings, "the cluster file now has client_keys"+rejected+"give such a client a copy without that section")
+	}
+	for _, keysets := range a.Policy.Clients {
+		for pattern := range keysets {
+			if pattern != config.AnyKeyset && strings.HasSuffix(pattern, "*") {
+				return append(warnings, "the policy file now has a keyset prefix"+rejected+"remove it before a downgrade")
+			}
+		}
+	}
+	return warnings
 }
 
 // A Grant is a set of rights under a keyset.

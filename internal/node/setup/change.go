@@ -22,33 +22,39 @@ const (
 	patience = 30 * time.Second
 )
 
-// Change edits the clients and rights of the node in dir, and reloads it if it is running.
+// Change edits the nodes, clients and rights of the node in dir, and reloads it if it is running.
 // change returns a summary for the audit log. Concurrent calls take turns.
 func Change(ctx context.Context, dir string, change func(*Access) (summary string, err error)) (reloaded bool, err error) {
+	_, reloaded, err = edit(ctx, dir, change)
+	return reloaded, err
+}
+
+// edit is Change, and returns the edits for revert.
+func edit(ctx context.Context, dir string, change func(*Access) (summary string, err error)) (edits []*config.Edit, reloaded bool, err error) {
 	if _, err := loadNode(dir); err != nil { // before a lock file is left in a wrong directory
-		return false, err
+		return nil, false, err
 	}
 	release, err := lock(ctx, dir)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	defer release()
 	cfg, cluster, rights, err := daemon.Check(dir)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	access, clientsBefore := &Access{cluster, rights}, len(cluster.Clients)
 	summary, err := change(access)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	clusterEdit, clusterErr := cluster.Edit(cfg.Cluster)
 	policyEdit, policyErr := rights.EditClients(cfg.Policy)
 	if err := errors.Join(clusterErr, policyErr); err != nil {
-		return false, err
+		return nil, false, err
 	}
 	// After a crash between the two, the policy must name no client that the cluster lacks.
-	edits := []*config.Edit{clusterEdit, policyEdit}
+	edits = []*config.Edit{clusterEdit, policyEdit}
 	if len(cluster.Clients) < clientsBefore {
 		slices.Reverse(edits)
 	}
@@ -56,9 +62,29 @@ func Change(ctx context.Context, dir string, change func(*Access) (summary strin
 		reloaded, err = reload(ctx, dir, access, summary)
 	}
 	if err != nil {
-		return false, undo(edits, err)
+		return nil, false, undo(edits, err)
 	}
-	return reloaded, nil
+	return edits, reloaded, nil
+}
+
+// revert takes back a completed edit. If the node refuses, the edit stays.
+func revert(ctx context.Context, dir string, edits []*config.Edit, summary string) error {
+	release, err := lock(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	var restored Access
+	if err = restore(edits); err == nil {
+		_, restored.Cluster, restored.Policy, err = daemon.Check(dir)
+	}
+	if err == nil {
+		_, err = reload(ctx, dir, &restored, summary)
+	}
+	if err != nil {
+		return errors.Join(err, apply(edits))
+	}
+	return nil
 }
 
 func apply(edits []*config.Edit) error {
@@ -70,11 +96,18 @@ func apply(edits []*config.Edit) error {
 	return nil
 }
 
-func undo(edits []*config.Edit, cause error) error {
+func restore(edits []*config.Edit) error {
 	for _, e := range slices.Backward(edits) {
 		if err := e.Undo(); err != nil {
-			return fmt.Errorf("%w\nthe files could not be restored: %w", cause, err)
+			return err
 		}
+	}
+	return nil
+}
+
+func undo(edits []*config.Edit, cause error) error {
+	if err := restore(edits); err != nil {
+		return fmt.Errorf("%w\nthe files could not be restored: %w", cause, err)
 	}
 	return fmt.Errorf("%w\nthe files are unchanged", cause)
 }

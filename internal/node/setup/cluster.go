@@ -25,16 +25,20 @@ func BuildCluster(dir string, nodes, clients []string, grants []Grant) (*config.
 	if err != nil {
 		return nil, err
 	}
+	return cluster, createCluster(dir, cfg, cluster, policyEdit)
+}
+
+func createCluster(dir string, cfg *config.Node, cluster *config.Cluster, policyEdit *config.Edit) error {
 	if err := checkOwnMember(dir, cfg, cluster); err != nil {
-		return nil, err
+		return err
 	}
 	if err := cluster.Create(cfg.Cluster); err != nil {
-		return nil, err
+		return err
 	}
 	if err := policyEdit.Apply(); err != nil {
-		return nil, errors.Join(err, policyEdit.Undo(), os.Remove(cfg.Cluster))
+		return errors.Join(err, policyEdit.Undo(), os.Remove(cfg.Cluster))
 	}
-	return cluster, nil
+	return nil
 }
 
 // admit adds clients to the cluster and prepares their entries in the policy file.

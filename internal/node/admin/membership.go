@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// A Swap names, by their keys, a node, its successor in every keyset, and the node that
+// proposes the changes.
+type Swap struct {
+	Old      [32]byte `json:"old"`
+	New      [32]byte `json:"new"`
+	Proposer [32]byte `json:"proposer"`
+}
+
+// A SwapOrder is an operator's consent to a Swap.
+type SwapOrder struct {
+	Swap
+	LeaversGone bool `json:"leavers_gone"`
+	// AcceptExposure allows it while a node that was replaced earlier has keys of live epochs.
+	AcceptExposure bool `json:"accept_exposure"`
+}
+
+// BeginSwap checks that every keyset of the node in dir allows the swap. It changes no keyset.
+func BeginSwap(ctx context.Context, dir string, order SwapOrder) error {
+	return call(ctx, dir, http.MethodPost, "/cluster/swap", order, new(struct{}))
+}
+
+// AdvanceSwap makes the node propose and approve what is due. It returns what remains to be
+// done on any node.
+func AdvanceSwap(ctx context.Context, dir string, order SwapOrder) (waiting []string, err error) {
+	err = call(ctx, dir, http.MethodPost, "/cluster/swap/advance", order, &waiting)
+	return waiting, err
+}
+
+// Dismiss checks that no keyset needs the node with this key, and shows that node the
+// certificates that exclude it, if it is reachable.
+func Dismiss(ctx context.Context, dir string, key [32]byte) error {
+	return call(ctx, dir, http.MethodPost, "/cluster/dismiss", key, new(struct{}))
+}
+
+// ExposureRemedy says how to finish a replacement; see KeysetInfo.Exposed.
+const ExposureRemedy = "approve the new epochs with `tae-node keyset accept --all`, run `tae-client rotate` on all objects, and destroy the earlier epochs"
+
+// Held reports whether the node serves an epoch, or has its keys and may serve it later.
+func Held(k KeysetInfo) bool {
+	state := ParseState(k.State)
+	return state.Serving() || state == StateStarting || state == StateNotServed
+}
+
+// Abridge joins a list for a message, and counts what exceeds a few items.
+func Abridge(items []string, separator string) string {
+	const most = 5
+	if len(items) > most {
+		return fmt.Sprintf("%s%sand %d more", strings.Join(items[:most], separator), separator, len(items)-most)
+	}
+	return strings.Join(items, separator)
+}
+
+// Names returns the names of the keysets in which an entry matches, sorted.
+func Names(list []KeysetInfo, match func(KeysetInfo) bool) (names []string) {
+	for _, k := range list {
+		if match(k) {
+			names = append(names, k.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// NeededThreshold returns the highest min_threshold, from current up to a majority of the
+// nodes, under which the keysets that clients accept now stay usable.
+func NeededThreshold(current, nodes int, own []KeysetInfo, others []NodeAnswer) int {
+	needed, silent := nodes/2+1, 0
+	consider := func(n, t int) {
+		if n < nodes && t >= current {
+			needed = min(needed, t)
+		}
+	}
+	for _, k := range own {
+		if Held(k) {
+			consider(k.N, k.T)
+		}
+	}
+	reporters := map[KeysetState][]string{}
+	for _, other := range others {
+		if other.Error != "" {
+			silent++
+		}
+		for _, k := range other.Keysets {
+			key := KeysetState{ID: k.ID, N: k.N, T: k.T}
+			if ParseState(k.State) == StateActive && !slices.Contains(reporters[key], other.Name) {
+				reporters[key] = append(reporters[key], other.Name)
+			}
+		}
+	}
+	for k, names := range reporters {
+		if len(names)+silent >= k.T { // fewer could have invented it
+			consider(k.N, k.T)
+		}
+	}
+	consider(0, min(silent, current)) // the silent nodes may share a keyset among themselves
+	return needed
+}

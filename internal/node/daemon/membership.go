@@ -1,0 +1,72 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/p2p"
+)
+
+// setMembers puts the nodes of a cluster file in force, all or nothing. Callers hold reloading.
+func (d *process) setMembers(files *config.Node, host admission, next *config.Cluster) error {
+	running, own := d.control.Gate.Rules().Cluster, next.Member(files.Name)
+	switch {
+	case next.SameMembers(running):
+		return nil
+	case next.Name != running.Name:
+		return fmt.Errorf("it describes cluster %s, not %s", next.Name, running.Name)
+	case own == nil || own.Key != d.control.Roster.OwnKey():
+		return fmt.Errorf("it does not list this node, %s, with its key", files.Name)
+	}
+	if err := checkAddrs(files, next); err != nil {
+		return err
+	}
+	before := listenAddrs(files, running)
+	if err := moveListener(host, before, listenAddrs(files, next)); err != nil {
+		return fmt.Errorf("%w; to move the node to another machine, stop it first", err)
+	}
+	if err := d.control.Keysets.ChangeRoster(next.MemberKeys(), func() { d.control.Roster.Set(next) }); err != nil {
+		return errors.Join(err, moveListener(host, listenAddrs(files, next), before))
+	}
+	return host.SetNodes(peersOf(d.control.Roster))
+}
+
+func moveListener(host admission, from, to []string) error {
+	if slices.Equal(from, to) {
+		return nil
+	}
+	return host.SetListen(to)
+}
+
+func listenAddrs(files *config.Node, cluster *config.Cluster) []string {
+	if len(files.Listen) > 0 {
+		return files.Listen
+	}
+	return p2p.ListenAddrs(cluster.Member(files.Name).Addrs)
+}
+
+func checkAddrs(files *config.Node, cluster *config.Cluster) error {
+	for _, m := range cluster.Members {
+		if err := p2p.CheckAddrs(m.Addrs, files.QUIC); err != nil {
+			return fmt.Errorf("member %s: addrs: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+func (a *adminServer) routeMembership(mux *http.ServeMux) {
+	mux.Handle("POST /cluster/swap", withBody(func(w http.ResponseWriter, _ *http.Request, order admin.SwapOrder) {
+		admin.Reply(w, struct{}{}, a.control.Swapper.Begin(order))
+	}))
+	mux.Handle("POST /cluster/swap/advance", withBody(func(w http.ResponseWriter, r *http.Request, order admin.SwapOrder) {
+		waiting, err := a.control.Swapper.Advance(r.Context(), a.host, order)
+		admin.Reply(w, waiting, err)
+	}))
+	mux.Handle("POST /cluster/dismiss", withBody(func(w http.ResponseWriter, r *http.Request, key [32]byte) {
+		admin.Reply(w, struct{}{}, a.control.Keysets.Dismiss(r.Context(), a.host, key))
+	}))
+}
