@@ -26,6 +26,7 @@ Each operator decides for one node. A right is usable once t nodes grant it, and
 once n-t+1 deny it.`,
 	})
 	parent.AddCommand(clientAddCommand(), clientGrantCommand(), clientRevokeCommand(), clientRemoveCommand(), clientListCommand())
+	parent.AddCommand(clientKeyCommands()...)
 	return parent
 }
 
@@ -43,7 +44,7 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 	var dir string
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var result string
-		reloaded, err := setup.Change(c.Context(), dir, func(a *setup.Access) (string, error) {
+		_, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
 			client, err := change(a, args)
 			if result = client + " removed\n"; a.CheckClient(client) == nil {
 				result = formatClient(a.Describe(client, time.Now()))
@@ -51,14 +52,9 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 			return "client " + c.Name() + ": " + strings.Join(strings.Fields(result), " "), err
 		})
 		if err != nil {
-			return adminExit(err)
-		}
-		note := "the node is not running; the change applies when it starts"
-		if reloaded {
-			note = "the node has reloaded"
+			return err
 		}
 		_, err = fmt.Fprint(c.OutOrStdout(), result)
-		fmt.Fprintln(cli.Notes(c), note)
 		return err
 	}
 	return dirFlag(c, &dir)
@@ -117,8 +113,8 @@ func clientGrantCommand() *cobra.Command {
 		Use:   "grant CLIENT KEYSET=RIGHT,... [--for DURATION] --dir DIR",
 		Short: "Give a client rights, permanently or for a time",
 		Long: `Add to a client's rights on this node. The rights are encrypt, decrypt, rotate, and for
-computation write:HASH and run:HASH. The keyset '*' stands for every keyset for which the
-client has no entry of its own. With --for, the rights end by themselves, without a reload.`,
+computation write:HASH and run:HASH. KEYSET may be a prefix such as 'tenant-*', or '*'; the
+most specific entry applies. With --for, the rights end by themselves, without a reload.`,
 		Example: "  tae-node client grant billing orders=decrypt --for 2h --dir /var/lib/tae",
 		Args:    argsBetween(2, math.MaxInt, "a client and rights, such as: billing orders=encrypt,decrypt"),
 	}
@@ -131,7 +127,7 @@ func clientRevokeCommand() *cobra.Command {
 		Use:   "revoke CLIENT [KEYSET[=RIGHT,...]]... --dir DIR",
 		Short: "Revoke some or all of a client's rights",
 		Long: `Revoke the named rights on this node, all rights under the named keysets, or all rights of
-the client. The keyset '*' stands for every keyset. The client's key and limits stay.`,
+the client. 'tenant-*' or '*' covers every matching entry. The client's keys and limits stay.`,
 		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "a client"),
 	}, func(a *setup.Access, args []string) (string, error) {
@@ -146,7 +142,7 @@ the client. The keyset '*' stands for every keyset. The client's key and limits 
 func clientRemoveCommand() *cobra.Command {
 	return changeCommand(&cobra.Command{
 		Use:   "remove CLIENT --dir DIR",
-		Short: "Remove a client's key and rights",
+		Short: "Remove a client's keys and rights",
 		Args:  cli.OneArg("client name"),
 	}, func(a *setup.Access, args []string) (string, error) { return args[0], a.Remove(args[0]) })
 }

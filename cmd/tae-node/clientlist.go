@@ -68,6 +68,12 @@ func staleWarning(ctx context.Context, dir string, files *setup.Access) string {
 
 func formatClient(client setup.ClientInfo) string {
 	text := fmt.Sprintf("%s %v\n", client.Name, client.Key)
+	for _, key := range client.Additional {
+		text += fmt.Sprintf("  additional key %v\n", key)
+	}
+	for _, key := range client.Retired {
+		text += fmt.Sprintf("  retired key %v\n", key)
+	}
 	if len(client.Keysets) == 0 {
 		return text + "  no rights\n"
 	}

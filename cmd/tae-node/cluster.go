@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"math"
 
 	"github.com/spf13/cobra"
@@ -35,16 +34,13 @@ it is the same everywhere, no descriptor was altered in transit.`,
 			if err != nil {
 				return setupExit(err)
 			}
-			for _, warning := range cluster.Warnings() {
-				printWarning(c, warning)
-			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "cluster %s, %d members, cluster hash %x\n", cluster.Name, len(cluster.Members), cluster.Hash())
-			return err
+			return printCluster(c, cluster)
 		},
 	}
 	build.Flags().StringArrayVar(&clients, "client", nil, "descriptor of a client to add; repeatable")
 	build.Flags().StringArrayVar(&grantArgs, "grant", nil, "the client's rights on this node, as KEYSET=RIGHT,...; repeatable")
-	parent := cli.Group(&cobra.Command{Use: "cluster", Short: "Build the cluster file"})
-	parent.AddCommand(dirFlag(build, &dir))
+	parent := cli.Group(&cobra.Command{Use: "cluster", Short: "Build the cluster file, and add, move, replace and remove nodes"})
+	parent.AddCommand(dirFlag(build, &dir), clusterJoinCommand(), clusterAddCommand(), clusterSetAddressCommand(), clusterReplaceCommand(),
+		clusterRemoveCommand(), clusterSetMinThresholdCommand())
 	return parent
 }

@@ -12,17 +12,17 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/protocol"
 )
 
 func keysetCommand() *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "keyset", Short: "Create, rotate, repair, destroy and list keysets"})
-	parent.AddCommand(createCommand(), listCommand(), rotateCommand(), closeCommand(), destroyCommand(), refreshCommand(), reshareCommand(), replaceCommand(), repairCommand(),
-		acceptCommand(), allowDecryptionsCommand(),
+	parent.AddCommand(createCommand(), listCommand(), forMany(rotateCommand(), rotateMany), closeCommand(), destroyCommand(), refreshCommand(), reshareCommand(), replaceCommand(),
+		forMany(repairCommand(), repairMany), forMany(acceptCommand(), acceptMany), allowDecryptionsCommand(),
 		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
 		serveCommand(),
 		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
@@ -40,6 +40,9 @@ func createCommand() *cobra.Command {
 Each member's operator approves it with "tae-node keyset accept NAME", unless
 auto_accept in node.yaml covers it. The keyset becomes active once every member has
 stored its key shares.
+
+With tae1, rewrap, SQL and S3 rotation, "volume create" and "column encrypt" need 2t-1
+nodes. At 2 of 3 they stop when one node is down; at 2 of 4 or with tae3 they do not.
 
 With mode layered, the default for files and pipes, the keys can be rotated --layers
 times per era; layered objects enter the next era by re-encryption. A keyset for
@@ -104,7 +107,7 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 		fmt.Fprintf(c.ErrOrStderr(), "its keys can be rotated %d more times in this era, which ends with epoch %d; layered and lattice objects enter the next era by re-encryption\n",
 			info.LastEpoch-info.Epoch, info.LastEpoch)
 	}
-	if s, err := admin.Status(c.Context(), dir); err == nil && info.N <= len(s.Peers) && info.T < config.MinThreshold(len(s.Peers)+1) {
+	if _, cluster, _, err := daemon.Check(dir); err == nil && info.N < len(cluster.Members) && info.T < cluster.LeastThreshold() {
 		fmt.Fprintf(c.ErrOrStderr(), "its members are not all nodes of the cluster: clients take it only with min_threshold: %d in client.yaml\n", info.T)
 	}
 	if w.noWait {
@@ -224,6 +227,7 @@ func acceptCommand() *cobra.Command {
 		}
 		return afterExchange(ctx, dir, k), nil
 	})
+	c.Flags().Bool("yes", false, "with a pattern or --all: do not ask for confirmation")
 	c.Flags().StringVar(&from, "from", "", "the requesting node; required for a repair, a new era or a change of members or threshold")
 	c.Flags().BoolVar(&leaversGone, "leavers-are-gone", false, "confirm that departing members are decommissioned; required if few stay")
 	return c
@@ -252,22 +256,32 @@ func verbCommand(verb, short string, do keysetVerb) *cobra.Command {
 
 func listCommand() *cobra.Command {
 	var dir string
-	var jsonOut bool
+	var jsonOut, all, pending bool
 	c := &cobra.Command{
-		Use:   "list --dir DIR",
-		Short: "List this node's keysets, epochs and pending proposals",
-		Args:  cli.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := admin.Status(c.Context(), dir)
+		Use:     "list [PATTERN] --dir DIR",
+		Short:   "List this node's keysets, epochs and pending proposals",
+		Example: "  tae-node keyset list 'tenant-*' --pending --dir /var/lib/tae",
+		Args:    argsBetween(0, 1, "at most one name, or a quoted pattern such as 'tenant-*'"),
+		RunE: func(c *cobra.Command, args []string) error {
+			s, err := selectKeysets(c, args, all)
 			if err != nil {
 				return err
 			}
-			if jsonOut {
-				return cli.PrintJSON(c.OutOrStdout(), s.Keysets)
+			list := slices.DeleteFunc(s.keysets, func(k admin.KeysetInfo) bool { return pending && !admin.Pending(k) })
+			switch {
+			case jsonOut:
+				return cli.PrintJSON(c.OutOrStdout(), list)
+			case len(list) == 0 && pending:
+				_, err = fmt.Fprintln(c.OutOrStdout(), "nothing awaits approval")
+				return err
+			case len(list) == 0 && len(args) > 0:
+				return s.noMatch()
 			}
-			return printKeysets(c.OutOrStdout(), s.Keysets)
+			return printKeysets(c.OutOrStdout(), list)
 		},
 	}
 	c.Flags().BoolVar(&jsonOut, "json", false, "print a JSON array")
+	c.Flags().BoolVar(&all, "all", false, "all keysets (the default)")
+	c.Flags().BoolVar(&pending, "pending", false, "only proposals and repairs that await this operator")
 	return dirFlag(c, &dir)
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -32,16 +30,14 @@ func runCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run --dir DIR",
 		Short: "Run the node until SIGINT or SIGTERM",
-		Long: `Run the node until SIGINT or SIGTERM. SIGHUP reloads policy.yaml and the clients in
-cluster.yaml; if either is invalid, the current configuration stays in effect. Other
-changes require a restart.`,
+		Long: `Run the node until SIGINT or SIGTERM. SIGHUP reloads policy.yaml and cluster.yaml;
+what is invalid in them does not take effect. Changes to node.yaml require a restart.`,
 		Example: "  tae-node run --dir /var/lib/tae",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			// SIGHUP must not end the node when its terminal is closed. Do this first,
 			// since until then the signal ends the process.
-			reload := make(chan os.Signal, 1)
-			signal.Notify(reload, syscall.SIGHUP)
+			reload := cli.Hangups()
 			cfg, _, _, err := daemon.Check(dir)
 			if err != nil {
 				return err
@@ -54,7 +50,9 @@ changes require a restart.`,
 					stop()
 				}()
 			}
-			log := newLogger(c.ErrOrStderr(), cfg.LogLevel)
+			out := cli.NewJSONLogWriter(c.ErrOrStderr())
+			defer out.Close()
+			log := newLogger(out, cfg.LogLevel)
 			defer log.Sync() //nolint:errcheck // the error could not be logged any more
 			err = daemon.Run(ctx, daemon.Options{Dir: dir, Software: cli.Software(), Logger: log, Reload: reload, Operations: jobs.Operations(),
 				Ready: func(addrs []string) { log.Info("ready", zap.Strings("addrs", addrs)) }})
@@ -197,6 +195,11 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 		}
 		if len(k.Missing) > 0 {
 			state = withMissing(&k)
+		}
+		for _, member := range k.Missing {
+			if _, why, refused := strings.Cut(k.Problems[member], "proposal refused: "); refused {
+				state += "; refused by " + member + ": " + why
+			}
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d of %d\t%s\t%d\t%d\t%s\t%s\n", k.Name, k.Suite, k.T, k.N, strings.Join(k.Members, ","), k.Epoch, k.Generation, strings.Join(k.Modes, ","), state)
 	}

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/setup"
+)
+
+func clientKeyCommands() []*cobra.Command {
+	return []*cobra.Command{
+		clientKeyCommand("add-key", "Give a client another key with the same rights and limits", (*config.Cluster).AddClientKey),
+		clientKeyCommand("retire-key", "Disconnect a client's key, but keep trusting what it wrote", (*config.Cluster).RetireClientKey),
+		clientKeyCommand("remove-key", "Disconnect a client's key, and stop trusting what it wrote", (*config.Cluster).RemoveClientKey),
+	}
+}
+
+func clientKeyCommand(verb, short string, change func(*config.Cluster, string, config.PublicKey) error) *cobra.Command {
+	return changeCommand(&cobra.Command{
+		Use:   verb + " CLIENT {CLIENT.pub | PUBLIC-KEY} --dir DIR",
+		Short: short,
+		Long: short + `.
+
+Clients take the names of authors from their own cluster file, never from the nodes. Copy
+the changed file to those that read this client's volumes and columns, including itself.`,
+		Args: argsBetween(2, 2, "a client's name, and a descriptor or public key"),
+	}, func(a *setup.Access, args []string) (string, error) {
+		if err := a.CheckClient(args[0]); err != nil {
+			return "", err
+		}
+		key, err := a.Cluster.ReadClientKey(args[0], args[1])
+		if err != nil {
+			return "", err
+		}
+		return args[0], change(a.Cluster, args[0], key)
+	})
+}

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/setup"
+)
+
+// editFiles applies a change to a node's files, and reports its effect on the node and on
+// older programs.
+func editFiles(c *cobra.Command, dir string, change func(*setup.Access) (summary string, err error)) (files *setup.Access, err error) {
+	var before []string
+	reloaded, err := setup.Change(c.Context(), dir, func(a *setup.Access) (string, error) {
+		files, before = a, a.Incompatibilities()
+		return change(a)
+	})
+	if err != nil {
+		return nil, adminExit(err)
+	}
+	for _, warning := range files.Incompatibilities() {
+		if !slices.Contains(before, warning) {
+			printWarning(c, warning)
+		}
+	}
+	note := "the node is not running; the change applies when it starts"
+	if reloaded {
+		note = "the node has reloaded"
+	}
+	fmt.Fprintln(cli.Notes(c), note)
+	return files, nil
+}
+
+func printCluster(c *cobra.Command, cluster *config.Cluster) error {
+	for _, warning := range cluster.Warnings() {
+		printWarning(c, warning)
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "cluster %s, %d members, cluster hash %x\n", cluster.Name, len(cluster.Members), cluster.Hash())
+	return err
+}
+
+// nodesCommand makes c apply a change, which returns its description for the audit log.
+func nodesCommand(c *cobra.Command, change func(ctx context.Context, a *setup.Access, dir string, args []string) (string, error)) *cobra.Command {
+	var dir string
+	c.RunE = func(c *cobra.Command, args []string) error {
+		files, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
+			detail, err := change(c.Context(), a, dir, args)
+			return "cluster " + c.Name() + ": " + detail, err
+		})
+		if err != nil {
+			return err
+		}
+		return printCluster(c, files.Cluster)
+	}
+	return dirFlag(c, &dir)
+}
+
+func clusterAddCommand() *cobra.Command {
+	return nodesCommand(&cobra.Command{
+		Use:   "add NODE.pub --dir DIR",
+		Short: "Add a node to the cluster",
+		Long: `Add a node to the cluster file of this running node. Verify the key with its operator
+first. The new node holds no share until a keyset is created or reshared with it.`,
+		Example: "  tae-node cluster add n4.pub --dir /var/lib/tae",
+		Args:    cli.OneArg("descriptor"),
+	}, func(ctx context.Context, a *setup.Access, dir string, args []string) (string, error) {
+		m, err := a.AddNode(ctx, dir, args[0], "")
+		return fmt.Sprintf("%s %v at %s", m.Name, m.Key, m.Addrs), err
+	})
+}
+
+func clusterSetAddressCommand() *cobra.Command {
+	return nodesCommand(&cobra.Command{
+		Use:     "set-address NODE HOST:PORT... --dir DIR",
+		Short:   "Change the addresses of a node",
+		Example: "  tae-node cluster set-address n2 n2.example.net:7700 --dir /var/lib/tae",
+		Args:    argsBetween(2, math.MaxInt, "a node's name and its addresses"),
+	}, func(_ context.Context, a *setup.Access, dir string, args []string) (string, error) {
+		return strings.Join(args, " "), a.SetAddress(dir, args[0], args[1:])
+	})
+}
+
+func clusterSetMinThresholdCommand() *cobra.Command {
+	return nodesCommand(&cobra.Command{
+		Use:   "set-min-threshold T --dir DIR",
+		Short: "Set the lowest threshold that clients accept by default",
+		Long: `Set the lowest threshold that clients accept for a keyset on only some of the nodes. Any T
+nodes together could invent such a keyset. min_threshold in client.yaml takes precedence.`,
+		Args: cli.OneArg("threshold"),
+	}, func(ctx context.Context, a *setup.Access, dir string, args []string) (string, error) {
+		t, err := strconv.Atoi(args[0])
+		if err != nil {
+			return "", exit.With(exit.Usage, errors.New("the threshold must be a whole number"))
+		}
+		return args[0], a.SetMinThreshold(ctx, dir, t)
+	})
+}
+
+func clusterRemoveCommand() *cobra.Command {
+	var dir string
+	return dirFlag(&cobra.Command{
+		Use:     "remove NODE --dir DIR",
+		Short:   "Remove a node that is in no keyset",
+		Example: "  tae-node cluster remove n4 --dir /var/lib/tae",
+		Args:    cli.OneArg("node name"),
+		RunE:    func(c *cobra.Command, args []string) error { return removeNode(c, dir, args[0]) },
+	}, &dir)
+}
+
+func removeNode(c *cobra.Command, dir, name string) error {
+	var previous string
+	files, err := editFiles(c, dir, func(a *setup.Access) (_ string, err error) {
+		previous, err = a.RemoveNode(c.Context(), dir, name)
+		return "cluster remove: " + name, err
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(cli.Notes(c), "removed %s; take a new backup with `tae-node share backup`, and keep %s for older backups and audit logs\n", name, previous)
+	return printCluster(c, files.Cluster)
+}
+
+func clusterJoinCommand() *cobra.Command {
+	var dir, policyFile string
+	c := &cobra.Command{
+		Use:   "join CLUSTER.yaml NODE.pub [--policy FILE] --dir DIR",
+		Short: "Write a new node's cluster.yaml from that of another node",
+		Long: `Write this new node's cluster.yaml from another node's file and its own descriptor. The
+other operators admit it with "tae-node cluster add" or "tae-node cluster replace".`,
+		Example: "  tae-node cluster join cluster.yaml n4.pub --policy policy.yaml --dir /var/lib/tae",
+		Args:    argsBetween(2, 2, "another node's cluster file and this node's descriptor"),
+		RunE: func(c *cobra.Command, args []string) error {
+			files, err := setup.Join(dir, args[0], args[1], policyFile)
+			if err != nil {
+				return setupExit(err)
+			}
+			warnAbout(c, files)
+			return printCluster(c, files.Cluster)
+		},
+	}
+	c.Flags().StringVar(&policyFile, "policy", "", "take over the clients' rights from this policy file")
+	return dirFlag(c, &dir)
+}
+
+func warnAbout(c *cobra.Command, files *setup.Access) {
+	for _, warning := range files.Incompatibilities() {
+		printWarning(c, warning)
+	}
+	if len(files.Policy.Clients) == 0 {
+		printWarning(c, "this node denies every client; give them rights with `tae-node client grant`")
+	}
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/setup"
+)
+
+func clusterReplaceCommand() *cobra.Command {
+	var r setup.Replacement
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use:   "replace OLD NEW.pub --from NODE --dir DIR",
+		Short: "Replace a node in the cluster and in all its keysets",
+		Long: `Add a node, give it the place of OLD in every keyset, and remove OLD. The operators of all
+remaining nodes and of the new one run the same command; it waits for the others. Verify
+the new key out of band first. If the command is interrupted, run it again.
+
+The node named by --from proposes the changes. The others approve only proposals that
+exchange exactly these two keys and keep the threshold and all other members.`,
+		Example: "  tae-node cluster replace n3 n4.pub --from n1 --leavers-are-gone --dir /var/lib/tae",
+		Args:    argsBetween(2, 2, "the old node's name and the new node's descriptor"),
+		RunE: func(c *cobra.Command, args []string) error {
+			r.Old, r.Descriptor = args[0], args[1]
+			return replaceNode(c, &r, timeout)
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&r.Proposer, "from", "", "the remaining node that proposes the changes (required)")
+	_ = c.MarkFlagRequired("from")
+	f.BoolVar(&r.LeaversGone, "leavers-are-gone", false, "confirm that OLD is decommissioned; required if few members of a tae3 keyset stay")
+	f.BoolVar(&r.AcceptExposure, "accept-exposure", false, "proceed although a node that was replaced earlier has keys of live tae1 epochs")
+	f.DurationVar(&timeout, "timeout", time.Hour, "how long to wait for the other operators and nodes")
+	return dirFlag(c, &r.Dir)
+}
+
+func replaceNode(c *cobra.Command, r *setup.Replacement, timeout time.Duration) error {
+	r.OnAdded = func(files *setup.Access) {
+		warnAbout(c, files)
+		printWarning(c, "clients of 0.2.0 or older, and those with follow: false, fail until they get the final cluster file; "+
+			"also give it to clients that cannot write beside client.yaml, which former nodes could mislead after a restart")
+	}
+	var shown []string
+	r.OnWait = func(waiting []string) {
+		for _, line := range waiting {
+			if !slices.Contains(shown, line) {
+				fmt.Fprintln(cli.Notes(c), line)
+			}
+		}
+		shown = waiting
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
+	defer cancel()
+	switch err := r.Run(ctx); {
+	case errors.Is(err, context.DeadlineExceeded):
+		return exit.With(exit.Quorum, err)
+	case errors.Is(err, context.Canceled):
+		return exit.With(exit.Interrupted, err)
+	case err != nil:
+		return adminExit(err)
+	}
+	if err := removeNode(c, r.Dir, r.Old); err != nil {
+		return withHint(err, "all keysets have the new node; run the command again to finish")
+	}
+	s, err := admin.Status(c.Context(), r.Dir)
+	if exposed := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool { return k.Exposed }); len(exposed) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "the disk of %s still has valid keys of %s; %s", r.Old, admin.Abridge(exposed, ", "), admin.ExposureRemedy)
+	}
+	return err
+}

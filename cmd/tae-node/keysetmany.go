@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// A selection is the keysets of a node whose names match a pattern.
+type selection struct {
+	c       *cobra.Command
+	dir     string
+	pattern string
+	keysets []admin.KeysetInfo
+}
+
+// keysetPattern returns the pattern in args, or * if there is none.
+func keysetPattern(args []string, all bool) (string, error) {
+	switch {
+	case len(args) == 0:
+		return "*", nil
+	case all || len(args) > 1:
+		return "", exit.With(exit.Usage, errors.New("give one keyset name, one quoted pattern such as 'tenant-*', or --all"))
+	}
+	if _, err := path.Match(args[0], ""); err != nil {
+		return "", exit.With(exit.Usage, fmt.Errorf("%.80q: %w", args[0], err))
+	}
+	return args[0], nil
+}
+
+func selectKeysets(c *cobra.Command, args []string, all bool) (*selection, error) {
+	pattern, err := keysetPattern(args, all)
+	if err != nil {
+		return nil, err
+	}
+	s := &selection{c: c, dir: c.Flag("dir").Value.String(), pattern: pattern}
+	if s.dir == "" {
+		return nil, exit.With(exit.Usage, errors.New("--dir is required"))
+	}
+	status, err := admin.Status(c.Context(), s.dir)
+	s.keysets = slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return !s.matches(k.Name) })
+	return s, err
+}
+
+func (s *selection) matches(name string) bool {
+	ok, _ := path.Match(s.pattern, name) // keysetPattern has checked the syntax
+	return ok
+}
+
+func (s *selection) noMatch() error {
+	return exit.With(exit.Epoch, fmt.Errorf("no keyset matches %.80q; see `tae-node keyset list`", s.pattern))
+}
+
+// flag returns a boolean flag, or false if the command lacks it.
+func (s *selection) flag(name string) bool {
+	set, _ := s.c.Flags().GetBool(name)
+	return set
+}
+
+// forMany lets a command for one keyset also take a pattern or --all, and then run many.
+func forMany(c *cobra.Command, many func(*selection) error) *cobra.Command {
+	c.Use = strings.Replace(c.Use, "NAME", "{NAME | PATTERN | --all}", 1)
+	all := c.Flags().Bool("all", false, "all keysets, like the pattern '*'; --json then prints an array")
+	one, oneArg := c.RunE, c.Args
+	c.Args = func(c *cobra.Command, args []string) error {
+		if *all {
+			return nil
+		}
+		return oneArg(c, args)
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !*all && !strings.ContainsAny(args[0], "*?[") {
+			return one(c, args)
+		}
+		s, err := selectKeysets(c, args, *all)
+		if err != nil {
+			return err
+		}
+		return many(s)
+	}
+	return c
+}
+
+// An outcome is the state of one keyset after a step, or the step's error.
+type outcome struct {
+	name string
+	info *admin.KeysetInfo
+	err  error
+}
+
+func (s *selection) start(doing string, names []string, verb keysetVerb) (outcomes []outcome) {
+	fmt.Fprintf(cli.Notes(s.c), "%s: %s\n", doing, strings.Join(names, ", "))
+	for _, name := range names {
+		info, err := verb(s.c.Context(), s.dir, name)
+		outcomes = append(outcomes, outcome{name, info, err})
+	}
+	return outcomes
+}
+
+// await waits for all started keysets within one --timeout.
+func (s *selection) await(outcomes []outcome, wait func(context.Context, outcome) (*admin.KeysetInfo, error)) {
+	timeout, _ := s.c.Flags().GetDuration("timeout")
+	deadline := time.Now().Add(timeout)
+	for i, o := range outcomes {
+		if o.err == nil {
+			// Past the deadline, a keyset that has finished must still be reported as such.
+			ctx, cancel := context.WithTimeout(s.c.Context(), max(time.Until(deadline), 2*pollInterval))
+			outcomes[i].info, outcomes[i].err = wait(ctx, o)
+			cancel()
+		}
+	}
+}
+
+func (s *selection) report(outcomes []outcome) (err error) {
+	done := []admin.KeysetInfo{}
+	var failures []error
+	for _, o := range outcomes {
+		if o.err != nil {
+			failures = append(failures, fmt.Errorf("keyset %s: %w", o.name, o.err))
+		} else {
+			done = append(done, *o.info)
+		}
+	}
+	if s.flag("json") {
+		err = cli.PrintJSON(s.c.OutOrStdout(), done)
+	} else if len(done) > 0 {
+		err = printKeysets(s.c.OutOrStdout(), done)
+	}
+	if len(failures) > 0 && len(done) > 0 && s.c.Context().Err() == nil {
+		return exit.With(exit.Partial, fmt.Errorf("%d of %d failed:\n%v", len(failures), len(outcomes), errors.Join(failures...)))
+	}
+	return adminExit(errors.Join(append(failures, err)...))
+}
+
+func rotateMany(s *selection) error {
+	if s.flag("new-era") {
+		return exit.With(exit.Usage, errors.New("--new-era takes a single keyset"))
+	}
+	names := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.Held(k) || admin.ParseState(k.State) == admin.StateDamaged })
+	if len(names) == 0 {
+		return s.noMatch()
+	}
+	outcomes := s.start("proposing a new epoch", names, admin.RotateKeyset)
+	if !s.flag("no-wait") {
+		s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
+			return waitServing(ctx, cli.Notes(s.c), s.dir, o.info)
+		})
+	}
+	return s.report(outcomes)
+}
+
+// repairMany includes the keysets of other nodes, since a restored node may lack one entirely.
+func repairMany(s *selection) error {
+	others, err := admin.Look(s.c.Context(), s.dir, 0)
+	if err != nil {
+		return err
+	}
+	own := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.Held(k) || admin.ParseState(k.State) == admin.StateDamaged })
+	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateLeft })
+	names := slices.Clone(own)
+	for _, other := range others {
+		if other.Error != "" {
+			cli.Warnf(s.c.ErrOrStderr(), "%s is unreachable, so its keysets were not compared", other.Name)
+		}
+		for _, k := range other.Keysets {
+			if admin.ParseState(k.State) == admin.StateActive && s.matches(k.Name) && !slices.Contains(names, k.Name) {
+				names = append(names, k.Name)
+			}
+		}
+	}
+	if names = slices.DeleteFunc(names, func(name string) bool { return name == "" || slices.Contains(left, name) }); len(names) == 0 {
+		return s.noMatch()
+	}
+	outcomes := s.start("repairing", names, admin.RepairKeyset)
+	s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
+		info, err := waitRepaired(ctx, cli.Notes(s.c), s.dir, o.name)
+		if exit.Code(err) == exit.Epoch && !slices.Contains(own, o.name) {
+			return &admin.KeysetInfo{Name: o.name, State: err.Error()}, nil // this node is not a member
+		}
+		return info, err
+	})
+	return s.report(outcomes)
+}
