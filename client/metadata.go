@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/storemeta"
 )
 
@@ -48,7 +49,7 @@ func isUnexamined(err error) bool {
 func (f *finder) findInContent(ctx context.Context, src io.Reader, meta storemeta.Metadata) (objects []moving, err error) {
 	if meta.Offline {
 		for _, o := range meta.Origins {
-			objects = append(objects, moving{origin: origin{o.Keyset, o.Epoch}, result: Rotated{Err: errOffline}})
+			objects = append(objects, moving{origin: format.Origin{Keyset: o.Keyset, Epoch: o.Epoch}, result: Rotated{Err: errOffline}})
 		}
 		if len(objects) == 0 {
 			err = &SkipError{Reason: ErrNotObject.Error()}
@@ -135,7 +136,7 @@ func originsOf(ctx context.Context, content io.Reader) (origins []storemeta.Orig
 		if m.result.Err != nil {
 			return nil, false
 		}
-		if o := (storemeta.Origin{Keyset: m.origin.keyset, Epoch: m.origin.epoch}); !slices.Contains(origins, o) {
+		if o := (storemeta.Origin{Keyset: m.origin.Keyset, Epoch: m.origin.Epoch}); !slices.Contains(origins, o) {
 			origins = append(origins, o)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/protocol"
 )
 
@@ -104,7 +105,7 @@ func (r *reencrypter) message(ctx context.Context, m *moving, dst io.Writer, src
 	if object, err = r.to.Encrypt(ctx, plain, aad); err != nil {
 		return err
 	}
-	if err := m.checkEpoch(originAt(object, originOffset).epoch); err != nil {
+	if err := m.checkEpoch(format.ObjectOrigin(object).Epoch); err != nil {
 		return err
 	}
 	_, err = dst.Write(object)

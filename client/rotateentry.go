@@ -11,6 +11,7 @@ import (
 	"iter"
 
 	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/storemeta"
 	"github.com/tae/tae/protocol"
 )
@@ -27,7 +28,7 @@ type entry struct {
 // moving is one object under way. It is pending while its result has no state.
 type moving struct {
 	result Rotated
-	origin origin
+	origin format.Origin
 	header *protocol.Header // nil if it cannot be read
 	text   *armor.Object    // nil if the entry is this one binary object
 	field  *storemeta.Field // the metadata that holds it; nil for the content
@@ -144,24 +145,24 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 
 // decide settles an object unless it is to be rotated.
 func (r *rotation) decide(m *moving) {
-	result, epoch := &m.result, int(m.origin.epoch)
+	result, epoch := &m.result, int(m.origin.Epoch)
 	if epoch == 0 {
 		m.fail(result.Err)
 		return
 	}
 	result.Keyset, result.Epoch = r.keysetID, epoch
-	if m.origin.keyset != r.to.Keyset {
-		result.Keyset = m.origin.keyset.String()
+	if m.origin.Keyset != r.to.Keyset {
+		result.Keyset = m.origin.Keyset.String()
 	}
 	intact := result.Err == nil || result.Err == errTable || errors.Is(result.Err, armor.ErrEmbedded)
-	arrived := m.origin.keyset == r.target.Keyset && (m.origin.epoch == r.target.Epoch || r.target.Keyset != r.to.Keyset)
+	arrived := m.origin.Keyset == r.target.Keyset && (m.origin.Epoch == r.target.Epoch || r.target.Keyset != r.to.Keyset)
 	switch {
 	case arrived && intact:
 		result.State, result.From, result.To, result.Err = RotateCurrent, epoch, epoch, nil
-	case m.origin.keyset != r.to.Keyset:
+	case m.origin.Keyset != r.to.Keyset:
 		result.State = RotateOther
 		result.Err = fmt.Errorf("%w: the object belongs to keyset %s", ErrUnknownKeyset, result.Keyset)
-	case m.origin.epoch > r.to.Epoch:
+	case m.origin.Epoch > r.to.Epoch:
 		m.fail(fmt.Errorf("%w: the object is in epoch %d, epoch %d is active", ErrEpoch, epoch, r.to.Epoch))
 	default:
 		result.From, result.To = epoch, int(r.target.Epoch)

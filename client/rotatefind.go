@@ -4,22 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 
 	"github.com/tae/tae/internal/armor"
-	"github.com/tae/tae/internal/tableformat"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/protocol"
-)
-
-// Volumes depend on an epoch too. Their package imports this one.
-const (
-	volumeMagic = "TAEVOL" // at offset 0, followed by a version and the number of the header copy
-	volumeCopy  = 1 << 20  // offset of copy 1
 )
 
 var (
@@ -28,29 +20,8 @@ var (
 	errMangled = fmt.Errorf("%w: it is a binary object that a text conversion has damaged; restore it from the original", ErrNotObject)
 )
 
-// mangledMagic matches the magic bytes after their encoding or line endings were changed.
-var mangledMagic = regexp.MustCompile("^.{0,6}T\x00?A\x00?E[\x00\r\n]+\x1a")
-
 // compressedMagics begin gzip, zip, zstd, xz, bzip2, lz4 and 7z files.
 var compressedMagics = []string{"\x1f\x8b\x08", "PK\x03\x04", "\x28\xb5\x2f\xfd", "\xfd7zXZ", "BZh", "\x04\x22\x4d\x18", "7z\xbc\xaf"}
-
-// An origin is the keyset and epoch that some data depends on. Epoch 0 means unknown.
-type origin struct {
-	keyset protocol.KeysetID
-	epoch  uint16
-}
-
-const (
-	originSize   = len(protocol.KeysetID{}) + 2
-	originOffset = len(protocol.Magic) + 6 // in an object
-)
-
-func originAt(b []byte, offset int) origin {
-	if len(b) < offset+originSize {
-		return origin{}
-	}
-	return origin{protocol.KeysetID(b[offset:]), binary.BigEndian.Uint16(b[offset+originSize-2:])}
-}
 
 // A finder has the memory to read one binary object's header, so that the usual entry
 // needs no allocation. Its results are valid until its next use.
@@ -73,16 +44,17 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	head := p.buf[:n]
 	p.head, src = head, p
 	begins := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
-	switch {
-	case n == 0:
+	if n == 0 {
 		return nil, &SkipError{Reason: "empty"}
-	case begins(protocol.Magic[:4]):
+	}
+	switch format.Identify(head) {
+	case format.Object:
 		return f.binaryObject(src)
-	case begins(volumeMagic):
+	case format.Volume:
 		return nil, errVolume
-	case n > 2 && bytes.HasPrefix(head[2:], []byte(tableformat.Prefix)):
-		return []moving{{origin: originAt(head, 2+len(tableformat.Prefix)), result: Rotated{Err: errTable}}}, nil
-	case !bytes.Contains(head, []byte(protocol.Magic)) && bytes.IndexByte(head, 0x1a) >= 0 && mangledMagic.Match(head):
+	case format.Table:
+		return []moving{{origin: format.TableOrigin(head), result: Rotated{Err: errTable}}}, nil
+	case format.MangledObject:
 		return nil, errMangled
 	}
 	objects, err := embeddedObjects(&volumeProbe{src: contextReader{ctx, src}})
@@ -101,7 +73,7 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 
 // peeked is a source whose first bytes were read ahead. io.MultiReader would allocate.
 type peeked struct {
-	buf  [32]byte
+	buf  [format.HeadSize]byte
 	head []byte
 	rest unbroken
 }
@@ -120,16 +92,16 @@ func (p *peeked) Read(b []byte) (int, error) {
 type volumeProbe struct {
 	src    io.Reader
 	offset int64
-	seen   [len(volumeMagic) + 2]byte
+	seen   [format.VolumeMarkSize]byte
 }
 
 func (v *volumeProbe) Read(p []byte) (int, error) {
 	n, err := v.src.Read(p)
-	if at := volumeCopy - v.offset; -int64(len(v.seen)) < at && at < int64(n) {
+	if at := format.VolumeSlot - v.offset; -int64(len(v.seen)) < at && at < int64(n) {
 		copy(v.seen[max(-at, 0):], p[max(at, 0):n])
 	}
 	v.offset += int64(n)
-	if string(v.seen[:len(volumeMagic)]) == volumeMagic && v.seen[len(v.seen)-1] == 1 {
+	if format.IsVolumeCopy(v.seen[:], 1) {
 		return n, errVolume
 	}
 	return n, err
@@ -140,7 +112,7 @@ func (f *finder) binaryObject(src io.Reader) ([]moving, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.object[0] = moving{header: h, origin: origin{h.Keyset, h.Epoch}}
+	f.object[0] = moving{header: h, origin: format.Origin{Keyset: h.Keyset, Epoch: h.Epoch}}
 	return f.object[:], nil
 }
 
@@ -155,7 +127,7 @@ func embeddedObjects(src io.Reader) ([]moving, error) {
 		m.text = text
 		_, err := h.Parse(text.Head)
 		if bytes.HasPrefix(text.Head, []byte(protocol.Magic)) && !errors.Is(err, protocol.ErrObjectVersion) {
-			m.origin = originAt(text.Head, originOffset)
+			m.origin = format.ObjectOrigin(text.Head)
 		}
 		if err = cmp.Or(text.Err, err); err != nil {
 			m.result.Err = fmt.Errorf("at byte %d: %w", text.Offset(), err)

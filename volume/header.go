@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -16,27 +17,18 @@ const (
 	// MaxSize is the size in bytes of the largest volume.
 	MaxSize = 1 << 60
 
-	signature     = "TAEVOL"
-	formatVersion = 1
+	formatVersion = format.VolumeVersion
 	cipherFASTBRW = 1 // with AES-256
 	flagSparse    = 1
 
-	slotSize      = 1 << 20   // for one header copy
-	maxWrappedKey = 500 << 10 // two fit in a slot; the largest tae1 keyset needs 313 KiB
+	slotSize      = format.VolumeSlot // for one header copy
+	maxWrappedKey = 500 << 10         // two fit in a slot; the largest tae1 keyset needs 313 KiB
 	pageSize      = 4096
 	maxZoneSize   = 4 << 20
 	extentSize    = 64 << 30 // bytes under one sector key
 )
 
 var errChecksum = errors.New("wrong checksum")
-
-// frame begins a header of any version, and a checksum ends it.
-type frame struct {
-	Signature [len(signature)]byte
-	Version   uint8
-	Copy      uint8
-	Length    uint32 // of the body
-}
 
 // identity never changes. It is the associated data of the wrapped keys.
 type identity struct {
@@ -78,14 +70,9 @@ func (id identity) aad() []byte {
 	return appendFields(labelhash.Prefix(nil, "tae/v1/volume/key"), id)
 }
 
-func appendFields[T frame | identity | state](b []byte, fields T) []byte {
+func appendFields[T identity | state](b []byte, fields T) []byte {
 	b, _ = binary.Append(b, binary.BigEndian, fields) // cannot fail for these types
 	return b
-}
-
-func checksum(b []byte) []byte {
-	sum := labelhash.New("tae/v1/volume/header").Fixed(b).Sum()
-	return sum[:]
 }
 
 func (h *header) encode(copyIndex int) []byte {
@@ -99,27 +86,23 @@ func (h *header) encode(copyIndex int) []byte {
 }
 
 func framed(version uint8, copyIndex int, body []byte) []byte {
-	b := appendFields(nil, frame{[len(signature)]byte([]byte(signature)), version, uint8(copyIndex), uint32(len(body))})
-	b = append(b, body...)
-	return append(b, checksum(b)...)
+	return format.FrameVolume(version, copyIndex, body)
 }
 
 // parseHeader requires the copy's index to match. Otherwise a disk with a volume in a
 // partition at 1 MiB would pass for a volume, and a repair would overwrite its partition table.
 func parseHeader(slot []byte, copyIndex int) (*header, error) {
-	var f frame
-	start, err := binary.Decode(slot, binary.BigEndian, &f)
-	if err != nil || string(f.Signature[:]) != signature || int(f.Copy) != copyIndex {
+	if !format.IsVolumeCopy(slot, copyIndex) {
 		return nil, ErrNotVolume
 	}
-	end := int64(start) + int64(f.Length)
-	if end > int64(len(slot)) || !bytes.HasPrefix(slot[end:], checksum(slot[:end])) {
+	version, body, ok := format.UnframeVolume(slot)
+	if !ok {
 		return nil, errChecksum
 	}
-	if f.Version != formatVersion {
-		return nil, fmt.Errorf("%w: volume format %d; upgrade this program", client.ErrVersion, f.Version)
+	if version != formatVersion {
+		return nil, fmt.Errorf("%w: volume format %d; upgrade this program", client.ErrVersion, version)
 	}
-	return parseBody(slot[start:end])
+	return parseBody(body)
 }
 
 func parseBody(b []byte) (*header, error) {

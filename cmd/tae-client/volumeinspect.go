@@ -9,6 +9,7 @@ import (
 	"os"
 	"text/tabwriter"
 
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/units"
 	"github.com/tae/tae/volume"
 )
@@ -43,7 +44,7 @@ func inspectVolume(file *os.File, stream *bufio.Reader) (headerReport, error) {
 	}
 	var headers io.ReaderAt = file
 	if !isFileOrDisk(stat) {
-		if head, _ := stream.Peek(8); !bytes.HasPrefix(head, []byte("TAEVOL")) {
+		if head, _ := stream.Peek(8); format.Identify(head) != format.Volume {
 			return nil, nil
 		}
 		b, err := io.ReadAll(io.LimitReader(stream, volume.Overhead))
