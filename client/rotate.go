@@ -57,8 +57,8 @@ type RotateOptions struct {
 	// attribute of a file.
 	Warn func(error)
 	// Volume, if set, is called for each encrypted volume, also in a dry run, and returns
-	// its result. Volumes are rewrapped in place, which a Store cannot do, so they fail
-	// without it. It is called from the goroutine that ranges over Rotate.
+	// its result. Volumes are rewrapped in place, which a Store cannot do, so without
+	// it those of an old epoch fail. It is called from the goroutine that ranges over Rotate.
 	Volume func(ctx context.Context, name string) Rotated
 }
 

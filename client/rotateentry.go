@@ -120,13 +120,20 @@ func (e *entry) read(ctx context.Context, store Store) (err error) {
 
 // look reads an entry's headers and decides what to do with each object.
 func (r *rotation) look(ctx context.Context, e *entry) {
-	if err := e.read(ctx, r.store); err != nil {
+	err := e.read(ctx, r.store)
+	for try := 0; r.shared && !e.loaded && try < maxRereads && errors.Is(err, ErrChanged); try++ {
+		err = e.read(ctx, r.store)
+	}
+	if err != nil {
 		result := Rotated{Name: e.Name, State: RotateFailed, Err: err}
 		if r.shared && errors.Is(err, fs.ErrNotExist) {
 			result.Err = &SkipError{Reason: "deleted meanwhile", Expected: true}
 		}
-		if _, skipped := errors.AsType[*SkipError](result.Err); skipped {
+		if why, skipped := errors.AsType[*SkipError](result.Err); skipped {
 			result.State = RotateNotObject
+			if refined := e.refineSkip(why); refined != why {
+				result.Err = refined
+			}
 		}
 		e.objects = []moving{{result: result}}
 		return
@@ -146,7 +153,7 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 // decide settles an object unless it is to be rotated.
 func (r *rotation) decide(m *moving) {
 	result, epoch := &m.result, int(m.origin.Epoch)
-	if epoch == 0 {
+	if epoch == 0 || result.Err == errVolume && r.o.Volume != nil {
 		m.fail(result.Err)
 		return
 	}
@@ -154,7 +161,7 @@ func (r *rotation) decide(m *moving) {
 	if m.origin.Keyset != r.to.Keyset {
 		result.Keyset = m.origin.Keyset.String()
 	}
-	intact := result.Err == nil || result.Err == errTable || errors.Is(result.Err, armor.ErrEmbedded)
+	intact := result.Err == nil || result.Err == errTable || result.Err == errVolume || errors.Is(result.Err, armor.ErrEmbedded)
 	arrived := m.origin.Keyset == r.target.Keyset && (m.origin.Epoch == r.target.Epoch || r.target.Keyset != r.to.Keyset)
 	switch {
 	case arrived && intact:

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"strings"
 
 	"github.com/tae/tae/internal/armor"
 	"github.com/tae/tae/internal/format"
@@ -20,8 +21,24 @@ var (
 	errMangled = fmt.Errorf("%w: it is a binary object that a text conversion has damaged; restore it from the original", ErrNotObject)
 )
 
-// compressedMagics begin gzip, zip, zstd, xz, bzip2, lz4 and 7z files.
-var compressedMagics = []string{"\x1f\x8b\x08", "PK\x03\x04", "\x28\xb5\x2f\xfd", "\xfd7zXZ", "BZh", "\x04\x22\x4d\x18", "7z\xbc\xaf"}
+const reasonEmpty = "empty"
+
+// refineSkip decides what it means that no object was found in an entry.
+func (e *entry) refineSkip(why *SkipError) *SkipError {
+	switch text := bytes.TrimSpace(e.Data); {
+	case why.Reason != reasonEmpty && why.Reason != ErrNotObject.Error():
+	case !e.loaded:
+		if why.Reason != reasonEmpty && format.CompressedName(e.Name) {
+			return &SkipError{Reason: armor.ErrCompressed.Error(), AtRisk: true}
+		}
+	case e.Err != nil: // the store has decided
+	case len(text) == 0:
+		return &SkipError{Reason: reasonEmpty, Expected: true}
+	case strings.IndexByte(`{["ntf`, text[0]) >= 0 && json.Valid(text): // a bare number is rather a plaintext
+		return &SkipError{Reason: "JSON without an object", Expected: true}
+	}
+	return why
+}
 
 // A finder has the memory to read one binary object's header, so that the usual entry
 // needs no allocation. Its results are valid until its next use.
@@ -43,15 +60,15 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	}
 	head := p.buf[:n]
 	p.head, src = head, p
-	begins := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
 	if n == 0 {
-		return nil, &SkipError{Reason: "empty"}
+		return nil, &SkipError{Reason: reasonEmpty}
 	}
 	switch format.Identify(head) {
 	case format.Object:
 		return f.binaryObject(src)
 	case format.Volume:
-		return nil, errVolume
+		slots, err := io.ReadAll(io.LimitReader(src, 2*format.VolumeSlot))
+		return []moving{{origin: format.VolumeOrigin(slots), result: Rotated{Err: errVolume}}}, err
 	case format.Table:
 		return []moving{{origin: format.TableOrigin(head), result: Rotated{Err: errTable}}}, nil
 	case format.MangledObject:
@@ -61,10 +78,6 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	switch {
 	case err != nil:
 		return nil, err
-	case slices.ContainsFunc(compressedMagics, begins):
-		// Ciphertext does not compress, so some objects show even here; others may not.
-		why := &SkipError{Reason: "compressed, not searched", AtRisk: true}
-		return append([]moving{{result: Rotated{State: RotateNotObject, Err: why}}}, objects...), nil
 	case len(objects) == 0:
 		return nil, &SkipError{Reason: ErrNotObject.Error()}
 	}
@@ -125,6 +138,10 @@ func embeddedObjects(src io.Reader) ([]moving, error) {
 	for i := range found {
 		m, text, h := &objects[i], &found[i], new(protocol.Header)
 		m.text = text
+		if text.Err == armor.ErrCompressed || text.Err == armor.ErrEscaped {
+			m.result = Rotated{State: RotateNotObject, Err: &SkipError{Reason: text.Err.Error(), AtRisk: true}}
+			continue
+		}
 		_, err := h.Parse(text.Head)
 		if bytes.HasPrefix(text.Head, []byte(protocol.Magic)) && !errors.Is(err, protocol.ErrObjectVersion) {
 			m.origin = format.ObjectOrigin(text.Head)

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/armor/armortest"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/protocol"
 )
 
@@ -103,4 +105,43 @@ func TestRotateAccountsForLinksAndCopies(t *testing.T) {
 		t.Errorf("ignored %v, want %v", atRisk, want)
 	}
 	mustRotate(t, d.client(), client.NewFiles("c", "c"+client.KeptSuffix), o, "c current 2>2")
+}
+
+func TestRotateReadsVolumeHeaders(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	old := d.outdated()
+	active, err := d.client().Encrypt(t.Context(), nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	volumeOf := func(first, second []byte) string {
+		slots := make([]byte, 2*format.VolumeSlot)
+		copy(slots, format.FrameVolume(1, 0, first))
+		copy(slots[format.VolumeSlot:], format.FrameVolume(1, 1, second))
+		return string(slots)
+	}
+	for content, want := range map[string]string{
+		volumeOf(active, active):                        "o current 2>2",
+		volumeOf(active, old):                           "o failed 1>2",
+		volumeOf(slices.Concat(active, old), active):    "o failed 1>2",
+		volumeOf(active, active)[:format.VolumeSlot+50]: "o failed 0>0",
+	} {
+		mustRotate(t, d.client(), storeOf(content), client.RotateOptions{}, want)
+	}
+}
+
+func TestRotateExpectsCellsWithoutSecret(t *testing.T) {
+	k := newDirect(t, protocol.SuiteTAE1, 3, 2).client()
+	for cell, expected := range map[string]bool{
+		"": true, "  ": true, "{}": true, ` [{"a": 1}]`: true, "null": true,
+		"plaintext": false, "078051120": false, `{"cut`: false, `{"data":[137,84,65,69,13,10,26,10,1]}`: false,
+	} {
+		list, err := rotateAll(t, k, batchStore{sharedStore: sharedStore{Store: storeOf(cell)}}, client.RotateOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if why, ok := errors.AsType[*client.SkipError](list[0].Err); !ok || why.Expected != expected {
+			t.Errorf("%q: %#v", cell, list[0].Err)
+		}
+	}
 }

@@ -2,17 +2,18 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/units"
 	"github.com/tae/tae/volume"
 )
@@ -67,12 +68,12 @@ defaults to that of the image; a larger one adds zeros. RAW is not changed or re
 				return err
 			}
 			source := bufio.NewReader(wholeInput(c.Context(), in))
-			head, err := source.Peek(8)
+			head, err := source.Peek(format.ProbeSize)
 			if err != nil && err != io.EOF {
 				return err
 			}
-			if format := containerFormat(string(head)); format != "" {
-				volumeWarning(c, args[0])(fmt.Errorf("this looks like %s, not a raw image; it is imported byte for byte", format))
+			if name := containerFormat(head); name != "" {
+				volumeWarning(c, args[0])(fmt.Errorf("this looks like %s, not a raw image; it is imported byte for byte", name))
 			}
 			f.Source = source
 			return f.create(c, g, args[1])
@@ -134,14 +135,16 @@ func (f *volumeCreateFlags) measure(in *os.File, path string) error {
 }
 
 // containerFormat names what is often mistaken for a raw image.
-func containerFormat(head string) string {
-	for prefix, format := range map[string]string{
-		"QFI\xfb": "qcow2", "KDMV": "VMDK", "vhdxfile": "VHDX", "conectix": "VHD", "<<< ": "VDI",
-		"\x1f\x8b\x08": "gzip", "\xfd7zXZ": "xz", "\x28\xb5\x2f\xfd": "zstd", "TAEVOL": "an encrypted volume",
+func containerFormat(head []byte) string {
+	for prefix, name := range map[string]string{
+		"vhdxfile": "VHDX", "conectix": "VHD", "<<< ": "VDI", format.VolumeMagic: "an encrypted volume",
 	} {
-		if strings.HasPrefix(head, prefix) {
-			return format
+		if bytes.HasPrefix(head, []byte(prefix)) {
+			return name
 		}
+	}
+	if name := format.Compression(head); name != "SquashFS" { // a file system is a raw image
+		return name
 	}
 	return ""
 }

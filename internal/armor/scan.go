@@ -31,7 +31,14 @@ const (
 	// The remaining forms are recognized, so that they can be reported, but not rewritten.
 	binary
 	hexadecimal
-	nested // one of the text forms, encoded in base64 once more
+	nested    // one of the text forms, encoded in base64 once more
+	nestedHex // one of the text forms, in hexadecimal
+	// In the forms from here on, not even a header is read.
+	compressed
+	compressed64
+	compressedHex
+	tarHeader
+	escaped
 )
 
 var allMarkers = slices.Concat(
@@ -40,7 +47,8 @@ var allMarkers = slices.Concat(
 		{form: binary, bytes: []byte(protocol.Magic)},
 		{form: hexadecimal, bytes: fmt.Appendf(nil, "%x", protocol.Magic[:4])},
 		nestedMarker(0), nestedMarker(1), nestedMarker(2),
-	})
+		{form: nestedHex, bytes: fmt.Appendf(nil, "%x", magic64[:6])},
+	}, opaqueMarkers)
 
 // nestedMarker returns the base64 group that begins at a character of magic64. A longer
 // marker could be split by a line break.
@@ -61,7 +69,8 @@ var (
 type Object struct {
 	// Head is the object's header, or as much of its start as could be decoded.
 	Head []byte
-	// Err says why the object cannot be rewritten. It wraps ErrArmor or ErrEmbedded.
+	// Err says why the object cannot be rewritten. It wraps ErrArmor or ErrEmbedded, or
+	// see Scan.
 	Err error
 	// Ambiguous is set if the object may extend beyond what was recognized. Only a change
 	// that keeps its length and its body is safe then.
@@ -74,15 +83,22 @@ type Object struct {
 // Offset returns the object's position in the document, in bytes.
 func (o *Object) Offset() int64 { return o.start }
 
-// Scan reads a document to its end and returns the objects in it, in order.
+// Scan reads a document to its end and returns the objects in it, in order. If it may
+// hide others, a last Object has only the error ErrCompressed or ErrEscaped.
 func Scan(r io.Reader) ([]Object, error) {
 	src := newSource(r)
 	defer src.release()
 	content := newTextCheck(src.peek(4))
 	markers := slices.Clone(allMarkers)
 	var objects []Object
-	size := 0
+	size, hidden := 0, opaqueStart(src.peek(lookahead))
 	for m := src.find(markers, content.add); m != nil; m = src.find(markers, content.add) {
+		if m.form >= compressed {
+			if hidden == nil {
+				hidden = opaque(src.chars(), m.form)
+			}
+			continue
+		}
 		o, ok := readObject(src, m.form)
 		if !ok {
 			continue
@@ -97,6 +113,9 @@ func Scan(r io.Reader) ([]Object, error) {
 		if content.binary || objects[i].zeros != content.zeros {
 			objects[i].Err = errBinary
 		}
+	}
+	if hidden != nil {
+		objects = append(objects, Object{Err: hidden})
 	}
 	return objects, src.failure()
 }
@@ -149,8 +168,9 @@ func readObject(src *source, f form) (o Object, ok bool) {
 	case binary:
 		o.Head, o.Err = bytes.Clone(text[:min(len(text), protocol.MinHeader)]), errBinary
 	case hexadecimal:
-		o.Head, _ = hex.AppendDecode(nil, bytes.Join(bytes.Fields(text), nil)) // as far as it goes
-		o.Err = errHex
+		o.Head, o.Err = decodeHex(text), errHex
+	case nestedHex:
+		o.Head, o.Err = decodeStart(decodeHex(text)), errHex
 	case nested:
 		if _, rest, ok := bytes.Cut(decodeStart(text), []byte(magic64[2:])); ok {
 			o.Head, o.Err = decodeStart(append([]byte(magic64), rest...)), errNested
@@ -159,6 +179,12 @@ func readObject(src *source, f form) (o Object, ok bool) {
 	// A program or a manual may contain the magic bytes, but not followed by a version.
 	const version = len(protocol.Magic)
 	return o, hasPrefix(o.Head, protocol.Magic) && len(o.Head) > version && 0 < o.Head[version] && o.Head[version] < '\t'
+}
+
+// decodeHex decodes as much hexadecimal as text begins with.
+func decodeHex(text []byte) []byte {
+	b, _ := hex.AppendDecode(nil, bytes.Join(bytes.Fields(text), nil))
+	return b
 }
 
 // decodeStart decodes as much base64 as text begins with.

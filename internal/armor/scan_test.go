@@ -133,6 +133,9 @@ func FuzzScan(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, doc string) {
 		objects, _ := Scan(strings.NewReader(doc))
+		if len(objects) > 0 && !MayHoldObject([]byte(doc)) {
+			t.Fatal("the filter hides what Scan finds")
+		}
 		_, olds := rewriteAll(t, doc, objects, func(old []byte) []byte { return old })
 		for _, o := range objects {
 			if o.Err == nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/protocol"
 )
 
 // A volume begins with two slots, each with a copy of its header: magic, version, index of
@@ -46,4 +47,25 @@ func UnframeVolume(slot []byte) (version uint8, body []byte, ok bool) {
 func volumeChecksum(b []byte) []byte {
 	sum := labelhash.New("tae/v1/volume/header").Fixed(b).Sum()
 	return sum[:]
+}
+
+// VolumeOrigin returns the oldest origin of the wrapped keys in a volume's two slots. It is
+// unknown unless both copies are intact and all keys belong to one keyset.
+func VolumeOrigin(slots []byte) (oldest Origin) {
+	for index := range 2 {
+		slot := slots[min(index*VolumeSlot, len(slots)):]
+		version, body, ok := UnframeVolume(slot)
+		if !ok || version != VolumeVersion || !IsVolumeCopy(slot, index) {
+			return Origin{}
+		}
+		for _, key := range bytes.Split(body, []byte(protocol.Magic))[1:] {
+			switch o := ObjectOrigin(append([]byte(protocol.Magic), key...)); {
+			case o.Epoch == 0, oldest.Epoch != 0 && o.Keyset != oldest.Keyset:
+				return Origin{}
+			case oldest.Epoch == 0, o.Epoch < oldest.Epoch:
+				oldest = o
+			}
+		}
+	}
+	return oldest
 }
