@@ -66,6 +66,7 @@ type layout struct {
 	zeros      int
 	width      int    // of the first line; 0 if it is the only one
 	gap        string // between the first two lines
+	escapes    [len(escapable)]string
 }
 
 // A decoder reads the base64 of one object and records its layout.
@@ -114,21 +115,26 @@ func (d *decoder) step() error {
 		return err
 	}
 	if n := wordLen(text); n > 0 {
-		return d.decode(text[:n])
+		return d.decode(text[:n], n)
 	}
-	err := d.atGap(d, text)
+	if n, i := escapeAt(text); n > 0 && !d.padded {
+		d.escapes[i] = string(text[:n])
+		return d.decode([]byte{escapable[i]}, n)
+	}
+	err := d.atGap(d, unescape(text)) // it consumes only what precedes the first escape
 	if err == io.EOF && len(d.pending) > 0 {
 		return fmt.Errorf("%w: the base64 is incomplete or contains other characters", ErrArmor)
 	}
 	return err
 }
 
-func (d *decoder) decode(word []byte) error {
+// decode consumes a word that takes length characters of the source.
+func (d *decoder) decode(word []byte, length int) error {
 	if d.padded {
 		return d.malformed("continues after the padding")
 	}
 	d.pending = append(d.pending, word...)
-	d.src.skip(len(word))
+	d.src.skip(length)
 	d.column, d.end = d.column+len(word), d.src.offset
 	whole := len(d.pending) &^ 3
 	n, err := strict.Decode(d.buf[:], d.pending[:whole])
@@ -202,7 +208,7 @@ func untilOtherText(d *decoder, text []byte) error {
 // mayContinue reports whether the text after some base64 looks like more of it: escaped,
 // in the URL alphabet, or in another string literal.
 func mayContinue(text []byte) bool {
-	for _, escape := range []string{"-", "_", "%", "&#", `\/`, `\u`, `\\`, "\\\n", "\\\r"} {
+	for _, escape := range []string{"-", "_", "%", "&#", `\u`, `\\`, "\\\n", "\\\r"} {
 		if hasPrefix(text, escape) {
 			return true
 		}

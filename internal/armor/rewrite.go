@@ -87,7 +87,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 			}
 			n = min(n, w.width-w.column)
 		}
-		if err := w.put(rest[:n]); err != nil {
+		if err := w.put(w.escape(rest[:n])); err != nil {
 			return 0, err
 		}
 		rest, w.column = rest[n:], w.column+n

@@ -189,7 +189,7 @@ func decodeHex(text []byte) []byte {
 
 // decodeStart decodes as much base64 as text begins with.
 func decodeStart(text []byte) []byte {
-	b, _ := base64.StdEncoding.AppendDecode(nil, bytes.Join(bytes.Fields(text), nil))
+	b, _ := base64.StdEncoding.AppendDecode(nil, bytes.Join(bytes.Fields(unescape(text)), nil))
 	return b
 }
 

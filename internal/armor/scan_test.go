@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -75,6 +77,24 @@ func TestRewriteKeepsSurroundings(t *testing.T) {
 	}
 }
 
+func TestRewriteKeepsJSONEscapes(t *testing.T) {
+	for _, pairs := range [][]string{{"/", `\/`}, {"/", `\\\/`}, {"+", `\u002B`}, {"=", `\u003d`, "/", `\u002f`}} {
+		document := func(object []byte) string {
+			block := armortest.Block(object, 64, `\n`)
+			wrapped := block[len(begin)+2 : len(block)-len(end)]
+			return strings.NewReplacer(pairs...).Replace(fmt.Sprintf(`["%s", "a/b", "%s", "%s"]`, block, base64.StdEncoding.EncodeToString(object), wrapped))
+		}
+		for size := 3000; size < 3048; size++ {
+			old, next := sample(9, size), sample(10, size+33)
+			objects, err := Scan(strings.NewReader(document(old)))
+			got, olds := rewriteAll(t, document(old), objects, func([]byte) []byte { return next })
+			if err != nil || got != document(next) || !reflect.DeepEqual(olds, [][]byte{old, old, old}) || slices.ContainsFunc(objects, func(o Object) bool { return o.Ambiguous }) {
+				t.Fatalf("%q, %d bytes: %v, %.300s", pairs, size, err, got)
+			}
+		}
+	}
+}
+
 func TestScanReportsWhatItCannotRewrite(t *testing.T) {
 	object := sample(9, 300)
 	for _, form := range armortest.Unrotatable {
@@ -129,6 +149,7 @@ func FuzzScan(f *testing.F) {
 	for _, form := range append(armortest.Unrotatable, armortest.Rotatable...) {
 		if doc := form.Of(sample(1, 5)); len(doc) < 4096 {
 			f.Add(doc)
+			f.Add(strings.NewReplacer("/", `\/`, "=", `\u003d`).Replace(doc))
 		}
 	}
 	f.Fuzz(func(t *testing.T, doc string) {
