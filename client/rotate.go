@@ -113,7 +113,7 @@ type Rotated struct {
 // an archive. Compressed data is not searched.
 func (k *Keyset) Rotate(ctx context.Context, store Store, o RotateOptions) iter.Seq2[Rotated, error] {
 	return func(yield func(Rotated, error) bool) {
-		r := &rotation{k: k, store: store, o: o, begun: time.Now(), yield: yield}
+		r := &rotation{k: k, store: store, o: o, yield: yield}
 		if err := r.run(ctx); err != nil && !errors.Is(err, errStopped) {
 			yield(Rotated{}, err)
 		}
@@ -139,8 +139,7 @@ type rotation struct {
 	conversions limiter    // for the entries of a batch
 	shared      bool       // applications write to the store meanwhile
 
-	begun time.Time
-	done  int // objects for which tokens were requested
+	due time.Time // when Rate allowed the last request
 	// All objects up to last are done, and a later run may leave them out. After the
 	// first failure last does not change any more, so that the failed object is tried
 	// again.
@@ -187,6 +186,9 @@ func (r *rotation) prepare(ctx context.Context) error {
 	}
 	r.target, r.keysetID, r.convert, r.filling = r.to, r.to.Keyset.String(), applyToken, new(window)
 	r.size = r.k.rotateChunk(r.to, protocol.ModeSealed, r.o.NoVerify)
+	if r.due = time.Now(); r.o.Rate > 0 && !r.o.DryRun { // a window is written at once
+		r.size = max(1, int(min(r.o.Rate/2, float64(r.size))))
+	}
 	r.batch, r.shared = r.store.(BatchStore)
 	switch s := r.store.(type) {
 	case *FileStore:
@@ -341,11 +343,12 @@ func (r *rotation) waits(ctx context.Context, took, wait time.Duration) bool {
 // pace waits until Rate allows the next count objects.
 func (r *rotation) pace(ctx context.Context, count int) error {
 	if r.o.Rate > 0 {
-		due := r.begun.Add(time.Duration(float64(r.done) / r.o.Rate * float64(time.Second)))
-		if wait := time.Until(due); wait > 0 && !sleep(ctx, wait) {
-			return ctx.Err()
+		r.due = r.due.Add(time.Duration(float64(count) / r.o.Rate * float64(time.Second)))
+		if wait := time.Until(r.due); wait > 0 {
+			sleep(ctx, wait)
+		} else {
+			r.due = time.Now() // idle time earns no burst
 		}
 	}
-	r.done += count
 	return ctx.Err()
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -164,5 +166,25 @@ func TestRotateThreeOfFour(t *testing.T) {
 			}
 		})
 		refused(all, client.ErrDispute)
+	})
+}
+
+func copiesOf(object []byte, count int) *client.MemoryStore {
+	s := new(client.MemoryStore)
+	for i := range count {
+		s.Put(fmt.Sprint(i), object)
+	}
+	return s
+}
+
+func TestRotateRateHasNoBursts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+		perSecond, stall := map[int64]int{}, sync.OnceFunc(func() { time.Sleep(time.Minute + time.Millisecond) })
+		s := sharedStore{copiesOf(d.outdated(), 20), 1, func() { perSecond[time.Now().Unix()]++; stall() }}
+		list, err := rotateAll(t, d.client(), s, client.RotateOptions{Rate: 3})
+		if err != nil || len(list) != 20 || slices.Max(slices.Collect(maps.Values(perSecond))) != 3 {
+			t.Errorf("%d objects, %v; writes per second: %v", len(list), err, perSecond)
+		}
 	})
 }
