@@ -50,7 +50,7 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 		}
 		to = to.CrossChecked()
 	}
-	r.convert = (&reencrypter{from: r.k, to: to, aad: r.o.Reencrypt.AAD}).convert
+	r.convert = r.outage.guard((&reencrypter{from: r.k, to: to, aad: r.o.Reencrypt.AAD}).convert)
 	r.conversions = make(limiter, parallelReencryptions)
 	return nil
 }

@@ -106,7 +106,9 @@ type Rotated struct {
 // It yields a result for each object, in the order of the store. An object that fails
 // does not stop the others. Objects in the active epoch are left as they are, so a
 // rotation can be repeated until nothing is left. An error, which comes with an empty
-// Rotated, ends the rotation. Breaking out of the loop ends it too.
+// Rotated, ends the rotation. Breaking out of the loop ends it too. Once an object
+// has failed for lack of nodes, those under way fail too, and that error ends the rotation
+// if more remain.
 //
 // Whatever does not begin with a binary object is searched to its end. An object found in
 // it is rotated with its surroundings intact, or fails if that is not possible, as inside
@@ -152,6 +154,7 @@ type rotation struct {
 	windows []*window // under way, the oldest first
 	spare   []*entry  // reported, to be used again
 	fatal   error     // the error that ended the run
+	outage  outage
 
 	cursor       *cursor
 	needsWitness bool
@@ -212,7 +215,7 @@ func (r *rotation) prepare(ctx context.Context) error {
 
 func (r *rotation) run(ctx context.Context) (err error) {
 	_, rows := r.store.(*rowStore) // it is a call of Rewrap, whose results say where each object is
-	if r.to, err = r.k.activeCertificate(ctx, rows); err != nil {
+	if r.to, err = r.destination(ctx, rows); err != nil {
 		return err
 	}
 	if err := r.prepare(ctx); err != nil {

@@ -663,7 +663,7 @@ func TestRotateBehind(t *testing.T) {
 
 // A node that stalls is waited for, so that objects are checked; one that hangs, only once.
 func TestRotateStalled(t *testing.T) {
-	for _, stall := range []time.Duration{3 * time.Second, time.Minute} {
+	for _, stall := range []time.Duration{2 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newDirect(t, protocol.SuiteTAE1, 3, 2)
 			object := d.outdated()
@@ -684,7 +684,7 @@ func TestRotateStalled(t *testing.T) {
 					t.Errorf("a stall of %v: %v %+v", stall, err, list)
 				}
 			}
-			if took := time.Since(begun); took > 13*time.Second {
+			if took := time.Since(begun); took > 6*time.Second {
 				t.Errorf("a stall of %v: three rotations took %v", stall, took)
 			}
 			time.Sleep(stall) // until the last late answer

@@ -168,7 +168,10 @@ func (k *Keyset) rotateError(cert *protocol.Certificate, err error) error {
 // patience is how long a rotation waits for the nodes after the first t: objects that too few
 // have answered for are not checked, and the old ones are kept. It waits so long for a node
 // only once; after that a grace period must do until all answer again.
-const patience = 10 * time.Second
+const patience = 3 * time.Second
+
+// catchUp is how long it waits for nodes that respond, but are busy or lack the epoch.
+const catchUp = 10 * time.Second
 
 // rotateKeys asks the nodes of a tae1 keyset for a rotation. With noVerify it asks t
 // nodes for sums. Otherwise it asks all nodes in detail and compares their answers: it
@@ -247,7 +250,7 @@ func (k *Keyset) awaitEpoch(ctx context.Context, cert *protocol.Certificate, r *
 	begun, pause := time.Now(), firstPause
 	for try := 0; !r.Done() && k.c.behind.Load() != cert; try++ {
 		late, wait := lateNodes(nodes, results)
-		if late == 0 || wait == 0 && try >= maxRetries || time.Since(begun)+wait > patience || pastDeadline(ctx, wait+2*pause) || !sleep(ctx, wait+pause/2+rand.N(pause)) {
+		if late == 0 || wait == 0 && try >= maxRetries || time.Since(begun)+wait > catchUp || pastDeadline(ctx, wait+2*pause) || !sleep(ctx, wait+pause/2+rand.N(pause)) {
 			k.c.behind.Store(cert)
 			return
 		}

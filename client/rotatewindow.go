@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -37,7 +38,12 @@ type window struct {
 
 // list feeds the store's entries into windows.
 func (r *rotation) list(ctx context.Context) error {
+	_, rows := r.store.(*rowStore) // Rewrap owes a result for each object
 	add := func(stored Entry) bool {
+		if err := r.outage.err(); err != nil && !rows {
+			r.fatal = cmp.Or(r.rest(ctx), err)
+			return false
+		}
 		e, w := r.newEntry(stored), r.filling
 		if e.loaded || r.slots == nil {
 			r.look(ctx, e)
@@ -117,7 +123,11 @@ func (r *rotation) send(ctx context.Context) error {
 // ask gets the tokens of some groups of a window.
 func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
 	for _, group := range groups {
-		if w.fatal == nil && !r.o.DryRun && r.o.Reencrypt == nil {
+		if err := r.outage.err(); err != nil {
+			for _, m := range group {
+				m.fail(err)
+			}
+		} else if w.fatal == nil && !r.o.DryRun && r.o.Reencrypt == nil {
 			w.fatal = r.group(ctx, group)
 		}
 	}
@@ -180,7 +190,7 @@ func (r *rotation) report(ctx context.Context, e *entry) bool {
 	for i := range e.objects {
 		m := &e.objects[i]
 		if m.result.Err == errVolume && r.o.Volume != nil {
-			m.result = r.o.Volume(ctx, e.Name)
+			m.result = r.o.Volume(context.WithValue(ctx, outerRotation{}, r), e.Name)
 			m.result.Name = e.Name
 		} else if r.needsWitness && !r.failed {
 			r.cursor.note(m)

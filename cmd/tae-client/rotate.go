@@ -143,10 +143,7 @@ func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
 	report := newRotateReport(c, r)
 	err = report.rotate(cl.Keyset(r.g.keyset), target, o)
 	report.summarize(cl)
-	if err != nil {
-		return err
-	}
-	return report.verdict()
+	return report.verdict(err)
 }
 
 // sdkOptions returns the options that the flags stand for.

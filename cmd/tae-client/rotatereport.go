@@ -125,9 +125,13 @@ func (r *rotateReport) describe(x client.Rotated) string {
 	return done
 }
 
-// verdict returns the command's error after a run that reached the end of the store.
-func (r *rotateReport) verdict() error {
+// verdict returns the command's error, given that of the pass.
+func (r *rotateReport) verdict(err error) error {
 	switch {
+	case r.Failed > 0 && (errors.Is(err, client.ErrFewAnswers) || r.run.reencrypt && errors.Is(err, client.ErrQuorum)):
+		return exit.With(exit.Partial, fmt.Errorf("stopped after %d objects failed: %w\nhint: `tae-client status` shows which nodes are missing", r.Failed, err))
+	case err != nil:
+		return err
 	case r.run.check:
 		return r.checkVerdict()
 	case r.Failed > 0:

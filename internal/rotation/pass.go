@@ -32,9 +32,10 @@ type Result struct {
 
 // A Pass is one rotation or check of a Target. It is not safe for concurrent use.
 type Pass struct {
-	keyset  *client.Keyset
-	options Options
-	report  *Report
+	keyset     *client.Keyset
+	options    Options
+	report     *Report
+	fewAnswers bool // the next store would wait for the same nodes
 }
 
 func newPass(k *client.Keyset, o Options) *Pass {
@@ -70,6 +71,9 @@ func (p *Pass) Reencrypting() bool { return p.options.Reencrypt != nil }
 
 // Rotate rotates or checks one store.
 func (p *Pass) Rotate(ctx context.Context, s Store) error {
+	if p.fewAnswers {
+		return client.ErrFewAnswers
+	}
 	o := p.options.RotateOptions
 	o.Cursor, o.Ignored = s.cursor(o.Cursor), p.Skip
 	if s.Volume != nil {
@@ -141,6 +145,7 @@ func (p *Pass) count(s *Store, x client.Rotated) (notable bool) {
 	case x.State == client.RotateOther && (s.Mixed || s.Dependent != "" || p.Checking()):
 	default:
 		r.fail(x)
+		p.fewAnswers = p.fewAnswers || x.Err == client.ErrFewAnswers
 		return true
 	}
 	return false

@@ -1,0 +1,64 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"github.com/tae/tae/protocol"
+)
+
+// An outage is the first failure of a rotation that came of missing nodes. The objects after
+// it fail at once, since each would wait for the same nodes. It is safe for concurrent use.
+type outage struct{ cause atomic.Pointer[error] }
+
+func (o *outage) begin(cause error) { o.cause.CompareAndSwap(nil, &cause) }
+
+func (o *outage) err() error {
+	if cause := o.cause.Load(); cause != nil {
+		return *cause
+	}
+	return nil
+}
+
+// guard wraps a converter that asks the nodes for each object.
+func (o *outage) guard(convert converter) converter {
+	return func(ctx context.Context, m *moving, dst io.Writer, src io.Reader) error {
+		if err := o.err(); err != nil {
+			return err
+		}
+		err := convert(ctx, m, dst, src)
+		if lacksNodes(err) {
+			o.begin(err)
+		}
+		return err
+	}
+}
+
+// lacksNodes reports whether absent nodes alone ruled out a quorum, whatever the object.
+func lacksNodes(err error) bool {
+	q, ok := errors.AsType[*QuorumError](err)
+	if !ok || q.Kind != ErrQuorum {
+		return false
+	}
+	absent := 0
+	for _, n := range q.Nodes {
+		if n.Err != nil && n.Err != errNotAsked && transient(n.Err) {
+			absent++
+		}
+	}
+	return absent > len(q.Nodes)-q.Need
+}
+
+// outerRotation is the context key of the rotation that calls RotateOptions.Volume.
+type outerRotation struct{}
+
+// destination returns the certificate to rotate to. The rotation of a volume's keys takes
+// that of the outer one, so that a hung node does not delay every volume.
+func (r *rotation) destination(ctx context.Context, interactive bool) (*protocol.Certificate, error) {
+	if outer, ok := ctx.Value(outerRotation{}).(*rotation); ok && outer.k == r.k {
+		return outer.to, nil
+	}
+	return r.k.activeCertificate(ctx, interactive)
+}
