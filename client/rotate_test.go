@@ -227,7 +227,7 @@ func (c caller) Call(_ context.Context, node int, req []byte) ([]byte, error) {
 // client returns the keyset for a new client, which knows no certificates.
 func (d *direct) client() *client.Keyset { return d.open().Keyset("default") }
 
-func (d *direct) open() *client.Client {
+func (d *direct) open(options ...client.Option) *client.Client {
 	d.t.Helper()
 	pub, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -237,7 +237,7 @@ func (d *direct) open() *client.Client {
 	for i, m := range d.members {
 		members = append(members, client.Member{Name: fmt.Sprint("n", i+1), Key: [32]byte(m.Public().(ed25519.PublicKey))})
 	}
-	c, err := client.Open(d.t.Context(), client.WithMembers(members...), client.WithIdentity(key), client.WithTransport(caller{d, protocol.ClientKey(pub)}), client.WithTimeout(time.Minute))
+	c, err := client.Open(d.t.Context(), append(options, client.WithMembers(members...), client.WithIdentity(key), client.WithTransport(caller{d, protocol.ClientKey(pub)}), client.WithTimeout(time.Minute))...)
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func (k *Keyset) EncryptFile(ctx context.Context, dst File, src io.Reader, aad [
 	if mode, err := k.streamMode(cert); err != nil {
 		return err
 	} else if mode.Ring() {
-		return k.ringFile(ctx, cert, dst, src, aad)
+		return k.confirmedRingFile(ctx, cert, &epochWatch{dst: dst}, src, aad)
 	}
 	start, err := dst.Seek(0, io.SeekCurrent)
 	if err != nil {

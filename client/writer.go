@@ -13,7 +13,7 @@ import (
 type Writer struct {
 	k     *Keyset
 	ctx   context.Context
-	dst   io.Writer
+	dst   *epochWatch
 	aad   []byte
 	s     *protocol.Stream
 	spool *spool // in a ring mode, whose input is read twice
@@ -35,7 +35,7 @@ var ErrAborted = errors.New("client: the object was given up")
 // data in a temporary file, encrypted, and Close asks the quorum and writes the object,
 // which is a file.
 func (k *Keyset) EncryptWriter(ctx context.Context, dst io.Writer, aad []byte) *Writer {
-	return &Writer{k: k, ctx: ctx, dst: dst, aad: bytes.Clone(aad)}
+	return &Writer{k: k, ctx: ctx, dst: &epochWatch{dst: dst}, aad: bytes.Clone(aad)}
 }
 
 func (w *Writer) begin(first []byte) error {
@@ -156,6 +156,10 @@ func (w *Writer) Abort() error {
 // Close writes the end of the object. It fails if the writer's context has ended or
 // anything failed before; the object then does not decrypt. It does not close the
 // destination.
+//
+// If the object took 100 ms or more, Close asks the nodes about its epoch. It returns ErrEpoch
+// if that was destroyed meanwhile. It logs a warning (see WithLogger) if the epoch is no longer
+// active, or if the nodes do not respond within 5 s.
 func (w *Writer) Close() error {
 	if w.done {
 		return w.err
@@ -172,10 +176,13 @@ func (w *Writer) Close() error {
 	}
 	if w.spool != nil {
 		if w.err == nil {
-			w.err = w.k.ringFile(w.ctx, w.k.newest(), w.dst, &spooled{s: w.spool}, w.aad)
+			w.err = w.k.confirmedRingFile(w.ctx, w.k.newest(), w.dst, &spooled{s: w.spool}, w.aad)
 		}
 		w.err = errors.Join(w.err, w.spool.Close())
 		return w.err
+	}
+	if w.err == nil {
+		w.err = w.dst.confirm(w.ctx, w.k)
 	}
 	if w.err == nil {
 		w.err = w.s.EndPipe(w.k.c.opts.key)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -117,7 +118,7 @@ The last two read the input twice, and buffer a pipe in an encrypted temporary f
 			if err != nil {
 				return err
 			}
-			cl, err := g.open(c.Context())
+			cl, err := g.open(c.Context(), client.WithLogger(slog.New(warningHandler{out: c.ErrOrStderr()})))
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,82 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/protocol"
+)
+
+// A stream's header is made before its body, so its epoch may end while it is written, and
+// no rotation sees the unfinished object.
+const (
+	// longStream is the duration from which the epoch is confirmed at the end.
+	longStream = 100 * time.Millisecond
+	// confirmLimit bounds that delay. The object does not need the nodes any more.
+	confirmLimit = 5 * time.Second
+)
+
+// An epochWatch is the destination of a stream, and notes its epoch and age.
+type epochWatch struct {
+	dst   io.Writer
+	head  []byte
+	begun time.Time
+}
+
+func (w *epochWatch) Write(p []byte) (int, error) {
+	if len(w.head) == 0 {
+		w.begun = time.Now()
+	}
+	w.head = append(w.head, p[:min(len(p), format.HeadSize-len(w.head))]...)
+	return w.dst.Write(p)
+}
+
+// confirm fails if the epoch of a long stream is destroyed. It logs a warning unless the
+// epoch is known to be active.
+func (w *epochWatch) confirm(parent context.Context, k *Keyset) error {
+	if time.Since(w.begun) < longStream {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(parent, confirmLimit)
+	defer cancel()
+	epoch := format.ObjectOrigin(w.head).Epoch
+	active, err := k.c.askCertificates(ctx, k.name, k.newest().T, overlap)
+	switch {
+	case err == nil && active.Epoch == epoch:
+	case k.destroyed(ctx, epoch):
+		return fmt.Errorf("%w: epoch %d of keyset %s was destroyed during the encryption, so the output cannot be decrypted; encrypt the input again", ErrEpoch, epoch, k.name)
+	case parent.Err() != nil:
+		return parent.Err()
+	case err != nil:
+		k.c.log.Warn("the nodes did not confirm that the new object's epoch still exists; decrypt the object before you delete its source", "keyset", k.name, "epoch", epoch)
+	default:
+		k.c.log.Warn("the new object's epoch is no longer active; rotate the object before that epoch is destroyed", "keyset", k.name, "epoch", epoch)
+	}
+	return nil
+}
+
+// destroyed reports whether so many members lack an epoch that no quorum can serve it.
+func (k *Keyset) destroyed(ctx context.Context, epoch uint16) bool {
+	cert, holders, lacking := k.newest(), 0, 0
+	k.c.askAll(ctx, k.c.places(cert), protocol.KeysetsRequest(k.name, epoch), cert.T, func(_ int, answer []byte) (bool, error) {
+		_, err := protocol.ParseKeysetsAnswer(answer)
+		if kind := kindOf(err); kind == ErrEpoch || kind == ErrUnknownKeyset {
+			lacking++
+		} else if err == nil {
+			holders++
+		}
+		return holders >= cert.T || lacking > cert.N-cert.T, nil
+	})
+	return lacking > cert.N-cert.T
+}
+
+// confirmedRingFile is ringFile, whose second pass follows the request to the nodes.
+func (k *Keyset) confirmedRingFile(ctx context.Context, cert *protocol.Certificate, dst *epochWatch, src io.Reader, aad []byte) error {
+	if err := k.ringFile(ctx, cert, dst, src, aad); err != nil {
+		return err
+	}
+	return dst.confirm(ctx, k)
+}
