@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/protocol"
 )
 
@@ -45,8 +46,8 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 		}
 	}
 	if c := r.target; !r.o.NoVerify {
-		if c.Suite == protocol.SuiteTAE1 && c.N < 2*c.T-1 {
-			return fmt.Errorf("%w: cross-checking an encryption takes 2t-1 = %d, and %s has %d; back up the objects and pass --no-verify (RotateOptions.NoVerify)", ErrFewNodes, 2*c.T-1, c.Name, c.N)
+		if err := members.CanCrossCheck(c.Name, c.Suite.String(), c.T, c.N); err != nil {
+			return fmt.Errorf("%w: %v", ErrFewNodes, err)
 		}
 		to = to.CrossChecked()
 	}

@@ -166,7 +166,7 @@ func (r *rotation) approve(ctx context.Context, e *entry) bool {
 // unchecked returns why the responses for an object do not suffice.
 func (r *rotation) unchecked() error {
 	if need := 2*r.to.T - 1; need > r.to.N && r.o.MinResponses == 0 {
-		return fmt.Errorf("%w: 2t-1 = %d, and %s has %d; `tae-client rotate --min-responses %[4]d` (RotateOptions.MinResponses) accepts their agreement", ErrFewNodes, need, r.to.Name, r.to.N)
+		return fmt.Errorf("%w: 2t-1 = %d, and %s has %d; a minimum of %[4]d responses accepts their agreement", ErrFewNodes, need, r.to.Name, r.to.N)
 	}
 	if r.k.c.behind.Load() != nil { // nodes are missing, so the object is not at fault
 		r.outage.begin(ErrFewAnswers)

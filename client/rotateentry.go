@@ -185,7 +185,7 @@ func (r *rotation) obstacle(m *moving) error {
 		return errSeveral
 	}
 	if h := m.header; h != nil && r.o.Reencrypt == nil && r.to.Modes.Has(h.Mode) && h.Epoch < r.to.EraStart(h.Mode) {
-		return fmt.Errorf("%w: a %v object gets from epoch %d to %d only by `tae-client rotate --reencrypt` (RotateOptions.Reencrypt)", errEra{}, h.Mode, h.Epoch, r.to.Epoch)
+		return fmt.Errorf("%w: a %v object gets from epoch %d to %d only by re-encryption", errEra{}, h.Mode, h.Epoch, r.to.Epoch)
 	}
 	return m.checkExtent(r.o.Reencrypt != nil)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	errVolume  = errors.New("it is an encrypted volume, which must be rewrapped in place as a local file, by `tae-client rotate` or package volume")
+	errVolume  = errors.New("it is an encrypted volume, which must be rewrapped in place as a local file")
 	errTable   = errors.New("it is a compute table, which cannot follow to a new epoch; encrypt it again from its source")
 	errMangled = fmt.Errorf("%w: it is a binary object that a text conversion has damaged; restore it from the original", ErrNotObject)
 )

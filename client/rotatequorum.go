@@ -145,7 +145,7 @@ func (k *Keyset) comparedTokens(ctx context.Context, to *protocol.Certificate, r
 		named |= r.Liars
 	}
 	for _, node := range named.Nodes() {
-		k.c.log.Warn("a node gave wrong values to a rotation and was left out", "node", k.c.name(k.c.places(to)[node-1]))
+		k.c.log.Warn("ignored an invalid response to a rotation", "node", k.c.name(k.c.places(to)[node-1]))
 	}
 	return made, nil
 }

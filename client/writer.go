@@ -22,7 +22,7 @@ type Writer struct {
 }
 
 // ErrAborted: Close was called after Abort.
-var ErrAborted = errors.New("client: the object was given up")
+var ErrAborted = errors.New("client: the object was aborted")
 
 // EncryptWriter returns a writer that encrypts to dst in constant memory. dst need not be
 // seekable. The first Write asks the quorum. Close writes the end of the object, signed

@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/protocol"
 )
 
 // rotateReport prints the results of a rotation.
@@ -82,7 +83,7 @@ func (r *rotateReport) print(x rotation.Result) (err error) {
 	case r.run.json && (x.Notable || !r.run.check):
 		line := rotateLine{Name: x.Name, Part: x.Part, State: string(x.State), From: x.From, To: x.To, Unchecked: x.Unchecked, Kept: x.Kept, Keyset: x.Keyset}
 		if x.Err != nil {
-			line.Error = batch.ErrorOf(x.Err)
+			line.Error = batch.ErrorOf(r.run.withHint(x.Err))
 		}
 		err = json.NewEncoder(out).Encode(line)
 	case terse && r.terse > maxListed:
@@ -107,10 +108,9 @@ func (r *rotateReport) unexamined(name, reason string) {
 }
 
 func (r *rotateReport) describe(x client.Rotated) string {
+	x.Err = r.run.withHint(x.Err)
 	done := fmt.Sprintf("%s, epoch %d to %d", x.State, x.From, x.To)
 	switch {
-	case r.run.reencrypt && errors.Is(x.Err, client.ErrAuthentication):
-		return fmt.Sprintf("%s: %v; check --aad", x.State, x.Err)
 	case x.Err != nil:
 		return rotation.DescribeFailure(x)
 	case r.run.check:
@@ -125,13 +125,31 @@ func (r *rotateReport) describe(x client.Rotated) string {
 	return done
 }
 
+// withHint adds the flag that resolves an error of the SDK.
+func (r *rotateRun) withHint(err error) error {
+	var hint string
+	switch {
+	case r.reencrypt && errors.Is(err, client.ErrAuthentication):
+		hint = "check --aad"
+	case r.reencrypt && errors.Is(err, client.ErrFewNodes):
+		hint = "back up the objects and pass --no-verify"
+	case errors.Is(err, client.ErrFewNodes):
+		hint = "set it with --min-responses"
+	case errors.Is(err, protocol.ErrEra):
+		hint = "run `tae-client rotate --reencrypt`"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, hint)
+}
+
 // verdict returns the command's error, given that of the pass.
 func (r *rotateReport) verdict(err error) error {
 	switch {
 	case r.Failed > 0 && (errors.Is(err, client.ErrFewAnswers) || r.run.reencrypt && errors.Is(err, client.ErrQuorum)):
 		return exit.With(exit.Partial, fmt.Errorf("stopped after %d objects failed: %w\nhint: `tae-client status` shows which nodes are missing", r.Failed, err))
 	case err != nil:
-		return err
+		return r.run.withHint(err)
 	case r.run.check:
 		return r.checkVerdict()
 	case r.Failed > 0:

@@ -104,7 +104,7 @@ func Scan(r io.Reader) ([]Object, error) {
 			continue
 		}
 		if size += len(o.Head); len(objects) == maxObjects || size > maxHeaderBytes {
-			return nil, fmt.Errorf("it holds more than %d objects or %d MiB of headers; split it, or use `tae-client batch rewrap`", maxObjects, maxHeaderBytes>>20)
+			return nil, fmt.Errorf("it holds more than %d objects or %d MiB of headers; split it, or rewrap its objects in batches", maxObjects, maxHeaderBytes>>20)
 		}
 		objects = append(objects, o)
 	}
