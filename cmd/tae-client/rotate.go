@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/files"
@@ -81,7 +80,7 @@ func (r *rotateRun) addFlags(c *cobra.Command) {
 	f, o := c.Flags(), &r.options
 	f.BoolVar(&o.DryRun, "dry-run", false, "report what would be rotated, and change nothing")
 	f.BoolVar(&r.check, "check", false, "count objects by keyset and epoch; fail if any of this keyset is in an old epoch or unreadable")
-	f.BoolVar(&r.allowSkipped, "allow-skipped", false, "with --check: pass despite warnings about skipped items that may hold old objects")
+	f.BoolVar(&r.allowSkipped, "allow-skipped", false, "with --check: pass although some items were not examined and may hold old objects")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "do not compare the responses of tae1 nodes: one Byzantine node can then destroy objects undetected")
 	f.IntVar(&o.MinResponses, "min-responses", 0, "accept a rotation once `M` tae1 nodes agree, which detects up to M-t Byzantine nodes (default: 2t-1)")
 	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second (default: no limit)")
@@ -126,7 +125,8 @@ func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
 			return err
 		}
 	}
-	target, err := r.openTarget(c, args)
+	report := newRotateReport(c, r)
+	target, err := r.openTarget(c.Context(), args, report.warn)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,6 @@ func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	report := newRotateReport(c, r)
 	err = report.rotate(cl.Keyset(r.g.keyset), target, o)
 	report.summarize(cl)
 	return report.verdict(err)
@@ -172,15 +171,11 @@ func (r *rotateRun) reencryption(cl *client.Client) (*client.Reencryption, error
 	return &client.Reencryption{To: to, AAD: func(string) ([]byte, error) { return aad, nil }}, nil
 }
 
-func (r *rotateRun) openTarget(c *cobra.Command, args []string) (rotation.Target, error) {
+func (r *rotateRun) openTarget(ctx context.Context, args []string, warn func(error)) (rotation.Target, error) {
 	for kind, selector := range r.selectors {
 		if location, selected := selector(args); selected {
-			return r.sources[kind].Open(c.Context(), location, rotateWarner(c))
+			return r.sources[kind].Open(ctx, location, warn)
 		}
 	}
 	return files.Open(args...)
-}
-
-func rotateWarner(c *cobra.Command) func(error) {
-	return func(err error) { cli.Warnf(c.ErrOrStderr(), "%v", err) }
 }

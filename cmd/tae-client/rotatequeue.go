@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
@@ -124,7 +125,8 @@ func (q *queuedRotation) submitAndWait(c *cobra.Command, args []string) error {
 
 func (q *queuedRotation) submit(c *cobra.Command, jobs *queue.Queue, args []string) (int64, error) {
 	ctx := c.Context()
-	target, err := q.openTarget(c, args)
+	report := newRotateReport(c, q.rotateRun)
+	target, err := q.openTarget(ctx, args, report.warn)
 	if err != nil {
 		return 0, err
 	}
@@ -134,6 +136,6 @@ func (q *queuedRotation) submit(c *cobra.Command, jobs *queue.Queue, args []stri
 		return 0, err
 	}
 	defer cl.Close()
-	q.submission.Unqueued = newRotateReport(c, q.rotateRun).warnings()
+	q.submission.Unqueued = report.options(client.RotateOptions{})
 	return jobs.SubmitTarget(ctx, cl.Keyset(q.g.keyset), target, q.submission)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -25,15 +26,32 @@ type rotateReport struct {
 	terse  int               // successes in terse stores
 	warned map[string]int    // unexamined items, by reason
 	names  map[string]string // of keysets, by ID
+
+	mu       sync.Mutex
+	warnings []string
 }
 
 func newRotateReport(c *cobra.Command, run *rotateRun) *rotateReport {
 	return &rotateReport{cmd: c, run: run, warned: map[string]int{}, names: map[string]string{}}
 }
 
-// warnings returns options that print warnings, but no results.
-func (r *rotateReport) warnings() rotation.Options {
-	return rotation.Options{RotateOptions: client.RotateOptions{Warn: rotateWarner(r.cmd)}, OnUnexamined: r.unexamined}
+// options returns options that print warnings, but no results.
+func (r *rotateReport) options(o client.RotateOptions) rotation.Options {
+	o.Warn = r.warn
+	return rotation.Options{RotateOptions: o, Check: r.run.check, OnUnexamined: r.unexamined}
+}
+
+// maxWarnings is how many warnings the JSON summary repeats.
+const maxWarnings = 1000
+
+// warn is safe for concurrent use.
+func (r *rotateReport) warn(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	cli.Warnf(r.cmd.ErrOrStderr(), "%v", err)
+	if len(r.warnings) < maxWarnings {
+		r.warnings = append(r.warnings, err.Error())
+	}
 }
 
 // rotate makes the pass, and prints its results and progress.
@@ -43,7 +61,8 @@ func (r *rotateReport) rotate(k *client.Keyset, target rotation.Target, o client
 	var store *rotation.Store
 	progress := &rotateProgress{Progress: cli.NewProgress(r.cmd, "objects")}
 	defer progress.Clear()
-	show := func(x rotation.Result) error {
+	options := r.options(o)
+	options.OnResult = func(x rotation.Result) error {
 		progress.Clear() // makes room for the next lines
 		if x.Store != store {
 			store, progress = x.Store, &rotateProgress{Progress: progress.Progress}
@@ -57,8 +76,7 @@ func (r *rotateReport) rotate(k *client.Keyset, target rotation.Target, o client
 		}
 		return err
 	}
-	o.Warn = rotateWarner(r.cmd)
-	r.Report, err = rotation.Run(ctx, k, target, rotation.Options{RotateOptions: o, Check: r.run.check, OnResult: show, OnUnexamined: r.unexamined})
+	r.Report, err = rotation.Run(ctx, k, target, options)
 	return err
 }
 
@@ -72,6 +90,7 @@ type rotateLine struct {
 	Kept      string       `json:"kept,omitempty"`
 	Error     *batch.Error `json:"error,omitempty"`
 	Keyset    string       `json:"keyset_id,omitempty"`
+	Reason    string       `json:"reason,omitempty"`
 }
 
 func (r *rotateReport) print(x rotation.Result) (err error) {
@@ -102,6 +121,9 @@ func (r *rotateReport) print(x rotation.Result) (err error) {
 const maxListed = 10
 
 func (r *rotateReport) unexamined(name, reason string) {
+	if r.run.check && r.run.json { // a failed write shows again with the summary
+		_ = json.NewEncoder(r.cmd.OutOrStdout()).Encode(rotateLine{Name: name, State: "not examined", Reason: reason})
+	}
 	if r.warned[reason]++; r.warned[reason] <= maxListed || r.run.check {
 		cli.Warnf(r.cmd.ErrOrStderr(), "%s: %s", rotation.Printable(name), reason)
 	}
@@ -146,12 +168,12 @@ func (r *rotateRun) withHint(err error) error {
 // verdict returns the command's error, given that of the pass.
 func (r *rotateReport) verdict(err error) error {
 	switch {
+	case r.run.check:
+		return r.checkVerdict(r.run.withHint(err))
 	case r.Failed > 0 && (errors.Is(err, client.ErrFewAnswers) || r.run.reencrypt && errors.Is(err, client.ErrQuorum)):
 		return exit.With(exit.Partial, fmt.Errorf("stopped after %d objects failed: %w\nhint: `tae-client status` shows which nodes are missing", r.Failed, err))
 	case err != nil:
 		return r.run.withHint(err)
-	case r.run.check:
-		return r.checkVerdict()
 	case r.Failed > 0:
 		return exit.With(exit.Partial, fmt.Errorf("%d of %d objects failed; see their lines", r.Failed, r.Total()))
 	}

@@ -30,13 +30,13 @@ func (r *rotateReport) summarize(cl *client.Client) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
 		if name := r.names[id]; name != "" {
-			cli.Warnf(warnings, "found %d of keyset %s; run again with --keyset %[2]s", r.Others[id], name)
+			r.warn(fmt.Errorf("found %d of keyset %s; run again with --keyset %[2]s", r.Others[id], name))
 		} else {
-			cli.Warnf(warnings, "found %d of keyset ID %s, which no node lists for this client", r.Others[id], id)
+			r.warn(fmt.Errorf("found %d of keyset ID %s, which no node lists for this client", r.Others[id], id))
 		}
 	}
 	if r.AtRisk > 0 && !r.run.check {
-		cli.Warnf(warnings, "%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.AtRisk)
+		r.warn(fmt.Errorf("%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.AtRisk))
 	}
 	if r.Kept > 0 {
 		fmt.Fprintf(warnings, "%d old objects are kept: %s\n", r.Kept, r.keptAdvice(cl))
@@ -73,13 +73,19 @@ func (r *rotateReport) keptAdvice(cl *client.Client) string {
 
 // checkSummary is the last line of rotate --check --json.
 type checkSummary struct {
-	SchemaVersion int            `json:"schema_version"`
-	OK            bool           `json:"ok"`
-	Behind        int            `json:"left_behind"`
-	Failed        int            `json:"failed"`
-	AtRisk        int            `json:"at_risk"`
-	Epochs        []epochCount   `json:"epochs"`
-	Skipped       map[string]int `json:"skipped"`
+	SchemaVersion int              `json:"schema_version"`
+	OK            bool             `json:"ok"`
+	Verdict       rotation.Verdict `json:"verdict"`
+	Error         string           `json:"error,omitempty"`
+	Keyset        string           `json:"keyset"`
+	Active        int              `json:"active_epoch,omitempty"`
+	rotation.Counts
+	Epochs     []epochCount               `json:"epochs"`
+	Skipped    map[string]int             `json:"skipped"`
+	Others     map[string]int             `json:"other_keysets"`
+	Dependent  map[string]rotation.Counts `json:"dependent"`
+	NotCovered []string                   `json:"not_covered"`
+	Warnings   []string                   `json:"warnings"`
 }
 
 type epochCount struct {
@@ -90,9 +96,14 @@ type epochCount struct {
 }
 
 // checkVerdict prints the counts by keyset and epoch, and fails unless it is safe to
-// destroy the old epochs as far as this store goes.
-func (r *rotateReport) checkVerdict() (err error) {
-	switch r.Verdict(rotation.Policy{AllowSkipped: r.run.allowSkipped, KeysetNamed: r.run.g.keysetGiven}) {
+// destroy the old epochs as far as this store goes. err is that of the pass.
+func (r *rotateReport) checkVerdict(err error) error {
+	verdict := r.Verdict(rotation.Policy{AllowSkipped: r.run.allowSkipped, KeysetNamed: r.run.g.keysetGiven})
+	switch verdict {
+	case rotation.Incomplete:
+		if !r.run.json {
+			return err
+		}
 	case rotation.LeftBehind:
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d left behind, %d unreadable or not rotatable; do not destroy old epochs yet", r.Moved, r.Failed))
 	case rotation.NotExamined:
@@ -100,13 +111,20 @@ func (r *rotateReport) checkVerdict() (err error) {
 	case rotation.OtherKeyset:
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: found objects of other keysets, but none of %s; name the keyset to check with --keyset", r.run.g.keyset))
 	case rotation.Empty:
-		cli.Warnf(r.cmd.ErrOrStderr(), "found no object of keyset %s", r.run.g.keyset)
+		r.warn(fmt.Errorf("found no object of keyset %s", r.run.g.keyset))
 	}
 	out, counts := r.cmd.OutOrStdout(), r.epochCounts()
 	if !r.run.json {
 		return cmp.Or(printEpochCounts(out, counts), err)
 	}
-	summary := checkSummary{SchemaVersion: 1, OK: err == nil, Behind: r.Moved, Failed: r.Failed, AtRisk: r.AtRisk, Epochs: counts, Skipped: r.Skipped}
+	summary := checkSummary{
+		SchemaVersion: 1, OK: verdict.Passed(), Verdict: verdict, Keyset: r.run.g.keyset, Active: r.Active.Epoch,
+		Counts: r.Counts(), Epochs: counts, Skipped: r.Skipped, Others: r.Others, Dependent: r.Dependent,
+		NotCovered: append([]string{}, r.NotCovered...), Warnings: append([]string{}, r.warnings...),
+	}
+	if err != nil {
+		summary.Error = err.Error()
+	}
 	return cmp.Or(json.NewEncoder(out).Encode(summary), err)
 }
 

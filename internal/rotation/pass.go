@@ -35,7 +35,8 @@ type Pass struct {
 	keyset     *client.Keyset
 	options    Options
 	report     *Report
-	fewAnswers bool // the next store would wait for the same nodes
+	first      KeysetEpoch // of the first current object
+	fewAnswers bool        // the next store would wait for the same nodes
 }
 
 func newPass(k *client.Keyset, o Options) *Pass {
@@ -47,8 +48,26 @@ func newPass(k *client.Keyset, o Options) *Pass {
 func Run(ctx context.Context, k *client.Keyset, t Target, o Options) (*Report, error) {
 	p := newPass(k, o)
 	err := cmp.Or(t.Walk(ctx, p), ctx.Err())
+	if err == nil && o.Check {
+		err = p.endCheck(ctx)
+	}
 	p.report.complete = err == nil
 	return p.report, err
+}
+
+// endCheck fails if objects that were current when they were read no longer are.
+func (p *Pass) endCheck(ctx context.Context) error {
+	p.NeverCovered("backups, snapshots and other copies outside this location")
+	p.NeverCovered("objects in unknown encodings, encrypted by other programs, or appended to a binary object")
+	info, err := ActiveKeyset(ctx, p.keyset)
+	if err != nil {
+		return err
+	}
+	p.report.Active = KeysetEpoch{info.ID, info.Epoch}
+	if p.first.Keyset == info.ID && p.first.Epoch < info.Epoch {
+		return fmt.Errorf("%w: epoch %d became active during the check; rotate and check again", client.ErrEpoch, info.Epoch)
+	}
+	return nil
 }
 
 // Divide calls add with the ranges of a target, and reports on what they leave out.
@@ -111,10 +130,16 @@ func (p *Pass) Record(ctx context.Context, s *Store, x client.Rotated) error {
 	if x.State == client.RotateFailed && ctx.Err() != nil {
 		return nil // only interrupted, which the pass as a whole reports
 	}
+	if x.State == client.RotateCurrent && p.first.Epoch == 0 {
+		p.first = KeysetEpoch{x.Keyset, x.Epoch}
+	}
 	if s.Revise != nil {
 		x = s.Revise(x)
 	}
 	x.Name = s.Prefix + x.Name
+	if s.Dependent != "" {
+		defer p.report.attribute(s.Dependent, p.report.Counts())
+	}
 	notable := p.count(s, x)
 	if p.options.OnResult == nil {
 		return nil

@@ -16,7 +16,41 @@ type Report struct {
 	Epochs     map[KeysetEpoch]int // objects by the epoch that they were found in
 	NotCovered []string            // see Pass.NotCovered
 
+	// Dependent is the part of the counts that comes from dependent stores, by their contents.
+	Dependent map[string]Counts
+	// Active is the active epoch at the end of a check.
+	Active KeysetEpoch
+
 	complete bool
+}
+
+// Counts divides what a check found. Objects of other keysets are not included.
+type Counts struct {
+	Current     int `json:"current"`
+	LeftBehind  int `json:"left_behind"`
+	Failed      int `json:"failed"`  // unreadable, or left behind where they cannot be rotated
+	Free        int `json:"free"`    // items without objects
+	NotExamined int `json:"at_risk"` // items that may hold old objects
+}
+
+// Counts returns the totals of a check.
+func (r *Report) Counts() Counts {
+	c := Counts{Current: r.Current, LeftBehind: r.Moved, Failed: r.Failed, Free: -r.AtRisk, NotExamined: r.AtRisk}
+	for _, count := range r.Skipped {
+		c.Free += count
+	}
+	return c
+}
+
+// attribute assigns to a dependent store what was counted since before.
+func (r *Report) attribute(dependent string, before Counts) {
+	c, now := r.Dependent[dependent], r.Counts()
+	c.Current += now.Current - before.Current
+	c.LeftBehind += now.LeftBehind - before.LeftBehind
+	c.Failed += now.Failed - before.Failed
+	c.Free += now.Free - before.Free
+	c.NotExamined += now.NotExamined - before.NotExamined
+	r.Dependent[dependent] = c
 }
 
 // A KeysetEpoch is an epoch of the keyset with this ID.
@@ -26,7 +60,7 @@ type KeysetEpoch struct {
 }
 
 func newReport() *Report {
-	return &Report{Tally: Tally{Skipped: map[string]int{}, Others: map[string]int{}}, Epochs: map[KeysetEpoch]int{}}
+	return &Report{Tally: Tally{Skipped: map[string]int{}, Others: map[string]int{}}, Epochs: map[KeysetEpoch]int{}, Dependent: map[string]Counts{}}
 }
 
 // permanent are the errors of an object that another attempt would repeat.
