@@ -28,8 +28,8 @@ func TestRotateFailsWhatItCannotReplace(t *testing.T) {
 	layered := base64.StdEncoding.EncodeToString(encryptRing(t, d.client(), "layered", make([]byte, 2000), nil))
 	object := string(d.outdated())
 	for content, want := range map[string]string{
-		object[:50]:                                      "cut off",
-		strings.ReplaceAll(object, "\r\n", "\n"):         "line ends",
+		object[:50]:                                      "truncated",
+		strings.ReplaceAll(object, "\r\n", "\n"):         "line endings",
 		"\xef\xbf\xbd" + object[1:]:                      "text conversion",
 		"\xef\xbb\xbf" + object:                          "binary file",
 		strings.Repeat("\x00", 1<<20) + "TAEVOL\x01\x01": "encrypted volume",
