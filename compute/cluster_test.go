@@ -247,15 +247,15 @@ func (c *cluster) wantCode(from string, req wire.Request, want protocol.Code) {
 
 // request returns a key or begin request for the formula total.
 func (c *cluster) request(op protocol.Op, node int, hr *Table) wire.Request {
-	req, held := must(beginRequest(total.plan, []*Table{hr})), c.nodes[node].List()
-	req.Op, req.Attempt = op, held[slices.IndexFunc(held, func(k admin.KeysetInfo) bool { return k.Epoch == hr.head.Epoch })].Attempt
+	req, held := must(newJobs(total.plan, []*Table{hr}))[0].begin, c.nodes[node].List()
+	req.Op, req.Attempt = op, held[slices.IndexFunc(held, func(k admin.KeysetInfo) bool { return k.Epoch == hr.parts[0].head.Epoch })].Attempt
 	return req
 }
 
 func putRequest(job wire.JobID, t *Table, index int) wire.Request {
 	piece := make([]byte, he.PieceSize)
-	must(t.pieces.ReadAt(piece, int64(index)*he.PieceSize))
-	return wire.Request{Op: wire.OpPut, Job: job, Table: t.head.Table, Index: uint8(index), Piece: piece}
+	must(t.parts[0].pieces.ReadAt(piece, int64(index)*he.PieceSize))
+	return wire.Request{Op: wire.OpPut, Job: job, Table: t.parts[0].head.Table, Index: uint8(index), Piece: piece}
 }
 
 // load uploads a job of the reader, and returns a request for its first part.

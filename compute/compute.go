@@ -14,7 +14,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/he"
@@ -22,7 +21,8 @@ import (
 	"github.com/tae/tae/internal/textfile"
 )
 
-// MaxRows is the number of rows that a table can hold: 16,384.
+// MaxRows is the number of rows in one part of a table, and the default of a dataset's
+// max_rows: 16,384.
 const MaxRows = he.N
 
 // ErrInvalid matches the errors for an unusable dataset, formula, value or table.
@@ -62,7 +62,7 @@ func ParseDataset(file []byte) (*Dataset, error) {
 			}
 		}
 	}
-	d, err := plan.NewDataset(written.Keyset, written.MinRows, tables)
+	d, err := plan.NewDataset(written.Keyset, written.MinRows, written.MaxRows, tables)
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
@@ -106,31 +106,3 @@ func (d *Dataset) ParseFormula(file []byte) (*Formula, error) {
 
 // Hash returns what a policy lists under compute.run. It covers the dataset too.
 func (f *Formula) Hash() [32]byte { return f.plan.Hash }
-
-// An Output describes one result of a formula.
-type Output struct {
-	Name     string
-	Sum      bool     // one total instead of a value for each row
-	Decimals int      // values and Bound are in units of 10^-Decimals
-	Bound    int64    // no value has a greater magnitude
-	Terms    []string // the expansion over integer columns, such as "907*hours*wage"
-}
-
-// Outputs returns the outputs in the order of the file.
-func (f *Formula) Outputs() (list []Output) {
-	for _, o := range f.plan.Outputs {
-		out := Output{Name: o.Name, Sum: o.Sum, Decimals: o.Decimals, Bound: o.Bound}
-		for _, term := range o.Terms {
-			text := strconv.FormatInt(term.Coefficient, 10)
-			for _, factor := range term.Factors {
-				text += "*" + f.plan.Dataset.Columns[factor].Name
-			}
-			out.Terms = append(out.Terms, text)
-		}
-		if o.Constant != 0 {
-			out.Terms = append(out.Terms, strconv.FormatInt(o.Constant, 10))
-		}
-		list = append(list, out)
-	}
-	return list
-}

@@ -39,8 +39,9 @@ type Encrypted struct {
 // table's source, and 2t-1 nodes must allow it to write the dataset. The tables of one run
 // share a batch, a name of 1 to 64 bytes with a key of its own.
 //
-// A column takes 9 MiB, in the table and in memory, however few its rows. Nothing is written
-// before all are encrypted. Encrypt is safe for concurrent use.
+// A table of more than MaxRows rows is written part by part. A column takes 9 MiB in each
+// part, however few its rows, and one part is in memory at a time. What was written before
+// an error does not open. Encrypt is safe for concurrent use.
 func Encrypt(ctx context.Context, c *client.Client, w io.Writer, d *Dataset, batch string, rows *Rows) (*Encrypted, error) {
 	if batch == "" || len(batch) > wire.MaxBatch {
 		return nil, invalid("the name of a batch must have 1 to %d bytes", wire.MaxBatch)
@@ -53,12 +54,12 @@ func Encrypt(ctx context.Context, c *client.Client, w io.Writer, d *Dataset, bat
 	if source := d.plan.Tables[plain.table].Source; source != c.PublicKey() {
 		return nil, invalid("the source of table %s is %v, but this client is %v", rows.Table, config.PublicKey(source), config.PublicKey(c.PublicKey()))
 	}
-	head := &wire.Head{Dataset: d.plan.Hash, Table: uint8(plain.table), Rows: uint16(len(rows.IDs)), RowsHash: wire.RowsHash(plain.ids)}
+	head := wire.Head{Dataset: d.plan.Hash, Table: uint8(plain.table)}
 	var q *quorum
 	var key *he.PublicKey
 	err = members.With(ctx, c, d.plan.Keyset, 0, func(g members.Group) (err error) {
 		head.Scope = wire.Scope{Keyset: g.Certificate().Keyset, Epoch: g.Certificate().Epoch, Batch: batch}
-		if q, err = newQuorum(g, c.Timeout(), true); err == nil {
+		if q, err = newQuorum(g, d.plan.Extended, c.Timeout(), true); err == nil {
 			key, err = fetchKey(ctx, q, d.plan, head.Scope)
 		}
 		return err
@@ -66,18 +67,11 @@ func Encrypt(ctx context.Context, c *client.Client, w io.Writer, d *Dataset, bat
 	if err != nil {
 		return nil, err
 	}
-	pieces, err := plain.encrypt(ctx, key)
+	signed, err := plain.write(ctx, w, key, head, q.group)
 	if err != nil {
 		return nil, err
 	}
-	for _, piece := range pieces {
-		head.Pieces = append(head.Pieces, wire.PieceHash(piece))
-	}
-	head.Signature = q.group.Sign(wire.LabelTable, head.Digest())
-	if err := writeTable(w, head, plain.ids, pieces); err != nil {
-		return nil, err
-	}
-	return &Encrypted{Digest: head.Digest(), Epoch: int(head.Epoch), Faulty: q.faulty()}, nil
+	return &Encrypted{Digest: signed.Digest(), Epoch: int(head.Epoch), Faulty: q.faulty()}, nil
 }
 
 func fetchKey(ctx context.Context, q *quorum, d *plan.Dataset, scope wire.Scope) (*he.PublicKey, error) {
@@ -94,7 +88,7 @@ func fetchKey(ctx context.Context, q *quorum, d *plan.Dataset, scope wire.Scope)
 // A plainTable is checked rows, sorted by ID.
 type plainTable struct {
 	table   int
-	ids     []byte
+	ids     []string
 	columns [][]int64
 }
 
@@ -111,7 +105,7 @@ func arrange(d *plan.Dataset, rows *Rows) (*plainTable, error) {
 	if len(rows.Columns) > len(columns) {
 		return nil, fmt.Errorf("%d columns, but table %s has %d", len(rows.Columns), rows.Table, len(columns))
 	}
-	p := &plainTable{table: table, ids: wire.EncodeIDs(ids)}
+	p := &plainTable{table: table, ids: ids}
 	for _, c := range columns {
 		values, sorted := rows.Columns[c.Name], make([]int64, len(ids))
 		if len(values) != len(ids) {
@@ -143,8 +137,11 @@ func indexIDs(d *plan.Dataset, ids []string) (map[string]int, error) {
 }
 
 func checkRowCount(d *plan.Dataset, rows int) error {
-	if rows < d.MinRows || rows > MaxRows {
-		return fmt.Errorf("%d rows; a table has %d (min_rows) to %d", rows, d.MinRows, MaxRows)
+	switch {
+	case rows < d.MinRows:
+		return fmt.Errorf("%d rows, but min_rows is %d", rows, d.MinRows)
+	case rows > d.MaxRows:
+		return fmt.Errorf("%d rows, but the dataset allows %d; set its max_rows, up to %d", rows, d.MaxRows, plan.MaxRows)
 	}
 	return nil
 }
@@ -156,12 +153,47 @@ func checkRange(c plan.Column, v int64) error {
 	return nil
 }
 
-func (p *plainTable) encrypt(ctx context.Context, key *he.PublicKey) (pieces [][]byte, err error) {
+// write encrypts and writes the table, and returns its first head. Parts are of equal size,
+// since the sum of a small remainder would expose its rows.
+func (p *plainTable) write(ctx context.Context, w io.Writer, key *he.PublicKey, common wire.Head, g members.Group) (*wire.Head, error) {
+	heads := make([]*wire.Head, plan.Parts(len(p.ids)))
+	for i := range heads {
+		from, to := i*len(p.ids)/len(heads), (i+1)*len(p.ids)/len(heads)
+		pieces, err := p.encrypt(ctx, key, from, to)
+		if err != nil {
+			return nil, err
+		}
+		head, ids := common, wire.EncodeIDs(p.ids[from:to])
+		head.Rows, head.RowsHash, heads[i] = uint16(to-from), wire.RowsHash(ids), &head
+		for _, piece := range pieces {
+			head.Pieces = append(head.Pieces, wire.PieceHash(piece))
+		}
+		var prefix []byte
+		if len(heads) == 1 {
+			wire.SignTable(heads, g.Sign)
+			prefix = head.Append(nil)
+		} else if i == 0 {
+			prefix = wire.Preamble(head.Scope)
+		}
+		if err := writePart(w, prefix, ids, pieces); err != nil {
+			return nil, err
+		}
+		reportProgress(ctx, i+1, len(heads))
+	}
+	if len(heads) == 1 {
+		return heads[0], nil
+	}
+	wire.SignTable(heads, g.Sign)
+	_, err := w.Write(wire.Trailer(heads))
+	return heads[0], err
+}
+
+func (p *plainTable) encrypt(ctx context.Context, key *he.PublicKey, from, to int) (pieces [][]byte, err error) {
 	for _, column := range p.columns {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		more, err := key.Encrypt(column)
+		more, err := key.Encrypt(column[from:to])
 		if err != nil {
 			return nil, err
 		}

@@ -56,7 +56,7 @@ var games = []game{
 		return c.begins(total, hr, signed("reader", hr, func(*wire.Head) {}))
 	}},
 	{"omitted or repeated table", admitFile, "if !slices.Equal", "if false && !slices.Equal", func(c *cluster, hr *Table) bool {
-		return c.begins(gross, hr, hr.head, hr.head) || c.begins(gross, hr, hr.head) || c.begins(total, hr)
+		return c.begins(gross, hr, hr.parts[0].head, hr.parts[0].head) || c.begins(gross, hr, hr.parts[0].head) || c.begins(total, hr)
 	}},
 	{"other dataset", admitFile, "h.Dataset != f.Dataset.Hash", "false", func(c *cluster, hr *Table) bool {
 		return c.begins(total, hr, signed("hr", hr, func(h *wire.Head) { h.Dataset[0]++ }))
@@ -68,12 +68,12 @@ var games = []game{
 		return c.begins(total, hr, signed("hr", hr, func(h *wire.Head) { h.Rows = 1 }))
 	}},
 	{"other rows", admitFile, "h.RowsHash != first.RowsHash", "false", func(c *cluster, hr *Table) bool {
-		return c.begins(gross, hr, signed("time", hr, func(h *wire.Head) { h.Table = 0; h.RowsHash[0]++ }), hr.head)
+		return c.begins(gross, hr, signed("time", hr, func(h *wire.Head) { h.Table = 0; h.RowsHash[0]++ }), hr.parts[0].head)
 	}},
 	{"unpinned version", admitFile, "pinned &&", "false && pinned &&", func(c *cluster, hr *Table) bool {
-		f := must(pay.ParseFormula(fmt.Appendf(nil, "total = sum(wage)\npin hr %x", hr.head.Digest())))
+		f := must(pay.ParseFormula(fmt.Appendf(nil, "total = sum(wage)\npin hr %x", hr.parts[0].head.Digest())))
 		defer c.grant("reader", c.grant("reader", config.PolicyRights{Compute: &config.ComputeRights{Run: []config.Hash{f.Hash()}}}))
-		return c.begins(f, hr, signed("hr", hr, func(h *wire.Head) { h.Rows++ })) || !c.begins(f, hr, hr.head)
+		return c.begins(f, hr, signed("hr", hr, func(h *wire.Head) { h.Rows++ })) || !c.begins(f, hr, hr.parts[0].head)
 	}},
 	{"rogue key", "encrypt.go", "c.Timeout(), true)", "c.Timeout(), false)", func(c *cluster, _ *Table) bool {
 		c.forge(wire.OpKey, func(part []byte) { clear(part) })
@@ -126,7 +126,7 @@ func (c *cluster) forge(op protocol.Op, alter func(part []byte)) {
 }
 
 func signed(by string, t *Table, change func(*wire.Head)) *wire.Head {
-	h := *t.head
+	h := *t.parts[0].head
 	change(&h)
 	h.Signature = sig.Sign(keyOf(by), wire.LabelTable, h.Digest())
 	return &h

@@ -133,7 +133,7 @@ func withPieces(start []byte) (io.ReaderAt, int64) {
 // Package he reproduces the pieces of this table and opens it.
 func TestFrozenTableOpens(t *testing.T) {
 	table := must(OpenTable(withPieces(must(os.ReadFile("../internal/he/testdata/table-v1.head")))))
-	if _, err := beginRequest(total.plan, []*Table{table}); err != nil || !slices.Equal(table.ids, []string{"a", "b"}) {
+	if _, err := newJobs(total.plan, []*Table{table}); err != nil || !slices.Equal(table.ids, []string{"a", "b"}) {
 		t.Error(table.ids, err)
 	}
 }

@@ -15,19 +15,19 @@ const (
 	endTimeout   = 2 * time.Second
 )
 
-// A job is what each node of a run does. No node's job waits for that of another, so
-// clients cannot deadlock over the slots, and a slow node makes no other job expire.
+// A job is what each node does for one part of the tables. No node's job waits for that of
+// another, so clients cannot deadlock over the slots, and a slow node makes no other job expire.
 type job struct {
 	formula *plan.Formula
-	tables  []*Table
-	begin   []byte
+	tables  []*tablePart
+	begin   wire.Request
 }
 
 // A tableError is a fault of the input, which asking another node cannot fix.
 type tableError struct{ error }
 
 func (j *job) run(ctx context.Context, m *member, ballots []*ballot) error {
-	body, err := m.call(ctx, j.begin, len(wire.JobID{}), slotPatience)
+	body, err := m.call(ctx, j.begin.Encode(), len(wire.JobID{}), slotPatience)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (j *job) run(ctx context.Context, m *member, ballots []*ballot) error {
 }
 
 // upload streams the used columns of a table.
-func (j *job) upload(ctx context.Context, m *member, id wire.JobID, t *Table) error {
+func (j *job) upload(ctx context.Context, m *member, id wire.JobID, t *tablePart) error {
 	table, put := j.formula.Dataset.Tables[t.head.Table], wire.Request{Op: wire.OpPut, Job: id, Table: t.head.Table}
 	// A piece ends its request, so each is read into place.
 	req := make([]byte, len(put.Encode())+he.PieceSize)

@@ -17,6 +17,8 @@ import (
 
 var errOldNode = fmt.Errorf("%w: %w", &protocol.Refusal{Code: protocol.CodeVersion}, client.ErrFeature)
 
+var errNotExtended = fmt.Errorf("%w: %w", &protocol.Refusal{Code: protocol.CodeVersion, Text: "upgrade the node to use max_rows, let, /, round or an output as an operand"}, client.ErrFeature)
+
 // A member is the connection to one node during a call.
 type member struct {
 	group   members.Group
@@ -26,7 +28,7 @@ type member struct {
 }
 
 // probe checks that the node is up and can compute.
-func (m *member) probe(ctx context.Context) error {
+func (m *member) probe(ctx context.Context, extended bool) error {
 	answer, err := m.group.Call(ctx, m.node, protocol.CapabilitiesRequest())
 	if protocol.IsUnknownOperation(err) {
 		return errOldNode
@@ -37,6 +39,9 @@ func (m *member) probe(ctx context.Context) error {
 	capabilities, err := protocol.ParseCapabilities(answer)
 	if err == nil && !slices.Contains(capabilities.Operations, wire.OpBegin) {
 		return errOldNode
+	}
+	if err == nil && extended && !slices.Contains(capabilities.Operations, wire.OpBeginExtended) {
+		return errNotExtended
 	}
 	return err
 }

@@ -21,7 +21,7 @@ type RunOptions struct {
 	NoVerify bool
 }
 
-// A Result holds the exact outputs of a run.
+// A Result holds the outputs of a run.
 type Result struct {
 	Batch   string
 	IDs     []string // sorted bytewise
@@ -35,44 +35,57 @@ func (Result) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, "result [re
 
 // Run has the nodes evaluate a formula, and opens the results. It takes exactly the tables
 // that the formula uses, in any order, all of one batch and epoch and with the same row IDs.
+// Each part of the tables is one job. A division by zero fails with ErrInvalid.
 //
 // Run is safe for concurrent use. A node runs one job at a time; Run waits up to 5 minutes
 // for its turn, and then fails with client.ErrBusy.
 func Run(ctx context.Context, c *client.Client, f *Formula, tables []*Table, o RunOptions) (*Result, error) {
-	tables = slices.SortedFunc(slices.Values(tables), func(a, b *Table) int { return cmp.Compare(a.head.Table, b.head.Table) })
-	begin, err := beginRequest(f.plan, tables)
+	jobs, err := newJobs(f.plan, tables)
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
-	result := &Result{Batch: begin.Scope.Batch, IDs: slices.Clone(tables[0].ids), Outputs: f.Outputs(), Values: map[string][]int64{}}
-	err = members.With(ctx, c, f.plan.Dataset.Keyset, begin.Scope.Epoch, func(g members.Group) error {
-		cert := g.Certificate()
-		if cert.Keyset != begin.Scope.Keyset {
-			return fmt.Errorf("%w: the tables belong to keyset %v, but %s is %v in this cluster", client.ErrUnknownKeyset, begin.Scope.Keyset, cert.Name, cert.Keyset)
+	result := &Result{Batch: jobs[0].begin.Scope.Batch, IDs: slices.Clone(tables[0].ids), Outputs: f.Outputs(), Values: map[string][]int64{}}
+	all := &opened{values: make([][]int64, len(f.plan.Outputs))}
+	for i, j := range jobs {
+		if err := all.run(ctx, c, j, !o.NoVerify); err != nil {
+			if len(jobs) > 1 {
+				err = fmt.Errorf("part %d of %d: %w", i+1, len(jobs), err)
+			}
+			return nil, err
 		}
-		q, err := newQuorum(g, c.Timeout(), !o.NoVerify)
-		if err != nil {
-			return err
-		}
-		begin.Attempt = cert.Attempt
-		return result.collect(ctx, q, &job{f.plan, tables, begin.Encode()})
-	})
-	if err != nil {
-		return nil, err
+		reportProgress(ctx, i+1, len(jobs))
 	}
+	for _, r := range f.plan.Results {
+		if result.Values[r.Name], err = r.Values(all.values, result.IDs); err != nil {
+			return nil, invalid("%w", err)
+		}
+	}
+	result.Faulty = all.faulty
 	return result, nil
 }
 
-func beginRequest(f *plan.Formula, tables []*Table) (wire.Request, error) {
-	req := wire.Request{Op: wire.OpBegin, Dataset: f.Dataset.Text, Formula: f.Text}
-	for _, t := range tables {
-		req.Scope, req.Heads = tables[0].head.Scope, append(req.Heads, t.head)
+// newJobs authenticates every part before the first one costs time or quota.
+func newJobs(f *plan.Formula, tables []*Table) ([]*job, error) {
+	if len(tables) == 0 {
+		return nil, errors.New("no table was given")
 	}
-	err := wire.Admit(f, req.Scope, req.Heads)
-	if errors.Is(err, wire.ErrRows) {
-		err = cmp.Or(missingRow(f.Dataset, tables), err)
+	tables = slices.SortedFunc(slices.Values(tables), func(a, b *Table) int { return cmp.Compare(a.parts[0].head.Table, b.parts[0].head.Table) })
+	var jobs []*job
+	for i, first := range tables[0].parts {
+		j := &job{formula: f, begin: wire.Request{Op: wire.OpBegin, Extended: f.Extended, Scope: first.head.Scope, Dataset: f.Dataset.Text, Formula: f.Text}}
+		for _, t := range tables { // for i = 0, Admit checks that all have as many parts
+			j.tables, j.begin.Heads = append(j.tables, t.parts[i]), append(j.begin.Heads, t.parts[i].head)
+		}
+		err := wire.Admit(f, j.begin.Scope, j.begin.Heads)
+		if errors.Is(err, wire.ErrRows) {
+			err = cmp.Or(missingRow(f.Dataset, tables), err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, j)
 	}
-	return req, err
+	return jobs, checkRowCount(f.Dataset, len(tables[0].ids))
 }
 
 func missingRow(d *plan.Dataset, tables []*Table) error {
@@ -80,7 +93,7 @@ func missingRow(d *plan.Dataset, tables []*Table) error {
 		for _, b := range tables {
 			for _, id := range a.ids {
 				if _, ok := slices.BinarySearch(b.ids, id); !ok {
-					return fmt.Errorf("row %q is in table %s but not in table %s; all tables need the same row IDs", id, d.Tables[a.head.Table].Name, d.Tables[b.head.Table].Name)
+					return fmt.Errorf("row %q is in table %s but not in table %s; all tables need the same row IDs", id, d.Tables[a.parts[0].head.Table].Name, d.Tables[b.parts[0].head.Table].Name)
 				}
 			}
 		}
@@ -88,7 +101,29 @@ func missingRow(d *plan.Dataset, tables []*Table) error {
 	return nil
 }
 
-func (r *Result) collect(ctx context.Context, q *quorum, j *job) error {
+// opened accumulates what the jobs of a run reveal.
+type opened struct {
+	values [][]int64 // by output: the rows so far, or their sum
+	faulty []string
+}
+
+func (o *opened) run(ctx context.Context, c *client.Client, j *job, verify bool) error {
+	scope := j.begin.Scope
+	return members.With(ctx, c, j.formula.Dataset.Keyset, scope.Epoch, func(g members.Group) error {
+		cert := g.Certificate()
+		if cert.Keyset != scope.Keyset {
+			return fmt.Errorf("%w: the tables belong to keyset %v, but %s is %v in this cluster", client.ErrUnknownKeyset, scope.Keyset, cert.Name, cert.Keyset)
+		}
+		q, err := newQuorum(g, j.formula.Extended, c.Timeout(), verify)
+		if err != nil {
+			return err
+		}
+		j.begin.Attempt = cert.Attempt
+		return o.collect(ctx, q, j)
+	})
+}
+
+func (o *opened) collect(ctx context.Context, q *quorum, j *job) error {
 	keys := q.cert.Params().Keys()
 	var ballots []*ballot
 	for i, out := range j.formula.Outputs {
@@ -99,7 +134,7 @@ func (r *Result) collect(ctx context.Context, q *quorum, j *job) error {
 		return err
 	}
 	for i, out := range j.formula.Outputs {
-		values, ok := openOutput(out, parts[i*keys:][:keys], len(r.IDs))
+		values, ok := openOutput(out, parts[i*keys:][:keys], int(j.tables[0].head.Rows))
 		if !ok {
 			cause := "a source did not encrypt its table as specified"
 			if !q.verify {
@@ -107,18 +142,26 @@ func (r *Result) collect(ctx context.Context, q *quorum, j *job) error {
 			}
 			return invalid("the result %s is impossible for this dataset: %s", out.Name, cause)
 		}
-		r.Values[out.Name] = values
+		if out.Sum && o.values[i] != nil {
+			o.values[i][0] += values[0]
+		} else {
+			o.values[i] = append(o.values[i], values...)
+		}
 	}
-	r.Faulty = q.faulty()
+	for _, node := range q.faulty() {
+		if !slices.Contains(o.faulty, node) {
+			o.faulty = append(o.faulty, node)
+		}
+	}
 	return nil
 }
 
 // openOutput decrypts an output and checks that it is plausible. That catches accidents,
 // not a careful forger.
 func openOutput(out plan.Output, parts [][]byte, rows int) (values []int64, ok bool) {
-	constant := out.Constant
+	constant, bound := out.Constant, out.Bound
 	if out.Sum {
-		constant, rows = constant*int64(rows), 1
+		constant, bound, rows = constant*int64(rows), bound*int64(rows), 1
 	}
 	values, err := he.Open(parts, out.Sum)
 	if err != nil || slices.ContainsFunc(values[rows:], func(v int64) bool { return v != 0 }) {
@@ -128,5 +171,5 @@ func openOutput(out plan.Output, parts [][]byte, rows int) (values []int64, ok b
 	for i := range values {
 		values[i] += constant
 	}
-	return values, slices.Min(values) >= -out.Bound && slices.Max(values) <= out.Bound
+	return values, slices.Min(values) >= -bound && slices.Max(values) <= bound
 }

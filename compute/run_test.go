@@ -34,12 +34,12 @@ func TestRunIsExactAndAudited(t *testing.T) {
 		for _, name := range must(filepath.Glob(filepath.Join(c.nodes[1].auditDir, "*"))) {
 			logs += string(must(os.ReadFile(name)))
 		}
-		for _, want := range []string{`"compute-part","client":"reader"`, fmt.Sprintf("key=1 run=%x", gross.Hash()), fmt.Sprintf("table=%x", hr.head.Digest())} {
+		for _, want := range []string{`"compute-part","client":"reader"`, fmt.Sprintf("key=1 run=%x", gross.Hash()), fmt.Sprintf("table=%x", hr.parts[0].head.Digest())} {
 			if !strings.Contains(logs, want) {
 				c.Errorf("the audit log lacks %s", want)
 			}
 		}
-		seed, _ := node.ControlOf(c.nodes[1].Node).Keysets.Server().Keyset(hr.head.Keyset).Active.Share.ComputeSeed(0)
+		seed, _ := node.ControlOf(c.nodes[1].Node).Keysets.Server().Keyset(hr.parts[0].head.Keyset).Active.Share.ComputeSeed(0)
 		for _, hidden := range []string{fmt.Sprintf("%x", seed.Expose()), fmt.Sprint(seed.Expose()), "-500 28713", "287.13"} {
 			if strings.Contains(logs, hidden) {
 				c.Errorf("%s is logged", hidden)

@@ -64,7 +64,7 @@ func loadDefinition[T compute.Dataset | compute.Formula](name string, parse func
 }
 
 // withDataset calls f with a client for the dataset's keyset, within --timeout if given.
-func (g *global) withDataset(ctx context.Context, d *compute.Dataset, f func(context.Context, *client.Client) error) error {
+func (g *global) withDataset(c *cobra.Command, d *compute.Dataset, f func(context.Context, *client.Client) error) error {
 	if g.keysetGiven && g.keyset != d.Keyset() {
 		return exit.With(exit.Usage, fmt.Errorf("--keyset is %s, but the dataset names %s; omit the flag", g.keyset, d.Keyset()))
 	}
@@ -72,6 +72,9 @@ func (g *global) withDataset(ctx context.Context, d *compute.Dataset, f func(con
 		return exit.With(exit.Usage, errors.New("nodes issue no receipts for compute requests; omit --receipts"))
 	}
 	g.keyset, g.keysetGiven = d.Keyset(), true
+	bar := cli.NewProgress(c, "parts")
+	defer bar.Clear()
+	ctx := withPartProgress(c, bar)
 	cl, err := g.open(ctx)
 	if err != nil {
 		return err
@@ -85,6 +88,20 @@ func (g *global) withDataset(ctx context.Context, d *compute.Dataset, f func(con
 	return f(ctx, cl)
 }
 
+// withPartProgress reports the parts of a large table: as a bar on a terminal, else as notes.
+func withPartProgress(c *cobra.Command, bar *cli.Progress) context.Context {
+	return compute.WithProgress(c.Context(), func(done, parts int) {
+		switch {
+		case bar == nil && parts > 1:
+			fmt.Fprintf(cli.Notes(c), "part %d of %d\n", done, parts)
+		case done < parts:
+			bar.At(int64(done), int64(parts), "")
+		default:
+			bar.Clear()
+		}
+	})
+}
+
 func warnOutvoted(c *cobra.Command, nodes []string) {
 	if len(nodes) > 0 {
 		cli.Warnf(c.ErrOrStderr(), "ignored invalid responses from %s", strings.Join(nodes, ", "))
@@ -96,9 +113,9 @@ func computeCheckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "check DATASET [FORMULA]",
 		Short: "Check a dataset and a formula, and print their policy entries",
-		Long: `Check a dataset and a formula offline. Prints the terms and the bound of each output, and
-the entries for policy.yaml by which a node's operator approves them. In the terms, every
-value is an integer in units of its last decimal.`,
+		Long: `Check a dataset and a formula offline. Prints the terms and the bound of each output, what
+else it reveals to the reader, and the entries for policy.yaml by which a node's operator
+approves them. In the terms, every value is an integer in units of its last decimal.`,
 		Example: "  tae-client compute check pay.yaml pay.formula",
 		Args:    computeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -130,6 +147,8 @@ type formulaOutput struct {
 	Decimals int      `json:"decimals"`
 	Bound    string   `json:"bound"`
 	Terms    []string `json:"terms"`
+	Divisor  []string `json:"divisor,omitempty"`
+	Reveals  []string `json:"reveals,omitempty"`
 }
 
 func checkDefinitions(files []string) (*formulaReport, error) {
@@ -147,9 +166,16 @@ func checkDefinitions(files []string) (*formulaReport, error) {
 	}
 	r.Formula = fmt.Sprintf("%x", f.Hash())
 	for _, o := range f.Outputs() {
-		r.Outputs = append(r.Outputs, formulaOutput{o.Name, o.Sum, o.Decimals, tabular.FormatNumber(o.Bound, o.Decimals), o.Terms})
+		r.Outputs = append(r.Outputs, formulaOutput{o.Name, o.Sum, o.Decimals, tabular.FormatNumber(o.Bound, o.Decimals), o.Terms, o.Divisor, o.Reveals})
 	}
 	return r, nil
+}
+
+func joinTerms(terms []string) string {
+	if terms == nil {
+		return "a constant"
+	}
+	return strings.ReplaceAll(strings.Join(terms, " + "), "+ -", "- ")
 }
 
 func (r *formulaReport) print(w io.Writer) error {
@@ -159,7 +185,13 @@ func (r *formulaReport) print(w io.Writer) error {
 		if o.Sum {
 			reveals = "one total"
 		}
-		fmt.Fprintf(&b, "%s: %s, %d decimals, magnitude at most %s\n  %s\n", o.Name, reveals, o.Decimals, o.Bound, strings.ReplaceAll(strings.Join(o.Terms, " + "), "+ -", "- "))
+		fmt.Fprintf(&b, "%s: %s, %d decimals, magnitude at most %s\n  %s\n", o.Name, reveals, o.Decimals, o.Bound, joinTerms(o.Terms))
+		if o.Divisor != nil {
+			fmt.Fprintf(&b, "  divided by %s\n", joinTerms(o.Divisor))
+		}
+		for _, more := range o.Reveals {
+			fmt.Fprintf(&b, "  the reader also learns %s\n", more)
+		}
 	}
 	fmt.Fprintf(&b, "policy of each source, under keyset %s:\n  compute: {write: [%s]}\n", r.Keyset, r.Dataset)
 	if r.Formula != "" {

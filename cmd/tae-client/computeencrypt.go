@@ -64,7 +64,7 @@ func (f *computeEncryptFlags) run(c *cobra.Command, g *global, args []string) er
 		return err
 	}
 	var table *compute.Encrypted
-	err = g.withDataset(c.Context(), d, func(ctx context.Context, cl *client.Client) error {
+	err = g.withDataset(c, d, func(ctx context.Context, cl *client.Client) error {
 		return out.Write(func(w io.Writer) (err error) {
 			table, err = compute.Encrypt(ctx, cl, w, d, f.batch, rows)
 			return err

@@ -72,7 +72,7 @@ func (f *computeRunFlags) run(c *cobra.Command, g *global, args []string) error 
 	if err != nil {
 		return err
 	}
-	return g.withDataset(c.Context(), d, func(ctx context.Context, cl *client.Client) error {
+	return g.withDataset(c, d, func(ctx context.Context, cl *client.Client) error {
 		// The file is created first, so that a wrong path does not use up a run of the quota.
 		return out.WriteSecret(func(w io.Writer) error {
 			result, err := compute.Run(ctx, cl, formula, tables, f.options)

@@ -26,6 +26,7 @@ type ComputeReport struct {
 	N             int              `json:"n"`
 	T             int              `json:"t"`
 	Payroll       *PayrollReport   `json:"payroll,omitempty"`
+	Parts         *PartsReport     `json:"parts,omitempty"`
 	Largest       *LargestReport   `json:"largest,omitempty"`
 	Dot           *dotbench.Report `json:"dot,omitempty"`
 }
@@ -36,6 +37,14 @@ type PayrollReport struct {
 	CPU     float64 `json:"cpu_seconds"` // of all processes
 	BareCPU float64 `json:"bare_cpu_seconds"`
 	Ratio   float64 `json:"cpu_ratio"` // 0 if the system reports no CPU time
+}
+
+// A PartsReport compares the payroll of 163,840 rows, in ten parts, with that of 16,384.
+type PartsReport struct {
+	One      float64 `json:"one_part_seconds"` // mean of five runs before and five after
+	Ten      float64 `json:"ten_parts_seconds"`
+	Ratio    float64 `json:"ratio"`
+	NodePeak uint64  `json:"node_peak_bytes,omitempty"` // Linux only
 }
 
 // A LargestReport describes the largest job, and ordinary encryptions during it.
@@ -56,12 +65,12 @@ func RunCompute(ctx context.Context, o Options) (r *ComputeReport, err error) {
 	switch {
 	case o.Config != "" || o.Profile != "" || len(o.Params) != 1 || !slices.Equal(o.Suites, []protocol.Suite{protocol.SuiteTAE1}):
 		return nil, fmt.Errorf("%w: this benchmark starts one tae1 cluster; omit --config, --matrix, --profile and --suite", ErrUsage)
-	case !slices.ContainsFunc([]string{"payroll", "largest", "dot"}, selected):
-		return nil, fmt.Errorf("%w: --only matches none of payroll, largest and dot", ErrUsage)
+	case !slices.ContainsFunc([]string{"payroll", "parts", "largest", "dot"}, selected):
+		return nil, fmt.Errorf("%w: --only matches none of payroll, parts, largest and dot", ErrUsage)
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(o.ClientProcs))
 	r = &ComputeReport{SchemaVersion: 1, N: o.Params[0].N, T: o.Params[0].T}
-	if selected("payroll") || selected("largest") {
+	if selected("payroll") || selected("parts") || selected("largest") {
 		err = r.measureTables(ctx, &o, selected)
 	}
 	if err == nil && selected("dot") {
@@ -82,6 +91,9 @@ func (r *ComputeReport) measureTables(ctx context.Context, o *Options, selected 
 	defer c.close()
 	if selected("payroll") {
 		r.Payroll, err = c.measurePayroll(ctx, layout, o.Reps)
+	}
+	if err == nil && selected("parts") {
+		r.Parts, err = c.measureParts(ctx)
 	}
 	if err == nil && selected("largest") {
 		r.Largest, err = c.measureLargest(ctx)
@@ -146,11 +158,7 @@ func (c *cluster) payrollOnce(ctx context.Context, l *computeLoad, layout *dprf.
 		return r, err
 	}
 	begun := time.Now()
-	tables, err := l.encrypt(ctx, c.client)
-	if err != nil {
-		return r, err
-	}
-	if err := l.run(ctx, c.client, tables); err != nil {
+	if err := l.encryptAndRun(ctx, c.client); err != nil {
 		return r, err
 	}
 	r.Elapsed = time.Since(begun).Seconds()
@@ -159,6 +167,29 @@ func (c *cluster) payrollOnce(ctx context.Context, l *computeLoad, layout *dprf.
 	if r.CPU, r.BareCPU = after.minus(before).cpu.Seconds(), (cpuTime() - own.cpu).Seconds(); r.BareCPU > 0 {
 		r.Ratio = r.CPU / r.BareCPU
 	}
+	return r, err
+}
+
+func (c *cluster) measureParts(ctx context.Context) (r *PartsReport, err error) {
+	seconds := map[int]float64{}
+	for _, step := range []struct{ parts, runs int }{{1, 5}, {10, 1}, {1, 5}} {
+		spec := payrollSpec
+		spec.parts = step.parts
+		l, err := c.approve(ctx, spec)
+		if err != nil {
+			return nil, err
+		}
+		begun := time.Now()
+		for range step.runs {
+			if err := l.encryptAndRun(ctx, c.client); err != nil {
+				return nil, err
+			}
+		}
+		seconds[step.parts] += time.Since(begun).Seconds()
+	}
+	r = &PartsReport{One: seconds[1] / 10, Ten: seconds[10]}
+	r.Ratio = r.Ten / r.One
+	r.NodePeak, err = c.largestPeak(ctx)
 	return r, err
 }
 
@@ -178,14 +209,20 @@ func (c *cluster) measureLargest(ctx context.Context) (*LargestReport, error) {
 		return nil, err
 	}
 	r := &LargestReport{Elapsed: time.Since(begun).Seconds(), Encryptions: len(latencies), Median: middleOf(latencies), Slowest: slices.Max(latencies)}
+	r.NodePeak, err = c.largestPeak(ctx)
+	return r, err
+}
+
+// largestPeak returns the most memory that any node has had resident, in bytes.
+func (c *cluster) largestPeak(ctx context.Context) (peak uint64, err error) {
 	for node := 1; node <= c.params.N; node++ {
 		kib, err := c.host.Call(ctx, node, []byte{opPeak})
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
-		r.NodePeak = max(r.NodePeak, binary.BigEndian.Uint64(kib)<<10)
+		peak = max(peak, binary.BigEndian.Uint64(kib)<<10)
 	}
-	return r, nil
+	return peak, nil
 }
 
 // encryptUntil returns the latencies of single encryptions, in seconds.
@@ -211,6 +248,12 @@ func (r *ComputeReport) Print(w io.Writer) error {
 		fmt.Fprintf(&b, "Payroll of 16,384 rows at %d of %d, from encryption to checked results\n  elapsed                %.2f s\n", r.T, r.N, p.Elapsed)
 		if p.Ratio > 0 {
 			fmt.Fprintf(&b, "  CPU, all processes     %.2f s\n  CPU, bare arithmetic   %.2f s\n  ratio                  %.2f\n", p.CPU, p.BareCPU, p.Ratio)
+		}
+	}
+	if p := r.Parts; p != nil {
+		fmt.Fprintf(&b, "Payroll in parts at %d of %d\n  16,384 rows            %.2f s\n  163,840 rows           %.2f s\n  ratio                  %.2f\n", r.T, r.N, p.One, p.Ten, p.Ratio)
+		if p.NodePeak > 0 {
+			fmt.Fprintf(&b, "  peak memory of a node  %d MiB\n", p.NodePeak>>20)
 		}
 	}
 	if l := r.Largest; l != nil {

@@ -21,18 +21,20 @@ import (
 type computeSpec struct {
 	tables  [][]string // columns
 	formula string
+	parts   int
 	want    func(output int, row []int64) int64
 }
 
 var payrollSpec = computeSpec{
 	tables:  [][]string{{"hours 0 300.00"}, {"wage 0 300.00", "bonus 0 20000.00", "tax 0 0.600"}},
+	parts:   1,
 	formula: "net = (hours*wage + bonus) * (0.907 - tax)",
 	want:    func(_ int, v []int64) int64 { return (v[0]*v[1] + 100*v[2]) * (907 - v[3]) },
 }
 
 // largestSpec reaches the limits on columns, outputs, terms and degree at once.
 func largestSpec() computeSpec {
-	s := computeSpec{tables: make([][]string, 1), want: func(i int, v []int64) int64 { return v[8+i] * (v[0]*v[1] + v[2]*v[3] + v[4]*v[5] + v[6]*v[7]) }}
+	s := computeSpec{parts: 1, tables: make([][]string, 1), want: func(i int, v []int64) int64 { return v[8+i] * (v[0]*v[1] + v[2]*v[3] + v[4]*v[5] + v[6]*v[7]) }}
 	for i := range plan.MaxColumns {
 		s.tables[0] = append(s.tables[0], fmt.Sprintf("c%d 0 99999", i))
 	}
@@ -54,7 +56,7 @@ type computeLoad struct {
 
 func newComputeLoad(s computeSpec, keyset string, source config.PublicKey) (*computeLoad, error) {
 	l, random := &computeLoad{computeSpec: s}, rand.New(rand.NewPCG(1, 1))
-	file, tables := fmt.Appendf(nil, "keyset: %s\nmin_rows: 1\ntables:\n", keyset), make([]plan.Table, len(s.tables))
+	file, tables := fmt.Appendf(nil, "keyset: %s\nmin_rows: 1\nmax_rows: %d\ntables:\n", keyset, s.parts*he.N), make([]plan.Table, len(s.tables))
 	for i, columns := range s.tables {
 		tables[i] = plan.Table{Name: fmt.Sprint("t", i), Source: source}
 		file = fmt.Appendf(file, "- {name: %s, source: %q, columns: [%s]}\n", tables[i].Name, source, strings.Join(columns, ", "))
@@ -63,15 +65,15 @@ func newComputeLoad(s computeSpec, keyset string, source config.PublicKey) (*com
 			if err != nil {
 				return nil, err
 			}
-			values := make([]int64, he.N)
+			values := make([]int64, s.parts*he.N)
 			for row := range values {
 				values[row] = random.Int64N(c.Max + 1)
 			}
 			tables[i].Columns, l.columns = append(tables[i].Columns, c), append(l.columns, values)
 		}
 	}
-	for row := range he.N {
-		l.ids = append(l.ids, fmt.Sprintf("E%05d", row))
+	for row := range s.parts * he.N {
+		l.ids = append(l.ids, fmt.Sprintf("E%06d", row))
 	}
 	return l, l.compile(file, tables)
 }
@@ -83,7 +85,7 @@ func (l *computeLoad) compile(file []byte, tables []plan.Table) (err error) {
 	if l.approved, err = l.dataset.ParseFormula([]byte(l.formula)); err != nil {
 		return err
 	}
-	d, err := plan.NewDataset(l.dataset.Keyset(), 1, tables)
+	d, err := plan.NewDataset(l.dataset.Keyset(), 1, len(l.ids), tables)
 	if err == nil {
 		l.plan, err = plan.ParseFormula(d, []byte(l.formula))
 	}
@@ -96,7 +98,7 @@ func (l *computeLoad) encrypt(ctx context.Context, c *client.Client) (tables []*
 		for i, column := range t.Columns {
 			rows.Columns[column.Name] = l.columns[t.First+i]
 		}
-		file := bytes.NewBuffer(make([]byte, 0, (len(t.Columns)*he.Pieces+1)*he.PieceSize))
+		file := bytes.NewBuffer(make([]byte, 0, l.parts*(len(t.Columns)*he.Pieces+1)*he.PieceSize))
 		if _, err := compute.Encrypt(ctx, c, file, l.dataset, "bench", rows); err != nil {
 			return nil, err
 		}
@@ -117,8 +119,16 @@ func (l *computeLoad) run(ctx context.Context, c *client.Client, tables []*compu
 	return err
 }
 
+func (l *computeLoad) encryptAndRun(ctx context.Context, c *client.Client) error {
+	tables, err := l.encrypt(ctx, c)
+	if err != nil {
+		return err
+	}
+	return l.run(ctx, c, tables)
+}
+
 func (l *computeLoad) check(output int, got []int64) error {
-	want, values := make([]int64, he.N), make([]int64, len(l.columns))
+	want, values := make([]int64, len(l.ids)), make([]int64, len(l.columns))
 	for row := range want {
 		for i, column := range l.columns {
 			values[i] = column[row]

@@ -35,6 +35,7 @@ type Dataset struct {
 	Version int    `yaml:"version"` // optional
 	Keyset  string `yaml:"keyset"`
 	MinRows int    `yaml:"min_rows"`
+	MaxRows int    `yaml:"max_rows"` // optional
 	Tables  []struct {
 		Name    string    `yaml:"name"`
 		Source  PublicKey `yaml:"source"`

@@ -36,7 +36,7 @@ func randomExpression(r *rand.Rand, d *plan.Dataset, plain [][]int64, depth int)
 func TestRandomFormulasAreExact(t *testing.T) {
 	skipShort(t)
 	r, shares := rand.New(rand.NewPCG(1, 2)), sharesOf(dprf.Params{N: 3, T: 2}, he.KeyID{})
-	d, key := he.Must(plan.NewDataset("k", 1, []plan.Table{datasetTable("t", "x -99 99.99", "type -5000 7", "z 0 0.5")})), he.KeyOf(shares)
+	d, key := he.Must(plan.NewDataset("k", 1, 0, []plan.Table{datasetTable("t", "x -99 99.99", "type -5000 7", "z 0 0.5")})), he.KeyOf(shares)
 	for _, rows := range testtier.Pick(t, []int{he.N}, []int{1, he.N}) {
 		plain, columns := make([][]int64, 3), make([]he.Column, 3)
 		for i, c := range d.Columns {
@@ -72,7 +72,7 @@ func TestRandomFormulasAreExact(t *testing.T) {
 func TestOverflowGame(t *testing.T) {
 	skipShort(t)
 	shares := sharesOf(dprf.Params{N: 3, T: 2}, he.KeyID{})
-	d := he.Must(plan.NewDataset("k", 1, []plan.Table{datasetTable("t", fmt.Sprintf("x -%d %[1]d", int64(he.MaxValue)))}))
+	d := he.Must(plan.NewDataset("k", 1, 0, []plan.Table{datasetTable("t", fmt.Sprintf("x -%d %[1]d", int64(he.MaxValue)))}))
 	column := he.ColumnOf(he.KeyOf(shares).Encrypt([]int64{he.MaxValue, -he.MaxValue}))
 	for k, safe := range map[int64]bool{-1: true, 2: false} {
 		_, err := plan.ParseFormula(d, fmt.Appendf(nil, "v = %d*x", k))

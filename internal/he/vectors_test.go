@@ -49,7 +49,7 @@ func sharesOf(p dprf.Params, id he.KeyID) (shares []he.Share) {
 // 9 MiB of pieces are reproduced from seeds, and its signed head holds their hashes.
 func TestVectors(t *testing.T) {
 	skipShort(t)
-	d := he.Must(plan.NewDataset("pay", 2, []plan.Table{datasetTable("time", "hours 0 300.0"), datasetTable("hr", "wage -5 300.00")}))
+	d := he.Must(plan.NewDataset("pay", 2, 0, []plan.Table{datasetTable("time", "hours 0 300.0"), datasetTable("hr", "wage -5 300.00")}))
 	f := he.Must(plan.ParseFormula(d, []byte("cube = wage*wage*wage - 0.5*wage\ntotal = sum(wage)")))
 	ids := wire.EncodeIDs([]string{"a", "b"})
 	head := &wire.Head{Scope: wire.Scope{Keyset: [16]byte{1}, Epoch: 1, Batch: "may"}, Dataset: d.Hash, Table: 1, Rows: 2, RowsHash: wire.RowsHash(ids)}

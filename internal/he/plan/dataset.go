@@ -5,6 +5,7 @@ package plan
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ const (
 	MaxText    = 8 << 10 // bytes of a dataset or formula
 	MaxColumns = 16
 	MaxOutputs = 8
+	MaxRows    = 1_000_000 // the largest max_rows
+	MaxParts   = (MaxRows + he.N - 1) / he.N
 
 	maxDecimals = 16 // of a column
 )
@@ -43,12 +46,14 @@ func FormulaHash(dataset [32]byte, text []byte) [32]byte {
 
 // A Dataset says who supplies which columns. It is immutable.
 type Dataset struct {
-	Keyset  string
-	MinRows int
-	Tables  []Table
-	Columns []Column // of all tables, in their order
-	Text    []byte   // canonical
-	Hash    [32]byte
+	Keyset   string
+	MinRows  int
+	MaxRows  int
+	Extended bool // it states max_rows, which nodes of version 0.2.0 cannot read
+	Tables   []Table
+	Columns  []Column // of all tables, in their order
+	Text     []byte   // canonical
+	Hash     [32]byte
 }
 
 // A Table is the columns of one source.
@@ -105,8 +110,8 @@ func ParseColumn(text string) (c Column, err error) {
 	return c, nil
 }
 
-// NewDataset checks a dataset and computes its canonical text.
-func NewDataset(keyset string, minRows int, tables []Table) (*Dataset, error) {
+// NewDataset checks a dataset and computes its canonical text. maxRows is 0 if not stated.
+func NewDataset(keyset string, minRows, maxRows int, tables []Table) (*Dataset, error) {
 	if err := protocol.CheckName(keyset); err != nil {
 		return nil, fmt.Errorf("keyset: %v", err)
 	}
@@ -114,6 +119,9 @@ func NewDataset(keyset string, minRows int, tables []Table) (*Dataset, error) {
 		return nil, fmt.Errorf("min_rows: must be set, from 1 to %d", he.N)
 	}
 	d := &Dataset{Keyset: keyset, MinRows: minRows, Text: fmt.Appendf(nil, "dataset %s %d\n", keyset, minRows)}
+	if err := d.setMaxRows(maxRows); err != nil {
+		return nil, err
+	}
 	tableNames, columnNames := names{}, names{}
 	for _, t := range tables {
 		if err := tableNames.add(t.Name); err != nil {
@@ -129,6 +137,25 @@ func NewDataset(keyset string, minRows int, tables []Table) (*Dataset, error) {
 	d.Hash = DatasetHash(d.Text)
 	return d, nil
 }
+
+func (d *Dataset) setMaxRows(stated int) error {
+	d.MaxRows, d.Extended = cmp.Or(stated, he.N), stated != 0
+	switch {
+	case d.MaxRows < d.MinRows || d.MaxRows > MaxRows:
+		return fmt.Errorf("max_rows: must be from %d (min_rows) to %d", d.MinRows, MaxRows)
+	case d.MaxRows > he.N && d.MinRows > he.N/2:
+		return fmt.Errorf("min_rows: must be at most %d, the size of the smallest part, if max_rows exceeds %d", he.N/2, he.N)
+	case d.Extended:
+		d.Text = fmt.Appendf(d.Text, "max_rows %d\n", stated)
+	}
+	return nil
+}
+
+// Parts returns the number of parts of a table with so many rows.
+func Parts(rows int) int { return (rows + he.N - 1) / he.N }
+
+// PartRows returns the largest number of rows in one part.
+func (d *Dataset) PartRows() int { return min(d.MaxRows, he.N) }
 
 func (d *Dataset) add(t Table, used names) error {
 	if sig.CheckPublicKey(t.Source[:]) != nil {
@@ -157,7 +184,7 @@ func (d *Dataset) add(t Table, used names) error {
 // ParseDataset reads a canonical text, and nothing else.
 func ParseDataset(text []byte) (*Dataset, error) {
 	var keyset string
-	var minRows int
+	var minRows, maxRows int
 	var tables []Table
 	// Whatever this loop misreads fails the comparison below.
 	number := func(s string) int64 { v, _ := strconv.ParseInt(s, 10, 64); return v }
@@ -165,6 +192,8 @@ func ParseDataset(text []byte) (*Dataset, error) {
 		switch f := strings.Fields(line); {
 		case len(f) == 3 && f[0] == "dataset":
 			keyset, minRows = f[1], int(number(f[2]))
+		case len(f) == 2 && f[0] == "max_rows":
+			maxRows = int(number(f[1]))
 		case len(f) == 3 && f[0] == "table":
 			source, _ := parseHash(f[2])
 			tables = append(tables, Table{Name: f[1], Source: source})
@@ -173,7 +202,7 @@ func ParseDataset(text []byte) (*Dataset, error) {
 			t.Columns = append(t.Columns, Column{f[1], number(f[2]), number(f[3]), int(number(f[4]))})
 		}
 	}
-	d, err := NewDataset(keyset, minRows, tables)
+	d, err := NewDataset(keyset, minRows, maxRows, tables)
 	if err == nil && !bytes.Equal(d.Text, text) {
 		return nil, errors.New("the dataset is not in canonical form")
 	}

@@ -14,10 +14,13 @@ import (
 // A Formula is a list of outputs over a dataset. It is immutable.
 type Formula struct {
 	Dataset *Dataset
-	Outputs []Output
+	Outputs []Output         // what the nodes open to the reader
+	Results []Result         // what the reader derives from them
 	Pins    map[int][32]byte // required digests, by index of table
 	Text    []byte           // canonical
 	Hash    [32]byte
+	// Extended is set if nodes of version 0.2.0 cannot read the formula or its dataset.
+	Extended bool
 
 	used  [MaxColumns]bool
 	terms int
@@ -30,7 +33,7 @@ type Output struct {
 	Terms    []he.Term
 	Constant int64 // the reader adds it for each row
 	Decimals int
-	Bound    int64 // on the magnitude of the result
+	Bound    int64 // on the magnitude of a row's value
 }
 
 // UsesColumn reports whether a term has the column with this index in the dataset.
@@ -46,17 +49,25 @@ func (f *Formula) Tables() (indices []int) {
 	return indices
 }
 
+// A compiler builds a formula line by line.
+type compiler struct {
+	*Formula
+	taken  names
+	values map[string]value // of the lines so far
+}
+
 // ParseFormula compiles UTF-8 text with LF line endings.
 func ParseFormula(d *Dataset, text []byte) (*Formula, error) {
 	if len(text) > MaxText {
 		return nil, fmt.Errorf("%d bytes; the limit is %d", len(text), MaxText)
 	}
-	f, taken := &Formula{Dataset: d, Pins: map[int][32]byte{}}, names{"id": true}
-	for _, c := range d.Columns {
-		taken[c.Name] = true
+	f := &Formula{Dataset: d, Pins: map[int][32]byte{}, Extended: d.Extended}
+	c := &compiler{f, names{"id": true}, map[string]value{}}
+	for _, column := range d.Columns {
+		c.taken[column.Name] = true
 	}
 	for i, line := range strings.Split(string(text), "\n") {
-		if err := f.addLine(line, taken); err != nil {
+		if err := c.addLine(line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
@@ -75,22 +86,26 @@ func ParseFormula(d *Dataset, text []byte) (*Formula, error) {
 	return f, nil
 }
 
-func (f *Formula) addLine(line string, taken names) error {
+func (c *compiler) addLine(line string) error {
 	line, _, _ = strings.Cut(line, "#")
 	if name, expression, ok := strings.Cut(line, "="); ok {
+		if words := strings.Fields(name); len(words) == 2 && words[0] == "let" {
+			c.Text, c.Extended = append(c.Text, "let "...), true
+			return c.define(words[1], expression)
+		}
 		name = strings.TrimSpace(name)
-		if err := taken.add(name); err != nil {
+		if err := c.define(name, expression); err != nil {
 			return err
 		}
-		return f.addOutput(name, expression)
+		return c.addResult(name, c.values[name])
 	}
 	switch fields := strings.Fields(line); {
 	case len(fields) == 0:
 		return nil
 	case len(fields) == 3 && fields[0] == "pin":
-		return f.addPin(fields[1], fields[2])
+		return c.addPin(fields[1], fields[2])
 	}
-	return errors.New(`expected "name = expression", "name = sum(expression)" or "pin table digest"`)
+	return errors.New(`expected "name = expression", "let name = expression" or "pin table digest"`)
 }
 
 func (f *Formula) addPin(name, text string) error {
@@ -110,28 +125,32 @@ func (f *Formula) addPin(name, text string) error {
 	return nil
 }
 
-func (f *Formula) addOutput(name, expression string) error {
-	if len(f.Outputs) == MaxOutputs {
-		return fmt.Errorf("more than %d outputs", MaxOutputs)
+func (c *compiler) define(name, expression string) error {
+	if err := c.taken.add(name); err != nil {
+		return err
 	}
 	tokens := tokenize(expression)
-	tree, sum, err := parseExpression(tokens)
+	tree, err := c.parseExpression(tokens)
 	if err != nil {
 		return err
 	}
-	p, err := expand(f.Dataset, tree)
-	if err != nil {
-		return err
+	c.Text = fmt.Appendf(c.Text, "%s = %s\n", name, strings.Join(tokens, " "))
+	c.values[name], err = c.expand(tree)
+	return err
+}
+
+func (f *Formula) addOutput(name string, q quantity) error {
+	if len(f.Outputs) == MaxOutputs {
+		return fmt.Errorf("more than %d outputs, counting each divisor that has a column; split the formula", MaxOutputs)
 	}
-	if f.terms += len(p); f.terms > he.MaxTerms {
+	if f.terms += len(q.polynomial); f.terms > he.MaxTerms {
 		return fmt.Errorf("more than %d terms in all outputs; split the formula", he.MaxTerms)
 	}
-	out := Output{Name: name, Sum: sum}
-	if err := f.scale(&out, p); err != nil {
+	out := Output{Name: name, Sum: q.sum}
+	if err := f.scale(&out, q.polynomial); err != nil {
 		return fmt.Errorf("%s %w", name, err)
 	}
 	f.Outputs = append(f.Outputs, out)
-	f.Text = fmt.Appendf(f.Text, "%s = %s\n", name, strings.Join(tokens, " "))
 	return nil
 }
 
@@ -161,16 +180,21 @@ func (f *Formula) scale(out *Output, p polynomial) error {
 			out.Terms = append(out.Terms, term)
 		}
 	}
-	if out.Sum {
-		bound.Mul(bound, big.NewInt(he.N))
-	}
-	switch {
-	case len(out.Terms) == 0:
-		return errors.New("is constant; an output must depend on a column")
-	case bound.Cmp(big.NewInt(he.MaxValue)) > 0:
-		return fmt.Errorf("could overflow: it may reach %.3g units of its last decimal, and the limit is %.3g; narrow the columns' ranges or use fewer decimals",
-			new(big.Float).SetInt(bound), float64(he.MaxValue))
-	}
 	out.Bound = bound.Int64()
-	return nil
+	return checkOverflow(f.Dataset, bound, out.Sum)
+}
+
+func checkOverflow(d *Dataset, rowBound *big.Int, sum bool) error {
+	rows, remedy := int64(1), "narrow the columns' ranges or use fewer decimals"
+	if sum {
+		rows = int64(d.PartRows())
+	}
+	switch fit := new(big.Int).Quo(big.NewInt(he.MaxValue), rowBound).Int64(); {
+	case fit >= rows:
+		return nil
+	case fit >= int64(d.MinRows):
+		remedy = fmt.Sprintf("set max_rows in the dataset to at most %d, %s", fit, remedy)
+	}
+	return fmt.Errorf("could overflow: it may reach %.3g units of its last decimal, and the limit is %.3g; %s",
+		new(big.Float).SetInt(new(big.Int).Mul(rowBound, big.NewInt(rows))), float64(he.MaxValue), remedy)
 }

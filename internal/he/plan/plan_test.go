@@ -17,7 +17,7 @@ func bits(columns int) (*Dataset, error) {
 	for i := range columns {
 		t.Columns = append(t.Columns, Column{Name: string(rune('a' + i)), Max: 1})
 	}
-	return NewDataset("k", 1, []Table{t})
+	return NewDataset("k", 1, 0, []Table{t})
 }
 
 func TestLimits(t *testing.T) {
@@ -34,9 +34,9 @@ func TestLimits(t *testing.T) {
 		{fmt.Sprint("v = a*", int64(he.MaxValue)), "-1", "overflow"},
 		{"v = a #" + strings.Repeat(".", MaxText-7), ".", "the limit is 8192"},
 		{fmt.Sprintf("v = sum(a*%d)", int64(he.MaxValue/he.N)), fmt.Sprintf("\nw = sum(a*%d+1)", int64(he.MaxValue/he.N)), "overflow"},
-		{"v = a", "-a", "is constant"}, {"v = a", "//2", `unexpected "/"`}, {"v = a*1", ",5", `unexpected ","`},
-		{"v = a*1", "e9", "unexpected"}, {"v = a", "**2", "x*x"}, {"v = sum(a)", "+1", "only function"}, {"v = a", ")", "syntax error"},
-		{"v = a", "\nw = v", "not a column"}, {"v = a", "\nv = b", "is taken"}, {"v = a", "\npin t 00", "64 hexadecimal"},
+		{"v = a", "-a", "is constant"}, {"v = a", "//2", "syntax error"}, {"v = a*1", ",5", `unexpected ","`},
+		{"v = a*1", "e9", "unexpected"}, {"v = a", "**2", "x*x"}, {"v = sum(a)", "+1", "a sum can only"}, {"v = a", ")", "syntax error"},
+		{"v = a", "\nw = w", "not a column"}, {"v = a", "\nv = b", "is taken"}, {"v = a", "\npin t 00", "64 hexadecimal"},
 	} {
 		if _, err := ParseFormula(d, []byte(c.passes)); err != nil {
 			t.Errorf("%.50q: %v", c.passes, err)

@@ -40,6 +40,8 @@ func admitHead(f *plan.Formula, scope Scope, h, first *Head) error {
 	switch pin, pinned := f.Pins[int(h.Table)]; {
 	case !sig.Verify(table.Source[:], LabelTable, digest, h.Signature[:]):
 		return errors.New("it is damaged, or not signed by its source")
+	case h.Parts != nil && h.Parts[h.Position] != h.partDigest():
+		return fmt.Errorf("part %d is not the one that its source signed for this position", h.Position+1)
 	case len(h.Pieces) != len(table.Columns)*he.Pieces:
 		return errors.New("its columns differ from those of the dataset")
 	case h.Scope != scope:
@@ -47,7 +49,9 @@ func admitHead(f *plan.Formula, scope Scope, h, first *Head) error {
 			h.Batch, h.Epoch, h.Keyset, scope.Batch, scope.Epoch, scope.Keyset)
 	case int(h.Rows) < f.Dataset.MinRows:
 		return fmt.Errorf("%d rows, but min_rows is %d", h.Rows, f.Dataset.MinRows)
-	case h.Rows != first.Rows || h.RowsHash != first.RowsHash:
+	case int(h.Rows) > f.Dataset.MaxRows, len(h.Parts) > plan.Parts(f.Dataset.MaxRows):
+		return fmt.Errorf("more than %d rows (max_rows)", f.Dataset.MaxRows)
+	case h.Rows != first.Rows || h.RowsHash != first.RowsHash || h.Position != first.Position || len(h.Parts) != len(first.Parts):
 		return ErrRows
 	case pinned && pin != digest:
 		return fmt.Errorf("its digest is %x, but the formula pins %x", digest, pin)

@@ -79,7 +79,7 @@ func readVar16(in *cryptobyte.String, field *[]byte, limit int) bool {
 	return in.ReadUint16LengthPrefixed((*cryptobyte.String)(field)) && len(*field) > 0 && len(*field) <= limit
 }
 
-// A Head is what a source signs of a table.
+// A Head is what a source signs of a table, or of one part of it.
 type Head struct {
 	Scope
 	Dataset   [32]byte
@@ -88,27 +88,50 @@ type Head struct {
 	RowsHash  [32]byte
 	Pieces    [][32]byte // hashes
 	Signature [sig.Size]byte
+
+	Parts    [][32]byte // digests of all parts, or nil if the table has only one
+	Position uint8      // index in Parts
 }
 
-func (h *Head) unsigned() []byte {
-	b := h.Scope.append(append([]byte(Magic), tableVersion))
+func (h *Head) unsigned(version byte) []byte {
+	b := h.Scope.append(append([]byte(Magic), version))
 	b = append(append(b, h.Dataset[:]...), h.Table)
 	b = append(binary.BigEndian.AppendUint16(b, h.Rows), h.RowsHash[:]...)
-	for _, piece := range h.Pieces {
-		b = append(b, piece[:]...)
+	if version == partsVersion {
+		b = appendHashes(append(b, h.Position, byte(len(h.Parts))), h.Parts)
+	}
+	return appendHashes(b, h.Pieces)
+}
+
+func appendHashes(b []byte, hashes [][32]byte) []byte {
+	for _, hash := range hashes {
+		b = append(b, hash[:]...)
 	}
 	return b
 }
 
-// Digest identifies the table with all its contents.
-func (h *Head) Digest() [32]byte { return labelhash.New(LabelTable).Var(h.unsigned()).Sum() }
+func (h *Head) partDigest() [32]byte {
+	return labelhash.New(LabelTable).Var(h.unsigned(tableVersion)).Sum()
+}
+
+// Digest identifies the whole table with all its contents.
+func (h *Head) Digest() [32]byte {
+	if h.Parts == nil {
+		return h.partDigest()
+	}
+	return labelhash.New(labelParts).Var(appendHashes(nil, h.Parts)).Sum()
+}
 
 // Append appends the signed head, preceded by its length.
 func (h *Head) Append(b []byte) []byte {
-	return appendVar16(b, append(h.unsigned(), h.Signature[:]...))
+	version := byte(tableVersion)
+	if h.Parts != nil {
+		version = partsVersion
+	}
+	return appendVar16(b, append(h.unsigned(version), h.Signature[:]...))
 }
 
-// MaxHead bounds the length of an encoded head in bytes.
+// MaxHead bounds the length of an encoded head in bytes, without its Parts.
 const MaxHead = 4096
 
 // IsTable reports whether b begins like a table of any version.
@@ -121,13 +144,13 @@ func ParseHead(b []byte) (h *Head, rest []byte, err error) {
 	if !IsTable(b) {
 		return nil, nil, errors.New("not an encrypted table; `tae-client compute encrypt` creates one")
 	}
-	if at := 2 + len(Magic); len(b) > at && b[at] != tableVersion {
+	if at := 2 + len(Magic); len(b) > at && b[at] != tableVersion && b[at] != partsVersion {
 		return nil, nil, fmt.Errorf("%w: table format %d; upgrade this program", protocol.ErrObjectVersion, b[at])
 	}
 	h = new(Head)
 	outer, in := cryptobyte.String(b), cryptobyte.String(nil)
 	if !outer.ReadUint16LengthPrefixed(&in) || !in.Skip(len(Magic)+1) || !h.Scope.read(&in) || !in.CopyBytes(h.Dataset[:]) ||
-		!in.ReadUint8(&h.Table) || !in.ReadUint16(&h.Rows) || !in.CopyBytes(h.RowsHash[:]) {
+		!in.ReadUint8(&h.Table) || !in.ReadUint16(&h.Rows) || !in.CopyBytes(h.RowsHash[:]) || InParts(b) && !h.readParts(&in) {
 		return nil, nil, errHead
 	}
 	for ; len(in) > sig.Size; in = in[labelhash.Size:] {
@@ -145,7 +168,7 @@ func CheckID(id string) error {
 	case id == "" || len(id) > MaxID:
 		return fmt.Errorf("a row ID must have 1 to %d bytes", MaxID)
 	case !utf8.ValidString(id):
-		return errors.New("the row ID is not UTF-8; save the file as CSV UTF-8")
+		return errors.New("the row ID is not UTF-8")
 	case strings.ContainsFunc(id, unicode.IsControl):
 		return errors.New("the row ID contains a line break or control character")
 	}

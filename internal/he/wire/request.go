@@ -18,6 +18,9 @@ const (
 	OpPut
 	OpPart
 	OpEnd
+	// OpBeginExtended is OpBegin under a second number. A node that lists it in its
+	// capabilities reads extended formulas and datasets, and tables in parts.
+	OpBeginExtended
 )
 
 const requestVersion = 1
@@ -29,11 +32,12 @@ type JobID [16]byte
 type Request struct {
 	Op protocol.Op
 
-	Scope   Scope   // key, begin
-	Attempt uint16  // key, begin
-	Dataset []byte  // key, begin
-	Formula []byte  // begin
-	Heads   []*Head // begin
+	Scope    Scope   // key, begin
+	Attempt  uint16  // key, begin
+	Dataset  []byte  // key, begin
+	Formula  []byte  // begin
+	Heads    []*Head // begin
+	Extended bool    // begin: sent as OpBeginExtended
 
 	Job          JobID  // put, part, end
 	Table, Index uint8  // put
@@ -46,6 +50,9 @@ type Request struct {
 // Encode returns the request with version and operation.
 func (r Request) Encode() []byte {
 	b := []byte{requestVersion, byte(r.Op)}
+	if r.Op == OpBegin && r.Extended {
+		b[1] = byte(OpBeginExtended)
+	}
 	if r.Op == OpKey || r.Op == OpBegin {
 		b = appendVar16(binary.BigEndian.AppendUint16(r.Scope.append(b), r.Attempt), r.Dataset)
 	} else {
@@ -74,6 +81,9 @@ func (r Request) Encode() []byte {
 // ParseRequest reads what Encode wrote. The result refers to b.
 func ParseRequest(b []byte) (*Request, error) {
 	r, in := &Request{Op: protocol.RequestOp(b)}, cryptobyte.String(b)
+	if r.Op == OpBeginExtended {
+		r.Op, r.Extended = OpBegin, true
+	}
 	if !in.Skip(2) || b[0] != requestVersion || !r.read(&in) || !in.Empty() {
 		return nil, errors.New("invalid compute request")
 	}

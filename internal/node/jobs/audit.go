@@ -33,5 +33,8 @@ func (s *service) describe(r *node.Request, answer []byte) (audit.Line, bool) {
 	for _, h := range req.Heads {
 		line.Detail += fmt.Sprintf(" table=%x", h.Digest())
 	}
+	if len(req.Heads) > 0 && req.Heads[0].Parts != nil {
+		line.Detail += fmt.Sprintf(" part=%d/%d", req.Heads[0].Position+1, len(req.Heads[0].Parts))
+	}
 	return line, true
 }
