@@ -11,10 +11,10 @@ import (
 func TestGameGuessOfX(t *testing.T) {
 	x := []uint16{1, 0, 1, 1}
 	confirms := func(random source) bool {
-		r, _, err := newRequest(t.Context(), x, 1, random)
+		r, _, err := newRequest(t.Context(), x, nil, 1, random)
 		check(t, err)
 		known := bytes.NewReader(r.seed[:])
-		guess, _, err := newRequest(t.Context(), x, 1, func(b []byte) { _, _ = known.Read(b) })
+		guess, _, err := newRequest(t.Context(), x, nil, 1, func(b []byte) { _, _ = known.Read(b) })
 		check(t, err)
 		return bytes.Equal(guess.u, r.u)
 	}
@@ -29,7 +29,7 @@ func TestGameGuessOfX(t *testing.T) {
 // The requester knows that y is zero in the padding, and eliminates t modulo 2.
 func TestGameSolveForY(t *testing.T) {
 	y := slices.Repeat([]uint16{1, 0, 0, 1}, 16)
-	r, _, err := newRequest(t.Context(), make([]uint16, len(y)), 1, seeded(5))
+	r, _, err := newRequest(t.Context(), make([]uint16, len(y)), nil, 1, seeded(5))
 	check(t, err)
 	p := r.params
 	recovered := func(random source) []uint16 {

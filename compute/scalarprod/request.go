@@ -21,10 +21,10 @@ type Request struct {
 // responses. The entries of both parties lie in 0..maxEntry; use 1 for bits.
 // The error wraps ErrVector or is that of ctx.
 func NewRequest(ctx context.Context, x []uint16, maxEntry uint16) (*Request, *State, error) {
-	return newRequest(ctx, x, maxEntry, freshSource())
+	return newRequest(ctx, x, nil, maxEntry, freshSource())
 }
 
-func newRequest(ctx context.Context, x []uint16, maxEntry uint16, random source) (*Request, *State, error) {
+func newRequest(ctx context.Context, x []uint16, names []string, maxEntry uint16, random source) (*Request, *State, error) {
 	p, err := chooseParams(len(x), maxEntry)
 	if err != nil {
 		return nil, nil, err
@@ -34,6 +34,9 @@ func newRequest(ctx context.Context, x []uint16, maxEntry uint16, random source)
 	}
 	r := &Request{params: p, u: make([]byte, p.columnBytes())}
 	random(r.seed[:])
+	if len(names) > 0 {
+		copy(r.seed[saltSize:], r.nameTags(names))
+	}
 	s := &State{params: p, x: pad(p, x, random)}
 	err = r.expandMatrix(ctx, func(j int, piece []byte) {
 		for column := range slices.Chunk(piece, p.columnBytes()) {

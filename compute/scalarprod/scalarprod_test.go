@@ -37,7 +37,7 @@ func check(t testing.TB, err error) {
 func exchange(t testing.TB, random source, maxEntry uint16, x []uint16, ys ...[]uint16) (request, state, response []byte) {
 	t.Helper()
 	var files [3]bytes.Buffer
-	r, s, err := newRequest(t.Context(), x, maxEntry, random)
+	r, s, err := newRequest(t.Context(), x, nil, maxEntry, random)
 	check(t, err)
 	check(t, errors.Join(r.Encode(&files[0]), s.EncodeSecret(&files[1])))
 	r, err = ReadRequest(bytes.NewReader(files[0].Bytes()))
