@@ -1,13 +1,14 @@
 package compute
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/tae/tae/internal/he/plan"
 	"github.com/tae/tae/internal/he/wire"
@@ -16,168 +17,179 @@ import (
 
 // CSVOptions resolve what a file leaves ambiguous.
 type CSVOptions struct {
-	// ID names the column of row IDs, which become public. The default is "id", or else the
-	// only column that is not in the table.
+	// ID names the column of row IDs, which become public. The default is "id", or else, with
+	// a warning, the only column that is not in the dataset.
 	ID string
-	// DecimalMark is '.' or ','. With 0, either is read, and a number such as 1,234 is refused.
+	// DecimalMark is '.' or ','. With 0, either is read, and a number such as 1,234 is refused
+	// unless the rest of its column settles it.
 	DecimalMark byte
-	// Note, if not nil, is told of each line or column that is ignored, and of a column of
-	// IDs that was chosen for being the only other one.
+	// Note, if not nil, is told of what is ignored, and of the cells that an option changed.
 	Note func(string)
+	// Warn is told of what may falsify a result or publish a secret, such as a row that equals
+	// the sum of the others. Show it to the user. The default is Note.
+	Warn func(string)
+
+	Titles      map[string]string // by name of column: its title in the file, if that differs
+	NumberRows  bool              // the IDs are r0000001, r0000002, ... instead of a column
+	EmptyAsZero bool              // read empty cells as 0
+	Round       bool              // round excess decimals, halves away from zero
+	SkipRows    []string          // ignore rows with one of these as their ID or first cell
+	NoTotals    bool              // no row is a total, even if it looks like one
 }
 
 // ReadCSV reads the rows of a table from CSV with a header line, in the forms that
-// docs/compute.md lists. Errors give line and column, and never a value.
+// docs/compute.md lists. The error has a line for each kind of problem in each column, with
+// its first position and never a value.
 func (d *Dataset) ReadCSV(table string, in io.Reader, o CSVOptions) (*Rows, error) {
 	index, err := d.plan.TableIndex(table)
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
-	s, err := openSheet(in, d.plan.Tables[index].Columns, o)
-	rows := &Rows{Table: table, Columns: map[string][]int64{}}
-	for err == nil {
-		err = s.readRow(rows)
+	if o.Note == nil {
+		o.Note = func(string) {}
 	}
-	if err == io.EOF {
-		err = checkRowCount(d.plan, len(rows.IDs))
+	if o.Warn == nil {
+		o.Warn = o.Note
 	}
-	if err != nil {
+	s := &sheet{o: o, dataset: d.plan, table: d.plan.Tables[index], lineOf: map[string]int{}}
+	if err := s.readHeader(in); err != nil {
+		return nil, invalid("%w", err)
+	}
+	err = s.readRows()
+	rows := s.finish()
+	for _, note := range s.notes.List() {
+		o.Note(note.Error())
+	}
+	for _, warning := range s.warnings.List() {
+		o.Warn(warning.Error())
+	}
+	if err := errors.Join(append(s.problems.List(), err)...); err != nil {
 		return nil, invalid("%w", err)
 	}
 	return rows, nil
 }
 
-// A sheet is a CSV file whose columns were matched with those of a table.
+// A sheet is a CSV file that is being read as a table.
 type sheet struct {
 	*tabular.Reader
-	columns []plan.Column
-	cells   []int // by column
-	id      int
-	lines   map[string]int // by row ID
+	o       CSVOptions
+	dataset *plan.Dataset
+	table   plan.Table
 
-	inferredID bool // neither the header nor the user has named the column of IDs
+	columns []sheetColumn // those that the header has
+	id      int           // cell of the row IDs, or -1
+	ids     []string
+	lines   []int          // by row
+	lineOf  map[string]int // by row ID
+
+	problems, warnings, notes tabular.Problems
 }
 
-func openSheet(in io.Reader, columns []plan.Column, o CSVOptions) (*sheet, error) {
-	if o.DecimalMark != 0 && o.DecimalMark != '.' && o.DecimalMark != ',' {
-		return nil, errors.New("the decimal mark must be a point or a comma")
-	}
-	var names []string
-	for _, c := range columns {
-		names = append(names, c.Name)
-	}
-	r, err := tabular.NewTable(in, names...)
-	if err != nil {
-		return nil, err
-	}
-	r.DecimalMark = o.DecimalMark
-	s := &sheet{Reader: r, columns: columns, lines: map[string]int{}}
-	for _, name := range names {
-		s.cells = append(s.cells, r.Column(name))
-	}
-	if err := s.findID(o.ID); err != nil {
-		return nil, err
-	}
-	if o.Note != nil {
-		s.noteChoices(o.Note)
-	}
-	return s, nil
+type sheetColumn struct {
+	*tabular.Numbers
+	plan plan.Column
 }
 
-// findID never chooses among several columns: a wrong one would be published. A column
-// without a name counts too, since R and pandas write row IDs that way.
-func (s *sheet) findID(name string) error {
-	var others []int
-	for i := range s.Header() {
-		if !slices.Contains(s.cells, i) {
-			others = append(others, i)
+func (s *sheet) readRows() error {
+	for count := 0; count <= plan.MaxRows; {
+		if err := s.Next(); err == io.EOF {
+			return checkRowCount(s.dataset, count)
+		} else if err != nil {
+			return err
 		}
+		if s.skips(0) || s.skips(s.id) {
+			s.notes.Add(s.Errorf(-1, "skipped the row"))
+			continue
+		}
+		s.readRow()
+		count++
 	}
-	if s.id = s.Column(cmp.Or(name, "id")); s.id < 0 && name == "" && len(others) == 1 && s.Header()[others[0]] != "" {
-		s.id, s.inferredID = others[0], true
+	return fmt.Errorf("more than %d rows; split the table into batches", plan.MaxRows)
+}
+
+func (s *sheet) skips(cell int) bool {
+	if cell < 0 || cell >= len(s.Cells()) {
+		return false
+	}
+	label := s.Cells()[cell]
+	return slices.Contains(s.o.SkipRows, label) && (label != "" || cell == max(0, s.id))
+}
+
+func (s *sheet) readRow() {
+	if err := s.CheckWidth(); err != nil {
+		s.problems.Add(err)
+		return
+	}
+	if s.Swallows() {
+		s.warnings.Add(s.Errorf(-1, "a quoted cell spans lines that look like rows; if they are, remove the stray quotation marks"))
+	}
+	s.ids, s.lines = append(s.ids, s.readID()), append(s.lines, s.Line())
+	for _, c := range s.columns {
+		c.Read()
+	}
+}
+
+var totalsLabel = regexp.MustCompile(`^(?i:(grand |sub)?totals?|sum):?$`)
+
+const totalsRemedy = "a row of totals would be counted twice: pass --skip-row with its label, or --no-totals if it is an ordinary row"
+
+func (s *sheet) readID() string {
+	if label := max(0, s.id); !s.o.NoTotals && totalsLabel.MatchString(s.Cells()[label]) {
+		s.problems.Add(s.Errorf(label, totalsRemedy))
 	}
 	if s.id < 0 {
-		return s.Errorf(-1, "no column %q for the public row IDs; rename theirs, or select it with --id", cmp.Or(name, "id"))
-	}
-	if slices.Contains(s.cells, s.id) {
-		return s.Errorf(s.id, "row IDs are public, so they cannot be a column of the table")
-	}
-	for _, i := range others {
-		if i != s.id && s.Column(s.Header()[i]) == s.id {
-			return s.Errorf(i, "column %d has the same name; rename one", s.id+1)
-		}
-	}
-	return nil
-}
-
-func (s *sheet) noteChoices(note func(string)) {
-	if s.inferredID {
-		note(fmt.Sprintf("column %d (%.70q) is used for the row IDs, which are not encrypted", s.id+1, s.Header()[s.id]))
-	}
-	for _, line := range s.Ignored() {
-		note(fmt.Sprintf("ignored line %d, above the header", line))
-	}
-	for i, title := range s.Header() {
-		if i != s.id && !slices.Contains(s.cells, i) {
-			note(fmt.Sprintf("ignored column %d (%.70q)", i+1, title))
-		}
-	}
-}
-
-var totalsRow = regexp.MustCompile(`^(?i:(grand |sub)?totals?|sum):?$`)
-
-func (s *sheet) readRow(rows *Rows) error {
-	if err := s.Next(); err != nil {
-		return err
+		return fmt.Sprintf("r%07d", len(s.ids)+1)
 	}
 	id := strings.Clone(s.Cells()[s.id]) // a cell keeps its whole line in memory
 	switch err := wire.CheckID(id); {
+	case id == "":
+		s.problems.Add(s.Errorf(s.id, `%w; --skip-row "" ignores rows without one`, err))
 	case err != nil:
-		return s.Errorf(s.id, "%w", err)
-	case s.lines[id] > 0:
-		return s.Errorf(s.id, "line %d has the same row ID", s.lines[id])
-	case totalsRow.MatchString(id):
-		return s.Errorf(s.id, "a row of totals would be counted twice; remove it")
-	case len(rows.IDs) == MaxRows:
-		return s.Errorf(-1, "more than %d rows; split the table into batches", MaxRows)
+		s.problems.Add(s.Errorf(s.id, "%w", err))
+	case s.lineOf[id] > 0:
+		s.problems.Add(s.Errorf(s.id, "line %d has the same row ID; select a unique column with --id, or pass --number-rows", s.lineOf[id]))
+	case s.Recoded(s.id):
+		s.warnings.Add(s.Errorf(s.id, "the row ID is not UTF-8 and is read as Windows-1252; for another encoding, save the file as CSV UTF-8"))
 	}
-	s.lines[id], rows.IDs = s.Line(), append(rows.IDs, id)
-	for i, c := range s.columns {
-		v, err := s.Number(s.cells[i], c.Decimals)
-		if err != nil {
-			return err
-		}
-		if err := checkRange(c, v); err != nil {
-			return s.Errorf(s.cells[i], "%w", err)
-		}
-		rows.Columns[c.Name] = append(rows.Columns[c.Name], v)
-	}
-	return nil
+	s.lineOf[id] = s.Line()
+	return id
 }
 
-// WriteCSV writes the row ID and each output in exact decimals. Sums repeat on every row,
-// or make a single row if there are only sums. An ID that a spreadsheet would run or alter
-// gets a leading apostrophe.
-func (r *Result) WriteCSV(out io.Writer) error {
-	w := tabular.NewWriter(out)
-	rows, withIDs := 1, slices.ContainsFunc(r.Outputs, func(o Output) bool { return !o.Sum })
-	if withIDs {
-		rows = len(r.IDs)
-		w.Text("id")
-	}
-	for _, o := range r.Outputs {
-		w.Text(o.Name)
-	}
-	w.EndRow()
-	for row := range rows {
-		if withIDs {
-			w.Text(r.IDs[row])
+func (s *sheet) finish() *Rows {
+	rows := &Rows{Table: s.table.Name, IDs: s.ids, Columns: map[string][]int64{}}
+	for _, c := range s.columns {
+		name := c.plan.Name
+		if rows.Columns[name] = c.Finish(); !s.o.NoTotals {
+			s.checkTotals(c.Cell, rows.Columns[name])
 		}
-		for _, o := range r.Outputs {
-			values := r.Values[o.Name]
-			w.Number(values[min(row, len(values)-1)], o.Decimals)
+		if c.Empty > 0 {
+			s.o.Note(fmt.Sprintf("empty cells of %s read as 0: %d", name, c.Empty))
 		}
-		w.EndRow()
+		if c.Rounded > 0 {
+			s.o.Note(fmt.Sprintf("cells of %s rounded to %d decimals: %d", name, c.Decimals, c.Rounded))
+		}
+		// A range up to 10 or more suggests that the formula expects 24, not 0.24.
+		if c.Percent && float64(c.plan.Max) >= math.Pow10(c.Decimals+1) {
+			s.o.Warn(fmt.Sprintf("percentages are read as fractions (1%% is 0.01), although %s ranges up to %s", name, tabular.FormatNumber(c.plan.Max, c.Decimals)))
+		}
 	}
-	return w.Flush()
+	return rows
+}
+
+// checkTotals refuses a row whose value and ID both set it apart. The value alone may be a
+// coincidence, as in 100, 200, 300, and gets a warning.
+func (s *sheet) checkTotals(cell int, values []int64) {
+	to, rows := &s.problems, tabular.Totals(values, 1)
+	for row, id := range s.ids {
+		if _, total := slices.BinarySearch(rows, row); total == strings.ContainsFunc(id, unicode.IsDigit) {
+			to = &s.warnings
+		}
+	}
+	// A value that merely repeats another is suspect only at the end, below rows of zeros.
+	if last := len(values) - 1; to == &s.warnings && (last < 2 || !slices.Contains(rows, last)) {
+		rows = tabular.Totals(values, 2)
+	}
+	for _, row := range rows {
+		to.Add(s.ErrorAt(s.lines[row], cell, "the value is the sum of other rows; "+totalsRemedy))
+	}
 }

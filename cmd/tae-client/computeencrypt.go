@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,10 +15,13 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/output"
-	"github.com/tae/tae/internal/tabular"
 )
 
-type computeEncryptFlags struct{ batch, table, output, id, decimal string }
+type computeEncryptFlags struct {
+	batch, table, output, decimal string
+	columns                       []string
+	csv                           compute.CSVOptions
+}
 
 func computeEncryptCommand(g *global) *cobra.Command {
 	f := &computeEncryptFlags{}
@@ -26,7 +30,7 @@ func computeEncryptCommand(g *global) *cobra.Command {
 		Short: "Encrypt a CSV file as one table of a dataset",
 		Long: `Encrypt a CSV file, or standard input, as one table of a dataset, and print the table's
 digest. The file needs a header line, the table's columns and a column of row IDs.
-Row IDs are not encrypted.
+Row IDs are not encrypted. Every kind of problem in the file is reported at once.
 
 A table cannot be decrypted or rotated, and ends with its epoch: keep the CSV.`,
 		Example: "  tae-client compute encrypt --batch 2027-01 --table hr -o hr.tab pay.yaml hr.csv",
@@ -36,8 +40,14 @@ A table cannot be decrypted or rotated, and ends with its epoch: keep the CSV.`,
 	c.Flags().StringVar(&f.batch, "batch", "", "name shared by the tables of one run, such as the month")
 	c.Flags().StringVar(&f.table, "table", "", "name of the table in the dataset")
 	c.Flags().StringVarP(&f.output, "output", "o", "", "file for the table")
-	c.Flags().StringVar(&f.id, "id", "", `column of the public row IDs (default: "id", or the only other column)`)
+	c.Flags().StringVar(&f.csv.ID, "id", "", `column of the public row IDs (default: "id", or the only other column)`)
 	c.Flags().StringVar(&f.decimal, "decimal", "", "decimal mark, point or comma; needed only for numbers such as 1,234")
+	c.Flags().StringArrayVar(&f.columns, "column", nil, "read a column from under another title, as `NAME=TITLE` (repeatable)")
+	c.Flags().BoolVar(&f.csv.NumberRows, "number-rows", false, "use the positions of the rows as their IDs")
+	c.Flags().BoolVar(&f.csv.EmptyAsZero, "empty-as-zero", false, "read empty cells as 0")
+	c.Flags().BoolVar(&f.csv.Round, "round", false, "round excess decimals, halves away from zero")
+	c.Flags().StringArrayVar(&f.csv.SkipRows, "skip-row", nil, "ignore rows whose ID or first cell is `LABEL`, such as totals (repeatable)")
+	c.Flags().BoolVar(&f.csv.NoTotals, "no-totals", false, "state that no row is a total, even if it equals the sum of others")
 	cli.Values(c, "decimal", "point", "comma")
 	return c
 }
@@ -87,13 +97,25 @@ func (f *computeEncryptFlags) read(c *cobra.Command, d *compute.Dataset, in *os.
 	if !ok {
 		return nil, exit.With(exit.Usage, errors.New("--decimal must be point or comma"))
 	}
-	note := func(text string) { fmt.Fprintf(cli.Notes(c), "note: %s: %s\n", in.Name(), text) }
-	rows, err := d.ReadCSV(f.table, in, compute.CSVOptions{ID: f.id, DecimalMark: mark, Note: note})
-	if errors.Is(err, tabular.ErrAmbiguous) {
-		err = fmt.Errorf("%w; pass --decimal point or --decimal comma", err)
+	f.csv.DecimalMark, f.csv.Titles = mark, map[string]string{}
+	for _, column := range f.columns {
+		name, title, _ := strings.Cut(column, "=")
+		if title == "" || f.csv.Titles[name] != "" {
+			return nil, exit.With(exit.Usage, fmt.Errorf("--column %q: expected NAME=TITLE, once for each name", column))
+		}
+		f.csv.Titles[name] = title
 	}
+	f.csv.Note, f.csv.Warn = fileMessages(c, in.Name())
+	rows, err := d.ReadCSV(f.table, in, f.csv)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", in.Name(), err)
+		prefix := in.Name() + ": "
+		return nil, exit.With(exit.Input, errors.New(prefix+strings.ReplaceAll(err.Error(), "\n", "\n"+prefix)))
 	}
 	return rows, nil
+}
+
+// fileMessages returns functions that print a note and a warning about a file.
+func fileMessages(c *cobra.Command, name string) (note, warn func(string)) {
+	return func(text string) { fmt.Fprintf(cli.Notes(c), "note: %s: %s\n", name, text) },
+		func(text string) { cli.Warnf(c.ErrOrStderr(), "%s: %s", name, text) }
 }

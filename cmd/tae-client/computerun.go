@@ -19,9 +19,9 @@ import (
 )
 
 type computeRunFlags struct {
-	output  string
-	json    bool
-	options compute.RunOptions
+	output    string
+	json, raw bool
+	options   compute.RunOptions
 }
 
 func computeRunCommand(g *global) *cobra.Command {
@@ -29,9 +29,9 @@ func computeRunCommand(g *global) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run DATASET FORMULA TABLE...",
 		Short: "Have the nodes evaluate a formula, and print the results as CSV",
-		Long: `Have the nodes evaluate an approved formula on encrypted tables, and print the exact
+		Long: `Have the nodes evaluate an approved formula on encrypted tables, and print the
 results as CSV. A row ID that a spreadsheet would run or alter gets a leading apostrophe;
---json prints IDs unchanged.
+--raw and --json print IDs unchanged.
 
 A node runs one job at a time. The command waits up to 5 minutes for its turn; --timeout
 limits the whole run.`,
@@ -41,6 +41,7 @@ limits the whole run.`,
 	}
 	c.Flags().StringVarP(&f.output, "output", "o", "", "file for the results, mode 0600 (default: standard output)")
 	c.Flags().BoolVar(&f.json, "json", false, "print one JSON object")
+	c.Flags().BoolVar(&f.raw, "raw", false, "leave row IDs unchanged, for CSV that no spreadsheet will open")
 	c.Flags().BoolVar(&f.options.NoVerify, "no-verify", false, "use t nodes instead of 2t-1; any one of them can then alter the results")
 	return c
 }
@@ -106,6 +107,9 @@ type computeResult struct {
 }
 
 func (f *computeRunFlags) write(w io.Writer, r *compute.Result) error {
+	if f.raw && !f.json {
+		return r.WriteRawCSV(w)
+	}
 	if !f.json {
 		return r.WriteCSV(w)
 	}

@@ -22,7 +22,7 @@ func dotCommand(g *global) *cobra.Command {
 		Short: "Compute the scalar product of two parties' private vectors",
 		Long: `Compute the scalar product of two parties' private vectors by exchanging two files.
 No cluster is needed. The requester learns the products, and the responder only the
-length and the maximum entry.
+length, the maximum entry, and whether both headers agree.
 
 Both parties must follow the protocol, and each product reveals something about the
 responder's vector. Read docs/scalar-product.md before answering repeated requests.`,
@@ -37,7 +37,7 @@ func dotRequestCommand(g *global) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "request --state STATE -o REQUEST CSV",
 		Short: "Create a request from your vector",
-		Long: `Create a request from a CSV file with one row of integers from 0 to --max.
+		Long: `Create a request from a CSV file with one row or column of integers from 0 to --max.
 Send REQUEST to the other party. STATE contains your vector: keep it secret.
 An existing STATE is never replaced, because a pending response may need it.`,
 		Example: "  tae-client dot request --max 255 --state x.state -o x.request x.csv",
@@ -46,11 +46,11 @@ An existing STATE is never replaced, because a pending response may need it.`,
 			if stateName == "" || stateName == "-" || outName == "" || maxEntry == 0 {
 				return exit.With(exit.Usage, errors.New("give --state FILE, -o FILE and a --max of at least 1"))
 			}
-			x, err := readOneVector(c, args[0], maxEntry)
+			x, names, err := readOneVector(c, args[0], maxEntry)
 			if err != nil {
 				return err
 			}
-			request, state, err := scalarprod.NewRequest(c.Context(), x, maxEntry)
+			request, state, err := scalarprod.NewNamedRequest(c.Context(), x, names, maxEntry)
 			if err != nil {
 				return dotError(args[0], err)
 			}
@@ -77,6 +77,7 @@ An existing STATE is never replaced, because a pending response may need it.`,
 	c.Flags().Uint16Var(&maxEntry, "max", 1, "largest entry of either party's vectors")
 	c.Flags().StringVar(&stateName, "state", "", "file to create for the secret state (required)")
 	c.Flags().StringVarP(&outName, "output", "o", "", "file for the request (required)")
+	addDotHeaderFlag(c)
 	return c
 }
 
@@ -98,13 +99,11 @@ func dotRespondCommand(g *global) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return out.Write(func(w io.Writer) error {
-				vectors := readVectors(c, args[1], request.Len(), request.MaxEntry())
-				return dotError(args[1], request.Respond(c.Context(), w, vectors))
-			})
+			return out.Write(func(w io.Writer) error { return respondWithFile(c, w, request, args[1]) })
 		},
 	}
 	c.Flags().StringVarP(&outName, "output", "o", "", "file for the response (required)")
+	addDotHeaderFlag(c)
 	return c
 }
 

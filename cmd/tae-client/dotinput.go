@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 
 	"github.com/spf13/cobra"
 
@@ -32,61 +31,65 @@ func readDotFile[T any](name string, read func(io.Reader) (T, error)) (value T, 
 	return value, dotError(name, err)
 }
 
-func readOneVector(c *cobra.Command, name string, maxEntry uint16) (x []uint16, _ error) {
-	for row, err := range readVectors(c, name, 0, maxEntry) {
-		if err != nil {
-			return nil, err
-		}
-		if x != nil {
-			return nil, exit.With(exit.Input, fmt.Errorf("%s has several rows of numbers; a request takes one vector, written as one row", name))
-		}
-		x = row
-	}
-	return x, nil
+func addDotHeaderFlag(c *cobra.Command) {
+	c.Flags().Bool("header", false, "the file has a header, even if it consists of numbers")
 }
 
-// readVectors yields the rows of a CSV file. A length of 0 accepts any.
-func readVectors(c *cobra.Command, name string, length int, maxEntry uint16) iter.Seq2[[]uint16, error] {
-	return func(yield func([]uint16, error) bool) {
-		in, err := openInput([]string{name})
-		if err != nil {
-			yield(nil, err)
-			return
+// withVectors calls f with the vectors of a CSV file. A length of 0 accepts any.
+func withVectors(c *cobra.Command, name string, length int, maxEntry uint16, f func(*tabular.Vectors) error) error {
+	in, err := openInput([]string{name})
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	o := tabular.VectorOptions{Length: length, MaxLength: scalarprod.MaxLength, MaxEntry: maxEntry}
+	o.Note, o.Warn = fileMessages(c, name)
+	if header, _ := c.Flags().GetBool("header"); c.Flags().Changed("header") {
+		o.Header = &header
+	}
+	vectors, err := tabular.NewVectors(wholeInput(c.Context(), in), o)
+	if err != nil {
+		return vectorError(name, err)
+	}
+	return dotError(name, f(vectors))
+}
+
+func vectorError(name string, err error) error {
+	if err == nil || err == io.EOF {
+		return nil
+	}
+	return exit.With(exit.Input, fmt.Errorf("%s: %w", name, err))
+}
+
+func readOneVector(c *cobra.Command, name string, maxEntry uint16) (x []uint16, names []string, err error) {
+	err = withVectors(c, name, 0, maxEntry, func(v *tabular.Vectors) (err error) {
+		names = v.Names
+		if x, err = v.Next(); err == nil {
+			_, err = v.Next()
 		}
-		defer in.Close()
-		rows, err := tabular.NewRows(wholeInput(c.Context(), in))
 		if err == nil {
-			for _, line := range rows.Ignored() {
-				fmt.Fprintf(cli.Notes(c), "note: %s: ignored line %d, which has no number; entries are matched by position\n", name, line)
-			}
+			err = errors.New("several rows of numbers; a request takes one vector, written as one row or one column")
 		}
-		for err == nil {
-			var vector []uint16
-			if vector, err = nextVector(rows, length, maxEntry); err == io.EOF || err == nil && !yield(vector, nil) {
-				return
-			}
-		}
-		yield(nil, exit.With(exit.Input, fmt.Errorf("%s: %w", name, err)))
-	}
+		return vectorError(name, err)
+	})
+	return x, names, err
 }
 
-func nextVector(rows *tabular.Reader, length int, maxEntry uint16) ([]uint16, error) {
-	if err := rows.Next(); err != nil {
-		return nil, err
-	}
-	vector := make([]uint16, len(rows.Cells()))
-	if length > 0 && len(vector) != length {
-		return nil, rows.Errorf(-1, "%d entries, but the request has %d", len(vector), length)
-	}
-	for i := range vector {
-		entry, err := rows.Number(i, 0)
-		if err != nil {
-			return nil, err
+func respondWithFile(c *cobra.Command, w io.Writer, request *scalarprod.Request, name string) error {
+	return withVectors(c, name, request.Len(), request.MaxEntry(), func(v *tabular.Vectors) error {
+		if v.Names != nil {
+			if same, err := request.MatchNames(v.Names); err != nil {
+				return err
+			} else if !same {
+				cli.Warnf(c.ErrOrStderr(), "%s: the request has other names for its entries, or none; entries are matched by position", name)
+			}
 		}
-		if entry < 0 || entry > int64(maxEntry) {
-			return nil, rows.Errorf(i, "the entry is outside 0 to %d, the range set by `dot request --max`", maxEntry)
-		}
-		vector[i] = uint16(entry)
-	}
-	return vector, nil
+		return request.Respond(c.Context(), w, func(yield func([]uint16, error) bool) {
+			for {
+				if y, err := v.Next(); err == io.EOF || !yield(y, vectorError(name, err)) {
+					return
+				}
+			}
+		})
+	})
 }

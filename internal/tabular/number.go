@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// ErrAmbiguous is wrapped by the error for a number such as 1,234. Reader.DecimalMark
-// resolves it.
-var ErrAmbiguous = errors.New("ambiguous number: the separator could mark decimals or thousands")
-
-var errNotNumber = errors.New("not a number; write it like -1234.5, without a unit")
+var (
+	errAmbiguous = errors.New("ambiguous number: the separator could mark decimals or thousands")
+	errNotNumber = errors.New("not a number; write it like -1234.5")
+	errEmpty     = errors.New("empty cell; write 0 for zero")
+)
 
 const (
 	maxNumber = 64 // bytes
@@ -24,78 +24,78 @@ var (
 	typography = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "\u2019", " ", "'", " ")
 	numeric    = regexp.MustCompile(`^([-+]?)([.,]?\d[\d., ]*)(?:[eE]([-+]?\d{1,3}))?$`)
 	twoWays    = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
-	grouped    = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d{3})+|(?:\.\d{3})+|(?: \d{3})+)$`)
+	grouped    = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d{3})+|(?:,\d\d)+,\d{3}|(?:\.\d{3})+|(?: \d{3})+)$`)
 	separators = strings.NewReplacer(",", "", ".", "", " ", "")
 )
 
 func looksNumeric(cell string) bool { return numeric.MatchString(typography.Replace(cell)) }
 
-// Number returns a cell of the current row times 10^decimals, which must be an integer of
-// at most 18 digits: nothing is rounded. It accepts a decimal point or comma (one kind in
-// a file), thousands separators and an exponent. Errors are of type *Error.
-func (r *Reader) Number(cell, decimals int) (int64, error) {
-	text := r.cells[cell]
-	if decimals == 0 && len(text) <= maxDigits {
-		if v, err := strconv.Atoi(text); err == nil {
-			return int64(v), nil
-		}
-	}
-	v, err := r.parse(text, decimals)
-	if err != nil {
-		return 0, r.Errorf(cell, "%w", err)
-	}
-	return v, nil
-}
-
-func (r *Reader) parse(text string, decimals int) (int64, error) {
+// parse returns text times 10^decimals, of at most 18 digits, and whether it had to round:
+// halves go away from zero. mark is the decimal mark, or 0 if unknown.
+func (r *Reader) parse(text string, decimals int, mark byte) (v int64, rounded bool, err error) {
 	if text == "" {
-		return 0, errors.New("empty cell; write 0 for zero")
+		return 0, false, errEmpty
 	}
 	match := numeric.FindStringSubmatch(typography.Replace(text))
 	if match == nil || len(text) > maxNumber {
-		return 0, errNotNumber
+		return 0, false, errNotNumber
 	}
-	sign, mantissa := match[1], match[2]
-	// Only in a comma-separated column with three decimals is 1.234 the expected form.
-	expected := r.csv.Comma == ',' && decimals >= 3 && strings.Contains(mantissa, ".")
-	if r.DecimalMark == 0 && match[3] == "" && !expected && twoWays.MatchString(mantissa) {
-		return 0, ErrAmbiguous
+	if mark == 0 && match[3] == "" && twoWays.MatchString(match[2]) {
+		return 0, false, errAmbiguous
 	}
-	whole, fraction, err := r.split(mantissa)
+	whole, fraction, err := r.split(match[2], mark)
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	exponent, _ := strconv.Atoi(match[3]) // 0 if absent
 	if fraction != "" && exponent > len(fraction) {
-		return 0, errors.New("a spreadsheet may have rounded this number; write all its digits")
+		return 0, false, errors.New("a spreadsheet may have rounded this number; write all its digits")
 	}
-	digits := strings.TrimRight(whole+fraction, "0")
-	zeros := len(whole) - len(digits) + exponent + decimals
-	switch digits = strings.TrimLeft(digits, "0"); {
-	case digits == "":
-		return 0, nil
-	case zeros < 0 && decimals == 0:
-		return 0, errors.New("not a whole number")
-	case zeros < 0:
-		return 0, fmt.Errorf("more than %d decimals; round it", decimals)
-	case len(digits)+zeros > maxDigits:
-		return 0, fmt.Errorf("more than %d digits", maxDigits)
+	if v, rounded, err = shift(whole+fraction, exponent+decimals-len(fraction)); match[1] == "-" {
+		v = -v
 	}
-	return strconv.ParseInt(sign+digits+strings.Repeat("0", zeros), 10, 64)
+	return v, rounded, err
+}
+
+// shift returns digits times 10^exponent, rounded half up.
+func shift(digits string, exponent int) (v int64, rounded bool, err error) {
+	digits = strings.Repeat("0", max(0, -exponent)) + digits + strings.Repeat("0", max(0, exponent))
+	point := len(digits) + min(0, exponent)
+	kept, lost := strings.TrimLeft(digits[:point], "0"), strings.TrimRight(digits[point:], "0")
+	if len(kept) > maxDigits {
+		return 0, false, fmt.Errorf("more than %d digits", maxDigits)
+	}
+	if v, err = strconv.ParseInt("0"+kept, 10, 64); lost >= "5" {
+		v++
+	}
+	return v, lost != "", err
+}
+
+// impliedMark returns the decimal mark that a valid, unambiguous number implies, or 0.
+func impliedMark(text string) byte {
+	switch i := strings.LastIndexAny(text, ".,"); {
+	case i < 0:
+		return 0
+	case strings.IndexByte(text, text[i]) == i:
+		return text[i]
+	case text[i] == ',':
+		return '.'
+	}
+	return ','
 }
 
 // split returns the digits before and after the decimal mark.
-func (r *Reader) split(mantissa string) (whole, fraction string, err error) {
+func (r *Reader) split(mantissa string, known byte) (whole, fraction string, err error) {
 	whole = mantissa
 	if i := strings.LastIndexAny(mantissa, ".,"); i >= 0 {
-		if mark := mantissa[i]; strings.IndexByte(mantissa, mark) == i && mark == cmp.Or(r.DecimalMark, mark) {
+		if mark := mantissa[i]; strings.IndexByte(mantissa, mark) == i && mark == cmp.Or(known, mark) {
 			if r.seenMark = cmp.Or(r.seenMark, mark); r.seenMark != mark {
 				return "", "", errors.New("the file mixes decimal points and decimal commas; use one kind")
 			}
 			whole, fraction = mantissa[:i], mantissa[i+1:]
 		}
 	}
-	if strings.ContainsAny(whole, "., ") && !grouped.MatchString(whole) || strings.Contains(fraction, " ") || strings.IndexByte(whole, r.DecimalMark) >= 0 {
+	if strings.ContainsAny(whole, "., ") && !grouped.MatchString(whole) || strings.Contains(fraction, " ") || strings.IndexByte(whole, known) >= 0 {
 		return "", "", errors.New("misplaced decimal mark or thousands separator")
 	}
 	return separators.Replace(whole), fraction, nil

@@ -4,234 +4,187 @@
 package tabular
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/csv"
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
-	"github.com/tae/tae/internal/textfile"
+	"golang.org/x/text/encoding/charmap"
 )
-
-// MaxRow is the size of the longest row in bytes, give or take one read buffer.
-const MaxRow = 16 << 20
 
 // maxPreamble is the number of lines that may precede the table.
 const maxPreamble = 100
-
-// An Error locates a fault in the input.
-type Error struct {
-	Line, Column int    // from 1; Column is 0 for a whole row
-	Name         string // of the column, if there is a header
-	Err          error
-}
-
-func (e *Error) Error() string {
-	switch {
-	case e.Column == 0:
-		return fmt.Sprintf("line %d: %v", e.Line, e.Err)
-	case e.Name == "":
-		return fmt.Sprintf("line %d, column %d: %v", e.Line, e.Column, e.Err)
-	}
-	return fmt.Sprintf("line %d, column %d (%q): %v", e.Line, e.Column, e.Name, e.Err)
-}
-
-func (e *Error) Unwrap() error { return e.Err }
 
 // A Reader streams the rows of one file. It is not safe for concurrent use.
 type Reader struct {
 	// DecimalMark is '.' or ',' if the user has stated it, and otherwise 0.
 	DecimalMark byte
 
-	src      *source
-	csv      *csv.Reader
-	offset   int // lines before the input of csv
-	ignored  []int
-	header   []string
-	width    int  // cells of the header line, with empty ones at its end
-	padded   bool // rows may have more cells than the header, if those are empty
-	cells    []string
-	seenMark byte
+	text      *scanner
+	delimiter string
+	ignored   []int
+	header    []string
+	width     int  // cells of the header line, with empty ones at its end
+	padded    bool // rows may have more cells than the header, if those are empty
+	seenMark  byte
+
+	// The current record.
+	line  int
+	lines []string
+	raw   []string
+	cells []string
 }
 
-// NewTable reads up to the header, which is the first line that names all the columns, in
-// any order and case.
-func NewTable(in io.Reader, columns ...string) (*Reader, error) {
-	missing := columns
-	r, err := open(in, func(cells []string) bool {
-		absent := slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return index(cells, name) >= 0 })
-		if len(absent) < len(missing) {
-			missing = absent
+// NewTable reads up to the header: the first line that names the most of the columns, in any
+// order and case, and if possible id. The caller checks which are missing.
+func NewTable(in io.Reader, id string, columns ...string) (*Reader, error) {
+	r, start, err := open(in, 2*len(columns)+1, func(cells []string) (score int) {
+		for _, name := range columns {
+			score += 2 * min(1, len(matches(cells, name)))
 		}
-		return len(absent) == 0
+		return score + min(1, len(matches(cells, id)))
 	})
 	if err == io.EOF {
-		return nil, fmt.Errorf("no column %s: a header line must name %s, separated by commas, semicolons or tabs",
-			strings.Join(missing, ", "), strings.Join(columns, ", "))
+		return nil, fmt.Errorf("no column %s in a header line separated by commas, semicolons or tabs; if the title differs, pass --column NAME=TITLE", strings.Join(columns, ", "))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := r.Next(); err != nil {
+	for i, line := range r.text.ahead[:start] {
+		if strings.Trim(line, "\t;,\" ") != "" {
+			r.ignored = append(r.ignored, i+1)
+		}
+	}
+	r.text.pass(start)
+	if err := r.read(); err != nil {
 		return nil, err
 	}
-	r.header = slices.Clone(r.cells)
-	r.padded = r.csv.Comma != ','
-	for _, name := range columns {
-		i := r.Column(name)
-		if again := index(r.header[i+1:], name); again >= 0 {
-			return nil, r.Errorf(i+1+again, "column %d has the same name; rename one", i+1)
-		}
-		// An unquoted decimal comma shifts cells right, which shows if the last is required.
-		r.padded = r.padded || i == len(r.header)-1
-	}
+	r.header, r.width = trim(r.cells), len(r.cells)
+	// An unquoted decimal comma shifts cells right, which shows if the last is required.
+	last := r.header[len(r.header)-1]
+	r.padded = r.delimiter != "," || matches(columns, last) != nil
 	return r, nil
 }
 
-// NewRows reads up to the first line that has a number, for files that need no header.
-// Rows may differ in length.
-func NewRows(in io.Reader) (*Reader, error) {
-	r, err := open(in, func(cells []string) bool { return slices.ContainsFunc(cells, looksNumeric) })
-	if err == io.EOF {
-		return nil, errors.New("no row of numbers separated by commas, semicolons or tabs")
-	}
-	return r, err
-}
-
-// open finds the first line and delimiter for which starts holds, or returns io.EOF.
-func open(in io.Reader, starts func(cells []string) bool) (*Reader, error) {
-	r := &Reader{src: &source{text: textfile.NewReader(in)}}
-	lines := bufio.NewReader(r.src)
-	for ; r.offset <= maxPreamble; r.offset++ {
-		line, err := lines.ReadBytes('\n')
-		if err != nil && (err != io.EOF || len(line) == 0) {
-			return nil, err
+// open finds the first line and delimiter with the best score above 0, or returns io.EOF.
+func open(in io.Reader, perfect int, score func(cells []string) int) (r *Reader, start int, err error) {
+	r = &Reader{text: newScanner(in)}
+	best := 0
+	for at := 0; at <= maxPreamble && best < perfect; at++ {
+		if _, err = r.text.peek(at); err != nil {
+			break
 		}
-		for _, delimiter := range "\t;," {
-			if delimiter != ',' && !bytes.ContainsRune(line, delimiter) {
+		for _, delimiter := range []string{"\t", ";", ","} {
+			raw, _, err := r.text.record(at, delimiter)
+			if err != nil || len(raw) == 1 && delimiter != "," {
 				continue
 			}
-			if cells, err := newCSV(bytes.NewReader(line), delimiter).Read(); err == nil && starts(trim(cells)) {
-				r.csv = newCSV(io.MultiReader(bytes.NewReader(line), lines), delimiter)
-				return r, nil
+			if s := score(decode(raw)); s > best {
+				best, start, r.delimiter = s, at, delimiter
 			}
 		}
-		if len(bytes.Trim(line, "\t;,\" \n")) > 0 {
-			r.ignored = append(r.ignored, r.offset+1)
-		}
 	}
-	return nil, io.EOF
+	if best == 0 {
+		return nil, 0, cmp.Or(err, io.EOF)
+	}
+	return r, start, nil
 }
 
-func newCSV(in io.Reader, delimiter rune) *csv.Reader {
-	c := csv.NewReader(in)
-	c.Comma, c.FieldsPerRecord, c.ReuseRecord = delimiter, -1, true
-	c.TrimLeadingSpace = delimiter != '\t' // it would swallow empty cells
-	return c
+// decode reads cells that are not UTF-8 as Windows-1252, and removes the space around all.
+func decode(raw []string) []string {
+	cells := make([]string, len(raw))
+	for i, cell := range raw {
+		if !utf8.ValidString(cell) {
+			cell, _ = charmap.Windows1252.NewDecoder().String(cell) // it maps every byte
+		}
+		cells[i] = strings.TrimSpace(cell)
+	}
+	return cells
 }
 
-// trim removes the space around cells, and the empty cells at the end.
+// trim removes the empty cells at the end.
 func trim(cells []string) []string {
-	end := 0
-	for i, cell := range cells {
-		if cells[i] = strings.TrimSpace(cell); cells[i] != "" {
-			end = i + 1
-		}
+	for len(cells) > 0 && cells[len(cells)-1] == "" {
+		cells = cells[:len(cells)-1]
 	}
-	return cells[:end]
+	return cells
 }
 
-var wordBreaks = strings.NewReplacer(" ", "_", "-", "_")
+// normalize returns the form in which titles are compared.
+func normalize(title string) string {
+	return strings.ToLower(strings.ReplaceAll(strings.Join(strings.Fields(title), "_"), "-", "_"))
+}
 
-func index(header []string, name string) int {
-	name = wordBreaks.Replace(name)
-	return slices.IndexFunc(header, func(h string) bool { return strings.EqualFold(wordBreaks.Replace(h), name) })
+func matches(header []string, name string) (indices []int) {
+	name = normalize(name)
+	for i, title := range header {
+		if title != "" && normalize(title) == name {
+			indices = append(indices, i)
+		}
+	}
+	return indices
 }
 
 // Ignored returns the numbers of the lines with text above the table, such as a title.
 func (r *Reader) Ignored() []int { return r.ignored }
 
-// Header returns the names of the columns, or nil after NewRows.
+// Header returns the names of the columns.
 func (r *Reader) Header() []string { return r.header }
 
-// Column returns the index of a column, or -1. Case is ignored, and a space or hyphen
-// equals an underscore.
-func (r *Reader) Column(name string) int { return index(r.header, name) }
+// Find returns the indices of the columns with a title. Case is ignored, and a space, line
+// break or hyphen equals an underscore.
+func (r *Reader) Find(title string) []int { return matches(r.header, title) }
+
+// read advances to the next record, which may be empty.
+func (r *Reader) read() error {
+	r.line = r.text.passed + 1
+	raw, last, err := r.text.record(0, r.delimiter)
+	if err == errUnclosed || err == errLongRow {
+		return r.Errorf(-1, "%w", err)
+	}
+	if err != nil {
+		return err
+	}
+	r.raw, r.cells, r.lines = raw, decode(raw), r.text.ahead[:last+1]
+	r.text.pass(last + 1)
+	return nil
+}
 
 // Next advances to the next row that is not empty. It returns io.EOF after the last.
 func (r *Reader) Next() error {
 	for {
-		r.src.read = 0
-		all, err := r.csv.Read()
-		if syntax := (*csv.ParseError)(nil); errors.As(err, &syntax) {
-			return &Error{Line: r.offset + syntax.StartLine, Err: syntax.Err}
-		}
-		if err != nil {
+		if err := r.read(); err != nil || len(trim(r.cells)) > 0 {
 			return err
 		}
-		switch r.cells = trim(all); {
-		case len(r.cells) == 0:
-			continue
-		case r.header == nil:
-			r.width = len(all)
-			return nil
-		case len(all) < len(r.header):
-			return r.Errorf(-1, "%d cells, but the header has %d; complete or remove the row", len(all), len(r.header))
-		case len(r.cells) > len(r.header), len(all) > r.width && !r.padded:
-			return r.Errorf(-1, "%d cells, but the header has %d; quote cells that contain %q", len(all), len(r.header), r.csv.Comma)
-		}
-		r.cells = all[:len(r.header)]
-		return nil
 	}
 }
 
-// Cells returns the current row, valid until Next, without space around the cells. Under a
-// header it has the header's length.
+// CheckWidth returns nil if the current row has a cell for each title, and no others.
+func (r *Reader) CheckWidth() *Error {
+	switch n := len(r.cells); {
+	case n < len(r.header):
+		return r.Errorf(-1, "%d cells, but the header has %d; complete the row, or pass --skip-row with its first cell", n, len(r.header))
+	case len(trim(r.cells)) > len(r.header), n > r.width && !r.padded:
+		return r.Errorf(-1, "%d cells, but the header has %d; quote cells that contain %q", n, len(r.header), r.delimiter)
+	}
+	return nil
+}
+
+// Swallows reports whether the current row spans lines that each look like a row, as they do
+// between two stray quotation marks.
+func (r *Reader) Swallows() bool {
+	return len(r.lines) > 1 && !slices.ContainsFunc(r.lines, func(line string) bool {
+		return line != "" && strings.Count(line, r.delimiter) < len(r.header)-1
+	})
+}
+
+// Cells returns the current row, without space around the cells.
 func (r *Reader) Cells() []string { return r.cells }
 
+// Recoded reports whether a cell of the current row was read as Windows-1252.
+func (r *Reader) Recoded(cell int) bool { return !utf8.ValidString(r.raw[cell]) }
+
 // Line returns the number of the line on which the current row begins.
-func (r *Reader) Line() int {
-	line, _ := r.csv.FieldPos(0)
-	return r.offset + line
-}
-
-// Errorf returns an *Error for the cell with this index in the current row, or with -1
-// for the whole row.
-func (r *Reader) Errorf(cell int, format string, args ...any) error {
-	e := &Error{Line: r.Line(), Column: cell + 1, Err: fmt.Errorf(format, args...)}
-	if cell >= 0 && cell < len(r.header) {
-		e.Name = r.header[cell]
-	}
-	return e
-}
-
-// A source turns CR and CRLF into LF, and enforces MaxRow.
-type source struct {
-	text    io.Reader
-	read    int // bytes since the row began
-	afterCR bool
-}
-
-func (s *source) Read(p []byte) (int, error) {
-	if s.read > MaxRow {
-		return 0, fmt.Errorf("a row is longer than %d MiB; is a quotation mark unclosed?", MaxRow>>20)
-	}
-	n, err := s.text.Read(p)
-	s.read += n
-	if bytes.IndexByte(p[:n], 0) >= 0 {
-		return 0, errors.New("not a text file; save the sheet as CSV")
-	}
-	out := p[:0]
-	for _, c := range p[:n] {
-		if c == '\r' {
-			out = append(out, '\n')
-		} else if c != '\n' || !s.afterCR {
-			out = append(out, c)
-		}
-		s.afterCR = c == '\r'
-	}
-	return len(out), err
-}
+func (r *Reader) Line() int { return r.line }
