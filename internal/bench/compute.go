@@ -13,6 +13,7 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/bench/dotbench"
+	"github.com/tae/tae/internal/bench/stats"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
@@ -145,11 +146,7 @@ func (c *cluster) measurePayroll(ctx context.Context, layout *dprf.Layout, reps 
 		}
 		elapsed, cpu, bare, ratio = append(elapsed, r.Elapsed), append(cpu, r.CPU), append(bare, r.BareCPU), append(ratio, r.Ratio)
 	}
-	return &PayrollReport{middleOf(elapsed), middleOf(cpu), middleOf(bare), middleOf(ratio)}, nil
-}
-
-func middleOf(samples []float64) float64 {
-	return slices.Sorted(slices.Values(samples))[len(samples)/2]
+	return &PayrollReport{stats.Median(elapsed), stats.Median(cpu), stats.Median(bare), stats.Median(ratio)}, nil
 }
 
 func (c *cluster) payrollOnce(ctx context.Context, l *computeLoad, layout *dprf.Layout) (r PayrollReport, err error) {
@@ -208,7 +205,7 @@ func (c *cluster) measureLargest(ctx context.Context) (*LargestReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &LargestReport{Elapsed: time.Since(begun).Seconds(), Encryptions: len(latencies), Median: middleOf(latencies), Slowest: slices.Max(latencies)}
+	r := &LargestReport{Elapsed: time.Since(begun).Seconds(), Encryptions: len(latencies), Median: stats.Median(latencies), Slowest: slices.Max(latencies)}
 	r.NodePeak, err = c.largestPeak(ctx)
 	return r, err
 }
