@@ -168,6 +168,21 @@ func (c *cluster) grant(name string, r config.PolicyRights) (old config.PolicyRi
 	return old
 }
 
+// payWith returns the dataset pay with max_rows.
+func payWith(maxRows int) *Dataset {
+	return must(ParseDataset(fmt.Appendf(nil, "%smax_rows: %d\n", payFile, maxRows)))
+}
+
+// approve adds a formula over payWith(maxRows) to the rights of the sources and readers.
+func (c *cluster) approve(maxRows int, formula string) (*Dataset, *Formula) {
+	d := payWith(maxRows)
+	f := must(d.ParseFormula([]byte(formula)))
+	sources, readers := c.rights["hr"].Compute, c.rights["reader"].Compute
+	sources.Write, readers.Run = append(sources.Write, d.Hash()), append(readers.Run, f.Hash())
+	c.grant("reader", c.rights["reader"])
+	return d, f
+}
+
 type link struct {
 	c    *cluster
 	name string

@@ -70,6 +70,13 @@ var games = []game{
 	{"other rows", admitFile, "h.RowsHash != first.RowsHash", "false", func(c *cluster, hr *Table) bool {
 		return c.begins(gross, hr, signed("time", hr, func(h *wire.Head) { h.Table = 0; h.RowsHash[0]++ }), hr.parts[0].head)
 	}},
+	{"too many rows", admitFile, "int(h.Rows) > f.Dataset.MaxRows", "false", func(c *cluster, hr *Table) bool {
+		return c.beginsPart(2, hr, 1, func(heads []*wire.Head) *wire.Head { return heads[0] })
+	}},
+	{"moved or foreign part", admitFile, "h.Parts[h.Position] != h.partDigest()", "false", func(c *cluster, hr *Table) bool {
+		return c.beginsPart(40000, hr, 2, func(heads []*wire.Head) *wire.Head { heads[1].Position = 0; return heads[1] }) ||
+			c.beginsPart(40000, hr, 2, func(heads []*wire.Head) *wire.Head { heads[1].Pieces = make([][32]byte, he.Pieces); return heads[1] })
+	}},
 	{"unpinned version", admitFile, "pinned &&", "false && pinned &&", func(c *cluster, hr *Table) bool {
 		f := must(pay.ParseFormula(fmt.Appendf(nil, "total = sum(wage)\npin hr %x", hr.parts[0].head.Digest())))
 		defer c.grant("reader", c.grant("reader", config.PolicyRights{Compute: &config.ComputeRights{Run: []config.Hash{f.Hash()}}}))
@@ -105,8 +112,19 @@ func (c *cluster) accepts(from string, req wire.Request) bool {
 
 func (c *cluster) begins(f *Formula, hr *Table, heads ...*wire.Head) bool {
 	req := c.request(wire.OpBegin, 1, hr)
-	req.Formula, req.Heads = f.plan.Text, heads
+	req.Dataset, req.Formula, req.Heads = f.plan.Dataset.Text, f.plan.Text, heads
 	return c.accepts("reader", req)
+}
+
+// beginsPart signs a table whose parts have 3, 4, ... rows, and offers the head that pick returns.
+func (c *cluster) beginsPart(maxRows int, hr *Table, parts int, pick func([]*wire.Head) *wire.Head) bool {
+	d, f := c.approve(maxRows, "total = sum(wage)")
+	var heads []*wire.Head
+	for i := range parts {
+		heads = append(heads, signed("hr", hr, func(h *wire.Head) { h.Dataset, h.Rows = d.Hash(), uint16(3+i) }))
+	}
+	wire.SignTable(heads, func(label string, digest [32]byte) [sig.Size]byte { return sig.Sign(keyOf("hr"), label, digest) })
+	return c.begins(f, hr, pick(heads))
 }
 
 func (c *cluster) opensAfterRevoking(name string, hr *Table) bool {

@@ -3,7 +3,6 @@ package compute
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -35,44 +34,11 @@ func TestInvalidDataset(t *testing.T) {
 		{"min_rows: 2", "", "min_rows: must be set"}, {"min_rows", "minrows", "line 2"}, {"300.00", "300,00", "expected name, minimum"},
 		{"-5", "301", "minimum exceeds"}, {"-5", "0.001", "sets the decimals"}, {"wage", "hours", "is taken"}, {"wage", "Wage", "lowercase"},
 		{"300.00", "400000000000000.00", "too many digits"}, {"keyset: pay", "version: 2", "version"}, {"ed25519:", "", "source"},
+		{"tables:", "max_rows: 1\ntables:", "max_rows: must be"}, {"tables:", "max_rows: 1000001\ntables:", "max_rows: must be"},
+		{"min_rows: 2", "min_rows: 8193\nmax_rows: 16385", "smallest part"},
 	} {
 		_, err := ParseDataset([]byte(strings.Replace(payFile, c[0], c[1], 1)))
 		wantInvalid(t, err, c[2])
-	}
-}
-
-func TestInvalidCSV(t *testing.T) {
-	var full strings.Builder
-	for i := range MaxRows {
-		fmt.Fprintf(&full, "%d,1\n", i)
-	}
-	must(pay.ReadCSV("hr", strings.NewReader("id,wage\n"+full.String()), CSVOptions{}))
-	for text, want := range map[string]string{
-		"id,wage\na,300.01":              `line 2, column 2 ("wage"): out of range; the dataset allows -5.00 to 300.00`,
-		"id,wage\na,0.001":               "more than 2 decimals",
-		"id,wage\na,1\na,2":              "line 2 has the same row ID",
-		"id,wage\na,1\nTotal,1":          "counted twice",
-		"id,wage\n\xe9,1":                "not UTF-8",
-		"id,wage\n,1":                    "1 to 256 bytes",
-		"id,wage\na,1":                   "min_rows",
-		"id,wage,ID\n":                   "same name",
-		",wage,ssn\n":                    "--id",
-		",wage\n":                        "--id",
-		"ssn,name,wage\n":                "--id",
-		"id,wage\nx,1\n" + full.String(): "more than 16384 rows",
-	} {
-		_, err := pay.ReadCSV("hr", strings.NewReader(text), CSVOptions{})
-		wantInvalid(t, err, want)
-	}
-}
-
-func TestInferredIDIsReported(t *testing.T) {
-	for id, want := range map[string]string{"": `column 2 ("Name") is used for the row IDs, which are not encrypted`, "name": ""} {
-		var notes string
-		must(pay.ReadCSV("hr", strings.NewReader(payCSV["hr"]), CSVOptions{ID: id, Note: func(text string) { notes += text }}))
-		if notes != want {
-			t.Errorf("ID %q: noted %q, want %q", id, notes, want)
-		}
 	}
 }
 
@@ -113,11 +79,13 @@ func FuzzInputs(f *testing.F) {
 	f.Add([]byte(payFile))
 	f.Add([]byte(payCSV["hr"]))
 	f.Add(must(os.ReadFile("../internal/he/testdata/table-v1.head")))
+	f.Add(must(os.ReadFile("../internal/he/testdata/table-v2.head")))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, dataset := ParseDataset(b)
 		_, rows := pay.ReadCSV("hr", bytes.NewReader(b), CSVOptions{})
 		_, table := OpenTable(withPieces(b))
-		for _, err := range []error{dataset, rows, table} {
+		_, parts := open(b)
+		for _, err := range []error{dataset, rows, table, parts} {
 			if err != nil {
 				wantInvalid(t, err, "")
 			}

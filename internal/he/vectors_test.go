@@ -77,7 +77,34 @@ func TestVectors(t *testing.T) {
 		got = fmt.Appendf(got, "request_%d %x\n", uint8(op), wire.PartHash(req.Encode()))
 	}
 	start := append(binary.BigEndian.AppendUint32(head.Append(nil), uint32(len(ids))), ids...)
-	for name, got := range map[string][]byte{"testdata/vectors.txt": got, "testdata/table-v1.head": start} {
+	wantFiles(t, map[string][]byte{"testdata/vectors.txt": got, "testdata/table-v1.head": start})
+}
+
+func TestVectorsOfParts(t *testing.T) {
+	skipShort(t)
+	d := he.Must(plan.NewDataset("pay", 2, 40000, []plan.Table{datasetTable("time", "hours 0 300.0"), datasetTable("hr", "wage -5 300.00")}))
+	f := he.Must(plan.ParseFormula(d, []byte("let year = 13*wage\nmonth = round(year/12, 2)")))
+	scope := wire.Scope{Keyset: [16]byte{1}, Epoch: 1, Batch: "may"}
+	pieces := he.Must(he.KeyOf(sharesOf(dprf.Params{N: 3, T: 2}, scope.KeyID(d.Hash))).EncryptSeeded([]int64{-500, 28713}))
+	file := wire.Preamble(scope)
+	var heads []*wire.Head
+	for _, names := range [][]string{{"a", "b"}, {"c", "d"}} {
+		ids := wire.EncodeIDs(names)
+		head := &wire.Head{Scope: scope, Dataset: d.Hash, Table: 1, Rows: 2, RowsHash: wire.RowsHash(ids)}
+		for _, piece := range pieces {
+			head.Pieces = append(head.Pieces, wire.PieceHash(piece))
+		}
+		heads, file = append(heads, head), append(binary.BigEndian.AppendUint32(file, uint32(len(ids))), ids...)
+	}
+	wire.SignTable(heads, func(label string, digest [32]byte) [sig.Size]byte { return sig.Sign(sourceKey("hr"), label, digest) })
+	req := wire.Request{Op: wire.OpBegin, Extended: true, Scope: scope, Attempt: 1, Dataset: d.Text, Formula: f.Text, Heads: heads[1:]}
+	got := fmt.Appendf(nil, "%s%sds %x\nfh %x\nd_0 %x\nd_1 %x\ndigest %x\nrequest_10 %x\n",
+		d.Text, f.Text, d.Hash, f.Hash, heads[0].Parts[0], heads[0].Parts[1], heads[0].Digest(), wire.PartHash(req.Encode()))
+	wantFiles(t, map[string][]byte{"testdata/vectors-v2.txt": got, "testdata/table-v2.head": append(file, wire.Trailer(heads)...)})
+}
+
+func wantFiles(t *testing.T, files map[string][]byte) {
+	for name, got := range files {
 		if !bytes.Equal(got, he.Must(os.ReadFile(name))) {
 			t.Errorf("%s differs: %q", name, got)
 		}

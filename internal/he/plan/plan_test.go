@@ -70,6 +70,7 @@ func TestCheckKeyset(t *testing.T) {
 func FuzzCanonicalForm(f *testing.F) {
 	d, _ := bits(3)
 	f.Add(d.Text)
+	f.Add([]byte("let x = a*b\nv = round(x / sum(c), 2)\nw = sum(x) / 3"))
 	f.Add([]byte("v = sum((a+0.5)*-b) # c\nw=c\npin t " + strings.Repeat("A", 64)))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if parsed, err := ParseDataset(text); err == nil && parsed.Hash != DatasetHash(text) {

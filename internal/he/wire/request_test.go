@@ -12,6 +12,8 @@ func FuzzRequest(f *testing.F) {
 	for op := OpKey; op <= OpEnd; op++ {
 		f.Add(Request{Op: op, Scope: head.Scope, Dataset: []byte("d"), Formula: []byte("f"), Heads: []*Head{head}}.Encode())
 	}
+	head.Parts = make([][32]byte, 2)
+	f.Add(Request{Op: OpBegin, Extended: true, Scope: head.Scope, Dataset: []byte("d"), Formula: []byte("f"), Heads: []*Head{head}}.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := ParseRequest(b); err == nil && !bytes.Equal(r.Encode(), b) {
 			t.Fatalf("a second encoding of %x", r.Encode())
