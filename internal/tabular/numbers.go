@@ -53,7 +53,7 @@ func (n *Numbers) Finish() []int64 {
 	for _, c := range n.ambiguous {
 		mark := n.mark
 		// Only in a comma-separated column with three decimals is 1.234 the expected form.
-		if n.Reader.delimiter == "," && n.Decimals >= 3 && strings.Contains(c.text, ".") {
+		if mark == 0 && n.Reader.delimiter == "," && n.Decimals >= 3 && strings.Contains(c.text, ".") {
 			mark = '.'
 		}
 		n.report(c, n.convert(c, mark))
