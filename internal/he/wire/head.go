@@ -13,18 +13,18 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/he"
 	"github.com/tae/tae/internal/he/plan"
 	"github.com/tae/tae/internal/labelhash"
-	"github.com/tae/tae/internal/tableformat"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )
 
 const (
 	// Magic is at offset 2 of a table file.
-	Magic        = tableformat.Magic
-	tableVersion = tableformat.Version
+	Magic        = format.TableMagic
+	tableVersion = 1
 
 	MaxBatch = 64  // bytes in the name of a batch
 	MaxID    = 256 // bytes in a row ID
