@@ -1,0 +1,53 @@
+package storereport
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/protocol"
+)
+
+// vector is the request in docs/spec/retirement.md.
+const vector = "\x01\x150123456789abcdef\x01" + `{"epoch":2,"duration_ns":1000000000,"stores":[{"name":"shop","writers":["app"],"verdict":"clean","current":7,"left_behind":0,"not_examined":0}],"transient":["ci"]}`
+
+func TestVector(t *testing.T) {
+	want := &Report{Epoch: 2, Duration: time.Second, Transient: []string{"ci"}, Stores: []Store{{Name: "shop", Writers: []string{"app"}, Verdict: Clean, Current: 7}}}
+	if req, err := want.Request(protocol.KeysetID([]byte("0123456789abcdef"))); err != nil || string(req) != vector {
+		t.Errorf("%q, %v", req, err)
+	}
+	if got, err := Parse([]byte(vector)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestParseRejects(t *testing.T) {
+	for _, c := range []struct{ old, new, want string }{
+		{"f\x01", "f\x02", "version"},
+		{"]}", "]", "malformed"},
+		{`"epoch":2`, `"epoch":0`, "no epoch"},
+		{":1000000000", ":-1", "duration"},
+		{`"stores"`, `"shops"`, "0 stores"},
+		{"clean", "fine", "unknown verdict"},
+		{`"left_behind":0`, `"left_behind":1`, "left behind"},
+		{"shop", `\u001b[2J`, "printable"},
+		{"app", "a b", `client "a b"`},
+		{"shop", strings.Repeat("s", MaxSize), "the limit is 65536"},
+	} {
+		if _, err := Parse([]byte(strings.Replace(vector, c.old, c.new, 1))); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %s", err, c.want)
+		}
+	}
+}
+
+func FuzzStoreReport(f *testing.F) {
+	f.Add([]byte(vector))
+	f.Add([]byte("\x01\x00" + `{"unknown":["a"]}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = ParseResponse(b)
+		if r, err := Parse(b); err == nil && (len(r.Stores) == 0 || r.Duration <= 0 || strings.Contains(r.Stores[0].Name, "\n")) {
+			t.Errorf("accepted %+v", r)
+		}
+	})
+}
