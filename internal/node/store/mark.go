@@ -10,8 +10,8 @@ import (
 )
 
 // recordFile says which of markFiles is the mark of the directory, and identifies
-// that file as it was when it was made. The mark itself is empty. In a copy of the
-// directory it is another file.
+// that file as it was when it was made. In a copy of the directory
+// it is another file.
 const recordFile = "incarnation.tae"
 
 // markFiles are the names of marks, used alternately. The old mark stays while a new one
@@ -56,6 +56,21 @@ func Restored(s *Sealer) (bool, error) {
 	return string(have) != string(want), nil
 }
 
+// markContent tells the marks of versions that record usage from the empty ones of earlier
+// versions.
+const markContent = "usage\n"
+
+// Continuous reports whether the usage records and schedules of a directory are current:
+// it is no copy, and no version without them has run in it since they were written.
+func Continuous(s *Sealer) bool {
+	which, _, err := readMark(s)
+	if restored, _ := Restored(s); restored || err != nil {
+		return false
+	}
+	content, err := s.fs.ReadFile(markFiles[which])
+	return err == nil && string(content) == markContent
+}
+
 // Mark makes a new mark, by which the directory is this node's own. If a backup is later
 // copied over the directory, it brings back the record of an older mark. That is noticed
 // even if the copying leaves files alone that are the same in both.
@@ -65,7 +80,7 @@ func Mark(s *Sealer) error {
 		last = 1
 	}
 	next := 1 - last
-	if err := s.fs.WriteFileAtomic(markFiles[next], nil, 0o600); err != nil {
+	if err := s.fs.WriteFileAtomic(markFiles[next], []byte(markContent), 0o600); err != nil {
 		return err
 	}
 	id, err := s.fs.Identity(markFiles[next])
