@@ -37,12 +37,12 @@ const (
 
 // Operations returns the operations for clients that a node of this version answers.
 func Operations() []Op {
-	return []Op{OpEncrypt, OpDecrypt, OpRotate, OpOpen, opKeysets, OpStatus, OpShow, OpReceipt, OpCapabilities}
+	return []Op{OpEncrypt, OpDecrypt, OpRotate, OpOpen, opKeysets, OpStatus, OpShow, OpReceipt, OpCapabilities, opReport}
 }
 
 // features names, for each operation that an earlier version lacked, what does not work
 // without it.
-var features = map[Op]string{OpReceipt: "receipts", OpCapabilities: "clock and versions in status"}
+var features = map[Op]string{OpReceipt: "receipts", OpCapabilities: "clock and versions in status", opReport: "usage records and scheduled destruction"}
 
 // Lacks names the functions that this program can use and the node does not have. c is
 // nil for a node of an earlier version, which does not know the request for capabilities.

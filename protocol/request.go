@@ -20,6 +20,8 @@ const (
 	OpReceipt Op = 19
 	// OpCapabilities asks a node which versions and operations it supports.
 	OpCapabilities Op = 20
+	// opReport carries a rotator's report (docs/spec/retirement.md).
+	opReport Op = 21
 	// opKeysets asks for the certificates of the keysets that the caller may use.
 	opKeysets Op = 16
 	// OpMember is the first of the operations between members. Clients may not use these.

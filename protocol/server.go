@@ -234,7 +234,11 @@ func (k *ServedKeyset) epochFor(t *target) (*Epoch, error) {
 	case t.op == OpEncrypt && e.State != EpochActive:
 		refusal = refuse(CodeEpochRetired, "epoch %d is retired; epoch %d is active", t.epoch, newest.Certificate.Epoch)
 	case t.op == OpDecrypt && e.State == EpochClosed:
-		refusal = refuse(CodeEpochRetired, "epoch %d is closed for decryption; rotate objects to epoch %d", t.epoch, newest.Certificate.Epoch)
+		remedy := "rotate this object with `tae-client rotate`"
+		if checkEra(t.mode, e.Certificate, newest.Certificate) != nil {
+			remedy = "the operators must reopen it with `tae-node keyset close --undo`; then run `tae-client rotate --reencrypt`"
+		}
+		refusal = refuse(CodeEpochRetired, "epoch %d is closed for decryption; %s", t.epoch, remedy)
 	case t.op == OpRotate:
 		refusal = k.refuseMove(t, e)
 	}

@@ -111,6 +111,8 @@ type Cluster struct {
 	minThreshold int
 	strict       bool
 	minEpochAge  time.Duration
+	minWait      time.Duration
+	rotation     config.Rotation
 	layers       int
 	modes        []string // of TAE1 keysets; nil: sealed and layered
 	metrics      bool
@@ -237,7 +239,7 @@ func (c *Cluster) TryStart(i int) error {
 		metrics = node.NewMetrics("test")
 	}
 	m.node, err = node.New(node.Config{StrictStart: c.strict, Metrics: metrics, Audit: record, EncryptWithoutAudit: c.unrecorded, Cluster: c.config, Policy: c.policy(), Self: i, Key: m.key, Sealer: sealer,
-		Wall: m.wall, AutoAccept: c.auto, MinEpochAge: c.minEpochAge, Software: "taetest", Logger: c.log.Named(fmt.Sprintf("n%d", i))})
+		Wall: m.wall, AutoAccept: c.auto, MinEpochAge: c.minEpochAge, MinWait: c.minWait, Rotation: c.rotation, Software: "taetest", Logger: c.log.Named(fmt.Sprintf("n%d", i))})
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ type Node struct {
 	// helps to make the next one or destroys it when it is retired. The default is 24h.
 	MinEpochAge *Duration `yaml:"min_epoch_age,omitempty"`
 	Rotation    Rotation  `yaml:"rotation,flow,omitempty"`
+	Destroy     Destroy   `yaml:"destroy,flow,omitempty"`
 	// With StrictStart the node serves nothing after a start until enough other members
 	// have confirmed that its stored certificates and destroyed epochs are the newest
 	// (docs/spec.md section 11.3).
@@ -67,16 +68,33 @@ func (n *Node) EpochAge() time.Duration {
 type Rotation struct {
 	Period  Duration `yaml:"period,omitempty"`       // age of the active epoch; 0: no schedule
 	Keysets []string `yaml:"keysets,flow,omitempty"` // default: all
+	// With DestroyAfter the node schedules destructions by itself, on the word of all Reporters.
+	DestroyAfter Duration `yaml:"destroy_after,omitempty"`
+	Reporters    []string `yaml:"reporters,flow,omitempty"`
 }
 
-func (r Rotation) check(minEpochAge time.Duration) error {
+// Destroy guards the erasure of keys.
+type Destroy struct {
+	MinWait Duration `yaml:"min_wait,omitempty"`
+}
+
+func (r Rotation) check(minEpochAge, minWait time.Duration) error {
 	for _, name := range r.Keysets {
 		if err := CheckName(name); err != nil {
 			return fmt.Errorf("rotation.keysets: %w", err)
 		}
 	}
+	for _, name := range r.Reporters {
+		if err := CheckName(name); err != nil {
+			return fmt.Errorf("rotation.reporters: %w", err)
+		}
+	}
 	switch {
-	case r.Period == 0 && len(r.Keysets) > 0:
+	case (r.DestroyAfter == 0) != (len(r.Reporters) == 0):
+		return errors.New("rotation.destroy_after and rotation.reporters: set both or neither; a reporter is a client that runs `tae-client rotate --stores`")
+	case r.DestroyAfter != 0 && time.Duration(r.DestroyAfter) < max(minWait, time.Second):
+		return fmt.Errorf("rotation.destroy_after: must be at least 1s and at least destroy.min_wait, which is %v", minWait)
+	case r.Period == 0 && r.DestroyAfter == 0 && len(r.Keysets) > 0:
 		return errors.New("rotation.period: missing, for example 90d")
 	case r.Period != 0 && time.Duration(r.Period) < max(minEpochAge, time.Second):
 		return fmt.Errorf("rotation.period: must be at least 1s and at least min_epoch_age, which is %v", minEpochAge)
@@ -158,7 +176,7 @@ func (n *Node) check(file string) error {
 	if n.Audit.RetainBytes < 0 {
 		return fail(file, "audit.retain_bytes: must not be negative")
 	}
-	if err := n.Rotation.check(n.EpochAge()); err != nil {
+	if err := n.Rotation.check(n.EpochAge(), time.Duration(n.Destroy.MinWait)); err != nil {
 		return fail(file, "%v", err)
 	}
 	if n.Ops != "" {
@@ -181,7 +199,8 @@ func (n *Node) check(file string) error {
 // Settings returns all settings and their origins. defaults has the defaults that other
 // packages define, by the name of the setting.
 func (n *Node) Settings(defaults map[string]string) []Setting {
-	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "rotation.period": "none", "rotation.keysets": "all"}
+	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "rotation.period": "none", "rotation.keysets": "all",
+		"rotation.destroy_after": "none", "rotation.reporters": "none", "destroy.min_wait": "none"}
 	maps.Copy(all, defaults)
 	return settings(n, n.from, NodeVariables, all)
 }

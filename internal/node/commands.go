@@ -53,11 +53,17 @@ func (n *Node) NewEra(ctx context.Context, name string) (admin.KeysetInfo, error
 
 // CloseEpoch disables decryption under a retired epoch, or with undo enables it.
 func (n *Node) CloseEpoch(name string, epoch uint16, undo bool) (admin.KeysetInfo, error) {
-	return n.keysets.CloseEpoch(name, epoch, undo)
+	if undo {
+		return n.keeper.Reopen(name, epoch)
+	}
+	return n.keysets.CloseEpoch(name, epoch, false)
 }
 
 // Destroy irreversibly erases this node's keys of a retired epoch.
 func (n *Node) Destroy(name string, epoch uint16) (admin.KeysetInfo, error) {
+	if err := n.keeper.CheckWait(admin.Erasure{}); err != nil {
+		return admin.KeysetInfo{}, err
+	}
 	return n.keysets.Destroy(name, epoch)
 }
 

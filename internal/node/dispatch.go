@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/node/retire"
 	"github.com/tae/tae/protocol"
 )
 
@@ -20,6 +21,8 @@ type Request struct {
 
 	op         *Operation
 	authorized bool
+	keeper     *retire.Keeper
+	use        protocol.Summary // see Use
 }
 
 // Body returns the request without version and operation.
@@ -35,7 +38,7 @@ func (r *Request) Authorize(keyset, resource string, items int) *protocol.Refusa
 
 // Handle answers one request of a client or a member. Any bytes get an answer.
 func (n *Node) Handle(ctx context.Context, from protocol.Caller, req []byte) []byte {
-	r := &Request{From: from, Bytes: req, Server: n.keysets.Server(), Gate: n.gate, op: n.operations.find(req)}
+	r := &Request{From: from, Bytes: req, Server: n.keysets.Server(), Gate: n.gate, op: n.operations.find(req), keeper: n.keeper}
 	switch {
 	case r.op.quiet:
 		return n.perform(ctx, r)
@@ -61,6 +64,7 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 		}
 	}
 	answer := r.op.Handle(ctx, r)
+	r.noteUse(codeOf(answer) == protocol.CodeOK)
 	if r.op.Rule != nil && !r.authorized && codeOf(answer) == protocol.CodeOK {
 		return withhold(answer, protocol.CodeInternal, "the request was not authorized")
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,10 +25,13 @@ var (
 	descPeerUp    = prometheus.NewDesc("tae_peer_up", "1 if the peer responded to the last status probe.", []string{"peer"}, nil)
 	descPeerRTT   = prometheus.NewDesc("tae_peer_rtt_seconds", "Round-trip time of the last status probe.", []string{"peer"}, nil)
 	descPeerSkew  = prometheus.NewDesc("tae_peer_clock_skew_seconds", "Peer clock minus local clock, accurate to half the round-trip time; absent if the peer does not report it.", []string{"peer"}, nil)
+
+	descDestructions = prometheus.NewDesc("tae_destructions", "Planned destructions of epochs, and deletions of the keyset, by state.", []string{"keyset", "state"}, nil)
+	descDisabled     = prometheus.NewDesc("tae_keyset_disabled", "1 if the keyset is disabled or deleted here.", []string{"keyset"}, nil)
 )
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descPeerUp, descPeerRTT, descPeerSkew} {
+	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descDestructions, descDisabled, descPeerUp, descPeerRTT, descPeerSkew} {
 		out <- d
 	}
 }
@@ -68,6 +72,7 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 		gauge(descCeremony, state, name)
 	}
 	gauge(descDamaged, damaged)
+	collectRetirement(list, gauge)
 	for _, p := range g.n.monitor.watched() {
 		up := 0
 		if p.Status != nil {
@@ -81,14 +86,32 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// newestByName returns the newest epoch of each keyset, by name. It includes those that
+func collectRetirement(list []keysets.Status, gauge func(d *prometheus.Desc, v int, labels ...string)) {
+	counts, disabled := map[[2]string]int{{noKeyset, string(admin.DestructionHeld)}: 0}, map[string]int{noKeyset: 0}
+	for _, k := range list {
+		if d := cmp.Or(k.Destruction, k.Deletion); d != nil {
+			counts[[2]string{k.Name, string(d.State)}]++
+		}
+		if k.Disabled || k.Deleted {
+			disabled[k.Name] = 1
+		}
+	}
+	for labels, count := range counts {
+		gauge(descDestructions, count, labels[:]...)
+	}
+	for name, value := range disabled {
+		gauge(descDisabled, value, name)
+	}
+}
+
+// newestByName returns the newest epoch of each enabled keyset, by name. It includes those that
 // are not served, or the quorum metrics would vanish just when they are needed. By
 // mistake of operators two keysets can have one name; then the newer epoch counts, since
 // a metric has one value.
 func newestByName(list []keysets.Status) map[string]keysets.Status {
 	active := map[string]keysets.Status{}
 	for _, k := range list {
-		if before, ok := active[k.Name]; k.Newest && (!ok || k.Epoch > before.Epoch) {
+		if before, ok := active[k.Name]; k.Newest && !k.Disabled && (!ok || k.Epoch > before.Epoch) {
 			active[k.Name] = k
 		}
 	}

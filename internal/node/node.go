@@ -21,6 +21,7 @@ import (
 	"github.com/tae/tae/internal/node/ledger"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/node/retire"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
 )
@@ -41,6 +42,9 @@ type Config struct {
 	// MinEpochAge is the age that an epoch must have before this node, with AutoAccept,
 	// helps to make the next one or destroys it when it is retired.
 	MinEpochAge time.Duration
+	// MinWait is the shortest wait before a destruction. Rotation configures unattended ones.
+	MinWait  time.Duration
+	Rotation config.Rotation
 	// With StrictStart the node serves nothing after a start until other members agree
 	// with its stored state.
 	StrictStart bool
@@ -66,6 +70,7 @@ type Node struct {
 	monitor *monitor
 	ledger  *ledger.Ledger
 	keysets *keysets.Manager
+	keeper  *retire.Keeper
 	swapper *keysets.Swapper
 
 	operations operations
@@ -96,16 +101,23 @@ func New(cfg Config) (*Node, error) {
 		n.log.Error("decryptions are not counted", zap.Error(n.ledger.Err()))
 	}
 	var err error
+	n.keeper, err = retire.Open(retire.Config{Self: me.Key, Sealer: cfg.Sealer, Wall: n.cfg.Wall, Logger: n.log, MinWait: cfg.MinWait, Rotation: cfg.Rotation, Audit: n.auditor.recordAct})
+	if err != nil {
+		return nil, err
+	}
 	n.keysets, err = keysets.New(keysets.Config{
 		Roster: n.roster, Key: cfg.Key, Sealer: cfg.Sealer, Gate: n.decide, Ledger: n.ledger, Logger: n.log, Wall: n.cfg.Wall,
 		AutoAccept: cfg.AutoAccept, AllowOne: cfg.AllowOne, StrictStart: cfg.StrictStart, MinEpochAge: cfg.MinEpochAge,
-		OnEvent: n.auditor.recordEvent, OnKeysets: cfg.Metrics.resolve,
+		OnEvent: n.auditor.recordEvent, OnKeysets: cfg.Metrics.resolve, Retirement: n.keeper,
 	})
+	if err == nil {
+		err = n.keeper.Attach(n.keysets)
+	}
 	if err != nil {
 		return nil, err
 	}
 	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
-	if n.operations, err = newOperations(append(n.builtin(), cfg.Operations...)); err != nil {
+	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), cfg.Operations)); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {
@@ -127,6 +139,9 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 		if !records && k.Kind == admin.StateActive {
 			k.State = admin.StateNotServed.Because("this node cannot write its audit record") // and so decrypts and rotates nothing
 		}
+		if k.Disabled && k.Kind == admin.StateActive {
+			k.State = admin.StateDisabled.String()
+		}
 		s.Keysets = append(s.Keysets, protocol.KeysetStatus{ID: k.Keyset, Name: k.Name, Suite: k.SuiteID, N: uint8(k.N), T: uint8(k.T),
 			Epoch: k.Epoch, Attempt: k.Attempt, State: k.State})
 	}
@@ -145,6 +160,7 @@ func (n *Node) Run(ctx context.Context, t peer.Transport) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() { n.auditor.run(ctx) })
+	group.Go(func() { n.keeper.Run(ctx) })
 	n.keysets.Run(ctx, t)
 }
 
@@ -159,11 +175,12 @@ type Control struct {
 	// the command must not be carried out.
 	RecordCommand func(op, keyset string, epoch int, detail string) error
 	Keysets       *keysets.Manager
+	Keeper        *retire.Keeper
 	Roster        peer.Roster
 	Swapper       *keysets.Swapper
 }
 
 // ControlOf returns the Control of a node.
 func ControlOf(n *Node) Control {
-	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Roster: n.roster, Swapper: n.swapper}
+	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper}
 }

@@ -85,6 +85,9 @@ func (n *Node) builtin() []Operation {
 func serve(_ context.Context, r *Request) []byte { return r.Server.Handle(r.From, r.Bytes) }
 
 func serveObjects(ctx context.Context, r *Request) []byte {
+	if refusal := r.useObjects(); refusal != nil {
+		return refusal.Append(nil)
+	}
 	r.authorized = true // the server applies the rule itself, through Node.decide
 	return serve(ctx, r)
 }

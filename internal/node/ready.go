@@ -20,6 +20,7 @@ func (n *Node) Problems() []admin.Problem {
 		switch {
 		case k.Kind == admin.StateDamaged:
 			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: true})
+		case k.Disabled: // on purpose, and the other keysets need this node
 		case k.Newest && !k.Loaded:
 			problems = append(problems, admin.Problem{About: about, Reason: fmt.Sprintf("the latest epoch on this node, %d, is not served (%s); run `tae-node keyset repair %s` to fetch later ones, and see the node's log", k.Epoch, k.State, k.Name), Local: true})
 		case k.Newest && !k.Serving:

@@ -77,3 +77,12 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	return days + rest, nil
 }
+
+// FormatDuration is the inverse of ParseDuration. It writes whole days as in 30d.
+func FormatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	if d > 0 && d%day == 0 {
+		return strconv.FormatInt(int64(d/day), 10) + "d"
+	}
+	return d.String()
+}

@@ -38,6 +38,7 @@ const (
 	StateRepairing
 	StateNothingToRepair
 	StateRepairAborted
+	StateDisabled // on the wire only, in place of StateActive; see KeysetInfo.Disabled
 )
 
 var stateNames = [...]string{
@@ -67,6 +68,7 @@ var stateNames = [...]string{
 	StateRepairing:       "repairing",
 	StateNothingToRepair: "nothing to repair",
 	StateRepairAborted:   "repair given up",
+	StateDisabled:        "disabled",
 }
 
 func (s State) String() string { return stateNames[s] }

@@ -42,6 +42,11 @@ type KeysetInfo struct {
 	// the time of the last one, in Unix seconds.
 	Uses    int64 `json:"uses,omitempty"`
 	LastUse int64 `json:"last_use,omitempty"`
+
+	Disabled    bool         `json:"disabled,omitempty"`    // this node refuses all client operations
+	Deleted     bool         `json:"deleted,omitempty"`     // this node has destroyed every epoch
+	Destruction *Destruction `json:"destruction,omitempty"` // of this retired epoch
+	Deletion    *Destruction `json:"deletion,omitempty"`    // of the keyset; set on its newest epoch
 }
 
 // An NodeStatus is the status that a node shows its operator.

@@ -15,6 +15,11 @@ import (
 // Init makes a new node directory with the node's encrypted identity, and with examples
 // of node.yaml and policy.yaml if these do not exist. It returns the node's public key.
 func Init(dir, name string, passphrase config.Passphrase, cost store.SealCost) (config.PublicKey, error) {
+	return InitWith(dir, name, passphrase, cost, config.Destroy{})
+}
+
+// InitWith is Init with settings for destructions.
+func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCost, destroy config.Destroy) (config.PublicKey, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return config.PublicKey{}, err
 	}
@@ -53,7 +58,7 @@ func Init(dir, name string, passphrase config.Passphrase, cost store.SealCost) (
 	if err != nil {
 		return config.PublicKey{}, err
 	}
-	cfg := &config.Node{Version: 1, Name: name, Cluster: "cluster.yaml", Policy: "policy.yaml", Passphrase: passphrase}
+	cfg := &config.Node{Version: 1, Name: name, Cluster: "cluster.yaml", Policy: "policy.yaml", Passphrase: passphrase, Destroy: destroy}
 	if file := filepath.Join(dir, ConfigFile); !exists(file) {
 		if err := cfg.Save(file); err != nil {
 			return config.PublicKey{}, err

@@ -141,6 +141,7 @@ func Run(ctx context.Context, o Options) error {
 		defer record.Close()
 	}
 	settings := node.Config{Metrics: metrics, Cluster: cluster, Policy: policy, Self: self, Key: key, Sealer: sealer, AutoAccept: cfg.AutoAccept, MinEpochAge: cfg.EpochAge(),
+		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation,
 		Audit: record, EncryptWithoutAudit: cfg.Audit.EncryptWithout, AllowOne: cfg.InsecureThresholdOne, StrictStart: cfg.StrictStart, Software: o.Software, Logger: o.Logger, Operations: o.Operations}
 	n, err := node.New(settings)
 	if err != nil {
@@ -195,7 +196,7 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 	}
 	var ops *opsServer
 	if cfg.Ops != "" {
-		if ops, err = d.listenOps(cfg.Ops, socket.describe); err != nil {
+		if ops, err = d.listenOps(cfg.Ops, socket.describePublic); err != nil {
 			socket.listener.Close()
 			return err
 		}

@@ -78,7 +78,7 @@ func (s *schedule) check(all []admin.KeysetInfo) {
 // due staggers the members, so that one proposes even if all have the same schedule.
 func (s *schedule) due(k admin.KeysetInfo) bool {
 	delay := 2 * s.interval() * time.Duration(slices.Index(k.Members, s.self))
-	return admin.ParseState(k.State) == admin.StateActive && (len(s.Keysets) == 0 || slices.Contains(s.Keysets, k.Name)) &&
+	return admin.ParseState(k.State) == admin.StateActive && !k.Disabled && (len(s.Keysets) == 0 || slices.Contains(s.Keysets, k.Name)) &&
 		time.Duration(k.AgeSeconds)*time.Second-delay >= time.Duration(s.Period)
 }
 

@@ -62,6 +62,7 @@ func (d *process) listenAdmin(dir string, files *config.Node, host *p2p.Host) (*
 	mux.HandleFunc("POST /backup", a.backup)
 	mux.Handle("POST /approvals", withBody(a.approve))
 	a.routeMembership(mux)
+	a.retirementRoutes(mux)
 	a.http = &http.Server{Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: d.serverLog("admin")}
 	return a, nil
 }

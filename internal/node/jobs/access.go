@@ -48,6 +48,16 @@ func openEpoch(r *node.Request, req *wire.Request) (*protocol.Epoch, error) {
 	if err := authorize(r, req, k.Active.Certificate.Name, 0); err != nil {
 		return nil, err
 	}
+	use := protocol.Summary{Op: protocol.RequestOp(r.Bytes), Keyset: req.Scope.Keyset, Epoch: req.Scope.Epoch}
+	switch use.Op {
+	case wire.OpKey:
+		use.Op = protocol.OpEncrypt
+	case wire.OpBegin:
+		use.Op = protocol.OpDecrypt
+	}
+	if refusal := r.Use(use); refusal != nil {
+		return nil, refusal
+	}
 	if err := plan.CheckKeyset(k.Active.Certificate); err != nil {
 		return nil, refuse(protocol.CodeMode, "%v", err)
 	}

@@ -123,7 +123,7 @@ func (m *Manager) Destroy(name string, epoch uint16) (admin.KeysetInfo, error) {
 func (m *Manager) destroy(id keygen.ID) error {
 	c := m.table.attempts[id]
 	if m.table.replacing(id.Keyset) {
-		return fmt.Errorf("%w: a member is being replaced, and the epoch is listed; `tae-node keyset abort %s` gives that up", admin.ErrUsage, c.attempt.Terms().Name)
+		return fmt.Errorf("%w: a member is being replaced, and the epoch is listed; `tae-node keyset abort %s` aborts the replacement", admin.ErrUsage, c.attempt.Terms().Name)
 	}
 	if err := c.attempt.Destroy(); err != nil {
 		return err
@@ -171,12 +171,19 @@ func (m *Manager) learnDestroyed(id keygen.ID, c *ceremony, statements []*keygen
 // honest one did it by its operator's order. With fewer than t, liars could end an epoch
 // whose objects have not moved yet. The active epoch is never destroyed. Callers hold mu.
 func (m *Manager) destroyRoutine(id keygen.ID) {
-	c, newest := m.table.attempts[id], m.table.newest(id.Keyset)
-	if !m.cfg.AutoAccept || c == nil || newest == nil || c.attempt.Phase() != keygen.Complete || newest.attempt.Terms().Epoch <= id.Epoch ||
-		len(c.attempt.DestroyedBy()) < c.attempt.Terms().T || m.table.age(keygen.IDOf(newest.attempt.Terms())) < m.cfg.MinEpochAge {
+	if !m.followsOthers(id) || !m.cfg.Retirement.MayFollow(id.Keyset, id.Epoch) {
 		return
 	}
 	if err := m.destroy(id); err != nil {
 		m.logOnce("cannot destroy", id, err)
 	}
+}
+
+func (m *Manager) followsOthers(id keygen.ID) bool {
+	c := m.table.attempts[id]
+	if !m.cfg.AutoAccept || c == nil || c.attempt.Phase() != keygen.Complete || len(c.attempt.DestroyedBy()) < c.attempt.Terms().T {
+		return false
+	}
+	newest := m.table.newest(id.Keyset).attempt.Terms()
+	return newest.Epoch > id.Epoch && m.table.age(keygen.IDOf(newest)) >= m.cfg.MinEpochAge
 }

@@ -33,8 +33,19 @@ type Config struct {
 
 	// OnEvent is told what happened to an epoch's keys, and OnKeysets which keysets the
 	// node has. Both run under the manager's lock and must not call it.
-	OnEvent   func(event, keyset string, epoch int)
-	OnKeysets func(names map[protocol.KeysetID]string)
+	OnEvent    func(event, keyset string, epoch int)
+	OnKeysets  func(names map[protocol.KeysetID]string)
+	Retirement Retirement
+}
+
+// Retirement is what a Manager needs from scheduled destruction. Its methods run under the
+// manager's lock and must not call it.
+type Retirement interface {
+	// BeginEpoch is called before the keys of a new epoch exist.
+	BeginEpoch(*protocol.Terms)
+	// MayFollow reports whether auto_accept may destroy an epoch at once.
+	MayFollow(keyset protocol.KeysetID, epoch uint16) bool
+	Annotate(*Status)
 }
 
 // A Manager runs the lifecycle of a node's keys. Safe for concurrent use.

@@ -103,6 +103,9 @@ func (m *Manager) join(p *proposal, refuse bool) error {
 	if err := m.table.insert(a); err != nil {
 		return err
 	}
+	if !refuse && (p.base == nil || p.base.Epoch < id.Epoch) && !m.startup.unconfirmed(id.Keyset) {
+		m.cfg.Retirement.BeginEpoch(p.terms)
+	}
 	for _, p := range m.proposals.offers(id) {
 		m.proposals.remove(p)
 	}

@@ -34,7 +34,7 @@ func (m *Manager) rebuild() {
 		if k.Active != nil {
 			keysets[id.Keyset] = k
 		} else if len(c.attempt.DestroyedBy()) >= cert.T {
-			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the latest on this node, is destroyed: this node was restored from an old backup; "+
+			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the latest on this node, is destroyed: the keyset was deleted, or this node was restored from an old backup; "+
 				"run `tae-node keyset repair %s` to fetch later epochs", cert.Epoch, cert.Name)}
 		}
 	}
@@ -74,8 +74,8 @@ func (tb *table) epochState(id keygen.ID, c *ceremony, active *protocol.Certific
 // liveEpochs returns the epochs of a keyset that this node serves.
 func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certificate) map[uint16]*protocol.Epoch {
 	epochs := map[uint16]*protocol.Epoch{}
-	for id, c := range tb.attempts {
-		if id.Keyset != keyset || c.attempt.Phase() != keygen.Complete || c.attempt.Certificate().Newer(active) {
+	for id, c := range tb.byKeyset[keyset] {
+		if c.attempt.Phase() != keygen.Complete || c.attempt.Certificate().Newer(active) {
 			continue
 		}
 		state := tb.epochState(id, c, active)

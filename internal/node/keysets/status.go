@@ -19,6 +19,7 @@ type Status struct {
 	Kind    admin.State
 	Keyset  protocol.KeysetID
 	SuiteID protocol.Suite
+	HasKeys bool // a complete epoch whose keys this node holds
 	Newest  bool // the newest epoch of its keyset whose keys this node has
 	Loaded  bool // the server has the keyset's active epoch, though it may still wait for other members
 }
@@ -97,9 +98,12 @@ func (m *Manager) describe(id keygen.ID) Status {
 	c := m.table.attempts[id]
 	k := infoOf(m.roster, id, c.attempt.Terms())
 	k.set(phaseStates[c.attempt.Phase()])
+	k.Deleted = c.attempt.Phase() == keygen.Destroyed && m.table.deleted(id.Keyset)
 	switch {
 	case c.attempt.Phase() == keygen.Complete:
+		k.HasKeys = true
 		m.describeComplete(&k, id, c)
+		m.cfg.Retirement.Annotate(&k)
 		return k
 	case c.attempt.Phase() == keygen.Destroyed && len(c.attempt.Missing()) == 0:
 		k.set(admin.StateDestroyed)

@@ -27,6 +27,7 @@ type table struct {
 	log    *zap.Logger
 
 	attempts   map[keygen.ID]*ceremony
+	byKeyset   map[protocol.KeysetID]map[keygen.ID]*ceremony // the same attempts
 	index      store.Index
 	damaged    map[keygen.ID]string // why a stored file cannot be used
 	lastReread time.Time            // when unusable files were last read again
@@ -35,8 +36,21 @@ type table struct {
 func newTable(cfg Config) *table {
 	return &table{
 		roster: cfg.Roster, sealer: cfg.Sealer, key: cfg.Key, wall: cfg.Wall, log: cfg.Logger,
-		attempts: map[keygen.ID]*ceremony{}, damaged: map[keygen.ID]string{},
+		attempts: map[keygen.ID]*ceremony{}, byKeyset: map[protocol.KeysetID]map[keygen.ID]*ceremony{}, damaged: map[keygen.ID]string{},
 	}
+}
+
+func (tb *table) add(id keygen.ID, a *keygen.Attempt) {
+	if tb.byKeyset[id.Keyset] == nil {
+		tb.byKeyset[id.Keyset] = map[keygen.ID]*ceremony{}
+	}
+	c := newCeremony(a)
+	tb.attempts[id], tb.byKeyset[id.Keyset][id] = c, c
+}
+
+func (tb *table) remove(id keygen.ID) {
+	delete(tb.attempts, id)
+	delete(tb.byKeyset[id.Keyset], id)
 }
 
 // rereadEvery is the shortest time between two attempts to read unusable files.
@@ -54,7 +68,7 @@ func (tb *table) load() error {
 			tb.log.Error("keyset not served", zap.String("keyset", s.ID.Keyset.String()), zap.Error(s.Err))
 			continue
 		}
-		tb.attempts[s.ID] = newCeremony(s.Attempt)
+		tb.add(s.ID, s.Attempt)
 	}
 	return tb.reconcile(all)
 }
@@ -96,7 +110,7 @@ func (tb *table) put(a *keygen.Attempt) error {
 	if err := store.SaveKeyset(tb.sealer, a); err != nil {
 		return fmt.Errorf("%s: %w", store.FileOf(id), err)
 	}
-	tb.attempts[id] = newCeremony(a)
+	tb.add(id, a)
 	return nil
 }
 
@@ -179,7 +193,7 @@ func (tb *table) update(id keygen.ID) bool {
 		err = store.SaveKeyset(tb.sealer, old)
 	}
 	if err != nil {
-		delete(tb.attempts, id)
+		tb.remove(id)
 		tb.markDamaged(id, err)
 		return false
 	}
@@ -245,7 +259,7 @@ func (tb *table) eraseFile(id keygen.ID) bool {
 // drop wipes the keys of an attempt whose file is erased.
 func (tb *table) drop(id keygen.ID) {
 	tb.attempts[id].attempt.Forget()
-	delete(tb.attempts, id)
+	tb.remove(id)
 }
 
 // sameState reports whether both attempts have the same stored state.

@@ -44,6 +44,9 @@ func (tb *table) checkPlace(t *protocol.Terms, base *protocol.Certificate) error
 	if err := tb.checkName(id, t.Name, base != nil); err != nil {
 		return err
 	}
+	if tb.deleted(id.Keyset) {
+		return fmt.Errorf("%w: %s was deleted", admin.ErrNameTaken, t.Name)
+	}
 	if tb.lost(id.Keyset) {
 		return errors.New("this node's keyset file is damaged")
 	}

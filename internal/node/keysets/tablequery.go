@@ -17,8 +17,8 @@ import (
 // newest returns the attempt with the newest complete certificate of a keyset that this
 // node has, or nil.
 func (tb *table) newest(keyset protocol.KeysetID) (newest *ceremony) {
-	for id, c := range tb.attempts {
-		if p := c.attempt.Phase(); id.Keyset != keyset || p != keygen.Complete && p != keygen.Left {
+	for _, c := range tb.byKeyset[keyset] {
+		if p := c.attempt.Phase(); p != keygen.Complete && p != keygen.Left {
 			continue
 		}
 		if newest == nil || c.attempt.Certificate().Newer(newest.attempt.Certificate()) {
@@ -155,15 +155,16 @@ func (tb *table) destroyedEpochs(keyset protocol.KeysetID) (epochs []uint16) {
 
 func (tb *table) runningAttempts() (ids []keygen.ID) {
 	for id, c := range tb.attempts {
+		if !c.running() {
+			continue
+		}
 		// After a replacement, the lost member will never say that it has destroyed an
 		// epoch of the version before.
-		newest := tb.newest(id.Keyset)
+		newest := tb.newestOrTombstone(id.Keyset)
 		if before := newest != nil && c.attempt.Terms().Suite == protocol.SuiteTAE1 && c.attempt.Terms().Version < newest.attempt.Terms().Version; before && c.attempt.Phase() == keygen.Destroyed {
 			continue
 		}
-		if c.running() {
-			ids = append(ids, id)
-		}
+		ids = append(ids, id)
 	}
 	return ids
 }
@@ -200,8 +201,8 @@ func (tb *table) lost(keyset protocol.KeysetID) bool {
 			return true
 		}
 	}
-	for id, c := range tb.attempts { // a newcomer must not serve an earlier epoch as the active one
-		if id.Keyset == keyset && c.attempt.Phase() == keygen.AwaitKeys && newest != nil && later(id, newest.attempt.Terms()) {
+	for id, c := range tb.byKeyset[keyset] { // a newcomer must not serve an earlier epoch as the active one
+		if c.attempt.Phase() == keygen.AwaitKeys && newest != nil && later(id, newest.attempt.Terms()) {
 			return true
 		}
 	}

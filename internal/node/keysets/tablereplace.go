@@ -73,8 +73,8 @@ func (tb *table) replacedBy(keyset protocol.KeysetID) (last *protocol.Certificat
 	if newest == nil || newest.attempt.Phase() != keygen.Complete {
 		return nil
 	}
-	for id, c := range tb.attempts {
-		if id.Keyset != keyset || c.attempt.Phase() != keygen.Complete {
+	for _, c := range tb.byKeyset[keyset] {
+		if c.attempt.Phase() != keygen.Complete {
 			continue
 		}
 		cert := c.attempt.Certificate()

@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/protocol"
+)
+
+// A DestructionState is part of the JSON output and a metric label.
+type DestructionState string
+
+// The states of a destruction. The first two occur only in unattended mode.
+const (
+	DestructionPending   DestructionState = "pending" // awaits clean reports
+	DestructionBlocked   DestructionState = "blocked" // a writer is unknown or unaccounted for
+	DestructionScheduled DestructionState = "scheduled"
+	DestructionPostponed DestructionState = "postponed" // awaits a member or the final report
+	DestructionOverdue   DestructionState = "overdue"   // postponed for too long
+	DestructionHeld      DestructionState = "held"      // until the operator schedules it again
+)
+
+// NeedsOperator reports whether the destruction is unlikely to proceed by itself.
+func (s DestructionState) NeedsOperator() bool {
+	return s == DestructionBlocked || s == DestructionOverdue || s == DestructionHeld
+}
+
+// A Destruction is the planned erasure of an epoch or a keyset at one node.
+type Destruction struct {
+	State      DestructionState `json:"state"`
+	Reason     string           `json:"reason,omitempty"` // may name clients
+	Due        time.Time        `json:"due,omitzero"`     // the earliest end of the wait
+	Unattended bool             `json:"unattended,omitempty"`
+	// Command schedules it again. It lacks --dir.
+	Command string `json:"command,omitempty"`
+}
+
+func (d *Destruction) String() string {
+	text := string(d.State)
+	if d.State == DestructionScheduled {
+		text += " for " + d.Due.Format(time.RFC3339)
+	}
+	if d.Reason != "" {
+		text += " (" + d.Reason + ")"
+	}
+	return text
+}
+
+// An Erasure is an operator's order about the keys of an epoch or a keyset.
+type Erasure struct {
+	After  time.Duration `json:"after_ns,omitempty"` // 0: at once
+	Now    bool          `json:"now,omitempty"`      // overrides destroy.min_wait
+	Cancel bool          `json:"cancel,omitempty"`
+}
+
+// A Usage is what all members know about the use of a keyset.
+type Usage struct {
+	Schema      int           `json:"schema_version"`
+	Keyset      string        `json:"keyset"`
+	Members     []MemberUsage `json:"members"`
+	Reports     []StoreReport `json:"reports"`               // the latest of each client since this node started
+	Unaccounted []string      `json:"unaccounted,omitempty"` // writers that no report lists, if there is one
+}
+
+// A MemberUsage is one member's record, or the reason why it is missing.
+type MemberUsage struct {
+	Name  string `json:"name"`
+	Error string `json:"error,omitempty"`
+	// The use of UnknownEpochs before Since is unknown, as is what former members saw of it.
+	Since         time.Time     `json:"since,omitzero"`
+	UnknownEpochs []uint16      `json:"unknown_epochs,omitempty"`
+	Entries       []usage.Entry `json:"entries"`
+}
+
+// A StoreReport is a report as a node received it.
+type StoreReport struct {
+	Reporter string    `json:"reporter"`
+	Began    time.Time `json:"began"`
+	storereport.Report
+	UnknownWriters []string `json:"unknown_writers,omitempty"`
+}
+
+// AskUsage makes the node that runs in dir ask all members of a keyset for their records.
+func AskUsage(ctx context.Context, dir, name string) (*Usage, error) {
+	if err := protocol.CheckName(name); err != nil {
+		return nil, err
+	}
+	u := new(Usage)
+	return u, call(ctx, dir, http.MethodGet, "/keysets/"+name+"/usage", nil, u)
+}
+
+// EraseEpoch schedules, cancels or carries out the destruction of a retired epoch.
+func EraseEpoch(ctx context.Context, dir, name string, epoch uint16, e Erasure) (*KeysetInfo, error) {
+	if e == (Erasure{}) {
+		return DestroyEpoch(ctx, dir, name, epoch)
+	}
+	// A route of its own: an older node would ignore the wait and erase at once.
+	return erase(ctx, dir, name, fmt.Sprintf("epochs/%d/erasure", epoch), e)
+}
+
+// DeleteKeyset schedules, cancels or carries out the destruction of all epochs.
+func DeleteKeyset(ctx context.Context, dir, name string, e Erasure) (*KeysetInfo, error) {
+	return erase(ctx, dir, name, "deletion", e)
+}
+
+func erase(ctx context.Context, dir, name, route string, e Erasure) (*KeysetInfo, error) {
+	if err := protocol.CheckName(name); err != nil {
+		return nil, err
+	}
+	i := new(KeysetInfo)
+	return i, call(ctx, dir, http.MethodPost, "/keysets/"+name+"/"+route, e, i)
+}
+
+// DisableKeyset makes the node that runs in dir refuse all client operations on a keyset.
+func DisableKeyset(ctx context.Context, dir, name string) (*KeysetInfo, error) {
+	return keysetVerb(ctx, dir, name, "disable")
+}
+
+// EnableKeyset undoes DisableKeyset and cancels a deletion.
+func EnableKeyset(ctx context.Context, dir, name string) (*KeysetInfo, error) {
+	return keysetVerb(ctx, dir, name, "enable")
+}

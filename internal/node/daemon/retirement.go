@@ -1,0 +1,91 @@
+package daemon
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/units"
+)
+
+func (a *adminServer) retirementRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /keysets/{name}/usage", func(w http.ResponseWriter, r *http.Request) {
+		u, err := a.control.Keeper.AskUsage(r.Context(), r.PathValue("name"))
+		admin.Reply(w, u, err)
+	})
+	mux.HandleFunc("POST /keysets/{name}/epochs/{epoch}/erasure", a.eraseEpoch)
+	mux.HandleFunc("POST /keysets/{name}/deletion", a.deleteKeyset)
+	for verb, disabled := range map[string]bool{"disable": true, "enable": false} {
+		mux.HandleFunc("POST /keysets/{name}/"+verb, func(w http.ResponseWriter, r *http.Request) {
+			name := r.PathValue("name")
+			a.act(w, verb, name, 0, "", func() (admin.KeysetInfo, error) {
+				return a.result(name, 0, a.control.Keeper.SetDisabled(name, disabled))
+			})
+		})
+	}
+}
+
+func (a *adminServer) eraseEpoch(w http.ResponseWriter, r *http.Request) {
+	number, err := strconv.ParseUint(r.PathValue("epoch"), 10, 16)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	name, epoch := r.PathValue("name"), uint16(number)
+	a.erasure(w, r, "destroy", epoch, func(e admin.Erasure) (admin.KeysetInfo, error) {
+		if e.After == 0 && !e.Cancel {
+			return a.control.Keysets.Destroy(name, epoch)
+		}
+		return a.result(name, epoch, a.control.Keeper.Schedule(r.Context(), name, epoch, e))
+	})
+}
+
+func (a *adminServer) deleteKeyset(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("name")
+	a.erasure(w, r, "delete", 0, func(e admin.Erasure) (admin.KeysetInfo, error) {
+		return a.result(name, 0, a.control.Keeper.Delete(r.Context(), name, e))
+	})
+}
+
+// erasure checks an order, records it in the audit log and carries it out.
+func (a *adminServer) erasure(w http.ResponseWriter, r *http.Request, op string, epoch uint16, f func(admin.Erasure) (admin.KeysetInfo, error)) {
+	var e admin.Erasure
+	err := decode(r, &e)
+	if err == nil {
+		err = a.control.Keeper.CheckWait(e)
+	}
+	if err != nil {
+		admin.Reply(w, nil, err)
+		return
+	}
+	detail := "now"
+	if e.Cancel {
+		op, detail = "cancel-"+op, ""
+	} else if e.After != 0 {
+		op, detail = "schedule-"+op, "after "+units.FormatDuration(e.After)
+	}
+	a.act(w, op, r.PathValue("name"), int(epoch), detail, func() (admin.KeysetInfo, error) { return f(e) })
+}
+
+// result returns the state of an epoch after a command; 0 is the newest.
+func (a *adminServer) result(name string, epoch uint16, err error) (info admin.KeysetInfo, _ error) {
+	for _, k := range a.control.Keysets.Snapshot() {
+		generated := k.HasKeys || k.Kind == admin.StateDestroyedHere || k.Kind == admin.StateDestroyed
+		if k.Name == name && generated && (epoch == 0 || k.Epoch == epoch) {
+			info = k.KeysetInfo
+		}
+	}
+	return info, err
+}
+
+// describePublic is describe for the operations port, which must not name clients or stores.
+func (a *adminServer) describePublic() admin.NodeStatus {
+	s := a.describe()
+	for _, k := range s.Keysets {
+		if d := cmp.Or(k.Destruction, k.Deletion); d != nil {
+			d.Reason = ""
+		}
+	}
+	return s
+}

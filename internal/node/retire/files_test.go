@@ -1,0 +1,91 @@
+package retire
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/protocol"
+)
+
+var frozenKeyset = protocol.KeysetID{1}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func fixture(t testing.TB, name string) []byte {
+	b, err := os.ReadFile("testdata/" + name)
+	must(t, err)
+	return b
+}
+
+func openFrozen(t *testing.T) *Keeper {
+	sealer, err := store.NewSealer(disk.NewSim(), secret.New([]byte("p")), store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1})
+	must(t, err)
+	must(t, sealer.FS().MkdirAll(usage.Dir, 0o700))
+	must(t, sealer.Write(usage.Dir+"/"+frozenKeyset.String(), secret.New(fixture(t, "usage-v1.json"))))
+	must(t, sealer.Write(ScheduleFile, secret.New(fixture(t, "schedules-v1.json"))))
+	must(t, store.Mark(sealer))
+	k, err := Open(Config{Sealer: sealer, Logger: zap.NewNop(), Wall: func() time.Time { return time.Date(2026, 1, 6, 0, 0, 0, 0, time.UTC) }})
+	must(t, err)
+	return k
+}
+
+func TestFrozenFormats(t *testing.T) {
+	k := openFrozen(t)
+	must(t, k.schedules.save())
+	schedules, err := k.cfg.Sealer.Read(ScheduleFile)
+	must(t, err)
+	o, err := k.observe(target{frozenKeyset, 1}, forWait)
+	must(t, err)
+	record, _ := json.Marshal(k.Usage.Record(frozenKeyset))
+	observed, _ := json.Marshal(o)
+	for name, got := range map[string][]byte{"schedules-v1.json": schedules.Expose(), "usage-v1.json": record, "observation.json": observed} {
+		if !bytes.Equal(got, fixture(t, name)) {
+			t.Errorf("%s: got %s", name, got)
+		}
+	}
+}
+
+func TestFoldKeepsWritersAndTotals(t *testing.T) {
+	book := openFrozen(t).Usage
+	before := book.Record(frozenKeyset)
+	book.Fold(frozenKeyset, []uint16{1, 2})
+	after := book.Record(frozenKeyset)
+	if len(after.Entries) != 1 || !slices.Equal(after.Writers(3), []string{"app"}) || after.Activity(usage.AllEpochs) != before.Activity(usage.AllEpochs) {
+		t.Errorf("%+v", after)
+	}
+}
+
+func TestNoteDoesNotAllocate(t *testing.T) {
+	book := openFrozen(t).Usage
+	if n := testing.AllocsPerRun(100, func() { book.Note(frozenKeyset, 2, "app", usage.Encrypted, 128) }); n != 0 {
+		t.Errorf("%v allocations per request", n)
+	}
+}
+
+// Whatever a member says, the wait does not end early and the schedule can be stored.
+func FuzzObservation(f *testing.F) {
+	f.Add(fixture(f, "observation.json"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		o, err := parseObservation(body)
+		now := instant{time.Unix(1e9, 0), time.Unix(0, 0)}
+		s := newSchedule(time.Hour, poll{}, now).advance(poll{responses: []response{{"aa", "n2", err, o}}}, now)
+		if _, err := json.Marshal(s); err != nil || s.remaining(now) != time.Hour {
+			t.Errorf("%+v, %v", s, err)
+		}
+	})
+}

@@ -1,0 +1,134 @@
+// Package retire ends epochs and keysets without losing data: it waits, watches the usage
+// records of all members, and erases keys only if nobody has needed them
+// (docs/spec/retirement.md).
+package retire
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/protocol"
+)
+
+// Keys is the part of *keysets.Manager that a Keeper uses.
+type Keys interface {
+	Holdings() []keysets.Holding
+	Holding(protocol.KeysetID) (keysets.Holding, bool)
+	CloseEpoch(name string, epoch uint16, undo bool) (admin.KeysetInfo, error)
+	Destroy(name string, epoch uint16) (admin.KeysetInfo, error)
+	Delete(protocol.KeysetID) error
+	Ask(ctx context.Context, member [32]byte, req []byte) ([]byte, error)
+	NodeName(member [32]byte) string
+}
+
+// A Config describes a Keeper.
+type Config struct {
+	Self     [32]byte // this node's public key
+	Sealer   *store.Sealer
+	Wall     func() time.Time
+	Logger   *zap.Logger
+	MinWait  time.Duration
+	Rotation config.Rotation
+	// Audit records what the Keeper does by itself. If it fails, nothing is closed or erased.
+	Audit func(op, keyset string, epoch int, detail string) error
+}
+
+// A Keeper runs one node's scheduled destructions. Safe for concurrent use.
+type Keeper struct {
+	Usage *usage.Book
+
+	cfg       Config
+	keys      Keys
+	schedules *schedules
+	disabled  *disabled
+	reports   reports
+	wake      chan struct{}
+
+	// acting makes a decision and its effect one step, so that a cancellation that has
+	// returned is never followed by the erasure. It is not held while members are asked.
+	acting sync.Mutex
+}
+
+// Open reads the records and schedules of a node directory. It must precede keysets.New,
+// which marks a restored directory as the node's own. Attach must follow.
+func Open(cfg Config) (k *Keeper, err error) {
+	k = &Keeper{cfg: cfg, wake: make(chan struct{}, 1), reports: reports{latest: map[protocol.KeysetID]map[string]*report{}}}
+	continuous := store.Continuous(cfg.Sealer)
+	if k.Usage, err = usage.Open(cfg.Sealer, continuous, cfg.Wall, cfg.Logger); err != nil {
+		return nil, err
+	}
+	if k.schedules, err = openSchedules(cfg.Sealer, continuous); err != nil {
+		return nil, err
+	}
+	k.disabled, err = openDisabled(cfg.Sealer.FS())
+	return k, err
+}
+
+// Attach gives the Keeper the node's keys.
+func (k *Keeper) Attach(keys Keys) error {
+	k.keys = keys
+	if !k.schedules.lost {
+		return nil
+	}
+	// Any retired epoch may have had a hold.
+	const why = ScheduleFile + " was missing or damaged"
+	k.cfg.Logger.Error(why + "; the destruction of all retired epochs is held")
+	for _, h := range keys.Holdings() {
+		k.holdRetired(h, why)
+	}
+	return k.schedules.save()
+}
+
+// holdRetired holds the retired epochs that have no schedule, in memory.
+func (k *Keeper) holdRetired(h keysets.Holding, why string) {
+	for epoch := range h.Retired {
+		if t := (target{h.Terms.Keyset, epoch}); k.schedules.get(t) == nil {
+			k.schedules.set(t, &schedule{Hold: why})
+		}
+	}
+}
+
+// BeginEpoch implements keysets.Retirement.
+func (k *Keeper) BeginEpoch(t *protocol.Terms) { k.Usage.BeginEpoch(t.Keyset, t.Epoch, membersID(t)) }
+
+// MayFollow implements keysets.Retirement.
+func (k *Keeper) MayFollow(keyset protocol.KeysetID, epoch uint16) bool {
+	return k.cfg.MinWait == 0 && !k.bound(target{keyset, epoch})
+}
+
+// bound reports whether a wait or a hold keeps the node from acting on an epoch by itself.
+func (k *Keeper) bound(t target) bool {
+	return k.schedules.get(t) != nil || k.schedules.get(target{t.keyset, usage.AllEpochs}) != nil
+}
+
+// Disabled reports whether this node refuses client operations on a keyset.
+func (k *Keeper) Disabled(keyset protocol.KeysetID) bool { return k.disabled.has(keyset) }
+
+func (k *Keeper) now() instant { return instant{wall: k.cfg.Wall().UTC(), running: time.Now()} }
+
+func (k *Keeper) poke() {
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+}
+
+const labelMembers = "tae/v1/usage-members"
+
+func membersID(t *protocol.Terms) string {
+	h := labelhash.New(labelMembers)
+	for _, m := range t.Members {
+		h.Fixed(m[:])
+	}
+	return fmt.Sprintf("%x", h.Sum())
+}

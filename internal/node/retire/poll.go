@@ -1,0 +1,177 @@
+package retire
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/protocol"
+)
+
+// OpUsage asks a member for its usage record.
+const OpUsage = protocol.OpMember + 6
+
+// A purpose is the last byte of that request.
+type purpose uint8
+
+const (
+	forWait    purpose = 0 // the observation must be durable
+	forDisplay purpose = 1 // it has the entries
+)
+
+const (
+	requestBodySize = len(protocol.KeysetID{}) + 2 + 1
+	maxRecordID     = 64
+)
+
+// An observation is what one member knows about the use of a target.
+type observation struct {
+	usage.Coverage
+	usage.Activity
+	Now     time.Time     `json:"now"`
+	Writers []string      `json:"writers,omitempty"`
+	Held    bool          `json:"held,omitempty"`
+	Entries []usage.Entry `json:"entries,omitempty"`
+}
+
+// A poll has one response for every member, this node included: a node sees only the quorums
+// that it is in.
+type poll struct {
+	members   string // see membersID
+	responses []response
+}
+
+type response struct {
+	key, name string
+	err       error // reads as a predicate of name
+	observation
+}
+
+func (p poll) writers() (names []string) {
+	for _, m := range p.responses {
+		names = append(names, m.Writers...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func usageRequest(t target, why purpose) []byte {
+	b := append([]byte{peer.Version, byte(OpUsage)}, t.keyset[:]...)
+	return append(binary.BigEndian.AppendUint16(b, t.epoch), byte(why))
+}
+
+// HandleUsage answers OpUsage.
+func (k *Keeper) HandleUsage(from [32]byte, body []byte) []byte {
+	if len(body) != requestBodySize || purpose(body[18]) > forDisplay {
+		return peer.Refusal(protocol.CodeMalformed, "malformed usage request")
+	}
+	t := target{protocol.KeysetID(body), binary.BigEndian.Uint16(body[16:])}
+	if h, ok := k.keys.Holding(t.keyset); !ok || h.Terms.Position(from) == 0 {
+		return peer.Refusal(protocol.CodeUnknownKeyset, "no keyset %v with both nodes as members", t.keyset)
+	}
+	o, err := k.observe(t, purpose(body[18]))
+	if err != nil {
+		return peer.Refusal(protocol.CodeNotServing, "%v", err)
+	}
+	encoded, err := json.Marshal(o)
+	if err != nil || len(encoded) > protocol.MaxAnswer {
+		return peer.Refusal(protocol.CodeTooLarge, "the record does not fit in a response; run the command on this node")
+	}
+	return peer.OK(encoded)
+}
+
+func (k *Keeper) observe(t target, why purpose) (o observation, err error) {
+	var r usage.Record
+	if why == forDisplay {
+		r = k.Usage.Record(t.keyset)
+		o.Entries = r.Entries
+	} else if r, err = k.Usage.Watch(t.keyset, t.epoch); err != nil {
+		return o, fmt.Errorf("cannot store its usage record: %w", err)
+	}
+	s := k.schedules.get(t)
+	o.Coverage, o.Activity, o.Writers = r.Coverage, r.Activity(t.epoch), r.Writers(t.epoch)
+	o.Now, o.Held = k.now().wall, s != nil && s.Hold != ""
+	return o, nil
+}
+
+var errInvalid = errors.New("sent an invalid response")
+
+func parseObservation(body []byte) (o observation, err error) {
+	if json.Unmarshal(body, &o) != nil || o.ID == "" || len(o.ID) > maxRecordID {
+		return observation{}, errInvalid
+	}
+	names := slices.Clone(o.Writers)
+	if o.Client != "" {
+		names = append(names, o.Client)
+	}
+	for _, e := range o.Entries {
+		names = append(names, e.Client)
+	}
+	// Names reach terminals. And some times parse but cannot be encoded, which would keep
+	// this node from storing any schedule.
+	_, err = json.Marshal(o)
+	if err != nil || slices.ContainsFunc(names, func(name string) bool { return config.CheckName(name) != nil }) {
+		return observation{}, errInvalid
+	}
+	return o, nil
+}
+
+// A poller asks members. An unreachable one costs it one timeout, however many targets
+// there are. Safe for concurrent use.
+type poller struct {
+	k *Keeper
+
+	mu          sync.Mutex
+	unreachable map[[32]byte]error
+}
+
+func (k *Keeper) poller() *poller { return &poller{k: k, unreachable: map[[32]byte]error{}} }
+
+func (pl *poller) poll(ctx context.Context, terms *protocol.Terms, epoch uint16, why purpose) poll {
+	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
+	defer cancel()
+	p := poll{members: membersID(terms), responses: make([]response, len(terms.Members))}
+	var group sync.WaitGroup
+	for i, member := range terms.Members {
+		group.Go(func() {
+			o, err := pl.ask(ctx, member, target{terms.Keyset, epoch}, why)
+			p.responses[i] = response{hex.EncodeToString(member[:]), pl.k.keys.NodeName(member), err, o}
+		})
+	}
+	group.Wait()
+	return p
+}
+
+func (pl *poller) ask(ctx context.Context, member [32]byte, t target, why purpose) (observation, error) {
+	if member == pl.k.cfg.Self {
+		return pl.k.observe(t, why)
+	}
+	pl.mu.Lock()
+	err := pl.unreachable[member]
+	pl.mu.Unlock()
+	if err != nil {
+		return observation{}, err
+	}
+	body, err := pl.k.keys.Ask(ctx, member, usageRequest(t, why))
+	switch _, refused := errors.AsType[*protocol.Refusal](err); {
+	case err == nil:
+		return parseObservation(body)
+	case protocol.IsUnknownOperation(err):
+		return observation{}, errors.New("runs a version without usage records and must be upgraded")
+	case refused:
+		return observation{}, fmt.Errorf("refuses to report usage: %q", err)
+	}
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	pl.unreachable[member] = fmt.Errorf("does not respond: %w", err)
+	return observation{}, pl.unreachable[member]
+}

@@ -1,0 +1,174 @@
+package retire
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tae/tae/internal/node/keysets"
+)
+
+const (
+	// The schedules are reviewed eight times per wait, within these bounds. With the timeout
+	// of a poll, the upper one stays below 30 s.
+	minInterval = 250 * time.Millisecond
+	maxInterval = 20 * time.Second
+	// storeEvery bounds the counts and the running time that a crash loses.
+	storeEvery = time.Minute
+	// parallelPolls stays well below a node's limit of requests per peer.
+	parallelPolls = 16
+)
+
+// Run reviews the schedules and stores the usage records until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	defer k.store()
+	stored := time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-k.wake:
+		case <-time.After(k.interval()):
+		}
+		pl, holdings := k.poller(), k.keys.Holdings()
+		k.review(ctx, pl)
+		k.scheduleUnattended(ctx, pl, holdings)
+		if time.Since(stored) >= storeEvery {
+			stored = time.Now()
+			for _, h := range holdings {
+				k.Usage.Fold(h.Terms.Keyset, h.Destroyed)
+			}
+			k.store()
+		}
+		select { // a stream of reports must not keep all members busy
+		case <-ctx.Done():
+		case <-time.After(minInterval):
+		}
+	}
+}
+
+func (k *Keeper) interval() time.Duration {
+	d := maxInterval
+	for _, s := range k.schedules.all() {
+		if s.Hold == "" {
+			d = min(d, s.After/8)
+		}
+	}
+	return d - minInterval
+}
+
+func (k *Keeper) store() {
+	if err := k.Usage.Flush(); err != nil {
+		k.cfg.Logger.Error("cannot store a usage record", zap.Error(err))
+	}
+	if len(k.schedules.all()) > 0 {
+		k.storeSchedules()
+	}
+}
+
+func (k *Keeper) storeSchedules() {
+	k.acting.Lock()
+	defer k.acting.Unlock()
+	if err := k.schedules.save(); err != nil {
+		k.cfg.Logger.Error("cannot store the schedules", zap.Error(err))
+	}
+}
+
+// review advances every wait. The results are stored together: after a crash, the stored
+// baselines lead to the same holds and restarts.
+func (k *Keeper) review(ctx context.Context, pl *poller) {
+	var changed atomic.Bool
+	var group errgroup.Group
+	group.SetLimit(parallelPolls)
+	for t, s := range k.schedules.all() {
+		group.Go(func() error {
+			if k.reviewOne(ctx, pl, t, s) {
+				changed.Store(true)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait()
+	if changed.Load() {
+		k.storeSchedules()
+	}
+}
+
+// reviewOne reports whether the schedule has changed by more than the passing of time.
+func (k *Keeper) reviewOne(ctx context.Context, pl *poller, t target, s *schedule) bool {
+	h, ok := k.keys.Holding(t.keyset)
+	var next *schedule
+	switch _, retired := h.Retired[t.epoch]; {
+	case ok && erased(h, t):
+	case !ok, !retired && !t.whole(), s.Hold != "": // a repair may bring the keys back
+		return false
+	default:
+		now := k.now() // before the poll, which then covers the whole wait
+		p := pl.poll(ctx, h.Terms, t.epoch, forWait)
+		if next = s.advance(p, now); next.due() && next.Unattended {
+			next.obstacle = k.finalObstacle(h, t, p, next.ended)
+		}
+	}
+	k.acting.Lock()
+	defer k.acting.Unlock()
+	if k.schedules.get(t) != s || ctx.Err() != nil {
+		return false // the operator has decided meanwhile
+	}
+	if next != nil {
+		k.announce(h, t, s, next)
+		if done, err := k.act(t, next); err != nil {
+			next.obstacle = err.Error()
+		} else if done {
+			next = nil
+		}
+	}
+	k.schedules.set(t, next)
+	return next == nil || next.Hold != "" || !next.Started.Equal(s.Started)
+}
+
+// act erases the keys if that is due. Callers hold acting.
+func (k *Keeper) act(t target, s *schedule) (done bool, err error) {
+	switch h, ok := k.keys.Holding(t.keyset); {
+	case s.Hold != "":
+		return false, nil
+	case !ok || membersID(h.Terms) != s.Members:
+		return false, errors.New("the members changed")
+	case k.open(h, t): // after a crash in start, or a repair
+		s.restart(k.now(), "this node was still serving it")
+		return false, k.setOpen(h, t, false)
+	case !s.due():
+		return false, nil
+	default:
+		return true, k.erase(h, t)
+	}
+}
+
+func (k *Keeper) erase(h keysets.Holding, t target) error {
+	if err := k.cfg.Audit(t.verb(), h.Terms.Name, int(t.epoch), "the wait is over"); err != nil {
+		return err
+	}
+	if t.whole() {
+		return k.keys.Delete(t.keyset)
+	}
+	_, err := k.keys.Destroy(h.Terms.Name, t.epoch)
+	return err
+}
+
+func (k *Keeper) announce(h keysets.Holding, t target, before, after *schedule) {
+	about := func(reason string) []zap.Field {
+		return []zap.Field{zap.String("keyset", h.Terms.Name), zap.Uint16("epoch", t.epoch), zap.String("reason", reason)}
+	}
+	switch log := k.cfg.Logger; {
+	case after.Hold != "":
+		err := k.cfg.Audit("hold", h.Terms.Name, int(t.epoch), after.Hold)
+		log.Warn("destruction held", append(about(after.Hold), zap.Error(err))...)
+	case after.Restarted != before.Restarted:
+		log.Info("wait restarted", about(after.Restarted)...)
+	case after.obstacle != "" && before.obstacle == "":
+		log.Info("destruction postponed", about(after.obstacle)...)
+	}
+}

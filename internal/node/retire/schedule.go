@@ -1,0 +1,129 @@
+package retire
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/protocol"
+)
+
+// A target is an epoch, or with usage.AllEpochs a keyset.
+type target struct {
+	keyset protocol.KeysetID
+	epoch  uint16
+}
+
+func (t target) whole() bool { return t.epoch == usage.AllEpochs }
+
+// An instant is a reading of both clocks.
+type instant struct {
+	wall    time.Time // may jump
+	running time.Time // monotonic, and meaningless after a restart
+}
+
+// A schedule is a wait or a hold. One that is in the table is never modified.
+type schedule struct {
+	After      time.Duration `json:"after_ns"`
+	Unattended bool          `json:"unattended,omitempty"`
+	WasOpen    bool          `json:"was_open,omitempty"` // so a cancellation opens it again
+	Hold       string        `json:"hold,omitempty"`     // the reason
+
+	Ordered   time.Time           `json:"ordered,omitzero"`
+	Started   time.Time           `json:"started,omitzero"`    // the current wait
+	Running   time.Duration       `json:"running_ns"`          // of the node, since Started
+	Restarted string              `json:"restarted,omitempty"` // why Started is not Ordered
+	Members   string              `json:"members,omitempty"`
+	Baselines map[string]baseline `json:"baselines,omitempty"` // by the member's key in hexadecimal
+
+	counted  time.Time // Running is counted up to here
+	ended    time.Time // when this process first saw the wait over
+	obstacle string    // why the keys cannot be erased, apart from the wait
+}
+
+// A baseline is a member's last accepted observation. Use is a difference from it, so no
+// two nodes' clocks are compared.
+type baseline struct {
+	Record string `json:"record"`
+	usage.Activity
+}
+
+func newSchedule(after time.Duration, p poll, now instant) *schedule {
+	s := &schedule{After: after, Ordered: now.wall, Started: now.wall, Members: p.members, Baselines: map[string]baseline{}, counted: now.running}
+	for _, m := range p.responses {
+		if m.err == nil {
+			s.Baselines[m.key] = baseline{m.ID, m.Activity}
+		}
+	}
+	s.obstacle = p.failures()
+	return s
+}
+
+// advance returns the schedule after a poll that began at now.
+func (s schedule) advance(p poll, now instant) *schedule {
+	s.Running += max(0, now.running.Sub(s.counted))
+	s.counted, s.obstacle = now.running, p.failures()
+	s.Baselines = maps.Collect(maps.All(s.Baselines)) // a copy that is never nil
+	for _, m := range p.responses {
+		if m.err == nil {
+			s.compare(m, now)
+		}
+	}
+	if s.Members != p.members {
+		s.Members = p.members
+		s.restart(now, "the members changed")
+	}
+	if s.remaining(now) > 0 {
+		s.ended = time.Time{}
+	} else if s.ended.IsZero() {
+		s.ended = now.running
+	}
+	return &s
+}
+
+func (s *schedule) compare(m response, now instant) {
+	base, known := s.Baselines[m.key]
+	used := m.Holding.Exceeds(base.Holding)
+	if !known { // its first response, so only the age of the last use can tell
+		used = used && m.Now.Sub(m.Holding.Last) <= max(now.wall.Sub(s.Ordered), s.Running)
+	}
+	switch {
+	case used:
+		s.Hold = fmt.Sprintf("used by client %s at %s, as %s reports", m.Client, m.Holding.Last.Format(time.RFC3339), m.name)
+	case !known, base.Record != m.ID, base.Holding.Exceeds(m.Holding):
+		s.restart(now, "the record of "+m.name+" does not cover the whole wait")
+	case m.Restarting.Exceeds(base.Restarting):
+		s.restart(now, "an object was still being rotated, as "+m.name+" reports")
+	}
+	s.Baselines[m.key] = baseline{m.ID, m.Activity}
+}
+
+func (s *schedule) restart(now instant, why string) {
+	s.Started, s.Running, s.Restarted, s.ended = now.wall, 0, why, time.Time{}
+}
+
+// elapsed returns the length of the wait so far, by each clock.
+func (s *schedule) elapsed(now instant) (wall, running time.Duration) {
+	return now.wall.Sub(s.Started), s.Running + now.running.Sub(s.counted)
+}
+
+// remaining goes by the slower clock, so that neither a clock jump nor downtime ends a wait.
+func (s *schedule) remaining(now instant) time.Duration {
+	wall, running := s.elapsed(now)
+	return s.After - min(wall, running)
+}
+
+func (s *schedule) due() bool { return s.Hold == "" && s.obstacle == "" && !s.ended.IsZero() }
+
+// failures names the members without an observation.
+func (p poll) failures() string {
+	var list []string
+	for _, m := range p.responses {
+		if m.err != nil {
+			list = append(list, m.name+" "+m.err.Error())
+		}
+	}
+	return strings.Join(list, "; ")
+}

@@ -1,0 +1,110 @@
+package retire
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/internal/units"
+)
+
+const (
+	// A destruction is overdue so long after its wait, or after twice the wait if that is
+	// sooner. Unattended mode needs time for the next daily report.
+	grace           = time.Hour
+	unattendedGrace = 72 * time.Hour
+
+	suggestedWait = 30 * 24 * time.Hour
+)
+
+func (t target) verb() string {
+	if t.whole() {
+		return "delete"
+	}
+	return "destroy"
+}
+
+// Annotate adds the destruction, the deletion and the disabled flag to an epoch's status.
+func (k *Keeper) Annotate(s *keysets.Status) {
+	switch {
+	case s.Newest:
+		s.Disabled, s.Deletion = k.Disabled(s.Keyset), k.describe(s.Name, target{s.Keyset, usage.AllEpochs})
+	case s.HasKeys:
+		s.Disabled, s.Destruction = k.Disabled(s.Keyset), k.describe(s.Name, target{s.Keyset, s.Epoch})
+	}
+}
+
+func (k *Keeper) describe(name string, t target) *admin.Destruction {
+	d, ok := k.schedules.whyUnscheduled(t)
+	wait := cmp.Or(time.Duration(k.cfg.Rotation.DestroyAfter), suggestedWait)
+	if s := k.schedules.get(t); s != nil {
+		d, wait = s.describe(k.now()), cmp.Or(s.After, wait)
+	} else if !ok {
+		return nil
+	}
+	if d.State.NeedsOperator() {
+		d.Command = fmt.Sprintf("tae-node keyset %s %s --after %s", t.verb(), name, units.FormatDuration(max(wait, k.cfg.MinWait)))
+		if !t.whole() {
+			d.Command += fmt.Sprint(" --epoch ", t.epoch)
+		}
+	}
+	return &d
+}
+
+func (s *schedule) describe(now instant) admin.Destruction {
+	if s.Hold != "" {
+		return admin.Destruction{State: admin.DestructionHeld, Reason: s.Hold, Unattended: s.Unattended}
+	}
+	d := admin.Destruction{State: admin.DestructionScheduled, Reason: s.obstacle, Due: now.wall.Add(s.remaining(now)).Round(time.Second), Unattended: s.Unattended}
+	allowed := grace
+	if s.Unattended {
+		allowed = unattendedGrace
+	}
+	wall, running := s.elapsed(now)
+	switch late := running > s.After+min(allowed, s.After); {
+	case late && wall < s.After:
+		d.State, d.Reason = admin.DestructionOverdue, "this node's clock was set back"
+	case late && s.obstacle != "":
+		d.State = admin.DestructionOverdue
+	case s.obstacle != "":
+		d.State = admin.DestructionPostponed
+	case s.Restarted != "":
+		d.Reason = "the wait restarted: " + s.Restarted
+	}
+	return d
+}
+
+// AskUsage asks all members for their records of a keyset.
+func (k *Keeper) AskUsage(ctx context.Context, name string) (admin.Usage, error) {
+	h, err := k.named(name)
+	if err != nil {
+		return admin.Usage{}, err
+	}
+	p := k.poller().poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
+	u := admin.Usage{Schema: 1, Keyset: name, Reports: []admin.StoreReport{}}
+	for _, m := range p.responses {
+		member := admin.MemberUsage{Name: m.name, Since: m.Since, Entries: append([]usage.Entry{}, m.Entries...)}
+		if m.err != nil {
+			member.Error = m.err.Error()
+		}
+		live := append(slices.Sorted(maps.Keys(h.Retired)), h.Terms.Epoch)
+		member.UnknownEpochs = slices.DeleteFunc(live, func(epoch uint16) bool { return m.Covers(epoch, p.members) })
+		u.Members = append(u.Members, member)
+	}
+	latest := k.reports.of(h.Terms.Keyset)
+	for _, reporter := range slices.Sorted(maps.Keys(latest)) {
+		r := latest[reporter].StoreReport
+		r.UnknownWriters = without(r.UnknownWriters, p.writers())
+		u.Reports = append(u.Reports, r)
+	}
+	if len(latest) > 0 {
+		u.Unaccounted = k.unaccounted(h.Terms.Keyset, p.writers())
+	}
+	return u, nil
+}

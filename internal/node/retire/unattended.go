@@ -1,0 +1,120 @@
+package retire
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/units"
+)
+
+func (k *Keeper) unattended(h keysets.Holding) bool {
+	r := k.cfg.Rotation
+	return r.DestroyAfter > 0 && len(r.Reporters) > 0 && (len(r.Keysets) == 0 || slices.Contains(r.Keysets, h.Terms.Name))
+}
+
+// scheduleUnattended starts the waits that need no operator.
+func (k *Keeper) scheduleUnattended(ctx context.Context, pl *poller, holdings []keysets.Holding) {
+	reasons := map[target]admin.Destruction{}
+	for _, h := range holdings {
+		for epoch, retired := range h.Retired {
+			t, follow := target{h.Terms.Keyset, epoch}, retired.Follow && k.cfg.MinWait > 0
+			if k.bound(t) || !follow && !k.unattended(h) {
+				continue
+			}
+			if state, why := k.trySchedule(ctx, pl, h, t, follow); why != "" {
+				reasons[t] = admin.Destruction{State: state, Reason: why, Unattended: true}
+			}
+		}
+	}
+	k.schedules.setUnscheduled(reasons)
+}
+
+// trySchedule starts a wait, or returns why not. With follow, it is the wait that
+// destroy.min_wait imposes on auto_accept.
+func (k *Keeper) trySchedule(ctx context.Context, pl *poller, h keysets.Holding, t target, follow bool) (admin.DestructionState, string) {
+	if why := k.reportObstacle(t, time.Time{}); why != "" && !follow {
+		return admin.DestructionPending, why
+	}
+	p := pl.poll(ctx, h.Terms, t.epoch, forWait)
+	if why := p.failures(); why != "" {
+		return admin.DestructionPending, why
+	}
+	s := newSchedule(k.cfg.MinWait, p, k.now())
+	if !follow {
+		if why := k.usageObstacle(t, p); why != "" {
+			return admin.DestructionBlocked, why
+		}
+		s.After, s.Unattended = time.Duration(k.cfg.Rotation.DestroyAfter), true
+	}
+	k.acting.Lock()
+	defer k.acting.Unlock()
+	if k.bound(t) {
+		return "", ""
+	}
+	err := k.cfg.Audit("schedule-destroy", h.Terms.Name, int(t.epoch), "automatically, after "+units.FormatDuration(s.After))
+	if err == nil {
+		err = k.start(h, t, s)
+	}
+	if err != nil {
+		return admin.DestructionBlocked, err.Error()
+	}
+	return "", ""
+}
+
+// finalObstacle returns why an unattended wait that is over does not lead to the erasure.
+func (k *Keeper) finalObstacle(h keysets.Holding, t target, p poll, ended time.Time) string {
+	if !k.unattended(h) {
+		return "unattended mode was turned off"
+	}
+	return cmp.Or(k.reportObstacle(t, ended), k.usageObstacle(t, p))
+}
+
+// reportObstacle returns "" if every reporter's latest pass was clean, and began in a later
+// epoch and after notBefore.
+func (k *Keeper) reportObstacle(t target, notBefore time.Time) string {
+	latest := k.reports.of(t.keyset)
+	for _, name := range k.cfg.Rotation.Reporters {
+		r := latest[name]
+		if r == nil || r.Epoch <= t.epoch {
+			return "waiting for a report from " + name
+		}
+		for _, s := range r.Stores {
+			if s.Verdict != storereport.Clean {
+				return fmt.Sprintf("%s reports store %q as %s", name, s.Name, strings.ReplaceAll(string(s.Verdict), "_", " "))
+			}
+		}
+		if r.began.Before(notBefore) {
+			return "waiting for a report from " + name + " that began after the wait"
+		}
+	}
+	return ""
+}
+
+// usageObstacle returns "" if a complete poll shows no sign of a forgotten store.
+func (k *Keeper) usageObstacle(t target, p poll) string {
+	for _, m := range p.responses {
+		switch {
+		case !m.Covers(t.epoch, p.members):
+			return "its writers are unknown: the record of " + m.name + " does not cover the whole epoch"
+		case m.Held: // perhaps for a read that preceded this node's wait
+			return "it is held at " + m.name
+		}
+	}
+	if names := k.unaccounted(t.keyset, p.writers()); len(names) > 0 {
+		return "writers unaccounted for in the inventory: " + strings.Join(names, ", ")
+	}
+	for reporter, r := range k.reports.of(t.keyset) {
+		// A removed client may have written through other members only.
+		if names := without(r.UnknownWriters, p.writers()); len(names) > 0 && slices.Contains(k.cfg.Rotation.Reporters, reporter) {
+			return fmt.Sprintf("the inventory of %s lists unknown clients: %s", reporter, strings.Join(names, ", "))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,125 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/node/retire"
+	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/protocol"
+)
+
+// Use declares what a permitted request asks of a keyset that r.Server has. The node enters
+// it in the usage record, whether it is then served or not. Use returns a refusal if the
+// keyset is disabled.
+func (r *Request) Use(s protocol.Summary) *protocol.Refusal {
+	r.use = s
+	if r.keeper.Disabled(s.Keyset) {
+		return &protocol.Refusal{Code: protocol.CodeDenied, Text: fmt.Sprintf("keyset %s is disabled on this node; its operator can run `tae-node keyset enable %[1]s`", r.Server.KeysetName(s.Keyset))}
+	}
+	return nil
+}
+
+// useObjects calls Use for a request on objects, if the policy permits it.
+func (r *Request) useObjects() *protocol.Refusal {
+	s, ok := protocol.GlanceAt(r.Bytes)
+	if k := r.Server.Keyset(s.Keyset); !ok || k == nil || k.Active == nil || r.Authorize(k.Active.Certificate.Name, "", 0) != nil {
+		return nil // the server words the refusal
+	}
+	return r.Use(s)
+}
+
+func (r *Request) noteUse(served bool) {
+	s := r.use
+	if s.Op == 0 {
+		return
+	}
+	client, ok := r.Gate.Client(r.From)
+	if !ok { // removed since the request was permitted
+		client = "removed-client"
+	}
+	kind := usage.Other
+	switch {
+	case s.Op == protocol.OpDecrypt && served:
+		kind = usage.Decrypted
+	case s.Op == protocol.OpDecrypt:
+		kind = usage.Refused
+	case s.Op == protocol.OpEncrypt && served:
+		kind = usage.Encrypted
+	case s.Op == protocol.OpEncrypt: // an outdated certificate is no sign of an object
+		s.Epoch = usage.NoEpoch
+	case s.Op == protocol.OpRotate && served:
+		kind = usage.RotatedOut
+		r.keeper.Usage.Note(s.Keyset, s.ToEpoch, client, usage.RotatedIn, s.Items)
+	}
+	if r.Server.Keyset(s.Keyset).Epochs[s.Epoch] == nil { // or a client could add 65,535 entries
+		s.Epoch = usage.NoEpoch
+	}
+	r.keeper.Usage.Note(s.Keyset, s.Epoch, client, kind, s.Items)
+}
+
+func (n *Node) retirementOperations() []Operation {
+	return []Operation{
+		{Code: storereport.Op, Callers: Clients, Rule: policy.Rotate, Handle: n.handleReport, Audit: describeReport},
+		{Code: retire.OpUsage, Callers: Members, Unaudited: "uses no key share", quiet: true,
+			Handle: func(_ context.Context, r *Request) []byte { return n.keeper.HandleUsage(r.From.Key, r.Body()) }},
+	}
+}
+
+func (n *Node) handleReport(_ context.Context, r *Request) []byte {
+	keyset, ok := storereport.KeysetOf(r.Bytes)
+	if !ok {
+		return peer.Refusal(protocol.CodeMalformed, "the report is truncated")
+	}
+	k := r.Server.Keyset(keyset)
+	if k == nil || k.Active == nil {
+		return peer.Refusal(protocol.CodeUnknownKeyset, "no keyset %v here", keyset)
+	}
+	refusal := r.Authorize(k.Active.Certificate.Name, "", 0)
+	if refusal == nil {
+		refusal = r.Use(protocol.Summary{Op: storereport.Op, Keyset: keyset})
+	}
+	if refusal == nil && !n.auditor.records() {
+		refusal = &protocol.Refusal{Code: protocol.CodeNotServing, Text: "this node cannot write its audit log"}
+	}
+	client, _ := r.Gate.Client(r.From)
+	if refusal != nil {
+		n.keeper.WithdrawReport(keyset, client)
+		return refusal.Append(nil)
+	}
+	response, err := n.keeper.Report(&k.Active.Certificate.Terms, client, r.Bytes, func(name string) bool {
+		_, ok := r.Gate.Rules().Cluster.Clients[name]
+		return ok
+	})
+	if err != nil {
+		return peer.Refusal(protocol.CodeMalformed, "%v", err)
+	}
+	body, _ := json.Marshal(response) // strings only
+	return peer.OK(body)
+}
+
+func describeReport(r *Request, _ []byte) (audit.Line, bool) {
+	keyset, ok := storereport.KeysetOf(r.Bytes)
+	line := audit.Line{Op: "report", Keyset: r.Server.KeysetName(keyset)}
+	if !r.authorized {
+		return line, ok
+	}
+	report, err := storereport.Parse(r.Bytes)
+	if err != nil {
+		line.Detail = err.Error()
+		return line, true
+	}
+	clean := 0
+	for _, s := range report.Stores {
+		if s.Verdict == storereport.Clean {
+			clean++
+		}
+	}
+	line.Epoch, line.Detail = int(report.Epoch), fmt.Sprintf("%d of %d stores clean", clean, len(report.Stores))
+	return line, true
+}
