@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -58,6 +60,7 @@ type initOptions struct {
 	dir, name, newPassphrase string
 	passphrase               config.Passphrase
 	descriptor               descriptorFlags
+	minWait                  time.Duration
 }
 
 func initCommand() *cobra.Command {
@@ -78,6 +81,7 @@ the public key. With --cluster and --addr, also write the node's public descript
 	f.StringVar(&o.passphrase.FDEnv, "passphrase-fd-env", "", "environment variable that holds the number of a descriptor to read the passphrase from")
 	f.StringVar(&o.passphrase.Credential, "passphrase-credential", "", "systemd credential with the passphrase")
 	f.StringVar(&o.newPassphrase, "new-passphrase-file", "", "generate a passphrase and write it to this new file")
+	f.DurationVar(&o.minWait, "destroy-min-wait", 0, "set destroy.min_wait, the shortest wait before keys are erased, such as 7d")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd-env", "passphrase-credential", "new-passphrase-file")
 	o.descriptor.add(c)
 	return dirFlag(c, &o.dir)
@@ -88,12 +92,15 @@ func (o *initOptions) run(c *cobra.Command) error {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
+	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); o.minWait < 0 || o.minWait > 0 && err == nil {
+		return exit.With(exit.Usage, errors.New("--destroy-min-wait takes a positive duration and applies only to a new node.yaml; in an existing one, set destroy.min_wait"))
+	}
 	if o.newPassphrase != "" {
 		if o.passphrase, err = setup.NewPassphrase(o.dir, o.newPassphrase); err != nil {
 			return adminExit(err)
 		}
 	}
-	pub, err := daemon.Init(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost)
+	pub, err := daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, config.Destroy{MinWait: config.Duration(o.minWait)})
 	if err != nil {
 		return err
 	}

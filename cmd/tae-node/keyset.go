@@ -26,6 +26,9 @@ func keysetCommand() *cobra.Command {
 		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
 		serveCommand(),
 		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
+	parent.AddCommand(usageCommand(), deleteCommand(),
+		verbCommand("disable", "Refuse all client operations on this node (reversible)", admin.DisableKeyset),
+		verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset))
 	return parent
 }
 

@@ -15,6 +15,7 @@ groups:
       - alert: TaeKeysetAbsent
         expr: >-
           (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
+          unless max by (keyset) (tae_keyset_disabled)
           and on () (up{job="tae"} == 1)
         for: 1m
         labels: {severity: page}
@@ -105,6 +106,27 @@ groups:
         annotations:
           summary: A proposal, key generation or repair of keyset {{ $labels.keyset }} is not done
           remedy: tae-node keyset list says for whom it waits; keyset accept or keyset abort ends it.
+      - alert: TaeDestructionHeld
+        expr: max by (keyset) (tae_destructions{state="held"}) > 0
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: A destruction of keys of {{ $labels.keyset }} is held
+          remedy: tae-node keyset list names the client that used them, and when. Rotate its store, then schedule the destruction again.
+      - alert: TaeDestructionStalled
+        expr: max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: A destruction of keys of {{ $labels.keyset }} is {{ $labels.state }}
+          remedy: tae-node doctor names the member, report or writer that it is waiting for.
+      - alert: TaeRotationUnfinished
+        expr: max by (keyset) (tae_destructions{state="pending"}) > 0
+        for: 72h
+        labels: {severity: warn}
+        annotations:
+          summary: A retired epoch of {{ $labels.keyset }} has had no clean report for three days
+          remedy: tae-node keyset usage shows the latest reports. Check that tae-client rotate --stores runs and succeeds.
       - alert: TaeSlow
         expr: histogram_quantile(0.99, sum by (le, op) (rate(tae_request_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -151,3 +151,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeNodeDown",severity="warn"}', value: 1}
           - {labels: '{alertname="TaeKeysetAbsent",severity="page"}', value: 1}
+  - name: held and overdue destructions alert, a scheduled deletion does not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae",instance="n1"}', values: 1x15}
+      - {series: 'tae_quorum_margin{keyset="old",instance="n1"}', values: 1x4 stale}
+      - {series: 'tae_keyset_disabled{keyset="old",instance="n1"}', values: _x5 1x10}
+      - {series: 'tae_destructions{keyset="old",state="scheduled",instance="n1"}', values: 1x15}
+      - {series: 'tae_destructions{keyset="a",state="held",instance="n1"}', values: 1x15}
+      - {series: 'tae_destructions{keyset="b",state="overdue",instance="n1"}', values: 1x15}
+    promql_expr_test:
+      - expr: group by (alertname, keyset) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TaeDestructionHeld",keyset="a"}', value: 1}
+          - {labels: '{alertname="TaeDestructionStalled",keyset="b"}', value: 1}

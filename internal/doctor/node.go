@@ -35,6 +35,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.space(dir)
 	r.space(cfg.Audit.Dir)
 	r.record(cfg)
+	r.reporters(cfg, cluster)
 	status := r.running(ctx, dir, cluster)
 	r.grants(policy, status == nil || r.enforced(ctx, dir, policy))
 	x, err := store.Examine(dir, cfg.Passphrase)
@@ -127,6 +128,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		r.ok("process", "the node runs, %s", status.Software)
 	}
 	for _, k := range status.Keysets {
+		r.retirement(dir, &k)
 		if admin.ParseState(k.State) == admin.StateDamaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
 		}

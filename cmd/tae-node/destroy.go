@@ -1,0 +1,183 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// erasureFlags are the flags of the commands that erase keys.
+type erasureFlags struct {
+	admin.Erasure
+	yes bool
+}
+
+func (e *erasureFlags) add(c *cobra.Command) {
+	f := c.Flags()
+	f.DurationVar(&e.After, "after", 0, "erase the keys after this long without use, such as 30d")
+	f.BoolVar(&e.Cancel, "cancel", false, "end the wait and keep the keys")
+	f.BoolVar(&e.Now, "now", false, "override destroy.min_wait; without --after, erase at once")
+	f.BoolVar(&e.yes, "yes", false, "do not ask for confirmation before an immediate erasure")
+}
+
+func (e *erasureFlags) check(c *cobra.Command) error {
+	switch {
+	case c.Flags().Changed("after") && e.After <= 0:
+		return exit.With(exit.Usage, errors.New("--after must be positive"))
+	case e.Cancel && (e.After != 0 || e.Now):
+		return exit.With(exit.Usage, errors.New("--cancel cannot be combined with --after or --now"))
+	}
+	return nil
+}
+
+// confirm asks before an erasure that cannot be cancelled.
+func (e *erasureFlags) confirm(c *cobra.Command, which, name string) error {
+	if e.yes || e.After != 0 || e.Cancel {
+		return nil
+	}
+	if !term.IsTerminal(int(os.Stdin.Fd())) {
+		return exit.With(exit.Usage, errors.New("destroying keys is irreversible; schedule it with --after 30d, or pass --yes to confirm"))
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Erase %s of keyset %s on this node? Objects still under these keys become unrecoverable. Type the keyset's name to confirm: ", which, name)
+	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if strings.TrimSpace(answer) != name {
+		return exit.With(exit.Usage, errors.New("not destroyed"))
+	}
+	return nil
+}
+
+func destroyCommand() *cobra.Command {
+	var dir string
+	selected := epochRange{withAborted: true}
+	var order erasureFlags
+	c := &cobra.Command{
+		Use:   "destroy NAME {--epoch N | --before N} --after DURATION --dir DIR",
+		Short: "Erase this node's keys of a retired epoch after a wait",
+		Long: `Close a retired epoch on this node, and erase its keys if no member sees it used during
+the wait. An attempt to decrypt holds the destruction until you schedule it again.
+"tae-node keyset list" shows its state.
+
+Without --after, the keys are erased at once. Objects still in the epoch are unrecoverable
+once fewer than t nodes hold its keys.
+
+Run this command on every member. A member with auto_accept follows once t members have
+destroyed the epoch and the active epoch is at least min_epoch_age old. Earlier backups
+still contain the keys: destroy them too.`,
+		Example: "  tae-node keyset destroy orders --epoch 1 --after 30d --dir /var/lib/tae",
+		Args:    cli.OneArg("keyset name"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := order.check(c); err != nil {
+				return err
+			}
+			epochs, err := selected.resolve(c, dir, args[0])
+			if err == nil && len(epochs) > 0 && !order.Cancel {
+				err = confirmDestroy(c, dir, args[0], epochs, &order)
+			}
+			if err != nil {
+				return err
+			}
+			return selected.apply(c, epochs, func(epoch uint16) (*admin.KeysetInfo, error) {
+				return admin.EraseEpoch(c.Context(), dir, args[0], epoch, order.Erasure)
+			})
+		},
+	}
+	selected.flags(c)
+	order.add(c)
+	return dirFlag(c, &dir)
+}
+
+// confirmDestroy shows what still uses the epochs, and asks for confirmation.
+func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *erasureFlags) error {
+	s, err := admin.Status(c.Context(), dir)
+	if err != nil {
+		return err
+	}
+	for _, k := range s.Keysets {
+		if k.Name != name || !slices.Contains(epochs, k.Epoch) || !k.Serving {
+			continue
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "epoch %d: %s\n", k.Epoch, usage(&k))
+		if d := k.Destruction; d != nil && d.State != admin.DestructionScheduled {
+			cli.Warnf(c.ErrOrStderr(), "the destruction of epoch %d was %v", k.Epoch, d)
+		}
+		laterEra := func(o admin.KeysetInfo) bool { return o.ID == k.ID && o.Serving && o.Epoch > k.LastEpoch }
+		if slices.ContainsFunc(s.Keysets, laterEra) {
+			cli.Warnf(c.ErrOrStderr(), "epoch %d is in an earlier era, which layered and lattice objects cannot have left by token; "+
+				"run `tae-client rotate --reencrypt` and `tae-client rotate --check` first", k.Epoch)
+		}
+	}
+	if order.After != 0 {
+		if u, err := admin.AskUsage(c.Context(), dir, name); err == nil { // the order reports the same errors
+			warnAboutStores(c, u)
+		}
+	}
+	which := fmt.Sprint("epoch ", epochs[0])
+	if len(epochs) > 1 {
+		which = fmt.Sprintf("%d epochs (%d to %d)", len(epochs), epochs[0], epochs[len(epochs)-1])
+	}
+	return order.confirm(c, which, name)
+}
+
+func deleteCommand() *cobra.Command {
+	var dir string
+	var asJSON bool
+	var order erasureFlags
+	c := &cobra.Command{
+		Use:   "delete NAME --after DURATION --dir DIR",
+		Short: "Erase this node's keys of a whole keyset after a wait",
+		Long: `Disable a keyset on this node, and erase all its epochs if no member receives a permitted
+request for it during the wait. Any such request holds the deletion until you schedule it
+again. Run this command on every member. The name cannot be used again.`,
+		Example: "  tae-node keyset delete tenant-17 --after 30d --dir /var/lib/tae",
+		Args:    cli.OneArg("keyset name"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := order.check(c); err != nil {
+				return err
+			}
+			if order.Erasure == (admin.Erasure{}) {
+				return exit.With(exit.Usage, errors.New("give a wait such as --after 30d, or --cancel"))
+			}
+			if err := order.confirm(c, "every epoch", args[0]); err != nil {
+				return err
+			}
+			info, err := admin.DeleteKeyset(c.Context(), dir, args[0], order.Erasure)
+			if err != nil {
+				return adminExit(err)
+			}
+			return printKeyset(c, info, asJSON)
+		},
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
+	order.add(c)
+	return dirFlag(c, &dir)
+}
+
+// retirementNote continues the state of an epoch in a list.
+func retirementNote(k *admin.KeysetInfo) (note string) {
+	if k.Disabled {
+		note = "; keyset disabled"
+	}
+	switch {
+	case k.Deleted:
+		note += "; keyset deleted"
+	case k.Destruction != nil:
+		note += "; destruction " + k.Destruction.String()
+	case k.Deletion != nil:
+		note += "; deletion " + k.Deletion.String()
+	}
+	return note
+}
