@@ -179,7 +179,7 @@ func (m *Manager) exchangeRequest(id keygen.ID, theirs [][32]byte) []byte {
 	}
 	all := c.attempt.Statements()
 	e := peer.Exchange{ID: id, Have: peer.Digests(all), Phase: c.attempt.Phase()}
-	for _, s := range peer.Lacking(all, theirs) {
+	for _, s := range peer.Lacking(relevant(all, e.Phase), theirs) {
 		if theirs != nil || s.Kind == keygen.Proposal {
 			e.Statements = append(e.Statements, s)
 		}
@@ -192,7 +192,16 @@ func (m *Manager) owes(id keygen.ID, theirs [][32]byte) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.table.attempts[id]
-	return c != nil && len(peer.Lacking(c.attempt.Statements(), theirs)) > 0
+	return c != nil && len(peer.Lacking(relevant(c.attempt.Statements(), c.attempt.Phase()), theirs)) > 0
+}
+
+// relevant removes the statements that a member past key generation ignores. It would lack
+// them for ever, and they would be sent again and again.
+func relevant(all []*keygen.Statement, phase keygen.Phase) []*keygen.Statement {
+	if phase != keygen.Complete && phase != keygen.Destroyed {
+		return all
+	}
+	return slices.DeleteFunc(all, func(s *keygen.Statement) bool { return s.Kind != keygen.Destroy })
 }
 
 func (m *Manager) revealDue(id keygen.ID, peer int) ([32]byte, bool) {
@@ -329,10 +338,8 @@ func (m *Manager) HandleExchange(from int, body []byte) []byte {
 		return peer.Refusal(protocol.CodeNotServing, "the keyset's file cannot be used here")
 	}
 	all := c.attempt.Statements()
-	if e.Phase == keygen.Complete { // the member needs nothing of the earlier phases
-		all = slices.DeleteFunc(all, func(s *keygen.Statement) bool { return s.Kind != keygen.Destroy })
-	}
-	answer := peer.Exchange{ID: e.ID, Have: peer.Digests(all), Statements: peer.Lacking(all, e.Have), Phase: c.attempt.Phase()}
+	answer := peer.Exchange{ID: e.ID, Have: peer.Digests(all), Phase: c.attempt.Phase()}
+	answer.Statements = peer.Lacking(relevant(all, e.Phase), e.Have)
 	if e.Phase != keygen.Complete && (answer.Phase == keygen.Complete || answer.Phase == keygen.Left || answer.Phase == keygen.AwaitKeys) {
 		answer.Cert = c.attempt.Certificate()
 	}
