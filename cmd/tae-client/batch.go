@@ -110,7 +110,3 @@ func runBatch(ctx context.Context, cfg batch.Config, in io.Reader, out *output.T
 	}
 	return partial
 }
-
-type batchError = batch.Error
-
-var itemError = batch.ErrorOf
