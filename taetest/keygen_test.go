@@ -302,7 +302,7 @@ func TestCreateAfterLostMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // the other two give it up with the first
-		if _, err := c.Node(1).Retry("orders"); err == nil || !strings.Contains(err.Error(), "n4 have not given up") {
+		if _, err := c.Node(1).Retry("orders"); err == nil || !strings.Contains(err.Error(), "n4 have not aborted") {
 			t.Error("retry:", err)
 		}
 		if _, body := opsOf(t, c, 1)("/metrics"); !strings.Contains(body, `tae_ceremony_state{keyset="orders"} 0`) {

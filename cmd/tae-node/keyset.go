@@ -56,12 +56,12 @@ messages and data keys only (--modes sealed) has no such limit.`,
 			k.Name = args[0]
 			s, err := protocol.ParseSuite(suite)
 			if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("unknown suite %q; there are tae1 and tae3", suite))
+				return exit.With(exit.Usage, fmt.Errorf("unknown suite %q; use tae1 or tae3", suite))
 			}
 			k.Suite = s
 			setModes(&k, c.Flags().Changed("modes"))
 			if !k.AllowOne && k.Threshold == 1 {
-				return exit.With(exit.Usage, errors.New("t = 1 lets every single node decrypt; if you want that, add --insecure-threshold-one here and in every node.yaml"))
+				return exit.With(exit.Usage, errors.New("t = 1 lets any single node decrypt; if you want that, add --insecure-threshold-one here and in every node.yaml"))
 			}
 			info, err := admin.CreateKeyset(c.Context(), dir, k)
 			if err != nil {
@@ -73,13 +73,13 @@ messages and data keys only (--modes sealed) has no such limit.`,
 	f := c.Flags()
 	f.IntVar(&k.Threshold, "threshold", 0, "number of nodes needed for every operation (required)")
 	_ = c.MarkFlagRequired("threshold")
-	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every answer verified")
+	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every response verified")
 	cli.Values(c, "suite", "tae1", "tae3")
 	f.StringSliceVar(&k.Members, "members", nil, "names of the members (default: all nodes of the cluster)")
 	f.StringSliceVar(&k.Modes, "modes", []string{"sealed", "layered"}, "allowed modes, fixed at creation: sealed, layered, lattice, recrypt (docs/uae.md); tae3: sealed")
 	f.IntVar(&k.Layers, "layers", protocol.MaxLayers, "with mode layered: how often the keys can be rotated; each layer adds 32 bytes to a file")
 	f.IntVar(&k.MaxBatch, "max-batch", 0, "maximum items per request (default 1024)")
-	f.BoolVar(&k.AllowOne, "insecure-threshold-one", false, "allow t = 1, where every single node can decrypt")
+	f.BoolVar(&k.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
 	w.flags(c)
 	return dirFlag(c, &dir)
 }
@@ -111,7 +111,7 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 			info.LastEpoch-info.Epoch, info.LastEpoch)
 	}
 	if _, cluster, _, err := daemon.Check(dir); err == nil && info.N < len(cluster.Members) && info.T < cluster.LeastThreshold() {
-		fmt.Fprintf(c.ErrOrStderr(), "its members are not all nodes of the cluster: clients take it only with min_threshold: %d in client.yaml\n", info.T)
+		fmt.Fprintf(c.ErrOrStderr(), "the keyset omits some nodes of the cluster, so clients need min_threshold: %d in client.yaml\n", info.T)
 	}
 	if w.noWait {
 		printWarning(c, unreachableMembers(c.Context(), dir, info))

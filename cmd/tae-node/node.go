@@ -183,11 +183,11 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 			state = fmt.Sprintf("proposed by %s; `tae-node keyset accept %s` accepts it", k.Proposer, k.Name)
 			switch {
 			case k.Newcomer != "":
-				state = fmt.Sprintf("proposed by %s: %s in the place of %s; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.Newcomer, k.Replaced, k.Name)
+				state = fmt.Sprintf("proposed by %s: %s replaces %s; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.Newcomer, k.Replaced, k.Name)
 			case k.NewEra:
 				state = fmt.Sprintf("proposed by %s: a new era, upgrade all clients first; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.Name)
 			case k.ChangesHolders:
-				state = fmt.Sprintf("proposed by %s: %d of these members can decrypt then; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.T, k.Name)
+				state = fmt.Sprintf("proposed by %s: %d of these members will be able to decrypt; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.T, k.Name)
 			}
 		}
 		if k.Serving && admin.ParseState(k.State) != admin.StateActive {
@@ -196,6 +196,7 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 		if len(k.Missing) > 0 {
 			state = withMissing(&k)
 		}
+		state = strings.Replace(state, "given up", "aborted", 1) // JSON keeps the released name
 		for _, member := range k.Missing {
 			if _, why, refused := strings.Cut(k.Problems[member], "proposal refused: "); refused {
 				state += "; refused by " + member + ": " + why

@@ -29,7 +29,7 @@ func withMissing(k *node.KeysetInfo) string {
 	case state == admin.StateDestroyedHere:
 		return "destroyed here; not yet confirmed by " + missing + reason
 	case state == admin.StateAbortedHere:
-		return "given up here; not yet confirmed by " + missing + reason
+		return "aborted here; not yet confirmed by " + missing + reason
 	case state == admin.StateRepairing && len(approvers(k)) > 0:
 		return "repairing: waiting for approval of " + strings.Join(approvers(k), ", ")
 	case state == admin.StateRepairing, state.Aborted():
@@ -147,9 +147,9 @@ func waitServing(ctx context.Context, w io.Writer, dir string, want *node.Keyset
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return nil, exit.With(exit.Quorum, fmt.Errorf("not all members took part in time (%s); the proposal stays, see `tae-node keyset list`", progress))
+				return nil, exit.With(exit.Quorum, fmt.Errorf("timed out waiting for members (%s); the proposal remains pending, see `tae-node keyset list`", progress))
 			}
-			return nil, exit.With(exit.Interrupted, errors.New("interrupted; the proposal stays, and the members go on: see `tae-node keyset list`"))
+			return nil, exit.With(exit.Interrupted, errors.New("interrupted; the proposal remains pending, see `tae-node keyset list`"))
 		case <-time.After(pollInterval):
 		}
 	}

@@ -9,7 +9,7 @@ import (
 func TestWithMissing(t *testing.T) {
 	for state, want := range map[string]string{
 		"destroyed here; not yet by others": "destroyed here; not yet confirmed by n2, n3",
-		"given up here; not yet by others":  "given up here; not yet confirmed by n2, n3",
+		"given up here; not yet by others":  "aborted here; not yet confirmed by n2, n3",
 		"waiting for approval":              "waiting for approval of n2, n3",
 		"abandoning":                        "abandoning; waiting for n2, n3",
 	} {

@@ -117,9 +117,9 @@ func waitRepaired(ctx context.Context, w io.Writer, dir, name string) (*node.Key
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return nil, exit.With(exit.Quorum, errors.New("not repaired in time; the node goes on trying, see `tae-node keyset list`; `tae-node keyset abort` ends that"))
+				return nil, exit.With(exit.Quorum, errors.New("timed out; the repair continues in the background: see `tae-node keyset list`, or cancel with `tae-node keyset abort`"))
 			}
-			return nil, exit.With(exit.Interrupted, errors.New("interrupted; the node goes on repairing, see `tae-node keyset list`; `tae-node keyset abort` ends that"))
+			return nil, exit.With(exit.Interrupted, errors.New("interrupted; the repair continues in the background: see `tae-node keyset list`, or cancel with `tae-node keyset abort`"))
 		case <-time.After(pollInterval):
 		}
 	}

@@ -27,7 +27,7 @@ func (r *Report) nodes(cluster *config.Cluster, list []admin.NodeAnswer, softwar
 			continue
 		}
 		answered++
-		r.ok("node "+n.Name, "answers in %.1f ms", n.RTTMillis)
+		r.ok("node "+n.Name, "responds in %.1f ms", n.RTTMillis)
 		if n.ClusterHash != own {
 			other = append(other, n.Name)
 		}
@@ -44,17 +44,17 @@ func (r *Report) nodes(cluster *config.Cluster, list []admin.NodeAnswer, softwar
 		r.warn(clusterFile, "copy the current cluster.yaml from a node",
 			"differs from that of the nodes, as it does after a client is added; all %d members respond with the listed keys and agree with each other", answered)
 	case len(other) > 0:
-		r.fail(clusterFile, "compare the files and copy the right one to all nodes and clients, then send SIGHUP to the nodes that had another",
-			"%s have another cluster file than this one, whose hash is %.16s", strings.Join(other, ", "), own)
+		r.fail(clusterFile, "compare the files and copy the right one to all nodes and clients, then send SIGHUP to the nodes whose file changed",
+			"the cluster file on %s differs from this one, whose hash is %.16s", strings.Join(other, ", "), own)
 	case answered > 0:
-		r.ok(clusterFile, "hash %.16s, the same at all %d nodes that answer", own, answered)
+		r.ok(clusterFile, "hash %.16s, identical on all %d reachable nodes", own, answered)
 	default:
-		r.warn(clusterFile, "mend what is said of the nodes", "no other node answers, so that it cannot be compared")
+		r.warn(clusterFile, "fix the connection errors above", "cannot be compared: no other node is reachable")
 	}
 	if len(skew) > 0 {
 		r.warn("versions", "finish the upgrade", "this is %s, but %s", software, strings.Join(skew, ", "))
 	} else if answered > 0 {
-		r.ok("versions", "%s at all of them", software)
+		r.ok("versions", "%s on all nodes", software)
 	}
 	clocks.report(r)
 }
@@ -99,7 +99,7 @@ func (c *clocks) add(n admin.NodeAnswer) {
 func (c *clocks) report(r *Report) {
 	switch {
 	case len(c.off) > 0:
-		r.warn("clocks", "synchronise the clocks, this machine's too (ntp)", "not those of this machine: %s", strings.Join(c.off, ", "))
+		r.warn("clocks", "synchronize all clocks with NTP, including this machine's", "out of sync with this machine: %s", strings.Join(c.off, ", "))
 	case c.known > 0:
 		r.ok("clocks", "within %v of this machine's at %d nodes", maxSkew, c.known)
 	}

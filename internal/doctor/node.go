@@ -26,7 +26,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r := new(Report)
 	cfg, cluster, policy, err := daemon.Check(dir)
 	if err != nil {
-		r.fail("configuration", "correct the file that is named; `tae-node config validate` reads it again", "%v", err)
+		r.fail("configuration", "correct the file, then run `tae-node config validate`", "%v", err)
 		return r.done()
 	}
 	self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
@@ -50,14 +50,14 @@ func Node(ctx context.Context, dir, software string) *Report {
 		return r.done()
 	}
 	defer clear(x.Seed)
-	r.ok("passphrase", "opens the node's files")
+	r.ok("passphrase", "decrypts the node's files")
 	r.keysets(x)
 	if key := cluster.Members[self-1].Key; key != x.Key {
 		r.fail("identity", "correct the key of "+cfg.Name+" in cluster.yaml, or use the directory that belongs to it",
-			"the cluster file gives %s the key %v, this directory holds %v", cfg.Name, key, x.Key)
+			"the cluster file lists %s with key %v, but this directory holds %v", cfg.Name, key, x.Key)
 		return r.done()
 	}
-	r.ok("identity", "the key is that of %s in the cluster file", cfg.Name)
+	r.ok("identity", "the key matches %s in the cluster file", cfg.Name)
 	r.others(ctx, dir, cluster, cfg, ed25519.NewKeyFromSeed(x.Seed), status, software)
 	return r.done()
 }
@@ -92,22 +92,22 @@ func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster
 func (r *Report) stored(err error, running bool) {
 	switch {
 	case errors.Is(err, store.ErrPassphrase):
-		r.fail("passphrase", "use the passphrase that `tae-node init` was given; nothing else opens the files", "%v", err)
+		r.fail("passphrase", "use the passphrase given to `tae-node init`; the files cannot be decrypted without it", "%v", err)
 	case errors.Is(err, config.ErrConfig) && running:
-		r.warn("passphrase", "give this command the same source of the passphrase as the node to check its files too", "the node runs, but here: %v", err)
+		r.warn("passphrase", "run this command with the node's passphrase source to check its files too", "the node is running, but this command cannot read its passphrase: %v", err)
 	case errors.Is(err, config.ErrConfig):
-		r.fail("passphrase", "make the source in node.yaml readable for the node only", "%v", err)
+		r.fail("passphrase", "make the passphrase source in node.yaml readable by the node's user only", "%v", err)
 	default:
-		r.fail("stored files", "restore the file that is named from a backup of this directory", "%v", err)
+		r.fail("stored files", "restore the file from a backup of this directory", "%v", err)
 	}
 }
 
 func (r *Report) keysets(x *store.Examination) {
 	for _, text := range x.Damaged {
-		r.fail("keyset files", "stop and start the node after the file is restored, or give `tae-node keyset repair` while it runs", "%s", text)
+		r.fail("keyset files", "restore the file and restart the node, or run `tae-node keyset repair` while it is running", "%s", text)
 	}
 	if len(x.Damaged) == 0 {
-		r.ok("keyset files", "all %d are whole", x.Keysets)
+		r.ok("keyset files", "all %d are intact", x.Keysets)
 	}
 }
 
@@ -116,16 +116,16 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	status, err := admin.Status(ctx, dir)
 	if err != nil {
 		if errors.Is(err, admin.ErrNotRunning) {
-			r.warn("process", "tae-node run --dir "+dir, "the node does not run")
+			r.warn("process", "tae-node run --dir "+dir, "the node is not running")
 		} else {
 			r.fail("process", "run this command as the user that the node runs as", "%v", err)
 		}
 		return nil
 	}
 	if status.ClusterHash != fmt.Sprintf("%x", cluster.Hash()) {
-		r.warn("process", "send it SIGHUP, and check its log", "it runs with another cluster file than the one that is here now")
+		r.warn("process", "send it SIGHUP, and check its log", "the running node has not loaded the current cluster file")
 	} else {
-		r.ok("process", "the node runs, %s", status.Software)
+		r.ok("process", "the node is running, %s", status.Software)
 	}
 	for _, k := range status.Keysets {
 		r.retirement(dir, &k)
@@ -167,11 +167,11 @@ func (r *Report) grants(policy *config.Policy, current bool) {
 		}
 	}
 	if clients == 0 {
-		r.warn("policy", "give clients rights with `tae-node client grant`", "it allows nobody anything")
+		r.warn("policy", "give clients rights with `tae-node client grant`", "no client has any rights")
 		return
 	}
 	if current {
-		r.ok("policy", "%d clients have rights here", clients)
+		r.ok("policy", "%d clients have rights on this node", clients)
 	}
 }
 
@@ -179,16 +179,16 @@ func (r *Report) grants(policy *config.Policy, current bool) {
 // is tampered with.
 func (r *Report) record(cfg *config.Node) {
 	if cfg.Audit.Off {
-		r.warn("audit record", "remove audit.off from node.yaml", "is switched off")
+		r.warn("audit record", "remove audit.off from node.yaml", "disabled")
 		return
 	}
 	files, err := audit.Files(cfg.Audit.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		r.warn("audit record", "none: the first start begins it", "%s is not there yet", cfg.Audit.Dir)
+		r.warn("audit record", "none; it is created at the first start", "%s does not exist yet", cfg.Audit.Dir)
 		return
 	}
 	if err == nil && len(files) == 0 {
-		err = fmt.Errorf("%s: holds no files of a record", cfg.Audit.Dir)
+		err = fmt.Errorf("%s: contains no audit files", cfg.Audit.Dir)
 	}
 	var report *audit.Report
 	for try := 0; err == nil && try < 3; try++ { // a line may just be being written
@@ -204,7 +204,7 @@ func (r *Report) record(cfg *config.Node) {
 			err = nil
 		}
 	}
-	r.fail("audit record", "keep the file as evidence, and compare it with copies and with the records of other nodes (`tae-node audit verify`)", "%v", err)
+	r.fail("audit record", "keep the file as evidence, and compare it with copies and with the logs of other nodes (`tae-node audit verify`)", "%v", err)
 }
 
 // space warns before the disk is full: a node that cannot record does not decrypt.
@@ -214,9 +214,9 @@ func (r *Report) space(dir string) {
 	switch {
 	case !ok:
 	case free < least:
-		r.fail("disk space", "make room, or move the oldest audit files away", "%d MiB are free on the disk of %s", free>>20, dir)
+		r.fail("disk space", "free disk space, or archive the oldest audit files", "%d MiB are free on the disk of %s", free>>20, dir)
 	case free < low:
-		r.warn("disk space", "make room, or move the oldest audit files away", "%d MiB are free on the disk of %s", free>>20, dir)
+		r.warn("disk space", "free disk space, or archive the oldest audit files", "%d MiB are free on the disk of %s", free>>20, dir)
 	default:
 		r.ok("disk space", "%d MiB are free on the disk of %s", free>>20, dir)
 	}
@@ -258,6 +258,6 @@ func (r *Report) permissions(dir string, cfg *config.Node) {
 	if shared {
 		r.warn("permissions", "none if only the node is in that group; otherwise chmod -R g-rwxs "+dir, "the group of %s has access, as fsGroup in Kubernetes sets it", dir)
 	} else if !bad {
-		r.ok("permissions", "nobody else may read the node's secrets or change its configuration")
+		r.ok("permissions", "no other user can read the node's secrets or change its configuration")
 	}
 }

@@ -98,7 +98,7 @@ func New(cfg Config) (*Node, error) {
 	n.monitor = &monitor{roster: n.roster, last: map[int]peer.Report{}}
 	n.auditor = &auditor{file: cfg.Audit, roster: n.roster, gate: n.gate, key: cfg.Key, metrics: cfg.Metrics, log: n.log, encryptWithout: cfg.EncryptWithoutAudit}
 	if n.ledger = ledger.Open(cfg.Sealer.FS()); n.ledger.Err() != nil {
-		n.log.Error("decryptions are not counted", zap.Error(n.ledger.Err()))
+		n.log.Error("decryption ledger unavailable", zap.Error(n.ledger.Err()))
 	}
 	var err error
 	n.keeper, err = retire.Open(retire.Config{Self: me.Key, Sealer: cfg.Sealer, Wall: n.cfg.Wall, Logger: n.log, MinWait: cfg.MinWait, Rotation: cfg.Rotation, Audit: n.auditor.recordAct})
@@ -137,7 +137,7 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 			continue
 		}
 		if !records && k.Kind == admin.StateActive {
-			k.State = admin.StateNotServed.Because("this node cannot write its audit record") // and so decrypts and rotates nothing
+			k.State = admin.StateNotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
 		}
 		if k.Disabled && k.Kind == admin.StateActive {
 			k.State = admin.StateDisabled.String()

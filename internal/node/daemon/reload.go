@@ -75,7 +75,7 @@ func (d *process) readRules(files *config.Node, host admission) error {
 		summary += fmt.Sprintf("; nodes changed, cluster hash %x", cluster.Hash())
 	}
 	if err := d.control.RecordCommand("policy", "", 0, summary); err != nil {
-		d.log.Error("the new policy is in force, but not in the audit record", zap.Error(err))
+		d.log.Error("the new policy is in force, but not in the audit log", zap.Error(err))
 	}
 	return wrong
 }
@@ -105,7 +105,7 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 	d.control.Gate.SetRules(policy.NewRules(cluster, rights))
 	d.log.Info("configuration changed", zap.String("change", want.Summary))
 	if err := d.control.RecordCommand("policy", "", 0, want.Summary); err != nil {
-		d.log.Error("the new policy is in force, but not in the audit record", zap.Error(err))
+		d.log.Error("the new policy is in force, but not in the audit log", zap.Error(err))
 	}
 	return nil
 }

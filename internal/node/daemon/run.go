@@ -175,7 +175,7 @@ func openAudit(cfg *config.Node, log *zap.Logger, metrics *node.Metrics) (*audit
 	}
 	l, err := audit.OpenWith(cfg.Audit.Dir, cfg.Name, audit.Options{MaxBytes: cfg.Audit.MaxBytes, RetainAge: time.Duration(cfg.Audit.RetainAge), RetainBytes: cfg.Audit.RetainBytes, Warn: warn})
 	if err != nil {
-		return nil, fmt.Errorf("audit record: %w", err)
+		return nil, fmt.Errorf("audit log: %w", err)
 	}
 	return l, nil
 }
@@ -224,7 +224,7 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 	drain, cancel := context.WithTimeout(context.Background(), drainLimit)
 	defer cancel()
 	if err := host.Drain(drain); err != nil {
-		d.log.Warn("requests under way were dropped", zap.Error(err))
+		d.log.Warn("requests in flight were dropped", zap.Error(err))
 	}
 	return nil
 }

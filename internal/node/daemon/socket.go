@@ -135,7 +135,7 @@ func (a *adminServer) replace(w http.ResponseWriter, r *http.Request) {
 // act records an operator's order in the audit record and then carries it out.
 func (a *adminServer) act(w http.ResponseWriter, op, keyset string, epoch int, detail string, f func() (admin.KeysetInfo, error)) {
 	if err := a.control.RecordCommand(op, keyset, epoch, detail); err != nil {
-		admin.Reply(w, nil, fmt.Errorf("nothing was done, since it cannot be recorded: %w", err))
+		admin.Reply(w, nil, fmt.Errorf("command refused: cannot write the audit log: %w", err))
 		return
 	}
 	info, err := f()
@@ -191,7 +191,7 @@ func (a *adminServer) backup(w http.ResponseWriter, r *http.Request) {
 	}
 	err := a.control.RecordCommand("backup", "", 0, fmt.Sprintf("identity %v, keysets %.512q", b.Identity, b.Keysets))
 	if err != nil {
-		err = fmt.Errorf("no backup was made, since it cannot be recorded: %w", err)
+		err = fmt.Errorf("backup refused: cannot write the audit log: %w", err)
 	}
 	admin.Reply(w, struct{}{}, err)
 }

@@ -223,7 +223,7 @@ func (m *Manager) learnReveal(id keygen.ID, peer int, reveal secret.Bytes) {
 		return
 	}
 	if err := c.attempt.AddReveal(m.roster.Position(c.attempt.Terms(), peer), reveal); err != nil {
-		m.log.Warn("reveal refused", zap.String("member", m.roster.Name(peer)), zap.Error(err))
+		m.log.Warn("reveal rejected", zap.String("member", m.roster.Name(peer)), zap.Error(err))
 	}
 	m.advance(id)
 }
@@ -250,7 +250,7 @@ func (m *Manager) learnLocked(peer int, e *peer.Exchange) {
 	c.phases[peer] = e.Phase
 	for _, s := range e.Statements {
 		if _, err := c.attempt.Add(s); err != nil {
-			m.log.Warn("statement refused", zap.String("from", m.roster.Name(peer)), zap.Error(err))
+			m.log.Warn("statement rejected", zap.String("from", m.roster.Name(peer)), zap.Error(err))
 		}
 	}
 	m.advance(e.ID)
@@ -261,7 +261,7 @@ func (m *Manager) advance(id keygen.ID) {
 	c := m.table.attempts[id]
 	changed, err := c.attempt.Step()
 	if c.attempt.ShouldAbandon() {
-		m.log.Error("attempt given up", zap.String("attempt", id.String()), zap.Error(err))
+		m.log.Error("attempt aborted", zap.String("attempt", id.String()), zap.Error(err))
 		if err := c.attempt.Abandon(); err == nil {
 			changed = true
 		}
@@ -314,7 +314,7 @@ func (m *Manager) HandleExchange(from int, body []byte) []byte {
 		}
 	}
 	if m.table.attempts[e.ID] == nil && m.table.damaged[e.ID] != "" {
-		return peer.Refusal(protocol.CodeNotServing, "the file of %v is lost here", e.ID)
+		return peer.Refusal(protocol.CodeNotServing, "this node has lost the file of %v", e.ID)
 	}
 	if m.table.attempts[e.ID] == nil {
 		if list := m.proposals.offers(e.ID); len(list) > 0 {
@@ -324,18 +324,18 @@ func (m *Manager) HandleExchange(from int, body []byte) []byte {
 			}
 			return answer.Answer()
 		}
-		return peer.Refusal(protocol.CodeUnknownKeyset, "no %v here", e.ID)
+		return peer.Refusal(protocol.CodeUnknownKeyset, "%v is unknown to this node", e.ID)
 	}
 	if m.roster.Position(m.table.attempts[e.ID].attempt.Terms(), from) == 0 {
 		if e.Cert != nil {
 			m.takeCertificate(m.roster.Name(from), e.Cert, holdersOf(from, e)) // a node that has left passes on the certificate that left it out
 		}
-		return peer.Refusal(protocol.CodeDenied, "%s is no member of %v", m.roster.Name(from), e.ID)
+		return peer.Refusal(protocol.CodeDenied, "%s is not a member of %v", m.roster.Name(from), e.ID)
 	}
 	m.learnLocked(from, e)
 	c := m.table.attempts[e.ID]
 	if c == nil {
-		return peer.Refusal(protocol.CodeNotServing, "the keyset's file cannot be used here")
+		return peer.Refusal(protocol.CodeNotServing, "this node's keyset file is unusable")
 	}
 	all := c.attempt.Statements()
 	answer := peer.Exchange{ID: e.ID, Have: peer.Digests(all), Phase: c.attempt.Phase()}
@@ -356,7 +356,7 @@ func (m *Manager) HandleReveal(from int, body []byte) []byte {
 	defer m.mu.Unlock()
 	c := m.table.attempts[id]
 	if c == nil {
-		return peer.Refusal(protocol.CodeUnknownKeyset, "no %v here", id)
+		return peer.Refusal(protocol.CodeUnknownKeyset, "%v is unknown to this node", id)
 	}
 	r, err := c.attempt.Reveal(m.roster.Position(c.attempt.Terms(), from), transcript)
 	if err != nil {

@@ -63,16 +63,16 @@ func (m *Manager) Create(k admin.NewKeyset) (admin.KeysetInfo, error) {
 func (m *Manager) acceptOther(asker, name string) (admin.KeysetInfo, error) {
 	c := m.table.served(name)
 	if c == nil {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: no proposal named %s waits here", admin.ErrUnknownKeyset, name)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: no proposal named %s is pending", admin.ErrUnknownKeyset, name)
 	}
 	t := c.attempt.Terms()
 	asking := m.donor.asking(t)
 	switch {
 	case asker == "" && len(asking) > 0:
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s lost keys of %s and ask for help; if you know that it is that node which asks, add --from %s",
+		return admin.KeysetInfo{}, fmt.Errorf("%w: %s lost keys of %s and requested a repair; confirm the request with its operator, then add --from %s",
 			admin.ErrUsage, strings.Join(asking, ", "), name, asking[0])
 	case !m.donor.agreeToHelp(t, asker):
-		return admin.KeysetInfo{}, fmt.Errorf("%w: no proposal named %s waits here", admin.ErrUnknownKeyset, name)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: no proposal named %s is pending", admin.ErrUnknownKeyset, name)
 	}
 	return m.info(keygen.IDOf(t)), nil
 }
@@ -98,18 +98,18 @@ func (m *Manager) AcceptFrom(proposer, name string, leaversGone bool) (admin.Key
 	case p == nil:
 		return m.acceptOther(proposer, name)
 	case others && proposer != "":
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s has made different proposals named %s, and the last one may not be what you looked at; "+
-			"`tae-node keyset abort %[3]s` refuses them all, then let %[2]s propose once more", admin.ErrNameTaken, proposer, name)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: %s has made different proposals named %s, and the last one may not be the one you reviewed; "+
+			"reject them all with `tae-node keyset abort %[3]s`, then have %[2]s propose again", admin.ErrNameTaken, proposer, name)
 	case others:
-		return admin.KeysetInfo{}, fmt.Errorf("%w: different proposals named %s wait here; look at them with `tae-node keyset list` and accept one with --from NODE, "+
-			"or `tae-node keyset abort %[2]s` refuses them all", admin.ErrNameTaken, name)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: different proposals named %s are pending; review them with `tae-node keyset list` and accept one with --from NODE, "+
+			"or reject them all with `tae-node keyset abort %[2]s`", admin.ErrNameTaken, name)
 	}
 	by := m.roster.MemberName(p.terms, p.statement.Sender)
 	if proposer == "" && p.beginsEra() {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s proposes a new era, which clients of a version without eras cannot use; once all are upgraded, add --from %[2]s", admin.ErrUsage, by)
 	}
 	if proposer == "" && p.changesHolders() {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s proposes that %d of %s shall be able to decrypt; if that is what you want, add --from %[2]s", admin.ErrUsage, by, p.terms.T,
+		return admin.KeysetInfo{}, fmt.Errorf("%w: %s proposes that %d of %s can decrypt; to approve, add --from %[2]s", admin.ErrUsage, by, p.terms.T,
 			strings.Join(infoOf(m.roster, p.statement.ID, p.terms).Members, ", "))
 	}
 	return m.acceptChecked(p, leaversGone)
@@ -167,12 +167,12 @@ func (m *Manager) Abort(name string) (admin.KeysetInfo, error) {
 	}
 	if j := m.recovery.repairs[name]; j != nil {
 		if m.table.awaitsKeys(name) {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: this node has taken a place in keyset %s and waits for its keys; that cannot be given up", admin.ErrUsage, name)
+			return admin.KeysetInfo{}, fmt.Errorf("%w: this node has joined keyset %s and is waiting for its keys; this cannot be aborted", admin.ErrUsage, name)
 		}
 		m.recovery.cancel(name)
 		return admin.KeysetInfo{Name: name, State: admin.StateRepairAborted.String()}, nil
 	}
-	return admin.KeysetInfo{}, fmt.Errorf("%w: nothing named %s is being made", admin.ErrUnknownKeyset, name)
+	return admin.KeysetInfo{}, fmt.Errorf("%w: nothing to abort for keyset %s", admin.ErrUnknownKeyset, name)
 }
 
 // refuseNew gives up all proposed new keysets with this name. Callers hold mu.
@@ -220,15 +220,15 @@ func (m *Manager) Retry(name string) (admin.KeysetInfo, error) {
 	if c := m.table.attempts[keygen.IDOf(last)]; c.over() && c.running() {
 		missing := strings.Join(m.roster.MemberNames(last, c.attempt.Missing()), ", ")
 		if !c.freesName() {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: %s have not given up the last attempt, which may be complete there; make a keyset of another name", admin.ErrUsage, missing)
+			return admin.KeysetInfo{}, fmt.Errorf("%w: %s have not aborted the last attempt, which may be complete there; create a keyset with another name", admin.ErrUsage, missing)
 		}
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s have not given up the last attempt; `tae-node keyset create %s` does not wait for them", admin.ErrUsage, missing, name)
+		return admin.KeysetInfo{}, fmt.Errorf("%w: %s have not aborted the last attempt; `tae-node keyset create %s` does not wait for them", admin.ErrUsage, missing, name)
 	}
 	next := *last
 	next.Attempt++
 	if next.Version > 1 || next.Epoch > 1 {
 		if !m.table.attempts[keygen.IDOf(last)].attempt.GivenUp() {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: the last attempt at keyset %s is not given up; `tae-node keyset abort %s` does that", admin.ErrUsage, name, name)
+			return admin.KeysetInfo{}, fmt.Errorf("%w: the last attempt at keyset %s has not been aborted; run `tae-node keyset abort %s` first", admin.ErrUsage, name, name)
 		}
 		return m.retryNext(&next)
 	}

@@ -34,7 +34,7 @@ func (m *Manager) takeProposal(from int, e *peer.Exchange) error {
 			err = errors.New("the operator of this node refused it")
 		}
 		if err == nil && m.proposals.full(terms.Members[s.Sender-1]) {
-			err = errors.New("too many proposals of this member wait here")
+			err = errors.New("too many pending proposals from this member")
 		}
 		if err != nil {
 			m.logOnce("proposal refused", e.ID, err, zap.String("from", m.roster.Name(from)))
@@ -123,7 +123,7 @@ func (m *Manager) propose(terms *protocol.Terms, base *protocol.Certificate, all
 func (m *Manager) proposeWith(p *proposal, allowOne bool) (admin.KeysetInfo, error) {
 	terms, base := p.terms, p.base
 	if m.roster.OwnIndex(terms) == 0 {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s is not among the members; give the command at one that is", admin.ErrUsage, m.roster.Name(m.roster.Self))
+		return admin.KeysetInfo{}, fmt.Errorf("%w: %s is not among the members; run the command on a member", admin.ErrUsage, m.roster.Name(m.roster.Self))
 	}
 	if err := m.table.checkTerms(terms, base, allowOne || m.cfg.AllowOne); err != nil {
 		return admin.KeysetInfo{}, err
@@ -133,7 +133,7 @@ func (m *Manager) proposeWith(p *proposal, allowOne bool) (admin.KeysetInfo, err
 		// member that proposes again and again could keep this node from proposing to
 		// leave it out.
 		if p.terms.Name == terms.Name && !m.proposals.refusedBefore(p) {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: %s proposed it and it waits for `tae-node keyset accept %s`, or for `tae-node keyset abort %s`, which refuses it",
+			return admin.KeysetInfo{}, fmt.Errorf("%w: a proposal by %s is pending; approve it with `tae-node keyset accept %s` or reject it with `tae-node keyset abort %s`",
 				admin.ErrNameTaken, m.roster.MemberName(p.terms, p.statement.Sender), terms.Name, terms.Name)
 		}
 	}

@@ -164,7 +164,7 @@ func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
 	switch names := m.donor.asking(c.attempt.Terms()); {
 	case state == protocol.EpochActive && len(names) > 0:
 		k.RepairsAsked = names
-		k.State += fmt.Sprintf("; %s lost its keys and asks for help (accept --from)", strings.Join(names, ", "))
+		k.State += fmt.Sprintf("; %s lost its keys and requests a repair (accept --from)", strings.Join(names, ", "))
 	case state == 0 && len(gone) == 0 && m.table.left(id.Keyset):
 		k.setBecause(admin.StateNotServed, "this node was replaced (destroy)")
 	case state == 0 && len(gone) == 0:
@@ -176,12 +176,12 @@ func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
 	}
 	if r := c.attempt.Certificate().Replacement; r != nil && state == protocol.EpochActive {
 		k.Replaced, k.Newcomer = m.roster.KeyName(r.Old), m.roster.MemberName(c.attempt.Terms(), r.Index)
-		k.State += fmt.Sprintf("; %s took the place of %s, whose keys count as stolen: make a new epoch, move the objects, destroy the epochs before (rotate)", k.Newcomer, k.Replaced)
+		k.State += fmt.Sprintf("; %s replaced %s, whose keys must be treated as compromised: create a new epoch, rotate the objects and destroy earlier epochs (rotate)", k.Newcomer, k.Replaced)
 	}
 	if left := int(c.attempt.Terms().LastEpoch()) - int(id.Epoch); state == protocol.EpochActive && left <= lastEpochsWarning {
 		then := "upgrade all clients and begin a new era (rotate --new-era)"
 		if k.LastEpoch == math.MaxUint16 {
-			then = "make a new keyset and encrypt again"
+			then = "create a new keyset and re-encrypt"
 		}
 		k.State += fmt.Sprintf("; %d more epochs are possible, then %s", left, then)
 	}

@@ -76,7 +76,7 @@ func publicKey(dir string, cfg *config.Node) (none config.PublicKey, err error) 
 // that is yet to be created in dir.
 func NewPassphrase(dir, file string) (config.Passphrase, error) {
 	if _, err := os.Lstat(filepath.Join(dir, store.KeyFile)); err == nil {
-		return config.Passphrase{}, usageError("%s is a node directory already; nothing was changed", dir)
+		return config.Passphrase{}, usageError("%s is already a node directory; nothing was changed", dir)
 	}
 	file, err := filepath.Abs(file)
 	if err == nil {
@@ -86,7 +86,7 @@ func NewPassphrase(dir, file string) (config.Passphrase, error) {
 		err = atomicfile.WriteBytes(file, []byte(rand.Text()+rand.Text()+"\n"), atomicfile.Options{Exclusive: true, Secret: true})
 	}
 	if errors.Is(err, fs.ErrExist) {
-		err = usageError("%s exists and is not replaced; use it with --passphrase-file", file)
+		err = usageError("%s already exists; use it with --passphrase-file", file)
 	}
 	return config.Passphrase{File: file}, err
 }
