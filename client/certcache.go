@@ -2,8 +2,10 @@ package client
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tae/tae/protocol"
 )
@@ -11,7 +13,7 @@ import (
 // A certCache holds the verified certificates that a client follows. It never asks the
 // nodes. Safe for concurrent use.
 type certCache struct {
-	opts *options
+	roster *atomic.Pointer[roster]
 
 	mu         sync.Mutex
 	keysets    map[string]*keysetCerts   // verified, by keyset name
@@ -20,8 +22,8 @@ type certCache struct {
 	dead       map[[32]byte]map[int]bool // who shows certificates that were given up, by digest; see giveUp
 }
 
-func newCertCache(opts *options) *certCache {
-	return &certCache{opts: opts, keysets: map[string]*keysetCerts{}, notAdopted: map[string]error{}, holders: protocol.Holders{}, dead: map[[32]byte]map[int]bool{}}
+func newCertCache(r *atomic.Pointer[roster]) *certCache {
+	return &certCache{roster: r, keysets: map[string]*keysetCerts{}, notAdopted: map[string]error{}, holders: protocol.Holders{}, dead: map[[32]byte]map[int]bool{}}
 }
 
 // keysetCerts are the certificates of a keyset's live epochs.
@@ -94,9 +96,9 @@ func (c *certCache) follow(cert *protocol.Certificate) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old := c.keysets[cert.Name]
+	r, old := c.roster.Load(), c.keysets[cert.Name]
 	if old != nil && !c.revived(old.newest, 0) {
-		if c.opts.undercuts(cert, old.newest) {
+		if r.undercuts(cert, old.newest) {
 			return errUndercuts(cert, old.newest)
 		}
 		old = nil
@@ -112,10 +114,10 @@ func (c *certCache) follow(cert *protocol.Certificate) error {
 	// others then went on from the certificate before it, so following that one is
 	// enough, unless that takes members that the known certificate has left out.
 	if known == nil || cert.CheckFollows(known) != nil && (before == nil || cert.CheckFollows(before) != nil || !stayed(cert, known, before)) {
-		if err := c.opts.trust(cert); err != nil {
+		if err := r.trust(cert); err != nil {
 			return err
 		}
-		if known != nil && c.opts.undercuts(cert, known) {
+		if known != nil && r.undercuts(cert, known) {
 			return errUndercuts(cert, known)
 		}
 	}
@@ -171,13 +173,11 @@ func (c *certCache) served(cert *protocol.Certificate) {
 // explain adds to err why a newer certificate that a node showed was not adopted: the
 // cluster file may lack a node, or the client may have missed several changes of members.
 func (c *certCache) explain(name string, err error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	why := c.notAdopted[name]
+	why := c.whyNotAdopted(name)
 	if why == nil {
 		return err
 	}
-	return fmt.Errorf("%w\n  a newer certificate was shown, but it cannot be followed: %w; is the cluster file here up to date?", err, why)
+	return fmt.Errorf("%w\n  %w: a newer certificate was shown, but it cannot be followed: %w", err, ErrQuorum, why)
 }
 
 // held records that the node with this number shows a verified certificate, and reports
@@ -187,7 +187,7 @@ func (c *certCache) held(cert *protocol.Certificate, place int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if place > 0 {
-		c.holders.Note(cert, c.opts.members[place-1].Key)
+		c.holders.Note(cert, c.roster.Load().members[place-1].Key)
 	}
 	return c.revived(cert, place) && c.holders.Enough(cert)
 }
@@ -210,4 +210,36 @@ func (c *certCache) noteNotAdopted(name string, why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.notAdopted[name] = why
+}
+
+func (c *certCache) whyNotAdopted(name string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.notAdopted[name]
+}
+
+// all returns the newest certificate of every keyset.
+func (c *certCache) all() (certs []*protocol.Certificate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, k := range c.keysets {
+		certs = append(certs, k.newest)
+	}
+	return certs
+}
+
+// inherit copies the certificates of another cache into one that is not in use yet.
+func (c *certCache) inherit(from *certCache) {
+	from.mu.Lock()
+	defer from.mu.Unlock()
+	for name, k := range from.keysets {
+		c.keysets[name] = k.clone()
+	}
+}
+
+func (k *keysetCerts) clone() *keysetCerts {
+	if k == nil {
+		return nil
+	}
+	return &keysetCerts{newest: k.newest, before: k.before.clone(), served: k.served, older: maps.Clone(k.older)}
 }

@@ -8,56 +8,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
-
-func (c *Client) memberKeys() [][32]byte {
-	keys := make([][32]byte, len(c.opts.members))
-	for i, m := range c.opts.members {
-		keys[i] = m.Key
-	}
-	return keys
-}
-
-// places returns the numbers in the cluster, from 1, of the members of an adopted
-// certificate. The caller must not change the slice.
-func (c *Client) places(cert *protocol.Certificate) []int {
-	if c.inOrder(cert) {
-		return c.all
-	}
-	places, err := cert.PlacesAmong(c.memberKeys())
-	if err != nil {
-		panic("internal error: a certificate was adopted whose members are not configured")
-	}
-	return places
-}
-
-// inOrder reports whether the members of a certificate are all nodes of the cluster, in
-// the configured order.
-func (c *Client) inOrder(cert *protocol.Certificate) bool {
-	if len(cert.Members) != len(c.all) {
-		return false
-	}
-	for i, m := range cert.Members {
-		if m != c.opts.members[i].Key {
-			return false
-		}
-	}
-	return true
-}
-
-// everyone returns the numbers of all nodes. The caller must not change the slice.
-func (c *Client) everyone() []int { return c.all }
 
 // vet checks a certificate by itself: all its members are nodes of the cluster and have
 // signed it. If only some of the cluster's nodes are members, they could have made the
 // keyset up among themselves, under any name. So its threshold must then be at least the
 // client's minimum.
 func (c *Client) vet(cert *protocol.Certificate) error {
-	if err := c.verify(cert); err != nil {
+	if err := c.verify(cert); err != nil || c.certs.has(cert) {
 		return err
 	}
-	return c.opts.trust(cert)
+	return c.roster.Load().trust(cert)
 }
 
 // verify checks the members and signatures of a certificate. It skips one that was
@@ -67,27 +30,33 @@ func (c *Client) verify(cert *protocol.Certificate) error {
 	if c.certs.has(cert) {
 		return nil
 	}
+	r := c.roster.Load()
+	if !r.lists(cert) {
+		r.witness(cert)
+		r.unsure.Store(true)
+		return fmt.Errorf("%w: keyset %s has a member that is not listed; install a cluster.yaml that lists all its members", nodelist.ErrOutdated, cert.Name)
+	}
 	_, err := cert.VerifyAmong(c.memberKeys())
+	if err == nil {
+		r.raise(cert.T)
+	}
 	return err
 }
 
-func (o *options) trust(cert *protocol.Certificate) error {
-	if !o.whole(cert) && cert.T < o.minThreshold {
+func (r *roster) trust(cert *protocol.Certificate) error {
+	if !r.whole(cert) && cert.T < r.minThreshold {
 		return fmt.Errorf("client: keyset %s needs %d of %d nodes of a cluster of %d; this client takes no such keyset with a threshold below %d; "+
 			"if no %[2]d nodes would make one up, set min_threshold: %[2]d in client.yaml",
-			cert.Name, cert.T, cert.N, len(o.members), o.minThreshold)
+			cert.Name, cert.T, cert.N, len(r.listed), r.minThreshold)
 	}
 	return nil
 }
 
-// whole reports whether all nodes of the cluster are members.
-func (o *options) whole(cert *protocol.Certificate) bool { return cert.N == len(o.members) }
-
 // undercuts reports whether a certificate that only some nodes signed needs fewer of them than
 // an older one from which it does not follow. t-1 members could make it up among themselves. Who
 // has set a minimum threshold has said that so many do not.
-func (o *options) undercuts(cert, older *protocol.Certificate) bool {
-	return !o.thresholdSet && !o.whole(cert) && cert.T < older.T && cert.CheckFollows(older) != nil
+func (r *roster) undercuts(cert, older *protocol.Certificate) bool {
+	return !r.thresholdSet && !r.whole(cert) && cert.T < older.T && cert.CheckFollows(older) != nil
 }
 
 func errUndercuts(cert, older *protocol.Certificate) error {
@@ -130,6 +99,7 @@ func (c *Client) newestOf(certs []shownBy) (*protocol.Certificate, error) {
 		nodes  map[int]bool
 	}
 	var lines []*line
+	r := c.roster.Load()
 	for _, s := range certs {
 		i := slices.IndexFunc(lines, func(l *line) bool { return related(s.cert, l.newest) })
 		if i < 0 {
@@ -138,8 +108,8 @@ func (c *Client) newestOf(certs []shownBy) (*protocol.Certificate, error) {
 		}
 		l := lines[i]
 		l.nodes[s.node] = true
-		l.whole = l.whole || c.opts.whole(s.cert)
-		if s.cert.CheckSucceeds(l.newest) == nil && !c.opts.undercuts(s.cert, l.newest) || l.newest.CheckSucceeds(s.cert) == nil && c.opts.undercuts(l.newest, s.cert) {
+		l.whole = l.whole || r.whole(s.cert)
+		if s.cert.CheckSucceeds(l.newest) == nil && !r.undercuts(s.cert, l.newest) || l.newest.CheckSucceeds(s.cert) == nil && r.undercuts(l.newest, s.cert) {
 			l.newest = s.cert
 		}
 	}
@@ -234,12 +204,40 @@ func allMembers(cert *protocol.Certificate) int { return cert.N }
 // that the whole cluster signed, it waits for no others. It waits for the others only for a
 // moment after least nodes have shown one, and fails if fewer do.
 func (c *Client) askCertificates(ctx context.Context, name string, least int, need func(*protocol.Certificate) int) (*protocol.Certificate, error) {
+	r := c.roster.Load()
+	s := c.collectCertificates(ctx, r, name, least, need)
+	if s.doubtsList() && c.refreshNodes(ctx, r) {
+		s = c.collectCertificates(ctx, c.roster.Load(), name, least, need)
+	}
+	return c.chooseCertificate(s, name, least)
+}
+
+// A showing is what the nodes responded to one request for a keyset's certificates.
+type showing struct {
+	certs    []shownBy
+	results  []NodeResult
+	answered int  // nodes that responded
+	holders  int  // those that showed a valid certificate
+	enough   bool // so many agreed that the others were not awaited
+}
+
+// doubtsList reports whether nodes failed in a way that another node list could explain.
+func (s *showing) doubtsList() bool {
+	return s.answered > 0 && slices.ContainsFunc(s.results, func(n NodeResult) bool {
+		var refusal *protocol.Refusal
+		if errors.As(n.Err, &refusal) {
+			return refusal.Code == protocol.CodeUnknownKeyset && s.holders == 0
+		}
+		return n.Err != nil && !(s.enough && n.Err == context.DeadlineExceeded)
+	})
+}
+
+func (c *Client) collectCertificates(ctx context.Context, r *roster, name string, least int, need func(*protocol.Certificate) int) *showing {
 	req := protocol.KeysetsRequest(name, 0)
-	answered, showing := 0, 0
-	var shown []shownBy
+	s := new(showing)
 	var whole []*protocol.Certificate // the newest ones of nodes, if the whole cluster signed them
-	answers := c.askAll(ctx, c.everyone(), req, least, func(node int, answer []byte) (enough bool, err error) {
-		answered++
+	s.results = c.askAll(ctx, r.listed, req, least, func(node int, answer []byte) (enough bool, err error) {
+		s.answered++
 		certs, err := protocol.ParseKeysetsAnswer(answer)
 		if err != nil {
 			return false, err
@@ -252,16 +250,16 @@ func (c *Client) askCertificates(ctx context.Context, name string, least int, ne
 			if err := c.vet(cert); err != nil {
 				return false, err
 			}
-			c.certs.held(cert, node)
-			if shown = append(shown, shownBy{cert, node}); first == nil {
+			c.certs.held(cert, r.listed[node-1])
+			if s.certs = append(s.certs, shownBy{cert, node}); first == nil {
 				first = cert
 			}
 		}
 		if first == nil {
 			return false, fmt.Errorf("%w: no certificate of keyset %s", protocol.ErrAnswer, name)
 		}
-		showing++
-		if !c.opts.whole(first) {
+		s.holders++
+		if !r.whole(first) {
 			return false, nil
 		}
 		whole = append(whole, first)
@@ -272,15 +270,20 @@ func (c *Client) askCertificates(ctx context.Context, name string, least int, ne
 				agree++
 			}
 		}
-		return agree >= most, nil
+		s.enough = agree >= most
+		return s.enough, nil
 	})
-	shown = slices.DeleteFunc(shown, func(s shownBy) bool { return !c.certs.held(s.cert, 0) })
+	return s
+}
+
+func (c *Client) chooseCertificate(s *showing, name string, least int) (*protocol.Certificate, error) {
+	shown := slices.DeleteFunc(s.certs, func(s shownBy) bool { return !c.certs.held(s.cert, 0) })
 	cert, err := c.newestOf(shown)
 	if err != nil {
 		return nil, err
 	}
 	if cert == nil {
-		return nil, noCertificate(name, answered, answers)
+		return nil, noCertificate(name, s.answered, s.results)
 	}
 	if err := c.certs.follow(cert); err != nil {
 		return nil, err
@@ -288,8 +291,8 @@ func (c *Client) askCertificates(ctx context.Context, name string, least int, ne
 	if least > 1 {
 		least = c.certs.known(name).T // a reshare may have changed it
 	}
-	if showing < least {
-		return nil, &QuorumError{Kind: ErrQuorum, Need: least, Have: showing, Nodes: answers}
+	if s.holders < least {
+		return nil, &QuorumError{Kind: ErrQuorum, Need: least, Have: s.holders, Nodes: s.results}
 	}
 	for _, other := range shown {
 		if other.cert.Prepare() == nil {
@@ -364,7 +367,7 @@ func (c *Client) askAllFor(ctx context.Context, grace time.Duration, places []in
 			if enough {
 				return results
 			}
-			if e.err == nil {
+			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) { // the silent node may be the one that was replaced
 				if need--; need == 0 {
 					timer := time.NewTimer(grace)
 					defer timer.Stop()

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
@@ -42,7 +44,6 @@ type options struct {
 	file      string
 	environ   []string
 	members   []Member
-	clients   map[[32]byte]string // names, by public key
 	key       ed25519.PrivateKey
 	transport Transport
 	timeout   time.Duration
@@ -52,8 +53,11 @@ type options struct {
 	receipts  func(NodeReceipt)
 	ungrouped bool
 
-	minThreshold int
-	thresholdSet bool // minThreshold is set: so few nodes are enough for every keyset
+	minThreshold int             // 0: that of the node list
+	pinned       bool            // see WithoutFollowing
+	cluster      *config.Cluster // as read by Open; nil with WithMembers
+	clusterFile  string
+	given        []Option // for Reload
 }
 
 // An Option configures a Client; see Open.
@@ -62,6 +66,9 @@ type Option func(*options)
 // WithConfigFile reads the cluster, the client's key and the timeout from a client.yaml.
 // Other options take precedence over the file: with WithIdentity, for example, the key
 // file that it names is not read.
+//
+// The client reloads the cluster file when it changes, and stores a node list that it has
+// learned from the cluster in file + ".nodes".
 func WithConfigFile(file string) Option { return func(o *options) { o.file = file } }
 
 // WithEnvironment lets environment variables TAE_CLIENT_... take precedence over the file
@@ -84,16 +91,21 @@ func WithIdentity(key ed25519.PrivateKey) Option { return func(o *options) { o.k
 func WithTimeout(d time.Duration) Option { return func(o *options) { o.timeout = d } }
 
 // WithMinThreshold sets the lowest threshold that the client accepts of a keyset whose
-// members are only some of the cluster's nodes. The default is more than half of the
-// cluster.
+// members are only some of the cluster's nodes. The default is min_threshold of the
+// node list, or else more than half of the cluster.
 //
 // Nobody but its members signs such a keyset's certificate. So a few lying nodes could
 // make up a keyset under the name of another, and show it to a client that does not know
 // the real one yet. With this option, t nodes would have to conspire.
 func WithMinThreshold(t int) Option { return func(o *options) { o.minThreshold = t } }
 
-// WithLogger logs nodes that lied and disputes between nodes. Nothing secret is ever
-// logged.
+// WithoutFollowing restricts the client to its configured nodes. By default it adopts a new
+// node list on which enough of its present nodes agree (docs/spec/membership.md).
+func WithoutFollowing() Option { return func(o *options) { o.pinned = true } }
+
+// WithLogger logs invalid responses, disputes between nodes and changes of the node list.
+// Without it, only warnings about the node list are logged, to slog.Default. Nothing secret
+// is ever logged.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
 
 // An Evidence proves to others that a node lied. `tae-client blame verify` checks it
@@ -112,27 +124,28 @@ func WithEvidence(f func(Evidence)) Option { return func(o *options) { o.evidenc
 func WithQUIC() Option { return func(o *options) { o.quic = true } }
 
 // WithTransport sends requests through t, not over the network; it is for tests. Close
-// does not close t.
+// does not close t. The nodes of such a client never change.
 func WithTransport(t Transport) Option { return func(o *options) { o.transport = t } }
 
 // A Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
-	opts      options
-	self      protocol.ClientKey
-	keyHash   [32]byte
-	transport Transport
-	close     func() error
-	health    health
-	certs     *certCache
-	counter   atomic.Uint64
-	spare     spare
-	all       []int // the numbers of all nodes, 1..n
-	locks     lockedObjects
-	log       *slog.Logger
-	receipts  *receipts // nil without WithReceipts
-	short     shortSupport
-	life      context.Context // ends with Close
-	endLife   context.CancelFunc
+	opts       options
+	self       protocol.ClientKey
+	keyHash    [32]byte
+	transport  Transport
+	roster     atomic.Pointer[roster]
+	membership *membership                         // nil with WithTransport
+	names      atomic.Pointer[map[[32]byte]string] // of clients, by public key
+	health     health
+	certs      *certCache
+	counter    atomic.Uint64
+	spare      spare
+	locks      lockedObjects
+	log        *slog.Logger
+	receipts   *receipts // nil without WithReceipts
+	short      shortSupport
+	life       context.Context // ends with Close
+	endLife    context.CancelFunc
 	// behind is the certificate of which some node did not answer a rotation; see rotateKeys.
 	behind atomic.Pointer[protocol.Certificate]
 	// unfit is the certificate of which some node refuses even one object as too many.
@@ -150,9 +163,18 @@ func Open(ctx context.Context, opts ...Option) (*Client, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	o := options{logger: slog.New(slog.DiscardHandler)}
+	o, err := resolve(slices.Clone(opts))
+	if err != nil {
+		return nil, err
+	}
+	return newClient(o, nil)
+}
+
+// resolve applies the options, reads the files and validates the result.
+func resolve(opts []Option) (*options, error) {
+	o := &options{given: opts}
 	for _, opt := range opts {
-		opt(&o)
+		opt(o)
 	}
 	if o.file != "" {
 		if err := o.readFile(); err != nil {
@@ -161,9 +183,6 @@ func Open(ctx context.Context, opts ...Option) (*Client, error) {
 	}
 	if o.timeout <= 0 {
 		o.timeout = config.DefaultTimeout
-	}
-	if o.thresholdSet = o.minThreshold > 0; !o.thresholdSet {
-		o.minThreshold = config.MinThreshold(len(o.members))
 	}
 	if len(o.members) == 0 || len(o.members) > 64 {
 		return nil, fmt.Errorf("client: %d members given, a cluster has 1 to 64", len(o.members))
@@ -176,21 +195,42 @@ func Open(ctx context.Context, opts ...Option) (*Client, error) {
 	if len(o.key) != ed25519.PrivateKeySize {
 		return nil, errors.New("client: no identity; give a configuration file or WithIdentity")
 	}
-	c := &Client{opts: o, self: protocol.ClientKey(o.key.Public().(ed25519.PublicKey)), keyHash: protocol.HashPrivateKey(o.key),
-		transport: o.transport, close: func() error { return nil }, log: o.logger,
-		groups: map[groupKey]*grouper{}}
-	c.certs = newCertCache(&c.opts)
-	for i := range o.members {
-		c.all = append(c.all, i+1)
+	return o, nil
+}
+
+// newClient starts a client. It inherits the nodes and certificates of previous, unless that is nil.
+func newClient(o *options, previous *Client) (_ *Client, err error) {
+	c := &Client{opts: *o, self: protocol.ClientKey(o.key.Public().(ed25519.PublicKey)), keyHash: protocol.HashPrivateKey(o.key),
+		transport: o.transport, log: cmp.Or(o.logger, slog.New(slog.DiscardHandler)), groups: map[groupKey]*grouper{}}
+	c.certs = newCertCache(&c.roster)
+	configured := listOf(o.members)
+	if o.cluster != nil {
+		configured = nodelist.FromCluster(o.cluster)
+		c.setNames(o.cluster)
 	}
-	if c.transport == nil {
-		if err := c.connect(); err != nil {
+	list, before := configured, new(roster)
+	if previous != nil {
+		c.certs.inherit(previous.certs) // first, so that the roster has all their members
+		before = previous.roster.Load()
+	}
+	switch {
+	case o.pinned || o.transport != nil:
+	case previous != nil:
+		list = before.list
+	case o.cluster != nil:
+		if list, err = nodelist.Load(o.file, configured); err != nil {
 			return nil, err
 		}
 	}
+	c.roster.Store(before.with(list, o.minThreshold))
 	c.life, c.endLife = context.WithCancel(context.Background())
 	if o.receipts != nil {
 		c.receipts = newReceipts(c, o.receipts)
+	}
+	if c.transport == nil {
+		if err := c.connect(configured); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
 	}
 	return c, nil
 }
@@ -208,9 +248,9 @@ func (o *options) readFile() error {
 		for _, m := range cluster.Members {
 			o.members = append(o.members, Member{Name: m.Name, Key: m.Key, Addrs: m.Addrs})
 		}
-		o.clients = map[[32]byte]string{}
-		for name, key := range cluster.Clients {
-			o.clients[key] = name
+		o.cluster = cluster
+		if o.clusterFile, err = filepath.Abs(f.Cluster); err != nil {
+			return err
 		}
 	}
 	if o.key == nil {
@@ -225,24 +265,27 @@ func (o *options) readFile() error {
 		o.minThreshold = f.MinThreshold
 	}
 	o.quic = o.quic || f.QUIC
+	o.pinned = o.pinned || f.Follow != nil && !*f.Follow
 	o.keyset = f.Keyset
-	return nil
+	o.file, err = filepath.Abs(o.file) // the program may change its working directory
+	return err
 }
 
 // DefaultKeysetName returns the keyset setting of the configuration file, or "default" if
 // there is none. It is safe for concurrent use.
 func (c *Client) DefaultKeysetName() string { return cmp.Or(c.opts.keyset, config.DefaultKeyset) }
 
-func (c *Client) connect() error {
-	var nodes []p2p.Peer
-	for i, m := range c.opts.members {
-		nodes = append(nodes, p2p.Peer{Index: i + 1, Name: m.Name, Key: ed25519.PublicKey(m.Key[:]), Addrs: config.Multiaddrs(m.Addrs)})
-	}
-	h, err := p2p.New(p2p.Config{Key: c.opts.key, Nodes: nodes, QUIC: c.opts.quic})
+func (c *Client) connect(configured *nodelist.List) error {
+	h, err := p2p.New(p2p.Config{Key: c.opts.key, Nodes: c.roster.Load().peers(configured), QUIC: c.opts.quic})
 	if err != nil {
 		return err
 	}
-	c.transport, c.close = h, h.Close
+	m := &membership{c: c, host: h, log: cmp.Or(c.opts.logger, slog.Default()), turn: make(chan struct{}, 1), configured: configured}
+	c.transport, c.membership = h, m
+	m.running.Go(m.watchNodes)
+	if c.opts.cluster != nil {
+		m.running.Go(func() { m.watchFile(c.opts.clusterFile) })
+	}
 	return nil
 }
 
@@ -261,22 +304,34 @@ func (c *Client) Close() error {
 	if c.receipts != nil {
 		c.receipts.close()
 	}
-	return c.close()
+	if c.membership == nil {
+		return nil
+	}
+	c.membership.running.Wait()
+	return c.membership.host.Close()
 }
 
 // PublicKey returns the client's own public key, by which the nodes know it.
 func (c *Client) PublicKey() [32]byte { return c.self }
 
 // NameOf returns the name that the cluster file gives to the client with this public key,
-// such as the author of an object. It returns "" when the file has no such client, and
-// always with WithMembers, since the cluster file is not read then.
-func (c *Client) NameOf(key [32]byte) string { return c.opts.clients[key] }
+// active or retired, such as the author of an object. It returns "" when the file has no such
+// client, and always with WithMembers, since the cluster file is not read then.
+func (c *Client) NameOf(key [32]byte) string {
+	if names := c.names.Load(); names != nil {
+		return (*names)[key]
+	}
+	return ""
+}
+
+func (c *Client) setNames(cluster *config.Cluster) {
+	names := cluster.ClientNames()
+	c.names.Store(&names)
+}
 
 // Timeout returns the time limit of operations whose context has no deadline; see
 // WithTimeout.
 func (c *Client) Timeout() time.Duration { return c.opts.timeout }
-
-func (c *Client) name(node int) string { return c.opts.members[node-1].Name }
 
 // bound gives ctx the default timeout if it has no deadline. It fails when the client is
 // closed.

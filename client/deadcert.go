@@ -94,7 +94,7 @@ func (c *certCache) revived(cert *protocol.Certificate, place int) bool {
 		return true
 	}
 	shown, dead := c.dead[cert.Digest()]
-	if dead && place > 0 && cert.Position(c.opts.members[place-1].Key) > 0 {
+	if dead && place > 0 && cert.Position(c.roster.Load().members[place-1].Key) > 0 {
 		shown[place] = true
 	}
 	return !dead || len(shown) >= cert.T

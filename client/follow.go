@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 
+	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
 
@@ -36,6 +37,7 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 			k.c.log.Warn("no quorum holds the newest epoch that a node showed; going on with the one before", "keyset", k.name, "epoch", cert.Epoch)
 			_, _ = k.c.askCertificate(ctx, k.name)
 		}
+		k.catchUp(ctx)
 		next := again()
 		if next == nil || next == cert && try > 0 && next != k.c.certs.known(k.name) {
 			return err
@@ -62,18 +64,33 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 // replaced by nodes that this client does not know as members, and the remaining ones are
 // too few.
 func (k *Keyset) followingRepeatable(ctx context.Context, cert *protocol.Certificate, again func() *protocol.Certificate, f func(*protocol.Certificate) error) error {
+	nodes := k.c.roster.Load()
 	err := k.following(ctx, cert, again, f)
 	if !errors.Is(err, ErrQuorum) || ctx.Err() != nil {
 		return err
 	}
 	known := k.newest()
-	if _, asked := k.c.askCertificate(ctx, k.name); asked != nil || k.newest() == known {
+	if q := (*QuorumError)(nil); errors.As(err, &q) && q.Have >= cert.T {
+		k.c.refreshNodes(ctx, nodes) // a cross-check failed; the certificate is current, but a node may have moved
+	} else if _, asked := k.c.askCertificate(ctx, k.name); asked != nil {
 		return err
 	}
-	if next := again(); next != nil && next != cert {
+	moved := k.c.roster.Load() != nodes
+	if !moved && k.newest() == known {
+		return err
+	}
+	if next := again(); next != nil && (moved || next != cert) {
 		return k.following(ctx, next, again, f)
 	}
 	return err
+}
+
+// catchUp asks all nodes for the keyset's certificate if its members and the node list have
+// diverged. Refusals alone do not help then: they come only from the members known so far.
+func (k *Keyset) catchUp(ctx context.Context) {
+	if errors.Is(k.c.certs.whyNotAdopted(k.name), nodelist.ErrOutdated) || !k.c.roster.Load().lists(k.newest()) {
+		_, _ = k.c.askCertificate(ctx, k.name) // on failure, the operation's own error stands
+	}
 }
 
 // newest returns the newest certificate known for the keyset.

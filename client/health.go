@@ -35,9 +35,17 @@ const (
 // concurrent use.
 type health struct {
 	mu    sync.Mutex
-	nodes [dprf.MaxNodes + 1]nodeHealth
-	all   estimate // over operations of every kind
+	nodes []nodeHealth // by place
+	all   estimate     // over operations of every kind
 	paces map[pace]*estimate
+}
+
+// node returns the record of a place. The caller holds mu.
+func (h *health) node(place int) *nodeHealth {
+	for len(h.nodes) <= place {
+		h.nodes = append(h.nodes, nodeHealth{})
+	}
+	return &h.nodes[place]
 }
 
 // A pace identifies operations that take about the same time. A tae3 batch takes a
@@ -100,7 +108,7 @@ func (h *health) failedTogether(nodes []int) {
 	defer h.mu.Unlock()
 	now := time.Now()
 	for _, node := range nodes {
-		h.nodes[node].fail(now)
+		h.node(node).fail(now)
 	}
 }
 
@@ -108,7 +116,7 @@ func (h *health) failedTogether(nodes []int) {
 func (h *health) note(node int, took time.Duration, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	n := &h.nodes[node]
+	n := h.node(node)
 	switch {
 	case err != nil:
 		n.fail(time.Now())
@@ -127,7 +135,7 @@ func (h *health) note(node int, took time.Duration, err error) {
 func (h *health) waited(node int, d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if n := &h.nodes[node]; d > n.rtt {
+	if n := h.node(node); d > n.rtt {
 		n.rtt, n.heard = d, time.Now()
 	}
 }
@@ -180,7 +188,7 @@ func (h *health) choose(places []int, size int, avoid dprf.Set) (q dprf.Set) {
 	list := room[:0]
 	for i, place := range places {
 		if !avoid.Has(i + 1) {
-			s := h.nodes[place]
+			s := *h.node(place)
 			grade := 1 + s.grade()
 			if now.Sub(s.failed) >= s.penalty() {
 				s.failed, grade = time.Time{}, 0

@@ -20,16 +20,19 @@ const (
 // background, so no decryption waits for that. Safe for concurrent use.
 type shortSupport struct {
 	mu     sync.Mutex
-	places dprf.Set
-	asked  [dprf.MaxNodes + 1]time.Time // by place
+	places map[int]bool
+	asked  map[int]time.Time // by place
 }
 
 // members returns the keyset's members that are known to accept short requests.
 func (s *shortSupport) members(c *Client, places []int) (known dprf.Set) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.asked == nil {
+		s.places, s.asked = map[int]bool{}, map[int]time.Time{}
+	}
 	for i, place := range places {
-		if s.places.Has(place) {
+		if s.places[place] {
 			known |= dprf.SetOf(i + 1)
 		} else if time.Since(s.asked[place]) >= shortQueryInterval {
 			s.asked[place] = time.Now()
@@ -49,14 +52,14 @@ func (s *shortSupport) query(c *Client, place int) {
 	if can, err := protocol.ParseCapabilities(response); err == nil && can.HeldTags {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.places |= dprf.SetOf(place)
+		s.places[place] = true
 	}
 }
 
 func (s *shortSupport) revoke(place int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.places &^= dprf.SetOf(place)
+	delete(s.places, place)
 	s.asked[place] = time.Now()
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/protocol"
 )
 
@@ -261,6 +262,9 @@ func (k *Keyset) encryptChunk(ctx context.Context, cert *protocol.Certificate, i
 		}
 		return nil
 	})
+	if superseded(err) && !errors.Is(err, ErrQuorum) { // the caller did not choose the epoch
+		err = fmt.Errorf("%w: the nodes do not agree on the active epoch: %w", ErrQuorum, err)
+	}
 	if err != nil {
 		failAll(results, err)
 	}
@@ -276,9 +280,10 @@ func (k *Keyset) runEncrypt(ctx context.Context, cert *protocol.Certificate, e *
 	}
 	size := p.T
 	if k.crossChecked {
-		if size = 2*p.T - 1; size > p.N {
-			return fmt.Errorf("client: cross-checking needs 2t-1 = %d nodes, keyset %s has %d", size, k.name, p.N)
+		if err := members.CanCrossCheck(k.name, cert.Suite.String(), p.T, p.N); err != nil {
+			return fmt.Errorf("client: %w", err)
 		}
+		size = 2*p.T - 1
 	}
 	start := func(q dprf.Set) (*protocol.EncryptRound, error) { return e.Round(q, k.crossChecked) }
 	r, err := newOperation(k.c, cert, pace, size, start, (*protocol.EncryptRound).Request).run(ctx)

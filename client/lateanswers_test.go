@@ -55,8 +55,9 @@ func TestLateAnswersBlockNobody(t *testing.T) {
 		for i := range c.n {
 			members, all = append(members, Member{Name: "n"}), append(all, i+1)
 		}
-		cl := &Client{opts: options{members: members}, transport: transport, all: all}
-		o := &operation[*askedRound]{c: cl, places: all, n: c.n, pace: paceOf(protocol.SuiteTAE1, protocol.OpEncrypt, 1), size: c.size,
+		cl := &Client{transport: transport}
+		cl.roster.Store(new(roster).with(listOf(members), 0))
+		o := &operation[*askedRound]{c: cl, places: all, n: c.n, t: c.size, pace: paceOf(protocol.SuiteTAE1, protocol.OpEncrypt, 1), size: c.size,
 			start:   func(q dprf.Set) (*askedRound, error) { return &askedRound{q}, nil },
 			request: func(*askedRound, int) []byte { return nil }}
 		ctx, cancel := context.WithCancel(context.Background())

@@ -26,7 +26,7 @@ func make1(id byte, n int, version uint32) *protocol.Certificate {
 // alone; it shows both. What t nodes show counts, however t is in the other one.
 func TestGameKeysetGivenUp(t *testing.T) {
 	c := &Client{}
-	c.opts.members = make([]Member, 5)
+	c.roster.Store(new(roster).with(listOf(make([]Member, 5)), 0))
 	live, dead := make1(1, 5, 1), make1(2, 5, 1)
 	if _, err := c.newestOf(each(dead, live)); !errors.Is(err, ErrDispute) {
 		t.Errorf("one node each: %v", err)
@@ -49,7 +49,7 @@ func TestGameKeysetGivenUp(t *testing.T) {
 // nodes answer.
 func TestWholeDecides(t *testing.T) {
 	c := &Client{}
-	c.opts.members = make([]Member, 5)
+	c.roster.Store(new(roster).with(listOf(make([]Member, 5)), 0))
 	whole, next, x, y := make1(1, 5, 1), make1(1, 4, 2), make1(2, 3, 1), make1(3, 3, 1)
 	for i, shown := range [][]*protocol.Certificate{{x, whole}, {x, y, whole}, {whole, x, next}, {whole, next, x}, {next, x, whole}, {x, next, whole}} {
 		if got, err := c.newestOf(each(shown...)); err != nil || got.Keyset != whole.Keyset {

@@ -18,6 +18,9 @@ const (
 	// The first pause is firstPause; each next one is twice as long, with jitter.
 	maxRetries = 4
 	firstPause = 50 * time.Millisecond
+	// crossCheckWait is how long a cross-check waits for further nodes once t have responded,
+	// in addition to the time that the last response took.
+	crossCheckWait = 3 * time.Second
 )
 
 // round is the state of asking one quorum.
@@ -45,7 +48,7 @@ type accuser interface{ Lies() map[int]error }
 type operation[R round] struct {
 	c       *Client
 	places  []int // the members' numbers in the cluster, in the keyset's order
-	n       int
+	n, t    int
 	pace    pace
 	size    int // nodes in a quorum: t, or 2t-1 to cross-check
 	start   func(q dprf.Set) (R, error)
@@ -74,7 +77,7 @@ type event struct {
 }
 
 func newOperation[R round](c *Client, cert *protocol.Certificate, p pace, size int, start func(dprf.Set) (R, error), request func(R, int) []byte) *operation[R] {
-	return &operation[R]{c: c, pace: p, places: c.places(cert), n: cert.N, size: size, start: start, request: request}
+	return &operation[R]{c: c, pace: p, places: c.places(cert), n: cert.N, t: cert.T, size: size, start: start, request: request}
 }
 
 // run returns the first round that is complete, or a *QuorumError. The caller must cancel
@@ -296,15 +299,15 @@ func pastDeadline(ctx context.Context, wait time.Duration) bool {
 func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 	hedge := o.c.spare.timer(o.c.health.hedgeDelay(o.pace))
 	defer o.c.spare.keepTimer(hedge)
+	var overdue <-chan time.Time
 	for o.live() > 0 {
 		select {
 		case <-ctx.Done():
-			for _, node := range o.awaited().Nodes() {
-				if o.results[node] == nil && !o.replied.Has(node) {
-					o.record(node, ctx.Err())
-				}
+			return r, false, o.abandon(ctx, ctx.Err())
+		case <-overdue:
+			if o.again&^o.silent() == 0 { // otherwise a busy node may still replace the silent one
+				return r, false, o.abandon(ctx, context.DeadlineExceeded)
 			}
-			return r, false, o.fail(ctx)
 		case <-hedge.C:
 			pending := o.pending
 			if len(o.rounds) < maxRounds { // an extender has one round, which may be hedged with every node
@@ -323,6 +326,9 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 				}
 				return o.rounds[e.round], true, nil
 			}
+			if o.size > o.t && o.replied.Size() >= o.t {
+				overdue = time.After(crossCheckWait + e.took)
+			}
 			if o.live() == 0 || o.pending == 0 {
 				_ = o.launch(ctx, 0)
 			}
@@ -333,6 +339,16 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 		}
 	}
 	return r, false, nil
+}
+
+// abandon fails the operation, with why as the outcome of the nodes that have not responded.
+func (o *operation[R]) abandon(ctx context.Context, why error) error {
+	for _, node := range o.awaited().Nodes() {
+		if o.results[node] == nil {
+			o.record(node, why)
+		}
+	}
+	return o.fail(ctx)
 }
 
 // launch starts a round with nodes that have not failed and are not in avoid. An extender

@@ -23,7 +23,19 @@ type NodeReceipt struct {
 // receipt covers the requests of a moment. f gets every receipt, verified, or the reason
 // why there is none. f must return soon. It is not called concurrently, and Close calls
 // it for the remaining requests.
-func WithReceipts(f func(NodeReceipt)) Option { return func(o *options) { o.receipts = f } }
+func WithReceipts(f func(NodeReceipt)) Option {
+	if f == nil {
+		return func(o *options) { o.receipts = nil }
+	}
+	var mu sync.Mutex // shared with the clients that Reload returns
+	return func(o *options) {
+		o.receipts = func(r NodeReceipt) {
+			mu.Lock()
+			defer mu.Unlock()
+			f(r)
+		}
+	}
+}
 
 const (
 	// receiptPause is how long to collect requests before asking for a receipt. A node
@@ -42,11 +54,11 @@ type requestHash = [protocol.ReceiptRequestSize]byte
 // node, so that the others do not forget requests while a slow one is asked. Safe for
 // concurrent use.
 type receipts struct {
-	c     *Client
-	nodes []*nodeReceipts // by the node's number, less 1
+	c    *Client
+	give func(NodeReceipt)
 
-	keeping sync.Mutex
-	keep    func(NodeReceipt)
+	mu    sync.Mutex
+	nodes map[int]*nodeReceipts // by place
 
 	ctx    context.Context // of the requests for receipts
 	cancel context.CancelFunc
@@ -74,19 +86,31 @@ type noted struct {
 }
 
 func newReceipts(c *Client, keep func(NodeReceipt)) *receipts {
-	r := &receipts{c: c, keep: keep, stop: make(chan struct{})}
+	r := &receipts{c: c, give: keep, nodes: map[int]*nodeReceipts{}, stop: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	for i := range c.opts.members {
-		n := &nodeReceipts{place: i + 1, full: make(chan struct{}, 1)}
-		r.nodes = append(r.nodes, n)
-		r.group.Go(func() { r.run(n) })
-	}
 	return r
+}
+
+// node returns the state of a node, and starts its goroutine at the first use.
+func (r *receipts) node(place int) *nodeReceipts {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := r.nodes[place]
+	if n == nil {
+		n = &nodeReceipts{place: place, full: make(chan struct{}, 1)}
+		r.nodes[place] = n
+		select {
+		case <-r.stop:
+		default:
+			r.group.Go(func() { r.run(n) })
+		}
+	}
+	return n
 }
 
 // floor returns the number of lines that the node's audit record has by its last receipt.
 func (r *receipts) floor(place int) uint64 {
-	n := r.nodes[place-1]
+	n := r.node(place)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.head
@@ -98,7 +122,7 @@ func (r *receipts) note(place int, floor uint64, req, answer []byte) {
 	if _, err := protocol.OpenAnswer(answer); err != nil || !ok {
 		return
 	}
-	n := r.nodes[place-1]
+	n := r.node(place)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.waiting) >= maxNoted {
@@ -146,12 +170,6 @@ func (r *receipts) flush(n *nodeReceipts) {
 	}
 }
 
-func (r *receipts) give(n NodeReceipt) {
-	r.keeping.Lock()
-	defer r.keeping.Unlock()
-	r.keep(n)
-}
-
 // ask asks a node for one receipt.
 func (r *receipts) ask(n *nodeReceipts, list []noted) NodeReceipt {
 	out := NodeReceipt{Node: r.c.name(n.place), Count: len(list)}
@@ -166,7 +184,7 @@ func (r *receipts) ask(n *nodeReceipts, list []noted) NodeReceipt {
 		out.Err = err
 		return out
 	}
-	receipt, err := protocol.ParseReceiptAnswer(answer, r.c.opts.members[n.place-1].Key, r.c.self, requests)
+	receipt, err := protocol.ParseReceiptAnswer(answer, r.c.roster.Load().members[n.place-1].Key, r.c.self, requests)
 	if protocol.IsUnknownOperation(err) {
 		out.Err = fmt.Errorf("%s: receipts: %w; it answers everything else", out.Node, ErrFeature)
 		return out
@@ -209,7 +227,9 @@ func (n *nodeReceipts) check(receipt *protocol.Receipt, list []noted) error {
 
 // close asks for the remaining receipts, for at most receiptLimit.
 func (r *receipts) close() {
+	r.mu.Lock()
 	close(r.stop)
+	r.mu.Unlock()
 	t := time.AfterFunc(receiptLimit, r.cancel)
 	r.group.Wait()
 	t.Stop()

@@ -42,9 +42,10 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 		return nil, err
 	}
 	defer cancel()
-	list := make([]NodeStatus, len(c.opts.members))
+	places := c.roster.Load().listed
+	list := make([]NodeStatus, len(places))
 	begun := time.Now()
-	results := c.askAll(ctx, c.everyone(), protocol.StatusRequest(), 1, func(node int, answer []byte) (bool, error) {
+	results := c.askAll(ctx, places, protocol.StatusRequest(), 1, func(node int, answer []byte) (bool, error) {
 		s, err := protocol.ParseStatus(answer)
 		if err != nil {
 			return false, err
@@ -69,6 +70,8 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 // capabilities asks a node for its clock and its functions. A node of an earlier version
 // does not know this request.
 func (c *Client) capabilities(ctx context.Context, place int) (skew *time.Duration, lacks []string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*grace)
+	defer cancel()
 	begun := time.Now()
 	answer, err := c.transport.Call(ctx, place, protocol.CapabilitiesRequest())
 	took := time.Since(begun)

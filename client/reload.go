@@ -1,0 +1,108 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/internal/config"
+)
+
+// fileInterval is how often a client looks for a change of its cluster file.
+const fileInterval = time.Second
+
+// Reload reads the configuration, cluster and key files again. If the key and the settings
+// are unchanged, it returns c. Otherwise it returns a new client that inherits c's nodes and
+// certificates; c keeps working, and the caller closes it once its operations have ended.
+//
+// It fails if a file is invalid, or if a node that responds to c does not respond to the new
+// client, for example because its operator has not added the new key. It is safe for
+// concurrent use. A changed cluster file alone needs no Reload.
+func (c *Client) Reload(ctx context.Context) (*Client, error) {
+	if c.life.Err() != nil {
+		return nil, ErrClosed
+	}
+	m, old := c.membership, &c.opts
+	if m == nil || old.file == "" {
+		return c, nil
+	}
+	o, err := resolve(append(slices.Clip(old.given), WithConfigFile(old.file)))
+	if err != nil {
+		return nil, err
+	}
+	if o.cluster != nil {
+		if err := m.setCluster(o.cluster); err != nil {
+			return nil, fmt.Errorf("%s: %w", o.clusterFile, err)
+		}
+	}
+	if o.key.Equal(old.key) && o.timeout == old.timeout && o.minThreshold == old.minThreshold && o.quic == old.quic &&
+		o.pinned == old.pinned && o.keyset == old.keyset && o.clusterFile == old.clusterFile {
+		return c, nil
+	}
+	next, err := newClient(o, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := next.canReplace(ctx, c); err != nil {
+		return nil, errors.Join(err, next.Close())
+	}
+	return next, nil
+}
+
+// canReplace checks that c reaches some node, and every node that old reaches.
+func (c *Client) canReplace(ctx context.Context, old *Client) error {
+	before, err := old.Status(ctx)
+	if err != nil {
+		return err
+	}
+	reached := map[string]bool{}
+	for _, n := range before {
+		reached[n.Name] = n.Err == nil
+	}
+	now, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	var failed []error
+	lost := false
+	for _, n := range now {
+		if n.Err != nil {
+			failed, lost = append(failed, errors.New(n.String())), lost || reached[n.Name]
+		}
+	}
+	if lost || len(failed) == len(now) {
+		return fmt.Errorf("client: nodes do not respond to key %v; if it is new, run `tae-node client add-key` on each, then reload again: %w",
+			config.PublicKey(c.self), errors.Join(failed...))
+	}
+	return nil
+}
+
+// watchFile applies changes of the cluster file until the client is closed. It waits until
+// the file has been stable for an interval, since a partial copy may be valid YAML.
+func (m *membership) watchFile(file string) {
+	var seen, loaded os.FileInfo
+	for sleep(m.c.life, fileInterval) {
+		info, err := os.Stat(file)
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if unchanged(info, seen) && !unchanged(info, loaded) {
+			loaded = info
+			cluster, err := config.LoadCluster(file)
+			if err == nil {
+				err = m.setCluster(cluster)
+			}
+			if err != nil {
+				m.log.Warn("ignored a change of the cluster file", "file", file, "error", err)
+			}
+		}
+		seen = info
+	}
+}
+
+func unchanged(now, before os.FileInfo) bool {
+	return os.SameFile(now, before) && now.Size() == before.Size() && now.Mode() == before.Mode() && now.ModTime().Equal(before.ModTime())
+}
