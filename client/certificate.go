@@ -45,9 +45,7 @@ func (c *Client) verify(cert *protocol.Certificate) error {
 
 func (r *roster) trust(cert *protocol.Certificate) error {
 	if !r.whole(cert) && cert.T < r.minThreshold {
-		return fmt.Errorf("client: keyset %s needs %d of %d nodes of a cluster of %d; this client takes no such keyset with a threshold below %d; "+
-			"if no %[2]d nodes would make one up, set min_threshold: %[2]d in client.yaml",
-			cert.Name, cert.T, cert.N, len(r.listed), r.minThreshold)
+		return &nodelist.ThresholdError{Keyset: cert.Name, T: cert.T, N: cert.N, Listed: len(r.listed), Minimum: r.minThreshold}
 	}
 	return nil
 }

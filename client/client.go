@@ -265,7 +265,7 @@ func (o *options) readFile() error {
 		o.minThreshold = f.MinThreshold
 	}
 	o.quic = o.quic || f.QUIC
-	o.pinned = o.pinned || f.Follow != nil && !*f.Follow
+	o.pinned = o.pinned || !f.Follows()
 	o.keyset = f.Keyset
 	o.file, err = filepath.Abs(o.file) // the program may change its working directory
 	return err

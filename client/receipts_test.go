@@ -72,7 +72,7 @@ func receiptsOf(t *testing.T) (c *Client, given func() []NodeReceipt) {
 }
 
 func (r *receipts) add(place, count int) {
-	n := r.nodes[place-1]
+	n := r.node(place)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for i := range count {
@@ -119,7 +119,7 @@ func TestReceiptsOfSlowNode(t *testing.T) {
 // The number of requests that wait for a receipt is bounded.
 func TestReceiptsAreBounded(t *testing.T) {
 	n := &nodeReceipts{place: 1, full: make(chan struct{}, 1), waiting: make([]noted, maxNoted)}
-	r := &receipts{nodes: []*nodeReceipts{n}}
+	r := &receipts{nodes: map[int]*nodeReceipts{1: n}}
 	req := make([]byte, 33) // to decrypt nothing under no keyset
 	req[0], req[1] = 1, byte(protocol.OpDecrypt)
 	if _, ok := protocol.Summarize(req); !ok {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/nodelist"
 )
 
 func configCommand(g *global) *cobra.Command {
@@ -29,7 +30,13 @@ func (g *global) settings() ([]config.Setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := c.Settings(len(cluster.Members))
+	nodes := nodelist.FromCluster(cluster)
+	if c.Follows() {
+		if nodes, err = nodelist.Load(file, nodes); err != nil {
+			return nil, err
+		}
+	}
+	list := c.Settings(nodes.MinThreshold)
 	for i := range list {
 		if list[i].Name == "timeout" && g.timeout > 0 {
 			list[i].Value, list[i].From = g.timeout.String(), "--timeout"

@@ -163,16 +163,16 @@ func TestClientEnvironment(t *testing.T) {
 	if err != nil || c.KeyFile != "/run/key" || time.Duration(c.Timeout) != 5*time.Second {
 		t.Errorf("%+v %v", c, err)
 	}
-	if s := find(t, c.Settings(5), "min_threshold"); s.Value != "3" || s.From != Default {
+	if s := find(t, c.Settings(3), "min_threshold"); s.Value != "3" || s.From != Default {
 		t.Errorf("%+v", s)
 	}
-	if s := find(t, c.Settings(5), "key_file"); s.From != "TAE_CLIENT_KEY_FILE" {
+	if s := find(t, c.Settings(3), "key_file"); s.From != "TAE_CLIENT_KEY_FILE" {
 		t.Errorf("%+v", s)
 	}
 	if c, err = LoadClient(file, nil); err != nil {
 		t.Fatal(err)
 	}
-	if s := find(t, c.Settings(5), "timeout"); s.From != Default || s.Value != "30s" {
+	if s := find(t, c.Settings(3), "timeout"); s.From != Default || s.Value != "30s" {
 		t.Errorf("%+v", s)
 	}
 }

@@ -275,6 +275,9 @@ type Client struct {
 	from origins
 }
 
+// Follows returns Follow or its default.
+func (c *Client) Follows() bool { return c.Follow == nil || *c.Follow }
+
 // DefaultKeyset is the default of Client.Keyset.
 const DefaultKeyset = "default"
 
@@ -319,15 +322,11 @@ func (c *Client) check(file string) error {
 	return nil
 }
 
-// Settings returns all settings of a client and their origins. n is the number of nodes
-// of the cluster.
-func (c *Client) Settings(n int) []Setting {
-	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true", "min_threshold": strconv.Itoa(MinThreshold(n))})
+// Settings returns all settings of a client and their origins. least is the minimum
+// threshold of its node list.
+func (c *Client) Settings(least int) []Setting {
+	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true", "min_threshold": strconv.Itoa(least)})
 }
-
-// LeastThreshold returns MinThreshold or, if it is not set, its default in a cluster of n
-// nodes.
-func (c *Client) LeastThreshold(n int) int { return cmp.Or(c.MinThreshold, MinThreshold(n)) }
 
 // MinThreshold returns the default of Client.MinThreshold in a cluster of n nodes.
 func MinThreshold(n int) int { return n/2 + 1 }

@@ -17,8 +17,8 @@ const (
 	maxFile     = 4 << 20 // bytes
 )
 
-// ErrUntrusted reports a stored list that another user could have written.
-var ErrUntrusted = errors.New("must belong to this user, root or the owner of the configuration, and be writable by its owner only")
+// errUntrusted reports a stored list that another user could have written.
+var errUntrusted = errors.New("must belong to this user, root or the owner of the configuration, and be writable by its owner only")
 
 type stored struct {
 	Version int    `json:"version"`

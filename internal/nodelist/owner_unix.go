@@ -21,7 +21,7 @@ func checkOwner(f *os.File, configFile string) error {
 		shared &^= config.Mode().Perm() // as on a volume that makes every file group-writable
 	}
 	if !trusted || shared != 0 {
-		return ErrUntrusted
+		return errUntrusted
 	}
 	return nil
 }

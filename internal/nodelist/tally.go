@@ -1,13 +1,6 @@
 package nodelist
 
-import (
-	"errors"
-
-	"github.com/tae/tae/protocol"
-)
-
-// ErrOutdated marks a failure that a current node list may resolve.
-var ErrOutdated = errors.New("the client's node list may be outdated")
+import "github.com/tae/tae/protocol"
 
 // A Tally decides whether a client adopts another list.
 type Tally struct {
