@@ -38,6 +38,9 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 		return nil, err
 	}
 	x := &Examination{Key: config.PublicKey(key[32:]), Seed: key.Seed()}
+	if sealer.Changing() {
+		x.Damaged = append(x.Damaged, sealFile+": a change of the passphrase was interrupted, and both passphrases work; run `tae-node passphrase change` again")
+	}
 	all, err := LoadKeysets(sealer, key)
 	if err != nil {
 		return nil, err

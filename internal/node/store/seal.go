@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +12,6 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 
 	"github.com/tae/tae/internal/disk"
-	"github.com/tae/tae/internal/labelhash"
 	"github.com/tae/tae/internal/secret"
 )
 
@@ -54,59 +52,32 @@ var DefaultSealCost = SealCost{Time: 3, MemoryKiB: 64 << 10, Threads: 4}
 // A Sealer encrypts the files of one node directory under its passphrase (docs/spec.md
 // section 11.1). Safe for concurrent use.
 type Sealer struct {
-	fs  disk.FS
-	key secret.Bytes
+	fs   disk.FS
+	keys []secret.Bytes // the first one encrypts
 }
-
-// sealSize is the size of seal.tae: magic, version, time, memory, threads, salt, check,
-// and SHA-256 of all these.
-const sealSize = 4 + 1 + 4 + 4 + 1 + 16 + 32 + 32
 
 // NewSealer writes seal.tae into a new node directory and returns its Sealer.
 func NewSealer(fsys disk.FS, passphrase secret.Bytes, cost SealCost) (*Sealer, error) {
 	if _, err := fsys.ReadFile(sealFile); !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s exists already", sealFile)
 	}
-	var salt [16]byte
-	_, _ = rand.Read(salt[:])
-	master := Stretch(passphrase, salt[:], cost)
-	b := append([]byte(sealMagic), fileVersion)
-	b = binary.BigEndian.AppendUint32(b, cost.Time)
-	b = binary.BigEndian.AppendUint32(b, cost.MemoryKiB)
-	b = append(append(b, cost.Threads), salt[:]...)
-	check := labelhash.New(labelSealCheck).Fixed(master.Expose()).Sum()
-	b = append(b, check[:]...)
-	sum := sha256.Sum256(b)
-	if err := fsys.WriteFileAtomic(sealFile, append(b, sum[:]...), 0o600); err != nil {
+	own := newSlot(passphrase, cost)
+	defer own.master.Wipe()
+	if err := writeSeal(fsys, fileVersion, own.record); err != nil {
 		return nil, err
 	}
-	return newSealer(fsys, master), nil
+	return newSealer(fsys, own, slot{}), nil
 }
 
 // OpenSealer reads seal.tae and checks the passphrase.
 func OpenSealer(fsys disk.FS, passphrase secret.Bytes) (*Sealer, error) {
-	b, err := fsys.ReadFile(sealFile)
+	own, other, err := unlock(fsys, passphrase)
 	if err != nil {
-		return nil, fmt.Errorf("%w; is this a node directory? `tae-node init` makes one", err)
+		return nil, err
 	}
-	if len(b) != sealSize || string(b[:4]) != sealMagic || sha256.Sum256(b[:sealSize-32]) != [32]byte(b[sealSize-32:]) {
-		return nil, fmt.Errorf("%s: %w; restore it from a backup of this directory", sealFile, ErrDamaged)
-	}
-	if b[4] != fileVersion {
-		return nil, fmt.Errorf("%s: version %d, this program reads %d", sealFile, b[4], fileVersion)
-	}
-	cost := SealCost{binary.BigEndian.Uint32(b[5:]), binary.BigEndian.Uint32(b[9:]), b[13]}
-	// The file has a checksum and no signature, so anybody may have written the costs:
-	// bound them.
-	if !cost.Reasonable() {
-		return nil, fmt.Errorf("%s: %w: unreasonable cost", sealFile, ErrDamaged)
-	}
-	master := Stretch(passphrase, b[14:30], cost)
-	check := labelhash.New(labelSealCheck).Fixed(master.Expose()).Sum()
-	if !secret.New(check[:]).Equal(secret.Copy(b[30:62])) {
-		return nil, fmt.Errorf("%s: %w", sealFile, ErrPassphrase)
-	}
-	return newSealer(fsys, master), nil
+	defer own.master.Wipe()
+	defer other.master.Wipe()
+	return newSealer(fsys, own, other), nil
 }
 
 // Stretch derives a key from a passphrase with Argon2id.
@@ -114,11 +85,17 @@ func Stretch(passphrase secret.Bytes, salt []byte, c SealCost) secret.Bytes {
 	return secret.New(argon2.IDKey(passphrase.Expose(), salt, c.Time, c.MemoryKiB, c.Threads, 32))
 }
 
-func newSealer(fsys disk.FS, master secret.Bytes) *Sealer {
-	key := labelhash.New(labelSealKey).Fixed(master.Expose()).Sum()
-	master.Wipe()
-	return &Sealer{fs: fsys, key: secret.New(key[:])}
+func newSealer(fsys disk.FS, own, other slot) *Sealer {
+	s := &Sealer{fs: fsys, keys: []secret.Bytes{derive(labelSealKey, own.master)}}
+	if other.record != nil {
+		s.keys = append(s.keys, derive(labelSealKey, other.master))
+	}
+	return s
 }
+
+// Changing reports whether a change of the passphrase is incomplete, so that two passphrases
+// open the directory.
+func (s *Sealer) Changing() bool { return len(s.keys) > 1 }
 
 // fileHead returns the unencrypted start of a sealed file. It has the file's name, so
 // that a file cannot take the place of another.
@@ -129,7 +106,7 @@ func fileHead(name string) []byte {
 
 // Write encrypts the content and writes it to the file.
 func (s *Sealer) Write(name string, content secret.Bytes) error {
-	aead, err := chacha20poly1305.NewX(s.key.Expose())
+	aead, err := chacha20poly1305.NewX(s.keys[0].Expose())
 	if err != nil {
 		return err
 	}
@@ -165,15 +142,16 @@ func (s *Sealer) Read(name string) (secret.Bytes, error) {
 	if n < len(head)+nonceSize || !bytes.Equal(b[:len(head)], head) {
 		return secret.Bytes{}, fmt.Errorf("%s: %w: it was written under another name", name, ErrForeign)
 	}
-	aead, err := chacha20poly1305.NewX(s.key.Expose())
-	if err != nil {
-		return secret.Bytes{}, err
+	for _, key := range s.keys {
+		aead, err := chacha20poly1305.NewX(key.Expose())
+		if err != nil {
+			return secret.Bytes{}, err
+		}
+		if content, err := aead.Open(nil, b[len(head):][:nonceSize], b[len(head)+nonceSize:n], head); err == nil {
+			return secret.New(content), nil
+		}
 	}
-	content, err := aead.Open(nil, b[len(head):][:nonceSize], b[len(head)+nonceSize:n], head)
-	if err != nil {
-		return secret.Bytes{}, fmt.Errorf("%s: %w: it does not open with this directory's passphrase", name, ErrForeign)
-	}
-	return secret.New(content), nil
+	return secret.Bytes{}, fmt.Errorf("%s: %w: it does not open with this directory's passphrase", name, ErrForeign)
 }
 
 // FS returns the directory, for files that are not sealed.
