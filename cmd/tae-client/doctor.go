@@ -13,8 +13,8 @@ func doctorCommand(g *global) *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose the client's configuration, key and connections",
 		Long: `Check the client's configuration and key, its connection to every node, and that the
-nodes serve their keysets. Each check prints ok, warn or fail, with a remedy. Nothing is
-changed. The exit code is 4 if a check fails.`,
+nodes serve their keysets. Each check prints ok, warn or fail, with a remedy. Like any
+client, it stores a node list that it learns. The exit code is 4 if a check fails.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			file, err := g.needConfigFile()

@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
 
@@ -46,6 +47,12 @@ type keysetOutput struct {
 	Serving int               `json:"serving"` // number of nodes that serve it
 	Margin  int               `json:"margin"`  // how many of them may fail; negative: there is no quorum
 	Others  map[string]string `json:"others,omitempty"`
+
+	// CrossCheckMargin is Margin for rewrap, rotation, volume create and column encrypt, which need 2t-1 nodes under tae1.
+	CrossCheckMargin int    `json:"cross_check_margin"`
+	Error            string `json:"error,omitempty"` // why this client cannot use the keyset
+
+	stalled bool // a member should serve it and does not
 }
 
 func statusCommand(g *global) *cobra.Command {
@@ -53,19 +60,24 @@ func statusCommand(g *global) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show which nodes are reachable and which keysets have a quorum",
-		Long:  "Show which nodes are reachable and which keysets have a quorum. The exit code is 10 if a\nkeyset has no quorum or no node is reachable. The status is self-reported, not verified.",
-		Args:  cli.NoArgs,
+		Long: `Show which nodes are reachable, and how many more may fail before each keyset stops.
+The second margin is for cross-checked operations, which need 2t-1 nodes under tae1: rewrap,
+SQL and S3 rotation, volume create and column encrypt.
+
+The exit code is 10 if no node is reachable, a keyset has no quorum, or this client does not
+accept its certificate. Certificates are verified; the rest is self-reported.`,
+		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cl, err := g.open(c.Context())
 			if err != nil {
 				return err
 			}
 			defer cl.Close()
-			nodes, err := cl.Status(c.Context())
+			nodes, faults, err := cl.Check(c.Context())
 			if err != nil {
 				return err
 			}
-			s := summarise(nodes)
+			s := summarise(nodes, faults)
 			if asJSON {
 				err = cli.PrintJSON(c.OutOrStdout(), s)
 			} else {
@@ -81,7 +93,7 @@ func statusCommand(g *global) *cobra.Command {
 	return c
 }
 
-func summarise(nodes []client.NodeStatus) *statusOutput {
+func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput {
 	s := &statusOutput{SchemaVersion: 1, Nodes: []nodeOutput{}, Keysets: []keysetOutput{}}
 	at := map[string]int{}
 	for _, n := range nodes {
@@ -112,6 +124,9 @@ func summarise(nodes []client.NodeStatus) *statusOutput {
 			if protocol.IsActive(k.State) {
 				s.Keysets[i].Serving++
 			}
+			if state := admin.ParseState(k.State); state == admin.StateNotServed || state == admin.StateDamaged {
+				s.Keysets[i].stalled = true
+			}
 			if k.State != "active" {
 				s.Keysets[i].Others[n.Name] = k.State
 			}
@@ -122,17 +137,27 @@ func summarise(nodes []client.NodeStatus) *statusOutput {
 		s.nameMissing(i, nodes)
 	}
 	for i := range s.Keysets {
-		s.Keysets[i].Margin = s.Keysets[i].Serving - s.Keysets[i].T
+		k := &s.Keysets[i]
+		k.Margin = k.Serving - max(k.T, 1) // damaged files tell no threshold
+		if k.CrossCheckMargin = k.Margin; k.Suite == protocol.SuiteTAE1.String() {
+			k.CrossCheckMargin -= k.T - 1
+		}
+		if err := faults[k.Name]; err != nil {
+			k.Error = err.Error()
+		}
 	}
 	return s
 }
 
-// dropAttempts removes keysets that no node serves: proposals, and attempts that were
-// given up.
+// dropAttempts removes proposals, aborted attempts and retired epochs.
 func (s *statusOutput) dropAttempts() {
+	active := map[string]bool{}
+	for _, k := range s.Keysets {
+		active[k.Name] = active[k.Name] || k.Serving > 0
+	}
 	served := s.Keysets[:0]
 	for _, k := range s.Keysets {
-		if k.Serving > 0 {
+		if k.Serving > 0 || k.stalled && !active[k.Name] {
 			served = append(served, k)
 		}
 	}
@@ -165,13 +190,18 @@ func (s *statusOutput) print(out io.Writer) error {
 	}
 	w.Flush()
 	fmt.Fprintln(out)
-	fmt.Fprintln(w, "KEYSET\tSUITE\tT OF N\tEPOCH\tSERVING\tMAY FAIL")
+	fmt.Fprintln(w, "KEYSET\tSUITE\tT OF N\tEPOCH\tSERVING\tMAY FAIL\tMAY FAIL (CROSS-CHECK)")
 	for _, k := range s.Keysets {
-		margin := fmt.Sprint(k.Margin)
-		if k.Margin < 0 {
-			margin = "no quorum"
+		margin, checked := fmt.Sprint(k.Margin), fmt.Sprint(k.CrossCheckMargin)
+		switch {
+		case k.Margin < 0:
+			margin, checked = "no quorum", "-"
+		case k.Error != "":
+			margin, checked = "unusable", "-"
+		case k.CrossCheckMargin < 0:
+			checked = fmt.Sprintf("unavailable: needs %d nodes", 2*k.T-1)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d of %d\t%d\t%d\t%s\n", k.Name, k.Suite, k.T, k.N, k.Epoch, k.Serving, margin)
+		fmt.Fprintf(w, "%s\t%s\t%d of %d\t%d\t%d\t%s\t%s\n", k.Name, k.Suite, k.T, k.N, k.Epoch, k.Serving, margin, checked)
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -187,7 +217,7 @@ func (s *statusOutput) print(out io.Writer) error {
 		}
 	}
 	if mismatch(s.Nodes) {
-		fmt.Fprintln(out, "warning: the nodes have different cluster files")
+		cli.Warnf(out, "the nodes have different cluster files")
 	}
 	return nil
 }
@@ -209,6 +239,9 @@ func (s *statusOutput) verdict() error {
 	for _, k := range s.Keysets {
 		if k.Margin < 0 {
 			return exit.With(exit.Quorum, fmt.Errorf("keyset %s has no quorum: %d nodes serve it, %d are needed", k.Name, k.Serving, k.T))
+		}
+		if k.Error != "" {
+			return exit.With(exit.Quorum, fmt.Errorf("this client cannot use keyset %s: %s", k.Name, k.Error))
 		}
 	}
 	for _, n := range s.Nodes {

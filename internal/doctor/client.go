@@ -3,16 +3,19 @@ package doctor
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/internal/p2p"
-	"github.com/tae/tae/protocol"
 )
 
 // Client checks a client's configuration and the nodes as it sees them.
@@ -40,42 +43,56 @@ func Client(ctx context.Context, file, software string) *Report {
 		r.fail("key", "chmod 600 the file, or make another with `tae-client keygen` and put its public key into cluster.yaml", "%v", err)
 		return r.done()
 	}
-	r.clientName(cluster, key)
-	list, held, err := ask(ctx, file)
+	list, faults, err := ask(ctx, file)
+	r.clientName(cluster, key, list)
 	if err != nil {
 		r.fail("transport", "see the error", "%v", err)
 		return r.done()
 	}
+	if cfg.Follows() {
+		r.adopted(file, cluster)
+	}
 	r.nodes(cluster, list, software)
 	r.holdings(list)
-	r.thresholds(cfg.LeastThreshold(len(cluster.Members)), len(cluster.Members), held)
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		var low *nodelist.ThresholdError
+		switch err := faults[name]; {
+		case errors.As(err, &low):
+			r.fail("keyset "+name, low.Remedy(), "%s", low.Problem())
+		case errors.Is(err, nodelist.ErrOutdated):
+			r.fail("keyset "+name, "copy the current cluster.yaml from a node; if that lacks the member too, its operators must list it again with `tae-node cluster add`", "has a member that this client does not list")
+		case err != nil:
+			r.fail("keyset "+name, "correct what is reported for its members", "this client cannot use it: %v", err)
+		}
+	}
 	return r.done()
 }
 
-// thresholds finds keysets that this client refuses, whatever the nodes answer. That is
-// so for all of them after a node was added to the cluster file.
-func (r *Report) thresholds(least, nodes int, held []client.KeysetStatus) {
-	said := map[string]bool{}
-	for _, k := range held {
-		if k.N != nodes && k.T < least && protocol.IsActive(k.State) && !said[k.ID] {
-			said[k.ID] = true
-			r.warn("keyset "+k.Name, fmt.Sprintf("set min_threshold: %d in client.yaml, if no %[1]d nodes would make a keyset up", k.T),
-				"needs %d of %d nodes of a cluster of %d, and this client takes no such keyset with a threshold below %d", k.T, k.N, nodes, least)
-		}
+// adopted reports a stored node list, and puts it in place of the cluster's members.
+func (r *Report) adopted(file string, cluster *config.Cluster) {
+	configured := nodelist.FromCluster(cluster)
+	list, err := nodelist.Load(file, configured)
+	if err != nil || list.Digest() == configured.Digest() { // opening the client has reported errors
+		return
+	}
+	r.warn("node list", "copy the current cluster.yaml from a node", "the cluster file is outdated; the client uses the %d nodes in %s", len(list.Nodes), nodelist.File(file))
+	cluster.Members = nil
+	for i, n := range list.Nodes {
+		cluster.Members = append(cluster.Members, config.Member{Index: i + 1, Name: n.Name, Key: n.Key, Addrs: n.Addrs})
 	}
 }
 
 // askLimit bounds the wait for all nodes.
-const askLimit = 5 * time.Second
+const askLimit = 10 * time.Second
 
-// ask asks all nodes for their status and for the keysets that they hold.
-func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, held []client.KeysetStatus, err error) {
+// ask asks all nodes for their status, and checks their keysets.
+func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, err error) {
 	c, err := client.Open(ctx, client.WithConfigFile(file), client.WithEnvironment(), client.WithTimeout(askLimit))
 	if err != nil {
 		return nil, nil, err
 	}
 	defer c.Close()
-	list, err := c.Status(ctx)
+	list, faults, err := c.Check(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,19 +110,22 @@ func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, held []c
 		for _, k := range n.Keysets {
 			a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State})
 		}
-		answers, held = append(answers, a), append(held, n.Keysets...)
+		answers = append(answers, a)
 	}
-	return answers, held, nil
+	return answers, faults, nil
 }
 
 // clientName looks for the key in the cluster file.
-func (r *Report) clientName(cluster *config.Cluster, key ed25519.PrivateKey) {
+func (r *Report) clientName(cluster *config.Cluster, key ed25519.PrivateKey, nodes []admin.NodeAnswer) {
 	public := config.PublicKey(key.Public().(ed25519.PublicKey))
-	for name, k := range cluster.Clients {
-		if k == public {
-			r.ok("key", "is client %s", name)
-			return
-		}
+	switch name, active := cluster.ActiveClient(public); {
+	case active:
+		r.ok("key", "is client %s", name)
+	case cluster.ClientNames()[public] != "":
+		r.fail("key", "use the client's current key", "the key %v is retired", public)
+	case slices.ContainsFunc(nodes, func(n admin.NodeAnswer) bool { return n.Error == "" }):
+		r.warn("key", "copy the current cluster.yaml from a node", "nodes accept the key %v, but the cluster file lists no client with it", public)
+	default:
+		r.fail("key", "run `tae-node client add` or `add-key` on every node", "the cluster file lists no client with the key %v", public)
 	}
-	r.fail("key", "put it under clients in cluster.yaml, on all nodes, and send them SIGHUP", "the cluster file lists no client with the key %v", public)
 }
