@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"io"
 	"log/slog"
 	"strings"
 	"time"
@@ -10,10 +9,12 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/heapfloor"
+	"github.com/tae/tae/internal/osutil"
 )
 
 const (
@@ -44,7 +45,9 @@ names. Plaintext never leaves this machine. docs/agent.md lists the differences.
 
 Every caller gets the permissions of the agent's client key. Only its owner can use the
 Unix socket (mode 0600). On loopback, callers must present the token in --token-file,
-which is generated if it does not exist.`,
+which is generated if it does not exist.
+
+SIGHUP reloads the token, the TLS certificate, and the client's configuration and key.`,
 		Example: `  tae-client agent --socket /run/app/transit.sock --serve orders
   tae-client agent --listen 127.0.0.1:8200 --token-file token
   curl -H "X-Vault-Token: $(cat token)" -d '{"plaintext":"bQ=="}' http://127.0.0.1:8200/v1/transit/encrypt/orders`,
@@ -81,6 +84,7 @@ which is generated if it does not exist.`,
 }
 
 func (f *agentFlags) run(c *cobra.Command, g *global) error {
+	hangups := cli.Hangups()
 	ctx, level := c.Context(), slog.LevelInfo
 	if cli.Quiet(c) { // then there is no line for each request
 		level = slog.LevelWarn
@@ -94,20 +98,27 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 			_ = l.Close()
 		}
 	}()
-	cl, err := g.open(ctx)
+	stderr := cli.NewLogWriter(c.ErrOrStderr())
+	defer stderr.Close()
+	log := &zapcore.BufferedWriteSyncer{WS: zapcore.AddSync(stderr), FlushInterval: agentLogDelay}
+	defer log.Stop()
+	f.cfg.Logger, f.cfg.LogDropped = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})), stderr.Dropped
+	opts := []client.Option{client.WithLogger(f.cfg.Logger), keepEvidence(g.evidence, stderr)}
+	if g.receipts != "" {
+		opts = append(opts, keepReceipts(g.receipts, stderr))
+	}
+	cl, err := g.open(ctx, opts...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	f.cfg.Client, f.cfg.Timeout, f.cfg.Version = cl, g.timeout, strings.TrimSpace(cli.Software())
-	stderr := struct{ io.Writer }{c.ErrOrStderr()} // hides Sync, or every flush would wait for the disk
-	log := &zapcore.BufferedWriteSyncer{WS: zapcore.AddSync(stderr), FlushInterval: agentLogDelay}
-	defer log.Stop()
-	f.cfg.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level}))
 	a, err := agent.New(f.cfg)
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
+	defer a.Close()
+	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error { return errors.Join(f.reloadToken(a), f.reloadTLS(a), a.ReloadClient(ctx)) })
 	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)
 	return a.Serve(ctx, listeners...)
@@ -117,9 +128,9 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 // the agent cannot serve.
 func (f *agentFlags) listeners() (list []agent.Listener, err error) {
 	if f.socket != "" {
-		l, err := agent.ListenUnix(f.socket)
+		l, err := osutil.ListenUnix(f.socket)
 		if err != nil {
-			return nil, err
+			return nil, exit.With(exit.Config, err)
 		}
 		list = append(list, agent.Listener{Listener: l})
 	}
@@ -149,4 +160,26 @@ func (f *agentFlags) loopback() (l agent.Listener, err error) {
 	l.Token = &token
 	l.Listener, err = agent.ListenLoopback(f.listen)
 	return l, err
+}
+
+func (f *agentFlags) reloadToken(a *agent.Agent) error {
+	if f.token == "" {
+		return nil
+	}
+	token, err := agent.LoadToken(f.token)
+	if err == nil {
+		a.SetToken(token)
+	}
+	return err
+}
+
+func (f *agentFlags) reloadTLS(a *agent.Agent) error {
+	if f.tlsCert == "" {
+		return nil
+	}
+	config, err := agent.LoadTLS(f.tlsCert, f.tlsKey)
+	if err == nil {
+		a.SetTLS(config)
+	}
+	return err
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/nbd"
+	"github.com/tae/tae/internal/osutil"
 	"github.com/tae/tae/internal/units"
 	"github.com/tae/tae/volume"
 )
@@ -34,7 +34,7 @@ func volumeServeCommand(g *global) *cobra.Command {
 		Short: "Unlock a volume and serve it over NBD",
 		Long: `Unlock a volume and serve its plaintext over NBD on a Unix socket of mode 0600. The nodes are
 needed only at the start. Once the server is ready it prints its URI on standard output.
-SIGINT or SIGTERM makes it finish the requests in progress, sync and exit.`,
+SIGINT or SIGTERM makes it finish the requests in progress, sync and exit. SIGHUP is ignored.`,
 		Example: "  tae-client volume serve --socket disk.sock --author app disk.vol\n  qemu-img info 'nbd+unix:///?socket=disk.sock'",
 		Args:    cli.OneArg("volume"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -44,6 +44,10 @@ SIGINT or SIGTERM makes it finish the requests in progress, sync and exit.`,
 			case f.socket == "":
 				return exit.With(exit.Usage, errors.New("give --socket PATH"))
 			}
+			cli.Hangups() // there is nothing to reload, but the disk must not disappear
+			log := cli.NewLogWriter(c.ErrOrStderr())
+			defer log.Close()
+			c.SetErr(log)
 			v, err := f.open(c, g, args[0], f.readOnly)
 			if err != nil {
 				return err
@@ -58,9 +62,9 @@ SIGINT or SIGTERM makes it finish the requests in progress, sync and exit.`,
 }
 
 func (f *volumeServeFlags) serve(c *cobra.Command, path string, v *volume.Volume) error {
-	l, err := agent.ListenUnix(f.socket)
+	l, err := osutil.ListenUnix(f.socket)
 	if err != nil {
-		return err
+		return exit.With(exit.Config, err)
 	}
 	cli.EndsItself(c.Context())
 	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), volumeServerHeap))

@@ -5,15 +5,15 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/kms"
+	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/osutil"
 )
 
 func main() {
@@ -24,26 +24,32 @@ func main() {
 
 func runCommand() *cobra.Command {
 	var config, keyset, socket string
-	plugin := &kms.Plugin{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	plugin := &kms.Plugin{}
 	c := &cobra.Command{
 		Use:   "run --socket PATH",
 		Short: "Serve kube-apiserver until SIGINT or SIGTERM",
 		Long: `Serve kube-apiserver on a Unix socket of mode 0600 until SIGINT or SIGTERM.
+SIGHUP reloads the client's configuration and key.
 The client needs the rights to encrypt and decrypt. See docs/kubernetes.md.`,
 		Example: "  tae-kms run --config /etc/tae-kms/client.yaml --keyset kubernetes --socket /run/tae-kms/kms.sock",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if config = cmp.Or(config, os.Getenv("TAE_CONFIG")); config == "" || socket == "" {
+			if config = cli.ClientConfig(config); config == "" || socket == "" {
 				return exit.With(exit.Usage, errors.New("give --socket PATH, and --config FILE or TAE_CONFIG"))
 			}
+			hangups, log := cli.Hangups(), cli.NewLogWriter(c.ErrOrStderr())
+			defer log.Close()
+			plugin.Log = slog.New(slog.NewTextHandler(log, nil))
 			cl, err := client.Open(c.Context(), client.WithConfigFile(config), client.WithEnvironment(), client.WithLogger(plugin.Log))
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
-			l, err := agent.ListenUnix(socket)
+			plugin.Live = liveclient.New(cl)
+			defer plugin.Live.Close()
+			cli.OnHangup(c.Context(), hangups, plugin.Log, func() error { return plugin.Live.Reload(c.Context()) })
+			l, err := osutil.ListenUnix(socket)
 			if err != nil {
-				return err
+				return exit.With(exit.Config, err)
 			}
 			plugin.Keyset = cl.Keyset(cmp.Or(keyset, cl.DefaultKeysetName()))
 			plugin.Log.Info("listening", "socket", socket, "keyset", plugin.Keyset.Name())

@@ -3,15 +3,19 @@ package agent
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 )
 
@@ -40,18 +44,20 @@ const (
 // A Config says what an agent serves. The zero value of every field but Client means its
 // default. It must not be modified after New.
 type Config struct {
-	Client    *client.Client
-	Mount     string        // path of the transit engine
-	Keysets   []string      // that are served; default: all
-	MaxBody   int64         // bytes of a request
-	MaxBatch  int           // items of a request; default: as many as fit
-	MaxMemory int64         // bytes that large requests share
-	InFlight  int           // requests at once
-	Queue     int           // requests that may wait for their turn
-	Timeout   time.Duration // of asking the nodes for one request; default: the client's
+	Client    *client.Client // the first one; see ReloadClient
+	Mount     string         // path of the transit engine
+	Keysets   []string       // that are served; default: all
+	MaxBody   int64          // bytes of a request
+	MaxBatch  int            // items of a request; default: as many as fit
+	MaxMemory int64          // bytes that large requests share
+	InFlight  int            // requests at once
+	Queue     int            // requests that may wait for their turn
+	Timeout   time.Duration  // of asking the nodes for one request; default: the client's
 	Grace     time.Duration
 	Version   string
 	Logger    *slog.Logger
+	// LogDropped returns the number of lost log lines, for the health response. It may be nil.
+	LogDropped func() uint64
 }
 
 // An Agent answers transit's API. It is safe for concurrent use.
@@ -61,6 +67,9 @@ type Agent struct {
 	mux       *http.ServeMux
 	admission *admission
 	health    health
+	live      *liveclient.Holder
+	token     atomic.Pointer[secret.Bytes] // nil until SetToken
+	tls       atomic.Pointer[tls.Config]   // nil until SetTLS
 
 	mu    sync.Mutex
 	known map[string]*client.KeysetInfo // keysets that exist; nothing else gets in
@@ -82,7 +91,7 @@ func New(c Config) (*Agent, error) {
 			return nil, err
 		}
 	}
-	a := &Agent{cfg: c, log: c.Logger, admission: newAdmission(c), known: map[string]*client.KeysetInfo{}}
+	a := &Agent{cfg: c, live: liveclient.New(c.Client), log: c.Logger, admission: newAdmission(c), known: map[string]*client.KeysetInfo{}}
 	a.routes()
 	return a, nil
 }
@@ -118,7 +127,7 @@ func (a *Agent) keyset(ctx context.Context, name string) (*client.Keyset, *clien
 	if len(a.cfg.Keysets) > 0 && !slices.Contains(a.cfg.Keysets, name) {
 		return nil, nil, client.ErrUnknownKeyset
 	}
-	k := a.cfg.Client.Keyset(name)
+	k := a.client().Keyset(name)
 	a.mu.Lock()
 	info := a.known[name]
 	a.mu.Unlock()

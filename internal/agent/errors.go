@@ -22,13 +22,37 @@ var (
 	errOperatorsOnly = fmt.Errorf("%w; keysets are made, rotated and destroyed with tae-node keyset", errMethod)
 )
 
-// statusOf maps an error to the HTTP status that transit has for its like. A QuorumError
-// matches what single nodes said, so its kind decides.
-func statusOf(err error) int {
+// kindOf returns the error that decides the response. A QuorumError also matches what single
+// nodes said, so only its kind counts, and ErrQuorum if the cluster is at fault.
+func kindOf(err error) error {
 	var q *client.QuorumError
-	if errors.As(err, &q) {
-		err = q.Kind
+	if !errors.As(err, &q) {
+		return err
 	}
+	if errors.Is(err, client.ErrQuorum) || clusterFault(q) {
+		return client.ErrQuorum
+	}
+	return q.Kind
+}
+
+// clusterFault reports whether nodes refused a keyset or epoch that the request may well have named correctly.
+func clusterFault(q *client.QuorumError) bool {
+	silent, otherGeneration := 0, false
+	for _, n := range q.Nodes {
+		var r *protocol.Refusal
+		if errors.As(n.Err, &r) {
+			otherGeneration = otherGeneration || r.Code == protocol.CodeGeneration
+		} else if n.Err != nil {
+			silent++
+		}
+	}
+	// Need is set once the keyset is known to exist, and two silent nodes could be its only members.
+	return q.Kind == client.ErrUnknownKeyset && (q.Need > 0 || silent > 1) || q.Kind == client.ErrEpoch && otherGeneration
+}
+
+// statusOf maps an error to transit's HTTP status for it.
+func statusOf(err error) int {
+	err = kindOf(err)
 	for _, c := range []struct {
 		is   error
 		code int
@@ -49,6 +73,7 @@ func statusOf(err error) int {
 		{client.ErrBusy, http.StatusTooManyRequests},
 		{client.ErrQuorum, http.StatusServiceUnavailable},
 		{client.ErrFewAnswers, http.StatusServiceUnavailable},
+		{client.ErrDispute, http.StatusServiceUnavailable},
 		{client.ErrFewNodes, http.StatusBadRequest},
 		{client.ErrClosed, http.StatusServiceUnavailable},
 		{context.DeadlineExceeded, http.StatusServiceUnavailable},
@@ -63,11 +88,7 @@ func statusOf(err error) int {
 
 // textOf says what transit's clients look for, where they do, before what happened.
 func textOf(err error) string {
-	var q *client.QuorumError
-	kind := err
-	if errors.As(err, &q) {
-		kind = q.Kind
-	}
+	kind := kindOf(err)
 	switch {
 	case errors.Is(kind, client.ErrUnknownKeyset), errors.Is(kind, protocol.ErrName):
 		return "encryption key not found: " + err.Error()
@@ -77,7 +98,7 @@ func textOf(err error) string {
 		return "request rate exceeded: " + err.Error()
 	}
 	if errors.Is(kind, client.ErrFewAnswers) {
-		return "too few nodes answered to find lies among the answers: under tae1 2t-1 must; the ciphertext stays good as it is"
+		return "too few nodes responded for a cross-check, which needs 2t-1 under tae1; the ciphertext remains valid"
 	}
 	return err.Error()
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"net/http/httptest"
 	"testing"
 
@@ -25,6 +26,28 @@ func TestRetryAfter(t *testing.T) {
 		failWith(w, c.err)
 		if got := w.Header().Get("Retry-After"); w.Code != c.code || got != c.header {
 			t.Errorf("%v: %d, after %q", c.err, w.Code, got)
+		}
+	}
+}
+
+func TestClusterFaultIsNotBadRequest(t *testing.T) {
+	refused := func(kind error, need int, code protocol.Code, silent int) error {
+		q := &client.QuorumError{Kind: kind, Need: need, Nodes: []client.NodeResult{{Err: &protocol.Refusal{Code: code}}}}
+		for range silent {
+			q.Nodes = append(q.Nodes, client.NodeResult{Err: context.DeadlineExceeded})
+		}
+		return q
+	}
+	for err, want := range map[error]int{
+		refused(client.ErrEpoch, 2, protocol.CodeEpochRetired, 0):          400,
+		refused(client.ErrEpoch, 2, protocol.CodeGeneration, 0):            503,
+		refused(client.ErrUnknownKeyset, 0, protocol.CodeUnknownKeyset, 1): 400,
+		refused(client.ErrUnknownKeyset, 0, protocol.CodeUnknownKeyset, 2): 503,
+		refused(client.ErrUnknownKeyset, 2, protocol.CodeUnknownKeyset, 0): 503,
+		client.ErrDispute: 503,
+	} {
+		if got := statusOf(err); got != want {
+			t.Errorf("%v: %d, want %d", err, got, want)
 		}
 	}
 }

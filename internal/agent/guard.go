@@ -14,7 +14,7 @@ import (
 // A guard stands before the handlers of one listener.
 type guard struct {
 	next     http.Handler
-	token    *secret.Bytes // nil: on a Unix socket, whose mode is the guard
+	token    func() *secret.Bytes // nil: on a Unix socket, whose mode is the guard
 	loopback bool
 	log      *slog.Logger
 }
@@ -52,7 +52,7 @@ func (g *guard) refuses(r *http.Request) string {
 
 // admits compares the token in constant time, and its length as well, by comparing hashes.
 func (g *guard) admits(r *http.Request) bool {
-	want, got := sha256.Sum256(g.token.Expose()), sha256.Sum256([]byte(presentedToken(r)))
+	want, got := sha256.Sum256(g.token().Expose()), sha256.Sum256([]byte(presentedToken(r)))
 	return subtle.ConstantTimeCompare(want[:], got[:]) == 1
 }
 

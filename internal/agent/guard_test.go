@@ -27,7 +27,7 @@ func guarded(g *guard, change func(*http.Request)) int {
 // who does not know the token. Every control is the same request without the one thing.
 func TestGuard(t *testing.T) {
 	token := secret.New([]byte(testToken))
-	tcp := func() *guard { return &guard{token: &token, loopback: true} }
+	tcp := func() *guard { return &guard{token: func() *secret.Bytes { return &token }, loopback: true} }
 	none := func(*http.Request) {}
 	if code := guarded(tcp(), none); code != http.StatusOK {
 		t.Fatalf("control: %d", code)

@@ -2,18 +2,24 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/protocol"
 )
 
 // healthAge is how long an answer about health is given again: it needs no token, and must
 // not let anybody make the agent ask the nodes as often as he likes.
 const healthAge = 2 * time.Second
+
+// healthWait bounds one check. Each of its rounds may wait a second for a hung node.
+const healthWait = 4 * time.Second
 
 type health struct {
 	mu     sync.Mutex
@@ -32,15 +38,18 @@ func (a *Agent) healthStatus(r *http.Request) (int, document) {
 	if c, err := strconv.Atoi(r.URL.Query().Get(param)); err == nil && c >= 200 && c <= 599 {
 		code = c
 	}
-	return code, document{"initialized": true, "sealed": sealed, "server_time_utc": time.Now().Unix(), "version": a.cfg.Version,
+	response := document{"initialized": true, "sealed": sealed, "server_time_utc": time.Now().Unix(), "version": a.cfg.Version,
 		"standby": false, "performance_standby": false, "enterprise": false, "cluster_name": "", "cluster_id": "",
 		"replication_performance_mode": "disabled", "replication_dr_mode": "disabled", "replication_primary_canary_age_ms": 0,
 		"echo_duration_ms": 0, "clock_skew_ms": 0}
+	if a.cfg.LogDropped != nil {
+		response["log_lines_dropped"] = a.cfg.LogDropped()
+	}
+	return code, response
 }
 
-// sealed reports whether some keyset that is served, or was used, has no quorum; while
-// there is none, whether half of the nodes do not answer. What nodes say of themselves
-// decides nothing but this.
+// sealed reports whether requests would fail. The reason goes to the log only, since health
+// needs no token.
 func (a *Agent) sealed(ctx context.Context) bool {
 	h := &a.health
 	h.mu.Lock()
@@ -49,50 +58,59 @@ func (a *Agent) sealed(ctx context.Context) bool {
 		return h.sealed
 	}
 	// Who asks may hang up; the answer is for those who come later too.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healthAge)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healthWait)
 	defer cancel()
-	nodes, err := a.cfg.Client.Status(ctx)
-	h.sealed = err != nil || a.lacksQuorum(ctx, nodes)
-	h.until = time.Now().Add(healthAge)
+	err := a.check(ctx)
+	switch {
+	case err != nil && !h.sealed:
+		a.log.Warn("unhealthy; see `tae-client doctor`", "error", err)
+	case err == nil && h.sealed:
+		a.log.Info("healthy again")
+	}
+	h.sealed, h.until = err != nil, time.Now().Add(healthAge)
 	return h.sealed
 }
 
-func (a *Agent) lacksQuorum(ctx context.Context, nodes []client.NodeStatus) bool {
-	for _, name := range a.cfg.Keysets {
-		if _, _, err := a.keyset(ctx, name); err != nil {
-			return true
-		}
+// check requires every keyset of Config.Keysets to be usable, or else every one that was used
+// and is not denied now. Before the first use, any usable keyset is enough.
+func (a *Agent) check(ctx context.Context) error {
+	cl, release := a.live.Acquire()
+	defer release()
+	names, configured := a.cfg.Keysets, len(a.cfg.Keysets) > 0
+	if !configured {
+		a.mu.Lock()
+		names = slices.Collect(maps.Keys(a.known))
+		a.mu.Unlock()
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	type sharing struct { // a reshare may change the threshold
-		id string
-		t  int
+	nodes, keysets, err := cl.Check(ctx, names...)
+	if err != nil {
+		return err
 	}
-	serving := map[sharing]int{}
-	answered := 0
-	for _, n := range nodes {
-		if n.Err != nil {
+	usable := false
+	err = errors.New("no node reports a keyset that this client may use")
+	for name, fault := range keysets {
+		if fault == nil {
+			usable = true
 			continue
 		}
-		answered++
-		ids := map[string]bool{}
-		for _, k := range n.Keysets {
-			if protocol.IsActive(k.State) && !ids[k.ID] {
-				ids[k.ID] = true
-				serving[sharing{k.ID, k.T}]++
-			}
+		err = fmt.Errorf("keyset %s: %w", name, fault)
+		if configured || len(names) > 0 && !errors.Is(fault, client.ErrDenied) {
+			return err
 		}
 	}
-	for _, info := range a.known {
-		quorum := false
-		for s, count := range serving {
-			// One node must not be able to say that it is enough.
-			quorum = quorum || s.id == info.ID && count >= s.t && s.t >= min(2, info.T)
-		}
-		if !quorum {
-			return true
+	// An agent may be deployed before its first keyset.
+	if usable || len(keysets) == 0 && majorityResponds(nodes) {
+		return nil
+	}
+	return err
+}
+
+func majorityResponds(nodes []client.NodeStatus) bool {
+	count := 0
+	for _, n := range nodes {
+		if n.Err == nil {
+			count++
 		}
 	}
-	return len(a.known) == 0 && 2*answered <= len(nodes)
+	return 2*count > len(nodes)
 }

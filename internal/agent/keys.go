@@ -148,7 +148,7 @@ func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
 func (a *Agent) reportedKeysets(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthAge) // Status waits for every node
 	defer cancel()
-	nodes, err := a.cfg.Client.Status(ctx)
+	nodes, err := a.client().Status(ctx)
 	if err != nil {
 		return nil, err
 	}

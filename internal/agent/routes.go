@@ -116,6 +116,8 @@ func (rt *route) serve(w http.ResponseWriter, c *call) answer {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), rt.agent.cfg.Timeout)
 	defer cancel()
+	_, release := rt.agent.live.Acquire()
+	defer release()
 	return rt.handle(ctx, c)
 }
 

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -31,7 +32,11 @@ type Listener struct {
 
 // Handler is the agent with the checks that stand before it on such a listener.
 func (a *Agent) Handler(token *secret.Bytes, loopback bool) http.Handler {
-	return &guard{next: a.mux, token: token, loopback: loopback, log: a.log}
+	g := &guard{next: a.mux, loopback: loopback, log: a.log}
+	if token != nil {
+		g.token = func() *secret.Bytes { return cmp.Or(a.token.Load(), token) }
+	}
+	return g
 }
 
 // Serve answers on the listeners until ctx ends, then lets requests under way finish, and
@@ -57,7 +62,7 @@ func (a *Agent) Serve(ctx context.Context, listeners ...Listener) error {
 	for i, l := range listeners {
 		var accepting net.Listener = newDoor(l, connectionLimit(), l.Token == nil)
 		if l.TLS != nil {
-			accepting = tls.NewListener(accepting, l.TLS)
+			accepting = tls.NewListener(accepting, a.reloadableTLS(l.TLS))
 		}
 		go func() { failed <- servers[i].Serve(accepting) }()
 		a.log.Info("serving", "network", l.Addr().Network(), "mount", a.cfg.Mount, "tls", l.TLS != nil)

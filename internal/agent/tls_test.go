@@ -41,11 +41,40 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, roots := startTLS(t, taetest.NewCluster(t, 3, 2), Config{}, secure), x509.NewCertPool()
+	s := startTLS(t, taetest.NewCluster(t, 3, 2), Config{}, secure)
+	checkHTTPS(t, s.url, secure, map[string]int{s.token: 200, "wrong": 403})
+}
+
+func TestInvalidTLSFiles(t *testing.T) {
+	cert, key := selfSigned(t, time.Hour)
+	oldCert, oldKey := selfSigned(t, -time.Hour)
+	for want, files := range map[string][2]string{"expired": {oldCert, oldKey}, "does not match": {cert, oldKey}, "switched": {key, cert}, "TLS key": {cert, key + "x"}} {
+		if _, err := LoadTLS(files[0], files[1]); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestReplaceCredentials(t *testing.T) {
+	first, err1 := LoadTLS(selfSigned(t, time.Hour))
+	second, err2 := LoadTLS(selfSigned(t, time.Hour))
+	token, err3 := LoadToken(filepath.Join(t.TempDir(), "token"))
+	if err := errors.Join(err1, err2, err3); err != nil {
+		t.Fatal(err)
+	}
+	s := startTLS(t, taetest.NewCluster(t, 3, 2), Config{}, first)
+	s.agent.SetTLS(second)
+	s.agent.SetToken(token)
+	checkHTTPS(t, s.url, second, map[string]int{string(token.Expose()): 200, s.token: 403})
+}
+
+// checkHTTPS requires the certificate of secure, and a status for each token.
+func checkHTTPS(t *testing.T, url string, secure *tls.Config, statuses map[string]int) {
+	roots := x509.NewCertPool()
 	roots.AddCert(secure.Certificates[0].Leaf)
 	https := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-	for token, want := range map[string]int{s.token: 200, "wrong": 403} {
-		req, _ := http.NewRequest("POST", s.url+"/v1/transit/encrypt/default", strings.NewReader(smallItem))
+	for token, want := range statuses {
+		req, _ := http.NewRequest("POST", url+"/v1/transit/encrypt/default", strings.NewReader(smallItem))
 		req.Header.Set("X-Vault-Token", token)
 		resp, err := https.Do(req)
 		if err != nil {
@@ -57,15 +86,5 @@ func TestTLS(t *testing.T) {
 	}
 	if c := new(caller); withCaller(t.Context(), tls.Server(c, secure)).Value(callerKey{}) != c {
 		t.Error("an authenticated TLS connection could be evicted")
-	}
-}
-
-func TestInvalidTLSFiles(t *testing.T) {
-	cert, key := selfSigned(t, time.Hour)
-	oldCert, oldKey := selfSigned(t, -time.Hour)
-	for want, files := range map[string][2]string{"expired": {oldCert, oldKey}, "does not match": {cert, oldKey}, "switched": {key, cert}, "TLS key": {cert, key + "x"}} {
-		if _, err := LoadTLS(files[0], files[1]); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %q", err, want)
-		}
 	}
 }

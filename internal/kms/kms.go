@@ -17,6 +17,7 @@ import (
 	kmsapi "k8s.io/kms/apis/v2"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/liveclient"
 )
 
 const (
@@ -32,13 +33,15 @@ type Plugin struct {
 
 	Keyset *client.Keyset
 	Log    *slog.Logger
+	// Live, if set, supplies the client through which Keyset is used.
+	Live *liveclient.Holder
 	// RequireCrossCheck refuses to wrap a seed under tae1 with fewer than 2t-1 nodes.
 	RequireCrossCheck bool
 }
 
 // Serve answers on l until ctx ends, and then finishes the requests in progress.
 func (p *Plugin) Serve(ctx context.Context, l net.Listener) error {
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest))
+	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.UnaryInterceptor(p.holdClient))
 	kmsapi.RegisterKeyManagementServiceServer(server, p)
 	defer context.AfterFunc(ctx, server.GracefulStop)()
 	if err := server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
@@ -47,11 +50,27 @@ func (p *Plugin) Serve(ctx context.Context, l net.Listener) error {
 	return nil
 }
 
+// holdClient keeps a reload from closing the client during a request.
+func (p *Plugin) holdClient(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	if p.Live != nil {
+		_, release := p.Live.Acquire()
+		defer release()
+	}
+	return handle(ctx, request)
+}
+
+func (p *Plugin) keyset() *client.Keyset {
+	if p.Live == nil {
+		return p.Keyset
+	}
+	return p.Live.Current().Keyset(p.Keyset.Name())
+}
+
 // Status encrypts a probe, because only that shows a quorum, the right to encrypt and
 // the active epoch; a certificate may come from the client's cache.
 func (p *Plugin) Status(ctx context.Context, _ *kmsapi.StatusRequest) (*kmsapi.StatusResponse, error) {
 	// Its own associated data keep this known plaintext from ever serving as a seed.
-	probe, err := p.Keyset.Encrypt(ctx, make([]byte, seedSize), []byte(associatedData+"/probe"))
+	probe, err := p.keyset().Encrypt(ctx, make([]byte, seedSize), []byte(associatedData+"/probe"))
 	if err != nil {
 		return nil, p.failed("status", "", err)
 	}
@@ -84,22 +103,22 @@ func (p *Plugin) Encrypt(ctx context.Context, r *kmsapi.EncryptRequest) (*kmsapi
 // needs a new seed at every start, and would otherwise not start with one node of three down.
 func (p *Plugin) wrap(ctx context.Context, seed []byte) ([]byte, error) {
 	if p.RequireCrossCheck {
-		return p.Keyset.CrossChecked().Encrypt(ctx, seed, []byte(associatedData))
+		return p.keyset().CrossChecked().Encrypt(ctx, seed, []byte(associatedData))
 	}
 	soon, cancel := context.WithTimeout(ctx, crossCheckWait)
 	defer cancel()
-	object, err := p.Keyset.CrossChecked().Encrypt(soon, seed, []byte(associatedData))
+	object, err := p.keyset().CrossChecked().Encrypt(soon, seed, []byte(associatedData))
 	if err == nil || errors.Is(err, client.ErrDispute) {
 		return object, err
 	}
 	p.Log.Warn("retrying without a cross-check; for a tae1 keyset, rotate it and rewrite all resources once 2t-1 nodes respond", "cause", err)
-	return p.Keyset.Encrypt(ctx, seed, []byte(associatedData))
+	return p.keyset().Encrypt(ctx, seed, []byte(associatedData))
 }
 
 // verify decrypts a new seed. The API server caches it, so a missing right or a dead
 // ciphertext would otherwise show only after its next restart.
 func (p *Plugin) verify(ctx context.Context, object, seed []byte) error {
-	opened, err := p.Keyset.Decrypt(ctx, object, []byte(associatedData))
+	opened, err := p.keyset().Decrypt(ctx, object, []byte(associatedData))
 	if err != nil {
 		return fmt.Errorf("the new ciphertext does not decrypt: %w", err)
 	}
@@ -116,7 +135,7 @@ func (p *Plugin) Decrypt(ctx context.Context, r *kmsapi.DecryptRequest) (*kmsapi
 	if err != nil {
 		return nil, p.failed("decrypt", r.Uid, err)
 	}
-	seed, err := p.Keyset.Decrypt(ctx, object, []byte(associatedData))
+	seed, err := p.keyset().Decrypt(ctx, object, []byte(associatedData))
 	if err != nil {
 		return nil, p.failed("decrypt", r.Uid, err)
 	}
@@ -130,7 +149,7 @@ func (p *Plugin) failed(operation, uid string, err error) error {
 	switch {
 	case errors.Is(err, client.ErrDenied):
 		code = codes.PermissionDenied
-	case client.Retryable(err):
+	case client.Retryable(err), errors.Is(err, client.ErrQuorum):
 		code = codes.Unavailable
 	}
 	return status.Error(code, err.Error())
