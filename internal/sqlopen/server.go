@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// plainURL captures the hosts and the parameters of a PostgreSQL URL. It does not match
+// plainURL captures the hosts and the parameters of a server's URL. It does not match
 // where parsers disagree about the host, as with a second @.
-var plainURL = regexp.MustCompile(`^postgres(?:ql)?://(?:[^@/?#]*@)?([^@/?#]*)(?:/[^@?#]*)?(?:\?([^@#]*))?$`)
+var plainURL = regexp.MustCompile(`^[a-z]+://(?:[^@/?#]*@)?([^@/?#]*)(?:/[^@?#]*)?(?:\?([^@#]*))?$`)
 
 // sessionParameters affect neither where a connection goes nor how it is protected.
 var sessionParameters = []string{"", "user", "password", "dbname", "application_name", "connect_timeout"}
 
-// SameServer reports whether two locations name the same PostgreSQL hosts and ports with
-// the same parameters, such as sslmode. Role and database may differ. It compares text,
+// SameServer reports whether two locations name the same kind of server, hosts and ports
+// with the same parameters, such as sslmode. Role and database may differ. It compares text,
 // because the driver's parser already reads the files that an untrusted URL names.
 func SameServer(a, b string) bool {
 	server := serverOf(a)
@@ -23,7 +23,7 @@ func SameServer(a, b string) bool {
 
 func serverOf(location string) string {
 	address, err := resolve(location)
-	if err != nil || !isPostgres(address) {
+	if err != nil || !isPostgres(address) && !isMySQL(address) {
 		return ""
 	}
 	parts := plainURL.FindStringSubmatch(address)
@@ -34,13 +34,16 @@ func serverOf(location string) string {
 		name, _, _ := strings.Cut(parameter, "=")
 		return slices.Contains(sessionParameters, name)
 	})
+	if isMySQL(address) {
+		parts[1] += "/mysql"
+	}
 	return parts[1] + "?" + strings.Join(parameters, "&")
 }
 
-// File returns the absolute path of a SQLite database, or "" for a PostgreSQL location.
+// File returns the absolute path of a SQLite database, or "" for a server.
 func File(location string) (string, error) {
 	address, err := resolve(location)
-	if err != nil || isPostgres(address) {
+	if err != nil || !strings.HasPrefix(address, "sqlite:") {
 		return "", err
 	}
 	return sqlitePath(address)

@@ -5,17 +5,15 @@ package sqlopen
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite" // registers the driver
 
 	"github.com/tae/tae/internal/config"
@@ -23,7 +21,7 @@ import (
 )
 
 // Usage describes a flag whose value is passed to Open.
-const Usage = "database `URL`: sqlite:FILE, postgres://USER@HOST/DATABASE, or env:VARIABLE that holds one"
+const Usage = "database `URL`: sqlite:FILE, postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE, or env:VARIABLE that holds one"
 
 const (
 	connectTimeout  = 10 * time.Second
@@ -45,17 +43,16 @@ func Open(ctx context.Context, location string) (*sql.DB, error) {
 	if strings.HasPrefix(address, "sqlite:") {
 		return openSQLite(ctx, address)
 	}
-	settings, err := postgresConfig(address)
-	if err != nil {
-		return nil, err
+	var db *sql.DB
+	if isMySQL(address) {
+		db, err = openMySQL(ctx, address)
+	} else {
+		db, err = openPostgres(ctx, address)
 	}
-	db := stdlib.OpenDB(*settings.ConnConfig)
-	db.SetMaxIdleConns(idleConnections)
-	if err := db.PingContext(ctx); err != nil {
-		db.Close()
-		return nil, exit.With(exit.Input, err)
+	if err == nil {
+		db.SetMaxIdleConns(idleConnections)
 	}
-	return db, nil
+	return db, err
 }
 
 // OpenPool is Open for callers that need PostgreSQL's native interface.
@@ -67,19 +64,17 @@ func OpenPool(ctx context.Context, location string) (*pgxpool.Pool, error) {
 	if !isPostgres(address) {
 		return nil, usage("a PostgreSQL database is required: postgres://USER@HOST/DATABASE")
 	}
-	settings, err := postgresConfig(address)
+	settings, err := probePostgres(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	pool, err := pgxpool.NewWithConfig(ctx, settings)
-	if err != nil {
-		return nil, err
-	}
-	if err := pool.Ping(ctx); err != nil {
-		pool.Close()
-		return nil, exit.With(exit.Input, err)
-	}
-	return pool, nil
+	return pgxpool.NewWithConfig(ctx, settings)
+}
+
+// IsLocation reports whether text has one of the schemes of Usage.
+func IsLocation(text string) bool {
+	scheme, _, ok := strings.Cut(strings.TrimSpace(text), ":")
+	return ok && slices.Contains([]string{"sqlite", "postgres", "postgresql", "mysql", "mariadb", "env"}, scheme)
 }
 
 // Portable returns a location in a form for logs and other processes: it holds no
@@ -96,10 +91,6 @@ func Portable(location string) (string, error) {
 	return "sqlite:" + path, err
 }
 
-func isPostgres(address string) bool {
-	return strings.HasPrefix(address, "postgres://") || strings.HasPrefix(address, "postgresql://")
-}
-
 // resolve returns the URL that a location stands for.
 func resolve(location string) (string, error) {
 	address := strings.TrimSpace(location)
@@ -114,11 +105,11 @@ func resolve(location string) (string, error) {
 	}
 	switch {
 	case strings.HasPrefix(address, "sqlite:"):
-	case !isPostgres(address):
-		return "", usage("a database URL must begin with sqlite:, postgres:// or env:")
+	case !isPostgres(address) && !isMySQL(address):
+		return "", usage("a database URL must begin with sqlite:, postgres://, mysql:// or env:")
 	case !indirect && hasPassword(address):
 		return "", usage("the database URL contains a password, which other users can see in the process list; " +
-			"use PGPASSWORD or ~/.pgpass, or put the URL in a variable and give env:VARIABLE (an @ after the host is written %%40)")
+			"use PGPASSWORD, ~/.pgpass or MYSQL_PWD, or put the URL in a variable and give env:VARIABLE (an @ after the host is written %%40)")
 	}
 	return address, nil
 }
@@ -139,29 +130,11 @@ func hasPassword(address string) bool {
 	return false
 }
 
-func postgresConfig(address string) (*pgxpool.Config, error) {
-	const invalid = "invalid PostgreSQL URL; check its parameters, and percent-encode special characters in the password"
+// ambiguous reports whether part of a password would be taken for the host or database.
+func ambiguous(address string) bool {
 	_, rest, _ := strings.Cut(address, "://")
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 && strings.Contains(rest[:at], ":") && strings.ContainsAny(rest[:at], "/?#@") {
-		return nil, usage(invalid) // part of the password would be taken for the host or database
-	}
-	settings, err := pgxpool.ParseConfig(address)
-	if _, quotesURL := errors.AsType[*pgconn.ParseConfigError](err); quotesURL && hasPassword(address) {
-		return nil, usage(invalid)
-	}
-	if err != nil {
-		return nil, exit.With(exit.Usage, err)
-	}
-	c := settings.ConnConfig
-	if c.ConnectTimeout == 0 {
-		c.ConnectTimeout = connectTimeout
-	}
-	if c.RuntimeParams["application_name"] == "" {
-		c.RuntimeParams["application_name"] = "tae-client"
-	}
-	// Keys travel as text, and only ISO timestamps are unambiguous.
-	c.RuntimeParams["DateStyle"], c.RuntimeParams["client_encoding"] = "ISO", "UTF8"
-	return settings, nil
+	at := strings.LastIndexByte(rest, '@')
+	return at >= 0 && strings.Contains(rest[:at], ":") && strings.ContainsAny(rest[:at], "/?#@")
 }
 
 func sqlitePath(address string) (string, error) {
