@@ -3,9 +3,14 @@ package sqltest
 
 import (
 	"database/sql"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/tae/tae/internal/sqlopen"
 )
@@ -27,12 +32,39 @@ func Open(t testing.TB, url string) *sql.DB {
 	return db
 }
 
-// Exec runs a statement that must succeed. Both databases accept $1, $2 as parameters.
-func Exec(t testing.TB, db *sql.DB, statement string, args ...any) {
+var numbered = regexp.MustCompile(`\$[1-9]`)
+
+// Exec runs statements that must succeed. Parameters are written $1 to $9. For MySQL, the
+// text is split at each semicolon that ends a line.
+func Exec(t testing.TB, db *sql.DB, statements string, args ...any) {
 	t.Helper()
-	if _, err := db.ExecContext(t.Context(), statement, args...); err != nil {
-		t.Fatalf("%s: %v", statement, err)
+	check(t, Try(db, statements, args...))
+}
+
+// Try is Exec for statements that may fail, and for other goroutines than the test's.
+func Try(db *sql.DB, statements string, args ...any) error {
+	exec := func(statement string, args []any) error {
+		if _, err := db.Exec(statement, args...); err != nil {
+			return fmt.Errorf("%.500s: %w", statement, err)
+		}
+		return nil
 	}
+	if _, isMySQL := db.Driver().(*mysql.MySQLDriver); !isMySQL {
+		return exec(statements, args)
+	}
+	for statement := range strings.SplitSeq(statements, ";\n") {
+		var ordered []any
+		if len(args) > 0 {
+			statement = numbered.ReplaceAllStringFunc(statement, func(parameter string) string {
+				ordered = append(ordered, args[parameter[1]-'1'])
+				return "?"
+			})
+		}
+		if err := exec(statement, ordered); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Value returns the single value that a query selects.
