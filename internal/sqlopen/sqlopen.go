@@ -18,6 +18,7 @@ import (
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/sqltable"
 )
 
 // Usage describes a flag whose value is passed to Open.
@@ -70,6 +71,9 @@ func OpenPool(ctx context.Context, location string) (*pgxpool.Pool, error) {
 	}
 	return pgxpool.NewWithConfig(ctx, settings)
 }
+
+// Unavailable reports whether err means that the database was unreachable or busy.
+func Unavailable(err error) bool { return sqltable.Transient(err) }
 
 // IsLocation reports whether text has one of the schemes of Usage.
 func IsLocation(text string) bool {

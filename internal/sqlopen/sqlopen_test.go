@@ -61,3 +61,22 @@ func TestSQLiteFiles(t *testing.T) {
 		t.Errorf("files were created: %v", files)
 	}
 }
+
+func TestMySQLURLs(t *testing.T) {
+	t.Setenv("MYSQL_PWD", "from the environment")
+	c, err := mysqlConfig("mariadb://app@[::1]/my%20app?ssl-mode=verify_identity&charset=utf8")
+	if err != nil || c.Addr != "[::1]:3306" || c.DBName != "my app" || c.Passwd != "from the environment" || c.TLS.InsecureSkipVerify || c.AllowFallbackToPlaintext {
+		t.Errorf("%+v, %v", c, err)
+	}
+	for _, rest := range []string{"/x@db/app", "%zz@db/app", "@db", "@db/app?allowAllFiles=true", "@db/app?ssl-mode=on", "@db/app?time_zone='",
+		"@db/app?ssl-ca=missing.pem", "@db/app?ssl-ca=", "@db/app?ssl-ca=ca.pem&ssl-mode=REQUIRED", "@db/app?ssl-mode=DISABLED&ssl-mode=REQUIRED"} {
+		if _, err := mysqlConfig("mysql://app:hunter2" + rest); exit.Code(err) != exit.Usage || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", rest, err)
+		}
+	}
+	for other, same := range map[string]bool{"mariadb://b@db/other": true, "postgres://a@db/app": false, "mysql://a@db/app?socket=x": false, "mysql://a@db:1/app": false} {
+		if SameServer("mysql://a@db/app", other) != same {
+			t.Errorf("%s: same server is not %v", other, same)
+		}
+	}
+}

@@ -1,12 +1,12 @@
-// Package sqltable reads the definition of a table in SQLite or PostgreSQL and pages
-// through its rows by key. It imports no driver.
+// Package sqltable reads the definition of a table in SQLite, PostgreSQL, MySQL or MariaDB,
+// pages through its rows by key and replaces cells. It imports no driver, and keeps no
+// state in a session beyond a transaction, so it works behind a connection pooler.
 package sqltable
 
 import (
 	"context"
 	"database/sql"
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -17,14 +17,82 @@ type Querier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// A Dialect is a kind of database.
-type Dialect string
+// A Tx is a connection with an open transaction.
+type Tx interface {
+	Querier
+	PrepareContext(ctx context.Context, query string) (*sql.Stmt, error)
+}
+
+// A Dialect is a kind of database. Dialects can be compared with ==.
+type Dialect interface {
+	fmt.Stringer
+	// Param returns the placeholder of parameter n, counted from 1. In MySQL, each must be
+	// used once and in order.
+	Param(n int) string
+	// BlobType returns the column type for bytes.
+	BlobType() string
+	// Writers is how many concurrent transactions make good use of the database.
+	Writers() int
+	// Pin makes the text of values exact and unambiguous until the transaction ends. It
+	// leaves the time zone, on which triggers may depend.
+	Pin(ctx context.Context, tx Querier) error
+	// Transact runs do in a transaction, which it commits unless do fails.
+	Transact(ctx context.Context, db *sql.DB, do func(Tx) error) error
+	// Relations lists whatever stores rows in the database, in a stable order.
+	Relations(ctx context.Context, q Querier) ([]Relation, error)
+
+	identityQuery() string
+	// find resolves a name as users write it.
+	find(ctx context.Context, q Querier, name string) (Relation, error)
+	// describe fills in a table that has only its Relation.
+	describe(ctx context.Context, q Querier, t *Table) ([]index, error)
+	// physicalKey sets the key of a table that has no usable unique index.
+	physicalKey(t *Table, indexes []index) error
+
+	quote(name string) string
+	read(c Column) string
+	readUpTo(c Column, bytes int) string
+	param(c Column, n int) string
+	// orderedSelect is the start of a SELECT that sorts by the key.
+	orderedSelect() string
+	// bound compares the key by > or <=, and appends the parameters of that condition to args.
+	bound(t *Table, operator string, key Key, args []any) (string, []any)
+
+	// triggers lists what an update of the columns fires, and how to suppress it.
+	triggers(ctx context.Context, q Querier, t *Table, how Suppression, columns []string) (triggers, error)
+	swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap) error
+}
 
 // The supported dialects.
-const (
-	SQLite   Dialect = "SQLite"
-	Postgres Dialect = "PostgreSQL"
+var (
+	SQLite   Dialect = sqlite{}
+	Postgres Dialect = postgres{}
+	MySQL    Dialect = mysql{} // and MariaDB
 )
+
+// standard has the methods that a dialect needs to replace only if it differs.
+type standard struct{}
+
+func (standard) Writers() int                       { return 4 }
+func (standard) Pin(context.Context, Querier) error { return nil }
+func (standard) quote(name string) string           { return Quote(name) }
+func (standard) orderedSelect() string              { return "SELECT" }
+
+func (standard) bound(t *Table, operator string, key Key, args []any) (string, []any) {
+	return t.CompareKey(operator, len(args)+1), append(args, key...)
+}
+
+func (standard) Transact(ctx context.Context, db *sql.DB, do func(Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := do(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
 
 // Detect asks the database for its dialect, which works with any driver or wrapper.
 func Detect(ctx context.Context, q Querier) (Dialect, error) {
@@ -35,31 +103,29 @@ func Detect(ctx context.Context, q Querier) (Dialect, error) {
 	case err == nil && strings.HasPrefix(version, "PostgreSQL"):
 		return Postgres, nil
 	case err == nil:
-		return "", fmt.Errorf("database %q is not supported; use PostgreSQL or SQLite", version)
+		if err = q.QueryRowContext(ctx, "SELECT @@sql_mode").Scan(new(string)); err == nil {
+			return MySQL, nil
+		}
+		if !Transient(err) {
+			err = fmt.Errorf("database %q is not supported; use PostgreSQL, MySQL, MariaDB or SQLite", version)
+		}
 	case q.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version) == nil:
 		return SQLite, nil
 	}
-	return "", err
+	return nil, err
 }
 
-// Param returns the placeholder of parameter n, counted from 1.
-func (d Dialect) Param(n int) string {
-	if d == SQLite {
-		return "?" + strconv.Itoa(n)
+// Identify returns text that tells the database from all others, or "" if there is none, as
+// for a database in memory.
+func Identify(ctx context.Context, q Querier, d Dialect) (id string) {
+	if q.QueryRowContext(ctx, d.identityQuery()).Scan(&id) != nil {
+		return ""
 	}
-	return "$" + strconv.Itoa(n)
+	return id
 }
 
-// BlobType returns the column type for bytes.
-func (d Dialect) BlobType() string {
-	if d == SQLite {
-		return "BLOB"
-	}
-	return "bytea"
-}
-
-// Quote quotes one identifier. SQLite reads an unknown quoted column as a string, so look
-// names up with Table.Column first.
+// Quote quotes one identifier for PostgreSQL or SQLite. SQLite reads an unknown quoted
+// column as a string, so look names up with Table.Column first.
 func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // Each runs a query and calls scan for each row.

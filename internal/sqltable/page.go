@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
+	"time"
 )
 
 const (
@@ -15,14 +17,20 @@ const (
 	pageBytes       = 4 << 20
 )
 
+// MaxCell is the size in bytes of the largest cell that is examined.
+const MaxCell = 4 << 20
+
 // A Query selects rows in the order of their keys. Rows with NULL in the key have no place
 // in that order and are left out; count them with NullKeys.
 type Query struct {
-	Select         []string // SQL expressions, such as Column.Read
-	Where          string   // optional SQL condition without parameters
-	After, Through Key      // exclusive and inclusive bound; nil for none
-	Offset         int      // rows to skip before each page
-	Limit          int      // most rows in a page; 0 means 1024
+	Select         []string      // SQL expressions, such as Column.Read
+	Where          string        // optional SQL condition without parameters
+	After, Through Key           // exclusive and inclusive bound; nil for none
+	Offset         int           // rows to skip before each page
+	Limit          int           // most rows in a page; 0 means 1024
+	First          int           // most rows in the first page, for rows that may be large; 0 means Limit
+	Pin            bool          // read under Dialect.Pin; implied if the key needs it
+	Timeout        time.Duration // of each of the Pages, as for RetryWithin
 	Warn           func(error)
 }
 
@@ -37,10 +45,19 @@ type Row struct {
 
 // Pages yields all rows of a query, a page at a time, and holds no connection in between.
 // Unless q is a transaction or a single connection, it outlasts outages as Retry does.
+//
+// An Unordered table is read in one statement, without conditions or retries.
 func (t *Table) Pages(ctx context.Context, q Querier, query Query) iter.Seq2[[]Row, error] {
 	return func(yield func([]Row, error) bool) {
 		query := query
+		if t.Unordered {
+			if err := t.stream(ctx, q, query, yield); err != nil && err != errStopped {
+				yield(nil, fmt.Errorf("reading table %s: %w", t.SQL, err))
+			}
+			return
+		}
 		limit := cmp.Or(query.Limit, defaultPageRows)
+		query.Limit = cmp.Or(query.First, limit)
 		for {
 			page, err := t.retryPage(ctx, q, query)
 			if err != nil {
@@ -63,7 +80,7 @@ func (t *Table) retryPage(ctx context.Context, q Querier, query Query) (page []R
 	if _, reconnects := q.(*sql.DB); !reconnects {
 		return t.Page(ctx, q, query)
 	}
-	err = Retry(ctx, query.Warn, func() (err error) {
+	err = RetryWithin(ctx, query.Timeout, query.Warn, func(ctx context.Context) (err error) {
 		page, err = t.Page(ctx, q, query)
 		return err
 	})
@@ -73,15 +90,81 @@ func (t *Table) retryPage(ctx context.Context, q Querier, query Query) (page []R
 // Page returns the first rows of a query. It stops early at 4 MiB, so only an empty page
 // marks the end.
 func (t *Table) Page(ctx context.Context, q Querier, query Query) (page []Row, err error) {
-	rows, err := q.QueryContext(ctx, t.pageSQL(query), slices.Concat(query.After, query.Through)...)
+	statement, args := t.pageSQL(query)
+	return t.readOnce(ctx, q, query, statement, args)
+}
+
+// Lookup returns up to two rows that have this key. It uses only Select and Pin of the query.
+func (t *Table) Lookup(ctx context.Context, q Querier, query Query, key Key) ([]Row, error) {
+	statement := fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT 2", t.selectList(query), t.From(), t.CompareKey("=", 1))
+	return t.readOnce(ctx, q, query, statement, key)
+}
+
+func (t *Table) readOnce(ctx context.Context, q Querier, query Query, statement string, args []any) (page []Row, err error) {
+	err = t.run(ctx, q, query, statement, args, func(rows *sql.Rows) (err error) {
+		page, err = t.scanPage(rows, query)
+		return err
+	})
+	return page, err
+}
+
+var errStopped = errors.New("the caller wants no more pages")
+
+// stream numbers the rows of a table that has no key at all.
+func (t *Table) stream(parent context.Context, q Querier, query Query, yield func([]Row, error) bool) error {
+	ctx, cancel := context.WithCancelCause(parent)
+	defer cancel(nil)
+	timeout := cmp.Or(query.Timeout, DefaultTimeout)
+	watchdog := time.AfterFunc(timeout, func() { cancel(timedOut(timeout)) })
+	defer watchdog.Stop()
+	err := t.run(ctx, q, query, "SELECT "+t.selectList(query)+" FROM "+t.From(), nil, func(rows *sql.Rows) error {
+		for number := int64(0); ; watchdog.Reset(timeout) {
+			page, err := t.scanPage(rows, query)
+			if err != nil || len(page) == 0 {
+				return err
+			}
+			for i := 0; len(t.Key) == 0 && i < len(page); i++ {
+				number++
+				page[i].Key = Key{number}
+			}
+			if watchdog.Stop(); !yield(page, nil) {
+				cancel(nil) // closing the rows would read the rest
+				return errStopped
+			}
+		}
+	})
+	if err == nil || err == errStopped {
+		return err
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// run passes the result of a statement to read, with the settings pinned if need be.
+func (t *Table) run(ctx context.Context, q Querier, query Query, statement string, args []any, read func(*sql.Rows) error) error {
+	if query.Pin && t.Dialect == Postgres || slices.ContainsFunc(t.Key, Column.NeedsPin) {
+		if db, outside := q.(*sql.DB); outside {
+			return t.Dialect.Transact(ctx, db, func(tx Tx) error { return t.run(ctx, tx, query, statement, args, read) })
+		}
+		if err := t.Dialect.Pin(ctx, q); err != nil {
+			return err
+		}
+	}
+	rows, err := q.QueryContext(ctx, statement, args...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer rows.Close()
+	return read(rows)
+}
+
+func (t *Table) scanPage(rows *sql.Rows, query Query) (page []Row, err error) {
 	keys, width := len(t.Key), len(t.Key)+len(query.Select)
 	var duplicate bool
-	targets := append(make([]any, width), &duplicate)
-	for size := 0; size < pageBytes && rows.Next(); {
+	targets := make([]any, width)
+	if t.mayRepeat() {
+		targets = append(targets, &duplicate)
+	}
+	for size := 0; size < pageBytes && len(page) < cmp.Or(query.Limit, defaultPageRows) && rows.Next(); {
 		values := make([]any, width)
 		for i := range values {
 			targets[i] = &values[i]
@@ -90,6 +173,11 @@ func (t *Table) Page(ctx context.Context, q Querier, query Query) (page []Row, e
 			return nil, err
 		}
 		size += normalize(values)
+		for i := range t.Key { // MySQL's driver returns text as bytes
+			if text, ok := values[i].([]byte); ok && t.Key[i].Kind != Bytes && t.Key[i].Kind != Dynamic {
+				values[i] = string(text)
+			}
+		}
 		page = append(page, Row{Key: values[:keys:keys], Values: values[keys:], Duplicate: duplicate})
 	}
 	return page, rows.Err()
@@ -111,25 +199,36 @@ func normalize(values []any) (size int) {
 	return size
 }
 
-func (t *Table) pageSQL(query Query) string {
-	key := t.KeyList(Column.Ref)
-	duplicate := "1 = 0"
-	if !t.Unique { // only the database knows which keys are equal under its collation
-		duplicate = "count(*) OVER (PARTITION BY " + key + ") > 1"
+func (t *Table) mayRepeat() bool { return !t.Unique && !t.Unordered }
+
+func (t *Table) selectList(query Query) string {
+	var list []string
+	for _, c := range t.Key {
+		list = append(list, c.Read())
 	}
+	list = append(list, query.Select...)
+	if t.mayRepeat() { // only the database knows which keys are equal under its collation
+		list = append(list, "count(*) OVER (PARTITION BY "+t.KeyList(Column.Ref)+") > 1")
+	}
+	return strings.Join(list, ", ")
+}
+
+func (t *Table) pageSQL(query Query) (statement string, args []any) {
 	conditions := []string{"NOT (" + t.nullKey() + ")"}
-	if query.After != nil {
-		conditions = append(conditions, t.CompareKey(">", 1))
+	bound := func(operator string, key Key) {
+		if key != nil {
+			var condition string
+			condition, args = t.Dialect.bound(t, operator, key, args)
+			conditions = append(conditions, condition)
+		}
 	}
-	if query.Through != nil {
-		conditions = append(conditions, t.CompareKey("<=", 1+len(query.After)))
-	}
+	bound(">", query.After)
+	bound("<=", query.Through)
 	if query.Where != "" {
 		conditions = append(conditions, "("+query.Where+")")
 	}
-	list := slices.Concat([]string{t.KeyList(Column.Read)}, query.Select, []string{duplicate})
-	return fmt.Sprintf("SELECT %s FROM %s WHERE %s ORDER BY %s LIMIT %d OFFSET %d",
-		strings.Join(list, ", "), t.From(), strings.Join(conditions, " AND "), key, cmp.Or(query.Limit, defaultPageRows), query.Offset)
+	return fmt.Sprintf("%s %s FROM %s WHERE %s ORDER BY %s LIMIT %d OFFSET %d", t.Dialect.orderedSelect(), t.selectList(query),
+		t.From(), strings.Join(conditions, " AND "), t.KeyList(Column.Ref), cmp.Or(query.Limit, defaultPageRows), query.Offset), args
 }
 
 // nullKey returns the condition that part of the key is NULL.

@@ -1,64 +1,60 @@
 package sqltable
 
 import (
+	"cmp"
 	"context"
-	"database/sql/driver"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/tae/tae/internal/retry"
 )
 
-// patience is how long Retry waits for a database, enough for a restart or a failover.
-const patience = time.Minute
+// DefaultTimeout is long enough for a restart or a failover.
+const DefaultTimeout = time.Minute
 
-// State returns the SQLSTATE code of a PostgreSQL error, or "".
-func State(err error) string {
-	var coded interface{ SQLState() string }
-	if errors.As(err, &coded) {
-		return coded.SQLState()
-	}
-	return ""
-}
+// ErrTimeout means that a statement was canceled because it took too long.
+var ErrTimeout = errors.New("no response from the database")
 
-// Transient reports whether err is a lost connection, a server that is restarting or out
-// of connections, a serialization failure, a deadlock, or a locked SQLite file.
-func Transient(err error) bool {
-	if err == nil {
-		return false
-	}
-	if state := State(err); state != "" {
-		return strings.HasPrefix(state, "080") || slices.Contains([]string{"57P01", "57P02", "57P03", "53300", "40001", "40P01"}, state)
-	}
-	var network net.Error
-	var connection interface{ SafeToRetry() bool } // pgx gives this method to connection errors
-	return errors.As(err, &network) || errors.As(err, &connection) ||
-		errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		strings.Contains(err.Error(), "database is locked") // SQLite drivers share no error type
-}
+func timedOut(timeout time.Duration) error { return fmt.Errorf("%w within %v", ErrTimeout, timeout) }
 
-// Retry repeats do for up to a minute while it fails with a Transient error, the first of
-// which it passes to warn, if set. A commit may have succeeded although its connection was
-// lost, so do must be idempotent.
+// Retry is RetryWithin with no limit on an attempt.
 func Retry(ctx context.Context, warn func(error), do func() error) error {
-	err := do()
-	if warn != nil && Transient(err) && ctx.Err() == nil {
-		warn(fmt.Errorf("database unavailable, retrying for up to %v: %w", patience, err))
+	return RetryWithin(ctx, 0, warn, func(context.Context) error { return do() })
+}
+
+// RetryWithin repeats do while it fails with a Transient error, the first of which it passes
+// to warn, if set. A commit may have succeeded although its connection was lost, so do must
+// be idempotent.
+//
+// timeout limits both the outage and each attempt; one that times out is not repeated. With
+// 0, an outage may last DefaultTimeout and attempts have no limit.
+func RetryWithin(ctx context.Context, timeout time.Duration, warn func(error), do func(context.Context) error) error {
+	policy := retry.Policy{Initial: 10 * time.Millisecond, Max: time.Second, Timeout: cmp.Or(timeout, DefaultTimeout)}
+	outage := func(err error) bool { return Transient(err) && !errors.Is(err, ErrTimeout) }
+	err := policy.Do(ctx, outage, func() error {
+		err := attempt(ctx, timeout, do)
+		if warn != nil && outage(err) && ctx.Err() == nil {
+			warn(fmt.Errorf("database unavailable, retrying for up to %v: %w", policy.Timeout, err))
+			warn = nil
+		}
+		return err
+	})
+	if outage(err) && ctx.Err() == nil {
+		return fmt.Errorf("database unavailable for %v: %w", policy.Timeout, err)
 	}
-	deadline := time.Now().Add(patience)
-	for pause := 10 * time.Millisecond; Transient(err); pause = min(2*pause, time.Second) {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("database unavailable for %v: %w", patience, err)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pause):
-		}
-		err = do()
+	return err
+}
+
+func attempt(ctx context.Context, timeout time.Duration, do func(context.Context) error) error {
+	if timeout == 0 {
+		return do(ctx)
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := do(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return timedOut(timeout)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package sqltable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,45 +31,62 @@ type Column struct {
 	Type    string // without a length in PostgreSQL, where it is valid SQL
 	Kind    Kind
 	NotNull bool
+
+	Freeform  bool // its type can hold arbitrary text or bytes, if only as elements or fields
+	ByteArray bool // it is a bytea[]
+	Denied    bool // the role may not read it
+	Generated bool
+
+	dialect    Dialect
+	expression string // of a generated column, if the catalog has it
+	onUpdate   bool   // MySQL sets it to the current time in each update
+	ordinal    bool   // MySQL sorts it by number, but would compare it with a string as text
+	unsortable string // why it cannot be part of a key, or ""
+}
+
+// syntax returns the dialect, also of a column that the caller has constructed.
+func (c Column) syntax() Dialect {
+	switch {
+	case c.dialect != nil:
+		return c.dialect
+	case c.Kind == Dynamic:
+		return SQLite
+	}
+	return Postgres
 }
 
 // Ref returns the column as an expression. Statements must name the table by Table.From.
-func (c Column) Ref() string { return "t." + Quote(c.Name) }
+func (c Column) Ref() string { return "t." + c.syntax().quote(c.Name) }
 
 // Read returns an expression for the column that no driver converts: its value is nil or
 // of one of the types in a Key.
-func (c Column) Read() string {
-	switch c.Kind {
-	case Dynamic:
-		return "+" + c.Ref() // hides the declared type, by which drivers parse dates
-	case Integer, Bytes:
-		return c.Ref()
-	}
-	return c.Ref() + "::text"
-}
+func (c Column) Read() string { return c.syntax().read(c) }
+
+// ReadUpTo is Read, except that a longer value may be replaced by any other of more than
+// this many bytes.
+func (c Column) ReadUpTo(bytes int) string { return c.syntax().readUpTo(c, bytes) }
 
 // Param returns parameter n, a value from Read, in a form comparable with the column.
-func (c Column) Param(n int) string {
-	switch c.Kind {
-	case Dynamic:
-		return SQLite.Param(n)
-	case Integer:
-		return Postgres.Param(n) + "::bigint"
-	case Bytes:
-		return Postgres.Param(n) + "::bytea"
-	}
-	return Postgres.Param(n) + "::text::" + c.Type
-}
+func (c Column) Param(n int) string { return c.syntax().param(c, n) }
+
+// NeedsPin reports whether the result of Read may depend on settings; see Dialect.Pin.
+func (c Column) NeedsPin() bool { return c.syntax() == Postgres && c.Kind == Other && c.Type != "uuid" }
 
 // A Table is a table with the key by which its rows are addressed. It is immutable.
 type Table struct {
+	Relation
 	Dialect      Dialect
-	Schema, Name string // as in the catalog; Schema is empty in SQLite
 	SQL          string // the quoted, qualified name
 	Columns, Key []Column
 	Unique       bool // a constraint makes the key unique
 	Indexed      bool // an index begins with the key's first column
 	RowSecurity  bool // row-level security may hide rows from this role
+	// Unordered is set if the key is a row's position, which changes when the row does.
+	// Such a table can only be read as a whole.
+	Unordered bool
+
+	rows         string // replaces SQL in From
+	withoutRowID bool
 }
 
 // An index lists column names; an expression has the name "".
@@ -85,11 +103,10 @@ func Describe(ctx context.Context, q Querier, name string, key []string) (*Table
 		return nil, err
 	}
 	t := &Table{Dialect: dialect}
-	describe := t.describePostgres
-	if dialect == SQLite {
-		describe = t.describeSQLite
+	var indexes []index
+	if t.Relation, err = dialect.find(ctx, q, name); err == nil {
+		indexes, err = dialect.describe(ctx, q, t)
 	}
-	indexes, err := describe(ctx, q, name)
 	if err != nil {
 		return nil, fmt.Errorf("table %q: %w", name, err)
 	}
@@ -97,6 +114,28 @@ func Describe(ctx context.Context, q Querier, name string, key []string) (*Table
 		return nil, err
 	}
 	return t, nil
+}
+
+// Describe looks up a result of Dialect.Relations. The key is the primary key, else a
+// unique index without NULLs, else the position of the row.
+func (r Relation) Describe(ctx context.Context, q Querier, d Dialect) (*Table, error) {
+	t := &Table{Relation: r, Dialect: d}
+	indexes, err := d.describe(ctx, q, t)
+	if err != nil {
+		return nil, err
+	}
+	for _, primary := range []bool{true, false} {
+		unusable := func(name string) bool {
+			c, err := t.Column(name)
+			return err != nil || c.Denied || c.unsortable != "" || !primary && (!c.NotNull || c.Generated)
+		}
+		for _, ix := range indexes {
+			if ix.primary == primary && ix.unique && !slices.ContainsFunc(ix.columns, unusable) {
+				return t, t.setKey(ix.columns, indexes)
+			}
+		}
+	}
+	return t, d.physicalKey(t, indexes)
 }
 
 func (t *Table) setKey(names []string, indexes []index) error {
@@ -115,6 +154,12 @@ func (t *Table) setKey(names []string, indexes []index) error {
 		}
 		if t.InKey(c.Name) {
 			return fmt.Errorf("the key names column %q twice", c.Name)
+		}
+		if c.unsortable != "" {
+			return fmt.Errorf("column %q cannot be part of the key: %s", c.Name, c.unsortable)
+		}
+		if c.ordinal {
+			c.Kind = Integer
 		}
 		t.Key = append(t.Key, c)
 	}
@@ -140,7 +185,7 @@ func (t *Table) Column(name string) (Column, error) {
 		}
 	}
 	for _, c := range t.Columns {
-		if Quote(c.Name) == name || c.Name == strings.ToLower(name) || t.Dialect == SQLite && strings.EqualFold(c.Name, name) {
+		if Quote(c.Name) == name || c.Name == strings.ToLower(name) || t.Dialect != Postgres && strings.EqualFold(c.Name, name) {
 			return c, nil
 		}
 	}
@@ -148,7 +193,7 @@ func (t *Table) Column(name string) (Column, error) {
 }
 
 // From returns the table with the alias t, for SELECT, UPDATE and DELETE.
-func (t *Table) From() string { return t.SQL + " AS t" }
+func (t *Table) From() string { return cmp.Or(t.rows, t.SQL) + " AS t" }
 
 // CompareKey returns a condition that compares the key, by an operator such as = or >,
 // with a Key passed as the parameters from number first on.

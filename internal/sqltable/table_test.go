@@ -62,7 +62,8 @@ func testPaging(t *testing.T, db *sql.DB, cases []keyCase) {
 			for i, v := range slices.Backward(c.values) {
 				values = append(values, fmt.Sprintf("(1, %s, %d), (0, %[1]s, %[3]d)", v, 2*i+1, 2*i))
 			}
-			sqltest.Exec(t, db, fmt.Sprintf(`CREATE TABLE %s ("order" int, k %s, n int, PRIMARY KEY (k, "order")); INSERT INTO %[1]s VALUES %[3]s`,
+			sqltest.Exec(t, db, fmt.Sprintf(`CREATE TABLE %s ("order" int, k %s, n int, PRIMARY KEY (k, "order"));
+				INSERT INTO %[1]s VALUES %[3]s`,
 				sqltable.Quote(name), c.columnType, strings.Join(values, ",")))
 			table := describe(t, db, name)
 			rows := readAll(t, db, table, sqltable.Query{Select: []string{"n"}, Limit: 1})

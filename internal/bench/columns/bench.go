@@ -86,7 +86,7 @@ func Run(ctx context.Context, cl *client.Client, keyset *client.Keyset, o Option
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, cleanup()) }()
-	r.config, r.report.Database = column.Config{DB: r.db, Client: cl, Keyset: keyset}, string(r.dialect)
+	r.config, r.report.Database = column.Config{DB: r.db, Client: cl, Keyset: keyset}, r.dialect.String()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(o.Workloads))) {
 		r.random = mathrand.New(mathrand.NewPCG(2018, 1))
 		if err := workloads[name](r, ctx); err != nil {
@@ -120,7 +120,7 @@ func (r *run) openPostgres(ctx context.Context) (cleanup func() error, err error
 		return nil, err
 	}
 	name := "tae_bench_" + strings.ToLower(rand.Text())
-	if r.dialect, err = sqltable.Detect(ctx, r.db); r.dialect == sqltable.SQLite {
+	if r.dialect, err = sqltable.Detect(ctx, r.db); err == nil && r.dialect != sqltable.Postgres {
 		err = exit.With(exit.Usage, errors.New("--db takes a PostgreSQL database; omit it to measure SQLite"))
 	} else if err == nil {
 		err = r.exec(ctx, "CREATE SCHEMA "+name)
