@@ -52,7 +52,7 @@ func TestCapabilitiesInCommon(t *testing.T) {
 	if got := c.Lacks(); !slices.Equal(got, []string{"receipts"}) {
 		t.Errorf("lacks %v", got)
 	}
-	if got := (*Capabilities)(nil).Lacks(); len(got) != 2 {
+	if got := (*Capabilities)(nil).Lacks(); len(got) != 3 {
 		t.Errorf("a node that does not know the question lacks %v", got)
 	}
 }

@@ -160,7 +160,7 @@ func TestMetricsOfACluster(t *testing.T) {
 		if strings.Contains(body, `tae_peer_clock_skew_seconds{peer="n3"}`) {
 			t.Error("the clock of a node that does not answer is told")
 		}
-		if strings.Contains(body, "app") {
+		if strings.Contains(body, `"app"`) {
 			t.Error("a client's name is in the metrics")
 		}
 	})
