@@ -118,15 +118,18 @@ func clusterRemoveCommand() *cobra.Command {
 }
 
 func removeNode(c *cobra.Command, dir, name string) error {
-	var previous string
+	var removal setup.Removal
 	files, err := editFiles(c, dir, func(a *setup.Access) (_ string, err error) {
-		previous, err = a.RemoveNode(c.Context(), dir, name)
+		removal, err = a.RemoveNode(c.Context(), dir, name)
 		return "cluster remove: " + name, err
 	})
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cli.Notes(c), "removed %s; take a new backup with `tae-node share backup`, and keep %s for older backups and audit logs\n", name, previous)
+	fmt.Fprintf(cli.Notes(c), "removed %s; take a new backup with `tae-node share backup`, and keep %s for older backups and audit logs\n", name, removal.Previous)
+	if removal.StillServes {
+		cli.Warnf(c.ErrOrStderr(), "%s still serves its old shares, probably because it does not list the new members; stop it and wipe its disk", name)
+	}
 	return printCluster(c, files.Cluster)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,6 @@ import (
 
 func clusterReplaceCommand() *cobra.Command {
 	var r setup.Replacement
-	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "replace OLD NEW.pub --from NODE --dir DIR",
 		Short: "Replace a node in the cluster and in all its keysets",
@@ -26,12 +26,15 @@ remaining nodes and of the new one run the same command; it waits for the others
 the new key out of band first. If the command is interrupted, run it again.
 
 The node named by --from proposes the changes. The others approve only proposals that
-exchange exactly these two keys and keep the threshold and all other members.`,
+exchange exactly these two keys and keep the threshold and all other members.
+
+If OLD is still running, first run "tae-node cluster add NEW.pub" there, so that it can
+verify the new certificates and stop serving.`,
 		Example: "  tae-node cluster replace n3 n4.pub --from n1 --leavers-are-gone --dir /var/lib/tae",
 		Args:    argsBetween(2, 2, "the old node's name and the new node's descriptor"),
 		RunE: func(c *cobra.Command, args []string) error {
 			r.Old, r.Descriptor = args[0], args[1]
-			return replaceNode(c, &r, timeout)
+			return replaceNode(c, &r)
 		},
 	}
 	f := c.Flags()
@@ -39,11 +42,11 @@ exchange exactly these two keys and keep the threshold and all other members.`,
 	_ = c.MarkFlagRequired("from")
 	f.BoolVar(&r.LeaversGone, "leavers-are-gone", false, "confirm that OLD is decommissioned; required if few members of a tae3 keyset stay")
 	f.BoolVar(&r.AcceptExposure, "accept-exposure", false, "proceed although a node that was replaced earlier has keys of live tae1 epochs")
-	f.DurationVar(&timeout, "timeout", time.Hour, "how long to wait for the other operators and nodes")
+	f.DurationVar(&r.Timeout, "timeout", time.Hour, "how long to wait for the other operators and nodes")
 	return dirFlag(c, &r.Dir)
 }
 
-func replaceNode(c *cobra.Command, r *setup.Replacement, timeout time.Duration) error {
+func replaceNode(c *cobra.Command, r *setup.Replacement) error {
 	r.OnAdded = func(files *setup.Access) {
 		warnAbout(c, files)
 		printWarning(c, "clients of 0.2.0 or older, and those with follow: false, fail until they get the final cluster file; "+
@@ -58,9 +61,7 @@ func replaceNode(c *cobra.Command, r *setup.Replacement, timeout time.Duration) 
 		}
 		shown = waiting
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), timeout)
-	defer cancel()
-	switch err := r.Run(ctx); {
+	switch err := r.Run(c.Context()); {
 	case errors.Is(err, context.DeadlineExceeded):
 		return exit.With(exit.Quorum, err)
 	case errors.Is(err, context.Canceled):
@@ -74,6 +75,11 @@ func replaceNode(c *cobra.Command, r *setup.Replacement, timeout time.Duration) 
 	s, err := admin.Status(c.Context(), r.Dir)
 	if exposed := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool { return k.Exposed }); len(exposed) > 0 {
 		cli.Warnf(c.ErrOrStderr(), "the disk of %s still has valid keys of %s; %s", r.Old, admin.Abridge(exposed, ", "), admin.ExposureRemedy)
+	}
+	if restricted := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool {
+		return k.Serving && (k.Disabled || admin.ParseState(k.State) == admin.StateClosed)
+	}); len(restricted) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "the new node does not inherit `keyset close` and `keyset disable`; repeat them there for %s", strings.Join(restricted, ", "))
 	}
 	return err
 }

@@ -142,11 +142,15 @@ func (s *selection) report(outcomes []outcome) (err error) {
 	return adminExit(errors.Join(append(failures, err)...))
 }
 
+func heldOrLost(k admin.KeysetInfo) bool {
+	return admin.Held(k) || admin.ParseState(k.State) == admin.StateDamaged
+}
+
 func rotateMany(s *selection) error {
 	if s.flag("new-era") {
 		return exit.With(exit.Usage, errors.New("--new-era takes a single keyset"))
 	}
-	names := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.Held(k) || admin.ParseState(k.State) == admin.StateDamaged })
+	names := admin.Names(s.keysets, heldOrLost)
 	if len(names) == 0 {
 		return s.noMatch()
 	}
@@ -165,7 +169,7 @@ func repairMany(s *selection) error {
 	if err != nil {
 		return err
 	}
-	own := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.Held(k) || admin.ParseState(k.State) == admin.StateDamaged })
+	own := admin.Names(s.keysets, heldOrLost)
 	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateLeft })
 	names := slices.Clone(own)
 	for _, other := range others {
@@ -173,7 +177,7 @@ func repairMany(s *selection) error {
 			cli.Warnf(s.c.ErrOrStderr(), "%s is unreachable, so its keysets were not compared", other.Name)
 		}
 		for _, k := range other.Keysets {
-			if admin.ParseState(k.State) == admin.StateActive && s.matches(k.Name) && !slices.Contains(names, k.Name) {
+			if state := admin.ParseState(k.State); (state == admin.StateActive || state == admin.StateDisabled) && s.matches(k.Name) && !slices.Contains(names, k.Name) {
 				names = append(names, k.Name)
 			}
 		}

@@ -37,9 +37,10 @@ func AdvanceSwap(ctx context.Context, dir string, order SwapOrder) (waiting []st
 }
 
 // Dismiss checks that no keyset needs the node with this key, and shows that node the
-// certificates that exclude it, if it is reachable.
-func Dismiss(ctx context.Context, dir string, key [32]byte) error {
-	return call(ctx, dir, http.MethodPost, "/cluster/dismiss", key, new(struct{}))
+// certificates that exclude it, if it is reachable. serves reports that it still serves a keyset.
+func Dismiss(ctx context.Context, dir string, key [32]byte) (serves bool, err error) {
+	err = call(ctx, dir, http.MethodPost, "/cluster/dismiss", key, &serves)
+	return serves, err
 }
 
 // ExposureRemedy says how to finish a replacement; see KeysetInfo.Exposed.
@@ -92,7 +93,7 @@ func NeededThreshold(current, nodes int, own []KeysetInfo, others []NodeAnswer) 
 		}
 		for _, k := range other.Keysets {
 			key := KeysetState{ID: k.ID, N: k.N, T: k.T}
-			if ParseState(k.State) == StateActive && !slices.Contains(reporters[key], other.Name) {
+			if state := ParseState(k.State); (state == StateActive || state == StateDisabled) && !slices.Contains(reporters[key], other.Name) {
 				reporters[key] = append(reporters[key], other.Name)
 			}
 		}

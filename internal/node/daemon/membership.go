@@ -67,6 +67,7 @@ func (a *adminServer) routeMembership(mux *http.ServeMux) {
 		admin.Reply(w, waiting, err)
 	}))
 	mux.Handle("POST /cluster/dismiss", withBody(func(w http.ResponseWriter, r *http.Request, key [32]byte) {
-		admin.Reply(w, struct{}{}, a.control.Keysets.Dismiss(r.Context(), a.host, key))
+		serves, err := a.control.Keysets.Dismiss(r.Context(), a.host, key)
+		admin.Reply(w, serves, err)
 	}))
 }

@@ -91,10 +91,10 @@ func (m *Manager) ChangeRoster(keys [][32]byte, set func()) error {
 
 // Dismiss prepares the removal of a node. It fails if a keyset needs the node. Otherwise it
 // shows it the newest certificates: once unlisted, it could not learn that it must stop
-// serving and erase its shares.
-func (m *Manager) Dismiss(ctx context.Context, t peer.Transport, key [32]byte) error {
+// serving and erase its shares. serves reports that it has not learned that.
+func (m *Manager) Dismiss(ctx context.Context, t peer.Transport, key [32]byte) (serves bool, err error) {
 	if err := locked(&m.mu, func() error { return m.checkUnneeded(key) }); err != nil {
-		return err
+		return false, err
 	}
 	var others []string
 	for _, r := range peer.AskDependence(ctx, t, m.roster, key) {
@@ -104,16 +104,19 @@ func (m *Manager) Dismiss(ctx context.Context, t peer.Transport, key [32]byte) e
 	}
 	// Clients follow this node's list also for keysets that it lacks. One node alone has no veto.
 	if len(others) > 1 {
-		return refusal("%s is still needed by keysets on %s; see `tae-node keyset list` there", m.roster.KeyName(key), strings.Join(others, ", "))
+		return false, refusal("%s is still needed by keysets on %s; see `tae-node keyset list` there", m.roster.KeyName(key), strings.Join(others, ", "))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*peer.CallTimeout)
 	defer cancel()
-	if place := m.roster.PlaceOf(key); place > 0 && peer.Probe(ctx, t, place, "").Err == nil {
-		for _, cert := range locked(&m.mu, m.table.changedCertificates) {
-			m.show(ctx, t, show{peer: place, cert: cert})
-		}
+	place := m.roster.PlaceOf(key)
+	if place == 0 || peer.Probe(ctx, t, place, "").Err != nil {
+		return false, nil
 	}
-	return nil
+	for _, cert := range locked(&m.mu, m.table.changedCertificates) {
+		m.show(ctx, t, show{peer: place, cert: cert})
+	}
+	after := peer.Probe(ctx, t, place, "").Status
+	return after == nil || slices.ContainsFunc(after.Keysets, func(k protocol.KeysetStatus) bool { return protocol.IsActive(k.State) }), nil
 }
 
 // changedCertificates returns the newest certificates of keysets whose members may have changed.

@@ -107,29 +107,36 @@ func (a *Access) neededThreshold(ctx context.Context, dir string) (int, error) {
 	return admin.NeededThreshold(a.Cluster.LeastThreshold(), len(a.Cluster.Members), status.Keysets, others), err
 }
 
+// A Removal is what the operator must know about a removed node.
+type Removal struct {
+	Previous    string // path of a copy of the last cluster file that lists it
+	StillServes bool
+}
+
 // RemoveNode removes a node that no keyset needs, and raises the minimum threshold as far as
-// the keysets allow. It returns the path of a copy of the previous file.
-func (a *Access) RemoveNode(ctx context.Context, dir, name string) (previous string, err error) {
+// the keysets allow.
+func (a *Access) RemoveNode(ctx context.Context, dir, name string) (r Removal, err error) {
 	cfg, err := loadNode(dir)
 	if err != nil {
-		return "", err
+		return r, err
 	}
 	m, err := leaver(cfg, a.Cluster, name)
 	if err == nil {
-		err = admin.Dismiss(ctx, dir, m.Key)
+		r.Previous = previousFile(cfg, name)
+		r.StillServes, err = admin.Dismiss(ctx, dir, m.Key)
 	}
 	if err != nil || a.Cluster.Member(name) == nil {
-		return previousFile(cfg, name), err
+		return r, err
 	}
 	a.Cluster.RemoveMember(name)
 	if a.Cluster.MinThreshold != 0 {
 		needed, err := a.neededThreshold(ctx, dir)
 		if err != nil {
-			return "", err
+			return r, err
 		}
 		a.Cluster.SetLeastThreshold(needed)
 	}
-	return previousFile(cfg, name), keepPrevious(cfg, m)
+	return r, keepPrevious(cfg, m)
 }
 
 // leaver returns another node that is listed or was removed, so that a command can be repeated.

@@ -15,9 +15,10 @@ const replacePoll = 200 * time.Millisecond
 // A Replacement is one operator's part in replacing a node in the cluster and all its keysets.
 type Replacement struct {
 	Dir        string
-	Old        string // a node's name
-	Descriptor string // of the new node
-	Proposer   string // a node's name
+	Old        string        // a node's name
+	Descriptor string        // of the new node
+	Proposer   string        // a node's name
+	Timeout    time.Duration // for the other nodes
 
 	LeaversGone, AcceptExposure bool // see admin.SwapOrder
 
@@ -52,7 +53,7 @@ func (r *Replacement) Run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
-	if admin.Dismiss(ctx, r.Dir, order.New) == nil && revert(ctx, r.Dir, edits, "cluster replace: canceled") == nil {
+	if _, begun := admin.Dismiss(ctx, r.Dir, order.New); begun == nil && revert(ctx, r.Dir, edits, "cluster replace: canceled") == nil {
 		return fmt.Errorf("%w\nthe files are unchanged; all operators must run the command at the same time", err)
 	}
 	return fmt.Errorf("%w\nboth nodes stay listed; run the command again to finish", err)
@@ -77,6 +78,8 @@ func (r *Replacement) order(cluster *config.Cluster, newcomer config.Member) (no
 }
 
 func (r *Replacement) wait(ctx context.Context, order admin.SwapOrder) error {
+	ctx, stop := context.WithTimeout(ctx, r.Timeout)
+	defer stop()
 	for {
 		// A step runs to its end, so that the error can say what is missing.
 		step, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
