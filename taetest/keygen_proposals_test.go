@@ -114,7 +114,7 @@ func TestCreateFlood(t *testing.T) {
 		if joined := files(t, c, 1) - 1; joined != 32 || waiting != 1024 || len(refused) != 1100-32-1024 {
 			t.Errorf("%d joined, %d waiting, %d refused", joined, waiting, len(refused))
 		}
-		if !strings.Contains(fmt.Sprint(refused), "too many proposals of this member wait here") {
+		if !strings.Contains(fmt.Sprint(refused), "too many pending proposals") {
 			t.Error(refused)
 		}
 		c.Create("second")

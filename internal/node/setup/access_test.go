@@ -49,6 +49,8 @@ func TestPolicyEdits(t *testing.T) {
 		"wildcard's rights and limits stay": {"clients:\n  a:\n    '*': {encrypt: true, limits: {decrypt: {per_day: 5}}}\n", "grant a k=decrypt",
 			"clients:\n  a:\n    '*': {encrypt: true, limits: {decrypt: {per_day: 5}}}\n    k: {encrypt: true, decrypt: true, limits: {decrypt: {per_day: 5}}}\n"},
 		"exception to the wildcard": {"clients: {a: {'*': {decrypt: true}}}\n", "revoke a k", "clients: {a: {'*': {decrypt: true}, k: {}}}\n"},
+		"exception to a prefix":     {"clients: {a: {t*: {decrypt: true}, t1: {decrypt: true}}}\n", "revoke a t1", "clients: {a: {t*: {decrypt: true}, t1: {}}}\n"},
+		"revoked under a prefix":    {"clients: {a: {t*: {decrypt: true}, t1: {decrypt: true}, u: {decrypt: true}}}\n", "revoke a t*", "clients: {a: {u: {decrypt: true}}}\n"},
 		"revoked everywhere":        {"clients: {a: {'*': {decrypt: true}, k: {decrypt: true}, l: {}}}\n", "revoke a *=decrypt", "clients: {a: {l: {}}}\n"},
 		"temporary":                 {"", "lend a k=decrypt", "clients:\n  a:\n    k: {decrypt: true, expires: {decrypt: \"2001-09-09T01:46:40Z\"}}\n"},
 		"made permanent":            {"clients: {a: {k: {decrypt: true, expires: {decrypt: 2001-09-09 01:46:40+02:00}}}}\n", "grant a k=decrypt", "clients: {a: {k: {decrypt: true}}}\n"},
