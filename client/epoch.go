@@ -28,7 +28,7 @@ func (c *Client) epochCertificate(ctx context.Context, newest *protocol.Certific
 	if cert := c.certs.knownEpoch(newest.Name, epoch); cert != nil {
 		return cert, nil
 	}
-	return nil, fmt.Errorf("%w: no node shows a certificate of epoch %d of keyset %s, whose active epoch is %d; its keys may be destroyed", ErrEpoch, epoch, newest.Name, newest.Epoch)
+	return nil, fmt.Errorf("%w: no node returned a certificate for epoch %d of keyset %s, whose active epoch is %d; its keys may be destroyed", ErrEpoch, epoch, newest.Name, newest.Epoch)
 }
 
 // askEpoch asks the nodes for the certificate of one epoch. The certificates of all live

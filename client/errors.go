@@ -49,7 +49,7 @@ var (
 	// ErrClosed: the client, the Reader or the ReaderAt was closed.
 	ErrClosed = errors.New("client is closed")
 
-	errNotAsked = errors.New("not asked, as the others had left no quorum")
+	errNotAsked = errors.New("not contacted, since a quorum was no longer possible")
 	errNoAnswer = errors.New("no answer")
 )
 
@@ -126,7 +126,7 @@ func (e *QuorumError) whyUnseen() string {
 	case e.Kind == ErrDenied:
 		return who + " lets this client use keyset " + e.unseen
 	}
-	return who + " has shown keyset " + e.unseen
+	return who + " returned a certificate for keyset " + e.unseen
 }
 
 // Unwrap returns Kind and the errors of the nodes.

@@ -205,7 +205,7 @@ func (g *grouper) wait(s *single) Result {
 	if errors.Is(err, context.Canceled) {
 		return Result{Err: context.Canceled}
 	}
-	return Result{Err: fmt.Errorf("client: no answer in time: %w", err)}
+	return Result{Err: fmt.Errorf("client: timed out: %w", err)}
 }
 
 // sent reports whether the call's request was sent.

@@ -62,7 +62,7 @@ func (c *call) readChunked(limit int64) error {
 }
 
 func bodyTooLarge(limit int64) error {
-	return fmt.Errorf("%w: a body has at most %d bytes; send less, or raise --max-body", errTooMuch, limit)
+	return fmt.Errorf("%w: the body exceeds %d bytes; send a smaller request, or raise --max-body", errTooMuch, limit)
 }
 
 // workEstimate returns the bytes needed to answer a body, before decoding takes any. The data

@@ -28,12 +28,12 @@ func LoadToken(file string) (secret.Bytes, error) {
 	}
 	if len(b) < minToken || len(b) > 1024 {
 		clear(b)
-		return secret.Bytes{}, fmt.Errorf("%w: token: %s must hold %d to 1024 characters; remove it, and the agent makes another", config.ErrConfig, file, minToken)
+		return secret.Bytes{}, fmt.Errorf("%w: token: %s must contain %d to 1024 characters; remove it to generate a new one", config.ErrConfig, file, minToken)
 	}
 	for _, c := range b {
 		if c <= ' ' || c > '~' { // clients refuse to send it
 			clear(b)
-			return secret.Bytes{}, fmt.Errorf("%w: token: %s holds other characters than printable ASCII without spaces", config.ErrConfig, file)
+			return secret.Bytes{}, fmt.Errorf("%w: token: %s must contain only printable ASCII without spaces", config.ErrConfig, file)
 		}
 	}
 	return secret.New(b), nil

@@ -299,7 +299,7 @@ func TestTransitErrors(t *testing.T) {
 		"context":                {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "context": "c"}, 400, "context: not base64"},
 		"nonce":                  {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "nonce": b64("n")}, 400, "nonce"},
 		"convergent":             {s, "transit/encrypt/default", map[string]any{"plaintext": b64("m"), "convergent_encryption": true}, 400, "not supported"},
-		"a body too long":        {s, "transit/encrypt/default", map[string]any{"plaintext": strings.Repeat("A", 9<<20)}, 413, "at most 8388608 bytes"},
+		"a body too long":        {s, "transit/encrypt/default", map[string]any{"plaintext": strings.Repeat("A", 9<<20)}, 413, "exceeds 8388608 bytes"},
 		"odd bits":               {s, "transit/datakey/plaintext/default", map[string]any{"bits": 192}, 400, "bits must be"},
 		"odd data key":           {s, "transit/datakey/both/default", nil, 400, "must be 'plaintext' or 'wrapped'"},
 		"an operator's business": {s, "transit/keys/new", map[string]any{"type": "aes256-gcm96"}, 405, "tae-node keyset"},

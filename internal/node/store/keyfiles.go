@@ -67,7 +67,7 @@ func LoadKeysets(s *Sealer, key ed25519.PrivateKey) ([]KeysetFile, error) {
 		}
 		a, err := LoadKeyset(s, id, key)
 		if err != nil {
-			err = fmt.Errorf("%w; `tae-node keyset repair NAME` gets the keys of %s from the other members, or restore it from a backup of this directory", err, FileOf(id))
+			err = fmt.Errorf("%w; run `tae-node keyset repair NAME` to fetch the keys of %s from the other members, or restore it from a backup of this directory", err, FileOf(id))
 		}
 		all = append(all, KeysetFile{id, a, err})
 	}
@@ -101,7 +101,7 @@ func SaveKeyset(s *Sealer, a *keygen.Attempt) error {
 // CreateIdentity makes the key of a node in a new directory.
 func CreateIdentity(s *Sealer) (ed25519.PublicKey, error) {
 	if _, err := s.fs.ReadFile(KeyFile); !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s exists already", KeyFile)
+		return nil, fmt.Errorf("%s already exists", KeyFile)
 	}
 	pub, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
