@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/osutil"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/taetest"
 )
@@ -122,7 +123,7 @@ func TestHealthAfterReshare(t *testing.T) {
 // A live socket whose queue is full, or that does not let this user in, is not a dead one.
 func TestSocketInUse(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
-	l, err := ListenUnix(path)
+	l, err := osutil.ListenUnix(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,7 @@ func TestSocketInUse(t *testing.T) {
 		}
 		held = append(held, c)
 	}
-	if other, err := ListenUnix(path); err == nil {
+	if other, err := osutil.ListenUnix(path); err == nil {
 		other.Close()
 		t.Errorf("a socket with %d callers is taken for a dead one", len(held))
 	}

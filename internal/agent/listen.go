@@ -6,17 +6,7 @@ import (
 	"net"
 
 	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/osutil"
 )
-
-// ListenUnix is osutil.ListenUnix with errors that match config.ErrConfig.
-func ListenUnix(path string) (net.Listener, error) {
-	l, err := osutil.ListenUnix(path)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
-	}
-	return l, nil
-}
 
 // ListenLoopback opens a TCP port that only this machine reaches. Other addresses are
 // refused, so that plaintext stays on the machine.

@@ -11,12 +11,6 @@ import (
 	"github.com/tae/tae/internal/config"
 )
 
-func TestListenUnix(t *testing.T) {
-	if _, err := ListenUnix(t.TempDir()); !errors.Is(err, config.ErrConfig) {
-		t.Errorf("in place of a directory: %v", err)
-	}
-}
-
 func TestListenLoopback(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1:0", "localhost:0"} {
 		l, err := ListenLoopback(addr)

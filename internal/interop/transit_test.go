@@ -17,6 +17,7 @@ import (
 	"github.com/openbao/openbao/api/v2"
 
 	"github.com/tae/tae/internal/agent"
+	"github.com/tae/tae/internal/osutil"
 	"github.com/tae/tae/taetest"
 )
 
@@ -61,7 +62,7 @@ func serve(t *testing.T, c *taetest.Cluster, name, network string) served {
 		}
 		t.Cleanup(func() { os.RemoveAll(dir) })
 		path := filepath.Join(dir, "transit.sock")
-		if l.Listener, err = agent.ListenUnix(path); err != nil {
+		if l.Listener, err = osutil.ListenUnix(path); err != nil {
 			t.Fatal(err)
 		}
 		cfg.Address = "unix://" + path
