@@ -9,15 +9,15 @@ import (
 // that names the node. Timeouts also match context.DeadlineExceeded, and a call
 // whose context was cancelled matches context.Canceled.
 var (
-	ErrUnreachable = errors.New("unreachable")                 // no connection, or it ended; may be retried
-	ErrTimeout     = errors.New("no answer in time")           // the context's deadline passed
-	ErrIdentity    = errors.New("wrong identity")              // the address belongs to another key
-	ErrRefused     = errors.New("refused the connection")      // the node may not list our key; also ErrUnreachable
-	ErrBusy        = errors.New("busy")                        // over the node's bounds; may be retried
-	ErrFailed      = errors.New("node failed to handle the request")       // the node's handler failed
-	ErrFrame       = errors.New("malformed or oversize frame") // a message outside the framing's limits
-	ErrClosed      = errors.New("transport closed")            // this host was closed
-	ErrUnknownNode = errors.New("not a node of this cluster")  // no such index in the configuration
+	ErrUnreachable = errors.New("unreachable")                       // no connection, or it ended; may be retried
+	ErrTimeout     = errors.New("no answer in time")                 // the context's deadline passed
+	ErrIdentity    = errors.New("wrong identity")                    // the address belongs to another key
+	ErrRefused     = errors.New("refused the connection")            // the node may not list our key; also ErrUnreachable
+	ErrBusy        = errors.New("busy")                              // over the node's bounds; may be retried
+	ErrFailed      = errors.New("node failed to handle the request") // the node's handler failed
+	ErrFrame       = errors.New("malformed or oversize frame")       // a message outside the framing's limits
+	ErrClosed      = errors.New("transport closed")                  // this host was closed
+	ErrUnknownNode = errors.New("not a node of this cluster")        // no such index in the configuration
 	ErrConfig      = errors.New("invalid transport configuration")
 )
 

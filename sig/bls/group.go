@@ -207,7 +207,9 @@ func (p *Point) EmbedLen() int { return 0 }
 func (p *Point) Embed(_ []byte, stream cipher.Stream) kyber.Point { return p.Pick(stream) }
 
 // Data always fails: no data can be embedded.
-func (p *Point) Data() ([]byte, error) { return nil, errors.New("bls: embedding data in an element is not supported") }
+func (p *Point) Data() ([]byte, error) {
+	return nil, errors.New("bls: embedding data in an element is not supported")
+}
 
 // Add sets a+b.
 func (p *Point) Add(a, b kyber.Point) kyber.Point { p.p.Add(point(a), point(b)); return p }
