@@ -61,7 +61,7 @@ func (mysql) param(c Column, _ int) string {
 	case c.Kind == Bytes:
 		return "CAST(? AS BINARY)"
 	case c.Kind == Integer && (c.ordinal || strings.Contains(c.Type, "unsigned")):
-		return "CAST(? AS UNSIGNED)"
+		return "CAST(CAST(? AS DECIMAL(20)) AS UNSIGNED)" // MySQL would read the parameter as signed
 	case c.Kind == Other && decimalType.MatchString(c.Type):
 		return "CAST(? AS " + decimalType.FindString(c.Type) + ")"
 	}

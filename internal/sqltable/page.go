@@ -60,6 +60,9 @@ func (t *Table) Pages(ctx context.Context, q Querier, query Query) iter.Seq2[[]R
 		query.Limit = cmp.Or(query.First, limit)
 		for {
 			page, err := t.retryPage(ctx, q, query)
+			if err == nil && len(page) > 0 && page[len(page)-1].Key.String() == query.After.String() {
+				err = fmt.Errorf("key %s compares as greater than itself; choose another key", query.After)
+			}
 			if err != nil {
 				yield(nil, fmt.Errorf("reading table %s: %w", t.SQL, err))
 				return

@@ -45,7 +45,7 @@ func Exec(t testing.TB, db *sql.DB, statements string, args ...any) {
 func Try(db *sql.DB, statements string, args ...any) error {
 	exec := func(statement string, args []any) error {
 		if _, err := db.Exec(statement, args...); err != nil {
-			return fmt.Errorf("%.500s: %w", statement, err)
+			return fmt.Errorf("%.200s: %w", statement, err)
 		}
 		return nil
 	}
