@@ -10,9 +10,9 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/internal/transit"
-	"github.com/tae/tae/protocol"
 )
 
 // A batch ends when it reaches either limit.
@@ -63,8 +63,8 @@ func New(ctx context.Context, c Config) (*Migration, error) {
 		return nil, err
 	}
 	if !c.NoVerify {
-		if need := 2*info.T - 1; info.Suite == protocol.SuiteTAE1.String() && info.N < need {
-			return nil, exit.With(exit.Version, fmt.Errorf("cross-checking takes 2t-1 = %d nodes, and keyset %s has %d; back up the data and pass --no-verify", need, info.Name, info.N))
+		if err := members.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
+			return nil, exit.With(exit.Version, fmt.Errorf("%w; back up the data and pass --no-verify", err))
 		}
 		c.To = c.To.CrossChecked()
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/retry"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/internal/textfile"
 )
@@ -95,18 +96,14 @@ func (v *Vault) decryptBatch(ctx context.Context, batch []*value) error {
 	return nil
 }
 
-func (v *Vault) postWithRetries(ctx context.Context, body []byte) (*vaultResponse, error) {
-	for attempt := 1; ; attempt++ {
-		response, transient, err := v.post(ctx, body)
-		if !transient || attempt == vaultAttempts {
-			return response, err
-		}
-		select {
-		case <-time.After(v.backoff << (attempt - 1)):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
+func (v *Vault) postWithRetries(ctx context.Context, body []byte) (response *vaultResponse, err error) {
+	var transient bool
+	policy := retry.Policy{Initial: v.backoff, Max: time.Minute, Attempts: vaultAttempts}
+	err = policy.Do(ctx, func(error) bool { return transient }, func() (err error) {
+		response, transient, err = v.post(ctx, body)
+		return err
+	})
+	return response, err
 }
 
 func (v *Vault) post(ctx context.Context, body []byte) (response *vaultResponse, transient bool, err error) {
