@@ -3,21 +3,26 @@
 package sqlstore_test
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
+	"github.com/tae/tae/internal/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 func TestIntegrationPostgres(t *testing.T) {
 	server := sqltest.StartPostgres(t)
 	f := newFixture(t, server.URL)
-	f.testBothDialects(t)
+	f.testAnyDialect(t)
 	t.Run("column types", func(t *testing.T) {
 		sqltest.Exec(t, f.db, "CREATE DOMAIN sealed AS varchar(400)")
 		f.textForm(t, "sealed", "", "")
@@ -40,20 +45,25 @@ func TestIntegrationPostgres(t *testing.T) {
 	})
 	t.Run("lock order", f.testLockOrder)
 	t.Run("restricted role", func(t *testing.T) { f.testRestrictedRole(t, server) })
-	t.Run("restart", func(t *testing.T) { f.testRestart(t, server) })
+	t.Run("hung server", func(t *testing.T) { f.testHungServer(t, server.Server, server.URL) })
+	t.Run("restart", func(t *testing.T) { f.testRestart(t, server.Server) })
 }
 
 // An application that locks rows in the opposite order is neither aborted nor overwritten.
 func (f *fixture) testLockOrder(t *testing.T) {
-	s := f.table(t, "locked", "bytea", f.old["first"], f.old["first"])
+	s := f.table(t, "locked", f.dialect.BlobType(), f.old["first"], f.old["first"])
 	tx := must(f.db.Begin())
-	must(tx.Exec("UPDATE locked SET c = $1 WHERE id = 2", f.old["second"]))
+	must(tx.Exec("UPDATE locked SET c = "+f.dialect.Param(1)+" WHERE id = 2", f.old["second"]))
+	waits := "SELECT '', count(*) FROM pg_locks WHERE NOT granted"
+	if f.dialect == sqltable.MySQL {
+		waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
+	}
 	var application sync.WaitGroup
 	application.Go(func() {
 		for waiting := int64(0); waiting == 0; time.Sleep(time.Millisecond) {
-			waiting = must(must(f.db.Exec("SELECT FROM pg_locks WHERE NOT granted")).RowsAffected())
+			must(0, f.db.QueryRow(waits).Scan(new(string), &waiting))
 		}
-		must(tx.Exec("SELECT FROM locked WHERE id = 1 FOR UPDATE"))
+		must(tx.Exec("SELECT 1 FROM locked WHERE id = 1 FOR UPDATE"))
 		if err := tx.Commit(); err != nil {
 			t.Error(err)
 		}
@@ -82,7 +92,7 @@ func (f *fixture) testRestrictedRole(t *testing.T, server *sqltest.Postgres) {
 	}
 }
 
-func (f *fixture) testRestart(t *testing.T, server *sqltest.Postgres) {
+func (f *fixture) testRestart(t *testing.T, server *sqltest.Server) {
 	f.table(t, "restarted", "text", "a")
 	warnings := 0
 	s := must(sqlstore.New(t.Context(), f.db, sqlstore.Config{Table: "restarted", Column: "c", Warn: func(error) {
@@ -93,5 +103,72 @@ func (f *fixture) testRestart(t *testing.T, server *sqltest.Postgres) {
 	replace(t, interrupted{s, server.Stop}, []string{"A"}, "nil")
 	if got := sqltest.Value[string](t, f.db, "SELECT c FROM restarted"); got != "A" || warnings != 2 {
 		t.Errorf("cell = %s after %d warnings", got, warnings)
+	}
+}
+
+func TestIntegrationMySQL(t *testing.T) {
+	server := sqltest.StartMySQL(t)
+	sqltest.Exec(t, sqltest.Open(t, server.URL), "SET GLOBAL sql_mode = 'ANSI_QUOTES'") // and not strict
+	url := server.NewDatabase(t)
+	f := newFixture(t, url)
+	f.testAnyDialect(t)
+	t.Run("column types", func(t *testing.T) {
+		f.textForm(t, "json", `{"n": "😀", "ssn": "vault:v#:`, `"}`)
+		for _, charset := range []string{"latin1", "utf16"} {
+			replace(t, f.table(t, charset, "text CHARSET "+charset, "é", "b"), []string{"è", "ü"}, "nil", "nil")
+		}
+	})
+	t.Run("silent truncation", func(t *testing.T) {
+		replace(t, f.table(t, "narrow", "varchar(2)", "a", "b", "c"), []string{"AAA", "B", "C  "}, "truncate", "nil", "truncate")
+		f.testTruncation(t, "CREATE TRIGGER cut BEFORE UPDATE ON cut FOR EACH ROW SET new.c = left(new.c, 2)")
+	})
+	t.Run("comparison ignores the collation", func(t *testing.T) {
+		s := f.table(t, "folded", "text COLLATE utf8mb4_general_ci", "a", "a", "a")
+		write := func() { sqltest.Exec(t, f.db, "UPDATE folded SET c = elt(id, 'A', 'a ', 'á')") }
+		replace(t, interrupted{s, write}, []string{"b", "b", "b"}, "changed", "changed", "changed")
+	})
+	t.Run("lock order", f.testLockOrder)
+	t.Run("hung server", func(t *testing.T) { f.testHungServer(t, server, url) })
+	t.Run("restart", func(t *testing.T) { f.testRestart(t, server) })
+}
+
+// A valve discards what it is given once it is shut.
+type valve struct {
+	io.Writer
+	shut *atomic.Bool
+}
+
+func (v valve) Write(b []byte) (int, error) {
+	if v.shut.Load() {
+		return len(b), nil
+	}
+	return v.Writer.Write(b)
+}
+
+// After one call has timed out, the others return its error instead of waiting themselves.
+func (f *fixture) testHungServer(t *testing.T, server *sqltest.Server, url string) {
+	relay, hung := must(net.Listen("tcp", "127.0.0.1:0")), new(atomic.Bool)
+	defer relay.Close()
+	go func() {
+		for near, err := relay.Accept(); err == nil; near, err = relay.Accept() {
+			if far, err := net.Dial("tcp", server.Addr); err == nil {
+				go func() { io.Copy(near, far); near.Close() }()
+				go func() { io.Copy(valve{far, hung}, near); far.Close() }()
+			}
+		}
+	}()
+	f.table(t, "hung", "text", "a", "b")
+	db := sqltest.Open(t, strings.Replace(url, server.Addr, relay.Addr().String(), 1))
+	s := must(sqlstore.New(t.Context(), db, sqlstore.Config{Table: "hung", Column: "c", Timeout: 2 * time.Second}))
+	var errs []error
+	err := s.Scan(t.Context(), "", func(e client.Entry) bool {
+		hung.Store(true)
+		for range 3 {
+			errs = append(errs, s.ReplaceBatch(t.Context(), []client.Entry{e})...)
+		}
+		return true
+	})
+	if !errors.Is(err, sqltable.ErrTimeout) || len(errs) != 3 || errs[0] != err || errs[2] != err {
+		t.Errorf("the scan ended with %v after %v", err, errs)
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
+	"github.com/tae/tae/internal/rotation/storetest"
+	"github.com/tae/tae/internal/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -21,9 +23,10 @@ import (
 
 // A fixture has a keyset in epoch 2 and, by plaintext, objects of epoch 1.
 type fixture struct {
-	db     *sql.DB
-	keyset *client.Keyset
-	old    map[string][]byte
+	db      *sql.DB
+	keyset  *client.Keyset
+	old     map[string][]byte
+	dialect sqltable.Dialect
 }
 
 func newFixture(t *testing.T, url string) *fixture {
@@ -32,6 +35,7 @@ func newFixture(t *testing.T, url string) *fixture {
 	for _, plain := range []string{"first", "second"} {
 		f.old[plain] = must(f.keyset.Encrypt(t.Context(), []byte(plain), nil))
 	}
+	f.dialect = must(sqltable.Detect(t.Context(), f.db))
 	cluster.Rotate("default")
 	return f
 }
@@ -79,7 +83,7 @@ func (f *fixture) textForm(t *testing.T, columnType, before, after string) {
 	cell := strings.ReplaceAll(before, "#", "1") + base64.StdEncoding.EncodeToString(f.old["first"]) + after
 	table := "form_" + strings.Trim(columnType, "(0123456789)")
 	f.rotate(t, f.table(t, table, columnType, cell), client.RotateOptions{}, "1: moved")
-	text := sqltest.Value[string](t, f.db, "SELECT CAST(c AS text) FROM "+table)
+	text := strings.TrimRight(sqltest.Value[string](t, f.db, "SELECT c FROM "+table), " ")
 	encoded, prefixed := strings.CutPrefix(text, strings.ReplaceAll(before, "#", "2"))
 	encoded, suffixed := strings.CutSuffix(encoded, after)
 	if !prefixed || !suffixed {
@@ -114,7 +118,16 @@ func replace(t *testing.T, s client.BatchStore, cells []string, want ...string) 
 	}
 }
 
-func (f *fixture) testBothDialects(t *testing.T) {
+func (f *fixture) testAnyDialect(t *testing.T) {
+	t.Run("contract", func(t *testing.T) {
+		storetest.Run(t, func(t *testing.T, items [][]byte) client.Store {
+			var cells []any
+			for _, item := range items {
+				cells = append(cells, string(item))
+			}
+			return f.table(t, "contract", "text", cells...)
+		})
+	})
 	t.Run("text forms", func(t *testing.T) {
 		f.textForm(t, "text", "", "")
 		f.textForm(t, "varchar(500)", "vault:v#:", "\r\n")
@@ -125,14 +138,14 @@ func (f *fixture) testBothDialects(t *testing.T) {
 	t.Run("ranges", f.testRanges)
 	t.Run("cursor", f.testCursor)
 	t.Run("rejected row", func(t *testing.T) {
-		s := f.table(t, "checked", "text CONSTRAINT short CHECK (length(c) < 3)", "a", "b", "c")
+		s := f.table(t, "checked", "text, CONSTRAINT short CHECK (length(c) < 3)", "a", "b", "c")
 		replace(t, s, []string{"A", "BBB", "C"}, "nil", "short", "nil")
 	})
 }
 
 func (f *fixture) testBadCells(t *testing.T) {
 	object := f.old["first"]
-	s := f.table(t, "cells", "bytea", nil, []byte("hello"), []byte{}, object[:40], make([]byte, 4<<20+1), object)
+	s := f.table(t, "cells", f.dialect.BlobType(), nil, []byte("hello"), []byte{}, object[:40], make([]byte, 4<<20+1), object)
 	f.rotate(t, s, client.RotateOptions{}, "1: not an object: NULL", "2: not an object", "3: not an object: empty",
 		"4: failed", "5: failed: "+client.ErrTooLarge.Error(), "6: moved")
 	f.checkRotated(t, sqltest.Value[[]byte](t, f.db, "SELECT c FROM cells WHERE id = 6"), "first")
@@ -142,7 +155,7 @@ func (f *fixture) testBadCells(t *testing.T) {
 }
 
 func (f *fixture) testBadKeys(t *testing.T) {
-	sqltest.Exec(t, f.db, `CREATE TABLE loose (a text, b int, "c""; --" bytea)`)
+	sqltest.Exec(t, f.db, `CREATE TABLE loose (a varchar(9), b int, "c""; --" `+f.dialect.BlobType()+")")
 	sqltest.Exec(t, f.db, `INSERT INTO loose VALUES ('x', 1, $1), ('x', 1, $1), ('x', 2, $1), ('x', NULL, $1), (NULL, NULL, NULL)`, f.old["first"])
 	var warning error
 	s := must(sqlstore.New(t.Context(), f.db, sqlstore.Config{Table: "loose", Key: []string{"a", "b"}, Column: `c"; --`, Warn: func(err error) { warning = err }}))
@@ -154,10 +167,10 @@ func (f *fixture) testBadKeys(t *testing.T) {
 }
 
 func (f *fixture) testConcurrentWrites(t *testing.T) {
-	s := f.table(t, "busy", "bytea", slices.Repeat([]any{f.old["first"]}, 4)...)
+	s := f.table(t, "busy", f.dialect.BlobType(), slices.Repeat([]any{f.old["first"]}, 4)...)
 	write := sync.OnceFunc(func() {
-		must(f.db.Exec("UPDATE busy SET c = $1 WHERE id = 1", f.old["second"]))
-		must(f.db.Exec("UPDATE busy SET c = NULL WHERE id = 2; DELETE FROM busy WHERE id = 3"))
+		must(0, sqltest.Try(f.db, "UPDATE busy SET c = $1 WHERE id = 1", f.old["second"]))
+		must(0, sqltest.Try(f.db, "UPDATE busy SET c = NULL WHERE id = 2;\nDELETE FROM busy WHERE id = 3"))
 	})
 	f.rotate(t, interrupted{s, write}, client.RotateOptions{}, "1: moved", "2: not an object: NULL", "3: not an object: deleted", "4: moved")
 	f.checkRotated(t, sqltest.Value[[]byte](t, f.db, "SELECT c FROM busy WHERE id = 1"), "second")
@@ -181,7 +194,7 @@ func (f *fixture) testRanges(t *testing.T) {
 
 func (f *fixture) testCursor(t *testing.T) {
 	object, o := f.old["first"], client.RotateOptions{Cursor: filepath.Join(t.TempDir(), "cursor")}
-	one, other := f.table(t, "one", "bytea", object, object[:40]), f.table(t, "other", "bytea", object)
+	one, other := f.table(t, "one", f.dialect.BlobType(), object, object[:40]), f.table(t, "other", f.dialect.BlobType(), object)
 	if one.StoreID() == "" {
 		t.Error("the store has no ID")
 	}
@@ -193,7 +206,7 @@ func (f *fixture) testCursor(t *testing.T) {
 func TestSQLite(t *testing.T) {
 	f := newFixture(t, sqltest.SQLite(t))
 	f.db.SetMaxOpenConns(1) // the store must not hold a connection while it needs another
-	f.testBothDialects(t)
+	f.testAnyDialect(t)
 	t.Run("cells keep their type", func(t *testing.T) {
 		object := f.old["first"]
 		f.rotate(t, f.table(t, "untyped", "", object, string(object), 7), client.RotateOptions{}, "1: moved", "2: moved", "3: not an object")
@@ -209,13 +222,23 @@ func TestSQLite(t *testing.T) {
 	t.Run("truncating trigger", func(t *testing.T) {
 		f.testTruncation(t, `CREATE TRIGGER cut AFTER UPDATE ON cut BEGIN UPDATE cut SET c = substr(c, 1, 2) WHERE id = new.id; END`)
 	})
+	t.Run("index keys", func(t *testing.T) {
+		sqltest.Exec(t, f.db, "CREATE TABLE users (id PRIMARY KEY, c); CREATE TABLE tae_columns (id PRIMARY KEY, index_key)")
+		var warnings []error
+		for table, column := range map[string]string{"users": "c", "tae_columns": "index_key"} {
+			must(sqlstore.New(t.Context(), f.db, sqlstore.Config{Table: table, Column: column, Warn: func(err error) { warnings = append(warnings, err) }}))
+		}
+		if len(warnings) != 1 || !strings.Contains(warnings[0].Error(), `"users" does not cover the index keys`) {
+			t.Errorf("warnings = %v", warnings)
+		}
+	})
 }
 
 func (f *fixture) testTruncation(t *testing.T, trigger string) {
 	s := f.table(t, "cut", "text", "a", "b")
 	sqltest.Exec(t, f.db, trigger)
 	replace(t, s, []string{"AAA", "B"}, "truncate", "nil")
-	if got := sqltest.Value[string](t, f.db, "SELECT string_agg(c, '' ORDER BY id) FROM cut"); got != "aB" {
+	if got := sqltest.Value[string](t, f.db, "SELECT concat(a.c, b.c) FROM cut a, cut b WHERE a.id < b.id"); got != "aB" {
 		t.Errorf("cells = %s", got)
 	}
 }

@@ -87,7 +87,7 @@ func (f *migrateFlags) check(c *cobra.Command, args []string) error {
 		return errors.New("--context-column and --associated-data-column need --db")
 	case given("context") && f.contextColumn != "", given("associated-data") && f.aadColumn != "":
 		return errors.New("give a context or associated data either as a value or as a column")
-	case len(f.sql.columns) == 1 && (strings.EqualFold(f.sql.columns[0], f.contextColumn) || strings.EqualFold(f.sql.columns[0], f.aadColumn)) && f.sql.columns[0] != "":
+	case len(f.sql.Columns) == 1 && (strings.EqualFold(f.sql.Columns[0], f.contextColumn) || strings.EqualFold(f.sql.Columns[0], f.aadColumn)) && f.sql.Columns[0] != "":
 		return errors.New("the migrated column cannot be its own context or associated data")
 	case f.json && !database && !f.cfg.DryRun && cmp.Or(f.out, "-") == "-":
 		return errors.New("--json needs -o FILE, since both would go to standard output")
@@ -127,19 +127,20 @@ func (f *migrateFlags) run(c *cobra.Command, g *global, args []string) (err erro
 
 func (f *migrateFlags) column(c *cobra.Command, m *migrate.Migration) error {
 	ctx := c.Context()
-	store, db, err := f.sql.open(ctx, func(err error) { fmt.Fprintln(c.ErrOrStderr(), "warning:", err) })
+	source := f.sql.Source
+	source.FireTriggers = true // no check would find the Vault ciphertexts in a copy that missed its update
+	store, db, err := source.OpenColumn(ctx, f.sql.db, func(err error) { cli.Warnf(c.ErrOrStderr(), "%v", err) })
 	if err != nil {
 		return err
 	}
 	defer db.Close()
-	var key []string
-	for _, name := range f.sql.key {
-		key = append(key, strings.TrimSpace(name))
-	}
-	contexts, contextErr := migrate.ColumnLookup(ctx, db, f.sql.table, key, f.contextColumn)
-	aads, aadErr := migrate.ColumnLookup(ctx, db, f.sql.table, key, f.aadColumn)
+	contexts, contextErr := migrate.ColumnLookup(store, f.contextColumn)
+	aads, aadErr := migrate.ColumnLookup(store, f.aadColumn)
 	if err := cmp.Or(contextErr, aadErr); err != nil {
 		return exit.With(exit.Usage, err)
+	}
+	if err := store.Announce(ctx, ""); err != nil {
+		return err
 	}
 	return m.Column(ctx, migrate.Column{Store: store, Context: contexts, AAD: aads})
 }
@@ -183,7 +184,7 @@ func (f *migrateFlags) report(c *cobra.Command, s migrate.Summary, err error) er
 		fmt.Fprintln(cli.Notes(c), s)
 	}
 	if s.Migrated+s.Current+s.Failed == 0 {
-		fmt.Fprintln(c.ErrOrStderr(), "warning: the input holds no ciphertext")
+		cli.Warnf(c.ErrOrStderr(), "the input holds no ciphertext")
 	}
 	if s.Failed > 0 {
 		return exit.With(exit.Partial, fmt.Errorf("%d of the values failed and are unchanged; keep the Vault key", s.Failed))

@@ -15,9 +15,9 @@ import (
 
 const rotateSQLHelp = `
 
-With --db, a column of a PostgreSQL or SQLite table is rotated while applications use it.
-Cells keep their form, and a concurrent write is never overwritten. The password comes
-from PGPASSWORD or ~/.pgpass.`
+With --db, a PostgreSQL, MySQL, MariaDB or SQLite database is rotated while applications use
+it: all of it, or one --column of a --table. Cells keep their form, and a concurrent write is
+never overwritten. The password comes from PGPASSWORD, ~/.pgpass or MYSQL_PWD.`
 
 // sqlHeap keeps garbage from doubling the drivers' copies of large cells, about 50 MiB.
 const sqlHeap = 80 << 20
@@ -25,13 +25,15 @@ const sqlHeap = 80 << 20
 func addRotateSQL(r *rotateRun, c *cobra.Command) {
 	f := new(sqlFlags)
 	f.add(c)
+	c.Flags().StringSliceVar(&f.Exclude, "exclude", nil, "with --db: comma-separated `PATTERNS` to leave out, each [SCHEMA.]TABLE[.COLUMN] with * as a wildcard")
+	c.Flags().BoolVar(&f.FireTriggers, "fire-triggers", false, "with --db: let updates fire triggers that could be suppressed")
 	c.Long += rotateSQLHelp
-	c.Example += "\n  tae-client rotate --db postgres://rotator@db/app --table users --column ssn"
+	c.Example += "\n  tae-client rotate --db postgres://rotator@db/app"
 	r.sources[sqlsource.Kind] = sqlCommandSource{f}
 	r.selectors[sqlsource.Kind] = func(args []string) (string, bool) { return f.db, f.given() }
 	c.Args = cobra.MatchAll(c.Args, func(_ *cobra.Command, args []string) error {
 		if f.given() && (len(args) > 0 || r.tokenDir != "") {
-			return exit.With(exit.Usage, errors.New("--db, --table, --key and --column cannot be combined with files, a bucket or --token-only"))
+			return exit.With(exit.Usage, errors.New("--db and its options cannot be combined with files, a bucket or --token-only"))
 		}
 		return nil
 	})
@@ -43,12 +45,12 @@ type sqlCommandSource struct{ flags *sqlFlags }
 
 func (s sqlCommandSource) Open(ctx context.Context, location string, warn func(error)) (rotation.Target, error) {
 	limitSQLHeap()
-	return s.flags.source().Open(ctx, location, warn)
+	return s.flags.Open(ctx, location, warn)
 }
 
 func (s sqlCommandSource) OpenRange(ctx context.Context, r rotation.Range, allowed rotation.Allowlist, warn func(error)) (rotation.Target, error) {
 	limitSQLHeap()
-	return s.flags.source().OpenRange(ctx, r, allowed, warn)
+	return s.flags.OpenRange(ctx, r, allowed, warn)
 }
 
 func limitSQLHeap() {

@@ -3,14 +3,13 @@ package migrate
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sqlcells"
 )
 
 // writeAttempts bounds the retries for a row that an application keeps changing.
@@ -26,32 +25,16 @@ type Column struct {
 // A Lookup returns a value for the named row, or fs.ErrNotExist.
 type Lookup func(ctx context.Context, row string) ([]byte, error)
 
-// ColumnLookup reads another column of a table: bytes as they are, all else as text. For an
-// empty name it returns nil.
-func ColumnLookup(ctx context.Context, db *sql.DB, table string, key []string, name string) (Lookup, error) {
+// ColumnLookup reads another column of a store's table. For an empty name it returns nil.
+func ColumnLookup(store *sqlcells.Store, name string) (Lookup, error) {
 	if name == "" {
 		return nil, nil
 	}
-	t, err := sqltable.Describe(ctx, db, table, key)
+	column, err := store.Table().Column(name)
 	if err != nil {
 		return nil, err
 	}
-	column, err := t.Column(name)
-	if err != nil {
-		return nil, err
-	}
-	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s", column.Read(), t.From(), t.CompareKey("=", 1))
-	return func(ctx context.Context, row string) (cell []byte, err error) {
-		key, err := t.ParseKey(row)
-		if err != nil {
-			return nil, err
-		}
-		err = sqltable.Retry(ctx, nil, func() error { return db.QueryRowContext(ctx, query, key...).Scan(&cell) })
-		if errors.Is(err, sql.ErrNoRows) {
-			err = fs.ErrNotExist
-		}
-		return cell, err
-	}, nil
+	return func(ctx context.Context, row string) ([]byte, error) { return store.Beside(ctx, row, column) }, nil
 }
 
 // Column migrates a column in place. Each write is a compare-and-set, so an application's

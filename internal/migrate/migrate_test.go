@@ -19,8 +19,8 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/client/sqlstore"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/sqlcells"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/taetest"
@@ -256,9 +256,9 @@ func TestColumnKeepsConcurrentUpdates(t *testing.T) {
 	f, db := newFixture(t), sqltest.Open(t, sqltest.SQLite(t))
 	sqltest.Exec(t, db, `CREATE TABLE orders (id INTEGER PRIMARY KEY, card TEXT)`)
 	sqltest.Exec(t, db, `INSERT INTO orders VALUES (1, $1), (2, $2), (3, $3), (4, NULL), (5, 'junk')`, mockSeal("kept", "1"), mockSeal("old", "2"), mockSeal("deleted", "3"))
-	store, err := sqlstore.New(t.Context(), db, sqlstore.Config{Table: "orders", Column: "card"})
+	store, err := sqlcells.Column(t.Context(), db, "orders", nil, "card", sqlcells.Options{})
 	f.must(err)
-	ids, err := ColumnLookup(t.Context(), db, "orders", nil, "id")
+	ids, err := ColumnLookup(store, "id")
 	f.must(err)
 	m := f.migration(func(w http.ResponseWriter, r *http.Request) {
 		sqltest.Exec(t, db, `UPDATE orders SET card = $1 WHERE id = 2`, mockSeal("new", "2"))

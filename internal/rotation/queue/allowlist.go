@@ -19,11 +19,11 @@ type Allowlist struct {
 	roots   []string // absolute paths, both as given and with links resolved
 }
 
-// Add allows the server of a PostgreSQL location, a SQLite database, or an existing file or
+// Add allows a database server, a SQLite database, or an existing file or
 // directory.
 func (a *Allowlist) Add(store string) error {
-	switch scheme, _, hasScheme := strings.Cut(strings.TrimSpace(store), ":"); {
-	case hasScheme && slices.Contains([]string{"postgres", "postgresql", "sqlite", "env"}, scheme):
+	switch {
+	case sqlopen.IsLocation(store):
 		return a.addDatabase(store)
 	case store == "" || strings.Contains(store, "://"):
 		return errors.New("give a database URL or a directory; for S3, use --endpoint")

@@ -7,12 +7,13 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
+	"time"
 
-	"github.com/tae/tae/client/sqlstore"
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/sqlcells"
 	"github.com/tae/tae/internal/sqlopen"
 	"github.com/tae/tae/internal/sqltable"
 )
@@ -20,99 +21,170 @@ import (
 // Kind names this source in the queue.
 const Kind = "sql"
 
-// Source implements rotation.Source.
+// Source implements rotation.Source. Without Table, Key and Columns, it opens whole databases.
 type Source struct {
 	Table        string
 	Key, Columns []string
-
-	after, through string // a range of a queued rotation
+	Exclude      []string // see exclusions
+	FireTriggers bool
+	Timeout      time.Duration // of a statement or an outage; 0 means a minute
 }
 
-// settings tell a worker which column to open.
+// settings say what to open, also to a worker. Workers of 0.2.0 refuse those without a Table.
 type settings struct {
-	DB     string   `json:"db"`
-	Table  string   `json:"table"`
-	Key    []string `json:"key,omitempty"`
-	Column string   `json:"column"`
+	DB           string        `json:"db"`
+	Table        string        `json:"table"`
+	Key          []string      `json:"key,omitempty"`
+	Column       string        `json:"column"`
+	Relation     string        `json:"relation,omitempty"` // limits a database to one; see relationID
+	Exclude      []string      `json:"exclude,omitempty"`
+	FireTriggers bool          `json:"fire_triggers,omitempty"`
+	Timeout      time.Duration `json:"timeout_ns,omitempty"`
 }
 
-// OpenColumn returns the selected column and its database, which the caller closes.
-func (s Source) OpenColumn(ctx context.Context, location string, warn func(error)) (*sqlstore.Store, *sql.DB, error) {
-	if location == "" || s.Table == "" || len(s.Columns) != 1 {
-		return nil, nil, exit.With(exit.Usage, errors.New("give --db, --table and exactly one --column"))
+func usage(problem string) error { return exit.With(exit.Usage, errors.New(problem)) }
+
+var errOneColumn = usage("give --db, --table and exactly one --column")
+
+func (s Source) settings(location string) (set settings, err error) {
+	set = settings{Table: s.Table, Exclude: s.Exclude, FireTriggers: s.FireTriggers, Timeout: s.Timeout}
+	switch {
+	case s.Timeout < 0:
+		return set, usage("--db-timeout must not be negative")
+	case s.Table == "" && len(s.Key)+len(s.Columns) == 0:
+	case location == "" || s.Table == "" || len(s.Columns) != 1:
+		return set, errOneColumn
+	case len(s.Exclude) > 0:
+		return set, usage("--exclude is for a whole database; omit --table and --column")
+	default:
+		set.Column = s.Columns[0]
 	}
-	config := sqlstore.Config{Table: s.Table, Column: s.Columns[0], After: s.after, Through: s.through, Warn: warn}
+	if location == "" {
+		return set, usage("give the database with --db")
+	}
 	for _, name := range s.Key {
-		config.Key = append(config.Key, strings.TrimSpace(name))
+		set.Key = append(set.Key, strings.TrimSpace(name))
 	}
-	db, err := sqlopen.Open(ctx, location)
-	if err != nil {
-		return nil, nil, err
-	}
-	store, err := sqlstore.New(ctx, db, config)
-	if err == nil {
-		return store, db, nil
-	}
-	db.Close()
-	if sqltable.Transient(err) {
-		return nil, nil, exit.With(exit.Input, err)
-	}
-	return nil, nil, exit.With(exit.Usage, err)
+	set.DB, err = sqlopen.Portable(location)
+	return set, err
 }
 
 // Open implements rotation.Source.
 func (s Source) Open(ctx context.Context, location string, warn func(error)) (rotation.Target, error) {
-	store, db, err := s.OpenColumn(ctx, location, warn)
+	set, err := s.settings(location)
 	if err != nil {
 		return nil, err
 	}
-	t := &column{db: db, values: store, settings: settings{Table: s.Table, Key: s.Key, Column: s.Columns[0]}}
-	if t.settings.DB, err = sqlopen.Portable(location); err == nil && s.after == "" { // the first range covers the index keys
-		t.indexKeys, err = openIndexKeys(ctx, db, s)
-	}
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-	return t, nil
+	return open(ctx, set, sqlcells.Options{Warn: warn})
 }
 
 // OpenRange implements rotation.Source.
 func (Source) OpenRange(ctx context.Context, r rotation.Range, allowed rotation.Allowlist, warn func(error)) (rotation.Target, error) {
-	var s settings
-	if err := json.Unmarshal(r.Settings, &s); err != nil {
+	var set settings
+	if err := json.Unmarshal(r.Settings, &set); err != nil {
 		return nil, err
 	}
-	if err := allowed.CheckDatabase(s.DB); err != nil {
+	if err := allowed.CheckDatabase(set.DB); err != nil {
 		return nil, err
 	}
-	return Source{Table: s.Table, Key: s.Key, Columns: []string{s.Column}, after: r.After, through: r.Through}.Open(ctx, s.DB, warn)
+	return open(ctx, set, sqlcells.Options{After: r.After, Through: r.Through, Warn: warn})
 }
 
-// A column is the target of one column and the index keys beside it.
-type column struct {
-	db        *sql.DB
-	values    *sqlstore.Store
-	indexKeys *sqlstore.Store // may be nil
-	settings  settings
-}
-
-func (c *column) String() string {
-	return fmt.Sprintf("%s.%s in %s", c.settings.Table, c.settings.Column, c.settings.DB)
-}
-
-func (c *column) Walk(ctx context.Context, p *rotation.Pass) error {
-	if err := p.Rotate(ctx, rotation.Store{Items: c.values, Terse: true}); err != nil || c.indexKeys == nil {
-		return err
+// OpenColumn returns the selected column and its database, which the caller closes.
+func (s Source) OpenColumn(ctx context.Context, location string, warn func(error)) (*sqlcells.Store, *sql.DB, error) {
+	set, err := s.settings(location)
+	if err != nil || set.Table == "" {
+		return nil, nil, cmp.Or(err, errOneColumn)
 	}
-	return rotateIndexKeys(ctx, p, c.indexKeys)
-}
-
-func (c *column) Divide(ctx context.Context, _ *rotation.Pass, size int, add func(rotation.Range) error) error {
-	bounds, err := c.values.Split(ctx, cmp.Or(size, rotation.RangeRows))
+	c, err := connect(ctx, set, sqlcells.Options{Warn: warn})
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	return rotation.AddRanges(add, Kind, c.settings, bounds)
+	values, err := sqlcells.Column(ctx, c.db, set.Table, set.Key, set.Column, c.options)
+	if err != nil {
+		return nil, nil, c.abandon(err)
+	}
+	return values, c.db, nil
 }
 
-func (c *column) Close() error { return c.db.Close() }
+func open(ctx context.Context, set settings, o sqlcells.Options) (t rotation.Target, err error) {
+	c, err := connect(ctx, set, o)
+	if err != nil {
+		return nil, err
+	}
+	if set.Table == "" {
+		t, err = openDatabase(ctx, c)
+	} else {
+		t, err = openColumn(ctx, c)
+	}
+	if err != nil {
+		return nil, c.abandon(err)
+	}
+	return t, nil
+}
+
+// A connection is what both kinds of target have.
+type connection struct {
+	db       *sql.DB
+	settings settings
+	options  sqlcells.Options
+}
+
+func connect(ctx context.Context, set settings, o sqlcells.Options) (connection, error) {
+	if o.Timeout = set.Timeout; !set.FireTriggers {
+		o.Triggers = sqltable.Suppress
+	}
+	db, err := sqlopen.Open(ctx, set.DB)
+	return connection{db, set, o}, err
+}
+
+func (c connection) Close() error { return c.db.Close() }
+
+// abandon closes a connection whose target could not be opened.
+func (c connection) abandon(err error) error {
+	if c.Close(); sqltable.Transient(err) {
+		return exit.With(exit.Input, err)
+	}
+	return exit.With(exit.Usage, err)
+}
+
+func (c connection) relations(ctx context.Context, d sqltable.Dialect) (all []sqltable.Relation, err error) {
+	err = c.options.Retry(ctx, func(ctx context.Context) (err error) {
+		all, err = d.Relations(ctx, c.db)
+		return err
+	})
+	return all, err
+}
+
+const (
+	indexKeys = "index keys"
+	copies    = "backups, logs and delayed replicas of the database"
+)
+
+// rotate is Pass.Rotate, which also fails if the database was lost after the last row was
+// read. A dry run gives the warnings about side effects that a real one would.
+func rotate(ctx context.Context, p *rotation.Pass, cells *sqlcells.Store, s rotation.Store) error {
+	var announceErr error
+	if s.Items = cells; p.DryRun() && !p.Checking() {
+		s.Revise = func(x client.Rotated) client.Rotated {
+			if x.State == client.RotateWould && announceErr == nil {
+				announceErr = cells.Announce(ctx, x.Name)
+			}
+			return x
+		}
+	}
+	err := p.Rotate(ctx, s)
+	if err == nil && sqltable.Transient(cells.Err()) {
+		return cells.Err()
+	}
+	return cmp.Or(err, announceErr)
+}
+
+// split returns the bounds of a store's ranges. The user sees no warning of a worker, so it
+// announces the side effects.
+func split(ctx context.Context, cells *sqlcells.Store, size int) ([]string, error) {
+	if err := cells.Announce(ctx, ""); err != nil {
+		return nil, err
+	}
+	return cells.Split(ctx, cmp.Or(size, rotation.RangeRows))
+}

@@ -1,0 +1,151 @@
+package sqlcells
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sqltable"
+)
+
+// nullKeys names all rows that have NULL in their key.
+const nullKeys = "NULL"
+
+var errMoved = errors.New("the row changed meanwhile, and the table has no unique key by which to find it; rotate again")
+
+// Scan implements client.BatchStore. It ends early if ReplaceBatch finds the table unwritable.
+func (s *Store) Scan(ctx context.Context, after string, yield func(client.Entry) bool) error {
+	s.failure.Store(nil)
+	err := s.walk(ctx, after, s.query, func(e client.Entry) bool { return s.Err() == nil && yield(e) })
+	if err != nil && ctx.Err() == nil {
+		s.fail(err)
+	}
+	return cmp.Or(err, s.Err())
+}
+
+// List implements client.Store.
+func (s *Store) List(ctx context.Context, after string, yield func(string) bool) error {
+	query := s.query
+	if !s.search {
+		query.Select = nil
+	}
+	return s.walk(ctx, after, query, func(e client.Entry) bool { return yield(e.Name) })
+}
+
+func (s *Store) walk(ctx context.Context, after string, query sqltable.Query, yield func(client.Entry) bool) error {
+	if after == nullKeys {
+		return nil
+	}
+	yieldCells := func(rows []sqltable.Row, first int) bool {
+		for _, row := range rows {
+			for column := first; column < len(s.columns); column++ {
+				if s.lists(row, column) && !yield(s.entry(row, column)) {
+					return false
+				}
+			}
+		}
+		return true
+	}
+	if after != "" && !s.table.Unordered {
+		column, key, err := s.locate(after)
+		var unfinished []sqltable.Row
+		if query.After = key; err == nil && column+1 < len(s.columns) {
+			unfinished, err = s.lookup(ctx, s.query, key)
+		}
+		if err != nil || !yieldCells(unfinished, column+1) {
+			return err
+		}
+	}
+	for page, err := range s.table.Pages(ctx, s.db, query) {
+		if err != nil || !yieldCells(page, 0) {
+			return err
+		}
+	}
+	if query.Through != nil || s.table.Unordered { // NULL keys belong to the last range
+		return nil
+	}
+	count, err := s.countNullKeys(ctx)
+	if count > 0 {
+		yield(client.Entry{Name: nullKeys, Err: fmt.Errorf("the key is NULL in %d of the rows; fill it in, or choose another key", count)})
+	}
+	return err
+}
+
+func (s *Store) countNullKeys(ctx context.Context) (count int64, err error) {
+	var filled []string
+	for _, c := range s.columns {
+		filled = append(filled, c.Ref()+" IS NOT NULL")
+	}
+	err = s.retry(ctx, func(ctx context.Context) (err error) {
+		count, err = s.table.NullKeys(ctx, s.db, strings.Join(filled, " OR "))
+		return err
+	})
+	return count, err
+}
+
+func (s *Store) lookup(ctx context.Context, query sqltable.Query, key sqltable.Key) (rows []sqltable.Row, err error) {
+	err = s.retry(ctx, func(ctx context.Context) (err error) {
+		rows, err = s.table.Lookup(ctx, s.db, query, key)
+		return err
+	})
+	return rows, err
+}
+
+// Open implements client.Store. The error for a missing row is fs.ErrNotExist.
+func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, string, error) {
+	if s.table.Unordered {
+		return nil, "", errMoved
+	}
+	column, key, err := s.locate(name)
+	if err != nil {
+		return nil, "", err
+	}
+	rows, err := s.lookup(ctx, s.query, key)
+	if err != nil || len(rows) == 0 {
+		return nil, "", cmp.Or(err, fmt.Errorf("row %s: %w", key, fs.ErrNotExist))
+	}
+	e := s.entry(rows[0], column)
+	if e.Err != nil {
+		return nil, "", e.Err
+	}
+	return io.NopCloser(bytes.NewReader(e.Data)), e.Version, nil
+}
+
+// Beside returns another cell of the named entry's row: bytes as they are, all else as text.
+// The error for a missing row is fs.ErrNotExist.
+func (s *Store) Beside(ctx context.Context, name string, c sqltable.Column) ([]byte, error) {
+	_, key, err := s.locate(name)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := s.lookup(ctx, sqltable.Query{Select: []string{c.Read()}, Pin: c.NeedsPin()}, key)
+	if err != nil || len(rows) == 0 {
+		return nil, cmp.Or(err, fs.ErrNotExist)
+	}
+	var cell sql.Null[[]byte]
+	err = cell.Scan(rows[0].Values[0])
+	return cell.V, err
+}
+
+// Split returns the key of every nth row, or none for an Unordered table.
+func (s *Store) Split(ctx context.Context, n int) (keys []string, err error) {
+	if s.table.Unordered {
+		return nil, nil
+	}
+	query := s.query
+	query.Select, query.Offset, query.First, query.Limit = nil, n-1, 1, 1
+	for page, err := range s.table.Pages(ctx, s.db, query) {
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, page[0].Key.String())
+	}
+	return keys, nil
+}
