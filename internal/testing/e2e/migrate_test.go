@@ -26,7 +26,11 @@ func TestIntegrationMigrateTransit(t *testing.T) {
 	m := transitMigration{vault: vaulttest.Start(t), config: cluster.ClientConfig()}
 	m.agent, _ = startLoopbackAgent(t, m.config)
 	t.Run("lines", m.lines)
-	t.Run("column", m.column)
+	t.Run("PgBouncer", func(t *testing.T) {
+		server := sqltest.StartPostgres(t)
+		m.column(t, server.StartPgBouncer(t, server.URL), "ALTER card TYPE text")
+	})
+	t.Run("MySQL", func(t *testing.T) { m.column(t, sqltest.StartMySQL(t).NewDatabase(t), "MODIFY card text") })
 }
 
 type transitMigration struct {
@@ -77,9 +81,8 @@ func (m transitMigration) lines(t *testing.T) {
 	}
 }
 
-func (m transitMigration) column(t *testing.T) {
+func (m transitMigration) column(t *testing.T, url, widen string) {
 	const rows = 300
-	url := sqltest.StartPostgres(t).URL
 	db := sqltest.Open(t, url)
 	sqltest.Exec(t, db, `CREATE TABLE orders (id int PRIMARY KEY, card varchar(400))`)
 	row := func(id int) (plaintext, context string) {
@@ -97,11 +100,11 @@ func (m transitMigration) column(t *testing.T) {
 	args = append(args, "--context-column", "id")
 	m.run(t, exit.OK, "300 migrated", append(args, "--dry-run")...)
 	m.run(t, exit.Partial, `row 7: column "card" is too narrow`, args...)
-	sqltest.Exec(t, db, `ALTER TABLE orders ALTER card TYPE text`)
+	sqltest.Exec(t, db, "ALTER TABLE orders "+widen)
 	m.run(t, exit.OK, "1 migrated, 299 already migrated", args...)
 	for id := range rows {
 		want, context := row(id)
-		cell := sqltest.Value[string](t, db, `SELECT card FROM orders WHERE id = $1`, id)
+		cell := sqltest.Value[string](t, db, fmt.Sprint("SELECT card FROM orders WHERE id = ", id))
 		if got := m.agent.Post(t, "transit/decrypt/default", fmt.Sprintf(`{"ciphertext":%q%s}`, cell, context)).Plaintext; string(got) != want {
 			t.Fatalf("row %d: %q", id, got)
 		}

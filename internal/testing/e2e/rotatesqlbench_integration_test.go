@@ -16,6 +16,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
+	"github.com/tae/tae/internal/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
 
@@ -42,14 +43,16 @@ func (tb *tableBench) rate(b *testing.B, rows int, work func()) float64 {
 		"ALTER TABLE accounts ADD PRIMARY KEY (id)", "VACUUM ANALYZE accounts", "CHECKPOINT"} {
 		sqltest.Exec(b, tb.db, statement)
 	}
-	begun := time.Now()
-	work()
-	return float64(rows) / time.Since(begun).Seconds()
+	return rowRate(rows, work)
 }
 
 // rotate runs the command, expects it to print want, and returns its peak memory in KiB.
 func (tb *tableBench) rotate(b *testing.B, want string, args ...string) (peak int64) {
-	p := startQueueProcess(b, tb.config, append(args, "--keyset", "files", "--table", "accounts", "--column", "secret")...)
+	return rotatePeak(b, tb.config, want, append(args, "--table", "accounts", "--column", "secret")...)
+}
+
+func rotatePeak(b *testing.B, config, want string, args ...string) (peak int64) {
+	p := startQueueProcess(b, config, append(args, "--keyset", "files")...)
 	for now := int64(1); now > 0; now = peakMemory(p.Process.Pid) {
 		peak = now
 		time.Sleep(10 * time.Millisecond)
@@ -59,9 +62,9 @@ func (tb *tableBench) rotate(b *testing.B, want string, args ...string) (peak in
 	return peak
 }
 
-// rewrite issues the reads and updates of a rotation, without cryptography.
-func (tb *tableBench) rewrite(b *testing.B) {
-	store, err := sqlstore.New(b.Context(), tb.db, sqlstore.Config{Table: "accounts", Column: "secret"})
+// rewriteAccounts issues the reads and updates of a rotation, without cryptography.
+func rewriteAccounts(b *testing.B, db *sql.DB) {
+	store, err := sqlstore.New(b.Context(), db, sqlstore.Config{Table: "accounts", Column: "secret"})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -99,17 +102,98 @@ func BenchmarkRotateTable(b *testing.B) {
 			var plain, rotated float64
 			var peak int64
 			for b.Loop() {
-				plain += tb.rate(b, rows, func() { tb.rewrite(b) })
+				plain += tb.rate(b, rows, func() { rewriteAccounts(b, tb.db) })
 				rotated += tb.rate(b, rows, func() {
 					peak = max(peak, tb.rotate(b, fmt.Sprintf("%d of %[1]d objects moved", rows), "--db", tb.server.URL))
 				})
 			}
-			b.ReportMetric(plain/float64(b.N), "plain-rows/s")
-			b.ReportMetric(rotated/float64(b.N), "rows/s")
-			b.ReportMetric(rotated/plain, "ratio")
-			b.ReportMetric(float64(peak)/1024, "peak-MiB")
+			reportTableRates(b, plain, rotated, peak)
 		})
 	}
+}
+
+func reportTableRates(b *testing.B, plain, measured float64, peak int64) {
+	b.ReportMetric(plain/float64(b.N), "plain-rows/s")
+	b.ReportMetric(measured/float64(b.N), "rows/s")
+	b.ReportMetric(measured/plain, "ratio")
+	b.ReportMetric(float64(peak)/1024, "peak-MiB")
+}
+
+func rowRate(rows int, work func()) float64 {
+	begun := time.Now()
+	work()
+	return float64(rows) / time.Since(begun).Seconds()
+}
+
+// manyCustomers returns a database with a customerTable that repeats 5,000 rows.
+func manyCustomers(b *testing.B, url string, k *client.Keyset, rows int) *sql.DB {
+	const distinct = 5000
+	db := newCustomerTable(b, url, k, distinct).db
+	for have := distinct; have < rows; have += distinct {
+		sqltest.Exec(b, db, fmt.Sprintf("INSERT INTO customers SELECT id + %d, email, note, secret, profile FROM customers WHERE id < %d", have, distinct))
+	}
+	return db
+}
+
+func BenchmarkRotateMySQL(b *testing.B) {
+	for _, rows := range []int{100_000, 1_000_000} {
+		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
+			cluster, k := rotateCluster(b, 3)
+			url := sqltest.StartMySQL(b).NewDatabase(b)
+			tb := &tableBench{db: manyCustomers(b, url, k, rows), config: cluster.ClientConfig()}
+			newEpoch(b, cluster, "files")
+			rate := func(work func()) float64 {
+				sqltest.Exec(b, tb.db, "DROP TABLE IF EXISTS accounts;\nCREATE TABLE accounts (PRIMARY KEY (id)) AS SELECT id, secret FROM customers")
+				return rowRate(rows, work)
+			}
+			var plain, rotated float64
+			var peak int64
+			for b.Loop() {
+				plain += rate(func() { rewriteAccounts(b, tb.db) })
+				rotated += rate(func() { peak = max(peak, tb.rotate(b, fmt.Sprintf("%d of %[1]d objects", rows), "--db", url)) })
+			}
+			reportTableRates(b, plain, rotated, peak)
+		})
+	}
+}
+
+// The command against one SELECT of the same columns, of which two of four hold objects.
+func BenchmarkCheckDatabase(b *testing.B) {
+	for _, kind := range []struct {
+		name   string
+		create func(testing.TB) string
+	}{
+		{"SQLite", sqltest.SQLite},
+		{"PostgreSQL", func(t testing.TB) string { return sqltest.StartPostgres(t).URL }},
+		{"MySQL", func(t testing.TB) string { return sqltest.StartMySQL(t).NewDatabase(t) }},
+	} {
+		for _, rows := range []int{100_000, 1_000_000} {
+			b.Run(fmt.Sprint(kind.name, "/rows=", rows), func(b *testing.B) { benchmarkCheck(b, kind.create(b), rows) })
+		}
+	}
+}
+
+func benchmarkCheck(b *testing.B, url string, rows int) {
+	cluster, k := rotateCluster(b, 3)
+	db := manyCustomers(b, url, k, rows)
+	read := func() {
+		var id int64
+		var email, note, secret, profile []byte
+		scan := func(r *sql.Rows) error { return r.Scan(&id, &email, &note, &secret, &profile) }
+		if err := sqltable.Each(b.Context(), db, scan, "SELECT * FROM customers"); err != nil {
+			b.Fatal(err)
+		}
+	}
+	read() // warms the caches
+	var plain, checked float64
+	var peak int64
+	for b.Loop() {
+		plain += rowRate(rows, read)
+		checked += rowRate(rows, func() {
+			peak = max(peak, rotatePeak(b, cluster.ClientConfig(), fmt.Sprintf("0 of %d objects", 2*rows), "--db", url, "--check"))
+		})
+	}
+	reportTableRates(b, plain, checked, peak)
 }
 
 // One worker and four, with 20 ms added to each round trip to the table.
