@@ -1,0 +1,89 @@
+package e2e
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/client"
+)
+
+// addFiles adds objects to dir as an application would, one at least, until ctx ends. The
+// plaintext of each is its name.
+func addFiles(ctx context.Context, k *client.Keyset, dir, staging string) error {
+	for i := 0; i == 0 || ctx.Err() == nil && i < 1000; i++ {
+		name := fmt.Sprintf("%d-new.tae", i)
+		object, err := k.Encrypt(context.WithoutCancel(ctx), []byte(name), nil)
+		if err = errors.Join(err, os.WriteFile(staging, object, 0o600), os.Rename(staging, filepath.Join(dir, name))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A directory is rotated and checked while it is written, and loses nothing with the old
+// epoch. An encryption that was running all the while fails instead.
+func TestRotateDirectoryInUse(t *testing.T) {
+	t.Parallel()
+	cluster, k := rotateCluster(t, 3)
+	c, dir, old := filesClient{t, cluster.ClientConfig()}, t.TempDir(), scale(t, 40, 500, 10_000)
+	for i := range old {
+		name := fmt.Sprintf("%d-old.tae", i)
+		encryptTo(t, k, filepath.Join(dir, name), strings.NewReader(name))
+	}
+	disk := filepath.Join(dir, "disk.vol")
+	c.run(0, "", []byte("boot sector"), "volume", "import", "--size", "4KiB", "-", disk)
+	finishRetired, finishDestroyed := c.startEncryption(), c.startEncryption()
+	newEpoch(t, cluster, "files")
+	c.run(20, fmt.Sprintf(`"left_behind":%d,`, old+1), nil, "rotate", "--check", "--json", dir)
+
+	writing, stop := context.WithCancel(t.Context())
+	defer stop()
+	written, staging := make(chan error, 1), filepath.Join(t.TempDir(), "next")
+	go func() { written <- addFiles(writing, k, dir, staging) }()
+	c.run(0, fmt.Sprint(old+1, " of "), nil, "rotate", "--rate", fmt.Sprint(4*old), dir)
+	c.run(0, `"verdict":"clean"`, nil, "rotate", "--check", "--json", dir)
+	stop()
+	if err := <-written; err != nil {
+		t.Fatal(err)
+	}
+	finishRetired(0, "warning: the new object's epoch is no longer active")
+	destroyEpoch(t, cluster, "files", 1)
+	finishDestroyed(13, "destroyed during the encryption")
+
+	c.run(0, "boot sector", nil, "volume", "export", disk, "-")
+	paths, _ := filepath.Glob(filepath.Join(dir, "*.tae"))
+	if len(paths) <= old {
+		t.Errorf("%d files, want more than %d", len(paths), old)
+	}
+	for _, path := range paths {
+		if sum, err := plainSum(t, k, path); err != nil || sum != sha256.Sum256([]byte(filepath.Base(path))) {
+			t.Fatalf("%s: %v", path, err)
+		}
+	}
+}
+
+// startEncryption returns once a pipe has its header. finish ends the input and checks the outcome.
+func (c filesClient) startEncryption() (finish func(code int, want string)) {
+	var stderr strings.Builder
+	cmd := exec.CommandContext(c.t.Context(), filepath.Join(bin, "tae-client"), "--config", c.config, "--keyset", "files", "encrypt")
+	cmd.Stderr = &stderr
+	in, err := cmd.StdinPipe()
+	if err = errors.Join(err, cmd.Start()); err == nil {
+		_, err = in.Write(make([]byte, 2<<20)) // more than a pipe holds
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return func(code int, want string) {
+		if err := errors.Join(in.Close(), cmd.Wait()); cmd.ProcessState.ExitCode() != code || !strings.Contains(stderr.String(), want) {
+			c.t.Errorf("encrypt: %v, want exit code %d and %q: %s", err, code, want, &stderr)
+		}
+	}
+}
