@@ -165,7 +165,7 @@ func (p *Pass) count(s *Store, x client.Rotated) (notable bool) {
 	case x.Err == nil:
 		r.Moved++
 		return true
-	case skipped && (s.Mixed || why.Expected):
+	case skipped && (s.Mixed || why.Expected || why.AtRisk && p.Checking()):
 		p.Skip(x.Name, why)
 	case x.State == client.RotateOther && (s.Mixed || s.Dependent != "" || p.Checking()):
 	default:
