@@ -2,7 +2,9 @@ package armor
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
+	"io"
 	"regexp"
 	"slices"
 	"sync"
@@ -19,7 +21,7 @@ var (
 // opaqueMarkers announce such data within a document.
 var opaqueMarkers = []marker{
 	{form: tarHeader, bytes: []byte("ustar")},
-	{form: compressed, bytes: []byte("\x1f\x8b\x08")},
+	{form: gzipStream, bytes: []byte("\x1f\x8b\x08")},
 	{form: compressed, bytes: []byte("\xfd7zXZ\x00")},
 	{form: compressed64, bytes: []byte("H4sI")},  // gzip
 	{form: compressed64, bytes: []byte("KLUv")},  // zstd
@@ -44,6 +46,10 @@ func opaque(text []byte, f form) error {
 			return ErrEscaped
 		}
 		return nil
+	case gzipStream:
+		if !inflates(text) {
+			return nil
+		}
 	case tarHeader:
 		text = text[min(len(text), tarData):]
 	case compressed64:
@@ -55,6 +61,17 @@ func opaque(text []byte, f form) error {
 		return ErrCompressed
 	}
 	return nil
+}
+
+// inflates confirms a gzip header, of which a terabyte of random data has about ten.
+func inflates(text []byte) bool {
+	r, err := gzip.NewReader(bytes.NewReader(text))
+	if err != nil {
+		return false
+	}
+	r.Multistream(false)
+	_, err = io.Copy(io.Discard, r)
+	return err == nil || err == io.ErrUnexpectedEOF
 }
 
 // encodedStarts begin zlib, bzip2 and xz in base64. Some are too short to be searched for.

@@ -62,6 +62,7 @@ func TestScanReportsOpaqueData(t *testing.T) {
 		"bytea escapes":      {`\\211TAE\\015\\012\\032\\012\\001`, ErrEscaped},
 		"string literal":     {fmt.Sprintf("%q", object), ErrEscaped},
 		"array":              {strings.ReplaceAll(fmt.Sprint(object), " ", ", "), ErrEscaped},
+		"chance gzip header": {"\x00" + string(gzipped[:10]) + string(object[1000:]), nil},
 		"plain tar":          {tarOf(t, []byte("notes")), nil},
 		"prose":              {"ORCHARD " + strings.Repeat("mustard, 137, H4sI and x^2 ", 20), nil},
 		"mention":            {fmt.Sprintf("%q", protocol.Magic), nil},

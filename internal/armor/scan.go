@@ -37,6 +37,7 @@ const (
 	compressed
 	compressed64
 	compressedHex
+	gzipStream
 	tarHeader
 	escaped
 )
