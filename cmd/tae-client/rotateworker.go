@@ -28,7 +28,7 @@ buckets at its own S3 endpoint, and the stores given with --allow-store.`,
 	}
 	f, o := c.Flags(), &r.options
 	f.StringVar(&location, "queue", "", queueUsage)
-	f.StringArrayVar(&stores, "allow-store", nil, "also accept ranges of this `STORE`: a directory, sqlite:FILE, or the URL of another PostgreSQL server; repeatable")
+	f.StringArrayVar(&stores, "allow-store", nil, "also accept ranges of this `STORE`: a directory, sqlite:FILE, or the URL of another database server; repeatable")
 	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second of this worker (default: no limit)")
 	f.IntVar(&o.MinResponses, "min-responses", 0, "accept a rotation once `M` tae1 nodes agree (default: 2t-1)")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "do not compare the responses of tae1 nodes: one Byzantine node can then destroy objects undetected")

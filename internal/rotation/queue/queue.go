@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
+
+	"github.com/tae/tae/internal/sqltable"
 )
 
 // schema keeps the queue apart from an application's own River tables: River's leader
@@ -45,11 +48,23 @@ func New(pool *pgxpool.Pool, log *slog.Logger) (*Queue, error) {
 	return &Queue{pool: pool, jobs: jobs, log: log}, nil
 }
 
+// closeLimit is how long Close waits for a database that hangs.
+const closeLimit = 250 * time.Millisecond
+
 // Close closes the connections.
-func (q *Queue) Close() { q.pool.Close() }
+func (q *Queue) Close() {
+	closed := make(chan struct{})
+	go func() { q.pool.Close(); close(closed) }()
+	select {
+	case <-closed:
+	case <-time.After(closeLimit):
+	}
+}
 
 // install creates or upgrades the tables. It needs no CREATE privilege if they are current.
 func (q *Queue) install(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, sqltable.DefaultTimeout)
+	defer cancel()
 	pooled, err := q.pool.Acquire(ctx)
 	if err != nil {
 		return err

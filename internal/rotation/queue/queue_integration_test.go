@@ -4,6 +4,7 @@ package queue
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"log/slog"
 	"testing"
@@ -47,6 +48,7 @@ func TestIntegrationQueue(t *testing.T) {
 			}
 		}
 	})
+	t.Run("a hung worker stops", func(t *testing.T) { testStopWhileHung(t, q, db) })
 }
 
 func testSlowRange(t *testing.T, q *Queue) {
@@ -78,5 +80,27 @@ func emptyRanges(count int) Plan {
 			err = errors.Join(err, add(rotation.Range{}))
 		}
 		return rotation.Tally{}, err
+	}
+}
+
+// A lock on the jobs stands for a database that hangs.
+func testStopWhileHung(t *testing.T, q *Queue, db *sql.DB) {
+	lock, err := db.Begin()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Rollback()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	err = q.Work(ctx, func(context.Context, Job) (rotation.Tally, error) {
+		if _, err := lock.Exec("LOCK tae_rotate.river_job"); err != nil {
+			t.Error(err)
+		}
+		stop()
+		<-t.Context().Done() // the store hangs too, so only the limit can end Work
+		return rotation.Tally{}, nil
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -22,6 +22,7 @@ const (
 	undefinedTable = "42P01"
 	maxErrors      = 10
 	minPoll        = 200 * time.Millisecond
+	maxPoll        = 5 * time.Second
 )
 
 // A Status is the progress of a run.
@@ -50,6 +51,8 @@ func (s *Status) Finished() bool { return s.Ranges.Done+s.Ranges.Aborted == s.Ra
 
 // Status returns the progress of a run, or of the latest if id is 0. It only reads.
 func (q *Queue) Status(ctx context.Context, id int64) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, sqltable.DefaultTimeout)
+	defer cancel()
 	s := new(Status)
 	err := q.pool.QueryRow(ctx, "SELECT id, created_at, settings, unqueued FROM tae_rotate.run WHERE $1::bigint IN (0, id) ORDER BY id DESC LIMIT 1", id).
 		Scan(&s.ID, &s.Created, &s.Run, &s.Objects)
@@ -115,7 +118,7 @@ func (q *Queue) Wait(ctx context.Context, id int64, progress func(*Status)) (s *
 		}
 		progress(s)
 		select { // large runs are polled less often
-		case <-time.After(max(minPoll, 10*time.Since(begun))):
+		case <-time.After(min(max(minPoll, 10*time.Since(begun)), maxPoll)):
 		case <-ctx.Done():
 		}
 	}

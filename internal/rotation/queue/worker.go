@@ -22,8 +22,10 @@ const MinTimeout = time.Second
 const (
 	// objectAttempts is how often a range is tried for the sake of single objects.
 	objectAttempts = 3
-	stopGrace      = 5 * time.Second
-	timedOut       = "the range timed out"
+	// After a signal, a range has stopGrace to finish, and until stopLimit to be returned.
+	stopGrace = 3 * time.Second
+	stopLimit = 4500 * time.Millisecond
+	timedOut  = "the range timed out"
 )
 
 // ErrObsolete, returned by a Rotator, aborts a range without further attempts.
@@ -33,7 +35,8 @@ var ErrObsolete = errors.New("the run is obsolete")
 type Rotator func(context.Context, Job) (rotation.Tally, error)
 
 // Work rotates ranges, one at a time, until ctx ends. A range that does not finish within
-// five more seconds then goes back to the queue.
+// three more seconds then goes back to the queue. Work returns within five seconds even if
+// the queue or the store hangs.
 func (q *Queue) Work(ctx context.Context, rotate Rotator) error {
 	if err := q.install(ctx); err != nil {
 		return err
@@ -65,7 +68,12 @@ func (q *Queue) Work(ctx context.Context, rotate Rotator) error {
 		return err
 	}
 	q.log.Info("waiting for ranges", "worker", runner.ID())
-	<-runner.Stopped()
+	<-ctx.Done()
+	select {
+	case <-runner.Stopped():
+	case <-time.After(stopLimit):
+		q.log.Warn("stopping without a response from the queue or the store; an unfinished range is retried after its timeout")
+	}
 	return nil
 }
 
