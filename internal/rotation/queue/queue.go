@@ -70,10 +70,14 @@ func (q *Queue) install(ctx context.Context) error {
 		return err
 	}
 	conn := pooled.Hijack()
-	defer conn.Close(ctx) // releases the lock
-	if _, err = conn.Exec(ctx, "SELECT pg_advisory_lock($1)", int64(installLock)); err == nil {
-		err = q.migrate(ctx)
-	}
+	defer conn.Close(ctx)
+	// The lock belongs to a transaction, since a pooler keeps sessions open.
+	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(installLock)); err != nil {
+			return err
+		}
+		return q.migrate(ctx)
+	})
 	if err != nil {
 		return fmt.Errorf("setting up the queue in schema %s: %w", schema, err)
 	}

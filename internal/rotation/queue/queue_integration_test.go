@@ -16,7 +16,14 @@ import (
 )
 
 func TestIntegrationQueue(t *testing.T) {
-	ctx, url := t.Context(), sqltest.StartPostgres(t).URL
+	server := sqltest.StartPostgres(t)
+	for name, url := range map[string]string{"direct": server.URL, "PgBouncer": server.StartPgBouncer(t, server.NewDatabase(t))} {
+		t.Run(name, func(t *testing.T) { t.Parallel(); testQueue(t, url) })
+	}
+}
+
+func testQueue(t *testing.T, url string) {
+	ctx := t.Context()
 	pool, err := sqlopen.OpenPool(ctx, url)
 	if err != nil {
 		t.Fatal(err)

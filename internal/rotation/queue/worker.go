@@ -14,6 +14,7 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/sqlopen"
 )
 
 // MinTimeout is the smallest Job.Timeout.
@@ -51,6 +52,7 @@ func (q *Queue) Work(ctx context.Context, rotate Rotator) error {
 		Workers:             workers,
 		Queues:              map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 1}},
 		FetchOnlyKnownKinds: true,
+		PollOnly:            sqlopen.BehindPooler(q.pool), // LISTEN needs a session
 		SoftStopTimeout:     stopGrace,
 		// River rescues no job before the job's own timeout.
 		JobTimeout:           MinTimeout,
