@@ -6,8 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/liveclient"
 	"github.com/tae/tae/internal/rotation/queue"
 )
 
@@ -18,9 +20,10 @@ func rotateWorkerCommand(r *rotateRun) *cobra.Command {
 		Use:   "worker --queue URL",
 		Short: "Rotate ranges from a queue until stopped",
 		Long: `Take the ranges that "rotate --queue" has queued and rotate them, one at a time, until
-stopped by a signal. The worker uses its own client.yaml, which needs the right to rotate,
+SIGINT or SIGTERM. The worker uses its own client.yaml, which needs the right to rotate,
 and its own database and S3 credentials. It opens only databases on the queue's server,
-buckets at its own S3 endpoint, and the stores given with --allow-store.`,
+buckets at its own S3 endpoint, and the stores given with --allow-store. SIGHUP reloads
+the client's key and cluster file.`,
 		Example: `  tae-client rotate worker --queue postgres://rotator@db/queue
   tae-client rotate worker --queue postgres://rotator@db/queue --allow-store /var/backups`,
 		Args: cli.NoArgs,
@@ -39,6 +42,9 @@ func runRotateWorker(c *cobra.Command, r *rotateRun, location string, stores []s
 	if err := errors.Join(r.validate(), rejectFlags(c, "belongs to the run; give it to `rotate --queue`", "keyset")); err != nil {
 		return err
 	}
+	hangups, logWriter := cli.Hangups(), cli.NewLogWriter(c.ErrOrStderr())
+	defer logWriter.Close()
+	c.SetErr(logWriter)
 	jobs, err := openQueue(c, location)
 	if err != nil {
 		return err
@@ -50,12 +56,15 @@ func runRotateWorker(c *cobra.Command, r *rotateRun, location string, stores []s
 			return exit.With(exit.Usage, fmt.Errorf("--allow-store: %w", err))
 		}
 	}
-	cl, err := r.g.open(c.Context())
+	logger := queueLogger(c)
+	cl, err := r.g.open(c.Context(), client.WithLogger(logger))
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	live := liveclient.New(cl)
+	defer live.Close()
+	cli.OnHangup(c.Context(), hangups, logger, func() error { return live.Reload(c.Context()) })
 	cli.EndsItself(c.Context())
-	w := &queue.RangeRotator{Client: cl, Sources: r.sources, Allowed: allowed, Options: r.options, Log: queueLogger(c)}
+	w := &queue.RangeRotator{Client: live, Sources: r.sources, Allowed: allowed, Options: r.options, Log: logger}
 	return jobs.Work(c.Context(), w.Rotate)
 }

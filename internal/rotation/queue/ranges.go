@@ -6,12 +6,13 @@ import (
 	"log/slog"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/liveclient"
 	"github.com/tae/tae/internal/rotation"
 )
 
 // A RangeRotator rotates ranges with a worker's own client and settings.
 type RangeRotator struct {
-	Client  *client.Client
+	Client  *liveclient.Holder
 	Sources rotation.Sources
 	Allowed *Allowlist
 	Options client.RotateOptions
@@ -20,13 +21,16 @@ type RangeRotator struct {
 
 // Rotate is a Rotator.
 func (r *RangeRotator) Rotate(ctx context.Context, job Job) (rotation.Tally, error) {
+	cl, release := r.Client.Acquire()
+	defer release()
+	k := cl.Keyset(job.Run.Keyset)
 	o := r.logged(r.Log.With("run", job.RunID))
-	target, err := r.open(ctx, job, o.Warn)
+	target, err := r.open(ctx, k, job, o.Warn)
 	if err != nil {
 		return rotation.Tally{}, err
 	}
 	defer target.Close()
-	report, err := rotation.Run(ctx, r.Client.Keyset(job.Run.Keyset), target, o)
+	report, err := rotation.Run(ctx, k, target, o)
 	return report.Tally, err
 }
 
@@ -44,9 +48,9 @@ func (r *RangeRotator) logged(log *slog.Logger) rotation.Options {
 	return o
 }
 
-func (r *RangeRotator) open(ctx context.Context, job Job, warn func(error)) (rotation.Target, error) {
+func (r *RangeRotator) open(ctx context.Context, keyset *client.Keyset, job Job, warn func(error)) (rotation.Target, error) {
 	source := r.Sources[job.Range.Kind]
-	switch k, err := r.Client.Keyset(job.Run.Keyset).Info(ctx); {
+	switch k, err := keyset.Info(ctx); {
 	case err != nil:
 		return nil, err
 	case k.ID != job.Run.KeysetID:

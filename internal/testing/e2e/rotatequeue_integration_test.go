@@ -281,3 +281,17 @@ func TestIntegrationRotateQueueCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestIntegrationWorkerReloads(t *testing.T) {
+	t.Parallel()
+	cluster, k := rotateCluster(t, 3)
+	dir, url := t.TempDir(), sqltest.StartPostgres(t).URL
+	encryptTo(t, k, filepath.Join(dir, "o"), strings.NewReader("m"))
+	newEpoch(t, cluster, "files")
+	worker := startQueueWorker(t, cluster.ClientConfig(), url, "--allow-store", dir)
+	worker.Process.Signal(syscall.SIGHUP)
+	worker.await(t, "reloaded")
+	filesClient{t, cluster.ClientConfig()}.run(0, "1 moved", nil, "rotate", "--queue", url, dir)
+	worker.Process.Signal(syscall.SIGTERM)
+	worker.succeed(t)
+}
