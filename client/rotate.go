@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/tae/tae/internal/rotation/epochpin"
 	"github.com/tae/tae/protocol"
 )
 
@@ -215,8 +216,12 @@ func (r *rotation) prepare(ctx context.Context) error {
 
 func (r *rotation) run(ctx context.Context) (err error) {
 	_, rows := r.store.(*rowStore) // it is a call of Rewrap, whose results say where each object is
-	if r.to, err = r.destination(ctx, rows); err != nil {
-		return err
+	ctx, pin := epochpin.With(ctx)
+	if r.to = pin.Load(); r.to == nil || r.to != r.k.newest() {
+		if r.to, err = r.k.activeCertificate(ctx, rows); err != nil {
+			return err
+		}
+		pin.Store(r.to)
 	}
 	if err := r.prepare(ctx); err != nil {
 		return err
@@ -325,6 +330,10 @@ func (r *rotation) group(parent context.Context, group []*moving) error {
 		}
 		m.token, m.result.Responses, m.result.To = tokens[i].token, tokens[i].responses, int(tokens[i].token.To)
 		m.result.Unchecked = tokens[i].unchecked
+		// With nodes behind, the object is not at fault, and the next would fare no better.
+		if r.unverified(m) && r.keeper() == nil && r.k.c.behind.Load() != nil && r.unchecked() == ErrFewAnswers {
+			r.outage.begin(ErrFewAnswers)
+		}
 	}
 	return nil
 }

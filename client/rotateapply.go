@@ -140,14 +140,14 @@ func (r *rotation) writeBatch(ctx context.Context, entries []*entry) {
 func (r *rotation) approve(ctx context.Context, e *entry) bool {
 	unverified := false
 	for m := range e.pending {
-		unverified = unverified || m.result.Unchecked && !r.o.NoVerify && (r.o.MinResponses == 0 || m.result.Responses < r.o.MinResponses)
+		unverified = unverified || r.unverified(m)
 	}
-	keeper, keeps := r.store.(Keeper)
+	keeper := r.keeper()
 	switch {
 	case !e.hasPending():
 	case r.o.DryRun:
 		e.settle(RotateWould, nil)
-	case unverified && (!keeps || r.o.Tokens != nil): // whoever applies a token keeps no old object
+	case unverified && keeper == nil:
 		e.settle(RotateFailed, r.unchecked())
 	case r.o.Tokens != nil:
 		e.settle(RotateToken, r.o.Tokens(e.Name, e.objects[0].token.Append(nil)))
@@ -163,13 +163,23 @@ func (r *rotation) approve(ctx context.Context, e *entry) bool {
 	return e.hasPending()
 }
 
+// unverified reports whether fewer responses were compared than the options ask for.
+func (r *rotation) unverified(m *moving) bool {
+	return m.result.Unchecked && !r.o.NoVerify && (r.o.MinResponses == 0 || m.result.Responses < r.o.MinResponses)
+}
+
+// keeper returns what keeps old objects, or nil. Whoever applies a token keeps none.
+func (r *rotation) keeper() Keeper {
+	if keeper, ok := r.store.(Keeper); ok && r.o.Tokens == nil {
+		return keeper
+	}
+	return nil
+}
+
 // unchecked returns why the responses for an object do not suffice.
 func (r *rotation) unchecked() error {
 	if need := 2*r.to.T - 1; need > r.to.N && r.o.MinResponses == 0 {
 		return fmt.Errorf("%w: 2t-1 = %d, and %s has %d; a minimum of %[4]d responses accepts their agreement", ErrFewNodes, need, r.to.Name, r.to.N)
-	}
-	if r.k.c.behind.Load() != nil { // nodes are missing, so the object is not at fault
-		r.outage.begin(ErrFewAnswers)
 	}
 	return ErrFewAnswers
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
-
-	"github.com/tae/tae/protocol"
 )
 
 // An outage is the first failure of a rotation that came of missing nodes. The objects after
@@ -49,16 +47,4 @@ func lacksNodes(err error) bool {
 		}
 	}
 	return absent > len(q.Nodes)-q.Need
-}
-
-// outerRotation is the context key of the rotation that calls RotateOptions.Volume.
-type outerRotation struct{}
-
-// destination returns the certificate to rotate to. The rotation of a volume's keys takes
-// that of the outer one, so that a hung node does not delay every volume.
-func (r *rotation) destination(ctx context.Context, interactive bool) (*protocol.Certificate, error) {
-	if outer, ok := ctx.Value(outerRotation{}).(*rotation); ok && outer.k == r.k {
-		return outer.to, nil
-	}
-	return r.k.activeCertificate(ctx, interactive)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/rotation/epochpin"
 	"github.com/tae/tae/protocol"
 )
 
@@ -23,7 +24,9 @@ func TestRotateWaitsOnceForHungNode(t *testing.T) {
 			const objects = 2000
 			d, released := newDirect(t, protocol.SuiteTAE1, 3, 2), make(chan struct{})
 			defer close(released)
-			s := sharedStore{copiesOf(d.outdated(), objects), 4, func() {}}
+			object := encryptRing(t, d.client(), "layered", nil, nil) // each copy takes a request of its own
+			d.next()
+			s := sharedStore{copiesOf(object, objects), 4, func() {}}
 			d.set(func() {
 				d.lieOf = func(node int, _, answer []byte) []byte {
 					if node == 3 {
@@ -38,5 +41,17 @@ func TestRotateWaitsOnceForHungNode(t *testing.T) {
 				t.Errorf("%d results after %v: %v; want %v", len(list), took, err, c.want)
 			}
 		})
+	}
+}
+
+func TestPinnedRotationsShareOneLookup(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	k := d.client()
+	ctx, _ := epochpin.With(t.Context())
+	for range 2 {
+		for _, err := range k.Rotate(ctx, new(client.MemoryStore), client.RotateOptions{}) {
+			t.Fatal(err)
+		}
+		d.set(func() { d.down[1], d.down[2] = true, true }) // a second lookup would fail
 	}
 }

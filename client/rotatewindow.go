@@ -190,7 +190,7 @@ func (r *rotation) report(ctx context.Context, e *entry) bool {
 	for i := range e.objects {
 		m := &e.objects[i]
 		if m.result.Err == errVolume && r.o.Volume != nil {
-			m.result = r.o.Volume(context.WithValue(ctx, outerRotation{}, r), e.Name)
+			m.result = r.o.Volume(ctx, e.Name)
 			m.result.Name = e.Name
 		} else if r.needsWitness && !r.failed {
 			r.cursor.note(m)

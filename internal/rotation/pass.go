@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/rotation/epochpin"
 )
 
 // Options are the settings of a pass. Its callbacks are optional.
@@ -47,7 +48,8 @@ func newPass(k *client.Keyset, o Options) *Pass {
 // Run rotates or checks a target. With an error, the report has the counts so far.
 func Run(ctx context.Context, k *client.Keyset, t Target, o Options) (*Report, error) {
 	p := newPass(k, o)
-	err := cmp.Or(t.Walk(ctx, p), ctx.Err())
+	pinned, _ := epochpin.With(ctx)
+	err := cmp.Or(t.Walk(pinned, p), ctx.Err())
 	if err == nil && o.Check {
 		err = p.endCheck(ctx)
 	}
@@ -73,6 +75,7 @@ func (p *Pass) endCheck(ctx context.Context) error {
 // Divide calls add with the ranges of a target, and reports on what they leave out.
 func Divide(ctx context.Context, k *client.Keyset, t Target, o Options, size int, add func(Range) error) (*Report, error) {
 	p := newPass(k, o)
+	ctx, _ = epochpin.With(ctx)
 	return p.report, t.Divide(ctx, p, size, add)
 }
 
