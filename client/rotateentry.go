@@ -138,6 +138,7 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 		e.objects = []moving{{result: result}}
 		return
 	}
+	e.noteCompressedName()
 	for i := range e.objects {
 		m := &e.objects[i]
 		m.result.Name = e.Name

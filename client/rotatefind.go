@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/tae/tae/internal/armor"
@@ -38,6 +39,23 @@ func (e *entry) refineSkip(why *SkipError) *SkipError {
 		return &SkipError{Reason: "JSON without an object", Expected: true}
 	}
 	return why
+}
+
+// noteCompressedName marks an entry as not examined if its name says that it is compressed,
+// and objects were found only in its metadata or among binary data.
+func (e *entry) noteCompressedName() {
+	first := &e.objects[0]
+	if e.loaded || first.text == nil || first.field == nil && first.header != nil || !format.CompressedName(e.Name) {
+		return
+	}
+	if !slices.ContainsFunc(e.objects, func(m moving) bool { return isUnexamined(m.result.Err) }) {
+		e.objects = slices.Insert(e.objects, 0, unexamined(&armor.Object{Err: armor.ErrCompressed}))
+	}
+}
+
+// unexamined stands for the objects that some data may hide.
+func unexamined(text *armor.Object) moving {
+	return moving{text: text, result: Rotated{State: RotateNotObject, Err: &SkipError{Reason: text.Err.Error(), AtRisk: true}}}
 }
 
 // A finder has the memory to read one binary object's header, so that the usual entry
@@ -139,7 +157,7 @@ func embeddedObjects(src io.Reader) ([]moving, error) {
 		m, text, h := &objects[i], &found[i], new(protocol.Header)
 		m.text = text
 		if text.Err == armor.ErrCompressed || text.Err == armor.ErrEscaped {
-			m.result = Rotated{State: RotateNotObject, Err: &SkipError{Reason: text.Err.Error(), AtRisk: true}}
+			*m = unexamined(text)
 			continue
 		}
 		_, err := h.Parse(text.Head)

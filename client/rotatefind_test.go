@@ -145,3 +145,12 @@ func TestRotateExpectsCellsWithoutSecret(t *testing.T) {
 		}
 	}
 }
+
+// Ciphertext does not compress, so one object may show while others do not.
+func TestRotateDistrustsCompressedName(t *testing.T) {
+	k, s := newDirect(t, protocol.SuiteTAE1, 3, 2).client(), new(client.MemoryStore)
+	object := encryptRing(t, k, "sealed", nil, nil)
+	s.Put("a.br", append([]byte{0x0b, 0x01}, object...))
+	s.Put("b.br", object)
+	mustRotate(t, k, s, client.RotateOptions{}, "a.br not an object 0>0, a.br current 1>1, b.br current 1>1")
+}
