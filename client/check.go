@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/tae/tae/protocol"
@@ -17,8 +18,8 @@ const checksInFlight = 64
 // entry means that the client accepts the keyset's certificate and that t of its members say
 // they serve it. Check uses no key share, so it tests neither individual rights nor limits.
 //
-// Without names it checks the keysets that any node reports as active, except those on which
-// this client has no right. It is safe for concurrent use.
+// Without names it checks the keysets that any node reports as active, except those that are
+// denied to this client. It is safe for concurrent use.
 func (c *Client) Check(ctx context.Context, names ...string) (nodes []NodeStatus, keysets map[string]error, err error) {
 	ctx, cancel, err := c.bound(ctx)
 	if err != nil {
@@ -78,7 +79,11 @@ func (c *Client) checkServed(ctx context.Context, nodes []NodeStatus, name strin
 	if err := protocol.CheckName(name); err != nil {
 		return err
 	}
-	if cert := c.certs.known(name); cert != nil && c.serving(nodes, cert, true) >= cert.T {
+	held := c.certs.known(name)
+	current := func(k KeysetStatus) bool {
+		return protocol.IsActive(k.State) && k.Epoch == int(held.Epoch) && k.Attempt == int(held.Attempt)
+	}
+	if held != nil && c.reporting(nodes, held, current) >= held.T {
 		return nil
 	}
 	const quorum = 2 // any value above 1 requires t nodes to show a certificate
@@ -87,21 +92,22 @@ func (c *Client) checkServed(ctx context.Context, nodes []NodeStatus, name strin
 		return err
 	}
 	// The epoch may have changed since the nodes reported their status.
-	if count := c.serving(nodes, cert, false); count < cert.T {
-		return fmt.Errorf("%w: %d members serve keyset %s, %d are needed", ErrQuorum, count, name, cert.T)
+	serving := c.reporting(nodes, cert, func(k KeysetStatus) bool { return protocol.IsActive(k.State) })
+	switch disabled := c.reporting(nodes, cert, func(k KeysetStatus) bool { return strings.HasPrefix(k.State, "disabled") }); {
+	case serving >= cert.T:
+		return nil
+	case disabled > cert.N-cert.T:
+		return fmt.Errorf("%w: keyset %s is disabled", ErrDenied, name)
 	}
-	return nil
+	return fmt.Errorf("%w: %d members serve keyset %s, %d are needed", ErrQuorum, serving, name, cert.T)
 }
 
-// serving counts the members that report the certificate's keyset as active; with exact, under
-// this very certificate.
-func (c *Client) serving(nodes []NodeStatus, cert *protocol.Certificate, exact bool) (count int) {
+// reporting counts the members of a certificate whose status of its keyset satisfies f.
+func (c *Client) reporting(nodes []NodeStatus, cert *protocol.Certificate, f func(KeysetStatus) bool) (count int) {
 	id, places := cert.Keyset.String(), c.places(cert)
-	serves := func(k KeysetStatus) bool {
-		return k.ID == id && protocol.IsActive(k.State) && (!exact || k.Epoch == int(cert.Epoch) && k.Attempt == int(cert.Attempt))
-	}
+	matches := func(k KeysetStatus) bool { return k.ID == id && f(k) }
 	for _, n := range nodes {
-		if slices.Contains(places, n.Index) && slices.ContainsFunc(n.Keysets, serves) {
+		if slices.Contains(places, n.Index) && slices.ContainsFunc(n.Keysets, matches) {
 			count++
 		}
 	}

@@ -52,8 +52,12 @@ type keysetOutput struct {
 	CrossCheckMargin int    `json:"cross_check_margin"`
 	Error            string `json:"error,omitempty"` // why this client cannot use the keyset
 
-	stalled bool // a member should serve it and does not
+	stalled    bool // a member should serve it and does not
+	disabledAt int  // number of nodes
 }
+
+// disabled reports whether operators have stopped the keyset on purpose.
+func (k *keysetOutput) disabled() bool { return k.disabledAt > k.N-k.T }
 
 func statusCommand(g *global) *cobra.Command {
 	var asJSON bool
@@ -124,8 +128,11 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 			if protocol.IsActive(k.State) {
 				s.Keysets[i].Serving++
 			}
-			if state := admin.ParseState(k.State); state == admin.StateNotServed || state == admin.StateDamaged {
+			switch admin.ParseState(k.State) {
+			case admin.StateNotServed, admin.StateDamaged:
 				s.Keysets[i].stalled = true
+			case admin.StateDisabled:
+				s.Keysets[i].disabledAt++
 			}
 			if k.State != "active" {
 				s.Keysets[i].Others[n.Name] = k.State
@@ -157,7 +164,7 @@ func (s *statusOutput) dropAttempts() {
 	}
 	served := s.Keysets[:0]
 	for _, k := range s.Keysets {
-		if k.Serving > 0 || k.stalled && !active[k.Name] {
+		if k.Serving > 0 || k.disabledAt > 0 || k.stalled && !active[k.Name] {
 			served = append(served, k)
 		}
 	}
@@ -194,6 +201,8 @@ func (s *statusOutput) print(out io.Writer) error {
 	for _, k := range s.Keysets {
 		margin, checked := fmt.Sprint(k.Margin), fmt.Sprint(k.CrossCheckMargin)
 		switch {
+		case k.disabled():
+			margin, checked = "disabled", "-"
 		case k.Margin < 0:
 			margin, checked = "no quorum", "-"
 		case k.Error != "":
@@ -237,7 +246,7 @@ func mismatch(nodes []nodeOutput) bool {
 
 func (s *statusOutput) verdict() error {
 	for _, k := range s.Keysets {
-		if k.Margin < 0 {
+		if k.Margin < 0 && !k.disabled() {
 			return exit.With(exit.Quorum, fmt.Errorf("keyset %s has no quorum: %d nodes serve it, %d are needed", k.Name, k.Serving, k.T))
 		}
 		if k.Error != "" {

@@ -72,7 +72,8 @@ func (a *Agent) sealed(ctx context.Context) bool {
 }
 
 // check requires every keyset of Config.Keysets to be usable, or else every one that was used
-// and is not denied now. Before the first use, any usable keyset is enough.
+// and has not been revoked, disabled or deleted.
+// Before the first use, any usable keyset is enough.
 func (a *Agent) check(ctx context.Context) error {
 	cl, release := a.live.Acquire()
 	defer release()
@@ -82,6 +83,14 @@ func (a *Agent) check(ctx context.Context) error {
 		names = slices.Collect(maps.Keys(a.known))
 		a.mu.Unlock()
 	}
+	err := checkKeysets(ctx, cl, names, configured)
+	if err != nil && !configured && statusOf(err) < http.StatusInternalServerError { // all that were used are gone
+		return checkKeysets(ctx, cl, nil, false)
+	}
+	return err
+}
+
+func checkKeysets(ctx context.Context, cl *client.Client, names []string, configured bool) error {
 	nodes, keysets, err := cl.Check(ctx, names...)
 	if err != nil {
 		return err
@@ -94,7 +103,7 @@ func (a *Agent) check(ctx context.Context) error {
 			continue
 		}
 		err = fmt.Errorf("keyset %s: %w", name, fault)
-		if configured || len(names) > 0 && !errors.Is(fault, client.ErrDenied) {
+		if configured || len(names) > 0 && statusOf(fault) >= http.StatusInternalServerError {
 			return err
 		}
 	}
