@@ -19,7 +19,8 @@ const checksInFlight = 64
 // they serve it. Check uses no key share, so it tests neither individual rights nor limits.
 //
 // Without names it checks the keysets that any node reports as active, except those that are
-// denied to this client. It is safe for concurrent use.
+// denied to this client, and adds the state "denied by policy" for single members that deny one.
+// It is safe for concurrent use.
 func (c *Client) Check(ctx context.Context, names ...string) (nodes []NodeStatus, keysets map[string]error, err error) {
 	ctx, cancel, err := c.bound(ctx)
 	if err != nil {
@@ -43,13 +44,16 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 	if all {
 		names = activeKeysets(nodes)
 	}
-	errs := make([]error, len(names))
+	errs, denials := make([]error, len(names)), make([][]NodeResult, len(names))
 	var group sync.WaitGroup
 	slots := make(chan struct{}, checksInFlight)
 	for i, name := range names {
 		slots <- struct{}{}
 		group.Go(func() {
 			errs[i] = c.checkServed(ctx, nodes, name)
+			if all {
+				denials[i] = c.denials(ctx, nodes, name)
+			}
 			<-slots
 		})
 	}
@@ -59,8 +63,35 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 		if !all || !errors.Is(errs[i], ErrDenied) {
 			keysets[name] = errs[i]
 		}
+		for _, denial := range denials[i] {
+			cert, n := c.certs.known(name), &nodes[slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Index == denial.Index })]
+			n.Keysets = append(n.Keysets, KeysetStatus{Name: name, ID: cert.Keyset.String(), Suite: cert.Suite.String(), N: cert.N, T: cert.T,
+				Epoch: int(cert.Epoch), Attempt: int(cert.Attempt), State: ErrDenied.Error()})
+		}
 	}
 	return keysets
+}
+
+// denials returns the members whose status omits a keyset because this client has no right
+// there. They would otherwise appear to have lost it.
+func (c *Client) denials(ctx context.Context, nodes []NodeStatus, name string) []NodeResult {
+	cert := c.certs.known(name)
+	if cert == nil {
+		return nil
+	}
+	var omitting []int
+	for _, n := range nodes {
+		if n.Err == nil && slices.Contains(c.places(cert), n.Index) && !slices.ContainsFunc(n.Keysets, func(k KeysetStatus) bool { return k.Name == name }) {
+			omitting = append(omitting, n.Index)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*grace)
+	defer cancel()
+	results := c.askAll(ctx, omitting, protocol.KeysetsRequest(name, 0), 1, func(_ int, answer []byte) (bool, error) {
+		_, err := protocol.OpenAnswer(answer)
+		return false, err
+	})
+	return slices.DeleteFunc(results, func(n NodeResult) bool { return kindOf(n.Err) != ErrDenied })
 }
 
 func activeKeysets(nodes []NodeStatus) (names []string) {

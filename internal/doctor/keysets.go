@@ -53,7 +53,7 @@ func (r *Report) holding(h *holders, list []admin.NodeAnswer) {
 		}
 	}
 	// A status has the number of members, not their names.
-	repair := "run `tae-node keyset repair " + h.name + "` on each member that lacks it; a node also hides a keyset from a client that has no right on it there"
+	repair := "run `tae-node keyset repair " + h.name + "` on each member that lacks it"
 	switch missing := len(lacking) - (len(list) - h.members); {
 	case missing <= 0 || len(lacking) == 0:
 	case h.members == len(list):
