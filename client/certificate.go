@@ -58,7 +58,7 @@ func (r *roster) undercuts(cert, older *protocol.Certificate) bool {
 }
 
 func errUndercuts(cert, older *protocol.Certificate) error {
-	return fmt.Errorf("client: keyset %s needs %d nodes, and a certificate that does not follow from theirs says that %d are enough: if no %[3]d nodes would make one up, set min_threshold: %[3]d in client.yaml", cert.Name, older.T, cert.T)
+	return fmt.Errorf("client: keyset %s needs %d nodes, and a certificate that does not follow from theirs says that %d are enough: if no %[3]d nodes would collude to forge it, set min_threshold: %[3]d in client.yaml", cert.Name, older.T, cert.T)
 }
 
 // stayed reports whether t members of before, by its own t, have signed cert and are members of

@@ -363,7 +363,7 @@ func (c *Client) accuse(node int, err error) {
 		return
 	}
 	name := c.name(node)
-	c.log.Warn("a node lied", "node", name, "reason", l.Reason, "evidence", l.Evidence != nil)
+	c.log.Warn("invalid response from a node", "node", name, "reason", l.Reason, "evidence", l.Evidence != nil)
 	if l.Evidence != nil && c.opts.evidence != nil {
 		c.opts.evidence(Evidence{Node: name, Reason: l.Reason, Bundle: l.Evidence.Append(nil)})
 	}

@@ -34,7 +34,7 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 			return k.c.certs.explain(k.name, err)
 		}
 		if try > 1 && k.c.certs.unserved(cert) && k.c.certs.giveUp(cert, k.c.lacking(ctx, cert)) { // the members were shown it when try was 1
-			k.c.log.Warn("no quorum holds the newest epoch that a node showed; going on with the one before", "keyset", k.name, "epoch", cert.Epoch)
+			k.c.log.Warn("no quorum holds the newest epoch that a node showed; using the previous one", "keyset", k.name, "epoch", cert.Epoch)
 			_, _ = k.c.askCertificate(ctx, k.name)
 		}
 		k.catchUp(ctx)

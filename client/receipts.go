@@ -166,7 +166,7 @@ func (r *receipts) flush(n *nodeReceipts) {
 	}
 	if dropped += len(list); dropped > 0 {
 		name := r.c.name(n.place)
-		r.give(NodeReceipt{Node: name, Count: dropped, Err: fmt.Errorf("%s: too slow with receipts: none was asked for", name)})
+		r.give(NodeReceipt{Node: name, Count: dropped, Err: fmt.Errorf("%s: too slow with receipts, so none was requested", name)})
 	}
 }
 
@@ -207,7 +207,7 @@ func (n *nodeReceipts) check(receipt *protocol.Receipt, list []noted) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if receipt.Head < n.head || receipt.Head == n.head && n.head > 0 && receipt.HeadHash != n.hash {
-		return fmt.Errorf("the node has signed that its audit record has %d lines, and now that it has %d and is another: it was rewritten", n.head, receipt.Head)
+		return fmt.Errorf("the node has signed that its audit log has %d lines, and now a different log of %d: it was rewritten", n.head, receipt.Head)
 	}
 	n.head, n.hash = receipt.Head, receipt.HeadHash
 	missing := 0
@@ -216,11 +216,11 @@ func (n *nodeReceipts) check(receipt *protocol.Receipt, list []noted) error {
 		case q.Line == 0:
 			missing++
 		case q.Line <= list[i].floor:
-			return fmt.Errorf("the node names line %d of its audit record, which was there before the request was made", q.Line)
+			return fmt.Errorf("the node names line %d of its audit log, which was there before the request was made", q.Line)
 		}
 	}
 	if missing > 0 {
-		return fmt.Errorf("the node does not find %d of %d requests in its audit record", missing, len(list))
+		return fmt.Errorf("the node does not find %d of %d requests in its audit log", missing, len(list))
 	}
 	return nil
 }

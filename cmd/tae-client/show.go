@@ -258,5 +258,5 @@ func (s *statusOutput) verdict() error {
 			return nil
 		}
 	}
-	return exit.With(exit.Quorum, fmt.Errorf("no node answers"))
+	return exit.With(exit.Quorum, fmt.Errorf("no node is reachable"))
 }

@@ -91,7 +91,7 @@ func (a *Agent) shutdown(servers []*http.Server) {
 	for _, s := range servers {
 		group.Go(func() {
 			if s.Shutdown(ctx) != nil {
-				a.log.Warn("requests under way were ended", "after", a.cfg.Grace)
+				a.log.Warn("aborted requests in flight", "after", a.cfg.Grace)
 				_ = s.Close()
 			}
 		})

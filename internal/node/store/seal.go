@@ -131,7 +131,7 @@ func (s *Sealer) Read(name string) (secret.Bytes, error) {
 	const nonceSize = chacha20poly1305.NonceSizeX
 	n := len(b) - sha256.Size
 	if n < 0 || sha256.Sum256(b[:max(n, 0)]) != [32]byte(b[max(n, 0):]) {
-		return secret.Bytes{}, fmt.Errorf("%s: %w: its checksum does not fit", name, ErrDamaged)
+		return secret.Bytes{}, fmt.Errorf("%s: %w: checksum mismatch", name, ErrDamaged)
 	}
 	if n < 6 || string(b[:4]) != fileMagic {
 		return secret.Bytes{}, fmt.Errorf("%s: %w: not a sealed file", name, ErrForeign)
