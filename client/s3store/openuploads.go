@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -14,19 +16,10 @@ import (
 // aborted, named KEY?uploadId=ID. Their parts cannot be read and may be in an old epoch, so
 // they must end before a check begins. The error matches fs.ErrPermission if the credentials
 // may not list uploads, and errors.ErrUnsupported if the server cannot.
-func (s *Store) OpenUploads(ctx context.Context) (names []string, err error) {
-	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated && err == nil; {
-		key, id := page.NextKeyMarker, page.NextUploadIDMarker
-		err = s.retry.do(ctx, func(ctx context.Context) (err error) {
-			page, err = s.api.ListMultipartUploads(ctx, s.config.Bucket, s.config.Prefix, key, id, "", 0)
-			return err
-		})
-		if page.IsTruncated && page.NextKeyMarker == key && page.NextUploadIDMarker == id {
-			err = errors.New("invalid response: the listing does not advance")
-		}
-		for _, u := range page.Uploads {
-			names = append(names, u.Key+"?uploadId="+u.UploadID)
-		}
+func (s *Store) OpenUploads(ctx context.Context) ([]string, error) {
+	names, err := s.listUploads(ctx, "") // MinIO lists nothing for a prefix that is not a whole key
+	if statusOf(err) == http.StatusForbidden && s.config.Prefix != "" {
+		names, err = s.listUploads(ctx, s.config.Prefix)
 	}
 	switch statusOf(err) {
 	case http.StatusForbidden:
@@ -38,4 +31,29 @@ func (s *Store) OpenUploads(ctx context.Context) (names []string, err error) {
 		return nil, fmt.Errorf("listing the multipart uploads of bucket %s: %w", s.config.Bucket, err)
 	}
 	return names, nil
+}
+
+// listUploads does not ask for URL-encoded keys as minio-go would: SeaweedFS confirms the
+// encoding without applying it.
+func (s *Store) listUploads(ctx context.Context, prefix string) (names []string, err error) {
+	query := url.Values{"prefix": {prefix}}
+	for {
+		page, err := queryDocument[minio.ListMultipartUploadsResult](ctx, s, "", "uploads", query)
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range page.Uploads {
+			if strings.HasPrefix(u.Key, s.config.Prefix) {
+				names = append(names, u.Key+"?uploadId="+u.UploadID)
+			}
+		}
+		if !page.IsTruncated {
+			return names, nil
+		}
+		if page.NextKeyMarker == query.Get("key-marker") && page.NextUploadIDMarker == query.Get("upload-id-marker") {
+			return nil, errors.New("invalid response: the listing does not advance")
+		}
+		query.Set("key-marker", page.NextKeyMarker)
+		query.Set("upload-id-marker", page.NextUploadIDMarker)
+	}
 }

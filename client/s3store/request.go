@@ -76,20 +76,25 @@ func (s *Store) send(ctx context.Context, method, key string, query url.Values, 
 // getDocument reads an XML subresource of an object, or of the bucket if key is empty. It
 // returns the zero value if the server lacks the feature.
 func getDocument[T any](ctx context.Context, s *Store, key, subresource string) (document T, err error) {
-	var body []byte
-	err = s.retry.do(ctx, func(ctx context.Context) error {
-		response, err := s.get(ctx, key, url.Values{subresource: {""}}, nil)
-		if err != nil {
-			return err
-		}
-		body, err = s.readDocument(response, rootElements[subresource]...)
-		return err
-	})
+	document, err = queryDocument[T](ctx, s, key, subresource, url.Values{})
 	if statusOf(err) == http.StatusNotImplemented {
 		return document, nil
 	}
-	if err == nil {
-		err = xml.Unmarshal(body, &document)
-	}
+	return document, err
+}
+
+func queryDocument[T any](ctx context.Context, s *Store, key, subresource string, query url.Values) (document T, err error) {
+	query.Set(subresource, "")
+	err = s.retry.do(ctx, func(ctx context.Context) error {
+		response, err := s.get(ctx, key, query, nil)
+		if err != nil {
+			return err
+		}
+		body, err := s.readDocument(response, rootElements[subresource]...)
+		if err != nil {
+			return err
+		}
+		return xml.Unmarshal(body, &document)
+	})
 	return document, err
 }

@@ -11,6 +11,7 @@ import (
 )
 
 func TestForeignResponseWithStatus200IsAnError(t *testing.T) {
+	t.Parallel()
 	fake := s3test.StartFake(t)
 	for _, key := range []string{"a", "b", "c"} {
 		fake.Set(key, []byte("old"), nil)

@@ -34,6 +34,14 @@ func TestIntegrationSeaweed(t *testing.T) {
 		server.Put(t, "sse-c", []byte("old"), minio.PutObjectOptions{ServerSideEncryption: must(encrypt.NewSSEC(randomBytes(32)))})
 		wantError(t, appendMark(t.Context(), open(t, server, Config{}), "sse-c"), "SSE-C")
 	})
+	t.Run("open uploads", func(t *testing.T) {
+		for _, key := range []string{"up/a", "up/b+c d", "up/é%"} {
+			id := must(server.API.NewMultipartUpload(t.Context(), s3test.Bucket, key+"x", minio.PutObjectOptions{}))
+			if got, err := open(t, server, Config{Prefix: key}).OpenUploads(t.Context()); !slices.Equal(got, []string{key + "x?uploadId=" + id}) {
+				t.Errorf("under %q: %q, %v", key, got, err)
+			}
+		}
+	})
 	t.Run("ACL", func(t *testing.T) { testACL(t, server) })
 	t.Run("versions", func(t *testing.T) { testVersions(t, server) })
 	t.Run("locks", func(t *testing.T) { testLocks(t, server) })

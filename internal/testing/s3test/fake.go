@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"fmt"
+	"html"
 	"io"
 	"maps"
 	"net/http"
@@ -143,10 +144,10 @@ func (f *Fake) list(w io.Writer, query url.Values) {
 func (f *Fake) listUploads(w io.Writer, query url.Values) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fmt.Fprint(w, "<ListMultipartUploadsResult><EncodingType>url</EncodingType>")
+	fmt.Fprint(w, "<ListMultipartUploadsResult>")
 	for _, key := range slices.Sorted(maps.Keys(f.uploads)) {
 		if key > query.Get("key-marker") && strings.HasPrefix(key, query.Get("prefix")) {
-			fmt.Fprintf(w, "<IsTruncated>true</IsTruncated><NextKeyMarker>%s</NextKeyMarker><Upload><Key>%[1]s</Key><UploadId>1</UploadId></Upload>", url.QueryEscape(key))
+			fmt.Fprintf(w, "<IsTruncated>true</IsTruncated><NextKeyMarker>%s</NextKeyMarker><Upload><Key>%[1]s</Key><UploadId>1</UploadId></Upload>", html.EscapeString(key))
 			break
 		}
 	}
