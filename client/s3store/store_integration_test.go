@@ -21,6 +21,7 @@ import (
 func TestIntegrationSeaweed(t *testing.T) {
 	server := s3test.StartSeaweed(t).Server
 	t.Run("odd keys", func(t *testing.T) { testRotate(t, server, oddKeys) })
+	t.Run("contract", func(t *testing.T) { testContract(t, server) })
 	for _, size := range commitSizes {
 		t.Run(fmt.Sprint("attributes/", size), func(t *testing.T) { testAttributes(t, server, size) })
 	}

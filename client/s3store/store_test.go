@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/rotation/storetest"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/taetest"
 )
@@ -113,6 +114,17 @@ func testRotate(t *testing.T, server s3test.Server, keys []string) {
 func TestRotateOddKeysAndRanges(t *testing.T) {
 	testRotate(t, s3test.StartFake(t).Server, append([]string{"/x//y", "../up", "dir/", "line\n\x01", `back\slash`, strings.Repeat("k", 1020)}, oddKeys...))
 }
+
+func testContract(t *testing.T, server s3test.Server) {
+	storetest.Run(t, func(t *testing.T, items [][]byte) client.Store {
+		for i, item := range items {
+			server.Put(t, fmt.Sprintf("contract/%02d", i), item, minio.PutObjectOptions{})
+		}
+		return open(t, server, Config{Prefix: "contract/"})
+	})
+}
+
+func TestContract(t *testing.T) { testContract(t, s3test.StartFake(t).Server) }
 
 func TestRangeEndsWithoutItsLastKey(t *testing.T) {
 	fake := s3test.StartFake(t)
