@@ -5,11 +5,14 @@ package e2e
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -26,13 +29,20 @@ import (
 // accountKey mixes keys that S3 and SeaweedFS list in different orders.
 func accountKey(id int) string { return fmt.Sprintf("%d%c%d", id%10, "/.-"[id%3], id) }
 
+// wrappedKeyEvery selects the accounts that have an object in their metadata too.
+const wrappedKeyEvery = 5
+
 func putAccount(t *testing.T, server s3test.Server, k *client.Keyset, id, version int) {
 	item := accountItem(id, version)
 	object, err := k.Encrypt(t.Context(), item.Data, item.AAD)
 	if err != nil {
 		t.Error(err)
 	}
-	server.Put(t, accountKey(id), object, minio.PutObjectOptions{})
+	var options minio.PutObjectOptions
+	if id%wrappedKeyEvery == 0 {
+		options.UserMetadata = map[string]string{"Wrapped-Key": base64.StdEncoding.EncodeToString(object)}
+	}
+	server.Put(t, accountKey(id), object, options)
 }
 
 // startBucketWriter overwrites random objects until stop, and counts each one's versions.
@@ -118,16 +128,101 @@ func TestIntegrationRotateBucketWithFaults(t *testing.T) {
 	if t.Logf("workers' peak memory: %d MiB\n%s", peak, run.output()); peak >= 128 {
 		t.Error("a worker took 128 MiB or more")
 	}
-	c.run(0, fmt.Sprint("files   2      ", objects+1), nil, append([]string{"rotate", "--check"}, bucket...)...)
+	for upload := range weed.API.ListIncompleteUploads(t.Context(), s3test.Bucket, "", true) { // left by the faults
+		abortUpload(t, weed.Server, upload.Key, upload.UploadID)
+	}
+	c.run(0, fmt.Sprint("files   2      ", objects+objects/wrappedKeyEvery+1), nil, append([]string{"rotate", "--check"}, bucket...)...)
 	destroyEpoch(t, cluster, "files", 1)
 	checkLarge()
-	each(t, objects, 1, 16, func(id, _ int) error {
-		want := accountItem(id, versions[id])
-		if got, err := k.Decrypt(t.Context(), weed.Get(t, accountKey(id)), want.AAD); !bytes.Equal(got, want.Data) {
-			return fmt.Errorf("object %d holds %q, %v; want %q", id, got, err, want.Data)
+	checkBucketAccounts(t, weed.Server, k, versions)
+}
+
+// checkBucketAccounts expects each object, and the key in its metadata, as last written.
+func checkBucketAccounts(t *testing.T, server s3test.Server, k *client.Keyset, versions []int) {
+	each(t, len(versions), 1, 16, func(id, _ int) error {
+		info, err := server.API.StatObject(t.Context(), s3test.Bucket, accountKey(id), minio.StatObjectOptions{})
+		if err != nil {
+			return err
+		}
+		objects, want := [][]byte{server.Get(t, accountKey(id))}, accountItem(id, versions[id])
+		if id%wrappedKeyEvery == 0 {
+			wrapped, _ := base64.StdEncoding.DecodeString(info.UserMetadata["Wrapped-Key"])
+			objects = append(objects, wrapped)
+		}
+		for _, object := range objects {
+			if got, err := k.Decrypt(t.Context(), object, want.AAD); !bytes.Equal(got, want.Data) {
+				return fmt.Errorf("object %d holds %q, %v; want %q", id, got, err, want.Data)
+			}
 		}
 		return nil
 	})
+}
+
+// copyTools returns functions that run rclone and s3cmd in dir. Both upload in parts of 5 MiB,
+// and fail the test if they report a checksum mismatch.
+func copyTools(t *testing.T, server s3test.Server, dir string) (rclone, s3cmd func(...string)) {
+	tool := func(name string, flags ...string) func(...string) {
+		return func(args ...string) {
+			t.Helper()
+			cmd := exec.Command(testtier.Program(t, name), slices.Concat(flags, args)...)
+			cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "RCLONE_S3_ACCESS_KEY_ID="+s3test.AccessKey, "RCLONE_S3_SECRET_ACCESS_KEY="+s3test.SecretKey)
+			if out, err := cmd.CombinedOutput(); err != nil || bytes.Contains(out, []byte("MD5")) {
+				t.Errorf("%s %q: %v\n%s", name, args, err, out)
+			}
+		}
+	}
+	host := server.API.EndpointURL().Host
+	return tool("rclone", "--config=", "--retries=1", "--s3-provider=Other", "--s3-endpoint", server.Endpoint, "--s3-no-check-bucket", "--s3-upload-cutoff=5M"),
+		tool("s3cmd", "--config", os.DevNull, "--no-ssl", "--host", host, "--host-bucket", host, "--region", s3test.Region, "--multipart-chunk-size-mb=5")
+}
+
+// An application writes during the rotation, the check and the destruction of the old epoch.
+func TestIntegrationRotateBucketInUse(t *testing.T) {
+	t.Parallel()
+	cluster, k := rotateCluster(t, 3)
+	weed, c, dir := s3test.StartSeaweed(t), filesClient{t, cluster.ClientConfig()}, t.TempDir()
+	rotate := func(code int, want string, args ...string) {
+		t.Helper()
+		c.run(code, want, nil, append([]string{"rotate", "--endpoint", weed.Endpoint, testBucket}, args...)...)
+	}
+	putVolume := func(name string) {
+		path := filepath.Join(dir, name)
+		c.run(0, "", nil, "volume", "create", "--size", "1MiB", path)
+		if _, err := weed.API.FPutObject(t.Context(), s3test.Bucket, "volume", path, minio.PutObjectOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	versions, backup := make([]int, 210), make([]byte, 9<<20)
+	each(t, len(versions), 1, 16, func(id, _ int) error { putAccount(t, weed.Server, k, id, 0); return nil })
+	encryptTo(t, k, filepath.Join(dir, "backup"), bytes.NewReader(backup))
+	rclone, s3cmd := copyTools(t, weed.Server, dir)
+	rclone("copyto", "backup", ":s3:bucket/rclone")
+	s3cmd("put", "backup", testBucket+"/s3cmd")
+	putVolume("old")
+	upload := beginUpload(t, weed.Server, "late")
+	newEpoch(t, cluster, "files")
+
+	stopWriter := startBucketWriter(t, weed.Server, k, versions)
+	defer stopWriter()
+	rotate(20, "volume: failed")
+	putVolume("current")
+	rotate(0, "") // the writer may have learned of the epoch late
+	rotate(20, "multipart upload still open", "--check", "--wait-uploads=0")
+	abortUpload(t, weed.Server, "late", upload)
+	rotate(0, fmt.Sprint("files   2      ", len(versions)+len(versions)/wrappedKeyEvery+3), "--check")
+	destroyEpoch(t, cluster, "files", 1)
+	stopWriter()
+
+	if checkBucketAccounts(t, weed.Server, k, versions); slices.Max(versions) == 0 {
+		t.Error("nothing was written meanwhile")
+	}
+	rclone("copyto", ":s3:bucket/rclone", "rclone")
+	s3cmd("get", testBucket+"/s3cmd", "s3cmd")
+	for _, name := range []string{"rclone", "s3cmd"} {
+		if sum, err := plainSum(t, k, filepath.Join(dir, name)); err != nil || sum != sha256.Sum256(backup) {
+			t.Errorf("the backup restored by %s does not decrypt: %v", name, err)
+		}
+	}
 }
 
 func TestIntegrationRotateBucketAtAnotherEndpoint(t *testing.T) {
