@@ -1,6 +1,8 @@
 package s3store
 
 import (
+	"bytes"
+	"compress/gzip"
 	"net/http"
 	"reflect"
 	"strings"
@@ -20,7 +22,11 @@ func TestRotatedArchiveIsCheckedWithoutRestore(t *testing.T) {
 	f.Set("binary", old, restored("none"))
 	f.Set("envelope", randomBytes(minPartSize+1), restored(f.wrap("b")))
 	f.Set("full", old, restored(strings.Repeat("x", maxMetadata-50)))
-	f.Set("gzip", []byte("\x1f\x8b\x08"), restored(f.wrap("c")))
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	must(w.Write(randomBytes(1000)))
+	wantError(t, w.Close(), "")
+	f.Set("gzip", compressed.Bytes(), restored(f.wrap("c")))
 	f.cluster.Rotate("default")
 	f.rotate("binary: moved", "envelope: moved", "full: moved", "gzip: not an object", "gzip: moved")
 	f.rotate("binary: current", "envelope: current", "full: failed: the object is archived", "gzip: failed: the object is archived")
