@@ -28,13 +28,16 @@ func (b bucket) reportOldVersions(ctx context.Context, p *rotation.Pass) (err er
 
 // skipOldVersion turns a result into a skipped item, since no version can be rewritten.
 func skipOldVersion(x client.Rotated) client.Rotated {
+	if x.State == client.RotateOther { // it may need an old epoch of its own keyset
+		return x
+	}
 	return client.Rotated{Name: x.Name, Part: x.Part, State: client.RotateNotObject, Err: oldVersionRisk(x)}
 }
 
 func oldVersionRisk(x client.Rotated) *client.SkipError {
 	why, skipped := errors.AsType[*client.SkipError](x.Err)
 	switch {
-	case x.State == client.RotateCurrent, x.State == client.RotateOther, skipped && !why.AtRisk:
+	case x.State == client.RotateCurrent, skipped && !why.AtRisk:
 		return &client.SkipError{Reason: "old version that needs no old epoch"}
 	case x.From > 0:
 		return &client.SkipError{Reason: "old version in an old epoch", AtRisk: true}

@@ -262,4 +262,7 @@ func TestIntegrationRotateVersionedBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotate(0, "1 skipped: old version that needs no old epoch", "--check")
+	weed.Put(t, "other", c.run(0, "", nil, "encrypt", "--keyset", "default"), minio.PutObjectOptions{})
+	weed.Put(t, "other", []byte("text"), minio.PutObjectOptions{})
+	rotate(0, "of keyset default", "--check")
 }
