@@ -65,9 +65,9 @@ func (s *Store) lists(row sqltable.Row, column int) bool {
 	}
 	switch cell := row.Values[column].(type) {
 	case []byte:
-		return len(cell) > sqltable.MaxCell || armor.MayHoldObject(cell)
+		return len(cell) > sqltable.MaxCell || s.columns[column].ByteArray || armor.MayHoldObject(cell)
 	case string:
-		return len(cell) > sqltable.MaxCell || s.columns[column].ByteArray || armor.MayHoldObject([]byte(cell))
+		return len(cell) > sqltable.MaxCell || armor.MayHoldObject([]byte(cell))
 	}
 	return false
 }
@@ -84,7 +84,7 @@ func (s *Store) entry(row sqltable.Row, column int) client.Entry {
 	tag := textTag
 	switch cell := row.Values[column].(type) {
 	case []byte:
-		if e.Data = cell; c.Kind == sqltable.Bytes || c.Kind == sqltable.Dynamic { // MySQL's driver returns text as bytes
+		if e.Data = cell; c.Kind == sqltable.Bytes || c.Kind == sqltable.Dynamic {
 			tag = bytesTag
 		}
 	case string:

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"strings"
 
 	"github.com/tae/tae/client"
@@ -23,6 +24,7 @@ var errMoved = errors.New("the row changed meanwhile, and the table has no uniqu
 // Scan implements client.BatchStore. It ends early if ReplaceBatch finds the table unwritable.
 func (s *Store) Scan(ctx context.Context, after string, yield func(client.Entry) bool) error {
 	s.failure.Store(nil)
+	s.lockedSince.Store(nil)
 	err := s.walk(ctx, after, s.query, func(e client.Entry) bool { return s.Err() == nil && yield(e) })
 	if err != nil && ctx.Err() == nil {
 		s.fail(err)
@@ -63,7 +65,7 @@ func (s *Store) walk(ctx context.Context, after string, query sqltable.Query, yi
 			return err
 		}
 	}
-	for page, err := range s.table.Pages(ctx, s.db, query) {
+	for page, err := range s.pages(ctx, query) {
 		if err != nil || !yieldCells(page, 0) {
 			return err
 		}
@@ -76,6 +78,34 @@ func (s *Store) walk(ctx context.Context, after string, query sqltable.Query, yi
 		yield(client.Entry{Name: nullKeys, Err: fmt.Errorf("the key is NULL in %d of the rows; fill it in, or choose another key", count)})
 	}
 	return err
+}
+
+// pages is Table.Pages. A search, which mostly reads, fetches one page ahead.
+func (s *Store) pages(ctx context.Context, query sqltable.Query) iter.Seq2[[]sqltable.Row, error] {
+	if !s.search {
+		return s.table.Pages(ctx, s.db, query)
+	}
+	type result struct {
+		page []sqltable.Row
+		err  error
+	}
+	return func(yield func([]sqltable.Row, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		results := make(chan result)
+		go func() {
+			defer close(results)
+			for page, err := range s.table.Pages(ctx, s.db, query) {
+				results <- result{page, err}
+			}
+		}()
+		wanted := true
+		for r := range results {
+			if wanted = wanted && yield(r.page, r.err); !wanted {
+				cancel()
+			}
+		}
+	}
 }
 
 func (s *Store) countNullKeys(ctx context.Context) (count int64, err error) {

@@ -34,12 +34,15 @@ func (postgres) read(c Column) string {
 	return c.Ref() + "::text"
 }
 
+// readUpTo avoids counting characters and converting a value twice, which are both slow.
 func (postgres) readUpTo(c Column, bytes int) string {
-	start := fmt.Sprintf("substr(%s, 1, %d)", c.Read(), bytes+1)
-	if c.Kind == Text { // counting characters is slow, but converting other types twice is slower
-		return fmt.Sprintf("CASE WHEN octet_length(%s) > %d THEN %s ELSE %[1]s END", c.Read(), bytes, start)
+	switch c.Kind {
+	case Bytes:
+		return fmt.Sprintf("substr(%s, 1, %d)", c.Read(), bytes+1)
+	case Text:
+		return fmt.Sprintf("CASE WHEN octet_length(%s) > %d THEN substr(%[1]s, 1, %[3]d) ELSE %[1]s END", c.Read(), bytes, bytes+1)
 	}
-	return start
+	return fmt.Sprintf("substr(convert_to(%s, 'UTF8'), 1, %d)", c.Read(), bytes+1)
 }
 
 func (d postgres) param(c Column, n int) string {

@@ -63,7 +63,7 @@ func (c Column) Ref() string { return "t." + c.syntax().quote(c.Name) }
 func (c Column) Read() string { return c.syntax().read(c) }
 
 // ReadUpTo is Read, except that a longer value may be replaced by any other of more than
-// this many bytes.
+// this many bytes, and that text may come as a []byte unless the column is Dynamic.
 func (c Column) ReadUpTo(bytes int) string { return c.syntax().readUpTo(c, bytes) }
 
 // Param returns parameter n, a value from Read, in a form comparable with the column.
