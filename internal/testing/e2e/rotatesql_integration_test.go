@@ -139,5 +139,5 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 			c.verify(t, k)
 		}
 	}
-	cli.run(0, "findable", nil, "column", "query", "--db", tables[1].url, "--table", "people", "--where", "name = findable")
+	cli.run(0, "findable", nil, "column", "query", "--db", tables[1].url, "--table", "people", "--where", "name = 'findable'")
 }

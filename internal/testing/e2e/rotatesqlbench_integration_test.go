@@ -157,7 +157,8 @@ func BenchmarkRotateMySQL(b *testing.B) {
 	}
 }
 
-// The command against one SELECT of the same columns, of which two of four hold objects.
+// The command against one SELECT of the same four columns. Every row has a binary object and
+// one in JSON, then only the binary one, then none.
 func BenchmarkCheckDatabase(b *testing.B) {
 	for _, kind := range []struct {
 		name   string
@@ -176,6 +177,15 @@ func BenchmarkCheckDatabase(b *testing.B) {
 func benchmarkCheck(b *testing.B, url string, rows int) {
 	cluster, k := rotateCluster(b, 3)
 	db := manyCustomers(b, url, k, rows)
+	for i, clear := range []string{"", `profile = '{"language": "en", "newsletter": false}'`, "secret = NULL"} {
+		if clear != "" {
+			sqltest.Exec(b, db, "UPDATE customers SET "+clear)
+		}
+		b.Run(fmt.Sprint("objects=", 2-i), func(b *testing.B) { measureCheck(b, db, url, cluster.ClientConfig(), rows, (2-i)*rows) })
+	}
+}
+
+func measureCheck(b *testing.B, db *sql.DB, url, config string, rows, objects int) {
 	read := func() {
 		var id int64
 		var email, note, secret, profile []byte
@@ -190,7 +200,7 @@ func benchmarkCheck(b *testing.B, url string, rows int) {
 	for b.Loop() {
 		plain += rowRate(rows, read)
 		checked += rowRate(rows, func() {
-			peak = max(peak, rotatePeak(b, cluster.ClientConfig(), fmt.Sprintf("0 of %d objects", 2*rows), "--db", url, "--check"))
+			peak = max(peak, rotatePeak(b, config, fmt.Sprintf("0 of %d objects", objects), "--db", url, "--check"))
 		})
 	}
 	reportTableRates(b, plain, checked, peak)
