@@ -54,9 +54,10 @@ func (q *Queue) Work(ctx context.Context, rotate Rotator) error {
 		FetchOnlyKnownKinds: true,
 		PollOnly:            sqlopen.BehindPooler(q.pool), // LISTEN needs a session
 		SoftStopTimeout:     stopGrace,
-		// River rescues no job before the job's own timeout.
+		// River rescues no job before the job's own timeout. The margin lets a worker report
+		// a short timeout itself, which doubles the next one.
 		JobTimeout:           MinTimeout,
-		RescueStuckJobsAfter: MinTimeout,
+		RescueStuckJobsAfter: 3 * MinTimeout,
 		// Submit removes whole runs instead.
 		CancelledJobRetentionPeriod: -1,
 		CompletedJobRetentionPeriod: -1,
