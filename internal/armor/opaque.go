@@ -7,7 +7,6 @@ import (
 	"io"
 	"regexp"
 	"slices"
-	"sync"
 
 	"github.com/tae/tae/internal/format"
 )
@@ -83,28 +82,4 @@ func opaqueStart(head []byte) error {
 		return opaque(head, compressed64)
 	}
 	return opaque(head, compressed)
-}
-
-// markerStarts has the first two bytes of every marker.
-var markerStarts = sync.OnceValue(func() *[256][256]bool {
-	starts := new([256][256]bool)
-	for _, m := range allMarkers {
-		starts[m.bytes[0]][m.bytes[1]] = true
-	}
-	return starts
-})
-
-// MayHoldObject is a fast filter for small values. It is false only if value is in none of
-// this project's formats and Scan finds nothing in it.
-func MayHoldObject(value []byte) bool {
-	if len(value) > format.VolumeSlot || format.Identify(value) != format.Unknown {
-		return true
-	}
-	starts := markerStarts()
-	for i := 1; i < len(value); i++ {
-		if starts[value[i-1]][value[i]] && slices.ContainsFunc(allMarkers, func(m marker) bool { return bytes.HasPrefix(value[i-1:], m.bytes) }) {
-			return true
-		}
-	}
-	return opaqueStart(value[:min(len(value), lookahead)]) != nil
 }

@@ -90,7 +90,7 @@ func Scan(r io.Reader) ([]Object, error) {
 	src := newSource(r)
 	defer src.release()
 	content := newTextCheck(src.peek(4))
-	markers := slices.Clone(allMarkers)
+	markers := markersFor(src)
 	var objects []Object
 	size, hidden := 0, opaqueStart(src.peek(lookahead))
 	for m := src.find(markers, content.add); m != nil; m = src.find(markers, content.add) {
