@@ -97,6 +97,9 @@ func (s *Store) pages(ctx context.Context, query sqltable.Query) iter.Seq2[[]sql
 			defer close(results)
 			for page, err := range s.table.Pages(ctx, s.db, query) {
 				results <- result{page, err}
+				if len(page) < firstPage { // large rows: save memory by waiting until they are processed
+					results <- result{}
+				}
 			}
 		}()
 		wanted := true
