@@ -62,7 +62,6 @@ func (c *column) Divide(ctx context.Context, p *rotation.Pass, size int, add fun
 // nameOmissions reports the other encrypted columns that the catalogs of all schemas list.
 func (c *column) nameOmissions(ctx context.Context, p *rotation.Pass) error {
 	p.NeverCovered("all other columns; omit --table and --column to cover the database")
-	p.NeverCovered(copies)
 	all, err := c.relations(ctx, c.values.Table().Dialect)
 	for _, r := range all {
 		if r.Name != sqltable.CatalogTable {

@@ -162,7 +162,6 @@ func (d *database) Walk(ctx context.Context, p *rotation.Pass) error {
 		return usage("--reencrypt uses the same associated data for all cells; give --table and --column")
 	}
 	p.NeverCovered("other databases on the server, temporary tables, and constants in defaults, views and functions")
-	p.NeverCovered(copies)
 	return d.each(ctx, p, func(t *sqltable.Table, columns []sqltable.Column) error {
 		together := len(columns)
 		if t.Unordered && t.ReadOnly == "" && !p.DryRun() { // see sqlcells.Search

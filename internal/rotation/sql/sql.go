@@ -156,10 +156,7 @@ func (c connection) relations(ctx context.Context, d sqltable.Dialect) (all []sq
 	return all, err
 }
 
-const (
-	indexKeys = "index keys"
-	copies    = "backups, logs and delayed replicas of the database"
-)
+const indexKeys = "index keys"
 
 // rotate is Pass.Rotate, which also fails if the database was lost after the last row was
 // read. A dry run gives the warnings about side effects that a real one would.
