@@ -93,7 +93,9 @@ func (s *Swapper) Begin(order admin.SwapOrder) error {
 
 // prepare returns the unsigned proposal for one keyset, after the checks of its ceremony.
 func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
-	switch {
+	switch other, _ := s.m.proposals.proposed(base.Name); {
+	case other != nil && order.Proposer == s.m.roster.OwnKey() && !s.m.proposals.refusedBefore(other):
+		return nil, errors.New("another proposal is pending; reject it with `tae-node keyset abort`")
 	case base.T == base.N:
 		return nil, errors.New("t equals n, so no member can be replaced; re-encrypt the objects under a new keyset")
 	case base.Position(order.New) > 0:
@@ -107,7 +109,11 @@ func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*p
 	next.Version++
 	next.Generation++
 	next.Attempt, next.Members = s.m.table.lastAttempt(base.Keyset, base.Epoch)+1, swapped(base.Members, order.Swap)
-	return &proposal{terms: &next, base: base}, cmp.Or(s.m.table.checkReshare(&next, base), checkLeavers(&next, base, order.LeaversGone))
+	err := s.m.table.checkReshare(&next, base)
+	if err != nil && len(s.m.table.liveNumbers(base.Keyset, base)) > 1 {
+		err = fmt.Errorf("%w (a scheduled destruction waits for every member; without one, run `tae-client rotate --check` on all stores, then `tae-node keyset destroy --now`)", err)
+	}
+	return &proposal{terms: &next, base: base}, cmp.Or(err, checkLeavers(&next, base, order.LeaversGone))
 }
 
 func (s *Swapper) prepareReplacement(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
