@@ -143,7 +143,7 @@ func TestMembershipUnderLoad(t *testing.T) {
 		}
 		s.run("tae-node keyset reshare k1 --members n1,n4,n5,n6,n7 --threshold 3 --no-wait --dir n1")
 		s.approve("n1", 1)
-		s.start("tae-node doctor --dir n7").expect(0, "the same at all 4 nodes")
+		s.start("tae-node doctor --dir n7").expect(0, "ok    cluster file")
 		s.start("tae-node cluster set-min-threshold 3 --dir n7").expect(2, "would reject")
 	})
 	s.start("tae-client decrypt --keyset k0 k0.tae").expect(0, "from the first day")
