@@ -27,25 +27,31 @@ const (
 
 var errCiphertext = errors.New("ope: not a ciphertext under this key")
 
-// A Cipher encrypts under one key. It is safe for concurrent use.
-type Cipher struct{ key secret.Bytes }
+// A Cipher encrypts under one key. It caches up to 3 MiB of intermediate results, and is
+// safe for concurrent use.
+type Cipher struct {
+	key   secret.Bytes
+	cache *cache
+}
 
 // New returns a Cipher with a copy of key. It fails unless the key has 32 bytes.
 func New(key []byte) (*Cipher, error) {
 	if len(key) != keySize {
 		return nil, errors.New("ope: the key must have 32 bytes")
 	}
-	return &Cipher{secret.Copy(key)}, nil
+	return &Cipher{secret.Copy(key), new(cache)}, nil
 }
 
 // Encrypt pads plaintext with zeros to a multiple of 4 bytes and maps every 4 bytes to 6.
 // Under bytes.Compare, ciphertexts are ordered as the padded plaintexts are.
 func (c *Cipher) Encrypt(plaintext []byte) []byte {
 	ciphertext := make([]byte, 0, (len(plaintext)+plainLimb-1)/plainLimb*cipherLimb)
+	cached := &c.cache.root
 	for at := 0; at < len(plaintext); at += plainLimb {
 		var limb [8]byte
 		copy(limb[:plainLimb], plaintext[at:])
-		point := limbSpace.encrypt(c.tape(plaintext[:at]), uint64(binary.BigEndian.Uint32(limb[:])))
+		var point uint64
+		point, cached = c.encryptLimb(cached, plaintext[:at], uint64(binary.BigEndian.Uint32(limb[:])))
 		binary.BigEndian.PutUint64(limb[:], point)
 		ciphertext = append(ciphertext, limb[8-cipherLimb:]...)
 	}
@@ -90,7 +96,11 @@ var limbSpace = interval{values: 1 << (8 * plainLimb), points: 1 << (8 * cipherL
 
 func (v interval) halves(coins *tape) (lower, upper interval) {
 	coins.seek(v)
-	below, half := hypergeometric(coins, v.points, v.values), v.points/2
+	return v.split(hypergeometric(coins, v.points, v.values))
+}
+
+func (v interval) split(below uint64) (lower, upper interval) {
+	half := v.points / 2
 	return interval{v.firstValue, below, v.firstPoint, half},
 		interval{v.firstValue + below, v.values - below, v.firstPoint + half, half}
 }

@@ -166,3 +166,18 @@ func BenchmarkEncrypt(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed())/float64(b.N)/float64(time.Since(start))*hashes, "hashes/op")
 }
+
+// Decrypt does not use the cache.
+func TestCacheKeepsCiphertexts(t *testing.T) {
+	c, random := testCipher(t), rand.New(rand.NewPCG(2, 2))
+	c.cache.added.Store(cacheNodes - 200) // so that it is also emptied
+	for range 2000 {
+		plaintext := []byte{0, 0, 0, byte(random.IntN(2)), 0, 0, 0, byte(random.IntN(100))}
+		if got, err := c.Decrypt(c.Encrypt(plaintext)); err != nil || !bytes.Equal(got, plaintext) {
+			t.Fatalf("%x became %x, %v", plaintext, got, err)
+		}
+	}
+	if added := c.cache.added.Load(); added < cacheNodes || added > cacheNodes+1000 {
+		t.Errorf("%d nodes were added after emptying", int(added)-cacheNodes)
+	}
+}
