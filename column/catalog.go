@@ -5,20 +5,18 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/labelhash"
 	"github.com/tae/tae/internal/sqltable"
 )
 
 const (
-	catalogTable  = "tae_columns"
-	formatVersion = 1 // covers encodings, tokens, the OPE sampler and the POPE tables
+	catalogTable  = sqltable.CatalogTable
+	formatVersion = 2 // the latest; covers encodings, tokens, the OPE sampler and the POPE tables
 )
 
 // A state says whether the plaintext or the ciphertext of a column is authoritative.
@@ -33,23 +31,26 @@ const (
 // A definition is a row of the catalog, without the key that rotation rewraps.
 type definition struct {
 	table, name string
+	version     int
 	kind        Type
 	index       Index
 	generation  int64  // of the index key
 	rowKey      string // JSON array of the key's column names
-	sqlType     string // of the plaintext column
+	sqlType     string // of the plaintext column or, from format 2, the details
 	state       state
 }
 
 // A field is an encrypted column.
 type field struct {
 	definition
+	details
+	times   keyTimes
 	wrapped []byte
 	key     indexKey
 }
 
 func (f *field) valueColumn() sqltable.Column {
-	return sqltable.Column{Name: f.name + "_enc", Kind: sqltable.Bytes}
+	return sqltable.Column{Name: f.name + sqltable.ValueSuffix, Kind: sqltable.Bytes}
 }
 
 // tokenColumn is named after the key's generation, so that statements of a client with an
@@ -68,6 +69,7 @@ func (f *field) objectName(suffix string) string {
 type schema struct {
 	*sqltable.Table
 	recorded string // the table's name in the catalog
+	times    keyTimes
 	fields   []*field
 }
 
@@ -79,7 +81,13 @@ func (c *Config) readSchema(ctx context.Context, q sqltable.Querier) (*schema, e
 		}
 		return nil, err
 	}
+	if table.Dialect != sqltable.Postgres && table.Dialect != sqltable.SQLite {
+		return nil, invalid("encrypted columns require PostgreSQL or SQLite; %s is not supported", table.Dialect)
+	}
 	s := &schema{Table: table, recorded: cmp.Or(c.RenamedFrom, table.Name)}
+	if s.times, err = keyTimesOf(table); err != nil {
+		return nil, err
+	}
 	if err := s.readCatalog(ctx, q); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", catalogTable, err)
 	}
@@ -96,32 +104,23 @@ func (s *schema) readCatalog(ctx context.Context, q sqltable.Querier) error {
 		return err
 	}
 	return sqltable.Each(ctx, q, func(rows *sql.Rows) error {
-		f, version := &field{definition: definition{table: s.recorded}}, 0
-		if err := rows.Scan(&version, &f.name, &f.kind, &f.index, &f.generation, &f.rowKey, &f.sqlType, &f.state, &f.wrapped); err != nil {
+		f := &field{definition: definition{table: s.recorded}, times: s.times}
+		if err := rows.Scan(&f.version, &f.name, &f.kind, &f.index, &f.generation, &f.rowKey, &f.sqlType, &f.state, &f.wrapped); err != nil {
 			return err
 		}
-		if version != formatVersion || !slices.Contains([]state{copying, copied, encrypted}, f.state) {
-			return f.wrap(fmt.Errorf("%w: format %d, state %q; upgrade this program", client.ErrVersion, version, f.state))
-		}
 		s.fields = append(s.fields, f)
-		return errors.Join(f.kind.validate(), f.index.validate(true))
+		return f.parse()
 	}, `SELECT version, column_name, value_type, index_kind, generation, row_key, sql_type, state, index_key
 		FROM `+name+` WHERE table_name = $1 ORDER BY column_name`, s.recorded)
 }
 
 func (s *schema) validate() error {
-	for _, c := range s.Key {
-		// The text of other types depends on session settings.
-		if c.Kind == sqltable.JSON || c.Kind == sqltable.Other && c.Type != "uuid" {
-			return invalid("key column %q has type %s; choose a key of integers, text, bytes or UUIDs", c.Name, c.Type)
-		}
-	}
 	for _, f := range s.fields {
 		if !s.has(f.valueColumn().Name) {
 			return f.wrap(invalid("column %q is missing; restore its name or, if the table was recreated, delete its row from %s", f.valueColumn().Name, catalogTable))
 		}
 		if f.rowKey != s.rowKey() {
-			return f.wrap(invalid("it was encrypted with the key %s, not %s; pass that as --key (Key)", f.rowKey, s.rowKey()))
+			return f.wrap(invalid("it was encrypted with the key %s, not %s; pass that as Config.Key", f.rowKey, s.rowKey()))
 		}
 	}
 	return nil
@@ -170,7 +169,10 @@ func (s *schema) requireField(name string) (*field, error) {
 	if f := s.field(name); f != nil {
 		return f, nil
 	}
-	return nil, invalid("%s lists no encrypted column %q of table %q; encrypt it first or, if the table was renamed, pass --renamed-from (RenamedFrom)", catalogTable, name, s.recorded)
+	if err := s.checkListed(name + sqltable.ValueSuffix); err != nil {
+		return nil, err
+	}
+	return nil, invalid("%s lists no encrypted column %q of table %q; encrypt it first or, if the table was renamed, set Config.RenamedFrom", catalogTable, name, s.recorded)
 }
 
 // owner returns the encrypted column whose values or tokens a database column holds.
@@ -186,12 +188,12 @@ func (s *schema) owner(column string) *field {
 func (s *schema) plainColumn(name string) (sqltable.Column, error) {
 	c, err := s.Column(name)
 	if err != nil {
-		return c, invalid("table %q has no column %q; it has %q", s.Name, name, s.names())
+		return c, cmp.Or(s.checkListed(name+sqltable.ValueSuffix), invalid("table %q has no column %q; it has %q", s.Name, name, s.names()))
 	}
 	if f := s.owner(c.Name); f != nil {
 		return c, invalid("column %q stores the encrypted column %q; use that name", name, f.name)
 	}
-	return c, nil
+	return c, s.checkListed(c.Name)
 }
 
 // names lists the columns as the application sees them.
@@ -216,7 +218,7 @@ func (s *schema) register(ctx context.Context, tx *sql.Tx, f *field) error {
 		index_key `+s.Dialect.BlobType()+` NOT NULL, PRIMARY KEY (table_name, column_name))`)
 	if err == nil {
 		_, err = tx.ExecContext(ctx, "INSERT INTO "+name+" VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
-			f.table, f.name, formatVersion, string(f.kind), string(f.index), f.generation, f.rowKey, f.sqlType, string(f.state), f.wrapped)
+			f.table, f.name, f.version, string(f.kind), string(f.index), f.generation, f.rowKey, f.sqlType, string(f.state), f.wrapped)
 	}
 	return err
 }

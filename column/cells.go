@@ -46,12 +46,21 @@ func appendKey(b []byte, key sqltable.Key) ([]byte, error) {
 
 func (c *cell) aad() ([sha256.Size]byte, error) {
 	input := labelhash.Prefix(make([]byte, 0, 256), "tae/v1/column/value")
-	input, err := appendKey(appendVar(appendVar(appendVar(input, c.field.table), c.field.name), c.field.kind), c.row)
+	input, err := c.field.times.encode(appendVar(appendVar(appendVar(input, c.field.table), c.field.name), c.field.kind), c.row)
 	return sha256.Sum256(input), err
 }
 
 func encryptCells(ctx context.Context, keyset *client.Keyset, cells []cell) error {
 	return convertCells(ctx, cells, keyset.EncryptBatch, func(c *cell) (from, to *[]byte) { return &c.value, &c.object })
+}
+
+// encryptWrites cross-checks values whose plaintext column will be dropped.
+func (c *Config) encryptWrites(ctx context.Context, cells []cell) error {
+	keyset := c.Keyset
+	if !c.NoVerify && slices.ContainsFunc(cells, func(c cell) bool { return c.field.state != encrypted }) {
+		keyset = keyset.CrossChecked()
+	}
+	return encryptCells(ctx, keyset, cells)
 }
 
 func decryptCells(ctx context.Context, keyset *client.Keyset, cells []cell) error {
@@ -107,7 +116,7 @@ func compareValues(a, b []byte) int {
 
 // A Cell is a ciphertext that the caller selected with its own SQL, for example in a join.
 type Cell struct {
-	Key  []any  // the row's key: int64, string or []byte values
+	Key  []any  // the row's key: int64, string or []byte values, or time.Time in PostgreSQL
 	Data []byte // from Info.ValueColumn; nil for NULL
 }
 
@@ -119,6 +128,10 @@ func (t *Table) DecryptCells(ctx context.Context, column string, cells []Cell) (
 	if err != nil {
 		return nil, err
 	}
+	return f.decryptDistinct(ctx, t.config.Keyset, cells)
+}
+
+func (f *field) decryptDistinct(ctx context.Context, keyset *client.Keyset, cells []Cell) (values []any, err error) {
 	distinct := make([]cell, 0, len(cells))
 	var id []byte
 	seen, positions := make(map[string]int, len(cells)), make([]int, len(cells))
@@ -126,7 +139,7 @@ func (t *Table) DecryptCells(ctx context.Context, column string, cells []Cell) (
 		if c.Data == nil { // an outer join has no key either
 			continue
 		}
-		if id, err = appendKey(id[:0], c.Key); err != nil {
+		if id, err = f.times.encode(id[:0], c.Key); err != nil {
 			return nil, f.wrapRow(c.Key, err)
 		}
 		at, ok := seen[string(id)]
@@ -136,10 +149,10 @@ func (t *Table) DecryptCells(ctx context.Context, column string, cells []Cell) (
 		}
 		positions[i] = at
 	}
-	if err := decryptCells(ctx, t.config.Keyset, distinct); err != nil {
+	if err := decryptCells(ctx, keyset, distinct); err != nil {
 		return nil, err
 	}
-	values := make([]any, len(cells))
+	values = make([]any, len(cells))
 	for i, at := range positions {
 		if cells[i].Data != nil {
 			values[i] = f.kind.decode(distinct[at].value)

@@ -1,53 +1,117 @@
 package column
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/sqlschema"
 	"github.com/tae/tae/internal/sqltable"
 )
 
 // Decrypt reverses Encrypt in one transaction that locks the table. It restores and
-// verifies the plaintext column, without its former default and constraints, and removes
-// ciphertexts, tokens and index key. A plaintext column that was never dropped is left as
-// it is. Decrypt returns the number of rows restored, and needs no index key.
+// verifies the plaintext column, with its type, default, constraints and indexes, and
+// removes ciphertexts, tokens and index key. A plaintext column that was never dropped is
+// left as it is. Decrypt returns the number of rows restored.
+//
+// The index key authenticates the saved definition. With ValuesOnly it is not needed.
 func Decrypt(ctx context.Context, config Config, migration Migration) (rows int64, err error) {
 	m, err := newMigrator(ctx, config, migration)
 	if err != nil {
 		return 0, err
 	}
-	if err := m.locked(ctx, func(tx *sql.Tx) error { return m.decrypt(ctx, tx) }); err != nil {
+	f, err := m.schema.requireField(m.Column)
+	if err != nil {
+		return 0, err
+	}
+	change := sqlschema.Change{From: f.storage(), To: f.plaintextStorage(), Exact: true, Folded: true}
+	var found sqlschema.Findings
+	if !m.schema.hasPlaintext(f) {
+		if change.Restore, found, err = m.original(ctx, f); err != nil {
+			return 0, err
+		}
+	}
+	if err := m.preview(ctx, f, change, found); err != nil || m.DryRun {
+		return 0, err
+	}
+	err = m.locked(ctx, f, func(tx *sql.Tx) error { return m.decrypt(ctx, tx, f, change) })
+	if err != nil && !m.ValuesOnly && rejectsValue(err) {
+		err = fmt.Errorf("%w; correct the rows or the schema, or %s", err, valuesOnlyRemedy)
+	}
+	if err != nil {
 		return 0, err
 	}
 	return m.rows, nil
 }
 
-func (m *migrator) decrypt(ctx context.Context, tx *sql.Tx) error {
-	f, err := m.schema.requireField(m.Column)
-	if err != nil {
-		return err
+const valuesOnlyRemedy = "set Migration.ValuesOnly to decrypt without the original type and constraints"
+
+// rejectsValue reports whether the original definition no longer fits the rows or the schema.
+func rejectsValue(err error) bool {
+	class := fmt.Sprintf("%.2s", sqltable.State(err))
+	return errors.Is(err, ErrValue) || class == "22" || class == "23" || class == "42" ||
+		strings.Contains(err.Error(), "constraint failed") || strings.Contains(err.Error(), "no such column")
+}
+
+// original returns the definition to restore. All SQL in it is authenticated or from a fixed list.
+func (m *migrator) original(ctx context.Context, f *field) (d sqlschema.Definition, found sqlschema.Findings, err error) {
+	s := m.schema
+	if s.has(f.name) {
+		return d, nil, f.wrap(errNameTaken)
 	}
+	found.Add(sqlschema.Warning, "column "+sqltable.Quote(f.name), "becomes the table's last, which matters to SELECT * and to INSERT without a column list")
+	if f.version == 1 || m.ValuesOnly || f.state != encrypted {
+		if d.Type = s.plaintextType(f); m.ValuesOnly {
+			d.Type = s.widestType(f.kind)
+		}
+		if !strings.EqualFold(d.Type, f.sqlType) {
+			found.Add(sqlschema.Warning, "type "+d.Type, "replaces the original definition %q", f.sqlType)
+		}
+		return d, found, nil
+	}
+	if err = m.config.authenticate(ctx, f); err == nil && f.Unverified {
+		err = f.wrap(fmt.Errorf("%w: it was replaced without being authenticated", ErrUntrusted))
+	}
+	if err != nil {
+		return d, nil, fmt.Errorf("the saved definition cannot be used; %s, or resolve this: %w", valuesOnlyRemedy, err)
+	}
+	for _, other := range s.fields {
+		if other != f && other.state == encrypted && f.Original.Uses(s.Dialect, other.name) {
+			found.Add(sqlschema.Blocked, "column "+sqltable.Quote(other.name), "is part of a saved constraint or index; decrypt it first, or %s", valuesOnlyRemedy)
+		}
+	}
+	if d = f.Original; d.Type == "" && f.kind == Decimal(f.kind.scale()) { // SQLite needs no type
+		d.Type = "numeric"
+	}
+	d.Type = cmp.Or(d.Type, s.widestType(f.kind))
+	found.Add(sqlschema.Kept, "type "+cmp.Or(d.Final, d.Type), "is restored")
+	return d, found, nil
+}
+
+func (m *migrator) decrypt(ctx context.Context, tx *sql.Tx, f *field, change sqlschema.Change) (err error) {
 	if err := m.dropIndex(ctx, tx, f, None); err != nil {
 		return err
 	}
-	if m.schema.hasPlaintext(f) {
+	if change.Restore.Type == "" {
 		err = m.schema.checkNotCleared(ctx, tx, f)
 	} else {
-		err = m.restore(ctx, tx, f)
+		err = m.restore(ctx, tx, f, change.Restore.Type)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = m.replace(ctx, tx, f, change)
 	}
-	return execAll(ctx, tx, m.schema.dropColumn(f.valueColumn().Name))
+	return err
 }
 
-func (m *migrator) restore(ctx context.Context, tx *sql.Tx, f *field) error {
-	if err := execAll(ctx, tx, m.schema.addColumn(f.name, m.schema.plaintextType(f))); err != nil {
+func (m *migrator) restore(ctx context.Context, tx *sql.Tx, f *field, sqlType string) error {
+	add := func() error { return execAll(ctx, tx, m.schema.addColumn(f.name, sqlType)) }
+	if err := sqlschema.InSchema(ctx, tx, m.schema.Table, add); err != nil {
 		return f.wrap(err)
 	}
 	if err := m.load(ctx, tx); err != nil {
@@ -57,24 +121,25 @@ func (m *migrator) restore(ctx context.Context, tx *sql.Tx, f *field) error {
 	if err != nil {
 		return err
 	}
-	if err := m.derive(ctx, tx, "decrypting", f, target, func(value []byte) driver.Value { return m.schema.plaintext(f, value) }); err != nil {
+	if err := m.derive(ctx, tx, "decrypting", f, target, func(value []byte) driver.Value { return f.kind.plaintext(target, value) }); err != nil {
 		return err
 	}
-	return m.pass(ctx, tx, "verifying", []sqltable.Column{f.valueColumn(), target}, func(page []sqltable.Row) error {
+	verify := func(page []sqltable.Row) ([]sqltable.Row, error) {
 		cells, err := m.decryptPage(ctx, f, page)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for i, c := range cells {
-			if stored, err := f.kind.encode(page[i].Values[1]); err != nil || compareValues(stored, c.value) != 0 {
-				return f.wrapRow(c.row, fmt.Errorf("%w: type %s cannot hold it exactly; set sql_type to 'text' in %s", ErrValue, target.Type, catalogTable))
+			if stored, err := f.kind.encodeStored(target, page[i].Values[1]); err != nil || compareValues(stored, c.value) != 0 {
+				return nil, f.wrapRow(c.row, fmt.Errorf("%w: type %s cannot hold it exactly", ErrValue, sqlType))
 			}
 		}
-		return nil
-	})
+		return nil, nil
+	}
+	return m.visit(ctx, tx, pass{name: "verifying", columns: []sqltable.Column{f.valueColumn(), target}, convert: verify})
 }
 
-// restorableTypes is a fixed list because the recorded type becomes SQL.
+// restorableTypes is a fixed list because format 1 does not authenticate the type.
 var restorableTypes = []string{
 	"smallint", "int", "integer", "bigint", "numeric", "decimal", "real", "float", "double", "double precision", "boolean",
 	"date", "datetime", "timestamp", "timestamp without time zone", "timestamp with time zone",
@@ -83,34 +148,42 @@ var restorableTypes = []string{
 
 // plaintextType returns the original type without its length, or one that holds all values.
 func (s *schema) plaintextType(f *field) string {
-	name, _, _ := strings.Cut(strings.ToLower(f.sqlType), "(")
-	switch name = strings.TrimSpace(name); {
-	case slices.Contains(restorableTypes, name):
+	name, _, _ := strings.Cut(strings.ToLower(f.Original.Type), "(")
+	if name = strings.TrimSpace(name); slices.Contains(restorableTypes, name) {
 		return name
-	case f.kind == Int:
-		return "bigint"
-	case f.kind == Text || s.Dialect == sqltable.SQLite:
-		return "text"
-	case f.kind == Date:
-		return "date"
-	case f.kind == Timestamp:
-		return "timestamp with time zone"
 	}
-	return "numeric"
+	return s.widestType(f.kind)
 }
 
-// plaintext returns a value as text, which the database converts to the column's type.
-func (s *schema) plaintext(f *field, encoded []byte) driver.Value {
-	value := f.kind.decode(encoded)
+func (s *schema) widestType(kind Type) string {
+	switch {
+	case kind == Bytes:
+		return s.Dialect.BlobType()
+	case s.Dialect == sqltable.SQLite && (kind == Int || kind == Bool):
+		return "integer"
+	case s.Dialect == sqltable.SQLite:
+		return "text"
+	}
+	return cmp.Or(map[Type]string{Int: "bigint", Bool: "boolean", Text: "text", Date: "date", Timestamp: "timestamp with time zone"}[kind], "numeric")
+}
+
+// plaintext returns a value in a form that the database converts to the column's type.
+func (t Type) plaintext(c sqltable.Column, encoded []byte) driver.Value {
+	if t == Bool { // 0 and 1 suit both boolean and integer columns
+		t = Int
+	}
+	value := t.decode(encoded)
 	switch moment, _ := value.(time.Time); {
-	case value == nil:
-		return nil
-	case f.kind == Date:
+	case value == nil || t == Bytes || t == Int && c.Kind == sqltable.Dynamic:
+		return value
+	case t == Date:
 		return moment.Format(time.DateOnly)
-	case f.kind == Timestamp && s.Dialect == sqltable.SQLite:
+	case t == Timestamp && c.Kind == sqltable.Dynamic:
 		return moment.Format(time.DateTime + ".999999")
-	case f.kind == Timestamp:
+	case t == Timestamp:
 		return moment.Format(time.DateTime + ".999999-07")
+	case c.Kind == sqltable.Integer:
+		return strings.TrimSuffix(fmt.Sprint(value), "."+strings.Repeat("0", t.scale()))
 	}
 	return fmt.Sprint(value)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sqlschema"
 	"github.com/tae/tae/internal/sqltable"
 )
 
@@ -16,13 +17,15 @@ import (
 const maxNameSize = 48
 
 // Encrypt encrypts a column into two new ones beside it, in constant memory and while the
-// table is in use, and returns the number of rows that it wrote. It checks all values
-// first, and changes nothing if one yields ErrValue. Calling it again resumes after an
-// interruption and catches up with changes to the plaintext.
+// table is in use, and returns the number of rows that it wrote. It checks the schema and
+// all values first, and changes nothing if they yield ErrInvalid or ErrValue. The table's
+// triggers do not fire. Calling it again resumes after an interruption and catches up with
+// changes to the plaintext.
 //
 // With DropPlaintext it then locks the table, verifies that every row decrypts to its
-// present value, and drops the original column with its default and constraints. Logs,
-// backups and free pages still hold the plaintext. Later calls do nothing.
+// present value, and drops the original column. UNIQUE and NOT NULL move to the new columns;
+// Migration.Report says what happens to all else. Logs, backups and free pages still hold
+// the plaintext. Later calls only upgrade the trigger of a POPE index, if it is outdated.
 func Encrypt(ctx context.Context, config Config, migration Migration) (written int64, err error) {
 	m, err := newMigrator(ctx, config, migration)
 	if err != nil {
@@ -43,7 +46,7 @@ type encryption struct {
 
 func (e *encryption) run(ctx context.Context) (err error) {
 	if e.field = e.schema.field(e.Column); e.field == nil {
-		err = e.define()
+		err = e.define(ctx)
 	} else {
 		err = e.resume(ctx)
 	}
@@ -53,18 +56,22 @@ func (e *encryption) run(ctx context.Context) (err error) {
 	if e.keyset, err = e.config.checked(ctx, e.config.Keyset); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{e.checkKeysets, e.checkValues, e.create, e.copyRows} {
+	steps := []func(context.Context) error{e.checkKeysets, e.checkSchema, e.checkValues}
+	if !e.DryRun {
+		steps = append(steps, e.create, e.copyRows)
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
-	if !e.DropPlaintext {
+	if e.DryRun || !e.DropPlaintext {
 		return nil
 	}
-	return e.locked(ctx, func(tx *sql.Tx) error { return e.dropPlaintext(ctx, tx) })
+	return e.locked(ctx, e.field, func(tx *sql.Tx) error { return e.dropPlaintext(ctx, tx) })
 }
 
-func (e *encryption) define() (err error) {
+func (e *encryption) define(ctx context.Context) (err error) {
 	s, index := e.schema, cmp.Or(e.Index, None)
 	if err := errors.Join(e.Type.validate(), index.validate(e.AcceptLeakage)); err != nil {
 		return err
@@ -73,7 +80,7 @@ func (e *encryption) define() (err error) {
 		return err
 	}
 	f := &field{definition: definition{table: s.recorded, name: e.source.Name, kind: e.Type, index: index,
-		generation: newGeneration(0), rowKey: s.rowKey(), sqlType: e.source.Type, state: copying}}
+		generation: newGeneration(0), rowKey: s.rowKey(), state: copying}, times: s.times}
 	switch {
 	case s.InKey(f.name):
 		return f.wrap(invalid("a key column cannot be encrypted"))
@@ -84,11 +91,16 @@ func (e *encryption) define() (err error) {
 	}
 	for _, c := range s.Columns {
 		if c.Name != f.name && strings.EqualFold(c.Name, f.name) || strings.EqualFold(c.Name, f.valueColumn().Name) {
-			return f.wrap(invalid("the name conflicts with column %q; rename one of them first", c.Name))
+			return cmp.Or(s.checkListed(c.Name), f.wrap(invalid("the name conflicts with column %q; rename one of them first", c.Name)))
 		}
 	}
-	e.field = f
-	return nil
+	if e.field = f; e.FoldCase {
+		return f.foldCase()
+	}
+	if f.kind == Text {
+		f.Fold, err = sqlschema.FoldingOf(ctx, e.config.DB, s.Table, f.name)
+	}
+	return err
 }
 
 func (e *encryption) resume(ctx context.Context) (err error) {
@@ -97,8 +109,10 @@ func (e *encryption) resume(ctx context.Context) (err error) {
 		return f.wrap(invalid("it already has type %s and index %s; reindex it to change the index, or decrypt it to change the type", f.kind, f.index))
 	}
 	switch exists := e.schema.has(f.name); {
+	case e.FoldCase && f.Fold == "":
+		return f.wrap(invalid("it is case-sensitive; reindex it with Migration.FoldCase"))
 	case f.state == encrypted && exists:
-		return f.wrap(invalid("a new column has taken the name of the dropped plaintext; rename or drop it"))
+		return f.wrap(errNameTaken)
 	case f.state != encrypted && !exists:
 		return f.wrap(errPlaintextMissing)
 	case exists:
@@ -106,47 +120,67 @@ func (e *encryption) resume(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return e.config.unwrapKey(ctx, f)
+	if err := e.config.unwrapKey(ctx, f); err != nil {
+		return err
+	}
+	return e.repairTree(ctx, f)
 }
 
-func (e *encryption) checkValues(ctx context.Context) error {
-	return e.pass(ctx, e.config.DB, "checking", []sqltable.Column{e.source}, func(page []sqltable.Row) error {
-		for _, row := range page {
-			_, keyErr := appendKey(nil, row.Key)
-			if _, err := e.field.kind.encode(row.Values[0]); err != nil || keyErr != nil {
-				return e.field.wrapRow(row.Key, cmp.Or(keyErr, err))
-			}
-		}
-		return nil
-	})
-}
+func (e *encryption) change() sqlschema.Change { return e.field.changeTo(e.field.plaintextStorage()) }
 
 func (e *encryption) create(ctx context.Context) error {
-	if e.field.wrapped != nil {
+	f := e.field
+	if f.wrapped != nil {
 		return nil
 	}
-	return e.locked(ctx, func(tx *sql.Tx) error {
-		if err := execAll(ctx, tx, e.schema.addColumn(e.field.valueColumn().Name, e.schema.Dialect.BlobType())); err != nil {
-			return e.field.wrap(err)
+	return e.locked(ctx, f, func(tx *sql.Tx) error {
+		if err := execAll(ctx, tx, e.schema.addColumn(f.valueColumn().Name, e.schema.Dialect.BlobType())); err != nil {
+			return f.wrap(err)
 		}
-		return e.createIndex(ctx, tx, e.field)
+		if err := e.addTokens(ctx, tx, f); err != nil {
+			return err
+		}
+		if err := e.createTree(ctx, tx, f); err != nil {
+			return err
+		}
+		if err := e.grant(ctx, tx, f, e.change()); err != nil {
+			return err
+		}
+		// Building an index afterwards is faster than maintaining it during the backfill.
+		if partitioned, err := e.schema.partitioned(ctx, tx); err != nil || !partitioned && e.rows >= batchRows {
+			return err
+		}
+		return e.createIndex(ctx, tx, f)
 	})
 }
 
 func (e *encryption) copyRows(ctx context.Context) error {
-	db := e.config.DB
-	err := e.synchronize(ctx, db, "encrypting", func(rows []sqltable.Row) error {
-		return sqltable.Retry(ctx, nil, func() error {
-			return transact(ctx, db, func(tx *sql.Tx) error { return e.store(ctx, tx, rows) })
-		})
-	})
+	db, f, to := e.config.DB, e.field, e.field.storage()
+	// This way blocks no writer, but takes a privilege and would silence the POPE trigger too.
+	unlocked, err := e.schema.PlanRewrite(ctx, db, sqltable.Suppress, to.Value, to.Token)
 	if err != nil {
 		return err
 	}
-	if err := e.schema.advance(ctx, db, e.field, copied); err != nil {
+	err = e.synchronize(ctx, nil, "encrypting", func(rows []sqltable.Row) error {
+		return e.pinned(ctx, func(tx *sql.Tx) error {
+			store := func() error { return e.store(ctx, tx, rows) }
+			if len(unlocked.Suppressed) > 0 && len(unlocked.Fired) == 0 && f.index != POPE {
+				return unlocked.Run(ctx, tx, store)
+			}
+			return e.withoutTriggers(ctx, tx, f, store, to.Value, to.Token)
+		})
+	})
+	if err == nil {
+		err = sqltable.Retry(ctx, nil, func() error { return e.createIndex(ctx, nil, f) })
+	}
+	if err != nil {
 		return err
 	}
-	return e.analyze(ctx, db, e.field)
+	if err := e.schema.advance(ctx, db, f, copied); err != nil {
+		return err
+	}
+	f.state = copied
+	return e.analyze(ctx, db, f)
 }
 
 // store leaves out rows whose plaintext has changed since it was read: their writer may
@@ -156,20 +190,20 @@ func (e *encryption) store(ctx context.Context, tx *sql.Tx, rows []sqltable.Row)
 }
 
 // synchronize passes to store the rows whose ciphertext or token needs replacing.
-func (e *encryption) synchronize(ctx context.Context, q sqltable.Querier, pass string, store func([]sqltable.Row) error) error {
-	if err := e.schema.checkNotCleared(ctx, q, e.field); err != nil {
+func (e *encryption) synchronize(ctx context.Context, tx *sql.Tx, name string, store func([]sqltable.Row) error) error {
+	if err := e.schema.checkNotCleared(ctx, e.querier(tx), e.field); err != nil {
 		return err
 	}
-	columns := []sqltable.Column{e.field.valueColumn(), e.field.tokenColumn(), e.source}
-	return e.pass(ctx, q, pass, columns, func(page []sqltable.Row) error {
-		rows, err := e.refresh(ctx, page)
-		if err != nil || len(rows) == 0 {
+	return e.visit(ctx, tx, pass{
+		name:    name,
+		columns: []sqltable.Column{e.field.valueColumn(), e.field.tokenColumn(), e.source},
+		convert: func(page []sqltable.Row) ([]sqltable.Row, error) { return e.refresh(ctx, page) },
+		store: func(rows []sqltable.Row) (err error) {
+			if err = store(rows); err == nil {
+				e.written += int64(len(rows))
+			}
 			return err
-		}
-		if err = store(rows); err == nil {
-			e.written += int64(len(rows))
-		}
-		return err
+		},
 	})
 }
 
@@ -186,7 +220,7 @@ func (e *encryption) refresh(ctx context.Context, page []sqltable.Row) (rows []s
 	}
 	var cells []cell
 	for i, row := range page {
-		value, err := f.kind.encode(row.Values[2])
+		value, err := f.kind.encodeStored(e.source, row.Values[2])
 		if err != nil {
 			return nil, f.wrapRow(row.Key, err)
 		}
@@ -206,7 +240,9 @@ func (e *encryption) refresh(ctx context.Context, page []sqltable.Row) (rows []s
 // dropPlaintext drops the original only after a whole pass found nothing to write.
 func (e *encryption) dropPlaintext(ctx context.Context, tx *sql.Tx) error {
 	f, before := e.field, e.written
-	err := e.synchronize(ctx, tx, "verifying", func(rows []sqltable.Row) error { return e.store(ctx, tx, rows) })
+	err := e.withoutTriggers(ctx, tx, f, func() error {
+		return e.synchronize(ctx, tx, "verifying", func(rows []sqltable.Row) error { return e.store(ctx, tx, rows) })
+	}, f.valueColumn().Name, f.tokenColumn().Name)
 	if err == nil && e.written > before {
 		err = e.synchronize(ctx, tx, "verifying again", func(rows []sqltable.Row) error {
 			return f.wrapRow(rows[0].Key, errors.New("the row changes whenever it is written, so the plaintext was kept; check the table's triggers"))
@@ -215,8 +251,23 @@ func (e *encryption) dropPlaintext(ctx context.Context, tx *sql.Tx) error {
 	if err != nil {
 		return err
 	}
-	if err := execAll(ctx, tx, e.schema.dropColumn(f.name)); err != nil {
-		return f.wrap(fmt.Errorf("the plaintext was kept; remove the indexes, constraints and views that use it, and run again: %w", err))
+	plan, err := e.replace(ctx, tx, f, e.change())
+	if err != nil {
+		return err
 	}
-	return e.schema.advance(ctx, tx, f, encrypted)
+	old := e.schema.field(f.name) // rotation may have rewrapped its key
+	if err := f.record(plan); err != nil {
+		return err
+	}
+	if f.definition == old.definition {
+		return e.schema.advance(ctx, tx, f, encrypted)
+	}
+	f.state = encrypted
+	if err := e.config.rebindKey(ctx, old, f); err != nil {
+		return err
+	}
+	if err := e.schema.unregister(ctx, tx, old); err != nil {
+		return err
+	}
+	return e.schema.register(ctx, tx, f)
 }

@@ -3,6 +3,7 @@ package column
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/tae/tae/internal/sqltable"
 )
@@ -13,6 +14,9 @@ var (
 	ErrInvalid = errors.New("invalid request")
 	// ErrValue means that a value does not fit its column's Type. The message omits the value.
 	ErrValue = errors.New("invalid value")
+	// ErrDuplicate means that a unique constraint or the primary key rejected a value. The
+	// driver's error, which names the constraint, is wrapped too.
+	ErrDuplicate = errors.New("duplicate value")
 	// ErrUntrusted means that an index key was made by a client outside Config.Authors.
 	ErrUntrusted = errors.New("untrusted index key")
 	// ErrStale means that a column was reindexed or converted after Open. Open it again.
@@ -20,6 +24,19 @@ var (
 )
 
 var errPlaintextMissing = invalid("the plaintext column was renamed or dropped unverified; restore its name, or decrypt the column")
+
+var errNameTaken = invalid("a new column has taken the name of the dropped plaintext; rename or drop it")
+
+var errUnfinished = invalid("its encryption had not finished when the table was opened; run it again to resume")
+
+func markDuplicate(err error) error {
+	const uniqueViolation = "23505"
+	// SQLite drivers share no error type.
+	if state := sqltable.State(err); state == uniqueViolation || state == "" && strings.Contains(err.Error(), "UNIQUE constraint failed") {
+		return fmt.Errorf("%w: %w", ErrDuplicate, err)
+	}
+	return err
+}
 
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrInvalid, fmt.Errorf(format, args...))

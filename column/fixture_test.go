@@ -3,6 +3,7 @@ package column
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +20,9 @@ var scenarios = map[string]func(*fixture){
 	"InvalidMigrations": testInvalidMigrations, "Resume": testResume, "WritePlaintext": testWritePlaintext,
 	"Reindex": testReindex, "Rename": testRename, "WayBack": testWayBack,
 	"ClearedPlaintext": testClearedPlaintext, "CopiedTable": testCopiedTable, "RebuiltTable": testRebuiltTable,
+	"GeneratedSchemas": testGeneratedSchemas, "BlockedMigrations": testBlockedMigrations, "SharedConstraints": testSharedConstraints,
+	"SchemaChangedBeforeDrop": testSchemaChangedBeforeDrop, "FoldCase": testFoldCase, "MissingCatalogRow": testMissingCatalogRow,
+	"LiveMigration": testLiveMigration, "GeneratedKeys": testGeneratedKeys, "Rows": testRows, "SharedKey": testSharedKey,
 }
 
 func TestSQLite(t *testing.T) {
@@ -120,6 +124,16 @@ func (x *fixture) selected(table *Table, column string, query Query) (values []s
 	return values
 }
 
+func (x *fixture) streamed(table *Table, column string, query Query) (values []string) {
+	x.Helper()
+	query.Columns = []string{column}
+	for row, err := range table.Rows(x.Context(), query) {
+		x.check(err)
+		values = append(values, fmt.Sprint(row[column]))
+	}
+	return values
+}
+
 func where(column string, op Op, value any) Query {
 	return Query{Where: []Condition{{column, op, value}}, OrderBy: column}
 }
@@ -128,4 +142,60 @@ func (x *fixture) skipIfShort() {
 	if testing.Short() {
 		x.Skip("many rows")
 	}
+}
+
+// pick returns the variant for the fixture's database.
+func (x *fixture) pick(sqlite, postgres string) string {
+	if x.postgres {
+		return postgres
+	}
+	return sqlite
+}
+
+// stampTrigger counts the updates of each row in the column "stamp".
+func (x *fixture) stampTrigger() string {
+	return x.pick("CREATE TRIGGER stamp AFTER UPDATE ON staff BEGIN UPDATE staff SET stamp = stamp + 1 WHERE id = NEW.id; END",
+		`CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.stamp = OLD.stamp + 1; RETURN NEW; END';
+		CREATE TRIGGER stamp BEFORE UPDATE ON staff FOR EACH ROW EXECUTE FUNCTION stamp()`)
+}
+
+// describe lists the schema, regardless of quoting and of the order of columns and constraints.
+func (x *fixture) describe() string {
+	parts := x.column(x.pick("SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND name <> 'tae_columns'", `
+		SELECT relname || ' ' || part FROM pg_class c, LATERAL (
+			SELECT concat_ws(' ', relacl, relowner, reloptions, pg_get_viewdef(c.oid))
+			UNION ALL SELECT concat_ws(' ', attname, format_type(atttypid, atttypmod), attnotnull, attcollation, attacl, pg_get_expr(adbin, adrelid), col_description(c.oid, attnum))
+				FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+			UNION ALL SELECT conname || pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = c.oid AND NOT relispartition
+			UNION ALL SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = c.oid AND NOT relispartition
+			UNION ALL SELECT pg_get_triggerdef(oid) || tgenabled::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal
+		) p (part) WHERE relnamespace = current_schema::regnamespace AND relkind IN ('r', 'p', 'v') AND relname <> 'tae_columns'`))
+	for i, part := range parts {
+		items := strings.Split(strings.NewReplacer(`"`, "", " ", "", ")", ",").Replace(part), ",")
+		if strings.HasPrefix(part, "CREATE TABLE") {
+			slices.Sort(items)
+		}
+		parts[i] = strings.Join(items, ",")
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, "\n")
+}
+
+func (x *fixture) same(what, got, want string) {
+	x.Helper()
+	if got != want {
+		x.Fatalf("%s changed to\n%s\nfrom\n%s", what, got, want)
+	}
+}
+
+// reset leaves an empty database, and one connection with awkward settings.
+func (x *fixture) reset() {
+	if !x.postgres {
+		x.url = sqltest.SQLite(x)
+	}
+	x.config.DB = sqltest.Open(x, x.url)
+	x.config.DB.SetMaxOpenConns(1)
+	x.exec(x.pick("PRAGMA foreign_keys = 1; PRAGMA synchronous = 0", `DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE EXTENSION citext;
+		CREATE TYPE grade AS ENUM ('a', 'b', 'c', 'd', 'e'); CREATE DOMAIN amount AS int NOT NULL CHECK (VALUE < 1000);
+		SET extra_float_digits = 0; SET DateStyle = 'SQL, DMY'`))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/client"
@@ -163,5 +164,31 @@ func TestGameHostileCandidates(t *testing.T) {
 			got = x.column(text+" LIMIT 2", args...)
 		}
 		return !slices.Equal(got, []string{"3", "2"})
+	})
+}
+
+// A client that may write the catalog wins if Decrypt runs its SQL, directly or after a
+// Reindex has replaced the key. The control trusts that client.
+func TestGamePlantedDefinition(t *testing.T) {
+	play(t, func(x *fixture, weakened bool) bool {
+		x.exec("CREATE INDEX i ON staff (pay); CREATE TABLE victim (n)")
+		ctx, m, f := x.Context(), Migration{Column: "pay", Index: None}, x.encrypt("pay", Int, None).schema.fields[0]
+		f.sqlType = strings.Replace(f.sqlType, "(pay)", "(pay); INSERT INTO victim VALUES (1)", 1)
+		x.exec("UPDATE tae_columns SET sql_type = $1", f.sqlType)
+		x.fails(errorOf(Decrypt(ctx, x.config, m)), client.ErrAuthentication, "ValuesOnly")
+		other := x.cluster.Client("other")
+		planted, err := other.Keyset("default").WrappedDataKey(ctx, indexKeySize, f.indexAAD())
+		x.check(err)
+		if x.exec("UPDATE tae_columns SET index_key = $1", planted); weakened {
+			x.config.Authors = []string{config.PublicKey(other.PublicKey()).String()}
+		}
+		if errorOf(Decrypt(ctx, x.config, m)) != nil {
+			x.check(errorOf(Reindex(ctx, x.config, m)))
+			x.fails(errorOf(Decrypt(ctx, x.config, m)), ErrUntrusted, "ValuesOnly")
+			m.ValuesOnly = true
+			x.check(errorOf(Decrypt(ctx, x.config, m)))
+		}
+		x.equal(x.column("SELECT pay FROM staff"), "10 20 30")
+		return len(x.column("SELECT n FROM victim")) > 0
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sqltable"
@@ -61,9 +63,22 @@ func (m *migrator) checkKeysets(ctx context.Context) error {
 		// Other faults of a column do not stand in the way of this migration.
 		for _, err := range []error{valueErr, m.config.unwrapKey(ctx, f)} {
 			if errors.Is(err, client.ErrUnknownKeyset) {
-				return fmt.Errorf("all columns of a table need the same --keyset (Keyset) and --index-keyset (IndexKeyset): %w", err)
+				return fmt.Errorf("all columns of a table need the same Config.Keyset and Config.IndexKeyset: %w", err)
 			}
 		}
 	}
 	return nil
+}
+
+// checkListed fails for a column of ciphertexts that the catalog does not know.
+func (s *schema) checkListed(column string) error {
+	name, ok := strings.CutSuffix(column, sqltable.ValueSuffix)
+	isToken := func(c sqltable.Column) bool {
+		return strings.TrimRight(c.Name, "0123456789") == name+"_idx" && c.Name != name+"_idx"
+	}
+	if !ok || !s.has(column) || s.field(name) != nil || !slices.ContainsFunc(s.Columns, isToken) {
+		return nil
+	}
+	return invalid("column %q of table %q is encrypted, but its row in %s is missing; copy that row from the original database "+
+		"(with pg_dump -t, add -t 'tae_*') or, if the table was renamed, set Config.RenamedFrom", name, s.recorded, catalogTable)
 }

@@ -40,7 +40,7 @@ func (i Index) validate(acceptLeakage bool) error {
 		return invalid("unknown index %q; use none, equal, order or pope", i)
 	case i == Order && !acceptLeakage:
 		return invalid("with an order index, a stolen dump shows order, equality and about half of each value's bits, " +
-			"and a dense column (month, age) entirely; pass --accept-leakage (AcceptLeakage), or choose pope or equal")
+			"and a dense column (month, age) entirely; set Migration.AcceptLeakage, or choose pope or equal")
 	}
 	return nil
 }
@@ -66,12 +66,18 @@ func (f *field) setKey(key []byte) (err error) {
 
 // prefix returns the fixed-width part of a value that Order and POPE index.
 func (f *field) prefix(value []byte) []byte {
-	if f.kind != Text || value == nil {
+	if !f.kind.variable() || value == nil {
 		return value
 	}
 	prefix := make([]byte, textPrefixSize)
-	copy(prefix, value)
+	copy(prefix, f.folded(value))
 	return prefix
+}
+
+// sharesToken reports whether other values have the prefix of a folded value. Bytes may
+// differ in trailing zeros.
+func (f *field) sharesToken(value []byte) bool {
+	return f.kind == Bytes || len(value) >= textPrefixSize
 }
 
 func (f *field) token(value []byte) []byte {
@@ -85,7 +91,7 @@ func (f *field) token(value []byte) []byte {
 	}
 	mac := hmac.New(sha256.New, f.key.equal.Expose())
 	mac.Write(labelhash.Prefix(nil, "tae/v1/column/equal"))
-	mac.Write(value)
+	mac.Write(f.folded(value))
 	return mac.Sum(nil)[:equalTokenSize]
 }
 

@@ -3,12 +3,14 @@ package column
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/members"
 )
 
 func (f *field) hash(label string) labelhash.Hash {
@@ -18,7 +20,11 @@ func (f *field) hash(label string) labelhash.Hash {
 // indexAAD makes the wrapped key authenticate the column's definition, which is why a
 // column without an index has a key too.
 func (f *field) indexAAD() []byte {
-	sum := f.hash("tae/v1/column/index").Var([]byte(f.index)).Uint64(uint64(f.generation)).Var([]byte(f.rowKey)).Sum()
+	h := f.hash(fmt.Sprintf("tae/v%d/column/index", f.version)).Var([]byte(f.index)).Uint64(uint64(f.generation)).Var([]byte(f.rowKey))
+	if f.version > 1 {
+		h = h.Var([]byte(f.sqlType))
+	}
+	sum := h.Sum()
 	return sum[:]
 }
 
@@ -28,11 +34,13 @@ func (c *Config) checked(ctx context.Context, keyset *client.Keyset) (*client.Ke
 		return keyset, nil
 	}
 	info, err := keyset.Info(ctx)
-	if err == nil && info.Suite == "tae1" && info.N < 2*info.T-1 {
-		err = invalid("cross-checking an encryption takes 2t-1 = %d nodes, and keyset %s has %d; "+
-			"back up the table and pass --no-verify (NoVerify)", 2*info.T-1, info.Name, info.N)
+	if err != nil {
+		return nil, err
 	}
-	return keyset.CrossChecked(), err
+	if err := members.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
+		return nil, invalid("%v; back up the table and set Config.NoVerify", err)
+	}
+	return keyset.CrossChecked(), nil
 }
 
 func (c *Config) generateKey(ctx context.Context, f *field) error {
@@ -47,6 +55,11 @@ func (c *Config) generateKey(ctx context.Context, f *field) error {
 }
 
 func (c *Config) unwrapKey(ctx context.Context, f *field) error {
+	return c.useKey(ctx, f, f.setKey)
+}
+
+// useKey calls use with the index key, once its author and the definition are authenticated.
+func (c *Config) useKey(ctx context.Context, f *field, use func(key []byte) error) error {
 	key, err := c.IndexKeyset.UnwrapDataKey(ctx, f.wrapped, f.indexAAD())
 	if err != nil {
 		return f.wrap(fmt.Errorf("index key in %s, under index keyset %s: %w", catalogTable, c.IndexKeyset.Name(), err))
@@ -54,9 +67,41 @@ func (c *Config) unwrapKey(ctx context.Context, f *field) error {
 	defer key.Wipe()
 	name, public := c.Client.NameOf(key.Author), config.PublicKey(key.Author).String()
 	listed := slices.Contains(c.Authors, public) || name != "" && slices.Contains(c.Authors, name)
-	if !listed && key.Author != c.Client.PublicKey() {
-		return f.wrap(fmt.Errorf("%w: it was made by client %s; if that client manages this column, name it with --author (Authors), "+
+	own := key.Author == c.Client.PublicKey() || name != "" && name == c.Client.NameOf(c.Client.PublicKey()) // a client may have several keys
+	if !listed && !own {
+		return f.wrap(fmt.Errorf("%w: it was made by client %s; if that client manages this column, name it with Config.Authors, "+
 			"otherwise reindex the column with an explicit index", ErrUntrusted, cmp.Or(name, public)))
 	}
-	return f.setKey(key.ExposeKey())
+	return use(key.ExposeKey())
+}
+
+// rebindKey wraps the index key of old for the definition of f.
+func (c *Config) rebindKey(ctx context.Context, old, f *field) error {
+	keyset, err := c.checked(ctx, c.IndexKeyset)
+	if err != nil {
+		return err
+	}
+	return c.useKey(ctx, old, func(key []byte) (err error) {
+		f.wrapped, err = keyset.Encrypt(ctx, key, f.indexAAD())
+		return err
+	})
+}
+
+// authenticate checks a definition whose index key may belong to any keyset.
+func (c *Config) authenticate(ctx context.Context, f *field) error {
+	err := c.unwrapKey(ctx, f)
+	if !errors.Is(err, client.ErrUnknownKeyset) {
+		return err
+	}
+	nodes, statusErr := c.Client.Status(ctx)
+	other := *c
+	for _, node := range nodes {
+		for _, keyset := range node.Keysets {
+			other.IndexKeyset = c.Client.Keyset(keyset.Name)
+			if other.unwrapKey(ctx, f) == nil {
+				return nil
+			}
+		}
+	}
+	return cmp.Or(statusErr, err)
 }

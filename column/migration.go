@@ -3,9 +3,9 @@ package column
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"slices"
+	"fmt"
 
+	"github.com/tae/tae/internal/sqlschema"
 	"github.com/tae/tae/internal/sqltable"
 )
 
@@ -16,6 +16,17 @@ type Migration struct {
 	Index         Index // for Encrypt and Reindex; default: the present one, or None
 	AcceptLeakage bool  // required to build an Order index
 	DropPlaintext bool  // for Encrypt
+	// FoldCase, for Encrypt and Reindex, makes comparisons and unique constraints of a Text
+	// column ignore case. Values keep theirs. Encrypt infers it from citext and NOCASE.
+	FoldCase bool
+	// ValuesOnly makes Decrypt use a type that holds every value, and omit the default,
+	// constraints and indexes that Encrypt saved.
+	ValuesOnly bool
+	// DryRun stops after the checks and the Report, with the errors of a real run so far.
+	DryRun bool
+	// Report receives the plan before anything changes. It must not use the database. If it
+	// is nil, warnings go to the default logger of log/slog.
+	Report func(Finding)
 	// Progress, if set, is called after each batch of each pass over the table, with counts
 	// of rows. It must not use the table, which may be locked.
 	Progress func(pass string, done, total int64)
@@ -24,16 +35,17 @@ type Migration struct {
 // A migrator changes how one column is stored.
 type migrator struct {
 	Migration
-	config Config
-	schema *schema
-	rows   int64 // visited by the latest pass
+	config   Config
+	schema   *schema
+	rows     int64 // visited by the latest pass
+	reported map[Finding]bool
 }
 
 func newMigrator(ctx context.Context, config Config, migration Migration) (*migrator, error) {
 	if err := config.setDefaults(); err != nil {
 		return nil, err
 	}
-	m := &migrator{Migration: migration, config: config}
+	m := &migrator{Migration: migration, config: config, reported: map[Finding]bool{}}
 	return m, m.load(ctx, config.DB)
 }
 
@@ -55,105 +67,89 @@ func (m *migrator) load(ctx context.Context, q sqltable.Querier) (err error) {
 	return err
 }
 
-// locked runs do in a transaction that excludes all other use of the table, with a fresh
-// schema. SQLite's transactions are serializable without a lock.
-func (m *migrator) locked(ctx context.Context, do func(*sql.Tx) error) error {
-	return transact(ctx, m.config.DB, func(tx *sql.Tx) error {
-		if m.schema.Dialect == sqltable.Postgres {
-			if err := execAll(ctx, tx, "LOCK TABLE "+m.schema.SQL); err != nil {
+// pinned runs do in a transaction with fixed settings, and again after a transient error.
+func (m *migrator) pinned(ctx context.Context, do func(*sql.Tx) error) error {
+	return sqltable.Retry(ctx, nil, func() error {
+		return transact(ctx, m.config.DB, func(tx *sql.Tx) error {
+			if err := sqlschema.Pin(ctx, tx, m.schema.Table); err != nil {
 				return err
 			}
-		}
+			return do(tx)
+		})
+	})
+}
+
+// locked runs do in a transaction that excludes all other use of the table, with a fresh
+// schema. It fails if another migration has changed f since it was planned.
+func (m *migrator) locked(ctx context.Context, f *field, do func(*sql.Tx) error) error {
+	return sqlschema.Exclusive(ctx, m.config.DB, m.schema.Table, func(tx *sql.Tx) error {
 		if err := m.load(ctx, tx); err != nil {
 			return err
+		}
+		if now := m.schema.field(f.name); now == nil && f.wrapped != nil || now != nil && now.definition != f.definition {
+			return f.wrap(fmt.Errorf("%w; run the migration again", ErrStale))
 		}
 		return do(tx)
 	})
 }
 
-// pass visits all rows, a page at a time.
-func (m *migrator) pass(ctx context.Context, q sqltable.Querier, name string, columns []sqltable.Column, visit func([]sqltable.Row) error) error {
-	m.rows = 0
-	var total int64
-	if m.Progress != nil {
-		if err := q.QueryRowContext(ctx, "SELECT count(*) FROM "+m.schema.SQL).Scan(&total); err != nil {
-			return err
-		}
+// addTokens registers a column with a new index key and an empty token column.
+func (m *migrator) addTokens(ctx context.Context, tx *sql.Tx, f *field) error {
+	if err := m.config.generateKey(ctx, f); err != nil {
+		return err
 	}
-	query := sqltable.Query{Limit: batchRows}
-	for _, c := range columns {
-		query.Select = append(query.Select, c.Read())
+	if err := execAll(ctx, tx, m.schema.addColumn(f.tokenColumn().Name, m.schema.Dialect.BlobType())); err != nil {
+		return f.wrap(err)
 	}
-	for page, err := range m.schema.Pages(ctx, q, query) {
-		if err != nil {
-			return err
-		}
-		if at := slices.IndexFunc(page, func(row sqltable.Row) bool { return row.Duplicate }); at >= 0 {
-			return invalid("several rows of table %q have the key %s; choose a unique key", m.schema.Name, page[at].Key)
-		}
-		if err := visit(page); err != nil {
-			return err
-		}
-		if m.rows += int64(len(page)); m.Progress != nil {
-			m.Progress(name, m.rows, max(m.rows, total))
+	return m.schema.register(ctx, tx, f)
+}
+
+func (m *migrator) createTree(ctx context.Context, tx *sql.Tx, f *field) error {
+	if tree := m.schema.tree(tx, f); f.index == POPE {
+		if err := tree.install(ctx, tree.create()...); err != nil {
+			return f.wrap(err)
 		}
 	}
 	return nil
 }
 
-// decryptPage decrypts the first value of each row.
-func (m *migrator) decryptPage(ctx context.Context, f *field, page []sqltable.Row) ([]cell, error) {
-	cells := make([]cell, len(page))
-	for i, row := range page {
-		cells[i] = cell{field: f, row: row.Key, object: cellBytes(row.Values[0])}
-	}
-	return cells, decryptCells(ctx, m.config.Keyset, cells)
-}
-
-// derive fills a column with a function of the decrypted values.
-func (m *migrator) derive(ctx context.Context, tx *sql.Tx, pass string, f *field, target sqltable.Column, convert func([]byte) driver.Value) error {
-	return m.pass(ctx, tx, pass, []sqltable.Column{f.valueColumn()}, func(page []sqltable.Row) error {
-		cells, err := m.decryptPage(ctx, f, page)
-		if err != nil {
-			return err
-		}
-		for i, c := range cells {
-			page[i].Values[0] = convert(c.value)
-		}
-		return m.schema.updateRows(ctx, tx, page, []sqltable.Column{target})
-	})
-}
-
-// createIndex registers a column with a new index key and an empty token column.
+// createIndex builds the B-tree on the tokens unless it exists. In PostgreSQL and outside
+// a transaction, it does not block writers.
 func (m *migrator) createIndex(ctx context.Context, tx *sql.Tx, f *field) error {
-	if err := m.config.generateKey(ctx, f); err != nil {
+	s, q, name := m.schema, m.querier(tx), f.objectName("index")
+	definition := name + " ON " + s.SQL + " (" + quotedName(f.tokenColumn()) + ")"
+	if f.index == None {
+		return nil
+	}
+	if tx != nil || s.Dialect == sqltable.SQLite {
+		return execAll(ctx, q, "CREATE INDEX IF NOT EXISTS "+definition)
+	}
+	var valid bool // an interrupted build leaves an invalid index
+	err := q.QueryRowContext(ctx, "SELECT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass($1) AND indisvalid)", s.beside(name)).Scan(&valid)
+	if err != nil || valid {
 		return err
 	}
-	s, token := m.schema, f.tokenColumn()
-	statements := []string{s.addColumn(token.Name, s.Dialect.BlobType())}
-	if f.index != None {
-		statements = append(statements, "CREATE INDEX "+f.objectName("index")+" ON "+s.SQL+" ("+quotedName(token)+")")
+	if blocking, err := s.partitioned(ctx, q); err != nil {
+		return err
+	} else if blocking {
+		return execAll(ctx, q, "CREATE INDEX IF NOT EXISTS "+definition)
 	}
-	if f.index == POPE {
-		statements = append(statements, s.tree(tx, f).create()...)
-	}
-	err := execAll(ctx, tx, statements...)
-	if err == nil && f.index == POPE {
-		err = s.tree(tx, f).checkTriggers(ctx)
-	}
-	if err != nil {
-		return f.wrap(err)
-	}
-	return s.register(ctx, tx, f)
+	return execAll(ctx, q, "DROP INDEX CONCURRENTLY IF EXISTS "+s.beside(name), "CREATE INDEX CONCURRENTLY "+definition)
 }
 
-// dropIndex reverses createIndex, except for what the next index will reuse.
+// partitioned reports whether the table is one that cannot be indexed concurrently.
+func (s *schema) partitioned(ctx context.Context, q sqltable.Querier) (is bool, err error) {
+	if s.Dialect == sqltable.Postgres {
+		err = q.QueryRowContext(ctx, "SELECT relkind = 'p' FROM pg_class WHERE oid = to_regclass($1)", s.SQL).Scan(&is)
+	}
+	return is, err
+}
+
+// dropIndex unregisters a column and removes its supporting objects, except for what the
+// next index will reuse.
 func (m *migrator) dropIndex(ctx context.Context, tx *sql.Tx, f *field, next Index) error {
 	s, tree := m.schema, m.schema.tree(tx, f)
 	statements := append(tree.dropTriggers(), "DROP INDEX IF EXISTS "+s.beside(f.objectName("index")))
-	if token := f.tokenColumn().Name; s.has(token) {
-		statements = append(statements, s.dropColumn(token))
-	}
 	if next != POPE {
 		statements = append(statements, tree.dropTables()...)
 	}
@@ -161,6 +157,28 @@ func (m *migrator) dropIndex(ctx context.Context, tx *sql.Tx, f *field, next Ind
 		return f.wrap(err)
 	}
 	return s.unregister(ctx, tx, f)
+}
+
+// repairTree replaces an outdated trigger function. Keys, tokens and tree stay as they are.
+func (m *migrator) repairTree(ctx context.Context, f *field) error {
+	outdated, owned, err := m.schema.tree(m.config.DB, f).outdated(ctx)
+	if err != nil || !outdated {
+		return err
+	}
+	finding := sqlschema.Finding{Outcome: sqlschema.Kept, Object: "trigger of the pope index", Detail: "is upgraded"}
+	if !owned {
+		finding.Outcome, finding.Detail = sqlschema.Warning, "is outdated; run this again as its owner"
+	}
+	if err := m.report(f, finding); err != nil || m.DryRun || !owned {
+		return err
+	}
+	return m.locked(ctx, f, func(tx *sql.Tx) error {
+		tree := m.schema.tree(tx, f)
+		if err := tree.install(ctx, tree.createFunction()); err != nil {
+			return f.wrap(err)
+		}
+		return m.grant(ctx, tx, f, f.changeTo(f.storage()))
+	})
 }
 
 // analyze tells PostgreSQL's planner about a newly filled column. Statistics of an empty

@@ -80,7 +80,8 @@ func testWritePlaintext(x *fixture) {
 func TestUnverifiedPlaintextIsKept(t *testing.T) {
 	x := newFixture(t, sqltest.SQLite(t))
 	x.fill(1)
-	x.exec("CREATE TRIGGER touch AFTER UPDATE ON staff BEGIN UPDATE staff SET pay = pay + 1; END")
+	// Under this name, the trigger is not suppressed.
+	x.exec("CREATE TRIGGER tae_0000000000000000_touch AFTER UPDATE ON staff BEGIN UPDATE staff SET pay = pay + 1; END")
 	if _, err := Encrypt(t.Context(), x.config, Migration{Column: "pay", Type: Int, DropPlaintext: true}); err == nil || !strings.Contains(err.Error(), "triggers") {
 		t.Error(err)
 	}
@@ -90,7 +91,7 @@ func TestUnverifiedPlaintextIsKept(t *testing.T) {
 func testReindex(x *fixture) {
 	x.fill(70)
 	ctx, table := x.Context(), x.encrypt("pay", Int, None)
-	x.fails(errorOf(Reindex(ctx, x.config, Migration{Column: "pay", Index: Order})), ErrInvalid, "accept-leakage")
+	x.fails(errorOf(Reindex(ctx, x.config, Migration{Column: "pay", Index: Order})), ErrInvalid, "AcceptLeakage")
 	for i, index := range []Index{POPE, "", Order, "", Equal} {
 		x.check(errorOf(Reindex(ctx, x.config, Migration{Column: "pay", Index: index, AcceptLeakage: index == Order})))
 		x.fails(table.Insert(ctx, Row{"id": 0, "pay": 1}), ErrStale, "")
@@ -111,7 +112,7 @@ func testRename(x *fixture) {
 	x.encrypt("pay", Int, POPE)
 	x.exec("ALTER TABLE staff RENAME TO people")
 	x.config.Table = "people"
-	x.fails(errorOf(Open(x.Context(), x.config)), ErrInvalid, "renamed-from")
+	x.fails(errorOf(Open(x.Context(), x.config)), ErrInvalid, "RenamedFrom")
 	x.config.RenamedFrom = "staff"
 	x.check(x.open().Insert(x.Context(), Row{"id": 3, "pay": 15}))
 	x.equal(x.selected(x.open(), "pay", where("pay", Gt, 10)), "15 20")
@@ -169,6 +170,9 @@ func testWayBack(x *fixture) {
 		}
 	}
 	x.check(x.encrypt("b", Decimal(2), None).Update(x.Context(), Row{"id": 1, "b": "9999999999999999.99"}))
-	x.exec("UPDATE tae_columns SET sql_type = 'real'")
-	x.fails(errorOf(Decrypt(x.Context(), x.config, Migration{Column: "b"})), ErrValue, "row 1")
+	if err := errorOf(Decrypt(x.Context(), x.config, Migration{Column: "b"})); err == nil || !strings.Contains(err.Error(), "ValuesOnly") {
+		x.Errorf("a value that does not fit the original type: %v", err)
+	}
+	x.check(errorOf(Decrypt(x.Context(), x.config, Migration{Column: "b", ValuesOnly: true})))
+	x.equal(x.column("SELECT CAST(b AS text) FROM staff WHERE id = 1"), "9999999999999999.99")
 }

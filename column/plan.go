@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -37,26 +38,30 @@ type output struct {
 
 // A filter is a condition on fields[at].
 type filter struct {
-	at    int
-	op    Op
-	value []byte
+	at     int
+	op     Op
+	values [][]byte // folded and sorted
 }
+
+const maxListSize = 1000
 
 func (f filter) matches(value []byte) bool {
 	if value == nil || f.op == IsNull {
 		return value == nil && f.op == IsNull
 	}
-	switch order := bytes.Compare(value, f.value); f.op {
-	case Eq:
-		return order == 0
+	switch smaller, equal := slices.BinarySearchFunc(f.values, value, bytes.Compare); f.op {
+	case Eq, In:
+		return equal
+	case Ne:
+		return !equal
 	case Lt:
-		return order < 0
+		return smaller == 0 && !equal
 	case Le:
-		return order <= 0
+		return smaller == 0
 	case Gt:
-		return order > 0
+		return smaller > 0
 	case Ge:
-		return order >= 0
+		return smaller > 0 || equal
 	}
 	return true
 }
@@ -84,7 +89,7 @@ func newPlan(s *schema, query Query) (*plan, error) {
 	}
 	for _, f := range p.fields {
 		if f.state == copying {
-			return nil, f.wrap(invalid("its encryption had not finished when the table was opened; run it again to resume"))
+			return nil, f.wrap(errUnfinished)
 		}
 	}
 	return p, nil
@@ -108,34 +113,76 @@ func (p *plan) addOutput(name string) error {
 	return err
 }
 
-func (p *plan) addCondition(c Condition) error {
-	unary := c.Op == IsNull || c.Op == NotNull
-	if !unary && !slices.Contains([]Op{Eq, Lt, Le, Gt, Ge}, c.Op) {
-		return invalid("column %q: unknown operator %q", c.Column, c.Op)
+func (c Condition) unary() bool { return c.Op == IsNull || c.Op == NotNull }
+
+func (c Condition) misplacedNull() error {
+	return invalid("column %q: a comparison needs a value, and a test for NULL takes none", c.Column)
+}
+
+func (c Condition) operands() (values []any, err error) {
+	switch c.Op {
+	case Eq, Ne, Lt, Le, Gt, Ge, IsNull, NotNull:
+		return []any{c.Value}, nil
+	case In:
+		list := reflect.ValueOf(c.Value)
+		if list.Kind() != reflect.Slice || list.Type().Elem().Kind() == reflect.Uint8 || list.Len() > maxListSize {
+			return nil, invalid("column %q: IN needs a slice of at most %d values", c.Column, maxListSize)
+		}
+		for i := range list.Len() {
+			values = append(values, list.Index(i).Interface())
+		}
+		return values, nil
 	}
-	null := c.Value == nil
+	return nil, invalid("column %q: unknown operator %q", c.Column, c.Op)
+}
+
+func (p *plan) addCondition(c Condition) error {
+	operands, err := c.operands()
+	if err != nil {
+		return err
+	}
+	if len(operands) == 0 {
+		p.where = append(p.where, "1 = 0")
+	}
 	if f := p.schema.field(c.Column); f != nil {
-		value, err := f.kind.encode(c.Value)
+		return p.addFilter(f, c, operands)
+	}
+	column, err := p.schema.plainColumn(c.Column)
+	if err != nil || len(operands) == 0 {
+		return err
+	}
+	var list []string
+	for _, operand := range operands {
+		if (operand == nil) != c.unary() {
+			return c.misplacedNull()
+		}
+		if operand != nil {
+			list = append(list, p.operand(column, operand))
+		}
+	}
+	condition := column.Ref() + " " + string(c.Op)
+	if !c.unary() {
+		condition += " (" + strings.Join(list, ", ") + ")"
+	}
+	p.where = append(p.where, condition)
+	return nil
+}
+
+func (p *plan) addFilter(f *field, c Condition, operands []any) error {
+	values := make([][]byte, len(operands))
+	for i, operand := range operands {
+		value, err := f.kind.encode(operand)
 		if err != nil {
 			return f.wrap(invalid("condition: %w", err))
 		}
-		null, p.filters = value == nil, append(p.filters, filter{p.fetch(f), c.Op, value})
-		if unary {
-			p.where = append(p.where, f.valueColumn().Ref()+" "+string(c.Op))
+		if (value == nil) != c.unary() {
+			return c.misplacedNull()
 		}
-	} else {
-		column, err := p.schema.plainColumn(c.Column)
-		if err != nil {
-			return err
-		}
-		condition := column.Ref() + " " + string(c.Op)
-		if !unary {
-			condition += " " + p.operand(column, c.Value)
-		}
-		p.where = append(p.where, condition)
+		values[i] = f.folded(value)
 	}
-	if null != unary {
-		return invalid("column %q: a comparison needs a value, and a test for NULL takes none", c.Column)
+	slices.SortFunc(values, bytes.Compare)
+	if p.filters = append(p.filters, filter{p.fetch(f), c.Op, values}); c.unary() {
+		p.where = append(p.where, f.valueColumn().Ref()+" "+string(c.Op))
 	}
 	return nil
 }
@@ -157,19 +204,22 @@ func (p *plan) operand(column sqltable.Column, value any) string {
 	return placeholder
 }
 
-func (p *plan) setOrder() error {
-	direction := " NULLS LAST"
+func (p *plan) direction() string {
 	if p.Descending {
-		direction = " DESC NULLS FIRST"
+		return " DESC NULLS FIRST"
 	}
+	return " NULLS LAST"
+}
+
+func (p *plan) setOrder() error {
 	switch f := p.schema.field(p.OrderBy); {
 	case f != nil:
 		if p.sortBy = p.fetch(f); f.index == Order && p.Limit > 0 {
-			p.order = f.tokenColumn().Ref() + direction
+			p.order = f.tokenColumn().Ref() + p.direction()
 		}
 	case p.OrderBy != "":
 		column, err := p.schema.plainColumn(p.OrderBy)
-		p.order = column.Ref() + direction
+		p.order = column.Ref() + p.direction()
 		return err
 	case p.Descending:
 		return invalid("descending order needs a column to order by")
@@ -181,25 +231,32 @@ func (p *plan) setOrder() error {
 // is an open end.
 type bounds struct{ lower, upper []byte }
 
-func (b bounds) open() bool { return b.lower == nil && b.upper == nil }
-
-func (p *plan) bounds(f *field) (b bounds) {
+// ranges returns ranges that together hold all matches, or nil if any value may match. If
+// there are several, each is a single value.
+func (p *plan) ranges(f *field) (ranges []bounds) {
+	var b bounds
 	for _, c := range p.filters {
-		if p.fields[c.at] != f || c.value == nil {
-			continue
-		}
-		if c.op != Lt && c.op != Le && bytes.Compare(c.value, b.lower) >= 0 {
-			b.lower = c.value
-		}
-		if c.op != Gt && c.op != Ge && compareValues(c.value, b.upper) < 0 {
-			b.upper = c.value
+		switch {
+		case p.fields[c.at] != f:
+		case c.op == Eq || c.op == In:
+			for _, value := range c.values {
+				ranges = append(ranges, bounds{value, value})
+			}
+			return ranges
+		case (c.op == Gt || c.op == Ge) && bytes.Compare(c.values[0], b.lower) >= 0:
+			b.lower = c.values[0]
+		case (c.op == Lt || c.op == Le) && compareValues(c.values[0], b.upper) < 0:
+			b.upper = c.values[0]
 		}
 	}
-	return b
+	if b.lower == nil && b.upper == nil {
+		return nil
+	}
+	return []bounds{b}
 }
 
 func (p *plan) searchesTree() bool {
-	return slices.ContainsFunc(p.fields, func(f *field) bool { return f.index == POPE && !p.bounds(f).open() })
+	return slices.ContainsFunc(p.fields, func(f *field) bool { return f.index == POPE && p.ranges(f) != nil })
 }
 
 // statement returns the SELECT for the candidates, after any POPE searches. These take
@@ -212,22 +269,26 @@ func (p *plan) statement(ctx context.Context, q sqltable.Querier, compared *int)
 				where = append(where, f.tokenColumn().Ref()+" "+string(op)+" "+args.add(f.token(value)))
 			}
 		}
-		switch b := p.bounds(f); {
-		case b.open() || f.index == None:
+		switch ranges := p.ranges(f); {
+		case ranges == nil || f.index == None:
 		case f.index == POPE:
-			condition, err := p.schema.tree(q, f).search(ctx, b, &args, compared)
+			condition, err := p.schema.tree(q, f).search(ctx, ranges, &args, compared)
 			if err != nil {
 				return "", nil, f.wrap(fmt.Errorf("searching the index: %w", err))
 			}
 			where = append(where, condition)
-		case compareValues(b.lower, b.upper) == 0:
-			compare(Eq, b.lower)
+		case compareValues(ranges[0].lower, ranges[0].upper) == 0:
+			var tokens []string
+			for _, b := range ranges {
+				tokens = append(tokens, args.add(f.token(b.lower)))
+			}
+			where = append(where, f.tokenColumn().Ref()+" IN ("+strings.Join(tokens, ", ")+")")
 		case f.index == Order:
-			compare(Ge, b.lower)
-			compare(Le, b.upper)
+			compare(Ge, ranges[0].lower)
+			compare(Le, ranges[0].upper)
 		}
 	}
-	list := []string{p.schema.KeyList(sqltable.Column.Read)}
+	list := []string{p.schema.KeyList(readKey)}
 	for _, f := range p.fields {
 		list = append(list, f.valueColumn().Ref())
 	}

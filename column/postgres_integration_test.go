@@ -3,9 +3,13 @@
 package column
 
 import (
+	"bytes"
+	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestIntegrationPostgres(t *testing.T) {
@@ -28,6 +32,40 @@ func TestIntegrationPostgres(t *testing.T) {
 		x.exec("CREATE TABLE former () INHERITS (staff); INSERT INTO former VALUES (2, 20)")
 		x.fails(errorOf(Encrypt(t.Context(), x.config, Migration{Column: "pay", Type: Int, Index: POPE})), ErrInvalid, "inherit")
 		x.equal(x.selected(x.encrypt("pay", Int, Equal), "id", where("pay", Eq, 20)), "2")
+	})
+	t.Run("ChildDeclaresColumn", func(t *testing.T) {
+		x := newFixture(t, server.NewDatabase(t))
+		x.fill(1)
+		x.exec(`ALTER TABLE staff ADD UNIQUE (pay), ADD CHECK (pay > 0); CREATE TABLE former (LIKE staff INCLUDING ALL);
+			ALTER TABLE former INHERIT staff, ALTER pay SET NOT NULL, ALTER pay SET DEFAULT 3; INSERT INTO former VALUES (2, 20)`)
+		before := x.describe()
+		x.encrypt("pay", Int, Equal)
+		x.equal(x.column("SELECT attrelid::regclass::text FROM pg_attribute WHERE attname = 'pay'"), "")
+		x.check(errorOf(Decrypt(t.Context(), x.config, Migration{Column: "pay"})))
+		x.same("the schema", x.describe(), before)
+	})
+	t.Run("RenamedAndRestoredSchema", func(t *testing.T) {
+		x := newFixture(t, server.NewDatabase(t))
+		x.exec(`CREATE SCHEMA one; GRANT USAGE ON SCHEMA one TO PUBLIC; CREATE TYPE one.grade AS ENUM ('a', 'b');
+			CREATE TABLE one.staff (id int PRIMARY KEY, grade one.grade DEFAULT 'b' CHECK (grade >= 'a')); INSERT INTO one.staff VALUES (1, 'a')`)
+		app := *x
+		app.config, x.config.Table = x.asRole("tenant", "ALL ON one.staff"), "one.staff"
+		x.encrypt("grade", Text, POPE)
+		url, _, _ := strings.Cut(x.url, "&")
+		dump, err := exec.Command(testtier.Program(t, "pg_dump"), "--schema=one", url).Output()
+		x.check(err)
+		x.exec("ALTER SCHEMA one RENAME TO two")
+		restore := exec.Command(testtier.Program(t, "psql"), "-X", "--set=ON_ERROR_STOP=1", url)
+		restore.Stdin, restore.Stderr = bytes.NewReader(dump), t.Output()
+		x.check(restore.Run())
+		for _, table := range []string{"two.staff", "one.staff"} {
+			app.config.Table, x.config.Table = table, table
+			x.check(app.open().Insert(t.Context(), Row{"id": 2}))
+			x.equal(app.selected(app.open(), "grade", where("grade", Ge, "a")), "a b")
+			app.exec("DELETE FROM " + table + " WHERE id = 1")
+			x.check(errorOf(Decrypt(t.Context(), x.config, Migration{Column: "grade"})))
+			x.equal(x.column("SELECT pg_typeof(grade)::text FROM "+table), table[:4]+"grade")
+		}
 	})
 	t.Run("ServerCrash", func(t *testing.T) {
 		x := newFixture(t, server.NewDatabase(t))

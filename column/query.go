@@ -12,6 +12,8 @@ type Op string
 // The operators. As in SQL, no comparison matches NULL.
 const (
 	Eq      Op = "="
+	Ne      Op = "<>"
+	In      Op = "IN" // takes a slice of up to 1,000 values
 	Lt      Op = "<"
 	Le      Op = "<="
 	Gt      Op = ">"

@@ -2,6 +2,7 @@ package column
 
 import (
 	"fmt"
+	"iter"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -31,6 +32,8 @@ var (
 		{Date, "date", []any{firstDay, lastDay}, func(n int64) any { return time.Unix(n*daySeconds, 0).UTC() }},
 		{Timestamp, "timestamp", []any{firstDay, lastDay.Add(24*time.Hour - time.Microsecond)}, func(n int64) any { return time.UnixMicro(n).UTC() }},
 		{Text, "text", []any{"", " ", "Zoë", "zoe", "日本語のとても長い文", "日本語のとても", "\U0010ffff", "'; --", "sixteen bytes ab"}, func(n int64) any { return fmt.Sprint("sixteen bytes ab", n) }},
+		{Bytes, "bytea", []any{[]byte{}, []byte{0}, []byte{0, 0}, make([]byte, 17), []byte{255}}, func(n int64) any { return append([]byte{byte(n / 4)}, make([]byte, n&3)...) }},
+		{Bool, "boolean", []any{true}, func(n int64) any { return n > 0 }},
 	}
 )
 
@@ -103,8 +106,13 @@ func (m mirror) compare() {
 	least := m.random.IntN(50)
 	conditions, text, args := []Condition{{"id", Ge, least}}, "SELECT id FROM twin WHERE id >= $1", []any{least}
 	for range 1 + m.random.IntN(2) {
-		c := Condition{Op: []Op{Eq, Eq, Lt, Lt, Le, Gt, Gt, Ge, IsNull, NotNull}[m.random.IntN(10)]}
-		if text += " AND v " + string(c.Op); c.Op != IsNull && c.Op != NotNull {
+		c := Condition{Op: []Op{Eq, Eq, Lt, Lt, Le, Gt, Gt, Ge, IsNull, NotNull, Ne, In, In}[m.random.IntN(13)]}
+		if text += " AND v " + string(c.Op); c.Op == In {
+			first, plainFirst := m.value()
+			second, plainSecond := m.value()
+			c.Value, args = []any{first, second}, append(args, plainFirst, plainSecond)
+			text += fmt.Sprintf(" ($%d, $%d)", len(args)-1, len(args))
+		} else if c.Op != IsNull && c.Op != NotNull {
 			value, plain := m.value()
 			c.Value, args = value, append(args, plain)
 			text += fmt.Sprint(" $", len(args))
@@ -130,6 +138,10 @@ func (m mirror) compare() {
 		}
 		m.equal(m.selected(m.table, "id", Query{Where: conditions, OrderBy: "id"}), strings.Join(ids, " "))
 		m.equal(m.selected(m.table, "id", Query{Where: conditions, OrderBy: "id", Limit: 3}), strings.Join(ids[:min(3, len(ids))], " "))
+		if index == Order {
+			m.equal(m.streamed(m.table, "id", Query{Where: conditions}), strings.Join(ids, " "))
+			m.equal(m.streamed(m.table, string(index), top), strings.Join(values, " "))
+		}
 		if m.equal(m.selected(m.table, string(index), top), strings.Join(values, " ")); m.Failed() {
 			m.Fatalf("%s: %+v, %+v", m.kind, conditions, top)
 		}
@@ -211,6 +223,8 @@ func testInvalidRequests(x *fixture) {
 		`unknown operator`:        where("id", "= 1 OR 1 =", 1),
 		`column "pay": invalid r`: where("pay", Eq, "ten"),
 		`needs a value`:           where("pay", Eq, (*int)(nil)),
+		`IN needs a slice`:        where("pay", In, 1),
+		`at most 1000`:            where("id", In, make([]int, 1001)),
 		`negative`:                {Limit: -1},
 		`column to order by`:      {Descending: true},
 	} {
@@ -223,7 +237,7 @@ func testInvalidRequests(x *fixture) {
 	x.fails(table.Update(ctx, Row{"id": 1}), ErrInvalid, "one other column")
 	x.fails(table.Delete(ctx), ErrInvalid, "0 values")
 	x.equal(x.selected(table, "pay", Query{OrderBy: "pay", Limit: math.MaxInt}), "10 20")
-	x.exec("UPDATE tae_columns SET version = 2")
+	x.exec("UPDATE tae_columns SET version = 3")
 	x.fails(errorOf(Open(ctx, x.config)), client.ErrVersion, "upgrade")
 }
 
@@ -236,4 +250,35 @@ func testDecryptCells(x *fixture) {
 		x.Errorf("got %v, %v", values, err)
 	}
 	x.fails(errorOf(table.DecryptCells(x.Context(), "pay", []Cell{first, {[]any{int64(2)}, first.Data}})), client.ErrAuthentication, "row 2")
+}
+
+// The last cell is invalid, so a loop that gets its rows has not read the whole result.
+func testRows(x *fixture) {
+	x.skipIfShort()
+	x.fill(batchRows + 1)
+	table := x.encrypt("pay", Int, POPE)
+	x.equal(x.streamed(table, "pay", Query{Where: []Condition{{"pay", In, []int{70, 9000, 30}}, {"id", In, []int{3, 900}}}, OrderBy: "id", Descending: true}), "9000 30")
+	x.equal(x.streamed(table, "pay", Query{Where: []Condition{{"pay", In, []int{}}}}), "")
+	x.exec("UPDATE staff SET pay_enc = (SELECT pay_enc FROM staff WHERE id = 1) WHERE id > $1", batchRows)
+	x.equal(x.streamed(table, "pay", Query{Limit: 2}), "10 20")
+	x.fails(lastError(table.Rows(x.Context(), Query{})), client.ErrAuthentication, "row 1025")
+	x.fails(lastError(table.Rows(x.Context(), Query{OrderBy: "pay"})), ErrInvalid, "use Select")
+}
+
+func lastError(rows iter.Seq2[Row, error]) (last error) {
+	for _, err := range rows {
+		last = err
+	}
+	return last
+}
+
+func testSharedKey(x *fixture) {
+	x.exec("CREATE TABLE staff (id integer, team text, pay int, PRIMARY KEY (id, team))")
+	x.config.Key = []string{"id"}
+	table := x.encrypt("pay", Int, None)
+	x.exec("INSERT INTO staff (id, team) VALUES (1, 'a'), (1, 'b')")
+	x.fails(errorOf(table.Select(x.Context(), Query{})), ErrInvalid, "several rows")
+	x.fails(lastError(table.Rows(x.Context(), Query{})), ErrInvalid, "several rows")
+	x.fails(table.Update(x.Context(), Row{"id": 1, "pay": 5}), ErrInvalid, "several rows")
+	x.equal(x.column("SELECT count(pay_enc) FROM staff"), "0")
 }

@@ -5,43 +5,87 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"math/rand/v2"
+	"slices"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sqlschema"
 )
 
 // Reindex replaces a column's index key and all its tokens, in one transaction that locks
 // the table, and returns the number of rows. Open Tables then fail with ErrStale. With an
-// explicit Index the old key is not needed, which repairs a lost or planted one.
+// explicit Index the old key is not needed, which repairs a lost or planted one. Unique
+// constraints move to the new tokens; an Index that cannot enforce them yields ErrInvalid.
 func Reindex(ctx context.Context, config Config, migration Migration) (rows int64, err error) {
 	m, err := newMigrator(ctx, config, migration)
 	if err != nil {
 		return 0, err
 	}
-	if err := m.locked(ctx, func(tx *sql.Tx) error { return m.reindex(ctx, tx) }); err != nil {
+	old, err := m.schema.requireField(m.Column)
+	if err != nil {
+		return 0, err
+	}
+	f, found, err := m.redefine(ctx, old)
+	if err != nil {
+		return 0, err
+	}
+	if err := m.preview(ctx, f, f.changeTo(old.storage()), found); err != nil || m.DryRun {
+		return 0, err
+	}
+	if err := m.locked(ctx, old, func(tx *sql.Tx) error { return m.reindex(ctx, tx, old, f) }); err != nil {
 		return 0, err
 	}
 	return m.rows, nil
 }
 
-func (m *migrator) reindex(ctx context.Context, tx *sql.Tx) error {
-	old, err := m.schema.requireField(m.Column)
-	if err == nil && m.Index == "" { // otherwise the database could choose a leakier index
-		err = m.config.unwrapKey(ctx, old)
-	}
-	if err != nil {
-		return err
-	}
-	f := &field{definition: old.definition}
+// redefine returns the column as it will be. The new key must not vouch for SQL that the
+// old one did not.
+func (m *migrator) redefine(ctx context.Context, old *field) (f *field, found sqlschema.Findings, err error) {
+	f = &field{definition: old.definition, details: old.details, times: old.times}
 	f.index, f.generation = cmp.Or(m.Index, old.index), newGeneration(old.generation)
-	if err := f.index.validate(m.AcceptLeakage || m.Index == ""); err != nil {
-		return err
+	if m.Index == "" { // otherwise the database could choose a leakier index
+		err = m.config.unwrapKey(ctx, old)
+	} else if old.version > 1 {
+		if err = m.config.authenticate(ctx, old); lostOrPlanted(err) {
+			found.Add(sqlschema.Warning, "saved definition", "cannot be authenticated, so its default will not apply and decrypting will need Migration.ValuesOnly (%v)", err)
+			f.Unverified, err = true, nil
+		}
 	}
+	if err == nil && m.FoldCase {
+		err = f.foldCase()
+	}
+	if old.version == 1 {
+		f.Original.Type = m.schema.plaintextType(old)
+	}
+	if err == nil && (old.version > 1 || m.FoldCase) {
+		err = f.encodeDetails()
+	}
+	return f, found, cmp.Or(err, f.index.validate(m.AcceptLeakage || m.Index == ""))
+}
+
+func lostOrPlanted(err error) bool {
+	causes := []error{ErrUntrusted, client.ErrAuthentication, client.ErrNotObject, client.ErrDataKeySize, client.ErrEpoch, client.ErrUnknownKeyset}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+func (m *migrator) reindex(ctx context.Context, tx *sql.Tx, old, f *field) error {
 	if err := m.dropIndex(ctx, tx, old, f.index); err != nil {
 		return err
 	}
-	if err := m.createIndex(ctx, tx, f); err != nil {
+	if err := m.addTokens(ctx, tx, f); err != nil {
 		return err
 	}
 	if err := m.derive(ctx, tx, "indexing", f, f.tokenColumn(), func(value []byte) driver.Value { return blob(f.token(value)) }); err != nil {
+		return err
+	}
+	if err := m.createTree(ctx, tx, f); err != nil {
+		return err
+	}
+	if _, err := m.replace(ctx, tx, f, f.changeTo(old.storage())); err != nil {
+		return err
+	}
+	if err := m.createIndex(ctx, tx, f); err != nil {
 		return err
 	}
 	return m.analyze(ctx, tx, f)

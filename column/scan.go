@@ -27,10 +27,11 @@ func (p *plan) execute(ctx context.Context, q sqltable.Querier, keyset *client.K
 		if stopsEarly {
 			text += fmt.Sprint(" LIMIT ", wanted)
 		}
-		s := scan{plan: p, keyset: keyset, kept: map[string]bool{}}
-		if err := s.run(ctx, q, text, args); err != nil {
+		s := scan{plan: p, kept: map[string]bool{}}
+		if err := p.candidates(ctx, q, keyset, text, args, s.consider); err != nil {
 			return nil, err
 		}
+		s.trim()
 		if result.Examined += s.examined; !stopsEarly || int64(s.examined) < wanted || s.certain() {
 			result.Rows = s.rows()
 			return result, nil
@@ -38,15 +39,46 @@ func (p *plan) execute(ctx context.Context, q sqltable.Querier, keyset *client.K
 	}
 }
 
-// A scan decrypts, filters, deduplicates, sorts and limits candidates, in that order.
-type scan struct {
-	*plan
-	keyset   *client.Keyset
-	pending  [][]any // not yet decrypted
-	matches  []match
-	kept     map[string]bool // the ids of matches
-	examined int
-	last     []cell // of the last candidate
+// A candidate is a decrypted row that the database has proposed.
+type candidate struct {
+	key   sqltable.Key
+	cells []cell
+	plain []any
+}
+
+// candidates runs the statement and decrypts its rows in batches.
+func (p *plan) candidates(ctx context.Context, q sqltable.Querier, keyset *client.Keyset, statement string, args []any, visit func(candidate) error) error {
+	keys, width := len(p.schema.Key), len(p.fields)
+	var pending [][]any
+	flush := func() error {
+		cells := make([]cell, 0, len(pending)*width)
+		for _, values := range pending {
+			for i, f := range p.fields {
+				cells = append(cells, cell{field: f, row: values[:keys], object: cellBytes(values[keys+i])})
+			}
+		}
+		if err := decryptCells(ctx, keyset, cells); err != nil {
+			return err
+		}
+		for i, values := range pending {
+			if err := visit(candidate{values[:keys], cells[i*width : (i+1)*width], values[keys+width:]}); err != nil {
+				return err
+			}
+		}
+		pending = pending[:0]
+		return nil
+	}
+	err := sqltable.Each(ctx, q, func(rows *sql.Rows) error {
+		values, err := scanValues(rows.Scan, keys+width+len(p.plain))
+		if pending = append(pending, values); err != nil || len(pending) < batchRows {
+			return err
+		}
+		return flush()
+	}, statement, args...)
+	if err != nil {
+		return err
+	}
+	return flush()
 }
 
 // A match shares no memory with its batch, which a single match would otherwise retain.
@@ -56,73 +88,63 @@ type match struct {
 	row       Row
 }
 
-func (s *scan) run(ctx context.Context, q sqltable.Querier, statement string, args []any) error {
-	err := sqltable.Each(ctx, q, func(rows *sql.Rows) error {
-		values, err := scanValues(rows.Scan, len(s.schema.Key)+len(s.fields)+len(s.plain))
-		if s.pending = append(s.pending, values); err != nil || len(s.pending) < batchRows {
-			return err
-		}
-		return s.flush(ctx)
-	}, statement, args...)
-	if err == nil {
-		err = s.flush(ctx)
+func (p *plan) match(c candidate) (m match, ok bool) {
+	folded := func(at int) []byte { return p.fields[at].folded(c.cells[at].value) }
+	if slices.ContainsFunc(p.filters, func(f filter) bool { return !f.matches(folded(f.at)) }) {
+		return m, false
 	}
-	s.trim()
-	return err
-}
-
-func (s *scan) flush(ctx context.Context) error {
-	keys, width := len(s.schema.Key), len(s.fields)
-	cells := make([]cell, 0, len(s.pending)*width)
-	for _, values := range s.pending {
-		for i, f := range s.fields {
-			cells = append(cells, cell{field: f, row: values[:keys], object: cellBytes(values[keys+i])})
-		}
-	}
-	if err := decryptCells(ctx, s.keyset, cells); err != nil {
-		return err
-	}
-	s.matches = slices.Grow(s.matches, len(s.pending))
-	for i, values := range s.pending {
-		s.last = cells[i*width : (i+1)*width]
-		s.consider(values[:keys], s.last, values[keys+width:])
-	}
-	s.examined, s.pending = s.examined+len(s.pending), s.pending[:0]
-	if s.Limit > 0 && len(s.matches)/2 > s.Limit {
-		s.trim()
-	}
-	return nil
-}
-
-func (s *scan) consider(key sqltable.Key, cells []cell, plain []any) {
-	m := match{id: key.String()}
-	if s.kept[m.id] || slices.ContainsFunc(s.filters, func(f filter) bool { return !f.matches(cells[f.at].value) }) {
-		return
-	}
-	m.row = make(Row, len(s.outputs))
-	for _, o := range s.outputs {
+	m = match{id: c.key.String(), row: make(Row, len(p.outputs))}
+	for _, o := range p.outputs {
 		if o.field == nil {
-			m.row[o.name] = plain[o.at]
+			m.row[o.name] = c.plain[o.at]
 		} else {
-			m.row[o.name] = o.field.kind.decode(cells[o.at].value)
+			m.row[o.name] = o.field.kind.decode(c.cells[o.at].value)
 		}
 	}
-	if s.sortBy >= 0 {
-		m.sortValue = bytes.Clone(cells[s.sortBy].value)
+	if p.sortBy >= 0 {
+		m.sortValue = bytes.Clone(folded(p.sortBy))
 	}
-	s.kept[m.id], s.matches = true, append(s.matches, m)
+	return m, true
 }
 
-// trim sorts the matches and drops those beyond the limit.
-func (s *scan) trim() {
-	if s.sortBy >= 0 {
-		slices.SortFunc(s.matches, func(a, b match) int {
-			if s.Descending {
+func (p *plan) sort(matches []match) {
+	if p.sortBy >= 0 {
+		slices.SortFunc(matches, func(a, b match) int {
+			if p.Descending {
 				a, b = b, a
 			}
 			return compareValues(a.sortValue, b.sortValue)
 		})
 	}
+}
+
+// A scan filters, deduplicates, sorts and limits candidates, in that order.
+type scan struct {
+	*plan
+	matches  []match
+	kept     map[string]bool // the ids of matches
+	examined int
+	last     []cell // of the last candidate
+}
+
+func (s *scan) consider(c candidate) error {
+	s.examined, s.last = s.examined+1, c.cells
+	switch m, ok := s.match(c); {
+	case !ok:
+	case !s.kept[m.id]:
+		s.kept[m.id], s.matches = true, append(s.matches, m)
+	case !s.schema.Unique: // it may be another row rather than a repetition
+		return s.schema.sharedKey(c.key)
+	}
+	if s.Limit > 0 && (len(s.matches)-batchRows)/2 > s.Limit {
+		s.trim()
+	}
+	return nil
+}
+
+// trim sorts the matches and drops those beyond the limit.
+func (s *scan) trim() {
+	s.sort(s.matches)
 	if s.Limit > 0 && len(s.matches) > s.Limit {
 		for _, m := range s.matches[s.Limit:] {
 			delete(s.kept, m.id)
@@ -131,14 +153,18 @@ func (s *scan) trim() {
 	}
 }
 
-// certain reports whether no later candidate can belong in the result. One can if it is a
-// long text that shares its token with the last match.
+// certain reports whether no later candidate can belong in the result. One can if it has
+// another value than the last match, but the same token.
 func (s *scan) certain() bool {
 	if len(s.matches) < s.Limit {
 		return false
 	}
 	final := s.matches[s.Limit-1].sortValue
-	return len(final) < textPrefixSize || !bytes.HasPrefix(s.last[s.sortBy].value, final[:textPrefixSize])
+	if final == nil {
+		return true
+	}
+	f := s.fields[s.sortBy]
+	return !f.sharesToken(final) || !bytes.Equal(f.prefix(s.last[s.sortBy].value), f.prefix(final))
 }
 
 func (s *scan) rows() []Row {

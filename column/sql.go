@@ -79,10 +79,6 @@ func (s *schema) addColumn(name, sqlType string) string {
 	return "ALTER TABLE " + s.SQL + " ADD COLUMN " + sqltable.Quote(name) + " " + sqlType
 }
 
-func (s *schema) dropColumn(name string) string {
-	return "ALTER TABLE " + s.SQL + " DROP COLUMN " + sqltable.Quote(name)
-}
-
 // updateRows sets columns of many rows. A row's Values are those to set, followed by those
 // that the unchanged columns must still have.
 func (s *schema) updateRows(ctx context.Context, tx *sql.Tx, rows []sqltable.Row, set []sqltable.Column, unchanged ...sqltable.Column) error {
@@ -95,6 +91,9 @@ func (s *schema) updateRows(ctx context.Context, tx *sql.Tx, rows []sqltable.Row
 		case i < len(s.Key)+len(set):
 			assignments = append(assignments, sqltable.Quote(c.Name)+" = "+value)
 		default:
+			if s.Dialect == sqltable.SQLite {
+				value += " COLLATE BINARY"
+			}
 			conditions = append(conditions, c.Read()+" IS NOT DISTINCT FROM "+value)
 			columns[i].Type = "text" // as Read returns it
 		}

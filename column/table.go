@@ -44,9 +44,13 @@ func (c *Config) setDefaults() error {
 	if c.DB == nil || c.Client == nil || c.Table == "" {
 		return invalid("DB, Client and Table are required")
 	}
+	c.setKeysets()
+	return nil
+}
+
+func (c *Config) setKeysets() {
 	c.Keyset = cmp.Or(c.Keyset, c.Client.Keyset(c.Client.DefaultKeysetName()))
 	c.IndexKeyset = cmp.Or(c.IndexKeyset, c.Keyset)
-	return nil
 }
 
 // A Row maps column names to values. Those of encrypted columns follow their Type. Others
@@ -78,7 +82,12 @@ func Open(ctx context.Context, config Config, encrypted ...string) (*Table, erro
 		}
 	}
 	if len(s.fields) == 0 {
-		return nil, invalid("table %q has no encrypted columns; encrypt one first or, if it was renamed, pass --renamed-from (RenamedFrom)", s.recorded)
+		for _, c := range s.Columns {
+			if err := s.checkListed(c.Name); err != nil {
+				return nil, err
+			}
+		}
+		return nil, invalid("table %q has no encrypted columns; encrypt one first or, if it was renamed, set Config.RenamedFrom", s.recorded)
 	}
 	for _, f := range s.fields {
 		if err := config.unwrapKey(ctx, f); err != nil {
@@ -109,7 +118,11 @@ func (t *Table) Info(column string) (Info, bool) {
 	if f == nil {
 		return Info{}, false
 	}
-	return Info{f.kind, f.index, f.valueColumn().Name, f.tokenColumn().Name, t.schema.hasPlaintext(f)}, true
+	return f.info(t.schema.hasPlaintext(f)), true
+}
+
+func (f *field) info(plaintext bool) Info {
+	return Info{f.kind, f.index, f.valueColumn().Name, f.tokenColumn().Name, plaintext}
 }
 
 // run calls do in the caller's transaction or, if atomic is set, in a new one.

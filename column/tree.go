@@ -41,26 +41,70 @@ func (t *tree) create() []string {
 		empty + t.nodes,
 		empty + t.labels,
 		"INSERT INTO " + t.nodes + " VALUES (0, '{}'), (-1, '')",
+		fmt.Sprintf("INSERT INTO %s SELECT %s, 0 FROM %s WHERE %[2]s IS NOT NULL", t.labels, t.field.tokenColumn().Ref(), t.schema.From()),
 	}, t.createTriggers()...)
 }
 
 func (t *tree) createTriggers() []string {
 	token, name, on := quotedName(t.field.tokenColumn()), t.field.objectName, " ON "+t.schema.SQL
+	if !t.sqlite() {
+		return []string{t.createFunction(),
+			"CREATE TRIGGER " + name("sync") + " AFTER INSERT OR DELETE OR UPDATE OF " + token + on + " FOR EACH ROW EXECUTE FUNCTION " + t.function()}
+	}
 	add := "INSERT INTO " + t.labels + " SELECT NEW." + token + ", 0 WHERE NEW." + token + " IS NOT NULL; "
 	remove := "DELETE FROM " + t.labels + " WHERE label = OLD." + token + "; "
-	if t.sqlite() {
-		return []string{
-			"CREATE TRIGGER " + name("insert") + " AFTER INSERT" + on + " BEGIN " + add + "END",
-			"CREATE TRIGGER " + name("update") + " AFTER UPDATE OF " + token + on + " BEGIN " + remove + add + "END",
-			"CREATE TRIGGER " + name("delete") + " AFTER DELETE" + on + " BEGIN " + remove + "END",
+	return []string{
+		"CREATE TRIGGER " + name("insert") + " AFTER INSERT" + on + " BEGIN " + add + "END",
+		"CREATE TRIGGER " + name("update") + " AFTER UPDATE OF " + token + on + " BEGIN " + remove + add + "END",
+		"CREATE TRIGGER " + name("delete") + " AFTER DELETE" + on + " BEGIN " + remove + "END",
+	}
+}
+
+func (t *tree) function() string { return t.schema.beside(t.field.objectName("sync")) + "()" }
+
+// syncBody looks for the labels in the function's own schema, which may have been renamed
+// or copied.
+const syncBody = `DECLARE labels text; BEGIN
+SELECT pronamespace::regnamespace || '.%s' INTO STRICT labels
+FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE tgrelid = TG_RELID AND tgname = TG_NAME;
+IF OLD.%[2]s IS NOT NULL THEN EXECUTE 'DELETE FROM ' || labels || ' WHERE label = $1' USING OLD.%[2]s; END IF;
+IF NEW.%[2]s IS NOT NULL THEN EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0)' USING NEW.%[2]s; END IF;
+RETURN NULL; END`
+
+// createFunction uses its owner's rights, so that writers need none on the tree.
+func (t *tree) createFunction() string {
+	body := fmt.Sprintf(syncBody, t.field.objectName("labels"), quotedName(t.field.tokenColumn()))
+	return "CREATE OR REPLACE FUNCTION " + t.function() + " RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp " +
+		"AS E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(body) + "'"
+}
+
+// install runs statements that create the function. It then gives function and tree to the
+// table's owner, so that the trigger never runs with the rights of a migrating superuser.
+func (t *tree) install(ctx context.Context, statements ...string) error {
+	if !t.sqlite() {
+		var owner string
+		if err := t.tx.QueryRowContext(ctx, "SELECT relowner::regrole::text FROM pg_class WHERE oid = to_regclass($1)", t.schema.SQL).Scan(&owner); err != nil {
+			return err
+		}
+		statements = append(statements, "REVOKE ALL ON FUNCTION "+t.function()+" FROM PUBLIC")
+		for _, object := range []string{"FUNCTION " + t.function(), "TABLE " + t.nodes, "TABLE " + t.labels} {
+			statements = append(statements, "ALTER "+object+" OWNER TO "+owner)
 		}
 	}
-	body := "BEGIN IF OLD." + token + " IS NOT NULL THEN " + remove + "END IF; " + add + "RETURN NULL; END"
-	function := t.schema.beside(name("sync")) + "()"
-	return []string{
-		"CREATE OR REPLACE FUNCTION " + function + " RETURNS trigger LANGUAGE plpgsql AS E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(body) + "'",
-		"CREATE TRIGGER " + name("sync") + " AFTER INSERT OR DELETE OR UPDATE OF " + token + on + " FOR EACH ROW EXECUTE FUNCTION " + function,
+	if err := execAll(ctx, t.tx, statements...); err != nil {
+		return err
 	}
+	return t.checkTriggers(ctx)
+}
+
+// outdated reports whether the function is that of version 0.2.0, which names its schema
+// and runs with the writer's rights, and whether this role may replace it.
+func (t *tree) outdated(ctx context.Context) (outdated, owned bool, err error) {
+	if !t.sqlite() {
+		err = t.tx.QueryRowContext(ctx, `SELECT count(*) > 0, coalesce(bool_or(pg_has_role(proowner, 'USAGE')), false)
+			FROM pg_proc WHERE oid = to_regprocedure($1) AND NOT prosecdef`, t.function()).Scan(&outdated, &owned)
+	}
+	return outdated, owned, err
 }
 
 func (t *tree) dropTriggers() []string {
@@ -107,8 +151,8 @@ func (t *tree) checkTriggers(ctx context.Context) error {
 		"reindex the column or, if other tables inherit from this one, choose another index")
 }
 
-// search returns a condition that holds for all rows in a range, and a few more.
-func (t *tree) search(ctx context.Context, r bounds, p *params, compared *int) (string, error) {
+// search returns a condition that holds for all rows in the ranges, and a few more.
+func (t *tree) search(ctx context.Context, ranges []bounds, p *params, compared *int) (string, error) {
 	if err := t.lock(ctx); err != nil {
 		return "", err
 	}
@@ -116,16 +160,20 @@ func (t *tree) search(ctx context.Context, r bounds, p *params, compared *int) (
 		return "", err
 	}
 	key := t.field.key.pope
-	var lower, upper pope.Label
-	if r.lower != nil {
-		lower = key.Lower(t.field.prefix(r.lower))
-	}
-	if r.upper != nil {
-		upper = key.Upper(t.field.prefix(r.upper))
-	}
-	ids, err := pope.Search(ctx, t, countingOracle{key, compared}, lower, upper)
-	if err != nil {
-		return "", err
+	ids := []pope.NodeID{}
+	for _, r := range ranges {
+		var lower, upper pope.Label
+		if r.lower != nil {
+			lower = key.Lower(t.field.prefix(r.lower))
+		}
+		if r.upper != nil {
+			upper = key.Upper(t.field.prefix(r.upper))
+		}
+		found, err := pope.Search(ctx, t, countingOracle{key, compared}, lower, upper)
+		if err != nil {
+			return "", err
+		}
+		ids = append(ids, found...)
 	}
 	list, err := json.Marshal(ids)
 	var member string

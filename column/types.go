@@ -1,6 +1,7 @@
 package column
 
 import (
+	"bytes"
 	"database/sql/driver"
 	"encoding/binary"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sqltable"
 )
 
 // A Type determines a column's values and their order. Every type accepts its text form,
@@ -26,6 +28,10 @@ const (
 	// Text is a string of up to 64 KiB of UTF-8 without NUL, ordered by code point. Its
 	// length is not hidden.
 	Text Type = "text"
+	// Bytes is a []byte of up to 64 KiB, and has no text form. Its length is not hidden.
+	Bytes Type = "bytes"
+	// Bool is a bool, and also accepts 0 and 1. Any index but None reveals it almost entirely.
+	Bool Type = "bool"
 )
 
 const (
@@ -46,10 +52,10 @@ func (t Type) scale() int {
 
 func (t Type) validate() error {
 	switch t {
-	case Int, Date, Timestamp, Text, Decimal(t.scale()):
+	case Int, Date, Timestamp, Text, Bytes, Bool, Decimal(t.scale()):
 		return nil
 	}
-	return invalid("unknown type %q; use int, decimal with a scale of 0 to %d, date, timestamp or text", t, maxScale)
+	return invalid("unknown type %q; use int, decimal with a scale of 0 to %d, date, timestamp, text, bytes or bool", t, maxScale)
 }
 
 // encode returns bytes that sort as the value does, or nil for NULL.
@@ -64,6 +70,10 @@ func (t Type) encode(value any) ([]byte, error) {
 		return nil, nil
 	case t == Text:
 		return encodeText(value)
+	case t == Bytes:
+		return encodeBytes(value)
+	case t == Bool:
+		number, err = parseBool(value)
 	case t == Int:
 		number, err = parseInt(numberText(value))
 	case t == Date:
@@ -76,8 +86,11 @@ func (t Type) encode(value any) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, uint64(number)^signBit), err
 }
 
+// variable reports whether encoded values differ in length.
+func (t Type) variable() bool { return t == Text || t == Bytes }
+
 // fits reports whether decode accepts a plaintext.
-func (t Type) fits(encoded []byte) bool { return t == Text || len(encoded) == numberSize }
+func (t Type) fits(encoded []byte) bool { return t.variable() || len(encoded) == numberSize }
 
 func (t Type) decode(encoded []byte) driver.Value {
 	if encoded == nil {
@@ -86,10 +99,15 @@ func (t Type) decode(encoded []byte) driver.Value {
 	if t == Text {
 		return string(encoded)
 	}
+	if t == Bytes {
+		return bytes.Clone(encoded)
+	}
 	number := int64(binary.BigEndian.Uint64(encoded) ^ signBit)
 	switch t {
 	case Int:
 		return number
+	case Bool:
+		return number != 0
 	case Date:
 		return time.Unix(number*daySeconds, 0).UTC()
 	case Timestamp:
@@ -104,6 +122,35 @@ func encodeText(value driver.Value) ([]byte, error) {
 		return nil, expected("a string of at most 64 KiB of UTF-8 without NUL")
 	}
 	return append([]byte{}, text...), nil
+}
+
+// encodeBytes takes a nil slice for NULL, as database/sql does.
+func encodeBytes(value driver.Value) ([]byte, error) {
+	data, ok := value.([]byte)
+	if !ok || len(data) > client.MaxMessage {
+		return nil, expected("at most 64 KiB of bytes")
+	}
+	return bytes.Clone(data), nil
+}
+
+func parseBool(value driver.Value) (int64, error) {
+	switch truth, err := driver.Bool.ConvertValue(value); {
+	case err != nil:
+		return 0, expected("true, false, 1 or 0")
+	case truth == true:
+		return 1, nil
+	}
+	return 0, nil
+}
+
+// encodeStored encodes a value from c.Read. PostgreSQL prints floats with an exponent.
+func (t Type) encodeStored(c sqltable.Column, value driver.Value) ([]byte, error) {
+	if text, _ := value.(string); c.Kind == sqltable.Other && t != Text && strings.Contains(text, "e") {
+		if number, err := strconv.ParseFloat(text, 64); err == nil {
+			value = number
+		}
+	}
+	return t.encode(value)
 }
 
 func numberText(value driver.Value) string {

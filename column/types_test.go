@@ -43,6 +43,8 @@ func TestRefusedValues(t *testing.T) {
 		Decimal(2): {"", ".", "-", ".-5", "1.005", "1,50", "1.2.3", "NaN", "92233720368547758.08"},
 		Date:       {"2023-02-29", "01/02/2024", "2024-01-02 03:04", "0000-01-01", "0001-01-01 BC", "infinity", 20240102},
 		Timestamp:  {"2024-01-02 03:04:05.0000001", "9999-12-31 23:00:00-02", 1700000000},
+		Bytes:      {"a", make([]byte, 64<<10+1)},
+		Bool:       {2, "", "maybe"},
 		Text:       {1, []byte("a"), "\xff", "a\x00", strings.Repeat("a", 64<<10+1)},
 	} {
 		for i, value := range values {
@@ -69,17 +71,30 @@ func FuzzEncode(f *testing.F) {
 }
 
 func TestVectors(t *testing.T) {
+	checkVectors(t, 1, "testdata/vectors.json")
+	checkVectors(t, 2, "testdata/vectors-v2.json")
+	key, err := keyTimes{0: Date, 1: Timestamp}.canonical([]any{"2024-12-31", "2025-01-01 00:59:59+01"})
+	if err != nil || key.String() != `"2024-12-31","2024-12-31T23:59:59.000000Z"` {
+		t.Errorf("got the key %s, %v", key, err)
+	}
+}
+
+func checkVectors(t *testing.T, version int, path string) {
 	var vectors []map[string]string
-	data, err := os.ReadFile("testdata/vectors.json")
+	data, err := os.ReadFile(path)
 	if err := errors.Join(err, json.Unmarshal(data, &vectors)); err != nil || len(vectors) == 0 {
 		t.Fatal(err)
 	}
 	for _, v := range vectors {
 		f := &field{definition: definition{table: "staff", name: "pay", kind: Type(v["type"]), index: Index(v["index"]), generation: 1, rowKey: `["a","b","c"]`}}
+		f.version, f.sqlType, f.state = version, v["sql_type"], encrypted
 		encoded, encodeErr := f.kind.encode(v["value"])
+		if f.kind == Bytes {
+			encoded, encodeErr = f.kind.encode([]byte(v["value"]))
+		}
 		aad, aadErr := (&cell{field: f, row: []any{int64(-7), "eu", []byte{0xff}}}).aad()
 		token, tokenErr := hex.DecodeString(v["token"])
-		if err := errors.Join(encodeErr, aadErr, tokenErr, f.setKey([]byte("0123456789abcdef0123456789abcdef"))); err != nil {
+		if err := errors.Join(encodeErr, aadErr, tokenErr, f.parse(), f.setKey([]byte("0123456789abcdef0123456789abcdef"))); err != nil {
 			t.Fatal(err)
 		}
 		for name, got := range map[string][]byte{"encoded": encoded, "value_aad": aad[:], "index_aad": f.indexAAD()} {

@@ -1,6 +1,7 @@
 package column
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -14,8 +15,17 @@ import (
 
 // Insert adds all rows or none, and encrypts their values in one batch. Each row must
 // include its key, in the form in which the database stores it. A value that does not fit
-// its type yields ErrValue.
+// its type yields ErrValue, and one that violates a unique constraint ErrDuplicate. An
+// omitted encrypted column gets the default that its plaintext had.
 func (t *Table) Insert(ctx context.Context, rows ...Row) error {
+	rows, err := t.withDefaults(ctx, rows)
+	if err != nil {
+		return err
+	}
+	values := ") VALUES ("
+	if t.schema.Dialect == sqltable.Postgres {
+		values = ") OVERRIDING SYSTEM VALUE VALUES (" // for GENERATED ALWAYS
+	}
 	return t.write(ctx, rows, func(c *change, p *params) string {
 		var placeholders []string
 		for _, value := range c.values {
@@ -25,7 +35,7 @@ func (t *Table) Insert(ctx context.Context, rows ...Row) error {
 			placeholders = append(placeholders, p.addFor(column, c.key[i]))
 		}
 		names := append(c.columns, t.schema.KeyList(quotedName))
-		return "INSERT INTO " + t.schema.SQL + " (" + strings.Join(names, ", ") + ") VALUES (" + strings.Join(placeholders, ", ") + ")"
+		return "INSERT INTO " + t.schema.SQL + " (" + strings.Join(names, ", ") + values + strings.Join(placeholders, ", ") + ")"
 	})
 }
 
@@ -86,13 +96,13 @@ func (t *Table) write(ctx context.Context, rows []Row, statement func(*change, *
 		return err
 	}
 	// A lone statement needs a transaction only if the check of its key may undo it.
-	atomic := len(changes) != 1 || !t.schema.storesUnchanged(changes[0].key)
+	atomic := len(changes) != 1 || !t.schema.Unique || !t.schema.storesUnchanged(changes[0].key)
 	return t.run(ctx, atomic, func(q sqltable.Querier) error {
 		for _, c := range changes {
 			p := params{dialect: t.schema.Dialect}
 			text := statement(c, &p)
 			if err := t.schema.execOnRow(ctx, q, c.key, text, p.args); err != nil {
-				return fmt.Errorf("table %q, row %s: %w", t.schema.Name, c.key, err)
+				return fmt.Errorf("table %q, row %s: %w", t.schema.Name, c.key, markDuplicate(err))
 			}
 		}
 		return nil
@@ -104,9 +114,13 @@ func (t *Table) prepare(row Row) (*change, error) {
 	for _, column := range s.Key {
 		value, err := driver.DefaultParameterConverter.ConvertValue(row[column.Name])
 		if err != nil || value == nil {
-			return nil, invalid("a row of table %q needs a value for its key column %q, to which its ciphertexts are bound", s.Name, column.Name)
+			return nil, invalid("a row of table %q needs a value for its key column %q, to which its ciphertexts are bound; InsertReturning generates keys", s.Name, column.Name)
 		}
 		c.key = append(c.key, value)
+	}
+	var err error
+	if c.key, err = s.times.canonical(c.key); err != nil {
+		return nil, fmt.Errorf("table %q: %w", s.Name, err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(row)) {
 		if f := s.field(name); f != nil {
@@ -136,13 +150,14 @@ func (t *Table) prepareCell(c *change, f *field, value any) error {
 		return invalid("the row names the column twice")
 	}
 	if f.state != encrypted {
-		if !t.schema.has(f.name) { // if it came back, Encrypt would overwrite this write
+		original, err := t.schema.Column(f.name)
+		if err != nil || original.Name != f.name { // if it came back, Encrypt would overwrite this write
 			return errPlaintextMissing
 		}
 		if !t.config.WritePlaintext {
 			return invalid("the plaintext column still exists; drop it, or set WritePlaintext to write both")
 		}
-		c.set(f.name, t.schema.plaintext(f, encoded))
+		c.set(f.name, f.kind.plaintext(original, encoded))
 	}
 	c.cells = append(c.cells, cell{field: f, row: c.key, value: encoded})
 	return nil
@@ -154,11 +169,7 @@ func (t *Table) encrypt(ctx context.Context, changes []*change) error {
 	for _, c := range changes {
 		cells = append(cells, c.cells...)
 	}
-	keyset := t.config.Keyset
-	if !t.config.NoVerify && slices.ContainsFunc(cells, func(c cell) bool { return t.schema.hasPlaintext(c.field) }) {
-		keyset = keyset.CrossChecked()
-	}
-	if err := encryptCells(ctx, keyset, cells); err != nil {
+	if err := t.config.encryptWrites(ctx, cells); err != nil {
 		return err
 	}
 	for _, c := range changes {
@@ -186,7 +197,7 @@ func (s *schema) storesUnchanged(key sqltable.Key) bool {
 // normalized it, as it does an uppercase UUID, the ciphertexts would never decrypt.
 func (s *schema) execOnRow(ctx context.Context, q sqltable.Querier, key sqltable.Key, statement string, args []any) error {
 	// SQLite does not accept the table's alias here.
-	returning := s.KeyList(func(c sqltable.Column) string { return strings.Replace(c.Read(), c.Ref(), quotedName(c), 1) })
+	returning := s.KeyList(func(c sqltable.Column) string { return readAs(c, quotedName(c)) })
 	rows, err := q.QueryContext(ctx, statement+" RETURNING "+returning, args...)
 	if err != nil {
 		return err
@@ -194,13 +205,16 @@ func (s *schema) execOnRow(ctx context.Context, q sqltable.Querier, key sqltable
 	defer rows.Close()
 	var stored sqltable.Key
 	for rows.Next() { // to the end, where a failed commit is reported
+		if stored != nil {
+			return s.sharedKey(key)
+		}
 		if stored, err = scanValues(rows.Scan, len(key)); err != nil {
 			return err
 		}
 	}
-	switch {
-	case rows.Err() != nil:
-		return rows.Err()
+	switch stored, err = s.times.canonical(stored); {
+	case rows.Err() != nil || err != nil:
+		return cmp.Or(rows.Err(), err)
 	case stored == nil:
 		return sql.ErrNoRows
 	case stored.String() != key.String():

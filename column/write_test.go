@@ -48,3 +48,23 @@ func testTransactions(x *fixture) {
 	x.exec("DELETE FROM staff WHERE id > 3")
 	x.equal(x.column("SELECT count(*) FROM "+table.schema.fields[0].objectName("labels")), "3")
 }
+
+func testGeneratedKeys(x *fixture) {
+	x.exec("CREATE TABLE staff (id " + x.pick("integer PRIMARY KEY AUTOINCREMENT", "serial PRIMARY KEY") + ", pay int NOT NULL);" +
+		"INSERT INTO staff (pay) VALUES (1), (2); DELETE FROM staff WHERE id = 2")
+	row := Row{"pay": 5}
+	keys, err := x.encrypt("pay", Int, Equal).InsertReturning(x.Context(), row, row)
+	if err != nil || fmt.Sprint(keys) != "[map[id:3] map[id:4]]" || len(row) != 1 {
+		x.Errorf("got %v, %v from %v", keys, err, row)
+	}
+	x.exec("CREATE TABLE visit (id " + x.pick("blob DEFAULT (randomblob(16))", "uuid DEFAULT gen_random_uuid()") +
+		", at timestamptz(3) DEFAULT CURRENT_TIMESTAMP, n int, pay int, PRIMARY KEY (at, id, n))")
+	x.config.Table = "visit"
+	table := x.encrypt("pay", Int, Equal)
+	x.fails(errorOf(table.InsertReturning(x.Context(), row)), ErrInvalid, "no default")
+	keys, err = table.InsertReturning(x.Context(), row.with("n", 1))
+	x.check(err)
+	x.check(table.Update(x.Context(), keys[0].with("pay", 6)))
+	x.equal(x.streamed(table, "pay", Query{}), "6")
+	x.check(errorOf(Decrypt(x.Context(), x.config, Migration{Column: "pay"})))
+}

@@ -10,7 +10,6 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/sqlopen"
-	"github.com/tae/tae/internal/sqltable"
 )
 
 // columnFlags are the flags that all column commands share.
@@ -66,16 +65,37 @@ func (f *columnFlags) connect(c *cobra.Command, run func(column.Config) error) (
 	if config.Keyset = config.Client.Keyset(f.global.keyset); f.indexKeyset != "" {
 		config.IndexKeyset = config.Client.Keyset(f.indexKeyset)
 	}
-	switch err = run(config); {
+	if err = run(config); err == nil {
+		return nil
+	}
+	switch err = (columnError{err}); {
 	case errors.Is(err, column.ErrInvalid):
 		return exit.With(exit.Usage, err)
 	case errors.Is(err, column.ErrUntrusted):
 		return exit.With(exit.Authentication, err)
-	case errors.Is(err, column.ErrValue), exit.Code(err) == exit.Generic && sqltable.Transient(err):
+	case errors.Is(err, column.ErrValue), errors.Is(err, column.ErrDuplicate), exit.Code(err) == exit.Generic && sqlopen.Unavailable(err):
 		return exit.With(exit.Input, err)
 	}
 	return err
 }
+
+// columnFlagNames translates the options that the messages of package column name.
+var columnFlagNames = strings.NewReplacer(
+	"Migration.ValuesOnly", "--values-only",
+	"Migration.FoldCase", "--fold-case",
+	"Migration.AcceptLeakage", "--accept-leakage",
+	"Config.RenamedFrom", "--renamed-from",
+	"Config.NoVerify", "--no-verify",
+	"Config.Keyset", "--keyset",
+	"Config.Key", "--key",
+	"Config.IndexKeyset", "--index-keyset",
+	"Config.Authors", "--author",
+)
+
+type columnError struct{ error }
+
+func (e columnError) Error() string { return columnFlagNames.Replace(e.error.Error()) }
+func (e columnError) Unwrap() error { return e.error }
 
 func trimNames(names []string) (trimmed []string) {
 	for _, name := range names {

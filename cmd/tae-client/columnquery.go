@@ -27,8 +27,9 @@ func columnQueryCommand(f *columnFlags) *cobra.Command {
 		Long: `Search a table and print the decrypted rows as CSV with a header. Text that a spreadsheet
 would run gets a leading apostrophe; --json is exact, and tells NULL from empty text.
 
-Conditions are joined by AND: C = V (or <, <=, >, >=), C BETWEEN V AND W, C IS [NOT] NULL.
-Put text in 'single quotes'. If no index serves a condition, every row is decrypted.`,
+Conditions are joined by AND: C = V (or <>, <, <=, >, >=), C IN (V, W), C BETWEEN V AND W,
+C IS [NOT] NULL. Put text in 'single quotes', and write bytes as x'00ff'. If no index serves
+a condition, every row is decrypted.`,
 		Example: "  tae-client column query --db sqlite:app.db --table staff --where 'salary between 3000 and 9000' --order-by salary --limit 10",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

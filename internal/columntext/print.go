@@ -26,7 +26,7 @@ func WriteCSV(out io.Writer, table *column.Table, result *column.Result) error {
 	for _, row := range result.Rows {
 		for i, name := range result.Columns {
 			text := format(row[name], types[i])
-			w.Verbatim = types[i] != column.Text && inert.MatchString(text)
+			w.Verbatim = types[i] == column.Bool || types[i] != column.Text && inert.MatchString(text)
 			w.Text(text)
 		}
 		w.EndRow()

@@ -2,6 +2,8 @@
 package columntext
 
 import (
+	"database/sql/driver"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -17,7 +19,7 @@ const maxConditions = 100
 // A token is quoted text, a quoted name, an operator or a word. Anything else, such as an
 // unclosed or typographic quote, is a token of one character that no rule accepts.
 var (
-	token   = regexp.MustCompile(`'(?:[^']|'')*'|"(?:[^"]|"")*"|[<>=!]+|[\pL\pM\pN_$.:+-]+|[^\s\pZ]`)
+	token   = regexp.MustCompile(`[xX]'[[:xdigit:]]*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|[<>=!]+|[\pL\pM\pN_$.:+-]+|[^\s\pZ]`)
 	name    = regexp.MustCompile(`^[\pL_][\pL\pM\pN_$]*$`)
 	literal = regexp.MustCompile(`^[-+.]*\d[\d.:TZ+-]*$`)
 	decimal = regexp.MustCompile(`^[-+]?\d*\.?\d*$`)
@@ -28,9 +30,9 @@ type parser struct {
 	conditions []column.Condition
 }
 
-// ParseWhere parses up to 100 conditions joined by AND: C = V (or <, <=, >, >=),
-// C BETWEEN V AND W, and C IS [NOT] NULL. Integers become int64, other numbers json.Number,
-// and dates strings.
+// ParseWhere parses up to 100 conditions joined by AND: C = V (or <>, !=, <, <=, >, >=),
+// C IN (V, ...), C BETWEEN V AND W, and C IS [NOT] NULL. Integers become int64, other
+// numbers json.Number, dates strings, and x'00ff' bytes.
 func ParseWhere(text string) ([]column.Condition, error) {
 	p := parser{tokens: token.FindAllString(text, -1)}
 	for range maxConditions {
@@ -65,6 +67,10 @@ func (p *parser) predicate(subject string) error {
 			return p.expected("AND")
 		}
 		return p.comparison(subject, column.Le)
+	case p.accept("in"):
+		return p.list(subject)
+	case p.accept("<>"), p.accept("!="):
+		return p.comparison(subject, column.Ne)
 	case p.accept("is"):
 		op := column.IsNull
 		if p.accept("not") {
@@ -78,31 +84,58 @@ func (p *parser) predicate(subject string) error {
 	case slices.Contains([]column.Op{column.Eq, column.Lt, column.Le, column.Gt, column.Ge}, column.Op(p.peek())):
 		return p.comparison(subject, column.Op(p.next()))
 	}
-	return p.expected("=, <, <=, >, >=, BETWEEN or IS [NOT] NULL")
+	return p.expected("=, <>, <, <=, >, >=, IN, BETWEEN or IS [NOT] NULL")
 }
 
 func (p *parser) comparison(subject string, op column.Op) error {
-	c := column.Condition{Column: subject, Op: op}
+	value, err := p.value()
+	p.conditions = append(p.conditions, column.Condition{Column: subject, Op: op, Value: value})
+	return err
+}
+
+func (p *parser) list(subject string) error {
+	if !p.accept("(") {
+		return p.expected("a list in parentheses")
+	}
+	var values []driver.Value
+	for more := true; more; more = p.accept(",") {
+		value, err := p.value()
+		if err != nil {
+			return err
+		}
+		values = append(values, value)
+	}
+	if !p.accept(")") {
+		return p.expected("a comma or a closing parenthesis")
+	}
+	p.conditions = append(p.conditions, column.Condition{Column: subject, Op: column.In, Value: values})
+	return nil
+}
+
+func (p *parser) value() (driver.Value, error) {
 	switch text, isText := p.quoted("'"); {
 	case isText:
-		c.Value = text
+		return text, nil
 	case p.accept("true"):
-		c.Value = true
+		return true, nil
 	case p.accept("false"):
-		c.Value = false
-	case !literal.MatchString(p.peek()):
-		return p.expected("a number, a date or text in 'single quotes'")
-	default:
-		text = p.next()
-		c.Value = text
-		if number, err := strconv.ParseInt(text, 10, 64); err == nil {
-			c.Value = number
-		} else if decimal.MatchString(text) {
-			c.Value = json.Number(text)
+		return false, nil
+	case strings.HasPrefix(strings.ToLower(p.peek()), "x'"):
+		if len(p.peek())%2 == 0 {
+			return nil, p.expected("an even number of hexadecimal digits")
 		}
+		return hex.DecodeString(strings.Trim(p.next(), "xX'"))
+	case !literal.MatchString(p.peek()):
+		return nil, p.expected("a number, a date or text in 'single quotes'")
 	}
-	p.conditions = append(p.conditions, c)
-	return nil
+	text := p.next()
+	if number, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return number, nil
+	}
+	if decimal.MatchString(text) {
+		return json.Number(text), nil
+	}
+	return text, nil
 }
 
 func (p *parser) peek() string {

@@ -1,8 +1,9 @@
 package columntext
 
 import (
+	"database/sql/driver"
 	"fmt"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -13,14 +14,28 @@ func render(conditions []column.Condition) string {
 	var parts []string
 	for _, c := range conditions {
 		part := `"` + strings.ReplaceAll(c.Column, `"`, `""`) + `" ` + string(c.Op)
-		if text, ok := c.Value.(string); ok {
-			part += " '" + strings.ReplaceAll(text, "'", "''") + "'"
-		} else if c.Value != nil {
-			part += fmt.Sprint(" ", c.Value)
+		if c.Value != nil {
+			part += " " + renderValue(c.Value)
 		}
 		parts = append(parts, part)
 	}
 	return strings.Join(parts, " AND ")
+}
+
+func renderValue(value driver.Value) string {
+	switch v := value.(type) {
+	case string:
+		return "'" + strings.ReplaceAll(v, "'", "''") + "'"
+	case []byte:
+		return fmt.Sprintf("x'%x'", v)
+	case []driver.Value:
+		var items []string
+		for _, item := range v {
+			items = append(items, renderValue(item))
+		}
+		return "(" + strings.Join(items, ", ") + ")"
+	}
+	return fmt.Sprint(value)
 }
 
 var conditions = map[string]string{
@@ -33,7 +48,11 @@ var conditions = map[string]string{
 	"n = 1 or 1 = 1":                          `expected AND or the end, found "or"`,
 	"n = 1; drop table t":                     `found ";"`,
 	"n = 1,000":                               `found ","`,
-	"n != 1":                                  `found "!="`,
+	"n != 1":                                  `"n" <> 1`,
+	"n in(1,'a',X'0aFF') and m<>x''":          `"n" IN (1, 'a', x'0aff') AND "m" <> x''`,
+	"n in ()":                                 `found ")"`,
+	"n in (1":                                 "closing parenthesis at the end",
+	"n = x'abc'":                              `digits, found "x'abc'"`,
 	"n = null":                                `found "null"`,
 	"n = 'open":                               `found "'"`,
 	"n = ‘typographic’":                       `'single quotes', found "‘"`,
@@ -58,7 +77,7 @@ func FuzzParseWhere(f *testing.F) {
 		if err != nil || len(first) > maxConditions {
 			return
 		}
-		if second, err := ParseWhere(render(first)); err != nil || !slices.Equal(first, second) {
+		if second, err := ParseWhere(render(first)); err != nil || !reflect.DeepEqual(first, second) {
 			t.Errorf("%q: %v became %v, %v", text, first, second, err)
 		}
 	})

@@ -65,7 +65,8 @@ func (r *run) encrypt(ctx context.Context, t *table, progress func(string, int64
 	config := r.config
 	config.Table = r.name(t, ours)
 	for _, c := range t.attributes {
-		m := column.Migration{Column: c.name, Type: c.kind, Index: c.index, AcceptLeakage: true, DropPlaintext: true, Progress: progress}
+		m := column.Migration{Column: c.name, Type: c.kind, Index: c.index, AcceptLeakage: true, DropPlaintext: true, Progress: progress,
+			Report: func(column.Finding) {}}
 		if _, err := column.Encrypt(ctx, config, m); err != nil {
 			return err
 		}

@@ -86,6 +86,27 @@ func (c columnClient) lifecycle() {
 	}
 }
 
+func TestColumnPlan(t *testing.T) {
+	t.Parallel()
+	c := newColumnClient(t, sqltest.SQLite(t))
+	c.exec(`CREATE TABLE staff (id integer PRIMARY KEY, email text NOT NULL CHECK (email LIKE '%@%'));
+		CREATE UNIQUE INDEX once ON staff (lower(email)); INSERT INTO staff VALUES (1, 'A@b')`)
+	const encrypt = "column encrypt --column email --type text --index equal --drop-plaintext"
+	c.run(2, `blocked  unique index "once": ignores case; encrypt or reindex with --fold-case`, encrypt+" --dry-run")
+	c.run(0, `"kept"`, encrypt+" --fold-case --dry-run --json")
+	c.run(2, "no encrypted columns", "column query")
+	c.run(0, "warning: CHECK", encrypt+" --fold-case")
+	newEpoch(t, c.cluster, "files")
+	c.run(0, "", "rotate --column email_enc")
+	destroyEpoch(t, c.cluster, "files", 1)
+	c.run(0, "1,A@b", "column query --where", "email in ('a@B', 'c') and id <> 2")
+	c.run(0, "", "column reindex --column email --index equal --index-keyset default")
+	c.run(0, "rows decrypted: 1", "column decrypt --column email")
+}
+
+// stallTrigger has the kind of name that migrations do not suppress.
+const stallTrigger = "tae_0000000000000000_stall"
+
 // A stall makes the update of a row that meets a condition hang.
 type stall func(table, condition string) (reached func() bool, release func())
 
@@ -93,12 +114,12 @@ func TestColumnKill9(t *testing.T) {
 	testtier.Long(t)
 	c := newColumnClient(t, sqltest.SQLite(t))
 	c.survivesKills(func(table, condition string) (func() bool, func()) {
-		c.exec("CREATE TRIGGER stall AFTER UPDATE ON " + table + " WHEN " + condition + ` BEGIN
+		c.exec("CREATE TRIGGER " + stallTrigger + " AFTER UPDATE ON " + table + " WHEN " + condition + ` BEGIN
 			SELECT (WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n); END`)
 		return func() bool {
 			journal, err := os.Stat(strings.TrimPrefix(c.url, "sqlite:") + "-journal")
 			return err == nil && journal.Size() > 64<<10 && sqltest.Value[int](c, c.db, "SELECT count(pay_enc) FROM staff") > 0
-		}, func() { c.exec("DROP TRIGGER stall") }
+		}, func() { c.exec("DROP TRIGGER " + stallTrigger) }
 	})
 }
 

@@ -1,0 +1,140 @@
+package column
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/tae/tae/internal/sqltable"
+)
+
+// A CatalogRow is a column's row of the table tae_columns. It need not be trusted, except
+// that Table and Column must be the names that the caller means.
+type CatalogRow struct {
+	Table      string `json:"table_name"`
+	Column     string `json:"column_name"`
+	Version    int    `json:"version"`
+	Type       Type   `json:"value_type"`
+	Index      Index  `json:"index_kind"`
+	Generation int64  `json:"generation"`
+	RowKey     string `json:"row_key"`
+	SQLType    string `json:"sql_type"`
+	State      string `json:"state"`
+	IndexKey   []byte `json:"index_key"`
+}
+
+// A Codec converts the values of one column for callers that write all SQL themselves. It
+// holds the index key and is safe for concurrent use.
+type Codec struct {
+	config   Config
+	field    *field
+	keyTypes []Type
+}
+
+// OpenCodec unwraps a column's index key, with the checks and errors of Open. It ignores
+// the parts of config that concern the database.
+//
+// keyTypes has the type of each key column: Int, Text, Bytes or, in PostgreSQL, Date or
+// Timestamp. A UUID is Text in lowercase. A Codec cannot check a key against the table, and
+// a cell decrypts only under the key that it was made for.
+func OpenCodec(ctx context.Context, config Config, row CatalogRow, keyTypes ...Type) (*Codec, error) {
+	if config.Client == nil {
+		return nil, invalid("Client is required")
+	}
+	config.setKeysets()
+	f := &field{wrapped: row.IndexKey, times: keyTimes{}, definition: definition{table: row.Table, name: row.Column, version: row.Version,
+		kind: row.Type, index: row.Index, generation: row.Generation, rowKey: row.RowKey, sqlType: row.SQLType, state: state(row.State)}}
+	if err := f.parse(); err != nil {
+		return nil, err
+	}
+	var names []string
+	if json.Unmarshal([]byte(f.rowKey), &names) != nil || len(names) != len(keyTypes) {
+		return nil, f.wrap(invalid("got %d types for the key %s", len(keyTypes), f.rowKey))
+	}
+	for i, kind := range keyTypes {
+		if kind == Date || kind == Timestamp {
+			f.times[i] = kind
+		} else if kind != Int && !kind.variable() {
+			return nil, f.wrap(invalid("unknown key type %q; use int, text, bytes, date or timestamp", kind))
+		}
+	}
+	if err := config.unwrapKey(ctx, f); err != nil {
+		return nil, err
+	}
+	return &Codec{config, f, slices.Clone(keyTypes)}, nil
+}
+
+// Info describes the column.
+func (c *Codec) Info() Info { return c.field.info(c.field.state != encrypted) }
+
+// Encrypt returns what to store in Info.ValueColumn and Info.TokenColumn for each value, in
+// the row whose key has the same position. Both are nil for NULL. A key or value that does
+// not fit its type yields ErrValue.
+func (c *Codec) Encrypt(ctx context.Context, keys [][]any, values []any) (ciphertexts, tokens [][]byte, err error) {
+	if len(keys) != len(values) {
+		return nil, nil, invalid("got %d keys for %d values", len(keys), len(values))
+	}
+	f, cells := c.field, make([]cell, len(values))
+	for i, value := range values {
+		key, keyErr := c.convertKey(keys[i])
+		encoded, err := f.kind.encode(value)
+		if err := cmp.Or(keyErr, err); err != nil {
+			return nil, nil, f.wrapRow(keys[i], err)
+		}
+		cells[i] = cell{field: f, row: key, value: encoded}
+	}
+	if err := c.config.encryptWrites(ctx, cells); err != nil {
+		return nil, nil, err
+	}
+	for _, cell := range cells {
+		ciphertexts, tokens = append(ciphertexts, cell.object), append(tokens, f.token(cell.value))
+	}
+	return ciphertexts, tokens, nil
+}
+
+// Decrypt is Table.DecryptCells.
+func (c *Codec) Decrypt(ctx context.Context, cells []Cell) (values []any, err error) {
+	if c.field.state == copying {
+		return nil, c.field.wrap(errUnfinished)
+	}
+	cells = slices.Clone(cells)
+	for i, cell := range cells {
+		if cells[i].Key, err = c.convertKey(cell.Key); err != nil && cell.Data != nil {
+			return nil, c.field.wrapRow(cell.Key, err)
+		}
+	}
+	return c.field.decryptDistinct(ctx, c.config.Keyset, cells)
+}
+
+// Token returns what to compare Info.TokenColumn with, for an Equal or Order index. Values
+// may share a token and the database may return any row, so use inclusive bounds and check
+// the decrypted values.
+func (c *Codec) Token(value any) ([]byte, error) {
+	f := c.field
+	switch encoded, err := f.kind.encode(value); {
+	case f.state == copying:
+		return nil, f.wrap(errUnfinished)
+	case f.index != Equal && f.index != Order:
+		return nil, f.wrap(invalid("index %s cannot be searched by token; reindex it as equal or order", f.index))
+	case err != nil:
+		return nil, f.wrap(err)
+	default:
+		return f.token(encoded), nil
+	}
+}
+
+func (c *Codec) convertKey(parts []any) (key sqltable.Key, err error) {
+	if len(parts) != len(c.keyTypes) {
+		return nil, expected("a value for each of the key columns " + c.field.rowKey)
+	}
+	for i, kind := range c.keyTypes {
+		encoded, err := kind.encode(parts[i])
+		if err != nil {
+			return nil, fmt.Errorf("key: %w", err)
+		}
+		key = append(key, kind.decode(encoded))
+	}
+	return key, nil
+}

@@ -1,0 +1,86 @@
+package column
+
+import (
+	"fmt"
+	"strings"
+)
+
+func testBlockedMigrations(x *fixture) {
+	trigger := func(statement string) string {
+		return x.pick("CREATE TRIGGER bad AFTER INSERT ON staff BEGIN "+statement+"; END", "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN "+
+			statement+"; RETURN NEW; END'; CREATE TRIGGER bad AFTER INSERT ON staff FOR EACH ROW EXECUTE FUNCTION f()")
+	}
+	for _, c := range []struct{ want, statements string }{
+		{`trigger "bad"`, trigger("UPDATE staff SET pay = length(NEW.note)")},
+		{"trigger", "CREATE TABLE log AS SELECT * FROM staff;" + trigger("INSERT INTO log SELECT "+x.pick("* FROM staff", "NEW.*"))},
+		{"bad", "CREATE VIEW bad AS SELECT id FROM staff WHERE note = 'a'"},
+		{"view", "CREATE VIEW one AS SELECT note FROM staff; CREATE VIEW two AS SELECT note FROM one"},
+		{"bad", "ALTER TABLE staff ADD bad int GENERATED ALWAYS AS (length(note)) " + x.pick("VIRTUAL", "STORED")},
+		{"bad", "CREATE UNIQUE INDEX i ON staff (note); CREATE TABLE bad (n text REFERENCES staff (note))"},
+		{"bad", "CREATE UNIQUE INDEX bad ON staff (substr(note, 2))"},
+		{"FoldCase", "CREATE UNIQUE INDEX bad ON staff (lower(note))"},
+		{"cascades", "ALTER TABLE staff RENAME TO person; CREATE TABLE staff (id int PRIMARY KEY REFERENCES person ON UPDATE CASCADE, note text)"},
+		{"bad", x.pick("CREATE VIRTUAL TABLE bad USING fts5(note, content='staff')", "CREATE POLICY bad ON staff USING (note = 'a')")},
+		{"bad", x.pick("CREATE VIEW bad (a, b, c) AS SELECT * FROM staff", "CREATE MATERIALIZED VIEW bad AS SELECT note FROM staff")},
+		{"parent", x.pick("", "CREATE TABLE base (note text); ALTER TABLE staff INHERIT base")},
+		{"tsvector_update_trigger", x.pick("", "CREATE TRIGGER bad BEFORE UPDATE ON staff FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(pay, 'pg_catalog.simple', note)")},
+	} {
+		if c.statements == "" {
+			continue
+		}
+		x.reset()
+		x.fill(1)
+		x.exec(c.statements)
+		before := x.describe()
+		x.fails(errorOf(Encrypt(x.Context(), x.config, Migration{Column: "note", Type: Text, Index: Equal, DropPlaintext: true})), ErrInvalid, c.want)
+		x.same(c.statements, x.describe(), before)
+	}
+}
+
+func testSharedConstraints(x *fixture) {
+	x.exec(`CREATE TABLE staff (id integer PRIMARY KEY, a int, b int, CONSTRAINT pair UNIQUE (a, b), CONSTRAINT sorted CHECK (a < b)); INSERT INTO staff VALUES (1, 1, 2)`)
+	ctx, before := x.Context(), x.describe()
+	x.encrypt("a", Int, Equal)
+	x.fails(x.encrypt("b", Int, Order).Insert(ctx, Row{"id": 2, "a": 1, "b": 2}), ErrDuplicate, "row 2")
+	x.fails(errorOf(Reindex(ctx, x.config, Migration{Column: "a", Index: POPE})), ErrInvalid, `"pair"`)
+	x.fails(errorOf(Decrypt(ctx, x.config, Migration{Column: "a"})), ErrInvalid, "decrypt it first")
+	x.check(errorOf(Decrypt(ctx, x.config, Migration{Column: "b"})))
+	x.check(errorOf(Decrypt(ctx, x.config, Migration{Column: "a"})))
+	x.same("the schema", x.describe(), before)
+}
+
+func testSchemaChangedBeforeDrop(x *fixture) {
+	x.fill(2)
+	var report string
+	m := Migration{Column: "pay", Type: Int, Report: func(f Finding) { report += fmt.Sprintln(f.Outcome, f) }}
+	x.check(errorOf(Encrypt(x.Context(), x.config, m)))
+	x.equal(x.column("SELECT version FROM tae_columns"), "1")
+	x.exec("CREATE UNIQUE INDEX late ON staff (pay DESC)")
+	if x.check(errorOf(Encrypt(x.Context(), x.config, m))); !strings.Contains(report, `warning unique index "late" (will block the drop)`) {
+		x.Error(report)
+	}
+	x.check(errorOf(Reindex(x.Context(), x.config, Migration{Column: "pay", Index: Equal})))
+	x.equal(x.selected(x.encrypt("pay", Int, Equal), "id", where("pay", Eq, 20)), "2")
+	x.equal(x.column("SELECT version FROM tae_columns"), "2")
+}
+
+func testFoldCase(x *fixture) {
+	x.exec("CREATE TABLE staff (id integer PRIMARY KEY, note text UNIQUE" + x.pick(" ON CONFLICT REPLACE", "") + "); INSERT INTO staff VALUES (1, 'Été'), (2, 'éTÉ')")
+	x.encrypt("note", Text, Equal)
+	m := Migration{Column: "note", FoldCase: true}
+	x.fails(errorOf(Reindex(x.Context(), x.config, m)), ErrDuplicate, "")
+	x.check(x.open().Delete(x.Context(), 2))
+	x.check(errorOf(Reindex(x.Context(), x.config, m)))
+	x.equal(x.selected(x.open(), "note", where("note", In, []string{"ÉTÉ", "ete"})), "Été")
+}
+
+func testMissingCatalogRow(x *fixture) {
+	x.fill(1)
+	x.encrypt("pay", Int, None)
+	x.encrypt("note", Text, None)
+	x.exec("DELETE FROM tae_columns WHERE column_name = 'pay'")
+	x.fails(errorOf(x.open().Select(x.Context(), Query{})), ErrInvalid, "pg_dump")
+	x.exec("DROP TABLE tae_columns")
+	x.fails(errorOf(Open(x.Context(), x.config)), ErrInvalid, "pg_dump")
+	x.fails(errorOf(Decrypt(x.Context(), x.config, Migration{Column: "pay"})), ErrInvalid, "pg_dump")
+}

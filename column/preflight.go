@@ -1,0 +1,86 @@
+package column
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+
+	"github.com/tae/tae/internal/sqlschema"
+	"github.com/tae/tae/internal/sqltable"
+)
+
+// checkSchema reports the plan of an encryption. It always includes the drop, so that
+// nobody learns of an obstacle only after changing the application.
+func (e *encryption) checkSchema(ctx context.Context) error {
+	s, f := e.schema, e.field
+	return e.pinned(ctx, func(tx *sql.Tx) error {
+		found, err := sqlschema.Survey(ctx, tx, s.Table, f.name, f.wrapped != nil)
+		if err != nil {
+			return err
+		}
+		if !s.Unique && (len(e.config.Key) > 0 || s.Dialect == sqltable.Postgres) {
+			found.Add(sqlschema.Warning, "key "+f.rowKey, "is not known to be unique; queries and updates fail for rows that share it")
+		}
+		writes, err := e.planWrites(ctx, tx, f, e.change())
+		if err != nil {
+			return err
+		}
+		drop, err := e.planDrop(ctx, tx)
+		if err != nil {
+			return err
+		}
+		return e.report(f, slices.Concat(found, writes, drop)...)
+	})
+}
+
+func (e *encryption) planDrop(ctx context.Context, tx *sql.Tx) (sqlschema.Findings, error) {
+	plan, err := e.inspect(ctx, tx, e.change())
+	if err != nil {
+		return nil, err
+	}
+	final := *e.field
+	switch err := final.record(plan); {
+	case err != nil:
+		return nil, err
+	case final.wrapped == nil:
+		*e.field = final
+	case final.definition != e.field.definition:
+		plan.Add(sqlschema.Warning, "index key", "is wrapped again with the column's present definition; "+
+			"applications must support format %d and trust this client as an author", final.version)
+	}
+	for i := range plan.Findings {
+		switch found := &plan.Findings[i]; {
+		case e.DropPlaintext:
+		case found.Outcome == sqlschema.Blocked:
+			found.Outcome, found.Object = sqlschema.Warning, found.Object+" (will block the drop)"
+		default:
+			found.Object += " (at the drop)"
+		}
+	}
+	return plan.Findings, nil
+}
+
+func (e *encryption) checkValues(ctx context.Context) error {
+	f, reformatted := e.field, 0
+	storesText := e.source.Kind == sqltable.Text || e.source.Kind == sqltable.Dynamic
+	check := func(page []sqltable.Row) ([]sqltable.Row, error) {
+		for _, row := range page {
+			_, keyErr := f.times.encode(nil, row.Key)
+			value, err := f.kind.encodeStored(e.source, row.Values[0])
+			if err != nil || keyErr != nil {
+				return nil, f.wrapRow(row.Key, cmp.Or(keyErr, err))
+			}
+			if text, ok := row.Values[0].(string); ok && storesText && f.kind != Text && text != fmt.Sprint(f.kind.plaintext(e.source, value)) {
+				reformatted++
+			}
+		}
+		return nil, nil
+	}
+	if err := e.visit(ctx, nil, pass{name: "checking", columns: []sqltable.Column{e.source}, convert: check}); err != nil || reformatted == 0 {
+		return err
+	}
+	return e.report(f, sqlschema.Finding{Outcome: sqlschema.Warning, Object: fmt.Sprint("text of ", reformatted, " values"),
+		Detail: "loses its notation and any time zone; to keep it exactly, use the type text"})
+}
