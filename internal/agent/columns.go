@@ -1,0 +1,202 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"database/sql/driver"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/textfile"
+)
+
+// A columnRequest is the body of the routes for encrypted columns; see docs/columns.md.
+type columnRequest struct {
+	Table       string            `json:"table"`
+	Column      string            `json:"column"`
+	KeyTypes    []column.Type     `json:"key_types"`
+	Catalog     column.CatalogRow `json:"catalog"`
+	IndexKeyset string            `json:"index_keyset"`
+	Items       []columnItem      `json:"batch_input"`
+}
+
+// A columnItem keeps its fields raw, so that a forgotten one does not pass for NULL.
+type columnItem struct {
+	Key   []json.RawMessage `json:"key"`
+	Value json.RawMessage   `json:"value"`
+	Cell  json.RawMessage   `json:"cell"`
+}
+
+type columnOperation func(*columnRequest, context.Context, *column.Codec) ([]document, error)
+
+// ServeColumns adds the routes for encrypted columns, and must precede Serve. authors are
+// the other clients whose index keys are trusted.
+func (a *Agent) ServeColumns(authors []string) {
+	for name, operation := range map[string]columnOperation{
+		"encrypt": (*columnRequest).encrypt, "decrypt": (*columnRequest).decrypt, "tokens": (*columnRequest).tokens,
+	} {
+		handle := func(ctx context.Context, c *call) answer {
+			ans := a.processColumn(ctx, c, authors, operation)
+			if errors.Is(ans.err, column.ErrInvalid) || errors.Is(ans.err, column.ErrValue) || errors.Is(ans.err, client.ErrDataKeySize) {
+				ans.err = invalid(ans.err)
+			} else if errors.Is(ans.err, column.ErrUntrusted) {
+				ans.err = invalid(errors.New(strings.ReplaceAll(ans.err.Error(), "Config.Authors", "the agent's --column-author")))
+			}
+			return ans
+		}
+		a.mux.Handle("/v1/"+a.cfg.Mount+"/column/"+name+"/{name}", &route{a, "column-" + name, []string{http.MethodPost, http.MethodPut}, handle})
+	}
+}
+
+// processColumn unwraps the index key for every request, so that the nodes' policy always applies.
+func (a *Agent) processColumn(ctx context.Context, c *call, authors []string, operation columnOperation) answer {
+	name := c.PathValue("name")
+	keyset, info, err := a.keyset(ctx, name)
+	if err != nil {
+		return answer{err: err}
+	}
+	if err := c.acquire(ctx, workMemory, workEstimate(c.body, info.WrappedKeySize)); err != nil {
+		return answer{keyset: name, err: err}
+	}
+	r, err := decodeColumnRequest(c.body, min(a.cfg.MaxBatch, maxAnswer/info.WrappedKeySize))
+	if err != nil {
+		return answer{keyset: name, err: invalid(err)}
+	}
+	indexKeyset, _, err := a.keyset(ctx, cmp.Or(r.IndexKeyset, name))
+	if err != nil {
+		return answer{keyset: name, err: err}
+	}
+	config := column.Config{Client: a.client(), Keyset: keyset, IndexKeyset: indexKeyset, Authors: authors}
+	codec, err := column.OpenCodec(ctx, config, r.Catalog, r.KeyTypes...)
+	if err != nil {
+		return answer{keyset: name, err: err}
+	}
+	results, err := operation(r, ctx, codec)
+	stored := codec.Info()
+	ans := ok(name, document{"value_column": stored.ValueColumn, "token_column": stored.TokenColumn, "batch_results": append([]document{}, results...)})
+	ans.items, ans.err = len(r.Items), err
+	return ans
+}
+
+func decodeColumnRequest(body []byte, maxItems int) (*columnRequest, error) {
+	if encoding, bom := textfile.Detect(body); encoding != textfile.UTF8 || bom > 0 {
+		var err error
+		if body, err = textfile.Decode(body); err != nil {
+			return nil, err
+		}
+		defer clear(body)
+	}
+	if !utf8.Valid(body) { // encoding/json would replace the invalid bytes
+		return nil, errors.New("the body is not UTF-8")
+	}
+	r := new(columnRequest)
+	err := json.Unmarshal(body, r)
+	switch mismatch, named := errors.AsType[*json.UnmarshalTypeError](err); {
+	case named && mismatch.Field != "":
+		return nil, inField(mismatch.Field, err)
+	case errors.As(err, new(base64.CorruptInputError)):
+		return nil, errors.New("catalog.index_key: expected base64")
+	case err != nil:
+		return nil, jsonError(err)
+	case r.Table == "" || r.Column == "" || r.Items == nil:
+		return nil, errors.New("table, column, key_types, catalog and batch_input are required")
+	case r.Catalog.Table != r.Table || r.Catalog.Column != r.Column: // another column's index could leak more
+		return nil, errors.New("catalog: expected the row of tae_columns for this table and column")
+	case len(r.Items) > maxItems:
+		return nil, fmt.Errorf("%w: a batch has at most %d items", errTooMuch, maxItems)
+	}
+	return r, nil
+}
+
+// columnValue decodes a field of an item. Numbers stay text, so that none is rounded.
+func columnValue(item int, field string, kind column.Type, raw json.RawMessage) (value driver.Value, err error) {
+	expected := "a value of type " + string(kind)
+	switch {
+	case kind == column.Bytes:
+		var data []byte
+		err = json.Unmarshal(raw, &data)
+		value, expected = data, "base64"
+	case len(raw) > 0 && (raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9'):
+		value = string(raw)
+	default:
+		err = json.Unmarshal(raw, &value)
+	}
+	if err != nil {
+		return nil, invalid(fmt.Errorf("batch_input[%d].%s: expected %s", item, field, expected))
+	}
+	return value, nil
+}
+
+func (r *columnRequest) key(item int) (key []any, err error) {
+	if len(r.Items[item].Key) != len(r.KeyTypes) {
+		return nil, invalid(fmt.Errorf("batch_input[%d].key: expected a value for each of %s", item, r.Catalog.RowKey))
+	}
+	for i, raw := range r.Items[item].Key {
+		part, err := columnValue(item, "key", r.KeyTypes[i], raw)
+		if err != nil {
+			return nil, err
+		}
+		key = append(key, part)
+	}
+	return key, nil
+}
+
+func (r *columnRequest) encrypt(ctx context.Context, codec *column.Codec) (results []document, err error) {
+	keys, values := make([][]any, len(r.Items)), make([]any, len(r.Items))
+	for i, item := range r.Items {
+		if keys[i], err = r.key(i); err != nil {
+			return nil, err
+		}
+		if values[i], err = columnValue(i, "value", r.Catalog.Type, item.Value); err != nil {
+			return nil, err
+		}
+	}
+	cells, tokens, err := codec.Encrypt(ctx, keys, values)
+	for i, cell := range cells {
+		results = append(results, document{"cell": cell, "token": tokens[i]})
+	}
+	return results, err
+}
+
+func (r *columnRequest) decrypt(ctx context.Context, codec *column.Codec) (results []document, err error) {
+	cells := make([]column.Cell, len(r.Items))
+	for i, item := range r.Items {
+		key, keyErr := r.key(i)
+		data, err := columnValue(i, "cell", column.Bytes, item.Cell)
+		if err := cmp.Or(keyErr, err); err != nil {
+			return nil, err
+		}
+		cells[i] = column.Cell{Key: key, Data: data.([]byte)}
+	}
+	values, err := codec.Decrypt(ctx, cells)
+	for _, value := range values {
+		if day, ok := value.(time.Time); ok && r.Catalog.Type == column.Date {
+			value = day.Format(time.DateOnly)
+		}
+		results = append(results, document{"value": value})
+	}
+	return results, err
+}
+
+func (r *columnRequest) tokens(ctx context.Context, codec *column.Codec) (results []document, err error) {
+	for i, item := range r.Items {
+		value, err := columnValue(i, "value", r.Catalog.Type, item.Value)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		token, err := codec.Token(value)
+		if err != nil {
+			return nil, fmt.Errorf("batch_input[%d]: %w", i, err)
+		}
+		results = append(results, document{"token": token})
+	}
+	return results, nil
+}
