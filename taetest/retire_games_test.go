@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/storereport"
 )
 
 // lossGame plays twice. The forgotten object must survive, and must be lost in the control,
@@ -251,4 +252,20 @@ func TestGameTombstone(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A clean report that is repeated must not replace that of a later pass, which found the object.
+func TestGameRepeatedReport(t *testing.T) {
+	t.Parallel()
+	lossGame(t, 3, func(c *retiring, control bool) {
+		clean, found := cleanReport("billing"), cleanReport("billing")
+		found.Stores[0].Verdict = storereport.LeftBehind
+		c.report(clean)
+		time.Sleep(2 * destroyWait)
+		c.report(found)
+		if !control {
+			clean.Duration = time.Minute
+		}
+		c.report(clean)
+	}, unattended)
 }

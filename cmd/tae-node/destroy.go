@@ -37,6 +37,8 @@ func (e *erasureFlags) check(c *cobra.Command) error {
 		return exit.With(exit.Usage, errors.New("--after must be positive"))
 	case e.Cancel && (e.After != 0 || e.Now):
 		return exit.With(exit.Usage, errors.New("--cancel cannot be combined with --after or --now"))
+	case e.Cancel:
+		cli.Warnf(c.ErrOrStderr(), "--cancel keeps only this node's keys; run it on every member, since decryption needs t of them")
 	}
 	return nil
 }

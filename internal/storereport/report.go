@@ -71,6 +71,11 @@ type Response struct {
 	Unaccounted []string `json:"unaccounted,omitempty"` // wrote here, but is in no reporter's inventory
 }
 
+// Clean reports whether every store is.
+func (r *Report) Clean() bool {
+	return !slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Verdict != Clean })
+}
+
 // Clients returns the clients that the report accounts for, sorted.
 func (r *Report) Clients() []string {
 	names := slices.Clone(r.Transient)

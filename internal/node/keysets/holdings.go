@@ -65,6 +65,11 @@ func (m *Manager) holding(keyset protocol.KeysetID) (Holding, bool) {
 			}
 		}
 	}
+	// An aborted attempt can have the number of a live epoch.
+	h.Destroyed = slices.DeleteFunc(h.Destroyed, func(epoch uint16) bool {
+		_, retired := h.Retired[epoch]
+		return retired || epoch == h.Terms.Epoch && !h.Deleted
+	})
 	return h, true
 }
 

@@ -129,7 +129,12 @@ func (k *Keeper) cancel(t target, reopen bool) error {
 		return fmt.Errorf("the cancellation will not survive a restart: %w", err)
 	}
 	if reopen || before != nil && before.WasOpen {
-		return k.setOpen(h, t, true)
+		if err := k.setOpen(h, t, true); err != nil {
+			return err
+		}
+	}
+	if deletion := k.schedules.get(target{t.keyset, usage.AllEpochs}); deletion != nil && deletion.Hold == "" {
+		return fmt.Errorf("%w: the keyset's deletion will still erase this epoch; run `tae-node keyset delete %s --cancel`", admin.ErrUsage, h.Terms.Name)
 	}
 	return nil
 }

@@ -34,9 +34,11 @@ func (rs *reports) of(keyset protocol.KeysetID) map[string]*report {
 func (rs *reports) set(keyset protocol.KeysetID, client string, r *report) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	switch {
+	switch before := rs.latest[keyset][client]; {
 	case r == nil:
 		delete(rs.latest[keyset], client)
+	case before != nil && r.began.Before(before.began) && r.Clean():
+		// A repeated or slow pass must not hide what a later one has found.
 	case rs.latest[keyset] == nil:
 		rs.latest[keyset] = map[string]*report{client: r}
 	default:

@@ -34,8 +34,9 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-k.wake:
 		case <-time.After(k.interval()):
 		}
-		pl, holdings := k.poller(), k.keys.Holdings()
+		pl := k.poller()
 		k.review(ctx, pl)
+		holdings := k.keys.Holdings() // without what the review has erased
 		k.scheduleUnattended(ctx, pl, holdings)
 		if time.Since(stored) >= storeEvery {
 			stored = time.Now()
@@ -148,6 +149,10 @@ func (k *Keeper) act(t target, s *schedule) (done bool, err error) {
 }
 
 func (k *Keeper) erase(h keysets.Holding, t target) error {
+	// Destroy goes by the name, and must not hit another keyset that has it too.
+	if _, err := k.named(h.Terms.Name); err != nil {
+		return err
+	}
 	if err := k.cfg.Audit(t.verb(), h.Terms.Name, int(t.epoch), "the wait is over"); err != nil {
 		return err
 	}

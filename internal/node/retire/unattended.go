@@ -55,10 +55,14 @@ func (k *Keeper) trySchedule(ctx context.Context, pl *poller, h keysets.Holding,
 	}
 	k.acting.Lock()
 	defer k.acting.Unlock()
-	if k.bound(t) {
+	h, err := k.named(h.Terms.Name) // the operator may have acted during the poll
+	if err != nil {
+		return admin.DestructionBlocked, err.Error()
+	}
+	if k.bound(t) || erased(h, t) {
 		return "", ""
 	}
-	err := k.cfg.Audit("schedule-destroy", h.Terms.Name, int(t.epoch), "automatically, after "+units.FormatDuration(s.After))
+	err = k.cfg.Audit("schedule-destroy", h.Terms.Name, int(t.epoch), "automatically, after "+units.FormatDuration(s.After))
 	if err == nil {
 		err = k.start(h, t, s)
 	}
