@@ -34,6 +34,9 @@ type RotateOptions struct {
 	// many nodes agree: t to n, or 0 for 2t-1. m responses expose up to m-t Byzantine nodes.
 	// It is meant for keysets that have fewer than 2t-1 nodes, such as 3 of 4.
 	MinResponses int
+	// NoKeep leaves an object unchanged and fails it if too few nodes respond, even in a
+	// store that could keep a copy; see Keeper.
+	NoKeep bool
 	// DryRun reports what would be moved, and moves nothing. It asks the nodes for
 	// certificates only.
 	DryRun bool

@@ -170,7 +170,7 @@ func (r *rotation) unverified(m *moving) bool {
 
 // keeper returns what keeps old objects, or nil. Whoever applies a token keeps none.
 func (r *rotation) keeper() Keeper {
-	if keeper, ok := r.store.(Keeper); ok && r.o.Tokens == nil {
+	if keeper, ok := r.store.(Keeper); ok && r.o.Tokens == nil && !r.o.NoKeep {
 		return keeper
 	}
 	return nil
