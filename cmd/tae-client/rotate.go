@@ -55,7 +55,7 @@ type rotateRun struct {
 func rotateCommand(g *global) *cobra.Command {
 	r := &rotateRun{g: g, sources: sources.Default(), selectors: map[string]rotateSelector{}}
 	c := &cobra.Command{
-		Use:     "rotate FILE... | DIRECTORY",
+		Use:     "rotate FILE... | DIRECTORY | --stores FILE",
 		Aliases: []string{"rewrap"},
 		Short:   "Rotate objects to the keyset's active epoch",
 		Long:    rotateHelp,
@@ -72,7 +72,7 @@ func rotateCommand(g *global) *cobra.Command {
 	worker := rotateWorkerCommand(r)
 	addRotateSQL(r, c)
 	addRotateS3(r, c, worker)
-	addRotateQueue(r, c, worker)
+	addRotateStores(addRotateQueue(r, c, worker), c)
 	return c
 }
 

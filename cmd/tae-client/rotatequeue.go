@@ -34,7 +34,7 @@ type queuedRotation struct {
 	submission queue.SubmitOptions
 }
 
-func addRotateQueue(r *rotateRun, c, worker *cobra.Command) {
+func addRotateQueue(r *rotateRun, c, worker *cobra.Command) *queuedRotation {
 	q, f := &queuedRotation{rotateRun: r}, c.Flags()
 	f.StringVar(&q.queue, "queue", "", queueUsage)
 	f.BoolVar(&q.detach, "detach", false, "with --queue: print the run's ID and do not wait")
@@ -52,6 +52,7 @@ func addRotateQueue(r *rotateRun, c, worker *cobra.Command) {
 			c.AddCommand(sub)
 		}
 	}
+	return q
 }
 
 // meansLocalFile keeps `rotate status` working for a file or directory called status. The

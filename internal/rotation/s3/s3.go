@@ -32,6 +32,8 @@ type Source struct {
 	Concurrency                        int
 	// UploadWait is how long a check waits for open multipart uploads; nil for the default.
 	UploadWait *time.Duration
+	// MayBeEmpty accepts a prefix that no key has.
+	MayBeEmpty bool
 }
 
 // settings say where the objects are. They pass through the queue.
@@ -94,7 +96,7 @@ func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn fun
 		return nil, err
 	}
 	b := bucket{store, s, aws.Transport, *cmp.Or(f.UploadWait, new(DefaultUploadWait))}
-	if r.Kind == "" {
+	if r.Kind == "" && !f.MayBeEmpty {
 		if err := b.requireObjects(ctx); err != nil {
 			return nil, err
 		}

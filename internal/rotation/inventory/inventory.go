@@ -1,0 +1,161 @@
+// Package inventory rotates and checks all stores of a keyset, and reports the result to the
+// nodes (docs/spec/retirement.md).
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/files"
+	"github.com/tae/tae/internal/rotation/s3"
+	"github.com/tae/tae/internal/rotation/sql"
+	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/protocol"
+)
+
+// An Inventory is a stores.yaml.
+type Inventory struct {
+	Version   int      `yaml:"version"`
+	Keyset    string   `yaml:"keyset"`
+	Stores    []Store  `yaml:"stores"`
+	Transient []string `yaml:"transient"` // clients whose objects need not survive
+}
+
+// A Store has one of Path, DB and S3. Its options are named after the flags of rotate.
+type Store struct {
+	Name         string   `yaml:"name"`
+	Writers      []string `yaml:"writers"`
+	MayBeEmpty   bool     `yaml:"may_be_empty"`
+	AllowSkipped bool     `yaml:"allow_skipped"`
+
+	Path string `yaml:"path"`
+
+	DB           string          `yaml:"db"`
+	Table        string          `yaml:"table"`
+	Key          []string        `yaml:"key"`
+	Column       []string        `yaml:"column"`
+	Exclude      []string        `yaml:"exclude"`
+	FireTriggers bool            `yaml:"fire_triggers"`
+	DBTimeout    config.Duration `yaml:"db_timeout"`
+
+	S3            string           `yaml:"s3"`
+	Endpoint      string           `yaml:"endpoint"`
+	Region        string           `yaml:"region"`
+	InstanceRole  bool             `yaml:"instance_role"`
+	Unconditional bool             `yaml:"unconditional"`
+	NoACL         bool             `yaml:"no_acl"`
+	Concurrency   int              `yaml:"concurrency"`
+	WaitUploads   *config.Duration `yaml:"wait_uploads"`
+}
+
+// Load reads an inventory. It does not examine locations, so that a wrong one fails only its
+// own store. Errors wrap config.ErrConfig.
+func Load(file string) (*Inventory, error) {
+	inv := new(Inventory)
+	if err := config.LoadDocument(file, inv); err != nil {
+		return nil, err
+	}
+	return inv, nil
+}
+
+// FormatVersion implements config.Document.
+func (inv *Inventory) FormatVersion() int { return inv.Version }
+
+// Check implements config.Document.
+func (inv *Inventory) Check(resolve func(string) (string, error)) error {
+	if err := protocol.CheckName(inv.Keyset); err != nil {
+		return fmt.Errorf("keyset: %w", err)
+	}
+	if n := len(inv.Stores); n == 0 || n > storereport.MaxStores {
+		return fmt.Errorf("stores: has %d entries; list 1 to %d", n, storereport.MaxStores)
+	}
+	if err := checkClients("transient", inv.Transient); err != nil {
+		return err
+	}
+	// A report must not turn out too large after hours of work.
+	largest := storereport.Report{Epoch: math.MaxUint16, Duration: storereport.MaxDuration, Transient: inv.Transient}
+	for i := range inv.Stores {
+		s := &inv.Stores[i]
+		if err := storereport.CheckStoreName(s.Name); err != nil {
+			return fmt.Errorf("stores[%d].name: %w", i, err)
+		}
+		if slices.ContainsFunc(inv.Stores[:i], func(o Store) bool { return o.Name == s.Name }) {
+			return fmt.Errorf("stores[%d].name: %q is already used; give each store its own name", i, s.Name)
+		}
+		if err := errors.Join(s.check(), s.resolve(resolve)); err != nil {
+			return fmt.Errorf("store %q: %w", s.Name, err)
+		}
+		largest.Stores = append(largest.Stores, storereport.Store{Name: s.Name, Writers: s.Writers, Verdict: storereport.NotExamined,
+			Current: math.MaxInt64, LeftBehind: math.MaxInt64, NotExamined: math.MaxInt64})
+	}
+	_, err := largest.Request(protocol.KeysetID{})
+	return err
+}
+
+func (s *Store) check() error {
+	kinds := given(map[string]bool{"path": s.Path != "", "db": s.DB != "", "s3": s.S3 != ""})
+	ofDB := given(map[string]bool{"table": s.Table != "", "key": s.Key != nil, "column": s.Column != nil, "exclude": s.Exclude != nil,
+		"fire_triggers": s.FireTriggers, "db_timeout": s.DBTimeout != 0})
+	ofS3 := given(map[string]bool{"endpoint": s.Endpoint != "", "region": s.Region != "", "instance_role": s.InstanceRole,
+		"unconditional": s.Unconditional, "no_acl": s.NoACL, "concurrency": s.Concurrency != 0, "wait_uploads": s.WaitUploads != nil})
+	bucket, _, _ := strings.Cut(strings.TrimPrefix(strings.ToLower(s.S3), "s3://"), "/")
+	switch {
+	case len(kinds) != 1:
+		return errors.New("give exactly one of path, db and s3")
+	case s.DB == "" && ofDB != nil:
+		return fmt.Errorf("%s: requires db", ofDB[0])
+	case s.S3 == "" && ofS3 != nil:
+		return fmt.Errorf("%s: requires s3", ofS3[0])
+	case strings.Contains(s.Path, "://"):
+		return errors.New("path: is a URL; use db or s3")
+	case strings.Contains(s.Endpoint, "@"), strings.ContainsAny(bucket, ":@"):
+		return errors.New("s3 and endpoint must not contain credentials; use the AWS variables or a profile")
+	case (s.Table != "" || s.Column != nil || s.Key != nil) && (s.Table == "" || len(s.Column) != 1 || s.Exclude != nil):
+		return errors.New("give table with one column and without exclude, or omit table, column and key for the whole database")
+	}
+	return checkClients("writers", s.Writers)
+}
+
+func given(settings map[string]bool) []string {
+	maps.DeleteFunc(settings, func(_ string, set bool) bool { return !set })
+	return slices.Sorted(maps.Keys(settings))
+}
+
+func checkClients(field string, names []string) error {
+	for i, name := range names {
+		if err := config.CheckName(name); err != nil {
+			return fmt.Errorf("%s[%d]: %w; list clients as [a, b]", field, i, err)
+		}
+	}
+	return nil
+}
+
+func (s *Store) resolve(resolve func(string) (string, error)) (err error) {
+	if file, ok := strings.CutPrefix(strings.TrimSpace(s.DB), "sqlite:"); ok {
+		file, err = resolve(strings.TrimPrefix(file, "//"))
+		s.DB = "sqlite:" + file
+		return err
+	}
+	s.Path, err = resolve(s.Path)
+	return err
+}
+
+func (s *Store) open(ctx context.Context, warn func(error)) (rotation.Target, error) {
+	switch {
+	case s.DB != "":
+		return sql.Source{Table: s.Table, Key: s.Key, Columns: s.Column, Exclude: s.Exclude, FireTriggers: s.FireTriggers,
+			Timeout: time.Duration(s.DBTimeout)}.Open(ctx, s.DB, warn)
+	case s.S3 != "":
+		return s3.Source{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: s.InstanceRole, Unconditional: s.Unconditional, NoACL: s.NoACL,
+			Concurrency: s.Concurrency, UploadWait: (*time.Duration)(s.WaitUploads), MayBeEmpty: s.MayBeEmpty}.Open(ctx, s.S3, warn)
+	}
+	return files.Open(s.Path)
+}

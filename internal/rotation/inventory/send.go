@@ -1,0 +1,140 @@
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/protocol"
+)
+
+const (
+	sendTimeout  = 5 * time.Second // of all attempts at one node
+	sendAttempts = 3
+	sendPause    = 500 * time.Millisecond
+)
+
+var errOldNode = errors.New("runs a version without reports and must be upgraded")
+
+// A Delivery is what the nodes made of a report.
+type Delivery struct {
+	Nodes       []Node   `json:"nodes"`
+	Unknown     []string `json:"unknown_writers"`     // according to every node that accepted it
+	Unaccounted []string `json:"unaccounted_writers"` // according to any
+	// WritersChecked is set if a node of every quorum accepted it.
+	WritersChecked bool `json:"writers_checked"`
+}
+
+// A Node is a member of the keyset.
+type Node struct {
+	Name  string `json:"name"`
+	Error string `json:"error,omitempty"` // why it lacks the report
+
+	response storereport.Response
+}
+
+// Send reports the pass to all members and sets s.Delivery. It may be repeated, since each
+// request states the age of the pass. A node's failure is not an error.
+func (s *Summary) Send(ctx context.Context, c *client.Client) error {
+	s.Nodes = nil
+	return s.sendMissing(ctx, c)
+}
+
+// sendMissing leaves out the nodes that have accepted the report, since they audit each one.
+func (s *Summary) sendMissing(ctx context.Context, c *client.Client) error {
+	return members.With(ctx, c, s.Keyset, 0, func(g members.Group) error {
+		cert := g.Certificate()
+		if cert.Keyset.String() != s.KeysetID {
+			return fmt.Errorf("%w: %s is no longer the keyset that was checked", client.ErrUnknownKeyset, s.Keyset)
+		}
+		nodes := make([]Node, cert.N)
+		var group sync.WaitGroup
+		for i := range nodes {
+			if at := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Name == g.Name(i+1) && n.Error == "" }); at >= 0 {
+				nodes[i] = s.Nodes[at]
+			} else {
+				group.Go(func() { nodes[i] = s.sendTo(ctx, g, i+1) })
+			}
+		}
+		group.Wait()
+		s.Delivery = merge(nodes, cert.T)
+		return ctx.Err()
+	})
+}
+
+func (s *Summary) sendTo(ctx context.Context, g members.Group, node int) Node {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		response, err := s.sendOnce(ctx, g, node)
+		if err == nil {
+			return Node{Name: g.Name(node), response: response}
+		}
+		if attempt == sendAttempts || err == errOldNode || ctx.Err() != nil {
+			return Node{Name: g.Name(node), Error: err.Error()}
+		}
+		time.Sleep(sendPause)
+	}
+}
+
+func (s *Summary) sendOnce(ctx context.Context, g members.Group, node int) (none storereport.Response, _ error) {
+	// This also connects, so that the age below does not go stale on the way.
+	if err := takesReports(ctx, g, node); err != nil {
+		return none, err
+	}
+	// Too low an age could hasten a destruction. The monotonic clock stops while the machine
+	// is suspended, and the date may be set back.
+	age := max(time.Since(s.Began), time.Since(s.Began.Round(0)), 1)
+	report := storereport.Report{Epoch: uint16(s.Epoch), Duration: age, Transient: s.transient}
+	for _, o := range s.Stores {
+		report.Stores = append(report.Stores, o.Store)
+	}
+	req, err := report.Request(g.Certificate().Keyset)
+	if err != nil {
+		return none, err
+	}
+	response, err := g.Call(ctx, node, req)
+	if err != nil {
+		return none, err
+	}
+	return storereport.ParseResponse(response)
+}
+
+func takesReports(ctx context.Context, g members.Group, node int) error {
+	response, err := g.Call(ctx, node, protocol.CapabilitiesRequest())
+	if protocol.IsUnknownOperation(err) {
+		return errOldNode
+	}
+	if err != nil {
+		return err
+	}
+	can, err := protocol.ParseCapabilities(response)
+	if err == nil && !slices.Contains(can.Operations, storereport.Op) {
+		return errOldNode
+	}
+	return err
+}
+
+// merge combines the responses. A node knows only the writers of its own quorums.
+func merge(nodes []Node, threshold int) Delivery {
+	d, accepted := Delivery{Nodes: nodes, Unknown: []string{}, Unaccounted: []string{}}, 0
+	for _, n := range nodes {
+		if n.Error != "" {
+			continue
+		}
+		if accepted++; accepted == 1 {
+			d.Unknown = append(d.Unknown, n.response.Unknown...)
+		}
+		d.Unknown = slices.DeleteFunc(d.Unknown, func(name string) bool { return !slices.Contains(n.response.Unknown, name) })
+		d.Unaccounted = append(d.Unaccounted, n.response.Unaccounted...)
+	}
+	slices.Sort(d.Unaccounted)
+	d.Unaccounted, d.WritersChecked = slices.Compact(d.Unaccounted), accepted > len(nodes)-threshold
+	return d
+}
