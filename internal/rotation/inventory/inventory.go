@@ -71,6 +71,9 @@ func (inv *Inventory) FormatVersion() int { return inv.Version }
 
 // Check implements config.Document.
 func (inv *Inventory) Check(resolve func(string) (string, error)) error {
+	if inv.Keyset == "" {
+		return errors.New("keyset: missing; name the keyset whose objects the stores hold")
+	}
 	if err := protocol.CheckName(inv.Keyset); err != nil {
 		return fmt.Errorf("keyset: %w", err)
 	}

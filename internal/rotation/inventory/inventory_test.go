@@ -53,7 +53,7 @@ func TestInvalidInventories(t *testing.T) {
 	for _, c := range [][2]string{
 		{"keyset: k", "version: missing"},
 		{"version: 2", "version: 2 is not supported"},
-		{"version: 1", "keyset: "},
+		{"version: 1", "keyset: missing"},
 		{with(""), "has 0 entries"},
 		{many(257, 0), "has 257 entries"},
 		{many(256, 8), "split the inventory"},
