@@ -1,0 +1,121 @@
+//go:build integration && unix
+
+package e2e
+
+import (
+	"bytes"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/s3test"
+	"github.com/tae/tae/internal/testing/sqltest"
+)
+
+// threeStores is an application that writes each value to a directory, a table and a bucket.
+type threeStores struct {
+	retireSite
+	keyset *client.Keyset
+	db     *sql.DB
+	bucket s3test.Server
+	copies [][]byte // as first written
+}
+
+func (a *threeStores) put() {
+	id := len(a.copies)
+	object, err := a.keyset.Encrypt(a.Context(), fmt.Append(nil, id), nil)
+	a.check(err)
+	a.write("new", string(object))
+	a.check(os.Rename(a.path("new"), a.path(fmt.Sprint("data/", id))))
+	sqltest.Exec(a.T, a.db, "INSERT INTO orders VALUES ($1, $2)", id, object)
+	a.bucket.Put(a.T, fmt.Sprint("daily/", id), object, minio.PutObjectOptions{})
+	a.copies = append(a.copies, object)
+}
+
+// writeUntil keeps writing until n1 has an epoch that matches.
+func (a *threeStores) writeUntil(what string, match func(admin.KeysetInfo) bool) {
+	a.await(what, func() bool {
+		a.put()
+		time.Sleep(time.Duration(len(a.copies)) * 40 * time.Millisecond) // so that a pass stays shorter than an epoch
+		status, err := admin.Status(a.Context(), a.path("c/n1"))
+		a.check(err)
+		return len(admin.Names(status.Keysets, match)) > 0
+	})
+}
+
+func TestUnattendedCycles(t *testing.T) {
+	t.Parallel()
+	const first, last = 2, 6 // the epochs that end without any command
+	postgres, weed := sqltest.StartPostgres(t), s3test.StartSeaweed(t)
+	s, queue := newRetireSite(t, 3, 2), postgres.NewDatabase(t)
+	cl, err := client.Open(t.Context(), client.WithConfigFile(s.c.ClientConfig()))
+	s.check(err)
+	defer cl.Close()
+	app := &threeStores{retireSite: s, keyset: cl.Keyset("default"), db: sqltest.Open(t, postgres.URL), bucket: weed.Server}
+	sqltest.Exec(t, app.db, "CREATE TABLE orders (id int PRIMARY KEY, card bytea)")
+	app.put()
+	s.write("stores.yaml", filesInventory+fmt.Sprintf(`- {name: shop, db: %q}
+- {name: backups, s3: "s3://%s/daily/", endpoint: %q}
+- {name: later, s3: "s3://%[2]s/weekly/", endpoint: %[3]q, may_be_empty: true}
+`, postgres.URL, s3test.Bucket, weed.Endpoint))
+
+	// The first rotation is manual and goes through the queue.
+	newEpoch(t, s.c, "default")
+	worker := s.client("rotate worker --allow-store data --endpoint " + weed.Endpoint + " --queue " + queue)
+	if out := s.client("rotate --stores stores.yaml --json --queue "+queue).expect(0, ""); strings.Count(out, `"rotated":1`) != 3 {
+		t.Fatal(out, worker.output())
+	}
+	s.configure("rotation: {period: 4s, destroy_after: 2s, reporters: [dev]}")
+
+	const watch = "rotate --stores stores.yaml --watch --interval 1s"
+	rotator := s.client(watch)
+	defer func() { t.Log(rotator.output()) }()
+	for epoch := uint16(first); epoch <= last; epoch++ {
+		app.writeUntil(fmt.Sprint("epoch ", epoch+1), func(k admin.KeysetInfo) bool { return k.Epoch > epoch && k.Serving })
+		switch epoch {
+		case 3:
+			s.check(rotator.Process.Kill())
+			rotator = s.client(watch)
+		case 4:
+			s.c.KillNode(3)
+			s.resume(3)
+		}
+		app.writeUntil(fmt.Sprint("the end of epoch ", epoch), func(k admin.KeysetInfo) bool {
+			return k.Epoch == epoch && admin.ParseState(k.State) == admin.StateDestroyed
+		})
+	}
+	s.check(rotator.Process.Kill())
+
+	lost := 0
+	for id, old := range app.copies {
+		for _, object := range [][]byte{
+			[]byte(s.read(fmt.Sprint("data/", id))),
+			sqltest.Value[[]byte](t, app.db, "SELECT card FROM orders WHERE id = $1", id),
+			weed.Get(t, fmt.Sprint("daily/", id)),
+		} {
+			if got, err := app.keyset.Decrypt(t.Context(), object, nil); err != nil || string(got) != fmt.Sprint(id) {
+				t.Fatalf("value %d: %v", id, err)
+			}
+		}
+		info, err := client.Inspect(bytes.NewReader(old))
+		if s.check(err); info.Epoch <= last {
+			lost++
+			if _, err := app.keyset.Decrypt(t.Context(), old, nil); !errors.Is(err, client.ErrEpoch) {
+				t.Fatalf("a copy from epoch %d: %v", info.Epoch, err)
+			}
+		}
+	}
+	t.Logf("%d values in three stores decrypt, and %d old copies do not", len(app.copies), lost)
+	log := s.read("c/n1/audit/audit-00000001.jsonl")
+	if scheduled, retired := strings.Count(log, `"schedule-destroy"`), strings.Count(log, `"complete"`)-1; scheduled == 0 || scheduled > retired {
+		t.Errorf("the audit log has %d schedules for %d retired epochs", scheduled, retired)
+	}
+}
