@@ -65,7 +65,8 @@ type operation[R round] struct {
 	events  chan event
 	pending int // requests under way
 	begun   time.Time
-	pause   time.Duration // after the present try, if no node says how long to wait
+	overdue <-chan time.Time // see limitCrossCheck
+	pause   time.Duration    // after the present try, if no node says how long to wait
 }
 
 type event struct {
@@ -130,6 +131,8 @@ func (o *operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err er
 		}
 		if wait == 0 {
 			o.pause *= 2
+		} else {
+			o.limitCrossCheck(0)
 		}
 		ready := o.ready(wait)
 		o.failed &^= ready
@@ -299,12 +302,11 @@ func pastDeadline(ctx context.Context, wait time.Duration) bool {
 func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 	hedge := o.c.spare.timer(o.c.health.hedgeDelay(o.pace))
 	defer o.c.spare.keepTimer(hedge)
-	var overdue <-chan time.Time
 	for o.live() > 0 {
 		select {
 		case <-ctx.Done():
 			return r, false, o.abandon(ctx, ctx.Err())
-		case <-overdue:
+		case <-o.overdue:
 			if o.again&^o.silent() == 0 { // otherwise a busy node may still replace the silent one
 				return r, false, o.abandon(ctx, context.DeadlineExceeded)
 			}
@@ -326,9 +328,6 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 				}
 				return o.rounds[e.round], true, nil
 			}
-			if o.size > o.t && o.replied.Size() >= o.t {
-				overdue = time.After(crossCheckWait + e.took)
-			}
 			if o.live() == 0 || o.pending == 0 {
 				_ = o.launch(ctx, 0)
 			}
@@ -339,6 +338,14 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 		}
 	}
 	return r, false, nil
+}
+
+// limitCrossCheck restarts the time limit for the nodes beyond the first t, after a response or
+// a wait that a node asked for. The limit spans retries, since each dial of a hung node times out.
+func (o *operation[R]) limitCrossCheck(extra time.Duration) {
+	if o.size > o.t && o.replied.Size() >= o.t {
+		o.overdue = time.After(crossCheckWait + extra)
+	}
 }
 
 // abandon fails the operation, with why as the outcome of the nodes that have not responded.
@@ -412,6 +419,7 @@ func (o *operation[R]) take(e event) bool {
 	}
 	o.replied |= dprf.SetOf(e.node)
 	delete(o.results, e.node)
+	o.limitCrossCheck(e.took)
 	return o.rounds[e.round].Done()
 }
 
@@ -509,6 +517,7 @@ func (o *operation[R]) revive(ctx context.Context) {
 // back takes nodes out of those that failed, as they are asked again in one round. The other
 // rounds that lack them will not get their answers.
 func (o *operation[R]) back(q dprf.Set, round int) {
+	o.limitCrossCheck(0)
 	q &= o.failed
 	o.failed &^= q
 	o.again &^= q
