@@ -73,7 +73,7 @@ func (a *Agent) sealed(ctx context.Context) bool {
 
 // check requires every keyset of Config.Keysets to be usable, or else every one that was used
 // and has not been revoked, disabled or deleted.
-// Before the first use, any usable keyset is enough.
+// If there is none, any usable keyset is enough.
 func (a *Agent) check(ctx context.Context) error {
 	cl, release := a.live.Acquire()
 	defer release()
@@ -83,33 +83,32 @@ func (a *Agent) check(ctx context.Context) error {
 		names = slices.Collect(maps.Keys(a.known))
 		a.mu.Unlock()
 	}
-	err := checkKeysets(ctx, cl, names, configured)
-	if err != nil && !configured && statusOf(err) < http.StatusInternalServerError { // all that were used are gone
-		return checkKeysets(ctx, cl, nil, false)
-	}
-	return err
-}
-
-func checkKeysets(ctx context.Context, cl *client.Client, names []string, configured bool) error {
-	nodes, keysets, err := cl.Check(ctx, names...)
-	if err != nil {
-		return err
-	}
-	usable := false
-	err = errors.New("no node reports a keyset that this client may use")
-	for name, fault := range keysets {
-		if fault == nil {
-			usable = true
-			continue
+	if len(names) > 0 {
+		_, keysets, err := cl.Check(ctx, names...)
+		for name, fault := range keysets {
+			if fault != nil && (configured || statusOf(fault) >= http.StatusInternalServerError) {
+				return fmt.Errorf("keyset %s: %w", name, fault)
+			}
 		}
-		err = fmt.Errorf("keyset %s: %w", name, fault)
-		if configured || len(names) > 0 && statusOf(fault) >= http.StatusInternalServerError {
+		if err != nil || anyUsable(keysets) == nil {
 			return err
 		}
 	}
-	// An agent may be deployed before its first keyset.
-	if usable || len(keysets) == 0 && majorityResponds(nodes) {
-		return nil
+	nodes, keysets, err := cl.Check(ctx)
+	if err != nil || len(names)+len(keysets) == 0 && majorityResponds(nodes) { // deployed before its first keyset
+		return err
+	}
+	return anyUsable(keysets)
+}
+
+// anyUsable returns nil if some keyset is usable, and otherwise one of the faults.
+func anyUsable(keysets map[string]error) error {
+	err := errors.New("no node reports a keyset that this client may use")
+	for name, fault := range keysets {
+		if fault == nil {
+			return nil
+		}
+		err = fmt.Errorf("keyset %s: %w", name, fault)
 	}
 	return err
 }
