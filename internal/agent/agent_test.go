@@ -289,7 +289,7 @@ func TestShutdownGrace(t *testing.T) {
 	if err := s.stop(); err != nil || time.Since(begun) > 20*time.Second {
 		t.Errorf("after %v: %v", time.Since(begun), err)
 	}
-	if !strings.Contains(s.log.String(), "were ended") {
+	if !strings.Contains(s.log.String(), "aborted requests") {
 		t.Errorf("log: %s", s.log)
 	}
 }
