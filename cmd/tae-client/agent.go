@@ -32,6 +32,7 @@ type agentFlags struct {
 	token   string
 	tlsCert string
 	tlsKey  string
+	authors []string
 }
 
 func agentCommand(g *global) *cobra.Command {
@@ -73,6 +74,7 @@ SIGHUP reloads the token, the TLS certificate, and the client's configuration an
 	fl.StringVar(&f.tlsKey, "tls-key-file", "", "PEM private key for --tls-cert-file")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
 	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
+	fl.StringSliceVar(&f.authors, "column-author", nil, "also trust the index keys of encrypted columns made by these `CLIENTS`, by name or public key")
 	fl.Int64Var(&f.cfg.MaxBody, "max-body", agent.DefaultMaxBody, "maximum request size, such as 16MiB")
 	cli.AcceptSizes(fl.Lookup("max-body"))
 	fl.IntVar(&f.cfg.MaxBatch, "max-batch", 0, "maximum number of items in a batch (default: as many as fit in a request)")
@@ -118,6 +120,7 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 		return exit.With(exit.Usage, err)
 	}
 	defer a.Close()
+	a.ServeColumns(trimNames(f.authors))
 	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error { return errors.Join(f.reloadToken(a), f.reloadTLS(a), a.ReloadClient(ctx)) })
 	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)
