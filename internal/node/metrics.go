@@ -69,11 +69,29 @@ func resultIndex(answer []byte) int {
 	return resultInvalid
 }
 
-// keysetCounters are the counters of one keyset. They are looked up in advance, not for
-// each request.
+// maxZeroedKeysets bounds the keysets whose 44 series exist before their first request.
+// Beyond it, zeros would make up most of a scrape.
+const maxZeroedKeysets = 100
+
+// keysetCounters are the counters of one keyset. Each is looked up once, not for each request.
 type keysetCounters struct {
-	requests [len(opNames)][len(resultNames)]prometheus.Counter
-	items    [otherOp]prometheus.Counter // of requests on objects
+	name     string
+	requests [len(opNames)][len(resultNames)]atomic.Pointer[prometheus.Counter]
+	items    [otherOp]atomic.Pointer[prometheus.Counter] // of requests on objects
+}
+
+func (m *Metrics) requestCounter(c *keysetCounters, op, result int) prometheus.Counter {
+	if c.requests[op][result].Load() == nil {
+		c.requests[op][result].Store(new(m.requests.WithLabelValues(c.name, opNames[op], resultNames[result])))
+	}
+	return *c.requests[op][result].Load()
+}
+
+func (m *Metrics) itemCounter(c *keysetCounters, op int) prometheus.Counter {
+	if c.items[op].Load() == nil {
+		c.items[op].Store(new(m.items.WithLabelValues(c.name, opNames[op])))
+	}
+	return *c.items[op].Load()
 }
 
 // Metrics count what a node does. Safe for concurrent use. A nil *Metrics counts nothing.
@@ -122,13 +140,13 @@ func NewMetrics(software string) *Metrics {
 }
 
 func (m *Metrics) countersOf(name string) *keysetCounters {
-	c := new(keysetCounters)
-	for i, op := range opNames {
-		for j, result := range resultNames {
-			c.requests[i][j] = m.requests.WithLabelValues(name, op, result)
+	c := &keysetCounters{name: name}
+	for op := range opNames {
+		for result := range resultNames {
+			m.requestCounter(c, op, result)
 		}
-		if i != otherOp {
-			c.items[i] = m.items.WithLabelValues(name, op)
+		if op != otherOp {
+			m.itemCounter(c, op)
 		}
 	}
 	return c
@@ -141,14 +159,19 @@ func (m *Metrics) resolve(names map[protocol.KeysetID]string) {
 	}
 	before, after := *m.keysets.Load(), map[protocol.KeysetID]*keysetCounters{}
 	for id, name := range names {
-		if after[id] = before[id]; after[id] == nil {
+		switch {
+		case before[id] != nil:
+			after[id] = before[id]
+		case len(names) > maxZeroedKeysets:
+			after[id] = &keysetCounters{name: name}
+		default:
 			after[id] = m.countersOf(name)
 		}
 	}
 	m.keysets.Store(&after)
 }
 
-// note counts a request and its answer. It does not allocate.
+// note counts a request and its answer. It allocates only for a new series.
 func (m *Metrics) note(req, answer []byte, took time.Duration) {
 	counters, op, items := m.unknown, otherOp, 0
 	if g, ok := protocol.GlanceAt(req); ok {
@@ -158,11 +181,11 @@ func (m *Metrics) note(req, answer []byte, took time.Duration) {
 		}
 	}
 	result := resultIndex(answer)
-	counters.requests[op][result].Inc()
+	m.requestCounter(counters, op, result).Inc()
 	m.seconds[op].Observe(took.Seconds())
 	switch {
 	case result == resultOK && op != otherOp: // otherwise the number of items is only a claim of the client
-		counters.items[op].Add(float64(items))
+		m.itemCounter(counters, op).Add(float64(items))
 	case result == resultBusy:
 		m.throttled[op].Inc()
 	}

@@ -117,3 +117,15 @@ func BenchmarkMetricsNote(b *testing.B) {
 		m.note(req, answer, time.Millisecond)
 	}
 }
+
+func TestManyKeysetsHaveOnlyUsedSeries(t *testing.T) {
+	m, names := NewMetrics("test"), map[protocol.KeysetID]string{}
+	for i := range byte(maxZeroedKeysets + 1) {
+		names[protocol.KeysetID{i}] = protocol.KeysetID{i}.String()
+	}
+	m.resolve(names)
+	m.requestCounter((*m.keysets.Load())[protocol.KeysetID{7}], 0, resultOK).Inc()
+	if got := m.requests.DeletePartialMatch(map[string]string{"op": opNames[0]}); got != len(resultNames)+1 {
+		t.Errorf("%d series, want those of unknown keysets and one more", got)
+	}
+}
