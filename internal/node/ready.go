@@ -76,12 +76,8 @@ func (n *Node) reachable(k keysets.Status) (count int) {
 // that has lost the keys of a later epoch does not serve this one as active, although it
 // still has its keys.
 func serves(s peer.Report, k keysets.Status) (yes bool) {
-	if s.Status == nil {
-		return false
-	}
-	for _, o := range s.Status.Keysets {
+	for _, o := range s.ByKeyset[k.Keyset] {
 		switch {
-		case o.ID != k.Keyset:
 		case admin.ParseState(o.State) == admin.StateDamaged && (o.Epoch > k.Epoch || o.Epoch == k.Epoch && o.Attempt > k.Attempt):
 			return false
 		case o.Epoch == k.Epoch && o.Attempt == k.Attempt:

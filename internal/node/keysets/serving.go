@@ -24,7 +24,7 @@ func (m *Manager) rebuild() {
 			keysets[id.Keyset] = &protocol.ServedKeyset{Active: e}
 			continue
 		}
-		k := &protocol.ServedKeyset{Epochs: m.table.liveEpochs(id.Keyset, cert)}
+		k := &protocol.ServedKeyset{Epochs: m.table.liveEpochs(id.Keyset, cert, m.servedEpochs(id.Keyset))}
 		if k.Active = k.Epochs[id.Epoch]; k.Active != nil && m.startup.starts[id.Keyset] != nil {
 			// It shows all certificates: without that of an object's epoch clients take its
 			// keys for destroyed.
@@ -71,8 +71,16 @@ func (tb *table) epochState(id keygen.ID, c *ceremony, active *protocol.Certific
 	return protocol.EpochRetired
 }
 
-// liveEpochs returns the epochs of a keyset that this node serves.
-func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certificate) map[uint16]*protocol.Epoch {
+func (m *Manager) servedEpochs(keyset protocol.KeysetID) map[uint16]*protocol.Epoch {
+	if s := m.server.Load(); s != nil && s.Keyset(keyset) != nil {
+		return s.Keyset(keyset).Epochs
+	}
+	return nil
+}
+
+// liveEpochs returns the epochs of a keyset that this node serves. It reuses the unchanged
+// ones of before, or every change of one keyset would expand the keys of all.
+func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certificate, before map[uint16]*protocol.Epoch) map[uint16]*protocol.Epoch {
 	epochs := map[uint16]*protocol.Epoch{}
 	for id, c := range tb.byKeyset[keyset] {
 		if c.attempt.Phase() != keygen.Complete || c.attempt.Certificate().Newer(active) {
@@ -83,6 +91,10 @@ func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certifica
 			continue
 		}
 		cert := c.attempt.Certificate()
+		if e := before[id.Epoch]; e != nil && e.Certificate == cert && e.State == state && c.use != nil {
+			epochs[id.Epoch] = e
+			continue
+		}
 		if c.use == nil {
 			c.use = new(use)
 		}
@@ -98,8 +110,8 @@ func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certifica
 
 // liveNumbers returns the epochs that this node would serve.
 func (tb *table) liveNumbers(keyset protocol.KeysetID, active *protocol.Certificate) (epochs []uint16) {
-	for id, c := range tb.attempts {
-		if id.Keyset == keyset && c.attempt.Phase() == keygen.Complete && !c.attempt.Certificate().Newer(active) && tb.epochState(id, c, active) != 0 {
+	for id, c := range tb.byKeyset[keyset] {
+		if c.attempt.Phase() == keygen.Complete && !c.attempt.Certificate().Newer(active) && tb.epochState(id, c, active) != 0 {
 			epochs = append(epochs, id.Epoch)
 		}
 	}

@@ -51,7 +51,7 @@ var epochStates = map[protocol.EpochState]admin.State{
 func (m *Manager) Snapshot() []Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var list []Status
+	list := make([]Status, 0, len(m.table.attempts))
 	for id := range m.table.attempts {
 		list = append(list, m.describe(id))
 	}
@@ -74,7 +74,10 @@ func (m *Manager) Snapshot() []Status {
 		list = append(list, k)
 	}
 	slices.SortFunc(list, func(a, b Status) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Attempt, b.Attempt))
+		if c := strings.Compare(a.Name, b.Name); c != 0 {
+			return c
+		}
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Attempt, b.Attempt))
 	})
 	return list
 }
@@ -87,6 +90,7 @@ func infoOf(nodes peer.Roster, id keygen.ID, t *protocol.Terms) Status {
 	for _, m := range t.Modes.List() {
 		k.Modes = append(k.Modes, m.String())
 	}
+	k.Members = slices.Grow(k.Members, len(t.Members))
 	for i := range t.Members {
 		k.Members = append(k.Members, nodes.MemberName(t, i+1))
 	}

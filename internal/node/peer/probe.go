@@ -15,6 +15,8 @@ type Report struct {
 	Err    error
 
 	SkewMillis *float64 // its clock minus the clock here; nil if not known
+
+	ByKeyset map[protocol.KeysetID][]protocol.KeysetStatus // the entries of Status
 }
 
 // ProbeTimeout bounds a request for status or capabilities.
@@ -30,7 +32,12 @@ func Probe(ctx context.Context, t Transport, peer int, name string) Report {
 	if err == nil {
 		s.Status, err = protocol.ParseStatus(answer)
 	}
-	s.Err = err
+	if s.Err = err; err == nil {
+		s.ByKeyset = make(map[protocol.KeysetID][]protocol.KeysetStatus, len(s.Status.Keysets))
+		for _, k := range s.Status.Keysets {
+			s.ByKeyset[k.ID] = append(s.ByKeyset[k.ID], k)
+		}
+	}
 	return s
 }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,7 +56,12 @@ func (x Index) Save(s *Sealer) error {
 	for id := range x {
 		ids = append(ids, id)
 	}
-	sort.Slice(ids, func(i, j int) bool { return FileOf(ids[i]) < FileOf(ids[j]) })
+	sort.Slice(ids, func(i, j int) bool {
+		if c := bytes.Compare(ids[i].Keyset[:], ids[j].Keyset[:]); c != 0 { // the same order, without formatting
+			return c < 0
+		}
+		return FileOf(ids[i]) < FileOf(ids[j])
+	})
 	c := cryptobyte.NewBuilder(nil)
 	for _, id := range ids {
 		c.AddBytes(id.Keyset[:])

@@ -68,7 +68,7 @@ func TestOpsPort(t *testing.T) {
 }
 
 // enableOps gives a node an operations port and starts it again.
-func enableOps(t *testing.T, c *devcluster.Cluster, i int) (addr string, err error) {
+func enableOps(t testing.TB, c *devcluster.Cluster, i int) (addr string, err error) {
 	t.Helper()
 	ports, release, err := devcluster.FreePorts(1)
 	if err != nil {
