@@ -17,7 +17,7 @@ test-long:
 test-integration:
 	.ci/test-integration
 
-# Against the released commit: exported API and a cluster of both versions.
+# Against each release: exported API and a cluster of both versions.
 compat:
 	.ci/compat
 
