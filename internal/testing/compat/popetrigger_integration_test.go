@@ -1,0 +1,35 @@
+//go:build integration
+
+package compat
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/sqltest"
+)
+
+func TestIntegrationReleasedPOPETriggerIsRepaired(t *testing.T) {
+	f := v020.unpack(t)
+	f.start()
+	url := f.restorePostgres()
+	db := sqltest.Open(t, url)
+	sqltest.Exec(t, db, "ALTER SCHEMA public RENAME TO moved; CREATE ROLE app; GRANT ALL ON moved.staff TO app")
+	const write, catalog = "SET LOCAL ROLE app; DELETE FROM moved.staff WHERE id = 1", "SELECT array_agg(c ORDER BY c)::text FROM moved.tae_columns c"
+	if _, err := db.Exec(write); err == nil {
+		t.Fatal("the released trigger needs no repair")
+	}
+	before := sqltest.Value[string](t, db, catalog)
+	column := func(args string) string {
+		return string(f.run(0, "tae-client", strings.Fields("column "+args+" --table moved.staff --db "+url)...))
+	}
+	column("encrypt --column pay --type decimal")
+	column("encrypt --column name --type text")
+	sqltest.Exec(t, db, write)
+	if got := column("query --select id --where pay<=2.25"); got != "id\n2\n" {
+		t.Errorf("got %q", got)
+	}
+	if sqltest.Value[string](t, db, catalog) != before {
+		t.Error("the repair changed the catalog")
+	}
+}
