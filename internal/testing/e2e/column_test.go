@@ -70,7 +70,7 @@ func (c columnClient) lifecycle() {
 	newEpoch(c.T, c.cluster, "files")
 	c.run(20, `index key "staff","name": left behind`, "rotate --column pay_enc --check")
 	c.run(0, "", "rotate --column pay_enc")
-	c.run(0, "lists 2 encrypted columns", "rotate --column pay_enc --check")
+	c.run(0, "not covered: encrypted column", "rotate --column pay_enc --check")
 	c.run(0, "", "rotate --column name_enc")
 	destroyEpoch(c.T, c.cluster, "files", 1)
 	c.run(0, "id,hired,pay,name\n2,,9.00,\"Zoë, Jr.\"\n1,2024-02-29,-3.50,'=1+1\n", "column query --order-by pay --desc --where", "pay between -4 and 9")
