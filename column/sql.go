@@ -79,13 +79,17 @@ func (s *schema) addColumn(name, sqlType string) string {
 	return "ALTER TABLE " + s.SQL + " ADD COLUMN " + sqltable.Quote(name) + " " + sqlType
 }
 
-// updateRows sets columns of many rows. A row's Values are those to set, followed by those
+// updateRows sets columns of a page of rows. A row's Values are those to set, followed by those
 // that the unchanged columns must still have.
 func (s *schema) updateRows(ctx context.Context, tx *sql.Tx, rows []sqltable.Row, set []sqltable.Column, unchanged ...sqltable.Column) error {
 	columns := slices.Concat(s.Key, set, unchanged)
 	var assignments, conditions []string
 	for i, c := range columns {
-		switch value := fmt.Sprint("v.column", i+1); {
+		value := fmt.Sprint("v.column", i+1)
+		if s.Dialect == sqltable.SQLite {
+			value = s.Dialect.Param(i + 1)
+		}
+		switch {
 		case i < len(s.Key):
 			conditions = append(conditions, c.Ref()+" = "+value)
 		case i < len(s.Key)+len(set):
@@ -98,22 +102,32 @@ func (s *schema) updateRows(ctx context.Context, tx *sql.Tx, rows []sqltable.Row
 			columns[i].Type = "text" // as Read returns it
 		}
 	}
-	size := batchRows
+	update, where := "UPDATE "+s.From()+" SET "+strings.Join(assignments, ", "), " WHERE "+strings.Join(conditions, " AND ")
 	if s.Dialect == sqltable.SQLite {
-		size = 32 // binding takes quadratic time, and there is no round trip to save
+		// There is no round trip to save, and after ANALYZE a join takes time in proportion to the table.
+		return execForEach(ctx, tx, update+where, rows)
 	}
-	for chunk := range slices.Chunk(rows, size) {
-		p, tuples := params{dialect: s.Dialect}, make([]string, len(chunk))
-		for i, row := range chunk {
-			var tuple []string
-			for j, value := range slices.Concat(row.Key, row.Values) {
-				tuple = append(tuple, p.addFor(columns[j], value))
-			}
-			tuples[i] = "(" + strings.Join(tuple, ", ") + ")"
+	p, tuples := params{dialect: s.Dialect}, make([]string, len(rows))
+	for i, row := range rows {
+		var tuple []string
+		for j, value := range slices.Concat(row.Key, row.Values) {
+			tuple = append(tuple, p.addFor(columns[j], value))
 		}
-		statement := fmt.Sprintf("UPDATE %s SET %s FROM (VALUES %s) AS v WHERE %s",
-			s.From(), strings.Join(assignments, ", "), strings.Join(tuples, ", "), strings.Join(conditions, " AND "))
-		if _, err := tx.ExecContext(ctx, statement, p.args...); err != nil {
+		tuples[i] = "(" + strings.Join(tuple, ", ") + ")"
+	}
+	_, err := tx.ExecContext(ctx, update+" FROM (VALUES "+strings.Join(tuples, ", ")+") AS v"+where, p.args...)
+	return err
+}
+
+func execForEach(ctx context.Context, tx *sql.Tx, text string, rows []sqltable.Row) error {
+	statement, err := tx.PrepareContext(ctx, text)
+	if err != nil {
+		return err
+	}
+	defer statement.Close()
+	ctx = context.WithoutCancel(ctx) // drivers start a goroutine for each call that can be canceled
+	for _, row := range rows {
+		if _, err := statement.ExecContext(ctx, slices.Concat(row.Key, row.Values)...); err != nil {
 			return err
 		}
 	}
