@@ -97,7 +97,7 @@ func TestColumnPlan(t *testing.T) {
 	c.run(2, "no encrypted columns", "column query")
 	c.run(0, "warning: CHECK", encrypt+" --fold-case")
 	newEpoch(t, c.cluster, "files")
-	c.run(0, "", "rotate --column email_enc")
+	filesClient{t, c.cluster.ClientConfig()}.run(0, "", nil, "rotate", "--db", c.url)
 	destroyEpoch(t, c.cluster, "files", 1)
 	c.run(0, "1,A@b", "column query --where", "email in ('a@B', 'c') and id <> 2")
 	c.run(0, "", "column reindex --column email --index equal --index-keyset default")
