@@ -189,6 +189,9 @@ func (s *sheet) checkTotals(cell int, values []int64) {
 	if last := len(values) - 1; to == &s.warnings && (last < 2 || !slices.Contains(rows, last)) {
 		rows = tabular.Totals(values, 2)
 	}
+	if to == &s.problems && tabular.Totals(values, 2) == nil { // two equal bonuses are ordinary
+		to = &s.warnings
+	}
 	for _, row := range rows {
 		to.Add(s.ErrorAt(s.lines[row], cell, "the value is the sum of other rows; "+totalsRemedy))
 	}

@@ -45,6 +45,8 @@ func TestSpreadsheets(t *testing.T) {
 		"unlabeled total":    {"id,wage\nE1,100\nE2,200\n,300\n", CSVOptions{SkipRows: []string{""}}, both, "", "sum of other rows"},
 		"total among names":  {text: "id,wage\n甲,1\n乙,2\n合計,3\n", want: "[100 200 300]", warning: "line 4"},
 		"total of one value": {text: "id,wage\na,1\nb,0\nИтого,1\n", want: "[100 0 100]", warning: "line 4"},
+		"two equal values":   {text: "id,wage\nCEO,5\nE1,5\nE2,0\n", want: "[500 500 0]", warning: "line 2"},
+		"tab before a quote": {text: "wage,id\n100,\t\"E1\"\n200,\u00a0\"E2\"\n", want: both},
 		"no total":           {"id,wage\nE1,1\nE2,2\nCEO,3\n", CSVOptions{NoTotals: true}, "[100 200 300]", "", "--no-totals"},
 		"footer":             {"id,wage\nE1,100\nE2,200\nConfidential\n", CSVOptions{SkipRows: []string{"Confidential"}}, both, "", "--skip-row"},
 		"inferred ID":        {text: "wage,bonus\n100,5123\n200,7456\n", want: "[5123 7456]", warning: "not encrypted"},

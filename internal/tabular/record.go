@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode"
 
 	"github.com/tae/tae/internal/textfile"
 )
@@ -63,10 +64,11 @@ func (s *scanner) pass(lines int) {
 
 // record returns the cells of the record that begins at lines ahead, and its last line.
 func (s *scanner) record(at int, delimiter string) (cells []string, last int, err error) {
+	padding := func(c rune) bool { return unicode.IsSpace(c) && string(c) != delimiter }
 	rest, err := s.peek(at)
 	for more := true; more && err == nil; {
 		var cell string
-		if text := strings.TrimLeft(rest, " "); strings.HasPrefix(text, `"`) {
+		if text := strings.TrimLeftFunc(rest, padding); strings.HasPrefix(text, `"`) {
 			cell, rest, at, err = s.quoted(text, at, delimiter)
 		}
 		var tail string

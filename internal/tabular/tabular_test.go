@@ -169,6 +169,8 @@ func TestVectors(t *testing.T) {
 		{"4,5\n,\n1,1\n", 2, nil, "[4 5]line 2: a row of missing"},
 		{"NA,NA\n1,1\n", 2, nil, "line 1: a row of missing"},
 		{"a,b\n,\n1,1\n", 2, nil, "line 2: a row of missing"},
+		{"Title,,\n,,\n1,2,3\n", 0, nil, "[1 2 3]EOF"},
+		{",,May\n1,2,3\n", 3, nil, "[  may][1 2 3]EOF"},
 		{"4\n\n6\n", 0, nil, "line 2: a row of missing"},
 		{"a,b,c\n1,2,\n", 0, nil, "line 2: 2 entries instead of 3"},
 		{"1\n1\n1\n1\n1\n", 0, nil, "line 5: more than 4 entries"},

@@ -117,7 +117,7 @@ func (v *Vectors) readHeader(start int) error {
 	if v.narrow && header != nil {
 		missing = cmp.Or(missing, blank)
 	}
-	if missing > 0 {
+	if missing > 0 && (v.narrow || v.o.Length > 0) { // the only vector of a request cannot shift
 		return r.ErrorAt(missing, -1, missingRow)
 	}
 	return nil
@@ -129,7 +129,7 @@ func (v *Vectors) useHeader(header []string) bool {
 	width := len(trim(v.r.cells))
 	fits := len(header) >= width && len(header) <= len(v.r.cells)
 	if fits {
-		if width = len(header); header[0] == "" {
+		if width = len(header); header[0] == "" && !slices.Contains(header[1:], "") {
 			v.labels = 1
 			v.o.Note("column 1 has no title and is read as row labels")
 		}
