@@ -97,6 +97,9 @@ func (s *sheet) readRows() error {
 		} else if err != nil {
 			return err
 		}
+		if s.o.NumberRows && s.Gap() > 0 {
+			s.warnings.Add(s.ErrorAt(s.Gap(), -1, "an empty row gets no number, so later rows move up; write 0 if it counts"))
+		}
 		if s.skips(0) || s.skips(s.id) {
 			s.notes.Add(s.Errorf(-1, "skipped the row"))
 			continue

@@ -52,6 +52,7 @@ func TestSpreadsheets(t *testing.T) {
 		"inferred ID":        {text: "wage,bonus\n100,5123\n200,7456\n", want: "[5123 7456]", warning: "not encrypted"},
 		"stated ID":          {text: "wage,name\n100,E1\n200,E2\n", o: CSVOptions{ID: "name"}, want: both},
 		"repeated names":     {"name,wage\nx,1\nx,2\n", CSVOptions{NumberRows: true}, "[r0000001 r0000002]", "same order", "--number-rows"},
+		"numbered empty row": {text: "wage\n1\n\n2\n", o: CSVOptions{NumberRows: true, EmptyAsZero: true}, want: "[100 200]", warning: "line 3: an empty row"},
 		"wrapped title":      {text: "id,\"wage\",\"Start\ndate\"\nE1,100,x\nE2,200,y\n", want: both},
 		"currency":           {text: "id,wage\nE1,$100.00\nE2,$200.00\n", want: both},
 		"percent":            {text: "id,wage\nE1,24%\nE2,12%\n", want: "[24 12]", warning: "as fractions"},
@@ -82,6 +83,12 @@ func TestSpreadsheets(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnquotedCommaBeforeEmptyCell(t *testing.T) {
+	d := must(ParseDataset([]byte(strings.Replace(payFile, "300.00", "300.00, bonus 0 999", 1))))
+	_, err := d.ReadCSV("hr", strings.NewReader("id,wage,bonus\na,12,50,\nb,7,\n"), CSVOptions{EmptyAsZero: true})
+	wantInvalid(t, err, "line 2: 4 cells")
 }
 
 func TestEveryKindOfProblemIsReported(t *testing.T) {

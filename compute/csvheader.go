@@ -41,6 +41,9 @@ func (s *sheet) readHeader(in io.Reader) (err error) {
 		return err
 	}
 	s.DecimalMark = s.o.DecimalMark
+	if s.o.EmptyAsZero {
+		s.ExpectEmpty()
+	}
 	for i, c := range s.table.Columns {
 		s.addColumn(c, titles[i])
 	}

@@ -31,6 +31,7 @@ type Reader struct {
 	seenMark  byte
 
 	// The current record.
+	gap   int
 	line  int
 	lines []string
 	raw   []string
@@ -154,12 +155,19 @@ func (r *Reader) read() error {
 
 // Next advances to the next row that is not empty. It returns io.EOF after the last.
 func (r *Reader) Next() error {
-	for {
+	for r.gap = 0; ; r.gap = cmp.Or(r.gap, r.line) {
 		if err := r.read(); err != nil || len(trim(r.cells)) > 0 {
 			return err
 		}
 	}
 }
+
+// Gap returns the line of the first empty row that the last call of Next passed, or 0.
+func (r *Reader) Gap() int { return r.gap }
+
+// ExpectEmpty states that the last cell of a row may be empty. A surplus empty cell may then
+// have been pushed there by an unquoted comma, so CheckWidth refuses it.
+func (r *Reader) ExpectEmpty() { r.padded = r.delimiter != "," }
 
 // CheckWidth returns nil if the current row has a cell for each title, and no others.
 func (r *Reader) CheckWidth() *Error {
