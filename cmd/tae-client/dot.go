@@ -22,7 +22,8 @@ func dotCommand(g *global) *cobra.Command {
 		Short: "Compute the scalar product of two parties' private vectors",
 		Long: `Compute the scalar product of two parties' private vectors by exchanging two files.
 No cluster is needed. The requester learns the products, and the responder only the
-length, the maximum entry, and whether both headers agree.
+length and the maximum entry. If the requester's entries have names, the responder can
+also test guesses of them and their order.
 
 Both parties must follow the protocol, and each product reveals something about the
 responder's vector. Read docs/scalar-product.md before answering repeated requests.`,

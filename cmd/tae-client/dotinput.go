@@ -63,7 +63,9 @@ func vectorError(name string, err error) error {
 
 func readOneVector(c *cobra.Command, name string, maxEntry uint16) (x []uint16, names []string, err error) {
 	err = withVectors(c, name, 0, maxEntry, func(v *tabular.Vectors) (err error) {
-		names = v.Names
+		if names = v.Names; names != nil {
+			cli.Warnf(c.ErrOrStderr(), "%s: whoever reads the request can test guesses of the entries' names and their order; remove the names if they are secret or sorted by value", name)
+		}
 		if x, err = v.Next(); err == nil {
 			_, err = v.Next()
 		}

@@ -18,7 +18,8 @@ const (
 )
 
 // NewNamedRequest is [NewRequest] with a name for each entry, or none, for
-// [Request.MatchNames]. Anyone who has the request can confirm a guess of the names.
+// [Request.MatchNames]. Anyone who has the request can confirm a guess of the names and of
+// their order, so neither may depend on x.
 func NewNamedRequest(ctx context.Context, x []uint16, names []string, maxEntry uint16) (*Request, *State, error) {
 	if len(names) > 0 && len(names) != len(x) {
 		return nil, nil, fmt.Errorf("%w: %d names for %d entries", ErrVector, len(names), len(x))
