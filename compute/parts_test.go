@@ -126,3 +126,19 @@ func TestNodeWithoutExtensions(t *testing.T) {
 		}
 	})
 }
+
+func TestEveryRunHoldsItsEpoch(t *testing.T) {
+	skipShort(t)
+	withCluster(t, 3, 2, func(c *cluster) {
+		hr := c.table("hr")
+		for i, extended := range []bool{false, true} {
+			begin := c.request(wire.OpBegin, i+1, hr)
+			begin.Extended = extended
+			must(c.send("reader", i+1, begin))
+			record := node.ControlOf(c.nodes[i+1].Node).Keeper.Usage.Record(begin.Scope.Keyset)
+			if got := record.Activity(begin.Scope.Epoch).Holding.Items; got != 1 {
+				c.Errorf("extended %v: %d requests hold the epoch, want 1", extended, got)
+			}
+		}
+	})
+}

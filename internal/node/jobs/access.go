@@ -52,7 +52,7 @@ func openEpoch(r *node.Request, req *wire.Request) (*protocol.Epoch, error) {
 	switch use.Op {
 	case wire.OpKey:
 		use.Op = protocol.OpEncrypt
-	case wire.OpBegin:
+	case wire.OpBegin, wire.OpBeginExtended:
 		use.Op = protocol.OpDecrypt
 	}
 	if refusal := r.Use(use); refusal != nil {
