@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	bin = dir
-	build := exec.Command("go", "build", "-o", dir+string(filepath.Separator), "../../../cmd/tae-node", "../../../cmd/tae-client")
+	build := exec.Command("go", "build", "-ldflags=-s", "-o", dir+string(filepath.Separator), "../../../cmd/tae-node", "../../../cmd/tae-client")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)

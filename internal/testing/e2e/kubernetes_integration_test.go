@@ -185,7 +185,7 @@ func (k *controlPlane) serveLargeKeyset() string {
 
 func TestIntegrationKubernetes(t *testing.T) {
 	k := newControlPlane(t)
-	if out, err := exec.Command("go", "build", "-o", k.dir, "../../../cmd/tae-kms").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", k.dir, "../../../cmd/tae-kms").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	c, err := startCluster(filepath.Join(k.dir, "c"), 3, 2)
