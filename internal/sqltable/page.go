@@ -231,7 +231,7 @@ func (t *Table) pageSQL(query Query) (statement string, args []any) {
 		conditions = append(conditions, "("+query.Where+")")
 	}
 	return fmt.Sprintf("%s %s FROM %s WHERE %s ORDER BY %s LIMIT %d OFFSET %d", t.Dialect.orderedSelect(), t.selectList(query),
-		t.From(), strings.Join(conditions, " AND "), t.KeyList(Column.Ref), cmp.Or(query.Limit, defaultPageRows), query.Offset), args
+		t.From(), strings.Join(conditions, " AND "), t.KeyList(Column.sorted), cmp.Or(query.Limit, defaultPageRows), query.Offset), args
 }
 
 // nullKey returns the condition that part of the key is NULL.

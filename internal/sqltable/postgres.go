@@ -124,6 +124,8 @@ SELECT a.attname, format_type(a.atttypid, -1), a.attnotnull, CASE
 		AND coalesce(e.typoutput, y.typoutput)::text NOT IN ('uuid_out', 'tsvectorout'),
 	coalesce(e.typoutput::text = 'byteaout', false), NOT has_column_privilege(a.attrelid, a.attnum, 'SELECT'),
 	coalesce((SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum AND a.attgenerated <> ''), ''),
+	EXISTS (SELECT FROM pg_operator o JOIN pg_type operand ON operand.oid = o.oprleft
+		WHERE o.oprname = '>' AND o.oprright = o.oprleft AND operand.typoutput = y.typoutput AND NOT pg_operator_is_visible(o.oid)),
 	row_security_active(a.attrelid)
 FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid LEFT JOIN pg_type b ON b.oid = y.typbasetype
 LEFT JOIN pg_type e ON y.typcategory = 'A' AND e.oid = coalesce(b.typelem, y.typelem)
@@ -150,7 +152,7 @@ func (d postgres) describe(ctx context.Context, q Querier, t *Table) ([]index, e
 	}
 	err := Each(ctx, q, func(rows *sql.Rows) error {
 		c := Column{dialect: d}
-		err := rows.Scan(&c.Name, &c.Type, &c.NotNull, &c.Kind, &c.Freeform, &c.ByteArray, &c.Denied, &c.expression, &t.RowSecurity)
+		err := rows.Scan(&c.Name, &c.Type, &c.NotNull, &c.Kind, &c.Freeform, &c.ByteArray, &c.Denied, &c.expression, &c.offPath, &t.RowSecurity)
 		c.Generated = c.expression != ""
 		t.Columns = append(t.Columns, c)
 		return err

@@ -41,6 +41,7 @@ type Column struct {
 	expression string // of a generated column, if the catalog has it
 	onUpdate   bool   // MySQL sets it to the current time in each update
 	ordinal    bool   // MySQL sorts it by number, but would compare it with a string as text
+	offPath    bool   // PostgreSQL's search_path lacks the operators by which its type sorts
 	unsortable string // why it cannot be part of a key, or ""
 }
 
@@ -71,6 +72,15 @@ func (c Column) Param(n int) string { return c.syntax().param(c, n) }
 
 // NeedsPin reports whether the result of Read may depend on settings; see Dialect.Pin.
 func (c Column) NeedsPin() bool { return c.syntax() == Postgres && c.Kind == Other && c.Type != "uuid" }
+
+// sorted returns the column for ORDER BY, in the order in which conditions compare it. Without
+// its operators, a citext is compared as text, and paging in its own order would skip rows.
+func (c Column) sorted() string {
+	if c.offPath {
+		return c.Ref() + " USING <"
+	}
+	return c.Ref()
+}
 
 // A Table is a table with the key by which its rows are addressed. It is immutable.
 type Table struct {
@@ -127,7 +137,7 @@ func (r Relation) Describe(ctx context.Context, q Querier, d Dialect) (*Table, e
 	for _, primary := range []bool{true, false} {
 		unusable := func(name string) bool {
 			c, err := t.Column(name)
-			return err != nil || c.Denied || c.unsortable != "" || !primary && (!c.NotNull || c.Generated)
+			return err != nil || c.Denied || c.offPath || c.unsortable != "" || !primary && (!c.NotNull || c.Generated)
 		}
 		for _, ix := range indexes {
 			if ix.primary == primary && ix.unique && !slices.ContainsFunc(ix.columns, unusable) {

@@ -49,6 +49,16 @@ func TestIntegrationPostgres(t *testing.T) {
 		f.pass(Source{Exclude: []string{"A.b.*", "events.c", "public.remote"}}, checking, counts{0, 5, 0, 0})
 	})
 
+	t.Run("key operators outside the search path", func(t *testing.T) {
+		f := newFixture(t, server.NewDatabase(t))
+		f.exec(`CREATE SCHEMA ext; CREATE EXTENSION citext SCHEMA ext; CREATE EXTENSION ltree SCHEMA ext; CREATE DOMAIN email AS ext.citext;
+			CREATE TABLE users (id email PRIMARY KEY, a text, b text); CREATE TABLE tree (id ext.ltree PRIMARY KEY, c text);
+			INSERT INTO users SELECT substr('uU', 1 + i % 2, 1) || i, 'BASE64', 'BASE64' FROM generate_series(1, 200) i;
+			INSERT INTO tree VALUES ('a.b', 'BASE64')`)
+		f.pass(Source{Table: "users", Columns: []string{"a"}}, rotating, counts{200, 0, 0, 0})
+		f.pass(Source{}, rotating, counts{201, 200, 0, 0})
+	})
+
 	t.Run("privileges", func(t *testing.T) {
 		f := newFixture(t, server.NewDatabase(t))
 		f.exec(`CREATE ROLE rotator LOGIN PASSWORD 'test';
