@@ -46,7 +46,7 @@ type Store struct {
 	lockedSince atomic.Pointer[time.Time]
 
 	mu       sync.Mutex
-	rewrites map[int]*sqltable.Rewrite // by position in columns
+	rewrites map[int]*writePlan // by position in columns
 	warned   map[string]bool
 }
 
@@ -96,7 +96,7 @@ const firstPage = 32
 
 func (s *Store) prepare(ctx context.Context) (err error) {
 	t, o := s.table, s.options
-	s.rewrites, s.warned = map[int]*sqltable.Rewrite{}, map[string]bool{}
+	s.rewrites, s.warned = map[int]*writePlan{}, map[string]bool{}
 	s.query = sqltable.Query{First: firstPage, Pin: slices.ContainsFunc(s.columns, sqltable.Column.NeedsPin), Timeout: o.timeout(), Warn: o.Warn}
 	if s.query.After, err = t.ParseKey(o.After); err != nil {
 		return err

@@ -119,6 +119,9 @@ func (s *Store) commit(ctx context.Context, column int, swaps []sqltable.Swap) e
 	if err != nil {
 		return err
 	}
+	if rewrite.refusal != nil {
+		return rewrite.refusal
+	}
 	return s.table.Dialect.Transact(ctx, s.db, func(tx sqltable.Tx) error {
 		return rewrite.Run(ctx, tx, func() error { return s.table.Swap(ctx, tx, s.columns[column], swaps) })
 	})
@@ -143,13 +146,23 @@ func (s *Store) Announce(ctx context.Context, name string) error {
 	return nil
 }
 
-func (s *Store) plan(ctx context.Context, column int) (*sqltable.Rewrite, error) {
+// A writePlan says how a column is updated, or why it must not be.
+type writePlan struct {
+	*sqltable.Rewrite
+	refusal error
+}
+
+func (s *Store) plan(ctx context.Context, column int) (*writePlan, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.rewrites[column]; r != nil {
 		return r, nil
 	}
 	r, err := s.table.PlanRewrite(ctx, s.db, s.options.Triggers, s.columns[column].Name)
+	if err != nil {
+		return nil, err
+	}
+	references, err := s.table.References(ctx, s.db, s.columns[column])
 	if err != nil {
 		return nil, err
 	}
@@ -163,6 +176,17 @@ func (s *Store) plan(ctx context.Context, column int) (*sqltable.Rewrite, error)
 	warn("updates of table %s will fire %s, which may change other cells", r.Fired, r.Remedy)
 	warn("updates of table %s will not fire %s", r.Suppressed, "if copies or checksums of the ciphertexts depend on that, pass --fire-triggers")
 	warn("updates of table %s may change the generated columns %q", r.Generated, "")
-	s.rewrites[column] = r
-	return r, nil
+	plan := &writePlan{Rewrite: r}
+	for _, ref := range references {
+		switch other := []string{ref.Table}; ref.OnUpdate {
+		case "CASCADE":
+			warn("updates of table %s may cascade to table %q", other, "")
+		case "":
+			warn("updates of table %s may break a foreign key of table %q", other, "run PRAGMA foreign_key_check afterwards")
+		case "SET NULL", "SET DEFAULT":
+			plan.refusal = fmt.Errorf("a foreign key of table %q would erase its references to the cell; change ON UPDATE %s to CASCADE", ref.Table, ref.OnUpdate)
+		}
+	}
+	s.rewrites[column] = plan
+	return plan, nil
 }

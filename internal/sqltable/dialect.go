@@ -47,7 +47,7 @@ type Dialect interface {
 	// describe fills in a table that has only its Relation.
 	describe(ctx context.Context, q Querier, t *Table) ([]index, error)
 	// physicalKey sets the key of a table that has no usable unique index.
-	physicalKey(t *Table, indexes []index) error
+	physicalKey(t *Table) error
 
 	quote(name string) string
 	read(c Column) string
@@ -60,6 +60,8 @@ type Dialect interface {
 
 	// triggers lists what an update of the columns fires, and how to suppress it.
 	triggers(ctx context.Context, q Querier, t *Table, how Suppression, columns []string) (triggers, error)
+	// referencesQuery selects the fields of each Reference to a schema, a table and a column.
+	referencesQuery() string
 	swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap) error
 }
 

@@ -196,7 +196,7 @@ func (mysql) classify(c *Column, family string, fixedOffset bool) {
 	c.Generated, c.Freeform = c.expression != "", c.Kind != Integer && c.Kind != Other
 }
 
-func (mysql) physicalKey(t *Table, _ []index) error {
+func (mysql) physicalKey(t *Table) error {
 	t.Unordered = true
 	t.ReadOnly = cmp.Or(t.ReadOnly, "the table has no usable unique key; add one, or rotate the column with --table, --key and --column")
 	return nil

@@ -163,7 +163,7 @@ func (d postgres) describe(ctx context.Context, q Querier, t *Table) ([]index, e
 	return readIndexes(ctx, q, postgresIndexes, t.SQL, t.alone)
 }
 
-func (postgres) physicalKey(t *Table, _ []index) error {
+func (postgres) physicalKey(t *Table) error {
 	t.Key, t.Unordered = []Column{{Name: "ctid", Type: "tid", Kind: Other, NotNull: true}}, true
 	return nil
 }

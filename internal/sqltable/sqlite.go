@@ -92,12 +92,12 @@ func (d sqlite) describe(ctx context.Context, q Querier, t *Table) ([]index, err
 	return readIndexes(ctx, q, sqliteIndexes, t.Name, binaryCollation)
 }
 
-func (sqlite) physicalKey(t *Table, indexes []index) error {
+func (sqlite) physicalKey(t *Table) error {
 	for _, name := range []string{"rowid", "_rowid_", "oid"} {
 		if _, unused := t.Column(name); unused != nil && !t.withoutRowID {
 			t.Key, t.Unique, t.Indexed = []Column{{Name: name, Kind: Dynamic, NotNull: true}}, true, true
 			return nil
 		}
 	}
-	return t.setKey(nil, indexes)
+	return t.setKey(nil)
 }

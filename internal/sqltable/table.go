@@ -97,6 +97,7 @@ type Table struct {
 
 	rows         string // replaces SQL in From
 	withoutRowID bool
+	indexes      []index
 }
 
 // An index lists column names; an expression has the name "".
@@ -113,14 +114,13 @@ func Describe(ctx context.Context, q Querier, name string, key []string) (*Table
 		return nil, err
 	}
 	t := &Table{Dialect: dialect}
-	var indexes []index
 	if t.Relation, err = dialect.find(ctx, q, name); err == nil {
-		indexes, err = dialect.describe(ctx, q, t)
+		t.indexes, err = dialect.describe(ctx, q, t)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("table %q: %w", name, err)
 	}
-	if err := t.setKey(key, indexes); err != nil {
+	if err := t.setKey(key); err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -130,8 +130,8 @@ func Describe(ctx context.Context, q Querier, name string, key []string) (*Table
 // unique index without NULLs, else the position of the row.
 func (r Relation) Describe(ctx context.Context, q Querier, d Dialect) (*Table, error) {
 	t := &Table{Relation: r, Dialect: d}
-	indexes, err := d.describe(ctx, q, t)
-	if err != nil {
+	var err error
+	if t.indexes, err = d.describe(ctx, q, t); err != nil {
 		return nil, err
 	}
 	for _, primary := range []bool{true, false} {
@@ -139,17 +139,17 @@ func (r Relation) Describe(ctx context.Context, q Querier, d Dialect) (*Table, e
 			c, err := t.Column(name)
 			return err != nil || c.Denied || c.offPath || c.unsortable != "" || !primary && (!c.NotNull || c.Generated)
 		}
-		for _, ix := range indexes {
+		for _, ix := range t.indexes {
 			if ix.primary == primary && ix.unique && !slices.ContainsFunc(ix.columns, unusable) {
-				return t, t.setKey(ix.columns, indexes)
+				return t, t.setKey(ix.columns)
 			}
 		}
 	}
-	return t, d.physicalKey(t, indexes)
+	return t, d.physicalKey(t)
 }
 
-func (t *Table) setKey(names []string, indexes []index) error {
-	for _, ix := range indexes {
+func (t *Table) setKey(names []string) error {
+	for _, ix := range t.indexes {
 		if len(names) == 0 && ix.primary {
 			names = ix.columns
 		}
@@ -173,7 +173,7 @@ func (t *Table) setKey(names []string, indexes []index) error {
 		}
 		t.Key = append(t.Key, c)
 	}
-	for _, ix := range indexes {
+	for _, ix := range t.indexes {
 		covered := !slices.ContainsFunc(ix.columns, func(name string) bool { return !t.InKey(name) })
 		t.Unique = t.Unique || ix.unique && covered
 		t.Indexed = t.Indexed || ix.columns[0] == t.Key[0].Name

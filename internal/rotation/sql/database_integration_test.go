@@ -59,6 +59,8 @@ func TestIntegrationPostgres(t *testing.T) {
 		f.pass(Source{}, rotating, counts{201, 200, 0, 0})
 	})
 
+	t.Run("foreign keys", func(t *testing.T) { testForeignKeys(newFixture(t, server.NewDatabase(t))) })
+
 	t.Run("privileges", func(t *testing.T) {
 		f := newFixture(t, server.NewDatabase(t))
 		f.exec(`CREATE ROLE rotator LOGIN PASSWORD 'test';
@@ -105,4 +107,13 @@ func TestIntegrationMySQL(t *testing.T) {
 			INSERT INTO versioned VALUES (1, 'BASE64')`)
 		f.pass(Source{Exclude: []string{"users"}}, rotating, counts{1, 1, 1, 0}, "DELETE HISTORY")
 	}
+	testForeignKeys(f)
+}
+
+func testForeignKeys(f fixture) {
+	source := f.addReferences("CASCADE", "SET NULL")
+	f.pass(source, rotating, counts{0, 0, 1, 0}, `"child1" would erase`)
+	f.expect("SELECT count(c) FROM child1", "1")
+	f.exec("DROP TABLE child1")
+	f.pass(source, rotating, counts{1, 0, 0, 0}, `cascade to table "child0"`)
 }

@@ -138,3 +138,19 @@ func TestCatalog(t *testing.T) {
 		}
 	}
 }
+
+// addReferences returns the source of a column to which foreign keys with these actions point.
+func (f fixture) addReferences(actions ...string) Source {
+	f.exec(`CREATE TABLE wrapped (id int PRIMARY KEY, c varchar(500) UNIQUE);
+		INSERT INTO wrapped VALUES (1, 'BASE64')`)
+	for i, action := range actions {
+		f.exec(fmt.Sprintf(`CREATE TABLE child%d (c varchar(500), FOREIGN KEY (c) REFERENCES wrapped (c) ON UPDATE %s);
+			INSERT INTO child%[1]d VALUES ('BASE64')`, i, action))
+	}
+	return Source{Table: "wrapped", Columns: []string{"c"}}
+}
+
+func TestUnenforcedForeignKey(t *testing.T) {
+	f := newFixture(t, sqltest.SQLite(t))
+	f.pass(f.addReferences("CASCADE"), rotating, counts{1, 0, 0, 0}, `break a foreign key of table "child0"`)
+}
