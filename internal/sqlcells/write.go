@@ -176,6 +176,9 @@ func (s *Store) plan(ctx context.Context, column int) (*writePlan, error) {
 	warn("updates of table %s will fire %s, which may change other cells", r.Fired, r.Remedy)
 	warn("updates of table %s will not fire %s", r.Suppressed, "if copies or checksums of the ciphertexts depend on that, pass --fire-triggers")
 	warn("updates of table %s may change the generated columns %q", r.Generated, "")
+	if r.HiddenColumns {
+		warn("updates of table %s will change %s", []string{"any ON UPDATE column that the account cannot see"}, "to keep such timestamps, grant SELECT and UPDATE on them")
+	}
 	plan := &writePlan{Rewrite: r}
 	for _, ref := range references {
 		switch other := []string{ref.Table}; ref.OnUpdate {

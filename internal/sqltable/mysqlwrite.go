@@ -95,6 +95,10 @@ SELECT count(*) > 0 FROM (
 ) p WHERE privilege_type = 'TRIGGER' AND replace(grantee, '''', '') = current_user()`
 
 func (mysql) triggers(ctx context.Context, q Querier, t *Table, _ Suppression, _ []string) (ts triggers, err error) {
+	err = execAll(ctx, q, "SELECT * FROM "+t.SQL+" LIMIT 0")
+	if ts.HiddenColumns = Denied(err); err != nil && !ts.HiddenColumns {
+		return ts, err
+	}
 	err = Each(ctx, q, func(rows *sql.Rows) error {
 		var name string
 		err := rows.Scan(&name)

@@ -29,6 +29,7 @@ var ownTrigger = regexp.MustCompile(`^tae_[0-9a-f]{16}_`)
 type triggers struct {
 	Suppressed, Fired []string // such as: trigger "touch"
 	Remedy            string   // what would suppress more, or ""
+	HiddenColumns     bool     // MySQL hides some from the account, so their ON UPDATE takes effect
 	off, on           []string // statements
 	alters            bool     // the statements restore definitions, so they must be fresh
 }

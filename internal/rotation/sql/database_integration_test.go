@@ -98,6 +98,9 @@ func TestIntegrationMySQL(t *testing.T) {
 	restricted.url = "env:RESTRICTED"
 	t.Setenv("RESTRICTED", strings.Replace(f.url, "root@", "rotator:test@", 1))
 	restricted.pass(Source{}, checking, counts{0, 2, 0, 1}, "cannot see")
+	f.exec(`GRANT UPDATE (b) ON users TO rotator;
+		UPDATE users SET b = x'HEX'`)
+	restricted.pass(Source{Table: "users", Columns: []string{"b"}}, rotating, counts{2, 0, 0, 0}, "any ON UPDATE column")
 	f.exec(`GRANT SELECT, UPDATE ON * TO rotator;
 		UPDATE users SET b = x'HEX'`)
 	restricted.pass(Source{}, rotating, counts{2, 1, 0, 0}, "will fire")
