@@ -31,6 +31,7 @@ const (
 	// The remaining forms are recognized, so that they can be reported, but not rewritten.
 	binary
 	hexadecimal
+	shifted   // base64 of binary data, in which the object does not begin a group
 	nested    // one of the text forms, encoded in base64 once more
 	nestedHex // one of the text forms, in hexadecimal
 	// In the forms from here on, not even a header is read.
@@ -47,23 +48,25 @@ var allMarkers = slices.Concat(
 	[]marker{
 		{form: binary, bytes: []byte(protocol.Magic)},
 		{form: hexadecimal, bytes: fmt.Appendf(nil, "%x", protocol.Magic[:4])},
-		nestedMarker(0), nestedMarker(1), nestedMarker(2),
+		groupMarker(protocol.Magic[1:], shifted), groupMarker(protocol.Magic[2:], shifted),
+		groupMarker(magic64, nested), groupMarker(magic64[1:], nested), groupMarker(magic64[2:], nested),
 		{form: nestedHex, bytes: fmt.Appendf(nil, "%x", magic64[:6])},
 	}, opaqueMarkers)
 
-// nestedMarker returns the base64 group that begins at a character of magic64. A longer
-// marker could be split by a line break.
-func nestedMarker(shift int) marker {
-	return marker{form: nested, bytes: base64.StdEncoding.AppendEncode(nil, []byte(magic64[shift:shift+3]))}
+// groupMarker returns the first base64 group of data. A longer marker could be split by a
+// line break.
+func groupMarker(data string, f form) marker {
+	return marker{form: f, bytes: base64.StdEncoding.AppendEncode(nil, []byte(data[:3]))}
 }
 
 // ErrEmbedded reports an object in a form that cannot be rewritten safely.
 var ErrEmbedded = errors.New("the object cannot be replaced where it is")
 
 var (
-	errBinary = fmt.Errorf("%w: it is inside an archive, database or other binary file; extract it, or rotate it through the program that owns the file", ErrEmbedded)
-	errHex    = fmt.Errorf("%w: it is hexadecimal; decode it and rotate the result", ErrEmbedded)
-	errNested = fmt.Errorf("%w: it is base64-encoded twice; decode it once and rotate the result", ErrEmbedded)
+	errBinary  = fmt.Errorf("%w: it is inside an archive, database or other binary file; extract it, or rotate it through the program that owns the file", ErrEmbedded)
+	errHex     = fmt.Errorf("%w: it is hexadecimal; decode it and rotate the result", ErrEmbedded)
+	errShifted = fmt.Errorf("%w: it is inside base64-encoded binary data, such as a Tink envelope; extract it and rotate the result", ErrEmbedded)
+	errNested  = fmt.Errorf("%w: it is base64-encoded twice; decode it once and rotate the result", ErrEmbedded)
 )
 
 // An Object is an object that Scan found.
@@ -172,6 +175,10 @@ func readObject(src *source, f form) (o Object, ok bool) {
 		o.Head, o.Err = decodeHex(text), errHex
 	case nestedHex:
 		o.Head, o.Err = decodeStart(decodeHex(text)), errHex
+	case shifted:
+		if before, rest, ok := bytes.Cut(decodeStart(text), []byte(protocol.Magic[2:])); ok && len(before) < 2 {
+			o.Head, o.Err = append([]byte(protocol.Magic), rest...), errShifted
+		}
 	case nested:
 		if _, rest, ok := bytes.Cut(decodeStart(text), []byte(magic64[2:])); ok {
 			o.Head, o.Err = decodeStart(append([]byte(magic64), rest...)), errNested

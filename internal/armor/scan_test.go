@@ -105,6 +105,17 @@ func TestScanReportsWhatItCannotRewrite(t *testing.T) {
 	}
 }
 
+func TestScanFindsObjectsInEncodedContainers(t *testing.T) {
+	object := sample(9, 300)
+	for offset := range 60 {
+		text := base64.StdEncoding.EncodeToString(append(make([]byte, offset), object...))
+		objects, err := Scan(strings.NewReader(text))
+		if err != nil || len(objects) != 1 || !bytes.HasPrefix(objects[0].Head, object[:32]) || offset%3 != 0 && objects[0].Err != errShifted {
+			t.Errorf("at byte %d: %+v, %v", offset, objects, err)
+		}
+	}
+}
+
 func TestScanNoticesSplitBase64(t *testing.T) {
 	text := base64.StdEncoding.EncodeToString(sample(9, 300))
 	for _, split := range []string{"\n", `\/`, `\u002B`, "%2B", "_", "\" +\n\t\"", "\\\n", "=\r\n", "\n// "} {
