@@ -57,4 +57,7 @@ func limitSQLHeap() {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(sqlHeap)
 	}
+	if os.Getenv("GOGC") == "" { // small rows leave so little live data that the default collects on every page
+		debug.SetGCPercent(300)
+	}
 }

@@ -91,6 +91,15 @@ func newDecoder(src *source, atGap func(*decoder, []byte) error) *decoder {
 	return &decoder{src: src, atGap: atGap, layout: layout{start: src.position(), zeros: src.zeros}}
 }
 
+// bareDecoder is newDecoder for bare base64. It reuses the memory of its previous result.
+func bareDecoder(src *source) *decoder {
+	d := &src.bare
+	pending := d.pending[:0]
+	*d = *newDecoder(src, untilOtherText)
+	d.pending = pending
+	return d
+}
+
 func (d *decoder) Read(p []byte) (n int, err error) {
 	for n < len(p) && (len(d.plain) > 0 || d.err == nil) {
 		if len(d.plain) == 0 {

@@ -48,5 +48,6 @@ func markersFor(src *source) []marker {
 // this project's formats and Scan finds nothing in it.
 func MayHoldObject(value []byte) bool {
 	return len(value) > format.VolumeSlot || format.Identify(value) != format.Unknown ||
+		bytes.Contains(value, []byte(magic64)) || // the usual marker, found sooner this way
 		len(markersIn(value)) > 0 || opaqueStart(value[:min(len(value), lookahead)]) != nil
 }

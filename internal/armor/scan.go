@@ -164,11 +164,11 @@ func readObject(src *source, f form) (o Object, ok bool) {
 		if hasPrefix(rest, ":"+magic64) {
 			versionAt := src.offset + int64(len(transitPrefix)*(src.zeros+1))
 			src.skip(len(text) - len(rest) + 1)
-			o = decodeObject(newDecoder(src, untilOtherText))
+			o = decodeObject(bareDecoder(src))
 			o.versionAt = versionAt
 		}
 	case bare:
-		o = decodeObject(newDecoder(src, untilOtherText))
+		o = decodeObject(bareDecoder(src))
 	case binary:
 		o.Head, o.Err = bytes.Clone(text[:min(len(text), protocol.MinHeader)]), errBinary
 	case hexadecimal:

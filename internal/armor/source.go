@@ -12,13 +12,19 @@ const (
 	lookahead  = 512 // characters examined to decide what comes next
 )
 
-var buffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, bufferSize) }}
+// A scratch is the memory of a source. A database has a source for each cell.
+type scratch struct {
+	r    *bufio.Reader
+	bare decoder
+}
+
+var buffers = sync.Pool{New: func() any { return &scratch{r: bufio.NewReaderSize(nil, bufferSize)} }}
 
 // A source reads ASCII characters from a document of unknown encoding. In UTF-16 and
 // UTF-32 of either byte order they are single bytes with zeros between them. Reading them
 // that way needs no transcoding, so offsets are exact and all other text stays as it is.
 type source struct {
-	r      *bufio.Reader
+	*scratch
 	offset int64
 	err    error // why the input ended
 	zeros  int   // zero bytes between two characters
@@ -27,14 +33,14 @@ type source struct {
 }
 
 func newSource(r io.Reader) *source {
-	s := &source{r: buffers.Get().(*bufio.Reader)}
+	s := &source{scratch: buffers.Get().(*scratch)}
 	s.r.Reset(r)
 	return s
 }
 
 func (s *source) release() {
 	s.r.Reset(nil)
-	buffers.Put(s.r)
+	buffers.Put(s.scratch)
 }
 
 // failure returns the read error, if the input did not simply end.
