@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
@@ -93,6 +94,19 @@ func (k *Keyset) catchUp(ctx context.Context) {
 	}
 }
 
+// membersChanged reports whether a replacement or reshare has superseded cert, and asks the
+// nodes if it knows of none. It takes an adopted certificate, so one node's word is not enough.
+func (c *Client) membersChanged(ctx context.Context, cert *protocol.Certificate) bool {
+	changed := func() bool {
+		known := c.certs.known(cert.Name)
+		return known != nil && known.Version > cert.Version
+	}
+	if !changed() {
+		_, _ = c.askCertificate(ctx, cert.Name) // on failure, the operation keeps waiting
+	}
+	return changed()
+}
+
 // newest returns the newest certificate known for the keyset.
 func (k *Keyset) newest() *protocol.Certificate { return k.c.certs.known(k.name) }
 
@@ -111,16 +125,12 @@ func superseded(err error) bool {
 		return false
 	}
 	var q *QuorumError
-	if !errors.As(err, &q) {
-		return false
-	}
-	for _, n := range q.Nodes {
-		var r *protocol.Refusal
-		if errors.As(n.Err, &r) && (r.Code == protocol.CodeUnknownEpoch || r.Code == protocol.CodeEpochRetired || r.Code == protocol.CodeGeneration) {
-			return true
-		}
-	}
-	return false
+	return errors.As(err, &q) && slices.ContainsFunc(q.Nodes, func(n NodeResult) bool { return refusedAsSuperseded(n.Err) })
+}
+
+func refusedAsSuperseded(err error) bool {
+	var r *protocol.Refusal
+	return errors.As(err, &r) && (r.Code == protocol.CodeUnknownEpoch || r.Code == protocol.CodeEpochRetired || r.Code == protocol.CodeGeneration)
 }
 
 // firstSuperseded returns the first of the errors for which superseded holds, or nil.

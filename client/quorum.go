@@ -47,6 +47,7 @@ type accuser interface{ Lies() map[int]error }
 // quorum without the slow nodes.
 type operation[R round] struct {
 	c       *Client
+	cert    *protocol.Certificate
 	places  []int // the members' numbers in the cluster, in the keyset's order
 	n, t    int
 	pace    pace
@@ -66,6 +67,7 @@ type operation[R round] struct {
 	pending int // requests under way
 	begun   time.Time
 	overdue <-chan time.Time // see limitCrossCheck
+	recheck <-chan time.Time // fires once, a moment after a node has shown a newer certificate
 	pause   time.Duration    // after the present try, if no node says how long to wait
 }
 
@@ -78,7 +80,7 @@ type event struct {
 }
 
 func newOperation[R round](c *Client, cert *protocol.Certificate, p pace, size int, start func(dprf.Set) (R, error), request func(R, int) []byte) *operation[R] {
-	return &operation[R]{c: c, pace: p, places: c.places(cert), n: cert.N, t: cert.T, size: size, start: start, request: request}
+	return &operation[R]{c: c, cert: cert, pace: p, places: c.places(cert), n: cert.N, t: cert.T, size: size, start: start, request: request}
 }
 
 // run returns the first round that is complete, or a *QuorumError. The caller must cancel
@@ -310,6 +312,11 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 			if o.again&^o.silent() == 0 { // otherwise a busy node may still replace the silent one
 				return r, false, o.abandon(ctx, context.DeadlineExceeded)
 			}
+		case <-o.recheck:
+			// One member responded before it switched, and the awaited one may be the node that was lost.
+			if o.c.membersChanged(ctx, o.cert) {
+				return r, false, o.abandon(ctx, context.DeadlineExceeded)
+			}
 		case <-hedge.C:
 			pending := o.pending
 			if len(o.rounds) < maxRounds { // an extender has one round, which may be hedged with every node
@@ -445,6 +452,9 @@ func (o *operation[R]) lost(node int, err error) {
 		}
 	}
 	o.c.learn(o.places[node-1], err)
+	if o.recheck == nil && newer(err) && refusedAsSuperseded(err) {
+		o.recheck = time.After(grace)
+	}
 }
 
 // newer reports whether a node refused because it has a newer certificate than this

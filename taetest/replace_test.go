@@ -623,3 +623,34 @@ func (c *Cluster) hears(nodes ...int) {
 		})
 	}
 }
+
+// Node 2 responds before a replacement and node 1 after it, so under the old certificate only
+// the lost node could complete the quorum.
+func TestRequestAcrossReplacementOfHungNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := replaceCluster(t)
+		k := c.Client("app").Keyset("default")
+		mustSeal(t, k)
+		c.Network.Slow(3, time.Hour)
+		first, replaced, done := c.Node(1), make(chan struct{}), make(chan error)
+		c.Network.Crash(1)
+		c.Network.Restart(1, func(ctx context.Context, from netsim.Caller, req []byte) []byte {
+			if from.Node == 0 {
+				<-replaced
+			}
+			return first.Handle(ctx, protocol.Caller{Key: from.Key, Node: from.Node}, req)
+		})
+		go func() {
+			_, err := k.Encrypt(t.Context(), nil, nil)
+			done <- err
+		}()
+		time.Sleep(2 * time.Second) // until the request has been hedged
+		c.replace(t, 1, 3, 4, 2, 4)
+		c.serves(t, 2, 2, 1, 2)
+		close(replaced)
+		begun := time.Now()
+		if err := <-done; err != nil || time.Since(begun) > 5*time.Second {
+			t.Errorf("after %v: %v", time.Since(begun), err)
+		}
+	})
+}
