@@ -100,6 +100,7 @@ func New(cfg Config) (*Node, error) {
 	if n.ledger = ledger.Open(cfg.Sealer.FS()); n.ledger.Err() != nil {
 		n.log.Error("decryption ledger unavailable", zap.Error(n.ledger.Err()))
 	}
+	n.ledger.OtherKeys = n.gate.OtherKeys
 	var err error
 	n.keeper, err = retire.Open(retire.Config{Self: me.Key, Sealer: cfg.Sealer, Wall: n.cfg.Wall, Logger: n.log, MinWait: cfg.MinWait, Rotation: cfg.Rotation, Audit: n.auditor.recordAct})
 	if err != nil {

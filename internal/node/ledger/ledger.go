@@ -77,6 +77,10 @@ func readEntry(b []byte) (e entry, ok bool) {
 
 // Ledger is safe for concurrent use.
 type Ledger struct {
+	// OtherKeys returns the keys that share a budget with a client's key. It may be set
+	// before the first use.
+	OtherKeys func(protocol.ClientKey) []protocol.ClientKey
+
 	fs disk.FS
 
 	mu       sync.Mutex
@@ -230,6 +234,10 @@ func (l *Ledger) add(entries []entry) error {
 // Spend implements protocol.Ledger.
 func (l *Ledger) Spend(cert *protocol.Certificate, client protocol.ClientKey, items []protocol.Identity) ([]int, error) {
 	all, each := protocol.DecryptionLimits(cert.N, cert.T)
+	var others []protocol.ClientKey
+	if l.OtherKeys != nil {
+		others = l.OtherKeys(client)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	left := make([]int, len(items))
@@ -241,7 +249,11 @@ func (l *Ledger) Spend(cert *protocol.Certificate, client protocol.ClientKey, it
 		if known := l.objects[o]; known != nil {
 			t = *known
 		}
-		rest := min(all+int(t.granted)-t.all(), each+int(t.granted)-int(t.clients[client])) - more[o]
+		used := int(t.clients[client])
+		for _, key := range others {
+			used += int(t.clients[key])
+		}
+		rest := min(all+int(t.granted)-t.all(), each+int(t.granted)-used) - more[o]
 		if rest <= 0 {
 			left[i] = -1
 			continue

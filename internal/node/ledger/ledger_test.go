@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"time"
 
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
 )
@@ -64,6 +67,22 @@ func TestLedgerCounts(t *testing.T) {
 	left, err := l.Spend(ledgerCert, clientNumber(1), []protocol.Identity{{9}, {9}, {10}})
 	if err != nil || left[0] != each-1 || left[1] != each-2 || left[2] != each-1 {
 		t.Errorf("one request: %v %v", left, err)
+	}
+}
+
+func TestKeysOfOneClientShareItsBudget(t *testing.T) {
+	_, each := protocol.DecryptionLimits(3, 2)
+	l := Open(disk.NewSim())
+	spendOne(t, l, 1, 7) // before the key is retired
+	cluster := &config.Cluster{
+		Clients:    map[string]config.PublicKey{"app": {2}, "other": {4}},
+		ClientKeys: map[string]config.ClientKeys{"app": {Retired: []config.PublicKey{{1}}, Additional: []config.PublicKey{{3}}}},
+	}
+	l.OtherKeys = policy.NewGate(policy.NewRules(cluster, nil), time.Now).OtherKeys
+	for _, step := range []struct{ key, used byte }{{2, 2}, {3, 3}, {2, 4}, {4, 1}} {
+		if used := each - spendOne(t, l, step.key, 7); used != int(step.used) {
+			t.Errorf("key %d: %d used, want %d", step.key, used, step.used)
+		}
 	}
 }
 

@@ -58,6 +58,18 @@ func (g *Gate) Client(from protocol.Caller) (name string, ok bool) {
 	return name, ok && from.Node == 0
 }
 
+// OtherKeys returns the other active and retired keys of the client with this active key.
+func (g *Gate) OtherKeys(key protocol.ClientKey) (others []protocol.ClientKey) {
+	rules := g.rules.Load()
+	name := rules.names[key]
+	for _, other := range append(rules.Cluster.ActiveKeys(name), rules.Cluster.ClientKeys[name].Retired...) {
+		if protocol.ClientKey(other) != key {
+			others = append(others, protocol.ClientKey(other))
+		}
+	}
+	return others
+}
+
 // Visible reports whether the caller may know of a keyset: it is a node, or has a right on it.
 func (g *Gate) Visible(caller protocol.Caller, keyset string) bool {
 	rules := g.rules.Load()
