@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -23,9 +24,12 @@ func withMissing(k *node.KeysetInfo) string {
 	missing := strings.Join(k.Missing, ", ")
 	state := admin.ParseState(k.State)
 	reason := strings.TrimPrefix(k.State, state.String())
+	listed := func(member string) bool { return config.CheckName(member) == nil } // the node describes any other
 	switch {
 	case missing == "":
 		return k.State
+	case state == admin.StateDestroyedHere && !slices.ContainsFunc(k.Missing, listed):
+		return "destroyed by the remaining members; the disk of a removed node may still have its share" + reason
 	case state == admin.StateDestroyedHere:
 		return "destroyed here; not yet confirmed by " + missing + reason
 	case state == admin.StateAbortedHere:

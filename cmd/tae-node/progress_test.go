@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/node"
@@ -14,6 +15,15 @@ func TestWithMissing(t *testing.T) {
 		"abandoning":                        "abandoning; waiting for n2, n3",
 	} {
 		if got := withMissing(&node.KeysetInfo{State: state, Missing: []string{"n2", "n3"}}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestDestructionDoesNotAwaitRemovedNode(t *testing.T) {
+	const removed = "member 3, which the cluster file here does not have"
+	for want, missing := range map[string][]string{"destroyed by the remaining": {removed}, "not yet confirmed by n2": {"n2", removed}} {
+		if got := withMissing(&node.KeysetInfo{State: "destroyed here; not yet by others", Missing: missing}); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

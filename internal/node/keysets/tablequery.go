@@ -164,6 +164,11 @@ func (tb *table) runningAttempts() (ids []keygen.ID) {
 		if before := newest != nil && c.attempt.Terms().Suite == protocol.SuiteTAE1 && c.attempt.Terms().Version < newest.attempt.Terms().Version; before && c.attempt.Phase() == keygen.Destroyed {
 			continue
 		}
+		// Nor will a node that has been removed from the cluster.
+		listed := func(member int) bool { return tb.roster.Place(c.attempt.Terms(), member) > 0 }
+		if c.attempt.Phase() == keygen.Destroyed && !slices.ContainsFunc(c.attempt.Missing(), listed) {
+			continue
+		}
 		ids = append(ids, id)
 	}
 	return ids
