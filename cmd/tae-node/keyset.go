@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -103,8 +104,10 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 	if err != nil {
 		return err
 	}
-	for _, line := range admin.Warnings(suite, dprf.Params{N: info.N, T: info.T}) {
-		fmt.Fprintln(c.ErrOrStderr(), line)
+	params := dprf.Params{N: info.N, T: info.T}
+	fmt.Fprintln(c.ErrOrStderr(), strings.Join(admin.Margins(suite, params), "\n"))
+	for _, line := range admin.Warnings(suite, params) {
+		printWarning(c, line)
 	}
 	if info.LastEpoch < math.MaxUint16 {
 		fmt.Fprintf(c.ErrOrStderr(), "its keys can be rotated %d more times in this era, which ends with epoch %d; layered and lattice objects enter the next era by re-encryption\n",

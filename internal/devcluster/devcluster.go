@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
@@ -89,8 +90,12 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, fmt.Errorf("%w: %w", ErrUsage, err)
 	}
 	if o.Log != nil {
-		for _, line := range admin.Warnings(o.Suite, dprf.Params{N: o.Nodes, T: o.Threshold}) {
+		params := dprf.Params{N: o.Nodes, T: o.Threshold}
+		for _, line := range admin.Margins(o.Suite, params) {
 			fmt.Fprintln(o.Log, line)
+		}
+		for _, line := range admin.Warnings(o.Suite, params) {
+			cli.Warnf(o.Log, "%s", line)
 		}
 	}
 	dir, err := filepath.Abs(o.Dir)

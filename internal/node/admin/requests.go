@@ -59,9 +59,8 @@ type ReloadRequest struct {
 	Summary     string `json:"summary"` // for the audit log
 }
 
-// Warnings returns what an operator should know about a suite and threshold before
-// proposing them.
-func Warnings(suite protocol.Suite, p dprf.Params) []string {
+// Margins describes how many nodes may be down under a suite and threshold.
+func Margins(suite protocol.Suite, p dprf.Params) []string {
 	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt and decrypt, so up to %d may be down; generating keys needs all members", p.T, p.N, p.N-p.T)}
 	if need := 2*p.T - 1; suite == protocol.SuiteTAE1 && p.T > 1 {
 		line := fmt.Sprintf("rewrap, SQL and S3 rotation, `volume create` and `column encrypt` cross-check 2t-1 = %d nodes", need)
@@ -72,14 +71,19 @@ func Warnings(suite protocol.Suite, p dprf.Params) []string {
 		}
 		w = append(w, line)
 	}
+	return w
+}
+
+// Warnings returns the risks of a suite and threshold.
+func Warnings(suite protocol.Suite, p dprf.Params) (w []string) {
 	if p.T == p.N {
-		w = append(w, "warning: with t = n the loss of one node loses the keyset")
+		w = append(w, "with t = n the loss of one node loses the keyset")
 	}
 	if p.T == 1 {
-		w = append(w, "warning: with t = 1 every single node can decrypt")
+		w = append(w, "with t = 1 every single node can decrypt")
 	}
 	if size := protocol.MessageSize(suite, p, 32); size > protocol.WrappedKeyLimit {
-		w = append(w, fmt.Sprintf("warning: every object carries %d tags: a wrapped data key has %d bytes, and common envelope formats take at most %d; use suite tae3, or fewer nodes",
+		w = append(w, fmt.Sprintf("every object carries %d tags: a wrapped data key has %d bytes, and common envelope formats take at most %d; use suite tae3, or fewer nodes",
 			p.Keys(), size, protocol.WrappedKeyLimit))
 	}
 	return w
