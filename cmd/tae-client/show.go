@@ -2,8 +2,10 @@ package main
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -68,8 +70,9 @@ func statusCommand(g *global) *cobra.Command {
 The second margin is for cross-checked operations, which need 2t-1 nodes under tae1: rewrap,
 SQL and S3 rotation, volume create and column encrypt.
 
-The exit code is 10 if no node is reachable, a keyset has no quorum, or this client does not
-accept its certificate. Certificates are verified; the rest is self-reported.`,
+The exit code is 10 if no node is reachable, all keysets are disabled, a keyset has no quorum,
+or this client does not accept its certificate. Certificates are verified; the rest is
+self-reported.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cl, err := g.open(c.Context())
@@ -245,6 +248,9 @@ func mismatch(nodes []nodeOutput) bool {
 }
 
 func (s *statusOutput) verdict() error {
+	if len(s.Keysets) > 0 && !slices.ContainsFunc(s.Keysets, func(k keysetOutput) bool { return !k.disabled() }) {
+		return exit.With(exit.Quorum, errors.New("all keysets of this client are disabled; operators can run `tae-node keyset enable`"))
+	}
 	for _, k := range s.Keysets {
 		if k.Margin < 0 && !k.disabled() {
 			return exit.With(exit.Quorum, fmt.Errorf("keyset %s has no quorum: %d nodes serve it, %d are needed", k.Name, k.Serving, k.T))

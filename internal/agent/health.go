@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -95,7 +96,7 @@ func (a *Agent) check(ctx context.Context) error {
 		}
 	}
 	nodes, keysets, err := cl.Check(ctx)
-	if err != nil || len(names)+len(keysets) == 0 && majorityResponds(nodes) { // deployed before its first keyset
+	if err != nil || len(names)+len(keysets) == 0 && awaitsFirstKeyset(nodes) {
 		return err
 	}
 	return anyUsable(keysets)
@@ -113,10 +114,12 @@ func anyUsable(keysets map[string]error) error {
 	return err
 }
 
-func majorityResponds(nodes []client.NodeStatus) bool {
+// awaitsFirstKeyset reports whether a majority of the nodes respond and have no disabled keyset.
+func awaitsFirstKeyset(nodes []client.NodeStatus) bool {
+	disabled := func(k client.KeysetStatus) bool { return strings.HasPrefix(k.State, "disabled") }
 	count := 0
 	for _, n := range nodes {
-		if n.Err == nil {
+		if n.Err == nil && !slices.ContainsFunc(n.Keysets, disabled) {
 			count++
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/taetest"
 )
 
@@ -34,6 +35,25 @@ func TestHealthWithHungNode(t *testing.T) {
 			c.Network.Slow(i+1, time.Hour)
 			if got, _ := ask(a, "GET", healthPath, ""); got != want {
 				t.Errorf("%d hung nodes: %d", i+1, got)
+			}
+			time.Sleep(healthAge)
+		}
+	})
+}
+
+func TestHealthWithDisabledKeyset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := taetest.NewCluster(t, 3, 2)
+		used, unused := newAgent(t, c, Config{}), newAgent(t, c, Config{})
+		ask(used, "POST", "/v1/transit/encrypt/default", smallItem)
+		for i, want := range []int{200, 503, 503} {
+			if err := node.ControlOf(c.Node(i+1)).Keeper.SetDisabled("default", true); err != nil {
+				t.Fatal(err)
+			}
+			for name, a := range map[string]*Agent{"used": used, "unused": unused} {
+				if got, _ := ask(a, "GET", healthPath, ""); got != want {
+					t.Errorf("%s agent, disabled on %d nodes: %d, want %d", name, i+1, got, want)
+				}
 			}
 			time.Sleep(healthAge)
 		}

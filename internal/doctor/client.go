@@ -54,6 +54,7 @@ func Client(ctx context.Context, file, software string) *Report {
 	}
 	r.nodes(cluster, list, software)
 	r.holdings(list)
+	r.disabled(list, faults)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		var low *nodelist.ThresholdError
 		switch err := faults[name]; {
@@ -66,6 +67,26 @@ func Client(ctx context.Context, file, software string) *Report {
 		}
 	}
 	return r.done()
+}
+
+// disabled reports the keysets that Client.Check left out because operators have disabled them.
+// That is a failure only if no other keyset remains.
+func (r *Report) disabled(nodes []admin.NodeAnswer, checked map[string]error) {
+	names := map[string]bool{}
+	for _, n := range nodes {
+		for _, k := range n.Keysets {
+			if _, ok := checked[k.Name]; !ok && admin.ParseState(k.State) == admin.StateDisabled {
+				names[k.Name] = true
+			}
+		}
+	}
+	report := r.warn
+	if len(checked) == 0 {
+		report = r.fail
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		report("keyset "+name, "if that is not intended, run `tae-node keyset enable "+name+"` on its members", "disabled")
+	}
 }
 
 // adopted reports a stored node list, and puts it in place of the cluster's members.

@@ -38,3 +38,18 @@ func TestHoldings(t *testing.T) {
 		}
 	}
 }
+
+func TestDisabledKeyset(t *testing.T) {
+	nodes := []admin.NodeAnswer{{Keysets: []admin.KeysetState{{Name: "orders", State: "disabled"}}}}
+	for want, checked := range map[Level]map[string]error{Fail: {}, Warn: {"other": nil}, "": {"orders": nil}} {
+		var r Report
+		r.disabled(nodes, checked)
+		var got Level
+		for _, f := range r.Findings {
+			got += f.Level
+		}
+		if got != want {
+			t.Errorf("with %v usable: %q, want %q", checked, got, want)
+		}
+	}
+}

@@ -1,0 +1,16 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/tae/tae/client"
+)
+
+func TestStatusFailsIfAllKeysetsAreDisabled(t *testing.T) {
+	for second, fails := range map[string]bool{"active": false, "disabled": true} {
+		n := client.NodeStatus{Keysets: []client.KeysetStatus{{ID: "1", N: 3, T: 2, State: "disabled"}, {ID: "2", N: 3, T: 2, State: second}}}
+		if err := summarise([]client.NodeStatus{n, n, n}, nil).verdict(); (err != nil) != fails {
+			t.Errorf("second keyset %s: %v", second, err)
+		}
+	}
+}
