@@ -72,11 +72,18 @@ func (c *Codec) Info() Info { return c.field.info(c.field.state != encrypted) }
 // Encrypt returns what to store in Info.ValueColumn and Info.TokenColumn for each value, in
 // the row whose key has the same position. Both are nil for NULL. A key or value that does
 // not fit its type yields ErrValue.
+//
+// Until the plaintext column is dropped, a migration overwrites cells that differ from it.
+// The caller must then write it too, and confirm that with Config.WritePlaintext.
 func (c *Codec) Encrypt(ctx context.Context, keys [][]any, values []any) (ciphertexts, tokens [][]byte, err error) {
 	if len(keys) != len(values) {
 		return nil, nil, invalid("got %d keys for %d values", len(keys), len(values))
 	}
 	f, cells := c.field, make([]cell, len(values))
+	if f.state != encrypted && !c.config.WritePlaintext {
+		return nil, nil, f.wrap(invalid("the plaintext column still exists and would overwrite this value; " +
+			"write both and set Config.WritePlaintext or, if it has been dropped, read the catalog row again"))
+	}
 	for i, value := range values {
 		key, keyErr := c.convertKey(keys[i])
 		encoded, err := f.kind.encode(value)

@@ -20,12 +20,13 @@ import (
 
 // A columnRequest is the body of the routes for encrypted columns; see docs/columns.md.
 type columnRequest struct {
-	Table       string            `json:"table"`
-	Column      string            `json:"column"`
-	KeyTypes    []column.Type     `json:"key_types"`
-	Catalog     column.CatalogRow `json:"catalog"`
-	IndexKeyset string            `json:"index_keyset"`
-	Items       []columnItem      `json:"batch_input"`
+	Table          string            `json:"table"`
+	Column         string            `json:"column"`
+	KeyTypes       []column.Type     `json:"key_types"`
+	Catalog        column.CatalogRow `json:"catalog"`
+	IndexKeyset    string            `json:"index_keyset"`
+	WritePlaintext bool              `json:"write_plaintext"`
+	Items          []columnItem      `json:"batch_input"`
 }
 
 // A columnItem keeps its fields raw, so that a forgotten one does not pass for NULL.
@@ -37,6 +38,14 @@ type columnItem struct {
 
 type columnOperation func(*columnRequest, context.Context, *column.Codec) ([]document, error)
 
+// columnWording translates the options that package column names, and removes a prefix
+// that the agent adds itself.
+var columnWording = strings.NewReplacer(
+	"Config.Authors", "the agent's --column-author",
+	"Config.WritePlaintext", "write_plaintext",
+	column.ErrInvalid.Error()+": ", "",
+)
+
 // ServeColumns adds the routes for encrypted columns, and must precede Serve. authors are
 // the other clients whose index keys are trusted.
 func (a *Agent) ServeColumns(authors []string) {
@@ -45,10 +54,10 @@ func (a *Agent) ServeColumns(authors []string) {
 	} {
 		handle := func(ctx context.Context, c *call) answer {
 			ans := a.processColumn(ctx, c, authors, operation)
-			if errors.Is(ans.err, column.ErrInvalid) || errors.Is(ans.err, column.ErrValue) || errors.Is(ans.err, client.ErrDataKeySize) {
+			if errors.Is(ans.err, column.ErrValue) || errors.Is(ans.err, client.ErrDataKeySize) {
 				ans.err = invalid(ans.err)
-			} else if errors.Is(ans.err, column.ErrUntrusted) {
-				ans.err = invalid(errors.New(strings.ReplaceAll(ans.err.Error(), "Config.Authors", "the agent's --column-author")))
+			} else if errors.Is(ans.err, column.ErrInvalid) || errors.Is(ans.err, column.ErrUntrusted) {
+				ans.err = invalid(errors.New(columnWording.Replace(ans.err.Error())))
 			}
 			return ans
 		}
@@ -74,7 +83,7 @@ func (a *Agent) processColumn(ctx context.Context, c *call, authors []string, op
 	if err != nil {
 		return answer{keyset: name, err: err}
 	}
-	config := column.Config{Client: a.client(), Keyset: keyset, IndexKeyset: indexKeyset, Authors: authors}
+	config := column.Config{Client: a.client(), Keyset: keyset, IndexKeyset: indexKeyset, Authors: authors, WritePlaintext: r.WritePlaintext}
 	codec, err := column.OpenCodec(ctx, config, r.Catalog, r.KeyTypes...)
 	if err != nil {
 		return answer{keyset: name, err: err}

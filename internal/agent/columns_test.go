@@ -23,11 +23,12 @@ type columnFixture struct {
 	agent   *Agent
 	config  column.Config
 	catalog column.CatalogRow
+	options string // members of each request
 }
 
 func newColumnFixture(t *testing.T, kind column.Type, index column.Index, literal string) *columnFixture {
 	all := taetest.Rights{Encrypt: true, Decrypt: true}
-	x := &columnFixture{T: t, cluster: taetest.NewCluster(t, 3, 2, taetest.WithClient("app", all), taetest.WithClient("admin", all))}
+	x := &columnFixture{T: t, options: `"key_types":["int"]`, cluster: taetest.NewCluster(t, 3, 2, taetest.WithClient("app", all), taetest.WithClient("admin", all))}
 	x.config = column.Config{DB: sqltest.Open(t, sqltest.SQLite(t)), Client: x.cluster.Client("admin"), Table: "t"}
 	sqltest.Exec(t, x.config.DB, "CREATE TABLE t (id integer PRIMARY KEY, v); INSERT INTO t VALUES (1, "+literal+")")
 	_, err := column.Encrypt(t.Context(), x.config, column.Migration{Column: "v", Type: kind, Index: index, AcceptLeakage: true, DropPlaintext: true})
@@ -47,7 +48,7 @@ func (x *columnFixture) trust(authors ...string) {
 func (x *columnFixture) post(operation, items string, status int, want string) []byte {
 	x.Helper()
 	catalog, _ := json.Marshal(x.catalog)
-	body := fmt.Sprintf(`{"table":"t","column":"v","key_types":["int"],"catalog":%s,"batch_input":[%s]}`, catalog, items)
+	body := fmt.Sprintf(`{"table":"t","column":"v",%s,"catalog":%s,"batch_input":[%s]}`, x.options, catalog, items)
 	w := httptest.NewRecorder()
 	x.agent.mux.ServeHTTP(w, httptest.NewRequest("POST", "/v1/transit/column/"+operation+"/default", strings.NewReader(body)))
 	if w.Code != status || !strings.Contains(w.Body.String(), want) {
@@ -109,6 +110,14 @@ func TestColumnRoutesRefuse(t *testing.T) {
 	x.post("tokens", `{"value":1}`, 400, "index key")
 	x.catalog.Column = "w"
 	x.post("tokens", `{"value":1}`, 400, "for this table and column")
+}
+
+func TestColumnRoutesBeforeDrop(t *testing.T) {
+	x := newColumnFixture(t, column.Int, column.Equal, "5")
+	x.catalog.State = "copied"
+	x.post("encrypt", `{"key":[1],"value":1}`, 400, "write_plaintext")
+	x.options += `,"write_plaintext":true`
+	x.post("encrypt", `{"key":[1],"value":1}`, 200, `"cell":"`)
 }
 
 // The control trusts the client that made the key.
