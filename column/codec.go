@@ -3,9 +3,12 @@ package column
 import (
 	"cmp"
 	"context"
+	"database/sql/driver"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tae/tae/internal/sqltable"
 )
@@ -33,12 +36,16 @@ type Codec struct {
 	keyTypes []Type
 }
 
+// UUIDKey is the type of a key column of PostgreSQL's type uuid, for OpenCodec only. It
+// accepts either case, with or without hyphens and braces. A UUID stored as text is Text.
+const UUIDKey Type = "uuid"
+
 // OpenCodec unwraps a column's index key, with the checks and errors of Open. It ignores
 // the parts of config that concern the database.
 //
-// keyTypes has the type of each key column: Int, Text, Bytes or, in PostgreSQL, Date or
-// Timestamp. A UUID is Text in lowercase. A Codec cannot check a key against the table, and
-// a cell decrypts only under the key that it was made for.
+// keyTypes has the type of each key column: Int, Text, Bytes or, in PostgreSQL, Date,
+// Timestamp or UUIDKey. A Codec cannot check a key against the table, and a cell
+// decrypts only under the key that it was made for.
 func OpenCodec(ctx context.Context, config Config, row CatalogRow, keyTypes ...Type) (*Codec, error) {
 	if config.Client == nil {
 		return nil, invalid("Client is required")
@@ -56,8 +63,8 @@ func OpenCodec(ctx context.Context, config Config, row CatalogRow, keyTypes ...T
 	for i, kind := range keyTypes {
 		if kind == Date || kind == Timestamp {
 			f.times[i] = kind
-		} else if kind != Int && !kind.variable() {
-			return nil, f.wrap(invalid("unknown key type %q; use int, text, bytes, date or timestamp", kind))
+		} else if kind != Int && kind != UUIDKey && !kind.variable() {
+			return nil, f.wrap(invalid("unknown key type %q; use int, text, bytes, uuid, date or timestamp", kind))
 		}
 	}
 	if err := config.unwrapKey(ctx, f); err != nil {
@@ -137,11 +144,28 @@ func (c *Codec) convertKey(parts []any) (key sqltable.Key, err error) {
 		return nil, expected("a value for each of the key columns " + c.field.rowKey)
 	}
 	for i, kind := range c.keyTypes {
-		encoded, err := kind.encode(parts[i])
+		part, err := kind.keyPart(parts[i])
 		if err != nil {
 			return nil, fmt.Errorf("key: %w", err)
 		}
-		key = append(key, kind.decode(encoded))
+		key = append(key, part)
 	}
 	return key, nil
+}
+
+// keyPart returns a value as the database will return it.
+func (t Type) keyPart(value driver.Value) (driver.Value, error) {
+	if t != UUIDKey {
+		encoded, err := t.encode(value)
+		if err != nil {
+			return nil, err
+		}
+		return t.decode(encoded), nil
+	}
+	text, textErr := Text.encode(value)
+	id, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(string(text), "{}"), "-", ""))
+	if textErr != nil || err != nil || len(id) != 16 {
+		return nil, expected("a UUID")
+	}
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), nil
 }

@@ -125,7 +125,8 @@ func decodeColumnRequest(body []byte, maxItems int) (*columnRequest, error) {
 	return r, nil
 }
 
-// columnValue decodes a field of an item. Numbers stay text, so that none is rounded.
+// columnValue decodes a field of an item. Numbers stay text, so that none is rounded. They do
+// not pass for the type text: a cell made for the key "7" would not open in row 7.
 func columnValue(item int, field string, kind column.Type, raw json.RawMessage) (value driver.Value, err error) {
 	expected := "a value of type " + string(kind)
 	switch {
@@ -133,7 +134,7 @@ func columnValue(item int, field string, kind column.Type, raw json.RawMessage) 
 		var data []byte
 		err = json.Unmarshal(raw, &data)
 		value, expected = data, "base64"
-	case len(raw) > 0 && (raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9'):
+	case kind != column.Text && len(raw) > 0 && (raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9'):
 		value = string(raw)
 	default:
 		err = json.Unmarshal(raw, &value)

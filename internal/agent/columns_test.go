@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -118,6 +119,17 @@ func TestColumnRoutesBeforeDrop(t *testing.T) {
 	x.post("encrypt", `{"key":[1],"value":1}`, 400, "write_plaintext")
 	x.options += `,"write_plaintext":true`
 	x.post("encrypt", `{"key":[1],"value":1}`, 200, `"cell":"`)
+}
+
+func TestColumnRoutesKeyTypes(t *testing.T) {
+	x := newColumnFixture(t, column.Int, column.None, "5")
+	x.options = `"key_types":["uuid"]`
+	x.post("encrypt", `{"key":["00ff"],"value":1}`, 400, "a UUID")
+	response := x.post("encrypt", `{"key":["00112233445566778899AABBCCDDEEFF"],"value":7}`, 200, `"cell":`)
+	cell := regexp.MustCompile(`"cell":"[^"]*"`).FindString(string(response))
+	x.options = `"key_types":["text"]`
+	x.post("decrypt", `{"key":["00112233-4455-6677-8899-aabbccddeeff"],`+cell+`}`, 200, `"value":7`)
+	x.post("encrypt", `{"key":[1],"value":1}`, 400, "expected a string")
 }
 
 // The control trusts the client that made the key.
