@@ -22,6 +22,11 @@ func testBlockedMigrations(x *fixture) {
 		{"cascades", "ALTER TABLE staff RENAME TO person; CREATE TABLE staff (id int PRIMARY KEY REFERENCES person ON UPDATE CASCADE, note text)"},
 		{"bad", x.pick("CREATE VIRTUAL TABLE bad USING fts5(note, content='staff')", "CREATE POLICY bad ON staff USING (note = 'a')")},
 		{"bad", x.pick("CREATE VIEW bad (a, b, c) AS SELECT * FROM staff", "CREATE MATERIALIZED VIEW bad AS SELECT note FROM staff")},
+		{`inner_(staff), called by trigger "bad"`, x.pick("", `CREATE FUNCTION inner_(s staff) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN s.note; END';
+			CREATE FUNCTION outer_(staff) RETURNS text LANGUAGE sql AS 'SELECT inner_($1)';`+trigger("PERFORM outer_(NEW)"))},
+		{`trigger "bad"`, x.pick("", trigger("DECLARE r record; BEGIN r := NEW; PERFORM r.note; END"))},
+		{"called by policy bad", x.pick("", `CREATE FUNCTION mine() RETURNS text LANGUAGE sql AS 'SELECT note FROM staff';
+			CREATE TABLE other (n text); CREATE POLICY bad ON other USING (n = mine())`)},
 		{"parent", x.pick("", "CREATE TABLE base (note text); ALTER TABLE staff INHERIT base")},
 		{"tsvector_update_trigger", x.pick("", "CREATE TRIGGER bad BEFORE UPDATE ON staff FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(pay, 'pg_catalog.simple', note)")},
 	} {
