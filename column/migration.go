@@ -17,7 +17,7 @@ type Migration struct {
 	AcceptLeakage bool  // required to build an Order index
 	DropPlaintext bool  // for Encrypt
 	// FoldCase, for Encrypt and Reindex, makes comparisons and unique constraints of a Text
-	// column ignore case. Values keep theirs. Encrypt infers it from citext and NOCASE.
+	// column ignore case. Values keep theirs. Encrypt infers it from citext and collations.
 	FoldCase bool
 	// ValuesOnly makes Decrypt use a type that holds every value, and omit the default,
 	// constraints and indexes that Encrypt saved.

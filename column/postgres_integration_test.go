@@ -67,6 +67,14 @@ func TestIntegrationPostgres(t *testing.T) {
 			x.equal(x.column("SELECT pg_typeof(grade)::text FROM "+table), table[:4]+"grade")
 		}
 	})
+	t.Run("CaselessCollation", func(t *testing.T) {
+		x := newFixture(t, server.NewDatabase(t))
+		x.exec(`CREATE COLLATION "No Case" (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+			CREATE TABLE staff (id int PRIMARY KEY, note text COLLATE "No Case" UNIQUE); INSERT INTO staff VALUES (1, 'Été')`)
+		table := x.encrypt("note", Text, Equal)
+		x.equal(x.selected(table, "note", where("note", Eq, "éTÉ")), "Été")
+		x.fails(table.Insert(t.Context(), Row{"id": 2, "note": "été"}), ErrDuplicate, "")
+	})
 	t.Run("ServerCrash", func(t *testing.T) {
 		x := newFixture(t, server.NewDatabase(t))
 		x.fill(500)

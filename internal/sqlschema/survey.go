@@ -91,14 +91,19 @@ const (
 
 // citext folds what the database's locale does. Character 201 is É.
 const postgresFolding = `
-SELECT CASE WHEN 'citext' NOT IN (y.typname, coalesce(base.typname, '')) THEN '' WHEN lower(chr(201)) = chr(201) THEN 'ascii' ELSE 'unicode' END
+SELECT CASE WHEN 'citext' NOT IN (y.typname, coalesce(base.typname, '')) THEN '' WHEN lower(chr(201)) = chr(201) THEN 'ascii' ELSE 'unicode' END,
+	coalesce((SELECT c.oid::regcollation::text FROM pg_collation c WHERE c.oid = attcollation AND NOT collisdeterministic), '')
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_type base ON base.oid = y.typbasetype
 WHERE attrelid = to_regclass($1) AND attname = $2`
 
-// FoldingOf returns the folding of a column of type citext or with the collation NOCASE.
+// FoldingOf returns the folding of a column of type citext or with a collation that ignores case.
 func FoldingOf(ctx context.Context, q sqltable.Querier, t *sqltable.Table, column string) (folding Folding, err error) {
 	if t.Dialect != sqltable.SQLite {
-		err = q.QueryRowContext(ctx, postgresFolding, t.SQL, column).Scan(&folding)
+		var nondeterministic string
+		err = q.QueryRowContext(ctx, postgresFolding, t.SQL, column).Scan(&folding, &nondeterministic)
+		if err == nil && folding == "" && nondeterministic != "" {
+			err = q.QueryRowContext(ctx, "SELECT CASE WHEN 'a' = 'A' COLLATE "+nondeterministic+" THEN 'unicode' ELSE '' END").Scan(&folding)
+		}
 		return folding, err
 	}
 	definition, err := readDefinition(ctx, q, t)
