@@ -89,3 +89,14 @@ func testMissingCatalogRow(x *fixture) {
 	x.fails(errorOf(Open(x.Context(), x.config)), ErrInvalid, "pg_dump")
 	x.fails(errorOf(Decrypt(x.Context(), x.config, Migration{Column: "pay"})), ErrInvalid, "pg_dump")
 }
+
+func testIndexPredicate(x *fixture) {
+	x.fill(1)
+	x.exec("CREATE UNIQUE INDEX live ON staff (pay) WHERE note IS NULL")
+	before := x.describe()
+	table := x.encrypt("note", Text, None)
+	x.fails(table.Insert(x.Context(), Row{"id": 2, "pay": 10}), ErrDuplicate, "")
+	x.check(table.Insert(x.Context(), Row{"id": 2, "pay": 10, "note": "left"}))
+	x.check(errorOf(Decrypt(x.Context(), x.config, Migration{Column: "note"})))
+	x.same("the schema", x.describe(), before)
+}

@@ -169,7 +169,10 @@ const unenforced = "will no longer be enforced"
 
 func (p *Plan) decideIndex(o Object) {
 	index := p.tokenize(o.SQL).list()
+	compared := len(slices.Concat(index.items...).mentions(p.removed...)) > 0
 	switch caseless, movable := p.moveIndex(o, index); {
+	case movable && !compared: // WHERE deleted_at IS NULL needs no token
+		p.carry(o, index.String(), p.To.Value)
 	case o.Kind == kindIndex && (!movable || len(index.items) == 1 && p.From.plaintext()):
 		p.drop(o, Warning, "is dropped, so only the column's own index serves queries")
 	case !movable:
