@@ -121,7 +121,7 @@ func (m *migrator) restore(ctx context.Context, tx *sql.Tx, f *field, sqlType st
 	if err != nil {
 		return err
 	}
-	if err := m.derive(ctx, tx, "decrypting", f, target, func(value []byte) driver.Value { return f.kind.plaintext(target, value) }); err != nil {
+	if err := m.derive(ctx, tx, "decrypting", f, target, func(value []byte) driver.Value { return f.Notation.plaintext(f.kind, target, value) }); err != nil {
 		return err
 	}
 	verify := func(page []sqltable.Row) ([]sqltable.Row, error) {
@@ -130,7 +130,7 @@ func (m *migrator) restore(ctx context.Context, tx *sql.Tx, f *field, sqlType st
 			return nil, err
 		}
 		for i, c := range cells {
-			if stored, err := f.kind.encodeStored(target, page[i].Values[1]); err != nil || compareValues(stored, c.value) != 0 {
+			if stored, err := f.encodeStored(target, page[i].Values[1]); err != nil || compareValues(stored, c.value) != 0 {
 				return nil, f.wrapRow(c.row, fmt.Errorf("%w: type %s cannot hold it exactly", ErrValue, sqlType))
 			}
 		}

@@ -174,7 +174,7 @@ func (s *schema) readDefault(f *field) string {
 		}
 	}
 	switch {
-	case f.kind == Text:
+	case f.kind == Text && f.Notation != hostAddress:
 		return "CAST(" + expression + " AS text)"
 	case f.kind == Bytes || s.Dialect == sqltable.SQLite:
 		return expression

@@ -17,6 +17,7 @@ import (
 // authenticates it.
 type details struct {
 	Fold     sqlschema.Folding    `json:"fold,omitempty"`
+	Notation notation             `json:"notation,omitempty"`
 	Original sqlschema.Definition `json:"original"`
 	// Unverified marks an Original that was taken over from an untrusted index key.
 	Unverified bool `json:"unverified,omitempty"`
@@ -32,7 +33,8 @@ func (f *field) parse() error {
 	if f.version == 1 {
 		f.Original.Type = f.sqlType
 	} else if len(f.sqlType) > maxDetailsSize || json.Unmarshal([]byte(f.sqlType), &f.details) != nil ||
-		!slices.Contains([]sqlschema.Folding{"", sqlschema.FoldASCII, sqlschema.FoldUnicode}, f.Fold) {
+		!slices.Contains([]sqlschema.Folding{"", sqlschema.FoldASCII, sqlschema.FoldUnicode}, f.Fold) ||
+		!slices.Contains([]notation{"", hostAddress, sixDigits}, f.Notation) {
 		return f.wrap(invalid("its sql_type is not valid in format 2; restore its row of %s from a backup", catalogTable))
 	}
 	return errors.Join(f.kind.validate(), f.index.validate(true))
@@ -43,7 +45,7 @@ func (f *field) parse() error {
 func (f *field) record(plan *sqlschema.Plan) error {
 	f.Original, f.Unverified = plan.Saved, false
 	known := f.Original.Type == "" || slices.Contains(restorableTypes, strings.ToLower(f.Original.Type))
-	if plan.Bare && known && f.Fold == "" && f.kind != Bytes && f.kind != Bool {
+	if plan.Bare && known && f.Fold == "" && f.Notation == "" && f.kind != Bytes && f.kind != Bool {
 		f.version, f.sqlType = 1, f.Original.Type
 		return nil
 	}

@@ -94,6 +94,9 @@ func (e *encryption) define(ctx context.Context) (err error) {
 			return cmp.Or(s.checkListed(c.Name), f.wrap(invalid("the name conflicts with column %q; rename one of them first", c.Name)))
 		}
 	}
+	if e.source.Kind == sqltable.Other && e.source.Type == "inet" {
+		f.Notation = hostAddress
+	}
 	if e.field = f; e.FoldCase {
 		return f.foldCase()
 	}
@@ -220,7 +223,7 @@ func (e *encryption) refresh(ctx context.Context, page []sqltable.Row) (rows []s
 	}
 	var cells []cell
 	for i, row := range page {
-		value, err := f.kind.encodeStored(e.source, row.Values[2])
+		value, err := f.encodeStored(e.source, row.Values[2])
 		if err != nil {
 			return nil, f.wrapRow(row.Key, err)
 		}

@@ -23,7 +23,7 @@ var scenarios = map[string]func(*fixture){
 	"GeneratedSchemas": testGeneratedSchemas, "BlockedMigrations": testBlockedMigrations, "SharedConstraints": testSharedConstraints,
 	"SchemaChangedBeforeDrop": testSchemaChangedBeforeDrop, "FoldCase": testFoldCase, "MissingCatalogRow": testMissingCatalogRow,
 	"LiveMigration": testLiveMigration, "GeneratedKeys": testGeneratedKeys, "Rows": testRows, "SharedKey": testSharedKey,
-	"IndexPredicate": testIndexPredicate,
+	"IndexPredicate": testIndexPredicate, "Notation": testNotation,
 }
 
 func TestSQLite(t *testing.T) {

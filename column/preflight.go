@@ -63,24 +63,37 @@ func (e *encryption) planDrop(ctx context.Context, tx *sql.Tx) (sqlschema.Findin
 }
 
 func (e *encryption) checkValues(ctx context.Context) error {
-	f, reformatted := e.field, 0
+	f, reformatted := e.field, map[notation]int{}
 	storesText := e.source.Kind == sqltable.Text || e.source.Kind == sqltable.Dynamic
 	check := func(page []sqltable.Row) ([]sqltable.Row, error) {
 		for _, row := range page {
 			_, keyErr := f.times.encode(nil, row.Key)
-			value, err := f.kind.encodeStored(e.source, row.Values[0])
+			value, err := f.encodeStored(e.source, row.Values[0])
 			if err != nil || keyErr != nil {
 				return nil, f.wrapRow(row.Key, cmp.Or(keyErr, err))
 			}
-			if text, ok := row.Values[0].(string); ok && storesText && f.kind != Text && text != fmt.Sprint(f.kind.plaintext(e.source, value)) {
-				reformatted++
+			if text, ok := row.Values[0].(string); ok && storesText && f.kind != Text {
+				for _, n := range []notation{"", sixDigits} {
+					if text != fmt.Sprint(n.plaintext(f.kind, e.source, value)) {
+						reformatted[n]++
+					}
+				}
 			}
 		}
 		return nil, nil
 	}
-	if err := e.visit(ctx, nil, pass{name: "checking", columns: []sqltable.Column{e.source}, convert: check}); err != nil || reformatted == 0 {
+	if err := e.visit(ctx, nil, pass{name: "checking", columns: []sqltable.Column{e.source}, convert: check}); err != nil {
 		return err
 	}
-	return e.report(f, sqlschema.Finding{Outcome: sqlschema.Warning, Object: fmt.Sprint("text of ", reformatted, " values"),
+	if f.wrapped == nil && reformatted[sixDigits] < reformatted[""] {
+		f.Notation = sixDigits
+		if err := f.encodeDetails(); err != nil {
+			return err
+		}
+	}
+	if reformatted[f.Notation] == 0 {
+		return nil
+	}
+	return e.report(f, sqlschema.Finding{Outcome: sqlschema.Warning, Object: fmt.Sprint("text of ", reformatted[f.Notation], " values"),
 		Detail: "loses its notation and any time zone; to keep it exactly, use the type text"})
 }

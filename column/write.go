@@ -157,7 +157,7 @@ func (t *Table) prepareCell(c *change, f *field, value any) error {
 		if !t.config.WritePlaintext {
 			return invalid("the plaintext column still exists; drop it, or set WritePlaintext to write both")
 		}
-		c.set(f.name, f.kind.plaintext(original, encoded))
+		c.set(f.name, f.Notation.plaintext(f.kind, original, encoded))
 	}
 	c.cells = append(c.cells, cell{field: f, row: c.key, value: encoded})
 	return nil
