@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/tae/tae/internal/audit"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/units"
 )
 
 func auditFindCommand() *cobra.Command {
@@ -38,7 +36,7 @@ printed and the exit code is 12.`,
 			"  tae-node audit find --object 9c3f1b33d07a52e4 n1/audit n2/audit n3/audit",
 		Args: needAuditFiles,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := completeQuery(&q, since, until); err != nil {
+			if err := q.Complete(since, until); err != nil {
 				return exit.With(exit.Usage, err)
 			}
 			files, err := auditFiles(args)
@@ -56,42 +54,6 @@ printed and the exit code is 12.`,
 	c.Flags().StringVar(&until, "until", "", "only before this `TIME`")
 	c.Flags().BoolVar(&jsonOut, "json", false, "print one JSON object per line")
 	return c
-}
-
-var auditIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
-
-func completeQuery(q *audit.Query, since, until string) (err error) {
-	for i, id := range q.Objects {
-		if q.Objects[i] = strings.ToLower(strings.TrimSpace(id)); !auditIDPattern.MatchString(q.Objects[i]) {
-			return fmt.Errorf("--object: %.64q is not 16 hexadecimal digits; `tae-client inspect FILE` prints the audit ID", id)
-		}
-	}
-	if q.Op != "" && q.Op != "decrypt" && q.Op != "rotate" {
-		return fmt.Errorf("--op: %.64q is neither decrypt nor rotate", q.Op)
-	}
-	if q.Since, err = parseTimeFlag("--since", since); err != nil {
-		return err
-	}
-	if q.Until, err = parseTimeFlag("--until", until); err == nil && until != "" && !q.Until.After(q.Since) {
-		return fmt.Errorf("--until %s is not after --since %s", until, since)
-	}
-	return err
-}
-
-func parseTimeFlag(flag, text string) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if at, err := time.Parse(layout, text); err == nil {
-			return at, nil
-		}
-	}
-	age, err := units.ParseDuration(text)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("%s: %.64q is not a time; use 2026-03-01T12:00:00Z, 2026-03-01 or 7d", flag, text)
-	}
-	return time.Now().Add(-age.Abs()), nil
 }
 
 func findAccesses(c *cobra.Command, files []string, q audit.Query, jsonOut bool) error {

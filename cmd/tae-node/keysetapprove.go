@@ -14,44 +14,14 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// A request awaits this node's operator.
-type request struct {
-	admin.Approval
-	text string
-	// sensitive is set if it hands out shares of existing keys or excludes older clients.
-	sensitive bool
-}
-
-func requestsOf(k admin.KeysetInfo) (list []request) {
-	for _, member := range k.RepairsAsked {
-		list = append(list, request{admin.Approval{Keyset: k.Name, From: member}, "send " + member + " its lost shares", true})
-	}
-	if admin.ParseState(k.State) != admin.StateProposed {
-		return list
-	}
-	what := fmt.Sprintf("epoch %d", k.Epoch)
-	switch {
-	case k.ChangesHolders:
-		what = "NEW MEMBERS OR THRESHOLD"
-	case k.NewEra:
-		what = "NEW ERA with " + what
-	case k.Epoch == 1 && k.Version == 1:
-		what = "new " + k.Suite + " keyset"
-	case k.Generation > 1:
-		what += fmt.Sprintf(", generation %d", k.Generation)
-	}
-	text := fmt.Sprintf("%s, %d of %s, proposed by %s", what, k.T, strings.Join(k.Members, ","), k.Proposer)
-	return []request{{admin.Approval{Keyset: k.Name, From: k.Proposer, Proposal: k.Proposal}, text, k.ChangesHolders || k.NewEra}}
-}
-
 func acceptMany(s *selection) error {
 	from := s.c.Flag("from").Value.String()
-	var requests []request
+	var requests []admin.Request
 	for _, k := range s.keysets {
-		for _, r := range requestsOf(k) {
+		for _, r := range admin.Requests(k) {
 			if from == "" || r.From == from {
 				requests = append(requests, r)
-				fmt.Fprintf(s.c.ErrOrStderr(), "%s: %s\n", r.Keyset, r.text)
+				fmt.Fprintf(s.c.ErrOrStderr(), "%s: %s\n", r.Keyset, r.Text)
 			}
 		}
 	}
@@ -71,9 +41,9 @@ func acceptMany(s *selection) error {
 }
 
 // confirmRequests keeps a sensitive request from passing unseen among routine ones.
-func confirmRequests(s *selection, requests []request, from string) error {
+func confirmRequests(s *selection, requests []admin.Request, from string) error {
 	terminal := term.IsTerminal(int(os.Stdin.Fd()))
-	if slices.ContainsFunc(requests, func(r request) bool { return r.sensitive }) && (from == "" || !terminal && !s.flag("yes")) {
+	if slices.ContainsFunc(requests, func(r admin.Request) bool { return r.Sensitive }) && (from == "" || !terminal && !s.flag("yes")) {
 		return errors.New("repairs, new eras and changes of members or threshold need --from NODE, and --yes without a terminal")
 	}
 	for i, r := range requests[1:] { // sorted by name

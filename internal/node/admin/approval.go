@@ -2,7 +2,9 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"strings"
 )
 
 // An Approval identifies exactly what an operator has seen: a proposal, or else a member's
@@ -23,4 +25,35 @@ func Approve(ctx context.Context, dir string, a Approval) (*KeysetInfo, error) {
 // Pending reports whether an entry awaits this node's operator.
 func Pending(k KeysetInfo) bool {
 	return ParseState(k.State) == StateProposed || len(k.RepairsAsked) > 0
+}
+
+// A Request awaits this node's operator.
+type Request struct {
+	Approval
+	Text string
+	// Sensitive is set if it hands out shares of existing keys or excludes older clients.
+	Sensitive bool
+}
+
+// Requests returns what an entry asks of the operator.
+func Requests(k KeysetInfo) (list []Request) {
+	for _, member := range k.RepairsAsked {
+		list = append(list, Request{Approval{Keyset: k.Name, From: member}, "send " + member + " its lost shares", true})
+	}
+	if ParseState(k.State) != StateProposed {
+		return list
+	}
+	what := fmt.Sprintf("epoch %d", k.Epoch)
+	switch {
+	case k.ChangesHolders:
+		what = "NEW MEMBERS OR THRESHOLD"
+	case k.NewEra:
+		what = "NEW ERA with " + what
+	case k.Epoch == 1 && k.Version == 1:
+		what = "new " + k.Suite + " keyset"
+	case k.Generation > 1:
+		what += fmt.Sprintf(", generation %d", k.Generation)
+	}
+	text := fmt.Sprintf("%s, %d of %s, proposed by %s", what, k.T, strings.Join(k.Members, ","), k.Proposer)
+	return []Request{{Approval{Keyset: k.Name, From: k.Proposer, Proposal: k.Proposal}, text, k.ChangesHolders || k.NewEra}}
 }
