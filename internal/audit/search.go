@@ -33,7 +33,7 @@ type Access struct {
 // Search ignores damaged lines, because the rest of a damaged log is still evidence. Only
 // VerifyChains tells whether the result is complete.
 func Search(files []string, q Query, found func(Access) error) (unidentified int, err error) {
-	wanted, err := lineage(files, q.Objects)
+	wanted, err := lineage(q.Objects, func(visit func(*Line) error) error { return eachLineWith(files, `"rotated_to"`, visit) })
 	if err != nil {
 		return 0, err
 	}
@@ -71,14 +71,14 @@ func (q *Query) matches(l *Line) bool {
 
 // lineage returns ids and all IDs that rotations link to them. It makes a pass for each
 // earlier epoch, since the links of all objects need not fit in memory.
-func lineage(files, ids []string) (map[string]bool, error) {
+func lineage(ids []string, eachRotation func(visit func(*Line) error) error) (map[string]bool, error) {
 	linked := map[string]bool{}
 	for _, id := range ids {
 		linked[id] = true
 	}
 	for known := 0; known < len(linked); {
 		known = len(linked)
-		err := eachLineWith(files, `"rotated_to"`, func(l *Line) error {
+		err := eachRotation(func(l *Line) error {
 			for i := range min(len(l.Objects), len(l.RotatedTo)) {
 				if from, to := l.Objects[i], l.RotatedTo[i]; linked[from] || linked[to] {
 					linked[from], linked[to] = true, true

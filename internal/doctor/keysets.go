@@ -21,7 +21,7 @@ type holders struct {
 }
 
 // holdings finds nodes that lack a keyset or do not serve it. A node restored from an older
-// backup cannot tell this from its own files. list has every node of the cluster.
+// backup cannot tell this from its own files. list has every node, this one last.
 func (r *Report) holdings(list []admin.NodeAnswer) {
 	keysets := map[string]*holders{}
 	for _, n := range list {
@@ -52,12 +52,19 @@ func (r *Report) holding(h *holders, list []admin.NodeAnswer) {
 			r.fail(check, "see `tae-node keyset list` on "+n.Name, "at %s: %s", n.Name, why)
 		}
 	}
+	name := h.name
+	if protocol.CheckName(name) != nil {
+		name = "NAME" // a peer chose it, and the operator may paste the remedy into a shell
+	}
 	// A status has the number of members, not their names.
-	repair := "run `tae-node keyset repair " + h.name + "` on each member that lacks it"
+	repair := "run `tae-node keyset repair " + name + "` on each member that lacks it"
 	switch missing := len(lacking) - (len(list) - h.members); {
 	case missing <= 0 || len(lacking) == 0:
 	case h.members == len(list):
 		r.fail(check, repair, "missing at %s", strings.Join(lacking, ", "))
+		if slices.Contains(lacking, list[len(list)-1].Name) {
+			r.command("keyset", "repair", name)
+		}
 	default:
 		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.members, strings.Join(lacking, ", "))
 	}

@@ -81,6 +81,10 @@ func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster
 		r.fail("transport", "see the error", "%v", err)
 		return
 	}
+	r.answers(dir, cluster, cfg, status, list, software)
+}
+
+func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, status *node.AdminStatus, list []admin.NodeAnswer, software string) {
 	r.nodes(cluster, list, software)
 	if status != nil {
 		r.membership(cluster, status.Keysets, list)
@@ -117,6 +121,9 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	if err != nil {
 		if errors.Is(err, admin.ErrNotRunning) {
 			r.warn("process", "tae-node run --dir "+dir, "the node is not running")
+			r.command("run")
+		} else if ctx.Err() != nil {
+			r.fail("process", "check its log, and restart it if it hangs", "the node does not respond")
 		} else {
 			r.fail("process", "run this command as the user that the node runs as", "%v", err)
 		}
@@ -131,6 +138,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		r.retirement(dir, &k)
 		if admin.ParseState(k.State) == admin.StateDamaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
+			r.command("keyset", "repair", k.Name)
 		}
 	}
 	problems, _ := admin.AskProblems(ctx, dir) // enforced reports a node that cannot be asked

@@ -25,6 +25,8 @@ type Finding struct {
 	Check  string `json:"check"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"`
+	// Command has the arguments, without --dir, of the tae-node command that applies the remedy.
+	Command []string `json:"-"`
 }
 
 // A Report is the result of all.
@@ -38,17 +40,20 @@ type Report struct {
 const clusterFile = "cluster file"
 
 func (r *Report) ok(check, format string, args ...any) {
-	r.Findings = append(r.Findings, Finding{OK, check, fmt.Sprintf(format, args...), ""})
+	r.Findings = append(r.Findings, Finding{OK, check, fmt.Sprintf(format, args...), "", nil})
 }
 
 func (r *Report) warn(check, remedy, format string, args ...any) {
-	r.Findings = append(r.Findings, Finding{Warn, check, fmt.Sprintf(format, args...), remedy})
+	r.Findings = append(r.Findings, Finding{Warn, check, fmt.Sprintf(format, args...), remedy, nil})
 }
 
 func (r *Report) fail(check, remedy, format string, args ...any) {
 	text := strings.TrimPrefix(fmt.Sprintf(format, args...), check+": ") // which errors of configuration begin with
-	r.Findings = append(r.Findings, Finding{Fail, check, text, remedy})
+	r.Findings = append(r.Findings, Finding{Fail, check, text, remedy, nil})
 }
+
+// command sets the Command of the last finding.
+func (r *Report) command(args ...string) { r.Findings[len(r.Findings)-1].Command = args }
 
 // done puts the findings in order.
 func (r *Report) done() *Report {

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
@@ -15,11 +16,13 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 	switch {
 	case d == nil && k.Disabled && admin.ParseState(k.State) == admin.StateActive:
 		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+dir, "disabled on this node")
+		r.command("keyset", "enable", k.Name)
 	case d == nil:
 	case d.State == admin.DestructionOverdue:
 		r.warn(check, "remove the cause; if a member stalls it for good, give --now in place of --after", "%s %v", what, d)
 	case d.State.NeedsOperator():
 		r.warn(check, fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, dir), "%s %v", what, d)
+		r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
 	default:
 		r.ok(check, "%s %v", what, d)
 	}

@@ -107,6 +107,7 @@ type KeysetState struct {
 	N     int    `json:"n"`
 	T     int    `json:"t,omitempty"`
 	State string `json:"state"`
+	Epoch uint16 `json:"epoch,omitempty"` // 0 if the asking node runs an earlier version
 }
 
 // Kinds of errors that have a remedy of their own.

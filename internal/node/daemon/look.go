@@ -40,7 +40,7 @@ func lookAll(ctx context.Context, t peer.Transport, roster peer.Roster) []admin.
 				a.RTTMillis, a.Software, a.ClusterHash = float64(s.Took.Microseconds())/1000, s.Status.Software, fmt.Sprintf("%x", s.Status.ClusterHash)
 				a.SkewMillis, a.Lacks = peer.AskCapabilities(ctx, t, place)
 				for _, k := range s.Status.Keysets {
-					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T), State: k.State})
+					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T), State: k.State, Epoch: k.Epoch})
 				}
 			}
 			answers[i] = a
