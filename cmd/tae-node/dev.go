@@ -18,6 +18,7 @@ import (
 func devCommand() *cobra.Command {
 	var o devcluster.Options
 	var suite string
+	var withConsole bool
 	c := &cobra.Command{
 		Use:   "dev --dir DIR",
 		Short: "Run a local development cluster",
@@ -35,7 +36,7 @@ Not for production: the passphrases are stored next to the keys.`,
 			}
 			o.Suite = s
 			o.Log = c.ErrOrStderr()
-			return runDev(c.Context(), c.OutOrStdout(), o)
+			return runDev(c.Context(), c.OutOrStdout(), o, withConsole)
 		},
 	}
 	f := c.Flags()
@@ -43,10 +44,11 @@ Not for production: the passphrases are stored next to the keys.`,
 	f.IntVar(&o.Threshold, "threshold", 2, "number of nodes required for an operation")
 	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every response verified")
 	f.BoolVar(&o.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
+	f.BoolVar(&withConsole, "console", false, "serve the console of the first node, and print its URL after \"ready\"")
 	return dirFlag(c, &o.Dir)
 }
 
-func runDev(ctx context.Context, out io.Writer, o devcluster.Options) error {
+func runDev(ctx context.Context, out io.Writer, o devcluster.Options, withConsole bool) error {
 	cluster, err := devcluster.Start(ctx, o)
 	if err != nil {
 		return devError(err)
@@ -60,6 +62,9 @@ func runDev(ctx context.Context, out io.Writer, o devcluster.Options) error {
 		return err
 	}
 	fmt.Fprintln(out, "ready")
+	if withConsole {
+		return serveConsole(ctx, out, cluster.NodeDirs()[0], anyLoopbackPort)
+	}
 	<-ctx.Done()
 	return nil
 }

@@ -1,0 +1,58 @@
+package console
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/node/setup"
+)
+
+// A grant is a client's rights under one keyset or pattern. A client without rights has one
+// empty grant.
+type grant struct {
+	Client *setup.ClientInfo
+	Keyset string
+	Rights []setup.RightInfo
+}
+
+// Named returns the rights whose name, up to a colon, is one of names.
+func (g grant) Named(names ...string) []setup.RightInfo {
+	return slices.DeleteFunc(slices.Clone(g.Rights), func(r setup.RightInfo) bool {
+		name, _, _ := strings.Cut(string(r.Right), ":")
+		return !slices.Contains(names, name)
+	})
+}
+
+func grants(now snapshot) (list []grant) {
+	if now.Config == nil {
+		return nil
+	}
+	access := setup.Access{Cluster: now.Cluster, Policy: now.Policy}
+	for _, name := range slices.Sorted(maps.Keys(now.Cluster.Clients)) {
+		client := access.Describe(name, now.At)
+		if len(client.Keysets) == 0 {
+			list = append(list, grant{Client: &client})
+		}
+		for _, keyset := range slices.Sorted(maps.Keys(client.Keysets)) {
+			list = append(list, grant{&client, keyset, client.Keysets[keyset]})
+		}
+	}
+	return list
+}
+
+type clientsPage struct {
+	Grants excerpt[grant]
+	Tasks  []task // such as files that the running node has not loaded
+	Filter string
+}
+
+func (s *Server) clients(r *http.Request, now snapshot) clientsPage {
+	filter := strings.TrimSpace(r.FormValue("q"))
+	return clientsPage{
+		first(slices.DeleteFunc(grants(now), func(g grant) bool { return !strings.Contains(g.Client.Name, strings.ToLower(filter)) })),
+		slices.DeleteFunc(s.findings(now), func(t task) bool { return t.Subject != "policy" && t.Subject != "process" }),
+		filter,
+	}
+}
