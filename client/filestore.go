@@ -24,8 +24,8 @@ const KeptSuffix = ".before-rotation"
 // renames it once it is on disk, so that a crash leaves the old object or the new one. It
 // notices changes by the size and modification time of a file. A write by somebody else
 // between the last check and the renaming is lost: nobody else may write to a file that
-// is being rotated. Other hard links of a file keep the old object; see
-// RotateOptions.Ignored.
+// is being rotated. On local file systems of Linux, a file that is open for writing fails
+// with ErrChanged. Other hard links of a file keep the old object; see RotateOptions.Ignored.
 type FileStore struct {
 	root  string   // a directory, or "" for a list of files
 	files []string // names of the files, sorted
@@ -146,6 +146,9 @@ func (s *FileStore) Replace(_ context.Context, name, version string, write func(
 
 func (s *FileStore) replace(name, version string, write func(io.Writer) error, warn func(error)) error {
 	unchanged := func() error {
+		if atomicfile.HasWriter(s.path(name)) {
+			return fmt.Errorf("%w: a program has it open for writing; rotate it again once it is closed", ErrChanged)
+		}
 		_, err := s.check(name, version)
 		return err
 	}

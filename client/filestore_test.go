@@ -1,0 +1,38 @@
+package client_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/protocol"
+)
+
+// As in "pg_dump | tae-client encrypt >FILE", whose writer may pause for any time.
+func TestRotateLeavesFileToItsWriter(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reveals writers")
+	}
+	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
+	object, path := d.outdated(), filepath.Join(dir, "a")
+	write(t, object[:len(object)-1], path)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{}, "a failed 1>2")
+	if _, err := f.Write(object[len(object)-1:]); errors.Join(err, f.Close()) != nil {
+		t.Fatal("cannot finish the file")
+	}
+	mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{}, "a moved 1>2")
+	d.destroy(1)
+	if object, err = os.ReadFile(path); err == nil {
+		_, err = d.client().Decrypt(t.Context(), object, nil)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}

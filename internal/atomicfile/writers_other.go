@@ -1,0 +1,7 @@
+//go:build !linux
+
+package atomicfile
+
+// HasWriter reports whether a process is known to have the file open for writing, which only
+// Linux reveals.
+func HasWriter(string) bool { return false }
