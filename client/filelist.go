@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,7 +86,9 @@ func (s *FileStore) whyIgnored(path string, d fs.DirEntry) *SkipError {
 func (s *FileStore) describeLink(path string) *SkipError {
 	target, err := filepath.EvalSymlinks(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &SkipError{Reason: "dangling symbolic link"}
+		// A path may lead to a disk that is not mounted, unlike the bare name in an editor's lock.
+		target, _ = os.Readlink(path)
+		return &SkipError{Reason: "dangling symbolic link", AtRisk: filepath.Dir(target) != "."}
 	}
 	if err == nil {
 		target, err = filepath.Rel(resolved(s.root), resolved(path))

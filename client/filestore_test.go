@@ -36,3 +36,17 @@ func TestRotateLeavesFileToItsWriter(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestLinkToMissingDiskIsNotExamined(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	for target, want := range map[string]bool{filepath.Join(t.TempDir(), "2024"): true, "../disk/2024": true, "user@host.42": false} {
+		dir, got := t.TempDir(), !want
+		if err := os.Symlink(target, filepath.Join(dir, "link")); err != nil {
+			t.Fatal(err)
+		}
+		mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Ignored: func(_ string, why *client.SkipError) { got = why.AtRisk }})
+		if got != want {
+			t.Errorf("%s: at risk is %v", target, got)
+		}
+	}
+}
