@@ -3,24 +3,34 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// list is List, and tells ignored what it leaves out, wherever after is.
-func (s *FileStore) list(ctx context.Context, after string, yield func(string) bool, ignored func(string, *SkipError)) error {
-	if s.root != "" {
-		return s.walk(ctx, after, yield, ignored)
+// A fileListing is one call of List.
+type fileListing struct {
+	*FileStore
+	after   string
+	yield   func(string) bool
+	ignored func(string, *SkipError) // is told what is left out, wherever after is
+	rereads int                      // of a directory; they yield names out of order
+}
+
+func (l fileListing) run(ctx context.Context) error {
+	if l.root != "" {
+		return l.tree(ctx)
 	}
-	for _, name := range s.files {
+	for _, name := range l.files {
 		// A shell pattern matches a kept copy along with its file. Named alone, it is meant.
 		original, kept := strings.CutSuffix(name, KeptSuffix)
-		if _, both := slices.BinarySearch(s.files, original); kept && both {
-			ignored(name, keptCopy())
-		} else if name > after && !yield(name) {
+		if _, both := slices.BinarySearch(l.files, original); kept && both {
+			l.ignored(name, keptCopy())
+		} else if name > l.after && !l.yield(name) {
 			break
 		}
 	}
@@ -31,41 +41,75 @@ func keptCopy() *SkipError {
 	return &SkipError{Reason: "copy kept by an unverified rotation", AtRisk: true}
 }
 
-func (s *FileStore) walk(ctx context.Context, after string, yield func(string) bool, ignored func(string, *SkipError)) error {
-	from := strings.Split(after, "/")
-	return filepath.WalkDir(s.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case d == nil:
-			return err
-		case errors.Is(err, fs.ErrNotExist): // removed meanwhile
-			return nil
-		case err == nil && d.IsDir():
-			return nil
-		}
-		name, err := filepath.Rel(s.root, path)
-		if err != nil {
-			return err
-		}
-		name = filepath.ToSlash(name)
+// tree lists everything below the root.
+func (l fileListing) tree(ctx context.Context) error {
+	root := l.root + string(filepath.Separator) // it must be a directory
+	before, err := os.Stat(root)
+	if err != nil {
+		return err
+	}
+	if err := l.directory(ctx, "."); err == fs.SkipAll {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	now, err := os.Stat(root)
+	if err == nil && !os.SameFile(before, now) {
+		err = fmt.Errorf("%s was unmounted or replaced meanwhile; run again", l.root)
+	}
+	return err
+}
+
+// directory lists a directory in order. If names vanished meanwhile, it then lists the new
+// ones, since they may be the same files. Its last round leaves it to Open to fail.
+func (l fileListing) directory(ctx context.Context, dir string) error {
+	var earlier []fs.DirEntry
+	for round, again := 0, true; again; round++ {
+		entries, err := os.ReadDir(l.path(dir))
 		// A directory that cannot be read is listed, wherever after is, so that Open says why.
-		if !d.IsDir() {
-			if why := s.whyIgnored(path, d); why != nil {
-				ignored(name, why)
-				return nil
-			}
-			// WalkDir orders names by the elements of their paths, so they must be compared
-			// in the same way.
-			if after != "" && slices.Compare(strings.Split(name, "/"), from) <= 0 {
-				return nil
-			}
-		}
-		if !yield(name) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !l.yield(dir) {
 			return fs.SkipAll
 		}
-		return nil
-	})
+		again = false
+		for _, d := range entries {
+			if _, seen := slices.BinarySearchFunc(earlier, d, byFileName); seen {
+				continue
+			}
+			name := path.Join(dir, d.Name())
+			if round < l.rereads && l.vanished(name) {
+				again = true
+				l.ignored(name, &SkipError{Reason: "deleted or renamed meanwhile", Expected: true})
+			} else if err := l.visit(ctx, name, d); err != nil {
+				return err
+			}
+		}
+		earlier = entries
+	}
+	return ctx.Err()
+}
+
+func byFileName(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) }
+
+func (l fileListing) vanished(name string) bool {
+	_, err := os.Lstat(l.path(name))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+func (l fileListing) visit(ctx context.Context, name string, d fs.DirEntry) error {
+	if d.IsDir() {
+		return l.directory(ctx, name)
+	}
+	switch why := l.whyIgnored(l.path(name), d); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case why != nil:
+		l.ignored(name, why)
+	// Names are ordered by the elements of their paths, so they must be compared in that way.
+	case l.after != "" && slices.Compare(strings.Split(name, "/"), strings.Split(l.after, "/")) <= 0:
+	case !l.yield(name):
+		return fs.SkipAll
+	}
+	return nil
 }
 
 // whyIgnored returns why a file below the directory is not listed, or nil.

@@ -27,7 +27,7 @@ func newFileRun(s *FileStore, ignored func(string, *SkipError), warn func(error)
 }
 
 func (s *fileRun) List(ctx context.Context, after string, yield func(string) bool) error {
-	return s.list(ctx, after, yield, s.ignored)
+	return fileListing{FileStore: s.FileStore, after: after, yield: yield, ignored: s.ignored, rereads: maxRereads}.run(ctx)
 }
 
 func (s *fileRun) Open(_ context.Context, name string) (io.ReadCloser, string, error) {

@@ -77,7 +77,7 @@ func resolved(dir string) string {
 
 // List implements Store.
 func (s *FileStore) List(ctx context.Context, after string, yield func(string) bool) error {
-	return s.list(ctx, after, yield, func(string, *SkipError) {})
+	return fileListing{FileStore: s, after: after, yield: yield, ignored: func(string, *SkipError) {}}.run(ctx)
 }
 
 // Open implements Store. It decodes a file that is one armored object and nothing else.

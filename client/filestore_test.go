@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"testing"
 
 	"github.com/tae/tae/client"
@@ -48,5 +49,31 @@ func TestLinkToMissingDiskIsNotExamined(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: at risk is %v", target, got)
 		}
+	}
+}
+
+func TestCheckOfChangingDirectory(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	object := d.outdated()
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"b" + client.KeptSuffix, "c", "deleted", "file", "folder/x"} {
+		write(t, object, "dir", name)
+	}
+	// The first name is ignored, which is when the change happens.
+	during := func(change func() error) client.RotateOptions {
+		once := sync.OnceValue(change)
+		return client.RotateOptions{DryRun: true, Ignored: func(string, *client.SkipError) {
+			if err := once(); err != nil {
+				t.Error(err)
+			}
+		}}
+	}
+	mustRotate(t, d.client(), client.NewDirectory("dir"), during(func() error {
+		return errors.Join(os.Remove("dir/deleted"), os.Rename("dir/file", "dir/a"), os.Rename("dir/folder", "dir/z"))
+	}), "c would move 1>2", "a would move 1>2", "z/x would move 1>2")
+
+	unmount := func() error { return errors.Join(os.Rename("dir", "disk"), os.Mkdir("dir", 0o700)) }
+	if list, err := rotateAll(t, d.client(), client.NewDirectory("dir"), during(unmount)); err == nil {
+		t.Errorf("%q and no error, although the directory was replaced", states(list))
 	}
 }
