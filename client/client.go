@@ -104,8 +104,8 @@ func WithMinThreshold(t int) Option { return func(o *options) { o.minThreshold =
 func WithoutFollowing() Option { return func(o *options) { o.pinned = true } }
 
 // WithLogger logs invalid responses, disputes between nodes and changes of the node list.
-// Without it, only warnings about the node list are logged, to slog.Default. Nothing secret
-// is ever logged.
+// Without it, only warnings about the node list and about a stream's epoch are logged, to
+// slog.Default. Nothing secret is ever logged.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
 
 // An Evidence proves to others that a node lied. `tae-client blame verify` checks it

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
 	"github.com/tae/tae/internal/format"
@@ -44,6 +46,7 @@ func (w *epochWatch) confirm(parent context.Context, k *Keyset) error {
 	defer cancel()
 	epoch := format.ObjectOrigin(w.head).Epoch
 	active, err := k.c.askCertificates(ctx, k.name, k.newest().T, overlap)
+	log := cmp.Or(k.c.opts.logger, slog.Default())
 	switch {
 	case err == nil && active.Epoch == epoch:
 	case k.destroyed(ctx, epoch):
@@ -51,9 +54,9 @@ func (w *epochWatch) confirm(parent context.Context, k *Keyset) error {
 	case parent.Err() != nil:
 		return parent.Err()
 	case err != nil:
-		k.c.log.Warn("the nodes did not confirm that the new object's epoch still exists; decrypt the object before you delete its source", "keyset", k.name, "epoch", epoch)
+		log.Warn("the nodes did not confirm that the new object's epoch still exists; decrypt the object before you delete its source", "keyset", k.name, "epoch", epoch)
 	default:
-		k.c.log.Warn("the new object's epoch is no longer active; rotate the object before that epoch is destroyed", "keyset", k.name, "epoch", epoch)
+		log.Warn("the new object's epoch is no longer active; rotate the object before that epoch is destroyed", "keyset", k.name, "epoch", epoch)
 	}
 	return nil
 }

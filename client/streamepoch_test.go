@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"log"
 	"log/slog"
 	"strings"
 	"sync"
@@ -47,4 +48,17 @@ func TestStreamOutlivesEpoch(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStreamWarnsWithoutLogger(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+		err := d.client().EncryptWriter(t.Context(), slowWriter{sync.OnceFunc(func() { time.Sleep(time.Second); d.next() })}, nil).Close()
+		if err != nil || !strings.Contains(logged.String(), "no longer active") {
+			t.Errorf("%v; logged %q", err, &logged)
+		}
+	})
 }
