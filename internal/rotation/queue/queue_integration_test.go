@@ -71,7 +71,8 @@ func testSlowRange(t *testing.T, q *Queue) {
 				return rotation.Tally{Current: 4, Moved: 6}, nil
 			}
 			<-ctx.Done()
-			return rotation.Tally{Current: 1, Moved: 3}, ctx.Err()
+			// Under load several attempts time out. With nothing current, they count as one.
+			return rotation.Tally{Moved: 3}, ctx.Err()
 		})
 	}()
 	s, err := q.Wait(ctx, id, func(*Status) {})
