@@ -187,7 +187,7 @@ func (r *rotation) unchecked() error {
 // tokenScratch is the memory that applyToken needs.
 type tokenScratch struct {
 	old  headerRoom
-	body unbroken
+	body soleBody
 }
 
 var tokenScratches = sync.Pool{New: func() any { return new(tokenScratch) }}
@@ -206,7 +206,7 @@ func applyToken(ctx context.Context, m *moving, dst io.Writer, src io.Reader) er
 	}
 	chunk := bodyBuffers.Get().(*[protocol.ChunkSize]byte)
 	defer bodyBuffers.Put(chunk)
-	scratch.body = unbroken{src} // otherwise a truncated object could take the place of the whole one
+	scratch.body = soleBody{src: unbroken{src}}
 	return writeMoved(ctx, dst, next, src, m.token.Body(&scratch.body), chunk[:])
 }
 

@@ -154,3 +154,23 @@ func TestRotateDistrustsCompressedName(t *testing.T) {
 	s.Put("b.br", object)
 	mustRotate(t, k, s, client.RotateOptions{}, "a.br not an object 0>0, a.br current 1>1, b.br current 1>1")
 }
+
+func TestRotateRefusesConcatenatedObjects(t *testing.T) {
+	for _, mode := range []string{"sealed", "layered"} {
+		d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
+		object := encryptRing(t, d.client(), mode, nil, nil)
+		d.next()
+		// The second magic lies in the first read, across its end, and after it.
+		for _, at := range []int{len(object), protocol.ChunkSize - 7, protocol.ChunkSize - 1, 3 * protocol.ChunkSize} {
+			content := slices.Concat(object, make([]byte, at-len(object)), object)
+			write(t, content, dir, "o")
+			for _, s := range []client.Store{storeOf(string(content)), client.NewDirectory(dir)} {
+				list, err := rotateAll(t, d.client(), s, client.RotateOptions{})
+				if err != nil || len(list) != 1 || list[0].Err == nil || !strings.Contains(list[0].Err.Error(), "concatenated") {
+					t.Errorf("%s, at %d in %T: %+v, %v", mode, at, s, list, err)
+				}
+				mustRotate(t, d.client(), s, client.RotateOptions{DryRun: true}, "o would move 1>2")
+			}
+		}
+	}
+}

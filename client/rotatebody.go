@@ -1,0 +1,51 @@
+package client
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+
+	"github.com/tae/tae/protocol"
+)
+
+var errConcatenated = fmt.Errorf("%w: several binary objects are concatenated; store them separately, or armor them", ErrNotObject)
+
+// A soleBody is the body of a binary object, and fails if another object follows. A check
+// reads only the first header, so rotating that would hide the others. Ciphertext contains the
+// magic once in 2^64 bytes.
+type soleBody struct {
+	src  unbroken // otherwise a truncated object could take the place of the whole one
+	dst  io.Writer
+	tail [len(protocol.Magic) - 1]byte // the last bytes so far
+}
+
+func (b *soleBody) hasMagic(p []byte) bool {
+	var room [2 * len(b.tail)]byte
+	n, magic := min(len(p), len(b.tail)), []byte(protocol.Magic)
+	seam := append(append(room[:0], b.tail[:]...), p[:n]...)
+	kept := copy(b.tail[:], b.tail[n:])
+	copy(b.tail[kept:], p[len(p)-n:])
+	return bytes.Contains(seam, magic) || bytes.Contains(p, magic)
+}
+
+func (b *soleBody) Read(p []byte) (int, error) {
+	n, err := b.src.Read(p)
+	if b.hasMagic(p[:n]) {
+		b.src = unbroken{failingReader{errConcatenated}}
+		return 0, errConcatenated
+	}
+	return n, err
+}
+
+// WriteTo lets a source in memory write itself, through Write.
+func (b *soleBody) WriteTo(dst io.Writer) (int64, error) {
+	b.dst = dst
+	return b.src.WriteTo(b)
+}
+
+func (b *soleBody) Write(p []byte) (int, error) {
+	if b.hasMagic(p) {
+		return 0, errConcatenated
+	}
+	return b.dst.Write(p)
+}
