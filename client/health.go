@@ -86,6 +86,7 @@ type nodeHealth struct {
 	rtt    time.Duration // moving average; 0: unknown
 	failed time.Time
 	heard  time.Time // when rtt was last measured
+	silent bool      // a rotation waited for it in vain, and it has not responded since
 
 	strikes int // plus `forgiven` for every failure, less one for every success
 }
@@ -126,7 +127,7 @@ func (h *health) note(node int, took time.Duration, err error) {
 	default:
 		n.rtt += (took - n.rtt) / 8
 	}
-	n.heard = time.Now()
+	n.heard, n.silent = time.Now(), false
 	n.strikes = max(n.strikes-1, 0)
 }
 
@@ -138,6 +139,20 @@ func (h *health) waited(node int, d time.Duration) {
 	if n := h.node(node); d > n.rtt {
 		n.rtt, n.heard = d, time.Now()
 	}
+}
+
+func (h *health) setSilent(places []int, silent bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, place := range places {
+		h.node(place).silent = silent
+	}
+}
+
+func (h *health) allSilent(places []int) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !slices.ContainsFunc(places, func(place int) bool { return !h.node(place).silent })
 }
 
 // finished records how long an operation took, for the hedging delay.

@@ -225,6 +225,7 @@ func (r *rotation) run(ctx context.Context) (err error) {
 			return err
 		}
 		pin.Store(r.to)
+		r.k.c.health.setSilent(r.k.c.places(r.to), false) // they may be back
 	}
 	if err := r.prepare(ctx); err != nil {
 		return err

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,4 +55,41 @@ func TestPinnedRotationsShareOneLookup(t *testing.T) {
 		}
 		d.set(func() { d.down[1], d.down[2] = true, true }) // a second lookup would fail
 	}
+}
+
+// A directory keeps copies, so its rotation continues without the node, until that is back.
+func TestRotateDirectoryPastHungNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const objects = 20
+		d, dir, released := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir(), make(chan struct{})
+		object := encryptRing(t, d.client(), "layered", nil, nil)
+		d.next()
+		for i := range objects {
+			write(t, object, dir, strconv.Itoa(i))
+		}
+		d.set(func() {
+			d.lieOf = func(node int, _, answer []byte) []byte {
+				if node == 3 {
+					<-released
+				}
+				return answer
+			}
+		})
+		begun, moved, kept := time.Now(), 0, 0
+		for x, err := range d.client().Rotate(t.Context(), client.NewDirectory(dir), client.RotateOptions{Rate: objects}) {
+			if err != nil || x.Err != nil {
+				t.Errorf("%+v, %v", x, err)
+			}
+			if moved++; moved == 1 { // the first window, of half a second, has its tokens
+				close(released)
+				synctest.Wait()
+			}
+			if x.Kept != "" {
+				kept++
+			}
+		}
+		if took := time.Since(begun); moved != objects || kept != objects/2 || took > 5*time.Second {
+			t.Errorf("%d moved and %d kept after %v", moved, kept, took)
+		}
+	})
 }

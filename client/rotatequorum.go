@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/dprf"
@@ -221,7 +222,8 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 
 // askRotation sends the request of a round to some of its nodes. It waits until the round has
 // enough answers, or with all until they all have answered, but only for some time after the
-// good answers of need nodes.
+// good answers of need nodes. Nodes that miss that time are still asked, but not awaited until
+// they respond again.
 func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r *protocol.RotateRound, q dprf.Set, need int, all bool) []NodeResult {
 	wait := patience
 	if deadline, ok := ctx.Deadline(); ok {
@@ -235,10 +237,18 @@ func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r 
 	for i, node := range nodes {
 		asked[i] = places[node-1]
 	}
-	return k.c.askAllFor(ctx, wait, asked, r.Request(), need, func(i int, answer []byte) (bool, error) {
+	missing, enough, goal := slices.Clone(asked), false, r.Answered()+need
+	results := k.c.askAllFor(ctx, wait, asked, r.Request(), need, func(i int, answer []byte) (bool, error) {
 		err := r.Add(nodes[i-1], answer)
-		return r.Done() && !all, err
+		missing = slices.DeleteFunc(missing, func(place int) bool { return place == asked[i-1] })
+		enough = !all && (r.Done() || r.Answered() >= goal && k.c.health.allSilent(missing))
+		return enough, err
 	})
+	timedOut := slices.ContainsFunc(results, func(n NodeResult) bool { return n.Err == context.DeadlineExceeded })
+	if timedOut && !enough && !all && ctx.Err() == nil {
+		k.c.health.setSilent(missing, true)
+	}
+	return results
 }
 
 // awaitEpoch asks again those nodes that do not have the new epoch yet, or are busy. They will
