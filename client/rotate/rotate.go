@@ -81,14 +81,16 @@ func Run(ctx context.Context, k *client.Keyset, at Location, o Options) (report 
 		return report, err
 	}
 	defer func() { err = errors.Join(err, target.Close()) }()
+	rotated := new(rotation.Report)
 	if !o.CheckOnly {
-		rotated, err := rotation.Run(ctx, k, target, pass)
+		rotated, err = rotation.Run(ctx, k, target, pass)
 		if report.Rotated = rotated.Moved; err != nil {
 			return report, err
 		}
 	}
 	pass.Check = true
 	found, err := rotation.Run(ctx, k, target, pass)
+	found.AddHardLinks(rotated.Tally)
 	c := found.Counts()
 	report = Report{
 		Rotated: report.Rotated, Current: c.Current, LeftBehind: c.LeftBehind, Failed: c.Failed, Free: c.Free,
@@ -99,7 +101,7 @@ func Run(ctx context.Context, k *client.Keyset, at Location, o Options) (report 
 
 func (o Options) judge(r *rotation.Report) error {
 	switch v := r.Verdict(rotation.Policy{AllowSkipped: o.AllowSkipped, KeysetNamed: o.AllowEmpty}); {
-	case v == rotation.OtherKeyset, v == rotation.Empty && !o.AllowEmpty:
+	case v == rotation.OtherKeyset, v.Passed() && r.CurrentData() == 0 && !o.AllowEmpty:
 		return fmt.Errorf("%w: found no data of the keyset", ErrCheckFailed)
 	case !v.Passed():
 		return fmt.Errorf("%w: %d left behind, %d unreadable or not rotatable, %d not examined", ErrCheckFailed, r.Moved, r.Failed, r.AtRisk)

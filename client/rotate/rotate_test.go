@@ -45,6 +45,12 @@ func TestRunOnDirectory(t *testing.T) {
 	expect(rotate.Options{CheckOnly: true, AllowSkipped: true}, rotate.Report{LeftBehind: 1, Free: 1, NotExamined: 1}, rotate.ErrCheckFailed)
 	expect(rotate.Options{}, rotate.Report{Rotated: 1, Current: 1, Free: 1, NotExamined: 1}, rotate.ErrCheckFailed)
 	expect(rotate.Options{AllowSkipped: true}, rotate.Report{Current: 1, Free: 1, NotExamined: 1}, nil)
+
+	if err := os.Link(filepath.Join(dir, "object"), filepath.Join(t.TempDir(), "link")); err != nil {
+		t.Fatal(err)
+	}
+	c.Rotate("default")
+	expect(rotate.Options{}, rotate.Report{Rotated: 1, Current: 1, Free: 1, NotExamined: 2}, rotate.ErrCheckFailed)
 }
 
 func TestRunOnDatabaseIncludesIndexKeys(t *testing.T) {
@@ -58,6 +64,10 @@ func TestRunOnDatabaseIncludesIndexKeys(t *testing.T) {
 	c.Rotate("default")
 	if report, err := rotate.Run(t.Context(), k, rotate.Database(url), rotate.Options{}); err != nil || report.Rotated != 2 || report.Current != 2 {
 		t.Errorf("%+v, %v", report, err)
+	}
+	sqltest.Exec(t, db, "DELETE FROM users")
+	if report, err := rotate.Run(t.Context(), k, rotate.Database(url), rotate.Options{}); !errors.Is(err, rotate.ErrCheckFailed) {
+		t.Errorf("an index key passed for data: %+v, %v", report, err)
 	}
 }
 

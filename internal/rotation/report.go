@@ -42,6 +42,24 @@ func (r *Report) Counts() Counts {
 	return c
 }
 
+// CurrentData is Current without the dependent stores: an index key or an old version does not
+// show that the data is there, or which keyset it belongs to.
+func (r *Report) CurrentData() int {
+	data := r.Current
+	for _, c := range r.Dependent {
+		data -= c.Current
+	}
+	return data
+}
+
+// AddHardLinks adds to a check the one finding that only the preceding rotation can make.
+func (r *Report) AddHardLinks(rotated Tally) {
+	const reason = "another hard link stays in the old epoch" // of client.FileStore; part of JSON
+	if links := rotated.Skipped[reason]; links > 0 {
+		r.Add(Tally{AtRisk: links, Skipped: map[string]int{reason: links}})
+	}
+}
+
 // attribute assigns to a dependent store what was counted since before.
 func (r *Report) attribute(dependent string, before Counts) {
 	c, now := r.Dependent[dependent], r.Counts()

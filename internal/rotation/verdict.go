@@ -27,10 +27,6 @@ type Policy struct {
 
 // Verdict judges the report of a check.
 func (r *Report) Verdict(p Policy) Verdict {
-	data := r.Current // a current index key says nothing about the keyset of its column
-	for _, c := range r.Dependent {
-		data -= c.Current
-	}
 	switch {
 	case !r.complete:
 		return Incomplete
@@ -38,7 +34,7 @@ func (r *Report) Verdict(p Policy) Verdict {
 		return LeftBehind
 	case r.AtRisk > 0 && !p.AllowSkipped:
 		return NotExamined
-	case data == 0 && len(r.Others) > 0 && !p.KeysetNamed:
+	case r.CurrentData() == 0 && len(r.Others) > 0 && !p.KeysetNamed:
 		return OtherKeyset
 	case r.Current > 0:
 		return Clean

@@ -79,3 +79,12 @@ func TestInterruptedPassIsIncomplete(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+// A rotation skips every old version of a bucket, but the check reads them.
+func TestCheckOverrulesWhatRotationSkipped(t *testing.T) {
+	r, err := Run(t.Context(), nil, recorded{data: results{current}}, Options{})
+	r.AddHardLinks(Tally{AtRisk: 1, Skipped: map[string]int{"old version, which stays in its epoch": 1}})
+	if err != nil || r.Verdict(Policy{}) != Clean {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

@@ -117,8 +117,8 @@ type visit struct {
 	keyset  *client.Keyset
 	options Options
 
-	atRisk int             // by the rotation, which alone sees hard links that stay behind
-	named  map[string]bool // items that had a warning
+	tally rotation.Tally  // of the rotation
+	named map[string]bool // items that had a warning
 }
 
 func (v *visit) warn(err error) {
@@ -173,7 +173,7 @@ func (v *visit) rotate(ctx context.Context, t rotation.Target, o rotation.Option
 		v.warn(errors.New("unconditional and no_acl do not pass through the queue; give them to each `rotate worker`"))
 	}
 	tally, err := rotate(ctx, v.keyset, t, o)
-	v.Rotated, v.atRisk = tally.Moved, tally.AtRisk
+	v.Rotated, v.tally = tally.Moved, tally
 	for _, f := range tally.Failures {
 		v.name(f.Name, f.Error)
 	}
@@ -191,7 +191,7 @@ func rotateHere(ctx context.Context, k *client.Keyset, t rotation.Target, o rota
 func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options) error {
 	o.Check = true
 	r, err := rotation.Run(ctx, v.keyset, t, o)
-	r.AtRisk = max(r.AtRisk, v.atRisk)
+	r.AddHardLinks(v.tally)
 	v.Current, v.LeftBehind, v.NotExamined, v.NotCovered = uint64(r.Current), uint64(r.Moved+r.Failed), uint64(r.AtRisk), r.NotCovered
 	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
 		v.name("keyset ID "+id, fmt.Sprintf("%d objects of this other keyset were ignored", r.Others[id]))
@@ -201,10 +201,6 @@ func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options
 }
 
 func (s *Store) judge(r *rotation.Report) (_ storereport.Verdict, why string) {
-	data := r.Current // index keys and old versions do not show that the data is there
-	for _, c := range r.Dependent {
-		data -= c.Current
-	}
 	switch v := r.Verdict(rotation.Policy{AllowSkipped: s.AllowSkipped, KeysetNamed: true}); {
 	case v == rotation.LeftBehind:
 		return storereport.LeftBehind, fmt.Sprintf("%d left behind, %d unreadable or not rotatable", r.Moved, r.Failed)
@@ -212,7 +208,7 @@ func (s *Store) judge(r *rotation.Report) (_ storereport.Verdict, why string) {
 		return storereport.NotExamined, fmt.Sprintf("%d not examined; resolve the warnings, or set allow_skipped", r.AtRisk)
 	case !v.Passed():
 		return storereport.Failed, string(v)
-	case data == 0 && !s.MayBeEmpty:
+	case r.CurrentData() == 0 && !s.MayBeEmpty:
 		return storereport.Empty, "empty: it has no object of the keyset; check the location and that it is mounted, or set may_be_empty"
 	}
 	return storereport.Clean, ""
