@@ -2,13 +2,34 @@ package client
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )
 
-func init() { members.With = withMembers }
+func init() { members.With, members.Denied = withMembers, denied }
+
+func denied(ctx context.Context, owner members.Client, keyset protocol.KeysetID) (yes bool) {
+	c := owner.(*Client)
+	ctx, cancel, err := c.bound(ctx)
+	if err != nil {
+		return false
+	}
+	defer cancel()
+	// A decrypt request that names only the keyset. Nodes check the right before the rest
+	// (docs/spec.md section 8.4).
+	var suiteModeFlags [3]byte
+	var epochAttemptGenerationQuorum [9]byte
+	req := slices.Concat([]byte{1, byte(protocol.OpDecrypt)}, suiteModeFlags[:], keyset[:], epochAttemptGenerationQuorum[:])
+	c.askAll(ctx, c.roster.Load().listed, req, 1, func(_ int, response []byte) (bool, error) {
+		_, err := protocol.OpenAnswer(response)
+		yes = kindOf(err) == ErrDenied
+		return yes, nil
+	})
+	return yes
+}
 
 func withMembers(ctx context.Context, owner members.Client, keyset string, epoch uint16, f func(members.Group) error) error {
 	c := owner.(*Client)

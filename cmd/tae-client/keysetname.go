@@ -3,11 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/protocol"
 )
 
@@ -21,6 +23,10 @@ func keysetName(ctx context.Context, cl *client.Client, id string) (string, erro
 	}
 	if name := mostReportedName(nodes, id); name != "" {
 		return name, nil
+	}
+	var raw protocol.KeysetID
+	if _, err := hex.Decode(raw[:], []byte(id)); err == nil && members.Denied(ctx, cl, raw) {
+		return "", fmt.Errorf("%w: this client has no right on keyset ID %s", client.ErrDenied, id)
 	}
 	var failures []error
 	for _, n := range nodes {

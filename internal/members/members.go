@@ -29,3 +29,7 @@ type Client interface{ PublicKey() [32]byte }
 // With calls f with the members of an epoch; 0 is the active one. If f fails by NoQuorum
 // because the certificate is outdated, it is called again with the newer one.
 var With func(ctx context.Context, c Client, keyset string, epoch uint16, f func(Group) error) error
+
+// Denied reports whether a node has the keyset with this ID and denies the client decryption
+// under it. A node's status does not tell, because it omits such keysets.
+var Denied func(ctx context.Context, c Client, keyset protocol.KeysetID) bool
