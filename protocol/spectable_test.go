@@ -9,7 +9,7 @@ import (
 )
 
 // Every rule in docs/spec.md section 15.2 that is built has a test and a control,
-// every test named there exists, and every game is named there.
+// every test named there exists, and every game is named there or on a page in docs/spec.
 func TestSpecTable(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join("..", "docs", "spec.md"))
 	if err != nil {
@@ -42,6 +42,16 @@ func TestSpecTable(t *testing.T) {
 		named[m[1]] = true
 		if !tests[m[1]] {
 			t.Errorf("the table names %s, which does not exist", m[1])
+		}
+	}
+	pages, _ := filepath.Glob(filepath.Join("..", "docs", "spec", "*.md"))
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range name.FindAllSubmatch(text, -1) {
+			named[string(m[1])] = true
 		}
 	}
 	for test := range tests {
