@@ -85,7 +85,7 @@ func (r *Report) disabled(nodes []admin.NodeAnswer, checked map[string]error) {
 		report = r.fail
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		report("keyset "+name, "if that is not intended, run `tae-node keyset enable "+name+"` on its members", "disabled")
+		report("keyset "+name, "if that is not intended, run `tae-node keyset enable "+nameInCommand(name)+"` on its members", "disabled")
 	}
 }
 

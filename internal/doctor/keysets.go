@@ -52,10 +52,7 @@ func (r *Report) holding(h *holders, list []admin.NodeAnswer) {
 			r.fail(check, "see `tae-node keyset list` on "+n.Name, "at %s: %s", n.Name, why)
 		}
 	}
-	name := h.name
-	if protocol.CheckName(name) != nil {
-		name = "NAME" // a peer chose it, and the operator may paste the remedy into a shell
-	}
+	name := nameInCommand(h.name)
 	// A status has the number of members, not their names.
 	repair := "run `tae-node keyset repair " + name + "` on each member that lacks it"
 	switch missing := len(lacking) - (len(list) - h.members); {
@@ -68,6 +65,15 @@ func (r *Report) holding(h *holders, list []admin.NodeAnswer) {
 	default:
 		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.members, strings.Join(lacking, ", "))
 	}
+}
+
+// nameInCommand returns a keyset name that a peer reported, or a placeholder if it is invalid:
+// the operator may paste a remedy into a shell.
+func nameInCommand(name string) string {
+	if protocol.CheckName(name) != nil {
+		return "NAME"
+	}
+	return name
 }
 
 // unserved returns why a member with epochs in these states does not serve the keyset, or "".

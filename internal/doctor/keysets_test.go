@@ -53,3 +53,21 @@ func TestDisabledKeyset(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
+	for _, name := range []string{"a; echo b", "--all", "*"} {
+		nodes := []admin.NodeAnswer{{Name: "n1", Keysets: []admin.KeysetState{
+			{Name: name, N: 2, State: "active"}, {Name: name, State: "disabled"}}}, {Name: "n2"}}
+		var r Report
+		r.holdings(nodes)
+		r.disabled(nodes, nil)
+		if len(r.Findings) != 2 {
+			t.Fatalf("%q: %v", name, r.Findings)
+		}
+		for _, f := range r.Findings {
+			if strings.Contains(f.Remedy+strings.Join(f.Command, " "), name) {
+				t.Errorf("%q reaches %q, %q", name, f.Remedy, f.Command)
+			}
+		}
+	}
+}
