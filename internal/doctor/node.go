@@ -141,7 +141,10 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 			r.command("keyset", "repair", k.Name)
 		}
 	}
-	problems, _ := admin.AskProblems(ctx, dir) // enforced reports a node that cannot be asked
+	problems, err := admin.AskProblems(ctx, dir)
+	if err != nil {
+		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", err)
+	}
 	for _, p := range problems {
 		if p.Local && !strings.HasPrefix(p.Reason, "damaged") {
 			r.fail(p.About, "see the node's log", "%s", p.Reason)
