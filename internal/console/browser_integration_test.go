@@ -13,6 +13,7 @@ import (
 
 	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -44,8 +45,15 @@ func startBrowser(t *testing.T) *browser {
 	b := &browser{ctx: ctx}
 	b.do(t, emulation.SetFocusEmulationEnabled(true),
 		cdpbrowser.SetPermission(&cdpbrowser.PermissionDescriptor{Name: "clipboard-read"}, cdpbrowser.PermissionSettingGranted))
+	b.do(t, chromedp.ActionFunc(func(ctx context.Context) error {
+		_, err := page.AddScriptToEvaluateOnNewDocument(fastTimers).Do(ctx)
+		return err
+	}))
 	return b
 }
+
+// fastTimers shortens the pause between refreshes, two of which pass before a change shows.
+const fastTimers = `{ const after = setTimeout; window.setTimeout = (f, ms) => after(f, ms / 8); }`
 
 func (b *browser) do(t *testing.T, actions ...chromedp.Action) {
 	t.Helper()
@@ -61,11 +69,11 @@ func (b *browser) signIn(t *testing.T, address string) {
 
 func (b *browser) open(t *testing.T, path string) { b.do(t, chromedp.Navigate(b.home+path)) }
 
-// await waits until a script's result contains want. It never reloads the page.
-func (b *browser) await(t *testing.T, script, want string) (got string) {
+// await repeats the actions and a script until its result contains want. It never reloads the page.
+func (b *browser) await(t *testing.T, script, want string, before ...chromedp.Action) (got string) {
 	t.Helper()
 	eventually(t, func() error {
-		err := chromedp.Run(b.ctx, chromedp.Evaluate(script, &got, func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }))
+		err := chromedp.Run(b.ctx, chromedp.Tasks(before), chromedp.Evaluate(script, &got, func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }))
 		if err == nil && !strings.Contains(got, want) {
 			err = fmt.Errorf("%s: %q lacks %q", script, got, want)
 		}
@@ -82,9 +90,9 @@ func (b *browser) sees(t *testing.T, selector, want string) {
 // runCopied copies a command by keyboard, and runs the clipboard in a shell.
 func (b *browser) runCopied(t *testing.T, part string) {
 	t.Helper()
-	b.await(t, fmt.Sprintf(`document.querySelector('button[aria-label*=%q]').focus(); document.activeElement.ariaLabel`, part), part)
-	b.do(t, chromedp.KeyEvent(kb.Enter))
-	shell(t, b.await(t, "navigator.clipboard.readText()", part))
+	// A refresh may move the command between focus and key press, so both are repeated.
+	focus := chromedp.Evaluate(fmt.Sprintf(`document.querySelector('button[aria-label*=%q]').focus()`, part), nil)
+	shell(t, b.await(t, "navigator.clipboard.readText()", part, focus, chromedp.KeyEvent(kb.Enter)))
 }
 
 // checkLayout requires the page to fit its window, and saves it in TEST_TAE_SCREENSHOTS, if set.
@@ -157,8 +165,7 @@ func TestIntegrationConsole(t *testing.T) {
 		b.open(t, "keyset?name=orders")
 		b.sees(t, "#epochs", "Epoch 2 active")
 	})
-	step("markup in a store's name", func(t *testing.T) {
-		c.awaitEpochs(t, 3)
+	sendReport := func(t *testing.T) {
 		report := storereport.Report{Epoch: 2, Duration: time.Second, Stores: []storereport.Store{
 			{Name: "orders-db", Verdict: storereport.Clean, Current: 48210}, {Name: markup, Verdict: storereport.LeftBehind, LeftBehind: 1}}}
 		eventually(t, func() error {
@@ -169,16 +176,21 @@ func TestIntegrationConsole(t *testing.T) {
 				return err
 			})
 		})
+	}
+	step("markup in a store's name", func(t *testing.T) {
+		c.awaitEpochs(t, 3)
+		sendReport(t)
 		b.sees(t, "#stores", markup)
 		b.await(t, "String(document.getElementById('injected'))", "null")
 	})
 	step("held destruction", func(t *testing.T) {
 		for node := 4; node > 0; node-- {
-			c.run(t, node, "keyset destroy orders --epoch 1 --after 1m") // a short wait makes the node check more often
+			c.run(t, node, "keyset destroy orders --epoch 1 --after 1h")
 		}
 		if _, err := app.Keyset("orders").Decrypt(t.Context(), forgotten, nil); err == nil {
 			t.Fatal("a closed epoch decrypts")
 		}
+		sendReport(t) // makes the node review its schedules at once
 		b.sees(t, "#epochs", "Destruction held")
 		b.checkLayout(t, "keyset")
 		b.runCopied(t, "keyset destroy orders")
