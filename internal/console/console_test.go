@@ -111,6 +111,9 @@ func TestHealth(t *testing.T) {
 		}, "Degraded", "not served by n1"},
 		"alone":         {func(o *doctor.Observation) { o.Others = nil }, "Keysets unavailable", "no quorum"},
 		"damaged":       {func(o *doctor.Observation) { o.Status.Keysets[0].State = "damaged: x" }, "Keysets unavailable", "not served by this node"},
+		"joined":        {func(o *doctor.Observation) { o.Status.Keysets[0].State = "waiting for keys" }, "Keysets unavailable", "not served by this node"},
+		"lagging":       {func(o *doctor.Observation) { o.Status.Keysets[0].State = "waiting for signatures" }, "Keysets unavailable", "not served by this node"},
+		"being created": {func(o *doctor.Observation) { o.Status.Keysets[0].State, o.Others = "waiting for signatures", nil }, "Healthy", "waiting for signatures"},
 		"stopped":       {func(o *doctor.Observation) { o.Status = nil }, "Node not responding", "It last responded"},
 		"invalid files": {func(o *doctor.Observation) { *o = doctor.Observation{} }, "Invalid configuration", ">unknown<"},
 	} {
@@ -121,7 +124,10 @@ func TestHealth(t *testing.T) {
 			get(t, "", "Healthy")
 			c.change(o)
 			s.source.latest.At = time.Now().Add(-2 * maxAge)
-			get(t, "", c.health, c.tolerance)
+			page := get(t, "", c.health, c.tolerance)
+			if o.Status != nil && o.Findings == nil && strings.Contains(page, "keysets below") == (c.health == "Healthy") {
+				t.Error("the list of tasks contradicts the verdict")
+			}
 			for _, path := range []string{"keyset?name=orders", "keyset?name=other", "clients", "audit"} {
 				get(t, path, c.health)
 			}

@@ -87,7 +87,7 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 		case isActive(k.State):
 			served[service{now.Status.Node, k.ID, k.Epoch}] = !auditFails
 			row.assess(served)
-		case rank(k) > 0:
+		case rank(k) > 0, lagging(k, served):
 			row.Tolerance, row.Note = badge{doctor.Fail, "not served by this node"}, k.State
 		default:
 			row.Tolerance, row.Note = stateOf(k)
@@ -98,6 +98,13 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 		return cmp.Or(mostUrgentFirst(a.Tolerance, b.Tolerance), len(b.Absent)-len(a.Absent), strings.Compare(a.Name, b.Name))
 	})
 	return rows
+}
+
+// lagging reports whether this node has yet to complete an epoch that is already in force.
+func lagging(k *admin.KeysetInfo, served map[service]bool) bool {
+	state := admin.ParseState(k.State)
+	return state == admin.StateAwaitKeys || state == admin.StateAwaitSignatures &&
+		slices.ContainsFunc(k.Members, func(m string) bool { return served[service{m, k.ID, k.Epoch}] })
 }
 
 func (k *keysetRow) assess(served map[service]bool) {
