@@ -113,8 +113,8 @@ func (t *Terms) validateSuite(allowOne bool) error {
 		if t.Generation < 1 {
 			return errors.New("protocol: generations of tae3 start at 1")
 		}
-		if t.Modes != ModesOf(ModeSealed) {
-			return errors.New("protocol: tae3 supports only mode sealed")
+		if t.Modes&^ModesOf(ModeLayered) != ModesOf(ModeSealed) {
+			return errors.New("protocol: the modes of a tae3 keyset must be sealed, or sealed and layered")
 		}
 		if t.T == 1 {
 			return fmt.Errorf("%w: tae3 needs t >= 2", dprf.ErrThreshold) // with t = 1 every node would hold the whole key

@@ -18,7 +18,7 @@ func TestModesOfKeysets(t *testing.T) {
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed), ""},
 		{protocol.SuiteTAE1, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), ""},
 		{protocol.SuiteTAE1, protocol.ModesOf(protocol.ModeRecrypt), ""},
-		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLayered), "tae3 offers sealed"},
+		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), "tae3 offers sealed"},
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeSealed, protocol.ModeLattice), "mode lattice is not supported for suite tae3; tae3 offers sealed"},
 		{protocol.SuiteTAE3, protocol.ModesOf(protocol.ModeRecrypt), "mode recrypt is not supported"},
 	} {
