@@ -1,0 +1,152 @@
+/*
+ * Next epoch, reshare, abort and destroy of a TAE3 keyset (docs/spec.md 10.5 and 10.7,
+ * docs/spec/joint-reshare.md). .ci/model runs it; docs/testing.md states what it abstracts.
+ *
+ * Nodes 0 to 2 are honest. A fourth is a Byzantine member of every attempt: it chooses the
+ * proposals, and holds a certificate as soon as the honest members have signed. It shows
+ * that to anyone at any time, or never, which also covers lost and reordered messages.
+ *
+ *   attempt 0      epoch 1, complete    nodes 0, 1
+ *   attempts 1, 2  epoch 2              nodes 0, 1
+ *   attempt 3      refresh              nodes 0, 1
+ *   attempt 4      reshare              nodes 0, 2
+ *
+ * A higher attempt is newer. Sets of epochs are masks: 1, 2, or 3 for both.
+ */
+
+/* -DOFF=NAME switches off one rule. */
+#define ONE_KEY       1 /* certify one attempt per epoch number */
+#define EXCLUSIVE     2 /* do not certify a next epoch and a reshare of one base */
+#define EXACT_EPOCHS  3 /* a reshare lists exactly the epochs held */
+#define HIGHER_NUMBER 4 /* its number is above that of every live epoch */
+#define STORE_FIRST   5 /* store shares before certifying */
+#define KEEP_ON_ABORT 6 /* keep certified shares after an abort */
+#define RETIRED_FIRST 7 /* write retired epochs before the active one */
+#define DESTROY_ALL   8 /* destroy the shares of incomplete attempts too */
+#ifndef OFF
+#define OFF 0
+#endif
+
+typedef Node {
+	byte follows;   /* the newest certificate held */
+	byte certified; /* mask of attempts */
+	byte shares[5]; /* by attempt, the epochs held */
+	byte unstored;  /* mask of attempts whose shares are in memory only */
+	byte staged;    /* mask of reshares whose retired epoch has its own file */
+	bool destroyed  /* epoch 1 */
+};
+Node node[3];
+byte base[5], epochs[5];
+bool collides[5]; /* the reshare has the attempt number of epoch 1 */
+
+#define me node[_pid]
+#define has(mask, a) (((mask) >> (a)) & 1)
+#define partner(a) ((a) == 4 -> 2 : 1)
+#define member(n, a) ((n) == 0 || (n) == partner(a))
+#define complete(a) has(node[0].certified & node[partner(a)].certified, a)
+#define newest (complete(4) -> 4 : (complete(3) -> 3 : (complete(2) -> 2 : complete(1))))
+#define held(n, a) (node[n].shares[a] | ((a) < 3 -> node[n].shares[0] : 0))
+#define kept (node[0].destroyed || node[1].destroyed || node[2].destroyed -> 2 : 3)
+#define live ((complete(1) || complete(2) -> 3 : 1) & kept)
+#define due(a) (((a) < 3 -> 1 | epochs[a] : epochs[a]) & kept)
+#define serves(n) (!member(n, node[n].follows) || (due(node[n].follows) & ~held(n, node[n].follows)) == 0)
+#define returned(n) (node[n].destroyed && (held(n, node[n].follows) & 1))
+
+hidden byte k, no_epoch_lost, one_key_per_epoch, destroyed_stays_gone;
+
+#define mayRotate (me.follows == 0 && (OFF == ONE_KEY || !(me.certified & 6)) && (OFF == EXCLUSIVE || !(me.certified & 24)))
+#define mayDeal(a) (me.follows == base[a] && (me.certified >> a) == 0 && \
+	(OFF == EXCLUSIVE || base[a] > 0 || !(me.certified & 6)) && \
+	(OFF == HIGHER_NUMBER || !collides[a]) && \
+	(OFF == EXACT_EPOCHS -> (epochs[a] & ~held(_pid, base[a])) == 0 : epochs[a] == held(_pid, base[a])))
+
+inline act(a) {
+	if
+	:: d_step { /* certify */
+		member(_pid, a) && !has(me.certified, a) && epochs[a] && (a < 3 -> mayRotate : _pid == 2 || mayDeal(a));
+		me.certified = me.certified | 1 << a;
+		me.shares[a] = epochs[a];
+		me.unstored = me.unstored | (OFF == STORE_FIRST) << a
+	}
+	:: d_step { /* abort; before certifying, that is the same as never certifying */
+		has(me.certified, a) && me.follows < a;
+		me.shares[a] = (OFF == KEEP_ON_ABORT -> 0 : me.shares[a])
+	}
+	:: d_step { /* write the retired epoch's new file */
+		complete(a) && member(_pid, a) && epochs[a] == 3 && me.follows <= a;
+		me.staged = me.staged | 1 << a;
+		me.shares[0] = (collides[a] -> 0 : me.shares[0])
+	}
+	:: d_step { /* store the certificate */
+		complete(a) && me.follows < a && (_pid < 2 || a == 4) &&
+			(OFF == RETIRED_FIRST || !member(_pid, a) || epochs[a] != 3 || has(me.staged, a));
+		me.follows = a
+	}
+	:: d_step { /* erase the files of an older attempt */
+		me.follows >= 3 && me.follows >= a;
+		me.shares[a - 1] = 0
+	}
+	:: d_step { /* crash; a complete file has the active epoch only */
+		has(me.unstored, a) || me.follows == a && epochs[a] == 3 && !has(me.staged, a);
+		me.shares[a] = (has(me.unstored, a) -> 0 : me.shares[a] & 2)
+	}
+	fi
+}
+
+active [3] proctype honest() {
+	epochs[0];
+end:	do
+	:: act(1)
+	:: act(2)
+	:: act(3)
+	:: act(4)
+	:: d_step { /* the operator destroys epoch 1 */
+		held(_pid, me.follows) == 3;
+		me.destroyed = true;
+		for (k : 0 .. 4) {
+			me.shares[k] = (OFF == DESTROY_ALL && k > me.follows -> me.shares[k] : me.shares[k] & 2)
+		}
+		skip
+	}
+	od
+}
+
+/* A proposal lists the active epoch of its base, with or without the one before. */
+inline propose(a) {
+	if
+	:: base[a] = 0
+	:: base[a] = 1
+	:: base[a] = 2
+	:: a == 4 -> base[a] = 3
+	fi;
+	if
+	:: epochs[base[a]] == 1 -> epochs[a] = 1
+	:: epochs[base[a]] > 1 -> epochs[a] = 2
+	:: epochs[base[a]] > 1 -> epochs[a] = 3
+	:: epochs[base[a]] > 1 && base[a] < 3 -> epochs[a] = 3; collides[a] = true
+	fi
+}
+
+active proctype byzantine() {
+	atomic {
+		node[0].shares[0] = 1; node[1].shares[0] = 1;
+		epochs[0] = 1; epochs[1] = 2; epochs[2] = 2;
+		propose(3);
+		propose(4)
+	}
+}
+
+active proctype invariants() {
+end:	do
+	:: d_step {
+		epochs[0];
+		k = newest;
+		no_epoch_lost = (live & ~(held(0, k) & held(partner(k), k))) == 0 && serves(0) && serves(1) && serves(2);
+		one_key_per_epoch = !(complete(1) && complete(2));
+		destroyed_stays_gone = !(returned(0) || returned(1) || returned(2));
+		assert(no_epoch_lost);
+		assert(one_key_per_epoch);
+		assert(destroyed_stays_gone)
+	}
+	od
+}
