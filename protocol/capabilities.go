@@ -19,6 +19,7 @@ type Capabilities struct {
 	Clock      int64 // when it answered, in milliseconds of the Unix era
 	Eras       bool  // it can enter a new era of a keyset
 	HeldTags   bool  // it accepts DecryptRound.ShortRequest
+	Joint      bool  // it can reshare several live epochs together
 }
 
 // Fields of the answer. A reader skips fields that it does not know, so later versions
@@ -31,6 +32,7 @@ const (
 	fieldObjects    = 5
 	fieldEras       = 6 // optional and empty
 	fieldHeldTags   = 7 // optional and empty
+	fieldJoint      = 8 // optional and empty
 
 	maxCapabilityField = 512
 )
@@ -110,6 +112,10 @@ func (c *Capabilities) Append(b []byte) []byte {
 		out.AddUint8(fieldHeldTags)
 		out.AddUint16(0)
 	}
+	if c.Joint {
+		out.AddUint8(fieldJoint)
+		out.AddUint16(0)
+	}
 	return out.BytesOrPanic()
 }
 
@@ -158,6 +164,8 @@ func (c *Capabilities) set(field uint8, value []byte) bool {
 		c.Eras = true
 	case fieldHeldTags:
 		c.HeldTags = true
+	case fieldJoint:
+		c.Joint = true
 	case fieldSoftware:
 		c.Software = printable(value)
 	case fieldClock:

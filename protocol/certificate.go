@@ -231,16 +231,22 @@ type Certificate struct {
 	Origin      *Terms
 	Replacement *Replacement
 
+	joint []jointEpoch // set after a reshare of several epochs
+
 	public *publicKeys  // made by Prepare, TAE3
 	layout *dprf.Layout // made by Prepare, TAE1
 }
 
 // Digest returns a hash that identifies the certificate. The members sign it, except
-// after a replacement, when they sign one digest for all live epochs; see signed.
+// after a replacement or a joint reshare, when they sign one digest for all live epochs.
 func (c *Certificate) Digest() [32]byte {
 	if c.Replacement != nil {
 		signed := c.Replacement.digest(&c.Terms)
 		return labelhash.New(labelReplaced).Fixed(signed[:]).Uint16(c.Epoch).Sum()
+	}
+	if c.joint != nil {
+		signed := c.jointDigest()
+		return labelhash.New(labelJointCertificate).Fixed(signed[:]).Uint16(c.Epoch).Sum()
 	}
 	h := labelhash.New(labelCertificate).Var(c.Terms.Append(nil))
 	if c.Suite == SuiteTAE3 {
@@ -253,6 +259,9 @@ func (c *Certificate) Digest() [32]byte {
 func (c *Certificate) signed() (label string, digest [32]byte) {
 	if c.Replacement != nil {
 		return labelReplacement, c.Replacement.digest(&c.Terms)
+	}
+	if c.joint != nil {
+		return labelJoint, c.jointDigest()
 	}
 	return labelCertificate, c.Digest()
 }
@@ -324,6 +333,9 @@ func (c *Certificate) format() uint8 {
 	if c.Replacement != nil {
 		return replacedVersion
 	}
+	if c.joint != nil {
+		return jointVersion
+	}
 	return certVersion
 }
 
@@ -333,6 +345,9 @@ func (c *Certificate) Append(b []byte) []byte {
 	b = c.Terms.Append(b)
 	if c.Replacement != nil {
 		b = c.appendOrigin(b)
+	}
+	if c.joint != nil {
+		b = c.appendJoint(b)
 	}
 	b = c.appendKeys(b)
 	for i := range c.Signatures {
@@ -392,8 +407,8 @@ func ParseCertificate(b []byte) (*Certificate, error) {
 	if !s.ReadBytes(&magic, len(certMagic)) || string(magic) != certMagic || !s.ReadUint8(&version) {
 		return nil, errors.New("protocol: not an epoch certificate")
 	}
-	if version != certVersion && version != replacedVersion {
-		return nil, fmt.Errorf("protocol: epoch certificate of version %d, this program reads versions %d and %d", version, certVersion, replacedVersion)
+	if version < certVersion || version > jointVersion {
+		return nil, fmt.Errorf("protocol: epoch certificate of version %d, this program reads versions %d to %d", version, certVersion, jointVersion)
 	}
 	if !c.Terms.read(&s) {
 		return nil, errors.New("protocol: truncated epoch certificate")
@@ -406,10 +421,18 @@ func ParseCertificate(b []byte) (*Certificate, error) {
 			return nil, err
 		}
 	}
+	if version == jointVersion && !c.readJoint(&s) {
+		return nil, errors.New("protocol: truncated epoch certificate")
+	}
 	if len(s) != c.keysSize()+sig.Size*c.N {
 		return nil, errors.New("protocol: epoch certificate has the wrong length for its n and t")
 	}
 	c.readKeys(&s)
+	if version == jointVersion {
+		if err := c.validateJoint(); err != nil {
+			return nil, err
+		}
+	}
 	if c.Replacement != nil {
 		if err := c.validateReplaced(); err != nil {
 			return nil, err

@@ -72,11 +72,12 @@ type Attempt struct {
 	cert       *protocol.Certificate
 	fault      *FaultError
 
-	run *dkg.Run // TAE3: the distributed key generation, nil once it is complete
+	run runs // TAE3: the distributed key generation, nil once it is complete
 
 	base        *protocol.Certificate // the certificate that a reshare, next epoch or replacement starts from
 	replacement *protocol.Replacement // nil unless the attempt replaces a member
 	old         []secret.Bytes        // in a reshare, a copy of the member's shares of base, until they are dealt and certified
+	joint       jointState
 }
 
 // Start accepts a proposal for a first epoch. seed must be 32 fresh random bytes. The
@@ -89,6 +90,13 @@ func Start(proposal *Statement, self int, key ed25519.PrivateKey, seed secret.By
 // epoch or a replacement. old is this node's state of that certificate's epoch, which it
 // does not change. It is nil for a node that was no member.
 func StartNext(proposal *Statement, self int, key ed25519.PrivateKey, seed secret.Bytes, old *Attempt) (*Attempt, error) {
+	if JointBases(proposal) != nil { // its caller would not store the retired epochs
+		return nil, errors.New("keygen: a reshare of several epochs needs StartJoint")
+	}
+	return start(proposal, self, key, seed, []HeldEpoch{{State: old}})
+}
+
+func start(proposal *Statement, self int, key ed25519.PrivateKey, seed secret.Bytes, held []HeldEpoch) (*Attempt, error) {
 	terms, base, err := OpenProposal(proposal)
 	if err != nil {
 		return nil, err
@@ -102,8 +110,8 @@ func StartNext(proposal *Statement, self int, key ed25519.PrivateKey, seed secre
 	a := newAttempt(terms, self, key)
 	a.phase, a.seed = AwaitCommits, seed
 	if base != nil {
-		a.replacement = ReplacementOf(proposal)
-		if err := a.begin(base, old); err != nil {
+		a.replacement, a.joint.bases = ReplacementOf(proposal), JointBases(proposal)
+		if err := a.begin(base, held); err != nil {
 			return nil, err
 		}
 	}
@@ -176,7 +184,7 @@ func (a *Attempt) Keys() []secret.Bytes { return a.keys }
 // Missing returns the members whose part in the present phase has not arrived.
 func (a *Attempt) Missing() []int {
 	if a.tae3() && a.phase <= AwaitReveals {
-		return a.run.Missing(a.run.Phase())
+		return a.run.slowest().Missing(a.run.phase())
 	}
 	if a.GivenUp() {
 		return nil
@@ -267,7 +275,7 @@ func (a *Attempt) step() error {
 		if a.replaces() {
 			return a.certifyReplacement()
 		}
-		if _, ok := a.Transcript(); ok || a.tae3() && a.run.Phase() > dkg.PhaseKeys {
+		if _, ok := a.Transcript(); ok || a.tae3() && a.run.phase() > dkg.PhaseKeys {
 			a.phase = AwaitReveals
 		}
 	case AwaitReveals:
@@ -375,6 +383,9 @@ func (a *Attempt) complete() {
 	if a.newcomer() {
 		a.phase = AwaitKeys
 	}
+	if a.isJoint() {
+		a.splitRetired()
+	}
 	a.fault = nil
 	a.seed.Wipe()
 	a.dropOld()
@@ -404,7 +415,7 @@ func (a *Attempt) Adopt(cert *protocol.Certificate) (bool, error) {
 			return false, err
 		}
 	}
-	if cert.Digest() != own.Digest() {
+	if cert = a.activeCertificate(cert); cert.Digest() != own.Digest() {
 		return false, errors.New("keygen: the certificate does not match the keys that this node generated")
 	}
 	if err := cert.Verify(a.terms.Members); err != nil {

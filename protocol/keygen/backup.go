@@ -39,7 +39,7 @@ func ReadBackup(state secret.Bytes, own [32]byte) (*Attempt, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := restoreState(&s, Complete, terms, 0, own, nil)
+	a, err := restoreState(&s, version, Complete, terms, 0, own, nil)
 	if err != nil {
 		return nil, err
 	}

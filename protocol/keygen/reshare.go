@@ -17,23 +17,39 @@ import (
 
 // begin sets the certificate that the attempt starts from, and copies this node's old
 // shares for a reshare.
-func (a *Attempt) begin(base *protocol.Certificate, old *Attempt) error {
+func (a *Attempt) begin(base *protocol.Certificate, held []HeldEpoch) error {
 	a.setBase(base)
 	if !a.reshare() || base.Position(a.ownKey()) == 0 {
 		return nil
 	}
-	if old == nil || old.phase != Complete || old.cert.Digest() != base.Digest() {
-		return errors.New("keygen: this node does not hold the shares that the proposal starts from")
-	}
-	for _, k := range old.keys {
-		a.old = append(a.old, secret.Copy(k.Expose()))
+	for i := range a.epochCount() {
+		if i >= len(held) || held[i].State == nil || held[i].State.phase != Complete || held[i].State.cert.Digest() != a.baseOf(i).Digest() {
+			return errors.New("keygen: this node does not hold the shares that the proposal starts from")
+		}
+		for _, k := range held[i].State.keys {
+			a.old = append(a.old, secret.Copy(k.Expose()))
+		}
+		if a.isJoint() && !held[i].Closed {
+			a.joint.open |= 1 << i
+		}
 	}
 	return nil
+}
+
+// baseOf returns the base of the attempt's i-th epoch.
+func (a *Attempt) baseOf(i int) *protocol.Certificate {
+	if a.isJoint() {
+		return a.joint.bases[i]
+	}
+	return a.base
 }
 
 func (a *Attempt) setBase(base *protocol.Certificate) {
 	a.base = base
 	a.digest = agreed(a.terms, base)
+	if a.isJoint() {
+		a.digest = agreedJoint(a.terms, a.joint.bases)
+	}
 	if a.replaces() {
 		a.digest, _ = agreedReplacement(a.terms, a.replacement, base) // cannot fail, since OpenProposal has checked it
 	}
@@ -53,7 +69,7 @@ func (a *Attempt) restoreBase(list []*Statement) error {
 		}
 		terms, base, err := OpenProposal(s)
 		if err == nil && terms.Digest() == a.terms.Digest() {
-			a.replacement = ReplacementOf(s)
+			a.replacement, a.joint.bases = ReplacementOf(s), JointBases(s)
 			a.setBase(base)
 			if a.phase == AwaitCommits && a.reshare() {
 				a.old, a.keys = a.keys, nil
@@ -64,19 +80,20 @@ func (a *Attempt) restoreBase(list []*Statement) error {
 	return errState
 }
 
-func (a *Attempt) newRun(p dkg.Params, seed secret.Bytes) (*dkg.Run, error) {
+func (a *Attempt) newRun(i int, seed secret.Bytes) (*dkg.Run, error) {
+	p := dkg.Params{N: a.terms.N, T: a.terms.T, Self: a.self, Session: a.sessionOf(i)}
 	if !a.reshare() {
 		return dkg.New(p, seed)
 	}
-	o := dkg.Old{N: a.base.N, Public: &dkg.Public{DDH: a.base.KeyPoly, BLS: a.base.SigPoly}}
+	o := dkg.Old{N: a.base.N, Public: &dkg.Public{DDH: a.baseOf(i).KeyPoly, BLS: a.baseOf(i).SigPoly}}
 	for _, m := range a.terms.Members {
 		o.Index = append(o.Index, a.base.Position(m))
 	}
 	if o.Index[a.self-1] > 0 {
-		if len(a.old) != 2 {
+		if len(a.old) != 2*a.epochCount() {
 			return nil, errState
 		}
-		o.Share, o.BLSShare = a.old[0], a.old[1]
+		o.Share, o.BLSShare = a.old[2*i], a.old[2*i+1]
 	}
 	return dkg.NewReshare(p, o, seed)
 }

@@ -12,14 +12,17 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-const stateVersion = 1
+const (
+	stateVersion      = 1
+	jointStateVersion = 2 // an incomplete joint reshare
+)
 
 // Marshal encodes what a member must still know after a crash (section 11.2): the terms
 // and its own statements, and, depending on the phase, its seed, all commits, its keys,
 // the certificate or all abandon statements. The bytes are secret.
 func (a *Attempt) Marshal() secret.Bytes {
 	c := cryptobyte.NewBuilder(nil)
-	c.AddUint8(stateVersion)
+	c.AddUint8(a.stateFormat())
 	phase := a.phase
 	revealing := phase == AwaitReveals || phase == AwaitChecks
 	if revealing {
@@ -27,6 +30,10 @@ func (a *Attempt) Marshal() secret.Bytes {
 	}
 	c.AddUint8(uint8(phase))
 	addVar(c, a.terms.Append(nil))
+	if a.stateFormat() == jointStateVersion {
+		c.AddUint16(a.joint.open)
+		c.AddUint16(a.joint.dropped)
+	}
 	seed := a.seed.Expose()
 	keys := a.keys
 	done := phase == Complete || phase == Left || phase == Destroyed || phase == AwaitKeys
@@ -56,6 +63,13 @@ func (a *Attempt) Marshal() secret.Bytes {
 	return secret.New(AppendStatements(c.BytesOrPanic(), keep))
 }
 
+func (a *Attempt) stateFormat() uint8 {
+	if a.isJoint() && a.phase != Complete && a.phase != Destroyed {
+		return jointStateVersion
+	}
+	return stateVersion
+}
+
 func addVar(c *cryptobyte.Builder, b []byte) {
 	c.AddUint32(uint32(len(b)))
 	c.AddBytes(b)
@@ -78,8 +92,8 @@ func Restore(state secret.Bytes, self int, key ed25519.PrivateKey) (*Attempt, er
 	if !s.ReadUint8(&version) || !s.ReadUint8(&phase) {
 		return nil, errState
 	}
-	if version != stateVersion {
-		return nil, fmt.Errorf("keygen: state of version %d, this program reads version %d", version, stateVersion)
+	if version != stateVersion && version != jointStateVersion {
+		return nil, fmt.Errorf("keygen: state of version %d, this program reads versions %d and %d", version, stateVersion, jointStateVersion)
 	}
 	encoded, ok := readVar(&s)
 	if !ok {
@@ -89,12 +103,12 @@ func Restore(state secret.Bytes, self int, key ed25519.PrivateKey) (*Attempt, er
 	if err != nil {
 		return nil, err
 	}
-	return restoreState(&s, Phase(phase), terms, self, [32]byte(key.Public().(ed25519.PublicKey)), key)
+	return restoreState(&s, version, Phase(phase), terms, self, [32]byte(key.Public().(ed25519.PublicKey)), key)
 }
 
 // restoreState parses what follows the terms. own is the node's public key. key may be
 // nil for a complete attempt, which signs nothing.
-func restoreState(s *cryptobyte.String, phase Phase, terms *protocol.Terms, self int, own [32]byte, key ed25519.PrivateKey) (*Attempt, error) {
+func restoreState(s *cryptobyte.String, version uint8, phase Phase, terms *protocol.Terms, self int, own [32]byte, key ed25519.PrivateKey) (*Attempt, error) {
 	if self == 0 {
 		self = terms.Position(own)
 	}
@@ -103,8 +117,14 @@ func restoreState(s *cryptobyte.String, phase Phase, terms *protocol.Terms, self
 	if (terms.Position(own) == 0) != (a.phase == Left) || terms.Position(own) != self {
 		return nil, errors.New("keygen: the stored parameters list a different key for this node")
 	}
+	if version == jointStateVersion && (!s.ReadUint16(&a.joint.open) || !s.ReadUint16(&a.joint.dropped)) {
+		return nil, errState
+	}
 	if err := a.restore(s); err != nil {
 		return nil, err
+	}
+	if version != a.stateFormat() {
+		return nil, errState
 	}
 	return a, nil
 }

@@ -213,6 +213,10 @@ func OpenProposal(s *Statement) (*protocol.Terms, *protocol.Certificate, error) 
 			return nil, nil, err
 		}
 	}
+	joint := JointBases(s)
+	if joint != nil {
+		digest = agreedJoint(terms, joint)
+	}
 	if s.ID != IDOf(terms) || s.Terms != digest || s.Sender > terms.N {
 		return nil, nil, errors.New("keygen: proposal does not match its parameters")
 	}
@@ -226,6 +230,11 @@ func OpenProposal(s *Statement) (*protocol.Terms, *protocol.Certificate, error) 
 		return nil, nil, fmt.Errorf("keygen: node %d proposed a successor to an epoch of which it holds no share", s.Sender)
 	}
 	switch {
+	case joint != nil:
+		err = CheckJoint(terms, joint)
+		for i := 0; err == nil && i < len(joint)-1; i++ {
+			err = joint[i].Verify(base.Members)
+		}
 	case replacement != nil:
 		err = protocol.CheckReplacement(terms, replacement, base)
 	case base.Epoch != terms.Epoch:
@@ -253,6 +262,13 @@ func readProposal(payload []byte) (*protocol.Terms, *protocol.Replacement, *prot
 		return terms, nil, nil, nil
 	case !hasBase(terms) || len(rest) == 0:
 		return nil, nil, nil, errors.New("keygen: a proposal must name a predecessor if and only if it is not for the first epoch")
+	}
+	joint, err := readJoint(rest)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if joint != nil {
+		return terms, nil, joint[len(joint)-1], nil
 	}
 	var r *protocol.Replacement
 	if protocol.StartsReplacement(rest) {

@@ -2,6 +2,7 @@ package keygen
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -22,22 +23,23 @@ import (
 var phaseOf = map[Kind]dkg.Phase{GroupKeys: dkg.PhaseKeys, Deals: dkg.PhaseDeals, Responses: dkg.PhaseResponses, Justifications: dkg.PhaseJustifications}
 
 func (a *Attempt) startRun() error {
-	p := dkg.Params{N: a.terms.N, T: a.terms.T, Self: a.self, Session: a.digest}
-	run, err := a.newRun(p, secret.Copy(a.seed.Expose()))
-	if err != nil {
-		return err
+	for i := range a.epochCount() {
+		run, err := a.newRun(i, secret.Copy(a.seed.Expose()))
+		if err != nil {
+			return err
+		}
+		a.run = append(a.run, run)
 	}
-	a.run = run
 	a.sayRun()
 	return nil
 }
 
 // dropRun erases the run, which has its own copy of the seed.
 func (a *Attempt) dropRun() {
-	if a.run != nil {
-		a.run.Erase()
-		a.run = nil
+	for _, run := range a.run {
+		run.Erase()
 	}
+	a.run = nil
 }
 
 // feed passes the payload of a statement to the run.
@@ -45,7 +47,7 @@ func (a *Attempt) feed(s *Statement) error {
 	if a.run == nil {
 		return nil
 	}
-	err := a.run.Add(phaseOf[s.Kind], s.Sender, s.Payload)
+	err := a.run.add(phaseOf[s.Kind], s.Sender, s.Payload)
 	var f *dkg.Fault
 	if errors.As(err, &f) {
 		return a.blame(f.Node, f.Reason)
@@ -56,7 +58,7 @@ func (a *Attempt) feed(s *Statement) error {
 // sayRun signs the payloads that the run has ready and that were not signed yet.
 func (a *Attempt) sayRun() (said bool) {
 	for kind := GroupKeys; kind <= Justifications; kind++ {
-		if payload := a.run.Say(phaseOf[kind]); payload != nil && a.statements[kind][a.self] == nil && a.fault == nil {
+		if payload := a.run.say(phaseOf[kind]); payload != nil && a.statements[kind][a.self] == nil && a.fault == nil {
 			a.say(kind, payload)
 			said = true
 		}
@@ -74,8 +76,8 @@ func (a *Attempt) checkForm3(s *Statement) error {
 	case Abandon:
 		bad = len(s.Payload) != 0
 	case Check:
-		p, err := dkg.ParsePublic(s.Payload)
-		bad = err != nil || p.T() != a.terms.T
+		_, err := a.parseCheck(s.Payload)
+		bad = err != nil
 	default:
 		bad = !a.tae3() && s.Kind >= GroupKeys
 	}
@@ -87,50 +89,89 @@ func (a *Attempt) checkForm3(s *Statement) error {
 
 // makeKeys3 takes over the keys when the run is complete.
 func (a *Attempt) makeKeys3() error {
-	if a.run.Phase() != dkg.PhaseDone {
+	if a.run.phase() != dkg.PhaseDone {
 		return nil
 	}
-	result, err := a.run.Result()
-	if err != nil {
-		var f *dkg.Fault
-		if errors.As(err, &f) {
-			return a.blame(f.Node, f.Reason)
+	var keys []secret.Bytes
+	var parts [][]byte
+	for _, run := range a.run {
+		result, err := run.Result()
+		if err != nil {
+			var f *dkg.Fault
+			if errors.As(err, &f) {
+				return a.blame(f.Node, f.Reason)
+			}
+			return err
 		}
-		return err
+		keys, parts = append(keys, result.Share, result.BLSShare), append(parts, result.Public.Append(nil))
 	}
-	a.keys = []secret.Bytes{result.Share, result.BLSShare}
-	a.say(Check, result.Public.Append(nil))
+	var check []byte
+	if a.isJoint() {
+		check = binary.BigEndian.AppendUint16(nil, a.joint.open)
+	}
+	a.keys = keys
+	a.say(Check, append(check, joinParts(parts)...))
 	a.phase = AwaitChecks
 	return nil
 }
 
+// parseCheck returns an unsigned certificate for each epoch in a check statement.
+func (a *Attempt) parseCheck(check []byte) (certs []*protocol.Certificate, err error) {
+	polynomials, open := a.splitCheck(check)
+	parts, ok := splitParts(polynomials, a.epochCount())
+	if !ok || open>>len(parts) != 0 {
+		return nil, dkg.ErrPublic
+	}
+	for i, part := range parts {
+		p, err := dkg.ParsePublic(part)
+		if err != nil || p.T() != a.terms.T {
+			return nil, dkg.ErrPublic
+		}
+		c := &protocol.Certificate{Terms: *a.terms, KeyPoly: p.DDH, SigPoly: p.BLS}
+		if a.isJoint() {
+			c.Epoch = a.baseOf(i).Epoch
+		}
+		certs = append(certs, c)
+	}
+	return certs, nil
+}
+
 // certificate3 returns the unsigned certificate with the public polynomials of a check
-// statement.
+// statement. In a joint reshare it keeps those of all epochs.
 func (a *Attempt) certificate3(check []byte) (*protocol.Certificate, error) {
-	p, err := dkg.ParsePublic(check)
+	certs, err := a.parseCheck(check)
+	if err == nil && a.isJoint() {
+		a.joint.certs, err = certs, protocol.JoinCertificates(certs, a.joint.bases)
+	}
 	if err != nil {
 		return nil, err
 	}
-	c := &protocol.Certificate{Terms: *a.terms, KeyPoly: p.DDH, SigPoly: p.BLS}
-	return c, c.Prepare()
+	for i, c := range certs {
+		if err := c.Prepare(); err != nil {
+			return nil, err
+		}
+		if a.base == nil {
+			continue
+		}
+		if err := c.CheckFollows(a.baseOf(i)); err != nil {
+			return nil, a.blame(0, err.Error())
+		}
+	}
+	return certs[len(certs)-1], nil
 }
 
 // makeCertificate3 compares the public polynomials of the members.
 func (a *Attempt) makeCertificate3() error {
 	own := a.statements[Check][a.self].Payload
+	want, _ := a.splitCheck(own)
 	for _, s := range a.statements[Check][1:] {
-		if !bytes.Equal(s.Payload, own) {
+		if got, _ := a.splitCheck(s.Payload); !bytes.Equal(got, want) {
 			return a.blame(0, fmt.Sprintf("node %d and this node have different public polynomials: one of them is faulty, or a member equivocated", s.Sender))
 		}
 	}
 	cert, err := a.certificate3(own)
 	if err != nil {
 		return err
-	}
-	if a.base != nil {
-		if err := cert.CheckFollows(a.base); err != nil {
-			return a.blame(0, err.Error())
-		}
 	}
 	a.cert = cert
 	signature := cert.Sign(a.key)
@@ -157,6 +198,9 @@ func (a *Attempt) restoreCertificate3() error {
 	a.cert = cert
 	if !cert.VerifyMember(a.self, a.statements[Certify][a.self].Payload) {
 		return errState
+	}
+	if a.isJoint() {
+		return a.checkJointKeys()
 	}
 	return a.checkKeys3()
 }

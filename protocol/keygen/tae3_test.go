@@ -82,7 +82,7 @@ func TestRunIsErasedTAE3(t *testing.T) {
 
 func runsOf(attempts []*Attempt) (runs []*dkg.Run) {
 	for _, a := range attempts {
-		runs = append(runs, a.run)
+		runs = append(runs, a.run...)
 	}
 	return runs
 }
