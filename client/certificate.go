@@ -99,6 +99,9 @@ func (c *Client) newestOf(certs []shownBy) (*protocol.Certificate, error) {
 	var lines []*line
 	r := c.roster.Load()
 	for _, s := range certs {
+		if s.cert.BornRetired() {
+			continue // shown alone, it would make a rotation take its epoch for the active one
+		}
 		i := slices.IndexFunc(lines, func(l *line) bool { return related(s.cert, l.newest) })
 		if i < 0 {
 			i = len(lines)
@@ -143,7 +146,7 @@ func (c *Client) learn(place int, err error) {
 	}
 	// Only for a known name: otherwise one node could plant any certificate by refusing a
 	// request for another keyset. For an unknown name, certificate asks all nodes.
-	if known := c.certs.known(cert.Name); known == nil || !cert.Newer(known) {
+	if known := c.certs.known(cert.Name); known == nil || !cert.Newer(known) || cert.BornRetired() {
 		return
 	}
 	err = c.verify(cert)

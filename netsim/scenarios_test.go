@@ -52,6 +52,8 @@ type scenario struct {
 	liars int           // nodes that lie to clients, at most t-1
 	sure  bool          // operations must succeed all the same
 	spare bool          // there is one node more, no member at first
+
+	epochs uint16 // live before the faults begin, if more than one
 }
 
 // nodes is how many there are.
@@ -79,6 +81,7 @@ var scenarios = []scenario{
 	{name: "epochs-tae3", n: 4, t: 2, tae3: true, net: steady, kinds: []fault{crash, torn}, acts: []act{rotate, move, destroy, abort}},
 	{name: "rotations", n: 3, t: 2, net: steady, acts: []act{rotate, move}, sure: true},
 	{name: "refresh", n: 4, t: 2, tae3: true, net: steady, kinds: []fault{crash, torn, partition, lost}, acts: []act{refresh, abort}},
+	{name: "reshare", n: 4, t: 2, tae3: true, net: lossy, kinds: []fault{crash, torn, partition, full}, acts: []act{reshare, reshare, rotate, destroy, abort}, spare: true, epochs: 3},
 	{name: "disks", n: 4, t: 2, net: steady, kinds: []fault{full, torn, lost}, acts: []act{rotate, move, destroy, replace}, spare: true},
 	{name: "everything", n: 5, t: 2, net: lossy, kinds: []fault{crash, torn, partition, slow, oneWay, full, clock}, acts: []act{rotate, move, destroy, abort}, liars: 1},
 	{name: "everything-tae3", n: 5, t: 3, tae3: true, net: corrupt, kinds: []fault{crash, torn, partition, slow, oneWay, full, clock}, acts: []act{rotate, refresh, move, destroy, abort}, liars: 1},
@@ -89,6 +92,9 @@ func TestScenarios(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			if s.tae3 && s.name != "everything-tae3" && *seeds == 0 {
 				testtier.Long(t) // group operations are slow, and that scenario combines the others
+			}
+			if s.epochs > 1 && *seeds == 0 && !testtier.FullSize() {
+				t.Skip("slow with real groups; TestTransparent runs it")
 			}
 			t.Parallel()
 			count, total := s.seeds(t), newTally()
@@ -140,6 +146,7 @@ const (
 	refresh act = "refresh"
 	abort   act = "abort"
 	replace act = "replace" // a member by a node that is none
+	reshare act = "reshare" // the same under tae3
 )
 
 // tally counts what happened.
@@ -179,6 +186,9 @@ func (x *tally) report(t *testing.T, s *scenario, seeds int) {
 	}
 	for _, a := range s.acts {
 		expected = append(expected, "act "+string(a))
+	}
+	if s.epochs > 1 {
+		expected = append(expected, "replaced with several epochs")
 	}
 	if s.liars > 0 {
 		expected = append(expected, "lie")
@@ -226,6 +236,18 @@ func play(t *testing.T, s *scenario, seed uint64) *tally {
 		store: &client.MemoryStore{}, plain: map[string]string{}, ailing: map[int]bool{}, ill: map[int]bool{}, bare: map[int]bool{}}
 	w.cl = w.c.Client("app")
 	w.work(true) // without faults everything succeeds
+	for epoch := uint16(2); epoch <= s.epochs; epoch++ {
+		time.Sleep(time.Second)
+		if _, err := w.c.Node(1).Rotate(keysetFor); err != nil {
+			t.Fatal(err)
+		}
+		for _, i := range upTo(s.n) {
+			if err := w.c.AwaitEpoch(i, keysetFor, epoch, time.Minute); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.work(true)
+	}
 	w.c.Network.SetFaults(s.net)
 	w.lie()
 	ctx, cancel := context.WithTimeout(t.Context(), faultTime)
@@ -599,7 +621,7 @@ func (w *world) operate(ctx context.Context) {
 			w.moveAll(ctx)
 		case destroy:
 			w.destroyOldest(i)
-		case replace:
+		case replace, reshare:
 			w.replaceMember(ctx, i)
 		}
 	}
@@ -625,7 +647,19 @@ func (w *world) replaceMember(ctx context.Context, i int) {
 			w.release(old)
 		}()
 	}
-	if _, err := w.c.Node(i).ReplaceMember(keysetFor, node.Newcomer{Old: nodeName(old), New: nodeName(newcomer)}); err != nil {
+	var err error
+	if w.s.tae3 {
+		to := node.NewSharing{Members: []string{nodeName(newcomer)}}
+		for _, j := range members {
+			if j != old {
+				to.Members = append(to.Members, nodeName(j))
+			}
+		}
+		_, err = w.c.Node(i).Reshare(keysetFor, to)
+	} else {
+		_, err = w.c.Node(i).ReplaceMember(keysetFor, node.Newcomer{Old: nodeName(old), New: nodeName(newcomer)})
+	}
+	if err != nil {
 		return
 	}
 	var group sync.WaitGroup
@@ -647,6 +681,9 @@ func (w *world) replaceMember(ctx context.Context, i int) {
 		for range 100 {
 			if time.Sleep(100 * time.Millisecond); slices.Contains(w.members(newcomer), newcomer) {
 				w.note("replaced")
+				if slices.ContainsFunc(w.c.Node(newcomer).List(), func(k node.KeysetInfo) bool { return strings.HasPrefix(k.State, "retired") }) {
+					w.note("replaced with several epochs")
+				}
 				return
 			}
 		}

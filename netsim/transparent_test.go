@@ -67,7 +67,7 @@ func TestTransparent(t *testing.T) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
-			count := 12
+			count := 12 / max(1, int(s.epochs))
 			if *seeds > 0 {
 				count = *seeds
 			}

@@ -496,7 +496,7 @@ func TestNewEra(t *testing.T) {
 	})
 }
 
-// Keys are shared again when one epoch is alive, and an epoch is made in any generation.
+// Keys are shared again after an epoch was destroyed, and an epoch is made in any generation.
 func TestEpochsAndGenerations(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -506,9 +506,6 @@ func TestEpochsAndGenerations(t *testing.T) {
 		old := mustSeal(t, k)
 		c.Rotate("default")
 		mustOpen(t, k, old, "an object of epoch 1")
-		if _, err := c.Node(1).Reshare("default", node.NewSharing{}); !errors.Is(err, node.ErrUsage) || !strings.Contains(err.Error(), "epoch 1 is still live") {
-			t.Errorf("with two epochs alive: %v", err)
-		}
 		c.destroy(t, 1, 1, 2)
 		time.Sleep(time.Minute)
 		second := mustSeal(t, k)

@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/setup"
+	"github.com/tae/tae/protocol"
 )
 
 func clusterReplaceCommand() *cobra.Command {
@@ -29,7 +30,7 @@ The node named by --from proposes the changes. The others approve only proposals
 exchange exactly these two keys and keep the threshold and all other members.
 
 If OLD is still running, first run "tae-node cluster add NEW.pub" there, so that it can
-verify the new certificates and stop serving.`,
+verify the new certificates and stop serving.` + severalEpochsHelp,
 		Example: "  tae-node cluster replace n3 n4.pub --from n1 --leavers-are-gone --dir /var/lib/tae",
 		Args:    argsBetween(2, 2, "the old node's name and the new node's descriptor"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -51,6 +52,7 @@ func replaceNode(c *cobra.Command, r *setup.Replacement) error {
 		warnAbout(c, files)
 		printWarning(c, "clients of 0.2.0 or older, and those with follow: false, fail until they get the final cluster file; "+
 			"also give it to clients that cannot write beside client.yaml, which former nodes could mislead after a restart")
+		printWarning(c, "clients of 0.2.0 or older must be upgraded if a tae3 keyset has several live epochs")
 	}
 	var shown []string
 	r.OnWait = func(waiting []string) {
@@ -77,7 +79,7 @@ func replaceNode(c *cobra.Command, r *setup.Replacement) error {
 		cli.Warnf(c.ErrOrStderr(), "the disk of %s still has valid keys of %s; %s", r.Old, admin.Abridge(exposed, ", "), admin.ExposureRemedy)
 	}
 	if restricted := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool {
-		return k.Serving && (k.Disabled || admin.ParseState(k.State) == admin.StateClosed)
+		return k.Serving && (k.Disabled || k.Suite == protocol.SuiteTAE1.String() && admin.ParseState(k.State) == admin.StateClosed)
 	}); len(restricted) > 0 {
 		cli.Warnf(c.ErrOrStderr(), "the new node does not inherit `keyset close` and `keyset disable`; repeat them there for %s", strings.Join(restricted, ", "))
 	}

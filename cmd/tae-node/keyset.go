@@ -140,7 +140,7 @@ func refreshCommand() *cobra.Command {
 		Short: "Replace all key shares without changing the keys (tae3)",
 		Long: `Give every member of a tae3 keyset a new share of the same keys. Objects are unchanged.
 Shares stolen before a refresh cannot be combined with shares from after it. All members
-must be online; the old shares stay in use until each has stored its new one.`,
+must be online; the old shares stay in use until each has stored its new one.` + severalEpochsHelp,
 		Example: "  tae-node keyset refresh orders --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -172,7 +172,7 @@ are decommissioned: otherwise a malicious member could reshare the keys with the
 
 The operator of every new member must check the members and threshold in "tae-node
 keyset list" and approve with "tae-node keyset accept NAME --from NODE", even with
-auto_accept.`,
+auto_accept.` + severalEpochsHelp,
 		Example: "  tae-node keyset reshare orders --members n1,n2,n4,n5 --threshold 2 --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -291,3 +291,9 @@ func listCommand() *cobra.Command {
 	c.Flags().BoolVar(&pending, "pending", false, "only proposals and repairs that await this operator")
 	return dirFlag(c, &dir)
 }
+
+const severalEpochsHelp = `
+
+All live epochs of a tae3 keyset, up to 16, are reshared together. If there are several,
+first upgrade every node and client of 0.2.0 or older; the first time, every operator must
+approve.`

@@ -186,6 +186,8 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 				state = fmt.Sprintf("proposed by %s: %s replaces %s; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.Newcomer, k.Replaced, k.Name)
 			case k.NewEra:
 				state = fmt.Sprintf("proposed by %s: a new era, upgrade all clients first; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.Name)
+			case k.UpgradeClients:
+				state = fmt.Sprintf("proposed by %s: %d of these members will be able to decrypt; %s; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.T, admin.UpgradeClientsNote, k.Name)
 			case k.ChangesHolders:
 				state = fmt.Sprintf("proposed by %s: %d of these members will be able to decrypt; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.T, k.Name)
 			}

@@ -55,5 +55,11 @@ func Requests(k KeysetInfo) (list []Request) {
 		what += fmt.Sprintf(", generation %d", k.Generation)
 	}
 	text := fmt.Sprintf("%s, %d of %s, proposed by %s", what, k.T, strings.Join(k.Members, ","), k.Proposer)
-	return []Request{{Approval{Keyset: k.Name, From: k.Proposer, Proposal: k.Proposal}, text, k.ChangesHolders || k.NewEra}}
+	if k.UpgradeClients {
+		text += "; " + UpgradeClientsNote
+	}
+	return []Request{{Approval{Keyset: k.Name, From: k.Proposer, Proposal: k.Proposal}, text, k.ChangesHolders || k.NewEra || k.UpgradeClients}}
 }
+
+// UpgradeClientsNote explains KeysetInfo.UpgradeClients.
+const UpgradeClientsNote = "several epochs are reshared, so first upgrade clients of 0.2.0 or older"

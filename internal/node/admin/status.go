@@ -27,6 +27,9 @@ type KeysetInfo struct {
 	ChangesHolders bool `json:"changes_holders,omitempty"`
 	// NewEra says of a proposal that it begins an era. Its operator names the proposer too.
 	NewEra bool `json:"new_era,omitempty"`
+	// UpgradeClients says of a proposal that it is a first reshare of several epochs, which
+	// clients up to 0.2.0 cannot follow. Its operator names the proposer too.
+	UpgradeClients bool `json:"upgrade_clients,omitempty"`
 	// Replaced is the member whose place Newcomer takes, or took in the last replacement.
 	Replaced string `json:"replaced,omitempty"`
 	Newcomer string `json:"newcomer,omitempty"`

@@ -90,9 +90,27 @@ func notForBackup(f store.KeysetFile) string {
 	return "it is not complete: " + f.Attempt.Phase().String()
 }
 
+// uncommitted reports whether an entry is a retired epoch of a joint reshare that the node has
+// not switched to. The backup then needs the generation before, which fits the active epoch.
+func (b *Backup) uncommitted(e backupEntry) bool {
+	cert := e.attempt.Certificate()
+	epochs, replaces := cert.JointEpochs(), false
+	for _, other := range b.entries {
+		switch t := other.attempt.Terms(); {
+		case epochs == nil || t.Keyset != cert.Keyset:
+		case t.Version >= cert.Version && t.Epoch >= slices.Max(epochs):
+			return false
+		case t.Version < cert.Version && t.Epoch == cert.Epoch:
+			replaces = true
+		}
+	}
+	return replaces
+}
+
 // keepNewest sorts the entries and keeps the newest generation of each epoch. A crash may
 // have left the generation before it.
 func (b *Backup) keepNewest() {
+	b.entries = slices.DeleteFunc(slices.Clone(b.entries), b.uncommitted)
 	slices.SortFunc(b.entries, func(x, y backupEntry) int {
 		a, c := x.id(), y.id()
 		switch {

@@ -112,6 +112,9 @@ func (m *Manager) AcceptFrom(proposer, name string, leaversGone bool) (admin.Key
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s proposes that %d of %s can decrypt; to approve, add --from %[2]s", admin.ErrUsage, by, p.terms.T,
 			strings.Join(infoOf(m.roster, p.statement.ID, p.terms).Members, ", "))
 	}
+	if proposer == "" && p.firstJoint() {
+		return admin.KeysetInfo{}, refusal("%s proposes to reshare several epochs, after which clients of version 0.2.0 or earlier cannot use the keyset; once all are upgraded, add --from %s", by, by)
+	}
 	return m.acceptChecked(p, leaversGone)
 }
 

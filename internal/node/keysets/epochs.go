@@ -1,7 +1,6 @@
 package keysets
 
 import (
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -125,12 +124,15 @@ func (m *Manager) destroy(id keygen.ID) error {
 	if m.table.replacing(id.Keyset) {
 		return fmt.Errorf("%w: a member is being replaced, and the epoch is listed; `tae-node keyset abort %s` aborts the replacement", admin.ErrUsage, c.attempt.Terms().Name)
 	}
+	if err := m.destroyOtherShares(id); err != nil {
+		return err
+	}
 	if err := c.attempt.Destroy(); err != nil {
 		return err
 	}
 	if !m.persist(id) {
 		m.rebuild()
-		return errors.New("cannot erase the keys; see the node's log")
+		return errErase
 	}
 	m.keysErased()
 	c.seen = c.attempt.Phase()
@@ -184,6 +186,6 @@ func (m *Manager) followsOthers(id keygen.ID) bool {
 	if !m.cfg.AutoAccept || c == nil || c.attempt.Phase() != keygen.Complete || len(c.attempt.DestroyedBy()) < c.attempt.Terms().T {
 		return false
 	}
-	newest := m.table.newest(id.Keyset).attempt.Terms()
-	return newest.Epoch > id.Epoch && m.table.age(keygen.IDOf(newest)) >= m.cfg.MinEpochAge
+	newest := m.table.newest(id.Keyset)
+	return newest != nil && newest.attempt.Terms().Epoch > id.Epoch && m.table.age(keygen.IDOf(newest.attempt.Terms())) >= m.cfg.MinEpochAge
 }

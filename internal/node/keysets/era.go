@@ -26,7 +26,7 @@ func (m *Manager) NewEra(ctx context.Context, name string) (admin.KeysetInfo, er
 		return admin.KeysetInfo{}, fmt.Errorf("%w: the era of keyset %s lasts until epoch %d; omit --new-era", admin.ErrUsage, name, base.LastEpoch())
 	}
 	for _, member := range m.roster.Peers(next) {
-		if err := m.checkEraSupport(ctx, member); err != nil {
+		if err := m.checkSupport(ctx, member, "a new era", "eras", func(c *protocol.Capabilities) bool { return c.Eras }); err != nil {
 			return admin.KeysetInfo{}, err
 		}
 	}
@@ -43,7 +43,8 @@ func (m *Manager) NewEra(ctx context.Context, name string) (admin.KeysetInfo, er
 	return m.propose(next, now, now.T == 1)
 }
 
-func (m *Manager) checkEraSupport(ctx context.Context, member int) error {
+// checkSupport asks a member whether it has the feature that an action needs.
+func (m *Manager) checkSupport(ctx context.Context, member int, action, feature string, has func(*protocol.Capabilities) bool) error {
 	t := m.transport.Load()
 	if t == nil {
 		return errors.New("this node is starting")
@@ -56,10 +57,10 @@ func (m *Manager) checkEraSupport(ctx context.Context, member int) error {
 		can, err = protocol.ParseCapabilities(answer)
 	}
 	switch {
-	case protocol.IsUnknownOperation(err), err == nil && !can.Eras:
-		return fmt.Errorf("%w: %s runs a version without eras; upgrade every node and client first", admin.ErrUsage, m.roster.Name(member))
+	case protocol.IsUnknownOperation(err), err == nil && !has(can):
+		return fmt.Errorf("%w: %s runs a version without %s; upgrade every node and client first", admin.ErrUsage, m.roster.Name(member), feature)
 	case err != nil:
-		return fmt.Errorf("a new era needs every member, and %s does not respond: %w", m.roster.Name(member), err)
+		return fmt.Errorf("%s needs every member, and %s does not respond: %w", action, m.roster.Name(member), err)
 	}
 	return nil
 }

@@ -18,9 +18,10 @@ func (m *Manager) takeCertificate(from string, cert *protocol.Certificate, holde
 	if !m.gossip.mayTake(cert, holders) {
 		return true
 	}
-	id := keygen.IDOf(&cert.Terms)
+	id, terms := attemptOf(cert), cert.Terms
+	terms.Epoch = id.Epoch
 	c := m.table.attempts[id]
-	if c == nil || c.attempt.Terms().Digest() != cert.Terms.Digest() {
+	if c == nil || c.attempt.Terms().Digest() != terms.Digest() {
 		m.follow(from, cert, holders)
 		return true
 	}
@@ -47,7 +48,7 @@ func (m *Manager) takeCertificate(from string, cert *protocol.Certificate, holde
 func (m *Manager) follow(from string, cert *protocol.Certificate, holders []int) {
 	id := keygen.IDOf(&cert.Terms)
 	known := m.table.known(cert.Keyset)
-	if known == nil || !cert.Newer(known) {
+	if known == nil || !cert.Newer(known) || cert.BornRetired() {
 		return
 	}
 	// Attempts that start from different certificates can have the same number. Keys that

@@ -119,6 +119,9 @@ func (m *Manager) Delete(keyset protocol.KeysetID) error {
 	}
 	// The active epoch goes last. After a crash, an earlier one would take its place.
 	for _, id := range append(ids, active) {
+		if attempts[id].attempt.Phase() == keygen.Destroyed {
+			continue // together with another generation of its epoch
+		}
 		if err := m.destroy(id); err != nil {
 			return err
 		}

@@ -42,7 +42,8 @@ func (m *Manager) needs(id keygen.ID, c *ceremony, key [32]byte) bool {
 		if replaced(a.Certificate(), key) {
 			return m.recovery.repairs[a.Terms().Name] != nil && m.table.lacksListed(id.Keyset)
 		}
-		return member && !m.table.left(id.Keyset) && m.table.epochState(id, c, m.table.newest(id.Keyset).attempt.Certificate()) != 0
+		newest := m.table.newest(id.Keyset) // nil if only retired epochs are stored
+		return member && !m.table.left(id.Keyset) && (newest == nil || m.table.epochState(id, c, newest.attempt.Certificate()) != 0)
 	}
 	if c.running() && !c.unsigned() {
 		return member || a.Base() != nil && a.Base().Position(key) > 0

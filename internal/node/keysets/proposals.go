@@ -38,7 +38,8 @@ type proposal struct {
 	terms     *protocol.Terms
 	base      *protocol.Certificate // nil for a first epoch
 
-	replacement *protocol.Replacement // nil unless it is for a replacement
+	replacement *protocol.Replacement   // nil unless it is for a replacement
+	joint       []*protocol.Certificate // the bases of a reshare of several epochs, or nil
 }
 
 func (p *proposal) digest() string { return fmt.Sprintf("%x", p.statement.Digest()) }
@@ -80,6 +81,25 @@ func (ps *proposals) refuse(name string) (k Status) {
 		k.set(admin.StateRefused)
 	}
 	return k
+}
+
+// reshareAttempt returns the number for this node's next reshare of base. It skips those that
+// the operator refused, which their proposers have used up. It skips only a few, or a member
+// could push the number beyond what the others accept.
+func (ps *proposals) reshareAttempt(base *protocol.Certificate) uint16 {
+	refused := map[uint16]bool{}
+	for o := range ps.refused {
+		if o.Keyset == base.Keyset && o.Epoch == base.Epoch {
+			refused[o.Attempt] = true
+		}
+	}
+	first := max(ps.table.baseAttempt(base), ps.table.lastAttempt(base.Keyset, base.Epoch)) + 1
+	for skip := range uint16(maxSkipped / 4) {
+		if !refused[first+skip] {
+			return first + skip
+		}
+	}
+	return first
 }
 
 // prune forgets the proposals and refusals that a complete certificate has overtaken.

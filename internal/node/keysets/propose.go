@@ -1,6 +1,7 @@
 package keysets
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -24,24 +25,28 @@ func (m *Manager) takeProposal(from int, e *peer.Exchange) error {
 			continue
 		}
 		terms, base, err := m.proposals.openings.open(s, m.cfg.AllowOne)
-		if err == nil && m.proposals.pending[offerOf(&proposal{statement: s, terms: terms, base: base})] != nil {
+		p := &proposal{statement: s, terms: terms, base: base}
+		if err == nil && m.proposals.pending[offerOf(p)] != nil {
 			continue
 		}
 		if err == nil {
 			err = m.table.checkPlace(terms, base)
 		}
-		if err == nil && m.proposals.refused[offerOf(&proposal{statement: s, terms: terms, base: base})] {
+		if err == nil && m.proposals.refused[offerOf(p)] {
 			err = errors.New("the operator of this node refused it")
 		}
 		if err == nil && m.proposals.full(terms.Members[s.Sender-1]) {
 			err = errors.New("too many pending proposals from this member")
+		}
+		if err == nil {
+			p.replacement, p.joint = keygen.ReplacementOf(s), keygen.JointBases(s)
+			err = m.table.matchReshare(p)
 		}
 		if err != nil {
 			m.logOnce("proposal refused", e.ID, err, zap.String("from", m.roster.Name(from)))
 			refused = err
 			continue // the next may be of another member: a liar must not stand against that
 		}
-		p := &proposal{statement: s, terms: terms, base: base, replacement: keygen.ReplacementOf(s)}
 		m.proposals.add(p)
 		m.log.Info("proposal", zap.String("keyset", terms.Name), zap.String("from", m.roster.MemberName(terms, s.Sender)), zap.Int("n", terms.N), zap.Int("t", terms.T),
 			zap.Uint32("generation", terms.Generation), zap.Bool("auto_accept", m.cfg.AutoAccept))
@@ -80,7 +85,8 @@ func (m *Manager) accept(p *proposal) error { return m.join(p, false) }
 // join begins this node's part in an attempt, or, to refuse it, abandons it at once: a crash must
 // not leave the signed statements of a part that its operator has refused. Callers hold mu.
 func (m *Manager) join(p *proposal, refuse bool) error {
-	if err := m.table.matchReplacement(p); err != nil {
+	err := cmp.Or(m.table.matchReplacement(p), m.table.matchReshare(p))
+	if err != nil {
 		return err
 	}
 	id := p.statement.ID
@@ -90,7 +96,12 @@ func (m *Manager) join(p *proposal, refuse bool) error {
 	if c := m.table.newest(id.Keyset); p.base != nil && c != nil {
 		old = c.attempt
 	}
-	a, err := keygen.StartNext(p.statement, m.roster.OwnIndex(p.terms), m.cfg.Key, secret.New(seed), old)
+	var a *keygen.Attempt
+	if self := m.roster.OwnIndex(p.terms); p.joint != nil {
+		a, err = keygen.StartJoint(p.statement, self, m.cfg.Key, secret.New(seed), m.table.heldEpochs(p.joint))
+	} else {
+		a, err = keygen.StartNext(p.statement, self, m.cfg.Key, secret.New(seed), old)
+	}
 	if err == nil && refuse {
 		err = a.Refuse()
 	}
@@ -151,6 +162,8 @@ func (m *Manager) sign(p *proposal) (err error) {
 	switch self := m.roster.OwnIndex(p.terms); {
 	case p.replacement != nil:
 		p.statement, err = keygen.ProposeReplacement(p.terms, p.replacement, p.base, self, m.cfg.Key)
+	case p.joint != nil:
+		p.statement, err = keygen.ProposeJoint(p.terms, p.joint, self, m.cfg.Key)
 	case p.base != nil:
 		p.statement = keygen.ProposeNext(p.terms, p.base, self, m.cfg.Key)
 	default:

@@ -133,10 +133,13 @@ func (m *Manager) lacks(s shownCertificate) bool {
 	defer m.mu.Unlock()
 	cert := s.cert
 	id := keygen.IDOf(&cert.Terms)
-	if m.table.attempts[id] != nil {
+	if m.table.attempts[attemptOf(cert)] != nil {
 		m.takeCertificate("a member", cert, s.places) // perhaps only the certificate is missing
 	}
 	for other, c := range m.table.attempts {
+		if other.Keyset == id.Keyset && other.Epoch == id.Epoch && c.attempt.Phase() == keygen.Destroyed && cert.BornRetired() {
+			return false // a later generation does not bring it back
+		}
 		if other.Keyset == id.Keyset && other.Epoch == id.Epoch && c.attempt.Certificate() != nil && c.attempt.Phase() != keygen.AwaitKeys && !c.attempt.GivenUp() && !cert.Newer(c.attempt.Certificate()) {
 			return false // its keys are here, or it is replaced or destroyed
 		}

@@ -1,7 +1,6 @@
 package keysets
 
 import (
-	"errors"
 	"fmt"
 
 	"go.uber.org/zap"
@@ -126,7 +125,7 @@ func (m *Manager) destroyLeft(name string, epoch uint16) (admin.KeysetInfo, bool
 			continue
 		}
 		if !m.erase(id) {
-			return admin.KeysetInfo{}, true, errors.New("cannot erase the keys; see the node's log")
+			return admin.KeysetInfo{}, true, errErase
 		}
 		m.table.drop(id)
 		m.cfg.OnEvent("destroyed", name, int(epoch))

@@ -1,6 +1,8 @@
 package keysets
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
@@ -14,22 +16,52 @@ import (
 func (m *Manager) Reshare(name string, to admin.NewSharing) (admin.KeysetInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	p, err := m.nextSharing(name, to)
+	if err == nil && p.joint != nil {
+		asked := p.base
+		m.mu.Unlock()
+		err = m.checkJointSupport(p.terms)
+		m.mu.Lock()
+		if err == nil {
+			p, err = m.nextSharing(name, to)
+		}
+		if err == nil && p.base.Digest() != asked.Digest() {
+			err = fmt.Errorf("keyset %s was modified concurrently; see `tae-node keyset list`", name)
+		}
+	}
+	if err != nil {
+		return admin.KeysetInfo{}, err
+	}
+	return m.proposeWith(p, false)
+}
+
+func (m *Manager) checkJointSupport(t *protocol.Terms) error {
+	for _, member := range m.roster.Peers(t) {
+		if err := m.checkSupport(context.Background(), member, "a reshare", "resharing of several live epochs", func(c *protocol.Capabilities) bool { return c.Joint }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextSharing returns the unsigned proposal for Reshare. Callers hold mu.
+func (m *Manager) nextSharing(name string, to admin.NewSharing) (*proposal, error) {
 	c := m.table.served(name)
 	if c == nil {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
+		return nil, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
 	}
 	base := c.attempt.Certificate()
 	if base.Suite != protocol.SuiteTAE3 {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: keyset %s uses suite %v, and only tae3 supports resharing; use `tae-node keyset rotate` for new keys, or `tae-node keyset replace` for a lost node", admin.ErrUsage, name, base.Suite)
+		return nil, fmt.Errorf("%w: keyset %s uses suite %v, and only tae3 supports resharing; use `tae-node keyset rotate` for new keys, or `tae-node keyset replace` for a lost node", admin.ErrUsage, name, base.Suite)
 	}
 	next := base.Terms
 	next.Version++
 	next.Generation++
-	next.Attempt = m.table.lastAttempt(base.Keyset, base.Epoch) + 1
+	next.Attempt = m.proposals.reshareAttempt(base)
 	if len(to.Members) > 0 {
 		var err error
 		if next.Members, err = m.roster.KeysOf(to.Members); err != nil {
-			return admin.KeysetInfo{}, err
+			return nil, err
 		}
 		next.N = len(next.Members)
 	}
@@ -37,12 +69,25 @@ func (m *Manager) Reshare(name string, to admin.NewSharing) (admin.KeysetInfo, e
 		next.T = to.Threshold
 	}
 	if err := next.CheckReshare(&base.Terms); err != nil {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %w", admin.ErrUsage, err)
+		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	if err := checkLeavers(&next, base, to.LeaversGone); err != nil {
-		return admin.KeysetInfo{}, err
+	return m.prepareReshare(&next, base, to.LeaversGone)
+}
+
+// prepareReshare returns the unsigned proposal to reshare all live epochs under the terms
+// next. Callers hold mu.
+func (m *Manager) prepareReshare(next *protocol.Terms, base *protocol.Certificate, leaversGone bool) (*proposal, error) {
+	joint, err := m.table.jointBases(next, base)
+	if err = cmp.Or(checkLeavers(next, base, leaversGone), m.table.checkReshare(next, base), err); err != nil {
+		return nil, err
 	}
-	return m.propose(&next, base, base.T == 1)
+	if joint != nil {
+		if err := keygen.CheckJoint(next, joint); err != nil {
+			return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
+		}
+	}
+	p := &proposal{terms: next, base: base, joint: joint}
+	return p, m.table.matchReshare(p)
 }
 
 // checkLeavers requires the operator's confirmation that leaving members are gone, if few
@@ -70,6 +115,14 @@ func (m *Manager) retryNext(next *protocol.Terms) (admin.KeysetInfo, error) {
 				return m.proposeReplacement(base.Keyset, i+1, member)
 			}
 		}
+	}
+	if next.Suite == protocol.SuiteTAE3 && next.Epoch == base.Epoch {
+		next.Attempt = m.proposals.reshareAttempt(base)
+		p, err := m.prepareReshare(next, base, false)
+		if err != nil {
+			return admin.KeysetInfo{}, err
+		}
+		return m.proposeWith(p, false)
 	}
 	if next.Epoch > base.Epoch {
 		next.Epoch = m.table.nextEpoch(base)

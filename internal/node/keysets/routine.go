@@ -35,7 +35,7 @@ func proposerOf(a *keygen.Attempt) (key [32]byte) {
 //   - a new keyset after many others of the same member;
 //   - a reshare that changes members or threshold, since it could give the keys to the
 //     few members that want them;
-//   - a new era, since clients must be upgraded first;
+//   - a new era or a first joint reshare, since clients must be upgraded first;
 //   - a new epoch or refresh soon after the last one, or after one that failed, since
 //     repetitions use up the numbers.
 //
@@ -44,7 +44,7 @@ func (ps *proposals) routine(p *proposal) bool {
 	switch {
 	case p.base == nil:
 		return p.terms.N == len(ps.roster.Places()) && ps.table.joined(offerOf(p).sender) < maxJoined
-	case p.beginsEra():
+	case p.beginsEra(), p.firstJoint():
 		return false
 	case p.terms.Epoch > p.base.Epoch:
 		if p.base.Replacement != nil {
@@ -53,7 +53,7 @@ func (ps *proposals) routine(p *proposal) bool {
 		return p.terms.Epoch == p.base.Epoch+1 && p.terms.Attempt == 1 && ps.table.age(keygen.IDOf(&p.base.Terms)) >= ps.minEpochAge
 	case p.terms.T != p.base.T || !slices.Equal(p.terms.Members, p.base.Members):
 		return false
-	case p.terms.Attempt != p.base.Attempt+1:
+	case p.terms.Attempt != ps.table.baseAttempt(p.base)+1:
 		return false
 	case ps.contested(p):
 		return false // an operator has asked for something else

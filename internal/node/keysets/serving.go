@@ -57,6 +57,8 @@ func (tb *table) epochState(id keygen.ID, c *ceremony, active *protocol.Certific
 	switch {
 	case active.Suite == protocol.SuiteTAE1 && c.attempt.Terms().Version != active.Version:
 		return 0 // an epoch of an earlier version that the newest replacement does not list
+	case active.Suite == protocol.SuiteTAE3 && !sameSharing(c.attempt.Certificate(), active):
+		return 0
 	case len(gone) >= c.attempt.Terms().T:
 		return 0
 	case slices.Contains(gone, tb.roster.OwnIndex(c.attempt.Terms())):

@@ -13,6 +13,7 @@ func (m *Manager) settle() {
 	m.carryOver()
 	m.startup.holdCompleted()
 	m.rebuild()
+	m.eraseReshared()
 	for id, c := range m.table.attempts {
 		newest := m.table.newest(id.Keyset)
 		if newest != nil && c.unsigned() && !c.attempt.Replaces() && c.attempt.Base() != nil && c.attempt.Base().Digest() != newest.attempt.Certificate().Digest() {

@@ -59,7 +59,7 @@ func (m *Manager) Snapshot() []Status {
 		k := infoOf(m.roster, p.statement.ID, p.terms)
 		k.set(admin.StateProposed)
 		k.Proposer, k.ChangesHolders = m.roster.MemberName(p.terms, p.statement.Sender), p.changesHolders()
-		k.NewEra, k.Proposal = p.beginsEra(), p.digest()
+		k.NewEra, k.UpgradeClients, k.Proposal = p.beginsEra(), p.firstJoint(), p.digest()
 		if r := p.replacement; r != nil {
 			k.Replaced, k.Newcomer = m.roster.MemberName(&p.base.Terms, r.Index), m.roster.MemberName(p.terms, r.Index)
 		}
@@ -155,7 +155,8 @@ func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
 		k.setBecause(admin.StateNotServed, "a later file is damaged")
 		return
 	}
-	if newest := m.table.newest(id.Keyset); newest != nil {
+	newest := m.table.newest(id.Keyset)
+	if newest != nil {
 		state = m.table.epochState(id, c, newest.attempt.Certificate())
 	}
 	if held, why := m.startup.waits(id.Keyset); why != "" && state != 0 {
@@ -171,6 +172,8 @@ func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
 		k.State += fmt.Sprintf("; %s lost its keys and requests a repair (accept --from)", strings.Join(names, ", "))
 	case state == 0 && len(gone) == 0 && m.table.left(id.Keyset):
 		k.setBecause(admin.StateNotServed, "this node was replaced (destroy)")
+	case state == 0 && len(gone) == 0 && k.SuiteID == protocol.SuiteTAE3 && newest != nil && id.Epoch < newest.attempt.Terms().Epoch:
+		k.setBecause(admin.StateNotServed, otherGeneration(c.attempt.Certificate()))
 	case state == 0 && len(gone) == 0:
 		k.set(admin.StateSuperseded)
 	case state == 0:

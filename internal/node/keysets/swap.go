@@ -108,12 +108,10 @@ func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*p
 	next := base.Terms
 	next.Version++
 	next.Generation++
-	next.Attempt, next.Members = s.m.table.lastAttempt(base.Keyset, base.Epoch)+1, swapped(base.Members, order.Swap)
-	err := s.m.table.checkReshare(&next, base)
-	if err != nil && len(s.m.table.liveNumbers(base.Keyset, base)) > 1 {
-		err = fmt.Errorf("%w (a scheduled destruction waits for every member; without one, run `tae-client rotate --check` on all stores, then `tae-node keyset destroy --now`)", err)
-	}
-	return &proposal{terms: &next, base: base}, cmp.Or(err, checkLeavers(&next, base, order.LeaversGone))
+	next.Attempt, next.Members = s.m.proposals.reshareAttempt(base), swapped(base.Members, order.Swap)
+	// Advance proposes only when all nodes report the swap, and every version that can do
+	// that supports joint reshares.
+	return s.m.prepareReshare(&next, base, order.LeaversGone)
 }
 
 func (s *Swapper) prepareReplacement(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
@@ -227,7 +225,7 @@ func (s *Swapper) approve(obstacles byReason) error {
 			obstacles.add(p.terms.Name, fmt.Errorf("a different proposal from %s was not approved; see `tae-node keyset list --pending`", s.m.roster.KeyName(sender)))
 			continue
 		}
-		if err := cmp.Or(s.m.table.checkTerms(p.terms, p.base, s.m.cfg.AllowOne), s.m.table.matchReplacement(p)); err != nil {
+		if err := cmp.Or(s.m.table.checkTerms(p.terms, p.base, s.m.cfg.AllowOne), s.m.table.matchReplacement(p), s.m.table.matchReshare(p)); err != nil {
 			obstacles.add(p.terms.Name, err)
 			continue
 		}

@@ -1,6 +1,7 @@
 package keysets
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -177,11 +178,42 @@ func (tb *table) putUnder(cert *protocol.Certificate, old keygen.ID) error {
 	return nil
 }
 
+// putRetired stores the retired epochs of a joint reshare. Each keeps its age, and stays
+// closed or destroyed.
+func (tb *table) putRetired(epochs []keygen.HeldEpoch) error {
+	if len(epochs) == 0 {
+		return nil
+	}
+	for _, e := range epochs {
+		id := keygen.IDOf(e.State.Terms())
+		entry := store.IndexEntry{Name: e.State.Terms().Name, Since: tb.wall().Unix(), Closed: e.Closed || tb.index.IsClosed(id)}
+		var used *use
+		for other, c := range tb.byKeyset[id.Keyset] {
+			switch {
+			case other.Epoch != id.Epoch:
+			case c.attempt.Phase() == keygen.Destroyed: // possibly while the attempt's file was unreadable
+				_ = e.State.Destroy() // fails only if it is destroyed already
+			case c.attempt.Phase() == keygen.Complete:
+				entry.Since, used = min(entry.Since, tb.index[other].Since), cmp.Or(used, c.use)
+			}
+		}
+		if err := tb.put(e.State); err != nil {
+			return err
+		}
+		tb.index[id], tb.attempts[id].use = entry, used
+		tb.clearDamaged(id)
+	}
+	return tb.index.Save(tb.sealer)
+}
+
 // update writes the state of an attempt. If that fails, nothing that depends on the new
 // state may be said: the node returns to the stored state and tries again later.
 func (tb *table) update(id keygen.ID) bool {
 	c := tb.attempts[id]
-	err := store.SaveKeyset(tb.sealer, c.attempt)
+	err := tb.putRetired(c.attempt.TakeRetired())
+	if err == nil {
+		err = store.SaveKeyset(tb.sealer, c.attempt)
+	}
 	if err == nil {
 		return true
 	}

@@ -135,7 +135,8 @@ func (tb *table) checkNextEpoch(t *protocol.Terms, base *protocol.Certificate) e
 	return nil
 }
 
-// checkReshare does this node's checks before it deals or accepts a share.
+// checkReshare does this node's checks before it deals or accepts a share, except those of
+// the live epochs; see matchReshare.
 func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) error {
 	if err := t.CheckReshare(&base.Terms); err != nil {
 		return err
@@ -145,7 +146,7 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 	}
 	id := keygen.IDOf(t)
 	// A new member cannot know how many attempts there were. Those that stay do.
-	if last := max(base.Attempt, tb.lastAttempt(id.Keyset, id.Epoch)); base.Position(tb.roster.OwnKey()) > 0 && int(id.Attempt) > int(last)+maxSkipped {
+	if last := max(tb.baseAttempt(base), tb.lastAttempt(id.Keyset, id.Epoch)); base.Position(tb.roster.OwnKey()) > 0 && int(id.Attempt) > int(last)+maxSkipped {
 		return fmt.Errorf("attempt %d is too far from %d, the latest known to this node", id.Attempt, last)
 	}
 	for other, c := range tb.attempts {
@@ -157,8 +158,6 @@ func (tb *table) checkReshare(t *protocol.Terms, base *protocol.Certificate) err
 			// follow the other.
 			return fmt.Errorf("%w: this node has signed keys for epoch %d, which may be complete; create the next epoch first (`tae-node keyset rotate %[3]s`), "+
 				"or if no member serves it: `tae-node keyset destroy %[3]s --epoch %[2]d`", admin.ErrUsage, other.Epoch, t.Name)
-		case other.Epoch != id.Epoch && c.attempt.Phase() == keygen.Complete:
-			return fmt.Errorf("%w: epoch %d is still live; rotate its objects and destroy it before resharing", admin.ErrUsage, other.Epoch)
 		case c.running() && !c.unsigned():
 			return fmt.Errorf("attempt %d at this keyset is in progress; cancel with `tae-node keyset abort %s`", other.Attempt, t.Name)
 		case other.Epoch == id.Epoch && (other.Attempt == id.Attempt || other.Attempt > id.Attempt && !c.unsigned()):

@@ -18,7 +18,7 @@ import (
 // node has, or nil.
 func (tb *table) newest(keyset protocol.KeysetID) (newest *ceremony) {
 	for _, c := range tb.byKeyset[keyset] {
-		if p := c.attempt.Phase(); p != keygen.Complete && p != keygen.Left {
+		if p := c.attempt.Phase(); p != keygen.Complete && p != keygen.Left || c.attempt.Certificate().BornRetired() {
 			continue
 		}
 		if newest == nil || c.attempt.Certificate().Newer(newest.attempt.Certificate()) {
@@ -134,10 +134,18 @@ func (tb *table) epochOf(name string, epoch uint16) (keygen.ID, *ceremony, error
 		}
 		return keygen.ID{}, nil, fmt.Errorf("%w: epoch %d is the active one; %s", admin.ErrUsage, epoch, remedy)
 	}
-	for id, c := range tb.attempts {
-		if p := c.attempt.Phase(); id.Keyset == served.attempt.Terms().Keyset && id.Epoch == epoch && (p == keygen.Complete || p == keygen.Destroyed || c.attempt.GivenUp() && c.attempt.Holds()) {
-			return id, c, nil
+	var found *ceremony
+	active := served.attempt.Certificate()
+	for id, c := range tb.byKeyset[active.Keyset] {
+		p := c.attempt.Phase()
+		held := p == keygen.Complete || p == keygen.Destroyed || c.attempt.GivenUp() && c.attempt.Holds()
+		// An interrupted joint reshare leaves files of two generations.
+		if id.Epoch == epoch && held && (found == nil || p == keygen.Complete && (found.attempt.Phase() != p || sameSharing(c.attempt.Certificate(), active))) {
+			found = c
 		}
+	}
+	if found != nil {
+		return keygen.IDOf(found.attempt.Terms()), found, nil
 	}
 	return keygen.ID{}, nil, fmt.Errorf("%w: this node holds no epoch %d of keyset %s", admin.ErrUnknownKeyset, epoch, name)
 }
@@ -268,6 +276,9 @@ func (tb *table) awaitsKeys(name string) bool {
 
 // outdated reports whether this node has keys of the same epoch under a later attempt.
 func (tb *table) outdated(id keygen.ID) bool {
+	if now := tb.resharedAs(id.Keyset, id.Epoch); now != nil && now.Attempt > id.Attempt {
+		return true
+	}
 	for other, c := range tb.attempts {
 		if other.Keyset != id.Keyset || other.Epoch != id.Epoch || other.Attempt <= id.Attempt {
 			continue

@@ -1,0 +1,245 @@
+package taetest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/protocol"
+)
+
+// jointTest runs f on a tae3 keyset of nodes 1 to 3 of four, with two live epochs.
+func jointTest(t *testing.T, f func(c *retiring)) {
+	retiringTest(t, 4, f, WithTAE3(), WithMembers(1, 2, 3), WithMinThreshold(2))
+}
+
+// wantEpochs requires exactly one file for each state, all of one generation.
+func (c *retiring) wantEpochs(i int, generation uint32, states ...admin.State) {
+	c.t.Helper()
+	list := c.Node(i).List()
+	if files(c.t, c.Cluster, i) != len(states) || !slices.EqualFunc(list, states, func(k node.KeysetInfo, s admin.State) bool {
+		return k.Generation == generation && admin.ParseState(k.State) == s
+	}) {
+		c.t.Fatalf("n%d: %+v, want generation %d, %v", i, list, generation, states)
+	}
+}
+
+func (c *retiring) mustAct(_ node.KeysetInfo, err error) {
+	c.t.Helper()
+	c.must(err)
+}
+
+func (c *retiring) wantRefusal(err error, text string) {
+	c.t.Helper()
+	if !errors.Is(err, node.ErrUsage) || !strings.Contains(err.Error(), text) {
+		c.t.Fatalf("%v, want %q", err, text)
+	}
+}
+
+func TestJointReshare(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		k := c.Client("app").Keyset("default")
+		mustOpen(c.t, k, c.object, "before")
+		c.Stop(3)
+		c.Reshare("default", 2, 2, 4, 1)
+		c.wantEpochs(4, 2, admin.StateRetired, admin.StateActive)
+		c.Start(3)
+		c.Stop(1)
+		mustOpen(c.t, k, c.object, "a client of the first generation")
+		if epochOfObject(c.t, mustSeal(c.t, k)) != 2 {
+			c.t.Error("the client encrypts under the retired epoch")
+		}
+		c.wantEpochs(3, 2, admin.StateLeft)
+
+		names, err := c.Disk(1).List("keysets")
+		c.must(err)
+		for _, name := range names {
+			c.must(c.Disk(1).Remove("keysets/" + name))
+		}
+		c.Start(1)
+		c.mustAct(c.Node(1).Repair("default"))
+		time.Sleep(10 * time.Second)
+		c.mustAct(c.Node(1).Reshare("default", node.NewSharing{})) // no longer the first, so auto_accept joins
+		time.Sleep(10 * time.Second)
+		c.wantEpochs(1, 3, admin.StateRetired, admin.StateActive)
+		mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "after a repair and a refresh")
+	})
+}
+
+func TestJointReshareKeepsSchedule(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		c.schedule()
+		c.Stop(3)
+		c.wantHolders(2*destroyWait, 3)
+		c.Reshare("default", 2, 1, 2, 4)
+		c.all = []int{1, 2, 4}
+		c.wantEpochs(4, 2, admin.StateClosed, admin.StateActive)
+		c.wantHolders(destroyWait/2, 3)
+		c.wantHolders(2*destroyWait, 0)
+		c.wantEpochs(1, 2, admin.StateDestroyed, admin.StateActive)
+	})
+}
+
+func TestJointReshareRefusals(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		c.Network.Lie(2, func(_, resp []byte) []byte {
+			if can, err := protocol.ParseCapabilities(resp); err == nil {
+				can.Joint = false
+				return can.Append(nil)
+			}
+			return resp
+		})
+		_, err := c.Node(1).Reshare("default", node.NewSharing{})
+		c.wantRefusal(err, "n2 runs a version without")
+		c.Network.Lie(2, nil)
+
+		base := c.certificatesAt(c.t, 1)[0]
+		c.sendProposal(c.t, 3, nextTerms(base, 2), base, 1) // leaves out epoch 1
+		c.wantEpochs(1, 1, admin.StateRetired, admin.StateActive)
+
+		c.mustAct(c.Node(1).Reshare("default", node.NewSharing{}))
+		time.Sleep(time.Second)
+		_, err = c.Node(2).Accept("default", false)
+		c.wantRefusal(err, "once all are upgraded, add --from n1")
+		_, err = c.Node(1).Destroy("default", 1)
+		c.wantRefusal(err, "being reshared")
+
+		c.destroy(c.t, 1, 3)
+		time.Sleep(time.Second)
+		_, err = c.Node(3).AcceptFrom("n1", "default", false)
+		c.wantRefusal(err, "reshares epochs [1 2], but epochs [2] are live on n3")
+		_, err = c.Node(2).AcceptFrom("n1", "default", false)
+		c.wantRefusal(err, "epoch 1 is destroyed on n3")
+
+		// n2 must not reuse the number that it refused, and n3 does not count once it leaves.
+		c.mustAct(c.Node(1).Abort("default"))
+		c.mustAct(c.Node(2).Abort("default"))
+		c.Reshare("default", 2, 2, 1)
+		mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "without n3")
+	})
+}
+
+// n3 completes a reshare alone, and later shows only the certificate of the retired epoch.
+// Clients ignore it. Nodes complete all epochs by it, except one that was destroyed meanwhile.
+func TestJointReshareWithheldSignature(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	for _, destroy := range []bool{false, true} {
+		jointTest(t, func(c *retiring) {
+			app := protocol.Caller{Key: [32]byte(c.config.Clients["app"])}
+			c.withhold(3, 3, 1, 2)
+			_, err := c.ProposeReshare("default", 2, 1, 2, 3)
+			c.must(err)
+			c.stuck(c.t, 1, 2)
+			retired, want := c.certificatesAt(c.t, 3)[1], admin.StateRetired
+			c.Network.Lie(3, func(req, resp []byte) []byte {
+				if !slices.Equal(req, protocol.KeysetsRequest("default", 0)) {
+					return nil
+				}
+				return c.Node(3).Handle(c.t.Context(), app, protocol.KeysetsRequest("default", 1))
+			})
+			store, moved := &client.MemoryStore{}, false
+			store.Put("object", c.object)
+			for _, err := range c.Client("app").Keyset("default").Rotate(c.t.Context(), store, client.RotateOptions{}) {
+				moved = err == nil && epochOfObject(c.t, store.Get("object")) == 2
+			}
+			if !moved {
+				c.t.Fatal("the rotation took the retired epoch for the active one")
+			}
+			c.Stop(3)
+			for _, i := range []int{1, 2} {
+				c.mustAct(c.Node(i).Abort("default"))
+				if destroy {
+					c.destroy(c.t, 1, i)
+					want = admin.StateDestroyedHere
+				}
+				c.crash(i)
+				c.Start(i)
+			}
+			c.Node(1).Handle(c.t.Context(), app, protocol.ShowRequest(retired))
+			time.Sleep(2 * showEvery)
+			c.wantEpochs(1, 2, want, admin.StateActive)
+			c.wantEpochs(2, 2, want, admin.StateActive)
+			if _, err := c.Client("app").Keyset("default").Decrypt(c.t.Context(), c.object, nil); destroy && !errors.Is(err, client.ErrEpoch) || !destroy && err != nil {
+				c.t.Errorf("destroyed: %v, decryption: %v", destroy, err)
+			}
+		})
+	}
+}
+
+func TestJointReshareCrashAtEveryStorageStep(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	for role, who := range map[string]int{"stays": 2, "leaves": 3, "comes": 4} {
+		t.Run(role, func(t *testing.T) {
+			stride, crashes := strideOf(t, 29, 29), 0
+			for step, crashed := stride, true; crashed; step += stride {
+				crashed = false
+				t.Run(fmt.Sprint(step), func(t *testing.T) {
+					jointTest(t, func(c *retiring) { crashed = c.crashJoint(who, step) })
+				})
+				if crashed {
+					crashes++
+				}
+			}
+			if t.Log(crashes, "crashes"); crashes == 0 {
+				t.Fail()
+			}
+		})
+	}
+}
+
+// crashJoint puts n4 in the place of n3, and reports whether a node reached the fatal step.
+func (c *retiring) crashJoint(who, step int) (crashed bool) {
+	c.mustAct(c.Node(2).CloseEpoch("default", 1, false))
+	c.Disk(who).CrashAfter(step)
+	c.mustAct(c.Node(1).Reshare("default", node.NewSharing{Members: names([]int{1, 2, 4}), LeaversGone: true}))
+	for range 20 {
+		for _, i := range []int{2, 4} {
+			_, _ = c.acceptAny(i, "default", true) // no proposal there, or accepted before
+		}
+		if time.Sleep(time.Second); c.Disk(who).Crashed() {
+			crashed = true
+			c.Stop(who)
+			c.ReplaceDisk(who, c.Disk(who).Restart(uint64(step)))
+			c.Start(who)
+		}
+	}
+	c.Disk(who).CrashAfter(1 << 30)
+	c.wantEpochs(1, 2, admin.StateRetired, admin.StateActive)
+	c.wantEpochs(3, 2, admin.StateLeft)
+	c.Stop(1)
+	for _, i := range []int{2, 4} { // one dealer's word does not open the epoch at n4
+		c.wantEpochs(i, 2, admin.StateClosed, admin.StateActive)
+		c.mustAct(c.Node(i).CloseEpoch("default", 1, true))
+	}
+	mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "afterwards")
+	return crashed
+}
+
+// The limit of live epochs holds at nodes, and a keyset at the limit is reshared.
+func TestJointReshareLimit(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	retiringTest(t, 2, func(c *retiring) {
+		for c.Rotate("default") <= protocol.MaxJointEpochs {
+		}
+		_, err := c.Node(1).Reshare("default", node.NewSharing{})
+		c.wantRefusal(err, "17 epochs are live, but at most 16")
+		c.wantEpochs(1, 1, append(slices.Repeat([]admin.State{admin.StateRetired}, 16), admin.StateActive)...)
+		c.destroy(c.t, 5, 1, 2)
+		c.Reshare("default", 2, 1, 2)
+		mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "16 epochs")
+	}, WithTAE3())
+}
