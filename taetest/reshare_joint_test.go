@@ -158,8 +158,9 @@ func TestJointReshareWithheldSignature(t *testing.T) {
 				c.t.Fatal("the rotation took the retired epoch for the active one")
 			}
 			c.Stop(3)
+			c.mustAct(c.Node(1).Abort("default"))
+			time.Sleep(5 * time.Second) // n2 follows
 			for _, i := range []int{1, 2} {
-				c.mustAct(c.Node(i).Abort("default"))
 				if destroy {
 					c.destroy(c.t, 1, i)
 					want = admin.StateDestroyedHere
