@@ -20,6 +20,7 @@ type Capabilities struct {
 	Eras       bool  // it can enter a new era of a keyset
 	HeldTags   bool  // it accepts DecryptRound.ShortRequest
 	Joint      bool  // it can reshare several live epochs together
+	Layered3   bool  // it serves mode layered under TAE3
 }
 
 // Fields of the answer. A reader skips fields that it does not know, so later versions
@@ -33,6 +34,7 @@ const (
 	fieldEras       = 6 // optional and empty
 	fieldHeldTags   = 7 // optional and empty
 	fieldJoint      = 8 // optional and empty
+	fieldLayered3   = 9 // optional and empty
 
 	maxCapabilityField = 512
 )
@@ -104,17 +106,11 @@ func (c *Capabilities) Append(b []byte) []byte {
 		out.AddUint8(uint8(i) + 1)
 		out.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(value) })
 	}
-	if c.Eras {
-		out.AddUint8(fieldEras)
-		out.AddUint16(0)
-	}
-	if c.HeldTags {
-		out.AddUint8(fieldHeldTags)
-		out.AddUint16(0)
-	}
-	if c.Joint {
-		out.AddUint8(fieldJoint)
-		out.AddUint16(0)
+	for i, has := range []bool{c.Eras, c.HeldTags, c.Joint, c.Layered3} {
+		if has {
+			out.AddUint8(fieldEras + uint8(i))
+			out.AddUint16(0)
+		}
 	}
 	return out.BytesOrPanic()
 }
@@ -166,6 +162,8 @@ func (c *Capabilities) set(field uint8, value []byte) bool {
 		c.HeldTags = true
 	case fieldJoint:
 		c.Joint = true
+	case fieldLayered3:
+		c.Layered3 = true
 	case fieldSoftware:
 		c.Software = printable(value)
 	case fieldClock:

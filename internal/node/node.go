@@ -153,7 +153,8 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 // clock.
 func (n *Node) capabilities() *protocol.Capabilities {
 	return &protocol.Capabilities{Wire: protocol.SupportedWire(), Objects: protocol.ObjectFormats(), Software: n.cfg.Software, Clock: time.Now().UnixMilli(), Eras: true,
-		HeldTags: true, Joint: true, Operations: slices.Sorted(maps.Keys(n.operations))}
+		HeldTags: true, Joint: true, Layered3: protocol.ServedModes(protocol.SuiteTAE3).Has(protocol.ModeLayered),
+		Operations: slices.Sorted(maps.Keys(n.operations))}
 }
 
 // Run drives key generation, repairs and the checks after a start until ctx ends.

@@ -49,6 +49,9 @@ func (m *Manager) Create(k admin.NewKeyset) (admin.KeysetInfo, error) {
 	if err := terms.Validate(k.AllowOne || m.cfg.AllowOne); err != nil {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
+	if err := m.checkMembersSupport(&proposal{terms: terms}); err != nil {
+		return admin.KeysetInfo{}, err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.propose(terms, nil, k.AllowOne)

@@ -2,11 +2,9 @@ package keysets
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 )
 
@@ -41,28 +39,6 @@ func (m *Manager) NewEra(ctx context.Context, name string) (admin.KeysetInfo, er
 		return admin.KeysetInfo{}, fmt.Errorf("keyset %s was modified concurrently; see `tae-node keyset list`", name)
 	}
 	return m.propose(next, now, now.T == 1)
-}
-
-// checkSupport asks a member whether it has the feature that an action needs.
-func (m *Manager) checkSupport(ctx context.Context, member int, action, feature string, has func(*protocol.Capabilities) bool) error {
-	t := m.transport.Load()
-	if t == nil {
-		return errors.New("this node is starting")
-	}
-	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
-	defer cancel()
-	var can *protocol.Capabilities
-	answer, err := (*t).Call(ctx, member, protocol.CapabilitiesRequest())
-	if err == nil {
-		can, err = protocol.ParseCapabilities(answer)
-	}
-	switch {
-	case protocol.IsUnknownOperation(err), err == nil && !has(can):
-		return fmt.Errorf("%w: %s runs a version without %s; upgrade every node and client first", admin.ErrUsage, m.roster.Name(member), feature)
-	case err != nil:
-		return fmt.Errorf("%s needs every member, and %s does not respond: %w", action, m.roster.Name(member), err)
-	}
-	return nil
 }
 
 // checkSameEra refuses to propose an epoch that only NewEra may.

@@ -2,7 +2,6 @@ package keysets
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 
@@ -17,10 +16,10 @@ func (m *Manager) Reshare(name string, to admin.NewSharing) (admin.KeysetInfo, e
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p, err := m.nextSharing(name, to)
-	if err == nil && p.joint != nil {
+	if err == nil && (p.joint != nil || layered3(p.terms)) {
 		asked := p.base
 		m.mu.Unlock()
-		err = m.checkJointSupport(p.terms)
+		err = m.checkMembersSupport(p)
 		m.mu.Lock()
 		if err == nil {
 			p, err = m.nextSharing(name, to)
@@ -33,15 +32,6 @@ func (m *Manager) Reshare(name string, to admin.NewSharing) (admin.KeysetInfo, e
 		return admin.KeysetInfo{}, err
 	}
 	return m.proposeWith(p, false)
-}
-
-func (m *Manager) checkJointSupport(t *protocol.Terms) error {
-	for _, member := range m.roster.Peers(t) {
-		if err := m.checkSupport(context.Background(), member, "a reshare", "resharing of several live epochs", func(c *protocol.Capabilities) bool { return c.Joint }); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // nextSharing returns the unsigned proposal for Reshare. Callers hold mu.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/protocol"
 )
 
 // A tae3 keyset of the release has three live epochs, one closed, and loses a node.
@@ -49,6 +50,9 @@ func TestPreviousVersionReshare(t *testing.T) {
 		await(name, 3, admin.StateActive)
 	}
 	s.start("tae-node keyset refresh k0 --dir n1").expect(2, "n3 runs a version without")
+	if protocol.ServedModes(protocol.SuiteTAE3).Has(protocol.ModeLayered) {
+		s.start("tae-node keyset create k1 --suite tae3 --modes sealed,layered --threshold 2 --no-wait --dir n1").expect(2, "n3 runs a version without layered")
+	}
 
 	s.stopNode("n3", syscall.SIGKILL)
 	s.newMachine("n4")
