@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -27,6 +28,7 @@ func TestPreviousVersionReshare(t *testing.T) {
 		s.awaitKeysets(name, 1, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && admin.ParseState(k.State) == state })
 	}
 	for _, name := range first {
+		s.write(name+"/policy.yaml", strings.ReplaceAll(s.read(name+"/policy.yaml"), "k*", "k0")) // the release has no prefixes
 		restart(name, old)
 	}
 	s.write("plain", "the plaintext")
@@ -35,7 +37,7 @@ func TestPreviousVersionReshare(t *testing.T) {
 		s.startFrom(old, "tae-node keyset "+verb+" k0 --no-wait --dir n1").expect(0, "")
 		for _, name := range first[1:] {
 			await(name, epoch, admin.StateProposed)
-			s.startFrom(old, "tae-node keyset accept k0 --no-wait --dir "+name).expect(0, "")
+			s.startFrom(old, "tae-node keyset accept k0 --dir "+name).expect(0, "")
 		}
 		for _, name := range first {
 			await(name, epoch, admin.StateActive)
@@ -66,7 +68,7 @@ func TestPreviousVersionReshare(t *testing.T) {
 	s.start("tae-client decrypt 1.tae").expect(13, "closed")
 
 	// The new node's shares survive a backup, and are needed from here on.
-	s.run("tae-node share backup -o n4.backup --backup-passphrase-file n3.pass --dir n4")
+	s.run("tae-node share backup --without-identity -o n4.backup --backup-passphrase-file n3.pass --dir n4")
 	s.stopNode("n4", syscall.SIGTERM)
 	s.check(os.RemoveAll(s.path("n4/keysets")))
 	s.run("tae-node share restore n4.backup --backup-passphrase-file n3.pass --dir n4")
