@@ -14,7 +14,7 @@ func testCapabilities() *Capabilities {
 // A later version may add fields; what this one knows has one form and is all there.
 func TestCapabilities(t *testing.T) {
 	b := testCapabilities().Append(nil)
-	got, err := ParseCapabilities(append(slices.Clone(b), 9, 0, 2, 'x', 'y'))
+	got, err := ParseCapabilities(append(slices.Clone(b), 99, 0, 2, 'x', 'y'))
 	if err != nil || !bytes.Equal(got.Append(nil), b) {
 		t.Fatalf("%+v %v", got, err)
 	}
