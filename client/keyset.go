@@ -272,7 +272,7 @@ func (k *Keyset) encryptChunk(ctx context.Context, cert *protocol.Certificate, i
 
 // runEncrypt asks quorums until the headers of the objects can be made.
 func (k *Keyset) runEncrypt(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption) error {
-	p, pace := cert.Params(), paceOf(cert.Suite, protocol.OpEncrypt, e.Len())
+	p, pace := cert.Params(), paceOf(cert.Suite, protocol.OpEncrypt, e.Weight())
 	if cert.Suite == protocol.SuiteTAE3 { // every answer is verified, so there is nothing to cross-check
 		start := func(q dprf.Set) (*protocol.VerifiedEncryptRound, error) { return e.VerifiedRound(q) }
 		_, err := newOperation(k.c, cert, pace, p.T, start, (*protocol.VerifiedEncryptRound).Request).run(ctx)

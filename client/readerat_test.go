@@ -108,7 +108,7 @@ func TestReaderAtBrokenSource(t *testing.T) {
 func TestReaderAt(t *testing.T) {
 	lengths := testtier.Pick(t, []int{0, chunk - 65, chunk - 64, 2*chunk - 63}, []int{0, 1, chunk - 129, chunk - 128, chunk - 127, chunk - 65, chunk - 64, chunk - 63, chunk, 2*chunk - 128, 2*chunk - 65, 2*chunk - 64, 2*chunk - 63, 3*chunk + 5})
 	for _, suite := range []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3} {
-		d := newDirect(t, suite, 3, 2)
+		d := newLayered(t, suite, 4)
 		k := d.client()
 		store := &client.MemoryStore{}
 		plain := map[string][]byte{}
@@ -119,7 +119,7 @@ func TestReaderAt(t *testing.T) {
 			}
 			for _, kind := range []string{"message", "pipe", "file"} {
 				for _, n := range lengths {
-					if kind == "message" && (n > client.MaxMessage || mode == "layered") || suite == protocol.SuiteTAE3 && mode == "layered" {
+					if kind == "message" && (n > client.MaxMessage || mode == "layered") {
 						continue
 					}
 					name := fmt.Sprint(suite, " ", mode, " ", kind, " of ", n)

@@ -43,6 +43,7 @@ type direct struct {
 	gate    protocol.Gate
 	down    map[int]bool
 	modes   protocol.Modes // of tae1, in place of sealed and layered
+	layers  uint8          // if set, either suite offers mode layered
 	ledger  func(node int) protocol.Ledger
 	lie     func(node int, answer []byte) []byte
 	lieOf   func(node int, req, answer []byte) []byte
@@ -89,6 +90,9 @@ func (d *direct) next() {
 	} else {
 		cert.Generation = 1
 		d.keys3(cert, made)
+	}
+	if d.layers > 0 {
+		cert.Modes, cert.Layers = protocol.ModesOf(protocol.ModeSealed, protocol.ModeLayered), d.layers
 	}
 	for _, m := range d.members {
 		cert.Signatures = append(cert.Signatures, cert.Sign(m))

@@ -23,6 +23,9 @@ type madeToken struct {
 // rotateChunk returns how many objects of a mode go in one rotate request.
 func (k *Keyset) rotateChunk(cert *protocol.Certificate, mode protocol.Mode, noVerify bool) int {
 	if cert.Suite == protocol.SuiteTAE3 {
+		if mode == protocol.ModeLayered {
+			return 1
+		}
 		return min(chunkItems3, int(cert.Limits.MaxBatch))
 	}
 	return max(1, min(128, int(cert.Limits.MaxBatch), maxMessage/protocol.RotateItemSize(cert, mode, !noVerify)))
@@ -118,7 +121,7 @@ func (k *Keyset) movable(ctx context.Context, from *protocol.Certificate, header
 func (k *Keyset) provenTokens(ctx context.Context, to *protocol.Certificate, rot *protocol.Rotation, _ bool) ([]madeToken, error) {
 	start := func(q dprf.Set) (*protocol.VerifiedRotateRound, error) { return rot.VerifiedRound(q) }
 	request := func(r *protocol.VerifiedRotateRound, _ int) []byte { return r.Request() }
-	r, err := newOperation(k.c, to, paceOf(to.Suite, protocol.OpRotate, rot.Len()), to.T, start, request).run(ctx)
+	r, err := newOperation(k.c, to, paceOf(to.Suite, protocol.OpRotate, rot.Weight()), to.T, start, request).run(ctx)
 	if err != nil {
 		return nil, err
 	}

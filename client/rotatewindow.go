@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/tae/tae/protocol"
 )
 
 // A rotation goes through its store in windows of consecutive objects. The nodes work on
@@ -120,15 +122,37 @@ func (r *rotation) send(ctx context.Context) error {
 	return r.drain(ctx, min(rotateWindows-1, pendingBytes/max(w.bytes, 1)))
 }
 
+// layeredRequests is how many requests of a window are in flight when each layered tae3
+// object needs its own.
+const layeredRequests = 4
+
+// groupsAtOnce calls group concurrently and returns the first error.
+func (r *rotation) groupsAtOnce(ctx context.Context, groups [][]*moving) error {
+	if len(groups) == 1 {
+		return r.group(ctx, groups[0])
+	}
+	errs := make([]error, len(groups))
+	var wg sync.WaitGroup
+	for i, group := range groups {
+		wg.Go(func() { errs[i] = r.group(ctx, group) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
 // ask gets the tokens of some groups of a window.
 func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
-	for _, group := range groups {
+	width := 1
+	if r.to.Suite == protocol.SuiteTAE3 && r.to.Modes.Has(protocol.ModeLayered) {
+		width = layeredRequests
+	}
+	for wave := range slices.Chunk(groups, width) {
 		if err := r.outage.err(); err != nil {
-			for _, m := range group {
+			for _, m := range slices.Concat(wave...) {
 				m.fail(err)
 			}
 		} else if w.fatal == nil && !r.o.DryRun && r.o.Reencrypt == nil {
-			w.fatal = r.group(ctx, group)
+			w.fatal = r.groupsAtOnce(ctx, wave)
 		}
 	}
 	if w.fatal != nil {

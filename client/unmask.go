@@ -317,7 +317,7 @@ func (k *Keyset) undecided(cert *protocol.Certificate, r *protocol.VerifiedDecry
 func (k *Keyset) verifiedRound(ctx context.Context, cert *protocol.Certificate, d *protocol.Decryption, proofs bool) (*protocol.VerifiedDecryptRound, error) {
 	start := func(q dprf.Set) (*protocol.VerifiedDecryptRound, error) { return d.VerifiedRound(q, proofs) }
 	request := func(r *protocol.VerifiedDecryptRound, _ int) []byte { return r.Request() }
-	return newOperation(k.c, cert, paceOf(cert.Suite, protocol.OpDecrypt, d.Len()), cert.T, start, request).run(ctx)
+	return newOperation(k.c, cert, paceOf(cert.Suite, protocol.OpDecrypt, d.Weight()), cert.T, start, request).run(ctx)
 }
 
 func asError(d *protocol.DisputeError) error {

@@ -30,9 +30,10 @@ var ErrElement = errors.New("dprf: not a canonical group element")
 // Inputs are identities and their hashes to the group. A client computes the hashes once
 // for the answers of all nodes. Inputs are immutable.
 type Inputs struct {
-	ops    *operations // nil except in tests
-	ids    [][IDSize]byte
-	points []*point.Point
+	ops     *operations // nil except in tests
+	ids     [][IDSize]byte
+	points  []*point.Point
+	shifted bool // made by NewShiftedInputs
 }
 
 // NewInputs hashes the identities. There must be at least one.

@@ -25,6 +25,7 @@ type RotationStatement struct {
 
 const (
 	labelRotationStatement = "tae/v1/ddh/rotation-statement"
+	labelLayeredStatement  = "tae/v1/ddh/layered-rotation-statement"
 	labelRotationNonce     = "tae/v1/ddh/rotation-nonce"
 	labelRotationChallenge = "tae/v1/ddh/rotation-challenge"
 
@@ -33,8 +34,23 @@ const (
 	RotationProofSize = 96
 )
 
+// NewShiftedInputs returns the old inputs of a layered rotation: the identity element,
+// followed by the hashes of ids. The first value of Difference is then that of the new
+// input alone. Proofs about shifted inputs have their own domain (docs/spec/layered-tae3.md).
+func NewShiftedInputs(ids [][IDSize]byte) *Inputs {
+	identity := new(point.Point)
+	if identity.Decode(make([]byte, ElementSize)) != nil {
+		panic("internal error: zero bytes encode the identity element")
+	}
+	return &Inputs{ids: append([][IDSize]byte{{}}, ids...), points: append([]*point.Point{identity}, NewInputs(ids).points...), shifted: true}
+}
+
 func (s *RotationStatement) seed() [32]byte {
-	h := labelhash.New(labelRotationStatement).Fixed(s.Keyset[:]).Byte(s.Suite).Uint16(s.Epoch).Uint16(s.NewEpoch).
+	label := labelRotationStatement
+	if s.Old.shifted {
+		label = labelLayeredStatement
+	}
+	h := labelhash.New(label).Fixed(s.Keyset[:]).Byte(s.Suite).Uint16(s.Epoch).Uint16(s.NewEpoch).
 		Uint32(s.Generation).Byte(s.Node).Fixed(s.Public[:]).Fixed(s.NewPublic[:]).Uint32(uint32(s.Old.Len()))
 	for i := range s.Old.ids {
 		h.Fixed(s.Old.ids[i][:]).Fixed(s.New.ids[i][:])

@@ -15,7 +15,7 @@ func (e *epochs3) askMove3(t testing.TB, from int, s Source, index, count uint16
 	t.Helper()
 	target := targetOf(e.each[from-1].cert, OpRotate, e.cert.Params().All(), false)
 	target.toEpoch, target.toAttempt = e.cert.Epoch, e.cert.Attempt
-	req := appendProof(s.append(append(target.append(nil), 0, 1)), SuiteTAE3, index, count, proof)
+	req := appendProof(s.append(append(target.append(nil), 0, 1)), SuiteTAE3, ModeSealed, index, count, proof)
 	var q []int
 	var values []*ristretto255.Element
 	for node := 1; node <= e.cert.T; node++ {
@@ -127,13 +127,13 @@ func TestGame3MoveProofs(t *testing.T) {
 	// The same object twice, also in two encodings.
 	target := targetOf(e.each[0].cert, OpRotate, e.cert.Params().All(), false)
 	target.toEpoch, target.toAttempt = 2, 1
-	item := appendProof(h.Source.append(nil), SuiteTAE3, h.Index, h.Count, h.Proof)
+	item := appendProof(h.Source.append(nil), SuiteTAE3, ModeSealed, h.Index, h.Count, h.Proof)
 	req := append(append(append(target.append(nil), 0, 2), item...), item...)
 	if codeOf(e.servers[1].Handle(e.caller(), req)) != CodeMalformed {
 		t.Error("an object twice is served")
 	}
 	// One bad item makes the nodes refuse the whole request. The refusal names the item.
-	other := appendProof(o.Source.append(nil), SuiteTAE3, o.Index, o.Count, bad)
+	other := appendProof(o.Source.append(nil), SuiteTAE3, ModeSealed, o.Index, o.Count, bad)
 	req = append(append(append(target.append(nil), 0, 2), item...), other...)
 	answer := e.servers[1].Handle(e.caller(), req)
 	if _, err := OpenAnswer(answer); err == nil || codeOf(answer) != CodeBadProof || err.Error() != "bad proof: item 1" {

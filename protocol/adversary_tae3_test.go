@@ -335,7 +335,7 @@ func (c *cluster3) bits3(t *testing.T, object, aad []byte, step int, read func(o
 			continue
 		}
 		if bit/8 < head && (g.ID() != h.ID() || g.Index != h.Index || g.Count != h.Count || !bytes.Equal(g.Proof, h.Proof)) {
-			good, err := c.cert.verifyProofs([]item3{{g.ID(), g.Index, g.Count, g.Proof}}, nil)
+			good, err := c.cert.verifyProofs([]item3{{id: g.ID(), index: g.Index, count: g.Count, proof: g.Proof}}, nil)
 			if err != nil || good[0] {
 				t.Errorf("bit %d: the proof is still good: %v", bit, err)
 			}

@@ -87,13 +87,13 @@ func eachIdentity(t *target, items []byte, count int, visit func(i int, id, next
 // eachIdentity3 is eachIdentity for TAE3. A malformed request has no items.
 func eachIdentity3(t *target, rest []byte, visit func(i int, id, next []byte)) {
 	if t.op == OpDecrypt {
-		items, _ := readDecrypt3(rest, MaxBatchLimit)
+		items, _ := t.decryptItems3(rest, MaxBatchLimit)
 		for i := range items {
 			visit(i, items[i].id[:], nil)
 		}
 		return
 	}
-	items, _ := readRotate3(rest, &Certificate{Terms: Terms{Keyset: t.keyset, Suite: t.suite, Epoch: t.epoch}}, MaxBatchLimit)
+	items, _ := t.rotateItems3(rest, MaxBatchLimit)
 	for i := range items {
 		visit(i, items[i].id[:], items[i].next[:])
 	}

@@ -30,7 +30,7 @@ func CheckObject(cert *Certificate, h *Header) error {
 	switch {
 	case h.Keyset != cert.Keyset:
 		return fmt.Errorf("%w: %v, keyset %s is %v", ErrOtherKeyset, h.Keyset, cert.Name, cert.Keyset)
-	case h.Suite != cert.Suite || !cert.Modes.Has(h.Mode) || h.Layers != cert.Layers:
+	case h.Suite != cert.Suite || !cert.Modes.Has(h.Mode) || h.Layers != cert.headerLayers(h.Mode):
 		return fmt.Errorf("%w: suite %v, mode %v, %d layers do not match keyset %s", ErrAuthentication, h.Suite, h.Mode, h.Layers, cert.Name)
 	case h.Epoch != cert.Epoch:
 		return fmt.Errorf("%w: epoch %d of keyset %s", ErrUnknownEpoch, h.Epoch, cert.Name)
@@ -53,7 +53,7 @@ type Decryption struct {
 
 // NewDecryption starts the decryption of objects that have one mode and passed
 // CheckObject. There must be 1 to Limits.MaxBatch. For objects of a ring mode,
-// Header.Open must have been called.
+// Header.Open must have been called. A layered TAE3 object must be alone.
 func NewDecryption(cert *Certificate, headers []*Header) (*Decryption, error) {
 	return newDecryption(cert, headers, OpDecrypt, shapeDecrypt)
 }
@@ -67,6 +67,9 @@ func NewOpening(cert *Certificate, headers []*Header) (*Decryption, error) {
 func newDecryption(cert *Certificate, headers []*Header, op Op, form shape) (*Decryption, error) {
 	if len(headers) == 0 || len(headers) > int(cert.Limits.MaxBatch) {
 		return nil, fmt.Errorf("protocol: %d objects in one request, must be 1 to %d", len(headers), cert.Limits.MaxBatch)
+	}
+	if isLayered3(cert.Suite, headers[0].Mode) && len(headers) > 1 {
+		return nil, errLayeredBatch
 	}
 	d := &Decryption{cert: cert, headers: headers, ids: make([]Identity, len(headers)), op: op, form: form.of(headers[0].Mode, cert.Layers)}
 	if cert.Suite == SuiteTAE1 {
@@ -91,6 +94,9 @@ var errNotOpen = errors.New("protocol: the opening round applies to lattice and 
 
 // Len returns the number of objects.
 func (d *Decryption) Len() int { return len(d.headers) }
+
+// Weight returns the relative cost of the request: Len, or 1 + T for a layered TAE3 object.
+func (d *Decryption) Weight() int { return d.Len() * d.cert.slots3(d.headers[0].Mode).width() }
 
 // ItemSize returns the size in bytes of an item in a request or in a detailed answer,
 // whichever is larger.

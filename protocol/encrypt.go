@@ -27,7 +27,7 @@ type Encryption struct {
 	layout  *dprf.Layout
 	author  ClientKey
 	shared  Params // of all items
-	header  int    // TAE1: length of each header
+	header  int    // length of each header, except of sealed TAE3 objects
 	open    openings
 	items   []sealing
 	rhos    []Rho
@@ -54,17 +54,23 @@ type ringSealing struct {
 // not keep it.
 func (e *Encryption) start(cert *Certificate, mode Mode, author *Author, kind Kind, items int, b *[32]byte) {
 	e.cert, e.author, e.layout = cert, author.Key, nil
-	e.shared = Params{Suite: cert.Suite, Mode: mode, Kind: kind, Layers: cert.Layers, Keyset: cert.Keyset}
+	e.shared = Params{Suite: cert.Suite, Mode: mode, Kind: kind, Layers: cert.headerLayers(mode), Keyset: cert.Keyset}
 	e.open.draw(b, cert.N, cert.sharing())
 	e.items = slices.Grow(e.items[:0], items)[:items]
 	e.rhos = slices.Grow(e.rhos[:0], items)[:items]
 	if cert.Suite == SuiteTAE1 {
-		e.layout, e.header = cert.Layout(), StreamHeaderSize(cert, mode)
+		e.layout = cert.Layout()
 	}
+	e.header = StreamHeaderSize(cert, mode)
 }
 
 // draw derives the secrets of all items from the seed.
 func (e *Encryption) draw(seed *[32]byte) {
+	if isLayered3(e.cert.Suite, e.shared.Mode) {
+		m := drawLayerSecret(seed, e.cert.Epoch)
+		e.points, e.rhos[0] = []*ristretto255.Element{m}, rhoOf(m)
+		return
+	}
 	if e.cert.Suite == SuiteTAE3 {
 		e.points = expandPoints(seed, e.rhos)
 		return
@@ -72,10 +78,10 @@ func (e *Encryption) draw(seed *[32]byte) {
 	expand(seed, e.rhos)
 }
 
-// born returns the birth epoch that is masked together with the secret; in TAE3 it is
-// zero.
+// born returns the birth epoch that is masked together with the secret; in a sealed TAE3
+// object it is zero.
 func (e *Encryption) born() uint16 {
-	if e.cert.Suite == SuiteTAE3 {
+	if e.cert.Suite == SuiteTAE3 && e.shared.Mode == ModeSealed {
 		return 0
 	}
 	return e.cert.Epoch
@@ -83,7 +89,7 @@ func (e *Encryption) born() uint16 {
 
 // headerSize returns the length of the header of item i.
 func (e *Encryption) headerSize(i int) int {
-	if e.cert.Suite == SuiteTAE3 {
+	if e.cert.Suite == SuiteTAE3 && e.shared.Mode == ModeSealed {
 		return batchHeaderSize(uint16(i), uint16(len(e.items)))
 	}
 	return e.header
@@ -313,6 +319,9 @@ func (e *Encryption) Reset() {
 
 // Len is the number of objects.
 func (e *Encryption) Len() int { return len(e.items) }
+
+// Weight returns the relative cost of the request: Len, or 1 + T for a layered TAE3 object.
+func (e *Encryption) Weight() int { return e.Len() * e.cert.slots3(e.shared.Mode).width() }
 
 // Object returns element i of Objects.
 func (e *Encryption) Object(i int) []byte { return e.items[i].object }

@@ -18,6 +18,7 @@ type Evidence struct{ answer answer3 }
 const (
 	evidenceMagic   = "TAEB"
 	evidenceVersion = 1
+	evidenceLayered = 2 // the version for a layered object
 )
 
 // Node returns the index of the node that lied.
@@ -30,7 +31,11 @@ func (e *Evidence) Certificate() *Certificate { return e.answer.cert }
 func (e *Evidence) Append(b []byte) []byte {
 	a := &e.answer
 	cert := a.cert.Append(nil)
-	b = append(append(b, evidenceMagic...), evidenceVersion)
+	version := byte(evidenceVersion)
+	if a.slots > 0 {
+		version = evidenceLayered
+	}
+	b = append(append(b, evidenceMagic...), version)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(cert)))
 	b = append(append(b, cert...), byte(a.op), byte(a.node))
 	b = append(b, a.request[:]...)
@@ -40,7 +45,10 @@ func (e *Evidence) Append(b []byte) []byte {
 	}
 	for i := range a.ids {
 		b = binary.BigEndian.AppendUint16(b, a.positions[i])
-		b = append(append(b, a.ids[i][:]...), a.values[i][:]...)
+		b = append(b, a.ids[i][:]...)
+		for _, v := range a.valuesOf(i) {
+			b = append(b, v[:]...)
+		}
 	}
 	b = append(append(append(b, a.proofBytes()...), a.partial[:]...), a.root[:]...)
 	return append(b, a.signature[:]...)
@@ -50,7 +58,11 @@ func (e *Evidence) Append(b []byte) []byte {
 func ParseEvidence(b []byte) (*Evidence, error) {
 	bad := fmt.Errorf("protocol: malformed evidence")
 	head := len(evidenceMagic) + 1 + 4
-	if len(b) < head || string(b[:len(evidenceMagic)]) != evidenceMagic || b[len(evidenceMagic)] != evidenceVersion {
+	if len(b) < head || string(b[:len(evidenceMagic)]) != evidenceMagic {
+		return nil, bad
+	}
+	version := b[len(evidenceMagic)]
+	if version != evidenceVersion && version != evidenceLayered {
 		return nil, bad
 	}
 	size := uint64(binary.BigEndian.Uint32(b[head-4:]))
@@ -72,12 +84,17 @@ func ParseEvidence(b []byte) (*Evidence, error) {
 	if count < 1 || count > MaxBatchLimit || a.node < 1 || a.node > cert.N || a.op != OpEncrypt && a.op != OpDecrypt && a.op != OpRotate {
 		return nil, bad
 	}
+	if version == evidenceLayered {
+		if a.slots = cert.slots3(ModeLayered); a.slots == 0 || count != 1 {
+			return nil, bad
+		}
+	}
 	if a.op == OpRotate {
 		if a.move, b, err = readMove3(b, cert, count); err != nil {
 			return nil, err
 		}
 	}
-	const item = 2 + dprf.IDSize + dprf.ElementSize
+	item := 2 + dprf.IDSize + a.slots.width()*dprf.ElementSize
 	if len(b) != count*item+len(a.proofBytes())+bls.SignatureSize+32+sig.Size {
 		return nil, bad
 	}
@@ -85,7 +102,9 @@ func ParseEvidence(b []byte) (*Evidence, error) {
 		p := b[i*item:]
 		a.positions = append(a.positions, binary.BigEndian.Uint16(p))
 		a.ids = append(a.ids, [dprf.IDSize]byte(p[2:]))
-		a.values = append(a.values, [dprf.ElementSize]byte(p[2+dprf.IDSize:]))
+		for at := 2 + dprf.IDSize; at < item; at += dprf.ElementSize {
+			a.values = append(a.values, [dprf.ElementSize]byte(p[at:]))
+		}
 	}
 	r := bytes.NewReader(b[count*item:])
 	for _, out := range [][]byte{a.proofBytes(), a.partial[:], a.root[:], a.signature[:]} {
@@ -113,7 +132,7 @@ func (e *Evidence) Verify(members [][32]byte) (string, error) {
 			return "", err
 		}
 	}
-	if _, ok := a.verifyProof(dprf.NewInputs(a.madeIDs())); !ok {
+	if _, ok := a.verifyProof(a.slots.inputs(a.madeIDs())); !ok {
 		return "signed values with a proof that does not verify", nil
 	}
 	if a.op != OpDecrypt && !a.rootFits() {
@@ -129,7 +148,7 @@ func (a *answer3) rootFits() bool {
 	ids := a.madeIDs()
 	leaves := make([][32]byte, len(ids))
 	for i := range ids {
-		leaves[i] = merkleLeaf(ModeSealed, (*Identity)(&ids[i]))
+		leaves[i] = merkleLeaf(a.slots.mode(), (*Identity)(&ids[i]))
 	}
 	root, _ := merkleTree(leaves)
 	return root == a.root

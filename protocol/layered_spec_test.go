@@ -32,8 +32,12 @@ func refPad(c []byte, i int) []byte {
 }
 
 func refRotID(keyset []byte, epoch int, x, rho []byte) []byte {
+	return refRotIDOf(1, keyset, epoch, x, rho)
+}
+
+func refRotIDOf(suite byte, keyset []byte, epoch int, x, rho []byte) []byte {
 	w := refH("tae/v1/rot", rho)
-	h := refH("tae/v1/rot-id", keyset, []byte{1}, refU16(epoch), x, w[:])
+	h := refH("tae/v1/rot-id", keyset, []byte{suite}, refU16(epoch), x, w[:])
 	return h[:]
 }
 
@@ -115,11 +119,11 @@ func refReadLayered(rules refRules, o *refLayered, c [][]byte, aad []byte) (m, j
 	}
 	var x0 []byte
 	check := func(j, r, hb []byte) bool {
-		ctx := refSession{o.params[14:30], 1, j, r}.contextWith(rules)
+		ctx := refSession{o.params[14:30], int(o.params[9]), j, r}.contextWith(rules)
 		x0 = refX(ctx, refCommit(rules, rho, born, hb, o.params, aad))
 		x := x0
 		for i := p - 1; i >= 0; i-- {
-			x = refRotID(o.params[14:30], int(binary.BigEndian.Uint16(c[i+1][30:])), x, c[i][:30])
+			x = refRotIDOf(o.params[9], o.params[14:30], int(binary.BigEndian.Uint16(c[i+1][30:])), x, c[i][:30])
 		}
 		fresh := rules.noBorn || int(binary.BigEndian.Uint16(c[0][30:])) == o.epoch
 		return fresh && (rules.noX0 || bytes.Equal(x, o.x))

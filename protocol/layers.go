@@ -87,20 +87,29 @@ type layers [][32]byte
 // secret that is followed by its pads. If a later one were accepted, pads could be passed
 // off as layers.
 func readLayers(h *Header, secret *[32]byte, slots [][32]byte) (layers, error) {
+	padOf := layerPad
+	if h.Suite == SuiteTAE3 {
+		padOf = layerPad3
+	}
 	l := layers{*secret}
 	for p := 0; p < len(slots); p++ {
-		pad := layerPad(&l[p], 1)
+		pad := padOf(&l[p], 1)
 		if subtle.ConstantTimeCompare(pad[:], slots[p][:]) == 1 {
 			break
 		}
 		l = append(l, slots[p])
 	}
-	base, good := &l[len(l)-1], boolBit(secretBorn(secret) == h.Epoch)
+	base, good := &l[len(l)-1], 1
 	for i, slot := range slots[len(l)-1:] {
-		pad := layerPad(base, i+1)
+		pad := padOf(base, i+1)
 		good &= subtle.ConstantTimeCompare(pad[:], slot[:])
 	}
-	if good != 1 {
+	if h.Suite == SuiteTAE3 {
+		for k := range l {
+			l[k] = layerSecret3(&l[k])
+		}
+	}
+	if good&boolBit(secretBorn(&l[0]) == h.Epoch) != 1 {
 		return nil, ErrAuthentication
 	}
 	return l, nil

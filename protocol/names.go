@@ -82,7 +82,7 @@ func ServedModes(s Suite) Modes {
 	if s == SuiteTAE1 {
 		return ModesOf(ModeSealed, ModeLayered, ModeLattice, ModeRecrypt)
 	}
-	return ModesOf(ModeSealed)
+	return ModesOf(ModeSealed, ModeLayered)
 }
 
 // Has reports whether m is in the set.

@@ -45,7 +45,7 @@ type Params struct {
 	Suite  Suite
 	Mode   Mode
 	Kind   Kind
-	Layers uint8 // as in the keyset's terms
+	Layers uint8 // as in the keyset's terms; 0 in a sealed TAE3 object
 	Keyset KeysetID
 }
 
@@ -98,7 +98,7 @@ type Header struct {
 	// Proof shows that t nodes took part in the encryption or the last move. TAE1: the
 	// tags under all keys, 16 bytes each. TAE3: the nodes' signature of 48 bytes on the
 	// root of the request's hash tree, and the path from this object, leaf Index of
-	// Count, to the root, 32 bytes a step.
+	// Count, to the root, 32 bytes a step. A layered object is always leaf 0 of 1.
 	Proof        []byte
 	Index, Count uint16
 	Masked       [32]byte // TAE1: rho || born under the mask of the identity; TAE3: M + Y
@@ -113,12 +113,15 @@ type Header struct {
 
 // Size returns the length of the encoded header in bytes.
 func (h *Header) Size() int {
-	return h.proofStart() + proofPrefix(h.Suite) + len(h.Proof) + maskedSize + 32*len(h.Slots) + len(h.MaskedOpening)
+	return h.proofStart() + proofPrefix(h.Suite, h.Mode) + len(h.Proof) + maskedSize + 32*len(h.Slots) + len(h.MaskedOpening)
 }
 
 // proofPrefix returns the length of the fields before the proof: the number of tags in
-// TAE1, index and count in TAE3.
-func proofPrefix(suite Suite) int {
+// TAE1, index and count in a sealed TAE3 object.
+func proofPrefix(suite Suite, mode Mode) int {
+	if isLayered3(suite, mode) {
+		return 0
+	}
 	if suite == SuiteTAE3 {
 		return 4
 	}
@@ -147,6 +150,9 @@ func MessageSize(suite Suite, p dprf.Params, m int) int {
 
 // StreamHeaderSize returns the length of the header of a file or pipe of the keyset.
 func StreamHeaderSize(c *Certificate, mode Mode) int {
+	if isLayered3(c.Suite, mode) {
+		return layeredStart + bls.SignatureSize + maskedSize + 32*int(c.Layers)
+	}
 	if mode == ModeLayered {
 		return layeredStart + 2 + dprf.TagSize*c.Params().Keys() + maskedSize + 32*int(c.Layers)
 	}
@@ -177,7 +183,7 @@ func (h *Header) Append(b []byte) []byte {
 	} else {
 		b = h.Source.append(b)
 	}
-	b = appendProof(b, h.Suite, h.Index, h.Count, h.Proof)
+	b = appendProof(b, h.Suite, h.Mode, h.Index, h.Count, h.Proof)
 	b = append(b, h.Masked[:]...)
 	for i := range h.Slots {
 		b = append(b, h.Slots[i][:]...)
@@ -192,7 +198,10 @@ func (h *Header) equal(o *Header) bool {
 }
 
 // appendProof appends a proof and the fields before it.
-func appendProof(b []byte, suite Suite, index, count uint16, proof []byte) []byte {
+func appendProof(b []byte, suite Suite, mode Mode, index, count uint16, proof []byte) []byte {
+	if isLayered3(suite, mode) {
+		return append(b, proof...)
+	}
 	if suite == SuiteTAE3 {
 		b = binary.BigEndian.AppendUint16(b, index)
 		b = binary.BigEndian.AppendUint16(b, count)
@@ -204,7 +213,10 @@ func appendProof(b []byte, suite Suite, index, count uint16, proof []byte) []byt
 
 // proofSize returns the length of the proof, given the fields before it. b must have at
 // least 4 bytes.
-func proofSize(suite Suite, b []byte) (int, error) {
+func proofSize(suite Suite, mode Mode, b []byte) (int, error) {
+	if isLayered3(suite, mode) {
+		return bls.SignatureSize, nil
+	}
 	if suite == SuiteTAE3 {
 		index, count := binary.BigEndian.Uint16(b), binary.BigEndian.Uint16(b[2:])
 		if index >= count || count > MaxBatchLimit {
@@ -217,6 +229,14 @@ func proofSize(suite Suite, b []byte) (int, error) {
 		return 0, notObject("its header claims %d tags, the limit is %d", tags, dprf.MaxKeys)
 	}
 	return dprf.TagSize * tags, nil
+}
+
+// readLeaf returns the index and count of a TAE3 proof, given the fields before it.
+func readLeaf(mode Mode, b []byte) (index, count uint16) {
+	if mode == ModeLayered {
+		return 0, 1
+	}
+	return binary.BigEndian.Uint16(b), binary.BigEndian.Uint16(b[2:])
 }
 
 // append appends the 67 bytes of the source.
@@ -284,11 +304,11 @@ func HeaderSize(prefix []byte) (int, error) {
 		return 0, notObject("its header is truncated after %d bytes", len(prefix))
 	}
 	p := readParams(prefix)
-	size, err := proofSize(p.Suite, prefix[p.proofStart():])
+	size, err := proofSize(p.Suite, p.Mode, prefix[p.proofStart():])
 	if err != nil {
 		return 0, err
 	}
-	return p.proofStart() + proofPrefix(p.Suite) + size + maskedSize + 32*p.slots() + p.openingLen(), nil
+	return p.proofStart() + proofPrefix(p.Suite, p.Mode) + size + maskedSize + 32*p.slots() + p.openingLen(), nil
 }
 
 // checkVersion checks the format version, which b starts with, as far as b goes.
@@ -351,9 +371,9 @@ func (h *Header) Parse(b []byte) (body []byte, err error) {
 	}
 	start, end := h.proofStart(), size-maskedSize-32*h.slots()-h.openingLen()
 	if h.Suite == SuiteTAE3 {
-		h.Index, h.Count = binary.BigEndian.Uint16(b[start:]), binary.BigEndian.Uint16(b[start+2:])
+		h.Index, h.Count = readLeaf(h.Mode, b[start:])
 	}
-	h.Proof = b[start+proofPrefix(h.Suite) : end : end]
+	h.Proof = b[start+proofPrefix(h.Suite, h.Mode) : end : end]
 	h.Masked = [32]byte(b[end:])
 	if h.Mode.Ring() {
 		h.MaskedOpening = b[end+maskedSize : size : size]
@@ -379,11 +399,11 @@ func (h *Header) check() error {
 		return fmt.Errorf("%w: %v", ErrObjectVersion, h.Mode)
 	case h.Kind > KindPipe:
 		return notObject("unknown body type %d", h.Kind)
-	case h.Suite == SuiteTAE3 && h.Layers != 0:
-		return notObject("a tae3 object has no layers")
+	case h.Suite == SuiteTAE3 && h.Mode == ModeSealed && h.Layers != 0:
+		return notObject("a sealed tae3 object has no layers")
 	case h.Layers > MaxLayers:
 		return notObject("%d layers, the limit is %d", h.Layers, MaxLayers)
-	case h.Mode != ModeSealed && h.Suite != SuiteTAE1:
+	case !ServedModes(h.Suite).Has(h.Mode):
 		return fmt.Errorf("%w: %v of %v", ErrObjectVersion, h.Mode, h.Suite)
 	case h.Mode == ModeLayered && (h.Kind == KindMessage || h.Layers == 0 || len(h.Slots) != int(h.Layers)):
 		return notObject("a layered object must be a file or a pipe with at least one layer")

@@ -24,11 +24,17 @@ type move3 struct {
 // digest returns what a node signs in an answer to a rotation. It covers both attempts,
 // for the reason given at answer3.digest.
 func (m *move3) digest(a *answer3) [32]byte {
-	c := a.cert
-	h := labelhash.New(labelRotateAnswer).Fixed(c.Keyset[:]).Byte(byte(c.Suite)).Uint16(c.Epoch).Uint16(c.Attempt).
+	c, label := a.cert, labelRotateAnswer
+	if a.slots > 0 {
+		label = labelLayeredRotateAnswer
+	}
+	h := labelhash.New(label).Fixed(c.Keyset[:]).Byte(byte(c.Suite)).Uint16(c.Epoch).Uint16(c.Attempt).
 		Uint16(m.to.Epoch).Uint16(m.to.Attempt).Uint32(c.Generation).Byte(byte(a.node)).Fixed(a.request[:]).Uint16(uint16(len(a.ids)))
 	for i := range a.ids {
-		h.Uint16(a.positions[i]).Fixed(a.ids[i][:]).Fixed(m.ids[i][:]).Fixed(a.values[i][:])
+		h.Uint16(a.positions[i]).Fixed(a.ids[i][:]).Fixed(m.ids[i][:])
+		for k := range a.slots.width() {
+			h.Fixed(a.valuesOf(i)[k][:])
+		}
 	}
 	return h.Fixed(m.proof[:]).Fixed(a.partial[:]).Fixed(a.root[:]).Sum()
 }
@@ -110,7 +116,7 @@ func (a *answer3) proofBytes() []byte {
 func (a *answer3) verifyProof(made *dprf.Inputs) ([]*ristretto255.Element, bool) {
 	if a.move != nil {
 		if a.move.old == nil {
-			a.move.old = dprf.NewInputs(a.ids)
+			a.move.old = a.slots.oldInputs(a.ids)
 		}
 		return a.difference(a.move.old, made).Verify(a.move.proof[:])
 	}
@@ -165,16 +171,16 @@ func readRotate3(b []byte, cert *Certificate, most int) ([]moving3, error) {
 // rotate3 answers a rotate request of TAE3: with a difference for each item, one proof
 // for all of them, and one partial signature on the root of the new identities, under the
 // key of the new epoch. One bad item makes it refuse the whole request, as in encryption.
-func (s *Server) rotate3(caller Caller, from, to *Epoch, req, rest []byte) ([]byte, error) {
+func (s *Server) rotate3(caller Caller, from, to *Epoch, t *target, req, rest []byte) ([]byte, error) {
 	cert := from.Certificate
-	items, err := readRotate3(rest, cert, int(to.Certificate.Limits.MaxBatch))
+	items, err := t.rotateItems3(rest, int(to.Certificate.Limits.MaxBatch))
 	if err != nil {
 		return nil, err
 	}
 	if refusal := s.gate(caller, cert.Name, OpRotate, len(items)); refusal != nil {
 		return nil, refusal
 	}
-	a := answer3{cert: cert, op: OpRotate, node: s.node, request: requestHash(req), move: &move3{to: to.Certificate}}
+	a := answer3{cert: cert, op: OpRotate, node: s.node, slots: cert.slots3(t.mode), request: requestHash(req), move: &move3{to: to.Certificate}}
 	proofs := make([]item3, len(items))
 	leaves := make([][32]byte, len(items))
 	seen := make(map[Identity]bool, len(items))
@@ -188,7 +194,7 @@ func (s *Server) rotate3(caller Caller, from, to *Epoch, req, rest []byte) ([]by
 		proofs[i] = it.item3
 		a.ids, a.positions = append(a.ids, it.id), append(a.positions, uint16(i))
 		a.move.ids = append(a.move.ids, it.next)
-		leaves[i] = merkleLeaf(ModeSealed, &it.next)
+		leaves[i] = merkleLeaf(t.mode, &it.next)
 	}
 	good, err := cert.verifyProofs(proofs, from.TAE3.verified)
 	if err != nil {
@@ -199,7 +205,7 @@ func (s *Server) rotate3(caller Caller, from, to *Epoch, req, rest []byte) ([]by
 			return nil, refuse(CodeBadProof, "item %d", i)
 		}
 	}
-	old, made := dprf.NewInputs(a.ids), dprf.NewInputs(a.move.ids)
+	old, made := a.slots.oldInputs(a.ids), a.slots.inputs(a.move.ids)
 	a.values = dprf.Difference(from.TAE3.Share, to.TAE3.Share, old, made)
 	a.move.proof = dprf.ProveDifference(from.TAE3.Share, to.TAE3.Share, a.difference(old, made))
 	a.root, _ = merkleTree(leaves)
@@ -218,7 +224,7 @@ func CheckProofs(cert *Certificate, headers []*Header) ([]bool, error) {
 		if err := CheckObject(cert, h); err != nil {
 			return nil, err
 		}
-		items[i] = item3{id: h.ID(), index: h.Index, count: h.Count, proof: h.Proof}
+		items[i] = item3{id: h.ID(), index: h.Index, count: h.Count, proof: h.Proof, layered: h.Mode == ModeLayered}
 	}
 	return cert.verifyProofs(items, nil)
 }
@@ -245,9 +251,9 @@ func (r *Rotation) VerifiedRound(q dprf.Set) (*VerifiedRotateRound, error) {
 	for i, h := range r.headers {
 		old[i], made[i] = h.ID(), r.next[i].id(h.Keyset, h.Suite)
 	}
-	v := &VerifiedRotateRound{signed3: newSigned3(r.to, q, made), r: r, tokens: make([]*Token, len(r.headers))}
+	v := &VerifiedRotateRound{signed3: newSigned3(r.to, r.to.slots3(r.headers[0].Mode), q, made), r: r, tokens: make([]*Token, len(r.headers))}
 	v.seal = v.token
-	hashed := dprf.NewInputs(old)
+	hashed := v.slots.oldInputs(old)
 	v.expect = func(node int) *answer3 {
 		return &answer3{cert: r.from, op: OpRotate, node: node, request: requestHash(v.Request()), ids: old, move: &move3{to: r.to, old: hashed}}
 	}
@@ -262,8 +268,15 @@ func (r *VerifiedRotateRound) Request() []byte {
 // Tokens returns the tokens, in the order of the objects. Call it when Done returns true.
 func (r *VerifiedRotateRound) Tokens() []*Token { return r.tokens }
 
-func (r *VerifiedRotateRound) token(i int, proof *proof3, sum *ristretto255.Element) {
-	t := r.r.token(i, proof.b, sum.Encode(nil))
+func (r *VerifiedRotateRound) token(i int, proof *proof3, sums []*ristretto255.Element) {
+	if r.slots > 0 {
+		sums[0].Add(sums[0], r.r.point)
+	}
+	encoded := make([]byte, 0, len(sums)*dprf.ElementSize)
+	for _, sum := range sums {
+		encoded = sum.Encode(encoded)
+	}
+	t := r.r.token(i, proof.b, encoded)
 	t.Index, t.Count = proof.index, proof.count
 	r.tokens[i] = t
 }

@@ -158,7 +158,7 @@ func TestGameToken(t *testing.T) {
 	}
 	// Control: adding the difference again would undo the move.
 	undone := *h
-	if err := token.addDelta(&undone.Masked); err != nil {
+	if err := token.addDelta(&undone.Masked, &token.Delta); err != nil {
 		t.Fatal(err)
 	}
 	if old, _ := header(t, objects[0]); undone.Masked != old.Masked {

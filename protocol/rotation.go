@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/gtank/ristretto255"
+
 	"github.com/tae/tae/dprf"
 )
 
@@ -14,16 +16,18 @@ type Rotation struct {
 	from, to *Certificate
 	layout   *dprf.Layout
 	headers  []*Header
-	next     []Source  // the sources after the move; for layered objects only X0, the new identity
-	rhos     []Rho     // layered: the secret of each object's new layer
-	openings []Opening // in a ring mode: the openings after the move
+	next     []Source              // the sources after the move; for layered objects only X0, the new identity
+	rhos     []Rho                 // layered: the secret of each object's new layer
+	point    *ristretto255.Element // layered, TAE3: the element whose hash is that secret
+	openings []Opening             // in a ring mode: the openings after the move
 	tokens   []Token
 }
 
 const labelSeedRotate = "tae/v1/seed/rotate"
 
 // NewRotation starts the rotation of objects that are in the epoch of from and have one
-// mode. There must be 1 to Limits.MaxBatch of to. With TAE3 no object may occur twice.
+// mode. There must be 1 to Limits.MaxBatch of to. With TAE3 no object may occur twice,
+// and a layered object must be alone.
 // For objects of a ring mode, Header.Open must have been called. author is the client
 // that rotates; its key protects the random values of the rotation against bad system
 // randomness.
@@ -45,6 +49,9 @@ func NewRotation(from, to *Certificate, author *Author, headers []*Header) (*Rot
 func newRotation(from, to *Certificate, headers []*Header, seed *[32]byte) (*Rotation, error) {
 	if len(headers) == 0 || len(headers) > int(to.Limits.MaxBatch) {
 		return nil, fmt.Errorf("protocol: %d objects in one request, must be 1 to %d", len(headers), to.Limits.MaxBatch)
+	}
+	if isLayered3(to.Suite, headers[0].Mode) && len(headers) > 1 {
+		return nil, errLayeredBatch
 	}
 	if err := checkMove(from, to); err != nil {
 		return nil, err
@@ -105,7 +112,12 @@ func (r *Rotation) cover(seed *[32]byte) {
 // layer draws the secrets of the new layers, and computes the new identities.
 func (r *Rotation) layer(seed *[32]byte) {
 	r.rhos = make([]Rho, len(r.headers))
-	expand(seed, r.rhos)
+	if r.to.Suite == SuiteTAE3 {
+		r.point = drawLayerSecret(seed, r.to.Epoch)
+		r.rhos[0] = rhoOf(r.point)
+	} else {
+		expand(seed, r.rhos)
+	}
 	for i, h := range r.headers {
 		id, w := h.ID(), rotCommitment(&r.rhos[i])
 		r.next[i] = Source{X0: layeredIdentity(h.Keyset, h.Suite, h.Epoch, &id, &w)}
@@ -113,7 +125,12 @@ func (r *Rotation) layer(seed *[32]byte) {
 }
 
 // Wipe erases the secrets of the rotation.
-func (r *Rotation) Wipe() { clear(r.rhos) }
+func (r *Rotation) Wipe() {
+	clear(r.rhos)
+	if r.point != nil {
+		r.point.Zero()
+	}
+}
 
 func (r *Rotation) target(q dprf.Set, detail bool) target {
 	t := targetOf(r.from, OpRotate, q, detail)
@@ -135,7 +152,7 @@ func (r *Rotation) request(t target) []byte {
 			b = h.opening.Append(append(append(b, h.Source.X0[:]...), h.Proof...))
 			b = append(b, r.openings[i].R[:]...)
 		case h.Suite == SuiteTAE3:
-			b = appendProof(h.Source.append(b), h.Suite, h.Index, h.Count, h.Proof)
+			b = appendProof(h.Source.append(b), h.Suite, h.Mode, h.Index, h.Count, h.Proof)
 		default:
 			b = append(h.Source.append(b), h.Proof...) // the keyset fixes the number of tags
 		}
@@ -174,9 +191,11 @@ func (r *Rotation) token(i int, proof, sums []byte) *Token {
 		t.of = h
 	}
 	if h.Mode == ModeLayered {
-		v := masked(&r.rhos[i], r.to.Epoch)
-		subtle.XORBytes(t.Delta[:], t.Delta[:], v[:])
-		clear(v[:])
+		if h.Suite == SuiteTAE1 { // a TAE3 round adds the secret in the group
+			v := masked(&r.rhos[i], r.to.Epoch)
+			subtle.XORBytes(t.Delta[:], t.Delta[:], v[:])
+			clear(v[:])
+		}
 		for at := 32; at < 32+32*int(h.Layers); at += 32 {
 			t.Slots = append(t.Slots, [32]byte(sums[at:]))
 		}
@@ -358,3 +377,6 @@ func RotateItemSize(cert *Certificate, mode Mode, detail bool) int {
 
 // Len returns the number of objects.
 func (r *Rotation) Len() int { return len(r.headers) }
+
+// Weight returns the relative cost of the request: Len, or 1 + T for a layered TAE3 object.
+func (r *Rotation) Weight() int { return r.Len() * r.to.slots3(r.headers[0].Mode).width() }

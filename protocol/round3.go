@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gtank/ristretto255"
 
@@ -15,8 +16,10 @@ import (
 const labelRho = "tae/v1/rho"
 
 // rhoOf derives an object's secret from its group element M.
-func rhoOf(m *ristretto255.Element) Rho {
-	h := labelhash.New(labelRho).Fixed(m.Encode(nil)).Sum()
+func rhoOf(m *ristretto255.Element) Rho { return rhoOfEncoded(m.Encode(nil)) }
+
+func rhoOfEncoded(m []byte) Rho {
+	h := labelhash.New(labelRho).Fixed(m).Sum()
 	defer clear(h[:])
 	return Rho(h[:RhoSize])
 }
@@ -74,6 +77,7 @@ func (a *answer3) signed() bool {
 // names all nodes as its quorum.
 type round3 struct {
 	cert  *Certificate
+	slots slots3
 	asked dprf.Set
 	got   dprf.Set // nodes whose answers are good
 }
@@ -121,7 +125,7 @@ func (e *Encryption) VerifiedRound(q dprf.Set) (*VerifiedEncryptRound, error) {
 	for i := range e.items {
 		ids[i] = e.items[i].x
 	}
-	r := &VerifiedEncryptRound{e: e, signed3: newSigned3(e.cert, q, ids)}
+	r := &VerifiedEncryptRound{e: e, signed3: newSigned3(e.cert, e.cert.slots3(e.shared.Mode), q, ids)}
 	r.seal = e.seal3
 	r.expect = func(node int) *answer3 {
 		return &answer3{cert: r.cert, op: OpEncrypt, node: node, request: requestHash(r.Request(node))}
@@ -132,13 +136,16 @@ func (e *Encryption) VerifiedRound(q dprf.Set) (*VerifiedEncryptRound, error) {
 // Request returns the request for a node. It has the opening secret of that node and no
 // other.
 func (r *VerifiedEncryptRound) Request(node int) []byte {
-	return r.e.request(targetOf(r.cert, OpEncrypt, r.cert.Params().All(), false), node)
+	return r.e.request(r.e.target(OpEncrypt, r.cert.Params().All(), false), node)
 }
 
-func (e *Encryption) seal3(i int, proof *proof3, y *ristretto255.Element) {
+func (e *Encryption) seal3(i int, proof *proof3, y []*ristretto255.Element) {
 	it := &e.items[i]
 	h := Header{Params: e.shared, Epoch: e.cert.Epoch, Source: Source{X0: it.x}, Proof: proof.b, Index: proof.index, Count: proof.count}
-	ristretto255.NewElement().Add(e.points[i], y).Encode(h.Masked[:0])
+	ristretto255.NewElement().Add(e.points[i], y[0]).Encode(h.Masked[:0])
+	if h.Mode == ModeLayered {
+		h.Slots = maskedPads(e.points[i], y[1:])
+	}
 	h.Append(it.object[:0])
 }
 
@@ -156,7 +163,7 @@ type VerifiedDecryptRound struct {
 }
 
 // opened3 is the answer of one node: for each item its value, or nil if the node refused
-// the item.
+// the item. The values of the slots follow that of a layered object.
 type opened3 struct {
 	values  []*ristretto255.Element
 	refused bool // any item
@@ -169,18 +176,17 @@ func (d *Decryption) VerifiedRound(q dprf.Set, proofs bool) (*VerifiedDecryptRou
 	if err := d.cert.Prepare(); err != nil {
 		return nil, err
 	}
-	return &VerifiedDecryptRound{round3: round3{cert: d.cert, asked: q}, d: d, proofs: proofs, answers: map[int]*opened3{}}, nil
+	return &VerifiedDecryptRound{round3: round3{cert: d.cert, slots: d.cert.slots3(d.headers[0].Mode), asked: q}, d: d, proofs: proofs, answers: map[int]*opened3{}}, nil
 }
 
 // Request returns the request, which is the same for all nodes.
 func (r *VerifiedDecryptRound) Request() []byte {
 	t := targetOf(r.cert, OpDecrypt, r.cert.Params().All(), r.proofs)
+	t.mode = r.slots.mode()
 	b := binary.BigEndian.AppendUint16(t.append(nil), uint16(len(r.d.headers)))
 	for i, h := range r.d.headers {
 		b = append(b, r.d.ids[i][:]...)
-		b = binary.BigEndian.AppendUint16(b, h.Index)
-		b = binary.BigEndian.AppendUint16(b, h.Count)
-		b = append(b, h.Proof...)
+		b = appendProof(b, h.Suite, h.Mode, h.Index, h.Count, h.Proof)
 	}
 	return b
 }
@@ -216,8 +222,8 @@ func (r *VerifiedDecryptRound) open(node int, answer []byte) (*opened3, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := len(r.d.headers)
-	size := n * (1 + dprf.ElementSize)
+	n, width := len(r.d.headers), r.slots.width()
+	size := n * (1 + width*dprf.ElementSize)
 	if r.proofs {
 		size += dprf.ProofSize + sig.Size
 	}
@@ -225,15 +231,18 @@ func (r *VerifiedDecryptRound) open(node int, answer []byte) (*opened3, error) {
 		return nil, fmt.Errorf("%w: %d bytes for %d items", ErrAnswer, len(body), n)
 	}
 	codes, values := body[:n], body[n:]
-	o := &opened3{values: make([]*ristretto255.Element, n)}
-	a := &answer3{cert: r.cert, op: OpDecrypt, node: node}
+	o := &opened3{values: make([]*ristretto255.Element, n*width)}
+	a := &answer3{cert: r.cert, op: OpDecrypt, node: node, slots: r.slots}
 	for i, code := range codes {
 		switch Code(code) {
 		case CodeOK:
-			v := [dprf.ElementSize]byte(values[i*dprf.ElementSize:])
-			a.positions, a.ids, a.values = append(a.positions, uint16(i)), append(a.ids, r.d.ids[i]), append(a.values, v)
-			if o.values[i], err = dprf.ParseElement(v[:]); err != nil && !r.proofs {
-				return nil, lieError(a, false, "an invalid group element")
+			a.positions, a.ids = append(a.positions, uint16(i)), append(a.ids, r.d.ids[i])
+			for k := i * width; k < (i+1)*width; k++ {
+				v := [dprf.ElementSize]byte(values[k*dprf.ElementSize:])
+				a.values = append(a.values, v)
+				if o.values[k], err = dprf.ParseElement(v[:]); err != nil && !r.proofs {
+					return nil, lieError(a, false, "an invalid group element")
+				}
 			}
 		case CodeBadProof:
 			o.refused = true
@@ -245,7 +254,7 @@ func (r *VerifiedDecryptRound) open(node int, answer []byte) (*opened3, error) {
 		return o, nil
 	}
 	a.request = requestHash(r.Request())
-	tail := values[n*dprf.ElementSize:]
+	tail := values[n*width*dprf.ElementSize:]
 	a.proof, a.signature = [dprf.ProofSize]byte(tail), [sig.Size]byte(tail[dprf.ProofSize:])
 	return o, a.verify()
 }
@@ -254,7 +263,7 @@ func (r *VerifiedDecryptRound) open(node int, answer []byte) (*opened3, error) {
 func (a *answer3) verify() error {
 	signed := a.signed()
 	if len(a.ids) > 0 {
-		if _, ok := a.statement(dprf.NewInputs(a.ids)).Verify(a.proof[:]); !ok {
+		if _, ok := a.statement(a.slots.inputs(a.ids)).Verify(a.proof[:]); !ok {
 			return lieError(a, signed, "values with a proof that does not verify")
 		}
 	}
@@ -288,12 +297,14 @@ func (r *VerifiedDecryptRound) Refused() (s dprf.Set) {
 // Changed returns the nodes whose answer for item i is not the one that they have proven
 // later, for the same object as item j of another round.
 func (r *VerifiedDecryptRound) Changed(i int, proven *VerifiedDecryptRound, j int) (s dprf.Set) {
+	width := r.slots.width()
+	same := func(a, b *ristretto255.Element) bool { return a != nil && a.Equal(b) == 1 }
 	for node, o := range r.answers {
 		later := proven.answers[node]
 		if later == nil || later.values[j] == nil {
 			continue
 		}
-		if v := o.values[i]; v == nil || v.Equal(later.values[j]) != 1 {
+		if !slices.EqualFunc(o.values[i:i+width], later.values[j:j+width], same) {
 			s |= dprf.SetOf(node)
 		}
 	}
@@ -310,24 +321,36 @@ func (r *VerifiedDecryptRound) Unmask(i int) (Opened, error) {
 		}
 		return Opened{}, refusal(r.cert.Params(), r.got&^served, r.got)
 	}
-	h := r.d.headers[i]
-	e, err := dprf.ParseElement(h.Masked[:])
-	if err != nil {
-		return Opened{}, ErrAuthentication
-	}
-	quorum := firstOf(served, r.cert.T)
-	var list []*ristretto255.Element
-	for _, node := range quorum.Nodes() {
-		list = append(list, r.answers[node].values[i])
-	}
-	if r.combined != quorum {
+	if quorum := firstOf(served, r.cert.T); r.combined != quorum {
 		r.combined, r.combiner = quorum, dprf.NewCombiner(r.cert.Params(), quorum)
 	}
-	y := r.combiner.Combine(list)
-	m := ristretto255.NewElement().Subtract(e, y)
-	rho := rhoOf(m)
-	defer clear(rho[:])
-	o := Opened{h: h}
-	copy(o.secret[:], rho[:])
+	o := newOpened(r.d.headers[i])
+	ok := r.subtract(&o.secret, i)
+	for k := range o.slots {
+		ok = ok && r.subtract(&o.slots[k], 1+k)
+	}
+	if !ok {
+		return Opened{}, ErrAuthentication
+	}
+	if r.slots == 0 { // readLayers needs the elements themselves
+		rho := rhoOfEncoded(o.secret[:])
+		o.secret = masked(&rho, 0)
+		clear(rho[:])
+	}
 	return o, nil
+}
+
+// subtract removes the quorum's value number k from an element. It returns false if the
+// element is not canonical.
+func (r *VerifiedDecryptRound) subtract(element *[32]byte, k int) bool {
+	e, err := dprf.ParseElement(element[:])
+	if err != nil {
+		return false
+	}
+	var list []*ristretto255.Element
+	for _, node := range r.combined.Nodes() {
+		list = append(list, r.answers[node].values[k])
+	}
+	*element = encodeElement(e.Subtract(e, r.combiner.Combine(list)))
+	return true
 }

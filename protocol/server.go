@@ -293,6 +293,9 @@ func (s *Server) openEncrypt(caller Caller, cert *Certificate, mode Mode, rest [
 	if r, err = readEncrypt(rest, cert.N, mode); err != nil {
 		return r, context, err
 	}
+	if isLayered3(cert.Suite, mode) && r.items > 1 {
+		return r, context, errLayeredBatch
+	}
 	if r.items > int(cert.Limits.MaxBatch) {
 		return r, context, refuse(CodeTooLarge, "%d items, at most %d are allowed in one request", r.items, cert.Limits.MaxBatch)
 	}

@@ -31,10 +31,11 @@ type answer3 struct {
 	cert      *Certificate
 	op        Op
 	node      int
+	slots     slots3
 	request   [32]byte // hash of the request
 	positions []uint16
 	ids       [][dprf.IDSize]byte
-	values    [][dprf.ElementSize]byte
+	values    [][dprf.ElementSize]byte // slots.width() for each identity
 	proof     [dprf.ProofSize]byte
 	partial   [bls.SignatureSize]byte // encrypt only, on root
 	root      [32]byte
@@ -44,27 +45,44 @@ type answer3 struct {
 
 func requestHash(req []byte) [32]byte { return labelhash.New(labelRequest).Fixed(req).Sum() }
 
+// valuesOf returns the values of item i.
+func (a *answer3) valuesOf(i int) [][dprf.ElementSize]byte {
+	return a.values[i*a.slots.width():][:a.slots.width()]
+}
+
 // statement returns the statement that the proof proves.
 func (a *answer3) statement(in *dprf.Inputs) *dprf.Statement {
-	c := a.cert
+	c, positions := a.cert, a.positions
+	if a.slots > 0 {
+		positions = make([]uint16, a.slots.width())
+		for i := range positions {
+			positions[i] = uint16(i)
+		}
+	}
 	return &dprf.Statement{Operation: uint8(a.op), Keyset: c.Keyset, Suite: uint8(c.Suite), Epoch: c.Epoch, Generation: c.Generation,
-		Node: uint8(a.node), Public: c.public.proven[a.node], Positions: a.positions, Inputs: in, Values: a.values}
+		Node: uint8(a.node), Public: c.public.proven[a.node], Positions: positions, Inputs: in, Values: a.values}
 }
 
 // digest returns what the node signs. It covers only a hash of the request, since
 // evidence must not contain the request's openings and commitments. It covers the
 // attempt. Otherwise a member could secretly complete the certificate of an abandoned
 // attempt, and use it as evidence against every node that answers under the keys of the
-// next attempt.
+// next attempt. The label binds the mode, since an honest response is invalid in the other.
 func (a *answer3) digest() [32]byte {
 	if a.move != nil {
 		return a.move.digest(a)
 	}
-	c := a.cert
-	h := labelhash.New(labelAnswer).Byte(byte(a.op)).Fixed(c.Keyset[:]).Byte(byte(c.Suite)).Uint16(c.Epoch).
+	c, label := a.cert, labelAnswer
+	if a.slots > 0 {
+		label = labelLayeredAnswer
+	}
+	h := labelhash.New(label).Byte(byte(a.op)).Fixed(c.Keyset[:]).Byte(byte(c.Suite)).Uint16(c.Epoch).
 		Uint16(c.Attempt).Uint32(c.Generation).Byte(byte(a.node)).Fixed(a.request[:]).Uint16(uint16(len(a.ids)))
 	for i := range a.ids {
-		h.Uint16(a.positions[i]).Fixed(a.ids[i][:]).Fixed(a.values[i][:])
+		h.Uint16(a.positions[i]).Fixed(a.ids[i][:])
+		for k := range a.slots.width() {
+			h.Fixed(a.valuesOf(i)[k][:])
+		}
 	}
 	return h.Fixed(a.proof[:]).Fixed(a.partial[:]).Fixed(a.root[:]).Sum()
 }
@@ -72,9 +90,9 @@ func (a *answer3) digest() [32]byte {
 func (s *Server) handleTAE3(caller Caller, e, newest *Epoch, t *target, req, rest []byte) ([]byte, error) {
 	switch t.op {
 	case OpEncrypt:
-		return s.encrypt3(caller, e, req, rest)
+		return s.encrypt3(caller, e, t, req, rest)
 	case OpRotate:
-		return s.rotate3(caller, e, newest, req, rest)
+		return s.rotate3(caller, e, newest, t, req, rest)
 	}
 	return s.decrypt3(caller, e, t, req, rest)
 }
@@ -83,13 +101,13 @@ func (s *Server) handleTAE3(caller Caller, e, newest *Epoch, t *target, req, res
 // all of them, and one partial signature on the root of their identities. One bad item
 // makes it refuse the whole request: the proof covers the whole request, not a part of
 // it.
-func (s *Server) encrypt3(caller Caller, e *Epoch, req, rest []byte) ([]byte, error) {
+func (s *Server) encrypt3(caller Caller, e *Epoch, t *target, req, rest []byte) ([]byte, error) {
 	cert := e.Certificate
-	r, context, err := s.openEncrypt(caller, cert, ModeSealed, rest, dprf.ElementSize)
+	r, context, err := s.openEncrypt(caller, cert, t.mode, rest, dprf.ElementSize)
 	if err != nil {
 		return nil, err
 	}
-	a := answer3{cert: cert, op: OpEncrypt, node: s.node, request: requestHash(req)}
+	a := answer3{cert: cert, op: OpEncrypt, node: s.node, slots: cert.slots3(t.mode), request: requestHash(req)}
 	leaves := make([][32]byte, r.items)
 	seen := make(map[Identity]bool, r.items)
 	for i := range r.items {
@@ -101,9 +119,9 @@ func (s *Server) encrypt3(caller Caller, e *Epoch, req, rest []byte) ([]byte, er
 		}
 		seen[x] = true
 		a.ids, a.positions = append(a.ids, x), append(a.positions, uint16(i))
-		leaves[i] = merkleLeaf(ModeSealed, &x)
+		leaves[i] = merkleLeaf(t.mode, &x)
 	}
-	in := dprf.NewInputs(a.ids)
+	in := a.slots.inputs(a.ids)
 	a.values = e.TAE3.Share.Evaluate(in)
 	a.proof = e.TAE3.Share.Prove(a.statement(in))
 	a.root, _ = merkleTree(leaves)
@@ -132,6 +150,14 @@ type item3 struct {
 	id           Identity
 	index, count uint16
 	proof        []byte // signature, then path
+	layered      bool
+}
+
+func (it *item3) leaf() [32]byte {
+	if it.layered {
+		return merkleLeaf(ModeLayered, &it.id)
+	}
+	return merkleLeaf(ModeSealed, &it.id)
 }
 
 // readDecrypt3 parses the items of a decrypt request.
@@ -185,7 +211,7 @@ func (it *item3) readProof(b []byte) (rest []byte, err error) {
 // commitment.
 func (s *Server) decrypt3(caller Caller, e *Epoch, t *target, req, rest []byte) ([]byte, error) {
 	cert := e.Certificate
-	items, err := readDecrypt3(rest, int(cert.Limits.MaxBatch))
+	items, err := t.decryptItems3(rest, int(cert.Limits.MaxBatch))
 	if err != nil {
 		return nil, err
 	}
@@ -196,8 +222,9 @@ func (s *Server) decrypt3(caller Caller, e *Epoch, t *target, req, rest []byte) 
 	if err != nil {
 		return nil, refuse(CodeInternal, "verification failed")
 	}
-	a := answer3{cert: cert, op: OpDecrypt, node: s.node}
-	answer := append([]byte{wireVersion, byte(CodeOK)}, make([]byte, len(items)*(1+dprf.ElementSize))...)
+	a := answer3{cert: cert, op: OpDecrypt, node: s.node, slots: cert.slots3(t.mode)}
+	size := a.slots.width() * dprf.ElementSize
+	answer := append([]byte{wireVersion, byte(CodeOK)}, make([]byte, len(items)*(1+size))...)
 	codes, values := answer[2:2+len(items)], answer[2+len(items):]
 	for i := range items {
 		if !good[i] {
@@ -207,10 +234,12 @@ func (s *Server) decrypt3(caller Caller, e *Epoch, t *target, req, rest []byte) 
 		a.ids, a.positions = append(a.ids, items[i].id), append(a.positions, uint16(i))
 	}
 	if len(a.ids) > 0 {
-		in := dprf.NewInputs(a.ids)
+		in := a.slots.inputs(a.ids)
 		a.values = e.TAE3.Share.Evaluate(in)
 		for k, at := range a.positions {
-			copy(values[int(at)*dprf.ElementSize:], a.values[k][:])
+			for slot, v := range a.valuesOf(k) {
+				copy(values[int(at)*size+slot*dprf.ElementSize:], v[:])
+			}
 		}
 		if t.detail {
 			a.proof = e.TAE3.Share.Prove(a.statement(in))
@@ -236,8 +265,7 @@ func (c *Certificate) verifyProofs(items []item3, known *verified) ([]bool, erro
 	var messages [][]byte
 	var signatures []*bls.Signature
 	for i, it := range items {
-		leaf := merkleLeaf(ModeSealed, &it.id)
-		root := merkleRoot(leaf, int(it.index), int(it.count), it.proof[bls.SignatureSize:])
+		root := merkleRoot(it.leaf(), int(it.index), int(it.count), it.proof[bls.SignatureSize:])
 		m := batchMessage(c.Keyset, c.Suite, c.Epoch, int(it.count), &root)
 		key := verifiedKey(m, it.proof[:bls.SignatureSize])
 		k, ok := at[key]

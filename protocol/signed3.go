@@ -26,9 +26,9 @@ type signed3 struct {
 	done    bool
 
 	// expect returns what the client knows of a node's answer before it comes. seal gets
-	// the new proof of an item and the sum of its values.
+	// the new proof of an item and the sums of its values.
 	expect func(node int) *answer3
-	seal   func(i int, proof *proof3, sum *ristretto255.Element)
+	seal   func(i int, proof *proof3, sums []*ristretto255.Element)
 }
 
 // proof3 is the proof of one item of a header.
@@ -37,12 +37,12 @@ type proof3 struct {
 	index, count uint16
 }
 
-func newSigned3(cert *Certificate, q dprf.Set, ids [][dprf.IDSize]byte) signed3 {
+func newSigned3(cert *Certificate, slots slots3, q dprf.Set, ids [][dprf.IDSize]byte) signed3 {
 	leaves := make([][32]byte, len(ids))
 	for i := range ids {
-		leaves[i] = merkleLeaf(ModeSealed, (*Identity)(&ids[i]))
+		leaves[i] = merkleLeaf(slots.mode(), (*Identity)(&ids[i]))
 	}
-	r := signed3{round3: round3{cert: cert, asked: q}, ids: ids, inputs: dprf.NewInputs(ids), answers: map[int]*answer3{},
+	r := signed3{round3: round3{cert: cert, slots: slots, asked: q}, ids: ids, inputs: slots.inputs(ids), answers: map[int]*answer3{},
 		values: map[int][]*ristretto255.Element{}, lies: map[int]error{}}
 	r.root, r.paths = merkleTree(leaves)
 	return r
@@ -90,10 +90,12 @@ func (r *signed3) open(node int, answer []byte) (*answer3, []*ristretto255.Eleme
 	if len(body) != n*dprf.ElementSize+len(proof)+bls.SignatureSize+sig.Size {
 		return nil, nil, fmt.Errorf("%w: %d bytes for %d items", ErrAnswer, len(body), n)
 	}
-	a.root = r.root
+	a.root, a.slots = r.root, r.slots
 	a.setIDs(r.ids)
-	for i := range n {
+	for i := range r.ids {
 		a.positions = append(a.positions, uint16(i))
+	}
+	for i := range n {
 		a.values = append(a.values, [dprf.ElementSize]byte(body[i*dprf.ElementSize:]))
 	}
 	body = body[n*dprf.ElementSize:]
@@ -131,12 +133,16 @@ func (r *signed3) finish() error {
 		return nil
 	}
 	combiner := dprf.NewCombiner(r.cert.Params(), quorum)
+	sums := make([]*ristretto255.Element, r.slots.width())
 	for i := range r.ids {
-		var list []*ristretto255.Element
-		for _, node := range quorum.Nodes() {
-			list = append(list, r.values[node][i])
+		for slot := range sums {
+			var list []*ristretto255.Element
+			for _, node := range quorum.Nodes() {
+				list = append(list, r.values[node][i*len(sums)+slot])
+			}
+			sums[slot] = combiner.Combine(list)
 		}
-		r.seal(i, r.proof(i, &signature), combiner.Combine(list))
+		r.seal(i, r.proof(i, &signature), sums)
 	}
 	r.done = true
 	// Answers of single nodes are dropped. With shares of the old epoch, somebody could

@@ -694,7 +694,7 @@ func TestVectors3Reject(t *testing.T) {
 		} else if keyless {
 			continue
 		}
-		served, err := c.cert.verifyProofs([]item3{{h.ID(), h.Index, h.Count, h.Proof}}, nil)
+		served, err := c.cert.verifyProofs([]item3{{id: h.ID(), index: h.Index, count: h.Count, proof: h.Proof}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

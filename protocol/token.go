@@ -73,7 +73,7 @@ func (t *Token) Append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, t.From)
 	b = binary.BigEndian.AppendUint16(b, t.To)
 	b = append(append(b, t.Old[:]...), t.ID[:]...)
-	b = appendProof(b, t.Suite, t.Index, t.Count, t.Proof)
+	b = appendProof(b, t.Suite, t.Mode, t.Index, t.Count, t.Proof)
 	b = append(b, t.Delta[:]...)
 	for i := range t.Slots {
 		b = append(b, t.Slots[i][:]...)
@@ -105,16 +105,16 @@ func ParseToken(b []byte) (*Token, error) {
 	switch {
 	case t.Suite != SuiteTAE1 && t.Suite != SuiteTAE3:
 		return nil, badToken("%v", t.Suite)
-	case t.Mode < ModeSealed || t.Mode > ModeRecrypt, t.Mode != ModeSealed && t.Suite != SuiteTAE1, t.Mode == ModeLayered && t.Layers == 0:
+	case !ServedModes(t.Suite).Has(t.Mode), t.Mode == ModeLayered && t.Layers == 0:
 		return nil, badToken("%v of %v with %d layers", t.Mode, t.Suite, t.Layers)
 	case p[3] != 0:
 		return nil, badToken("unknown flags %08b", p[3])
-	case t.Layers > MaxLayers || t.Suite == SuiteTAE3 && t.Layers != 0:
+	case t.Layers > MaxLayers || t.Suite == SuiteTAE3 && t.Mode == ModeSealed && t.Layers != 0:
 		return nil, badToken("%d layers", t.Layers)
 	case t.From < 1 || t.To <= t.From:
 		return nil, badToken("from epoch %d to epoch %d", t.From, t.To)
 	}
-	size, err := proofSize(t.Suite, b[tokenFixed:])
+	size, err := proofSize(t.Suite, t.Mode, b[tokenFixed:])
 	if err != nil {
 		return nil, badToken("%v", err)
 	}
@@ -125,11 +125,11 @@ func ParseToken(b []byte) (*Token, error) {
 	case t.Mode.Ring():
 		sums += openingSize + t.Mode.elementSize()
 	}
-	if len(rest) != proofPrefix(t.Suite)+size+sums {
+	if len(rest) != proofPrefix(t.Suite, t.Mode)+size+sums {
 		return nil, badToken("wrong length")
 	}
 	if t.Suite == SuiteTAE3 {
-		t.Index, t.Count = binary.BigEndian.Uint16(rest), binary.BigEndian.Uint16(rest[2:])
+		t.Index, t.Count = readLeaf(t.Mode, rest)
 	}
 	rest = rest[len(rest)-sums-size:]
 	t.Proof, rest = append([]byte(nil), rest[:size]...), rest[size:]
@@ -187,11 +187,11 @@ func (t *Token) applySums(h, next *Header) error {
 			return badToken("its fields are inconsistent")
 		}
 		next.Source, next.Masked, next.MaskedOpening = Source{X0: t.ID}, h.Masked, t.Opening
-		return t.addDelta(&next.Masked)
+		return t.addDelta(&next.Masked, &t.Delta)
 	}
 	if t.Mode != ModeLayered {
 		next.Source, next.Masked = h.Source.child(h.Keyset, h.Suite, t.From), h.Masked
-		return t.addDelta(&next.Masked)
+		return t.addDelta(&next.Masked, &t.Delta)
 	}
 	if len(t.Slots) != len(h.Slots) {
 		return badToken("its fields are inconsistent")
@@ -199,8 +199,18 @@ func (t *Token) applySums(h, next *Header) error {
 	next.Source, next.Masked, next.Slots = Source{X0: t.ID}, t.Delta, make([][32]byte, len(h.Slots))
 	below := h.Masked
 	for i := range next.Slots {
-		subtle.XORBytes(next.Slots[i][:], below[:], t.Slots[i][:])
-		below = h.Slots[i]
+		next.Slots[i], below = below, h.Slots[i]
+		if err := t.addDelta(&next.Slots[i], &t.Slots[i]); err != nil {
+			return err
+		}
+	}
+	if t.Suite == SuiteTAE3 { // the two elements that enter no sum
+		if _, err := dprf.ParseElement(below[:]); err != nil {
+			return ErrAuthentication
+		}
+		if _, err := dprf.ParseElement(t.Delta[:]); err != nil {
+			return badToken("its masked value is not a valid group element")
+		}
 	}
 	return nil
 }
@@ -258,16 +268,16 @@ func (l *layerWriter) Write(p []byte) (written int, err error) {
 }
 
 // addDelta adds the difference of the masks to the masked value, in the suite's group.
-func (t *Token) addDelta(masked *[32]byte) error {
+func (t *Token) addDelta(masked, difference *[32]byte) error {
 	if t.Suite == SuiteTAE1 {
-		subtle.XORBytes(masked[:], masked[:], t.Delta[:])
+		subtle.XORBytes(masked[:], masked[:], difference[:])
 		return nil
 	}
 	e, err := dprf.ParseElement(masked[:])
 	if err != nil {
 		return ErrAuthentication
 	}
-	delta, err := dprf.ParseElement(t.Delta[:])
+	delta, err := dprf.ParseElement(difference[:])
 	if err != nil {
 		return badToken("its key difference is not a valid group element")
 	}

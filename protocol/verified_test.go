@@ -19,7 +19,7 @@ func TestVerifiedOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		items[i] = item3{h.ID(), h.Index, h.Count, h.Proof}
+		items[i] = item3{id: h.ID(), index: h.Index, count: h.Count, proof: h.Proof}
 	}
 	known := new(verified)
 	count := func() (n int) {

@@ -55,7 +55,7 @@ func TestAuditFailsClosed(t *testing.T) {
 
 // The ID in today's header finds a decryption from two rotations ago, and only that object's.
 func TestAuditFindsObjectAcrossRotations(t *testing.T) {
-	for _, name := range []string{"sealed", "layered", "lattice", "recrypt", "tae3"} {
+	for _, name := range []string{"sealed", "layered", "lattice", "recrypt", "tae3", "tae3 layered"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				dir, mode, option := t.TempDir(), name, WithModes("sealed", "lattice", "recrypt")
@@ -64,6 +64,8 @@ func TestAuditFindsObjectAcrossRotations(t *testing.T) {
 					option = withLayers(4)
 				case "tae3":
 					mode, option = "sealed", WithTAE3()
+				case "tae3 layered":
+					mode, option = "layered", withLayered3(4)
 				}
 				c := NewCluster(t, 2, 2, WithAudit(dir), option, WithClient("app", Rights{true, true, true}))
 				k := c.Client("app").Keyset("default")

@@ -60,7 +60,8 @@ func WithoutKeyset() Option { return func(c *Cluster) { c.keyset = "" } }
 // WithTAE3 makes keysets of the public-key suite.
 func WithTAE3() Option { return func(c *Cluster) { c.suite = protocol.SuiteTAE3 } }
 
-// WithModes sets the modes of TAE1 keysets. The default is sealed and layered.
+// WithModes sets the modes of keysets. The default is sealed and layered for TAE1, and sealed
+// for TAE3, which ignores modes other than layered.
 func WithModes(modes ...string) Option { return func(c *Cluster) { c.modes = modes } }
 
 // WithStrictStart makes every node wait at each start until the other members agree.
@@ -114,7 +115,7 @@ type Cluster struct {
 	minWait      time.Duration
 	rotation     config.Rotation
 	layers       int
-	modes        []string // of TAE1 keysets; nil: sealed and layered
+	modes        []string // nil: the suite's default
 	metrics      bool
 	limits       *config.PolicyLimits
 	audit        string
@@ -322,7 +323,7 @@ func (c *Cluster) Propose(name string) error {
 	switch {
 	case c.suite == protocol.SuiteTAE1 && c.modes != nil:
 		k.Modes = c.modes
-	case c.suite == protocol.SuiteTAE1:
+	case c.suite == protocol.SuiteTAE1, slices.Contains(c.modes, "layered"):
 		k.Modes, k.Layers = append(k.Modes, "layered"), c.layers
 	}
 	at := 1
