@@ -1,7 +1,7 @@
 # The common habits. .ci/run is everything that must hold before a change lands.
 export CGO_ENABLED = 0
 
-.PHONY: release reproduce build test test-long test-integration compat short interop ci demo bench bench-peers man completions timing
+.PHONY: release reproduce build test test-long test-integration compat model short interop ci demo bench bench-peers man completions timing
 
 build:
 	go build -o bin/ ./cmd/...
@@ -20,6 +20,10 @@ test-integration:
 # Against each release: exported API and a cluster of both versions.
 compat:
 	.ci/compat
+
+# The Promela model of the ceremonies.
+model:
+	.ci/model
 
 short:
 	go test -short ./...
