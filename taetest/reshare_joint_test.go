@@ -5,14 +5,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backup"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/protocol/keygen"
 )
 
 // jointTest runs f on a tae3 keyset of nodes 1 to 3 of four, with two live epochs.
@@ -227,6 +233,135 @@ func (c *retiring) crashJoint(who, step int) (crashed bool) {
 	}
 	mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "afterwards")
 	return crashed
+}
+
+// retiredFile returns the name and content of n1's file of epoch 1.
+func (c *retiring) retiredFile() (string, []byte) {
+	name := store.FileOf(keygen.IDOf(&c.certificatesAt(c.t, 1)[1].Terms))
+	data, err := c.Disk(1).ReadFile(name)
+	c.must(err)
+	return name, data
+}
+
+func (c *retiring) wantRestoreRefused(file []byte, why string) {
+	c.t.Helper()
+	results, err := c.restore(1, file, true)
+	if len(results) != 2 || results[0].Result != backup.ResultRefused || !strings.Contains(results[0].Why, why) {
+		c.t.Errorf("%+v, %v, want epoch 1 refused with %q", results, err, why)
+	}
+}
+
+func TestJointRestoreOfDestroyedEpoch(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		file := c.backup(c.t, 1, true)
+		c.Reshare("default", 2, 1, 2, 3)
+		c.destroy(c.t, 1, 1, 2, 3)
+		c.Stop(1)
+		c.newDisk(c.t, 1, false)
+		c.wantRestoreRefused(file, "the other members have generation 2")
+	})
+}
+
+// n1 has epoch 1 only in the previous generation, and destroys it during the repair.
+func TestJointOutdatedShare(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		old, data := c.retiredFile()
+		c.Reshare("default", 2, 1, 2, 3)
+		current, _ := c.retiredFile()
+		file := c.backup(c.t, 1, true)
+		c.Stop(1)
+		c.must(c.Disk(1).Remove(current))
+		c.must(c.Disk(1).WriteFileAtomic(old, data, 0o600))
+		sealer, err := store.OpenSealer(c.Disk(1), secret.Copy(passphrase))
+		c.must(err)
+		_, _, err = backup.Collect(sealer, c.nodes[1].key, c.config.Name, "n1", false, nil)
+		if !errors.Is(err, backup.ErrIncomplete) || !strings.Contains(err.Error(), "not of the current generation") {
+			c.t.Errorf("backup: %v", err)
+		}
+
+		c.Start(1)
+		destroy := sync.OnceFunc(func() {
+			if _, err := c.Node(1).Destroy("default", 1); err != nil {
+				c.t.Error(err)
+			}
+		})
+		c.Network.Lie(2, func(req, resp []byte) []byte {
+			if len(req) > 1 && req[1] == byte(peer.OpRepair) {
+				destroy()
+			}
+			return resp
+		})
+		c.mustAct(c.Node(1).Repair("default"))
+		time.Sleep(10 * time.Second)
+		c.Stop(1)
+		if _, err := c.Disk(1).ReadFile(current); err == nil {
+			c.t.Error("the repair installed a destroyed epoch")
+		}
+		c.wantRestoreRefused(file, "destroyed here")
+	})
+}
+
+func TestJointReshareUnreadableEpoch(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		name, _ := c.retiredFile()
+		c.Stop(1)
+		c.must(c.Disk(1).WriteFileAtomic(name, []byte("damaged"), 0o600))
+		c.Start(1)
+		time.Sleep(10 * time.Second)
+		_, err := c.Node(1).Reshare("default", node.NewSharing{})
+		c.wantRefusal(err, "epoch 1 is missing or unreadable on n1")
+		c.mustAct(c.Node(1).Repair("default"))
+		time.Sleep(10 * time.Second)
+		c.Reshare("default", 2, 1, 2, 3)
+		c.wantEpochs(1, 2, admin.StateRetired, admin.StateActive)
+	})
+}
+
+// Two attempts from one base complete. n1 serves the first and has staged the second.
+func TestJointBackupOfRivalAttempt(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		var rewind []func()
+		for i := 1; i <= 3; i++ {
+			c.Stop(i)
+			before := c.Disk(i).Restart(0)
+			rewind = append(rewind, func() { c.Stop(i); c.ReplaceDisk(i, before) })
+			c.ReplaceDisk(i, c.Disk(i).Restart(0))
+			c.Start(i)
+			time.Sleep(10 * time.Second)
+		}
+		c.mustAct(c.Node(1).Reshare("default", node.NewSharing{})) // uses up an attempt number
+		time.Sleep(time.Second)
+		for i := 1; i <= 3; i++ {
+			c.mustAct(c.Node(i).Abort("default"))
+		}
+		time.Sleep(time.Second)
+		c.Reshare("default", 2, 1, 2, 3)
+		staged, data := c.retiredFile()
+		for _, f := range rewind {
+			f()
+		}
+		for i := 1; i <= 3; i++ {
+			c.Start(i)
+		}
+		time.Sleep(10 * time.Second)
+		c.Reshare("default", 2, 1, 2, 3)
+		served, _ := c.retiredFile()
+		if served >= staged {
+			c.t.Fatalf("%s is not a later attempt than %s", staged, served)
+		}
+		c.Stop(1)
+		c.must(c.Disk(1).WriteFileAtomic(staged, data, 0o600))
+		file := c.backup(c.t, 1, true)
+		c.newDisk(c.t, 1, false)
+		_, err := c.restore(1, file, false)
+		c.must(err)
+		_, err = c.Disk(1).ReadFile(served)
+		c.must(err)
+	})
 }
 
 // The limit of live epochs holds at nodes, and a keyset at the limit is reshared.

@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
 
@@ -67,6 +68,11 @@ func Collect(s *store.Sealer, key ed25519.PrivateKey, cluster, node string, iden
 		}
 	}
 	b.keepNewest()
+	for _, e := range b.entries {
+		if t := e.attempt.Terms(); b.outdated(t) {
+			lost = append(lost, fmt.Sprintf("the share of keyset %s, epoch %d is not of the current generation (run `tae-node keyset repair %[1]s`, or destroy the epoch if the other members have)", t.Name, t.Epoch))
+		}
+	}
 	if len(lost) > 0 {
 		slices.Sort(lost)
 		return b, notes, fmt.Errorf("%w: %s", ErrIncomplete, strings.Join(lost, "; "))
@@ -98,13 +104,22 @@ func (b *Backup) uncommitted(e backupEntry) bool {
 	for _, other := range b.entries {
 		switch t := other.attempt.Terms(); {
 		case epochs == nil || t.Keyset != cert.Keyset:
-		case t.Version >= cert.Version && t.Epoch >= slices.Max(epochs):
+		case t.Version >= cert.Version && t.Epoch >= slices.Max(epochs) &&
+			(t.Version > cert.Version || t.Epoch > slices.Max(epochs) || t.Attempt >= cert.Attempt): // rival attempts share a version
 			return false
-		case t.Version < cert.Version && t.Epoch == cert.Epoch:
+		case t.Epoch == cert.Epoch && cert.After(t):
 			replaces = true
 		}
 	}
 	return replaces
+}
+
+// outdated reports whether the shares of a TAE3 epoch are older than those of the active one.
+func (b *Backup) outdated(t *protocol.Terms) bool {
+	return slices.ContainsFunc(b.entries, func(e backupEntry) bool {
+		c := e.attempt.Certificate()
+		return t.Suite == protocol.SuiteTAE3 && c.Keyset == t.Keyset && !c.BornRetired() && c.Generation > t.Generation
+	})
 }
 
 // keepNewest sorts the entries and keeps the newest generation of each epoch. A crash may

@@ -172,6 +172,8 @@ func (r *restore) admit(e backupEntry) (present bool, err error) {
 			continue
 		}
 		switch there := s.Attempt.Terms(); {
+		case there.Epoch == id.Epoch && s.Attempt.Phase() == keygen.Destroyed:
+			return false, errors.New("it has been destroyed here")
 		case s.Attempt.GivenUp() || !there.After(&cert.Terms):
 		case s.Attempt.Phase() == keygen.Left:
 			return false, errors.New("this node has since left the keyset")
@@ -211,7 +213,9 @@ func (r *restore) askOthers(ctx context.Context, t peer.Transport, e backupEntry
 			// up.
 		case c.Position(r.b.Key) == 0 && c.Version > cert.Version:
 			return errors.New("this node has since left the keyset")
-		case c.Epoch == cert.Epoch:
+		case c.Epoch == cert.Epoch || cert.Suite == protocol.SuiteTAE3 && c.Version > cert.Version:
+			// A reshare supersedes the shares of every epoch, including one that is destroyed
+			// later and so has neither a certificate nor destroy statements under these terms.
 			return fmt.Errorf("the backup has %s, but the other members have %s; run `tae-node keyset repair %s` to fetch those keys", sharing(&cert.Terms), sharing(&c.Terms), cert.Name)
 		}
 	}

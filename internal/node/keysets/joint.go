@@ -60,7 +60,7 @@ func (tb *table) jointBases(t *protocol.Terms, base *protocol.Certificate) (base
 		}
 		// New terms start without destroy statements, so the epoch would be served again.
 		if len(gone) >= cert.T || slices.ContainsFunc(gone, func(i int) bool { return t.Position(cert.Members[i-1]) > 0 }) {
-			return nil, refusal("epoch %d is destroyed on %s but still live on this node; first run `tae-node keyset destroy %s --epoch %d` on every remaining member",
+			return nil, refusal("epoch %d is destroyed on %s but still live on this node; run `tae-node keyset destroy %s --epoch %d` on every remaining member if no object uses it; otherwise reshare without the members that destroyed it",
 				id.Epoch, strings.Join(tb.roster.MemberNames(&cert.Terms, gone), ", "), t.Name, id.Epoch)
 		}
 		bases = append(bases, cert)
@@ -88,8 +88,14 @@ func (tb *table) matchReshare(p *proposal) error {
 		return err
 	}
 	listed, dealer := epochsOf(p.joint, p.base), tb.roster.OwnIndex(&p.base.Terms) > 0
+	for id := range tb.damaged {
+		if dealer && id.Keyset == t.Keyset && id.Epoch < t.Epoch && !slices.Contains(listed, id.Epoch) {
+			return refusal("the file of epoch %d is missing or unreadable on %s, so the reshare would leave it out; restore it, or run `tae-node keyset repair %s`, which discards the epoch if no member serves it",
+				id.Epoch, tb.roster.Name(tb.roster.Self), t.Name)
+		}
+	}
 	if dealer && !slices.EqualFunc(held, p.joint, func(a, b *protocol.Certificate) bool { return a.Digest() == b.Digest() }) {
-		return refusal("the proposal reshares epochs %v, but epochs %v are live on %s; repair a missing epoch, or destroy it on every member",
+		return refusal("the proposal reshares epochs %v, but epochs %v are live on %s; repair a missing epoch, or destroy it on every member if no object uses it; otherwise reshare without the member that lacks it",
 			listed, epochsOf(held, p.base), tb.roster.Name(tb.roster.Self))
 	}
 	for id, c := range tb.byKeyset[t.Keyset] {
@@ -100,7 +106,7 @@ func (tb *table) matchReshare(p *proposal) error {
 				return refusal("this node has signed keys for the aborted epoch %d, which may be complete; if no object uses it, run `tae-node keyset destroy %s --epoch %d`", id.Epoch, t.Name, id.Epoch)
 			}
 		case c.attempt.Phase() == keygen.Destroyed:
-			return refusal("epoch %d is destroyed on %s; first destroy it on every member", id.Epoch, tb.roster.Name(tb.roster.Self))
+			return refusal("epoch %d is destroyed on %s; destroy it on every member if no object uses it; otherwise reshare without that member", id.Epoch, tb.roster.Name(tb.roster.Self))
 		case id.Attempt >= t.Attempt && c.attempt.Holds():
 			return fmt.Errorf("this node holds attempt %d at epoch %d, but the proposal is for attempt %d", id.Attempt, id.Epoch, t.Attempt)
 		}
@@ -143,6 +149,16 @@ func (tb *table) resharedAs(keyset protocol.KeysetID, epoch uint16) *protocol.Te
 		}
 	}
 	return nil
+}
+
+// revives reports whether cert is a reshare of a retired epoch that this node has destroyed.
+func (tb *table) revives(cert *protocol.Certificate) bool {
+	for id, c := range tb.byKeyset[cert.Keyset] {
+		if id.Epoch == cert.Epoch && c.attempt.Phase() == keygen.Destroyed {
+			return cert.BornRetired()
+		}
+	}
+	return false
 }
 
 // eraseReshared erases the files of retired epochs that a joint reshare has replaced.

@@ -136,10 +136,10 @@ func (m *Manager) lacks(s shownCertificate) bool {
 	if m.table.attempts[attemptOf(cert)] != nil {
 		m.takeCertificate("a member", cert, s.places) // perhaps only the certificate is missing
 	}
+	if m.table.revives(cert) {
+		return false
+	}
 	for other, c := range m.table.attempts {
-		if other.Keyset == id.Keyset && other.Epoch == id.Epoch && c.attempt.Phase() == keygen.Destroyed && cert.BornRetired() {
-			return false // a later generation does not bring it back
-		}
 		if other.Keyset == id.Keyset && other.Epoch == id.Epoch && c.attempt.Certificate() != nil && c.attempt.Phase() != keygen.AwaitKeys && !c.attempt.GivenUp() && !cert.Newer(c.attempt.Certificate()) {
 			return false // its keys are here, or it is replaced or destroyed
 		}
@@ -157,6 +157,9 @@ func (m *Manager) installRepaired(a *keygen.Attempt) error {
 	// the attempt is over.
 	if c := m.table.attempts[id]; c != nil && c.attempt.Certificate() != nil && c.attempt.Phase() != keygen.AwaitKeys {
 		return nil // complete here meanwhile
+	}
+	if m.table.revives(a.Certificate()) {
+		return a.Destroy() // destroyed here while the shares were being fetched
 	}
 	if err := m.table.insertRepaired(a); err != nil {
 		return err

@@ -124,6 +124,9 @@ func (m *Manager) destroyLeft(name string, epoch uint16) (admin.KeysetInfo, bool
 		if c.attempt.Terms().Name != name || id.Epoch != epoch || c.attempt.Phase() != keygen.Complete || newest == nil || newest.attempt.Phase() != keygen.Left {
 			continue
 		}
+		if err := m.destroyOtherShares(id); err != nil {
+			return admin.KeysetInfo{}, true, err
+		}
 		if !m.erase(id) {
 			return admin.KeysetInfo{}, true, errErase
 		}
