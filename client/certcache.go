@@ -155,6 +155,9 @@ func (c *certCache) addOlder(cert *protocol.Certificate) {
 		cert.T != n.T || cert.Modes != n.Modes || cert.Layers != n.Layers || cert.Limits != n.Limits || !slices.Equal(cert.Members, n.Members) {
 		return
 	}
+	if epochs := cert.JointEpochs(); epochs != nil && slices.Max(epochs) == n.Epoch && cert.Attempt != n.Attempt {
+		return // a rival joint reshare has the same version, but other shares
+	}
 	if known := k.older[cert.Epoch]; known == nil || cert.Newer(known) {
 		k.older[cert.Epoch] = cert
 	}
