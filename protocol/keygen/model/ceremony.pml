@@ -23,6 +23,7 @@
 #define KEEP_ON_ABORT 6 /* keep certified shares after an abort */
 #define RETIRED_FIRST 7 /* write retired epochs before the active one */
 #define DESTROY_ALL   8 /* destroy the shares of incomplete attempts too */
+#define ERASE_LAST    9 /* erase the previous generation only after the switch */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -83,7 +84,7 @@ inline act(a) {
 		me.follows = a
 	}
 	:: d_step { /* erase the files of an older attempt */
-		me.follows >= 3 && me.follows >= a;
+		me.follows >= 3 && me.follows >= a || OFF == ERASE_LAST && (me.staged >> a);
 		me.shares[a - 1] = 0
 	}
 	:: d_step { /* crash; a complete file has the active epoch only */
