@@ -61,6 +61,9 @@ messages and data keys only (--modes sealed) has no such limit.`,
 			}
 			k.Suite = s
 			setModes(&k, c.Flags().Changed("modes"))
+			if c.Flags().Changed("layers") && !slices.Contains(k.Modes, "layered") {
+				cli.Warnf(c.ErrOrStderr(), "--layers is ignored without mode layered, which needs --modes sealed,layered at creation")
+			}
 			if !k.AllowOne && k.Threshold == 1 {
 				return exit.With(exit.Usage, errors.New("t = 1 lets any single node decrypt; if you want that, add --insecure-threshold-one here and in every node.yaml"))
 			}
