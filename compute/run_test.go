@@ -31,7 +31,7 @@ func TestRunIsExactAndAudited(t *testing.T) {
 			c.Fatal(got, err)
 		}
 		logs := fmt.Sprint(c.logged.All(), rowsOf("hr"))
-		for _, name := range must(filepath.Glob(filepath.Join(c.nodes[1].auditDir, "*"))) {
+		for _, name := range must(filepath.Glob(filepath.Join(c.nodes[1].auditDir, "audit-*"))) {
 			logs += string(must(os.ReadFile(name)))
 		}
 		for _, want := range []string{`"compute-part","client":"reader"`, fmt.Sprintf("key=1 run=%x", gross.Hash()), fmt.Sprintf("table=%x", hr.parts[0].head.Digest())} {

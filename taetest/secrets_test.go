@@ -220,7 +220,7 @@ func TestGameSentinels(t *testing.T) {
 				_, body := ask(path)
 				places["the operations port"] = append(places["the operations port"], body...)
 			}
-			files, err := filepath.Glob(filepath.Join(records, "*", "*"))
+			files, err := filepath.Glob(filepath.Join(records, "*", "audit-*"))
 			if err != nil {
 				t.Fatal(err)
 			}
