@@ -53,6 +53,7 @@ type options struct {
 	receipts  func(NodeReceipt)
 	ungrouped bool
 
+	postQuantum  bool            // see WithPostQuantumRequired
 	minThreshold int             // 0: that of the node list
 	pinned       bool            // see WithoutFollowing
 	cluster      *config.Cluster // as read by Open; nil with WithMembers
@@ -122,6 +123,11 @@ func WithEvidence(f func(Evidence)) Option { return func(o *options) { o.evidenc
 
 // WithQUIC connects over QUIC too, to members that have QUIC addresses.
 func WithQUIC() Option { return func(o *options) { o.quic = true } }
+
+// WithPostQuantumRequired refuses nodes that do not negotiate the key exchange X25519MLKEM768,
+// before any request is sent; they count as unreachable. By default the client prefers that
+// exchange and accepts others. docs/threat-model.md says what it protects.
+func WithPostQuantumRequired() Option { return func(o *options) { o.postQuantum = true } }
 
 // WithTransport sends requests through t, not over the network; it is for tests. Close
 // does not close t. The nodes of such a client never change.
@@ -265,6 +271,7 @@ func (o *options) readFile() error {
 		o.minThreshold = f.MinThreshold
 	}
 	o.quic = o.quic || f.QUIC
+	o.postQuantum = o.postQuantum || f.RequirePostQuantum
 	o.pinned = o.pinned || !f.Follows()
 	o.keyset = f.Keyset
 	o.file, err = filepath.Abs(o.file) // the program may change its working directory
@@ -276,7 +283,7 @@ func (o *options) readFile() error {
 func (c *Client) DefaultKeysetName() string { return cmp.Or(c.opts.keyset, config.DefaultKeyset) }
 
 func (c *Client) connect(configured *nodelist.List) error {
-	h, err := p2p.New(p2p.Config{Key: c.opts.key, Nodes: c.roster.Load().peers(configured), QUIC: c.opts.quic})
+	h, err := p2p.New(p2p.Config{Key: c.opts.key, Nodes: c.roster.Load().peers(configured), QUIC: c.opts.quic, RequirePostQuantum: c.opts.postQuantum})
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func (c *Client) Reload(ctx context.Context) (*Client, error) {
 		}
 	}
 	if o.key.Equal(old.key) && o.timeout == old.timeout && o.minThreshold == old.minThreshold && o.quic == old.quic &&
-		o.pinned == old.pinned && o.keyset == old.keyset && o.clusterFile == old.clusterFile {
+		o.postQuantum == old.postQuantum && o.pinned == old.pinned && o.keyset == old.keyset && o.clusterFile == old.clusterFile {
 		return c, nil
 	}
 	next, err := newClient(o, c)

@@ -15,6 +15,9 @@ type NodeStatus struct {
 	Software    string
 	ClusterHash [32]byte
 	RTT         time.Duration
+	// KeyExchange is that of the connection: X25519MLKEM768, which is post-quantum, X25519 or
+	// Noise-X25519. It is empty with WithTransport.
+	KeyExchange string
 	// Skew is how far the node's clock is ahead of this machine's, with an error of up to
 	// half of RTT. It is nil if the node does not report its clock.
 	Skew *time.Duration
@@ -60,6 +63,9 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	var group sync.WaitGroup
 	for i := range list {
 		if list[i].NodeResult = results[i]; results[i].Err == nil {
+			if c.membership != nil {
+				list[i].KeyExchange = string(c.membership.host.Exchange(places[i]))
+			}
 			group.Go(func() { list[i].Skew, list[i].Lacks = c.capabilities(ctx, results[i].Index) })
 		}
 	}

@@ -4,4 +4,5 @@ cluster: cluster.yaml
 key_file: client.key # as `tae-client keygen` writes it, readable by you only
 timeout: 30s         # of one operation
 quic: false
+require_post_quantum: false # true: refuse every key exchange but X25519MLKEM768
 # min_threshold: 3   # default: more than half of the nodes; of keysets whose members are not all nodes of the cluster

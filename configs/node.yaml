@@ -9,6 +9,7 @@ auto_accept: false              # true: accept every valid proposal of a member
 min_epoch_age: 24h              # auto_accept takes part in no new epoch before the last is as old as this
 strict_start: false             # true: serve nothing after a start before other members agree that nothing was missed
 quic: false                     # true: also use /udp/.../quic-v1 addresses
+require_post_quantum: false     # true: refuse every key exchange but X25519MLKEM768
 insecure_threshold_one: false   # true: admit keysets that every single node can decrypt
 limits: {connections: 64, in_flight: 128, workers: 16}
 audit: {dir: audit, max_bytes: 67108864} # off: true keeps none; encrypt_without: true lets encryption go on when the disk is full

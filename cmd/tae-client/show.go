@@ -34,6 +34,7 @@ type nodeOutput struct {
 	RTTMillis   float64 `json:"rtt_ms,omitempty"`
 	Software    string  `json:"software,omitempty"`
 	ClusterHash string  `json:"cluster_hash,omitempty"`
+	KeyExchange string  `json:"key_exchange,omitempty"`
 
 	SkewMillis *float64 `json:"clock_skew_ms,omitempty"` // null if not known
 	Lacks      []string `json:"lacks,omitempty"`
@@ -110,6 +111,7 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 		} else {
 			o.RTTMillis = float64(n.RTT.Round(10*time.Microsecond).Microseconds()) / 1000
 			o.Software, o.ClusterHash, o.Lacks = n.Software, hex.EncodeToString(n.ClusterHash[:]), n.Lacks
+			o.KeyExchange = n.KeyExchange
 			if n.Skew != nil {
 				ms := float64(n.Skew.Milliseconds())
 				o.SkewMillis = &ms
@@ -190,12 +192,12 @@ func (s *statusOutput) nameMissing(i int, nodes []client.NodeStatus) {
 
 func (s *statusOutput) print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tANSWERS\tRTT\tCLOCK\tCLUSTER\tVERSION")
+	fmt.Fprintln(w, "NODE\tANSWERS\tRTT\tCLOCK\tCLUSTER\tVERSION\tKEY EXCHANGE")
 	for _, n := range s.Nodes {
 		if n.Reachable {
-			fmt.Fprintf(w, "%s\tyes\t%.2f ms\t%s\t%.16s\t%s\n", n.Name, n.RTTMillis, cli.Skew(n.SkewMillis), n.ClusterHash, n.Software)
+			fmt.Fprintf(w, "%s\tyes\t%.2f ms\t%s\t%.16s\t%s\t%s\n", n.Name, n.RTTMillis, cli.Skew(n.SkewMillis), n.ClusterHash, n.Software, n.KeyExchange)
 		} else {
-			fmt.Fprintf(w, "%s\tno: %s\t\t\t\t\n", n.Name, n.Error)
+			fmt.Fprintf(w, "%s\tno: %s\t\t\t\t\t\n", n.Name, n.Error)
 		}
 	}
 	w.Flush()

@@ -148,13 +148,19 @@ func statusCommand() *cobra.Command {
 			}
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintf(w, "node %s (%d) of cluster %s, hash %.16s, %s\n", s.Node, s.Index, s.Cluster, s.ClusterHash, s.Software)
-			fmt.Fprintf(w, "\nPEER\tCONNECTED\tRTT\tCLOCK\tVERSION\tADDRESS\n")
+			fmt.Fprintf(w, "\nPEER\tCONNECTED\tRTT\tCLOCK\tVERSION\tADDRESS\tKEY EXCHANGE\n")
 			for _, p := range s.Peers {
 				state := "yes"
 				if !p.Connected {
 					state = "no: " + p.Error
 				}
-				fmt.Fprintf(w, "%s\t%s\t%.1f ms\t%s\t%s\t%s\n", p.Name, state, p.RTTMillis, cli.Skew(said[p.Index].SkewMillis), said[p.Index].Software, p.Addr)
+				fmt.Fprintf(w, "%s\t%s\t%.1f ms\t%s\t%s\t%s\t%s\n", p.Name, state, p.RTTMillis, cli.Skew(said[p.Index].SkewMillis), said[p.Index].Software, p.Addr, p.KeyExchange)
+			}
+			if len(s.Clients) > 0 {
+				fmt.Fprintln(w, "\nCLIENT\tCONNECTIONS\tKEY EXCHANGE")
+			}
+			for _, client := range s.Clients {
+				fmt.Fprintf(w, "%s\t%d\t%s\n", client.Name, client.Connections, client.KeyExchange)
 			}
 			w.Flush()
 			for _, o := range others {

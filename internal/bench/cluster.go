@@ -135,7 +135,7 @@ func (c *cluster) open(ctx context.Context, file string, environ []string) error
 	for _, m := range cl.Members {
 		nodes = append(nodes, p2p.Peer{Index: m.Index, Name: m.Name, Key: ed25519.PublicKey(m.Key[:]), Addrs: m.Addrs})
 	}
-	h, err := p2p.New(p2p.Config{Key: key, Nodes: nodes, Traffic: &c.traffic})
+	h, err := p2p.New(p2p.Config{Key: key, Nodes: nodes, RequirePostQuantum: f.RequirePostQuantum, Traffic: &c.traffic})
 	if err != nil {
 		return err
 	}

@@ -39,6 +39,8 @@ type Node struct {
 	// (docs/spec.md section 11.3).
 	StrictStart bool `yaml:"strict_start,omitempty"`
 	QUIC        bool `yaml:"quic,omitempty"` // also use /udp/.../quic-v1 addresses
+	// RequirePostQuantum refuses connections whose key exchange is not X25519MLKEM768.
+	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
 	// InsecureThresholdOne allows keysets with t = 1, in which each node alone can
 	// decrypt.
 	InsecureThresholdOne bool       `yaml:"insecure_threshold_one,omitempty"`
@@ -264,6 +266,8 @@ type Client struct {
 	KeyFile string   `yaml:"key_file"` // as `tae-client keygen` writes it
 	Timeout Duration `yaml:"timeout"`  // of one operation; default 30s
 	QUIC    bool     `yaml:"quic"`
+	// RequirePostQuantum refuses connections whose key exchange is not X25519MLKEM768.
+	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
 	// MinThreshold is the lowest threshold of a keyset that the client accepts if some
 	// nodes of the cluster are not members. The default is more than half of the cluster.
 	MinThreshold int `yaml:"min_threshold,omitempty"`

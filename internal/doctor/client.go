@@ -123,6 +123,7 @@ func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults m
 			a.Error, a.Kind = n.Err.Error(), daemon.KindOf(n.Err)
 		} else {
 			a.RTTMillis, a.Software, a.ClusterHash = float64(n.RTT.Microseconds())/1000, n.Software, fmt.Sprintf("%x", n.ClusterHash)
+			a.KeyExchange = n.KeyExchange
 			if a.Lacks = n.Lacks; n.Skew != nil {
 				ms := float64(n.Skew.Microseconds()) / 1000
 				a.SkewMillis = &ms

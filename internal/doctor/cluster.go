@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 
@@ -27,7 +29,8 @@ func (r *Report) nodes(cluster *config.Cluster, list []admin.NodeAnswer, softwar
 			continue
 		}
 		answered++
-		r.ok("node "+n.Name, "responds in %.1f ms", n.RTTMillis)
+		r.ok("node "+n.Name, "responds in %.1f ms, key exchange %s", n.RTTMillis, cmp.Or(n.KeyExchange, "unknown"))
+		r.exchange("node "+n.Name, n.KeyExchange)
 		if n.ClusterHash != own {
 			other = append(other, n.Name)
 		}
@@ -57,6 +60,13 @@ func (r *Report) nodes(cluster *config.Cluster, list []admin.NodeAnswer, softwar
 		r.ok("versions", "%s on all nodes", software)
 	}
 	clocks.report(r)
+}
+
+// exchange warns of a connection that is not post-quantum.
+func (r *Report) exchange(peer, name string) {
+	if e := p2p.Exchange(name); e != "" && e != p2p.PostQuantum {
+		r.warn("key exchange", e.Remedy(), "%s is connected with %s, so a quantum computer could decrypt a recording", peer, e)
+	}
 }
 
 // usableByClient reports whether a client's cluster file works although its hash differs.
@@ -112,6 +122,8 @@ func (r *Report) silent(cluster *config.Cluster, n admin.NodeAnswer) {
 	switch n.Kind {
 	case admin.KindIdentity:
 		r.fail(check, "correct the address or the key of "+n.Name+" in cluster.yaml, on all machines", "wrong identity: %s%s", n.Error, owner(cluster, n))
+	case admin.KindExchange:
+		r.fail(check, "do what the error says, or unset require_post_quantum here", "%s", n.Error)
 	case admin.KindRefused:
 		// The node closes the connection in the same way in both cases.
 		r.fail(check, "if many processes share this key, raise limits.connections in the node.yaml of "+n.Name+" and restart it (its log gives the reason); "+

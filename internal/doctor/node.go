@@ -75,7 +75,7 @@ func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster
 		ctx, cancel := context.WithTimeout(ctx, askLimit)
 		defer cancel()
 		self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
-		list, err = daemon.LookFrom(ctx, cluster, self, key, cfg.QUIC)
+		list, err = daemon.LookFrom(ctx, cluster, self, key, cfg)
 	}
 	if err != nil {
 		r.fail("transport", "see the error", "%v", err)
@@ -88,6 +88,9 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 	r.nodes(cluster, list, software)
 	if status != nil {
 		r.membership(cluster, status.Keysets, list)
+		for _, c := range status.Clients {
+			r.exchange("client "+c.Name, c.KeyExchange)
+		}
 	}
 	r.holdings(append(list, ownHoldings(cfg.Name, dir, status)))
 }

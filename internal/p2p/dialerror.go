@@ -57,14 +57,18 @@ func presented(err error) (peer.ID, bool) {
 // openError explains the failure of a stream right after the handshake. The accepting
 // side checks our key only after our handshake is complete. So its refusal looks like a
 // connection that ends.
-func (l *link) openError(addr string, err error) *Error {
+func (l *link) openError(addr string, exchange Exchange, err error) *Error {
 	if errors.Is(err, context.DeadlineExceeded) { // then this host has reset the stream
 		return l.fail(ErrUnreachable, addr, err)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, network.ErrReset) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, swarm.ErrConnClosed) {
-		return l.fail(ErrRefused, addr, fmt.Errorf("either its configuration lacks this host's key, ed25519:%s, or it has as many connections of this key as it allows (%w: %v)",
-			identity(l.host.swarm.LocalPeer()), ErrUnreachable, err))
+		var weak string
+		if exchange != PostQuantum && exchange != Noise { // a node that needs Noise lacks the setting
+			weak = fmt.Sprintf("it sets require_post_quantum and the connection uses %s (%s), or ", exchange, exchange.Remedy())
+		}
+		return l.fail(ErrRefused, addr, fmt.Errorf("either %sits configuration lacks this host's key, ed25519:%s, or it has as many connections of this key as it allows (%w: %v)",
+			weak, identity(l.host.swarm.LocalPeer()), ErrUnreachable, err))
 	}
 	return l.fail(ErrUnreachable, addr, err)
 }

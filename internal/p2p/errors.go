@@ -13,6 +13,7 @@ var (
 	ErrTimeout     = errors.New("no answer in time")                 // the context's deadline passed
 	ErrIdentity    = errors.New("wrong identity")                    // the address belongs to another key
 	ErrRefused     = errors.New("refused the connection")            // the node may not list our key; also ErrUnreachable
+	ErrExchange    = errors.New("key exchange is not post-quantum")  // see Config.RequirePostQuantum; also ErrUnreachable
 	ErrBusy        = errors.New("busy")                              // over the node's bounds; may be retried
 	ErrFailed      = errors.New("node failed to handle the request") // the node's handler failed
 	ErrFrame       = errors.New("malformed or oversize frame")       // a message outside the framing's limits
@@ -48,8 +49,11 @@ func (e *Error) Error() string {
 
 // Unwrap returns the kind and the detail.
 func (e *Error) Unwrap() []error {
-	if e.Detail == nil {
+	switch {
+	case e.Detail == nil:
 		return []error{e.Kind}
+	case e.Kind == ErrExchange:
+		return []error{e.Kind, ErrUnreachable, e.Detail}
 	}
 	return []error{e.Kind, e.Detail}
 }

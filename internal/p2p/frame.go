@@ -36,9 +36,9 @@ const (
 	minFrame      = headerSize
 )
 
-// maxWrite is the largest number of bytes in one Write to the connection. A yamux frame
-// of 64 KiB does not fit into one Noise message and would be sent as two.
-const maxWrite = 48 << 10
+// maxWrite is the largest number of bytes in one Write to the connection. With yamux's
+// header, it fills three TLS records or fits into one Noise message.
+const maxWrite = 48<<10 - 12
 
 // growStep is how much memory is allocated for a frame before any of its data has come. A
 // peer could otherwise make this host allocate much by announcing large frames.

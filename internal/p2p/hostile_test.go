@@ -288,10 +288,10 @@ func TestDeadAddressHidesNoCause(t *testing.T) {
 func TestTimeoutIsNoRefusal(t *testing.T) {
 	l := &link{host: start(t, Config{Key: testKey(9)})}
 	l.peer.Store(&target{})
-	if err := l.openError("", network.ErrReset); !errors.Is(err, ErrRefused) {
+	if err := l.openError("", PostQuantum, network.ErrReset); !errors.Is(err, ErrRefused) {
 		t.Error(err)
 	}
-	err := l.openError("", errors.Join(network.ErrReset, context.DeadlineExceeded))
+	err := l.openError("", PostQuantum, errors.Join(network.ErrReset, context.DeadlineExceeded))
 	if errors.Is(err, ErrRefused) || !errors.Is(err, ErrUnreachable) {
 		t.Error(err)
 	}

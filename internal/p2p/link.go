@@ -30,6 +30,9 @@ const (
 	staleRefusal = 2 * time.Second
 )
 
+// refused reports whether one side rejected the connection after a complete handshake.
+func refused(err error) bool { return errors.Is(err, ErrRefused) || errors.Is(err, ErrExchange) }
+
 // An attempt is one attempt to connect. Any number of calls can wait for it.
 type attempt struct {
 	wanted chan struct{} // closed when a call needs it now
@@ -69,7 +72,7 @@ func (l *link) get(ctx context.Context) (*session, error) {
 		return l.cur, nil
 	}
 	stale := staleFailure
-	if errors.Is(l.lastErr, ErrRefused) {
+	if refused(l.lastErr) {
 		stale = staleRefusal
 	}
 	if l.lastErr != nil && time.Since(l.failed) < stale {
@@ -107,7 +110,7 @@ func (l *link) run() {
 				continue
 			}
 		}
-		if errors.Is(err, ErrRefused) && l.host.cfg.Self == 0 {
+		if refused(err) && l.host.cfg.Self == 0 {
 			wait = min(max(wait, redialMax), redialRefused)
 		} else {
 			wait = min(wait, redialMax)
@@ -195,10 +198,15 @@ func (l *link) connect(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, l.dialError(err)
 	}
+	addr, exchange := conn.RemoteMultiaddr().String(), exchangeOf(conn)
+	if !l.host.cfg.admits(exchange) {
+		_ = conn.Close()
+		return nil, l.fail(ErrExchange, addr, exchange.refusal())
+	}
 	stream, err := l.open(ctx, conn)
 	if err != nil {
 		_ = conn.Close()
-		return nil, l.openError(conn.RemoteMultiaddr().String(), err)
+		return nil, l.openError(addr, exchange, err)
 	}
 	return newSession(stream, &l.host.cfg, &l.host.buffers), nil
 }

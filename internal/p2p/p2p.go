@@ -2,7 +2,7 @@
 // of one cluster over libp2p (docs/spec.md section 9, "Transport").
 //
 //	caller                                        node
-//	  |-- connection: TCP + Noise + yamux (or QUIC) --|   admitted by key, both ways
+//	  |-- connection: TCP + TLS + yamux (or QUIC) ----|   admitted by key, both ways
 //	  |== one stream, protocol "/tae/1" ==============|   one per connection, kept open
 //	  |-- request(id, time left, bytes) ------------->|   many in flight
 //	  |<------------- answer(id) | busy(id) | failed(id)
@@ -76,6 +76,8 @@ type Config struct {
 	Workers      int  // handlers running at once over all peers; default DefaultWorkers
 	QUIC         bool // also dial and listen on /udp/.../quic-v1 addresses
 
+	RequirePostQuantum bool // refuse every key exchange but PostQuantum, in both directions
+
 	Protocol string   // id of the stream protocol; default ProtocolID
 	Traffic  *Traffic // counts the bytes of dialled TCP connections; nil: not counted
 
@@ -86,7 +88,8 @@ type Config struct {
 
 	Logger *zap.Logger // nil: no log
 
-	resolver network.MultiaddrDNSResolver // of names; default: the system's
+	resolver  network.MultiaddrDNSResolver // of names; default: the system's
+	noiseOnly bool                         // for tests: offer what older releases do
 }
 
 // A PeerStatus is what this host knows about its connection to one node.
@@ -95,6 +98,7 @@ type PeerStatus struct {
 	Name      string
 	Connected bool
 	Addr      string        // address in use, when connected
+	Exchange  Exchange      // when connected
 	RTT       time.Duration // last measured round trip, 0 before the first
 	LastErr   error         // why the last attempt or connection ended; nil when connected
 }

@@ -80,6 +80,12 @@ func (h *Host) accept(s network.Stream) {
 		_ = s.Reset()
 		return
 	}
+	// A caller sends no request until the protocol is negotiated, so nothing has leaked yet.
+	if exchange := exchangeOf(s.Conn()); !h.cfg.admits(exchange) {
+		h.gate.refused(exchange.refusal().Error(), s.Conn().RemotePeer(), s.Conn().RemoteMultiaddr())
+		_ = s.Conn().Close()
+		return
+	}
 	_ = s.SetDeadline(time.Now().Add(h.cfg.FrameTimeout))
 	_, _, err := h.mux.Negotiate(s)
 	if err == nil {

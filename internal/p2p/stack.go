@@ -90,12 +90,20 @@ func newStack(key crypto.PrivKey, cfg *Config, g *gate) (st *stack, err error) {
 func (st *stack) addTCP(key crypto.PrivKey, rm network.ResourceManager, g *gate, cfg *Config) error {
 	mux := *yamux.DefaultTransport
 	mux.MaxStreamWindowSize = maxWindow
-	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: &mux}}
+	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: statefulMuxer{&mux}}}
 	ns, err := noise.New(noise.ID, key, muxers)
 	if err != nil {
 		return err
 	}
-	up, err := upgrader.New([]sec.SecureTransport{ns}, muxers, nil, rm, g, upgrader.WithAcceptTimeout(cfg.DialTimeout))
+	ts, err := newTLSTransport(key, st.swarm.LocalPeer())
+	if err != nil {
+		return err
+	}
+	offers := []sec.SecureTransport{ts, ns} // in order of preference
+	if cfg.noiseOnly {
+		offers = offers[1:]
+	}
+	up, err := upgrader.New(offers, muxers, nil, rm, g, upgrader.WithAcceptTimeout(cfg.DialTimeout))
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ func (h *Host) Peers() []PeerStatus {
 		default:
 			st.Connected, st.LastErr = true, nil
 			st.Addr = s.stream.Conn().RemoteMultiaddr().String()
+			st.Exchange = exchangeOf(s.stream.Conn())
 			st.RTT = s.live.roundTrip()
 		}
 		l.mu.Unlock()
@@ -37,6 +38,35 @@ func (h *Host) Peers() []PeerStatus {
 	}
 	slices.SortFunc(out, func(a, b PeerStatus) int { return cmp.Compare(a.Index, b.Index) })
 	return out
+}
+
+// Exchange returns the key exchange of the connection to a node, or "" if there is none.
+func (h *Host) Exchange(node int) Exchange {
+	for _, p := range h.Peers() {
+		if p.Index == node {
+			return p.Exchange
+		}
+	}
+	return ""
+}
+
+// A ClientLink is a kind of connection that a client has to this node.
+type ClientLink struct {
+	Key      [32]byte
+	Exchange Exchange
+}
+
+// Clients counts the connections of clients.
+func (h *Host) Clients() map[ClientLink]int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	counts := map[ClientLink]int{}
+	for conn, st := range h.inbound {
+		if st.from.Node == 0 {
+			counts[ClientLink{st.from.Key, exchangeOf(conn)}]++
+		}
+	}
+	return counts
 }
 
 // Open returns how many connections and streams are open, whichever side opened them.

@@ -62,6 +62,7 @@ type NodeStatus struct {
 	Software    string       `json:"software"`
 	Addrs       []string     `json:"addrs"`
 	Peers       []PeerInfo   `json:"peers"`
+	Clients     []ClientInfo `json:"clients,omitempty"` // only on the administration socket
 	Keysets     []KeysetInfo `json:"keysets"`
 	// AuditLines and AuditHead are the number and the hash of the last line of the audit
 	// record. Whoever keeps them elsewhere can see later whether the end of the record
@@ -78,6 +79,15 @@ type PeerInfo struct {
 	Addr      string  `json:"addr,omitempty"`
 	RTTMillis float64 `json:"rtt_ms,omitempty"`
 	Error     string  `json:"error,omitempty"`
+
+	KeyExchange string `json:"key_exchange,omitempty"`
+}
+
+// A ClientInfo counts the connections of one client that use one key exchange.
+type ClientInfo struct {
+	Name        string `json:"name"`
+	KeyExchange string `json:"key_exchange"`
+	Connections int    `json:"connections"`
 }
 
 // A Problem is a reason why a node is not ready.
@@ -95,7 +105,8 @@ type NodeAnswer struct {
 	Software    string  `json:"software,omitempty"`
 	ClusterHash string  `json:"cluster_hash,omitempty"`
 	Error       string  `json:"error,omitempty"` // why there is none
-	Kind        string  `json:"kind,omitempty"`  // of the error: identity, refused or empty
+	Kind        string  `json:"kind,omitempty"`  // of the error: identity, refused, exchange or empty
+	KeyExchange string  `json:"key_exchange,omitempty"`
 
 	SkewMillis *float64 `json:"clock_skew_ms,omitempty"` // its clock minus the clock here; nil if not known
 	Lacks      []string `json:"lacks,omitempty"`         // functions that a node of an earlier version does not have
@@ -117,6 +128,7 @@ type KeysetState struct {
 const (
 	KindIdentity = "identity" // another key answers at the address
 	KindRefused  = "refused"  // the node does not list the key that asks
+	KindExchange = "exchange" // require_post_quantum refuses the connection
 )
 
 // A RunningPolicy describes the policy that a running node enforces. It is not part of

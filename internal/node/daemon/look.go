@@ -20,12 +20,14 @@ func KindOf(err error) string {
 		return admin.KindIdentity
 	case errors.Is(err, p2p.ErrRefused):
 		return admin.KindRefused
+	case errors.Is(err, p2p.ErrExchange):
+		return admin.KindExchange
 	}
 	return ""
 }
 
 // lookAll asks all other nodes for their status, all at once.
-func lookAll(ctx context.Context, t peer.Transport, roster peer.Roster) []admin.NodeAnswer {
+func lookAll(ctx context.Context, t *p2p.Host, roster peer.Roster) []admin.NodeAnswer {
 	others := roster.Others()
 	answers := make([]admin.NodeAnswer, len(others))
 	var group sync.WaitGroup
@@ -38,6 +40,7 @@ func lookAll(ctx context.Context, t peer.Transport, roster peer.Roster) []admin.
 				a.Error, a.Kind = s.Err.Error(), KindOf(s.Err)
 			} else {
 				a.RTTMillis, a.Software, a.ClusterHash = float64(s.Took.Microseconds())/1000, s.Status.Software, fmt.Sprintf("%x", s.Status.ClusterHash)
+				a.KeyExchange = string(t.Exchange(place))
 				a.SkewMillis, a.Lacks = peer.AskCapabilities(ctx, t, place)
 				for _, k := range s.Status.Keysets {
 					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T), State: k.State, Epoch: k.Epoch})
@@ -51,8 +54,8 @@ func lookAll(ctx context.Context, t peer.Transport, roster peer.Roster) []admin.
 }
 
 // LookFrom asks the other nodes in the name of a node that is not running.
-func LookFrom(ctx context.Context, cluster *config.Cluster, self int, key ed25519.PrivateKey, quic bool) ([]admin.NodeAnswer, error) {
-	host, err := dialAs(cluster, self, key, quic)
+func LookFrom(ctx context.Context, cluster *config.Cluster, self int, key ed25519.PrivateKey, cfg *config.Node) ([]admin.NodeAnswer, error) {
+	host, err := dialAs(cluster, self, key, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -61,8 +64,8 @@ func LookFrom(ctx context.Context, cluster *config.Cluster, self int, key ed2551
 }
 
 // dialAs connects to the other nodes in the name of a node that is not running.
-func dialAs(cluster *config.Cluster, self int, key ed25519.PrivateKey, quic bool) (*p2p.Host, error) {
-	return p2p.New(p2p.Config{Key: key, Self: self, QUIC: quic, Nodes: peersOf(peer.NewRoster(cluster, self))})
+func dialAs(cluster *config.Cluster, self int, key ed25519.PrivateKey, cfg *config.Node) (*p2p.Host, error) {
+	return p2p.New(p2p.Config{Key: key, Self: self, QUIC: cfg.QUIC, RequirePostQuantum: cfg.RequirePostQuantum, Nodes: peersOf(peer.NewRoster(cluster, self))})
 }
 
 func peersOf(roster peer.Roster) (peers []p2p.Peer) {

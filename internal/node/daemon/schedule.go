@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/p2p"
 )
 
 // A schedule proposes an epoch when the active one is old enough. It goes by stored ages,
@@ -24,7 +25,7 @@ type schedule struct {
 	logged  map[string]string // by keyset, the last reason for not rotating
 }
 
-func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t peer.Transport) {
+func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t *p2p.Host) {
 	s := &schedule{Rotation: cfg.Rotation, self: cfg.Name, log: d.log, logged: map[string]string{},
 		propose: func(active admin.KeysetInfo) error { return d.proposeEpoch(ctx, t, active) }}
 	ticker := time.NewTicker(s.interval())
@@ -41,7 +42,7 @@ func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t peer
 
 // proposeEpoch waits for all members, because an open attempt would block the replacement
 // of a lost one.
-func (d *process) proposeEpoch(ctx context.Context, t peer.Transport, active admin.KeysetInfo) error {
+func (d *process) proposeEpoch(ctx context.Context, t *p2p.Host, active admin.KeysetInfo) error {
 	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
 	defer cancel()
 	for _, answer := range lookAll(ctx, t, d.control.Roster) {

@@ -140,7 +140,7 @@ func RestoreShares(ctx context.Context, dir string, b *backup.Backup, ask bool) 
 		}
 	}()
 	dial := func(key ed25519.PrivateKey) (peer.Transport, error) {
-		host, err := dialAs(cluster, self, key, cfg.QUIC)
+		host, err := dialAs(cluster, self, key, cfg)
 		if err == nil {
 			closers = append(closers, host.Close)
 		}

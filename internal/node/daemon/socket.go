@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -81,7 +83,26 @@ func (a *adminServer) run(ctx context.Context) {
 }
 
 func (a *adminServer) status(w http.ResponseWriter, _ *http.Request) {
-	admin.Reply(w, a.describe(), nil)
+	s := a.describe()
+	s.Clients = a.clients()
+	admin.Reply(w, s, nil)
+}
+
+// clients returns the connected clients, sorted. A name may have several keys.
+func (a *adminServer) clients() (list []admin.ClientInfo) {
+	names := a.control.Gate.Rules().Cluster.ClientNames()
+	counts := map[admin.ClientInfo]int{}
+	for link, n := range a.host.Clients() {
+		counts[admin.ClientInfo{Name: names[link.Key], KeyExchange: string(link.Exchange)}] += n
+	}
+	for c, n := range counts {
+		c.Connections = n
+		list = append(list, c)
+	}
+	slices.SortFunc(list, func(a, b admin.ClientInfo) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.KeyExchange, b.KeyExchange))
+	})
+	return list
 }
 
 // describe returns the node's status. It has no secrets and no clients.
@@ -95,6 +116,7 @@ func (a *adminServer) describe() admin.NodeStatus {
 	}
 	for _, p := range a.host.Peers() {
 		info := admin.PeerInfo{Name: p.Name, Index: d.control.Roster.Node(p.Index).Index, Connected: p.Connected, Addr: p.Addr, RTTMillis: float64(p.RTT.Microseconds()) / 1000}
+		info.KeyExchange = string(p.Exchange)
 		if p.LastErr != nil {
 			info.Error = p.LastErr.Error()
 		}

@@ -115,6 +115,38 @@ func TestPreviousVersion(t *testing.T) {
 	p.check("the end")
 }
 
+// The release has only Noise over TCP, which require_post_quantum refuses in either role.
+func TestPreviousVersionKeyExchange(t *testing.T) {
+	p := startPrevious(t, 3, 2)
+	dir := p.c.NodeDirs()[0]
+	expect := func(text string, count int, version, program string, args ...string) {
+		t.Helper()
+		if out, err := p.run(version, program, args...); strings.Count(out, text) != count {
+			t.Errorf("want %q %d times: %v\n%s", text, count, err, out)
+		}
+	}
+	expect("Noise-X25519", 3, bin, "tae-client", "status")
+	p.c.StopNode(1)
+	cfg, err := config.LoadNode(filepath.Join(dir, "node.yaml"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.RequirePostQuantum = true
+	if err := cfg.Save(filepath.Join(dir, "node.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	p.c.SetProgram(1, filepath.Join(bin, "tae-node"))
+	if err := p.c.StartNode(1); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.c.AwaitNode(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	expect("the connection uses Noise-X25519; upgrade the peer", 2, bin, "tae-node", "doctor", "--dir", dir)
+	expect("refused the connection", 1, p.old, "tae-client", "status")
+	expect("X25519MLKEM768", 1, bin, "tae-client", "status")
+}
+
 // A table takes 9 MiB a column, too much for a frozen fixture, so the release writes one here.
 // Its approvals must hold after an upgrade, and nodes of both versions must agree on the result.
 func TestPreviousVersionComputeTable(t *testing.T) {

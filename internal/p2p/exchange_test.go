@@ -1,0 +1,118 @@
+package p2p
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func noiseOnly(cfg *Config) { cfg.noiseOnly = true }
+
+func strict(cfg *Config) { cfg.RequirePostQuantum = true }
+
+func TestExchange(t *testing.T) {
+	for name, tc := range map[string]struct {
+		transport    string
+		node, client func(*Config)
+		want         Exchange
+	}{
+		"TCP":            {"tcp", nil, nil, PostQuantum},
+		"QUIC":           {"quic", nil, nil, PostQuantum},
+		"required, TCP":  {"tcp", strict, strict, PostQuantum},
+		"required, QUIC": {"quic", strict, strict, PostQuantum},
+		"older node":     {"tcp", noiseOnly, nil, Noise},
+		"older client":   {"tcp", nil, noiseOnly, Noise},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 1, 1, echo, edits(tc.transport, tc.node))
+			cl := c.client(0, withQUIC(tc.client))
+			if _, err := cl.Call(within(t, limit), 1, nil); err != nil {
+				t.Fatal(err)
+			}
+			want := map[ClientLink]int{{[32]byte(public(c.clients[0])), tc.want}: 1}
+			if got, seen := cl.Exchange(1), c.hosts[0].Clients(); got != tc.want || !maps.Equal(seen, want) {
+				t.Errorf("the client reports %q and the node %v, want %s", got, seen, tc.want)
+			}
+		})
+	}
+}
+
+func withQUIC(edit func(*Config)) func(*Config) {
+	return func(cfg *Config) {
+		if cfg.QUIC = true; edit != nil {
+			edit(cfg)
+		}
+	}
+}
+
+// The adversary forces a classical exchange, and wins if a request crosses that connection.
+// It must win where neither end has the setting.
+func TestGameDowngrade(t *testing.T) {
+	for _, attack := range []struct {
+		transport string
+		exchange  Exchange
+	}{{"tcp", Noise}, {"tcp", "X25519"}, {"quic", "X25519"}} {
+		for _, requiredBy := range []string{"node", "client", "nobody"} {
+			t.Run(fmt.Sprint(attack, requiredBy), func(t *testing.T) {
+				if attack.exchange != Noise {
+					t.Setenv("GODEBUG", "tlsmlkem=0")
+				}
+				end := func(cfg *Config, name string) {
+					cfg.RequirePostQuantum = requiredBy == name
+					cfg.noiseOnly = attack.exchange == Noise && !cfg.RequirePostQuantum
+				}
+				var requests atomic.Int64
+				count := func(context.Context, Caller, []byte) []byte { requests.Add(1); return nil }
+				log, logs := logged()
+				c := newCluster(t, 1, 1, count, edits(attack.transport, func(cfg *Config) { end(cfg, "node"); cfg.Logger = log }))
+				cl := c.client(0, withQUIC(func(cfg *Config) { end(cfg, "client") }))
+				_, err := cl.Call(within(t, limit), 1, []byte("secret"))
+				if requiredBy == "nobody" {
+					if err != nil || requests.Load() != 1 || cl.Exchange(1) != attack.exchange {
+						t.Fatalf("control: %v, %d requests over %s", err, requests.Load(), cl.Exchange(1))
+					}
+					return
+				}
+				if !errors.Is(err, ErrUnreachable) || requests.Load() != 0 {
+					t.Fatalf("%v, %d requests", err, requests.Load())
+				}
+				reason := attack.exchange.refusal().Error()
+				switch {
+				case requiredBy == "client" && (!errors.Is(err, ErrExchange) || !strings.Contains(err.Error(), reason)):
+					t.Errorf("the client does not say why: %v", err)
+				case requiredBy == "node" && logs.FilterMessageSnippet(reason).Len() == 0:
+					t.Errorf("the node does not say why: %v", logs.All())
+				case attack.exchange != Noise && !strings.Contains(err.Error(), attack.exchange.Remedy()):
+					t.Errorf("no remedy: %v", err)
+				}
+			})
+		}
+	}
+}
+
+func TestCertificateIgnoresClocks(t *testing.T) {
+	h := start(t, Config{Key: testKey(1)})
+	self := h.swarm.LocalPeer()
+	transport, err := newTLSTransport(h.swarm.Peerstore().PrivKey(self), self)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config, _ := transport.identity.ConfigForPeer("")
+	cert, err := x509.ParseCertificate(config.Certificates[0].Certificate[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(cert)
+	for _, year := range []int{1970, 2400} {
+		if _, err := cert.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: time.Date(year, 1, 1, 0, 0, 1, 0, time.UTC)}); err != nil {
+			t.Error(year, err)
+		}
+	}
+}
