@@ -235,7 +235,7 @@ func (s *showing) doubtsList() bool {
 
 func (c *Client) collectCertificates(ctx context.Context, r *roster, name string, least int, need func(*protocol.Certificate) int) *showing {
 	req := protocol.KeysetsRequest(name, 0)
-	s := new(showing)
+	s, vetted := new(showing), map[uint16]*protocol.Certificate{}
 	var whole []*protocol.Certificate // the newest ones of nodes, if the whole cluster signed them
 	s.results = c.askAll(ctx, r.listed, req, least, func(node int, answer []byte) (enough bool, err error) {
 		s.answered++
@@ -248,9 +248,13 @@ func (c *Client) collectCertificates(ctx context.Context, r *roster, name string
 			if cert.Name != name {
 				continue
 			}
-			if err := c.vet(cert); err != nil {
+			// Nodes show the same certificates, one for each live epoch.
+			if same := vetted[cert.Epoch]; same != nil && same.Equal(cert) {
+				cert = same
+			} else if err := c.vet(cert); err != nil {
 				return false, err
 			}
+			vetted[cert.Epoch] = cert
 			c.certs.held(cert, r.listed[node-1])
 			if s.certs = append(s.certs, shownBy{cert, node}); first == nil {
 				first = cert
