@@ -42,19 +42,24 @@ const settle = 50 * time.Millisecond
 
 // wholeInput returns a reader of in that fails if the input pipe ends because a signal
 // ends the whole pipeline. Otherwise half of the data would pass for all. The signal may
-// be noticed only a moment after the end of the pipe; see settle.
+// be noticed only a moment after the end of the pipe; see settle. A pipe that has ended
+// before the command begins to read, as that of echo has, is not waited for.
 func wholeInput(ctx context.Context, in io.Reader) io.Reader {
 	if f, ok := in.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			return in
 		}
+		if hungUp(f) {
+			return pipeInput{ctx, in, 0}
+		}
 	}
-	return pipeInput{ctx, in}
+	return pipeInput{ctx, in, settle}
 }
 
 type pipeInput struct {
-	ctx context.Context
-	in  io.Reader
+	ctx    context.Context
+	in     io.Reader
+	settle time.Duration
 }
 
 func (p pipeInput) Read(b []byte) (int, error) {
@@ -63,8 +68,10 @@ func (p pipeInput) Read(b []byte) (int, error) {
 		noticeSignals(p.ctx)
 		select {
 		case <-p.ctx.Done():
-			return n, p.ctx.Err()
-		case <-time.After(settle):
+		case <-time.After(p.settle):
+		}
+		if err := p.ctx.Err(); err != nil {
+			return n, err
 		}
 	}
 	return n, err

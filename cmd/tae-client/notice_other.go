@@ -2,6 +2,11 @@
 
 package main
 
-import "context"
+import (
+	"context"
+	"os"
+)
 
 func noticeSignals(context.Context) {}
+
+func hungUp(*os.File) bool { return false }

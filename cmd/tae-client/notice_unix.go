@@ -8,6 +8,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // noticeSignals returns when an interrupt that was sent to this process before the call has
@@ -26,4 +28,18 @@ func noticeSignals(ctx context.Context) {
 	case <-ctx.Done():
 	case <-time.After(5 * time.Second): // never comes; the data are not held up for ever
 	}
+}
+
+// hungUp reports whether f is a pipe that all its writers have closed. Data may remain in it.
+func hungUp(f *os.File) (closed bool) {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) {
+		polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+		_, err := unix.Poll(polled, 0)
+		closed = err == nil && polled[0].Revents&unix.POLLHUP != 0
+	})
+	return closed
 }
