@@ -15,7 +15,7 @@ import (
 // The older x86 processors show that no kernel uses an instruction beyond its feature check.
 func TestIntegrationOtherProcessors(t *testing.T) {
 	for _, c := range []struct{ arch, emulator, cpu, backend string }{
-		{"arm64", "qemu-aarch64", "cortex-a72", "portable"},
+		{"arm64", "qemu-aarch64", "cortex-a72", "PMULL"},
 		{"amd64", "qemu-x86_64", "SandyBridge", "AES-NI"},
 		{"amd64", "qemu-x86_64", "Nehalem", "portable"},
 	} {

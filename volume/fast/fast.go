@@ -6,9 +6,10 @@
 // serve one instantiation, for Fixed one length, and nothing else: AES-GCM, for one,
 // derives the same hash key.
 //
-// On amd64 the package uses AES-NI with PCLMULQDQ, or VAES with VPCLMULQDQ. Elsewhere, and
-// with the build tag purego, it uses constant-time field arithmetic and crypto/aes, which
-// is constant-time where it uses AES instructions.
+// On amd64 the package uses AES-NI with PCLMULQDQ, or VAES with VPCLMULQDQ, and on arm64
+// the AES and PMULL instructions. Without them, and with the build tag purego, it uses
+// constant-time field arithmetic and crypto/aes, which is constant-time where it uses AES
+// instructions.
 package fast
 
 //go:generate go run -C _asm . -out ../kernels_amd64.s -stubs ../kernels_amd64.go -pkg fast

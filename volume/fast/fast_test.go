@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -20,7 +21,7 @@ type scheme struct {
 var (
 	schemeNames  = []string{"Fx-Horner", "Fx-BRW", "vecHorner", "vecHash2L"}
 	schemes      = map[string]scheme{"Fx-Horner": {true, Horner}, "Fx-BRW": {true, BRW}, "vecHorner": {false, Horner}, "vecHash2L": {false, BRW}}
-	backendNames = []string{portable: "portable", narrow: "AES-NI", wide: "VAES"}
+	backendNames = []string{portable: "portable", narrow: map[string]string{"amd64": "AES-NI", "arm64": "PMULL"}[runtime.GOARCH], wide: "VAES"}
 )
 
 func (s scheme) bind(t testing.TB, b backend, key []byte, size int, tweaks [][]byte) (encrypt, decrypt func(dst, src []byte)) {
@@ -119,6 +120,53 @@ func TestBackendsEqualReference(t *testing.T) {
 				}
 			}
 			checkBackends(t, name, key, plain, referenceEncrypt(schemes[name], key, plain, tweaks), tweaks)
+		}
+	}
+}
+
+// The kernels take every number of blocks through their loops, at every alignment.
+func TestKernelsEqualPortable(t *testing.T) {
+	if bestBackend() == portable {
+		t.Skip("no kernels for this processor")
+	}
+	r := rand.New(rand.NewPCG(3, 4))
+	random := func(n int) []byte { return pattern(n, func(int) int { return r.Int() }) }
+	scratch := make([]byte, blockSize)
+	for b := narrow; b <= bestBackend(); b++ {
+		for _, keySize := range []int{16, 32} {
+			key := random(keySize)
+			k, _ := expandKey(key, Horner, b)
+			p, _ := expandKey(key, Horner, portable)
+			for n := 1; n <= 2*hornerBlocks+2; n++ {
+				check := func(kernel string, equal bool) {
+					if !equal {
+						t.Fatalf("%s, AES-%d, case %d: wrong %s", backendNames[b], 8*keySize, n, kernel)
+					}
+				}
+				x, y := load(random(blockSize)), load(random(blockSize))
+				check("product", k.mul(x, y) == p.mul(x, y))
+				check("block", k.prf(x, scratch) == p.prf(x, scratch))
+
+				size, from, to := n*blockSize+r.IntN(blockSize), r.IntN(blockSize), r.IntN(blockSize)
+				src := random(from + size)[from:]
+				check("Horner", k.horner(x, src[:n*blockSize]) == p.horner(x, src[:n*blockSize]))
+
+				got := random(to + size + 8*blockSize) // the bytes around the output must stay
+				want, dst := bytes.Clone(got), got[to:][:size]
+				p.counter(x, want[to:][:size], src, scratch)
+				k.counter(x, dst, src, scratch)
+				check("counter mode", bytes.Equal(got, want))
+				k.counter(x, dst, dst, scratch)
+				copy(want[to:], src)
+				check("counter mode in place", bytes.Equal(got, want))
+
+				var gotUnits, wantUnits [unitBatch + 1]element
+				units, stride := 1+n%unitBatch, (unitBlocks+r.IntN(2))*blockSize
+				src = random(from + (units-1)*stride + (unitBlocks-1)*blockSize)[from:]
+				k.brwUnits(gotUnits[:units], src, stride)
+				p.brwUnits(wantUnits[:units], src, stride)
+				check("BRW", gotUnits == wantUnits)
+			}
 		}
 	}
 }

@@ -12,7 +12,7 @@ type backend int
 
 const (
 	portable backend = iota
-	narrow           // AES-NI and PCLMULQDQ
+	narrow           // AES-NI and PCLMULQDQ, or AES and PMULL on arm64
 	wide             // VAES and VPCLMULQDQ on 256-bit registers
 )
 

@@ -1,28 +1,16 @@
-//go:build amd64 && !purego
+//go:build (amd64 || arm64) && !purego
 
 package fast
 
 import (
 	"encoding/binary"
 	"math/bits"
-
-	"github.com/klauspost/cpuid/v2"
 )
 
 type blockCipher struct {
 	portableAES
 	roundKeys [60]uint32
 	rounds    int
-}
-
-func bestBackend() backend {
-	switch {
-	case !cpuid.CPU.Supports(cpuid.AVX, cpuid.AESNI, cpuid.CLMUL):
-		return portable
-	case !cpuid.CPU.Supports(cpuid.AVX2, cpuid.VAES, cpuid.VPCLMULQDQ):
-		return narrow
-	}
-	return wide
 }
 
 // setAESKey is the key expansion of FIPS 197, section 5.2, on little-endian words.
