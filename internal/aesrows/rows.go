@@ -2,8 +2,9 @@
 // keys that may all be different.
 //
 // The AES instructions of a processor wait for their own results: eight inputs that do not
-// depend on each other take little longer than one. Elsewhere it is crypto/aes, with the
-// same results. Constant time where AES has instructions, as in crypto/aes.
+// depend on each other take little longer than one. The package uses them on amd64 and
+// arm64. Elsewhere it is crypto/aes, with the same results. Constant time where AES has
+// instructions, as in crypto/aes.
 package aesrows
 
 import (

@@ -36,6 +36,7 @@ func TestExpand(t *testing.T) {
 // The MACs are those of crypto/aes, one block after the other, for every number of rows,
 // with keys of their own, shared keys, and places that several rows share.
 func TestRows(t *testing.T) {
+	t.Log("accelerated:", accelerated)
 	r := rand.New(rand.NewPCG(1, 2))
 	var keys [5]*Key
 	var raw [5][KeySize]byte
