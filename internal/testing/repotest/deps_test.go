@@ -111,7 +111,7 @@ var allowed = map[string]string{
 	"internal/testing/s3test":        "internal/testing/testtier",
 	"internal/testing/sqltest":       "internal/sqlopen internal/testing/testtier",
 	"internal/testing/testtier":      "",
-	"internal/testing/timing":        "dprf internal/secret sig/bls",
+	"internal/testing/timing":        "dprf internal/aesrows internal/secret sig/bls",
 	"internal/testing/vaulttest":     "internal/devcluster internal/testing/testtier",
 	"internal/textfile":              "internal/units",
 	"internal/transit":               "client internal/labelhash protocol",

@@ -7,6 +7,7 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/aesrows"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/sig/bls"
 )
@@ -26,6 +27,8 @@ func targets() []target {
 		{"secret compare", 20, 1, false, secretCompare},
 		{"tags of a tae1 node", 10, 1, false, verifyTags},
 		{"mask of a tae1 node", 10, 1, false, addMask},
+		{"eight MACs, eight keys", 10, 1, false, eightRows},
+		{"eight MACs, one key", 10, 1, false, eightInColumn},
 		{"ristretto255 by a share", 1, 4, false, evaluate},
 		{"BLS signature by a share", 1, 10, false, sign},
 	}
@@ -149,6 +152,52 @@ func addMask() (func(int), error) {
 		shares[class][at.next(class)].AddMask(&sc, &mask, &id, key)
 		sc.Flush()
 	}, nil
+}
+
+// A macBatch fills one run of the eight-item AES kernels.
+type macBatch struct {
+	keys  [8]aesrows.Key
+	first [aesrows.BlockSize]byte
+	in    [8][aesrows.InputSize]byte
+}
+
+// eightMACs: keys and inputs of zeros, or random ones. The batches of the classes alternate in
+// one array, so that both have the same places in the cache.
+func eightMACs(add func(rows *aesrows.Rows, dst []byte, b *macBatch)) (func(int), error) {
+	batches := new([pool][2]macBatch)
+	for i := range pool {
+		for class, draw := range []func(int) []byte{func(n int) []byte { return make([]byte, n) }, random} {
+			b := &batches[i][class]
+			copy(b.first[:], draw(aesrows.BlockSize))
+			for j := range b.keys {
+				key, err := aesrows.NewKey(draw(aesrows.KeySize))
+				if err != nil {
+					return nil, err
+				}
+				b.keys[j] = *key
+				copy(b.in[j][:], draw(aesrows.InputSize))
+			}
+		}
+	}
+	at, rows, dst := new(turns), new(aesrows.Rows), make([]byte, 8*aesrows.BlockSize)
+	return func(class int) {
+		add(rows, dst, &batches[at.next(class)][class])
+		rows.Flush()
+	}, nil
+}
+
+func eightRows() (func(int), error) {
+	return eightMACs(func(rows *aesrows.Rows, dst []byte, b *macBatch) {
+		for j := range b.keys {
+			rows.Add((*[aesrows.BlockSize]byte)(dst[j*aesrows.BlockSize:]), &b.keys[j], &b.first, &b.in[j])
+		}
+	})
+}
+
+func eightInColumn() (func(int), error) {
+	return eightMACs(func(rows *aesrows.Rows, dst []byte, b *macBatch) {
+		rows.AddColumn(dst, aesrows.BlockSize, &b.keys[0], &b.first, b.in[:])
+	})
 }
 
 // sparse is a scalar with one bit set, random a uniform one, both below every group's order.
