@@ -343,14 +343,14 @@ func (c *Client) askAllFor(ctx context.Context, grace time.Duration, places []in
 	n := len(places)
 	events := make(chan event, n)
 	for node := 1; node <= n; node++ {
-		go func() {
+		c.workers.run(func() {
 			begun := time.Now()
 			answer, err := c.call(calls, places[node-1], req)
 			if calls.Err() == nil {
 				c.health.note(places[node-1], time.Since(begun), err)
 			}
 			events <- event{node: node, answer: answer, err: err}
-		}()
+		})
 	}
 	results := make([]NodeResult, n)
 	for i := range results {

@@ -146,6 +146,8 @@ type Client struct {
 	certs      *certCache
 	counter    atomic.Uint64
 	spare      spare
+	workers    workers
+	recycles   bool // the transport keeps no reference to requests and responses
 	locks      lockedObjects
 	log        *slog.Logger
 	receipts   *receipts // nil without WithReceipts
@@ -230,6 +232,10 @@ func newClient(o *options, previous *Client) (_ *Client, err error) {
 	}
 	c.roster.Store(before.with(list, o.minThreshold))
 	c.life, c.endLife = context.WithCancel(context.Background())
+	if _, own := o.transport.(*p2p.Host); own || o.transport == nil {
+		c.recycles = true
+		c.workers.jobs, c.workers.done = make(chan func()), c.life.Done()
+	}
 	if o.receipts != nil {
 		c.receipts = newReceipts(c, o.receipts)
 	}

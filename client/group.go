@@ -292,10 +292,10 @@ func (g *grouper) launch() {
 	g.flights++
 	g.carried += len(list)
 	ctx, cancel := bind(list)
-	go func() {
+	g.c.workers.run(func() {
 		defer cancel()
 		g.serve(ctx, list)
-	}()
+	})
 }
 
 // bind makes a group of calls, which ends when all their callers have given up. The caller

@@ -63,10 +63,13 @@ func (s *shortSupport) revoke(place int) {
 	s.asked[place] = time.Now()
 }
 
-// askMasks runs a tae1 decryption, with short requests to quorums that accept them.
-func (c *Client) askMasks(ctx context.Context, cert *protocol.Certificate, d *protocol.Decryption) (*protocol.DecryptRound, error) {
+// askMasks runs a tae1 decryption, with short requests to quorums that accept them. The
+// round is valid until the caller releases the operation.
+func (c *Client) askMasks(ctx context.Context, cert *protocol.Certificate, d *protocol.Decryption) (*operation[*protocol.DecryptRound], *protocol.DecryptRound, error) {
 	if cert.Params().Keys() < shortFromKeys {
-		return c.maskOperation(cert, d, fullRequest).run(ctx)
+		o := c.maskOperation(cert, d, fullRequest)
+		r, err := o.run(ctx)
+		return o, r, err
 	}
 	places := c.places(cert)
 	capable := c.short.members(c, places)
@@ -85,9 +88,10 @@ func (c *Client) askMasks(ctx context.Context, cert *protocol.Certificate, d *pr
 		}
 	}
 	if err != nil && downgraded && ctx.Err() == nil {
-		return c.maskOperation(cert, d, fullRequest).run(ctx)
+		o = c.maskOperation(cert, d, fullRequest)
+		r, err = o.run(ctx)
 	}
-	return r, err
+	return o, r, err
 }
 
 func fullRequest(r *protocol.DecryptRound, _ int) []byte { return r.Request() }

@@ -286,7 +286,9 @@ func (k *Keyset) runEncrypt(ctx context.Context, cert *protocol.Certificate, e *
 		size = 2*p.T - 1
 	}
 	start := func(q dprf.Set) (*protocol.EncryptRound, error) { return e.Round(q, k.crossChecked) }
-	r, err := newOperation(k.c, cert, pace, size, start, (*protocol.EncryptRound).Request).run(ctx)
+	o := newOperation(k.c, cert, pace, size, start, (*protocol.EncryptRound).Request)
+	defer o.release()
+	r, err := o.run(ctx)
 	if err != nil {
 		return err
 	}

@@ -65,6 +65,8 @@ type operation[R round] struct {
 	until   map[int]time.Time // when nodes that were busy will answer, by what they said
 	events  chan event
 	pending int // requests under way
+	unheard int // requests of any try whose outcome was not taken
+	loan    loan
 	begun   time.Time
 	overdue <-chan time.Time // see limitCrossCheck
 	recheck <-chan time.Time // fires once, a moment after a node has shown a newer certificate
@@ -394,25 +396,36 @@ func (o *operation[R]) ask(ctx context.Context, index int, q dprf.Set) {
 	r, events := o.rounds[index], o.events
 	for _, node := range q.Nodes() {
 		o.pending++
+		o.unheard++
 		req := o.request(r, node)
-		go func() {
+		o.loan.add(req)
+		o.c.workers.run(func() {
 			begun := time.Now()
 			answer, err := o.c.call(ctx, o.places[node-1], req)
 			select {
 			case events <- event{index, node, answer, err, time.Since(begun)}:
 			case <-ctx.Done(): // nobody waits for this answer any more
 			}
-		}()
+		})
+	}
+}
+
+// release ends the use of all rounds, and recycles their memory unless a request is still under way.
+func (o *operation[R]) release() {
+	if o.unheard == 0 {
+		o.c.repay(&o.loan)
 	}
 }
 
 // take adds an answer to its round and reports whether the round is complete.
 func (o *operation[R]) take(e event) bool {
+	o.unheard--
 	err := e.err
 	if err == nil {
 		err = o.rounds[e.round].Add(e.node, e.answer)
 	}
 	if err == nil {
+		o.loan.add(e.answer) // not a refusal, to which its error may refer
 		o.c.health.note(o.places[e.node-1], e.took, nil)
 	}
 	if a, ok := any(o.rounds[e.round]).(accuser); ok {

@@ -192,17 +192,19 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 	}
 	pause, all := firstPause, false
 	for try := 0; ; try++ {
-		r, err := rot.Round(cert.Params().All(), true)
+		round, err := rot.Round(cert.Params().All(), true)
 		if err != nil {
 			return nil, err
 		}
+		r := &comparison{RotateRound: round}
 		results := k.askRotation(ctx, cert, r, r.Quorum(), cert.T, all)
 		if r.Answered() >= cert.T {
-			if err := k.splits(cert, rot, r, results); err != nil {
+			if err := k.splits(cert, rot, round, results); err != nil {
 				return nil, err
 			}
 			k.awaitEpoch(ctx, cert, r, results, all)
 			out, err := r.Finish()
+			k.c.repay(&r.responses)
 			if err == nil && !all && r.Answered() < cert.N && disputed(out) {
 				all = true // more answers may show which node is wrong
 				continue
@@ -223,11 +225,17 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 	}
 }
 
+// A comparison is a rotation round in detail, and the memory that it uses until Finish.
+type comparison struct {
+	*protocol.RotateRound
+	responses loan
+}
+
 // askRotation sends the request of a round to some of its nodes. It waits until the round has
 // enough answers, or with all until they all have answered, but only for some time after the
 // good answers of need nodes. Nodes that miss that time are still asked, but not awaited until
 // they respond again.
-func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r *protocol.RotateRound, q dprf.Set, need int, all bool) []NodeResult {
+func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r *comparison, q dprf.Set, need int, all bool) []NodeResult {
 	wait := patience
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
@@ -243,6 +251,9 @@ func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r 
 	missing, enough, goal := slices.Clone(asked), false, r.Answered()+need
 	results := k.c.askAllFor(ctx, wait, asked, r.Request(), need, func(i int, answer []byte) (bool, error) {
 		err := r.Add(nodes[i-1], answer)
+		if err == nil {
+			r.responses.add(answer)
+		}
 		missing = slices.DeleteFunc(missing, func(place int) bool { return place == asked[i-1] })
 		enough = !all && (r.Done() || r.Answered() >= goal && k.c.health.allSilent(missing))
 		return enough, err
@@ -258,7 +269,7 @@ func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r 
 // have it in a moment: operators see an epoch active as soon as it is at their own node. The
 // other nodes are not asked again, as they would count the request against the client's
 // limits.
-func (k *Keyset) awaitEpoch(ctx context.Context, cert *protocol.Certificate, r *protocol.RotateRound, results []NodeResult, all bool) {
+func (k *Keyset) awaitEpoch(ctx context.Context, cert *protocol.Certificate, r *comparison, results []NodeResult, all bool) {
 	nodes := r.Quorum().Nodes()
 	begun, pause := time.Now(), firstPause
 	for try := 0; !r.Done() && k.c.behind.Load() != cert; try++ {

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/bufpool"
 	"github.com/tae/tae/protocol"
 )
 
@@ -11,6 +13,31 @@ import (
 // could still write to.
 type spare struct {
 	encryptions, decryptions, openings, events, timers sync.Pool
+}
+
+// A loan is the requests and responses of a tae1 operation, which return to the pool together.
+type loan struct {
+	buffers [8][]byte // further ones are left to the garbage collector
+	count   int
+}
+
+// add notes a buffer once, since a request may go to several nodes.
+func (l *loan) add(b []byte) {
+	same := func(other []byte) bool { return &other[0] == &b[0] }
+	if len(b) > 0 && l.count < len(l.buffers) && !slices.ContainsFunc(l.buffers[:l.count], same) {
+		l.buffers[l.count] = b
+		l.count++
+	}
+}
+
+// repay clears the buffers for reuse. Nothing may refer to them any more.
+func (c *Client) repay(l *loan) {
+	if c.recycles {
+		for _, b := range l.buffers[:l.count] {
+			bufpool.Put(b)
+		}
+	}
+	*l = loan{}
 }
 
 // encryption is the memory of one encrypt request.

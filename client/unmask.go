@@ -96,7 +96,8 @@ func (k *Keyset) unmask(ctx context.Context, cert *protocol.Certificate, headers
 	if cert.Suite == protocol.SuiteTAE3 {
 		return k.unmaskVerified(ctx, cert, d, headers, try)
 	}
-	r, err := k.c.askMasks(ctx, cert, d)
+	o, r, err := k.c.askMasks(ctx, cert, d)
+	defer o.release()
 	if err != nil {
 		return nil, err
 	}

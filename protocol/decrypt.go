@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bufpool"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -133,7 +134,7 @@ func (r *DecryptRound) makeRequest() []byte {
 	d := r.d
 	t := targetOf(d.cert, d.op, r.quorum, r.detail)
 	t.mode = d.headers[0].Mode
-	b := t.append(make([]byte, 0, targetFixed+r.quorum.Size()+2+len(d.headers)*(32+len(d.headers[0].Proof)+d.headers[0].openingLen())))
+	b := t.append(bufpool.Get(targetFixed + r.quorum.Size() + 2 + len(d.headers)*(32+len(d.headers[0].Proof)+d.headers[0].openingLen()))[:0])
 	b = binary.BigEndian.AppendUint16(b, uint16(len(d.headers)))
 	for i, h := range d.headers {
 		b = append(b, d.ids[i][:]...)

@@ -13,6 +13,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bufpool"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -366,7 +367,7 @@ func (r *EncryptRound) Request(node int) []byte {
 }
 
 func (e *Encryption) request(t target, node int) []byte {
-	b := t.append(make([]byte, 0, targetFixed+t.quorum.Size()+3+32*(e.cert.N+1)+encryptItemSize(e.shared.Mode)*len(e.items)))
+	b := t.append(bufpool.Get(targetFixed + t.quorum.Size() + 3 + 32*(e.cert.N+1) + encryptItemSize(e.shared.Mode)*len(e.items))[:0])
 	b = append(b, byte(e.cert.N))
 	b = append(b, e.open.commitments...)
 	b = append(b, e.open.secrets[node-1][:]...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bufpool"
 )
 
 // A rotation moves objects from a retired epoch to the active one. A node verifies the
@@ -150,7 +151,7 @@ func (s *Server) rotate(caller Caller, from, to *Epoch, t *target, keys []int, r
 	if refusal := s.gate(caller, cert.Name, OpRotate, r.count); refusal != nil {
 		return nil, refusal
 	}
-	answer := make([]byte, 2+form.size(r.count, len(keys), t.detail))
+	answer := bufpool.Get(2 + form.size(r.count, len(keys), t.detail))
 	answer[0], answer[1] = wireVersion, byte(CodeOK)
 	items := answer[2+form.start(r.count):]
 	w := newWork()

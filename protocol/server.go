@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bufpool"
 )
 
 // EpochState is the state of an epoch's keys at a node.
@@ -321,7 +322,7 @@ func (s *Server) encrypt(caller Caller, e *Epoch, t *target, keys []int, rest []
 	if err != nil {
 		return nil, err
 	}
-	answer := make([]byte, 2+form.size(r.items, len(keys), t.detail))
+	answer := bufpool.Get(2 + form.size(r.items, len(keys), t.detail))
 	answer[0], answer[1] = wireVersion, byte(CodeOK)
 	w := newWork()
 	defer w.done()
@@ -399,7 +400,7 @@ func (s *Server) decrypt(caller Caller, e *Epoch, t *target, keys []int, rest []
 	if refusal := s.gate(caller, cert.Name, t.op, d.count); refusal != nil {
 		return nil, refusal
 	}
-	answer := make([]byte, 2+form.size(d.count, len(keys), t.detail))
+	answer := bufpool.Get(2 + form.size(d.count, len(keys), t.detail))
 	answer[0], answer[1] = wireVersion, byte(CodeOK)
 	items := answer[2+form.start(d.count):]
 	if form.left {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
@@ -37,7 +38,7 @@ func TestMemoryTransport(t *testing.T) {
 	}
 	host := func(i int) (*p2p.Host, error) {
 		return p2p.New(p2p.Config{Key: c.nodes[i].key, Listen: peers[i-1].Addrs, Self: i, Nodes: peers, Clients: []ed25519.PublicKey{key.Public().(ed25519.PublicKey)},
-			MaxConns: 500, Handler: func(ctx context.Context, from p2p.Caller, req []byte) []byte {
+			MaxConns: 500, Transient: node.Transient, Handler: func(ctx context.Context, from p2p.Caller, req []byte) []byte {
 				return c.Node(i).Handle(ctx, protocol.Caller{Key: from.Key, Node: from.Node}, req)
 			}})
 	}

@@ -5,12 +5,14 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 	"testing"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
@@ -44,7 +46,7 @@ func newNetwork(t *testing.T, suite protocol.Suite, p dprf.Params) *network {
 			return server.Handle(protocol.Caller{Key: from.Key, Node: from.Node}, req)
 		}
 		h, err := p2p.New(p2p.Config{Key: key, Self: i, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Nodes: []p2p.Peer{{Index: i, Key: pub}},
-			Clients: []ed25519.PublicKey{f.key.Public().(ed25519.PublicKey)}, Handler: handler})
+			Clients: []ed25519.PublicKey{f.key.Public().(ed25519.PublicKey)}, Handler: handler, Transient: node.Transient})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +113,7 @@ func TestGuardAllocations(t *testing.T) {
 		encrypt, decrypt float64 // allocations of an item at most
 	}{
 		{protocol.SuiteTAE1, 1, 50, 45, 45},
-		{protocol.SuiteTAE1, 128, 10, 0.34, 0.34},
+		{protocol.SuiteTAE1, 128, 10, 0.30, 0.30},
 		{protocol.SuiteTAE1, 512, 5, 0.11, 0.11},
 		{protocol.SuiteTAE3, 128, 1, 52, 36},
 	} {
@@ -129,6 +131,33 @@ func TestGuardAllocations(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Requests and responses are reused, so little more than the results is allocated.
+func TestGuardAllocatedBytes(t *testing.T) {
+	if underRace {
+		t.Skip("pools drop buffers under the race detector")
+	}
+	n := newNetwork(t, protocol.SuiteTAE1, dprf.Params{N: 3, T: 2})
+	loads, err := n.product(t.Context(), 128, 1, 32)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, most := range []uint64{460, 270} {
+		least := uint64(math.MaxUint64)
+		for range 50 {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			if err := loads[i].call(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			runtime.ReadMemStats(&after)
+			least = min(least, (after.TotalAlloc-before.TotalAlloc)/128)
+		}
+		if t.Logf("%s: %d bytes", loads[i].key, least); least > most {
+			t.Errorf("%s: %d bytes allocated per item, want at most %d", loads[i].key, least, most)
+		}
 	}
 }
 
@@ -166,9 +195,9 @@ func TestGuardAllocationsOfConcurrentCallers(t *testing.T) {
 // What goes over the wire is what the specification's formulas say, and little more.
 func TestGuardBytes(t *testing.T) {
 	const batch = 100
-	// A message of at most 48 KiB costs 12 bytes of yamux and 18 of Noise, and sometimes
-	// another as much for a window update.
-	const perMessage = 60
+	// A message of at most 48 KiB costs 12 bytes of yamux and 22 for each TLS record of 16 KiB,
+	// and sometimes another 34 for a window update.
+	const perMessage = 68
 	for _, p := range []dprf.Params{{N: 3, T: 2}, {N: 5, T: 3}} {
 		n := newNetwork(t, protocol.SuiteTAE1, p)
 		loads, err := n.product(t.Context(), batch, 1, 32)

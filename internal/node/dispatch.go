@@ -51,6 +51,13 @@ func (n *Node) Handle(ctx context.Context, from protocol.Caller, req []byte) []b
 	return answer
 }
 
+// Transient reports whether Handle keeps no reference to a request or to its answer. That
+// holds for the frequent ones; a ceremony, for example, keeps its messages.
+func Transient(req []byte) bool {
+	s, ok := protocol.GlanceAt(req)
+	return ok && s.Suite == protocol.SuiteTAE1 && !s.Mode.Ring()
+}
+
 // perform runs the handler if the caller is of the right kind.
 func (n *Node) perform(ctx context.Context, r *Request) []byte {
 	switch r.op.Callers {

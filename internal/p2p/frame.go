@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/tae/tae/internal/bufpool"
 )
 
 // A frame on the stream, all integers big endian (docs/spec.md section 9):
@@ -135,21 +137,37 @@ func (r *frameReader) next() (frame, error) {
 	}
 	_, _ = r.br.Discard(lengthSize)
 	timed = timed || int64(r.br.Buffered()) < n
-	b, err := r.read(int(n), timed)
+	f, err := r.frame(int(n), timed)
 	if timed {
 		_ = r.src.SetReadDeadline(time.Time{})
 	}
-	if err != nil {
-		return frame{}, stalled(err)
+	return f, stalled(err)
+}
+
+// frame reads a frame of n bytes after the length field. The body gets a buffer of its own,
+// which its owner can return to the pool.
+func (r *frameReader) frame(n int, timed bool) (frame, error) {
+	if timed {
+		_ = r.src.SetReadDeadline(time.Now().Add(r.timeout))
 	}
-	return parseFrame(b)
+	start, err := r.br.Peek(min(n, requestHeader-lengthSize))
+	if err != nil {
+		return frame{}, err
+	}
+	f, err := parseFrame(start)
+	if err != nil {
+		return frame{}, err
+	}
+	header, _ := r.br.Discard(len(start) - len(f.body))
+	f.body, err = r.read(n-header, timed)
+	return f, err
 }
 
 // read returns the next n bytes. Its buffer grows with what has arrived.
 func (r *frameReader) read(n int, timed bool) ([]byte, error) {
-	b := make([]byte, min(n, growStep))
+	b := bufpool.Get(min(n, growStep))
 	for got := 0; ; {
-		if timed {
+		if timed && got > 0 {
 			_ = r.src.SetReadDeadline(time.Now().Add(r.timeout))
 		}
 		m, err := io.ReadFull(r.br, b[got:min(len(b), got+growStep)])
@@ -165,6 +183,7 @@ func (r *frameReader) read(n int, timed bool) ([]byte, error) {
 		if got == len(b) {
 			grown := make([]byte, min(n, 4*len(b)))
 			copy(grown, b)
+			bufpool.Put(b)
 			b = grown
 		}
 	}

@@ -69,7 +69,7 @@ func TestFrameReader(t *testing.T) {
 
 // The announcement of a large frame must not cost memory by itself.
 func TestFrameMemory(t *testing.T) {
-	head := binary.BigEndian.AppendUint32(nil, 1<<29)
+	head := append(binary.BigEndian.AppendUint32(nil, 1<<29), kindAnswer)
 	r := newFrameReader(quiet{io.MultiReader(bytes.NewReader(head), bytes.NewReader(make([]byte, 100_000)))}, 1<<30, time.Second)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

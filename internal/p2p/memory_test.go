@@ -295,3 +295,22 @@ func testMemory(t *testing.T, quic bool) {
 type deadlineless struct{ network.Stream }
 
 func (deadlineless) SetReadDeadline(time.Time) error { return nil }
+
+func TestOnlyTransientMemoryIsCleared(t *testing.T) {
+	var kept [][]byte
+	c := newCluster(t, 1, 1, func(_ context.Context, _ Caller, req []byte) []byte {
+		answer := bytes.Clone(req)
+		kept = append(kept, req, answer)
+		return answer
+	}, func(cfg *Config) { cfg.Transient = func(req []byte) bool { return req[0] == 't' } })
+	cl := c.client(0, nil)
+	for _, req := range []string{"keep", "temp"} {
+		if got, err := cl.Call(within(t, limit), 1, []byte(req)); string(got) != req {
+			t.Fatalf("%q, %v", got, err)
+		}
+	}
+	c.hosts[0].Close() // waits for the handlers
+	if got := string(bytes.Join(kept, nil)); got != "keepkeep\x00\x00\x00\x00\x00\x00\x00\x00" {
+		t.Errorf("the handler's memory holds %q", got)
+	}
+}

@@ -149,6 +149,7 @@ func (o *outbox) writeOnce(most int) (more bool) {
 		o.mu.Unlock()
 	}
 
+	clear(*held) // responses hold masks
 	*held = (*held)[:0]
 	o.pool.Put(held)
 	o.mu.Lock()

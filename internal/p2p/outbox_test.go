@@ -38,6 +38,20 @@ func (s *stalledStream) Write(p []byte) (int, error) {
 }
 func (s *stalledStream) Reset() error { s.once.Do(func() { close(s.reset) }); return nil }
 
+// keepingWriter keeps the memory that it is given, to see what becomes of it.
+type keepingWriter struct{ last []byte }
+
+func (w *keepingWriter) Write(p []byte) (int, error) { w.last = p; return len(p), nil }
+
+func TestOutboxClearsWhatItSent(t *testing.T) {
+	w := new(keepingWriter)
+	f := frame{kind: kindAnswer, id: 1, body: []byte("mask")}
+	newOutbox(w, new(sync.Pool), nil).add(&f, caller)
+	if !bytes.Equal(w.last, make([]byte, f.size())) {
+		t.Errorf("the pooled buffer holds %q", w.last)
+	}
+}
+
 // A short request whose goroutine is the writer lets others add their frames first. Where they
 // add more than the stream takes, the background writer writes, and the request returns at its
 // deadline.

@@ -68,6 +68,9 @@ type Config struct {
 	Nodes   []Peer              // all nodes; the own one may be among them; see SetNodes
 	Clients []ed25519.PublicKey // clients that may connect, see SetClients
 	Handler Handler             // answers requests; nil for a client
+	// Transient reports whether Handler keeps no reference to this request or to its answer.
+	// Both are then cleared and reused. nil: never.
+	Transient func(req []byte) bool
 
 	MaxFrame     int  // bytes of one frame, header included; the same on all peers; default 4 MiB
 	MaxInFlight  int  // requests of one peer queued or running here; default DefaultInFlight

@@ -13,6 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	mss "github.com/multiformats/go-multistream"
 	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/bufpool"
 )
 
 // outboxLimit is how many bytes of answers may wait for a slow reader. With more, no
@@ -297,6 +299,10 @@ func (st *inbound) handle(ctx *requestContext, f frame) {
 	// send its next request as soon as it has the answer.
 	st.quota.give(len(f.body))
 	st.out.add(&reply, caller)
+	if transient := st.host.cfg.Transient; transient != nil && transient(f.body) {
+		bufpool.Put(f.body)
+		bufpool.Put(reply.body)
+	}
 }
 
 // caller returns the peer with its current index, which SetNodes may have changed.

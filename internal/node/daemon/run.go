@@ -232,6 +232,7 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 func (d *process) transportConfig(cfg *config.Node) p2p.Config {
 	c := p2p.Config{Key: d.cfg.Key, Listen: listenAddrs(cfg, d.cfg.Cluster), Self: d.cfg.Self, QUIC: cfg.QUIC, RequirePostQuantum: cfg.RequirePostQuantum,
 		MaxConns: cfg.Limits.Connections, MaxInFlight: cfg.Limits.InFlight, Workers: cfg.Limits.Workers, Logger: d.log.Named("transport")}
+	c.Transient = node.Transient
 	c.Nodes = peersOf(d.control.Roster)
 	c.Clients = clientKeys(d.cfg.Cluster)
 	c.Handler = func(ctx context.Context, from p2p.Caller, req []byte) []byte {

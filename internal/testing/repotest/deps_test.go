@@ -17,7 +17,7 @@ const module = "github.com/tae/tae/"
 // may import. A new package fails the test until it is added: the graph is changed
 // on purpose or not at all.
 var allowed = map[string]string{
-	"client":                         "dprf internal/armor internal/atomicfile internal/config internal/format internal/members internal/nodelist internal/p2p internal/rotation/epochpin internal/secret internal/storemeta internal/textfile protocol sig",
+	"client":                         "dprf internal/armor internal/atomicfile internal/bufpool internal/config internal/format internal/members internal/nodelist internal/p2p internal/rotation/epochpin internal/secret internal/storemeta internal/textfile protocol sig",
 	"client/rotate":                  "client internal/rotation internal/rotation/files internal/rotation/s3 internal/rotation/sources internal/rotation/sql",
 	"client/s3store":                 "client internal/retry internal/storemeta",
 	"client/sqlstore":                "client internal/sqlcells internal/sqltable",
@@ -47,6 +47,7 @@ var allowed = map[string]string{
 	"internal/bench/dotbench":        "compute/scalarprod internal/bench/stats",
 	"internal/bench/peers":           "internal/bench internal/bench/stats internal/devcluster",
 	"internal/bench/stats":           "",
+	"internal/bufpool":               "",
 	"internal/cli":                   "internal/config internal/exit internal/units",
 	"internal/columntext":            "column internal/tabular",
 	"internal/config":                "internal/atomicfile internal/labelhash internal/secret internal/textfile internal/units internal/yamledit sig",
@@ -85,7 +86,7 @@ var allowed = map[string]string{
 	"internal/nodelist":              "internal/atomicfile internal/config internal/labelhash internal/textfile protocol sig",
 	"internal/osutil":                "",
 	"internal/output":                "internal/atomicfile internal/cli internal/exit",
-	"internal/p2p":                   "",
+	"internal/p2p":                   "internal/bufpool",
 	"internal/plainjson":             "",
 	"internal/retry":                 "",
 	"internal/rotation":              "client internal/rotation/epochpin",
@@ -118,7 +119,7 @@ var allowed = map[string]string{
 	"internal/units":                 "",
 	"internal/yamledit":              "",
 	"netsim":                         "",
-	"protocol":                       "dprf dprf/ristretto internal/hashrows internal/labelhash sig sig/bls uae/lattice uae/recrypt",
+	"protocol":                       "dprf dprf/ristretto internal/bufpool internal/hashrows internal/labelhash sig sig/bls uae/lattice uae/recrypt",
 	"protocol/dkg":                   "dprf/ristretto internal/labelhash internal/secret sig/bls",
 	"protocol/keygen":                "dprf internal/labelhash internal/secret protocol protocol/dkg sig sig/bls",
 	"sig":                            "internal/labelhash",
