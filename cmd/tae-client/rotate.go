@@ -10,6 +10,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/files"
 	"github.com/tae/tae/internal/rotation/sources"
@@ -117,6 +118,7 @@ func (r *rotateRun) validate() error {
 }
 
 func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
+	defer heapfloor.Hold(bulkHeapFloor)()
 	if err := r.validate(); err != nil {
 		return err
 	}

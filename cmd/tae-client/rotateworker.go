@@ -9,6 +9,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/liveclient"
 	"github.com/tae/tae/internal/rotation/queue"
 )
@@ -39,6 +40,7 @@ the client's key and cluster file.`,
 }
 
 func runRotateWorker(c *cobra.Command, r *rotateRun, location string, stores []string) error {
+	defer heapfloor.Hold(bulkHeapFloor)()
 	if err := errors.Join(r.validate(), rejectFlags(c, "belongs to the run; give it to `rotate --queue`", "keyset")); err != nil {
 		return err
 	}
