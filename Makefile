@@ -41,9 +41,10 @@ demo: build
 bench: build
 	bin/tae-client bench
 
-# Against the release, Vault and age; .ci/install installs them.
+# Against the first release, Vault and age; .ci/install installs them.
+# ARGS=-release compares with the latest release alone.
 bench-peers:
-	. .ci/env && go run ./internal/bench/peers
+	. .ci/env && go run ./internal/bench/peers $(ARGS)
 
 man: build
 	bin/tae-client man bin/man

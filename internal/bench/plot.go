@@ -27,10 +27,11 @@ type series struct {
 	x, y []float64
 }
 
-// A panel is one diagram with logarithmic axes.
+// A panel is one diagram.
 type panel struct {
 	title, xLabel, yLabel string
 	series                []series
+	linear                bool // the axes start at zero; otherwise they are logarithmic
 }
 
 // add puts a point on the curve of the given name.
@@ -61,6 +62,22 @@ func (s *Sweep) Plot(w io.Writer) error {
 	return draw(w, []panel{rate, bytes, cost})
 }
 
+// A RotationsPoint is the decryption of a layered file after some rotations.
+type RotationsPoint struct {
+	Curve     string
+	Rotations int
+	Rate      float64 // MiB/s
+}
+
+// PlotRotations writes an SVG of the decryption rate against the number of rotations.
+func PlotRotations(w io.Writer, points []RotationsPoint) error {
+	rate := panel{title: "Decryption of a layered file", xLabel: "rotations", yLabel: "MiB a second", linear: true}
+	for _, p := range points {
+		rate.add(p.Curve, float64(p.Rotations), p.Rate)
+	}
+	return draw(w, []panel{rate})
+}
+
 const (
 	panelWidth, panelHeight = 560, 320
 	panelLeft, panelRight   = 80, 120
@@ -81,6 +98,31 @@ func draw(w io.Writer, panels []panel) error {
 	b.WriteString("</svg>\n")
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// A scale maps values to places from 0 to 1.
+type scale interface {
+	at(v float64) float64
+	ticks() []float64
+}
+
+// linearAxis runs from zero to a whole number of steps.
+type linearAxis struct{ step, high float64 }
+
+// linearAxisOf returns an axis of at most eight steps of 1, 2 or 5 times a power of ten.
+func linearAxisOf(values []float64) linearAxis {
+	high := max(slices.Max(values), 1)
+	step := axis{math.Log10(high / 8), math.Log10(high)}.ticks()[0]
+	return linearAxis{step, math.Ceil(high/step) * step}
+}
+
+func (a linearAxis) at(v float64) float64 { return v / a.high }
+
+func (a linearAxis) ticks() (list []float64) {
+	for i := range int(math.Round(a.high/a.step)) + 1 {
+		list = append(list, float64(i)*a.step)
+	}
+	return list
 }
 
 // axis maps values to places by their logarithm.
@@ -116,7 +158,10 @@ func (p *panel) draw(b *strings.Builder) {
 	if len(xs) == 0 {
 		return
 	}
-	ax, ay := axisOf(xs), axisOf(ys)
+	var ax, ay scale = axisOf(xs), axisOf(ys)
+	if p.linear {
+		ax, ay = linearAxisOf(xs), linearAxisOf(ys)
+	}
 	x := func(v float64) float64 { return panelLeft + ax.at(v)*plotWidth }
 	y := func(v float64) float64 { return panelTop + (1-ay.at(v))*plotHeight }
 	text(b, "title", panelLeft, 20, "start", p.title)

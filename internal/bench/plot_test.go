@@ -49,6 +49,19 @@ func TestPlot(t *testing.T) {
 	}
 }
 
+// Zero rotations have no place on a logarithmic axis.
+func TestPlotRotations(t *testing.T) {
+	var b strings.Builder
+	if err := PlotRotations(&b, []RotationsPoint{{"a", 60, 300}, {"a", 0, 1150}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`points="80.0,49.6 440.0,212.5 "`, ">0</text>", ">1200</text>"} {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("no %s in\n%s", want, &b)
+		}
+	}
+}
+
 func TestStat(t *testing.T) {
 	if s := statOf([]float64{5, 1, 2}); s != (Stat{2, 1, 5}) {
 		t.Errorf("%+v", s)

@@ -10,10 +10,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/devcluster"
 )
+
+const keyset = "default"
 
 func (c *comparison) file(name string) string { return filepath.Join(c.dir, name) }
 
@@ -27,24 +30,34 @@ func (c *comparison) writeFile(name string, fill func(io.Writer)) error {
 	return errors.Join(w.Flush(), f.Sync(), f.Close())
 }
 
-// startCluster starts 2 of 3 nodes with default settings and returns the client's command.
-func (c *comparison) startCluster(ctx context.Context, v version) (client []string, stop func(), err error) {
+// A cluster is the nodes of one version, with the command of its client.
+type cluster struct {
+	*devcluster.Cluster
+	client []string
+}
+
+// command returns a command line of the client.
+func (c *cluster) command(args ...string) []string { return slices.Concat(c.client, args) }
+
+// startCluster starts 2 of 3 nodes with default settings.
+func (c *comparison) startCluster(ctx context.Context, v version) (*cluster, error) {
 	dir, err := os.MkdirTemp(c.dir, "")
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	cluster, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: 3, Threshold: 2, Program: c.path(v, "tae-node")})
+	nodes, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: 3, Threshold: 2, Program: c.path(v, "tae-node")})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	client = []string{c.path(v, "tae-client"), "--config", cluster.ClientConfig()}
-	if _, err = cluster.EnsureKeyset(ctx, "default"); err == nil {
+	client := []string{c.path(v, "tae-client"), "--config", nodes.ClientConfig()}
+	if _, err = nodes.EnsureKeyset(ctx, keyset); err == nil {
 		err = awaitKeyset(ctx, client)
 	}
 	if err != nil {
-		cluster.Stop()
+		nodes.Stop()
+		return nil, err
 	}
-	return client, cluster.Stop, err
+	return &cluster{nodes, client}, nil
 }
 
 // awaitKeyset waits until the nodes have generated the keyset and a quorum serves it.
@@ -72,14 +85,14 @@ func (c *comparison) batch(ctx context.Context, v version) error {
 	if err != nil {
 		return err
 	}
-	client, stop, err := c.startCluster(ctx, v)
+	nodes, err := c.startCluster(ctx, v)
 	if err != nil {
 		return err
 	}
-	defer stop()
+	defer nodes.Stop()
 	outputs := map[string]string{"encrypt": "decrypt.jsonl", "decrypt": "opened.jsonl"}
 	for _, op := range operations {
-		redirected := append([]string{"sh", "-c", `exec "$@" < "$0"`, c.file(op + ".jsonl")}, client...)
+		redirected := append([]string{"sh", "-c", `exec "$@" < "$0"`, c.file(op + ".jsonl")}, nodes.client...)
 		used, err := run(ctx, nil, append(redirected, "batch", op, "-o", c.file(outputs[op]))...)
 		if err != nil {
 			return err

@@ -1,9 +1,11 @@
 //go:build linux
 
-// Command peers prints the table of docs/performance.md: this tree against the released
-// commit, age and Vault. Run it from the repository's root on an idle machine, with age,
+// Command peers prints the table of docs/performance.md: this tree against the first
+// release, age and Vault. Run it from the repository's root on an idle machine, with age,
 // age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 1 GiB
 // in /dev/shm.
+//
+// With -release it prints ratios to the latest release instead, and needs no other program.
 package main
 
 import (
@@ -12,6 +14,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -19,7 +22,16 @@ import (
 	"syscall"
 )
 
-var rounds = flag.Int("rounds", 7, "how often the versions are measured in turn")
+const (
+	peerSections    = "agent,streams,batch,tae1,bytes,tae3,rotation"
+	releaseSections = "layers,rotation,tae1,epochs"
+)
+
+var (
+	rounds  = flag.Int("rounds", 7, "how often the versions are measured in turn")
+	release = flag.Bool("release", false, "compare with the latest release; its sections are "+releaseSections)
+	plot    = flag.String("svg", "", "file for the plot of the section layers: decryption rate against rotations")
+)
 
 // A comparison is one run. Its sections add values to the table.
 type comparison struct {
@@ -29,8 +41,11 @@ type comparison struct {
 }
 
 func main() {
-	only := flag.String("only", "agent,streams,batch,tae1,bytes,tae3,rotation", "sections to measure; empty only builds the programs")
+	only := flag.String("only", peerSections, "sections to measure; empty only builds the programs")
 	flag.Parse()
+	if *release && *only == peerSections {
+		*only = releaseSections
+	}
 	if err := compare(strings.Fields(strings.ReplaceAll(*only, ",", " "))); err != nil {
 		log.Fatal(err)
 	}
@@ -39,13 +54,23 @@ func main() {
 func compare(names []string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c := new(comparison)
+	c := &comparison{programs: programs{commit: firstRelease}}
 	sections := map[string]func(context.Context) error{
 		"agent": c.inTurn(*rounds, c.agent), "streams": c.streams, "batch": c.inTurn(*rounds, c.batch), "tae1": c.inTurn(*rounds, c.tae1),
 		"bytes": c.inTurn(1, c.bytes), "tae3": c.inTurn(*rounds, c.tae3), "rotation": c.inTurn(*rounds, c.rotation),
 	}
+	report := c.print
+	if *release {
+		c.commit, report = latestRelease, c.printRatios
+		sections = map[string]func(context.Context) error{
+			"layers": c.layers, "rotation": c.inTurn(*rounds, c.rotationRatios), "tae1": c.inTurn(*rounds, c.tae1Ratios), "epochs": c.epochs,
+		}
+	}
+	if *plot != "" && !slices.Contains(names, "layers") {
+		return errors.New("-svg needs -release and its section layers")
+	}
 	if i := slices.IndexFunc(names, func(name string) bool { return sections[name] == nil }); i >= 0 {
-		return fmt.Errorf("unknown section %q; see -help", names[i])
+		return fmt.Errorf("unknown section %q; choose from %q", names[i], slices.Sorted(maps.Keys(sections)))
 	}
 	log.Print("building")
 	if err := c.build(ctx); err != nil {
@@ -55,7 +80,7 @@ func compare(names []string) (err error) {
 		return err
 	}
 	defer os.RemoveAll(c.dir)
-	defer c.print(os.Stdout)
+	defer report(os.Stdout)
 	for _, name := range names {
 		log.Print("measuring ", name)
 		if failure := sections[name](ctx); failure != nil {

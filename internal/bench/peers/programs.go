@@ -15,7 +15,10 @@ import (
 	"time"
 )
 
-const releasedCommit = "333640b"
+const (
+	firstRelease  = "333640b"
+	latestRelease = "74188fb"
+)
 
 type version int
 
@@ -26,22 +29,27 @@ const (
 )
 
 // programs are both versions' binaries. Their directory is fixed, so builds are cached.
-type programs struct{ cache string }
-
-func (p *programs) path(v version, name string) string {
-	return filepath.Join(p.cache, [...]string{"before", "now"}[v], name)
+type programs struct {
+	commit string // of the version before
+	cache  string
 }
 
-// buildScript takes the commit and the cache. The released benchmark turns the audit log off,
-// which is the one change made to it.
+func (p *programs) path(v version, name string) string {
+	return filepath.Join(p.cache, [...]string{"bin-" + p.commit, "now"}[v], name)
+}
+
+// buildScript takes the commit and the cache. The benchmark of the first release turns the
+// audit log off, which is the one change made to it.
 const buildScript = `mkdir -p "$2/$1"
 git archive -o "$2/source.tar" "$1"
 go build -o "$2/now/" ./cmd/tae-client ./cmd/tae-node
 cd "$2/$1"
 tar xf ../source.tar
-grep -q 'NoAudit: true' internal/bench/cluster.go
-sed -i 's/NoAudit: true/NoAudit: false/' internal/bench/cluster.go
-go build -o "$2/before/" ./cmd/tae-client ./cmd/tae-node`
+if [ "$1" = ` + firstRelease + ` ]; then
+	grep -q 'NoAudit: true' internal/bench/cluster.go
+	sed -i 's/NoAudit: true/NoAudit: false/' internal/bench/cluster.go
+fi
+go build -o "$2/bin-$1/" ./cmd/tae-client ./cmd/tae-node`
 
 func (p *programs) build(ctx context.Context) error {
 	cache, err := os.UserCacheDir()
@@ -49,7 +57,7 @@ func (p *programs) build(ctx context.Context) error {
 		return err
 	}
 	p.cache = filepath.Join(cache, "tae-bench-peers")
-	_, err = run(ctx, nil, "sh", "-ec", buildScript, "sh", releasedCommit, p.cache)
+	_, err = run(ctx, nil, "sh", "-ec", buildScript, "sh", p.commit, p.cache)
 	return err
 }
 
@@ -61,9 +69,14 @@ type usage struct {
 
 // run runs a program. A nil stdout is /dev/null.
 func run(ctx context.Context, stdout io.Writer, args ...string) (usage, error) {
+	return runOn(ctx, nil, stdout, args...)
+}
+
+// runOn is run with an input, which the program reads from a pipe.
+func runOn(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) (usage, error) {
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = stdout, &stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	start := time.Now()
 	if err := cmd.Run(); err != nil {

@@ -39,12 +39,12 @@ func (c *comparison) streams(ctx context.Context) error {
 	defer os.RemoveAll(memory)
 	var tools [versions]streamTool
 	for v := range versions {
-		client, stop, err := c.startCluster(ctx, v)
+		nodes, err := c.startCluster(ctx, v)
 		if err != nil {
 			return err
 		}
-		defer stop()
-		tools[v] = func(op string) []string { return append(client, op) }
+		defer nodes.Stop()
+		tools[v] = func(op string) []string { return nodes.command(op) }
 	}
 	if err := resetPeakMemory(); err != nil {
 		return err

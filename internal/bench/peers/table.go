@@ -16,6 +16,7 @@ import (
 type goal struct {
 	min, max float64
 	gain     float64 // minimum of now over before
+	cost     float64 // maximum of now over before
 }
 
 type row struct {
@@ -45,8 +46,30 @@ func (t *table) print(w io.Writer) {
 	}
 }
 
+// printRatios is print for rows that both versions have in every round.
+func (t *table) printRatios(w io.Writer) {
+	fmt.Fprint(w, "| Measurement | Release | Now | Now ÷ release | Range | Goal |\n|---|--:|--:|--:|--:|---|\n")
+	for _, r := range t.rows {
+		ratios := r.ratios()
+		if len(ratios) == 0 {
+			continue // the first round failed
+		}
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s to %s | %s |\n", r.name, number(stats.Median(r.values[before])), number(stats.Median(r.values[now])),
+			number(stats.Median(ratios)), number(slices.Min(ratios)), number(slices.Max(ratios)), r.verdict())
+	}
+}
+
+// ratios returns now over before within each round, which cancels a drift of the machine.
+func (r *row) ratios() []float64 {
+	ratios := make([]float64, min(len(r.values[before]), len(r.values[now])))
+	for i := range ratios {
+		ratios[i] = r.values[now][i] / r.values[before][i]
+	}
+	return ratios
+}
+
 func (r *row) verdict() string {
-	value := stats.Median(r.values[now])
+	value, ratio := stats.Median(r.values[now]), stats.Median(r.ratios())
 	outcome := map[bool]string{true: "met", false: "**missed**"}
 	switch g := r.goal; {
 	case g.min > 0:
@@ -54,8 +77,9 @@ func (r *row) verdict() string {
 	case g.max > 0:
 		return fmt.Sprintf("≤ %g: %s", g.max, outcome[value <= g.max])
 	case g.gain > 0:
-		gain := value / stats.Median(r.values[before])
-		return fmt.Sprintf("≥ %g × before: %s (%.2f)", g.gain, outcome[gain >= g.gain], gain)
+		return fmt.Sprintf("≥ %g × before: %s (%.2f)", g.gain, outcome[ratio >= g.gain], ratio)
+	case g.cost > 0:
+		return fmt.Sprintf("≤ %.3g × before: %s (%.2f)", g.cost, outcome[ratio <= g.cost], ratio)
 	}
 	return ""
 }

@@ -45,7 +45,7 @@ var allowed = map[string]string{
 	"internal/bench/columns":         "client column column/ope column/pope internal/bench internal/exit internal/sqlopen internal/sqltable",
 	"internal/bench/dise":            "dprf dprf/ristretto internal/hashrows internal/labelhash internal/secret",
 	"internal/bench/dotbench":        "compute/scalarprod internal/bench/stats",
-	"internal/bench/peers":           "internal/bench internal/bench/stats internal/devcluster",
+	"internal/bench/peers":           "internal/bench internal/bench/stats internal/devcluster internal/node/admin",
 	"internal/bench/stats":           "",
 	"internal/bufpool":               "",
 	"internal/cli":                   "internal/config internal/exit internal/units",

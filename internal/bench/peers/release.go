@@ -1,0 +1,231 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/bench"
+	"github.com/tae/tae/internal/bench/stats"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+const (
+	layeredMiB   = 256
+	maxRotations = 60
+	rotationStep = 10 // between the points of the plot
+)
+
+// layerGoals has the numbers of rotations at which the release is measured too.
+var layerGoals = map[int]goal{0: {gain: 1}, 10: {gain: 2}, maxRotations: {gain: 4}}
+
+func (c *comparison) tae1Ratios(ctx context.Context, v version) error {
+	r, err := c.bench(ctx, v, "^tae1.*(B|grouped)$", "--batch=128", "--singles=128")
+	if err != nil {
+		return err
+	}
+	for _, op := range operations {
+		name := "tae1 " + op
+		c.add(v, name+", batches of 128, 1000/s", r.rate("tae1", op, 128, 10), goal{gain: 1.2})
+		c.add(v, name+", batches of 128, CPU per item in µs", r.find("tae1", op, 128, 10).CPU.Median, goal{})
+		c.add(v, name+", 128 callers, 1000/s", r.rate("tae1", op, 1, 128), goal{gain: 1.15})
+		c.add(v, name+", one caller, p50 in µs", r.find("tae1", op, 1, 1).P50.Median, goal{cost: 1.15})
+	}
+	return nil
+}
+
+func (c *comparison) rotationRatios(ctx context.Context, v version) error {
+	r, err := c.bench(ctx, v, "^tae1 rotate.*B$", "rotate", "--mib=1")
+	if err != nil {
+		return err
+	}
+	checked := r.find("tae1", "rotate", 128, 1)
+	c.add(v, "checked rotation, 1000/s", checked.ItemsPerSecond.Median/1000, goal{gain: 1.4})
+	c.add(v, "checked rotation, CPU per object in µs", checked.CPU.Median, goal{})
+	return nil
+}
+
+// withClusters calls f with a running cluster of each version.
+func (c *comparison) withClusters(ctx context.Context, f func([versions]*cluster) error) (err error) {
+	var clusters [versions]*cluster
+	for v := range versions {
+		if clusters[v], err = c.startCluster(ctx, v); err != nil {
+			return err
+		}
+		defer clusters[v].Stop()
+	}
+	return f(clusters)
+}
+
+// newEpoch rotates the keyset, and waits until every node serves the new epoch.
+func (c *cluster) newEpoch(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	next, err := admin.RotateKeyset(ctx, c.NodeDirs()[0], keyset)
+	if err != nil {
+		return err
+	}
+	for waiting := c.NodeDirs(); len(waiting) > 0; {
+		s, err := admin.Status(ctx, waiting[0])
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Epoch == next.Epoch && k.Serving }) {
+			waiting = waiting[1:]
+		} else {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	return nil
+}
+
+// epochs times the encryption of a few bytes by a new process, which has to learn all epochs.
+func (c *comparison) epochs(ctx context.Context) error {
+	const (
+		message = "a small secret"
+		runs    = 9 // in a round, because one is too short to be steady
+	)
+	if err := os.WriteFile(c.file("small"), []byte(message), 0o600); err != nil {
+		return err
+	}
+	return c.withClusters(ctx, func(clusters [versions]*cluster) error {
+		for _, nodes := range clusters {
+			for range maxRotations {
+				if err := nodes.newEpoch(ctx); err != nil {
+					return err
+				}
+			}
+		}
+		return c.inTurn(*rounds, func(ctx context.Context, v version) error {
+			var file, pipe []float64
+			for range runs {
+				fromFile, fileErr := run(ctx, nil, clusters[v].command("encrypt", c.file("small"))...)
+				fromPipe, pipeErr := runOn(ctx, strings.NewReader(message), nil, clusters[v].command("encrypt")...)
+				if err := errors.Join(fileErr, pipeErr); err != nil {
+					return err
+				}
+				file, pipe = append(file, 1000*fromFile.elapsed.Seconds()), append(pipe, 1000*fromPipe.elapsed.Seconds())
+			}
+			name := fmt.Sprintf("small `encrypt`, %d live epochs, ", maxRotations+1)
+			c.add(v, name+"from a file, ms", stats.Median(file), goal{cost: 1 / 1.3})
+			c.add(v, name+"from a pipe, ms", stats.Median(pipe), goal{cost: 1 / 1.3})
+			c.add(v, name+"pipe ÷ file", stats.Median(pipe)/stats.Median(file), goal{max: 1.15})
+			return nil
+		})(ctx)
+	})
+}
+
+// A layeredRun is one file of each version on its way through the epochs. The files are in
+// memory, so that no disk limits the rates.
+type layeredRun struct {
+	*comparison
+	clusters [versions]*cluster
+	memory   string
+	points   []bench.RotationsPoint
+}
+
+func (l *layeredRun) object(v version) string { return filepath.Join(l.memory, fmt.Sprint(v, ".tae")) }
+
+// layers times the decryption of a layered file as its rotations add up.
+func (c *comparison) layers(ctx context.Context) error {
+	err := c.writeFile("plain", func(w io.Writer) { _, _ = io.CopyN(w, rand.NewChaCha8([32]byte{}), layeredMiB<<20) })
+	if err != nil {
+		return err
+	}
+	l := &layeredRun{comparison: c}
+	if l.memory, err = os.MkdirTemp("/dev/shm", "tae-peers-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(l.memory)
+	err = c.withClusters(ctx, func(clusters [versions]*cluster) error {
+		l.clusters = clusters
+		for rotations := range maxRotations + 1 {
+			if err := l.advance(ctx, rotations); err != nil {
+				return err
+			}
+			if rotations%rotationStep == 0 {
+				if err := l.measure(ctx, rotations); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil || *plot == "" {
+		return err
+	}
+	var svg bytes.Buffer
+	if err := bench.PlotRotations(&svg, l.points); err != nil {
+		return err
+	}
+	return os.WriteFile(*plot, svg.Bytes(), 0o644)
+}
+
+// advance creates the files, or moves them to a new epoch.
+func (l *layeredRun) advance(ctx context.Context, rotations int) error {
+	for i := range versions {
+		v := (i + version(rotations)) % versions
+		nodes := l.clusters[v]
+		if rotations == 0 {
+			if _, err := run(ctx, nil, nodes.command("encrypt", "--mode=layered", "-o", l.object(v), l.file("plain"))...); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := nodes.newEpoch(ctx); err != nil {
+			return err
+		}
+		used, err := run(ctx, nil, nodes.command("rotate", l.object(v))...)
+		if err != nil {
+			return err
+		}
+		l.add(v, "`rotate` of a layered file on tmpfs, MiB/s", layeredMiB/used.elapsed.Seconds(), goal{})
+	}
+	return nil
+}
+
+// measure decrypts the files. Where there is no goal, it only adds to the plot.
+func (l *layeredRun) measure(ctx context.Context, rotations int) error {
+	if err := resetPeakMemory(); err != nil {
+		return err
+	}
+	target, compared := layerGoals[rotations]
+	name, output := fmt.Sprintf("`decrypt` after %d rotations", rotations), filepath.Join(l.memory, "decrypted")
+	var discarded, written []float64
+	err := l.inTurn(*rounds, func(ctx context.Context, v version) error {
+		if v == before && !compared {
+			return nil
+		}
+		defer os.Remove(output)
+		toNull, nullErr := run(ctx, nil, l.clusters[v].command("decrypt", l.object(v))...)
+		toFile, fileErr := run(ctx, nil, l.clusters[v].command("decrypt", "-o", output, l.object(v))...)
+		if err := errors.Join(nullErr, fileErr); err != nil {
+			return err
+		}
+		nullRate, fileRate := layeredMiB/toNull.elapsed.Seconds(), layeredMiB/toFile.elapsed.Seconds()
+		if v == now {
+			discarded, written = append(discarded, nullRate), append(written, fileRate)
+		}
+		if compared {
+			l.add(v, name+" to /dev/null, MiB/s", nullRate, target)
+			l.add(v, name+" to /dev/null, CPU in s", toNull.cpu.Seconds(), goal{})
+			l.add(v, name+" to tmpfs, MiB/s", fileRate, target)
+			l.add(v, name+", peak memory in MiB", max(toNull.peakMiB, toFile.peakMiB), goal{max: 64})
+		}
+		return nil
+	})(ctx)
+	l.points = append(l.points,
+		bench.RotationsPoint{Curve: "to /dev/null", Rotations: rotations, Rate: stats.Median(discarded)},
+		bench.RotationsPoint{Curve: "to tmpfs", Rotations: rotations, Rate: stats.Median(written)})
+	return err
+}
