@@ -52,6 +52,7 @@ var allowed = map[string]string{
 	"internal/columntext":            "column internal/tabular",
 	"internal/config":                "internal/atomicfile internal/labelhash internal/secret internal/textfile internal/units internal/yamledit sig",
 	"internal/console":               "internal/audit internal/doctor internal/members internal/node/admin internal/node/setup internal/node/usage",
+	"internal/ctrsum":                "",
 	"internal/devcluster":            "dprf internal/cli internal/config internal/disk internal/node internal/node/admin internal/node/daemon internal/node/store protocol",
 	"internal/disk":                  "internal/osutil",
 	"internal/doctor":                "client internal/audit internal/config internal/node internal/node/admin internal/node/daemon internal/node/policy internal/node/store internal/nodelist internal/p2p protocol",
@@ -119,7 +120,7 @@ var allowed = map[string]string{
 	"internal/units":                 "",
 	"internal/yamledit":              "",
 	"netsim":                         "",
-	"protocol":                       "dprf dprf/ristretto internal/bufpool internal/hashrows internal/labelhash sig sig/bls uae/lattice uae/recrypt",
+	"protocol":                       "dprf dprf/ristretto internal/bufpool internal/ctrsum internal/hashrows internal/labelhash sig sig/bls uae/lattice uae/recrypt",
 	"protocol/dkg":                   "dprf/ristretto internal/labelhash internal/secret sig/bls",
 	"protocol/keygen":                "dprf internal/labelhash internal/secret protocol protocol/dkg sig sig/bls",
 	"sig":                            "internal/labelhash",
@@ -137,7 +138,7 @@ var allowed = map[string]string{
 
 // pure packages are cryptography and protocol only: no network, disk, clock, lock or
 // log. (uae splits blocks over goroutines, so it may use sync.)
-var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/aesrows", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
+var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/aesrows", "internal/ctrsum", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
 
 var impure = []string{"net", "os", "time", "sync", "log", "log/slog", "math/rand", "math/rand/v2"}
 
