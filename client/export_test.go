@@ -27,4 +27,7 @@ func (k *Keyset) UnprovenReaderAt(ctx context.Context, object, aad []byte) (*Rea
 	return r, err
 }
 
+// Body returns what r reads from until it is closed.
+func (r *Reader) Body() io.Reader { return r.src }
+
 var _ io.ReaderAt = (*ReaderAt)(nil)

@@ -219,10 +219,11 @@ func (r *ReaderAt) Verify(ctx context.Context) error {
 }
 
 func (r *ReaderAt) readThrough(ctx context.Context) (author [32]byte, err error) {
-	b, err := r.secret.Stream(contextReader{ctx, io.NewSectionReader(r.src, r.start, r.size-r.start)}, r.aad)
+	b, err := streamBody(ctx, &r.secret, nil, io.NewSectionReader(r.src, r.start, r.size-r.start), r.aad)
 	if err != nil {
 		return author, err
 	}
+	defer b.Close()
 	buf := make([]byte, protocol.ChunkSize)
 	defer clear(buf)
 	err = copyBy(ctx, io.Discard, b, buf)

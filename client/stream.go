@@ -213,9 +213,9 @@ type Reader struct {
 	author func() [32]byte
 }
 
-// Close removes the temporary file of an object of mode lattice or recrypt. Reading to
-// the end or to an error removes it too. Close does not close the source. A later Read
-// returns ErrClosed.
+// Close wipes the keys of an object's layers, and removes the temporary file of an object
+// of mode lattice or recrypt. Reading to the end or to an error does so too. Close does
+// not close the source. A later Read returns ErrClosed.
 func (r *Reader) Close() error {
 	r.src = failingReader{ErrClosed}
 	if r.close == nil {
@@ -273,11 +273,18 @@ func (k *Keyset) decryptReader(ctx context.Context, src io.Reader, aad []byte, o
 
 // streamBody is the bodyOpener that reads src once and releases each chunk as it opens.
 func streamBody(ctx context.Context, secret *protocol.Opened, commitment []byte, src io.Reader, aad []byte) (*Reader, error) {
-	b, err := secret.Stream(io.MultiReader(bytes.NewReader(commitment), contextReader{ctx, src}), aad)
+	rest := &contextReader{ctx, src}
+	b, err := secret.Stream(io.MultiReader(bytes.NewReader(commitment), rest), aad)
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{src: b, author: func() [32]byte { return b.Author() }}, nil
+	// A BodyReader wipes its keys when its source fails, which it notices after one chunk.
+	end := func() error {
+		rest.src = failingReader{ErrClosed}
+		_, _ = io.Copy(io.Discard, b)
+		return nil
+	}
+	return &Reader{src: b, close: end, author: func() [32]byte { return b.Author() }}, nil
 }
 
 // readyToOpen reads an object's header from src and gets the certificate of its epoch.

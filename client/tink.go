@@ -78,6 +78,7 @@ func verifiedBody(ctx context.Context, secret *protocol.Opened, commitment []byt
 		buf := make([]byte, protocol.ChunkSize)
 		err = copyBy(ctx, io.Discard, r, buf)
 		clear(buf)
+		_ = r.Close()
 	}
 	if err == nil {
 		r, err = pass()
@@ -85,7 +86,11 @@ func verifiedBody(ctx context.Context, secret *protocol.Opened, commitment []byt
 	if err != nil {
 		return nil, errors.Join(err, end())
 	}
-	r.close = sync.OnceValue(end)
+	wipe := r.close
+	r.close = sync.OnceValue(func() error {
+		_ = wipe()
+		return end()
+	})
 	r.src = &endingReader{r.src, r.close}
 	return r, nil
 }

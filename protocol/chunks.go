@@ -1,12 +1,11 @@
 package protocol
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/subtle"
-	"encoding/binary"
 	"errors"
 
+	"github.com/tae/tae/internal/ctrsum"
 	"github.com/tae/tae/sig"
 )
 
@@ -19,7 +18,7 @@ type Chunks struct {
 	h      *Header
 	secret [32]byte
 	layers layers
-	pads   []cipher.Block // the keys of the layers
+	pads   *ctrsum.Keys // of the layers; nil for a sealed object and after Wipe
 	aead   cipher.AEAD
 	count  int64
 	last   int // size in bytes of the last chunk
@@ -45,14 +44,7 @@ func (o *Opened) Chunks(commitment []byte, size int64) (*Chunks, error) {
 		if c.layers, err = readLayers(h, secret, o.slots); err != nil {
 			return nil, err
 		}
-		secret = c.layers.base()
-		for k := range c.layers[:len(c.layers)-1] {
-			rho := Rho(c.layers[k][:RhoSize])
-			key := layerKey(&rho)
-			c.pads = append(c.pads, newAES(&key))
-			clear(rho[:])
-			clear(key[:])
-		}
+		secret, c.pads = c.layers.base(), c.layers.expand()
 	}
 	c.secret = *secret
 	rho := Rho(secret[:RhoSize])
@@ -60,10 +52,12 @@ func (o *Opened) Chunks(commitment []byte, size int64) (*Chunks, error) {
 	base := append([]byte(nil), commitment...)
 	c.strip(base, 0)
 	if subtle.ConstantTimeCompare(h.keyCommitment(&rho), base) != 1 {
+		c.Wipe()
 		return nil, ErrAuthentication
 	}
 	c.aead = streamAEAD(&rho)
 	if !c.measure(size - int64(h.CommitmentSize())) {
+		c.Wipe()
 		return nil, ErrAuthentication
 	}
 	return c, nil
@@ -155,13 +149,8 @@ func (c *Chunks) open(i int64, chunk []byte) (prelude, m []byte, err error) {
 
 // strip removes the layers of a part of the body that starts at off.
 func (c *Chunks) strip(b []byte, off int64) {
-	for _, block := range c.pads {
-		var iv, skip [aes.BlockSize]byte
-		binary.BigEndian.PutUint64(iv[8:], uint64(off)/aes.BlockSize)
-		stream := cipher.NewCTR(block, iv[:])
-		begun := skip[:off%aes.BlockSize]
-		stream.XORKeyStream(begun, begun)
-		stream.XORKeyStream(b, b)
+	if c.pads != nil {
+		c.pads.XOR(b, b, uint64(off))
 	}
 }
 
@@ -184,10 +173,14 @@ func (c *Chunks) Begin(chunk, aad []byte) (m []byte, author ClientKey, err error
 	return m, b.author, nil
 }
 
-// Wipe overwrites the secrets. It cannot overwrite the key schedules of AES.
+// Wipe overwrites the secrets. It cannot overwrite the key schedules of crypto/aes.
 func (c *Chunks) Wipe() {
 	clear(c.secret[:])
 	c.layers.wipe()
+	if c.pads != nil {
+		c.pads.Wipe()
+		c.pads = nil
+	}
 }
 
 // Wipe overwrites the secrets.

@@ -389,17 +389,19 @@ func (o *Opened) Stream(src io.Reader, aad []byte) (*BodyReader, error) {
 // CommitmentSize bytes of its body. With it a caller can try several secrets before it
 // reads on.
 func (o *Opened) FitsStream(commitment []byte) bool {
-	secret, src := &o.secret, io.Reader(bytes.NewReader(commitment))
+	secret, base := &o.secret, bytes.Clone(commitment)
 	if o.h.Mode == ModeLayered {
 		l, err := readLayers(o.h, secret, o.slots)
 		if err != nil {
 			return false
 		}
 		defer l.wipe()
-		secret, src = l.base(), l.strip(src)
+		pads := l.expand()
+		defer pads.Wipe()
+		pads.XOR(base, base, 0)
+		secret = l.base()
 	}
-	base, err := io.ReadAll(src)
 	rho := Rho(secret[:RhoSize])
 	defer clear(rho[:])
-	return err == nil && subtle.ConstantTimeCompare(o.h.keyCommitment(&rho), base) == 1
+	return subtle.ConstantTimeCompare(o.h.keyCommitment(&rho), base) == 1
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"io"
 
+	"github.com/tae/tae/internal/ctrsum"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -135,14 +136,30 @@ func (l layers) identity(keyset KeysetID, suite Suite, x Identity) Identity {
 	return x
 }
 
-// strip returns a reader of src without the layers.
-func (l layers) strip(src io.Reader) io.Reader {
-	for k := range l[:len(l)-1] {
-		rho := Rho(l[k][:RhoSize])
-		key := layerKey(&rho)
-		src = &cipher.StreamReader{S: aesCTR(&key), R: src}
-		clear(rho[:])
-		clear(key[:])
+// keys returns the keys of the layers. The caller must clear them.
+func (l layers) keys() [][32]byte {
+	keys := make([][32]byte, len(l)-1)
+	for k := range keys {
+		keys[k] = layerKey((*Rho)(l[k][:RhoSize]))
 	}
-	return src
+	return keys
+}
+
+// expand returns the keystream that removes the layers at any offset. The caller must
+// wipe it.
+func (l layers) expand() *ctrsum.Keys {
+	keys := l.keys()
+	defer clear(keys)
+	return ctrsum.NewKeys(keys...)
+}
+
+// strip returns a reader of src without the layers, and a function that wipes its keys.
+func (l layers) strip(src io.Reader) (stripped io.Reader, wipe func()) {
+	keys := l.keys()
+	defer clear(keys)
+	if len(keys) == 0 {
+		return src, func() {}
+	}
+	s := ctrsum.NewStream(keys...)
+	return &cipher.StreamReader{S: s, R: src}, s.Wipe
 }

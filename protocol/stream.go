@@ -170,6 +170,7 @@ type BodyReader struct {
 	h      *Header
 	secret [32]byte // from the encryption, below all layers
 	layers layers   // nil for a sealed object
+	unkey  func()   // wipes the keys with which src removes the layers; nil for a sealed object
 	first  Identity // x_0, set when it is verified
 	aad    [32]byte
 	aead   cipher.AEAD
@@ -187,12 +188,14 @@ type BodyReader struct {
 // one body cannot open under two secrets.
 func newBodyReader(h *Header, secret *[32]byte, slots [][32]byte, src io.Reader, aad []byte) (*BodyReader, error) {
 	var l layers
+	var unkey func()
 	if h.Mode == ModeLayered {
 		var err error
 		if l, err = readLayers(h, secret, slots); err != nil {
 			return nil, err
 		}
-		secret, src = l.base(), l.strip(src)
+		secret = l.base()
+		src, unkey = l.strip(src)
 	}
 	rho := Rho(secret[:RhoSize])
 	defer clear(rho[:])
@@ -200,12 +203,14 @@ func newBodyReader(h *Header, secret *[32]byte, slots [][32]byte, src io.Reader,
 	if h.Kind == KindPipe {
 		label = labelPipeBody
 	}
-	b := &BodyReader{src: src, h: h, secret: *secret, layers: l, aad: aadHash(&h.Params, aad), hash: newStreamHash(label)}
+	b := &BodyReader{src: src, h: h, secret: *secret, layers: l, unkey: unkey, aad: aadHash(&h.Params, aad), hash: newStreamHash(label)}
 	commitment := make([]byte, h.CommitmentSize())
 	if _, err := io.ReadFull(src, commitment); err != nil {
+		b.wipe()
 		return nil, truncated(err)
 	}
 	if subtle.ConstantTimeCompare(h.keyCommitment(&rho), commitment) != 1 {
+		b.wipe()
 		return nil, ErrAuthentication
 	}
 	b.hash.Fixed(commitment)
@@ -248,6 +253,11 @@ func (b *BodyReader) Read(p []byte) (int, error) {
 // next opens the next chunk. It sets plain to plaintext or err to an error, never both,
 // except that the last chunk sets both plain and io.EOF.
 func (b *BodyReader) next() {
+	defer func() {
+		if b.err != nil {
+			b.wipe()
+		}
+	}()
 	have := len(b.buf)
 	m, err := io.ReadFull(b.src, b.buf[have:cap(b.buf)])
 	b.buf = b.buf[:have+m]
@@ -273,6 +283,15 @@ func (b *BodyReader) next() {
 	b.buf = append(b.buf[:0], b.buf[size:]...)
 	b.accept(plain, final)
 	b.n++
+}
+
+// wipe overwrites the secrets. No chunk can be opened afterwards.
+func (b *BodyReader) wipe() {
+	clear(b.secret[:])
+	b.layers.wipe()
+	if b.unkey != nil {
+		b.unkey()
+	}
 }
 
 func (b *BodyReader) fail() { b.plain, b.err = nil, ErrAuthentication }

@@ -12,6 +12,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/ctrsum"
 	"github.com/tae/tae/internal/labelhash"
 )
 
@@ -226,26 +227,45 @@ func (t *Token) Body(src io.Reader) io.Reader {
 	case t.Mode != ModeLayered:
 		return src
 	}
-	return &layerReader{s: aesCTR(&t.Layer), src: src}
+	return &layerReader{s: ctrsum.NewStream(t.Layer), src: src}
 }
 
 // A layerReader adds a layer to the body that it reads. If the source can write itself,
 // the layer is added on the way to the destination: copying the body first would take a
-// third of the time of encryption.
+// third of the time of encryption. The key is wiped at the end of the body, and not after
+// an error, because the caller may try again.
 type layerReader struct {
-	s   cipher.Stream
+	s   *ctrsum.Stream // nil after the end
 	src io.Reader
 }
 
+func (l *layerReader) end() {
+	l.s.Wipe()
+	l.s = nil
+}
+
 func (l *layerReader) Read(p []byte) (int, error) {
+	if l.s == nil {
+		return 0, io.EOF
+	}
 	n, err := l.src.Read(p)
 	l.s.XORKeyStream(p[:n], p[:n])
+	if err == io.EOF {
+		l.end()
+	}
 	return n, err
 }
 
 // WriteTo implements io.WriterTo.
 func (l *layerReader) WriteTo(w io.Writer) (int64, error) {
-	return io.Copy(&layerWriter{s: l.s, w: w, buf: make([]byte, ChunkSize)}, l.src)
+	if l.s == nil {
+		return 0, nil
+	}
+	n, err := io.Copy(&layerWriter{s: l.s, w: w, buf: make([]byte, ChunkSize)}, l.src)
+	if err == nil {
+		l.end()
+	}
+	return n, err
 }
 
 // A layerWriter adds a layer to what is written to it. It does not change the caller's
