@@ -13,8 +13,8 @@ var accelerated = cpuid.CPU.Supports(cpuid.AESNI, cpuid.AVX2, cpuid.VAES)
 //go:noescape
 func expand(s *schedule, key *[KeySize]byte)
 
-// xorRuns is Keys.XOR for runs times runSize bytes that start at a block. There must be
-// at least one run and one key.
+// xorRuns is Keys.XOR for one key and runs times runSize bytes. There must be at least one
+// run, off must be a multiple of runSize, and all bytes must lie in one segment.
 //
 //go:noescape
-func xorRuns(dst, src *byte, runs int, keys []schedule, block uint64)
+func xorRuns(dst, src *byte, runs int, key *schedule, off uint64, scratch *table)

@@ -2,9 +2,6 @@
 
 #include "textflag.h"
 
-#define SCHEDULE 240 // bytes
-#define LAST 224     // offset of the last round key
-
 // A run is 16 blocks, two in each of Y0 to Y7: enough to keep two AES units busy.
 #define EACH(OP) \
 	OP(0, Y0)   \
@@ -16,27 +13,37 @@
 	OP(192, Y6) \
 	OP(224, Y7)
 
-// Y8 is a round key, Y9 the sum of the last round keys, and Y10 the next two counters as
-// numbers. Y11 is their step and Y12 their byte order. The counter blocks of a run are the
-// same for all keys, and are kept at BX.
+// The first two of the 14 rounds are shared. A window is 256 blocks whose counters differ
+// only in the last byte. After round 1, that byte has reached one column of the state,
+// which otherwise depends on bytes 0, 5 and 10 alone. Round 2 is bytewise and then linear.
+// So with P for the state after it, and windows v and w that agree in those three bytes:
+//
+//	P(w+i) = P(v+i) XOR P(v) XOR P(w)
+//
+// The table at BX has P(v+i) for the first window. Its index DX is the public position.
 
-#define COUNT(AT, Y) \
+// Y8 is a round key, Y9 is P(v) XOR P(w), and Y10 has two counters as numbers. Y11 is their
+// step, Y12 their byte order, and Y13 to Y15 are the first three round keys.
+
+#define BEGIN(Y) \
 	VPSHUFB Y12, Y10, Y \
-	VMOVDQU Y, AT(BX)   \
+	VPXOR   Y13, Y, Y   \
+	VAESENC Y14, Y, Y   \
+	VAESENC Y15, Y, Y
+
+#define FILL(AT, Y) \
+	BEGIN(Y)                \
+	VMOVDQU Y, AT(BX)(DX*1) \
 	VPADDQ  Y11, Y10, Y10
 
-// The last round of AES ends with an XOR of its key. START adds these keys all at once, so
-// that FINISH can use that XOR to add a keystream to the data.
-#define START(AT, Y) \
-	VPXOR   AT(SI), Y9, Y \
-	VMOVDQU Y, AT(DI)
+#define RESUME(AT, Y) VPXOR AT(BX)(DX*1), Y9, Y
+
+#define ENCRYPT(AT, Y) VAESENC Y8, Y, Y
 
 #define FINISH(AT, Y) \
-	VAESENCLAST AT(DI), Y, Y \
+	VAESENCLAST Y8, Y, Y     \
+	VPXOR       AT(SI), Y, Y \
 	VMOVDQU     Y, AT(DI)
-
-#define WHITEN(AT, Y) VPXOR AT(BX), Y8, Y
-#define ENCRYPT(AT, Y) VAESENC Y8, Y, Y
 
 #define ROUND(OP, I) \
 	VBROADCASTI128 (I*16)(AX), Y8 \
@@ -54,43 +61,46 @@ GLOBL lanes<>(SB), RODATA|NOPTR, $32
 DATA step<>+0(SB)/8, $2
 GLOBL step<>(SB), RODATA|NOPTR, $8
 
-// func xorRuns(dst, src *byte, runs int, keys []schedule, block uint64)
+// func xorRuns(dst, src *byte, runs int, key *schedule, off uint64, scratch *table)
 // Requires: AVX2, VAES
-TEXT ·xorRuns(SB), 0, $288-56
+TEXT ·xorRuns(SB), NOSPLIT, $0-48
 	MOVQ           dst+0(FP), DI
 	MOVQ           src+8(FP), SI
 	MOVQ           runs+16(FP), CX
-	MOVQ           keys_base+24(FP), R8
-	MOVQ           keys_len+32(FP), R9
-	MOVQ           block+48(FP), AX
-	IMULQ          $SCHEDULE, R9
-	ADDQ           R8, R9                // the end of the keys
-	LEAQ           31(SP), BX
-	ANDQ           $~31, BX              // so that no load crosses a cache line
-	VMOVQ          AX, X10
+	MOVQ           key+24(FP), AX
+	MOVQ           off+32(FP), R8
+	MOVQ           scratch+40(FP), BX
+	MOVQ           R8, R9
+	ANDQ           $4095, R9             // the position in the window
+	SUBQ           R9, R8
+	SHRQ           $4, R8                // the counter at its start
+	VMOVQ          R8, X10
 	VPBROADCASTQ   X10, Y10
 	VPADDQ         lanes<>(SB), Y10, Y10
 	VPBROADCASTQ   step<>(SB), Y11
 	VBROADCASTI128 order<>(SB), Y12
-	VPXOR          Y9, Y9, Y9
-	MOVQ           R8, AX
+	VBROADCASTI128 0(AX), Y13
+	VBROADCASTI128 16(AX), Y14
+	VBROADCASTI128 32(AX), Y15
+	XORQ           DX, DX
 
-sum:
-	VBROADCASTI128 LAST(AX), Y8
+fill:
+	EACH(FILL)
+	ADDQ $256, DX
+	ANDQ $4095, DX
+	JNZ  fill
+	MOVQ R9, DX
+
+window:
+	VMOVQ          R8, X10
+	VPBROADCASTQ   X10, Y10
+	BEGIN(Y9)
+	VBROADCASTI128 (BX), Y8
 	VPXOR          Y8, Y9, Y9
-	ADDQ           $SCHEDULE, AX
-	CMPQ           AX, R9
-	JNE            sum
+	ADDQ           $256, R8
 
 run:
-	EACH(COUNT)
-	EACH(START)
-	MOVQ R8, AX
-
-key:
-	ROUND(WHITEN, 0)
-	ROUND(ENCRYPT, 1)
-	ROUND(ENCRYPT, 2)
+	EACH(RESUME)
 	ROUND(ENCRYPT, 3)
 	ROUND(ENCRYPT, 4)
 	ROUND(ENCRYPT, 5)
@@ -102,16 +112,17 @@ key:
 	ROUND(ENCRYPT, 11)
 	ROUND(ENCRYPT, 12)
 	ROUND(ENCRYPT, 13)
-	EACH(FINISH)
-	ADDQ $SCHEDULE, AX
-	CMPQ AX, R9
-	JNE  key
-
+	ROUND(FINISH, 14)
+	DECQ CX
+	JZ   done
 	ADDQ $256, SI
 	ADDQ $256, DI
-	DECQ CX
+	ADDQ $256, DX
+	ANDQ $4095, DX
 	JNZ  run
+	JMP  window
 
+done:
 	VZEROALL // the registers hold key material
 	RET
 

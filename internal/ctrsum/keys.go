@@ -1,9 +1,9 @@
 // Package ctrsum XORs data with the AES-256-CTR keystreams of many keys at once. Every
 // counter starts at zero, so a key must serve only one stream.
 //
-// With VAES, one kernel applies all keys to 256 bytes before it goes on to the next ones.
-// Elsewhere it is crypto/cipher, with the same results. Constant time where AES has
-// instructions, as in crypto/aes. The time does depend on the number of keys.
+// With VAES, a kernel computes two blocks per instruction, and shares the first two rounds
+// between blocks. Elsewhere it is crypto/cipher, with the same results. Constant time where
+// AES has instructions, as in crypto/aes. The time does depend on the number of keys.
 package ctrsum
 
 import (
@@ -22,12 +22,17 @@ const (
 	rounds = 14 // of AES-256
 	// runSize is how many bytes the kernel has in its registers.
 	runSize = 16 * aes.BlockSize
-	// maxRuns bounds a call of the kernel, which the scheduler cannot interrupt.
-	maxRuns = 64
+	// segmentSize is how many bytes get all keys before the next ones do, so that they stay
+	// in the cache. It must divide 2^44, the distance at which byte 10 of the counter changes:
+	// the kernel's table holds for one value of that byte.
+	segmentSize = 256 << 10
 )
 
 // A schedule has the round keys of one key. The assembly knows its layout.
 type schedule [rounds + 1][aes.BlockSize]byte
+
+// A table has the states of 256 consecutive blocks after two rounds. It reveals the key.
+type table [256][aes.BlockSize]byte
 
 // Keys gives the sum of the keystreams at any offset. Safe for concurrent use, except for Wipe.
 type Keys struct {
@@ -68,13 +73,14 @@ func (k *Keys) XOR(dst, src []byte, off uint64) {
 		xorEach(k.streams(off), dst, src)
 		return
 	}
+	var scratch table
+	defer clear(scratch[:])
 	for len(src) > 0 {
-		var n int
-		if runs := min(len(src)/runSize, maxRuns); runs > 0 && off%aes.BlockSize == 0 {
-			xorRuns(&dst[0], &src[0], runs, k.schedules, off/aes.BlockSize)
-			n = runs * runSize
+		n := min(len(src), segmentSize-int(off%segmentSize)) / runSize * runSize
+		if n > 0 && off%runSize == 0 {
+			k.xorWhole(dst, src[:n], off, &scratch)
 		} else {
-			n = k.xorPart(dst, src, off)
+			n = k.xorPart(dst, src, off, &scratch)
 		}
 		dst, src, off = dst[n:], src[n:], off+uint64(n)
 	}
@@ -89,12 +95,21 @@ func (k *Keys) check(dst, src []byte) {
 	}
 }
 
-// xorPart does as much of XOR as one run covers, and returns its length.
-func (k *Keys) xorPart(dst, src []byte, off uint64) int {
+// xorWhole is XOR for whole runs of one segment.
+func (k *Keys) xorWhole(dst, src []byte, off uint64, scratch *table) {
+	from := &src[0]
+	for i := range k.schedules {
+		xorRuns(&dst[0], from, len(src)/runSize, &k.schedules[i], off, scratch)
+		from = &dst[0]
+	}
+}
+
+// xorPart is XOR up to the end of the run in which off lies. It returns the length done.
+func (k *Keys) xorPart(dst, src []byte, off uint64, scratch *table) int {
 	var sum [runSize]byte
 	defer clear(sum[:])
-	xorRuns(&sum[0], &sum[0], 1, k.schedules, off/aes.BlockSize)
-	return subtle.XORBytes(dst, src, sum[off%aes.BlockSize:])
+	k.xorWhole(sum[:], sum[:], off-off%runSize, scratch)
+	return subtle.XORBytes(dst, src, sum[off%runSize:])
 }
 
 // streams returns the keystreams of crypto/cipher from byte off on.

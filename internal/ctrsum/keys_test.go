@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// windowSize is how many bytes share a table.
+const windowSize = len(table{}) * aes.BlockSize
+
 func randomBytes(r *rand.ChaCha8, n int) []byte {
 	b := make([]byte, n)
 	_, _ = r.Read(b)
@@ -83,11 +86,15 @@ func TestOffsetsAndLengths(t *testing.T) {
 		r := rand.NewChaCha8([32]byte{1})
 		keys, src := randomKeys(r, 2), randomBytes(r, 2*runSize+2*aes.BlockSize)
 		k := newKeys(keys, kernel)
-		for off := range uint64(aes.BlockSize + 2) {
+		for _, off := range []int{0, 1, aes.BlockSize, runSize - 1, windowSize - runSize} {
 			for n := range len(src) + 1 {
-				checkXOR(t, k, keys, src[:n], off)
+				checkXOR(t, k, keys, src[:n], uint64(off))
 			}
 		}
+		for off := range uint64(windowSize + 1) {
+			checkXOR(t, k, keys, src, off)
+		}
+		checkXOR(t, k, keys, randomBytes(r, 2*segmentSize+windowSize), segmentSize-3)
 	})
 }
 
@@ -96,20 +103,20 @@ func TestNumbersOfKeys(t *testing.T) {
 		r := rand.NewChaCha8([32]byte{2})
 		for n := range 64 {
 			keys := randomKeys(r, n)
-			checkXOR(t, newKeys(keys, kernel), keys, randomBytes(r, (maxRuns+2)*runSize+n), r.Uint64()>>1)
+			checkXOR(t, newKeys(keys, kernel), keys, randomBytes(r, 3*windowSize+n), r.Uint64()>>1)
 		}
 	})
 }
 
-// The counter carries into each of its bytes, at each block of a run.
+// The counter carries into each of its bytes, at many places within a call.
 func TestCarries(t *testing.T) {
 	backends(t, func(t *testing.T, kernel bool) {
 		r := rand.NewChaCha8([32]byte{3})
-		keys, src := randomKeys(r, 3), randomBytes(r, 3*runSize)
+		keys, src := randomKeys(r, 3), randomBytes(r, 3*windowSize)
 		k := newKeys(keys, kernel)
 		for bits := 8; bits < 60; bits += 8 {
-			for before := uint64(0); before <= 2*runSize; before += aes.BlockSize / 2 {
-				checkXOR(t, k, keys, src, aes.BlockSize<<bits-before)
+			for before := uint64(0); before <= uint64(len(src)); before += runSize - aes.BlockSize/2 {
+				checkXOR(t, k, keys, src, max(aes.BlockSize<<bits, before)-before)
 			}
 		}
 		checkXOR(t, k, keys, src, math.MaxUint64-uint64(len(src)))
@@ -156,7 +163,7 @@ func BenchmarkXOR(b *testing.B) {
 	backends(b, func(b *testing.B, kernel bool) {
 		for _, n := range []int{1, 10, 60} {
 			b.Run(fmt.Sprint("keys=", n), func(b *testing.B) {
-				k, data := newKeys(make([][KeySize]byte, n), kernel), make([]byte, 64<<10)
+				k, data := newKeys(make([][KeySize]byte, n), kernel), make([]byte, pieceSize)
 				b.SetBytes(int64(len(data)))
 				for b.Loop() {
 					k.XOR(data, data, 0)
