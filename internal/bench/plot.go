@@ -84,6 +84,7 @@ const (
 	panelTop, panelBottom   = 40, 50
 	plotWidth               = panelWidth - panelLeft - panelRight
 	plotHeight              = panelHeight - panelTop - panelBottom
+	lineHeight              = 14
 )
 
 func draw(w io.Writer, panels []panel) error {
@@ -175,6 +176,7 @@ func (p *panel) draw(b *strings.Builder) {
 	for _, v := range slices.Compact(xs) {
 		text(b, "", x(v), panelTop+plotHeight+18, "middle", fmt.Sprint(v))
 	}
+	var labels []float64
 	for i, s := range p.series {
 		class := fmt.Sprintf("c%d", i%6)
 		fmt.Fprintf(b, `<polyline class="line %s" points="`, class)
@@ -183,7 +185,12 @@ func (p *panel) draw(b *strings.Builder) {
 		}
 		b.WriteString("\"/>\n")
 		last := len(s.x) - 1
-		text(b, class, x(s.x[last])+6, y(s.y[last])+4, "start", s.name)
+		at := y(s.y[last]) + 4
+		for slices.ContainsFunc(labels, func(taken float64) bool { return math.Abs(taken-at) < lineHeight }) {
+			at++ // curves that end close together
+		}
+		labels = append(labels, at)
+		text(b, class, x(s.x[last])+6, at, "start", s.name)
 	}
 }
 
