@@ -2,7 +2,7 @@
 
 // Command peers prints the table of docs/performance.md: this tree against the first
 // release, age and Vault. Run it from the repository's root on an idle machine, with age,
-// age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 1 GiB
+// age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 1.1 GiB
 // in /dev/shm.
 //
 // With -release it prints ratios to the latest release instead, and needs no other program.

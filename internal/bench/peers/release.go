@@ -194,21 +194,41 @@ func (l *layeredRun) advance(ctx context.Context, rotations int) error {
 	return nil
 }
 
+// overwrite copies a file into the pages of another of the same length. Both versions then
+// read the same memory: two files on tmpfs can differ by several percent in the time to read them.
+func overwrite(to, from string) error {
+	src, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(dst, src)
+	return errors.Join(err, dst.Truncate(n), dst.Close())
+}
+
 // measure decrypts the files. Where there is no goal, it only adds to the plot.
 func (l *layeredRun) measure(ctx context.Context, rotations int) error {
 	if err := resetPeakMemory(); err != nil {
 		return err
 	}
 	target, compared := layerGoals[rotations]
-	name, output := fmt.Sprintf("`decrypt` after %d rotations", rotations), filepath.Join(l.memory, "decrypted")
+	name := fmt.Sprintf("`decrypt` after %d rotations", rotations)
+	input, output := filepath.Join(l.memory, "encrypted"), filepath.Join(l.memory, "decrypted")
 	var discarded, written []float64
 	err := l.inTurn(*rounds, func(ctx context.Context, v version) error {
 		if v == before && !compared {
 			return nil
 		}
 		defer os.Remove(output)
-		toNull, nullErr := run(ctx, nil, l.clusters[v].command("decrypt", l.object(v))...)
-		toFile, fileErr := run(ctx, nil, l.clusters[v].command("decrypt", "-o", output, l.object(v))...)
+		if err := overwrite(input, l.object(v)); err != nil {
+			return err
+		}
+		toNull, nullErr := run(ctx, nil, l.clusters[v].command("decrypt", input)...)
+		toFile, fileErr := run(ctx, nil, l.clusters[v].command("decrypt", "-o", output, input)...)
 		if err := errors.Join(nullErr, fileErr); err != nil {
 			return err
 		}
