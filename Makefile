@@ -41,7 +41,7 @@ demo: build
 bench: build
 	bin/tae-client bench
 
-# Against the first release, Vault and age; .ci/install installs them.
+# Against Vault, age and DiSE; .ci/install installs them.
 # ARGS=-release compares with the latest release alone.
 bench-peers:
 	. .ci/env && go run ./internal/bench/peers $(ARGS)

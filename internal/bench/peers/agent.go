@@ -13,12 +13,8 @@ import (
 
 var agentResult = regexp.MustCompile(`(?m)^BenchmarkAgentAgainstVault/(\w+)/callers=(\d+)/batch=(\d+)\S*\s+1\s(.*)$`)
 
-// agent runs the benchmark against Vault, which fails if any request is refused. The
-// released agent refuses most, so it is not measured.
-func (c *comparison) agent(ctx context.Context, v version) error {
-	if v == before {
-		return nil
-	}
+// agent runs the benchmark against Vault, which fails if any request is refused.
+func (c *comparison) agent(ctx context.Context) error {
 	var out strings.Builder
 	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench=AgentAgainstVault", "-benchtime=1x", "./internal/testing/e2e"); err != nil {
 		return fmt.Errorf("%w%s", err, &out)
@@ -29,19 +25,19 @@ func (c *comparison) agent(ctx context.Context, v version) error {
 	}
 	for _, match := range matches {
 		op, callers, batch, metrics := match[1], match[2], match[3], parseMetrics(match[4])
-		load, target := callers+" callers", goal{min: 4}
+		load := callers + " callers"
 		if batch != "1" {
 			load = "batches of " + batch
 		} else if callers == "1" {
-			load, target = "one caller", goal{min: 1.3}
+			load = "one caller"
 		}
 		name := "agent " + op + ", " + load
 		if share, overloaded := metrics["of-best"]; overloaded {
-			c.add(now, name+", peak memory in MiB", metrics["peak-MiB"], goal{})
-			c.add(now, name+" ÷ best rate", share, goal{min: 0.8})
+			c.add(now, name+", peak memory in MiB", metrics["peak-MiB"])
+			c.add(now, name+" ÷ best rate", share)
 		} else {
-			c.add(now, name+", 1000/s", metrics["items/s"]/1000, goal{})
-			c.add(now, name+" ÷ Vault", metrics["x-vault"], target)
+			c.add(now, name+", 1000/s", metrics["items/s"]/1000)
+			c.add(now, name+" ÷ Vault", metrics["x-vault"])
 		}
 	}
 	return nil

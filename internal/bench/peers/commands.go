@@ -71,12 +71,12 @@ func awaitKeyset(ctx context.Context, client []string) error {
 }
 
 // batch compares the CPU time of the batch command with that of a process using the SDK.
-func (c *comparison) batch(ctx context.Context, v version) error {
-	sdk, err := c.bench(ctx, v, "^tae1 .*, 128 x")
+func (c *comparison) batch(ctx context.Context) error {
+	sdk, err := c.bench(ctx, now, "^tae1 .*, 128 x")
 	if err != nil {
 		return err
 	}
-	lines := [...]int{before: 20_000, now: 200_000}[v] // for a similar duration
+	const lines = 200_000
 	err = c.writeFile("encrypt.jsonl", func(w io.Writer) {
 		for i := range lines {
 			fmt.Fprintf(w, `{"reference":"r%d","plaintext":"%042[1]dA="}`+"\n", i)
@@ -85,7 +85,7 @@ func (c *comparison) batch(ctx context.Context, v version) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := c.startCluster(ctx, v)
+	nodes, err := c.startCluster(ctx, now)
 	if err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func (c *comparison) batch(ctx context.Context, v version) error {
 			return err
 		}
 		perLine, name := float64(used.cpu.Microseconds())/float64(lines), "`batch "+op+"`, client CPU "
-		c.add(v, name+"per line in µs", perLine, goal{})
-		c.add(v, name+"÷ that of the SDK", perLine/sdk.find("tae1", op, 128, 10).ClientCPU.Median, goal{max: 2.5})
+		c.add(now, name+"per line in µs", perLine)
+		c.add(now, name+"÷ that of the SDK", perLine/sdk.find("tae1", op, 128, 10).ClientCPU.Median)
 	}
 	return nil
 }

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command peers prints the table of docs/performance.md: this tree against the first
-// release, age and Vault. Run it from the repository's root on an idle machine, with age,
+// Command peers prints the table of docs/performance.md: this tree against age,
+// Vault and DiSE. Run it from the repository's root on an idle machine, with age,
 // age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 1.1 GiB
 // in /dev/shm.
 //
@@ -28,7 +28,7 @@ const (
 )
 
 var (
-	rounds  = flag.Int("rounds", 7, "how often the versions are measured in turn")
+	rounds  = flag.Int("rounds", 7, "how often each row is measured")
 	release = flag.Bool("release", false, "compare with the latest release; its sections are "+releaseSections)
 	plot    = flag.String("svg", "", "file for the plot of the section layers: decryption rate against rotations")
 )
@@ -54,16 +54,16 @@ func main() {
 func compare(names []string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c := &comparison{programs: programs{commit: firstRelease}}
+	c := new(comparison)
 	sections := map[string]func(context.Context) error{
-		"agent": c.inTurn(*rounds, c.agent), "streams": c.streams, "batch": c.inTurn(*rounds, c.batch), "tae1": c.inTurn(*rounds, c.tae1),
-		"bytes": c.inTurn(1, c.bytes), "tae3": c.inTurn(*rounds, c.tae3), "rotation": c.inTurn(*rounds, c.rotation),
+		"agent": repeated(c.agent), "streams": c.streams, "batch": repeated(c.batch), "tae1": repeated(c.tae1),
+		"bytes": c.bytes, "tae3": repeated(c.tae3), "rotation": repeated(c.rotation),
 	}
-	report := c.print
+	commit, report := "", c.print
 	if *release {
-		c.commit, report = latestRelease, c.printRatios
+		commit, report = latestRelease, c.printRatios
 		sections = map[string]func(context.Context) error{
-			"layers": c.layers, "rotation": c.inTurn(*rounds, c.rotationRatios), "tae1": c.inTurn(*rounds, c.tae1Ratios), "epochs": c.epochs,
+			"layers": c.layers, "rotation": inTurn(c.rotationRatios), "tae1": inTurn(c.tae1Ratios), "epochs": c.epochs,
 		}
 	}
 	if *plot != "" && !slices.Contains(names, "layers") {
@@ -73,7 +73,7 @@ func compare(names []string) (err error) {
 		return fmt.Errorf("unknown section %q; choose from %q", names[i], slices.Sorted(maps.Keys(sections)))
 	}
 	log.Print("building")
-	if err := c.build(ctx); err != nil {
+	if err := c.build(ctx, commit); err != nil {
 		return err
 	}
 	if c.dir, err = os.MkdirTemp("", "tae-peers-"); err != nil {
@@ -90,11 +90,22 @@ func compare(names []string) (err error) {
 	return err
 }
 
+func repeated(measure func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for range *rounds {
+			if err := measure(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
 // inTurn alternates between the versions, so that a drift of the machine affects both. They
 // take turns in going first.
-func (c *comparison) inTurn(times int, measure func(context.Context, version) error) func(context.Context) error {
+func inTurn(measure func(context.Context, version) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		for round := range times {
+		for round := range *rounds {
 			for v := range versions {
 				if err := measure(ctx, (v+version(round))%versions); err != nil {
 					return err

@@ -15,10 +15,7 @@ import (
 	"time"
 )
 
-const (
-	firstRelease  = "333640b"
-	latestRelease = "74188fb"
-)
+const latestRelease = "74188fb"
 
 type version int
 
@@ -30,34 +27,29 @@ const (
 
 // programs are both versions' binaries. Their directory is fixed, so builds are cached.
 type programs struct {
-	commit string // of the version before
-	cache  string
+	cache string
 }
 
 func (p *programs) path(v version, name string) string {
-	return filepath.Join(p.cache, [...]string{"bin-" + p.commit, "now"}[v], name)
+	return filepath.Join(p.cache, [...]string{"bin-" + latestRelease, "now"}[v], name)
 }
 
-// buildScript takes the commit and the cache. The benchmark of the first release turns the
-// audit log off, which is the one change made to it.
-const buildScript = `mkdir -p "$2/$1"
+// buildScript takes the release's commit, which may be empty, and the cache.
+const buildScript = `go build -o "$2/now/" ./cmd/tae-client ./cmd/tae-node
+[ -n "$1" ] || exit 0
+mkdir -p "$2/$1"
 git archive -o "$2/source.tar" "$1"
-go build -o "$2/now/" ./cmd/tae-client ./cmd/tae-node
 cd "$2/$1"
 tar xf ../source.tar
-if [ "$1" = ` + firstRelease + ` ]; then
-	grep -q 'NoAudit: true' internal/bench/cluster.go
-	sed -i 's/NoAudit: true/NoAudit: false/' internal/bench/cluster.go
-fi
 go build -o "$2/bin-$1/" ./cmd/tae-client ./cmd/tae-node`
 
-func (p *programs) build(ctx context.Context) error {
+func (p *programs) build(ctx context.Context, commit string) error {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return err
 	}
 	p.cache = filepath.Join(cache, "tae-bench-peers")
-	_, err = run(ctx, nil, "sh", "-ec", buildScript, "sh", p.commit, p.cache)
+	_, err = run(ctx, nil, "sh", "-ec", buildScript, "sh", commit, p.cache)
 	return err
 }
 

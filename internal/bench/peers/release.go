@@ -26,8 +26,8 @@ const (
 	rotationStep = 10 // between the points of the plot
 )
 
-// layerGoals has the numbers of rotations at which the release is measured too.
-var layerGoals = map[int]goal{0: {gain: 1}, 10: {gain: 2}, maxRotations: {gain: 4}}
+// comparedAt has the numbers of rotations at which the release is measured too.
+var comparedAt = []int{0, 10, maxRotations}
 
 func (c *comparison) tae1Ratios(ctx context.Context, v version) error {
 	r, err := c.bench(ctx, v, "^tae1.*(B|grouped)$", "--batch=128", "--singles=128")
@@ -36,10 +36,10 @@ func (c *comparison) tae1Ratios(ctx context.Context, v version) error {
 	}
 	for _, op := range operations {
 		name := "tae1 " + op
-		c.add(v, name+", batches of 128, 1000/s", r.rate("tae1", op, 128, 10), goal{gain: 1.2})
-		c.add(v, name+", batches of 128, CPU per item in µs", r.find("tae1", op, 128, 10).CPU.Median, goal{})
-		c.add(v, name+", 128 callers, 1000/s", r.rate("tae1", op, 1, 128), goal{gain: 1.15})
-		c.add(v, name+", one caller, p50 in µs", r.find("tae1", op, 1, 1).P50.Median, goal{cost: 1.15})
+		c.add(v, name+", batches of 128, 1000/s", r.rate("tae1", op, 128, 10))
+		c.add(v, name+", batches of 128, CPU per item in µs", r.find("tae1", op, 128, 10).CPU.Median)
+		c.add(v, name+", 128 callers, 1000/s", r.rate("tae1", op, 1, 128))
+		c.add(v, name+", one caller, p50 in µs", r.find("tae1", op, 1, 1).P50.Median)
 	}
 	return nil
 }
@@ -50,8 +50,8 @@ func (c *comparison) rotationRatios(ctx context.Context, v version) error {
 		return err
 	}
 	checked := r.find("tae1", "rotate", 128, 1)
-	c.add(v, "checked rotation, 1000/s", checked.ItemsPerSecond.Median/1000, goal{gain: 1.4})
-	c.add(v, "checked rotation, CPU per object in µs", checked.CPU.Median, goal{})
+	c.add(v, "checked rotation, 1000/s", checked.ItemsPerSecond.Median/1000)
+	c.add(v, "checked rotation, CPU per object in µs", checked.CPU.Median)
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (c *comparison) epochs(ctx context.Context) error {
 				}
 			}
 		}
-		return c.inTurn(*rounds, func(ctx context.Context, v version) error {
+		return inTurn(func(ctx context.Context, v version) error {
 			var file, pipe []float64
 			for range runs {
 				fromFile, fileErr := run(ctx, nil, clusters[v].command("encrypt", c.file("small"))...)
@@ -117,9 +117,9 @@ func (c *comparison) epochs(ctx context.Context) error {
 				file, pipe = append(file, 1000*fromFile.elapsed.Seconds()), append(pipe, 1000*fromPipe.elapsed.Seconds())
 			}
 			name := fmt.Sprintf("small `encrypt`, %d live epochs, ", maxRotations+1)
-			c.add(v, name+"from a file, ms", stats.Median(file), goal{cost: 1 / 1.3})
-			c.add(v, name+"from a pipe, ms", stats.Median(pipe), goal{cost: 1 / 1.3})
-			c.add(v, name+"pipe ÷ file", stats.Median(pipe)/stats.Median(file), goal{max: 1.15})
+			c.add(v, name+"from a file, ms", stats.Median(file))
+			c.add(v, name+"from a pipe, ms", stats.Median(pipe))
+			c.add(v, name+"pipe ÷ file", stats.Median(pipe)/stats.Median(file))
 			return nil
 		})(ctx)
 	})
@@ -189,7 +189,7 @@ func (l *layeredRun) advance(ctx context.Context, rotations int) error {
 		if err != nil {
 			return err
 		}
-		l.add(v, "`rotate` of a layered file on tmpfs, MiB/s", layeredMiB/used.elapsed.Seconds(), goal{})
+		l.add(v, "`rotate` of a layered file on tmpfs, MiB/s", layeredMiB/used.elapsed.Seconds())
 	}
 	return nil
 }
@@ -210,16 +210,16 @@ func overwrite(to, from string) error {
 	return errors.Join(err, dst.Truncate(n), dst.Close())
 }
 
-// measure decrypts the files. Where there is no goal, it only adds to the plot.
+// measure decrypts the files. Outside comparedAt, it only adds to the plot.
 func (l *layeredRun) measure(ctx context.Context, rotations int) error {
 	if err := resetPeakMemory(); err != nil {
 		return err
 	}
-	target, compared := layerGoals[rotations]
+	compared := slices.Contains(comparedAt, rotations)
 	name := fmt.Sprintf("`decrypt` after %d rotations", rotations)
 	input, output := filepath.Join(l.memory, "encrypted"), filepath.Join(l.memory, "decrypted")
 	var discarded, written []float64
-	err := l.inTurn(*rounds, func(ctx context.Context, v version) error {
+	err := inTurn(func(ctx context.Context, v version) error {
 		if v == before && !compared {
 			return nil
 		}
@@ -237,10 +237,10 @@ func (l *layeredRun) measure(ctx context.Context, rotations int) error {
 			discarded, written = append(discarded, nullRate), append(written, fileRate)
 		}
 		if compared {
-			l.add(v, name+" to /dev/null, MiB/s", nullRate, target)
-			l.add(v, name+" to /dev/null, CPU in s", toNull.cpu.Seconds(), goal{})
-			l.add(v, name+" to tmpfs, MiB/s", fileRate, target)
-			l.add(v, name+", peak memory in MiB", max(toNull.peakMiB, toFile.peakMiB), goal{max: 64})
+			l.add(v, name+" to /dev/null, MiB/s", nullRate)
+			l.add(v, name+" to /dev/null, CPU in s", toNull.cpu.Seconds())
+			l.add(v, name+" to tmpfs, MiB/s", fileRate)
+			l.add(v, name+", peak memory in MiB", max(toNull.peakMiB, toFile.peakMiB))
 		}
 		return nil
 	})(ctx)

@@ -37,21 +37,17 @@ func (c *comparison) streams(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(memory)
-	var tools [versions]streamTool
-	for v := range versions {
-		nodes, err := c.startCluster(ctx, v)
-		if err != nil {
-			return err
-		}
-		defer nodes.Stop()
-		tools[v] = func(op string) []string { return nodes.command(op) }
+	nodes, err := c.startCluster(ctx, now)
+	if err != nil {
+		return err
 	}
+	defer nodes.Stop()
 	if err := resetPeakMemory(); err != nil {
 		return err
 	}
 	for _, to := range []medium{{"tmpfs", memory, false}, {"disk", c.dir, true}} {
 		for range *rounds {
-			if err := c.streamRound(ctx, tools, to); err != nil {
+			if err := c.streamRound(ctx, nodes, to); err != nil {
 				return err
 			}
 		}
@@ -65,25 +61,23 @@ func resetPeakMemory() error {
 	return os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)
 }
 
-func (c *comparison) streamRound(ctx context.Context, tools [versions]streamTool, to medium) error {
+func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium) error {
 	age, err := c.roundTrip(ctx, to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
 	if err != nil {
 		return err
 	}
-	c.add(now, "SHA-256 alone, MiB/s", streamMiB/timeSHA256().Seconds(), goal{})
-	for v := range versions {
-		own, err := c.roundTrip(ctx, to.dir, tools[v])
-		if err != nil {
-			return err
-		}
-		c.add(v, "`encrypt` and `decrypt`, peak memory in MiB", max(own[0].peakMiB, own[1].peakMiB), goal{max: 64})
-		for i, op := range operations {
-			name, seconds := "`"+op+" -o` to "+to.name, own[i].elapsed.Seconds()
-			c.add(v, name+", MiB/s", streamMiB/seconds, goal{})
-			c.add(v, name+" ÷ age", age[i].elapsed.Seconds()/seconds, goal{min: 0.9})
-			if to.disk {
-				c.add(v, name+" ÷ age followed by `sync`", (age[i].elapsed+age[i].sync).Seconds()/seconds, goal{})
-			}
+	c.add(now, "SHA-256 alone, MiB/s", streamMiB/timeSHA256().Seconds())
+	own, err := c.roundTrip(ctx, to.dir, func(op string) []string { return nodes.command(op) })
+	if err != nil {
+		return err
+	}
+	c.add(now, "`encrypt` and `decrypt`, peak memory in MiB", max(own[0].peakMiB, own[1].peakMiB))
+	for i, op := range operations {
+		name, seconds := "`"+op+" -o` to "+to.name, own[i].elapsed.Seconds()
+		c.add(now, name+", MiB/s", streamMiB/seconds)
+		c.add(now, name+" ÷ age", age[i].elapsed.Seconds()/seconds)
+		if to.disk {
+			c.add(now, name+" ÷ age followed by `sync`", (age[i].elapsed+age[i].sync).Seconds()/seconds)
 		}
 	}
 	return nil

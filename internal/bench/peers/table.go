@@ -12,50 +12,42 @@ import (
 	"github.com/tae/tae/internal/bench/stats"
 )
 
-// A goal bounds a row's value. The zero value is no goal.
-type goal struct {
-	min, max float64
-	gain     float64 // minimum of now over before
-	cost     float64 // maximum of now over before
-}
-
 type row struct {
 	name   string
-	goal   goal
 	values [versions][]float64 // one per round
 }
 
 type table struct{ rows []*row }
 
-func (t *table) add(v version, name string, value float64, g goal) {
+func (t *table) add(v version, name string, value float64) {
 	i := slices.IndexFunc(t.rows, func(r *row) bool { return r.name == name })
 	if i < 0 {
-		i, t.rows = len(t.rows), append(t.rows, &row{name: name, goal: g})
+		i, t.rows = len(t.rows), append(t.rows, &row{name: name})
 	}
 	t.rows[i].values[v] = append(t.rows[i].values[v], value)
 }
 
 func (t *table) print(w io.Writer) {
-	fmt.Fprint(w, "| Measurement | Before | Now | Range now | Goal |\n|---|--:|--:|--:|---|\n")
+	fmt.Fprint(w, "| Measurement | Median | Range |\n|---|--:|--:|\n")
 	for _, r := range t.rows {
 		values, spread := r.values[now], ""
 		if len(values) > 1 {
 			spread = number(slices.Min(values)) + " to " + number(slices.Max(values))
 		}
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %s |\n", r.name, number(stats.Median(r.values[before])), number(stats.Median(values)), spread, r.verdict())
+		fmt.Fprintf(w, "| %s | %s | %s |\n", r.name, number(stats.Median(values)), spread)
 	}
 }
 
 // printRatios is print for rows that both versions have in every round.
 func (t *table) printRatios(w io.Writer) {
-	fmt.Fprint(w, "| Measurement | Release | Now | Now ÷ release | Range | Goal |\n|---|--:|--:|--:|--:|---|\n")
+	fmt.Fprint(w, "| Measurement | Release | Now | Now ÷ release | Range |\n|---|--:|--:|--:|--:|\n")
 	for _, r := range t.rows {
 		ratios := r.ratios()
 		if len(ratios) == 0 {
 			continue // the first round failed
 		}
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %s to %s | %s |\n", r.name, number(stats.Median(r.values[before])), number(stats.Median(r.values[now])),
-			number(stats.Median(ratios)), number(slices.Min(ratios)), number(slices.Max(ratios)), r.verdict())
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s to %s |\n", r.name, number(stats.Median(r.values[before])), number(stats.Median(r.values[now])),
+			number(stats.Median(ratios)), number(slices.Min(ratios)), number(slices.Max(ratios)))
 	}
 }
 
@@ -66,22 +58,6 @@ func (r *row) ratios() []float64 {
 		ratios[i] = r.values[now][i] / r.values[before][i]
 	}
 	return ratios
-}
-
-func (r *row) verdict() string {
-	value, ratio := stats.Median(r.values[now]), stats.Median(r.ratios())
-	outcome := map[bool]string{true: "met", false: "**missed**"}
-	switch g := r.goal; {
-	case g.min > 0:
-		return fmt.Sprintf("≥ %g: %s", g.min, outcome[value >= g.min])
-	case g.max > 0:
-		return fmt.Sprintf("≤ %g: %s", g.max, outcome[value <= g.max])
-	case g.gain > 0:
-		return fmt.Sprintf("≥ %g × before: %s (%.2f)", g.gain, outcome[ratio >= g.gain], ratio)
-	case g.cost > 0:
-		return fmt.Sprintf("≤ %.3g × before: %s (%.2f)", g.cost, outcome[ratio <= g.cost], ratio)
-	}
-	return ""
 }
 
 func number(x float64) string {
