@@ -296,3 +296,20 @@ func TestReloadKey(t *testing.T) {
 		t.Error("the new client lacks the key or the certificate")
 	}
 }
+
+func TestReloadAppliesPostQuantumDespiteRefusals(t *testing.T) {
+	t.Setenv("GODEBUG", "tlsmlkem=0")
+	s := newStage(t, "123", "")
+	c := s.open()
+	s.check(os.WriteFile(s.path("client.yaml"), []byte("version: 1\ncluster: cluster.yaml\nkey_file: key\nrequire_post_quantum: true\n"), 0o600))
+	next, err := c.Reload(t.Context())
+	s.check(err)
+	defer next.Close()
+	nodes, err := next.Status(t.Context())
+	s.check(err)
+	for _, n := range nodes {
+		if !errors.Is(n.Err, p2p.ErrExchange) {
+			t.Errorf("%s: %v", n.Name, n.Err)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/p2p"
 )
 
 // fileInterval is how often a client looks for a change of its cluster file.
@@ -69,7 +70,11 @@ func (c *Client) canReplace(ctx context.Context, old *Client) error {
 	var failed []error
 	lost := false
 	for _, n := range now {
-		if n.Err != nil {
+		switch {
+		case errors.Is(n.Err, p2p.ErrExchange) && !old.opts.postQuantum:
+			// The setting is meant to shut this node out; failing would leave it in use.
+			c.membership.log.Warn("no longer using a node", "error", n.Err)
+		case n.Err != nil:
 			failed, lost = append(failed, errors.New(n.String())), lost || reached[n.Name]
 		}
 	}
