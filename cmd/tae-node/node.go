@@ -148,6 +148,9 @@ func statusCommand() *cobra.Command {
 			}
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintf(w, "node %s (%d) of cluster %s, hash %.16s, %s\n", s.Node, s.Index, s.Cluster, s.ClusterHash, s.Software)
+			if s.RequirePostQuantum {
+				fmt.Fprintln(w, "a post-quantum key exchange is required")
+			}
 			fmt.Fprintf(w, "\nPEER\tCONNECTED\tRTT\tCLOCK\tVERSION\tADDRESS\tKEY EXCHANGE\n")
 			for _, p := range s.Peers {
 				state := "yes"

@@ -126,7 +126,11 @@ func (r *Report) silent(cluster *config.Cluster, n admin.NodeAnswer) {
 		r.fail(check, "do what the error says, or unset require_post_quantum here", "%s", n.Error)
 	case admin.KindRefused:
 		// The node closes the connection in the same way in both cases.
-		r.fail(check, "if many processes share this key, raise limits.connections in the node.yaml of "+n.Name+" and restart it (its log gives the reason); "+
+		var exchange string
+		if strings.Contains(n.Error, "require_post_quantum") {
+			exchange = "enable the post-quantum key exchange as the error says; if that does not help: "
+		}
+		r.fail(check, exchange+"if many processes share this key, raise limits.connections in the node.yaml of "+n.Name+" and restart it (its log gives the reason); "+
 			"otherwise put this key into the cluster file of "+n.Name+" with `tae-node client add` or `tae-node cluster add`", "%s", n.Error)
 	default:
 		r.fail(check, "start it, or open the port between the machines; run `tae-node cluster set-address` if it has moved, or `tae-node cluster replace` if it is lost", "%s", n.Error)

@@ -64,7 +64,7 @@ func (l *link) openError(addr string, exchange Exchange, err error) *Error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, network.ErrReset) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, swarm.ErrConnClosed) {
 		var weak string
-		if exchange != PostQuantum && exchange != Noise { // a node that needs Noise lacks the setting
+		if exchange != PostQuantum && exchange != Noise { // Noise points to an older node, which lacks the setting
 			weak = fmt.Sprintf("it sets require_post_quantum and the connection uses %s (%s), or ", exchange, exchange.Remedy())
 		}
 		return l.fail(ErrRefused, addr, fmt.Errorf("either %sits configuration lacks this host's key, ed25519:%s, or it has as many connections of this key as it allows (%w: %v)",

@@ -77,6 +77,9 @@ func TestGameDowngrade(t *testing.T) {
 					if err != nil || requests.Load() != 1 || cl.Exchange(1) != attack.exchange {
 						t.Fatalf("control: %v, %d requests over %s", err, requests.Load(), cl.Exchange(1))
 					}
+					if n := logs.FilterMessageSnippet("not post-quantum").Len(); n != 1 {
+						t.Errorf("the node warned %d times", n)
+					}
 					return
 				}
 				if !errors.Is(err, ErrUnreachable) || requests.Load() != 0 {

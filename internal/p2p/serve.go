@@ -28,6 +28,8 @@ type quota struct {
 	bytes    int
 
 	turns chan struct{} // bounds the handlers running at once for this peer
+
+	classical atomic.Bool // a connection without PostQuantum was logged
 }
 
 // take reserves n bytes for a request. extra is the size of answers that were not sent
@@ -83,10 +85,15 @@ func (h *Host) accept(s network.Stream) {
 		return
 	}
 	// A caller sends no request until the protocol is negotiated, so nothing has leaked yet.
-	if exchange := exchangeOf(s.Conn()); !h.cfg.admits(exchange) {
+	exchange := exchangeOf(s.Conn())
+	if !h.cfg.admits(exchange) {
 		h.gate.refused(exchange.refusal().Error(), s.Conn().RemotePeer(), s.Conn().RemoteMultiaddr())
 		_ = s.Conn().Close()
 		return
+	}
+	if exchange != PostQuantum && !h.quotaOf(from).classical.Swap(true) { // status misses a short-lived client
+		h.log.Warn("key exchange is not post-quantum", zap.String("identity", identity(s.Conn().RemotePeer())),
+			zap.String("key_exchange", string(exchange)), zap.String("remedy", exchange.Remedy()))
 	}
 	_ = s.SetDeadline(time.Now().Add(h.cfg.FrameTimeout))
 	_, _, err := h.mux.Negotiate(s)

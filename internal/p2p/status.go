@@ -50,6 +50,9 @@ func (h *Host) Exchange(node int) Exchange {
 	return ""
 }
 
+// RequiresPostQuantum returns Config.RequirePostQuantum.
+func (h *Host) RequiresPostQuantum() bool { return h.cfg.RequirePostQuantum }
+
 // A ClientLink is a kind of connection that a client has to this node.
 type ClientLink struct {
 	Key      [32]byte

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"math/big"
 	"net"
 	"time"
@@ -46,13 +47,17 @@ func (t *tlsTransport) SecureOutbound(ctx context.Context, conn net.Conn, remote
 }
 
 // handshake authenticates remote, or any peer if that is empty. The upgrader closes conn on errors.
-func (t *tlsTransport) handshake(ctx context.Context, role func(net.Conn, *tls.Config) *tls.Conn, conn net.Conn, remote peer.ID) (sec.SecureConn, error) {
+func (t *tlsTransport) handshake(ctx context.Context, role func(net.Conn, *tls.Config) *tls.Conn, conn net.Conn, remote peer.ID) (_ sec.SecureConn, err error) {
+	defer func() { // as in libp2p's transport: an unauthenticated peer must not end the process
+		if v := recover(); v != nil {
+			err = fmt.Errorf("panic in TLS handshake: %v", v)
+		}
+	}()
 	config, verified := t.identity.ConfigForPeer(remote)
 	config.NextProtos = append([]string{yamux.ID}, config.NextProtos...) // saves a round trip
 	config.DynamicRecordSizingDisabled = true                            // a frame is of no use until it is complete
 	c := &tlsConn{Conn: role(conn, config), self: t.self}
-	err := c.HandshakeContext(ctx)
-	if err != nil {
+	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
 	select {

@@ -69,6 +69,8 @@ type NodeStatus struct {
 	// was cut off.
 	AuditLines uint64 `json:"audit_lines,omitempty"`
 	AuditHead  string `json:"audit_head,omitempty"`
+
+	RequirePostQuantum bool `json:"require_post_quantum"` // as the running node enforces it
 }
 
 // A PeerInfo is the state of this node's connection to another node.
