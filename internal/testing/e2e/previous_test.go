@@ -151,6 +151,13 @@ func TestPreviousVersionKeyExchange(t *testing.T) {
 // Its approvals must hold after an upgrade, and nodes of both versions must agree on the result.
 func TestPreviousVersionComputeTable(t *testing.T) {
 	p := startPrevious(t, 3, 2)
+	keyset, err := p.c.EnsureKeyset(t.Context(), "default")
+	if err == nil {
+		err = awaitAll(t.Context(), p.c, keyset.ID)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	cluster, err := config.LoadCluster(filepath.Join(p.dir, "c", "cluster.yaml"))
 	if err != nil {
 		t.Fatal(err)
