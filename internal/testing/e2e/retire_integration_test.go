@@ -51,7 +51,7 @@ func (a *threeStores) writeUntil(what string, match func(admin.KeysetInfo) bool)
 	})
 }
 
-func TestUnattendedCycles(t *testing.T) {
+func TestIntegrationUnattendedCycles(t *testing.T) {
 	t.Parallel()
 	const first, last = 2, 6 // the epochs that end without any command
 	postgres, weed := sqltest.StartPostgres(t), s3test.StartSeaweed(t)
