@@ -12,7 +12,6 @@ import (
 
 	"github.com/tae/tae/internal/batch"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/output"
 )
 
@@ -56,7 +55,6 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			defer heapfloor.Hold(bulkHeapFloor)()
 			if len(args) == 2 && args[1] != "-" {
 				f, err := os.Open(args[1])
 				if err != nil {

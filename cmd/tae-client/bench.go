@@ -19,7 +19,6 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/protocol"
 )
 
@@ -116,7 +115,6 @@ func (b *benchFlags) options(c *cobra.Command, g *global) (bench.Options, error)
 
 // run measures what f does and prints it.
 func (b *benchFlags) run(c *cobra.Command, g *global, f func(bench.Options) (*bench.Report, any, error)) error {
-	defer heapfloor.Hold(bulkHeapFloor)()
 	o, err := b.options(c, g)
 	if err != nil {
 		return err

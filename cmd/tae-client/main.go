@@ -19,9 +19,6 @@ import (
 // patience is how long a command may take to end after a signal.
 const patience = 500 * time.Millisecond
 
-// bulkHeapFloor is in bytes, for the commands that process many objects; see package heapfloor.
-const bulkHeapFloor = 16 << 20
-
 func main() { cli.Main(root(), patience) }
 
 // global are the flags that all commands have.

@@ -117,8 +117,11 @@ func (r *rotateRun) validate() error {
 	return exit.With(exit.Usage, errors.New(problem))
 }
 
+// rotateHeapFloor is in bytes; see package heapfloor.
+const rotateHeapFloor = 16 << 20
+
 func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
-	defer heapfloor.Hold(bulkHeapFloor)()
+	defer heapfloor.Hold(rotateHeapFloor)()
 	if err := r.validate(); err != nil {
 		return err
 	}

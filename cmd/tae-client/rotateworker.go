@@ -40,7 +40,7 @@ the client's key and cluster file.`,
 }
 
 func runRotateWorker(c *cobra.Command, r *rotateRun, location string, stores []string) error {
-	defer heapfloor.Hold(bulkHeapFloor)()
+	defer heapfloor.Hold(rotateHeapFloor)()
 	if err := errors.Join(r.validate(), rejectFlags(c, "belongs to the run; give it to `rotate --queue`", "keyset")); err != nil {
 		return err
 	}
