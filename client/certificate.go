@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tae/tae/internal/nodelist"
@@ -21,6 +23,26 @@ func (c *Client) vet(cert *protocol.Certificate) error {
 		return err
 	}
 	return c.roster.Load().trust(cert)
+}
+
+// vetAll vets a node's certificates, one for each live epoch, on all processors. Nodes show
+// the same ones, so it replaces those that equal an entry of vetted by that entry instead.
+func (c *Client) vetAll(certs []*protocol.Certificate, vetted map[uint16]*protocol.Certificate) []error {
+	faults, parts := make([]error, len(certs)), min(len(certs), runtime.GOMAXPROCS(0))
+	var group sync.WaitGroup
+	for part := range parts {
+		group.Go(func() {
+			for i := part; i < len(certs); i += parts {
+				if same := vetted[certs[i].Epoch]; same != nil && same.Equal(certs[i]) {
+					certs[i] = same
+				} else if faults[i] = c.vet(certs[i]); faults[i] != nil {
+					return
+				}
+			}
+		})
+	}
+	group.Wait()
+	return faults
 }
 
 // verify checks the members and signatures of a certificate. It skips one that was
@@ -244,15 +266,11 @@ func (c *Client) collectCertificates(ctx context.Context, r *roster, name string
 			return false, err
 		}
 		var first *protocol.Certificate // the format puts the node's newest certificate first
-		for _, cert := range certs {
-			if cert.Name != name {
-				continue
-			}
-			// Nodes show the same certificates, one for each live epoch.
-			if same := vetted[cert.Epoch]; same != nil && same.Equal(cert) {
-				cert = same
-			} else if err := c.vet(cert); err != nil {
-				return false, err
+		certs = slices.DeleteFunc(certs, func(cert *protocol.Certificate) bool { return cert.Name != name })
+		faults := c.vetAll(certs, vetted)
+		for i, cert := range certs {
+			if faults[i] != nil {
+				return false, faults[i]
 			}
 			vetted[cert.Epoch] = cert
 			c.certs.held(cert, r.listed[node-1])
