@@ -42,9 +42,9 @@ func AuditIDs(req, response []byte) (ids, rotated []byte) {
 		if !allOrNothing && Code(codes[i]) != CodeOK {
 			return
 		}
-		ids = binary.NativeEndian.AppendUint64(ids, binary.NativeEndian.Uint64(id))
+		ids = appendAuditID(ids, id)
 		if next != nil {
-			rotated = binary.NativeEndian.AppendUint64(rotated, binary.NativeEndian.Uint64(next))
+			rotated = appendAuditID(rotated, next)
 		}
 	}
 	if t.suite == SuiteTAE3 {
@@ -53,6 +53,42 @@ func AuditIDs(req, response []byte) (ids, rotated []byte) {
 		eachIdentity(&t, rest[2:], count, add)
 	}
 	return ids, rotated
+}
+
+// HandleAudited is Handle followed by AuditIDs. It is faster for TAE1 rotations, whose
+// identities it hashes only once.
+func (s *Server) HandleAudited(caller Caller, req []byte) (response, ids, rotated []byte) {
+	var noted auditIDs
+	noting := *s
+	noting.audit = &noted
+	response = noting.Handle(caller, req)
+	if noted.before == nil {
+		noted.before, noted.after = AuditIDs(req, response)
+	}
+	return response, noted.before, noted.after
+}
+
+// auditIDs are those of the rotated items of a request.
+type auditIDs struct{ before, after []byte }
+
+// addChunk notes the accepted items among the first n of w, in a request of count items.
+// a may be nil.
+func (a *auditIDs) addChunk(w *work, n, count int) {
+	if a == nil {
+		return
+	}
+	if a.before == nil {
+		a.before, a.after = make([]byte, 0, auditIDSize*count), make([]byte, 0, auditIDSize*count)
+	}
+	for k := range n {
+		if w.accepted[k] {
+			a.before, a.after = appendAuditID(a.before, w.ids[k][:]), appendAuditID(a.after, w.next[k][:])
+		}
+	}
+}
+
+func appendAuditID(ids, id []byte) []byte {
+	return binary.NativeEndian.AppendUint64(ids, binary.NativeEndian.Uint64(id))
 }
 
 // eachIdentity visits the identity of each TAE1 item and, in a rotation, its next identity.

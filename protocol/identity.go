@@ -206,12 +206,14 @@ func (s *Source) id(keyset KeysetID, suite Suite) Identity {
 // child returns the source of the object that a rotation from epoch makes of an object
 // with source s.
 func (s *Source) child(keyset KeysetID, suite Suite, epoch uint16) Source {
-	return s.childOf(epoch, s.id(keyset, suite))
+	child, id := *s, s.id(keyset, suite)
+	child.descend(epoch, (*[32]byte)(&id))
+	return child
 }
 
-// childOf is child for a known identity of the object.
-func (s *Source) childOf(epoch uint16, id Identity) Source {
-	return Source{X0: s.X0, Moved: true, EpochSrc: epoch, IDSrc: id}
+// descend turns s into its child, given the identity of the object.
+func (s *Source) descend(epoch uint16, id *[32]byte) {
+	s.Moved, s.EpochSrc, s.IDSrc = true, epoch, *id
 }
 
 // firstIdentity recomputes the identity under which an object was encrypted.

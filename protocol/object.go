@@ -253,8 +253,8 @@ func (s *Source) append(b []byte) []byte {
 }
 
 // readSource reads the 67 bytes of a source and checks it against the object's epoch.
-func readSource(b []byte, epoch uint16) (Source, error) {
-	s := Source{X0: Identity(b), Moved: b[32] == 1, EpochSrc: binary.BigEndian.Uint16(b[33:]), IDSrc: Identity(b[35:67])}
+func readSource(b []byte, epoch uint16) (s Source, err error) {
+	s.read(b)
 	switch {
 	case b[32] > 1:
 		return s, notObject("source flag %d is neither 0 nor 1", b[32])
@@ -264,6 +264,13 @@ func readSource(b []byte, epoch uint16) (Source, error) {
 		return s, notObject("it claims a rotation from epoch %d to epoch %d, but epochs must increase", s.EpochSrc, epoch)
 	}
 	return s, nil
+}
+
+// read decodes a source in place, without validating it.
+func (s *Source) read(b []byte) {
+	put32(s.X0[:], (*[32]byte)(b))
+	s.Moved, s.EpochSrc = b[32] == 1, binary.BigEndian.Uint16(b[33:])
+	put32(s.IDSrc[:], (*[32]byte)(b[35:]))
 }
 
 func notObject(format string, args ...any) error {

@@ -98,11 +98,11 @@ func (r *rotateItems) identify(w *work, from, n int) {
 func (r *rotateItems) identifySealed(w *work, from, n int) {
 	t := r.target
 	for k := range n {
-		w.sources[k], _ = readSource(r.b[(from+k)*r.size:], t.epoch) // cannot fail, since readRotate has checked it
+		w.sources[k].read(r.b[(from+k)*r.size:]) // readRotate has checked it
 	}
 	w.hashes.movedIDs(t.keyset, t.suite, w.sources[:n], w.ids[:n])
 	for k := range n {
-		w.sources[k] = w.sources[k].childOf(t.epoch, w.ids[k])
+		w.sources[k].descend(t.epoch, &w.ids[k])
 	}
 	w.hashes.movedIDs(t.keyset, t.suite, w.sources[:n], w.next[:n])
 }
@@ -160,6 +160,7 @@ func (s *Server) rotate(caller Caller, from, to *Epoch, t *target, keys []int, r
 	w.fill(items, r.count, t, keys, func(first, n int) {
 		r.check(from.Share, w, first, n)
 		w.setCodes(answer[2+first:][:n])
+		s.audit.addChunk(w, n, r.count)
 	})
 	return answer, nil
 }

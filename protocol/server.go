@@ -74,6 +74,7 @@ type Server struct {
 	gate    Gate
 	ledger  Ledger
 	keysets map[KeysetID]*ServedKeyset
+	audit   *auditIDs // set in the copy that serves one call of HandleAudited
 }
 
 // NewServer returns the server of the node with this index. The caller must not change

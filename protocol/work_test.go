@@ -54,14 +54,14 @@ func TestBatchIsAnsweredItemByItem(t *testing.T) {
 			}
 			for _, req := range [][]byte{round.Request(), round.ShortRequest(3), rotation.request(rotation.target(q, detail))} {
 				t.Run(fmt.Sprintf("%v/%v/detail=%v", mode, RequestOp(req), detail), func(t *testing.T) {
-					compareWithSingles(t, func(req []byte) []byte { return e.servers[3].Handle(e.caller(), req) }, req, forged)
+					compareWithSingles(t, e.servers[3], e.caller(), req, forged)
 				})
 			}
 		}
 	}
 }
 
-func compareWithSingles(t *testing.T, handle func([]byte) []byte, req []byte, forged []int) {
+func compareWithSingles(t *testing.T, server *Server, caller Caller, req []byte, forged []int) {
 	target, rest, err := readTarget(req)
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func compareWithSingles(t *testing.T, handle func([]byte) []byte, req []byte, fo
 	var codes, values, ids, rotated []byte
 	for item := range slices.Chunk(rest[2:], len(rest[2:])/int(binary.BigEndian.Uint16(rest))) {
 		single := append(append(target.append(nil), 0, 1), item...)
-		response := handle(single)
+		response := server.Handle(caller, single)
 		body, err := OpenAnswer(response)
 		if err != nil {
 			t.Fatal(err)
@@ -81,11 +81,11 @@ func compareWithSingles(t *testing.T, handle func([]byte) []byte, req []byte, fo
 		id, next := AuditIDs(single, response)
 		codes, values, ids, rotated = append(codes, body[0]), append(values, body[1:]...), append(ids, id...), append(rotated, next...)
 	}
-	response := handle(req)
+	response, gotIDs, gotRotated := server.HandleAudited(caller, req)
 	if !bytes.Equal(response[2:], append(codes, values...)) {
 		t.Error("the responses differ")
 	}
-	if gotIDs, gotRotated := AuditIDs(req, response); !bytes.Equal(gotIDs, ids) || !bytes.Equal(gotRotated, rotated) {
+	if !bytes.Equal(gotIDs, ids) || !bytes.Equal(gotRotated, rotated) {
 		t.Error("the audit IDs differ")
 	}
 }

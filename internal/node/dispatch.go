@@ -23,6 +23,8 @@ type Request struct {
 	authorized bool
 	keeper     *retire.Keeper
 	use        protocol.Summary // see Use
+
+	objects, rotatedTo []byte // the audit IDs of the served items
 }
 
 // Body returns the request without version and operation.

@@ -84,12 +84,14 @@ func (n *Node) builtin() []Operation {
 
 func serve(_ context.Context, r *Request) []byte { return r.Server.Handle(r.From, r.Bytes) }
 
-func serveObjects(ctx context.Context, r *Request) []byte {
+func serveObjects(_ context.Context, r *Request) []byte {
 	if refusal := r.useObjects(); refusal != nil {
 		return refusal.Append(nil)
 	}
 	r.authorized = true // the server applies the rule itself, through Node.decide
-	return serve(ctx, r)
+	var answer []byte
+	answer, r.objects, r.rotatedTo = r.Server.HandleAudited(r.From, r.Bytes)
+	return answer
 }
 
 // The rows for requests that the table does not have. The server words the refusal of the
