@@ -204,7 +204,7 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 			}
 			k.awaitEpoch(ctx, cert, r, results, all)
 			out, err := r.Finish()
-			k.c.repay(&r.responses)
+			k.c.repay(&r.memory)
 			if err == nil && !all && r.Answered() < cert.N && disputed(out) {
 				all = true // more answers may show which node is wrong
 				continue
@@ -228,7 +228,7 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 // A comparison is a rotation round in detail, and the memory that it uses until Finish.
 type comparison struct {
 	*protocol.RotateRound
-	responses loan
+	memory loan
 }
 
 // askRotation sends the request of a round to some of its nodes. It waits until the round has
@@ -249,16 +249,20 @@ func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r 
 		asked[i] = places[node-1]
 	}
 	missing, enough, goal := slices.Clone(asked), false, r.Answered()+need
-	results := k.c.askAllFor(ctx, wait, asked, r.Request(), need, func(i int, answer []byte) (bool, error) {
+	req := r.Request()
+	results := k.c.askAllFor(ctx, wait, asked, req, need, func(i int, answer []byte) (bool, error) {
 		err := r.Add(nodes[i-1], answer)
 		if err == nil {
-			r.responses.add(answer)
+			r.memory.add(answer)
 		}
 		missing = slices.DeleteFunc(missing, func(place int) bool { return place == asked[i-1] })
 		enough = !all && (r.Done() || r.Answered() >= goal && k.c.health.allSilent(missing))
 		return enough, err
 	})
 	timedOut := slices.ContainsFunc(results, func(n NodeResult) bool { return n.Err == context.DeadlineExceeded })
+	if !timedOut { // no call is still under way
+		r.memory.add(req)
+	}
 	if timedOut && !enough && !all && ctx.Err() == nil {
 		k.c.health.setSilent(missing, true)
 	}

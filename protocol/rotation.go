@@ -8,6 +8,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bufpool"
 )
 
 // A Rotation asks the nodes for the tokens that move objects from one epoch to another.
@@ -141,7 +142,7 @@ func (r *Rotation) target(q dprf.Set, detail bool) target {
 // request returns the request to the nodes of the target.
 func (r *Rotation) request(t target) []byte {
 	size := sourceSize + 4 + len(r.headers[0].Proof)
-	b := t.append(make([]byte, 0, targetFixed+t.quorum.Size()+6+len(r.headers)*size))
+	b := t.append(bufpool.Get(targetFixed+t.quorum.Size()+6+len(r.headers)*size)[:0])
 	b = binary.BigEndian.AppendUint16(b, uint16(len(r.headers)))
 	for i, h := range r.headers {
 		switch {
