@@ -5,6 +5,7 @@ import (
 
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/heapfloor"
 )
 
 func benchRotateCommand(g *global, b *benchFlags) *cobra.Command {
@@ -18,6 +19,7 @@ For tae1, also compare the storage-side re-encryption of a layered object (one i
 1 MiB) with AES-256-CTR over the same bytes.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			defer heapfloor.Hold(rotateHeapFloor)()
 			return b.run(c, g, func(o bench.Options) (*bench.Report, any, error) { return plain(bench.RunRotate(c.Context(), o, size)) })
 		},
 	}
