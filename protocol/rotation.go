@@ -142,7 +142,7 @@ func (r *Rotation) target(q dprf.Set, detail bool) target {
 // request returns the request to the nodes of the target.
 func (r *Rotation) request(t target) []byte {
 	size := sourceSize + 4 + len(r.headers[0].Proof)
-	b := t.append(bufpool.Get(targetFixed+t.quorum.Size()+6+len(r.headers)*size)[:0])
+	b := t.append(bufpool.Get(targetFixed + t.quorum.Size() + 6 + len(r.headers)*size)[:0])
 	b = binary.BigEndian.AppendUint16(b, uint16(len(r.headers)))
 	for i, h := range r.headers {
 		switch {
