@@ -764,7 +764,7 @@ func (w *world) heal() {
 		w.c.Network.Lie(i, nil)
 		w.c.Network.Slow(i, 0)
 		w.c.Disk(i).SetCapacity(-1)
-		w.c.Disk(i).CrashAfter(1 << 30)
+		w.c.Disk(i).CancelCrash()
 	}
 	// Operators give up, once, what was left unfinished.
 	time.Sleep(2 * time.Minute)

@@ -402,7 +402,7 @@ func crashEpoch(t *testing.T, step int, outcomes map[string]int, opts []Option) 
 		c.destroy(t, 1, 1, 3)
 		time.Sleep(5 * time.Second)
 	}
-	crashed := c.Disk(2).Crashed()
+	crashed := c.Disk(2).CancelCrash()
 	if crashed {
 		c.Stop(2)
 		c.ReplaceDisk(2, c.Disk(2).Restart(uint64(step)))
@@ -410,7 +410,6 @@ func crashEpoch(t *testing.T, step int, outcomes map[string]int, opts []Option) 
 			t.Fatalf("step %d: %v", step, err)
 		}
 	}
-	c.Disk(2).CrashAfter(1 << 30)
 	time.Sleep(time.Minute)
 	state := c.epochState(2, "default", 1) + " / " + c.epochState(2, "default", 2)
 	outcomes[state]++

@@ -80,7 +80,7 @@ func crashOnce(t *testing.T, step int, seed uint64, opts ...Option) (outcome str
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	if !c.Disk(2).Crashed() {
+	if !c.Disk(2).CancelCrash() {
 		// With other delays two states may have been stored as one.
 		if err := c.Await(2, "default", time.Second); err != nil {
 			t.Fatalf("step %d is never reached: %v", step, err)

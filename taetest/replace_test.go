@@ -506,8 +506,8 @@ func crashReplace(t *testing.T, who, step int) (outcome string) {
 			break
 		}
 	}
-	outcome = "not reached"
-	if c.Disk(who).Crashed() {
+	outcome = "not reached" // the number of steps depends on the order of messages
+	if c.Disk(who).CancelCrash() {
 		c.Stop(who)
 		time.Sleep(5 * time.Second)
 		if who == 4 { // a member and the lost node are not enough

@@ -80,7 +80,7 @@ func crashReshare(t *testing.T, who, step int) (outcome string) {
 		}
 	}
 	outcome = "not reached"
-	if c.Disk(who).Crashed() {
+	if c.Disk(who).CancelCrash() {
 		c.Stop(who)
 		time.Sleep(5 * time.Second)
 		mustOpen(t, k, object, fmt.Sprintf("step %d, node %d down", step, who))

@@ -212,9 +212,12 @@ func (c *retiring) crashJoint(who, step int) (crashed bool) {
 	c.mustAct(c.Node(2).CloseEpoch("default", 1, false))
 	c.Disk(who).CrashAfter(step)
 	c.mustAct(c.Node(1).Reshare("default", node.NewSharing{Members: names([]int{1, 2, 4}), LeaversGone: true}))
-	for range 20 {
+	for round := range 20 {
 		for _, i := range []int{2, 4} {
 			_, _ = c.acceptAny(i, "default", true) // no proposal there, or accepted before
+		}
+		if round == 19 { // no crash after the last check
+			c.Disk(who).CancelCrash()
 		}
 		if time.Sleep(time.Second); c.Disk(who).Crashed() {
 			crashed = true
@@ -223,7 +226,6 @@ func (c *retiring) crashJoint(who, step int) (crashed bool) {
 			c.Start(who)
 		}
 	}
-	c.Disk(who).CrashAfter(1 << 30)
 	c.wantEpochs(1, 2, admin.StateRetired, admin.StateActive)
 	c.wantEpochs(3, 2, admin.StateLeft)
 	c.Stop(1)

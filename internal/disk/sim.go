@@ -121,6 +121,15 @@ func (s *Sim) Break(err error) { s.d.mu.Lock(); defer s.d.mu.Unlock(); s.d.broke
 // Crashed reports whether the crash that CrashAfter set has happened.
 func (s *Sim) Crashed() bool { s.d.mu.Lock(); defer s.d.mu.Unlock(); return s.d.crashed }
 
+// CancelCrash withdraws the crash that CrashAfter set, and reports whether it has already
+// happened. The answer still holds after further steps, unlike that of Crashed.
+func (s *Sim) CancelCrash() (crashed bool) {
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	s.d.crashAt = 0
+	return s.d.crashed
+}
+
 // step counts a primitive step and returns how it is to fail. crash means that
 // it may have taken effect, as an unsynced operation.
 func (d *simDisk) step() (crash bool, err error) {
