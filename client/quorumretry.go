@@ -1,0 +1,254 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/protocol"
+)
+
+// retry waits until nodes that were busy or out of reach may answer, and there are enough for
+// a quorum. ok is true if a round was completed meanwhile, by answers that were on the way. It
+// returns the operation's error if there are no such nodes, or if time or tries are used up.
+func (o *operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err error) {
+	_, extends := any(r).(extender)
+	for {
+		wait := o.retryAfter()
+		if begun := o.roundAfter(); begun > 0 && begun <= max(wait, shortWait) {
+			wait = begun
+		}
+		if o.again == 0 || wait == 0 && try >= maxRetries || pastDeadline(ctx, wait) {
+			return r, false, o.fail(ctx)
+		}
+		if r, ok = o.rest(ctx, wait+o.pause/2+rand.N(o.pause)); ok {
+			return r, true, nil
+		}
+		if ctx.Err() != nil {
+			return r, false, o.fail(ctx)
+		}
+		if wait == 0 {
+			o.pause *= 2
+		} else {
+			o.limitCrossCheck(0)
+		}
+		ready := o.ready(wait)
+		o.failed &^= ready
+		o.again &^= ready
+		if o.n-o.failed.Size() >= o.size || !extends && o.resumable() >= 0 { // or another node has said meanwhile that it is busy
+			return r, false, nil
+		}
+	}
+}
+
+// roundAfter returns how long to wait until a round that has some answers can be completed, by
+// what the nodes that it lacks said. 0 means that there is none. To begin a new one costs the
+// others another answer: many requests at once could then take turns in keeping each other
+// from a quorum.
+func (o *operation[R]) roundAfter() (soonest time.Duration) {
+	for _, r := range o.rounds {
+		q := r.Missing()
+		if _, extends := any(r).(extender); extends || q == r.Quorum() || q&^o.again != 0 {
+			continue
+		}
+		wait := time.Duration(0)
+		for _, node := range q.Nodes() {
+			until, said := o.until[node]
+			if !said {
+				wait = 0
+				break
+			}
+			wait = max(wait, time.Until(until), time.Millisecond)
+		}
+		if wait > 0 && (soonest == 0 || wait < soonest) {
+			soonest = wait
+		}
+	}
+	return soonest
+}
+
+// rest waits for d or until ctx ends, and takes the answers that come meanwhile. ok is true
+// when one of them has completed a round.
+func (o *operation[R]) rest(ctx context.Context, d time.Duration) (r R, ok bool) {
+	timer := o.c.spare.timer(d)
+	defer o.c.spare.keepTimer(timer)
+	for {
+		select {
+		case <-ctx.Done():
+			return r, false
+		case <-timer.C:
+			return r, false
+		case e := <-o.events:
+			o.pending--
+			if o.take(e) {
+				return o.rounds[e.round], true
+			}
+		}
+	}
+}
+
+// ready returns the nodes to ask again after a wait: not those that are still busy by what
+// they said.
+func (o *operation[R]) ready(wait time.Duration) (s dprf.Set) {
+	for _, node := range o.again.Nodes() {
+		if wait == 0 || !time.Now().Before(o.until[node]) {
+			s |= dprf.SetOf(node)
+		}
+	}
+	return s
+}
+
+// resumable returns which round of the last try can go on, since the nodes that it lacks may
+// answer now, or -1. Of several it takes the one that lacks the fewest that gave no reason.
+func (o *operation[R]) resumable() (best int) {
+	silent := o.silent()
+	best = -1
+	least := o.n + 1
+	for i, r := range o.rounds {
+		q := r.Missing()
+		_, extends := any(r).(extender)
+		if q == r.Quorum() || !extends && q&o.failed != 0 {
+			continue // nobody has answered, or somebody will not
+		}
+		if down := (q & silent).Size(); down < least {
+			best, least = i, down
+		}
+	}
+	return best
+}
+
+// resume goes on with a round of the last try. A new round would ask the others again, and
+// they would count it against the client's limits again: two nodes could then be busy by turns
+// for ever.
+func (o *operation[R]) resume(ctx context.Context) bool {
+	best := o.resumable()
+	if best < 0 {
+		return false
+	}
+	r := o.rounds[best]
+	q := r.Missing()
+	if x, ok := any(r).(extender); ok {
+		x.Forget()
+		if q = o.c.health.choose(o.places, o.size-r.Quorum().Size(), o.failed|r.Quorum()); q == 0 {
+			return false
+		}
+		x.Extend(q)
+	}
+	o.rounds = append(o.room[:0], r)
+	clear(o.closed)
+	o.ask(ctx, 0, q)
+	return true
+}
+
+// silent returns the nodes that did not say why they failed, or that have not answered.
+func (o *operation[R]) silent() (s dprf.Set) {
+	for node := 1; node <= o.n; node++ {
+		var r *protocol.Refusal
+		if !errors.As(o.results[node], &r) {
+			s |= dprf.SetOf(node)
+		}
+	}
+	return s
+}
+
+// shortWait is the longest time to wait for a node that asked for patience, before an
+// unreachable node is tried again in its place.
+const shortWait = 2 * time.Second
+
+// retryAfter returns how long to wait until enough nodes for a quorum will answer, by
+// what the busy nodes said. 0 means that they did not say.
+func (o *operation[R]) retryAfter() time.Duration {
+	var waits, reached []time.Duration // of all nodes that may answer, and of those of them that can be reached
+	for node := 1; node <= o.n; node++ {
+		var r *protocol.Refusal
+		switch {
+		case o.failed.Has(node) && !o.again.Has(node):
+		case errors.As(o.results[node], &r):
+			wait := time.Duration(0)
+			if until, said := o.until[node]; said {
+				wait = max(time.Until(until), time.Millisecond) // it may be over, but is not 0
+			}
+			waits = append(waits, wait)
+			reached = append(reached, wait)
+		default:
+			waits = append(waits, 0)
+			if !o.failed.Has(node) {
+				reached = append(reached, 0)
+			}
+		}
+	}
+	// A node that is starting asks for a wait of seconds. If the quorum needs it, wait
+	// for it rather than for a node that is down.
+	if slices.Sort(reached); len(reached) >= o.size && reached[o.size-1] <= shortWait {
+		return reached[o.size-1]
+	}
+	if len(waits) < o.size {
+		return 0
+	}
+	slices.Sort(waits)
+	return waits[o.size-1]
+}
+
+// pastDeadline reports whether ctx would end during the wait, so that waiting is
+// pointless.
+func pastDeadline(ctx context.Context, wait time.Duration) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && wait > 0 && time.Until(deadline) < wait
+}
+
+// revive asks nodes again that were busy and can serve now, when others do not answer. A round
+// whose missing nodes are all among them goes on; otherwise a new one begins.
+func (o *operation[R]) revive(ctx context.Context) {
+	var ready dprf.Set
+	for _, node := range o.again.Nodes() {
+		if until, said := o.until[node]; said && !time.Now().Before(until) {
+			ready |= dprf.SetOf(node)
+		}
+	}
+	if ready == 0 {
+		return
+	}
+	if x, ok := any(o.rounds[0]).(extender); ok {
+		q := o.c.health.choose(o.places, 1, ^ready)
+		x.Extend(q)
+		o.back(q, 0)
+		o.ask(ctx, 0, q)
+		return
+	}
+	for i, r := range o.rounds {
+		if q := r.Missing(); !o.closed[i] && q&^ready == 0 {
+			o.back(q, i)
+			o.ask(ctx, i, q)
+			return
+		}
+	}
+	q := o.c.health.choose(o.places, o.size, o.failed&^ready|o.awaited())
+	if q == 0 {
+		return
+	}
+	if r, err := o.start(q); err == nil {
+		o.rounds = append(o.rounds, r)
+		o.back(q, len(o.rounds)-1)
+		o.ask(ctx, len(o.rounds)-1, q)
+	}
+}
+
+// back takes nodes out of those that failed, as they are asked again in one round. The other
+// rounds that lack them will not get their answers.
+func (o *operation[R]) back(q dprf.Set, round int) {
+	o.limitCrossCheck(0)
+	q &= o.failed
+	o.failed &^= q
+	o.again &^= q
+	for i, r := range o.rounds {
+		if i != round && r.Missing()&q != 0 {
+			if o.closed == nil {
+				o.closed = map[int]bool{}
+			}
+			o.closed[i] = true
+		}
+	}
+}
