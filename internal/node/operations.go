@@ -45,7 +45,7 @@ const opKeysets protocol.Op = 16
 // builtin returns the operations that every node has.
 func (n *Node) builtin() []Operation {
 	objects := func(code protocol.Op, rule *policy.Rule) Operation {
-		return Operation{Code: code, Callers: Anyone, Rule: rule, Handle: serveObjects, Audit: n.auditor.describeObjects}
+		return Operation{Code: code, Callers: Anyone, Rule: rule, Handle: n.serveObjects, Audit: n.auditor.describeObjects}
 	}
 	query := func(code protocol.Op, callers Callers, handle func(*Request) []byte) Operation {
 		return Operation{Code: code, Callers: callers, Unaudited: "uses no key share", quiet: true,
@@ -84,11 +84,14 @@ func (n *Node) builtin() []Operation {
 
 func serve(_ context.Context, r *Request) []byte { return r.Server.Handle(r.From, r.Bytes) }
 
-func serveObjects(_ context.Context, r *Request) []byte {
+func (n *Node) serveObjects(ctx context.Context, r *Request) []byte {
 	if refusal := r.useObjects(); refusal != nil {
 		return refusal.Append(nil)
 	}
 	r.authorized = true // the server applies the rule itself, through Node.decide
+	if n.cfg.Audit == nil {
+		return serve(ctx, r)
+	}
 	var answer []byte
 	answer, r.objects, r.rotatedTo = r.Server.HandleAudited(r.From, r.Bytes)
 	return answer
