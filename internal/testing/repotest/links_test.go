@@ -39,7 +39,7 @@ func TestLinks(t *testing.T) {
 	files = append(files, specs...)
 	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
 	found, headings := 0, 0
-	for _, file := range append(files, "README.md", "CONTRIBUTING.md", "SECURITY.md", "configs/README.md") {
+	for _, file := range append(files, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "configs/README.md") {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
