@@ -22,9 +22,9 @@ func rotateCommand() *cobra.Command {
 has stored the new keys, the previous epoch is retired: clients encrypt under the new
 epoch, and existing objects still decrypt.
 
-Re-encrypt existing objects with "tae-client rotate", then erase the old keys with
+Rotate existing objects with "tae-client rotate", then erase the old keys with
 "tae-node keyset destroy --after". Until then, an attacker who steals the active keys can
-have objects of a retired epoch re-encrypted under them.
+have objects of a retired epoch rotated to them, and then decrypt those.
 
 Each member's operator approves with "tae-node keyset accept NAME". auto_accept in
 node.yaml approves if the previous epoch is at least min_epoch_age old.
@@ -62,7 +62,7 @@ func closeCommand() *cobra.Command {
 		Use:   "close NAME {--epoch N | --before N} --dir DIR",
 		Short: "Disable decryption under a retired epoch (reversible)",
 		Long: `Disable decryption under a retired epoch on this node. Its objects can still be
-re-encrypted under the active epoch, and no keys are erased. Use it to find remaining
+rotated to the active epoch, and no keys are erased. Use it to find remaining
 readers before you destroy the epoch. --undo enables decryption again, and holds any
 scheduled or automatic destruction of the epoch.`,
 		Args: cli.OneArg("keyset name"),

@@ -236,6 +236,18 @@ func acceptCommand() *cobra.Command {
 		}
 		return afterExchange(ctx, dir, k), nil
 	})
+	c.Long = `Approve what another node has proposed: a new keyset, epoch or era, a refresh, or a
+change of members or threshold. The command also approves a member's request to repair
+its lost shares. "tae-node keyset list --pending" shows what awaits you, and
+"tae-node keyset abort NAME" rejects a proposal.
+
+Confirm a repair or a change of members with that node's operator out of band: it gives
+shares to whoever holds the receiving node's identity.
+
+With a pattern or --all, the command lists the requests, asks on a terminal, and approves
+only those listed.`
+	c.Example = `  tae-node keyset accept orders --from n1 --dir /var/lib/tae
+  tae-node keyset accept --all --from n1 --dir /var/lib/tae`
 	c.Flags().Bool("yes", false, "with a pattern or --all: do not ask for confirmation")
 	c.Flags().StringVar(&from, "from", "", "the requesting node; required for a repair, a new era or a change of members or threshold")
 	c.Flags().BoolVar(&leaversGone, "leavers-are-gone", false, "confirm that departing members are decommissioned; required if few stay")

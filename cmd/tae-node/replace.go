@@ -26,7 +26,7 @@ decrypt. Until then "tae-node keyset abort NAME" cancels it; once all have appro
 can only be aborted on all of them.
 
 Treat the lost node's keys as compromised. The new node proposes a new epoch as soon as
-it has its keys: re-encrypt all objects under it and destroy the earlier epochs.`,
+it has its keys: rotate all objects to it and destroy the earlier epochs.`,
 		Example: "  tae-node keyset replace orders --node n3 --with n4 --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
