@@ -1,7 +1,7 @@
 // Package protocol implements the threshold authenticated encryption: the formats of
 // objects, requests, answers and certificates, what a node answers (Server), and how a
-// client combines the answers (Encryption, Decryption). It uses no network, clock or
-// goroutine.
+// client combines the answers (Encryption, Decryption). It uses no network, disk or
+// clock.
 //
 //	client                                   node i of the quorum Q
 //	  draw b, rho; body C; w
