@@ -203,6 +203,34 @@ func TestLayered3PostCompromise(t *testing.T) {
 	}
 }
 
+// A known limit (docs/spec.md section 8.10): a rotate request is not bound to its sender.
+func TestLayered3RepeatedRequest(t *testing.T) {
+	l := newLayered3(t, 2)
+	object := l.encrypt(t, 1, KindFile, fixed32("a"))
+	_, token := l.rotate(t, object, fixed32("r"))
+	r, other := l.rotateRound(t, object, fixed32("r")), Caller{Key: ClientKey(*fixed32("another rotator"))}
+	for _, node := range []int{1, 2} {
+		noError3(t, r.Add(node, l[1].servers[node].Handle(other, r.Request())))
+	}
+	if got, want := r.Tokens()[0].Append(nil), token.Append(nil); !bytes.Equal(got, want) {
+		t.Errorf("the responses to another client give the token %x, want %x", got, want)
+	}
+}
+
+// A known limit (docs/spec.md section 6.5): a rotation drops the last slot unread.
+func TestLayered3ChangedLastSlot(t *testing.T) {
+	l := newLayered3(t, 2)
+	object := l.encrypt(t, 1, KindFile, fixed32("a"))
+	copy(object[bodyAt3-32:bodyAt3], object[maskedAt3:])
+	if _, err := l.decrypt(object); !errors.Is(err, ErrAuthentication) {
+		t.Errorf("before the rotation: got %v, want %v", err, ErrAuthentication)
+	}
+	rotated, _ := l.rotate(t, object, fixed32("r"))
+	if got, err := l.decrypt(rotated); err != nil || got != plain3 {
+		t.Errorf("after the rotation: got %q, %v, want %q", got, err, plain3)
+	}
+}
+
 func TestLayered3Age(t *testing.T) {
 	testtier.Long(t)
 	l := newLayered3(t, 3)
