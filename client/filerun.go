@@ -2,10 +2,15 @@ package client
 
 import (
 	"context"
+	"errors"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
+
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // A fileRun is a FileStore as one rotation sees it. It passes the bytes of files unchanged,
@@ -27,7 +32,16 @@ func newFileRun(s *FileStore, ignored func(string, *SkipError), warn func(error)
 }
 
 func (s *fileRun) List(ctx context.Context, after string, yield func(string) bool) error {
+	storemeta.DeclareNaming(ctx, s.secondParts)
 	return fileListing{FileStore: s.FileStore, after: after, yield: yield, ignored: s.ignored, rereads: maxRereads}.run(ctx)
+}
+
+// secondParts looks beside a file, even if only that was named.
+func (s *fileRun) secondParts(name string) []string {
+	return slices.DeleteFunc(storemeta.SecondParts(filepath.ToSlash(name)), func(second string) bool {
+		info, err := os.Stat(s.path(second))
+		return errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular()
+	})
 }
 
 func (s *fileRun) Open(_ context.Context, name string) (io.ReadCloser, string, error) {

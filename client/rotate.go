@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/rotation/epochpin"
+	"github.com/tae/tae/internal/storemeta"
 	"github.com/tae/tae/protocol"
 )
 
@@ -53,12 +54,16 @@ type RotateOptions struct {
 	Tokens func(name string, token []byte) error
 	// Reencrypt, if set, decrypts and encrypts the objects instead of rotating them by token.
 	Reencrypt *Reencryption
+	// Complete, if set, reports whether an entry is known to hold whole objects. Then it is
+	// rotated even if it looks like the first part of one; see Rotate. It is called
+	// concurrently for a ConcurrentStore.
+	Complete func(name string) bool
 	// Ignored, if set, is told what a FileStore does not list: symbolic links, special and
 	// temporary files, kept copies and, at the end, replaced files of which other hard links
 	// still hold the old object. It is called from the goroutine that ranges over Rotate.
 	Ignored func(name string, why *SkipError)
 	// Warn, if set, is told when a FileStore may not preserve the owner, the group or an
-	// attribute of a file.
+	// attribute of a file, and of layered objects whose length suggests a first part.
 	Warn func(error)
 	// Volume, if set, is called for each encrypted volume, also in a dry run, and returns
 	// its result. Volumes are rewrapped in place, which a Store cannot do, so without
@@ -117,6 +122,12 @@ type Rotated struct {
 // Whatever does not begin with a binary object is searched to its end. An object found in
 // it is rotated with its surroundings intact, or fails if that is not possible, as inside
 // an archive. Compressed data is not searched.
+//
+// An object that was cut into parts would be damaged, unless it is sealed. So one whose name
+// has a first counter, such as xaa or .001, is left as it is if the next name holds
+// unrecognized data. So is a lattice or recrypt object whose length is a multiple of 65,536
+// or 100,000. Their results have a SkipError with AtRisk set. To find the next name, Rotate
+// may call List once more, during the first call.
 func (k *Keyset) Rotate(ctx context.Context, store Store, o RotateOptions) iter.Seq2[Rotated, error] {
 	return func(yield func(Rotated, error) bool) {
 		r := &rotation{k: k, store: store, o: o, yield: yield}
@@ -159,6 +170,7 @@ type rotation struct {
 	spare   []*entry  // reported, to be used again
 	fatal   error     // the error that ended the run
 	outage  outage
+	parts   partNames
 
 	cursor       *cursor
 	needsWitness bool
@@ -235,6 +247,7 @@ func (r *rotation) run(ctx context.Context) (err error) {
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer r.stop(stop)
+	ctx, r.parts.declared = storemeta.WithNaming(ctx)
 	err = r.list(ctx)
 	if err = errors.Join(r.fatal, err, ctx.Err()); err == nil {
 		err = r.rest(ctx)

@@ -207,7 +207,11 @@ func applyToken(ctx context.Context, m *moving, dst io.Writer, src io.Reader) er
 	chunk := bodyBuffers.Get().(*[protocol.ChunkSize]byte)
 	defer bodyBuffers.Put(chunk)
 	scratch.body = soleBody{src: unbroken{src}}
-	return writeMoved(ctx, dst, next, src, m.token.Body(&scratch.body), chunk[:])
+	err = writeMoved(ctx, dst, next, src, m.token.Body(&scratch.body), chunk[:])
+	if m.extent != nil && m.extent.size == 0 { // the store did not tell
+		m.extent.size = int64(h.Size()) + scratch.body.size
+	}
+	return err
 }
 
 // tokenError translates an error of Token.Apply into those of this package.

@@ -16,6 +16,7 @@ var errConcatenated = fmt.Errorf("%w: several binary objects are concatenated; s
 type soleBody struct {
 	src  unbroken // otherwise a truncated object could take the place of the whole one
 	dst  io.Writer
+	size int64                         // so far
 	tail [len(protocol.Magic) - 1]byte // the last bytes so far
 }
 
@@ -23,6 +24,7 @@ func (b *soleBody) hasMagic(p []byte) bool {
 	var room [2 * len(b.tail)]byte
 	n, magic := min(len(p), len(b.tail)), []byte(protocol.Magic)
 	seam := append(append(room[:0], b.tail[:]...), p[:n]...)
+	b.size += int64(len(p))
 	kept := copy(b.tail[:], b.tail[n:])
 	copy(b.tail[kept:], p[len(p)-n:])
 	return bytes.Contains(seam, magic) || bytes.Contains(p, magic)

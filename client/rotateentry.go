@@ -33,6 +33,7 @@ type moving struct {
 	text   *armor.Object    // nil if the entry is this one binary object
 	field  *storemeta.Field // the metadata that holds it; nil for the content
 	token  *protocol.Token
+	extent *extent // of the entry, if the object may continue in another
 }
 
 func (m *moving) fail(err error) { m.result.State, m.result.Err = RotateFailed, err }
@@ -149,6 +150,7 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 			r.decide(m)
 		}
 	}
+	r.guardParts(ctx, e)
 }
 
 // decide settles an object unless it is to be rotated.
@@ -197,12 +199,10 @@ type errEra struct{}
 func (errEra) Error() string   { return protocol.ErrEra.Error() }
 func (errEra) Unwrap() []error { return []error{ErrEpoch, protocol.ErrEra} }
 
-// checkExtent refuses to rewrite what may be only the start of an object. A token for a
-// sealed tae1 object is safe, as it changes neither length nor body. So is re-encryption,
-// which authenticates the object first.
+// checkExtent refuses to rewrite what may be only the start of an object. Re-encryption is
+// safe, as it authenticates the object first.
 func (m *moving) checkExtent(reencrypt bool) error {
-	h := m.header
-	if h == nil || m.text == nil || !m.text.Ambiguous || reencrypt || h.Suite == protocol.SuiteTAE1 && h.Mode == protocol.ModeSealed {
+	if m.header == nil || m.text == nil || !m.text.Ambiguous || reencrypt || !m.needsWhole() {
 		return nil
 	}
 	return fmt.Errorf("at byte %d: %w: it is unclear where its base64 ends; armor it, or store it on its own", m.text.Offset(), armor.ErrEmbedded)

@@ -64,13 +64,14 @@ type finder struct {
 	peeked peeked
 	header headerRoom
 	object [1]moving
+	extent extent
 }
 
 // findObjects returns the objects in src, or a *SkipError if there are none. Of a binary
 // object it reads only the header.
 func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, error) {
 	p := &f.peeked
-	p.rest = unbroken{src}
+	p.rest, f.extent = unbroken{src}, extent{}
 	defer func() { p.rest.src = nil }() // the source may hold much memory
 	n, err := io.ReadFull(&p.rest, p.buf[:])
 	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
@@ -83,7 +84,11 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	}
 	switch format.Identify(head) {
 	case format.Object:
-		return f.binaryObject(src)
+		objects, err := f.binaryObject(src)
+		if err == nil && objects[0].needsWhole() {
+			f.extent.size = sizeOf(p.rest.src)
+		}
+		return objects, err
 	case format.Volume:
 		slots, err := io.ReadAll(io.LimitReader(src, 2*format.VolumeSlot))
 		return []moving{{origin: format.VolumeOrigin(slots), result: Rotated{Err: errVolume}}}, err
@@ -92,7 +97,7 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	case format.MangledObject:
 		return nil, errMangled
 	}
-	objects, err := embeddedObjects(&volumeProbe{src: contextReader{ctx, src}})
+	objects, err := embeddedObjects(&volumeProbe{src: contextReader{ctx, src}, read: &f.extent})
 	switch {
 	case err != nil:
 		return nil, err
@@ -121,17 +126,17 @@ func (p *peeked) Read(b []byte) (int, error) {
 // A volumeProbe fails with errVolume when it passes the second header of a volume, which
 // identifies one whose first header is damaged.
 type volumeProbe struct {
-	src    io.Reader
-	offset int64
-	seen   [format.VolumeMarkSize]byte
+	src  io.Reader
+	read *extent
+	seen [format.VolumeMarkSize]byte
 }
 
 func (v *volumeProbe) Read(p []byte) (int, error) {
 	n, err := v.src.Read(p)
-	if at := format.VolumeSlot - v.offset; -int64(len(v.seen)) < at && at < int64(n) {
+	if at := format.VolumeSlot - v.read.size; -int64(len(v.seen)) < at && at < int64(n) {
 		copy(v.seen[max(-at, 0):], p[max(at, 0):n])
 	}
-	v.offset += int64(n)
+	v.read.add(p[:n])
 	if format.IsVolumeCopy(v.seen[:], 1) {
 		return n, errVolume
 	}

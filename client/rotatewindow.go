@@ -219,6 +219,7 @@ func (r *rotation) report(ctx context.Context, e *entry) bool {
 		} else if r.needsWitness && !r.failed {
 			r.cursor.note(m)
 		}
+		r.warnOfRoundSize(m)
 		r.failed = r.failed || m.result.State == RotateFailed
 	}
 	if !r.failed {

@@ -43,14 +43,16 @@ func Store(s client.Store) Location { return Location{store: s} }
 type Options struct {
 	// CheckOnly omits the rotation, so that nothing is written.
 	CheckOnly bool
-	// AllowSkipped passes the check although some items were not examined.
+	// AllowSkipped passes the check although some items were not examined, unless they may
+	// be first parts of objects in an old epoch.
 	AllowSkipped bool
 	// AllowEmpty passes the check although no data of the keyset was found, which is also what
 	// a wrong keyset or an unmounted disk looks like.
 	AllowEmpty bool
-	// MinResponses and Rate are those of client.RotateOptions.
+	// MinResponses, Rate and Complete are those of client.RotateOptions.
 	MinResponses int
 	Rate         float64
+	Complete     func(name string) bool
 	// Warn, if set, gets warnings and names each item that failed, is left behind or was not
 	// examined. It may be called concurrently.
 	Warn func(error)
@@ -115,7 +117,7 @@ func (o Options) pass() rotation.Options {
 		warn = func(error) {}
 	}
 	return rotation.Options{
-		RotateOptions: client.RotateOptions{MinResponses: o.MinResponses, Rate: o.Rate, Warn: warn},
+		RotateOptions: client.RotateOptions{MinResponses: o.MinResponses, Rate: o.Rate, Complete: o.Complete, Warn: warn},
 		OnUnexamined:  func(name, reason string) { warn(fmt.Errorf("%q: %s", name, reason)) },
 		OnResult: func(x rotation.Result) error {
 			if x.State == client.RotateWould {

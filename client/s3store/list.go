@@ -9,12 +9,15 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // List implements [client.Store], in the server's order. It ends with an error once Replace
 // has found that the server ignores If-Match.
 func (s *Store) List(ctx context.Context, after string, yield func(string) bool) error {
 	s.heads.clear()
+	storemeta.DeclareNaming(ctx, storemeta.SecondParts)
 	err := s.walk(ctx, minio.ListObjectsOptions{Prefix: s.config.Prefix, StartAfter: cmp.Or(after, s.config.After)}, func(o *minio.ObjectInfo) bool {
 		return !s.beyondRange(o.Key) && yield(o.Key) && o.Key != s.config.Through && s.probes.verdict(probePut) == nil
 	})

@@ -158,6 +158,9 @@ func (r *reader) Read(p []byte) (n int, err error) {
 	return n, asChanged(err)
 }
 
+// Size returns the length of the whole object in bytes.
+func (r *reader) Size() int64 { return r.head.size }
+
 func (r *reader) download(p []byte) (int, error) {
 	if r.rest == nil {
 		if err := r.connect(); err != nil {

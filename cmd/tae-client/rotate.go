@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,9 @@ with the text around it intact, or reported as failed. Files are replaced atomic
 must not be written meanwhile. Symbolic links are not followed. The summary counts what
 was skipped, by reason.
 
+An object that was cut into parts is rotated only if it is sealed. Others would be damaged,
+and are reported as not examined if their names or lengths suggest parts.
+
 Under tae1 the responses of 2t-1 nodes are compared. If fewer respond, the old file is
 kept as FILE` + client.KeptSuffix + `. For a keyset with fewer nodes, such as 3 of 4, pass
 --min-responses with the number of nodes.
@@ -43,6 +47,7 @@ type rotateRun struct {
 
 	json, check, allowSkipped bool
 	tokenDir                  string
+	complete                  []string
 	reencrypt                 bool
 	toKeyset, mode            string
 	aad                       aadFlags
@@ -91,10 +96,21 @@ func (r *rotateRun) addFlags(c *cobra.Command) {
 	f.StringVar(&r.toKeyset, "to-keyset", "", "with --reencrypt: keyset of the new objects (default: the same)")
 	f.StringVar(&r.mode, "mode", "", "with --reencrypt: mode of the new files and pipes (default: unchanged)")
 	f.BoolVar(&r.json, "json", false, "print one JSON object per line")
+	r.addCompleteFlag(c)
 	r.aad.add(c)
 }
 
+func (r *rotateRun) addCompleteFlag(c *cobra.Command) {
+	c.Flags().StringArrayVar(&r.complete, "complete", nil, "rotate the items that match this `PATTERN` even if they look like the first part of an object; repeatable")
+}
+
+// validate checks the flags, and completes the options.
 func (r *rotateRun) validate() error {
+	complete, err := rotation.ParsePatterns(r.complete)
+	if err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--complete: %w", err))
+	}
+	r.options.Complete = complete.Match
 	var problem string
 	switch o := &r.options; {
 	case o.Rate < 0:

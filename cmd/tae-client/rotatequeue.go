@@ -107,6 +107,9 @@ func (q *queuedRotation) submitAndWait(c *cobra.Command, args []string) error {
 	if err := q.checkFlags(c); err != nil {
 		return err
 	}
+	if len(q.complete) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "--complete does not pass through the queue; also give it to each `rotate worker`")
+	}
 	jobs, err := openQueue(c, q.queue)
 	if err != nil {
 		return err
@@ -137,6 +140,6 @@ func (q *queuedRotation) submit(c *cobra.Command, jobs *queue.Queue, args []stri
 		return 0, err
 	}
 	defer cl.Close()
-	q.submission.Unqueued = report.options(client.RotateOptions{})
+	q.submission.Unqueued = report.options(client.RotateOptions{Complete: q.options.Complete})
 	return jobs.SubmitTarget(ctx, cl.Keyset(q.g.keyset), target, q.submission)
 }

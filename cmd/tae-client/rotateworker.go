@@ -36,6 +36,7 @@ the client's key and cluster file.`,
 	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second of this worker (default: no limit)")
 	f.IntVar(&o.MinResponses, "min-responses", 0, "accept a rotation once `M` tae1 nodes agree (default: 2t-1)")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "do not compare the responses of tae1 nodes: one Byzantine node can then destroy objects undetected")
+	r.addCompleteFlag(c)
 	return c
 }
 

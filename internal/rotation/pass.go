@@ -97,7 +97,7 @@ func (p *Pass) Rotate(ctx context.Context, s Store) error {
 		return client.ErrFewAnswers
 	}
 	o := p.options.RotateOptions
-	o.Cursor, o.Ignored = s.cursor(o.Cursor), p.Skip
+	o.Cursor, o.Ignored, o.Complete = s.cursor(o.Cursor), p.Skip, p.Complete(&s)
 	if s.Volume != nil {
 		o.Volume = func(ctx context.Context, name string) client.Rotated { return s.Volume(ctx, p.keyset, name, o) }
 	}
@@ -113,6 +113,13 @@ func (p *Pass) Rotate(ctx context.Context, s Store) error {
 		}
 	}
 	return nil
+}
+
+// Complete returns client.RotateOptions.Complete for a store. The user's function gets names as
+// results show them. Dependent stores hold whole keys, or are never rewritten.
+func (p *Pass) Complete(s *Store) func(name string) bool {
+	declared := p.options.Complete
+	return func(name string) bool { return s.Dependent != "" || declared != nil && declared(s.Prefix+name) }
 }
 
 // cursor gives each store a cursor file of its own, since a store that is finished removes it.

@@ -98,6 +98,9 @@ func DescribeFailure(x client.Rotated) string {
 	if x.State == client.RotateOther { // the summary names the keyset
 		return string(x.State)
 	}
+	if why, skipped := errors.AsType[*client.SkipError](x.Err); skipped && why.AtRisk && x.From > 0 {
+		return fmt.Sprint("not examined: ", why)
+	}
 	return fmt.Sprintf("%s: %v", x.State, x.Err)
 }
 

@@ -1,5 +1,7 @@
 package rotation
 
+import "github.com/tae/tae/internal/storemeta"
+
 // A Verdict says whether a location still needs the old epochs of a keyset.
 type Verdict string
 
@@ -18,11 +20,17 @@ func (v Verdict) Passed() bool { return v == Clean || v == Empty }
 
 // A Policy is what the operator has vouched for. The zero value is the strictest.
 type Policy struct {
-	// AllowSkipped accepts items that were not examined.
+	// AllowSkipped accepts items that were not examined, except FirstParts.
 	AllowSkipped bool
 	// KeysetNamed is set if the keyset is not merely the default. Otherwise finding only
 	// other keysets suggests that the wrong one was checked.
 	KeysetNamed bool
+}
+
+// FirstParts counts the items that were not examined because they may be only the start of an
+// object. Whole or not, they are known to need an old epoch.
+func (t *Tally) FirstParts() int {
+	return t.Skipped[storemeta.ReasonContinued] + t.Skipped[storemeta.ReasonRoundSize]
 }
 
 // Verdict judges the report of a check.
@@ -32,7 +40,7 @@ func (r *Report) Verdict(p Policy) Verdict {
 		return Incomplete
 	case r.Moved+r.Failed > 0:
 		return LeftBehind
-	case r.AtRisk > 0 && !p.AllowSkipped:
+	case r.AtRisk > 0 && !p.AllowSkipped, r.FirstParts() > 0:
 		return NotExamined
 	case r.CurrentData() == 0 && len(r.Others) > 0 && !p.KeysetNamed:
 		return OtherKeyset

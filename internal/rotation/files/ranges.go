@@ -20,7 +20,7 @@ type fileRange struct {
 // Divide finds the files by a dry run, which also accounts for links and kept copies.
 func (t *target) Divide(ctx context.Context, p *rotation.Pass, size int, add func(rotation.Range) error) error {
 	store, next := t.store(), fileRange{Mixed: t.mixed}
-	for x, err := range p.Keyset().Rotate(ctx, store.Items, client.RotateOptions{DryRun: true, Ignored: p.Skip}) {
+	for x, err := range p.Keyset().Rotate(ctx, store.Items, client.RotateOptions{DryRun: true, Ignored: p.Skip, Complete: p.Complete(&store)}) {
 		switch {
 		case err != nil, x.Part > 1:
 		case x.Part == 0 && x.State != client.RotateWould && x.State != client.RotateFailed:

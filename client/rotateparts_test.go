@@ -1,0 +1,199 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/armor/armortest"
+	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/protocol"
+)
+
+func seededBytes(rng *rand.Rand, size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(rng.Uint32())}).Read(b)
+	return b
+}
+
+// cutAtRandom returns two to four parts, none of them empty.
+func cutAtRandom(rng *rand.Rand, data []byte) (parts [][]byte) {
+	for range 1 + rng.IntN(3) {
+		if len(data) > 1 {
+			at := 1 + rng.IntN(len(data)-1)
+			parts, data = append(parts, data[:at]), data[at:]
+		}
+	}
+	return append(parts, data)
+}
+
+func reasonOf(r client.Rotated) string {
+	if why, ok := errors.AsType[*client.SkipError](r.Err); ok && why.AtRisk {
+		return why.Reason
+	}
+	return ""
+}
+
+var partNamings = []func(i int) string{
+	func(i int) string { return fmt.Sprintf("xa%c", 'a'+i) },
+	func(i int) string { return fmt.Sprintf("db.tae.%02d", i) },
+	func(i int) string { return fmt.Sprintf("db.tae.rclone_chunk.%03d", i+1) },
+	func(i int) string { return fmt.Sprintf("db.part%d.tae", i+1) },
+}
+
+// Objects of every mode, binary or base64, are cut at random places. After a rotation of their
+// directory, of their first part alone, or of another store, the joined parts decrypt.
+func TestRotateNeverDamagesNumberedParts(t *testing.T) {
+	for seed, c := range []struct {
+		d     *direct
+		modes []string
+	}{
+		{newLayered(t, protocol.SuiteTAE1, 4), []string{"sealed", "layered"}},
+		{newLayered(t, protocol.SuiteTAE3, 4), []string{"sealed", "layered"}},
+		{newRing(t, 3, 2), []string{"lattice", "recrypt"}},
+	} {
+		rng, k := rand.New(rand.NewPCG(uint64(seed), 37)), c.d.client()
+		type sample struct {
+			mode          string
+			text          bool
+			plain, object []byte
+		}
+		var samples []sample
+		for i := range 24 {
+			s := sample{mode: c.modes[i%2], text: i%8 >= 4, plain: seededBytes(rng, 3000+rng.IntN(3000))}
+			if s.mode == "layered" {
+				s.plain = seededBytes(rng, rng.IntN(200_000))
+			}
+			s.object = sealed(t, withMode(t, k, s.mode), []string{"file", "pipe"}[i/2%2], s.plain, nil)
+			samples = append(samples, s)
+		}
+		c.d.next()
+		k = c.d.client()
+		outcomes := map[string]int{}
+		for i, s := range samples {
+			parts, name := cutAtRandom(rng, s.object), partNamings[rng.IntN(len(partNamings))]
+			if s.text {
+				text := []byte(base64.StdEncoding.EncodeToString(s.object))
+				at := 4 * (1 + rng.IntN(len(text)/4-1)) // any other first part is invalid base64
+				parts = append([][]byte{text[:at]}, cutAtRandom(rng, text[at:])...)
+			}
+			dir, memory := t.TempDir(), new(client.MemoryStore)
+			for n, part := range parts {
+				write(t, part, dir, name(n))
+				memory.Put(name(n), part)
+			}
+			store := []client.Store{client.NewDirectory(dir), client.NewFiles(filepath.Join(dir, name(0))), memory}[i%3]
+			results, err := rotateAll(t, k, store, client.RotateOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			outcomes[string(results[0].State)+reasonOf(results[0])]++
+			var joined []byte
+			for n := range parts {
+				part, err := os.ReadFile(filepath.Join(dir, name(n)))
+				if err != nil {
+					t.Fatal(err)
+				} else if store == memory {
+					part = memory.Get(name(n))
+				}
+				joined = append(joined, part...)
+			}
+			if s.text {
+				if joined, err = base64.StdEncoding.AppendDecode(nil, joined); err != nil {
+					t.Fatalf("seed %d, sample %d: %v", seed, i, err)
+				}
+			}
+			if got, err := decryptRing(t, k, joined, nil); err != nil || !bytes.Equal(got, s.plain) {
+				t.Errorf("seed %d, sample %d (%s) after %v: %v", seed, i, s.mode, states(results), err)
+			}
+		}
+		if outcomes["not an object"+storemeta.ReasonContinued] < 8 || (outcomes["moved"] > 0) != (c.modes[0] == "sealed") {
+			t.Errorf("seed %d: %v", seed, outcomes)
+		}
+	}
+}
+
+// strictStore has names that only List may reveal.
+type strictStore struct{ *client.MemoryStore }
+
+func (s strictStore) Open(ctx context.Context, name string) (io.ReadCloser, string, error) {
+	if s.Get(name) == nil {
+		panic("opened a name that was not listed")
+	} else if string(s.Get(name)) == "unreadable" {
+		return nil, "", io.ErrClosedPipe
+	}
+	return s.MemoryStore.Open(ctx, name)
+}
+
+func TestRotateTellsWholeObjectsFromParts(t *testing.T) {
+	d := newLayered(t, protocol.SuiteTAE1, 4)
+	object := sealed(t, withMode(t, d.client(), "layered"), "pipe", nil, nil)
+	for len(object)%3 != 0 { // base64 without padding
+		object = sealed(t, withMode(t, d.client(), "layered"), "pipe", make([]byte, 3-len(object)%3), nil)
+	}
+	d.next()
+	k, binary, text := d.client(), string(object), base64.StdEncoding.EncodeToString(object)
+	for _, c := range []struct {
+		name, first, second string
+		complete            bool
+		want                client.RotateState
+	}{
+		{name: "alone", first: binary, want: client.RotateMoved},
+		{name: "two objects", first: binary, second: binary, want: client.RotateMoved},
+		{name: "two documents", first: "key: " + text + "\n", second: "key: " + text + "\n", want: client.RotateMoved},
+		{name: "armor has an end", first: armortest.Block(object, 64, "\n"), second: "notes", want: client.RotateMoved},
+		{name: "JSON has an end", first: `["` + text + `"]`, second: "notes", want: client.RotateMoved},
+		{name: "declared", first: binary, second: "notes", complete: true, want: client.RotateMoved},
+		{name: "undeclared", first: binary, second: "notes", want: client.RotateNotObject},
+		{name: "lines of base64", first: text + "\r\n", second: "AAAA\r\n", want: client.RotateNotObject},
+		{name: "joined, then cut", first: binary[:len(binary)-9], second: "\x00\x01\x02" + binary, want: client.RotateNotObject},
+		{name: "unreadable", first: binary, second: "unreadable", want: client.RotateFailed},
+	} {
+		store := strictStore{new(client.MemoryStore)}
+		if store.Put("0", []byte(c.first)); c.second != "" {
+			store.Put("1", []byte(c.second))
+		}
+		results, err := rotateAll(t, k, store, client.RotateOptions{Complete: func(name string) bool { return c.complete && name == "0" }})
+		if changed := string(store.Get("0")) != c.first; err != nil || results[0].State != c.want || changed != (c.want == client.RotateMoved) {
+			t.Errorf("%s: %+v, %v", c.name, results[0], err)
+		}
+	}
+}
+
+func TestRotateDistrustsRoundLengths(t *testing.T) {
+	for _, mode := range []string{"sealed", "layered", "lattice", "recrypt"} {
+		d := newLayered(t, protocol.SuiteTAE1, 4)
+		if mode == "lattice" || mode == "recrypt" {
+			d = newRing(t, 3, 2)
+		}
+		object := sealed(t, withMode(t, d.client(), mode), "file", make([]byte, 100_000), nil)
+		d.next()
+		for _, size := range []int{65_536, 100_000} {
+			dir, memory := t.TempDir(), new(client.MemoryStore)
+			write(t, object[:size], dir, "head")
+			memory.Put("head", object[:size])
+			for _, store := range []client.Store{client.NewDirectory(dir), memory} {
+				var warnings []string
+				results, err := rotateAll(t, d.client(), store, client.RotateOptions{Warn: func(err error) { warnings = append(warnings, err.Error()) }})
+				if err != nil {
+					t.Fatal(err)
+				}
+				warned := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, fmt.Sprint("round length of ", size)) })
+				refused := reasonOf(results[0]) == storemeta.ReasonRoundSize
+				if warned != (mode == "layered") || refused != (mode == "lattice" || mode == "recrypt") || !refused && results[0].State != client.RotateMoved {
+					t.Errorf("%s, %d bytes in %T: %+v, %q", mode, size, store, results[0], warnings)
+				}
+			}
+		}
+	}
+}
