@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -34,6 +36,8 @@ func Collect(s *store.Sealer, key ed25519.PrivateKey, cluster, node string, iden
 		b.seed = secret.New(key.Seed())
 	}
 	found := map[string]bool{}
+	byKeyset := map[protocol.KeysetID][]*lifecycle.Attempt{}
+	stored := map[keygen.ID]*keygen.Attempt{}
 	var lost []string
 	if indexLost {
 		lost = append(lost, store.ErrIndexLost.Error())
@@ -50,11 +54,11 @@ func Collect(s *store.Sealer, key ed25519.PrivateKey, cluster, node string, iden
 			lost = append(lost, f.Err.Error())
 			continue
 		}
-		if why := notForBackup(f); why != "" {
+		a := lifecycle.Describe(f.Attempt)
+		byKeyset[a.Keyset], stored[a.ID] = append(byKeyset[a.Keyset], &a), f.Attempt
+		if why := lifecycle.NotForBackup(&a); why != "" {
 			notes = append(notes, fmt.Sprintf("keyset %s, epoch %d, attempt %d is not in the backup: %s", name, f.ID.Epoch, f.ID.Attempt, why))
-			continue
 		}
-		b.entries = append(b.entries, backupEntry{f.Attempt, listed[f.ID]})
 	}
 	for id, entry := range listed {
 		missing := !slices.ContainsFunc(all, func(f store.KeysetFile) bool { return f.ID == id })
@@ -67,12 +71,16 @@ func Collect(s *store.Sealer, key ed25519.PrivateKey, cluster, node string, iden
 			return nil, nil, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
 		}
 	}
-	b.keepNewest()
-	for _, e := range b.entries {
-		if t := e.attempt.Terms(); b.outdated(t) {
-			lost = append(lost, fmt.Sprintf("the share of keyset %s, epoch %d is not of the current generation (run `tae-node keyset repair %[1]s`, or destroy the epoch if the other members have)", t.Name, t.Epoch))
+	for _, attempts := range byKeyset {
+		keep, outdated := lifecycle.ForBackup(lifecycle.NewView(b.Key, nil, attempts, nil))
+		for _, a := range keep {
+			b.entries = append(b.entries, backupEntry{stored[a.ID], listed[a.ID]})
+		}
+		for _, a := range outdated {
+			lost = append(lost, fmt.Sprintf("the share of keyset %s, epoch %d is not of the current generation (run `tae-node keyset repair %[1]s`, or destroy the epoch if the other members have)", a.Terms.Name, a.Epoch))
 		}
 	}
+	b.keepNewest()
 	if len(lost) > 0 {
 		slices.Sort(lost)
 		return b, notes, fmt.Errorf("%w: %s", ErrIncomplete, strings.Join(lost, "; "))
@@ -83,58 +91,11 @@ func Collect(s *store.Sealer, key ed25519.PrivateKey, cluster, node string, iden
 // ErrIncomplete: the backup was made, but files of this directory are missing or damaged.
 var ErrIncomplete = errors.New("the backup is missing keys that this node should hold; keep earlier backups that contain them")
 
-// notForBackup returns why a stored file cannot be part of a backup, or "".
-func notForBackup(f store.KeysetFile) string {
-	switch {
-	case f.Attempt.Phase() == keygen.Complete && len(f.Attempt.DestroyedBy()) >= f.Attempt.Terms().T:
-		return "its members have destroyed it"
-	case f.Attempt.Phase() == keygen.Complete:
-		return ""
-	case f.Attempt.Phase() == keygen.Destroyed || f.Attempt.Phase() == keygen.Left:
-		return "this node holds none of its keys: " + f.Attempt.Phase().String()
-	}
-	return "it is not complete: " + f.Attempt.Phase().String()
-}
-
-// uncommitted reports whether an entry is a retired epoch of a joint reshare that the node has
-// not switched to. The backup then needs the generation before, which fits the active epoch.
-func (b *Backup) uncommitted(e backupEntry) bool {
-	cert := e.attempt.Certificate()
-	epochs, replaces := cert.JointEpochs(), false
-	for _, other := range b.entries {
-		switch t := other.attempt.Terms(); {
-		case epochs == nil || t.Keyset != cert.Keyset:
-		case t.Version >= cert.Version && t.Epoch >= slices.Max(epochs) &&
-			(t.Version > cert.Version || t.Epoch > slices.Max(epochs) || t.Attempt >= cert.Attempt): // rival attempts share a version
-			return false
-		case t.Epoch == cert.Epoch && cert.After(t):
-			replaces = true
-		}
-	}
-	return replaces
-}
-
-// outdated reports whether the shares of a TAE3 epoch are older than those of the active one.
-func (b *Backup) outdated(t *protocol.Terms) bool {
-	return slices.ContainsFunc(b.entries, func(e backupEntry) bool {
-		c := e.attempt.Certificate()
-		return t.Suite == protocol.SuiteTAE3 && c.Keyset == t.Keyset && !c.BornRetired() && c.Generation > t.Generation
-	})
-}
-
-// keepNewest sorts the entries and keeps the newest generation of each epoch. A crash may
-// have left the generation before it.
+// keepNewest sorts the entries by keyset and epoch, and keeps one of each, as the format requires.
 func (b *Backup) keepNewest() {
-	b.entries = slices.DeleteFunc(slices.Clone(b.entries), b.uncommitted)
 	slices.SortFunc(b.entries, func(x, y backupEntry) int {
 		a, c := x.id(), y.id()
-		switch {
-		case a.Keyset != c.Keyset:
-			return bytes.Compare(a.Keyset[:], c.Keyset[:])
-		case a.Epoch != c.Epoch:
-			return int(a.Epoch) - int(c.Epoch)
-		}
-		return int(c.Attempt) - int(a.Attempt)
+		return cmp.Or(bytes.Compare(a.Keyset[:], c.Keyset[:]), cmp.Compare(a.Epoch, c.Epoch), cmp.Compare(c.Attempt, a.Attempt))
 	})
 	b.entries = slices.CompactFunc(b.entries, func(x, y backupEntry) bool { return x.id().Keyset == y.id().Keyset && x.id().Epoch == y.id().Epoch })
 }

@@ -1,6 +1,7 @@
 package keysets
 
 import (
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol/keygen"
 )
 
@@ -20,18 +21,18 @@ func (m *Manager) Ceremonies(otherName string) map[string]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	states := map[string]int{otherName: ceremonyNone}
-	for id, c := range m.table.attempts {
-		state := ceremonyNone
-		newest := m.table.newest(id.Keyset)
-		switch {
-		case c.attempt.Phase() == keygen.Destroyed, c.attempt.GivenUp(), c.over(), newest != nil && !later(id, newest.attempt.Terms()):
-		case c.attempt.Fault() != nil:
-			state = ceremonyFailed
-		case c.running():
-			state = ceremonyRunning
+	for v := range m.table.views {
+		for _, a := range v.Attempts {
+			state := ceremonyNone
+			switch {
+			case a.Phase == keygen.Destroyed, a.Aborted, a.Over(), v.Newest != nil && !lifecycle.Later(a.ID, v.Newest.Terms):
+			case m.table.attempts[a.ID].attempt.Fault() != nil:
+				state = ceremonyFailed
+			case a.Running():
+				state = ceremonyRunning
+			}
+			states[a.Terms.Name] = max(states[a.Terms.Name], state)
 		}
-		name := c.attempt.Terms().Name
-		states[name] = max(states[name], state)
 	}
 	for _, p := range m.proposals.pending {
 		name := p.terms.Name

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -35,6 +36,7 @@ type ceremony struct {
 	busy    map[int]bool // a message to the member is under way
 	seen    keygen.Phase // the phase when advance last looked
 	use     *use
+	joint   []uint16 // see jointEpochs
 	// old is set if this directory may be an old copy, in which the keyset was still being made.
 	// All that happened since, also its destruction, is then unknown here.
 	old bool
@@ -45,37 +47,30 @@ type ceremony struct {
 }
 
 func newCeremony(a *keygen.Attempt) *ceremony {
-	return &ceremony{attempt: a, peers: map[int]string{}, phases: map[int]keygen.Phase{}, busy: map[int]bool{}, seen: a.Phase(), proposer: proposerOf(a)}
+	return &ceremony{attempt: a, peers: map[int]string{}, phases: map[int]keygen.Phase{}, busy: map[int]bool{}, seen: a.Phase(), proposer: proposerOf(a), joint: jointEpochs(a)}
 }
 
-// running reports whether the attempt still needs the other members.
-func (c *ceremony) running() bool {
-	switch c.attempt.Phase() {
-	case keygen.Complete, keygen.Left, keygen.AwaitKeys:
-		return false
-	case keygen.Destroyed:
-		return len(c.attempt.Missing()) > 0 // until all members have said that they destroyed the epoch
+// state returns the attempt as package lifecycle sees it, except for what the index records.
+func (c *ceremony) state() lifecycle.Attempt {
+	a := lifecycle.Describe(c.attempt)
+	a.Joint = c.joint
+	return a
+}
+
+func (c *ceremony) running() bool { return c.state().Running() }
+
+func (c *ceremony) over() bool { return c.state().Over() }
+
+// jointEpochs returns the epochs that the proposal of a joint reshare lists, or nil.
+func jointEpochs(a *keygen.Attempt) (epochs []uint16) {
+	for _, s := range a.Statements() {
+		if s.Kind == keygen.Proposal && a.Base() != nil {
+			for _, base := range keygen.JointBases(s) {
+				epochs = append(epochs, base.Epoch)
+			}
+		}
 	}
-	return !c.attempt.GivenUp()
-}
-
-// over reports whether this node will never take the attempt's certificate. For a new
-// keyset that is so once it has signed abandon, whatever the other members do: one of them may
-// be gone for good, or lie.
-func (c *ceremony) over() bool {
-	p := c.attempt.Phase()
-	return p == keygen.Abandoned || p == keygen.Abandoning && c.attempt.Base() == nil
-}
-
-// unsigned reports whether this node has given the attempt up before it signed a certificate. So
-// there is none, and the attempt stands against no other.
-func (c *ceremony) unsigned() bool { return c.over() && !c.attempt.Certified() }
-
-// freesName reports whether another keyset may take the attempt's name. If this node has
-// certified, the certificate may be complete at a member that is down or lies, until all
-// have signed abandon (spec 10.2).
-func (c *ceremony) freesName() bool {
-	return c.over() && (c.attempt.Phase() == keygen.Abandoned || !c.attempt.Certified())
+	return epochs
 }
 
 // others returns the numbers in the cluster of the other members of an attempt.
@@ -266,6 +261,7 @@ func (m *Manager) advance(id keygen.ID) {
 			changed = true
 		}
 	}
+	// Rule STORE_FIRST: the lock hides this node's signature until its shares are stored.
 	if changed && !m.persist(id) {
 		return
 	}

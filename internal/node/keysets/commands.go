@@ -137,7 +137,7 @@ func (m *Manager) Approve(a admin.Approval) (admin.KeysetInfo, error) {
 
 // acceptChecked accepts a proposal that still fits this node's keys. Callers hold mu.
 func (m *Manager) acceptChecked(p *proposal, leaversGone bool) (admin.KeysetInfo, error) {
-	if err := m.table.checkTerms(p.terms, p.base, m.cfg.AllowOne); err != nil {
+	if err := m.table.mayJoin(p, m.cfg.AllowOne); err != nil {
 		return admin.KeysetInfo{}, err
 	}
 	if err := checkLeavers(p.terms, p.base, leaversGone); err != nil {
@@ -225,7 +225,7 @@ func (m *Manager) Retry(name string) (admin.KeysetInfo, error) {
 	}
 	if c := m.table.attempts[keygen.IDOf(last)]; c.over() && c.running() {
 		missing := strings.Join(m.roster.MemberNames(last, c.attempt.Missing()), ", ")
-		if !c.freesName() {
+		if !c.state().FreesName() {
 			return admin.KeysetInfo{}, fmt.Errorf("%w: %s have not aborted the last attempt, which may be complete there; create a keyset with another name", admin.ErrUsage, missing)
 		}
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s have not aborted the last attempt; `tae-node keyset create %s` does not wait for them", admin.ErrUsage, missing, name)

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -67,8 +68,8 @@ func (m *Manager) nextTerms(name string) (*protocol.Terms, *protocol.Certificate
 	}
 	base := c.attempt.Certificate()
 	next := base.Terms
-	next.Epoch = m.table.nextEpoch(base)
-	next.Attempt = m.table.lastAttempt(base.Keyset, next.Epoch) + 1
+	next.Epoch = m.table.view(base.Keyset).NextEpoch(base)
+	next.Attempt = m.table.view(base.Keyset).LastAttempt(next.Epoch) + 1
 	if base.Replacement != nil { // a newcomer does not know which attempts were used before
 		next.Attempt = max(next.Attempt, base.Attempt+1)
 	}
@@ -83,18 +84,18 @@ func (m *Manager) nextTerms(name string) (*protocol.Terms, *protocol.Certificate
 func (m *Manager) CloseEpoch(name string, epoch uint16, undo bool) (admin.KeysetInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	id, c, err := m.table.epochOf(name, epoch)
+	_, a, err := m.table.target(name, epoch)
 	if err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	if c.attempt.Phase() == keygen.Destroyed {
+	if a.Phase == keygen.Destroyed {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: epoch %d is destroyed", admin.ErrUsage, epoch)
 	}
-	if err := m.table.setClosed(id, !undo); err != nil {
+	if err := m.table.setClosed(a.ID, !undo); err != nil {
 		return admin.KeysetInfo{}, err
 	}
 	m.rebuild()
-	return m.info(id), nil
+	return m.info(a.ID), nil
 }
 
 // Destroy erases this node's keys of a retired epoch, for ever, and tells the other
@@ -102,45 +103,34 @@ func (m *Manager) CloseEpoch(name string, epoch uint16, undo bool) (admin.Keyset
 func (m *Manager) Destroy(name string, epoch uint16) (admin.KeysetInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if k, left, err := m.destroyLeft(name, epoch); left {
-		return k, err
+	actions, report, err := m.planDestruction(name, epoch)
+	if err == nil {
+		err = m.erase(actions...)
 	}
-	id, c, err := m.table.epochOf(name, epoch)
 	if err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	if c.attempt.Phase() == keygen.Destroyed {
-		return m.info(id), nil
-	}
-	if err := m.destroy(id); err != nil {
-		return admin.KeysetInfo{}, err
-	}
-	return m.info(id), nil
+	return m.info(report), nil
 }
 
-// destroy erases the keys of a complete epoch. Callers hold mu.
-func (m *Manager) destroy(id keygen.ID) error {
-	c := m.table.attempts[id]
-	if m.table.replacing(id.Keyset) {
-		return fmt.Errorf("%w: a member is being replaced, and the epoch is listed; `tae-node keyset abort %s` aborts the replacement", admin.ErrUsage, c.attempt.Terms().Name)
+// planDestruction returns the actions of Destroy, and the attempt that describes the result.
+// Callers hold mu.
+func (m *Manager) planDestruction(name string, epoch uint16) (actions []lifecycle.Action, report keygen.ID, err error) {
+	for v := range m.table.views {
+		if v.Left() && v.Newest.Terms.Name == name {
+			if actions, err = lifecycle.DestroyLeft(v, epoch); actions != nil || err != nil {
+				return actions, v.Newest.ID, err
+			}
+		}
 	}
-	if err := m.destroyOtherShares(id); err != nil {
-		return err
+	v, a, err := m.table.target(name, epoch)
+	if err != nil {
+		return nil, keygen.ID{}, err
 	}
-	if err := c.attempt.Destroy(); err != nil {
-		return err
+	if a.Phase != keygen.Destroyed {
+		actions, err = lifecycle.Destroy(v, a, lifecycle.Ordered)
 	}
-	if !m.persist(id) {
-		m.rebuild()
-		return errErase
-	}
-	m.keysErased()
-	c.seen = c.attempt.Phase()
-	m.cfg.OnEvent("destroyed", c.attempt.Terms().Name, int(id.Epoch))
-	m.log.Info("epoch destroyed", zap.String("keyset", c.attempt.Terms().Name), zap.Uint16("epoch", id.Epoch))
-	m.rebuild()
-	m.poke()
-	return nil
+	return actions, a.ID, err
 }
 
 // learnDestroyed processes statements of other members that they have destroyed an epoch.
@@ -169,23 +159,22 @@ func (m *Manager) learnDestroyed(id keygen.ID, c *ceremony, statements []*keygen
 }
 
 // destroyRoutine destroys an epoch that t members have destroyed, if auto_accept is set
-// and the active epoch is old enough. One of the t members is honest, and the first
-// honest one did it by its operator's order. With fewer than t, liars could end an epoch
-// whose objects have not moved yet. The active epoch is never destroyed. Callers hold mu.
+// and the active epoch is old enough. Callers hold mu.
 func (m *Manager) destroyRoutine(id keygen.ID) {
-	if !m.followsOthers(id) || !m.cfg.Retirement.MayFollow(id.Keyset, id.Epoch) {
+	v := m.table.view(id.Keyset)
+	a := v.Find(id)
+	if a == nil || !m.followsOthers(v, a) || !m.cfg.Retirement.MayFollow(id.Keyset, id.Epoch) {
 		return
 	}
-	if err := m.destroy(id); err != nil {
+	actions, err := lifecycle.Destroy(v, a, lifecycle.Followed)
+	if err == nil {
+		err = m.erase(actions...)
+	}
+	if err != nil {
 		m.logOnce("cannot destroy", id, err)
 	}
 }
 
-func (m *Manager) followsOthers(id keygen.ID) bool {
-	c := m.table.attempts[id]
-	if !m.cfg.AutoAccept || c == nil || c.attempt.Phase() != keygen.Complete || len(c.attempt.DestroyedBy()) < c.attempt.Terms().T {
-		return false
-	}
-	newest := m.table.newest(id.Keyset)
-	return newest != nil && newest.attempt.Terms().Epoch > id.Epoch && m.table.age(keygen.IDOf(newest.attempt.Terms())) >= m.cfg.MinEpochAge
+func (m *Manager) followsOthers(v lifecycle.View, a *lifecycle.Attempt) bool {
+	return m.cfg.AutoAccept && lifecycle.MayFollowDestruction(v, a) && m.table.age(v.Newest.ID) >= m.cfg.MinEpochAge
 }

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -18,7 +19,7 @@ func (m *Manager) takeCertificate(from string, cert *protocol.Certificate, holde
 	if !m.gossip.mayTake(cert, holders) {
 		return true
 	}
-	id, terms := attemptOf(cert), cert.Terms
+	id, terms := lifecycle.AttemptOf(cert), cert.Terms
 	terms.Epoch = id.Epoch
 	c := m.table.attempts[id]
 	if c == nil || c.attempt.Terms().Digest() != terms.Digest() {
@@ -47,15 +48,11 @@ func (m *Manager) takeCertificate(from string, cert *protocol.Certificate, holde
 // certificate and erases its own share. Callers hold mu.
 func (m *Manager) follow(from string, cert *protocol.Certificate, holders []int) {
 	id := keygen.IDOf(&cert.Terms)
-	known := m.table.known(cert.Keyset)
-	if known == nil || !cert.Newer(known) || cert.BornRetired() {
+	v := m.table.view(cert.Keyset)
+	if !lifecycle.MayFollow(v, cert) {
 		return
 	}
-	// Attempts that start from different certificates can have the same number. Keys that
-	// this node has certified are replaced only by newer ones.
-	if c := m.table.attempts[id]; c != nil && c.attempt.Certified() && !cert.After(c.attempt.Terms()) {
-		return
-	}
+	known := v.Known()
 	_, err := cert.VerifyAmong(m.roster.Keys())
 	if err == nil {
 		err = cert.CheckFollows(known)
@@ -92,7 +89,7 @@ func (m *Manager) answerNewer(from int, e *peer.Exchange) []byte {
 	if c == nil {
 		return nil
 	}
-	if e.Cert != nil && e.Cert.Newer(c.attempt.Certificate()) || e.Cert == nil && later(e.ID, c.attempt.Terms()) {
+	if e.Cert != nil && e.Cert.Newer(c.attempt.Certificate()) || e.Cert == nil && lifecycle.Later(e.ID, c.attempt.Terms()) {
 		return nil
 	}
 	return (&peer.Exchange{ID: e.ID, Phase: c.attempt.Phase(), Cert: c.attempt.Certificate()}).Answer()

@@ -7,49 +7,34 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
 
-// forget drops lost files of attempts that no member shows, once all members have
-// answered, except as many as may lie. Such an attempt was never complete, or was
-// destroyed or replaced by a newer one. If a liar alone has completed it, the others
-// still hold their keys of it and sign no second one.
+// forget drops the lost files that a repair cannot bring back; see lifecycle.Discard.
 func (m *Manager) forget(shown []shownCertificate) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	live, answered := map[uint16]shownCertificate{}, map[int]bool{}
+	live, answered := map[uint16]lifecycle.Shown{}, map[int]bool{}
 	for _, s := range shown {
-		live[s.cert.Epoch] = s
-		for _, o := range append(s.others, s) {
+		for _, o := range append([]shownCertificate{s}, s.others...) {
 			for _, place := range o.places {
 				answered[place] = true
 			}
-			if len(o.places) > len(live[s.cert.Epoch].places) {
-				live[s.cert.Epoch] = o
+			if len(o.places) > live[s.cert.Epoch].By {
+				live[s.cert.Epoch] = lifecycle.Shown{Cert: o.cert, By: len(o.places)}
 			}
 		}
 	}
 	newest := &shown[0].cert.Terms // the newest epoch comes first
-	enough := max(newest.T, newest.N-newest.T)
-	var over []keygen.ID
-	for id := range m.table.damaged {
-		if id.Keyset != newest.Keyset || m.table.attempts[id] != nil {
-			continue
-		}
-		s, alive := live[id.Epoch]
-		if !alive && len(answered) >= enough || alive && s.cert.Attempt < id.Attempt && len(s.places) >= enough {
-			over = append(over, id)
-		}
+	actions := lifecycle.Discard(m.table.view(newest.Keyset), newest, live, len(answered))
+	for _, action := range actions {
+		_ = m.erase(action) // logged, and repeated by the next repair
 	}
-	for _, id := range over {
-		if m.erase(id) {
-			m.table.clearDamaged(id)
-		}
-	}
-	if len(over) > 0 {
+	if len(actions) > 0 {
 		m.settle()
 	}
 }
@@ -71,8 +56,7 @@ func (m *Manager) forgetOver(ctx context.Context, t peer.Transport, name string,
 			continue
 		}
 		m.mu.Lock()
-		if m.table.damaged[id] != "" && m.erase(id) {
-			m.table.clearDamaged(id)
+		if m.table.damaged[id] != "" && m.erase(lifecycle.DiscardObsolete(id)) == nil {
 			m.settle()
 		}
 		m.mu.Unlock()
@@ -130,7 +114,7 @@ func (m *Manager) missing(cert, known *protocol.Certificate, holders []int) erro
 	id := keygen.IDOf(&cert.Terms)
 	// The keys of a tae1 epoch never change, so the node has them even under another
 	// certificate.
-	newer := cert.Epoch > known.Epoch || cert.Suite == protocol.SuiteTAE3 && later(id, &known.Terms)
+	newer := cert.Epoch > known.Epoch || cert.Suite == protocol.SuiteTAE3 && lifecycle.Later(id, &known.Terms)
 	if !newer || m.table.damaged[id] != "" {
 		return err
 	}
@@ -153,7 +137,7 @@ func (m *Manager) missing(cert, known *protocol.Certificate, holders []int) erro
 // overtaken does the same as missing if this node, in its backup, is still making the
 // epoch. Its signature on the certificate shows that it had finished. Callers hold mu.
 func (m *Manager) overtaken(c *ceremony, cert *protocol.Certificate, holders []int) {
-	known := m.table.known(cert.Keyset)
+	known := m.table.view(cert.Keyset).Known()
 	if c.attempt.Certificate() != nil || known == nil || cert.Verify(c.attempt.Terms().Members) != nil || cert.CheckFollows(known) != nil {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -22,7 +23,7 @@ func (m *Manager) dependents(key [32]byte) (names []string) {
 		}
 	}
 	for id := range m.table.damaged {
-		if m.table.lost(id.Keyset) { // its members are unknown, and a repair verifies them
+		if m.table.view(id.Keyset).Lost() { // its members are unknown, and a repair verifies them
 			names = append(names, cmp.Or(m.table.nameOf(id), id.Keyset.String())+" (damaged)")
 		}
 	}
@@ -40,12 +41,13 @@ func (m *Manager) needs(id keygen.ID, c *ceremony, key [32]byte) bool {
 		return member || replaced(a.Certificate(), key)
 	case keygen.Complete:
 		if replaced(a.Certificate(), key) {
-			return m.recovery.repairs[a.Terms().Name] != nil && m.table.lacksListed(id.Keyset)
+			return m.recovery.repairs[a.Terms().Name] != nil && m.table.view(id.Keyset).LacksListed()
 		}
-		newest := m.table.newest(id.Keyset) // nil if only retired epochs are stored
-		return member && !m.table.left(id.Keyset) && (newest == nil || m.table.epochState(id, c, newest.attempt.Certificate()) != 0)
+		v := m.table.view(id.Keyset)
+		e := v.Epoch(v.Find(id))
+		return member && !v.Left() && (e.Live() || e.Reason == lifecycle.NoActiveEpoch)
 	}
-	if c.running() && !c.unsigned() {
+	if c.running() && !c.state().Unsigned() {
 		return member || a.Base() != nil && a.Base().Position(key) > 0
 	}
 	return member && a.Holds() // aborted here, but perhaps complete elsewhere

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -68,7 +69,7 @@ func (ps *proposals) noteRefused(p *proposal) { ps.refused[offerOf(p)] = true }
 func (ps *proposals) noteRefresh(p *proposal) { ps.refreshed[p.terms.Keyset] = time.Now() }
 
 // refuse drops all proposals to share the keyset's keys again, and accepts no other for
-// the same attempts, of which there are few (maxSkipped). This node has signed nothing,
+// the same attempts, of which there are few (lifecycle.MaxSkipped). This node has signed nothing,
 // so nobody needs a statement of it.
 func (ps *proposals) refuse(name string) (k Status) {
 	for id, p := range ps.pending {
@@ -93,8 +94,8 @@ func (ps *proposals) reshareAttempt(base *protocol.Certificate) uint16 {
 			refused[o.Attempt] = true
 		}
 	}
-	first := max(ps.table.baseAttempt(base), ps.table.lastAttempt(base.Keyset, base.Epoch)) + 1
-	for skip := range uint16(maxSkipped / 4) {
+	first := max(ps.table.view(base.Keyset).BaseAttempt(base), ps.table.view(base.Keyset).LastAttempt(base.Epoch)) + 1
+	for skip := range uint16(lifecycle.MaxSkipped / 4) {
 		if !refused[first+skip] {
 			return first + skip
 		}
@@ -105,7 +106,7 @@ func (ps *proposals) reshareAttempt(base *protocol.Certificate) uint16 {
 // prune forgets the proposals and refusals that a complete certificate has overtaken.
 func (ps *proposals) prune() {
 	for o := range ps.refused {
-		if newest := ps.table.newest(o.Keyset); newest != nil && !later(o.ID, newest.attempt.Terms()) {
+		if newest := ps.table.newest(o.Keyset); newest != nil && !lifecycle.Later(o.ID, newest.attempt.Terms()) {
 			delete(ps.refused, o)
 		}
 	}
@@ -184,4 +185,14 @@ func (ps *proposals) proposedBy(proposer, name string) (latest *proposal, others
 		others = others || p.terms.T != latest.terms.T || !slices.Equal(p.terms.Members, latest.terms.Members)
 	}
 	return latest, others
+}
+
+// firstJoint reports whether a proposal may introduce certificates that older clients cannot read.
+func (p *proposal) firstJoint() bool {
+	return p.joint != nil && !slices.ContainsFunc(p.joint, func(c *protocol.Certificate) bool { return c.JointEpochs() != nil })
+}
+
+// content returns the proposal without its signed statement.
+func (p *proposal) content() lifecycle.Proposal {
+	return lifecycle.Proposal{Terms: p.terms, Base: p.base, Replacement: p.replacement, Joint: p.joint}
 }

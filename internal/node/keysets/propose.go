@@ -1,7 +1,6 @@
 package keysets
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -40,7 +40,7 @@ func (m *Manager) takeProposal(from int, e *peer.Exchange) error {
 		}
 		if err == nil {
 			p.replacement, p.joint = keygen.ReplacementOf(s), keygen.JointBases(s)
-			err = m.table.matchReshare(p)
+			err = lifecycle.CheckResharedEpochs(m.table.view(terms.Keyset), p.content())
 		}
 		if err != nil {
 			m.logOnce("proposal refused", e.ID, err, zap.String("from", m.roster.Name(from)))
@@ -85,7 +85,7 @@ func (m *Manager) accept(p *proposal) error { return m.join(p, false) }
 // join begins this node's part in an attempt, or, to refuse it, abandons it at once: a crash must
 // not leave the signed statements of a part that its operator has refused. Callers hold mu.
 func (m *Manager) join(p *proposal, refuse bool) error {
-	err := cmp.Or(m.table.matchReplacement(p), m.table.matchReshare(p))
+	err := lifecycle.CheckEpochs(m.table.view(p.terms.Keyset), p.content())
 	if err != nil {
 		return err
 	}
@@ -132,11 +132,11 @@ func (m *Manager) propose(terms *protocol.Terms, base *protocol.Certificate, all
 
 // proposeWith signs a proposal and accepts it. Callers hold mu.
 func (m *Manager) proposeWith(p *proposal, allowOne bool) (admin.KeysetInfo, error) {
-	terms, base := p.terms, p.base
+	terms := p.terms
 	if m.roster.OwnIndex(terms) == 0 {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s is not among the members; run the command on a member", admin.ErrUsage, m.roster.Name(m.roster.Self))
 	}
-	if err := m.table.checkTerms(terms, base, allowOne || m.cfg.AllowOne); err != nil {
+	if err := m.table.mayJoin(p, allowOne || m.cfg.AllowOne); err != nil {
 		return admin.KeysetInfo{}, err
 	}
 	for _, p := range m.proposals.pending {

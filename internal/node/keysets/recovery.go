@@ -93,7 +93,7 @@ func (rc *recovery) dueRepairs() (due []*repairJob) {
 func (rc *recovery) fetchNew() {
 	for id, c := range rc.table.attempts {
 		name := c.attempt.Terms().Name
-		waits := c.attempt.Phase() == keygen.AwaitKeys || !rc.fetched[id.Keyset] && rc.table.lacksListed(id.Keyset)
+		waits := c.attempt.Phase() == keygen.AwaitKeys || !rc.fetched[id.Keyset] && rc.table.view(id.Keyset).LacksListed()
 		rc.fetched[id.Keyset] = true // a later newcomer begins in phase AwaitKeys
 		if waits {
 			rc.beginRepair(name)

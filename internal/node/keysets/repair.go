@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -131,20 +132,10 @@ func (m *Manager) spread(ctx context.Context, t peer.Transport, s shownCertifica
 func (m *Manager) lacks(s shownCertificate) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	cert := s.cert
-	id := keygen.IDOf(&cert.Terms)
-	if m.table.attempts[attemptOf(cert)] != nil {
-		m.takeCertificate("a member", cert, s.places) // perhaps only the certificate is missing
+	if m.table.attempts[lifecycle.AttemptOf(s.cert)] != nil {
+		m.takeCertificate("a member", s.cert, s.places) // perhaps only the certificate is missing
 	}
-	if m.table.revives(cert) {
-		return false
-	}
-	for other, c := range m.table.attempts {
-		if other.Keyset == id.Keyset && other.Epoch == id.Epoch && c.attempt.Certificate() != nil && c.attempt.Phase() != keygen.AwaitKeys && !c.attempt.GivenUp() && !cert.Newer(c.attempt.Certificate()) {
-			return false // its keys are here, or it is replaced or destroyed
-		}
-	}
-	return true
+	return lifecycle.NeedsRepair(m.table.view(s.cert.Keyset), s.cert)
 }
 
 // installRepaired stores the repaired keys and serves them.
@@ -158,7 +149,7 @@ func (m *Manager) installRepaired(a *keygen.Attempt) error {
 	if c := m.table.attempts[id]; c != nil && c.attempt.Certificate() != nil && c.attempt.Phase() != keygen.AwaitKeys {
 		return nil // complete here meanwhile
 	}
-	if m.table.revives(a.Certificate()) {
+	if m.table.view(id.Keyset).Revives(a.Certificate()) {
 		return a.Destroy() // destroyed here while the shares were being fetched
 	}
 	if err := m.table.insertRepaired(a); err != nil {

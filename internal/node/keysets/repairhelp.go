@@ -29,12 +29,15 @@ func (m *Manager) AnswerCertificate(from int, body []byte) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var certs []*protocol.Certificate
-	for id, c := range m.table.attempts {
-		if m.table.overtakenKeys(id, c) || m.table.left(id.Keyset) && c.attempt.Phase() == keygen.Complete {
-			continue
-		}
-		if p := c.attempt.Phase(); c.attempt.Terms().Name == name && !destroyedFor(c.attempt, m.roster.Position(c.attempt.Terms(), from)) && (p == keygen.Complete || p == keygen.Left && c == m.table.newest(id.Keyset)) {
-			certs = append(certs, c.attempt.Certificate())
+	for v := range m.table.views {
+		for _, a := range v.Attempts {
+			shown := a == v.Newest || (a.Phase == keygen.Complete && !v.Left())
+			if a.Terms.Name != name || !shown || a.DestroyedFor(m.roster.Position(a.Terms, from)) {
+				continue
+			}
+			if _, superseded := v.Successor(a); !superseded {
+				certs = append(certs, a.Cert)
+			}
 		}
 	}
 	// With many keys the certificates are long, so only the newest ones may fit.
@@ -46,15 +49,6 @@ func (m *Manager) AnswerCertificate(from int, body []byte) []byte {
 		return peer.Refusal(protocol.CodeUnknownKeyset, "no keyset named %s here", name)
 	}
 	return protocol.KeysetsAnswer(certs)
-}
-
-// destroyedFor reports whether a member must not get keys of an epoch any more. That is
-// so if t members have destroyed the epoch. It is also so if the member has signed that
-// it erased its keys: otherwise somebody who steals its node key later could get them
-// back.
-func destroyedFor(a *keygen.Attempt, member int) bool {
-	by := a.DestroyedBy()
-	return len(by) >= a.Terms().T || slices.Contains(by, member)
 }
 
 // HandleRepair answers one step of a repair.
@@ -91,15 +85,16 @@ func (m *Manager) helper(from int, r *peer.RepairRequest) (*keygen.Attempt, erro
 		return nil, errors.New("the epoch is not live on this node")
 	}
 	t := c.attempt.Terms()
+	v := m.table.view(t.Keyset)
 	asker, self := m.roster.Position(t, from), m.roster.OwnIndex(t)
 	switch {
-	case t.Suite == protocol.SuiteTAE1 && (m.table.lost(t.Keyset) || m.table.epochState(keygen.IDOf(t), c, m.table.newest(t.Keyset).attempt.Certificate()) == 0):
+	case t.Suite == protocol.SuiteTAE1 && (v.Lost() || !v.Epoch(v.Find(keygen.IDOf(t))).Live()):
 		return nil, errors.New("the epoch is not served here")
-	case m.table.left(t.Keyset):
+	case v.Left():
 		return nil, errors.New("this node has left the keyset")
 	case m.startup.starts[c.attempt.Terms().Keyset] != nil:
 		return nil, errors.New("this node is starting and does not know yet which epochs are destroyed")
-	case destroyedFor(c.attempt, r.Index):
+	case c.state().DestroyedFor(r.Index):
 		return nil, errors.New("the epoch is destroyed")
 	case r.Index < 1 || r.Index > t.N || r.Index == self || asker == 0 || slices.ContainsFunc(r.Helpers, func(i int) bool { return i < 1 || i > t.N }):
 		return nil, errors.New("this node cannot repair the requested member")

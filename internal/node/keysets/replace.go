@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -40,39 +41,30 @@ func (m *Manager) ReplaceMember(name string, who admin.Newcomer) (admin.KeysetIn
 
 // proposeReplacement proposes a replacement and accepts it here. Callers hold mu.
 func (m *Manager) proposeReplacement(keyset protocol.KeysetID, index int, newcomer [32]byte) (admin.KeysetInfo, error) {
-	live, err := m.table.liveCertificates(keyset, index)
+	v := m.table.view(keyset)
+	live, err := lifecycle.LiveCertificates(v, index)
 	if err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	terms, r, err := protocol.NewReplacement(live, index, newcomer, m.table.freeAttempt(keyset))
+	terms, r, err := protocol.NewReplacement(live, index, newcomer, v.FreeAttempt())
 	if err != nil {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	return m.proposeWith(&proposal{terms: terms, base: m.table.newest(keyset).attempt.Certificate(), replacement: r}, terms.T == 1)
+	return m.proposeWith(&proposal{terms: terms, base: v.Newest.Cert, replacement: r}, terms.T == 1)
 }
 
 // carryOver stores the keys of all live epochs under the certificate of a replacement.
 // That certificate is already complete and stored with the keys of one epoch. If a crash
 // leaves old files, the next start carries their keys over. Callers hold mu, or are New.
 func (m *Manager) carryOver() {
-	var due []keygen.ID
-	for id, c := range m.table.attempts {
-		if r := m.table.replacedBy(id.Keyset); r != nil && c.attempt.Phase() == keygen.Complete && overtakes(c.attempt.Certificate(), r) {
-			due = append(due, id)
-		}
-	}
-	for _, id := range due {
-		c, r := m.table.attempts[id], m.table.replacedBy(id.Keyset)
-		cert, err := c.attempt.Certificate().Replace(&r.Terms, r.Replacement)
-		if err != nil {
-			continue // not listed, so the epoch is over
-		}
-		cert.Signatures = r.Signatures
-		if m.table.attempts[keygen.IDOf(&cert.Terms)] != nil {
-			continue
-		}
-		if err := m.table.putUnder(cert, id); err != nil {
-			m.logOnce("epoch not served under the new version", id, err, zap.String("keyset", cert.Name))
+	for v := range m.table.views {
+		for _, a := range v.Attempts {
+			// The view does not show what this loop has stored.
+			if cert, _ := v.Successor(a); cert != nil && m.table.attempts[keygen.IDOf(&cert.Terms)] == nil {
+				if err := m.table.putUnder(cert, a.ID); err != nil {
+					m.logOnce("epoch not served under the new version", a.ID, err, zap.String("keyset", cert.Name))
+				}
+			}
 		}
 	}
 }
@@ -113,27 +105,4 @@ func (m *Manager) newEpochAtOnce(cert *protocol.Certificate) {
 	if _, err := m.rotate(cert.Name); err != nil {
 		m.log.Warn("cannot propose a new epoch; rotate the keyset, since the replaced node's keys must be treated as compromised", zap.String("keyset", cert.Name), zap.Error(err))
 	}
-}
-
-// destroyLeft erases the keys of an epoch of a keyset in which this node was replaced. It
-// tells nobody, since nobody waits for that. It returns false if there is no such epoch.
-// Callers hold mu.
-func (m *Manager) destroyLeft(name string, epoch uint16) (admin.KeysetInfo, bool, error) {
-	for id, c := range m.table.attempts {
-		newest := m.table.newest(id.Keyset)
-		if c.attempt.Terms().Name != name || id.Epoch != epoch || c.attempt.Phase() != keygen.Complete || newest == nil || newest.attempt.Phase() != keygen.Left {
-			continue
-		}
-		if err := m.destroyOtherShares(id); err != nil {
-			return admin.KeysetInfo{}, true, err
-		}
-		if !m.erase(id) {
-			return admin.KeysetInfo{}, true, errErase
-		}
-		m.table.drop(id)
-		m.cfg.OnEvent("destroyed", name, int(epoch))
-		m.rebuild()
-		return m.info(keygen.IDOf(newest.attempt.Terms())), true, nil
-	}
-	return admin.KeysetInfo{}, false, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -67,8 +68,9 @@ func (m *Manager) nextSharing(name string, to admin.NewSharing) (*proposal, erro
 // prepareReshare returns the unsigned proposal to reshare all live epochs under the terms
 // next. Callers hold mu.
 func (m *Manager) prepareReshare(next *protocol.Terms, base *protocol.Certificate, leaversGone bool) (*proposal, error) {
-	joint, err := m.table.jointBases(next, base)
-	if err = cmp.Or(checkLeavers(next, base, leaversGone), m.table.checkReshare(next, base), err); err != nil {
+	v := m.table.view(base.Keyset)
+	joint, err := lifecycle.JointBases(v, next, base)
+	if err = cmp.Or(checkLeavers(next, base, leaversGone), lifecycle.CheckReshare(v, next, base), err); err != nil {
 		return nil, err
 	}
 	if joint != nil {
@@ -77,7 +79,7 @@ func (m *Manager) prepareReshare(next *protocol.Terms, base *protocol.Certificat
 		}
 	}
 	p := &proposal{terms: next, base: base, joint: joint}
-	return p, m.table.matchReshare(p)
+	return p, lifecycle.CheckResharedEpochs(v, p.content())
 }
 
 // checkLeavers requires the operator's confirmation that leaving members are gone, if few
@@ -115,8 +117,8 @@ func (m *Manager) retryNext(next *protocol.Terms) (admin.KeysetInfo, error) {
 		return m.proposeWith(p, false)
 	}
 	if next.Epoch > base.Epoch {
-		next.Epoch = m.table.nextEpoch(base)
-		next.Attempt = m.table.lastAttempt(base.Keyset, next.Epoch) + 1
+		next.Epoch = m.table.view(base.Keyset).NextEpoch(base)
+		next.Attempt = m.table.view(base.Keyset).LastAttempt(next.Epoch) + 1
 	}
 	if err := checkSameEra(next, base); err != nil { // a retry may skip to a later number
 		return admin.KeysetInfo{}, err

@@ -53,7 +53,7 @@ func (ps *proposals) routine(p *proposal) bool {
 		return p.terms.Epoch == p.base.Epoch+1 && p.terms.Attempt == 1 && ps.table.age(keygen.IDOf(&p.base.Terms)) >= ps.minEpochAge
 	case p.terms.T != p.base.T || !slices.Equal(p.terms.Members, p.base.Members):
 		return false
-	case p.terms.Attempt != ps.table.baseAttempt(p.base)+1:
+	case p.terms.Attempt != ps.table.view(p.base.Keyset).BaseAttempt(p.base)+1:
 		return false
 	case ps.contested(p):
 		return false // an operator has asked for something else

@@ -2,11 +2,11 @@ package keysets
 
 import (
 	"fmt"
-	"slices"
 
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -14,17 +14,17 @@ import (
 // rebuild replaces the server that answers clients. Callers hold mu, or are New.
 func (m *Manager) rebuild() {
 	keysets := map[protocol.KeysetID]*protocol.ServedKeyset{}
-	for id, c := range m.table.attempts {
-		if c != m.table.newest(id.Keyset) {
-			continue // under way, given up, or replaced by a newer one
+	for v := range m.table.views {
+		if v.Newest == nil {
+			continue
 		}
-		cert := c.attempt.Certificate()
-		if c.attempt.Phase() == keygen.Left {
+		id, cert := v.Newest.ID, v.Newest.Cert
+		if v.Left() {
 			e := &protocol.Epoch{Certificate: cert, Encoded: cert.Append(nil), State: protocol.EpochActive}
 			keysets[id.Keyset] = &protocol.ServedKeyset{Active: e}
 			continue
 		}
-		k := &protocol.ServedKeyset{Epochs: m.table.liveEpochs(id.Keyset, cert, m.servedEpochs(id.Keyset))}
+		k := &protocol.ServedKeyset{Epochs: m.table.liveEpochs(v, m.servedEpochs(id.Keyset))}
 		if k.Active = k.Epochs[id.Epoch]; k.Active != nil && m.startup.starts[id.Keyset] != nil {
 			// It shows all certificates: without that of an object's epoch clients take its
 			// keys for destroyed.
@@ -33,7 +33,7 @@ func (m *Manager) rebuild() {
 		}
 		if k.Active != nil {
 			keysets[id.Keyset] = k
-		} else if len(c.attempt.DestroyedBy()) >= cert.T {
+		} else if v.Newest.DestroyedByThreshold() {
 			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the latest on this node, is destroyed: the keyset was deleted, or this node was restored from an old backup; "+
 				"run `tae-node keyset repair %s` to fetch later epochs", cert.Epoch, cert.Name)}
 		}
@@ -41,36 +41,12 @@ func (m *Manager) rebuild() {
 	for id, why := range m.table.damaged {
 		// The lost file may be that of the active epoch. Then nothing may be encrypted
 		// under the epoch before it.
-		if keysets[id.Keyset] == nil || m.table.lost(id.Keyset) {
+		if keysets[id.Keyset] == nil || m.table.view(id.Keyset).Lost() {
 			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: why}
 		}
 	}
 	m.server.Store(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
 	m.cfg.OnKeysets(m.table.ownNames())
-}
-
-// epochState returns the state in which a complete epoch is served, or 0 if it is not
-// served. An epoch that t members call destroyed is not served any more, so that restored
-// backups do not bring it back. But only this node's operator erases its keys.
-func (tb *table) epochState(id keygen.ID, c *ceremony, active *protocol.Certificate) protocol.EpochState {
-	gone := c.attempt.DestroyedBy()
-	switch {
-	case active.Suite == protocol.SuiteTAE1 && c.attempt.Terms().Version != active.Version:
-		return 0 // an epoch of an earlier version that the newest replacement does not list
-	case active.Suite == protocol.SuiteTAE3 && !sameSharing(c.attempt.Certificate(), active):
-		return 0
-	case len(gone) >= c.attempt.Terms().T:
-		return 0
-	case slices.Contains(gone, tb.roster.OwnIndex(c.attempt.Terms())):
-		return 0 // restored from a backup, after this node's operator had it destroyed
-	case id.Epoch == active.Epoch && id.Attempt == active.Attempt:
-		return protocol.EpochActive
-	case id.Epoch >= active.Epoch:
-		return 0
-	case tb.index[id].Closed:
-		return protocol.EpochClosed
-	}
-	return protocol.EpochRetired
 }
 
 func (m *Manager) servedEpochs(keyset protocol.KeysetID) map[uint16]*protocol.Epoch {
@@ -82,17 +58,13 @@ func (m *Manager) servedEpochs(keyset protocol.KeysetID) map[uint16]*protocol.Ep
 
 // liveEpochs returns the epochs of a keyset that this node serves. It reuses the unchanged
 // ones of before, or every change of one keyset would expand the keys of all.
-func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certificate, before map[uint16]*protocol.Epoch) map[uint16]*protocol.Epoch {
+func (tb *table) liveEpochs(v lifecycle.View, before map[uint16]*protocol.Epoch) map[uint16]*protocol.Epoch {
 	epochs := map[uint16]*protocol.Epoch{}
-	for id, c := range tb.byKeyset[keyset] {
-		if c.attempt.Phase() != keygen.Complete || c.attempt.Certificate().Newer(active) {
+	for _, epoch := range lifecycle.Epochs(v) {
+		if !epoch.Live() {
 			continue
 		}
-		state := tb.epochState(id, c, active)
-		if state == 0 {
-			continue
-		}
-		cert := c.attempt.Certificate()
+		id, c, cert, state := epoch.ID, tb.attempts[epoch.ID], epoch.Cert, epoch.State
 		if e := before[id.Epoch]; e != nil && e.Certificate == cert && e.State == state && c.use != nil {
 			epochs[id.Epoch] = e
 			continue
@@ -106,16 +78,6 @@ func (tb *table) liveEpochs(keyset protocol.KeysetID, active *protocol.Certifica
 			continue
 		}
 		epochs[id.Epoch] = e
-	}
-	return epochs
-}
-
-// liveNumbers returns the epochs that this node would serve.
-func (tb *table) liveNumbers(keyset protocol.KeysetID, active *protocol.Certificate) (epochs []uint16) {
-	for id, c := range tb.byKeyset[keyset] {
-		if c.attempt.Phase() == keygen.Complete && !c.attempt.Certificate().Newer(active) && tb.epochState(id, c, active) != 0 {
-			epochs = append(epochs, id.Epoch)
-		}
 	}
 	return epochs
 }
@@ -141,9 +103,9 @@ func (tb *table) ownNames() map[protocol.KeysetID]string {
 			names[id.Keyset] = name
 		}
 	}
-	for id, c := range tb.attempts {
-		if c == tb.newest(id.Keyset) {
-			names[id.Keyset] = c.attempt.Terms().Name
+	for v := range tb.views {
+		if v.Newest != nil {
+			names[v.Newest.Keyset] = v.Newest.Terms.Name
 		}
 	}
 	return names

@@ -109,7 +109,7 @@ func (m *Manager) AnswerStart(from int, body []byte) []byte {
 	if newest == nil {
 		return peer.OK((&peer.StartAnswer{}).Append(nil))
 	}
-	return peer.OK((&peer.StartAnswer{Known: true, Confirmed: !m.startup.unconfirmed(keyset) && !m.table.lost(keyset), Cert: newest.attempt.Certificate().Digest(), Destroyed: m.table.destroyedEpochs(keyset)}).Append(nil))
+	return peer.OK((&peer.StartAnswer{Known: true, Confirmed: !m.startup.unconfirmed(keyset) && !m.table.view(keyset).Lost(), Cert: newest.attempt.Certificate().Digest(), Destroyed: m.table.view(keyset).DestroyedEpochs()}).Append(nil))
 }
 
 // decideStarts serves the keysets that may be served now. It returns how many still wait.

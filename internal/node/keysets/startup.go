@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
@@ -68,7 +69,9 @@ func (su *startup) holdBack() error {
 	su.copied = old
 	for id, c := range su.table.attempts {
 		su.doubt(id, c)
-		su.holdKeyset(id.Keyset)
+	}
+	for keyset := range su.table.byKeyset {
+		su.holdKeyset(keyset)
 	}
 	if old && len(su.starts) > 0 {
 		su.log.Warn("this directory is a copy or was restored from a backup, or was written by another program: not serving until other members confirm its state",
@@ -241,11 +244,14 @@ func (su *startup) maySettle(keyset protocol.KeysetID, s *starting) bool {
 // of them do not wait for agreement themselves. If there are t of the latter, one of them
 // is honest and knows what was destroyed.
 func (su *startup) agreeing(keyset protocol.KeysetID, s *starting) (agree, sure int) {
-	newest := su.table.newest(keyset)
-	digest, live := newest.attempt.Certificate().Digest(), su.table.liveNumbers(keyset, newest.attempt.Certificate())
-	for _, peer := range su.roster.Peers(newest.attempt.Terms()) {
+	v := su.table.view(keyset)
+	digest, live := v.Newest.Cert.Digest(), map[uint16]bool{}
+	for _, e := range lifecycle.Epochs(v) {
+		live[e.Epoch] = live[e.Epoch] || e.Live()
+	}
+	for _, peer := range su.roster.Peers(v.Newest.Terms) {
 		a, ok := s.answers[peer]
-		if !ok || !a.Known || a.Cert != digest || slices.ContainsFunc(a.Destroyed, func(e uint16) bool { return slices.Contains(live, e) }) {
+		if !ok || !a.Known || a.Cert != digest || slices.ContainsFunc(a.Destroyed, func(e uint16) bool { return live[e] }) {
 			continue
 		}
 		agree++
@@ -258,9 +264,13 @@ func (su *startup) agreeing(keyset protocol.KeysetID, s *starting) (agree, sure 
 
 // waits returns why a keyset is not served yet, or "" if it does not wait.
 func (su *startup) waits(keyset protocol.KeysetID) (admin.State, string) {
-	s, newest := su.starts[keyset], su.table.newest(keyset)
+	s := su.starts[keyset]
+	if s == nil {
+		return admin.StateUnknown, ""
+	}
+	newest := su.table.newest(keyset)
 	switch {
-	case s == nil || newest == nil:
+	case newest == nil:
 		return admin.StateUnknown, ""
 	case !s.proof:
 		return admin.StateStarting, fmt.Sprintf("checking with the other members for destroyed epochs, for up to %v", startWait)
@@ -274,7 +284,7 @@ func (su *startup) waits(keyset protocol.KeysetID) (admin.State, string) {
 	digest := cert.Digest()
 	why := fmt.Sprintf("this directory was restored or copied, or strict_start is set, so %s must agree first; %d agree, %d of them confirmed. "+
 		"Or compare epoch %d, certificate %x and destroyed epochs %v with operators of other members, and run `tae-node keyset serve %s`",
-		need, agree, sure, cert.Epoch, digest[:8], su.table.destroyedEpochs(keyset), cert.Name)
+		need, agree, sure, cert.Epoch, digest[:8], su.table.view(keyset).DestroyedEpochs(), cert.Name)
 	if su.copied {
 		why += " (" + ownershipHint + ")"
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -52,8 +53,10 @@ func (m *Manager) Snapshot() []Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	list := make([]Status, 0, len(m.table.attempts))
-	for id := range m.table.attempts {
-		list = append(list, m.describe(id))
+	for v := range m.table.views {
+		for _, a := range v.Attempts {
+			list = append(list, m.describe(v, a.ID))
+		}
 	}
 	for _, p := range m.proposals.pending {
 		k := infoOf(m.roster, p.statement.ID, p.terms)
@@ -83,7 +86,9 @@ func (m *Manager) Snapshot() []Status {
 }
 
 // info describes one attempt for the operator. Callers hold mu.
-func (m *Manager) info(id keygen.ID) admin.KeysetInfo { return m.describe(id).KeysetInfo }
+func (m *Manager) info(id keygen.ID) admin.KeysetInfo {
+	return m.describe(m.table.view(id.Keyset), id).KeysetInfo
+}
 
 func infoOf(nodes peer.Roster, id keygen.ID, t *protocol.Terms) Status {
 	k := admin.KeysetInfo{Version: t.Version, Generation: t.Generation, Name: t.Name, ID: id.Keyset.String(), Suite: t.Suite.String(), N: t.N, T: t.T, Epoch: id.Epoch, Attempt: id.Attempt, LastEpoch: t.LastEpoch()}
@@ -98,15 +103,15 @@ func infoOf(nodes peer.Roster, id keygen.ID, t *protocol.Terms) Status {
 }
 
 // describe describes one attempt. Callers hold mu.
-func (m *Manager) describe(id keygen.ID) Status {
+func (m *Manager) describe(v lifecycle.View, id keygen.ID) Status {
 	c := m.table.attempts[id]
 	k := infoOf(m.roster, id, c.attempt.Terms())
 	k.set(phaseStates[c.attempt.Phase()])
-	k.Deleted = c.attempt.Phase() == keygen.Destroyed && m.table.deleted(id.Keyset)
+	k.Deleted = c.attempt.Phase() == keygen.Destroyed && v.Deleted()
 	switch {
 	case c.attempt.Phase() == keygen.Complete:
 		k.HasKeys = true
-		m.describeComplete(&k, id, c)
+		m.describeComplete(&k, v, id, c)
 		m.cfg.Retirement.Annotate(&k)
 		return k
 	case c.attempt.Phase() == keygen.Destroyed && len(c.attempt.Missing()) == 0:
@@ -126,7 +131,11 @@ func (m *Manager) describe(id keygen.ID) Status {
 	}
 	if c.attempt.Phase() == keygen.Left {
 		k.setBecause(admin.StateLeft, "the members now are "+strings.Join(k.Members, ", "))
-		if kept := m.table.keptEpochs(id.Keyset); len(kept) > 0 {
+		var kept []string
+		for _, e := range lifecycle.Epochs(v) {
+			kept = append(kept, fmt.Sprint(e.Epoch))
+		}
+		if len(kept) > 0 {
 			k.State += fmt.Sprintf("; the keys of epochs %s are still here (destroy)", strings.Join(kept, ", "))
 		}
 	}
@@ -144,21 +153,17 @@ func (m *Manager) describe(id keygen.ID) Status {
 
 // describeComplete describes how an epoch whose keys this node holds is served. Callers
 // hold mu.
-func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
-	k.Newest, k.Loaded = c == m.table.newest(id.Keyset), m.server.Load().KeysetName(id.Keyset) == k.Name
+func (m *Manager) describeComplete(k *Status, v lifecycle.View, id keygen.ID, c *ceremony) {
+	k.Newest, k.Loaded = v.Newest != nil && v.Newest.ID == id, m.server.Load().KeysetName(id.Keyset) == k.Name
 	k.AgeSeconds = int64(m.table.age(id).Seconds())
 	if c.use != nil {
 		k.Uses, k.LastUse = c.use.count.Load(), c.use.last.Load()
 	}
-	var state protocol.EpochState
-	if m.table.lost(id.Keyset) {
+	if v.Lost() {
 		k.setBecause(admin.StateNotServed, "a later file is damaged")
 		return
 	}
-	newest := m.table.newest(id.Keyset)
-	if newest != nil {
-		state = m.table.epochState(id, c, newest.attempt.Certificate())
-	}
+	state := v.Epoch(v.Find(id)).State
 	if held, why := m.startup.waits(id.Keyset); why != "" && state != 0 {
 		k.setBecause(held, why)
 		return
@@ -170,10 +175,10 @@ func (m *Manager) describeComplete(k *Status, id keygen.ID, c *ceremony) {
 	case state == protocol.EpochActive && len(names) > 0:
 		k.RepairsAsked = names
 		k.State += fmt.Sprintf("; %s lost its keys and requests a repair (accept --from)", strings.Join(names, ", "))
-	case state == 0 && len(gone) == 0 && m.table.left(id.Keyset):
+	case state == 0 && len(gone) == 0 && v.Left():
 		k.setBecause(admin.StateNotServed, "this node was replaced (destroy)")
-	case state == 0 && len(gone) == 0 && k.SuiteID == protocol.SuiteTAE3 && newest != nil && id.Epoch < newest.attempt.Terms().Epoch:
-		k.setBecause(admin.StateNotServed, otherGeneration(c.attempt.Certificate()))
+	case state == 0 && len(gone) == 0 && k.SuiteID == protocol.SuiteTAE3 && v.Newest != nil && id.Epoch < v.Newest.Epoch:
+		k.setBecause(admin.StateNotServed, lifecycle.OutdatedShare(k.Name))
 	case state == 0 && len(gone) == 0:
 		k.set(admin.StateSuperseded)
 	case state == 0:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -80,7 +81,7 @@ func (s *Swapper) Begin(order admin.SwapOrder) error {
 		obstacles.add(base.Name, err)
 	}
 	for id := range s.m.table.damaged {
-		if s.m.table.lost(id.Keyset) {
+		if s.m.table.view(id.Keyset).Lost() {
 			obstacles.add(s.m.table.nameOf(id), errors.New("a key file is damaged; run `tae-node keyset repair --all` first"))
 		}
 	}
@@ -115,18 +116,18 @@ func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*p
 }
 
 func (s *Swapper) prepareReplacement(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
-	tb, index := s.m.table, base.Position(order.Old)
-	live, err := tb.liveCertificates(base.Keyset, index)
+	v, index := s.m.table.view(base.Keyset), base.Position(order.Old)
+	live, err := lifecycle.LiveCertificates(v, index)
 	if err != nil {
 		return nil, err
 	}
-	terms, r, err := protocol.NewReplacement(live, index, order.New, tb.freeAttempt(base.Keyset))
+	terms, r, err := protocol.NewReplacement(live, index, order.New, v.FreeAttempt())
 	if err != nil {
 		return nil, err
 	}
 	listed := *terms
 	listed.Members = base.Members // the new node may not be in the roster yet
-	return &proposal{terms: terms, base: base, replacement: r}, cmp.Or(checkExposure(r, order), tb.checkReplacement(&listed, base))
+	return &proposal{terms: terms, base: base, replacement: r}, cmp.Or(checkExposure(r, order), lifecycle.CheckReplacement(v, &listed, base))
 }
 
 func checkExposure(r *protocol.Replacement, order admin.SwapOrder) error {
@@ -225,7 +226,7 @@ func (s *Swapper) approve(obstacles byReason) error {
 			obstacles.add(p.terms.Name, fmt.Errorf("a different proposal from %s was not approved; see `tae-node keyset list --pending`", s.m.roster.KeyName(sender)))
 			continue
 		}
-		if err := cmp.Or(s.m.table.checkTerms(p.terms, p.base, s.m.cfg.AllowOne), s.m.table.matchReplacement(p), s.m.table.matchReshare(p)); err != nil {
+		if err := s.m.table.mayJoin(p, s.m.cfg.AllowOne); err != nil {
 			obstacles.add(p.terms.Name, err)
 			continue
 		}

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"time"
 
@@ -18,8 +17,8 @@ import (
 )
 
 // A table holds the attempts of all keysets and keeps them in step with their files. Only
-// its methods in this file write keys or change its maps: a file is written before its
-// index entry, and erased after it. Manager.mu guards it.
+// its methods in this file and Manager.erase write keys or change its maps: a file is written
+// before its index entry, and erased after it. Manager.mu guards it.
 type table struct {
 	roster peer.Roster
 	sealer *store.Sealer
@@ -210,6 +209,7 @@ func (tb *table) putRetired(epochs []keygen.HeldEpoch) error {
 // state may be said: the node returns to the stored state and tries again later.
 func (tb *table) update(id keygen.ID) bool {
 	c := tb.attempts[id]
+	// Rule RETIRED_FIRST: the file of a complete joint reshare has only the active epoch.
 	err := tb.putRetired(c.attempt.TakeRetired())
 	if err == nil {
 		err = store.SaveKeyset(tb.sealer, c.attempt)
@@ -269,30 +269,6 @@ func (tb *table) confirmActive(id keygen.ID) { tb.index.SetClosed(id, false) }
 func (tb *table) markDamaged(id keygen.ID, why error) { tb.damaged[id] = why.Error() }
 
 func (tb *table) clearDamaged(id keygen.ID) { delete(tb.damaged, id) }
-
-// eraseFile removes an attempt from the disk, first from the index. So a crash leaves a file
-// that the next start erases, not an entry whose file is missing.
-func (tb *table) eraseFile(id keygen.ID) bool {
-	entry := tb.index[id]
-	delete(tb.index, id)
-	err := tb.index.Save(tb.sealer)
-	if err == nil {
-		err = tb.sealer.FS().Remove(store.FileOf(id))
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		tb.index[id] = entry
-		tb.log.Error("cannot erase old shares; they are erased at the next start", zap.String("file", store.FileOf(id)), zap.Error(err))
-		return false
-	}
-	tb.log.Info("erased the file of an obsolete attempt", zap.String("keyset", entry.Name), zap.Uint16("epoch", id.Epoch), zap.Uint16("attempt", id.Attempt))
-	return true
-}
-
-// drop wipes the keys of an attempt whose file is erased.
-func (tb *table) drop(id keygen.ID) {
-	tb.attempts[id].attempt.Forget()
-	tb.remove(id)
-}
 
 // sameState reports whether both attempts have the same stored state.
 func sameState(a, b *keygen.Attempt) bool {

@@ -73,11 +73,12 @@ var allowed = map[string]string{
 	"internal/nbd/nbdtest":           "",
 	"internal/node":                  "internal/audit internal/config internal/node/admin internal/node/keysets internal/node/ledger internal/node/peer internal/node/policy internal/node/retire internal/node/store internal/node/usage internal/nodelist internal/storereport protocol",
 	"internal/node/admin":            "dprf internal/node/usage internal/storereport protocol",
-	"internal/node/backup":           "internal/config internal/labelhash internal/node/admin internal/node/peer internal/node/store internal/secret protocol protocol/keygen",
+	"internal/node/backup":           "internal/config internal/labelhash internal/node/admin internal/node/lifecycle internal/node/peer internal/node/store internal/secret protocol protocol/keygen",
 	"internal/node/daemon":           "internal/atomicfile internal/audit internal/config internal/disk internal/heapfloor internal/node internal/node/admin internal/node/backup internal/node/peer internal/node/policy internal/node/store internal/osutil internal/p2p internal/secret internal/units protocol",
 	"internal/node/jobs":             "internal/audit internal/he internal/he/plan internal/he/wire internal/node internal/node/peer internal/node/policy protocol",
-	"internal/node/keysets":          "dprf internal/node/admin internal/node/ledger internal/node/peer internal/node/store internal/secret protocol protocol/dkg protocol/keygen",
+	"internal/node/keysets":          "dprf internal/node/admin internal/node/ledger internal/node/lifecycle internal/node/peer internal/node/store internal/secret protocol protocol/dkg protocol/keygen",
 	"internal/node/ledger":           "internal/disk internal/node/peer internal/node/store protocol",
+	"internal/node/lifecycle":        "internal/node/admin protocol protocol/keygen",
 	"internal/node/peer":             "internal/config internal/labelhash internal/node/admin internal/secret protocol protocol/keygen",
 	"internal/node/policy":           "internal/config internal/labelhash internal/node/admin protocol",
 	"internal/node/retire":           "internal/config internal/disk internal/labelhash internal/node/admin internal/node/keysets internal/node/peer internal/node/store internal/node/usage internal/secret internal/storereport internal/units protocol",
@@ -138,7 +139,7 @@ var allowed = map[string]string{
 
 // pure packages are cryptography and protocol only: no network, disk, clock, lock or
 // log. (uae splits blocks over goroutines, so it may use sync.)
-var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/aesrows", "internal/ctrsum", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
+var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/node/lifecycle", "internal/aesrows", "internal/ctrsum", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
 
 var impure = []string{"net", "os", "time", "sync", "log", "log/slog", "math/rand", "math/rand/v2"}
 

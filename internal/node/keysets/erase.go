@@ -1,0 +1,119 @@
+package keysets
+
+import (
+	"errors"
+	"io/fs"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/node/lifecycle"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/protocol/keygen"
+)
+
+// settle updates what is served, and erases what the newest certificates have made obsolete.
+// Callers hold mu, or are New.
+func (m *Manager) settle() {
+	m.carryOver()
+	m.startup.holdCompleted()
+	m.rebuild()
+	for v := range m.table.views {
+		for _, action := range lifecycle.Settle(v) {
+			if action.Op == lifecycle.OpRemove && action.Reason == lifecycle.Superseded {
+				if old := v.Find(action.ID); old.Phase == keygen.Complete {
+					m.gossip.announce(old.Terms, v.Newest.Cert)
+					m.poke()
+				}
+			}
+			_ = m.erase(action) // logged, and repeated by the next call
+		}
+	}
+	m.proposals.prune()
+}
+
+var errErase = errors.New("cannot erase the keys; see the node's log")
+
+// erase applies actions of package lifecycle in order, and stops at the first that fails. No
+// other function erases stored keys. Callers hold mu, or are New.
+func (m *Manager) erase(actions ...lifecycle.Action) error {
+	for _, action := range actions {
+		id, c := action.ID, m.table.attempts[action.ID]
+		if c == nil && action.Op != lifecycle.OpDiscard {
+			return errErase // its file has become unusable since the view was taken
+		}
+		var err error
+		switch action.Op {
+		case lifecycle.OpAbort:
+			err = c.attempt.Abandon()
+		case lifecycle.OpDrop:
+			_, err = c.attempt.DropEpoch(action.Epoch)
+		case lifecycle.OpDestroy:
+			err = c.attempt.Destroy()
+		}
+		if err != nil {
+			return err
+		}
+		switch action.Op {
+		case lifecycle.OpDiscard, lifecycle.OpRemove:
+			if !m.table.removeFile(action) {
+				return errErase
+			}
+			m.keysErased()
+			if action.Op == lifecycle.OpDiscard {
+				m.table.clearDamaged(id)
+			} else {
+				c.attempt.Forget()
+				m.table.remove(id)
+			}
+		default:
+			if !m.persist(id) {
+				m.rebuild()
+				return errErase
+			}
+		}
+		if action.EndsEpoch() {
+			m.reportDestroyed(action, c)
+		}
+	}
+	return nil
+}
+
+// removeFile removes an attempt from the disk, first from the index. So a crash leaves a file
+// that the next start erases, not an entry whose file is missing. Only erase calls it.
+func (tb *table) removeFile(action lifecycle.Action) bool {
+	id := action.ID
+	entry := tb.index[id]
+	delete(tb.index, id)
+	err := tb.index.Save(tb.sealer)
+	if err == nil {
+		err = tb.sealer.FS().Remove(store.FileOf(id))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		tb.index[id] = entry
+		tb.log.Error("cannot erase old shares; they are erased at the next start", zap.String("file", store.FileOf(id)), zap.Error(err))
+		return false
+	}
+	tb.log.Info("erased the file of an obsolete attempt", zap.String("keyset", entry.Name), zap.Uint16("epoch", id.Epoch), zap.Uint16("attempt", id.Attempt),
+		zap.String("reason", string(action.Reason)))
+	return true
+}
+
+// reportDestroyed stops serving an epoch that erase has ended, and makes that known.
+func (m *Manager) reportDestroyed(action lifecycle.Action, c *ceremony) {
+	if action.Op == lifecycle.OpDestroy {
+		m.keysErased()
+		c.seen = c.attempt.Phase()
+	}
+	name := c.attempt.Terms().Name
+	m.cfg.OnEvent("destroyed", name, int(action.Epoch))
+	m.log.Info("epoch destroyed", zap.String("keyset", name), zap.Uint16("epoch", action.Epoch), zap.String("reason", string(action.Reason)))
+	m.rebuild()
+	m.poke()
+}
+
+// keysErased keeps erased keys from coming back, through the seeds of repairs or through
+// a backup that is copied over the directory. Callers hold mu.
+func (m *Manager) keysErased() {
+	m.donor.forgetRepairs()
+	m.startup.renewMark()
+}
