@@ -9,8 +9,9 @@ import (
 )
 
 func TestFilterFindsEveryMarker(t *testing.T) {
-	for _, m := range allMarkers {
-		if !slices.ContainsFunc(markersIn(m.bytes), func(found marker) bool { return bytes.Equal(found.bytes, m.bytes) }) {
+	// A marker that begins another would hide it.
+	for _, m := range slices.Concat(allMarkers().groups...) {
+		if found, at := allMarkers().index(append([]byte("~"), m.bytes...), 0); found == nil || at != 1 || !bytes.Equal(found.bytes, m.bytes) || found.form != m.form {
 			t.Errorf("%q is missed", m.bytes)
 		}
 	}
@@ -23,6 +24,16 @@ func BenchmarkScanCell(b *testing.B) {
 	cell := `{"key":"vault:v1:` + base64.StdEncoding.EncodeToString(sample(1, 100)) + `"}`
 	for b.Loop() {
 		if objects, err := Scan(strings.NewReader(cell)); err != nil || len(objects) != 1 {
+			b.Fatal(objects, err)
+		}
+	}
+}
+
+func BenchmarkScanForeignBase64(b *testing.B) {
+	doc := base64.StdEncoding.EncodeToString(sample(1, 4<<20)[100:])
+	b.SetBytes(int64(len(doc)))
+	for b.Loop() {
+		if objects, err := Scan(strings.NewReader(doc)); err != nil || len(objects) != 0 {
 			b.Fatal(objects, err)
 		}
 	}

@@ -41,8 +41,8 @@ func Detect(r *bufio.Reader) (io.Reader, error) {
 
 // nextBlock returns the next block, if any, and whether it met a BEGIN marker.
 func nextBlock(src *source) (block *decoder, mentioned bool, err error) {
-	markers, limit := textMarkers(begin, armored), src.offset+maxSurrounding
-	for block == nil && src.find(markers, func([]byte) bool { return src.offset <= limit }) != nil {
+	limit := src.offset + maxSurrounding
+	for block == nil && src.find(beginMarkers(), func([]byte) bool { return src.offset <= limit }) != nil {
 		block, mentioned = openBlock(src), true
 	}
 	if block == nil && src.offset > limit {
@@ -75,7 +75,7 @@ func Sole(r io.Reader) io.Reader {
 }
 
 func onlySpace(src *source) (err error) {
-	src.find(nil, func(b []byte) bool {
+	src.find(noMarkers(), func(b []byte) bool {
 		if len(bytes.TrimSpace(b)) > 0 {
 			err = fmt.Errorf("%w: text after the END line", ErrArmor)
 		}

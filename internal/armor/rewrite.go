@@ -1,25 +1,29 @@
 package armor
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/base64"
+	"encoding/hex"
 	"fmt"
 	"io"
 )
 
 // A Rewriter copies a document and replaces objects that Scan found in it. Each keeps its
-// form, encoding, line width and indentation. After an error, discard the output.
+// form, encoding, line width and indentation. A length prefix that covers an object is
+// corrected, or else the error wraps ErrEmbedded. After an error, discard the output.
 type Rewriter struct {
-	dst    *bufio.Writer
+	dst    output
 	src    io.Reader
 	offset int64
+	buf    []byte
 }
 
 // NewRewriter returns a Rewriter of src, which must have the bytes that Scan read.
 func NewRewriter(dst io.Writer, src io.Reader) *Rewriter {
-	// Hiding ReadFrom keeps short copies in the buffer.
-	return &Rewriter{dst: bufio.NewWriter(struct{ io.Writer }{dst}), src: src}
+	// Most documents are database cells.
+	const held, chunk = 1 << 10, 2 << 10
+	buf := make([]byte, chunk+held)
+	return &Rewriter{dst: output{dst: dst, held: buf[chunk:chunk]}, src: src, buf: buf[:chunk]}
 }
 
 // Replace copies the text up to o, and then what convert makes of o; convert reads and
@@ -29,50 +33,92 @@ func (r *Rewriter) Replace(o *Object, epoch int, convert func(dst io.Writer, old
 	if o.Err != nil {
 		return o.Err
 	}
-	if err := r.advance(r.dst, cmp.Or(o.versionAt, o.start)); err != nil {
+	from, written := cmp.Or(o.versionAt, o.start), 0
+	if o.versionAt != 0 {
+		written = len(transitPrefix)
+	}
+	if err := r.copy(&r.dst, r.src, from-r.offset); err != nil {
 		return err
 	}
-	lines := &lineWriter{dst: r.dst, layout: o.layout}
-	if o.versionAt != 0 {
-		if err := cmp.Or(lines.put(fmt.Appendf(nil, "%d:", epoch)), r.advance(io.Discard, o.start)); err != nil {
+	rest := &io.LimitedReader{R: r.src, N: o.end - from}
+	value := r.dst.replace(written, rest)
+	var err error
+	switch r.offset = o.end; o.hex {
+	case hexOfObject:
+		err = convert(hex.NewEncoder(value), hex.NewDecoder(value))
+	case hexOfText:
+		err = r.convertText(hex.NewEncoder(value), hex.NewDecoder(value), o, (o.start-from)/2, epoch, convert)
+	default:
+		err = r.convertText(value, value, o, o.start-from, epoch, convert)
+	}
+	if err == nil && rest.N != 0 {
+		err = errUnread
+	}
+	return cmp.Or(err, value.close())
+}
+
+var errUnread = fmt.Errorf("%w: the object was not read to its end", ErrArmor)
+
+// convertText converts base64 that follows version bytes of N: in vault:vN:.
+func (r *Rewriter) convertText(dst io.Writer, old io.Reader, o *Object, version int64, epoch int, convert func(io.Writer, io.Reader) error) error {
+	lines := &lineWriter{dst: dst, layout: o.layout}
+	if version != 0 {
+		if err := cmp.Or(lines.put(fmt.Appendf(nil, "%d:", epoch)), r.copy(io.Discard, old, version)); err != nil {
 			return err
 		}
 	}
-	src := newSource(io.LimitReader(r.src, o.end-o.start))
+	src := newSource(old)
 	defer src.release()
 	src.zeros = o.zeros
 	encoder := base64.NewEncoder(base64.StdEncoding, lines)
 	if err := convert(encoder, newDecoder(src, untilEOF)); err != nil {
 		return err
 	}
-	if r.offset += src.offset; r.offset != o.end {
-		return fmt.Errorf("%w: the object was not read to its end", ErrArmor)
+	if len(src.peek(1)) > 0 {
+		return errUnread
 	}
 	return encoder.Close()
 }
 
-// advance copies the source to dst, up to an offset.
-func (r *Rewriter) advance(dst io.Writer, offset int64) error {
-	n, err := io.CopyN(dst, r.src, offset-r.offset)
-	r.offset += n
-	if err == io.EOF {
+// copy copies exactly n bytes.
+func (r *Rewriter) copy(dst io.Writer, src io.Reader, n int64) error {
+	copied, err := r.copyAll(dst, io.LimitReader(src, n))
+	if err == nil && copied < n {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
+func (r *Rewriter) copyAll(dst io.Writer, src io.Reader) (copied int64, err error) {
+	for err == nil {
+		var n int
+		n, err = src.Read(r.buf)
+		if _, err := dst.Write(r.buf[:n]); err != nil {
+			return copied, err
+		}
+		if copied += int64(n); n == len(r.buf) && n < bufferSize {
+			r.buf = make([]byte, bufferSize)
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return copied, err
+}
+
 // Close copies the rest of the document.
 func (r *Rewriter) Close() error {
-	if _, err := r.dst.ReadFrom(r.src); err != nil {
+	if _, err := r.copyAll(&r.dst, r.src); err != nil {
 		return err
 	}
-	return r.dst.Flush()
+	return r.dst.close()
 }
 
 // A lineWriter writes base64 in a given layout.
 type lineWriter struct {
 	layout
-	dst     *bufio.Writer
+	dst     io.Writer
+	wide    []byte
 	column  int
 	started bool
 }
@@ -82,7 +128,9 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 		n := len(rest)
 		if w.width > 0 {
 			if w.column == w.width {
-				_ = w.put([]byte(w.gap)) // the error is sticky
+				if err := w.put([]byte(w.gap)); err != nil {
+					return 0, err
+				}
 				w.column = 0
 			}
 			n = min(n, w.width-w.column)
@@ -96,10 +144,12 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 }
 
 func (w *lineWriter) put(text []byte) error {
-	b := widen(w.dst.AvailableBuffer(), text, w.zeros)
-	if !w.started {
-		b, w.started = b[w.zeros:], true
+	if w.zeros > 0 {
+		w.wide = widen(w.wide[:0], text, w.zeros)
+		if text = w.wide; !w.started {
+			text, w.started = text[w.zeros:], true
+		}
 	}
-	_, err := w.dst.Write(b)
+	_, err := w.dst.Write(text)
 	return err
 }

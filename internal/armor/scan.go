@@ -2,8 +2,6 @@ package armor
 
 import (
 	"bytes"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -28,12 +26,10 @@ const (
 	armored form = iota
 	bare         // base64
 	transit      // vault:vN: and base64
+	bytea        // \x and the hexadecimal of an object or of its text
 	// The remaining forms are recognized, so that they can be reported, but not rewritten.
 	binary
-	hexadecimal
-	shifted   // base64 of binary data, in which the object does not begin a group
-	nested    // one of the text forms, encoded in base64 once more
-	nestedHex // one of the text forms, in hexadecimal
+	encoded // any other series of base64 and hexadecimal encodings
 	// In the forms from here on, not even a header is read.
 	compressed
 	compressed64
@@ -43,21 +39,14 @@ const (
 	escaped
 )
 
-var allMarkers = slices.Concat(
-	textMarkers(begin, armored), textMarkers(magic64, bare), textMarkers(transitPrefix, transit),
-	[]marker{
-		{form: binary, bytes: []byte(protocol.Magic)},
-		{form: hexadecimal, bytes: fmt.Appendf(nil, "%x", protocol.Magic[:4])},
-		groupMarker(protocol.Magic[1:], shifted), groupMarker(protocol.Magic[2:], shifted),
-		groupMarker(magic64, nested), groupMarker(magic64[1:], nested), groupMarker(magic64[2:], nested),
-		{form: nestedHex, bytes: fmt.Appendf(nil, "%x", magic64[:6])},
-	}, opaqueMarkers)
-
-// groupMarker returns the first base64 group of data. A longer marker could be split by a
-// line break.
-func groupMarker(data string, f form) marker {
-	return marker{form: f, bytes: base64.StdEncoding.AppendEncode(nil, []byte(data[:3]))}
-}
+var (
+	allMarkers = lazyMarkers(func() []marker {
+		return slices.Concat(textMarkers(begin, armored), textMarkers(magic64, bare), textMarkers(transitPrefix, transit),
+			byteaMarkers(), []marker{{form: binary, bytes: []byte(protocol.Magic)}}, opaqueMarkers, encodedMarkers())
+	})
+	beginMarkers = lazyMarkers(func() []marker { return textMarkers(begin, armored) })
+	noMarkers    = lazyMarkers(func() []marker { return nil })
+)
 
 // ErrEmbedded reports an object in a form that cannot be rewritten safely.
 var ErrEmbedded = errors.New("the object cannot be replaced where it is")
@@ -66,7 +55,7 @@ var (
 	errBinary  = fmt.Errorf("%w: it is inside an archive, database or other binary file; extract it, or rotate it through the program that owns the file", ErrEmbedded)
 	errHex     = fmt.Errorf("%w: it is hexadecimal; decode it and rotate the result", ErrEmbedded)
 	errShifted = fmt.Errorf("%w: it is inside base64-encoded binary data, such as a Tink envelope; extract it and rotate the result", ErrEmbedded)
-	errNested  = fmt.Errorf("%w: it is base64-encoded twice; decode it once and rotate the result", ErrEmbedded)
+	errNested  = fmt.Errorf("%w: it is base64-encoded twice or more, as in a Kubernetes Secret or OpenTofu state; decode it and rotate the result, or have its owner encrypt it again", ErrEmbedded)
 )
 
 // An Object is an object that Scan found.
@@ -82,6 +71,7 @@ type Object struct {
 
 	layout
 	versionAt int64 // offset of N in vault:vN:, or 0
+	hex       hexLayer
 }
 
 // Offset returns the object's position in the document, in bytes.
@@ -89,28 +79,42 @@ func (o *Object) Offset() int64 { return o.start }
 
 // Scan reads a document to its end and returns the objects in it, in order. If it may
 // hide others, a last Object has only the error ErrCompressed or ErrEscaped.
-func Scan(r io.Reader) ([]Object, error) {
+func Scan(r io.Reader) ([]Object, error) { return scan(r, true) }
+
+// scan opens bytea values if outer is set, which keeps it from recursing further.
+func scan(r io.Reader, outer bool) ([]Object, error) {
 	src := newSource(r)
 	defer src.release()
-	content := newTextCheck(src.peek(4))
-	markers := markersFor(src)
+	content, markers := newTextCheck(src.peek(4)), allMarkers()
 	var objects []Object
 	size, hidden := 0, opaqueStart(src.peek(lookahead))
 	for m := src.find(markers, content.add); m != nil; m = src.find(markers, content.add) {
-		if m.form >= compressed {
+		known := len(objects)
+		switch {
+		case m.form >= compressed:
 			if hidden == nil {
 				hidden = opaque(src.chars(), m.form)
 			}
-			continue
+		case m.form == bytea && outer:
+			inner, err := readBytea(src)
+			if err != nil {
+				return nil, err
+			}
+			if last := len(inner) - 1; last >= 0 && (inner[last].Err == ErrCompressed || inner[last].Err == ErrEscaped) {
+				inner, hidden = inner[:last], inner[last].Err
+			}
+			objects = append(objects, inner...)
+		default:
+			if o, ok := readObject(src, m); ok {
+				objects = append(objects, o)
+			}
 		}
-		o, ok := readObject(src, m.form)
-		if !ok {
-			continue
+		for i := known; i < len(objects); i++ {
+			size += len(objects[i].Head)
 		}
-		if size += len(o.Head); len(objects) == maxObjects || size > maxHeaderBytes {
+		if len(objects) > maxObjects || size > maxHeaderBytes {
 			return nil, fmt.Errorf("it holds more than %d objects or %d MiB of headers; split it, or rewrap its objects in batches", maxObjects, maxHeaderBytes>>20)
 		}
-		objects = append(objects, o)
 	}
 	for i := range objects {
 		// Binary formats have lengths and checksums that a replacement would invalidate.
@@ -152,9 +156,9 @@ func (c *textCheck) add(b []byte) bool {
 }
 
 // readObject reads the object at whose marker src stands. ok is false if there is none.
-func readObject(src *source, f form) (o Object, ok bool) {
+func readObject(src *source, m *marker) (o Object, ok bool) {
 	o.start = src.offset
-	switch text := src.chars(); f {
+	switch text := src.chars(); m.form {
 	case armored:
 		if block := openBlock(src); block != nil {
 			return decodeObject(block), true
@@ -171,49 +175,37 @@ func readObject(src *source, f form) (o Object, ok bool) {
 		o = decodeObject(bareDecoder(src))
 	case binary:
 		o.Head, o.Err = bytes.Clone(text[:min(len(text), protocol.MinHeader)]), errBinary
-	case hexadecimal:
-		o.Head, o.Err = decodeHex(text), errHex
-	case nestedHex:
-		o.Head, o.Err = decodeStart(decodeHex(text)), errHex
-	case shifted:
-		if before, rest, ok := bytes.Cut(decodeStart(text), []byte(protocol.Magic[2:])); ok && len(before) < 2 {
-			o.Head, o.Err = append([]byte(protocol.Magic), rest...), errShifted
-		}
-	case nested:
-		if _, rest, ok := bytes.Cut(decodeStart(text), []byte(magic64[2:])); ok {
-			o.Head, o.Err = decodeStart(append([]byte(magic64), rest...)), errNested
-		}
+	case encoded:
+		o.Head, o.Err = m.reveal(text)
 	}
-	// A program or a manual may contain the magic bytes, but not followed by a version.
+	return o, isObject(o.Head)
+}
+
+// isObject reports whether head begins an object. A program or a manual may contain the
+// magic bytes, but not followed by a version.
+func isObject(head []byte) bool {
 	const version = len(protocol.Magic)
-	return o, hasPrefix(o.Head, protocol.Magic) && len(o.Head) > version && 0 < o.Head[version] && o.Head[version] < '\t'
-}
-
-// decodeHex decodes as much hexadecimal as text begins with.
-func decodeHex(text []byte) []byte {
-	b, _ := hex.AppendDecode(nil, bytes.Join(bytes.Fields(text), nil))
-	return b
-}
-
-// decodeStart decodes as much base64 as text begins with.
-func decodeStart(text []byte) []byte {
-	b, _ := base64.StdEncoding.AppendDecode(nil, bytes.Join(bytes.Fields(unescape(text)), nil))
-	return b
+	return hasPrefix(head, protocol.Magic) && len(head) > version && 0 < head[version] && head[version] < '\t'
 }
 
 // decodeObject reads an object to its end and keeps its header. The decoder's errors are
 // sticky, so the last read reports them.
 func decodeObject(d *decoder) Object {
+	head, err := readHead(d)
+	return Object{Head: head, Err: err, Ambiguous: d.ambiguous, layout: d.layout}
+}
+
+func readHead(r io.Reader) ([]byte, error) {
 	head := make([]byte, protocol.MinHeader)
-	n, _ := io.ReadFull(d, head)
+	n, _ := io.ReadFull(r, head)
 	if size, err := protocol.HeaderSize(head[:n]); err == nil && size > n {
 		head = append(head, make([]byte, size-n)...)
-		m, _ := io.ReadFull(d, head[n:])
+		m, _ := io.ReadFull(r, head[n:])
 		n += m
 	}
 	if n < len(head) {
 		head = bytes.Clone(head[:n]) // the size that a damaged header claims is not retained
 	}
-	_, err := io.Copy(io.Discard, d)
-	return Object{Head: head, Err: err, Ambiguous: d.ambiguous, layout: d.layout}
+	_, err := io.Copy(io.Discard, r)
+	return head, err
 }

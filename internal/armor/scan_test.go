@@ -25,9 +25,8 @@ func sample(epoch uint16, size int) []byte {
 	return append(h.Append(nil), body...)
 }
 
-// rewriteAll replaces every object that can be, and returns the old ones.
-func rewriteAll(t *testing.T, doc string, objects []Object, with func(old []byte) []byte) (string, [][]byte) {
-	t.Helper()
+// rewrite replaces every object that can be, and returns the old ones.
+func rewrite(doc string, objects []Object, with func(old []byte) []byte) (string, [][]byte, error) {
 	var out strings.Builder
 	var olds [][]byte
 	w := NewRewriter(&out, strings.NewReader(doc))
@@ -42,13 +41,20 @@ func rewriteAll(t *testing.T, doc string, objects []Object, with func(old []byte
 			return errors.Join(err, writeErr)
 		})
 		if err != nil {
-			t.Fatal(err)
+			return "", nil, err
 		}
 	}
-	if err := w.Close(); err != nil {
+	err := w.Close()
+	return out.String(), olds, err
+}
+
+func rewriteAll(t *testing.T, doc string, objects []Object, with func(old []byte) []byte) (string, [][]byte) {
+	t.Helper()
+	got, olds, err := rewrite(doc, objects, with)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return out.String(), olds
+	return got, olds
 }
 
 // A rewritten document equals the same document made from the new object, for every
@@ -116,6 +122,37 @@ func TestScanFindsObjectsInEncodedContainers(t *testing.T) {
 	}
 }
 
+func TestScanSeesThroughLayers(t *testing.T) {
+	random, object := rand.New(rand.NewPCG(1, 2)), sample(9, 300)
+	for range 2000 {
+		doc, layers := string(object), ""
+		for range 2 + random.IntN(maxEncodings-1) {
+			layer := random.IntN(5)
+			if layers += fmt.Sprint(layer); layer < 3 {
+				doc = base64.StdEncoding.EncodeToString([]byte(`{"`[:layer] + doc))
+			} else {
+				doc = fmt.Sprintf([]string{"%x", "%X"}[layer-3], doc)
+			}
+		}
+		objects, err := Scan(strings.NewReader(doc))
+		if err != nil || len(objects) == 0 || !errors.Is(objects[0].Err, ErrEmbedded) || !bytes.HasPrefix(objects[0].Head, object[:32]) || !MayHoldObject([]byte(doc)) {
+			t.Fatalf("layers %s: %+v, %v", layers, objects, err)
+		}
+	}
+}
+
+func TestScanNoticesSplitBytea(t *testing.T) {
+	object := sample(9, 300)
+	for _, value := range [][]byte{object, []byte(base64.StdEncoding.EncodeToString(object))} {
+		for _, split := range []string{"\n", "\r\n  ", "\\\n", "' || '", "...", "a"} {
+			objects, err := Scan(strings.NewReader(fmt.Sprintf(`'\x%x%s%x'`, value[:320], split, value[320:])))
+			if err != nil || len(objects) != 1 || !errors.Is(objects[0].Err, ErrEmbedded) {
+				t.Errorf("split by %q: %+v, %v", split, objects, err)
+			}
+		}
+	}
+}
+
 func TestScanNoticesSplitBase64(t *testing.T) {
 	text := base64.StdEncoding.EncodeToString(sample(9, 300))
 	for _, split := range []string{"\n", `\/`, `\u002B`, "%2B", "_", "\" +\n\t\"", "\\\n", "=\r\n", "\n// "} {
@@ -155,7 +192,7 @@ func TestScanFailsRatherThanStopsEarly(t *testing.T) {
 	}
 }
 
-// Whatever Scan accepts can be rewritten, and the second pass decodes the same object.
+// Whatever Scan accepts can be rewritten unless its length is stated, and the second pass decodes the same object.
 func FuzzScan(f *testing.F) {
 	for _, form := range append(armortest.Unrotatable, armortest.Rotatable...) {
 		if doc := form.Of(sample(1, 5)); len(doc) < 4096 {
@@ -168,7 +205,12 @@ func FuzzScan(f *testing.F) {
 		if len(objects) > 0 && !MayHoldObject([]byte(doc)) {
 			t.Fatal("the filter hides what Scan finds")
 		}
-		_, olds := rewriteAll(t, doc, objects, func(old []byte) []byte { return old })
+		_, olds, err := rewrite(doc, objects, func(old []byte) []byte { return old })
+		if err == errLength { // vault:v1: became vault:v10:
+			return
+		} else if err != nil {
+			t.Fatal(err)
+		}
 		for _, o := range objects {
 			if o.Err == nil {
 				if !bytes.HasPrefix(olds[0], o.Head) {

@@ -2,7 +2,6 @@ package armor
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"sync"
 )
@@ -30,6 +29,7 @@ type source struct {
 	zeros  int   // zero bytes between two characters
 	lead   int   // zero bytes before the next character: none directly after find
 	narrow []byte
+	from   int64 // find has returned the markers before this offset
 }
 
 func newSource(r io.Reader) *source {
@@ -93,22 +93,6 @@ func (s *source) skip(n int) {
 // position returns the offset of the next character.
 func (s *source) position() int64 { return s.offset + int64(s.lead) }
 
-// A marker is a byte string that announces an object in some form.
-type marker struct {
-	bytes []byte
-	form  form
-	zeros int
-	from  int64 // no match begins before this offset, which keeps a search linear
-}
-
-// textMarkers returns the markers of text in UTF-8, UTF-16 and UTF-32.
-func textMarkers(text string, f form) (list []marker) {
-	for _, zeros := range []int{0, 1, 3} {
-		list = append(list, marker{bytes: widen(nil, []byte(text), zeros)[zeros:], form: f, zeros: zeros})
-	}
-	return list
-}
-
 // widen appends text with zeros before each character.
 func widen(dst, text []byte, zeros int) []byte {
 	if zeros == 0 {
@@ -122,7 +106,7 @@ func widen(dst, text []byte, zeros int) []byte {
 
 // find advances to the next marker. It returns nil at the end of the input, or when
 // passed, which is shown the bytes before the marker, returns false.
-func (s *source) find(markers []marker, passed func([]byte) bool) *marker {
+func (s *source) find(markers *markerSet, passed func([]byte) bool) *marker {
 	for {
 		s.peek(2 * lookahead)
 		b := s.peek(s.r.Buffered())
@@ -130,31 +114,19 @@ func (s *source) find(markers []marker, passed func([]byte) bool) *marker {
 		if s.err == nil {
 			next -= lookahead // a marker may straddle the end of the buffer
 		}
-		var first *marker
-		for i := range markers {
-			if at := markers[i].index(b, s.offset); 0 <= at && at < next {
-				first, next = &markers[i], at
-			}
+		first, at := markers.index(b, int(max(s.from-s.offset, 0)))
+		if first != nil && at < next {
+			next = at
+		} else {
+			first = nil
 		}
 		if len(b) == 0 || !passed(b[:next]) {
 			return nil
 		}
 		s.discard(next)
 		if first != nil {
-			s.zeros, s.lead, first.from = first.zeros, 0, s.offset+1
+			s.zeros, s.lead, s.from = first.zeros, 0, s.offset+1
 			return first
 		}
 	}
-}
-
-// index returns the first new match in b, which begins at offset, or -1.
-func (m *marker) index(b []byte, offset int64) int {
-	from := int(max(m.from-offset, 0))
-	at := bytes.Index(b[from:], m.bytes)
-	if at < 0 {
-		m.from = max(m.from, offset+int64(len(b)-len(m.bytes)+1))
-		return -1
-	}
-	m.from = offset + int64(from+at)
-	return from + at
 }

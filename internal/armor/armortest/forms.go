@@ -78,13 +78,23 @@ var Rotatable = slices.Concat(Armored, []Form{
 	{"csv-utf16", func(o []byte) string { return littleEndian("1," + transit(o) + ",x\r\n") }},
 	{"transit-utf16be", func(o []byte) string { return bigEndian(transit(o)) }},
 	{"jsonl", func(o []byte) string { return strings.Repeat(`{"ciphertext":"`+encode(o)+"\"}\n", 3) }},
+	{"dump", func(o []byte) string { return fmt.Sprintf("1\t\\\\x%x\n2\t\\N\n", o) }},
+	{"audit-row", func(o []byte) string { return fmt.Sprintf(`{"a": ["\\x%x", "\\x%[1]x"], "b": "\\x%x"}`, o, transit(o)) }},
+	{"php", func(o []byte) string { return `a:1:{i:0;` + PHPString(transit(o)) + `}` }},
 })
+
+// PHPString serializes a string as PHP does.
+func PHPString(s string) string { return fmt.Sprintf(`s:%d:"%s";`, len(s), s) }
 
 // Unrotatable are files with one object that a rotation must report as failed.
 var Unrotatable = []Form{
 	{"archive", func(o []byte) string { return "name\x00\x00\x00\x00" + string(o) }},
 	{"database", func(o []byte) string { return "SQLite format 3\x00" + transit(o) + "\x00" }},
-	{"dump", func(o []byte) string { return fmt.Sprintf("1\t\\\\x%x\n", o) }},
+	{"hex", func(o []byte) string { return fmt.Sprintf("%x\n", o) }},
+	{"bytea-wrapped", func(o []byte) string { return fmt.Sprintf("\\x%x\n%x\n", o[:40], o[40:]) }},
+	{"opentofu", func(o []byte) string {
+		return `{"meta":{"key_provider.openbao.k":"` + encode([]byte(`{"ciphertext":"`+encode([]byte(transit(o)))+`"}`)) + `"}}`
+	}},
 	{"secret-armor", func(o []byte) string { return "key: " + encode([]byte(clean(o))) }},
 	{"secret-transit", func(o []byte) string { return "key: " + encode([]byte(" "+transit(o))) }},
 	{"attached-armor", func(o []byte) string { return wrap([]byte(strings.Repeat("x", 25)+"\n"+clean(o)), 76, "\r\n") }},

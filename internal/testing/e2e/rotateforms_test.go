@@ -71,12 +71,12 @@ func TestRotateEveryForm(t *testing.T) {
 	c.run(3, "malformed armor: line 1", []byte(oneLine), "decrypt")
 
 	newEpoch(t, cluster, "files")
-	c.run(0, "found 31 of keyset files", nil, "rotate", "--keyset", "default", good)
-	c.run(20, "31 left behind", nil, "rotate", "--check", good)
-	c.run(0, "31 of 31 objects moved", nil, "rotate", good)
-	c.run(0, "files   2      31", nil, "rotate", "--check", good)
-	c.run(20, "9 of 9 objects failed", nil, "rotate", bad)
-	c.run(20, "9 unreadable", nil, "rotate", "--check", bad)
+	c.run(0, "found 36 of keyset files", nil, "rotate", "--keyset", "default", good)
+	c.run(20, "36 left behind", nil, "rotate", "--check", good)
+	c.run(0, "36 of 36 objects moved", nil, "rotate", good)
+	c.run(0, "files   2      36", nil, "rotate", "--check", good)
+	c.run(20, "11 of 11 objects failed", nil, "rotate", bad)
+	c.run(20, "11 unreadable", nil, "rotate", "--check", bad)
 	destroyEpoch(t, cluster, "files", 1)
 	c.run(13, "", object, "decrypt")
 
