@@ -38,7 +38,11 @@ func layerKey(rho *Rho) [32]byte { return bodyKey(rho, labelLayerKey) }
 func rotCommitment(rho *Rho) [32]byte { return bodyKey(rho, labelRot) }
 
 // layeredIdentity returns the identity of a layered object after a rotation from epoch.
-// As with movedIdentity, it can come from one object only. Only the rotator knows w'.
+// As with movedIdentity, it can come from one object only.
+//
+// The rotator sends w' to the nodes, and a request is not bound to its sender. While the old
+// epoch lives, one node together with the right to rotate can repeat the request and recover the
+// whole token. With the rotated object, that gives the old header and the old body.
 func layeredIdentity(keyset KeysetID, suite Suite, epoch uint16, id *Identity, w *[32]byte) Identity {
 	var buf [128]byte
 	return hashInput(buf[:], labelRotID, keyset[:], []byte{byte(suite)}, []byte{byte(epoch >> 8), byte(epoch)}, id[:], w[:])
