@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // A fileListing is one call of List.
@@ -28,7 +30,9 @@ func (l fileListing) run(ctx context.Context) error {
 	for _, name := range l.files {
 		// A shell pattern matches a kept copy along with its file. Named alone, it is meant.
 		original, kept := strings.CutSuffix(name, KeptSuffix)
-		if _, both := slices.BinarySearch(l.files, original); kept && both {
+		if _, both := slices.BinarySearch(l.files, original); l.excludes(filepath.ToSlash(name)) {
+			l.ignored(name, excluded(false))
+		} else if kept && both {
 			l.ignored(name, keptCopy())
 		} else if name > l.after && !l.yield(name) {
 			break
@@ -39,6 +43,13 @@ func (l fileListing) run(ctx context.Context) error {
 
 func keptCopy() *SkipError {
 	return &SkipError{Reason: "copy kept by an unverified rotation", AtRisk: true}
+}
+
+func excluded(directory bool) *SkipError {
+	if directory {
+		return &SkipError{Reason: storemeta.ReasonExcludedDirectory, Expected: true}
+	}
+	return &SkipError{Reason: storemeta.ReasonExcludedFile, Expected: true}
 }
 
 // tree lists everything below the root.
@@ -96,6 +107,10 @@ func (l fileListing) vanished(name string) bool {
 }
 
 func (l fileListing) visit(ctx context.Context, name string, d fs.DirEntry) error {
+	if l.excludes(name) {
+		l.ignored(name, excluded(d.IsDir()))
+		return nil
+	}
 	if d.IsDir() {
 		return l.directory(ctx, name)
 	}

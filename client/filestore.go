@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/internal/armor"
 	"github.com/tae/tae/internal/atomicfile"
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // KeptSuffix is the end of the name under which a FileStore keeps an old object beside
@@ -29,7 +30,15 @@ const KeptSuffix = ".before-rotation"
 type FileStore struct {
 	root  string   // a directory, or "" for a list of files
 	files []string // names of the files, sorted
+
+	excluded storemeta.Exclusion // may be nil
 }
+
+func init() {
+	storemeta.Exclude = func(s storemeta.Files, e storemeta.Exclusion) { s.(*FileStore).excluded = e }
+}
+
+func (s *FileStore) excludes(name string) bool { return s.excluded != nil && s.excluded.Match(name) }
 
 // NewDirectory returns the store of all regular files below a directory. Their names are
 // paths relative to it, with slashes. It leaves out links, temporary files and old
@@ -52,6 +61,9 @@ func (s *FileStore) path(name string) string {
 
 // StoreID implements IdentifiedStore.
 func (s *FileStore) StoreID() string {
+	if s.excluded != nil {
+		return fmt.Sprintf("%s without %s", (&FileStore{root: s.root, files: s.files}).StoreID(), s.excluded)
+	}
 	if s.root != "" {
 		return fmt.Sprintf("directory %x", sha256.Sum256([]byte(resolved(s.root))))
 	}

@@ -47,6 +47,11 @@ func (s *FileStore) Sweep(ctx context.Context) error {
 		return sweepFiles(ctx, s.files...)
 	}
 	return filepath.WalkDir(s.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && s.excluded != nil {
+			if name, _ := filepath.Rel(s.root, path); name != "." && s.excludes(filepath.ToSlash(name)) {
+				return fs.SkipDir
+			}
+		}
 		if err != nil || ctx.Err() != nil || !d.Type().IsRegular() || tempOf(d.Name(), tempSuffix) == "" {
 			return ctx.Err() // List reports what cannot be read
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation/epochpin"
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // Options are the settings of a pass. Its callbacks are optional.
@@ -38,6 +39,7 @@ type Pass struct {
 	report     *Report
 	first      KeysetEpoch // of the first current object
 	fewAnswers bool        // the next store would wait for the same nodes
+	excluded   int         // paths
 }
 
 func newPass(k *client.Keyset, o Options) *Pass {
@@ -188,6 +190,10 @@ func (p *Pass) count(s *Store, x client.Rotated) (notable bool) {
 
 // Skip counts an item that is not rotated.
 func (p *Pass) Skip(name string, why *client.SkipError) {
+	if why.Reason == storemeta.ReasonExcludedFile || why.Reason == storemeta.ReasonExcludedDirectory {
+		p.exclude(why.Reason + " " + name)
+		return
+	}
 	p.report.Skipped[why.Reason]++
 	if !why.AtRisk {
 		return
@@ -195,6 +201,18 @@ func (p *Pass) Skip(name string, why *client.SkipError) {
 	p.report.AtRisk++
 	if p.options.OnUnexamined != nil {
 		p.options.OnUnexamined(name, why.Reason)
+	}
+}
+
+// maxExcluded is how many excluded paths a pass names. One pattern may match millions.
+const maxExcluded = 100
+
+func (p *Pass) exclude(what string) {
+	switch p.excluded++; {
+	case p.excluded <= maxExcluded:
+		p.NotCovered(what)
+	case p.excluded == maxExcluded+1:
+		p.NotCovered(fmt.Sprintf("excluded paths after the first %d", maxExcluded))
 	}
 }
 
@@ -211,8 +229,13 @@ func (p *Pass) NeverCovered(what string) { p.report.NotCovered = append(p.report
 // excluded table. It does not affect the verdict.
 func (p *Pass) NotCovered(what string) {
 	p.report.NotCovered = append(p.report.NotCovered, what)
+	p.Warn(fmt.Errorf("not covered: %s", Printable(what)))
+}
+
+// Warn passes a warning to the user.
+func (p *Pass) Warn(err error) {
 	if p.options.Warn != nil {
-		p.options.Warn(fmt.Errorf("not covered: %s", Printable(what)))
+		p.options.Warn(err)
 	}
 }
 

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/storemeta"
 	"github.com/tae/tae/volume"
 )
 
@@ -18,15 +20,34 @@ import (
 const Kind = "files"
 
 // Source implements rotation.Source.
-type Source struct{}
-
-// Open opens a file or a directory.
-func (Source) Open(_ context.Context, path string, _ func(error)) (rotation.Target, error) {
-	return Open(path)
+type Source struct {
+	// Exclude has rotation.Patterns of paths to leave out, relative to the directory.
+	Exclude []string
 }
 
-// Open opens some files, or one directory.
+// Open opens a file or a directory.
+func (s Source) Open(_ context.Context, path string, _ func(error)) (rotation.Target, error) {
+	return s.OpenPaths(path)
+}
+
+// Open is OpenPaths without exclusions.
 func Open(paths ...string) (rotation.Target, error) {
+	return Source{}.OpenPaths(paths...)
+}
+
+// OpenPaths opens some files, or one directory.
+func (s Source) OpenPaths(paths ...string) (rotation.Target, error) {
+	t, err := open(paths)
+	if err != nil {
+		return nil, err
+	}
+	if t.excluded, err = rotation.ParsePatterns(s.Exclude); err != nil {
+		return nil, exit.With(exit.Usage, fmt.Errorf("exclude: %w", err))
+	}
+	return t, nil
+}
+
+func open(paths []string) (*target, error) {
 	if len(paths) == 0 {
 		return nil, exit.With(exit.Usage, errors.New("give the files to rotate, or one directory"))
 	}
@@ -48,6 +69,8 @@ type target struct {
 	dir   string
 	paths []string
 	mixed bool
+
+	excluded rotation.Patterns
 }
 
 func (t *target) String() string {
@@ -60,16 +83,27 @@ func (t *target) String() string {
 	return fmt.Sprintf("%s and %d more", t.paths[0], len(t.paths)-1)
 }
 
-func (t *target) Walk(ctx context.Context, p *rotation.Pass) error { return p.Rotate(ctx, t.store()) }
+func (t *target) Walk(ctx context.Context, p *rotation.Pass) error {
+	store, exclusion := t.store()
+	if err := p.Rotate(ctx, store); err != nil {
+		return err
+	}
+	exclusion.warnOfUnused(p)
+	return nil
+}
 
 func (*target) Close() error { return nil }
 
-func (t *target) store() rotation.Store {
+func (t *target) store() (rotation.Store, *exclusion) {
 	items := client.NewFiles(t.paths...)
 	if t.dir != "" {
 		items = client.NewDirectory(t.dir)
 	}
-	return rotation.Store{Items: items, Mixed: t.mixed, Volume: t.rewrap}
+	e := &exclusion{Patterns: t.excluded, used: make([]atomic.Bool, len(t.excluded))}
+	if len(t.excluded) > 0 {
+		storemeta.Exclude(items, e)
+	}
+	return rotation.Store{Items: items, Mixed: t.mixed, Volume: t.rewrap}, e
 }
 
 func (t *target) rewrap(ctx context.Context, k *client.Keyset, name string, o client.RotateOptions) client.Rotated {

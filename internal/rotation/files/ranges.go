@@ -19,7 +19,8 @@ type fileRange struct {
 
 // Divide finds the files by a dry run, which also accounts for links and kept copies.
 func (t *target) Divide(ctx context.Context, p *rotation.Pass, size int, add func(rotation.Range) error) error {
-	store, next := t.store(), fileRange{Mixed: t.mixed}
+	store, exclusion := t.store()
+	next := fileRange{Mixed: t.mixed}
 	for x, err := range p.Keyset().Rotate(ctx, store.Items, client.RotateOptions{DryRun: true, Ignored: p.Skip, Complete: p.Complete(&store)}) {
 		switch {
 		case err != nil, x.Part > 1:
@@ -32,6 +33,7 @@ func (t *target) Divide(ctx context.Context, p *rotation.Pass, size int, add fun
 			return err
 		}
 	}
+	exclusion.warnOfUnused(p)
 	return next.flush(1, add)
 }
 
