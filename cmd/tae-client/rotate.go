@@ -8,8 +8,10 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/rotation"
@@ -48,6 +50,7 @@ type rotateRun struct {
 	json, check, allowSkipped bool
 	tokenDir                  string
 	complete                  []string
+	excludedPaths             []string
 	reencrypt                 bool
 	toKeyset, mode            string
 	aad                       aadFlags
@@ -79,7 +82,34 @@ func rotateCommand(g *global) *cobra.Command {
 	addRotateSQL(r, c)
 	addRotateS3(r, c, worker)
 	addRotateStores(addRotateQueue(r, c, worker), c)
+	c.Args = cobra.MatchAll(r.takeExclusions, c.Args)
+	c.Flags().Lookup("exclude").Usage = "comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths, or with --db [SCHEMA.]TABLE[.COLUMN]"
+	cli.GroupFlags(c, rotateFlagGroups...)
 	return c
+}
+
+// rotateFlagGroups leave under "Flags" those that apply to every store.
+var rotateFlagGroups = []cli.FlagGroup{
+	{Title: "Inventory", Flags: []string{"stores", "watch", "interval"}},
+	{Title: "File", Flags: []string{"exclude", "token-only"}},
+	{Title: "Database", Flags: []string{"db", "table", "column", "key", "exclude", "fire-triggers", "db-timeout"}},
+	{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads"}},
+	{Title: "Queue", Flags: []string{"queue", "detach", "range-size", "job-timeout"}},
+	{Title: "Re-encryption", Flags: []string{"reencrypt", "to-keyset", "mode", "aad", "aad-file"}},
+}
+
+// takeExclusions gives --exclude to the local files, if there are any. Otherwise it belongs to
+// the database.
+func (r *rotateRun) takeExclusions(c *cobra.Command, args []string) error {
+	patterns := c.Flags().Lookup("exclude").Value.(pflag.SliceValue)
+	if len(args) == 0 {
+		return nil
+	}
+	if namesBucket(args) {
+		return rejectFlags(c, "works only with local files and --db", "exclude")
+	}
+	r.excludedPaths = patterns.GetSlice()
+	return patterns.Replace(nil)
 }
 
 func (r *rotateRun) addFlags(c *cobra.Command) {
@@ -92,7 +122,7 @@ func (r *rotateRun) addFlags(c *cobra.Command) {
 	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second (default: no limit)")
 	f.StringVar(&o.Cursor, "cursor", "", "file that records progress, so that an interrupted run resumes")
 	f.StringVar(&r.tokenDir, "token-only", "", "write a secret token for each object to this directory instead of rotating it")
-	f.BoolVar(&r.reencrypt, "reencrypt", false, "decrypt and encrypt again; needs both rights and the associated data")
+	f.BoolVar(&r.reencrypt, "reencrypt", false, "re-encrypt: decrypt each object and encrypt it again, which a rotation never does; needs both rights and the associated data")
 	f.StringVar(&r.toKeyset, "to-keyset", "", "with --reencrypt: keyset of the new objects (default: the same)")
 	f.StringVar(&r.mode, "mode", "", "with --reencrypt: mode of the new files and pipes (default: unchanged)")
 	f.BoolVar(&r.json, "json", false, "print one JSON object per line")
@@ -198,5 +228,5 @@ func (r *rotateRun) openTarget(ctx context.Context, args []string, warn func(err
 			return r.sources[kind].Open(ctx, location, warn)
 		}
 	}
-	return files.Open(args...)
+	return files.Source{Exclude: r.excludedPaths}.OpenPaths(args...)
 }
