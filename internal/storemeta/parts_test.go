@@ -1,6 +1,7 @@
 package storemeta
 
 import (
+	"path"
 	"strings"
 	"testing"
 )
@@ -17,4 +18,16 @@ func TestSecondParts(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", name, got, want)
 		}
 	}
+}
+
+// A second part is another entry of the same directory, which a worker is allowed to read.
+func FuzzSecondParts(f *testing.F) {
+	f.Add("d/0/db-01.tae.aa")
+	f.Fuzz(func(t *testing.T, name string) {
+		for _, second := range SecondParts(name) {
+			if second <= name || len(second) != len(name) || path.Dir(second) != path.Dir(name) {
+				t.Errorf("%q follows %q", second, name)
+			}
+		}
+	})
 }
