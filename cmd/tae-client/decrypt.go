@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/protocol"
 )
 
 // decryptFlags are the flags of the decrypt command.
@@ -23,6 +24,8 @@ type decryptFlags struct {
 	aad       aadFlags
 	output    string
 	anyKeyset bool
+
+	layered bool // the input, once its header is read
 }
 
 func decryptCommand(g *global) *cobra.Command {
@@ -90,7 +93,10 @@ func (f *decryptFlags) run(c *cobra.Command, g *global, args []string) error {
 		return errors.Join(err, r.Close())
 	}))
 	if err != nil {
-		return f.aad.explain(err, aad)
+		if err = f.aad.explain(err, aad); f.layered && errors.Is(err, client.ErrAuthentication) {
+			err = fmt.Errorf("%w\nhint: if this layered object was rotated while it was cut into parts, `tae-client repair` restores it", err)
+		}
+		return err
 	}
 	fmt.Fprintln(cli.Notes(c), "encrypted by", authorText(cl, author))
 	return nil
@@ -103,6 +109,7 @@ func (f *decryptFlags) open(c *cobra.Command, cl *client.Client, keyset string, 
 	if err != nil {
 		return nil, err
 	}
+	f.layered = info.Mode == protocol.ModeLayered.String()
 	if f.anyKeyset {
 		if keyset, err = keysetName(c.Context(), cl, info.Keyset); err != nil {
 			return nil, err

@@ -53,7 +53,7 @@ keyset or epoch, 14 nodes busy, 15 unsupported version, 16 invalid responses fro
 	f.StringVar(&g.evidence, "evidence", "", "directory for evidence of invalid responses (tae3)")
 	cli.QuietFlag(c)
 	cli.AddSection(c, "Encryption", encryptCommand(g), decryptCommand(g), batchCommand(g), dataKeyCommand(g), agentCommand(g))
-	cli.AddSection(c, "Storage", rotateCommand(g), migrateCommand(g), columnCommand(g), volumeCommand(g))
+	cli.AddSection(c, "Storage", rotateCommand(g), repairCommand(g), migrateCommand(g), columnCommand(g), volumeCommand(g))
 	cli.AddSection(c, "Computation", computeCommand(g), dotCommand(g))
 	cli.AddSection(c, "Setup", initCommand(g), keygenCommand(), configCommand(g))
 	cli.AddSection(c, "Diagnostic", statusCommand(g), doctorCommand(g), inspectObjectCommand(g), blameCommand(g), benchCommand(g))

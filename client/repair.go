@@ -1,0 +1,84 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/tae/tae/internal/repair"
+	"github.com/tae/tae/protocol"
+)
+
+func init() { repair.Object = repairObject }
+
+func repairObject(ctx context.Context, keyset repair.Keyset, dst io.Writer, src io.Reader, aad []byte) ([]repair.Seam, error) {
+	k, parts := keyset.(*Keyset), bufio.NewReaderSize(contextReader{ctx, src}, repairProbe)
+	h, cert, setup, cancel, err := k.readyToOpen(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	defer cancel()
+	if h.Mode != protocol.ModeLayered {
+		return nil, fmt.Errorf("the object has mode %v, and only mode layered can be repaired; join its parts and decrypt it", h.Mode)
+	}
+	start, err := parts.Peek(repairProbe)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	secret, err := k.repairSecret(setup, cert, h, start)
+	defer secret.Wipe()
+	if err != nil {
+		return nil, err
+	}
+	body, err := repair.NewBody(&secret, parts)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	if _, err := dst.Write(h.Append(nil)); err != nil {
+		return nil, err
+	}
+	// The reader of ordinary decryptions has the last word on every byte that is written.
+	plain, err := streamBody(ctx, &secret, nil, io.TeeReader(body, dst), aad)
+	if err != nil {
+		return nil, err
+	}
+	defer plain.Close()
+	buf := make([]byte, protocol.ChunkSize)
+	defer clear(buf)
+	if err := copyBy(ctx, io.Discard, plain, buf); err != nil {
+		return nil, err
+	}
+	seams := body.Seams()
+	for i := range seams {
+		seams[i].Offset += int64(h.Size())
+	}
+	return seams, nil
+}
+
+// repairProbe is the number of bytes that include the first chunk of any body.
+const repairProbe = 2 * protocol.ChunkSize
+
+// repairSecret gets the secret that fits the slots and restores the first chunk. The key
+// commitment cannot decide, since it may have a seam.
+func (k *Keyset) repairSecret(ctx context.Context, cert *protocol.Certificate, h *protocol.Header, start []byte) (secret protocol.Opened, err error) {
+	var damage error
+	errs, err := k.open(ctx, cert, []*protocol.Header{h}, protocol.NewDecryption, one(func(_ int, o protocol.Opened) bool {
+		secret = o
+		body, err := repair.NewBody(&o, bytes.NewReader(start))
+		if err != nil {
+			return false
+		}
+		defer body.Close()
+		_, damage = io.CopyN(io.Discard, body, int64(h.CommitmentSize())+1)
+		return damage == nil
+	}))
+	if err == nil && damage != nil && errors.Is(first(errs), ErrAuthentication) {
+		return secret, damage
+	}
+	return secret, cmp.Or(err, first(errs))
+}
