@@ -1,0 +1,60 @@
+package lifecycle
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/tae/tae/protocol/keygen"
+)
+
+func wantActions(t *testing.T, got []Action, want ...Action) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("got actions %v, want %v", got, want)
+	}
+}
+
+// After a crash in a joint reshare, epoch 1 is in three files.
+func TestOrderOfDestruction(t *testing.T) {
+	first, second := generated(1, 1), generated(2, 1)
+	_, next := reshare(2, 2, first, second)
+	old, staged, active, joint := complete(first), complete(next[0]), complete(second), aborted(next[1], second)
+	joint.Joint = []uint16{1, 2}
+	v := viewOf(1, old, staged, active, joint)
+	others := []Action{staged.action(OpDestroy, SameEpoch), {OpDrop, joint.ID, 1, SameEpoch}}
+
+	wantActions(t, Settle(v))
+	actions, err := Destroy(v, old, Ordered)
+	wantError(t, err, "")
+	wantActions(t, actions, append(others, old.action(OpDestroy, Ordered))...)
+	actions, err = Delete(v)
+	wantError(t, err, "")
+	wantActions(t, actions, append(others, old.action(OpDestroy, Deleted), joint.action(OpDestroy, Deleted), active.action(OpDestroy, Deleted))...)
+}
+
+func TestMayFollowDestruction(t *testing.T) {
+	for _, by := range [][]int{nil, {2}, {2, 3}} {
+		retired, active := complete(generated(1, 1), by...), complete(generated(2, 1), by...)
+		v := viewOf(1, retired, active)
+		if got, want := MayFollowDestruction(v, retired), len(by) == 2; got != want {
+			t.Errorf("retired epoch destroyed by %v: got %v, want %v", by, got, want)
+		}
+		if MayFollowDestruction(v, active) {
+			t.Errorf("active epoch destroyed by %v: got true, want false", by)
+		}
+		wantActions(t, Settle(v))
+	}
+}
+
+func TestDiscard(t *testing.T) {
+	active, lost := generated(2, 1), keygen.ID{Epoch: 1, Attempt: 2}
+	v := NewView(keyOf(1), fourNodes{}, []*Attempt{complete(active)}, []keygen.ID{lost})
+	discard := func(responded int, shown map[uint16]Shown) []Action {
+		return Discard(v, &active.Terms, shown, responded)
+	}
+	wantActions(t, discard(1, nil))
+	wantActions(t, discard(2, nil), DiscardObsolete(lost))
+	wantActions(t, discard(2, map[uint16]Shown{1: {generated(1, 2), 2}}))
+	wantActions(t, discard(2, map[uint16]Shown{1: {generated(1, 1), 1}}))
+	wantActions(t, discard(2, map[uint16]Shown{1: {generated(1, 1), 2}}), DiscardObsolete(lost))
+}
