@@ -87,6 +87,7 @@ type simDisk struct {
 	pending  []change          // between the two, in order
 	steps    int
 	crashAt  int // step that fails and all after it; 0: none
+	crashIf  func(op, name string) bool
 	failAt   int // step that fails alone; 0: none
 	failWith error
 	crashed  bool
@@ -101,6 +102,14 @@ func (s *Sim) Steps() int { s.d.mu.Lock(); defer s.d.mu.Unlock(); return s.d.ste
 // operation after it fail with ErrCrashed. Whether the failing step reached the
 // disk is for Restart's seed to say.
 func (s *Sim) CrashAfter(k int) { s.d.mu.Lock(); defer s.d.mu.Unlock(); s.d.crashAt = s.d.steps + k }
+
+// CrashIf is CrashAfter for the first step for which f returns true. f gets the operation, such
+// as "rename", and the path. It runs under the disk's lock, and must not use the disk.
+func (s *Sim) CrashIf(f func(op, name string) bool) {
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	s.d.crashIf = f
+}
 
 // FailAfter makes the k-th primitive step from now, 1 for the next, fail with err
 // and without effect, once.
@@ -121,18 +130,18 @@ func (s *Sim) Break(err error) { s.d.mu.Lock(); defer s.d.mu.Unlock(); s.d.broke
 // Crashed reports whether the crash that CrashAfter set has happened.
 func (s *Sim) Crashed() bool { s.d.mu.Lock(); defer s.d.mu.Unlock(); return s.d.crashed }
 
-// CancelCrash withdraws the crash that CrashAfter set, and reports whether it has already
+// CancelCrash withdraws the crash that CrashAfter or CrashIf set, and reports whether it has already
 // happened. The answer still holds after further steps, unlike that of Crashed.
 func (s *Sim) CancelCrash() (crashed bool) {
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
-	s.d.crashAt = 0
+	s.d.crashAt, s.d.crashIf = 0, nil
 	return s.d.crashed
 }
 
 // step counts a primitive step and returns how it is to fail. crash means that
 // it may have taken effect, as an unsynced operation.
-func (d *simDisk) step() (crash bool, err error) {
+func (d *simDisk) step(op, name string) (crash bool, err error) {
 	if d.crashed {
 		return false, ErrCrashed
 	}
@@ -140,7 +149,7 @@ func (d *simDisk) step() (crash bool, err error) {
 	if d.broken != nil {
 		return false, d.broken
 	}
-	if d.crashAt > 0 && d.steps >= d.crashAt {
+	if (d.crashAt > 0 && d.steps >= d.crashAt) || (d.crashIf != nil && d.crashIf(op, name)) {
 		d.crashed = true
 		return true, ErrCrashed
 	}
@@ -190,7 +199,7 @@ func (d *simDisk) create(name string, _ fs.FileMode) (handle, error) {
 
 // add is the step that makes an empty file.
 func (d *simDisk) add(name string) (handle, error) {
-	crash, err := d.step()
+	crash, err := d.step("create", name)
 	node := &inode{id: nextInode.Add(1)}
 	if err == nil || crash {
 		d.set(path.Dir(name), map[string]*inode{name: node})
@@ -234,7 +243,7 @@ func (d *simDisk) rename(from, to string) error {
 	if old := d.names[to]; old != nil && old.dir && !d.crashed {
 		return pathErr("rename", to, syscall.EISDIR)
 	}
-	crash, err := d.step()
+	crash, err := d.step("rename", to)
 	if err == nil || crash {
 		d.set(path.Dir(to), map[string]*inode{from: nil, to: node})
 	}
@@ -254,7 +263,7 @@ func (d *simDisk) unlink(name string) error {
 	if node != nil && node.dir && !d.crashed && len(d.children(name)) > 0 {
 		return pathErr("remove", name, syscall.ENOTEMPTY)
 	}
-	crash, err := d.step()
+	crash, err := d.step("unlink", name)
 	if err == nil || crash {
 		d.set(path.Dir(name), map[string]*inode{name: nil})
 	}
@@ -273,7 +282,7 @@ func (d *simDisk) mkdir(name string, _ fs.FileMode) error {
 	if d.names[name] != nil && !d.crashed {
 		return pathErr("mkdir", name, fs.ErrExist)
 	}
-	crash, err := d.step()
+	crash, err := d.step("mkdir", name)
 	if err == nil || crash {
 		d.set(path.Dir(name), map[string]*inode{name: {dir: true}})
 	}
@@ -288,7 +297,7 @@ func (d *simDisk) mkdir(name string, _ fs.FileMode) error {
 func (d *simDisk) syncDir(dir string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, err := d.step(); err != nil {
+	if _, err := d.step("syncdir", dir); err != nil {
 		return pathErr("sync", dir, err)
 	}
 	rest := d.pending[:0:0]

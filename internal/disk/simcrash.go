@@ -21,7 +21,7 @@ type simFile struct {
 func (f *simFile) Write(b []byte) (int, error) {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
-	crash, err := f.d.step()
+	crash, err := f.d.step("write", f.name)
 	if err != nil && !crash {
 		return 0, pathErr("write", f.name, err)
 	}
@@ -50,7 +50,7 @@ func (f *simFile) Write(b []byte) (int, error) {
 func (f *simFile) Sync() error {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
-	if _, err := f.d.step(); err != nil {
+	if _, err := f.d.step("sync", f.name); err != nil {
 		return pathErr("sync", f.name, err)
 	}
 	f.node.synced = f.node.data
