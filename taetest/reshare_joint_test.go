@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
@@ -185,32 +187,106 @@ func TestJointReshareWithheldSignature(t *testing.T) {
 	}
 }
 
+// A Byzantine node refuses a request with the certificate of the retired epoch alone. It is newer
+// than the one that the client knows, but the client must not take its epoch for the active one.
+func TestJointRetiredCertificateInRefusal(t *testing.T) {
+	t.Parallel()
+	jointTest(t, func(c *retiring) {
+		k := c.Client("app").Keyset("default")
+		mustSeal(c.t, k)
+		c.Reshare("default", 2, 1, 2, 3)
+		refusal := protocol.Refusal{Code: protocol.CodeDenied, Certificate: c.certificatesAt(c.t, 3)[1].Append(nil)}
+		var shown atomic.Bool
+		c.Stop(1)
+		c.Stop(2)
+		c.Network.Lie(3, func(_, _ []byte) []byte {
+			shown.Store(true)
+			return refusal.Append(nil)
+		})
+		if _, err := k.Encrypt(c.t.Context(), []byte("x"), nil); err == nil || !shown.Load() {
+			c.t.Fatalf("got error %v and shown %v, want a refusal by n3", err, shown.Load())
+		}
+		if info, err := k.Info(c.t.Context()); err != nil || info.Epoch != 2 {
+			c.t.Errorf("got %+v, %v, want the active epoch 2", info, err)
+		}
+	})
+}
+
+// Each run crashes a node at the first kind of write that no run has crashed at, until none is
+// left. At full size, each run crashes at the next storage step instead.
 func TestJointReshareCrashAtEveryStorageStep(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	for role, who := range map[string]int{"stays": 2, "leaves": 3, "comes": 4} {
+	for role, c := range map[string]struct {
+		who  int
+		want []string // among the kinds, by epoch and attempt of the file
+	}{
+		"stays":  {2, []string{"write 1-2 after write 2-2", "write 2-2 after write index.tae, 2 key files", "remove 1-1", "remove 2-1"}},
+		"leaves": {3, []string{"write 2-2", "remove 1-1", "remove 2-1"}},
+		"comes":  {4, []string{"write 1-2 after write 2-2", "write 2-2 after write index.tae, 2 key files"}},
+	} {
 		t.Run(role, func(t *testing.T) {
-			stride, crashes := strideOf(t, 29, 29), 0
-			for step, crashed := stride, true; crashed; step += stride {
+			t.Parallel()
+			var tried []string
+			for run, crashed := 1, true; crashed; run++ {
 				crashed = false
-				t.Run(fmt.Sprint(step), func(t *testing.T) {
-					jointTest(t, func(c *retiring) { crashed = c.crashJoint(who, step) })
-				})
-				if crashed {
-					crashes++
+				arm := func(d *disk.Sim) { d.CrashIf(untriedWrite(&tried)) }
+				if testtier.FullSize() {
+					arm = func(d *disk.Sim) { d.CrashAfter(run) }
+				}
+				if !t.Run(fmt.Sprint(run), func(t *testing.T) {
+					jointTest(t, func(r *retiring) { crashed = r.crashJoint(c.who, uint64(run), arm) })
+				}) {
+					t.Fatalf("kinds of write so far: %q", tried)
 				}
 			}
-			if t.Log(crashes, "crashes"); crashes == 0 {
-				t.Fail()
+			t.Logf("%d kinds of write: %q", len(tried), tried)
+			for _, want := range c.want {
+				if !testtier.FullSize() && !slices.ContainsFunc(tried, func(kind string) bool { return strings.HasPrefix(kind, want) }) {
+					t.Errorf("got no crash at %q", want)
+				}
 			}
 		})
 	}
 }
 
+// untriedWrite returns a condition for Sim.CrashIf that holds at the first kind of write that is
+// not in tried, and adds it. A kind is the file, the previous write, and the number of key files
+// changed so far. The crash comes before a write, and between the zeroing of a file and its removal.
+func untriedWrite(tried *[]string) func(op, name string) bool {
+	previous, keyFiles := "nothing", map[string]bool{}
+	return func(op, name string) bool {
+		verb := map[string]string{"create": "write", "unlink": "remove"}[op]
+		if verb == "" {
+			return false
+		}
+		name, isKeys := strings.CutSuffix(strings.TrimSuffix(name, ".tmp"), ".keys")
+		if isKeys {
+			_, name, _ = strings.Cut(name, "-") // the keyset's ID differs between runs
+		}
+		write := verb + " " + name
+		if strings.HasPrefix(name, "incarnation.") {
+			// The three files of the directory marker count as one write.
+			if write = "write the marker"; previous == write {
+				return false
+			}
+		}
+		kind := fmt.Sprintf("%s after %s, %d key files", write, previous, len(keyFiles))
+		if previous = write; isKeys {
+			keyFiles[name] = true
+		}
+		if slices.Contains(*tried, kind) {
+			return false
+		}
+		*tried = append(*tried, kind)
+		return true
+	}
+}
+
 // crashJoint puts n4 in the place of n3, and reports whether a node reached the fatal step.
-func (c *retiring) crashJoint(who, step int) (crashed bool) {
+func (c *retiring) crashJoint(who int, seed uint64, arm func(*disk.Sim)) (crashed bool) {
 	c.mustAct(c.Node(2).CloseEpoch("default", 1, false))
-	c.Disk(who).CrashAfter(step)
+	arm(c.Disk(who))
 	c.mustAct(c.Node(1).Reshare("default", node.NewSharing{Members: names([]int{1, 2, 4}), LeaversGone: true}))
 	for round := range 20 {
 		for _, i := range []int{2, 4} {
@@ -222,7 +298,7 @@ func (c *retiring) crashJoint(who, step int) (crashed bool) {
 		if time.Sleep(time.Second); c.Disk(who).Crashed() {
 			crashed = true
 			c.Stop(who)
-			c.ReplaceDisk(who, c.Disk(who).Restart(uint64(step)))
+			c.ReplaceDisk(who, c.Disk(who).Restart(seed))
 			c.Start(who)
 		}
 	}
