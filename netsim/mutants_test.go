@@ -4,8 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,8 +17,9 @@ import (
 )
 
 // mutant is a build with a deliberate fault: in one file, the passage old is replaced by
-// new.
-type mutant struct{ scenario, file, why, old, new string }
+// new. Either a scenario detects it, or a test, which is given as "PACKAGE NAME". rule names
+// the rule of the model of the ceremonies that it breaks, if any.
+type mutant struct{ scenario, test, rule, file, why, old, new string }
 
 func readMutant(name string) (*mutant, error) {
 	b, err := os.ReadFile(name)
@@ -30,6 +35,10 @@ func readMutant(name string) (*mutant, error) {
 		switch key {
 		case "scenario":
 			m.scenario = value
+		case "test":
+			m.test = value
+		case "rule":
+			m.rule = value
 		case "file":
 			m.file = value
 		case "why":
@@ -38,16 +47,14 @@ func readMutant(name string) (*mutant, error) {
 			ok1 = false
 		}
 	}
-	if !ok1 || !ok2 || !ok3 || m.scenario == "" || m.file == "" || m.why == "" {
+	if !ok1 || !ok2 || !ok3 || (m.scenario == "") == (m.test == "") || m.file == "" || m.why == "" {
 		return nil, fmt.Errorf("%s: not a mutant", name)
 	}
 	return m, nil
 }
 
-// The scenarios detect builds with deliberate faults. If a mutant does not fit the code
-// any more, the test fails: adapt the mutant.
-func TestMutants(t *testing.T) {
-	testtier.Long(t) // builds the program once for each
+// readMutants returns the root of the repository, and all mutants by name.
+func readMutants(t *testing.T) (root string, all map[string]*mutant) {
 	root, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
@@ -56,37 +63,80 @@ func TestMutants(t *testing.T) {
 	if err != nil || len(files) < 8 {
 		t.Fatal(len(files), err)
 	}
+	all = map[string]*mutant{}
 	for _, name := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(name), ".mutant"), func(t *testing.T) {
-			m, err := readMutant(name)
-			if err != nil {
-				t.Fatal(err)
+		if all[strings.TrimSuffix(filepath.Base(name), ".mutant")], err = readMutant(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root, all
+}
+
+// Scenarios and tests detect builds with deliberate faults.
+func TestMutants(t *testing.T) {
+	testtier.Long(t) // builds the program once for each
+	root, all := readMutants(t)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		t.Run(name, func(t *testing.T) {
+			m := all[name]
+			detector := "TestScenarios/" + m.scenario
+			if m.test != "" {
+				_, detector, _ = strings.Cut(m.test, " ")
 			}
 			out, err := m.run(t, root)
 			switch {
 			case err == nil:
-				t.Errorf("%s The scenario %s does not find it.", m.why, m.scenario)
-			case !bytes.Contains(out, []byte("--- FAIL: TestScenarios/"+m.scenario)):
+				t.Errorf("%s %s does not find it.", m.why, detector)
+			case !bytes.Contains(out, []byte("--- FAIL: "+detector)):
 				t.Errorf("%v: %s", err, out)
 			}
 		})
 	}
 }
 
-// run runs the mutant's scenario until a seed fails.
-func (m *mutant) run(t *testing.T, root string) ([]byte, error) {
+// Every mutant fits the code. Every rule of the model has a mutant in a file that names the rule.
+func TestMutantsCoverModel(t *testing.T) {
+	root, all := readMutants(t)
+	covered := map[string]bool{}
+	for name, m := range all {
+		_, source := m.source(t, root)
+		if covered[m.rule] = true; m.rule != "" && !strings.Contains(source, "Rule "+m.rule+":") {
+			t.Errorf("%s: %s does not name rule %s", name, m.file, m.rule)
+		}
+	}
+	model, err := os.ReadFile(filepath.Join(root, "protocol", "keygen", "model", "ceremony.pml"))
+	rules := regexp.MustCompile(`(?m)^#define (\w+) +[1-9]\d* /\*`).FindAllSubmatch(model, -1)
+	if len(rules) < 9 {
+		t.Fatalf("got %d rules and error %v, want at least 9", len(rules), err)
+	}
+	for _, rule := range rules {
+		if !covered[string(rule[1])] {
+			t.Errorf("rule %s has no mutant", rule[1])
+		}
+	}
+}
+
+// source returns the path and content of the file that the mutant changes.
+func (m *mutant) source(t *testing.T, root string) (file, content string) {
 	t.Helper()
-	file := filepath.Join(root, filepath.FromSlash(m.file))
+	file = filepath.Join(root, filepath.FromSlash(m.file))
 	source, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if n := strings.Count(string(source), m.old); n != 1 {
-		t.Fatalf("the passage is %d times in %s", n, m.file)
+		t.Fatalf("%s has this passage %d times, want once; adapt the mutant in testdata/mutants:\n%s", m.file, n, m.old)
 	}
+	return file, string(source)
+}
+
+// run runs the mutant's test, or its scenario until a seed fails.
+func (m *mutant) run(t *testing.T, root string) ([]byte, error) {
+	t.Helper()
+	file, source := m.source(t, root)
 	dir := t.TempDir()
 	changed := filepath.Join(dir, "changed.go")
-	if err := os.WriteFile(changed, []byte(strings.Replace(string(source), m.old, m.new, 1)), 0o600); err != nil {
+	if err := os.WriteFile(changed, []byte(strings.Replace(source, m.old, m.new, 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {file: changed}})
@@ -97,6 +147,11 @@ func (m *mutant) run(t *testing.T, root string) ([]byte, error) {
 		t.Fatal(err)
 	}
 	flags := []string{"-overlay", filepath.Join(dir, "overlay.json")}
+	if pkg, name, ok := strings.Cut(m.test, " "); ok {
+		cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", pkg, "-vet=off", "-run", name}, flags...)...)
+		cmd.Dir = root
+		return cmd.CombinedOutput()
+	}
 	if strings.Contains(m.scenario, "tae3") {
 		return runTransparent(t, root, m.scenario, 200, flags...)
 	}

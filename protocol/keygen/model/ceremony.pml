@@ -14,7 +14,10 @@
  * A higher attempt is newer. Sets of epochs are masks: 1, 2, or 3 for both.
  */
 
-/* -DOFF=NAME switches off one rule. */
+/*
+ * -DOFF=NAME switches off one rule. The Go code that enforces it has the comment "Rule NAME",
+ * and a mutant in testdata/mutants.
+ */
 #define ONE_KEY       1 /* certify one attempt per epoch number */
 #define EXCLUSIVE     2 /* do not certify a next epoch and a reshare of one base */
 #define EXACT_EPOCHS  3 /* a reshare lists exactly the epochs held */
