@@ -1,0 +1,87 @@
+package lifecycle
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tae/tae/protocol"
+)
+
+// uses says which attempt at epoch 1 each function takes: its number, 0 for none, or refused.
+type uses struct {
+	served, retired, target, reshare, backup int
+	backupIncomplete                         bool
+}
+
+const refused = -1
+
+func usesOf(t *testing.T, v View) (u uses) {
+	for _, e := range Epochs(v) {
+		if e.Epoch == 1 && e.Live() {
+			u.served = int(e.ID.Attempt)
+		}
+	}
+	u.retired = int(Retired(v)[1].Attempt)
+	target, err := Target(v, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.target, u.reshare = int(target.Attempt), refused
+	if bases, err := JointBases(v, v.Newest.Terms, v.Newest.Cert); err == nil {
+		u.reshare = int(bases[0].Attempt)
+	}
+	keep, outdated := ForBackup(v)
+	if u.backupIncomplete = len(outdated) > 0; keep[0].Epoch == 1 {
+		u.backup = int(keep[0].Attempt)
+	}
+	return u
+}
+
+// Serving, scheduled destruction, the operator's commands, a reshare and a backup each need
+// "the retired epoch". Keys that are held but not served can still be destroyed, and block a reshare.
+func TestUsesOfRetiredEpoch(t *testing.T) {
+	first, second := generated(1, 1), generated(2, 1)
+	_, next := reshare(2, 2, first, second)
+	_, rival := reshare(3, 2, first, second)
+	for name, c := range map[string]struct {
+		attempts []*Attempt
+		want     uses
+	}{
+		"one generation":          {[]*Attempt{complete(first), complete(second)}, uses{1, 1, 1, 1, 1, false}},
+		"destroyed by one member": {[]*Attempt{complete(first, 2), complete(second)}, uses{1, 1, 1, refused, 1, false}},
+		"destroyed by t members":  {[]*Attempt{complete(first, 2, 3), complete(second)}, uses{0, 1, 1, refused, 0, false}},
+		// A backup keeps it, since the epoch is live in the cluster until t members have destroyed it.
+		"destroyed here, and restored":    {[]*Attempt{complete(first, 1), complete(second)}, uses{0, 1, 1, refused, 1, false}},
+		"only in the previous generation": {[]*Attempt{complete(first), complete(next[1])}, uses{0, 1, 1, refused, 1, true}},
+		"after the switch":                {[]*Attempt{complete(first), complete(next[0]), complete(next[1])}, uses{2, 2, 2, refused, 2, false}},
+		// Disagreement: Retired takes the file that is not served.
+		"before the switch": {[]*Attempt{complete(first), complete(next[0]), complete(second)}, uses{1, 2, 1, refused, 1, false}},
+		// Disagreement: the backup counts as complete with a share that is not served.
+		"only in a rival reshare": {[]*Attempt{complete(rival[0]), complete(next[1])}, uses{0, 3, 3, refused, 3, false}},
+		// Disagreement: the backup has the previous generation of a destroyed epoch.
+		"destroyed by t members after the switch": {[]*Attempt{complete(first), complete(next[0], 2, 3), complete(next[1])}, uses{0, 2, 2, refused, 1, true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := usesOf(t, viewOf(1, c.attempts...)); got != c.want {
+				t.Errorf("got %+v, want %+v", got, c.want)
+			}
+		})
+	}
+}
+
+// A replacement of n2 lists the epochs that are served. Only n2's own destroy statement does
+// not block it.
+func TestLiveCertificates(t *testing.T) {
+	tae1 := func(version uint32, epoch uint16) *protocol.Certificate {
+		c := generated(epoch, 1)
+		c.Suite, c.Generation, c.Version = protocol.SuiteTAE1, 0, version
+		return c
+	}
+	unlisted, retired, active := complete(tae1(1, 1)), tae1(2, 2), complete(tae1(2, 3))
+	live, err := LiveCertificates(viewOf(1, unlisted, complete(retired, 2), active), 2)
+	if got := fmt.Sprint(epochsOf(live, active.Cert), err); got != "[2 3] <nil>" {
+		t.Errorf("got %s, want epochs [2 3]", got)
+	}
+	_, err = LiveCertificates(viewOf(1, complete(retired, 3), active), 2)
+	wantError(t, err, "epoch 2 is destroyed on n3")
+}
