@@ -45,6 +45,20 @@ func Epochs(v View) (epochs []Epoch) {
 	return epochs
 }
 
+// held is Epochs with one entry for each number: that of the active epoch's generation, or
+// else the earliest, since a later file may be of a reshare that the node has not switched to.
+func held(v View) (epochs []Epoch) {
+	for _, e := range Epochs(v) {
+		switch last := len(epochs) - 1; {
+		case last < 0 || epochs[last].Epoch != e.Epoch:
+			epochs = append(epochs, e)
+		case e.Reason != OtherGeneration && e.Reason != NoActiveEpoch:
+			epochs[last] = e
+		}
+	}
+	return epochs
+}
+
 // Epoch returns the state of a complete attempt. Destroy statements of other members end the
 // service of an epoch, so that a restored backup does not bring it back. They erase nothing.
 func (v View) Epoch(a *Attempt) Epoch {
@@ -87,29 +101,23 @@ func Target(v View, epoch uint16) (*Attempt, error) {
 		}
 		return nil, fmt.Errorf("%w: epoch %d is the active one; %s", admin.ErrUsage, epoch, remedy)
 	}
-	var found *Attempt
-	for _, a := range v.Attempts {
-		switch {
-		case a.Epoch != epoch:
-		case a.Phase == keygen.Complete:
-			// An interrupted joint reshare leaves files of two generations.
-			if found == nil || found.Phase != keygen.Complete || sameGeneration(a.Cert, v.Newest.Cert) {
-				found = a
-			}
-		case found == nil && (a.Phase == keygen.Destroyed || a.AbortedWithShares()):
-			found = a
+	for _, e := range held(v) {
+		if e.Epoch == epoch {
+			return e.Attempt, nil
 		}
 	}
-	if found == nil {
-		return nil, fmt.Errorf("%w: this node holds no epoch %d of keyset %s", admin.ErrUnknownKeyset, epoch, t.Name)
+	for _, a := range v.Attempts {
+		if a.Epoch == epoch && (a.Phase == keygen.Destroyed || a.AbortedWithShares()) {
+			return a, nil
+		}
 	}
-	return found, nil
+	return nil, fmt.Errorf("%w: this node holds no epoch %d of keyset %s", admin.ErrUnknownKeyset, epoch, t.Name)
 }
 
 // Retired returns the epochs before the active one whose keys this node holds, served or not.
 func Retired(v View) map[uint16]*Attempt {
 	retired, last := map[uint16]*Attempt{}, v.NewestOrTombstone()
-	for _, e := range Epochs(v) {
+	for _, e := range held(v) {
 		if last != nil && e.Epoch < last.Epoch {
 			retired[e.Epoch] = e.Attempt
 		}

@@ -37,8 +37,8 @@ func usesOf(t *testing.T, v View) (u uses) {
 	return u
 }
 
-// Serving, scheduled destruction, the operator's commands, a reshare and a backup each need
-// "the retired epoch". Keys that are held but not served can still be destroyed, and block a reshare.
+// Serving, scheduled destruction, the operator's commands, a reshare and a backup all take the
+// same file of a retired epoch. Keys that are held but not served can still be destroyed, and block a reshare.
 func TestUsesOfRetiredEpoch(t *testing.T) {
 	first, second := generated(1, 1), generated(2, 1)
 	_, next := reshare(2, 2, first, second)
@@ -51,15 +51,12 @@ func TestUsesOfRetiredEpoch(t *testing.T) {
 		"destroyed by one member": {[]*Attempt{complete(first, 2), complete(second)}, uses{1, 1, 1, refused, 1, false}},
 		"destroyed by t members":  {[]*Attempt{complete(first, 2, 3), complete(second)}, uses{0, 1, 1, refused, 0, false}},
 		// A backup keeps it, since the epoch is live in the cluster until t members have destroyed it.
-		"destroyed here, and restored":    {[]*Attempt{complete(first, 1), complete(second)}, uses{0, 1, 1, refused, 1, false}},
-		"only in the previous generation": {[]*Attempt{complete(first), complete(next[1])}, uses{0, 1, 1, refused, 1, true}},
-		"after the switch":                {[]*Attempt{complete(first), complete(next[0]), complete(next[1])}, uses{2, 2, 2, refused, 2, false}},
-		// Disagreement: Retired takes the file that is not served.
-		"before the switch": {[]*Attempt{complete(first), complete(next[0]), complete(second)}, uses{1, 2, 1, refused, 1, false}},
-		// Disagreement: the backup counts as complete with a share that is not served.
-		"only in a rival reshare": {[]*Attempt{complete(rival[0]), complete(next[1])}, uses{0, 3, 3, refused, 3, false}},
-		// Disagreement: the backup has the previous generation of a destroyed epoch.
-		"destroyed by t members after the switch": {[]*Attempt{complete(first), complete(next[0], 2, 3), complete(next[1])}, uses{0, 2, 2, refused, 1, true}},
+		"destroyed here, and restored":            {[]*Attempt{complete(first, 1), complete(second)}, uses{0, 1, 1, refused, 1, false}},
+		"only in the previous generation":         {[]*Attempt{complete(first), complete(next[1])}, uses{0, 1, 1, refused, 1, true}},
+		"after the switch":                        {[]*Attempt{complete(first), complete(next[0]), complete(next[1])}, uses{2, 2, 2, refused, 2, false}},
+		"before the switch":                       {[]*Attempt{complete(first), complete(next[0]), complete(second)}, uses{1, 1, 1, refused, 1, false}},
+		"only in a rival reshare":                 {[]*Attempt{complete(rival[0]), complete(next[1])}, uses{0, 3, 3, refused, 3, true}},
+		"destroyed by t members after the switch": {[]*Attempt{complete(first), complete(next[0], 2, 3), complete(next[1])}, uses{0, 2, 2, refused, 0, false}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := usesOf(t, viewOf(1, c.attempts...)); got != c.want {

@@ -78,8 +78,8 @@ func LiveCertificates(v View, lost int) (live []*protocol.Certificate, err error
 	if v.Active() == nil {
 		return nil, errNoActiveKeys
 	}
-	for _, a := range v.Attempts {
-		if a.Phase != keygen.Complete || a.Terms.Version != v.Newest.Terms.Version {
+	for _, a := range Epochs(v) {
+		if a.Reason == OtherGeneration {
 			continue
 		}
 		if gone := slices.DeleteFunc(slices.Clone(a.DestroyedBy), func(i int) bool { return i == lost }); len(gone) > 0 {
