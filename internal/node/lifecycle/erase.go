@@ -12,7 +12,8 @@ import (
 
 // This file has every decision to erase the stored shares of a complete epoch, or of an
 // attempt that may yet become one. Package keygen erases only those of an attempt that can
-// never complete: one aborted before this node certified it, or aborted by all members.
+// never complete: one aborted before this node certified it, or aborted by all members. And
+// the file of an attempt is overwritten by a newer certificate with its number; see MayFollow.
 
 // An Op is a way to erase what one file holds.
 type Op uint8
