@@ -10,7 +10,19 @@ func testBlockedMigrations(x *fixture) {
 		return x.pick("CREATE TRIGGER bad AFTER INSERT ON staff BEGIN "+statement+"; END", "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN "+
 			statement+"; RETURN NEW; END'; CREATE TRIGGER bad AFTER INSERT ON staff FOR EACH ROW EXECUTE FUNCTION f()")
 	}
+	beforeUpdate := func(statement string) string {
+		return x.pick("", strings.Replace(trigger(statement), "AFTER INSERT", "BEFORE UPDATE", 1))
+	}
 	for _, c := range []struct{ want, statements string }{
+		{"changes key", strings.Replace(trigger("UPDATE staff SET pay = 1, id = id + 1 WHERE id = NEW.id"), "AFTER INSERT", "AFTER UPDATE OF pay", 1)},
+		{"changes key", "CREATE TABLE team (id int);" + strings.Replace(trigger("UPDATE staff SET (pay, id) = (1, 2)"), "ON staff", "ON team", 1)},
+		{"changes key", beforeUpdate("IF true THEN NEW.id := 2; END IF")},
+		{"changes key", beforeUpdate(`SELECT 1, 2 INTO NEW.pay, NEW."id"`)},
+		{"changes key", x.pick("", "CREATE EXTENSION moddatetime; CREATE TRIGGER bad BEFORE UPDATE ON staff FOR EACH ROW EXECUTE FUNCTION moddatetime(id)")},
+		{"NOT VALID", x.pick("", "UPDATE staff SET note = 'a'; ALTER TABLE staff ADD CHECK (pay < 0) NOT VALID")},
+		{"NOT VALID", x.pick("", "CREATE TABLE kid () INHERITS (staff); INSERT INTO kid VALUES (2, 2, 'a'); ALTER TABLE kid ADD CHECK (pay < 0) NOT VALID")},
+		{`"was" on history: stores whole rows`, x.pick("", "CREATE TABLE history (was staff)")},
+		{`"was" on history: stores whole rows`, x.pick("", "CREATE DOMAIN d AS staff; CREATE TYPE entry AS (rows d[]); CREATE TABLE history (was entry[])")},
 		{`trigger "bad"`, trigger("UPDATE staff SET pay = length(NEW.note)")},
 		{"trigger", "CREATE TABLE log AS SELECT * FROM staff;" + trigger("INSERT INTO log SELECT "+x.pick("* FROM staff", "NEW.*"))},
 		{"bad", "CREATE VIEW bad AS SELECT id FROM staff WHERE note = 'a'"},
@@ -40,6 +52,28 @@ func testBlockedMigrations(x *fixture) {
 		x.fails(errorOf(Encrypt(x.Context(), x.config, Migration{Column: "note", Type: Text, Index: Equal, DropPlaintext: true})), ErrInvalid, c.want)
 		x.same(c.statements, x.describe(), before)
 	}
+}
+
+func testWholeRowWarnings(x *fixture) {
+	x.fill(1)
+	x.exec(x.pick(`CREATE TRIGGER fill AFTER INSERT ON staff BEGIN UPDATE staff SET id = 7 WHERE id = 0; END;
+		CREATE TRIGGER guard AFTER UPDATE ON staff BEGIN UPDATE staff SET note = id = 1 WHERE id = NEW.id; END`, `
+		CREATE TABLE audit (was jsonb); CREATE VIEW whole AS SELECT id, to_jsonb(s) FROM staff s; CREATE VIEW part AS SELECT id FROM staff;
+		ALTER TABLE staff ADD CHECK (id > 0) NOT VALID;
+		CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (to_jsonb(OLD)); RETURN NULL; END';
+		CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id = coalesce(NEW.id, 7); RETURN NEW; END';
+		CREATE FUNCTION guard() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN
+			IF NEW.id = 1 AND NEW IS DISTINCT FROM OLD THEN NEW.id := OLD.id; END IF; RETURN coalesce(NEW, OLD); END';
+		CREATE TRIGGER log AFTER UPDATE ON staff FOR EACH ROW EXECUTE FUNCTION log();
+		CREATE TRIGGER fill BEFORE INSERT ON staff FOR EACH ROW EXECUTE FUNCTION fill();
+		CREATE TRIGGER guard BEFORE UPDATE ON staff FOR EACH ROW EXECUTE FUNCTION guard()`))
+	var warned []string
+	x.check(errorOf(Encrypt(x.Context(), x.config, Migration{Column: "pay", Type: Int, DropPlaintext: true, Report: func(f Finding) {
+		if f.Outcome == Warning {
+			warned = append(warned, strings.Fields(f.Object)[1])
+		}
+	}})))
+	x.equal(warned, x.pick(`"fill"`, `"fill" "log" whole`))
 }
 
 func testSharedConstraints(x *fixture) {

@@ -23,7 +23,7 @@ var scenarios = map[string]func(*fixture){
 	"GeneratedSchemas": testGeneratedSchemas, "BlockedMigrations": testBlockedMigrations, "SharedConstraints": testSharedConstraints,
 	"SchemaChangedBeforeDrop": testSchemaChangedBeforeDrop, "FoldCase": testFoldCase, "MissingCatalogRow": testMissingCatalogRow,
 	"LiveMigration": testLiveMigration, "GeneratedKeys": testGeneratedKeys, "Rows": testRows, "SharedKey": testSharedKey,
-	"IndexPredicate": testIndexPredicate, "Notation": testNotation,
+	"IndexPredicate": testIndexPredicate, "Notation": testNotation, "WholeRowWarnings": testWholeRowWarnings,
 }
 
 func TestSQLite(t *testing.T) {

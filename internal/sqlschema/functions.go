@@ -14,6 +14,7 @@ import (
 const postgresFunctions = withFamily + `
 SELECT DISTINCT p.oid::regprocedure::text, proname, pg_get_function_arguments(p.oid), prosrc, coalesce(tgname, ''), coalesce(replace(encode(tgargs, 'escape'), '\000', ' '), ''),
 	coalesce(tgrelid IN (SELECT id FROM family), false), coalesce(tgnewtable, tgoldtable) IS NOT NULL,
+	coalesce(tgtype & 3 = 3 AND tgtype & 20 <> 0, false), coalesce(tgtype & 16 <> 0, false),
 	coalesce((SELECT min(pg_describe_object(classid, objid, objsubid)) FROM pg_depend WHERE refclassid = p.tableoid AND refobjid = p.oid
 		AND classid::regclass::text IN ('pg_policy', 'pg_constraint', 'pg_attrdef', 'pg_class')), '')
 FROM pg_proc p LEFT JOIN pg_trigger ON tgfoid = p.oid AND NOT tgisinternal AND tgenabled <> 'D'
@@ -29,11 +30,13 @@ type function struct {
 	trigger, arguments string
 	onTable            bool // it runs for a trigger of the table
 	transitionTable    bool
+	beforeWrite        bool // its trigger runs before each row is inserted or updated
+	onUpdate           bool
 }
 
 func readFunctions(ctx context.Context, tx *sql.Tx, t *sqltable.Table) ([]function, error) {
 	all, err := collect(ctx, tx, func(f *function) []any {
-		return []any{&f.signature, &f.name, &f.parameters, &f.body, &f.trigger, &f.arguments, &f.onTable, &f.transitionTable, &f.caller}
+		return []any{&f.signature, &f.name, &f.parameters, &f.body, &f.trigger, &f.arguments, &f.onTable, &f.transitionTable, &f.beforeWrite, &f.onUpdate, &f.caller}
 	}, postgresFunctions, t.SQL)
 	return slices.DeleteFunc(all, func(f function) bool { return supporting.MatchString(f.trigger) }), err
 }
@@ -69,7 +72,8 @@ func traceCalls(functions []function) {
 		f, body := pending[0], tokenize(sqltable.Postgres, pending[0].body)
 		for i, t := range body {
 			for _, callee := range named[strings.ToLower(t.name())] {
-				if body.at(i+1).is("(") && (!callee.automatic() || f.onTable && !callee.onTable) {
+				if body.at(i+1).is("(") && (!callee.automatic() || f.onTable && (!callee.onTable || f.onUpdate && !callee.onUpdate)) {
+					callee.beforeWrite, callee.onUpdate = callee.beforeWrite || f.beforeWrite, f.onTable && f.onUpdate
 					callee.caller, callee.onTable = cmp.Or(f.caller, f.String()), f.onTable
 					pending = append(pending, callee)
 				}
@@ -87,6 +91,8 @@ func (p *postgresPlan) inspectFunctions(ctx context.Context, tx *sql.Tx) error {
 			p.block(f.String())
 		case containsWord(f.body, p.removed...) && (f.onTable || containsWord(f.parameters+" "+f.body, p.Table.Name)):
 			p.Add(Warning, f.String(), "contains the column's name, and will fail if it uses the column")
+		case p.From.plaintext() && f.onTable && f.trigger != "" && f.passesRows():
+			p.Add(Warning, f.String(), "uses whole rows, which will have %q in place of %q; the copies that it has made keep the plaintext", p.To.Value, p.From.Value)
 		}
 	}
 	return err

@@ -77,7 +77,7 @@ func (p *postgresPlan) inspect(ctx context.Context, tx *sql.Tx) error {
 		for _, child := range p.family[1:] {
 			p.Add(Kept, "table "+child, "changes with its parent")
 		}
-		for _, step := range []func(context.Context, *sql.Tx) error{p.inspectType, p.inspectNotNull, p.inspectDependents, p.inspectFunctions} {
+		for _, step := range []func(context.Context, *sql.Tx) error{p.inspectType, p.inspectNotNull, p.inspectDependents, p.inspectFunctions, p.inspectRowUses} {
 			if err := step(ctx, tx); err != nil {
 				return err
 			}

@@ -40,8 +40,11 @@ func Survey(ctx context.Context, tx *sql.Tx, t *sqltable.Table, column string, a
 		}
 		for _, o := range cascades {
 			found.Add(Blocked, o.String(), "cascades changes to key column %q, after which the row would not decrypt; "+
-				"make it RESTRICT, or choose another Config.Key", key.Name)
+				"make it RESTRICT, or "+keyRemedy, key.Name)
 		}
+	}
+	if err := found.surveyKeyWrites(ctx, tx, t); err != nil {
+		return nil, err
 	}
 	switch {
 	case added:
@@ -67,6 +70,9 @@ func (f *Findings) surveyPostgres(ctx context.Context, tx *sql.Tx, t *sqltable.T
 		return err
 	}
 	*f = append(*f, hazards...)
+	if err := f.surveyUnvalidated(ctx, tx, t, column); err != nil {
+		return err
+	}
 	children, err := texts(ctx, tx, withFamily+" SELECT relname FROM family JOIN pg_class c ON c.oid = id WHERE depth > 0", t.SQL)
 	if err != nil {
 		return err
@@ -78,6 +84,30 @@ func (f *Findings) surveyPostgres(ctx context.Context, tx *sql.Tx, t *sqltable.T
 		}
 	}
 	return err
+}
+
+// postgresUnvalidated lists the NOT VALID constraints that every update of a row tests, each with
+// a query for the rows that violate it.
+const postgresUnvalidated = withFamily + `
+SELECT 'constraint', conname, label, format('SELECT FROM %s%s WHERE NOT (%s)', CASE WHEN connoinherit THEN 'ONLY ' END, id::regclass,
+	coalesce(pg_get_expr(conbin, id), (SELECT quote_ident(attname) || ' IS NOT NULL' FROM pg_attribute WHERE attrelid = id AND attnum = conkey[1])))
+FROM family JOIN pg_constraint ON conrelid = id WHERE contype IN ('c', 'n') AND NOT convalidated AND (depth = 0 OR coninhcount = 0) ORDER BY 3, 2`
+
+func (f *Findings) surveyUnvalidated(ctx context.Context, tx *sql.Tx, t *sqltable.Table, column string) error {
+	constraints, err := objects(ctx, tx, postgresUnvalidated, t.SQL)
+	if err != nil {
+		return err
+	}
+	for _, o := range constraints {
+		var violations int64
+		if err := tx.QueryRowContext(ctx, "SELECT count(*) FROM ("+o.SQL+" AND "+sqltable.Quote(column)+" IS NOT NULL) v").Scan(&violations); err != nil {
+			return err
+		}
+		if violations > 0 {
+			f.Add(Blocked, o.String(), "is NOT VALID, and rejects every update of the %d rows that violate it; correct them, or drop it for the migration", violations)
+		}
+	}
+	return nil
 }
 
 // A Folding says which letters compare equal in either case. The empty one means none.
