@@ -98,7 +98,7 @@ func TestColumn(t *testing.T) {
 		"24%|0|-100 %": "[24 0 -100]", "1,200|3,150.50": "[120000 315050]", "1.200|2,5": "[120000 250]", "1,200|2,5": "[120 250]",
 		"1,200|1,000,000": "[120000 100000000]", "1,200|7": "ambiguous", "$1|€1": "mixes currencies", "24%|12": "mixes percentages", "0.5%": "more than 2 decimals",
 		"5k": "not a number", "5 Mio": "not a number", "5 M$": "not a number", "$5M": "not a number", "50¢": "not a number", "(-5)": "not a number",
-		"Fr.5": "[500]", "-": "not a number", "x|y|z": "(and 2 more)",
+		"Fr.5": "[500]", "-|  -   |\u00a0-\u00a0|1": "[0 0 0 100]", "--": "not a number", "x|y|z": "(and 2 more)",
 	} {
 		if got := wages("id;base_wage\na;" + strings.ReplaceAll(cells, "|", "\na;")); !strings.Contains(got, want) {
 			t.Errorf("%q: %s, want %s", cells, got, want)

@@ -14,10 +14,11 @@ var (
 	symbol        = regexp.MustCompile(`^(?:%|(?:US|CA?|AU?|NZ|HK|MX|NT|R|S)\$|\p{Sc}|(?:[Kk]r|Fr|Rs|Rp|zł|Kč|Ft|lei|руб|грн)\.?|円|元)$`)
 )
 
-// cutUnit separates a currency or percent sign from a number, and turns (5) into -5. Other
-// text stays, since a word such as k or Mio may scale the number.
+// cutUnit separates a currency or percent sign from a number, and turns (5) into -5 and
+// the dash of an accounting format into 0. Other text stays, since a word such as k or Mio
+// may scale the number.
 func cutUnit(text string) (number, unit string) {
-	if strings.Trim(text, "0123456789.,-") == "" {
+	if text != "-" && strings.Trim(text, "0123456789.,-") == "" {
 		return text, ""
 	}
 	m := withUnit.FindStringSubmatch(inParentheses.ReplaceAllString(typography.Replace(text), "-$1$2$3"))
@@ -25,8 +26,7 @@ func cutUnit(text string) (number, unit string) {
 		return text, ""
 	}
 	switch number, unit = m[1]+m[3], strings.TrimSpace(m[2]+m[4]); {
-	case unit == "":
-	case !isUnit(unit):
+	case unit != "" && !isUnit(unit):
 		return text, ""
 	case number == "-":
 		number = "0"
