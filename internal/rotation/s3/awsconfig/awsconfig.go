@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -32,6 +33,8 @@ type Settings struct {
 	Endpoint, Region string
 	Credentials      credentials.Provider
 	Transport        *http.Transport
+	// Warning is set if the AWS CLI would use other settings.
+	Warning error
 }
 
 // env trims the line ending that a variable set from a file often has.
@@ -52,20 +55,34 @@ func Load(ctx context.Context, o Options) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Settings{Region: o.Region, Credentials: provider{sdk.Credentials}, Transport: t}
+	s := &Settings{Region: o.Region, Credentials: provider{sdk.Credentials}, Transport: t, Warning: p.conflict()}
 	if s.Region == "" && sdk.Region != globalRegion {
 		s.Region = sdk.Region
 	}
-	s.Endpoint = cmp.Or(o.Endpoint, env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), p.values["s3.endpoint_url"], p.values["endpoint_url"], amazonEndpoint(s.Region))
-	return s, nil
+	if s.Endpoint = cmp.Or(o.Endpoint, p.endpoint("s3", true)); s.Endpoint == "" {
+		s.Endpoint, err = p.amazonEndpoint(s.Region)
+	}
+	return s, err
 }
 
-// amazonEndpoint is turned into the region's own by minio-go.
-func amazonEndpoint(region string) string {
-	if strings.HasPrefix(region, "cn-") {
-		return "https://s3." + region + ".amazonaws.com.cn"
+// amazonEndpoint leaves it to minio-go to find the region's own where no variant is asked for.
+func (p *profile) amazonEndpoint(region string) (string, error) {
+	service, china := "s3", strings.HasPrefix(region, "cn-")
+	if p.enabled("use_fips_endpoint") {
+		if service += "-fips"; region == "" || china {
+			return "", errors.New("AWS_USE_FIPS_ENDPOINT or use_fips_endpoint needs a region that has a FIPS endpoint; set AWS_REGION")
+		}
 	}
-	return "https://s3.amazonaws.com"
+	if p.enabled("use_dualstack_endpoint") && region != "" {
+		service += ".dualstack"
+	}
+	switch {
+	case china:
+		return "https://" + service + "." + region + ".amazonaws.com.cn", nil
+	case service != "s3":
+		return "https://" + service + "." + region + ".amazonaws.com", nil
+	}
+	return "https://s3.amazonaws.com", nil
 }
 
 func transport(caBundle string) (t *http.Transport, pem []byte, err error) {

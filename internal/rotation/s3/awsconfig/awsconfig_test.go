@@ -2,6 +2,7 @@ package awsconfig
 
 import (
 	"encoding/pem"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -24,6 +25,12 @@ aws_access_key_id = u
 aws_secret_access_key = v
 s3 =
   endpoint_url = plugin
+[profile fips]
+aws_access_key_id = u
+aws_secret_access_key = v
+endpoint_url = general
+ignore_configured_endpoint_urls = true
+use_fips_endpoint = true
 [profile half]
 aws_access_key_id = id
 [profile role]
@@ -88,7 +95,7 @@ func describe(s *Settings, err error) string {
 	if err != nil {
 		return err.Error()
 	}
-	return strings.Join([]string{s.Endpoint, s.Region, v.AccessKeyID, v.SecretAccessKey, v.SessionToken}, ",")
+	return strings.Join([]string{s.Endpoint, s.Region, v.AccessKeyID, v.SecretAccessKey, v.SessionToken, fmt.Sprint(s.Warning)}, ",")
 }
 
 func TestPrecedence(t *testing.T) {
@@ -119,6 +126,17 @@ func TestPrecedence(t *testing.T) {
 		{"PROFILE=role", Options{}, ",,AssumeRole-id,secret,session"},
 		{"PROFILE=mfa", Options{}, "export-credentials"},
 		{"PROFILE=sso", Options{}, "aws sso login"},
+		{"DEFAULT_PROFILE=nested", Options{}, "specific,,id,"},
+		{"DEFAULT_PROFILE=role", Options{}, ",AssumeRole-id,"},
+		{"DEFAULT_PROFILE=typo", Options{}, "AWS_DEFAULT_PROFILE: "},
+		{"DEFAULT_PROFILE=nested PROFILE=unprefixed", Options{}, `plugin,there,u,v,,using AWS_PROFILE "unprefixed"`},
+		// Static keys take no request, so these endpoints are only named.
+		{"PROFILE=nested ENDPOINT_URL_S3=e IGNORE_CONFIGURED_ENDPOINT_URLS=True", Options{}, "https://s3.amazonaws.com,"},
+		{"PROFILE=nested IGNORE_CONFIGURED_ENDPOINT_URLS=true", Options{Endpoint: "flag"}, "flag,"},
+		{"PROFILE=fips", Options{}, "needs a region"},
+		{"PROFILE=fips REGION=r", Options{}, "https://s3-fips.r.amazonaws.com,"},
+		{"PROFILE=fips REGION=r USE_DUALSTACK_ENDPOINT=true", Options{}, "https://s3-fips.dualstack.r.amazonaws.com,"},
+		{"PROFILE=fips IGNORE_CONFIGURED_ENDPOINT_URLS=false", Options{}, "general,"},
 		{"PROFILE=typo", Options{}, `no profile "typo"`},
 	} {
 		mock := setEnvironment(t, c.env)

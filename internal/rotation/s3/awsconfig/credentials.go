@@ -114,7 +114,7 @@ func (p *profile) yieldsToWebIdentity() bool {
 // setTokenEndpoint keeps bearer tokens away from the general endpoint, which names the S3 server.
 func (p *profile) setTokenEndpoint(_ string, options any) {
 	own := func(service string) *string {
-		if url := cmp.Or(env("AWS_ENDPOINT_URL_"+strings.ToUpper(service)), p.values[service+".endpoint_url"]); url != "" {
+		if url := p.endpoint(service, false); url != "" {
 			return &url
 		}
 		return nil

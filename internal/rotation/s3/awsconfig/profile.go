@@ -39,7 +39,11 @@ func loadProfile() (*profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := cmp.Or(env("AWS_PROFILE"), "default")
+	variable := "AWS_PROFILE"
+	if env(variable) == "" && env("AWS_DEFAULT_PROFILE") != "" {
+		variable = "AWS_DEFAULT_PROFILE"
+	}
+	name := cmp.Or(env(variable), "default")
 	p := &profile{name, map[string]string{}, config, keys}
 	if name != "default" { // the SDK ignores a section without this prefix
 		config.text = strings.ReplaceAll(config.text, "["+name+"]", "[profile "+name+"]")
@@ -49,12 +53,38 @@ func loadProfile() (*profile, error) {
 	p.add(keys.Section(name))
 	p.add(config.Section("services " + p.values["services"]))
 	if len(p.values) == 0 && name != "default" {
-		return nil, fmt.Errorf("AWS_PROFILE: the AWS config and credentials files have no profile %q", name)
+		return nil, fmt.Errorf("%s: the AWS config and credentials files have no profile %q", variable, name)
 	}
-	if len(p.values) == 0 && os.Getenv("AWS_PROFILE") != "" { // the SDK insists that it exist
+	if len(p.values) == 0 && os.Getenv(variable) != "" { // the SDK insists that it exist
 		config.text += "\n[default]\n"
 	}
 	return p, nil
+}
+
+// conflict reports the one case in which the AWS CLI takes another profile than the SDKs.
+func (p *profile) conflict() error {
+	if other := env("AWS_DEFAULT_PROFILE"); other != "" && other != p.name {
+		return fmt.Errorf("using AWS_PROFILE %q, whereas the AWS CLI prefers AWS_DEFAULT_PROFILE %q; unset one of them", p.name, other)
+	}
+	return nil
+}
+
+// enabled returns a boolean setting, from its variable or else from the profile.
+func (p *profile) enabled(setting string) bool {
+	return strings.EqualFold(cmp.Or(env("AWS_"+strings.ToUpper(setting)), p.values[setting]), "true")
+}
+
+// endpoint returns the configured endpoint of a service, or "". The one for all services counts
+// only if general is set.
+func (p *profile) endpoint(service string, general bool) string {
+	variable, setting := env("AWS_ENDPOINT_URL_"+strings.ToUpper(service)), p.values[service+".endpoint_url"]
+	switch {
+	case p.enabled("ignore_configured_endpoint_urls"):
+		return ""
+	case general:
+		return cmp.Or(variable, env("AWS_ENDPOINT_URL"), setting, p.values["endpoint_url"])
+	}
+	return cmp.Or(variable, setting)
 }
 
 func (p *profile) add(section *ini.Section) {
