@@ -46,6 +46,7 @@ func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
 	f.add(worker)
 	c.Flags().StringVar(&f.Region, "region", "", "region of the bucket (default: AWS_REGION, the profile's, or ask the server)")
 	f.UploadWait = c.Flags().Duration("wait-uploads", s3.DefaultUploadWait, "for S3: how long --check waits for open multipart uploads to end")
+	c.Flags().BoolVar(&f.AllowUnlistedUploads, "allow-unlisted-uploads", false, "for S3: let --check pass if multipart uploads cannot be listed")
 	c.Long += rotateS3Help
 	c.Example += "\n  tae-client rotate s3://backups/daily/"
 	c.Args = cobra.MatchAll(c.Args, checkS3Usage)
@@ -65,7 +66,7 @@ func namesBucket(args []string) bool {
 func checkS3Usage(c *cobra.Command, args []string) error {
 	switch {
 	case !namesBucket(args):
-		return rejectFlags(c, "requires s3://BUCKET/PREFIX", append([]string{"endpoint", "region", "instance-role", "wait-uploads"}, s3WriterFlags...)...)
+		return rejectFlags(c, "requires s3://BUCKET/PREFIX", append([]string{"endpoint", "region", "instance-role", "wait-uploads", "allow-unlisted-uploads"}, s3WriterFlags...)...)
 	case len(args) > 1:
 		return exit.With(exit.Usage, errors.New("give one s3://BUCKET/PREFIX, and no files"))
 	case c.Flags().Changed("queue"):

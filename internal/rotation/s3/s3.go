@@ -32,6 +32,8 @@ type Source struct {
 	Concurrency                        int
 	// UploadWait is how long a check waits for open multipart uploads; nil for the default.
 	UploadWait *time.Duration
+	// AllowUnlistedUploads lets a check pass where multipart uploads cannot be listed.
+	AllowUnlistedUploads bool
 	// MayBeEmpty accepts a prefix that no key has.
 	MayBeEmpty bool
 }
@@ -82,6 +84,9 @@ func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn fun
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}
+	if aws.Warning != nil && warn != nil {
+		warn(aws.Warning)
+	}
 	s.Endpoint, s.Region = aws.Endpoint, aws.Region
 	store, err := s3store.New(ctx, s3store.Config{
 		Endpoint: s.Endpoint, Region: s.Region, Credentials: credentials.New(aws.Credentials), Transport: aws.Transport,
@@ -95,7 +100,7 @@ func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn fun
 	if err != nil {
 		return nil, err
 	}
-	b := bucket{store, s, aws.Transport, *cmp.Or(f.UploadWait, new(DefaultUploadWait))}
+	b := bucket{store, s, aws.Transport, *cmp.Or(f.UploadWait, new(DefaultUploadWait)), f.AllowUnlistedUploads}
 	if r.Kind == "" && !f.MayBeEmpty {
 		if err := b.requireObjects(ctx); err != nil {
 			return nil, err
@@ -107,9 +112,10 @@ func (f Source) open(ctx context.Context, s settings, r rotation.Range, warn fun
 // A bucket is the target of a prefix.
 type bucket struct {
 	*s3store.Store
-	settings   settings
-	transport  *http.Transport
-	uploadWait time.Duration
+	settings      settings
+	transport     *http.Transport
+	uploadWait    time.Duration
+	allowUnlisted bool
 }
 
 // requireObjects keeps a mistyped prefix from passing the check.

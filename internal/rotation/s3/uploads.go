@@ -14,6 +14,8 @@ import (
 // DefaultUploadWait is the default of Source.UploadWait.
 const DefaultUploadWait = 10 * time.Second
 
+const unlistedRemedy = "; if none is open, pass --allow-unlisted-uploads"
+
 var errStillOpen = errors.New("multipart upload still open; abort it, or wait for it with --wait-uploads")
 
 // checkUploads must precede the listing of objects, which could otherwise miss an upload that
@@ -23,11 +25,13 @@ func (b bucket) checkUploads(ctx context.Context, p *rotation.Pass) error {
 	if len(open) > 0 && b.uploadWait > 0 {
 		open, err = b.awaitUploads(ctx, open)
 	}
-	switch {
-	case errors.Is(err, fs.ErrPermission):
-		p.NotExamined(b.String(), "multipart uploads cannot be listed without s3:ListBucketMultipartUploads")
-	case errors.Is(err, errors.ErrUnsupported):
-		p.NotExamined(b.String(), "the server does not list multipart uploads")
+	switch denied, unsupported := errors.Is(err, fs.ErrPermission), errors.Is(err, errors.ErrUnsupported); {
+	case b.allowUnlisted && (denied || unsupported):
+		p.NotCovered("open multipart uploads, which cannot be listed")
+	case denied:
+		p.NotExamined(b.String(), "multipart uploads cannot be listed without s3:ListBucketMultipartUploads"+unlistedRemedy)
+	case unsupported:
+		p.NotExamined(b.String(), "the server does not list multipart uploads"+unlistedRemedy)
 	case err != nil && err != errStillOpen:
 		return err
 	}

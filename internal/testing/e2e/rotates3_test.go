@@ -87,6 +87,7 @@ func TestCheckBucketWithOpenUploads(t *testing.T) {
 	id := beginUpload(t, fake.Server, "a")
 	beginUpload(t, fake.Server, "b")
 	check(20, "b?uploadId=1: multipart upload still open", "--wait-uploads=1ms")
+	check(20, "still open", "--wait-uploads=0", "--allow-unlisted-uploads")
 	check(0, "a?uploadId=1", "--wait-uploads=0", "--allow-skipped")
 	abortUpload(t, fake.Server, "b", id)
 
@@ -117,5 +118,8 @@ func TestCheckBucketWithOpenUploads(t *testing.T) {
 			}
 		})
 		check(20, want)
+		check(0, "uploads, which cannot be listed", "--allow-unlisted-uploads")
+		fake.Set("aa", []byte("PK\x03\x04"), nil)
+		check(20, "compressed", "--allow-unlisted-uploads")
 	}
 }
