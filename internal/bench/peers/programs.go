@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "74188fb"
+const latestRelease = "e318ff5"
 
 type version int
 

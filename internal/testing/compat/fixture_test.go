@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
@@ -33,6 +34,7 @@ func TestMain(m *testing.M) {
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(fmt.Sprintf("build: %v\n%s", err, out))
 	}
+	s3test.IsolateEnvironment()
 	m.Run()
 }
 
@@ -53,16 +55,20 @@ type release string
 const (
 	v010 release = "333640b"
 	v020 release = "74188fb"
+	v030 release = "e318ff5"
 )
 
-var releases = []release{v010, v020}
+var releases = []release{v010, v020, v030}
 
 // eachRelease tests the formats that all releases have. The later ones wait for the long tier.
-func eachRelease(t *testing.T, test func(fixture)) {
+func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
+
+// onward is eachRelease for the formats that a release added.
+func (first release) onward(t *testing.T, test func(fixture)) {
 	t.Parallel()
-	for _, r := range releases {
+	for _, r := range releases[slices.Index(releases, first):] {
 		t.Run(string(r), func(t *testing.T) {
-			if r != v010 {
+			if r != first {
 				testtier.Long(t)
 			}
 			t.Parallel()

@@ -2,16 +2,20 @@ package compat
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/s3test"
 )
 
 // The formats that 0.2.0 added share one cluster, since starting it takes longer than they do.
-func TestFormatsOfSecondReleaseOpen(t *testing.T) {
-	t.Parallel()
-	f := v020.unpack(t)
+func TestFormatsOfSecondReleaseOpen(t *testing.T) { v020.onward(t, fixture.openSecondFormats) }
+
+func (f fixture) openSecondFormats() {
 	f.start()
 	for _, format := range []struct {
 		name string
@@ -24,8 +28,60 @@ func TestFormatsOfSecondReleaseOpen(t *testing.T) {
 		{"scalar products", fixture.openScalarProducts},
 		{"descriptors", fixture.openDescriptors},
 	} {
-		t.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir}) })
+		f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir}) })
 	}
+}
+
+func TestFormatsOfThirdReleaseOpen(t *testing.T) {
+	v030.onward(t, func(f fixture) {
+		for _, file := range f.glob("evidence/*.evidence", 3) {
+			if got := f.run(0, "tae-client", "blame", "verify", "--cluster", "evidence/cluster.yaml", file); !bytes.HasPrefix(got, []byte("node n1 ")) {
+				f.Errorf("%s: %s", file, got)
+			}
+		}
+		f.start()
+		f.serve("layers3", 3)
+		objects := f.glob("layers3/*", 2)
+		f.decrypt(0, objects)
+		f.run(0, "tae-client", "rotate", "--keyset", "layers3", "layers3")
+		f.run(0, "tae-client", "rotate", "--keyset", "layers3", "--check", "layers3")
+		f.decrypt(0, objects)
+		f.openBucket()
+	})
+}
+
+// openBucket requires that the epoch record of an archived object still counts, and that
+// content and metadata open before and after another rotation.
+func (f fixture) openBucket() {
+	var frozen map[string]s3test.Object
+	f.check(json.Unmarshal(f.read("bucket.json"), &frozen))
+	server := s3test.StartFake(f)
+	for key, o := range frozen {
+		server.Set(key, o.Data, o.Header)
+	}
+	rotate := func(code int, flags ...string) {
+		f.run(code, "tae-client", append([]string{"rotate", "--no-acl", "--endpoint", server.Endpoint, "s3://" + s3test.Bucket}, flags...)...)
+	}
+	open := func() {
+		rotate(0, "--check")
+		for _, key := range []string{"archived", "envelope"} {
+			wrapped, err := base64.StdEncoding.DecodeString(server.Objects()[key].Header.Get("X-Amz-Meta-Key"))
+			f.check(errors.Join(err, os.WriteFile(f.path("default.key-default."+key), wrapped, 0o600)))
+		}
+		for _, key := range []string{"archived", "synced"} {
+			f.check(os.WriteFile(f.path("default.short."+key), server.Objects()[key].Data, 0o600))
+		}
+		f.decrypt(0, f.glob("default.*", 4))
+	}
+	open()
+	f.run(0, "tae-node", "keyset", "rotate", "default", "--dir", "cluster/n1")
+	f.serve("default", 5)
+	rotate(20)
+	rotate(20, "--check") // for the archived object alone
+	frozen["archived"].Header.Set("X-Amz-Restore", `ongoing-request="false"`)
+	server.Set("archived", frozen["archived"].Data, frozen["archived"].Header)
+	rotate(0)
+	open()
 }
 
 func (f fixture) openVolumes() {

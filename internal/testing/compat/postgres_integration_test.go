@@ -25,13 +25,24 @@ func (f fixture) restorePostgres() string {
 }
 
 func TestIntegrationReleasedColumnsOpen(t *testing.T) {
-	f := v020.unpack(t)
-	f.start()
-	f.openColumns(f.restorePostgres())
+	for _, r := range releases[1:] {
+		t.Run(string(r), func(t *testing.T) {
+			t.Parallel()
+			f := r.unpack(t)
+			f.start()
+			f.openColumns(f.restorePostgres())
+		})
+	}
 }
 
 func TestIntegrationReleasedQueueFinishes(t *testing.T) {
-	f := v020.unpack(t)
+	for _, r := range releases[1:] {
+		t.Run(string(r), r.finishQueue)
+	}
+}
+
+func (r release) finishQueue(t *testing.T) {
+	f := r.unpack(t)
 	f.start()
 	url := f.restorePostgres()
 	t.Setenv("FROZEN_DB", url)
@@ -47,11 +58,15 @@ func TestIntegrationReleasedQueueFinishes(t *testing.T) {
 	worker.Stderr = t.Output()
 	f.check(worker.Start())
 	t.Cleanup(func() { _ = worker.Wait() }) // the test's context kills it
-	for i, store := range []string{
+	stores := []string{
 		"--table staff --column n_enc --db " + url,
 		"--table staff --column n_enc --db sqlite:columns.db",
 		"queued",
-	} {
+	}
+	if r != v020 {
+		stores = append(stores, "--db "+url)
+	}
+	for i, store := range stores {
 		f.run(0, "tae-client", "rotate", "status", "--wait", "--queue", url, strconv.Itoa(i+1))
 		f.run(0, "tae-client", strings.Fields("rotate --check "+store)...)
 	}

@@ -5,14 +5,21 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,objects,queued,receipts,tokens,uae,volumes}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evidence,layers3,objects,queued,receipts,tokens,uae,volumes}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
+for entry in "evidence protocol" "bucket internal/testing/s3test"; do
+	read -r name package <<<"$entry"
+	echo "{\"Replace\": {\"$1/$package/freeze_test.go\": \"$here/freeze_$name.go\"}}" >"$work/overlay"
+	(cd "$1" && go test -c -vet=off -overlay "$work/overlay" -o "$work/$name" "./$package")
+done
 cd "$work/fixture"
+"$work/evidence" -test.run '^TestFreeze$'
 export PATH=$1/bin:$PATH TAE_CONFIG=cluster/client.yaml
 tae-node dev --dir cluster >"$work/log" &
 cluster=$!
 trap 'kill $cluster 2>/dev/null || true; rm -rf "$work"' EXIT
 until grep -q ready "$work/log"; do kill -0 $cluster; sleep 1; done
+for file in evidence/*.evidence; do tae-client blame verify --cluster evidence/cluster.yaml "$file"; done
 
 everywhere() { for n in n1 n2 n3; do tae-node "$@" --dir cluster/$n; done; }
 next_epoch() { tae-node keyset rotate "$keyset" --dir cluster/n1; sleep 2; }
@@ -81,16 +88,29 @@ done
 tae-client decrypt --keyset ring --aad frozen --receipts receipts objects/ring.short.lattice-file
 tae-node audit find --json --keyset ring --op decrypt cluster/n?/audit >decryption.json
 
-# Three runs that no worker has begun.
+"$work/bucket" -test.run '^TestFreeze$'
+
+# Four runs that no worker has begun.
 queue() { tae-client rotate --queue env:FROZEN_DB --detach --range-size 30 "$@"; }
 queue --db env:FROZEN_DB --table staff --column n_enc
 queue --db sqlite:columns.db --table staff --column n_enc
 queue queued
+queue --db env:FROZEN_DB
 pg_dump --no-owner "$FROZEN_DB" | sed -E "/^.(un)?restrict /d; s|$PWD|@FIXTURE@|g" >postgres.sql
 
 echo 1,2,3 >dot/vector
 tae-client dot request --max 9 --state dot/state -o dot/request dot/vector
 tae-client dot respond -o dot/response dot/request dot/vector
+
+# Layered objects of tae3, rotated once and one epoch behind.
+keyset=layers3
+tae-node keyset create layers3 --threshold 2 --suite tae3 --modes sealed,layered --dir cluster/n1
+sleep 2
+client encrypt --aad frozen --mode layered -o layers3/layers3.long.file long
+client encrypt --aad frozen --mode layered < <(cat long) >layers3/layers3.long.pipe
+next_epoch
+client rotate layers3
+next_epoch
 
 # One object stays in the first era, one crosses into the second, and one is written there.
 keyset=eras
