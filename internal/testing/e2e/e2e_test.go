@@ -50,7 +50,11 @@ func TestMain(m *testing.M) {
 
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	testscript.Run(t, testscript.Params{
+	testscript.Run(t, scriptParams())
+}
+
+func scriptParams() testscript.Params {
+	return testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
 		Setup: func(e *testscript.Env) error {
@@ -71,7 +75,7 @@ func TestScripts(t *testing.T) {
 			"ports":     portsCommand,
 			"serving":   servingCommand,
 		},
-	})
+	}
 }
 
 var clusters sync.Map // by directory; scripts run side by side
