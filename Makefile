@@ -1,7 +1,7 @@
 # The common habits. .ci/run is everything that must hold before a change lands.
 export CGO_ENABLED = 0
 
-.PHONY: release reproduce build test test-long test-integration compat model short interop ci demo bench bench-peers man completions timing
+.PHONY: release reproduce build test test-long test-integration compat fuzz model short interop ci demo bench bench-peers man completions timing
 
 build:
 	go build -o bin/ ./cmd/...
@@ -17,9 +17,14 @@ test-long:
 test-integration:
 	.ci/test-integration
 
-# Against each release: exported API and a cluster of both versions.
+# Against each release: exported API, its command scripts and a cluster of both versions.
 compat:
 	.ci/compat
+
+# Every fuzz target. CI runs only those of packages that changed since the latest release.
+FUZZTIME ?= 10s
+fuzz:
+	.ci/fuzz $(FUZZTIME)
 
 # The Promela model of the ceremonies.
 model:
