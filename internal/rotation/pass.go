@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"path"
+	"strings"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation/epochpin"
@@ -151,6 +153,9 @@ func (p *Pass) Record(ctx context.Context, s *Store, x client.Rotated) error {
 	x.Name = s.Prefix + x.Name
 	if s.Dependent != "" {
 		defer p.report.attribute(s.Dependent, p.report.Counts())
+	}
+	if x.State == client.RotateMoved && x.Part <= 1 && strings.Contains(path.Base(x.Name), ".rclone_chunk.") {
+		p.Warn(fmt.Errorf("%s: rclone's record of its checksum and size is not renewed; join the chunks with cat, and upload the object again", Printable(x.Name)))
 	}
 	notable := p.count(s, x)
 	if p.options.OnResult == nil {

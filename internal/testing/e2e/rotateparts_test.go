@@ -30,8 +30,10 @@ func TestRotateAndRepairParts(t *testing.T) {
 	object := c.run(0, "", plain, "encrypt", "--mode", "layered", "--aad", "monday")
 	binary := writeParts(t, filepath.Join(dir, "db.tae."), object, 100_000)
 	text := writeParts(t, filepath.Join(dir, "db.b64."), []byte(base64.StdEncoding.EncodeToString(object)), 150_000)
+	chunks := writeParts(t, filepath.Join(t.TempDir(), "db.rclone_chunk."), c.run(0, "", plain, "encrypt", "--mode", "sealed"), 200_000)
 	newEpoch(t, cluster, "files")
 
+	c.run(0, "rclone's record of its checksum", nil, "rotate", chunks[0])
 	c.run(0, "db.tae.00: may be the first part", nil, "rotate", dir)
 	c.run(20, "not examined: may be the first part", nil, "rotate", binary[0])
 	c.run(20, `"verdict":"not_examined"`, nil, "rotate", "--check", "--json", dir)
