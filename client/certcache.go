@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,6 +33,8 @@ type keysetCerts struct {
 	before *keysetCerts // what newest followed, until a quorum has served an operation under it
 	served bool         // a quorum has
 	older  map[uint16]*protocol.Certificate
+	// described are recalled epochs; see recalled.go.
+	described map[uint16]*protocol.Certificate
 }
 
 // followed returns the certificate that the newest one followed, or nil.
@@ -68,7 +71,7 @@ func (c *certCache) knownEpoch(name string, epoch uint16) *protocol.Certificate 
 	case k.newest.Epoch == epoch:
 		return k.newest
 	}
-	return k.older[epoch]
+	return cmp.Or(k.older[epoch], k.described[epoch])
 }
 
 // epochs returns the epochs of a keyset whose certificates are known, ascending.

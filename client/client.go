@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/description"
 	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
@@ -377,7 +378,7 @@ func (c *Client) accuse(node int, err error) {
 	}
 	name := c.name(node)
 	c.log.Warn("invalid response from a node", "node", name, "reason", l.Reason, "evidence", l.Evidence != nil)
-	if l.Evidence != nil && c.opts.evidence != nil {
+	if l.Evidence != nil && c.opts.evidence != nil && !description.Is(l.Evidence.Certificate()) {
 		c.opts.evidence(Evidence{Node: name, Reason: l.Reason, Bundle: l.Evidence.Append(nil)})
 	}
 }

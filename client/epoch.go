@@ -22,20 +22,25 @@ func (c *Client) epochCertificate(ctx context.Context, newest *protocol.Certific
 	if now := c.certs.known(newest.Name); now != nil {
 		newest = now
 	}
+	votes := &recallVotes{newest: newest, epoch: epoch, counts: map[string]int{}}
 	if epoch < newest.Epoch {
-		c.askEpoch(ctx, newest, epoch)
+		c.askEpoch(ctx, newest, epoch, votes)
 	}
 	if cert := c.certs.knownEpoch(newest.Name, epoch); cert != nil {
 		return cert, nil
 	}
-	return nil, fmt.Errorf("%w: no node returned a certificate for epoch %d of keyset %s, whose active epoch is %d; its keys may be destroyed", ErrEpoch, epoch, newest.Name, newest.Epoch)
+	return nil, fmt.Errorf("%w: no node returned a certificate for epoch %d of keyset %s, whose active epoch is %d; %s", ErrEpoch, epoch, newest.Name, newest.Epoch, votes.explanation())
 }
 
 // askEpoch asks the nodes for the certificate of one epoch. The certificates of all live
 // epochs, which askCertificate asks for, may not fit into one answer.
-func (c *Client) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch uint16) {
+func (c *Client) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch uint16, votes *recallVotes) {
 	c.askAll(ctx, c.places(newest), protocol.KeysetsRequest(newest.Name, epoch), 1, func(_ int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
+		if d := votes.add(err); d != nil {
+			c.certs.keepDescription(newest, d)
+			return true, nil
+		}
 		if err != nil {
 			return false, err
 		}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/tae/tae/internal/description"
 	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
@@ -31,6 +32,7 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 		if !superseded(err) {
 			return err
 		}
+		k.c.certs.refused(cert, err)
 		if try == maxFollows {
 			return k.c.certs.explain(k.name, err)
 		}
@@ -114,6 +116,9 @@ func (k *Keyset) newest() *protocol.Certificate { return k.c.certs.known(k.name)
 // may have given up an attempt that one of them completed without telling the others. It
 // does not wait for the last t-1 answers.
 func (c *Client) showAll(ctx context.Context, cert *protocol.Certificate) {
+	if description.Is(cert) {
+		return
+	}
 	places := c.places(cert)
 	c.askAll(ctx, places, protocol.ShowRequest(cert), len(places)-cert.T+1, func(int, []byte) (bool, error) { return false, nil })
 }

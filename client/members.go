@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/description"
 	"github.com/tae/tae/internal/members"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
@@ -57,7 +59,11 @@ func (c *Client) certificateAt(ctx context.Context, keyset string, epoch uint16)
 	if err != nil || epoch == 0 {
 		return newest, err
 	}
-	return c.epochCertificate(ctx, newest, epoch)
+	cert, err := c.epochCertificate(ctx, newest, epoch)
+	if err == nil && description.Is(cert) {
+		return nil, fmt.Errorf("%w: epoch %d of keyset %s is recalled for decryption and rotation only", ErrEpoch, epoch, keyset)
+	}
+	return cert, err
 }
 
 // memberGroup implements members.Group.

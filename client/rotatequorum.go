@@ -44,6 +44,7 @@ func (k *Keyset) tokens(ctx context.Context, to *protocol.Certificate, headers [
 			return err
 		}
 		out, err = k.tokensBetween(ctx, from, to, headers, noVerify)
+		k.c.certs.refused(from, err)
 		return err
 	})
 	return out, err
