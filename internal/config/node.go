@@ -34,6 +34,7 @@ type Node struct {
 	MinEpochAge *Duration `yaml:"min_epoch_age,omitempty"`
 	Rotation    Rotation  `yaml:"rotation,flow,omitempty"`
 	Destroy     Destroy   `yaml:"destroy,flow,omitempty"`
+	Backup      Backup    `yaml:"backup,omitempty"`
 	// With StrictStart the node serves nothing after a start until enough other members
 	// have confirmed that its stored certificates and destroyed epochs are the newest
 	// (docs/spec.md section 11.3).
@@ -181,6 +182,9 @@ func (n *Node) check(file string) error {
 	if err := n.Rotation.check(n.EpochAge(), time.Duration(n.Destroy.MinWait)); err != nil {
 		return fail(file, "%v", err)
 	}
+	if err := n.Backup.Check(); err != nil {
+		return fail(file, "%v", err)
+	}
 	if n.Ops != "" {
 		host, port, err := net.SplitHostPort(n.Ops)
 		if _, number := strconv.ParseUint(port, 10, 16); err != nil || host == "" || number != nil {
@@ -202,7 +206,7 @@ func (n *Node) check(file string) error {
 // packages define, by the name of the setting.
 func (n *Node) Settings(defaults map[string]string) []Setting {
 	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "rotation.period": "none", "rotation.keysets": "all",
-		"rotation.destroy_after": "none", "rotation.reporters": "none", "destroy.min_wait": "none"}
+		"rotation.destroy_after": "none", "rotation.reporters": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
 	maps.Copy(all, defaults)
 	return settings(n, n.from, NodeVariables, all)
 }

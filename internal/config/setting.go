@@ -36,7 +36,7 @@ type leaf struct {
 }
 
 // paths are the settings that are file names.
-var paths = map[string]bool{"cluster": true, "policy": true, "passphrase.file": true, "audit.dir": true, "key_file": true}
+var paths = map[string]bool{"cluster": true, "policy": true, "passphrase.file": true, "audit.dir": true, "backup.dir": true, "key_file": true}
 
 // sizes are the settings that count bytes, and so take a unit such as MiB.
 var sizes = map[string]bool{"audit.max_bytes": true, "audit.retain_bytes": true}

@@ -55,6 +55,8 @@ type Erasure struct {
 	After  time.Duration `json:"after_ns,omitempty"` // 0: at once
 	Now    bool          `json:"now,omitempty"`      // overrides destroy.min_wait
 	Cancel bool          `json:"cancel,omitempty"`
+	// WithoutBackup erases an epoch although it cannot be archived.
+	WithoutBackup bool `json:"without_backup,omitempty"`
 }
 
 // A Usage is what all members know about the use of a keyset.

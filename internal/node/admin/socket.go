@@ -62,6 +62,11 @@ func call(ctx context.Context, dir, method, path string, in, out any) error {
 			return err
 		}
 	}
+	return send(ctx, dir, method, path, body, out)
+}
+
+// send is call with a body that is encoded already.
+func send(ctx context.Context, dir, method, path string, body []byte, out any) error {
 	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return dialAdmin(ctx, dir)
 	}}}

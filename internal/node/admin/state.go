@@ -94,6 +94,14 @@ func ParseState(text string) State {
 	return StateUnknown
 }
 
+// Unconfirmed begins the reason why a restored or copied node does not serve a keyset yet.
+const Unconfirmed = "this directory was restored or copied"
+
+// AwaitsConfirmation reports whether an epoch is not served for that reason.
+func AwaitsConfirmation(k KeysetInfo) bool {
+	return strings.HasPrefix(k.State, StateNotServed.Because(Unconfirmed))
+}
+
 const awaitsApproval = "waits for `tae-node keyset accept "
 
 // AwaitsApproval is a member's refusal to help with a repair before its operator agrees.

@@ -50,6 +50,14 @@ type KeysetInfo struct {
 	Deleted     bool         `json:"deleted,omitempty"`     // this node has destroyed every epoch
 	Destruction *Destruction `json:"destruction,omitempty"` // of this retired epoch
 	Deletion    *Destruction `json:"deletion,omitempty"`    // of the keyset; set on its newest epoch
+	Archive     *Archive     `json:"archive,omitempty"`
+	Recall      *Recall      `json:"recall,omitempty"`
+}
+
+// Erased reports whether this node has destroyed the epoch.
+func (k *KeysetInfo) Erased() bool {
+	state := ParseState(k.State)
+	return state == StateDestroyedHere || state == StateDestroyed
 }
 
 // An NodeStatus is the status that a node shows its operator.
@@ -71,6 +79,8 @@ type NodeStatus struct {
 	AuditHead  string `json:"audit_head,omitempty"`
 
 	RequirePostQuantum bool `json:"require_post_quantum"` // as the running node enforces it
+
+	Backup *BackupStatus `json:"backup,omitempty"` // only on the administration socket
 }
 
 // A PeerInfo is the state of this node's connection to another node.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/labelhash"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
@@ -71,6 +72,8 @@ type Epoch struct {
 	// Certificate is the digest that all members signed. It covers the public values of
 	// the keys.
 	Certificate string `json:"certificate"`
+	// Members are the members' public keys, in the order of their indices.
+	Members []config.PublicKey `json:"members"`
 }
 
 // Epochs lists what is in the backup.
@@ -78,8 +81,12 @@ func (b *Backup) Epochs() (list []Epoch) {
 	for _, e := range b.entries {
 		t := e.attempt.Terms()
 		d := e.attempt.Certificate().Digest()
+		var members []config.PublicKey
+		for _, key := range t.Members {
+			members = append(members, key)
+		}
 		list = append(list, Epoch{Keyset: t.Name, ID: t.Keyset.String(), Suite: t.Suite.String(), N: t.N, T: t.T, Index: t.Position(b.Key), Epoch: t.Epoch,
-			Attempt: t.Attempt, Generation: t.Generation, Keys: len(e.attempt.Keys()), Certificate: fmt.Sprintf("%x", d)})
+			Attempt: t.Attempt, Generation: t.Generation, Keys: len(e.attempt.Keys()), Certificate: fmt.Sprintf("%x", d), Members: members})
 	}
 	return list
 }
@@ -99,13 +106,7 @@ func (b *Backup) content() (secret.Bytes, error) {
 		if err != nil {
 			return secret.Bytes{}, err
 		}
-		var flags uint8
-		if e.entry.Closed {
-			flags = 1
-		}
-		c.AddUint8(flags)
-		c.AddUint64(uint64(e.entry.Since))
-		c.AddUint32(uint32(state.Len()))
+		c.AddBytes(EntryHead(state, e.entry))
 		c.AddBytes(state.Expose())
 		state.Wipe()
 	}

@@ -1,0 +1,41 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Backup configures the backup directory (docs/spec/backups.md).
+type Backup struct {
+	Dir        string   `yaml:"dir,omitempty"`
+	Recipients []string `yaml:"recipients,omitempty"` // hybrid post-quantum age recipients
+	Keep       Duration `yaml:"keep,omitempty"`       // how long an erased epoch is archived; 0: forever
+}
+
+const maxRecipients = 8
+
+// Check checks the settings, except for the encoding of the recipients: the SDK, which
+// imports this package, does not link age.
+func (b Backup) Check() error {
+	switch {
+	case b.Dir == "" && len(b.Recipients) == 0 && b.Keep == 0:
+		return nil
+	case b.Dir == "":
+		return errors.New("backup.dir: missing, for example /var/backups/tae")
+	case len(b.Recipients) == 0 || len(b.Recipients) > maxRecipients:
+		return fmt.Errorf("backup.recipients: give 1 to %d; `tae-node backup keygen` prints one", maxRecipients)
+	case b.Keep != 0 && time.Duration(b.Keep) < time.Second:
+		return errors.New("backup.keep: must be at least 1s; omit it to keep erased epochs forever")
+	}
+	for i, r := range b.Recipients {
+		switch { // without the value, which may be a key
+		case strings.Contains(strings.ToUpper(r), "AGE-SECRET-KEY-"):
+			return fmt.Errorf("backup.recipients[%d]: is a private key, which must never be on a node; generate a new one on another machine, and give its recipient", i)
+		case !strings.HasPrefix(r, "age1pq1"):
+			return fmt.Errorf("backup.recipients[%d]: must be a post-quantum recipient, age1pq1..., as `tae-node backup keygen` prints it", i)
+		}
+	}
+	return nil
+}

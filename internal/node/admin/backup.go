@@ -1,0 +1,194 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/protocol"
+)
+
+// A BackupStatus describes a node's backup directory.
+type BackupStatus struct {
+	Dir       string          `json:"dir,omitempty"`      // empty without the backup setting
+	Settings  string          `json:"settings,omitempty"` // identifies the recipients and keep
+	Current   time.Time       `json:"current,omitzero"`   // when it last held everything
+	Shipped   time.Time       `json:"shipped,omitzero"`   // when it was last copied elsewhere, if the copier records that
+	Confirmed bool            `json:"confirmed"`
+	Problems  []BackupProblem `json:"problems"`
+}
+
+// A BackupProblemKind is part of the JSON output and a metric label.
+type BackupProblemKind string
+
+// The kinds of problems.
+const (
+	BackupUnset       BackupProblemKind = "unset"
+	BackupFailing     BackupProblemKind = "failing"
+	BackupStale       BackupProblemKind = "stale"
+	BackupUnconfirmed BackupProblemKind = "unconfirmed"
+	BackupOwnDisk     BackupProblemKind = "own_disk"    // and not shipped lately
+	BackupDamaged     BackupProblemKind = "damaged"     // the file of an archived epoch
+	BackupFewHolders  BackupProblemKind = "few_holders" // fewer than t members archive an epoch
+)
+
+// BackupProblemKinds lists them all.
+func BackupProblemKinds() []BackupProblemKind {
+	return []BackupProblemKind{BackupUnset, BackupFailing, BackupStale, BackupUnconfirmed, BackupOwnDisk, BackupDamaged, BackupFewHolders}
+}
+
+// A BackupProblem is a reason not to rely on the backups.
+type BackupProblem struct {
+	Kind   BackupProblemKind `json:"kind"`
+	Text   string            `json:"text"`
+	Remedy string            `json:"remedy"`
+}
+
+// A BackupFile is an epoch file in a node's backup directory.
+type BackupFile struct {
+	Keyset  string    `json:"keyset"` // empty if the node lacks the keyset
+	ID      string    `json:"id"`
+	Epoch   uint16    `json:"epoch"`
+	Attempt uint16    `json:"attempt"`
+	File    string    `json:"file"`
+	State   FileState `json:"state"`
+	Until   time.Time `json:"until,omitzero"` // the earliest time of its deletion
+	Damaged bool      `json:"damaged,omitempty"`
+}
+
+// A FileState says why a node keeps an epoch file.
+type FileState string
+
+// The states of an epoch file.
+const (
+	FileLive       FileState = "live"
+	FileArchived   FileState = "archived"   // the node has erased the epoch
+	FileSuperseded FileState = "superseded" // it holds an earlier generation
+	FilePurged     FileState = "purged"     // its deletion has not succeeded yet
+)
+
+// An Archive says which backup directories hold a retired or erased epoch.
+type Archive struct {
+	Here    bool      `json:"here"`              // this node's does
+	Until   time.Time `json:"until,omitzero"`    // when it is deleted here, at the earliest
+	Holders int       `json:"holders"`           // present members that hold the same generation
+	Unknown []string  `json:"unknown,omitempty"` // members that did not say
+}
+
+// TooFew reports whether fewer than t members hold the epoch, even if all unknown ones do.
+func (a *Archive) TooFew(t int) bool { return a.Holders+len(a.Unknown) < t }
+
+// A Recall is an erased epoch that a node serves again.
+type Recall struct {
+	Keyset  string    `json:"keyset"`
+	Epoch   uint16    `json:"epoch"`
+	Clients []string  `json:"clients"`
+	Until   time.Time `json:"until"`
+	// Described is set if the keyset was reshared since, so that clients up to 0.3.0 cannot use it.
+	Described bool `json:"described,omitempty"`
+	// Members counts the members that recall it. Decryption needs ToDecrypt, and a checked
+	// rotation ToRotate.
+	Members   int `json:"members"`
+	ToDecrypt int `json:"to_decrypt"`
+	ToRotate  int `json:"to_rotate"`
+}
+
+// MaxRecallFile is the size in bytes of the largest decrypted epoch file.
+const MaxRecallFile = 8 << 20
+
+// A RecallOrder is an operator's order to serve an erased epoch.
+type RecallOrder struct {
+	File        secret.Bytes // a decrypted epoch file
+	Clients     []string
+	For         time.Duration
+	Predecessor string // the public key of the member that wrote the file, if not this node
+}
+
+// RecallEpoch makes the node that runs in dir serve an erased epoch.
+func RecallEpoch(ctx context.Context, dir string, o RecallOrder) (*Recall, error) {
+	r := new(Recall)
+	query := url.Values{"client": o.Clients, "for": {o.For.String()}, "predecessor": {o.Predecessor}}
+	return r, send(ctx, dir, http.MethodPost, "/recalls?"+query.Encode(), o.File.Expose(), r)
+}
+
+// CancelRecall ends the recall of an epoch, or with 0 all recalls of the keyset.
+func CancelRecall(ctx context.Context, dir, name string, epoch uint16) error {
+	return epochVerb(ctx, dir, name, epoch, "cancel-recall")
+}
+
+// PurgeEpoch deletes the files of an archived epoch from the node's backup directory.
+func PurgeEpoch(ctx context.Context, dir, name string, epoch uint16) error {
+	return epochVerb(ctx, dir, name, epoch, "purge")
+}
+
+func epochVerb(ctx context.Context, dir, name string, epoch uint16, verb string) error {
+	if err := protocol.CheckName(name); err != nil {
+		return err
+	}
+	return call(ctx, dir, http.MethodPost, fmt.Sprintf("/keysets/%s/epochs/%d/%s", name, epoch, verb), nil, new(struct{}))
+}
+
+// A Confirmation proves that an operator has decrypted the backup directory.
+type Confirmation struct {
+	Code string `json:"code"`
+}
+
+// ConfirmBackup gives the node the code that `backup verify` has printed.
+func ConfirmBackup(ctx context.Context, dir, code string) error {
+	return call(ctx, dir, http.MethodPost, "/backups/confirm", Confirmation{code}, new(struct{}))
+}
+
+// ResetBackup makes the node accept its backup directory as it is now.
+func ResetBackup(ctx context.Context, dir string) error {
+	return call(ctx, dir, http.MethodPost, "/backups/reset", nil, new(struct{}))
+}
+
+// CheckBackup makes the node bring its backup directory up to date and read every file, and
+// returns the files.
+func CheckBackup(ctx context.Context, dir string) (files []BackupFile, err error) {
+	err = call(ctx, dir, http.MethodPost, "/backups/check", nil, &files)
+	return files, err
+}
+
+// ArchiveStatus is Status, after the node has asked the other members what they archive and
+// recall. That takes up to a second.
+func ArchiveStatus(ctx context.Context, dir string) (*NodeStatus, error) {
+	s := new(NodeStatus)
+	return s, call(ctx, dir, http.MethodGet, "/status?archives=1", nil, s)
+}
+
+// Describe says who archives an epoch with threshold t.
+func (a *Archive) Describe(t int) string {
+	text := fmt.Sprintf("archived by %d members", a.Holders)
+	if a.Holders == 1 {
+		text = "archived by 1 member"
+	}
+	switch {
+	case !a.Here:
+		text += ", not here"
+	case !a.Until.IsZero():
+		text += ", here until " + a.Until.Format(time.RFC3339)
+	}
+	if len(a.Unknown) > 0 {
+		text += " (unknown: " + strings.Join(a.Unknown, ", ") + ")"
+	}
+	if a.Holders < t {
+		text += fmt.Sprintf(", but a recall needs %d", t)
+	}
+	return text
+}
+
+func (r *Recall) String() string {
+	text := fmt.Sprintf("recalled for %s until %s", strings.Join(r.Clients, ", "), r.Until.Format(time.RFC3339))
+	if r.Members < r.ToDecrypt {
+		text += fmt.Sprintf("; decryption needs %d more members", r.ToDecrypt-r.Members)
+	}
+	if r.Members < r.ToRotate && r.ToRotate > r.ToDecrypt {
+		text += fmt.Sprintf("; checked rotation needs %d more members", r.ToRotate-r.Members)
+	}
+	return strings.ReplaceAll(text, " 1 more members", " 1 more member")
+}

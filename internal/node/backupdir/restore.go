@@ -1,0 +1,118 @@
+package backupdir
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/protocol/keygen"
+)
+
+// Install writes the listed keysets into a new node directory, but not the identity, which
+// must come last. Only live epochs get their keys. An archived one gets its destroy statements,
+// so that no other member's older backup brings it back. A live epoch that does not open is
+// recorded as missing: the node must not take the one before it for the active one.
+func (c *Copy) Install(s *store.Sealer) error {
+	key := ed25519.NewKeyFromSeed(c.Node.Seed.Expose())
+	defer clear(key)
+	if err := errors.Join(s.FS().MkdirAll(store.KeysetDir, 0o700), store.MarkRestored(s.FS(), store.HoldRetired)); err != nil {
+		return err
+	}
+	index := store.Index{}
+	for _, k := range c.Keysets {
+		if k.List == nil {
+			continue
+		}
+		missing := store.IndexEntry{Name: k.List.Name, Since: time.Now().Unix()}
+		for _, id := range k.Unlisted {
+			index[id] = missing
+		}
+		for _, listed := range k.List.Epochs {
+			id, entry := k.Attempt(listed), missing
+			var failed error
+			unreadable := c.Epoch(id, func(e *Epoch, _ secret.Bytes) error {
+				entry, failed = e.Index, install(s, key, e.Attempt, listed)
+				return nil
+			})
+			if failed != nil {
+				return fmt.Errorf("keyset %s, epoch %d: %w", k.List.Name, id.Epoch, failed)
+			}
+			if entry.Closed = listed.State == Closed; unreadable == nil || listed.State != Archived {
+				index[id] = entry
+			}
+		}
+	}
+	return index.Save(s)
+}
+
+func install(s *store.Sealer, key ed25519.PrivateKey, saved *keygen.Attempt, listed ListedEpoch) error {
+	state := saved.Marshal()
+	defer state.Wipe()
+	a, err := keygen.Restore(state, 0, key)
+	if err != nil {
+		return err
+	}
+	defer a.Forget()
+	encoded := cryptobyte.String(listed.Statements)
+	statements, _ := keygen.ReadStatements(&encoded) // there may be none
+	for _, statement := range statements {
+		if _, err := a.Add(statement); err != nil {
+			return err
+		}
+	}
+	if listed.State == Archived {
+		if err := a.Destroy(); err != nil {
+			return err
+		}
+	}
+	return store.SaveKeyset(s, a)
+}
+
+// Disabled returns the keysets that the node had disabled.
+func (c *Copy) Disabled() (keysets []protocol.KeysetID) {
+	for _, k := range c.Keysets {
+		if k.List != nil && k.List.Disabled && !k.List.Deleted {
+			keysets = append(keysets, k.ID)
+		}
+	}
+	return keysets
+}
+
+// CopyTo copies the directory's files, still encrypted. The node file comes last, so that an
+// interrupted copy is not taken for a backup.
+func (c *Copy) CopyTo(to disk.FS) error {
+	entries, err := fs.ReadDir(c.fsys, ".")
+	if err != nil {
+		return err
+	}
+	var names []string
+	var nodeFile string
+	for _, entry := range entries {
+		if _, ok := parseName(entry.Name()); ok {
+			names = append(names, entry.Name())
+		} else if isNodeName(entry.Name()) {
+			nodeFile = entry.Name()
+		}
+	}
+	copyFile := func(from, name string) error {
+		content, err := c.readEncrypted(from)
+		if err != nil {
+			return fmt.Errorf("%s: %w", from, err)
+		}
+		return to.WriteFileAtomic(name, content, 0o600)
+	}
+	for _, name := range names {
+		if err := copyFile(name, name); err != nil {
+			return err
+		}
+	}
+	return copyFile(nodeFile, nodeName(c.Node.Key))
+}

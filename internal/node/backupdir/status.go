@@ -1,0 +1,135 @@
+package backupdir
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/protocol"
+)
+
+const (
+	// staleAfter is how long the directory may lack a change before that is a problem.
+	staleAfter = 5 * time.Minute
+	// shippedWithin is how recently a directory on the node's own disk must have been copied.
+	shippedWithin = 24 * time.Hour
+	maxNamed      = 3 // in one problem
+)
+
+// health is the outcome of the last pass.
+type health struct {
+	failure    error
+	behind     []error
+	current    time.Time // the date of the last complete pass
+	incomplete time.Time // monotonic; when that pass ended, or the node started
+	ownDisk    bool
+	shipped    time.Time
+}
+
+func (w *Writer) note(failure error, behind []error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	h := &w.health
+	if failure != nil && (h.failure == nil || h.failure.Error() != failure.Error()) {
+		w.cfg.Logger.Error("backup failed", zap.String("dir", w.cfg.Settings.Dir), zap.Error(failure))
+	}
+	if h.failure, h.behind = failure, behind; failure == nil && behind == nil {
+		h.current, h.incomplete = w.cfg.Wall().UTC().Truncate(time.Second), time.Now()
+	}
+}
+
+func (w *Writer) noteLocation(ownDisk bool, shipped int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.health.ownDisk, w.health.shipped = ownDisk, (time.Time{}); shipped > 0 {
+		w.health.shipped = time.Unix(shipped, 0).UTC()
+	}
+}
+
+// Unset is the problem of a node without a backup directory.
+func Unset() admin.BackupProblem {
+	return admin.BackupProblem{Kind: admin.BackupUnset, Text: "this node has no backup directory, so erasing a key is final",
+		Remedy: "run `tae-node backup keygen` on another machine, and set backup in node.yaml"}
+}
+
+// SettingsID identifies the settings apart from the path, whose text depends on the working
+// directory. It is empty without a backup directory.
+func SettingsID(b config.Backup) string {
+	if b.Dir == "" {
+		return ""
+	}
+	return sum(fmt.Append(nil, b.Recipients, b.Keep))
+}
+
+// Status describes the directory without accessing it.
+func (w *Writer) Status() admin.BackupStatus {
+	damaged := w.damaged()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	h, dir := w.health, w.cfg.Settings.Dir
+	s := admin.BackupStatus{Dir: dir, Settings: SettingsID(w.cfg.Settings), Current: h.current, Shipped: h.shipped, Confirmed: w.state.Confirmed, Problems: []admin.BackupProblem{}}
+	add := func(kind admin.BackupProblemKind, text, remedy string) {
+		s.Problems = append(s.Problems, admin.BackupProblem{Kind: kind, Text: strings.ReplaceAll(text, "\n", "; "), Remedy: remedy})
+	}
+	if h.failure != nil {
+		add(admin.BackupFailing, fmt.Sprintf("%s: %v", dir, h.failure), "remove the cause; no epoch is erased until then")
+	}
+	if age := time.Since(h.incomplete); age >= staleAfter {
+		text := fmt.Sprintf("%s has not been complete for %v", dir, age.Truncate(time.Second))
+		if h.behind != nil {
+			text += ": " + errors.Join(h.behind[:min(len(h.behind), maxNamed)]...).Error()
+		}
+		add(admin.BackupStale, text, "see `tae-node keyset list` and the node's log")
+	}
+	if !s.Confirmed {
+		add(admin.BackupUnconfirmed, "nobody has confirmed the backup key, so scheduled destructions wait", confirmRemedy)
+	}
+	if age := w.cfg.Wall().Sub(h.shipped); h.ownDisk && age.Abs() > shippedWithin {
+		add(admin.BackupOwnDisk, dir+" is on the node's own disk, and no copy was recorded in the last day", "mount another disk there, or ship it with tae-backup-ship.timer")
+	}
+	if len(damaged) > 0 {
+		add(admin.BackupDamaged, fmt.Sprintf("%d archived files are missing or changed: %s", len(damaged), strings.Join(damaged[:min(len(damaged), maxNamed)], ", ")),
+			"copy them back to "+dir+", or run `tae-node backup reset` to accept the directory as it is")
+	}
+	return s
+}
+
+func (w *Writer) damaged() (names []string) {
+	for _, f := range w.Files() {
+		if f.Damaged && f.State == admin.FileArchived {
+			names = append(names, fmt.Sprintf("%s (epoch %d of %s)", f.File, f.Epoch, f.Keyset))
+		}
+	}
+	return names
+}
+
+// Files lists the epoch files by keyset name and epoch.
+func (w *Writer) Files() []admin.BackupFile {
+	now, files := w.now(), []admin.BackupFile{}
+	w.mu.Lock()
+	for keyset, r := range w.records {
+		for _, f := range r.Files {
+			b := admin.BackupFile{Keyset: r.Name, ID: keyset.String(), Epoch: f.Epoch, Attempt: f.Attempt, File: epochName(f.id(keyset)), State: f.State, Damaged: f.Damaged}
+			if due, limited := w.remaining(f, now); limited {
+				b.Until = now.Date.Add(due).Round(time.Second)
+			}
+			files = append(files, b)
+		}
+	}
+	w.mu.Unlock()
+	slices.SortStableFunc(files, func(a, b admin.BackupFile) int { return strings.Compare(a.Keyset+" "+a.ID, b.Keyset+" "+b.ID) })
+	return files
+}
+
+// Archived reports whether the directory holds an erased epoch.
+func (w *Writer) Archived(keyset protocol.KeysetID, epoch uint16) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.records[keyset].Files, func(f file) bool { return f.Epoch == epoch && f.State == admin.FileArchived })
+}
