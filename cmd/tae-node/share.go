@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -22,7 +23,7 @@ import (
 
 func shareCommand() *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "share", Short: "Back up, verify and restore a node's key shares"})
-	parent.AddCommand(shareBackupCommand(), shareVerifyCommand(), shareRestoreCommand())
+	parent.AddCommand(shareBackupCommand(), shareVerifyCommand(), shareRestoreCommand(), shareConfirmCommand())
 	return parent
 }
 
@@ -42,7 +43,8 @@ directory that still has node.key. Never store the backups of t nodes together.
 
 A backup contains only the epochs that were complete when it was taken. Take one after
 each new keyset, epoch or generation, and delete old backups when their epochs are
-destroyed. If key files are missing or damaged, the rest are saved and the exit code is 20.`,
+destroyed; a backup directory ("tae-node backup") stays current by itself. If key
+files are missing or damaged, the rest are saved and the exit code is 20.`,
 		Example: "  tae-node share backup --with-identity -o n1.backup --backup-passphrase-file /etc/tae/backup --dir /var/lib/tae",
 		RunE: func(c *cobra.Command, args []string) error {
 			if o.Identity == without {
@@ -50,6 +52,12 @@ destroyed. If key files are missing or damaged, the rest are saved and the exit 
 			}
 			if o.File == "" {
 				return exit.With(exit.Usage, errors.New("-o FILE is required"))
+			}
+			summary := c.OutOrStdout()
+			if o.File == "-" {
+				if o.Out, summary = summary, c.ErrOrStderr(); cli.IsTerminal(o.Out) {
+					return exit.With(exit.Usage, errors.New("-o - writes a binary file; redirect standard output"))
+				}
 			}
 			var err error
 			if o.Passphrase, err = pass.read(c.Context(), c.ErrOrStderr(), true); err != nil {
@@ -65,11 +73,11 @@ destroyed. If key files are missing or damaged, the rest are saved and the exit 
 			if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 				return backupExit(err)
 			}
-			return errors.Join(backupExit(err), printBackup(c.OutOrStdout(), b, jsonOut))
+			return errors.Join(backupExit(err), printBackup(summary, b, jsonOut))
 		},
 	}
 	f := c.Flags()
-	f.StringVarP(&o.File, "output", "o", "", "the file to write; it must not exist (required)")
+	f.StringVarP(&o.File, "output", "o", "", "the file to write, which must not exist, or - for standard output (required)")
 	f.BoolVar(&o.Identity, "with-identity", false, "include the node's identity key")
 	f.BoolVar(&without, "without-identity", false, "omit the node's identity key")
 	f.BoolVar(&jsonOut, "json", false, "print one JSON object")
@@ -129,7 +137,8 @@ On a new machine, first provide node.yaml, cluster.yaml, policy.yaml and the nod
 passphrase. The backup must include the identity key.
 
 The restored node serves requests only after t other members confirm that it knows the
-latest epoch and all destroyed ones. If too few are left, see "tae-node keyset serve".`,
+latest epoch and all destroyed ones. If too few are left, see "tae-node keyset serve".
+Retired epochs are held. Keysets that were disabled are not: see "tae-node share confirm".`,
 		Example: "  tae-node share restore n1.backup --backup-passphrase-file /etc/tae/backup --dir /var/lib/tae",
 		Args:    cli.OneArg("backup"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -148,6 +157,19 @@ latest epoch and all destroyed ones. If too few are left, see "tae-node keyset s
 	c.Flags().BoolVar(&jsonOut, "json", false, "print one JSON object")
 	source.flags(c)
 	return dirFlag(c, &dir)
+}
+
+func shareConfirmCommand() *cobra.Command {
+	var dir string
+	return dirFlag(&cobra.Command{
+		Use:   "confirm --dir DIR",
+		Short: "Confirm that a restored node has the right keysets disabled",
+		Long: `A share backup does not say which keysets were disabled, so "tae-node doctor" warns after a
+restore. Compare with the other members, run "tae-node keyset disable" where needed, and
+then end the warning with this command.`,
+		Args: cli.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return daemon.ConfirmRestore(dir) },
+	}, &dir)
 }
 
 // reportRestore prints the result for each epoch.
@@ -260,5 +282,19 @@ func printBackup(w io.Writer, b *backup.Backup, jsonOut bool) error {
 	for _, e := range list {
 		fmt.Fprintf(t, "%s\t%s\t%d of %d\t%d\t%d\t%d\t%d\t%.16s\n", e.Keyset, e.Suite, e.T, e.N, e.Index, e.Epoch, e.Generation, e.Keys, e.Certificate)
 	}
-	return t.Flush()
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	var shown []config.PublicKey
+	for _, e := range list {
+		if slices.Equal(e.Members, shown) {
+			continue
+		}
+		fmt.Fprintf(w, "members from keyset %s, epoch %d:\n", e.Keyset, e.Epoch)
+		for i, key := range e.Members {
+			fmt.Fprintf(w, "  %d  %v\n", i+1, key)
+		}
+		shown = e.Members
+	}
+	return nil
 }

@@ -234,6 +234,14 @@ func (r *restore) write(entries []backupEntry) error {
 	if err := store.Unmark(r.sealer); err != nil {
 		return err
 	}
+	if err := store.MarkRestored(r.sealer.FS(), store.HoldRetired); err != nil {
+		return err
+	}
+	if _, err := r.sealer.FS().List(store.DisabledDir); err != nil { // otherwise the directory still knows
+		if err := store.MarkRestored(r.sealer.FS(), store.ReviewDisabled); err != nil {
+			return err
+		}
+	}
 	if err := r.sealer.FS().MkdirAll(store.KeysetDir, 0o700); err != nil {
 		return err
 	}

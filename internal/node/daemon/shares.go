@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -20,8 +21,9 @@ import (
 
 // A BackupOrder has the operator's choices for BackupShares.
 type BackupOrder struct {
-	Dir        string // of the node
-	File       string // must not exist yet
+	Dir        string    // of the node
+	File       string    // must not exist yet
+	Out        io.Writer // if set, it is written instead of File
 	Identity   bool
 	Keysets    []string     // names; none: all
 	Passphrase secret.Bytes // of the backup, not of the node directory
@@ -76,17 +78,47 @@ func BackupShares(ctx context.Context, o BackupOrder) (*backup.Backup, []string,
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := writeNew(o.File, sealed); err != nil {
+	if err := o.write(sealed); err != nil {
 		return nil, nil, err
+	}
+	if err := b.RecordTaken(root); err != nil {
+		notes = append(notes, fmt.Sprintf("`tae-node doctor` will not know of this backup: %v", err))
+	}
+	return b, notes, lost
+}
+
+// write writes a sealed backup, and verifies as much of it as can be read back.
+func (o *BackupOrder) write(sealed []byte) (err error) {
+	if o.Out != nil {
+		if _, err = backup.Open(sealed, o.Passphrase); err == nil {
+			_, err = o.Out.Write(sealed)
+		}
+		return err
+	}
+	if err := writeNew(o.File, sealed); err != nil {
+		return err
 	}
 	written, err := os.ReadFile(o.File)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	if _, err := backup.Open(written, o.Passphrase); err != nil {
-		return nil, nil, fmt.Errorf("%s was written but failed verification: %w", o.File, err)
+		return fmt.Errorf("%s was written but failed verification: %w", o.File, err)
 	}
-	return b, notes, lost
+	return nil
+}
+
+// ConfirmRestore records that the operator has reviewed what a share backup could not restore.
+func ConfirmRestore(dir string) error {
+	root, err := disk.OS(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if _, err := root.ReadFile(store.KeyFile); err != nil {
+		return fmt.Errorf("%s is not a node directory: %w", dir, err)
+	}
+	return store.ReviewDisabled.Done(root)
 }
 
 // writeNew writes a private file durably. It fails if the file exists.
