@@ -114,6 +114,7 @@ type Cluster struct {
 	minEpochAge  time.Duration
 	minWait      time.Duration
 	rotation     config.Rotation
+	backups      func(i int) *node.BackupConfig
 	layers       int
 	modes        []string // nil: the suite's default
 	metrics      bool
@@ -133,6 +134,7 @@ type Cluster struct {
 type member struct {
 	key    ed25519.PrivateKey
 	disk   *disk.Sim
+	backup *node.BackupConfig
 	node   *node.Node
 	record *audit.Log
 	cancel context.CancelFunc
@@ -173,6 +175,9 @@ func NewCluster(t testing.TB, n, threshold int, opts ...Option) *Cluster {
 			pub, key = c.keysOf.config.Members[i-1].Key, c.keysOf.nodes[i].key
 		}
 		c.nodes[i] = &member{key: key, disk: disk.NewSim()}
+		if c.backups != nil {
+			c.nodes[i].backup = c.backups(i)
+		}
 		c.config.Members = append(c.config.Members, config.Member{Index: i, Name: fmt.Sprintf("n%d", i), Key: pub, Addrs: []string{"simulated"}})
 	}
 	for i := 1; i <= n; i++ {
@@ -240,7 +245,7 @@ func (c *Cluster) TryStart(i int) error {
 		metrics = node.NewMetrics("test")
 	}
 	m.node, err = node.New(node.Config{StrictStart: c.strict, Metrics: metrics, Audit: record, EncryptWithoutAudit: c.unrecorded, Cluster: c.config, Policy: c.policy(), Self: i, Key: m.key, Sealer: sealer,
-		Wall: m.wall, AutoAccept: c.auto, MinEpochAge: c.minEpochAge, MinWait: c.minWait, Rotation: c.rotation, Software: "taetest", Logger: c.log.Named(fmt.Sprintf("n%d", i))})
+		Wall: m.wall, AutoAccept: c.auto, MinEpochAge: c.minEpochAge, MinWait: c.minWait, Rotation: c.rotation, Backup: m.backup, Software: "taetest", Logger: c.log.Named(fmt.Sprintf("n%d", i))})
 	if err != nil {
 		return err
 	}

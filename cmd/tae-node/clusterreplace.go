@@ -35,6 +35,7 @@ verify the new certificates and stop serving.` + severalEpochsHelp,
 		Args:    argsBetween(2, 2, "the old node's name and the new node's descriptor"),
 		RunE: func(c *cobra.Command, args []string) error {
 			r.Old, r.Descriptor = args[0], args[1]
+			warnAboutReplacement(c, r.Dir, "", r.Old)
 			return replaceNode(c, &r)
 		},
 	}

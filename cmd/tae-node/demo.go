@@ -148,7 +148,7 @@ func expect(err, want error) error {
 }
 
 func (d *demo) start(ctx context.Context) (err error) {
-	d.cluster, err = devcluster.Start(ctx, devcluster.Options{Dir: d.dir, Nodes: 3, Threshold: 2, Guests: []string{demoGuest}})
+	d.cluster, err = devcluster.Start(ctx, devcluster.Options{Dir: d.dir, Nodes: 3, Threshold: demoThreshold, Backups: true, Guests: []string{demoGuest}})
 	return err
 }
 

@@ -7,9 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/secret"
 )
 
 // moved are the objects that the demo moves to a new epoch: a message and a file of one
@@ -32,11 +36,14 @@ func (d *demo) rotation(ctx context.Context, keyset, suite, kind string) []demoS
 		{suite + ": rotate the message and file to epoch 2 without exposing plaintext or keys", func() error { return m.move(ctx) }},
 		{suite + ": destroy epoch 1 on all nodes", func() error { return m.destroy(ctx) }},
 		{suite + ": fail to decrypt the copies from epoch 1", func() error { return m.opens(ctx, m.old, client.ErrEpoch) }},
+		{suite + ": recall epoch 1 from two backups, decrypt the copies, and end the recall", func() error { return m.recall(ctx) }},
 		{suite + ": decrypt the rotated objects and compare", func() error { return m.opens(ctx, m.objects, nil) }},
 	}
 }
 
 const (
+	demoThreshold = 2
+
 	movedMessage = "message.tae"
 	movedFile    = "file.tae"
 )
@@ -98,6 +105,38 @@ func (m *moved) destroy(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (m *moved) recall(ctx context.Context) error {
+	cluster := m.d.cluster
+	keys, err := backupdir.LoadKeys(cluster.BackupKey())
+	if err != nil {
+		return err
+	}
+	dirs := cluster.NodeDirs()[:demoThreshold]
+	for i, dir := range dirs {
+		backup, err := backupdir.Open(os.DirFS(cluster.BackupDir(i+1)), keys, nil)
+		if err != nil {
+			return err
+		}
+		defer backup.Close()
+		id, err := backup.Find(m.keyset, 1)
+		if err != nil {
+			return err
+		}
+		err = backup.Epoch(id, func(_ *backupdir.Epoch, file secret.Bytes) error {
+			_, err := admin.RecallEpoch(ctx, dir, admin.RecallOrder{File: file, Clients: []string{devcluster.ClientName}, For: time.Hour})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	err = m.opens(ctx, m.old, nil)
+	for _, dir := range dirs {
+		err = errors.Join(err, admin.CancelRecall(ctx, dir, m.keyset, 1))
+	}
+	return err
 }
 
 // opens decrypts the message and the file in a directory. If want is not nil, both must

@@ -74,11 +74,12 @@ the wait. An attempt to decrypt holds the destruction until you schedule it agai
 "tae-node keyset list" shows its state.
 
 Without --after, the keys are erased at once. Objects still in the epoch are unrecoverable
-once fewer than t nodes hold its keys.
+once fewer than t nodes hold or archive its keys.
 
 Run this command on every member. A member with auto_accept follows once t members have
-destroyed the epoch and the active epoch is at least min_epoch_age old. Earlier backups
-still contain the keys: destroy them too.`,
+destroyed the epoch and the active epoch is at least min_epoch_age old. A node with a backup
+directory first archives the epoch there, so that it can be recalled, and postpones the
+destruction if it cannot. Share backups still contain the keys too.`,
 		Example: "  tae-node keyset destroy orders --epoch 1 --after 30d --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -99,12 +100,13 @@ still contain the keys: destroy them too.`,
 	}
 	selected.flags(c)
 	order.add(c)
+	c.Flags().BoolVar(&order.WithoutBackup, "without-backup", false, "erase the keys even if this node cannot archive them")
 	return dirFlag(c, &dir)
 }
 
 // confirmDestroy shows what still uses the epochs, and asks for confirmation.
 func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *erasureFlags) error {
-	s, err := admin.Status(c.Context(), dir)
+	s, err := admin.ArchiveStatus(c.Context(), dir)
 	if err != nil {
 		return err
 	}
@@ -113,6 +115,7 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 			continue
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "epoch %d: %s\n", k.Epoch, usage(&k))
+		showArchive(c, &k)
 		if d := k.Destruction; d != nil && d.State != admin.DestructionScheduled {
 			cli.Warnf(c.ErrOrStderr(), "the destruction of epoch %d was %v", k.Epoch, d)
 		}
@@ -143,7 +146,8 @@ func deleteCommand() *cobra.Command {
 		Short: "Erase this node's keys of a whole keyset after a wait",
 		Long: `Disable a keyset on this node, and erase all its epochs if no member receives a permitted
 request for it during the wait. Any such request holds the deletion until you schedule it
-again. Run this command on every member. The name cannot be used again.`,
+again. Run this command on every member. The name cannot be used again, and the
+keyset's files are deleted from the backup directory.`,
 		Example: "  tae-node keyset delete tenant-17 --after 30d --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {

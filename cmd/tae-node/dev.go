@@ -26,7 +26,8 @@ func devCommand() *cobra.Command {
 client that has all permissions. Existing files in DIR are reused. Prints the path of
 client.yaml, then "ready" once all nodes are serving. Stops on SIGINT or SIGTERM.
 
-Not for production: the passphrases are stored next to the keys.`,
+Not for production: the passphrases and the backup key, DIR/backup.key, are stored next to
+the keys. The backup directories are in DIR/backups.`,
 		Example: "  tae-node dev --nodes 3 --threshold 2 --dir ./cluster",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -34,7 +35,7 @@ Not for production: the passphrases are stored next to the keys.`,
 			if err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("unknown suite %q; use tae1 or tae3", suite))
 			}
-			o.Suite = s
+			o.Suite, o.Backups = s, true
 			o.Log = c.ErrOrStderr()
 			return runDev(c.Context(), c.OutOrStdout(), o, withConsole)
 		},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,9 +14,11 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/textfile"
 )
 
 type descriptorFlags struct {
@@ -61,6 +64,7 @@ type initOptions struct {
 	passphrase               config.Passphrase
 	descriptor               descriptorFlags
 	minWait                  time.Duration
+	backup                   config.Backup
 }
 
 func initCommand() *cobra.Command {
@@ -82,6 +86,9 @@ the public key. With --cluster and --addr, also write the node's public descript
 	f.StringVar(&o.passphrase.Credential, "passphrase-credential", "", "systemd credential with the passphrase")
 	f.StringVar(&o.newPassphrase, "new-passphrase-file", "", "generate a passphrase and write it to this new file")
 	f.DurationVar(&o.minWait, "destroy-min-wait", 0, "set destroy.min_wait, the shortest wait before keys are erased, such as 7d")
+	f.StringVar(&o.backup.Dir, "backup-dir", "", "set backup.dir, where the node keeps an encrypted copy of its keys")
+	f.StringArrayVar(&o.backup.Recipients, "backup-recipient", nil, "set backup.recipients: what \"tae-node backup keygen\" printed, or a file with it; repeatable")
+	f.DurationVar((*time.Duration)(&o.backup.Keep), "backup-keep", 0, "set backup.keep, how long erased epochs are archived, such as 400d (default forever)")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd-env", "passphrase-credential", "new-passphrase-file")
 	o.descriptor.add(c)
 	return dirFlag(c, &o.dir)
@@ -95,12 +102,15 @@ func (o *initOptions) run(c *cobra.Command) error {
 	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); o.minWait < 0 || o.minWait > 0 && err == nil {
 		return exit.With(exit.Usage, errors.New("--destroy-min-wait takes a positive duration and applies only to a new node.yaml; in an existing one, set destroy.min_wait"))
 	}
+	if err := o.checkBackup(); err != nil {
+		return exit.With(exit.Usage, err)
+	}
 	if o.newPassphrase != "" {
 		if o.passphrase, err = setup.NewPassphrase(o.dir, o.newPassphrase); err != nil {
 			return adminExit(err)
 		}
 	}
-	pub, err := daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, config.Destroy{MinWait: config.Duration(o.minWait)})
+	pub, err := daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, config.Destroy{MinWait: config.Duration(o.minWait)}, o.backup)
 	if err != nil {
 		return err
 	}
@@ -119,6 +129,26 @@ func (o *initOptions) run(c *cobra.Command) error {
 		return withHint(err, "the node was created; `tae-node descriptor` writes its descriptor")
 	}
 	return nil
+}
+
+// checkBackup checks the backup flags, and makes them independent of the working directory.
+func (o *initOptions) checkBackup() (err error) {
+	for i, text := range o.backup.Recipients {
+		if strings.HasPrefix(text, "age1") {
+			continue
+		}
+		if content, err := textfile.ReadFile(text, 1<<16); err == nil { // otherwise it is an invalid recipient
+			o.backup.Recipients[i] = strings.TrimSpace(string(content))
+		}
+	}
+	if err := backupdir.CheckSettings(o.backup); err != nil || o.backup.Dir == "" {
+		return err
+	}
+	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); err == nil {
+		return errors.New("--backup-dir applies only to a new node.yaml; in an existing one, set backup")
+	}
+	o.backup.Dir, err = filepath.Abs(o.backup.Dir)
+	return err
 }
 
 func descriptorCommand() *cobra.Command {

@@ -25,9 +25,9 @@ func keysetCommand() *cobra.Command {
 	parent.AddCommand(createCommand(), listCommand(), forMany(rotateCommand(), rotateMany), closeCommand(), destroyCommand(), refreshCommand(), reshareCommand(), replaceCommand(),
 		forMany(repairCommand(), repairMany), forMany(acceptCommand(), acceptMany), allowDecryptionsCommand(),
 		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
-		serveCommand(),
+		forMany(serveCommand(), serveMany),
 		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
-	parent.AddCommand(usageCommand(), deleteCommand(),
+	parent.AddCommand(recallCommand(), usageCommand(), deleteCommand(),
 		verbCommand("disable", "Refuse all client operations on this node (reversible)", admin.DisableKeyset),
 		verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset))
 	return parent
@@ -179,6 +179,12 @@ auto_accept.` + severalEpochsHelp,
 		Example: "  tae-node keyset reshare orders --members n1,n2,n4,n5 --threshold 2 --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
+			warnAboutArchives(c, dir, func(k *admin.KeysetInfo) ([]string, int) {
+				if k.Name != args[0] {
+					return nil, 0
+				}
+				return to.Members, to.Threshold
+			})
 			info, err := admin.ReshareKeyset(c.Context(), dir, args[0], to)
 			if err != nil {
 				return adminExit(err)

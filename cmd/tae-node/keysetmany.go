@@ -47,7 +47,11 @@ func selectKeysets(c *cobra.Command, args []string, all bool) (*selection, error
 	if s.dir == "" {
 		return nil, exit.With(exit.Usage, errors.New("--dir is required"))
 	}
-	status, err := admin.Status(c.Context(), s.dir)
+	ask := admin.Status
+	if c.Name() == "list" {
+		ask = admin.ArchiveStatus
+	}
+	status, err := ask(c.Context(), s.dir)
 	s.keysets = slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return !s.matches(k.Name) })
 	return s, err
 }
@@ -161,6 +165,19 @@ func rotateMany(s *selection) error {
 		})
 	}
 	return s.report(outcomes)
+}
+
+// serveMany overrides the wait of every keyset that has one.
+func serveMany(s *selection) error {
+	if len(s.keysets) == 0 {
+		return s.noMatch()
+	}
+	names := admin.Names(s.keysets, admin.AwaitsConfirmation)
+	if len(names) == 0 {
+		fmt.Fprintln(cli.Notes(s.c), "no keyset waits for confirmation")
+		return s.report(nil)
+	}
+	return s.report(s.start("serving", names, admin.ServeKeyset))
 }
 
 // repairMany includes the keysets of other nodes, since a restored node may lack one entirely.

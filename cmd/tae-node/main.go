@@ -28,7 +28,7 @@ Exit codes: 0 success, 1 other error, 2 usage, 3 I/O error, 4 configuration or p
 	}
 	cli.QuietFlag(c)
 	cli.AddSection(c, "Setup", initCommand(), descriptorCommand(), clusterCommand(), configCommand())
-	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), shareCommand(), passphraseCommand(), clientCommand(), policyCommand())
+	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), backupCommand(), shareCommand(), passphraseCommand(), clientCommand(), policyCommand())
 	cli.AddSection(c, "Diagnostic", statusCommand(), consoleCommand(), doctorCommand(), auditCommand())
 	cli.AddSection(c, "Development", devCommand(), demoCommand())
 	c.AddCommand(cli.VersionCommand(), cli.ManCommand())

@@ -213,7 +213,7 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 				state += "; refused by " + member + ": " + why
 			}
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d of %d\t%s\t%d\t%d\t%s\t%s\n", k.Name, k.Suite, k.T, k.N, strings.Join(k.Members, ","), k.Epoch, k.Generation, strings.Join(k.Modes, ","), state+retirementNote(&k))
+		fmt.Fprintf(w, "%s\t%s\t%d of %d\t%s\t%d\t%d\t%s\t%s\n", k.Name, k.Suite, k.T, k.N, strings.Join(k.Members, ","), k.Epoch, k.Generation, strings.Join(k.Modes, ","), state+retirementNote(&k)+archiveNote(&k))
 	}
 	return w.Flush()
 }

@@ -30,6 +30,7 @@ it has its keys: rotate all objects to it and destroy the earlier epochs.`,
 		Example: "  tae-node keyset replace orders --node n3 --with n4 --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
+			warnAboutReplacement(c, dir, args[0], who.Old)
 			info, err := admin.ReplaceKeysetMember(c.Context(), dir, args[0], who)
 			if err != nil {
 				return adminExit(err)

@@ -38,6 +38,7 @@ type Options struct {
 	Threshold int
 	Suite     protocol.Suite // of the keysets that EnsureKeyset makes; default TAE1
 	AllowOne  bool
+	Backups   bool      // new nodes get backup directories, with a throwaway key
 	NoAudit   bool      // new nodes keep no audit record
 	Log       io.Writer // where the nodes' logs go, and what happens to them
 	// Guests are further clients, without any right.
@@ -54,6 +55,8 @@ type Cluster struct {
 	mu    sync.Mutex
 	nodes []*child // in the order of their indices
 	stop  bool
+
+	unconfirmed bool // the backups are new
 
 	unlock func()
 }
@@ -72,7 +75,7 @@ const (
 	lockFile    = "dev.lock"
 	// unfinishedFile is there while the cluster's directories are being made.
 	unfinishedFile = "dev.unfinished"
-	clientName     = "dev"
+	ClientName     = "dev"
 	startLimit     = 30 * time.Second
 	stopLimit      = 5 * time.Second
 )
@@ -121,7 +124,11 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		}
 	}
 	for i := range o.Nodes {
-		if err := c.await(ctx, i+1); err != nil {
+		err := c.await(ctx, i+1)
+		if err == nil && c.unconfirmed {
+			err = c.confirmBackup(ctx, i+1)
+		}
+		if err != nil {
 			c.Stop()
 			return nil, err
 		}

@@ -47,15 +47,20 @@ func (c *Cluster) prepare() error {
 	}
 	unlock := c.unlock
 	c.unlock = func() { release(); unlock() }
+	backups, err := c.newBackups()
+	if err != nil {
+		return err
+	}
+	c.unconfirmed = c.o.Backups
 	for i := 1; i <= c.o.Nodes; i++ {
-		key, err := c.makeNode(i)
+		key, err := c.makeNode(i, backups(i))
 		if err != nil {
 			return err
 		}
 		cluster.Members = append(cluster.Members, config.Member{Index: i, Name: "n" + strconv.Itoa(i), Key: key,
 			Addrs: []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", ports[i-1])}})
 	}
-	for _, name := range append([]string{clientName}, c.o.Guests...) {
+	for _, name := range append([]string{ClientName}, c.o.Guests...) {
 		if cluster.Clients[name], err = c.makeClient(name); err != nil {
 			return err
 		}
@@ -83,7 +88,7 @@ func (c *Cluster) checkUnfinished() error {
 	return os.WriteFile(marker, []byte("dev was interrupted while it made this cluster; its directories may be removed\n"), 0o600)
 }
 
-func (c *Cluster) makeNode(i int) (config.PublicKey, error) {
+func (c *Cluster) makeNode(i int, backup config.Backup) (config.PublicKey, error) {
 	dir := c.dir(i)
 	if err := os.RemoveAll(dir); err != nil { // see checkUnfinished
 		return config.PublicKey{}, err
@@ -97,12 +102,12 @@ func (c *Cluster) makeNode(i int) (config.PublicKey, error) {
 		return config.PublicKey{}, err
 	}
 	cfg := &config.Node{Version: 1, Name: "n" + strconv.Itoa(i), Cluster: "../" + clusterFile, Policy: "policy.yaml",
-		Passphrase: config.Passphrase{File: "passphrase"}, AutoAccept: true, MinEpochAge: new(config.Duration), InsecureThresholdOne: c.o.AllowOne, Audit: config.Audit{Off: c.o.NoAudit}}
+		Passphrase: config.Passphrase{File: "passphrase"}, AutoAccept: true, MinEpochAge: new(config.Duration), InsecureThresholdOne: c.o.AllowOne, Audit: config.Audit{Off: c.o.NoAudit}, Backup: backup}
 	if err := cfg.Save(filepath.Join(dir, daemon.ConfigFile)); err != nil {
 		return config.PublicKey{}, err
 	}
 	all := config.PolicyRights{Encrypt: true, Decrypt: true, Rotate: true}
-	policy := &config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{clientName: {config.AnyKeyset: all}}}
+	policy := &config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{ClientName: {config.AnyKeyset: all}}}
 	if err := policy.Save(filepath.Join(dir, "policy.yaml")); err != nil {
 		return config.PublicKey{}, err
 	}
@@ -111,7 +116,7 @@ func (c *Cluster) makeNode(i int) (config.PublicKey, error) {
 
 func (c *Cluster) makeClient(name string) (config.PublicKey, error) {
 	base, file := "client", c.ClientConfig()
-	if name != clientName {
+	if name != ClientName {
 		base, file = name, c.GuestConfig(name)
 	}
 	pub, key, err := ed25519.GenerateKey(nil)

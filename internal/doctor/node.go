@@ -37,6 +37,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.record(cfg)
 	r.reporters(cfg, cluster)
 	status := r.running(ctx, dir, cluster)
+	r.backups(dir, cfg, status)
 	r.grants(policy, status == nil || r.enforced(ctx, dir, policy))
 	x, err := store.Examine(dir, cfg.Passphrase)
 	if err != nil {
@@ -123,7 +124,7 @@ func (r *Report) keysets(x *store.Examination) {
 
 // running says whether the node runs, and with which files.
 func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluster) *node.AdminStatus {
-	status, err := admin.Status(ctx, dir)
+	status, err := admin.ArchiveStatus(ctx, dir)
 	if err != nil {
 		if errors.Is(err, admin.ErrNotRunning) {
 			r.warn("process", "tae-node run --dir "+dir, "the node is not running")

@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
 )
 
 // An operator's commands. keysets.Manager documents each in full.
 
 // List describes all keysets that this node knows, sorted by name.
 func (n *Node) List() (list []admin.KeysetInfo) {
-	for _, k := range n.keysets.Snapshot() {
+	for _, k := range n.backups.annotate(n.keysets.Snapshot()) {
 		list = append(list, k.KeysetInfo)
 	}
 	return list
@@ -64,7 +65,7 @@ func (n *Node) Destroy(name string, epoch uint16) (admin.KeysetInfo, error) {
 	if err := n.keeper.CheckWait(admin.Erasure{}); err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	return n.keysets.Destroy(name, epoch)
+	return n.keysets.Destroy(name, epoch, keysets.Destruction{})
 }
 
 // Reshare proposes new shares of a TAE3 keyset.

@@ -40,7 +40,7 @@ func (r *Request) Authorize(keyset, resource string, items int) *protocol.Refusa
 
 // Handle answers one request of a client or a member. Any bytes get an answer.
 func (n *Node) Handle(ctx context.Context, from protocol.Caller, req []byte) []byte {
-	r := &Request{From: from, Bytes: req, Server: n.keysets.Server(), Gate: n.gate, op: n.operations.find(req), keeper: n.keeper}
+	r := &Request{From: from, Bytes: req, Server: n.backups.server(from, req), Gate: n.gate, op: n.operations.find(req), keeper: n.keeper}
 	switch {
 	case r.op.quiet:
 		return n.perform(ctx, r)
@@ -72,7 +72,7 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 			return peer.Refusal(protocol.CodeDenied, "only members of the cluster may ask this")
 		}
 	}
-	answer := r.op.Handle(ctx, r)
+	answer := n.backups.amend(r, r.op.Handle(ctx, r))
 	r.noteUse(codeOf(answer) == protocol.CodeOK)
 	if r.op.Rule != nil && !r.authorized && codeOf(answer) == protocol.CodeOK {
 		return withhold(answer, protocol.CodeInternal, "the request was not authorized")

@@ -45,6 +45,7 @@ type Config struct {
 	// MinWait is the shortest wait before a destruction. Rotation configures unattended ones.
 	MinWait  time.Duration
 	Rotation config.Rotation
+	Backup   *BackupConfig // nil: erasure is final
 	// With StrictStart the node serves nothing after a start until other members agree
 	// with its stored state.
 	StrictStart bool
@@ -72,6 +73,7 @@ type Node struct {
 	keysets *keysets.Manager
 	keeper  *retire.Keeper
 	swapper *keysets.Swapper
+	backups *Backups
 
 	operations operations
 }
@@ -106,10 +108,13 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n.backups, err = newBackups(n); err != nil {
+		return nil, err
+	}
 	n.keysets, err = keysets.New(keysets.Config{
 		Roster: n.roster, Key: cfg.Key, Sealer: cfg.Sealer, Gate: n.decide, Ledger: n.ledger, Logger: n.log, Wall: n.cfg.Wall,
 		AutoAccept: cfg.AutoAccept, AllowOne: cfg.AllowOne, StrictStart: cfg.StrictStart, MinEpochAge: cfg.MinEpochAge,
-		OnEvent: n.auditor.recordEvent, OnKeysets: cfg.Metrics.resolve, Retirement: n.keeper,
+		OnEvent: n.auditor.recordEvent, OnKeysets: cfg.Metrics.resolve, Retirement: n.keeper, Backups: n.backups.forKeysets(),
 	})
 	if err == nil {
 		err = n.keeper.Attach(n.keysets)
@@ -117,14 +122,16 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.backups.source.Manager = n.keysets
 	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
-	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), cfg.Operations)); err != nil {
+	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), []Operation{n.backups.archivesOperation()}, cfg.Operations)); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {
 		if err := cfg.Metrics.registry.Register(gauges{n}); err != nil {
 			return nil, fmt.Errorf("node: metrics: %w", err)
 		}
+		cfg.Metrics.registry.MustRegister(backupGauges{n})
 	}
 	return n, nil
 }
@@ -163,6 +170,8 @@ func (n *Node) Run(ctx context.Context, t peer.Transport) {
 	defer group.Wait()
 	group.Go(func() { n.auditor.run(ctx) })
 	group.Go(func() { n.keeper.Run(ctx) })
+	group.Go(func() { n.backups.run(ctx) })
+	group.Go(func() { n.backups.watchMembers(ctx) })
 	n.keysets.Run(ctx, t)
 }
 
@@ -180,9 +189,10 @@ type Control struct {
 	Keeper        *retire.Keeper
 	Roster        peer.Roster
 	Swapper       *keysets.Swapper
+	Backups       *Backups
 }
 
 // ControlOf returns the Control of a node.
 func ControlOf(n *Node) Control {
-	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper}
+	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper, Backups: n.backups}
 }

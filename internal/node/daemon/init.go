@@ -15,11 +15,11 @@ import (
 // Init makes a new node directory with the node's encrypted identity, and with examples
 // of node.yaml and policy.yaml if these do not exist. It returns the node's public key.
 func Init(dir, name string, passphrase config.Passphrase, cost store.SealCost) (config.PublicKey, error) {
-	return InitWith(dir, name, passphrase, cost, config.Destroy{})
+	return InitWith(dir, name, passphrase, cost, config.Destroy{}, config.Backup{})
 }
 
-// InitWith is Init with settings for destructions.
-func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCost, destroy config.Destroy) (config.PublicKey, error) {
+// InitWith is Init with settings for destructions and backups.
+func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCost, destroy config.Destroy, backup config.Backup) (config.PublicKey, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return config.PublicKey{}, err
 	}
@@ -47,7 +47,7 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 		return config.PublicKey{}, err
 	}
 	defer pass.Wipe()
-	if err := makePrivate(dir); err != nil {
+	if err := MakePrivate(dir); err != nil {
 		return config.PublicKey{}, err
 	}
 	sealer, err := store.OpenOrNew(root, pass, cost)
@@ -58,7 +58,7 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 	if err != nil {
 		return config.PublicKey{}, err
 	}
-	cfg := &config.Node{Version: 1, Name: name, Cluster: "cluster.yaml", Policy: "policy.yaml", Passphrase: passphrase, Destroy: destroy}
+	cfg := &config.Node{Version: 1, Name: name, Cluster: "cluster.yaml", Policy: "policy.yaml", Passphrase: passphrase, Destroy: destroy, Backup: backup}
 	if file := filepath.Join(dir, ConfigFile); !exists(file) {
 		if err := cfg.Save(file); err != nil {
 			return config.PublicKey{}, err
@@ -78,10 +78,10 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// makePrivate removes the access of group and others to a node directory. A directory
+// MakePrivate removes the access of group and others to a node directory. A directory
 // that another user owns, such as a mounted volume, or that is shared like /tmp, stays as
 // it is; doctor reports it.
-func makePrivate(dir string) error {
+func MakePrivate(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil || info.Mode()&0o077 == 0 || info.Mode()&fs.ModeSticky != 0 {
 		return err

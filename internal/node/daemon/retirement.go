@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/units"
 )
 
@@ -35,7 +36,7 @@ func (a *adminServer) eraseEpoch(w http.ResponseWriter, r *http.Request) {
 	name, epoch := r.PathValue("name"), uint16(number)
 	a.erasure(w, r, "destroy", epoch, func(e admin.Erasure) (admin.KeysetInfo, error) {
 		if e.After == 0 && !e.Cancel {
-			return a.control.Keysets.Destroy(name, epoch)
+			return a.control.Keysets.Destroy(name, epoch, keysets.Destruction{WithoutBackup: e.WithoutBackup})
 		}
 		return a.result(name, epoch, a.control.Keeper.Schedule(r.Context(), name, epoch, e))
 	})
@@ -65,6 +66,9 @@ func (a *adminServer) erasure(w http.ResponseWriter, r *http.Request, op string,
 	} else if e.After != 0 {
 		op, detail = "schedule-"+op, "after "+units.FormatDuration(e.After)
 	}
+	if e.WithoutBackup {
+		detail += ", without backup"
+	}
 	a.act(w, op, r.PathValue("name"), int(epoch), detail, func() (admin.KeysetInfo, error) { return f(e) })
 }
 
@@ -85,6 +89,9 @@ func (a *adminServer) describePublic() admin.NodeStatus {
 	for _, k := range s.Keysets {
 		if d := cmp.Or(k.Destruction, k.Deletion); d != nil {
 			d.Reason = ""
+		}
+		if k.Recall != nil {
+			k.Recall.Clients = nil
 		}
 	}
 	return s

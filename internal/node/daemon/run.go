@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/p2p"
@@ -67,6 +68,9 @@ func Check(dir string) (*config.Node, *config.Cluster, *config.Policy, error) {
 		if err := p2p.CheckAddrs(cfg.Listen, cfg.QUIC); err != nil {
 			return nil, nil, nil, fmt.Errorf("%w: %s: listen: %w", config.ErrConfig, filepath.Join(dir, ConfigFile), err)
 		}
+	}
+	if err := backupdir.CheckSettings(cfg.Backup); err != nil {
+		return nil, nil, nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, filepath.Join(dir, ConfigFile), err)
 	}
 	if peer.PlaceByName(cluster, cfg.Name) == 0 {
 		return nil, nil, nil, fmt.Errorf("%w: %s: name: the cluster file lists no member %s", config.ErrConfig, filepath.Join(dir, ConfigFile), cfg.Name)
@@ -141,7 +145,7 @@ func Run(ctx context.Context, o Options) error {
 		defer record.Close()
 	}
 	settings := node.Config{Metrics: metrics, Cluster: cluster, Policy: policy, Self: self, Key: key, Sealer: sealer, AutoAccept: cfg.AutoAccept, MinEpochAge: cfg.EpochAge(),
-		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation,
+		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation, Backup: backupConfig(o.Dir, cfg),
 		Audit: record, EncryptWithoutAudit: cfg.Audit.EncryptWithout, AllowOne: cfg.InsecureThresholdOne, StrictStart: cfg.StrictStart, Software: o.Software, Logger: o.Logger, Operations: o.Operations}
 	n, err := node.New(settings)
 	if err != nil {

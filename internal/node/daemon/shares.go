@@ -158,7 +158,7 @@ func RestoreShares(ctx context.Context, dir string, b *backup.Backup, ask bool) 
 		return nil, err
 	}
 	defer pass.Wipe()
-	if err := makePrivate(dir); err != nil {
+	if err := MakePrivate(dir); err != nil {
 		return nil, err
 	}
 	sealer, err := store.OpenOrNew(root, pass, store.DefaultSealCost)

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
@@ -65,6 +66,7 @@ func (d *process) listenAdmin(dir string, files *config.Node, host *p2p.Host) (*
 	mux.Handle("POST /approvals", withBody(a.approve))
 	a.routeMembership(mux)
 	a.retirementRoutes(mux)
+	a.backupRoutes(mux)
 	a.http = &http.Server{Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: d.serverLog("admin")}
 	return a, nil
 }
@@ -82,9 +84,12 @@ func (a *adminServer) run(ctx context.Context) {
 	<-done
 }
 
-func (a *adminServer) status(w http.ResponseWriter, _ *http.Request) {
+func (a *adminServer) status(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Has("archives") {
+		a.control.Backups.AskMembers(r.Context(), node.CensusWait)
+	}
 	s := a.describe()
-	s.Clients = a.clients()
+	s.Clients, s.Backup = a.clients(), new(a.control.Backups.Status(s.Keysets))
 	admin.Reply(w, s, nil)
 }
 

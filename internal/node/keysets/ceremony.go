@@ -30,13 +30,14 @@ const (
 
 // ceremony is this node's part in one attempt.
 type ceremony struct {
-	attempt *keygen.Attempt
-	peers   map[int]string // by member, the result of the last exchange, for status
-	phases  map[int]keygen.Phase
-	busy    map[int]bool // a message to the member is under way
-	seen    keygen.Phase // the phase when advance last looked
-	use     *use
-	joint   []uint16 // see jointEpochs
+	postponed string // why auto_accept has not destroyed the epoch
+	attempt   *keygen.Attempt
+	peers     map[int]string // by member, the result of the last exchange, for status
+	phases    map[int]keygen.Phase
+	busy      map[int]bool // a message to the member is under way
+	seen      keygen.Phase // the phase when advance last looked
+	use       *use
+	joint     []uint16 // see jointEpochs
 	// old is set if this directory may be an old copy, in which the keyset was still being made.
 	// All that happened since, also its destruction, is then unknown here.
 	old bool

@@ -100,14 +100,15 @@ func (m *Manager) CloseEpoch(name string, epoch uint16, undo bool) (admin.Keyset
 
 // Destroy erases this node's keys of a retired epoch, for ever, and tells the other
 // members. They erase theirs only when their own operators order it.
-func (m *Manager) Destroy(name string, epoch uint16) (admin.KeysetInfo, error) {
+func (m *Manager) Destroy(name string, epoch uint16, how Destruction) (admin.KeysetInfo, error) {
+	var report keygen.ID
+	err := m.destroy(how, func() (actions []lifecycle.Action, err error) {
+		actions, report, err = m.planDestruction(name, epoch)
+		return actions, err
+	})
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	actions, report, err := m.planDestruction(name, epoch)
-	if err == nil {
-		err = m.erase(actions...)
-	}
-	if err != nil {
+	if err != nil || m.table.attempts[report] == nil {
 		return admin.KeysetInfo{}, err
 	}
 	return m.info(report), nil
@@ -161,16 +162,49 @@ func (m *Manager) learnDestroyed(id keygen.ID, c *ceremony, statements []*keygen
 // destroyRoutine destroys an epoch that t members have destroyed, if auto_accept is set
 // and the active epoch is old enough. Callers hold mu.
 func (m *Manager) destroyRoutine(id keygen.ID) {
-	v := m.table.view(id.Keyset)
-	a := v.Find(id)
-	if a == nil || !m.followsOthers(v, a) || !m.cfg.Retirement.MayFollow(id.Keyset, id.Epoch) {
+	actions, err := m.planFollowing(id)
+	if _, queued := m.following[id]; len(actions) > 0 && m.cfg.Backups != nil {
+		if !queued { // the backup must not be written under mu
+			m.following[id] = false
+			m.poke()
+		}
 		return
 	}
-	actions, err := lifecycle.Destroy(v, a, lifecycle.Followed)
 	if err == nil {
 		err = m.erase(actions...)
 	}
 	if err != nil {
+		m.logOnce("cannot destroy", id, err)
+	}
+}
+
+// planFollowing returns the actions of destroyRoutine, or none. Callers hold mu.
+func (m *Manager) planFollowing(id keygen.ID) ([]lifecycle.Action, error) {
+	v := m.table.view(id.Keyset)
+	a := v.Find(id)
+	if a == nil || !m.followsOthers(v, a) || !m.cfg.Retirement.MayFollow(id.Keyset, id.Epoch) {
+		return nil, nil
+	}
+	return lifecycle.Destroy(v, a, lifecycle.Followed)
+}
+
+// dueFollowing returns each epoch that destroyRoutine has queued once. Callers hold mu.
+func (m *Manager) dueFollowing() (ids []keygen.ID) {
+	for id, begun := range m.following {
+		if !begun {
+			m.following[id], ids = true, append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (m *Manager) followDestruction(id keygen.ID) {
+	err := m.destroy(Destruction{Unattended: true}, func() ([]lifecycle.Action, error) { return m.planFollowing(id) })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.following, id)
+	if c := m.table.attempts[id]; c != nil && err != nil {
+		c.postponed = err.Error()
 		m.logOnce("cannot destroy", id, err)
 	}
 }

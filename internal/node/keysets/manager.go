@@ -36,6 +36,7 @@ type Config struct {
 	OnEvent    func(event, keyset string, epoch int)
 	OnKeysets  func(names map[protocol.KeysetID]string)
 	Retirement Retirement
+	Backups    Backups // nil: erasure is final
 }
 
 // Retirement is what a Manager needs from scheduled destruction. Its methods run under the
@@ -69,13 +70,14 @@ type Manager struct {
 	recovery  *recovery
 	donor     *donor
 	lastError map[keygen.ID]string // see logOnce
+	following map[keygen.ID]bool   // see destroyRoutine; true once Run has taken it up
 }
 
 // New loads the keysets of a directory. One whose file is damaged is logged and
 // not served.
 func New(cfg Config) (*Manager, error) {
 	m := &Manager{cfg: cfg, roster: cfg.Roster, log: cfg.Logger, ledger: cfg.Ledger, fetcher: fetcher{cfg.Roster}, wake: make(chan struct{}, 1)}
-	m.table = newTable(cfg)
+	m.table, m.following = newTable(cfg), map[keygen.ID]bool{}
 	m.proposals = newProposals(cfg, m.table)
 	m.startup = newStartup(cfg, m.table)
 	m.gossip = newGossip(cfg, m.table)
@@ -127,6 +129,9 @@ func (m *Manager) Run(ctx context.Context, t peer.Transport) {
 		}
 		for _, s := range locked(&m.mu, m.gossip.dueShows) {
 			group.Go(func() { m.show(ctx, t, s) })
+		}
+		for _, id := range locked(&m.mu, m.dueFollowing) {
+			group.Go(func() { m.followDestruction(id) })
 		}
 		timer.Reset(poll)
 		poll = min(2*poll, maxPoll)

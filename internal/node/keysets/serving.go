@@ -47,6 +47,9 @@ func (m *Manager) rebuild() {
 	}
 	m.server.Store(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
 	m.cfg.OnKeysets(m.table.ownNames())
+	if m.cfg.Backups != nil {
+		m.cfg.Backups.Wake()
+	}
 }
 
 func (m *Manager) servedEpochs(keyset protocol.KeysetID) map[uint16]*protocol.Epoch {

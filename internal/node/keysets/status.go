@@ -102,6 +102,13 @@ func infoOf(nodes peer.Roster, id keygen.ID, t *protocol.Terms) Status {
 	return Status{KeysetInfo: k, Keyset: id.Keyset, SuiteID: t.Suite}
 }
 
+// Separate describes the only epoch of a separate cluster.
+func Separate(nodes peer.Roster, t *protocol.Terms) Status {
+	k := infoOf(nodes, keygen.IDOf(t), t)
+	k.setBecause(admin.StateRetired, "this cluster only decrypts it")
+	return k
+}
+
 // describe describes one attempt. Callers hold mu.
 func (m *Manager) describe(v lifecycle.View, id keygen.ID) Status {
 	c := m.table.attempts[id]
@@ -113,6 +120,9 @@ func (m *Manager) describe(v lifecycle.View, id keygen.ID) Status {
 		k.HasKeys = true
 		m.describeComplete(&k, v, id, c)
 		m.cfg.Retirement.Annotate(&k)
+		if c.postponed != "" && (k.Destruction == nil || k.Destruction.State == admin.DestructionPending) {
+			k.Destruction = &admin.Destruction{State: admin.DestructionOverdue, Reason: c.postponed, Unattended: true}
+		}
 		return k
 	case c.attempt.Phase() == keygen.Destroyed && len(c.attempt.Missing()) == 0:
 		k.set(admin.StateDestroyed)

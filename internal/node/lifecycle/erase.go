@@ -163,6 +163,24 @@ func (v View) afterOtherShares(a *Attempt, last Action) (actions []Action, err e
 	return append(actions, last), nil
 }
 
+// ToArchive returns the attempt that a node with backups must archive before the actions of one
+// destruction, or nil: an aborted attempt has served no object, and a former member's share is
+// obsolete. It fails while a reshare of the epoch may be complete at other members, which would
+// archive another generation.
+func ToArchive(v View, actions []Action) (*keygen.ID, error) {
+	last := v.Find(actions[len(actions)-1].ID)
+	if last.Phase != keygen.Complete || v.Left() {
+		return nil, nil
+	}
+	for _, action := range actions[:len(actions)-1] {
+		if v.Find(action.ID).Holds {
+			return nil, refusal("this node has signed a reshare of epoch %d that is not complete, so members could archive shares that do not fit together; "+
+				"complete `tae-node keyset refresh %s` first, or give --without-backup", last.Epoch, last.Terms.Name)
+		}
+	}
+	return &last.ID, nil
+}
+
 // MayFollowDestruction reports whether auto_accept may destroy the epoch of a, once the active
 // epoch is old enough. Of t members one is honest, and the first honest one acted on its
 // operator's order. Fewer could all be Byzantine, and end an epoch that objects still use.

@@ -32,7 +32,7 @@ func CheckReplacement(v View, t *protocol.Terms, base *protocol.Certificate) err
 		case a.Epoch > t.Epoch && a.Holds:
 			// Its certificate may be complete elsewhere, under the lower version.
 			return fmt.Errorf("%w: this node has signed keys for epoch %d, which may be complete; make sure that no member serves it, and "+
-				"run `tae-node keyset destroy %s --epoch %[2]d` on every member", admin.ErrUsage, a.Epoch, t.Name)
+				"run `tae-node keyset destroy %s --epoch %[2]d` on every member, with --without-backup if this node cannot archive it", admin.ErrUsage, a.Epoch, t.Name)
 		case a.Running() && !a.Unsigned():
 			return fmt.Errorf("%w: attempt %d at epoch %d of this keyset is in progress; cancel with `tae-node keyset abort %s`", admin.ErrUsage, a.Attempt, a.Epoch, t.Name)
 		case a.Epoch <= t.Epoch && a.usesNumber(t.Attempt): // all live epochs get the number of this attempt

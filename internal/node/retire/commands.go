@@ -92,7 +92,9 @@ func (k *Keeper) order(ctx context.Context, h keysets.Holding, epoch uint16, e a
 	k.acting.Lock()
 	defer k.acting.Unlock()
 	defer k.poke()
-	return k.start(h, t, newSchedule(e.After, p, k.now()))
+	s := newSchedule(e.After, p, k.now())
+	s.WithoutBackup = e.WithoutBackup
+	return k.start(h, t, s)
 }
 
 // start stores a new schedule and closes its target. Callers hold acting.

@@ -25,7 +25,7 @@ const ScheduleFile = "schedules.tae"
 
 const (
 	scheduleVersion = 1
-	disabledDir     = "disabled"
+	disabledDir     = store.DisabledDir
 )
 
 type scheduleFile struct {

@@ -25,7 +25,7 @@ type Keys interface {
 	Holdings() []keysets.Holding
 	Holding(protocol.KeysetID) (keysets.Holding, bool)
 	CloseEpoch(name string, epoch uint16, undo bool) (admin.KeysetInfo, error)
-	Destroy(name string, epoch uint16) (admin.KeysetInfo, error)
+	Destroy(name string, epoch uint16, how keysets.Destruction) (admin.KeysetInfo, error)
 	Delete(protocol.KeysetID) error
 	Ask(ctx context.Context, member [32]byte, req []byte) ([]byte, error)
 	NodeName(member [32]byte) string
@@ -77,16 +77,21 @@ func Open(cfg Config) (k *Keeper, err error) {
 // Attach gives the Keeper the node's keys.
 func (k *Keeper) Attach(keys Keys) error {
 	k.keys = keys
-	if !k.schedules.lost {
+	why, fsys := ScheduleFile+" was missing or damaged", k.cfg.Sealer.FS()
+	if store.HoldRetired.In(fsys) {
+		why = "the node was restored from a backup"
+	} else if !k.schedules.lost {
 		return nil
 	}
 	// Any retired epoch may have had a hold.
-	const why = ScheduleFile + " was missing or damaged"
 	k.cfg.Logger.Error(why + "; the destruction of all retired epochs is held")
 	for _, h := range keys.Holdings() {
 		k.holdRetired(h, why)
 	}
-	return k.schedules.save()
+	if err := k.schedules.save(); err != nil {
+		return err
+	}
+	return store.HoldRetired.Done(fsys)
 }
 
 // holdRetired holds the retired epochs that have no schedule, in memory.

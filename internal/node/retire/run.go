@@ -144,23 +144,24 @@ func (k *Keeper) act(t target, s *schedule) (done bool, err error) {
 	case !s.due():
 		return false, nil
 	default:
-		return true, k.erase(h, t)
+		return true, k.erase(h, t, s)
 	}
 }
 
-func (k *Keeper) erase(h keysets.Holding, t target) error {
+func (k *Keeper) erase(h keysets.Holding, t target, s *schedule) error {
 	// Destroy goes by the name, and must not hit another keyset that has it too.
 	if _, err := k.named(h.Terms.Name); err != nil {
 		return err
 	}
-	if err := k.cfg.Audit(t.verb(), h.Terms.Name, int(t.epoch), "the wait is over"); err != nil {
+	record := func() error { return k.cfg.Audit(t.verb(), h.Terms.Name, int(t.epoch), "the wait is over") }
+	if !t.whole() {
+		_, err := k.keys.Destroy(h.Terms.Name, t.epoch, keysets.Destruction{Unattended: true, WithoutBackup: s.WithoutBackup, Record: record})
 		return err
 	}
-	if t.whole() {
-		return k.keys.Delete(t.keyset)
+	if err := record(); err != nil {
+		return err
 	}
-	_, err := k.keys.Destroy(h.Terms.Name, t.epoch)
-	return err
+	return k.keys.Delete(t.keyset)
 }
 
 func (k *Keeper) announce(h keysets.Holding, t target, before, after *schedule) {

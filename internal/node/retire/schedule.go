@@ -31,6 +31,8 @@ type schedule struct {
 	WasOpen    bool          `json:"was_open,omitempty"` // so a cancellation opens it again
 	Hold       string        `json:"hold,omitempty"`     // the reason
 
+	WithoutBackup bool `json:"without_backup,omitempty"`
+
 	Ordered   time.Time           `json:"ordered,omitzero"`
 	Started   time.Time           `json:"started,omitzero"`    // the current wait
 	Running   time.Duration       `json:"running_ns"`          // of the node, since Started

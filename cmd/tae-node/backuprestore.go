@@ -1,0 +1,166 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/node/setup"
+	"github.com/tae/tae/internal/node/store"
+)
+
+type restoreOptions struct {
+	copyFlags
+	which         epochFlags
+	to            setup.Destination
+	newPassphrase string
+	addresses     []string
+	partial, yes  bool
+}
+
+func backupRestoreCommand() *cobra.Command {
+	var o restoreOptions
+	c := &cobra.Command{
+		Use:   "restore DIR --identity KEY --node-key PUBLIC --dir EMPTY",
+		Short: "Make a node directory from a copy of a backup directory",
+		Long: `Make a complete node directory under a new passphrase: identity, configuration and the live
+epochs, with the retired ones held. The backup directory is copied to --backup-dir. A
+signature does not prove that a backup is the latest, so check what is shown.
+
+The restored node serves once other members confirm its state. If too few are left, see
+"tae-node keyset serve".
+
+With --keyset and --epoch, it makes a node of a separate cluster that only decrypts that
+epoch. Use this where "tae-node keyset recall" cannot: after a change of n, t or the indices.`,
+		Example: "  tae-node backup restore n1-backup --identity n1-backup.key --node-key ed25519:... \\\n" +
+			"    --dir /var/lib/tae --new-passphrase-file /etc/tae/passphrase --backup-dir /var/backups/tae",
+		RunE: func(c *cobra.Command, args []string) error { return backupDirExit(o.run(c, args[0])) },
+	}
+	o.add(c)
+	o.which.add(c)
+	f := c.Flags()
+	f.StringVar(&o.to.PassphraseFile, "passphrase-file", "", "file with the new directory's passphrase")
+	f.StringVar(&o.newPassphrase, "new-passphrase-file", "", "generate a passphrase and write it to this new file")
+	f.StringVar(&o.to.BackupDir, "backup-dir", "", "the restored node's backup directory: a new one, or DIR itself")
+	f.StringArrayVar(&o.addresses, "address", nil, "NAME=HOST:PORT, a node's new address; repeatable")
+	f.BoolVar(&o.partial, "partial", false, "restore what is valid although other files are not; the exit code is then 20")
+	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
+	_ = c.MarkFlagRequired("node-key")
+	c.MarkFlagsOneRequired("passphrase-file", "new-passphrase-file")
+	c.MarkFlagsMutuallyExclusive("passphrase-file", "new-passphrase-file")
+	c.MarkFlagsOneRequired("backup-dir", "epoch")
+	c.MarkFlagsMutuallyExclusive("backup-dir", "epoch")
+	return dirFlag(c, &o.to.Dir)
+}
+
+func (o *restoreOptions) run(c *cobra.Command, dir string) error {
+	if o.nodeKey == "" || o.to.BackupDir == "" && o.which.keyset == "" || o.to.PassphraseFile+o.newPassphrase == "" {
+		return exit.With(exit.Usage, errors.New("a required flag is empty"))
+	}
+	o.to.PassphraseFile, o.to.NewPassphrase = cmp.Or(o.newPassphrase, o.to.PassphraseFile), o.newPassphrase != ""
+	source, _ := os.Stat(dir) // open reports errors
+	target, _ := os.Stat(o.to.BackupDir)
+	o.to.BackupIsSource = os.SameFile(source, target)
+	if err := o.to.Check(); err != nil {
+		return err
+	}
+	backup, err := o.open(dir)
+	if err != nil {
+		return err
+	}
+	defer backup.Close()
+	r, invalid, err := o.plan(c, backup)
+	if err != nil {
+		return err
+	}
+	if err := confirmByTyping(c, o.yes, "Is this the latest backup, and are these the right recipients and rights?", backup.Node.Name); err != nil {
+		return err
+	}
+	if err := r.Write(o.to, store.DefaultSealCost); err != nil {
+		return err
+	}
+	next := "if the other members cannot confirm it, run `tae-node keyset serve --all`"
+	if o.which.keyset != "" {
+		next = "then add the client that will decrypt with `tae-node client add`"
+	}
+	fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; %s\n", o.to.Dir, next)
+	if invalid > 0 {
+		return exit.With(exit.Partial, fmt.Errorf("%d invalid files were left out; run `tae-node keyset repair --all` on the restored node", invalid))
+	}
+	return nil
+}
+
+// plan verifies what is to be restored, and shows it.
+func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setup.Restoration, invalid int, err error) {
+	if r, err = setup.NewRestoration(backup); err != nil {
+		return nil, 0, err
+	}
+	if o.which.keyset != "" {
+		id, err := backup.Find(o.which.keyset, o.which.epoch)
+		if err == nil {
+			err = r.Separate(id)
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+	} else {
+		results := backup.Verify()
+		if err := printVerified(c, backup.Node, results, "", false); err != nil {
+			return nil, 0, err
+		}
+		if invalid, _ = failures(results); invalid > 0 && !o.partial {
+			return nil, 0, exit.With(exit.Authentication, fmt.Errorf("%d files are invalid, so nothing was restored; use another copy, or give --partial", invalid))
+		}
+	}
+	if err := r.SetAddresses(o.addresses); err != nil {
+		return nil, 0, err
+	}
+	printRestoration(c.OutOrStdout(), r)
+	return r, invalid, nil
+}
+
+func printRestoration(out io.Writer, r *setup.Restoration) {
+	for _, m := range r.Cluster.Members {
+		fmt.Fprintf(out, "member %s: %v at %s\n", m.Name, m.Key, strings.Join(m.Addrs, ", "))
+	}
+	for _, recipient := range r.Settings.Backup.Recipients {
+		fmt.Fprintf(out, "recipient: ...%s\n", recipient[max(0, len(recipient)-32):]) // the checksum is at the end
+	}
+	for _, client := range slices.Sorted(maps.Keys(r.Policy.Clients)) {
+		for _, keyset := range slices.Sorted(maps.Keys(r.Policy.Clients[client])) {
+			fmt.Fprintf(out, "client %s on %s: %v\n", client, keyset, r.Policy.Clients[client][keyset].At(time.Now).List())
+		}
+	}
+}
+
+// confirmByTyping asks the operator to type a word, unless yes is set.
+func confirmByTyping(c *cobra.Command, yes bool, question, word string) error {
+	if yes {
+		return nil
+	}
+	if !term.IsTerminal(int(os.Stdin.Fd())) {
+		return exit.With(exit.Usage, errors.New(question+" Pass --yes to confirm"))
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "%s Type %q to confirm: ", question, word)
+	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if strings.TrimSpace(answer) != word {
+		return exit.With(exit.Usage, errors.New("not confirmed; nothing was changed"))
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/textfile"
+)
+
+func recallCommand() *cobra.Command {
+	var dir string
+	var o admin.RecallOrder
+	var cancel, asJSON bool
+	var epoch uint16
+	c := &cobra.Command{
+		Use:   "recall {--client NAME --for DURATION | NAME --cancel} --dir DIR",
+		Short: "Serve an erased epoch again, from the backup",
+		Long: `Read the output of "tae-node backup open" from standard input, and serve that epoch as a
+retired one to the named clients, with their present rights. The node keeps it in memory
+only, until the time ends, --cancel is given or the node stops.
+
+Decryption needs the recall on t members, and a checked rotation under tae1 on 2t-1. A
+recall holds the keyset's scheduled destructions. If the epoch's keys were stolen, create
+a new epoch first.`,
+		Example: "  tae-node backup open n1-backup --identity n1-backup.key --keyset orders --epoch 3 |\n" +
+			"    ssh n1 tae-node keyset recall --client shop --client rotator --for 7d --dir /var/lib/tae\n" +
+			"  tae-node keyset recall orders --epoch 3 --cancel --dir /var/lib/tae",
+		Args: argsBetween(0, 1, "a keyset name with --cancel, and otherwise none"),
+		RunE: func(c *cobra.Command, args []string) error {
+			switch {
+			case cancel != (len(args) == 1), !cancel && c.Flags().Changed("epoch"):
+				return exit.With(exit.Usage, errors.New("a keyset name and --epoch go with --cancel; a recall takes both from its input"))
+			case cancel:
+				return adminExit(admin.CancelRecall(c.Context(), dir, args[0], epoch))
+			case term.IsTerminal(int(os.Stdin.Fd())):
+				return exit.With(exit.Usage, errors.New("pipe the output of `tae-node backup open` to this command"))
+			}
+			file, err := textfile.ReadExact(c.InOrStdin(), admin.MaxRecallFile)
+			if err == nil && len(file) == 0 {
+				err = errors.New("empty; `tae-node backup open` may have failed")
+			}
+			if err != nil {
+				return exit.With(exit.Input, fmt.Errorf("standard input: %w", err))
+			}
+			o.File = secret.New(file)
+			defer o.File.Wipe()
+			r, err := admin.RecallEpoch(c.Context(), dir, o)
+			if err != nil {
+				return adminExit(err)
+			}
+			if r.Described {
+				printWarning(c, "the keyset was reshared after this epoch, so clients up to 0.3.0 cannot use the recall; upgrade them")
+			}
+			if asJSON {
+				return cli.PrintJSON(c.OutOrStdout(), r)
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "epoch %d of keyset %s is %s\n", r.Epoch, r.Keyset, r)
+			return err
+		},
+	}
+	f := c.Flags()
+	f.StringSliceVar(&o.Clients, "client", nil, "a client that may use the epoch; repeatable")
+	f.DurationVar(&o.For, "for", 0, "how long to serve it, such as 7d; at most 90d")
+	f.StringVar(&o.Predecessor, "predecessor", "", "the public key of the replaced member whose file this is")
+	f.BoolVar(&cancel, "cancel", false, "end the recall")
+	f.Uint16Var(&epoch, "epoch", 0, "with --cancel: the epoch (default: all)")
+	f.BoolVar(&asJSON, "json", false, "print one JSON object")
+	c.MarkFlagsMutuallyExclusive("cancel", "client")
+	c.MarkFlagsMutuallyExclusive("cancel", "for")
+	return dirFlag(c, &dir)
+}
+
+// archiveNote continues the state of an epoch in a list.
+func archiveNote(k *admin.KeysetInfo) (note string) {
+	if k.Archive != nil && k.Erased() {
+		note = "; " + k.Archive.Describe(k.T)
+	}
+	if k.Recall != nil {
+		note += "; " + k.Recall.String()
+	}
+	return note
+}
+
+// showArchive says who will archive an epoch that is about to be destroyed.
+func showArchive(c *cobra.Command, k *admin.KeysetInfo) {
+	switch a := k.Archive; {
+	case a == nil:
+		cli.Warnf(c.ErrOrStderr(), "no member is known to archive epoch %d, so its erasure is final", k.Epoch)
+	case a.Holders < k.T:
+		cli.Warnf(c.ErrOrStderr(), "epoch %d will be %s", k.Epoch, a.Describe(k.T))
+	default:
+		fmt.Fprintf(cli.Notes(c), "epoch %d will be %s\n", k.Epoch, a.Describe(k.T))
+	}
+}
+
+// warnAboutArchives names the archived epochs that a change of members makes harder to recall.
+// after returns the members and the threshold that a keyset will have, or no members if it does
+// not change.
+func warnAboutArchives(c *cobra.Command, dir string, after func(active *admin.KeysetInfo) (members []string, t int)) {
+	s, err := admin.ArchiveStatus(c.Context(), dir)
+	if err != nil {
+		return // the change itself reports that
+	}
+	archived := map[string][]string{}
+	for _, k := range s.Keysets {
+		if k.Archive != nil && k.Erased() {
+			archived[k.ID] = append(archived[k.ID], fmt.Sprint(k.Epoch))
+		}
+	}
+	for _, k := range s.Keysets {
+		if archived[k.ID] == nil || admin.ParseState(k.State) != admin.StateActive {
+			continue
+		}
+		members, t := after(&k)
+		epochs := fmt.Sprintf("keyset %s has the archived epochs %s", k.Name, strings.Join(archived[k.ID], ", "))
+		moved := func(name string) bool {
+			before := slices.Index(k.Members, name)
+			return before >= 0 && before != slices.Index(members, name)
+		}
+		switch {
+		case members == nil:
+		case len(members) != k.N || t != k.T || slices.ContainsFunc(members, moved):
+			cli.Warnf(c.ErrOrStderr(), "%s; with another n, t or order of members they cannot be recalled, and need a separate cluster (`tae-node backup restore --epoch`)", epochs)
+		case !slices.Equal(members, k.Members):
+			cli.Warnf(c.ErrOrStderr(), "%s, which a newcomer does not hold; keep each departing member's backup directory and backup key for `tae-node keyset recall --predecessor`", epochs)
+		}
+	}
+}
+
+// warnAboutReplacement is warnAboutArchives for all keysets of a node that is replaced, or for one.
+func warnAboutReplacement(c *cobra.Command, dir, keyset, old string) {
+	warnAboutArchives(c, dir, func(k *admin.KeysetInfo) ([]string, int) {
+		i := slices.Index(k.Members, old)
+		if i < 0 || keyset != "" && k.Name != keyset {
+			return nil, 0
+		}
+		return slices.Replace(slices.Clone(k.Members), i, i+1, ""), k.T
+	})
+}

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// backupGauges are the metrics of the backup directory and of recalls.
+type backupGauges struct{ n *Node }
+
+var (
+	descBackupProblem = prometheus.NewDesc("tae_backup_problem", "1 if the backup directory has this problem; `tae-node doctor` gives the remedy.", []string{"problem"}, nil)
+	descArchived      = prometheus.NewDesc("tae_epochs_archived", "Erased epochs in this node's backup directory.", []string{"keyset"}, nil)
+	descArchiveEnd    = prometheus.NewDesc("tae_archive_expiry_timestamp_seconds", "When the next archived epoch is deleted, at the earliest; absent without backup.keep.", []string{"keyset"}, nil)
+	descRecalled      = prometheus.NewDesc("tae_epochs_recalled", "Erased epochs that this node serves again.", []string{"keyset"}, nil)
+)
+
+func (backupGauges) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{descBackupProblem, descArchived, descArchiveEnd, descRecalled} {
+		out <- d
+	}
+}
+
+func (g backupGauges) Collect(out chan<- prometheus.Metric) {
+	var list []admin.KeysetInfo
+	archived, recalled, expiry := map[string]int64{noKeyset: 0}, map[string]int64{noKeyset: 0}, map[string]int64{}
+	for _, f := range g.n.backups.files() {
+		if f.State != admin.FileArchived {
+			continue
+		}
+		archived[f.Keyset]++
+		if soonest, ok := expiry[f.Keyset]; !f.Until.IsZero() && (!ok || f.Until.Unix() < soonest) {
+			expiry[f.Keyset] = f.Until.Unix()
+		}
+	}
+	if len(archived) > 1 { // only archived epochs can lack holders, and the list is costly
+		list = g.n.List()
+	}
+	for _, recalls := range g.n.backups.recalls.List(g.n.keysets.Server()) {
+		recalled[recalls[0].Keyset] += int64(len(recalls))
+	}
+	problems := map[string]int64{}
+	for _, kind := range admin.BackupProblemKinds() {
+		problems[string(kind)] = 0
+	}
+	for _, p := range g.n.backups.Status(list).Problems {
+		problems[string(p.Kind)] = 1
+	}
+	for desc, values := range map[*prometheus.Desc]map[string]int64{descBackupProblem: problems, descArchived: archived, descArchiveEnd: expiry, descRecalled: recalled} {
+		for label, v := range values {
+			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(v), label)
+		}
+	}
+}

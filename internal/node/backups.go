@@ -1,0 +1,225 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/node/recall"
+	"github.com/tae/tae/protocol"
+)
+
+// A BackupConfig gives a node a backup directory.
+type BackupConfig struct {
+	Settings config.Node // all of them, since they are backed up too
+	Location backupdir.Location
+	Overlap  time.Duration // 0: backupdir.DefaultOverlap
+}
+
+// Backups is a node's backup directory and its recalls (docs/spec/backups.md). Safe for
+// concurrent use.
+type Backups struct {
+	n       *Node
+	writer  *backupdir.Writer // nil without a backup directory
+	source  *backupSource
+	recalls *recall.Set
+	census  census
+
+	// In a separate cluster, the only epoch and its server. Otherwise nil.
+	separateTerms *protocol.Terms
+	separate      *protocol.Server
+}
+
+// newBackups must precede keysets.New, whose result its source then needs.
+func newBackups(n *Node) (b *Backups, err error) {
+	cfg := n.cfg
+	b = &Backups{n: n}
+	b.source = &backupSource{b: b}
+	b.recalls = recall.New(recall.Config{Key: cfg.Key, Wall: cfg.Wall, OnEnd: n.auditor.recordEvent,
+		NewServer: func(served map[protocol.KeysetID]*protocol.ServedKeyset) *protocol.Server {
+			return protocol.NewServer(cfg.Self, n.decide, served).WithLedger(n.ledger.Spend)
+		}})
+	if b.separateTerms, b.separate, err = recall.Separate(cfg.Sealer, cfg.Key, cfg.Self, n.decide, n.ledger.Spend); err != nil || cfg.Backup == nil {
+		return b, err
+	}
+	b.writer, err = backupdir.New(backupdir.Config{Name: n.roster.Name(cfg.Self), Key: cfg.Key, Sealer: cfg.Sealer, Settings: cfg.Backup.Settings.Backup,
+		Location: cfg.Backup.Location, Overlap: cmp.Or(cfg.Backup.Overlap, backupdir.DefaultOverlap), Source: b.source,
+		Wall: cfg.Wall, Logger: n.log, OnDelete: n.auditor.recordEvent})
+	return b, err
+}
+
+// forKeysets returns nil, and no typed nil, without a backup directory.
+func (b *Backups) forKeysets() keysets.Backups {
+	if b.writer == nil {
+		return nil
+	}
+	return b.writer
+}
+
+func (b *Backups) run(ctx context.Context) {
+	if b.writer != nil {
+		b.writer.Run(ctx)
+	}
+	<-ctx.Done()
+	b.recalls.Cancel(func(protocol.KeysetID, uint16, *backupdir.Epoch) bool { return true })
+}
+
+// backupSource implements backupdir.Source.
+type backupSource struct {
+	*keysets.Manager
+	b *Backups
+
+	rules   *policy.Rules // that encoded is of; the Writer makes one call at a time
+	encoded backupdir.Configuration
+}
+
+func (s *backupSource) Disabled(keyset protocol.KeysetID) bool { return s.b.n.keeper.Disabled(keyset) }
+
+func (s *backupSource) Hold(keyset protocol.KeysetID, epoch uint16) string {
+	return s.b.n.keeper.HoldOf(keyset, epoch)
+}
+
+func (s *backupSource) Recalled(keyset protocol.KeysetID, epoch uint16) bool {
+	return s.b.recalls.Has(keyset, epoch)
+}
+
+// Configuration returns what is in force, which is known to be valid. The files may not be.
+func (s *backupSource) Configuration() (backupdir.Configuration, error) {
+	if rules := s.b.n.gate.Rules(); rules != s.rules {
+		settings, err1 := yaml.Marshal(s.b.n.cfg.Backup.Settings)
+		cluster, err2 := yaml.Marshal(rules.Cluster)
+		rights, err3 := yaml.Marshal(rules.Policy)
+		if err := cmp.Or(err1, err2, err3); err != nil {
+			return backupdir.Configuration{}, err
+		}
+		s.rules, s.encoded = rules, backupdir.Configuration{Settings: string(settings), Cluster: string(cluster), Policy: string(rights)}
+	}
+	return s.encoded, nil
+}
+
+// Writer returns the keeper of the backup directory, or why there is none.
+func (b *Backups) Writer() (*backupdir.Writer, error) {
+	if b.writer == nil {
+		return nil, &admin.Error{Kind: admin.ErrUsage, Text: "this node has no backup directory; set backup in node.yaml, and restart it"}
+	}
+	return b.writer, nil
+}
+
+func (b *Backups) files() []admin.BackupFile {
+	if b.writer == nil {
+		return nil
+	}
+	return b.writer.Files()
+}
+
+// Purge ends the recall of an archived epoch and deletes its files.
+func (b *Backups) Purge(name string, epoch uint16) error {
+	w, err := b.Writer()
+	if err != nil {
+		return err
+	}
+	var ids []protocol.KeysetID
+	for _, k := range b.n.keysets.Snapshot() {
+		if k.Name == name && k.Kind != admin.StateProposed && !k.Kind.Aborted() && !slices.Contains(ids, k.Keyset) {
+			ids = append(ids, k.Keyset)
+		}
+	}
+	if len(ids) != 1 {
+		return fmt.Errorf("%w: %d keysets are named %s", admin.ErrUnknownKeyset, len(ids), name)
+	}
+	b.recalls.Cancel(func(keyset protocol.KeysetID, e uint16, _ *backupdir.Epoch) bool {
+		return keyset == ids[0] && e == epoch
+	})
+	return w.Purge(ids[0], epoch)
+}
+
+// Status describes the backup directory. list is the result of Node.List.
+func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
+	if b.separate != nil {
+		return admin.BackupStatus{Problems: []admin.BackupProblem{}}
+	}
+	s := admin.BackupStatus{Problems: []admin.BackupProblem{backupdir.Unset()}}
+	if b.writer != nil {
+		s = b.writer.Status()
+	}
+	var few []string
+	for _, k := range list {
+		// Members whose keep ends a little earlier are no reason for an alert.
+		if a := k.Archive; a != nil && a.Here && k.Erased() && a.TooFew(k.T) && (a.Until.IsZero() || a.Until.Sub(b.n.cfg.Wall()) > 24*time.Hour) {
+			few = append(few, fmt.Sprintf("epoch %d of %s", k.Epoch, k.Name))
+		}
+	}
+	if len(few) > 0 {
+		s.Problems = append(s.Problems, admin.BackupProblem{Kind: admin.BackupFewHolders,
+			Text:   fmt.Sprintf("fewer than t members archive %d epochs: %s", len(few), strings.Join(few[:min(len(few), 3)], ", ")),
+			Remedy: "keep the backups of former members; or, if no object needs these epochs, run `tae-node backup purge`"})
+	}
+	return s
+}
+
+// annotate adds archives and recalls to a snapshot.
+func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
+	if t := b.separateTerms; t != nil {
+		return append(list, keysets.Separate(b.n.roster, t))
+	}
+	own, recalls, others := map[string][]admin.BackupFile{}, b.recalls.List(b.n.keysets.Server()), b.census.latest()
+	for _, f := range b.files() {
+		own[f.ID] = append(own[f.ID], f)
+	}
+	members := map[protocol.KeysetID][]string{} // the present ones
+	for _, k := range list {
+		if k.Newest {
+			members[k.Keyset] = k.Members
+		}
+	}
+	self := b.n.roster.Name(b.n.cfg.Self)
+	for i := range list {
+		k := &list[i]
+		if k.Newest || !k.HasKeys && !k.Erased() || k.Deleted {
+			continue
+		}
+		a, byAttempt := &admin.Archive{}, map[uint16]int{}
+		for _, f := range own[k.ID] {
+			if f.Epoch == k.Epoch && recallable(f) {
+				a.Here, a.Until = true, f.Until
+				byAttempt[f.Attempt]++
+			}
+		}
+		for _, name := range members[k.Keyset] {
+			report, known := others[name]
+			if !known && name != self {
+				a.Unknown = append(a.Unknown, name)
+			}
+			if attempt, ok := report[k.ID].Attempts[k.Epoch]; ok {
+				byAttempt[attempt]++
+			}
+		}
+		for _, count := range byAttempt { // shares of different generations do not combine
+			a.Holders = max(a.Holders, count)
+		}
+		if a.Holders > 0 {
+			k.Archive = a
+		}
+		for _, r := range recalls[k.Keyset] {
+			if r.Epoch == k.Epoch {
+				r.Members = b.recalling(k.Keyset, k.Epoch)
+				k.Recall = &r
+			}
+		}
+	}
+	return list
+}
+
+func recallable(f admin.BackupFile) bool {
+	return !f.Damaged && (f.State == admin.FileLive || f.State == admin.FileArchived)
+}

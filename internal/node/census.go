@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/protocol"
+)
+
+// Members ask each other which epochs they archive and recall. The responses are for people;
+// nothing is decided by them.
+
+const (
+	opArchives = protocol.OpMember + 8
+
+	censusEvery = 5 * time.Minute
+	// CensusWait is how long a command waits for the members.
+	CensusWait = time.Second
+)
+
+// An archiveReport is one member's response, by keyset ID in hexadecimal.
+type archiveReport map[string]keysetArchive
+
+type keysetArchive struct {
+	Attempts map[uint16]uint16 `json:"attempts,omitempty"` // of the epochs in its backup directory
+	Recalled []uint16          `json:"recalled,omitempty"`
+}
+
+// census keeps the last responses.
+type census struct {
+	mu      sync.Mutex
+	reports map[string]archiveReport // by node name; replaced, never modified
+}
+
+func (c *census) latest() map[string]archiveReport {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reports
+}
+
+func (b *Backups) archivesOperation() Operation {
+	return Operation{Code: opArchives, Callers: Members, Unaudited: "uses no key share", quiet: true, Handle: func(_ context.Context, r *Request) []byte {
+		if len(r.Body()) > 0 {
+			return peer.Refusal(protocol.CodeMalformed, "malformed request for archives")
+		}
+		report, recalls := archiveReport{}, b.recalls.List(r.Server)
+		for _, h := range b.n.keysets.Holdings() {
+			if h.Terms.Position(r.From.Key) > 0 {
+				k := keysetArchive{Attempts: map[uint16]uint16{}}
+				for _, recall := range recalls[h.Terms.Keyset] {
+					k.Recalled = append(k.Recalled, recall.Epoch)
+				}
+				report[h.Terms.Keyset.String()] = k
+			}
+		}
+		for _, f := range b.files() {
+			if k, shared := report[f.ID]; shared && recallable(f) {
+				k.Attempts[f.Epoch] = f.Attempt
+			}
+		}
+		body, err := json.Marshal(report)
+		if err != nil || len(body) > protocol.MaxAnswer {
+			return peer.Refusal(protocol.CodeTooLarge, "the list of archives does not fit in a response")
+		}
+		return peer.OK(body)
+	}}
+}
+
+// AskMembers learns what the other members archive and recall, unless every epoch is active.
+func (b *Backups) AskMembers(ctx context.Context, within time.Duration) {
+	if !slices.ContainsFunc(b.n.keysets.Holdings(), func(h keysets.Holding) bool { return len(h.Retired)+len(h.Erased) > 0 }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	places := b.n.roster.Others()
+	responses := make([]archiveReport, len(places))
+	var group sync.WaitGroup
+	for i, place := range places {
+		group.Go(func() {
+			body, err := b.n.keysets.Ask(ctx, b.n.roster.Node(place).Key, []byte{peer.Version, byte(opArchives)})
+			if protocol.IsUnknownOperation(err) { // a version without backup directories
+				responses[i] = archiveReport{}
+			} else if err != nil || json.Unmarshal(body, &responses[i]) != nil {
+				responses[i] = nil
+			}
+		})
+	}
+	group.Wait()
+	reports := map[string]archiveReport{}
+	for i, place := range places {
+		if responses[i] != nil {
+			reports[b.n.roster.Name(place)] = responses[i]
+		}
+	}
+	b.census.mu.Lock()
+	defer b.census.mu.Unlock()
+	b.census.reports = reports
+}
+
+// watchMembers keeps the counts in the metrics fresh until ctx ends.
+func (b *Backups) watchMembers(ctx context.Context) {
+	for wait := watchEvery; ; wait = censusEvery {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+			b.AskMembers(ctx, peer.ProbeTimeout)
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/node/recall"
+	"github.com/tae/tae/internal/units"
+	"github.com/tae/tae/protocol"
+)
+
+// Recall serves an erased epoch to the named clients, in place of an earlier recall of it.
+func (b *Backups) Recall(ctx context.Context, o admin.RecallOrder) (admin.Recall, error) {
+	predecessor, err := b.checkOrder(o)
+	if err != nil {
+		return admin.Recall{}, &admin.Error{Kind: admin.ErrUsage, Text: err.Error()}
+	}
+	file, err := backupdir.ParseEpoch(o.File)
+	if err != nil {
+		return admin.Recall{}, &admin.Error{Kind: admin.ErrUsage, Text: err.Error()}
+	}
+	t := file.Attempt.Terms()
+	if err := b.add(file, predecessor, o); err != nil {
+		file.Attempt.Forget()
+		return admin.Recall{}, err
+	}
+	b.AskMembers(ctx, CensusWait)
+	for _, r := range b.recalls.List(b.n.keysets.Server())[t.Keyset] {
+		if r.Epoch == t.Epoch {
+			r.Members = b.recalling(t.Keyset, t.Epoch)
+			return r, nil
+		}
+	}
+	return admin.Recall{}, errors.New("the recall has already ended; give a longer --for")
+}
+
+func (b *Backups) checkOrder(o admin.RecallOrder) (predecessor config.PublicKey, err error) {
+	if o.For < time.Second || o.For > recall.Longest {
+		return predecessor, fmt.Errorf("--for must be between 1s and %s", units.FormatDuration(recall.Longest))
+	}
+	if len(o.Clients) == 0 {
+		return predecessor, errors.New("name the clients that need the epoch with --client")
+	}
+	for _, name := range o.Clients {
+		if _, ok := b.n.gate.Rules().Cluster.Clients[name]; !ok {
+			return predecessor, fmt.Errorf("--client: the cluster file lists no client %.80q", name)
+		}
+	}
+	if o.Predecessor != "" {
+		err = predecessor.UnmarshalText([]byte(o.Predecessor))
+	}
+	return predecessor, err
+}
+
+func (b *Backups) add(file *backupdir.Epoch, predecessor config.PublicKey, o admin.RecallOrder) error {
+	if err := b.recalls.Check(file, predecessor, b.n.keysets.Server()); err != nil {
+		return err
+	}
+	t := file.Attempt.Terms()
+	detail := fmt.Sprintf("for %s to %.512s, share of %v", units.FormatDuration(o.For), strings.Join(o.Clients, ", "), file.Signer)
+	if err := b.n.auditor.recordAct("recall", t.Name, int(t.Epoch), detail); err != nil {
+		return fmt.Errorf("command refused: cannot write the audit log: %w", err)
+	}
+	// A store that the inventory has missed may need the other retired epochs too.
+	if err := b.n.keeper.HoldWaits(t.Keyset, t.Name, fmt.Sprintf("epoch %d was recalled", t.Epoch)); err != nil {
+		return err
+	}
+	return b.recalls.Add(file, o.Clients, o.For)
+}
+
+// recalling counts the members that recall an epoch that this node does.
+func (b *Backups) recalling(keyset protocol.KeysetID, epoch uint16) int {
+	count := 1
+	for _, report := range b.census.latest() {
+		if slices.Contains(report[keyset.String()].Recalled, epoch) {
+			count++
+		}
+	}
+	return count
+}
+
+// CancelRecall ends the recall of an epoch, or with 0 those of all epochs of the keyset.
+func (b *Backups) CancelRecall(name string, epoch uint16) error {
+	ended := b.recalls.Cancel(func(_ protocol.KeysetID, e uint16, file *backupdir.Epoch) bool {
+		return file.Attempt.Terms().Name == name && (epoch == 0 || e == epoch)
+	})
+	if ended == 0 {
+		return fmt.Errorf("%w: nothing matches a recall on this node; see `tae-node keyset list %s`", admin.ErrUnknownKeyset, name)
+	}
+	return nil
+}
+
+// server returns the keys that answer a request. Only requests on objects of a recalled epoch,
+// from a client that the recall names, get that epoch.
+func (b *Backups) server(from protocol.Caller, req []byte) *protocol.Server {
+	base := b.n.keysets.Server()
+	switch {
+	case b.separate != nil:
+		return b.separate
+	case b.recalls.Empty():
+		return base
+	}
+	s, onObjects := protocol.GlanceAt(req)
+	if client, ok := b.n.gate.Client(from); ok && onObjects && s.Op != protocol.OpEncrypt {
+		if _, server := b.recalls.Serve(base, client, s.Keyset, s.Epoch); server != nil {
+			return server
+		}
+	}
+	return base
+}
+
+// amend replaces the refusal of an unknown epoch: by the epoch if it is recalled and was asked
+// for by number, and otherwise by what to ask the operators for.
+func (b *Backups) amend(r *Request, answer []byte) []byte {
+	if codeOf(answer) != protocol.CodeUnknownEpoch || r.op.Callers != Anyone {
+		return answer
+	}
+	_, err := protocol.OpenAnswer(answer)
+	refusal, ok := errors.AsType[*protocol.Refusal](err)
+	keyset, epoch := b.target(r)
+	if !ok || epoch == 0 {
+		return answer
+	}
+	client, _ := b.n.gate.Client(r.From)
+	name := r.Server.KeysetName(keyset)
+	switch e, _ := b.recalls.Serve(b.n.keysets.Server(), client, keyset, epoch); {
+	case e != nil && r.op.Code != opKeysets: // the client has an outdated certificate
+	case e != nil && !description.Is(e.Certificate):
+		return protocol.KeysetsAnswer([]*protocol.Certificate{e.Certificate})
+	case e != nil: // in a refusal, which older clients take as they always have
+		refusal.Text, refusal.Certificate = fmt.Sprintf("epoch %d of keyset %s is recalled here", epoch, name), description.Encode(e.Certificate)
+	case b.writer != nil && b.writer.Archived(keyset, epoch):
+		refusal.Text = fmt.Sprintf("epoch %d of keyset %s is archived; ask the operators to run `tae-node keyset recall --client %s` for it", epoch, name, client)
+	}
+	return refusal.Append(nil)
+}
+
+// target returns the epoch that a request names, or epoch 0.
+func (b *Backups) target(r *Request) (protocol.KeysetID, uint16) {
+	if r.op.Code != opKeysets {
+		s, _ := protocol.GlanceAt(r.Bytes)
+		return s.Keyset, s.Epoch
+	}
+	// The server has accepted the request's form, and the caller's right to this keyset.
+	end := len(r.Bytes) - 2
+	newest, err := protocol.ParseKeysetsAnswer(r.Server.Handle(r.From, append(bytes.Clone(r.Bytes[:end]), 0, 0)))
+	if err != nil || len(newest) == 0 {
+		return protocol.KeysetID{}, 0
+	}
+	return newest[0].Keyset, binary.BigEndian.Uint16(r.Bytes[end:])
+}
