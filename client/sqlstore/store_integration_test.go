@@ -106,9 +106,10 @@ func (f *fixture) testRestart(t *testing.T, server *sqltest.Server) {
 	}
 }
 
-func TestIntegrationMySQL(t *testing.T) {
-	server := sqltest.StartMySQL(t)
-	sqltest.Exec(t, sqltest.Open(t, server.URL), "SET GLOBAL sql_mode = 'ANSI_QUOTES'") // and not strict
+func TestIntegrationMySQL(t *testing.T) { sqltest.EachMySQL(t, testMySQL) }
+
+func testMySQL(t *testing.T, server *sqltest.Server) {
+	sqltest.Exec(t, sqltest.Open(t, server.URL), "SET GLOBAL sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'") // and not strict
 	url := server.NewDatabase(t)
 	f := newFixture(t, url)
 	f.testAnyDialect(t)

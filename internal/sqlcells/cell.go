@@ -21,6 +21,8 @@ const (
 	textTag  = "t"
 )
 
+var errWithheld = fmt.Errorf("%w: the server does not return a document whose text exceeds max_allowed_packet; raise that", client.ErrTooLarge)
+
 func (s *Store) label(column int) string {
 	name := s.columns[column].Name
 	if strings.ContainsAny(name, `"[`) {
@@ -65,7 +67,7 @@ func (s *Store) lists(row sqltable.Row, column int) bool {
 	}
 	switch cell := row.Values[column].(type) {
 	case []byte:
-		return len(cell) > sqltable.MaxCell || s.columns[column].ByteArray || armor.MayHoldObject(cell)
+		return len(cell) > sqltable.MaxCell || s.columns[column].ByteArray || s.columns[column].Withheld(cell) || armor.MayHoldObject(cell)
 	case string:
 		return len(cell) > sqltable.MaxCell || armor.MayHoldObject([]byte(cell))
 	}
@@ -95,6 +97,8 @@ func (s *Store) entry(row sqltable.Row, column int) client.Entry {
 		e.Err = &client.SkipError{Reason: "a number"}
 	}
 	switch tooLarge := len(e.Data) > sqltable.MaxCell; {
+	case e.Err == nil && c.Withheld(e.Data):
+		e.Err = errWithheld
 	case tooLarge && s.search:
 		e.Data, e.Err = nil, &client.SkipError{Reason: fmt.Sprintf("larger than %d MiB, not searched", sqltable.MaxCell>>20), AtRisk: true}
 	case tooLarge:

@@ -97,7 +97,7 @@ const firstPage = 32
 func (s *Store) prepare(ctx context.Context) (err error) {
 	t, o := s.table, s.options
 	s.rewrites, s.warned = map[int]*writePlan{}, map[string]bool{}
-	s.query = sqltable.Query{First: firstPage, Pin: slices.ContainsFunc(s.columns, sqltable.Column.NeedsPin), Timeout: o.timeout(), Warn: o.Warn}
+	s.query = sqltable.Query{First: firstPage, Pin: slices.ContainsFunc(s.columns, sqltable.Column.NeedsPin), SeesWithheld: true, Timeout: o.timeout(), Warn: o.Warn}
 	if s.query.After, err = t.ParseKey(o.After); err != nil {
 		return err
 	}

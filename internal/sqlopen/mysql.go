@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"database/sql"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -38,7 +39,9 @@ func openMySQL(ctx context.Context, address string) (*sql.DB, error) {
 	defer cancel()
 	db := sql.OpenDB(connector)
 	if err := db.PingContext(ctx); err != nil {
-		db.Close()
+		if db.Close(); errors.Is(err, mysql.ErrCleartextPassword) {
+			err = errors.New("the account's plugin takes the password in clear text, which only a verified server gets; set ssl-mode=VERIFY_IDENTITY or VERIFY_CA")
+		}
 		return nil, exit.With(exit.Input, fmt.Errorf("connecting to %s: %w", settings.Addr, err))
 	}
 	return db, nil
@@ -46,6 +49,11 @@ func openMySQL(ctx context.Context, address string) (*sql.DB, error) {
 
 // The driver's own parameters are not passed on: it runs unknown ones as SQL.
 var mysqlParameters = []string{"ssl-mode", "ssl-ca", "ssl-cert", "ssl-key", "socket", "time_zone", "charset"}
+
+// sqlMode is the server's without the modes that change the syntax, alter values as they are
+// read, or reject dates that are already stored. Triggers keep the mode of their creation.
+const sqlMode = "concat_ws(',', 'ALLOW_INVALID_DATES', regexp_replace(@@sql_mode, " +
+	"'ORACLE|EMPTY_STRING_IS_NULL|PAD_CHAR_TO_FULL_LENGTH|NO_ZERO_DATE|NO_ZERO_IN_DATE|TRADITIONAL', 'ALLOW_INVALID_DATES'))"
 
 var utcOffset = regexp.MustCompile(`^[+-]\d\d:\d\d$`)
 
@@ -71,9 +79,9 @@ func mysqlConfig(address string) (*mysql.Config, error) {
 	if parameters.Has("socket") {
 		c.Net, c.Addr = "unix", parameters.Get("socket")
 	}
-	c.Timeout, c.Logger = connectTimeout, new(mysql.NopLogger)
+	c.Timeout, c.Logger, c.MaxAllowedPacket = connectTimeout, new(mysql.NopLogger), 0 // 0 asks the server
 	// A server's defaults could hide rows, or keep showing an old snapshot.
-	c.Params = map[string]string{"sql_select_limit": "18446744073709551615", "autocommit": "1", "innodb_lock_wait_timeout": "5"}
+	c.Params = map[string]string{"sql_select_limit": "18446744073709551615", "autocommit": "1", "innodb_lock_wait_timeout": "5", "sql_mode": sqlMode}
 	if zone := parameters.Get("time_zone"); utcOffset.MatchString(zone) {
 		c.Params["time_zone"] = "'" + zone + "'"
 	} else if zone != "" {
@@ -93,15 +101,20 @@ func configureTLS(c *mysql.Config, host string, parameters url.Values) error {
 	}
 	switch mode = strings.ToUpper(cmp.Or(parameters.Get("ssl-mode"), mode)); {
 	case mode == "VERIFY_IDENTITY":
-		c.TLS = &tls.Config{ServerName: host}
+		c.TLS, c.AllowCleartextPasswords = &tls.Config{ServerName: host}, true
+	case mode == "VERIFY_CA" && !parameters.Has("ssl-ca"): // anybody can get a certificate from a public CA
+		return usage("ssl-mode=VERIFY_CA requires ssl-ca")
+	case mode == "VERIFY_CA":
+		c.TLS, c.AllowCleartextPasswords = &tls.Config{ServerName: host, InsecureSkipVerify: true}, true
+		c.TLS.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, c.TLS.RootCAs) }
 	case parameters.Has("ssl-ca"):
-		return usage("ssl-ca requires ssl-mode=VERIFY_IDENTITY")
+		return usage("ssl-ca requires ssl-mode=VERIFY_CA or VERIFY_IDENTITY")
 	case mode == "PREFERRED" || mode == "REQUIRED":
 		c.TLS, c.AllowFallbackToPlaintext = &tls.Config{ServerName: host, InsecureSkipVerify: true}, mode == "PREFERRED"
 	case mode == "DISABLED":
 		return nil
 	default:
-		return usage("ssl-mode must be DISABLED, PREFERRED, REQUIRED or VERIFY_IDENTITY")
+		return usage("ssl-mode must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY")
 	}
 	files := map[string][]byte{}
 	for _, name := range []string{"ssl-ca", "ssl-cert", "ssl-key"} {
@@ -126,4 +139,15 @@ func configureTLS(c *mysql.Config, host string, parameters url.Values) error {
 		c.TLS.Certificates = []tls.Certificate{pair}
 	}
 	return nil
+}
+
+// verifyChain checks a server's certificates without a host name, which those that MySQL
+// generates lack. crypto/tls has refused an empty chain.
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool) error {
+	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, certificate := range chain[1:] {
+		o.Intermediates.AddCert(certificate)
+	}
+	_, err := chain[0].Verify(o)
+	return err
 }

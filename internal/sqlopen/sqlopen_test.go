@@ -68,7 +68,12 @@ func TestMySQLURLs(t *testing.T) {
 	if err != nil || c.Addr != "[::1]:3306" || c.DBName != "my app" || c.Passwd != "from the environment" || c.TLS.InsecureSkipVerify || c.AllowFallbackToPlaintext {
 		t.Errorf("%+v, %v", c, err)
 	}
-	for _, rest := range []string{"/x@db/app", "%zz@db/app", "@db", "@db/app?allowAllFiles=true", "@db/app?ssl-mode=on", "@db/app?time_zone='",
+	for mode, verified := range map[string]bool{"": false, "DISABLED": false, "PREFERRED": false, "REQUIRED": false, "VERIFY_IDENTITY": true} {
+		if c, err := mysqlConfig("mysql://app@db/app?ssl-mode=" + mode); err != nil || c.AllowCleartextPasswords != verified {
+			t.Errorf("ssl-mode=%s: the cleartext plugin is allowed is not %v: %v", mode, verified, err)
+		}
+	}
+	for _, rest := range []string{"@db/app?ssl-mode=VERIFY_CA", "/x@db/app", "%zz@db/app", "@db", "@db/app?allowAllFiles=true", "@db/app?ssl-mode=on", "@db/app?time_zone='",
 		"@db/app?ssl-ca=missing.pem", "@db/app?ssl-ca=", "@db/app?ssl-ca=ca.pem&ssl-mode=REQUIRED", "@db/app?ssl-mode=DISABLED&ssl-mode=REQUIRED"} {
 		if _, err := mysqlConfig("mysql://app:hunter2" + rest); exit.Code(err) != exit.Usage || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", rest, err)

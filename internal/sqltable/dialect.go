@@ -49,6 +49,11 @@ type Dialect interface {
 	// physicalKey sets the key of a table that has no usable unique index.
 	physicalKey(t *Table) error
 
+	// session gives do a connection on which the table's keys are unambiguous.
+	session(ctx context.Context, q Querier, t *Table, do func(Querier) error) error
+	// checkResult fails if the session's last statement, a query, returned less than is stored.
+	checkResult(ctx context.Context, q Querier, query Query) error
+
 	quote(name string) string
 	read(c Column) string
 	readUpTo(c Column, bytes int) string
@@ -79,6 +84,12 @@ func (standard) Writers() int                       { return 4 }
 func (standard) Pin(context.Context, Querier) error { return nil }
 func (standard) quote(name string) string           { return Quote(name) }
 func (standard) orderedSelect() string              { return "SELECT" }
+
+func (standard) checkResult(context.Context, Querier, Query) error { return nil }
+
+func (standard) session(_ context.Context, q Querier, _ *Table, do func(Querier) error) error {
+	return do(q)
+}
 
 func (standard) bound(t *Table, operator string, key Key, args []any) (string, []any) {
 	return t.CompareKey(operator, len(args)+1), append(args, key...)

@@ -20,6 +20,7 @@ const (
 	mysqlColumnDenied = 1143
 	mysqlNoTable      = 1146
 	mysqlLockTimeout  = 1205
+	mysqlNoPrivilege  = 1227
 	mysqlReadOnly     = 1290
 	mysqlKilled       = 1927
 	mysqlNoWait       = 3572
@@ -79,7 +80,7 @@ func mentions(err error, phrases ...string) bool {
 
 // Denied reports whether the role lacks a privilege.
 func Denied(err error) bool {
-	return State(err) == "42501" || isMySQL(err, mysqlDenied, mysqlColumnDenied)
+	return State(err) == "42501" || isMySQL(err, mysqlDenied, mysqlColumnDenied, mysqlNoPrivilege)
 }
 
 // Locked reports whether another transaction holds a lock that a statement needed.

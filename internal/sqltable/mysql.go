@@ -127,13 +127,16 @@ func (mysql) Relations(ctx context.Context, q Querier) (all []Relation, err erro
 	return all, err
 }
 
-const mysqlSession = `
+const mysqlSettings = `
 SELECT coalesce(@@character_set_client = 'utf8mb4' AND @@character_set_connection = 'utf8mb4' AND @@character_set_results = 'utf8mb4', 0),
-	IF(@@time_zone = 'SYSTEM', @@system_time_zone = 'UTC', @@time_zone = 'UTC' OR @@time_zone LIKE '%:%')`
+	IF(@@time_zone = 'SYSTEM', @@system_time_zone = 'UTC', @@time_zone = 'UTC' OR @@time_zone LIKE '%:%'),
+	@@time_zone, @@max_allowed_packet, '' IS NULL`
 
 const mysqlColumns = `
 SELECT column_name, column_type, data_type, is_nullable = 'NO', privileges NOT LIKE '%select%',
-	coalesce(generation_expression, ''), lower(extra) LIKE '%on update%'
+	coalesce(generation_expression, ''), lower(extra) LIKE '%on update%',
+	column_name IN (SELECT column_name FROM information_schema.statistics
+		WHERE table_schema = ? AND table_name = ? AND non_unique = 0 AND sub_part IS NOT NULL AND column_name IS NOT NULL)
 FROM information_schema.columns WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position`
 
 const mysqlIndexes = `
@@ -142,20 +145,22 @@ FROM information_schema.statistics WHERE table_schema = ? AND table_name = ? ORD
 
 func (d mysql) describe(ctx context.Context, q Querier, t *Table) ([]index, error) {
 	t.SQL = d.quote(t.Schema) + "." + d.quote(t.Name)
-	var unicode, fixedOffset bool
-	if err := q.QueryRowContext(ctx, mysqlSession).Scan(&unicode, &fixedOffset); err != nil {
+	var unicode, fixedOffset, emptyIsNull bool
+	switch err := q.QueryRowContext(ctx, mysqlSettings).Scan(&unicode, &fixedOffset, &t.timeZone, &t.maxPacket, &emptyIsNull); {
+	case err != nil:
 		return nil, err
-	}
-	if !unicode {
+	case !unicode:
 		return nil, errors.New("the connection's character set must be utf8mb4; any other would replace characters")
+	case emptyIsNull:
+		return nil, errors.New("the connection's sql_mode must not have EMPTY_STRING_IS_NULL, under which paging ends at an empty key")
 	}
 	err := Each(ctx, q, func(rows *sql.Rows) error {
 		c, family := Column{dialect: d}, ""
-		err := rows.Scan(&c.Name, &c.Type, &family, &c.NotNull, &c.Denied, &c.expression, &c.onUpdate)
+		err := rows.Scan(&c.Name, &c.Type, &family, &c.NotNull, &c.Denied, &c.expression, &c.onUpdate, &c.prefixed)
 		d.classify(&c, family, fixedOffset)
 		t.Columns = append(t.Columns, c)
 		return err
-	}, mysqlColumns, t.Schema, t.Name)
+	}, mysqlColumns, t.Schema, t.Name, t.Schema, t.Name)
 	switch {
 	case err != nil:
 		return nil, err
@@ -186,12 +191,13 @@ func (mysql) classify(c *Column, family string, fixedOffset bool) {
 	case "enum", "bit":
 		c.ordinal = true
 	case "timestamp":
-		if !fixedOffset {
-			c.unsortable = "local times repeat when daylight saving ends; connect with time_zone=+00:00"
-		}
+		c.zoned = !fixedOffset
 	case "decimal", "date", "datetime", "year", "uuid", "inet4", "inet6":
 	default:
 		c.unsortable = inexact
+	}
+	if c.prefixed && c.Kind != Other { // the values differ within what ORDER BY looks at
+		c.unsortable = ""
 	}
 	c.Generated, c.Freeform = c.expression != "", c.Kind != Integer && c.Kind != Other
 }

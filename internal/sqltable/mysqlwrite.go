@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -14,14 +15,36 @@ func (d mysql) swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap
 	for i := range batch {
 		all[i] = &batch[i]
 	}
-	matched, err := d.lockHolding(ctx, tx, t, c, all, func(s *Swap) any { return s.Old })
+	together := max(len(all), 1)
+	// With several prefix keys in one condition, MySQL scans and locks the whole table.
+	if slices.ContainsFunc(t.Key, func(c Column) bool { return c.prefixed }) {
+		together = 1
+	}
+	lock := "FOR UPDATE"
+	if len(batch) > 1 { // waiting while it holds locks could make the application a deadlock's victim
+		lock += " NOWAIT"
+	}
+	return d.session(ctx, tx, t, func(tx Querier) error {
+		for rows := range slices.Chunk(all, together) {
+			if err := d.swapTogether(ctx, tx, t, c, rows, lock); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (d mysql) swapTogether(ctx context.Context, tx Querier, t *Table, c Column, batch []*Swap, lock string) error {
+	matched, err := d.lockHolding(ctx, tx, t, c, batch, lock, func(s *Swap, cell []byte) bool { return holds(cell, s.Old) })
 	if err != nil || len(matched) == 0 {
 		return err
 	}
 	if err := d.update(ctx, tx, t, c, matched); err != nil {
 		return err
 	}
-	intact, err := d.lockHolding(ctx, tx, t, c, matched, func(s *Swap) any { return s.New })
+	intact, err := d.lockHolding(ctx, tx, t, c, matched, lock, func(s *Swap, cell []byte) bool {
+		return holds(cell, s.New) || c.Kind == JSON && sameDocument(cell, s.New)
+	})
 	if err == nil && len(intact) < len(matched) {
 		return ErrAltered
 	}
@@ -29,6 +52,15 @@ func (d mysql) swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap
 		s.Matched = true
 	}
 	return err
+}
+
+// holds reports whether a cell equals the Old or New of a Swap.
+func holds(cell []byte, value any) bool {
+	if text, ok := value.(string); ok {
+		return string(cell) == text
+	}
+	b, ok := value.([]byte)
+	return ok && string(cell) == string(b)
 }
 
 // selectRows returns a condition for the rows of a batch, an expression for a row's position
@@ -42,23 +74,20 @@ func (mysql) selectRows(t *Table, batch []*Swap) (condition, position string, ke
 }
 
 // lockHolding locks the rows, and returns those whose cell is the wanted one.
-func (d mysql) lockHolding(ctx context.Context, tx Tx, t *Table, c Column, batch []*Swap, want func(*Swap) any) (holding []*Swap, err error) {
+func (d mysql) lockHolding(ctx context.Context, tx Querier, t *Table, c Column, batch []*Swap, lock string, wanted func(*Swap, []byte) bool) (holding []*Swap, err error) {
 	condition, position, keys := d.selectRows(t, batch)
-	query := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %s FOR UPDATE", position, c.ReadUpTo(2*MaxCell), t.From(), condition)
-	if len(batch) > 1 { // waiting while it holds locks could make the application a deadlock's victim
-		query += " NOWAIT"
-	}
+	query := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %s %s", position, c.ReadUpTo(2*MaxCell), t.From(), condition, lock)
 	seen := make([]bool, len(batch))
 	err = Each(ctx, tx, func(rows *sql.Rows) error {
 		var n int
-		var cell sql.NullString
+		var cell sql.RawBytes
 		switch err := rows.Scan(&n, &cell); {
 		case err != nil:
 			return err
 		case n < 1 || n > len(batch) || seen[n-1]:
 			return ErrDuplicate
 		}
-		if seen[n-1] = true; cell.Valid && cell.String == fmt.Sprintf("%s", want(batch[n-1])) {
+		if seen[n-1] = true; cell != nil && wanted(batch[n-1], cell) {
 			holding = append(holding, batch[n-1])
 		}
 		return nil
@@ -66,13 +95,20 @@ func (d mysql) lockHolding(ctx context.Context, tx Tx, t *Table, c Column, batch
 	return holding, err
 }
 
-func (d mysql) update(ctx context.Context, tx Tx, t *Table, c Column, batch []*Swap) error {
+func (d mysql) update(ctx context.Context, tx Querier, t *Table, c Column, batch []*Swap) error {
 	condition, position, keys := d.selectRows(t, batch)
-	args := append([]any{}, keys...)
-	for _, s := range batch {
-		args = append(args, s.New)
+	args, cases := slices.Clone(keys), make([]string, len(batch))
+	for i, s := range batch {
+		value, params := d.newValue(c, s)
+		if err := t.checkPacket(params); err != nil {
+			return err
+		}
+		args, cases[i] = append(args, params...), fmt.Sprintf("WHEN %d THEN %s", i+1, value)
 	}
-	assignments := fmt.Sprintf("%s = ELT(%s%s)", c.Ref(), position, strings.Repeat(", "+c.Param(0), len(batch)))
+	assignments := fmt.Sprintf("%s = CASE %s %s END", c.Ref(), position, strings.Join(cases, " "))
+	if c.Kind != JSON {
+		assignments = fmt.Sprintf("%s = ELT(%s%s)", c.Ref(), position, strings.Repeat(", "+c.Param(0), len(batch)))
+	}
 	for _, other := range t.Columns {
 		if other.onUpdate { // an explicit value prevents the automatic one
 			assignments += fmt.Sprintf(", %s = %[1]s", other.Ref())
@@ -82,17 +118,27 @@ func (d mysql) update(ctx context.Context, tx Tx, t *Table, c Column, batch []*S
 	return err
 }
 
+// checkPacket refuses a value on which the server would close the connection.
+func (t *Table) checkPacket(params []any) error {
+	const header = 16
+	if size := normalize(params); size+header > t.maxPacket {
+		return fmt.Errorf("the new value has %d bytes, and the server accepts %d; raise max_allowed_packet", size, t.maxPacket-header)
+	}
+	return nil
+}
+
 const mysqlTriggers = `
 SELECT trigger_name FROM information_schema.triggers
 WHERE event_object_schema = ? AND event_object_table = ? AND event_manipulation = 'UPDATE' ORDER BY trigger_name`
 
 // The catalog shows triggers only with this privilege. It is not listed if a role grants it.
+// MySQL parses the conditions on a union again, and fails at a quote under NO_BACKSLASH_ESCAPES.
 const mysqlSeesTriggers = `
-SELECT count(*) > 0 FROM (
+SELECT coalesce(max(replace(grantee, '''', '') = current_user()), 0) FROM (
 	SELECT grantee, privilege_type FROM information_schema.user_privileges
 	UNION ALL SELECT grantee, privilege_type FROM information_schema.schema_privileges WHERE ? LIKE table_schema
 	UNION ALL SELECT grantee, privilege_type FROM information_schema.table_privileges WHERE table_schema = ? AND table_name = ?
-) p WHERE privilege_type = 'TRIGGER' AND replace(grantee, '''', '') = current_user()`
+) p WHERE privilege_type = 'TRIGGER'`
 
 func (mysql) triggers(ctx context.Context, q Querier, t *Table, _ Suppression, _ []string) (ts triggers, err error) {
 	err = execAll(ctx, q, "SELECT * FROM "+t.SQL+" LIMIT 0")
@@ -105,6 +151,9 @@ func (mysql) triggers(ctx context.Context, q Querier, t *Table, _ Suppression, _
 		ts.add(fmt.Sprintf("trigger %q", name), false)
 		return err
 	}, mysqlTriggers, t.Schema, t.Name)
+	if len(ts.Fired) > 0 && t.keyedInUTC() {
+		ts.Remedy = "because of the TIMESTAMP key, their time zone is UTC"
+	}
 	if err != nil || len(ts.Fired) > 0 {
 		return ts, err
 	}

@@ -30,6 +30,7 @@ type Query struct {
 	Limit          int           // most rows in a page; 0 means 1024
 	First          int           // most rows in the first page, for rows that may be large; 0 means Limit
 	Pin            bool          // read under Dialect.Pin; implied if the key needs it
+	SeesWithheld   bool          // the caller applies Column.Withheld, so such a cell is no error
 	Timeout        time.Duration // of each of the Pages, as for RetryWithin
 	Warn           func(error)
 }
@@ -97,7 +98,7 @@ func (t *Table) Page(ctx context.Context, q Querier, query Query) (page []Row, e
 	return t.readOnce(ctx, q, query, statement, args)
 }
 
-// Lookup returns up to two rows that have this key. It uses only Select and Pin of the query.
+// Lookup returns up to two rows that have this key. It ignores the query's conditions.
 func (t *Table) Lookup(ctx context.Context, q Querier, query Query, key Key) ([]Row, error) {
 	statement := fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT 2", t.selectList(query), t.From(), t.CompareKey("=", 1))
 	return t.readOnce(ctx, q, query, statement, key)
@@ -152,12 +153,16 @@ func (t *Table) run(ctx context.Context, q Querier, query Query, statement strin
 			return err
 		}
 	}
-	rows, err := q.QueryContext(ctx, statement, args...)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	return read(rows)
+	return t.Dialect.session(ctx, q, t, func(q Querier) error {
+		rows, err := q.QueryContext(ctx, statement, args...)
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(read(rows), rows.Close()); err != nil {
+			return err
+		}
+		return t.Dialect.checkResult(ctx, q, query)
+	})
 }
 
 func (t *Table) scanPage(rows *sql.Rows, query Query) (page []Row, err error) {

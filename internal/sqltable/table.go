@@ -42,6 +42,8 @@ type Column struct {
 	onUpdate   bool   // MySQL sets it to the current time in each update
 	ordinal    bool   // MySQL sorts it by number, but would compare it with a string as text
 	offPath    bool   // PostgreSQL's search_path lacks the operators by which its type sorts
+	prefixed   bool   // a unique index of MySQL has only the start of its values
+	zoned      bool   // MySQL shows it in a local time that repeats when daylight saving ends
 	unsortable string // why it cannot be part of a key, or ""
 }
 
@@ -66,6 +68,10 @@ func (c Column) Read() string { return c.syntax().read(c) }
 // ReadUpTo is Read, except that a longer value may be replaced by any other of more than
 // this many bytes, and that text may come as a []byte unless the column is Dynamic.
 func (c Column) ReadUpTo(bytes int) string { return c.syntax().readUpTo(c, bytes) }
+
+// Withheld reports whether a value stands for one that the server did not return. MySQL does
+// that, with a mere warning, if the text of a JSON document exceeds max_allowed_packet.
+func (c Column) Withheld(value []byte) bool { return c.Kind == JSON && len(value) == 0 }
 
 // Param returns parameter n, a value from Read, in a form comparable with the column.
 func (c Column) Param(n int) string { return c.syntax().param(c, n) }
@@ -97,6 +103,8 @@ type Table struct {
 
 	rows         string // replaces SQL in From
 	withoutRowID bool
+	timeZone     string // of MySQL's sessions
+	maxPacket    int    // MySQL's limit on a value, in bytes
 	indexes      []index
 }
 

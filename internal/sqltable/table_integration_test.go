@@ -4,6 +4,8 @@ package sqltable_test
 
 import (
 	"database/sql"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/sqltable"
@@ -58,8 +60,9 @@ func testPostgresTriggers(t *testing.T, db *sql.DB) {
 	testRewrite(t, db, sqltable.Suppress, 0, "rab")
 }
 
-func TestIntegrationMySQL(t *testing.T) {
-	server := sqltest.StartMySQL(t)
+func TestIntegrationMySQL(t *testing.T) { sqltest.EachMySQL(t, testMySQL) }
+
+func testMySQL(t *testing.T, server *sqltest.Server) {
 	sqltest.Exec(t, sqltest.Open(t, server.URL), `SET GLOBAL sql_mode = 'ANSI_QUOTES', GLOBAL sql_select_limit = 1`)
 	db := sqltest.Open(t, server.NewDatabase(t)+"?time_zone=+00:00")
 	testPaging(t, db, []keyCase{
@@ -80,5 +83,10 @@ func TestIntegrationMySQL(t *testing.T) {
 	testLooseKey(t, db)
 	if _, err := sqltable.Describe(t.Context(), db, "loose", []string{"f"}); err == nil {
 		t.Error("a float was accepted as the key")
+	}
+	sqltest.Exec(t, db, "CREATE TABLE one (k int PRIMARY KEY);\nINSERT INTO one VALUES (1)")
+	_, err := describe(t, db, "one").Page(t.Context(), db, sqltable.Query{Select: []string{"repeat('x', k + @@max_allowed_packet)"}})
+	if !strings.Contains(fmt.Sprint(err), "warning 1301") {
+		t.Errorf("a value that the server withheld: %v", err)
 	}
 }

@@ -17,3 +17,5 @@ func serverAccount(t testing.TB, dir string) *syscall.SysProcAttr {
 	}
 	return account
 }
+
+func keepAccount(account *syscall.SysProcAttr) { account.Credential = nil }

@@ -9,3 +9,5 @@ import (
 
 // serverAccount runs the server as the current user.
 func serverAccount(testing.TB, string) *syscall.SysProcAttr { return nil }
+
+func keepAccount(*syscall.SysProcAttr) {}
