@@ -35,7 +35,8 @@ type Config struct {
 	Timeout time.Duration
 }
 
-// A Store is one column of a table. It is safe for concurrent use. Cells may have up to 4 MiB.
+// A Store is one column of a table. It is safe for concurrent use. Cells may have up to 64 MiB.
+// Those over 4 MiB are rotated one at a time, in several times their size of memory.
 type Store struct{ cells *sqlcells.Store }
 
 var (

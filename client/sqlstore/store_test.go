@@ -147,7 +147,7 @@ func (f *fixture) testBadCells(t *testing.T) {
 	object := f.old["first"]
 	s := f.table(t, "cells", f.dialect.BlobType(), nil, []byte("hello"), []byte{}, object[:40], make([]byte, 4<<20+1), object)
 	f.rotate(t, s, client.RotateOptions{}, "1: not an object: NULL", "2: not an object", "3: not an object: empty",
-		"4: failed", "5: failed: "+client.ErrTooLarge.Error(), "6: moved")
+		"4: failed", "5: not an object", "6: moved")
 	f.checkRotated(t, sqltest.Value[[]byte](t, f.db, "SELECT c FROM cells WHERE id = 6"), "first")
 	if _, err := sqlstore.New(t.Context(), f.db, sqlstore.Config{Table: "cells", Key: []string{"c"}, Column: "c"}); err == nil {
 		t.Error("the rotated column was accepted as the key")

@@ -67,20 +67,18 @@ func (s *Store) lists(row sqltable.Row, column int) bool {
 	}
 	switch cell := row.Values[column].(type) {
 	case []byte:
-		return len(cell) > sqltable.MaxCell || s.columns[column].ByteArray || s.columns[column].Withheld(cell) || armor.MayHoldObject(cell)
+		return len(cell) > s.pageCell() || s.columns[column].ByteArray || s.columns[column].Withheld(cell) || armor.MayHoldObject(cell)
 	case string:
-		return len(cell) > sqltable.MaxCell || armor.MayHoldObject([]byte(cell))
+		return len(cell) > s.pageCell() || armor.MayHoldObject([]byte(cell))
 	}
 	return false
 }
 
-// entry converts a cell of a row that has the values of s.query, or none.
+// entry converts a cell of a row that has a value for each column.
 func (s *Store) entry(row sqltable.Row, column int) client.Entry {
 	e, c := client.Entry{Name: s.name(column, row.Key)}, &s.columns[column]
 	if row.Duplicate {
 		e.Err = sqltable.ErrDuplicate
-	}
-	if row.Duplicate || len(row.Values) == 0 {
 		return e
 	}
 	tag := textTag

@@ -25,7 +25,7 @@ var errMoved = errors.New("the row changed meanwhile, and the table has no uniqu
 func (s *Store) Scan(ctx context.Context, after string, yield func(client.Entry) bool) error {
 	s.failure.Store(nil)
 	s.lockedSince.Store(nil)
-	err := s.walk(ctx, after, s.query, func(e client.Entry) bool { return s.Err() == nil && yield(e) })
+	err := s.walk(ctx, after, s.query, s.wholeEntry, func(e client.Entry) bool { return s.Err() == nil && yield(e) })
 	if err != nil && ctx.Err() == nil {
 		s.fail(err)
 	}
@@ -38,17 +38,43 @@ func (s *Store) List(ctx context.Context, after string, yield func(string) bool)
 	if !s.search {
 		query.Select = nil
 	}
-	return s.walk(ctx, after, query, func(e client.Entry) bool { return yield(e.Name) })
+	named := func(_ context.Context, row sqltable.Row, column int) client.Entry {
+		return client.Entry{Name: s.name(column, row.Key)}
+	}
+	return s.walk(ctx, after, query, named, func(e client.Entry) bool { return yield(e.Name) })
 }
 
-func (s *Store) walk(ctx context.Context, after string, query sqltable.Query, yield func(client.Entry) bool) error {
+// wholeEntry is entry, which first reads a cell that was too large for its page.
+func (s *Store) wholeEntry(ctx context.Context, row sqltable.Row, column int) client.Entry {
+	if row.Duplicate || sqltable.Size(row.Values[column]) <= s.pageCell() || s.pageCell() == sqltable.MaxCell {
+		return s.entry(row, column)
+	}
+	query := s.query
+	query.Select = []string{s.columns[column].ReadUpTo(sqltable.MaxCell)}
+	rows, err := s.lookup(ctx, query, row.Key)
+	if err == nil && len(rows) == 0 {
+		if err = fs.ErrNotExist; s.table.Unordered {
+			err = errMoved
+		}
+	}
+	if err != nil {
+		return client.Entry{Name: s.name(column, row.Key), Err: err}
+	}
+	row.Values = make([]any, len(s.columns)) // the page must not keep the cell
+	row.Values[column], row.Duplicate = rows[0].Values[0], rows[0].Duplicate
+	return s.entry(row, column)
+}
+
+type entryReader func(ctx context.Context, row sqltable.Row, column int) client.Entry
+
+func (s *Store) walk(ctx context.Context, after string, query sqltable.Query, read entryReader, yield func(client.Entry) bool) error {
 	if after == nullKeys {
 		return nil
 	}
 	yieldCells := func(rows []sqltable.Row, first int) bool {
 		for _, row := range rows {
 			for column := first; column < len(s.columns); column++ {
-				if s.lists(row, column) && !yield(s.entry(row, column)) {
+				if s.lists(row, column) && !yield(read(ctx, row, column)) {
 					return false
 				}
 			}
@@ -144,7 +170,7 @@ func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, string, e
 	if err != nil || len(rows) == 0 {
 		return nil, "", cmp.Or(err, fmt.Errorf("row %s: %w", key, fs.ErrNotExist))
 	}
-	e := s.entry(rows[0], column)
+	e := s.wholeEntry(ctx, rows[0], column)
 	if e.Err != nil {
 		return nil, "", e.Err
 	}

@@ -94,6 +94,15 @@ func Search(ctx context.Context, db *sql.DB, t *sqltable.Table, columns []sqltab
 // firstPage is small, because nothing is known yet about the size of the rows.
 const firstPage = 32
 
+// pageCell is the size of the largest cell that comes with its page. Larger ones are read singly,
+// so that memory does not depend on how many a row or a page has. That takes a key.
+func (s *Store) pageCell() int {
+	if len(s.table.Key) == 0 {
+		return sqltable.MaxCell
+	}
+	return 4 << 20
+}
+
 func (s *Store) prepare(ctx context.Context) (err error) {
 	t, o := s.table, s.options
 	s.rewrites, s.warned = map[int]*writePlan{}, map[string]bool{}
@@ -106,7 +115,7 @@ func (s *Store) prepare(ctx context.Context) (err error) {
 	}
 	cells := t.SQL
 	for _, c := range s.columns {
-		s.query.Select, cells = append(s.query.Select, c.ReadUpTo(sqltable.MaxCell)), cells+" "+c.Ref()
+		s.query.Select, cells = append(s.query.Select, c.ReadUpTo(s.pageCell())), cells+" "+c.Ref()
 	}
 	// Without an ID, a cursor recognizes the store by its content.
 	if database := sqltable.Identify(ctx, s.db, t.Dialect); database != "" {

@@ -18,7 +18,7 @@ const (
 )
 
 // MaxCell is the size in bytes of the largest cell that is examined.
-const MaxCell = 4 << 20
+const MaxCell = 64 << 20
 
 // A Query selects rows in the order of their keys. Rows with NULL in the key have no place
 // in that order and are left out; count them with NullKeys.
@@ -195,16 +195,23 @@ func (t *Table) scanPage(rows *sql.Rows, query Query) (page []Row, err error) {
 // returns the size of the values in bytes.
 func normalize(values []any) (size int) {
 	for i, value := range values {
-		switch v := value.(type) {
-		case string:
-			size += len(v)
-		case []byte:
-			if size += len(v); v == nil {
-				values[i] = []byte{}
-			}
+		if b, ok := value.([]byte); ok && b == nil {
+			values[i] = []byte{}
 		}
+		size += Size(value)
 	}
 	return size
+}
+
+// Size returns the length in bytes of a value that is text or bytes, and otherwise 0.
+func Size(value any) int {
+	switch v := value.(type) {
+	case string:
+		return len(v)
+	case []byte:
+		return len(v)
+	}
+	return 0
 }
 
 func (t *Table) mayRepeat() bool { return !t.Unique && !t.Unordered }

@@ -1,10 +1,12 @@
 package sql
 
 import (
+	"bytes"
 	"database/sql"
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +17,8 @@ import (
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
 
@@ -23,6 +27,7 @@ type fixture struct {
 	*testing.T
 	url     string
 	db      *sql.DB
+	cluster *taetest.Cluster
 	keyset  *client.Keyset
 	objects *strings.Replacer // of BASE64 and HEX by an object of epoch 1, and of OTHER by one of another keyset
 }
@@ -42,7 +47,7 @@ func newFixture(t *testing.T, url string) fixture {
 	other := slices.Clone(object)
 	other[20]++ // within the keyset's ID
 	encode := base64.StdEncoding.EncodeToString
-	return fixture{t, url, sqltest.Open(t, url), k, strings.NewReplacer("BASE64", encode(object), "HEX", hex.EncodeToString(object), "OTHER", encode(other))}
+	return fixture{t, url, sqltest.Open(t, url), cluster, k, strings.NewReplacer("BASE64", encode(object), "HEX", hex.EncodeToString(object), "OTHER", encode(other))}
 }
 
 func (f fixture) exec(statements string) {
@@ -97,10 +102,10 @@ func TestWholeDatabase(t *testing.T) {
 		CREATE TABLE keyless (rowid, c); INSERT INTO keyless VALUES (1, 'BASE64'), (1, 'BASE64');
 		CREATE TABLE clustered (k text COLLATE NOCASE PRIMARY KEY, c) WITHOUT ROWID; INSERT INTO clustered VALUES ('k', 'BASE64');
 		CREATE TABLE tokens (token PRIMARY KEY); INSERT INTO tokens VALUES ('BASE64');
-		CREATE TABLE files (data); INSERT INTO files VALUES (zeroblob(5000000));
+		CREATE TABLE files (data); INSERT INTO files VALUES (x'1f8b0800000000000003030000000000000000000000');
 		CREATE VIRTUAL TABLE words USING fts5(c); INSERT INTO words VALUES ('BASE64');
 		CREATE VIEW seen AS SELECT * FROM users`)
-	f.pass(Source{}, checking, counts{8, 0, 0, 1}, "users.a[1]", "files.data[1] larger than 4 MiB")
+	f.pass(Source{}, checking, counts{8, 0, 0, 1}, "users.a[1]", "files.data[1] compressed")
 	dry := rotation.Options{RotateOptions: client.RotateOptions{DryRun: true}}
 	f.pass(Source{FireTriggers: true}, dry, counts{7, 0, 0, 1}, `will fire trigger "touch"`, `generated columns "copy"`)
 	f.pass(Source{}, rotating, counts{5, 0, 2, 1}, `will not fire trigger "touch"`, "part of the row's key", "virtual table")
@@ -153,4 +158,54 @@ func (f fixture) addReferences(actions ...string) Source {
 func TestUnenforcedForeignKey(t *testing.T) {
 	f := newFixture(t, sqltest.SQLite(t))
 	f.pass(f.addReferences("CASCADE"), rotating, counts{1, 0, 0, 0}, `break a foreign key of table "child0"`)
+}
+
+func encryptStream(t *testing.T, k *client.Keyset, plain []byte) []byte {
+	var object bytes.Buffer
+	w := k.EncryptWriter(t.Context(), &object, nil)
+	must(w.Write(plain))
+	must(0, w.Close())
+	return object.Bytes()
+}
+
+func decryptStream(t *testing.T, k *client.Keyset, object []byte) ([]byte, error) {
+	r, err := k.DecryptReader(t.Context(), bytes.NewReader(object), nil)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
+}
+
+// decrypts checks that a query selects an object of the active epoch with this plaintext.
+func (f fixture) decrypts(query string, want []byte) {
+	f.Helper()
+	object := sqltest.Value[[]byte](f, f.db, query)
+	if decoded, err := base64.StdEncoding.DecodeString(string(object)); err == nil {
+		object = decoded
+	}
+	plain, err := decryptStream(f.T, f.keyset, object)
+	if h, _, _ := protocol.ParseHeader(object); err != nil || !bytes.Equal(plain, want) || int(h.Epoch) != must(f.keyset.Info(f.Context())).Epoch {
+		f.Errorf("%s: %.20q, %v", query, plain, err)
+	}
+}
+
+func TestLargeCells(t *testing.T) {
+	f := newFixture(t, sqltest.SQLite(t))
+	f.testLargeCells("(id integer PRIMARY KEY, b blob, c text)", 5<<20)
+	if testtier.Pick(t, false, true) {
+		f.exec("UPDATE large SET b = zeroblob(64 * 1024 * 1024 + 1)")
+		f.pass(Source{}, checking, counts{0, 1, 0, 1}, "large.b[1] larger than 64 MiB")
+		f.pass(Source{Table: "large", Columns: []string{"b"}}, rotating, counts{0, 0, 1, 0}, client.ErrTooLarge.Error())
+	}
+}
+
+func (f fixture) testLargeCells(definition string, size int) {
+	plain := bytes.Repeat([]byte("x"), size)
+	object := encryptStream(f.T, f.keyset, plain)
+	f.exec("CREATE TABLE large " + definition)
+	sqltest.Exec(f, f.db, "INSERT INTO large VALUES (1, $1, $2)", object, base64.StdEncoding.EncodeToString(object))
+	f.cluster.Rotate("default")
+	f.pass(Source{}, rotating, counts{2, 0, 0, 0})
+	f.decrypts("SELECT b FROM large", plain)
+	f.decrypts("SELECT c FROM large", plain)
 }
