@@ -63,6 +63,8 @@ type Dialect interface {
 	// bound compares the key by > or <=, and appends the parameters of that condition to args.
 	bound(t *Table, operator string, key Key, args []any) (string, []any)
 
+	// triggerCode returns the code that an update of a column runs or, for "", any insert or update.
+	triggerCode(ctx context.Context, q Querier, t *Table, column string) ([]triggerCode, error)
 	// triggers lists what an update of the columns fires, and how to suppress it.
 	triggers(ctx context.Context, q Querier, t *Table, how Suppression, columns []string) (triggers, error)
 	// referencesQuery selects the fields of each Reference to a schema, a table and a column.
