@@ -40,6 +40,11 @@ type Dialect interface {
 	Transact(ctx context.Context, db *sql.DB, do func(Tx) error) error
 	// Relations lists whatever stores rows in the database, in a stable order.
 	Relations(ctx context.Context, q Querier) ([]Relation, error)
+	// Transactions lists the open transactions of other sessions that may write to the database.
+	// One may be listed repeatedly.
+	Transactions(ctx context.Context, db *sql.DB) ([]Transaction, error)
+	// Standby returns how far the server has followed each server that it replicates.
+	Standby(ctx context.Context, q Querier) ([]Replay, error)
 
 	identityQuery() string
 	// find resolves a name as users write it.

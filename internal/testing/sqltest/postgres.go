@@ -14,7 +14,7 @@ import (
 // postgres needs no password; every other role does.
 type Postgres struct{ *Server }
 
-const hostAccess = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
+const hostAccess = "host all,replication postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
 
 // StartPostgres runs a new server until the test ends.
 func StartPostgres(t testing.TB) *Postgres {
@@ -24,6 +24,17 @@ func StartPostgres(t testing.TB) *Postgres {
 	check(t, os.WriteFile(filepath.Join(s.dir, "data", "pg_hba.conf"), []byte(hostAccess), 0o600))
 	host, port, _ := net.SplitHostPort(s.Addr)
 	s.args = []string{"postgres", "-D", "data", "-h", host, "-p", port, "-k", ""}
+	s.Start(t)
+	return &Postgres{s}
+}
+
+// StartStandby runs a streaming replica of the server until the test ends.
+func (p *Postgres) StartStandby(t testing.TB) *Postgres {
+	t.Helper()
+	s := newServer(t, p.format, "postgres", syscall.SIGQUIT)
+	s.initialize(t, "pg_basebackup", "-D", "data", "-d", p.URL, "--write-recovery-conf", "--checkpoint=fast", "--no-sync")
+	host, port, _ := net.SplitHostPort(s.Addr)
+	s.args = []string{"postgres", "-D", "data", "-h", host, "-p", port, "-k", "", "-F"}
 	s.Start(t)
 	return &Postgres{s}
 }
