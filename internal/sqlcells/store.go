@@ -41,6 +41,7 @@ type Store struct {
 	options Options
 	query   sqltable.Query // for all its cells
 	id      string
+	refusal error // see Refuse
 
 	failure     atomic.Pointer[failure]
 	lockedSince atomic.Pointer[time.Time]

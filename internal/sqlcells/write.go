@@ -60,10 +60,15 @@ func (s *Store) ReplaceBatch(ctx context.Context, entries []client.Entry) []erro
 	return results
 }
 
+// Refuse makes every write fail with an error. It must precede all other use of the store.
+func (s *Store) Refuse(why error) { s.refusal = why }
+
 func (s *Store) checkWritable(column int) error {
 	switch {
 	case column < 0:
 		return fs.ErrNotExist
+	case s.refusal != nil:
+		return s.refusal
 	case s.table.ReadOnly != "":
 		return errors.New(s.table.ReadOnly)
 	case s.table.InKey(s.columns[column].Name):
@@ -174,7 +179,7 @@ func (s *Store) plan(ctx context.Context, column int) (*writePlan, error) {
 		}
 	}
 	warn("updates of table %s will fire %s, which may change other cells", r.Fired, r.Remedy)
-	warn("updates of table %s will not fire %s", r.Suppressed, "if copies or checksums of the ciphertexts depend on that, pass --fire-triggers")
+	warn("updates of table %s will not fire %s", r.Suppressed, "if checksums, exact copies or other systems depend on that, pass --fire-triggers")
 	warn("updates of table %s may change the generated columns %q", r.Generated, "")
 	if r.HiddenColumns {
 		warn("updates of table %s will change %s", []string{"any ON UPDATE column that the account cannot see"}, "to keep such timestamps, grant SELECT and UPDATE on them")

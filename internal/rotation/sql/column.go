@@ -2,7 +2,6 @@ package sql
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 
 	"github.com/tae/tae/internal/rotation"
@@ -16,6 +15,10 @@ type column struct {
 	connection
 	values *sqlcells.Store
 	keys   *sqlcells.Store // may be nil
+
+	copies   []sqltable.Copy   // see findCopies
+	untraced error             // why there may be more
+	omitted  []encryptedColumn // set by nameOmissions
 }
 
 func openColumn(ctx context.Context, conn connection) (c *column, err error) {
@@ -23,6 +26,12 @@ func openColumn(ctx context.Context, conn connection) (c *column, err error) {
 	c.values, err = sqlcells.Column(ctx, c.db, c.settings.Table, c.settings.Key, c.settings.Column, c.options)
 	if err == nil && c.options.After == "" { // the first range covers the index keys
 		c.keys, err = c.values.IndexKeys(ctx)
+	}
+	if err == nil {
+		err = c.findCopies(ctx)
+	}
+	if c.settings.ranged { // the copies have ranges of their own
+		c.copies = nil
 	}
 	return c, err
 }
@@ -37,6 +46,23 @@ func (c *column) Walk(ctx context.Context, p *rotation.Pass) error {
 			return err
 		}
 	}
+	unseen, err := c.watchUnseen(ctx, p, c.values.Table().Dialect)
+	if err == nil {
+		err = c.rotateOwn(ctx, p, unseen)
+	}
+	for i := 0; err == nil && i < len(c.copies); i++ {
+		err = c.whole().rotateTable(ctx, p, unseen, c.copies[i].Table, c.copies[i].Columns)
+	}
+	if err != nil {
+		return err
+	}
+	return unseen.end(ctx)
+}
+
+func (c *column) rotateOwn(ctx context.Context, p *rotation.Pass, unseen *unseenWrites) error {
+	if err := unseen.before(ctx, c.values.Table()); err != nil {
+		return err
+	}
 	severalKeysets := c.values.Table().Name == sqltable.CatalogTable
 	switch err := rotate(ctx, p, c.values, rotation.Store{Terse: true, Mixed: severalKeysets}); {
 	case err != nil || c.keys == nil:
@@ -44,6 +70,9 @@ func (c *column) Walk(ctx context.Context, p *rotation.Pass) error {
 	case p.Reencrypting():
 		p.NotExamined(sqltable.CatalogTable, "index keys, which are rotated only without --reencrypt")
 		return nil
+	}
+	if err := unseen.before(ctx, c.keys.Table()); err != nil {
+		return err
 	}
 	return rotate(ctx, p, c.keys, rotation.Store{Prefix: "index key ", Dependent: indexKeys})
 }
@@ -53,54 +82,15 @@ func (c *column) Divide(ctx context.Context, p *rotation.Pass, size int, add fun
 		return err
 	}
 	bounds, err := split(ctx, c.values, size)
-	if err != nil {
-		return err
+	if err == nil {
+		err = rotation.AddRanges(add, Kind, c.settings, bounds)
 	}
-	return rotation.AddRanges(add, Kind, c.settings, bounds)
-}
-
-// nameOmissions reports the other encrypted columns that the catalogs of all schemas list.
-func (c *column) nameOmissions(ctx context.Context, p *rotation.Pass) error {
-	p.NeverCovered("all other columns; omit --table and --column to cover the database")
-	all, err := c.relations(ctx, c.values.Table().Dialect)
-	for _, r := range all {
-		if r.Name != sqltable.CatalogTable {
-			continue
+	for i := 0; err == nil && i < len(c.copies); i++ {
+		d := c.whole()
+		for _, column := range c.copies[i].Columns {
+			d.settings.Only = append(d.settings.Only, column.Name)
 		}
-		var others []string
-		switch err := c.options.Retry(ctx, func(ctx context.Context) (err error) {
-			others, err = c.othersIn(ctx, r)
-			return err
-		}); {
-		case sqltable.Transient(err):
-			return err
-		case err != nil:
-			p.NotCovered(fmt.Sprintf("the encrypted columns in %s, which cannot be read: %v", r.Label(), err))
-		}
-		for _, name := range others {
-			p.NotCovered("encrypted column " + name)
-		}
+		err = d.divideTable(ctx, p, c.copies[i].Table, c.copies[i].Columns, size, add)
 	}
 	return err
-}
-
-func (c *column) othersIn(ctx context.Context, r sqltable.Relation) (names []string, err error) {
-	table := c.values.Table()
-	own, err := table.Column(c.settings.Column)
-	if err != nil {
-		return nil, err
-	}
-	catalog, err := r.Describe(ctx, c.db, table.Dialect)
-	if err != nil {
-		return nil, err
-	}
-	err = sqltable.Each(ctx, c.db, func(rows *sql.Rows) error {
-		listed, name := sqltable.Relation{Schema: r.Schema}, ""
-		err := rows.Scan(&listed.Name, &name)
-		if name += sqltable.ValueSuffix; listed.Label() != table.Label() || name != own.Name {
-			names = append(names, listed.Label()+"."+name)
-		}
-		return err
-	}, "SELECT table_name, column_name FROM "+catalog.SQL+" ORDER BY 1, 2")
-	return names, err
 }

@@ -129,7 +129,7 @@ const denied = "permission denied"
 func (d *database) selectColumns(p *rotation.Pass, t *sqltable.Table) (columns []sqltable.Column) {
 	for _, c := range t.Columns {
 		switch name := label(t.Relation) + "." + c.Name; {
-		case !c.Freeform:
+		case !c.Freeform, d.settings.Only != nil && !slices.Contains(d.settings.Only, c.Name):
 		case d.excluded.match(t.Relation, c.Name):
 			p.NotCovered("excluded column " + name)
 		case c.Denied:
@@ -162,18 +162,33 @@ func (d *database) Walk(ctx context.Context, p *rotation.Pass) error {
 		return usage("--reencrypt uses the same associated data for all cells; give --table and --column")
 	}
 	p.NeverCovered("other databases on the server, temporary tables, and constants in defaults, views and functions")
-	return d.each(ctx, p, func(t *sqltable.Table, columns []sqltable.Column) error {
-		together := len(columns)
-		if t.Unordered && t.ReadOnly == "" && !p.DryRun() { // see sqlcells.Search
-			together = 1
-		}
-		for group := range slices.Chunk(columns, together) {
-			if err := d.rotateColumns(ctx, p, t, group); err != nil {
-				return err
-			}
-		}
-		return nil
+	unseen, err := d.watchUnseen(ctx, p, d.dialect)
+	if err != nil {
+		return err
+	}
+	err = d.each(ctx, p, func(t *sqltable.Table, columns []sqltable.Column) error {
+		return d.rotateTable(ctx, p, unseen, t, columns)
 	})
+	if err != nil {
+		return err
+	}
+	return unseen.end(ctx)
+}
+
+func (d *database) rotateTable(ctx context.Context, p *rotation.Pass, unseen *unseenWrites, t *sqltable.Table, columns []sqltable.Column) error {
+	if err := unseen.before(ctx, t); err != nil {
+		return err
+	}
+	together := len(columns)
+	if t.Unordered && t.ReadOnly == "" && !p.DryRun() { // see sqlcells.Search
+		together = 1
+	}
+	for group := range slices.Chunk(columns, together) {
+		if err := d.rotateColumns(ctx, p, t, group); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *database) rotateColumns(ctx context.Context, p *rotation.Pass, t *sqltable.Table, columns []sqltable.Column) error {
@@ -193,16 +208,20 @@ func (d *database) rotateColumns(ctx context.Context, p *rotation.Pass, t *sqlta
 
 func (d *database) Divide(ctx context.Context, p *rotation.Pass, size int, add func(rotation.Range) error) error {
 	return d.each(ctx, p, func(t *sqltable.Table, columns []sqltable.Column) error {
-		cells, err := sqlcells.Search(ctx, d.db, t, columns, d.options)
-		if err != nil {
-			return err
-		}
-		bounds, err := split(ctx, cells, size)
-		if err != nil {
-			return failTable(ctx, p, t.Relation, err)
-		}
-		set := d.settings
-		set.Relation = relationID(t.Relation)
-		return rotation.AddRanges(add, Kind, set, bounds)
+		return d.divideTable(ctx, p, t, columns, size, add)
 	})
+}
+
+func (d *database) divideTable(ctx context.Context, p *rotation.Pass, t *sqltable.Table, columns []sqltable.Column, size int, add func(rotation.Range) error) error {
+	cells, err := sqlcells.Search(ctx, d.db, t, columns, d.options)
+	if err != nil {
+		return err
+	}
+	bounds, err := split(ctx, cells, size)
+	if err != nil {
+		return failTable(ctx, p, t.Relation, err)
+	}
+	set := d.settings
+	set.Relation = relationID(t.Relation)
+	return rotation.AddRanges(add, Kind, set, bounds)
 }

@@ -37,9 +37,12 @@ type settings struct {
 	Key          []string      `json:"key,omitempty"`
 	Column       string        `json:"column"`
 	Relation     string        `json:"relation,omitempty"` // limits a database to one; see relationID
+	Only         []string      `json:"only,omitempty"`     // limits the relation to these columns
 	Exclude      []string      `json:"exclude,omitempty"`
 	FireTriggers bool          `json:"fire_triggers,omitempty"`
 	Timeout      time.Duration `json:"timeout_ns,omitempty"`
+
+	ranged bool // it comes from the queue
 }
 
 func usage(problem string) error { return exit.With(exit.Usage, errors.New(problem)) }
@@ -87,6 +90,7 @@ func (Source) OpenRange(ctx context.Context, r rotation.Range, allowed rotation.
 	if err := allowed.CheckDatabase(set.DB); err != nil {
 		return nil, err
 	}
+	set.ranged = true
 	return open(ctx, set, sqlcells.Options{After: r.After, Through: r.Through, Warn: warn})
 }
 
