@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/storemeta"
 )
 
 // nullKeys names all rows that have NULL in their key.
@@ -71,7 +72,12 @@ func (s *Store) walk(ctx context.Context, after string, query sqltable.Query, re
 	if after == nullKeys {
 		return nil
 	}
+	parts := &partFinder{store: s}
+	storemeta.DeclareNaming(ctx, parts.naming(ctx))
 	yieldCells := func(rows []sqltable.Row, first int) bool {
+		if len(query.Select) > 0 {
+			parts.turn(rows)
+		}
 		for _, row := range rows {
 			for column := first; column < len(s.columns); column++ {
 				if s.lists(row, column) && !yield(read(ctx, row, column)) {
@@ -159,8 +165,9 @@ func (s *Store) lookup(ctx context.Context, query sqltable.Query, key sqltable.K
 
 // Open implements client.Store. The error for a missing row is fs.ErrNotExist.
 func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, string, error) {
-	if s.table.Unordered {
-		return nil, "", errMoved
+	name, err := s.openable(name)
+	if err != nil {
+		return nil, "", err
 	}
 	column, key, err := s.locate(name)
 	if err != nil {

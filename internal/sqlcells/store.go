@@ -43,6 +43,8 @@ type Store struct {
 	id      string
 	refusal error // see Refuse
 
+	sequences []sqltable.Sequence
+
 	failure     atomic.Pointer[failure]
 	lockedSince atomic.Pointer[time.Time]
 
@@ -118,6 +120,7 @@ func (s *Store) prepare(ctx context.Context) (err error) {
 	for _, c := range s.columns {
 		s.query.Select, cells = append(s.query.Select, c.ReadUpTo(s.pageCell())), cells+" "+c.Ref()
 	}
+	s.selectSequences()
 	// Without an ID, a cursor recognizes the store by its content.
 	if database := sqltable.Identify(ctx, s.db, t.Dialect); database != "" {
 		s.id = fmt.Sprintf("%s %s by %s in (%s;%s]", database, cells, t.KeyList(sqltable.Column.Ref), o.After, o.Through)

@@ -181,14 +181,19 @@ func (t *Table) scanPage(rows *sql.Rows, query Query) (page []Row, err error) {
 			return nil, err
 		}
 		size += normalize(values)
-		for i := range t.Key { // MySQL's driver returns text as bytes
-			if text, ok := values[i].([]byte); ok && t.Key[i].Kind != Bytes && t.Key[i].Kind != Dynamic {
-				values[i] = string(text)
-			}
-		}
+		restoreText(t.Key, values)
 		page = append(page, Row{Key: values[:keys:keys], Values: values[keys:], Duplicate: duplicate})
 	}
 	return page, rows.Err()
+}
+
+// restoreText converts the first values to strings where MySQL's driver returns text as bytes.
+func restoreText(columns []Column, values []any) {
+	for i, c := range columns {
+		if text, ok := values[i].([]byte); ok && c.Kind != Bytes && c.Kind != Dynamic {
+			values[i] = string(text)
+		}
+	}
 }
 
 // normalize replaces nil slices, which as parameters would mean NULL, by empty ones. It
