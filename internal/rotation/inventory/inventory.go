@@ -35,6 +35,8 @@ type Store struct {
 	Writers      []string `yaml:"writers"`
 	MayBeEmpty   bool     `yaml:"may_be_empty"`
 	AllowSkipped bool     `yaml:"allow_skipped"`
+	Complete     []string `yaml:"complete"`
+	Exclude      []string `yaml:"exclude"` // with Path or DB
 
 	Path string `yaml:"path"`
 
@@ -42,7 +44,6 @@ type Store struct {
 	Table        string          `yaml:"table"`
 	Key          []string        `yaml:"key"`
 	Column       []string        `yaml:"column"`
-	Exclude      []string        `yaml:"exclude"`
 	FireTriggers bool            `yaml:"fire_triggers"`
 	DBTimeout    config.Duration `yaml:"db_timeout"`
 
@@ -105,7 +106,7 @@ func (inv *Inventory) Check(resolve func(string) (string, error)) error {
 
 func (s *Store) check() error {
 	kinds := given(map[string]bool{"path": s.Path != "", "db": s.DB != "", "s3": s.S3 != ""})
-	ofDB := given(map[string]bool{"table": s.Table != "", "key": s.Key != nil, "column": s.Column != nil, "exclude": s.Exclude != nil,
+	ofDB := given(map[string]bool{"table": s.Table != "", "key": s.Key != nil, "column": s.Column != nil,
 		"fire_triggers": s.FireTriggers, "db_timeout": s.DBTimeout != 0})
 	ofS3 := given(map[string]bool{"endpoint": s.Endpoint != "", "region": s.Region != "", "instance_role": s.InstanceRole,
 		"unconditional": s.Unconditional, "no_acl": s.NoACL, "concurrency": s.Concurrency != 0, "wait_uploads": s.WaitUploads != nil})
@@ -115,14 +116,22 @@ func (s *Store) check() error {
 		return errors.New("give exactly one of path, db and s3")
 	case s.DB == "" && ofDB != nil:
 		return fmt.Errorf("%s: requires db", ofDB[0])
+	case s.S3 != "" && s.Exclude != nil:
+		return errors.New("exclude: requires path or db")
 	case s.S3 == "" && ofS3 != nil:
 		return fmt.Errorf("%s: requires s3", ofS3[0])
 	case strings.Contains(s.Path, "://"):
 		return errors.New("path: is a URL; use db or s3")
 	case strings.Contains(s.Endpoint, "@"), strings.ContainsAny(bucket, ":@"):
 		return errors.New("s3 and endpoint must not contain credentials; use the AWS variables or a profile")
-	case (s.Table != "" || s.Column != nil || s.Key != nil) && (s.Table == "" || len(s.Column) != 1 || s.Exclude != nil):
-		return errors.New("give table with one column and without exclude, or omit table, column and key for the whole database")
+	case (s.Table != "" || s.Column != nil || s.Key != nil) && (s.Table == "" || len(s.Column) != 1):
+		return errors.New("give table with one column, or omit table, column and key for the whole database")
+	}
+	if _, err := rotation.ParsePatterns(s.Complete); err != nil {
+		return fmt.Errorf("complete: %w", err)
+	}
+	if _, err := rotation.ParsePatterns(s.Exclude); err != nil && s.Path != "" {
+		return fmt.Errorf("exclude: %w", err)
 	}
 	return checkClients("writers", s.Writers)
 }
@@ -154,11 +163,14 @@ func (s *Store) resolve(resolve func(string) (string, error)) (err error) {
 func (s *Store) open(ctx context.Context, warn func(error)) (rotation.Target, error) {
 	switch {
 	case s.DB != "":
-		return sql.Source{Table: s.Table, Key: s.Key, Columns: s.Column, Exclude: s.Exclude, FireTriggers: s.FireTriggers,
-			Timeout: time.Duration(s.DBTimeout)}.Open(ctx, s.DB, warn)
+		source := sql.Source{Table: s.Table, Key: s.Key, Columns: s.Column, FireTriggers: s.FireTriggers, Timeout: time.Duration(s.DBTimeout)}
+		if s.Table == "" { // beside one column, it is for visit.requireCoverage
+			source.Exclude = s.Exclude
+		}
+		return source.Open(ctx, s.DB, warn)
 	case s.S3 != "":
 		return s3.Source{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: s.InstanceRole, Unconditional: s.Unconditional, NoACL: s.NoACL,
 			Concurrency: s.Concurrency, UploadWait: (*time.Duration)(s.WaitUploads), MayBeEmpty: s.MayBeEmpty}.Open(ctx, s.S3, warn)
 	}
-	return files.Open(s.Path)
+	return files.Source{Exclude: s.Exclude}.Open(ctx, s.Path, warn)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/internal/storereport"
 )
 
@@ -99,7 +100,12 @@ func (inv *Inventory) Run(ctx context.Context, c *client.Client, o Options) (*Su
 		}
 	}
 	s := &Summary{Keyset: inv.Keyset, KeysetID: active.ID, Epoch: active.Epoch, Began: began, transient: inv.Transient}
+	var covered []sql.Coverage
 	for _, v := range visits {
+		covered = append(covered, v.coverage)
+	}
+	for _, v := range visits {
+		v.requireCoverage(active.ID, covered)
 		s.Stores = append(s.Stores, v.Outcome)
 	}
 	return s, nil
@@ -119,6 +125,8 @@ type visit struct {
 
 	tally rotation.Tally  // of the rotation
 	named map[string]bool // items that had a warning
+
+	coverage sql.Coverage // of the check
 }
 
 func (v *visit) warn(err error) {
@@ -155,6 +163,9 @@ func (v *visit) run(ctx context.Context, p phase, step, steps int) {
 		}
 		return nil
 	}
+	if complete, _ := rotation.ParsePatterns(v.store.Complete); complete != nil { // Store.check has accepted them
+		o.Complete = complete.Match
+	}
 	target, err := v.store.open(ctx, v.warn)
 	if err == nil {
 		err = errors.Join(p.run(v, ctx, target, o), target.Close())
@@ -169,8 +180,8 @@ func (v *visit) rotate(ctx context.Context, t rotation.Target, o rotation.Option
 	rotate := v.options.Delegate
 	if s := v.store; rotate == nil {
 		rotate = rotateHere
-	} else if s.Unconditional || s.NoACL {
-		v.warn(errors.New("unconditional and no_acl do not pass through the queue; give them to each `rotate worker`"))
+	} else if s.Unconditional || s.NoACL || s.Complete != nil {
+		v.warn(errors.New("unconditional, no_acl and complete do not pass through the queue; give them to each `rotate worker`"))
 	}
 	tally, err := rotate(ctx, v.keyset, t, o)
 	v.Rotated, v.tally = tally.Moved, tally
@@ -197,13 +208,34 @@ func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options
 		v.name("keyset ID "+id, fmt.Sprintf("%d objects of this other keyset were ignored", r.Others[id]))
 	}
 	v.Verdict, v.Error = v.store.judge(r)
+	v.coverage = sql.CoverageOf(ctx, t)
 	return err
+}
+
+// requireCoverage keeps a store of one column from being clean while its database has another
+// that the inventory forgets. allow_skipped does not waive that, since exclude can name it.
+func (v *visit) requireCoverage(keysetID string, all []sql.Coverage) {
+	gaps, err := v.coverage.Gaps(keysetID, all, v.store.Exclude)
+	v.NotExamined += uint64(len(gaps))
+	switch {
+	case v.Verdict != storereport.Clean:
+	case err != nil:
+		v.Verdict, v.Error = storereport.Failed, err.Error()
+	case len(gaps) > 0:
+		if len(gaps) > maxNamed {
+			gaps = append(gaps[:maxNamed], "and others")
+		}
+		v.Verdict = storereport.NotExamined
+		v.Error = fmt.Sprintf("no store covers the encrypted columns %s; omit table and column, add stores for them, or name them in exclude", rotation.Printable(strings.Join(gaps, ", ")))
+	}
 }
 
 func (s *Store) judge(r *rotation.Report) (_ storereport.Verdict, why string) {
 	switch v := r.Verdict(rotation.Policy{AllowSkipped: s.AllowSkipped, KeysetNamed: true}); {
 	case v == rotation.LeftBehind:
 		return storereport.LeftBehind, fmt.Sprintf("%d left behind, %d unreadable or not rotatable", r.Moved, r.Failed)
+	case v == rotation.NotExamined && r.FirstParts() > 0:
+		return storereport.NotExamined, fmt.Sprintf("%d objects in an old epoch may continue in other parts; join them, or list those that are whole under complete", r.FirstParts())
 	case v == rotation.NotExamined:
 		return storereport.NotExamined, fmt.Sprintf("%d not examined; resolve the warnings, or set allow_skipped", r.AtRisk)
 	case !v.Passed():
