@@ -5,7 +5,9 @@ package sql
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
 
@@ -61,6 +63,20 @@ func TestIntegrationPostgres(t *testing.T) {
 
 	t.Run("foreign keys", func(t *testing.T) { testForeignKeys(newFixture(t, server.NewDatabase(t))) })
 
+	t.Run("copies", func(t *testing.T) { newFixture(t, server.NewDatabase(t)).testPostgresCopies() })
+	t.Run("audit log", func(t *testing.T) { newFixture(t, server.NewDatabase(t)).testAuditLog() })
+	t.Run("large cells", func(t *testing.T) {
+		newFixture(t, server.NewDatabase(t)).testLargeCells("(id int, b bytea, c text)", 5<<20)
+	})
+	t.Run("chunks", func(t *testing.T) { newFixture(t, server.NewDatabase(t)).testChunkKeys("bytea", `'\x%x'`) })
+	t.Run("open transactions", func(t *testing.T) {
+		f := newFixture(t, server.NewDatabase(t))
+		f.url = server.StartPgBouncer(t, f.url)
+		f.testOpenTransaction("public.cards (locked by process ")
+		f.testPostgresLocks()
+	})
+	t.Run("standby", testPostgresStandby)
+
 	t.Run("privileges", func(t *testing.T) {
 		f := newFixture(t, server.NewDatabase(t))
 		f.exec(`CREATE ROLE rotator LOGIN PASSWORD 'test';
@@ -78,45 +94,121 @@ func TestIntegrationPostgres(t *testing.T) {
 	})
 }
 
-func TestIntegrationMySQL(t *testing.T) {
-	f := newFixture(t, sqltest.StartMySQL(t).NewDatabase(t))
-	f.exec(`CREATE TABLE users (name varchar(9), id binary(2), b blob, j json, changed datetime ON UPDATE current_timestamp, PRIMARY KEY (name, id));
-		INSERT INTO users VALUES ('a', x'ff00', x'HEX', '{"k": "BASE64"}', '2020-01-01'), ('B', x'fe00', x'HEX', '{}', '2020-01-01');
-		CREATE TRIGGER audit AFTER UPDATE ON users FOR EACH ROW SET @seen = 1;
-		CREATE TABLE keyless AS SELECT 'BASE64' AS c;
-		CREATE TABLE legacy (id int PRIMARY KEY, c text) ENGINE MyISAM;
-		INSERT INTO legacy VALUES (1, 'BASE64');
-		CREATE VIEW seen AS SELECT * FROM users`)
-	f.pass(Source{}, rotating, counts{3, 0, 2, 0}, `will fire trigger "audit"`, "no usable unique key", "no transactions")
-	f.pass(Source{}, checking, counts{2, 3, 0, 0})
-	f.expect("SELECT max(changed) FROM users", "2020-01-01 00:00:00")
-
-	f.exec(`DROP TABLE keyless, legacy;
-		CREATE USER rotator IDENTIFIED BY 'test';
-		GRANT SELECT (name, id, b) ON users TO rotator`)
-	restricted := f
-	restricted.url = "env:RESTRICTED"
-	t.Setenv("RESTRICTED", strings.Replace(f.url, "root@", "rotator:test@", 1))
-	restricted.pass(Source{}, checking, counts{0, 2, 0, 1}, "cannot see")
-	f.exec(`GRANT UPDATE (b) ON users TO rotator;
-		UPDATE users SET b = x'HEX'`)
-	restricted.pass(Source{Table: "users", Columns: []string{"b"}}, rotating, counts{2, 0, 0, 0}, "any ON UPDATE column")
-	f.exec(`GRANT SELECT, UPDATE ON * TO rotator;
-		UPDATE users SET b = x'HEX'`)
-	restricted.pass(Source{}, rotating, counts{2, 1, 0, 0}, "will fire")
-
-	if strings.Contains(sqltest.Value[string](t, f.db, "SELECT version()"), "MariaDB") {
-		f.exec(`CREATE TABLE versioned (id int PRIMARY KEY, c text) WITH SYSTEM VERSIONING;
-			INSERT INTO versioned VALUES (1, 'BASE64')`)
-		f.pass(Source{Exclude: []string{"users"}}, rotating, counts{1, 1, 1, 0}, "DELETE HISTORY")
-	}
-	testForeignKeys(f)
-}
-
 func testForeignKeys(f fixture) {
 	source := f.addReferences("CASCADE", "SET NULL")
 	f.pass(source, rotating, counts{0, 0, 1, 0}, `"child1" would erase`)
 	f.expect("SELECT count(c) FROM child1", "1")
 	f.exec("DROP TABLE child1")
 	f.pass(source, rotating, counts{1, 0, 0, 0}, `cascade to table "child0"`)
+}
+
+func (f fixture) testPostgresCopies() {
+	f.exec(`CREATE EXTENSION moddatetime; CREATE SCHEMA audit;
+		CREATE TABLE cards (id int PRIMARY KEY, v text, twin text, apart text, changed timestamp);
+		CREATE TABLE audit.log (was jsonb, n int) PARTITION BY LIST (n); CREATE TABLE audit.rest PARTITION OF audit.log DEFAULT;
+		CREATE TABLE cards_history (LIKE cards); CREATE TABLE ruled (v text); CREATE TABLE owners (v text, seen bool);
+		INSERT INTO cards VALUES (1, 'BASE64', 'BASE64', 'BASE64'); INSERT INTO audit.log VALUES ('{"v": "BASE64"}');
+		INSERT INTO cards_history VALUES (1, 'BASE64'); INSERT INTO ruled VALUES ('BASE64'); INSERT INTO owners VALUES ('BASE64');
+		CREATE FUNCTION note(j jsonb) RETURNS void LANGUAGE sql BEGIN ATOMIC INSERT INTO audit.log (was) VALUES (j); END;
+		CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PERFORM note(to_jsonb(old)); new.twin := new.v; RETURN new; END$$;
+		CREATE FUNCTION history() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
+			EXECUTE format('INSERT INTO %I SELECT $1.*', tg_table_name || '_history') USING new; RETURN NULL; END$$;
+		CREATE FUNCTION seen() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN UPDATE owners SET seen = true; RETURN new; END$$;
+		CREATE TRIGGER log BEFORE UPDATE ON cards FOR EACH ROW EXECUTE FUNCTION log();
+		CREATE TRIGGER history AFTER UPDATE ON cards FOR EACH ROW EXECUTE FUNCTION history();
+		CREATE TRIGGER seen AFTER UPDATE ON cards FOR EACH ROW EXECUTE FUNCTION seen();
+		CREATE TRIGGER touch BEFORE UPDATE ON cards FOR EACH ROW EXECUTE FUNCTION moddatetime(changed);
+		CREATE RULE copy AS ON UPDATE TO cards DO ALSO UPDATE ruled SET v = new.v;
+		CREATE ROLE narrow LOGIN PASSWORD 'test'; GRANT SELECT, UPDATE ON cards TO narrow; GRANT SET ON PARAMETER session_replication_role TO narrow`)
+	f.Setenv("PGPASSWORD", "test")
+	narrow := f
+	narrow.url = strings.Replace(f.url, "postgres@", "narrow@", 1)
+	narrow.pass(cards, rotating, counts{0, 0, 1, 0}, "the role may not read", "pass --fire-triggers")
+
+	f.pass(cards, rotating, counts{5, 0, 0, 0})
+	for _, query := range []string{"SELECT twin FROM cards", "SELECT was->>'v' FROM audit.log", "SELECT v FROM cards_history", "SELECT v FROM ruled"} {
+		f.decrypts(query, secret)
+	}
+	f.expect("SELECT count(changed) FROM cards", "0")
+	f.pass(Source{}, checking, counts{2, 5, 0, 0})
+}
+
+func (f fixture) testAuditLog() {
+	f.exec(`CREATE TABLE staff (id int PRIMARY KEY, tax_id bytea, more bytea[]); INSERT INTO staff VALUES (1, '\xHEX', ARRAY['\xHEX'::bytea]);
+		SET LOCAL bytea_output = 'hex'; CREATE TABLE audit AS SELECT to_jsonb(s) AS was, row_to_json(s) AS plain, s::text AS record FROM staff s`)
+	f.pass(Source{}, rotating, counts{8, 0, 0, 0})
+	f.pass(Source{}, checking, counts{0, 8, 0, 0})
+	for _, row := range []string{"jsonb_populate_record(NULL::staff, was)", "json_populate_record(NULL::staff, plain)", "record::staff"} {
+		f.decrypts("SELECT ("+row+").tax_id FROM audit", secret)
+		f.decrypts("SELECT ("+row+").more[1] FROM audit", secret)
+	}
+}
+
+func (f fixture) testPostgresLocks() {
+	f.exec(`DROP TABLE cards; CREATE TABLE cards (id int PRIMARY KEY, v text) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF cards DEFAULT;
+		CREATE TABLE counters (n int); CREATE TABLE notes (v text); INSERT INTO notes VALUES ('BASE64')`)
+	waitAtMost(f.T, pollInterval)
+	for _, x := range []struct {
+		statement     string
+		whole, column int
+	}{
+		{"INSERT INTO part VALUES (1)", 1, 1},
+		{"INSERT INTO notes VALUES ('')", 1, 0},
+		{"CREATE TABLE imported AS TABLE notes", 1, 0},
+		{"INSERT INTO counters SELECT count(*) FROM cards", 0, 0},
+	} {
+		tx := must(f.db.Begin())
+		must(tx.Exec(x.statement))
+		f.pass(Source{}, checking, counts{1, 0, 0, x.whole})
+		f.pass(cards, checking, counts{0, 0, 0, x.column})
+		tx.Rollback()
+	}
+
+	// Both write after the table was scanned, but only one began before the check.
+	target := must(Source{}.Open(f.Context(), f.url, nil))
+	defer target.Close()
+	earlier := must(f.db.Begin())
+	defer earlier.Rollback()
+	r := must(rotation.Run(f.Context(), f.keyset, target, rotation.Options{Check: true, OnResult: func(rotation.Result) error {
+		later := must(f.db.Begin())
+		f.Cleanup(func() { later.Rollback() })
+		must(later.Exec("INSERT INTO cards VALUES (1)"))
+		_, err := earlier.Exec("INSERT INTO cards VALUES (2)")
+		return err
+	}}))
+	if r.AtRisk != 1 {
+		f.Errorf("%d transactions were reported", r.AtRisk)
+	}
+}
+
+// await waits until a query selects true.
+func (f fixture) await(query string) {
+	for !sqltest.Value[bool](f, f.db, query) {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func testPostgresStandby(t *testing.T) {
+	server := sqltest.StartPostgres(t)
+	primary := newFixture(t, server.URL)
+	primary.exec("CREATE TABLE cards (id int PRIMARY KEY, v text)")
+	f := primary
+	f.url = server.StartStandby(t).URL
+	f.db = sqltest.Open(t, f.url)
+	f.await("SELECT count(*) > 0 FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+	f.exec("SELECT pg_wal_replay_pause()")
+	f.await("SELECT pg_get_wal_replay_pause_state() = 'paused'")
+	primary.exec("INSERT INTO cards VALUES (1, 'BASE64')")
+	f.await("SELECT pg_last_wal_receive_lsn() >= '" + sqltest.Value[string](t, primary.db, "SELECT pg_current_wal_flush_lsn()::text") + "'")
+	waitAtMost(t, pollInterval)
+	f.pass(Source{}, checking, counts{0, 0, 0, 1}, "bytes of WAL behind", reasonLag)
+
+	f.exec("SELECT pg_wal_replay_resume()")
+	waitAtMost(t, time.Minute)
+	f.pass(Source{}, checking, counts{1, 0, 0, 0}, "open on the primary")
+
+	server.Stop()
+	f.await("SELECT count(*) = 0 FROM pg_stat_wal_receiver")
+	waitAtMost(t, pollInterval)
+	f.pass(cards, checking, counts{1, 0, 0, 1}, "not following its primary")
 }

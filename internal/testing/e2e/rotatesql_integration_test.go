@@ -112,13 +112,17 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 	cli, postgres := filesClient{t, cluster.ClientConfig()}, sqltest.StartPostgres(t)
 	pooled := postgres.StartPgBouncer(t, postgres.NewDatabase(t)) // holds the queue too
 	var tables []*customerTable
-	for _, url := range []string{pooled, sqltest.SQLite(t), sqltest.StartMySQL(t).NewDatabase(t)} {
+	for _, url := range []string{pooled, sqltest.SQLite(t), sqltest.StartMySQL(t).NewDatabase(t), sqltest.StartOracleMySQL(t).NewDatabase(t)} {
 		tables = append(tables, newCustomerTable(t, url, k, rows))
 	}
 	sqltest.Exec(t, tables[0].db, "CREATE SCHEMA archive; CREATE TABLE archive.keyless AS SELECT secret FROM customers LIMIT 3")
 	sqltest.Exec(t, tables[1].db, "CREATE TABLE people (id integer PRIMARY KEY, name text); INSERT INTO people VALUES (1, 'findable')")
 	cli.run(0, "", nil, "column", "encrypt", "--db", tables[1].url, "--table", "people", "--column", "name", "--type", "text", "--index", "equal", "--drop-plaintext")
-	startQueueWorker(t, cli.config, pooled, "--allow-store", tables[1].url, "--allow-store", tables[2].url)
+	sqltest.Exec(t, tables[0].db, `CREATE TABLE archive.log (id serial PRIMARY KEY, was jsonb);
+		CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO archive.log (was) VALUES (to_jsonb(old)); RETURN NULL; END';
+		CREATE TRIGGER log AFTER UPDATE ON customers FOR EACH ROW WHEN (old.id = 1) EXECUTE FUNCTION log();
+		UPDATE customers SET note = 'audited' WHERE id = 1`)
+	startQueueWorker(t, cli.config, pooled, "--allow-store", tables[1].url, "--allow-store", tables[2].url, "--allow-store", tables[3].url)
 
 	for round, how := range [][]string{nil, {"--queue", pooled, "--range-size", "700"}} {
 		newEpoch(t, cluster, "files")
@@ -138,6 +142,10 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 		for _, c := range tables {
 			c.verify(t, k)
 		}
+	}
+	logged, item := sqltest.Value[[]byte](t, tables[0].db, "SELECT (was->>'secret')::bytea FROM archive.log"), accountItem(1, 0)
+	if plain, err := k.Decrypt(t.Context(), logged, item.AAD); !bytes.Equal(plain, item.Data) {
+		t.Errorf("the audit log holds %q, %v", plain, err)
 	}
 	cli.run(0, "findable", nil, "column", "query", "--db", tables[1].url, "--table", "people", "--where", "name = 'findable'")
 }
