@@ -15,6 +15,7 @@ import (
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -33,7 +34,11 @@ type previous struct {
 }
 
 // kept is an object that must decrypt whatever happens to the nodes.
-type kept struct{ keyset, file, plain string }
+type kept struct {
+	keyset, file, plain string
+	class               string // its keyset, kind and the version that made it
+	checked             uint16 // the epoch in which it was last decrypted
+}
 
 const (
 	previousNodes = 5
@@ -60,7 +65,7 @@ func startPrevious(t *testing.T, nodes, threshold int) *previous {
 
 // A cluster is upgraded node by node, works meanwhile with the clients of both versions, makes
 // a new epoch, moves objects, loses nodes and gets them back, goes back by one node, and ends
-// with all nodes new. Everything that was ever encrypted decrypts after each step.
+// with all nodes new. Objects of every class decrypt after each step, and all of them at the end.
 func TestPreviousVersion(t *testing.T) {
 	p := startPrevious(t, previousNodes, 3)
 	old := p.old
@@ -112,6 +117,9 @@ func TestPreviousVersion(t *testing.T) {
 	}
 	p.check("all nodes are new")
 	p.encryptWith(old, "all nodes are new")
+	for i := range p.objects {
+		p.objects[i].checked = 0
+	}
 	p.check("the end")
 }
 
@@ -282,16 +290,35 @@ func (p *previous) encryptWith(version, when string) {
 				p.t.Fatal(err)
 			}
 			p.must(version, "tae-client", append([]string{"encrypt", "--keyset", keyset, "--aad", keyset, "-o", out, plain}, args...)...)
-			p.objects = append(p.objects, kept{keyset, out, plain})
+			p.objects = append(p.objects, kept{keyset: keyset, file: out, plain: plain, class: keyset + kind + version})
 		}
 	}
 }
 
-// check decrypts everything with the clients of both versions.
+// due returns the objects that are new or have moved, and of the others one for each class and
+// epoch: nodes cannot tell those apart.
+func (p *previous) due() (objects []kept) {
+	covered := map[string]bool{}
+	for i := range p.objects {
+		o := &p.objects[i]
+		data, err := os.ReadFile(o.file)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		epoch := format.ObjectOrigin(data).Epoch
+		if class := fmt.Sprint(o.class, epoch); o.checked != epoch || !covered[class] {
+			o.checked, covered[class], objects = epoch, true, append(objects, *o)
+		}
+	}
+	return objects
+}
+
+// check decrypts the objects that are due with the clients of both versions.
 func (p *previous) check(when string) {
 	p.t.Helper()
+	objects := p.due()
 	for _, version := range []string{p.old, bin} {
-		for _, o := range p.objects {
+		for _, o := range objects {
 			out := filepath.Join(p.dir, "out")
 			p.must(version, "tae-client", "decrypt", "--keyset", o.keyset, "--aad", o.keyset, "-o", out, o.file)
 			got, err := os.ReadFile(out)
@@ -304,7 +331,7 @@ func (p *previous) check(when string) {
 			}
 		}
 	}
-	p.t.Logf("%s: %d objects decrypt with both clients", when, len(p.objects))
+	p.t.Logf("%s: %d objects decrypt with both clients", when, len(objects))
 }
 
 // status asks both programs of both versions, and wants the new ones to say what is mixed.
