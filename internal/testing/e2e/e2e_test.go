@@ -31,6 +31,9 @@ func TestMain(m *testing.M) {
 	playRotator()
 	// For the clusters that this process initializes. The commands keep the real cost.
 	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
+	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
+		os.Exit(m.Run())
+	}
 	dir, err := os.MkdirTemp("", "tae-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
