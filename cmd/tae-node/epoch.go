@@ -1,7 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +42,7 @@ objects of these modes then follow only by "tae-client rotate --reencrypt".`,
 			if newEra {
 				propose = admin.NewEra
 			}
-			info, err := propose(c.Context(), dir, args[0])
+			info, err := namingTheWayOut(propose)(c.Context(), dir, args[0])
 			if err != nil {
 				return adminExit(err)
 			}
@@ -52,6 +55,25 @@ objects of these modes then follow only by "tae-client rotate --reencrypt".`,
 	c.Flags().BoolVar(&newEra, "new-era", false, "begin a new era; upgrade all nodes and clients first")
 	w.flags(c)
 	return dirFlag(c, &dir)
+}
+
+// namingTheWayOut adds the remedy if an unfinished refresh or reshare blocks a new epoch.
+func namingTheWayOut(propose keysetVerb) keysetVerb {
+	return func(ctx context.Context, dir, name string) (*admin.KeysetInfo, error) {
+		info, err := propose(ctx, dir, name)
+		if err == nil {
+			return info, nil
+		}
+		s, _ := admin.Status(ctx, dir) // without it there is no hint
+		for _, k := range s.Keysets {
+			if k.Name == name && admin.ParseState(k.State) == admin.StateAwaitCommits && slices.ContainsFunc(s.Keysets, func(o admin.KeysetInfo) bool {
+				return o.ID == k.ID && o.Epoch == k.Epoch && admin.ParseState(o.State) == admin.StateActive
+			}) {
+				return info, withHint(err, fmt.Sprintf("run `tae-node keyset accept %s --from NODE` on %s, naming the proposer, or cancel with `tae-node keyset abort %[1]s`", name, strings.Join(k.Missing, ", ")))
+			}
+		}
+		return info, err
+	}
 }
 
 func closeCommand() *cobra.Command {

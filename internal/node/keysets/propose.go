@@ -154,7 +154,9 @@ func (m *Manager) proposeWith(p *proposal, allowOne bool) (admin.KeysetInfo, err
 	if err := m.accept(p); err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	return m.info(keygen.IDOf(terms)), nil
+	info := m.info(keygen.IDOf(terms))
+	info.UpgradeClients = p.firstJoint()
+	return info, nil
 }
 
 // sign signs a proposal of this node.
