@@ -7,6 +7,7 @@ listen: [/ip4/0.0.0.0/tcp/7700] # default: the addresses in the cluster file
 passphrase: {credential: tae}   # or {file: PATH}, or {fd_env: VARIABLE}
 auto_accept: false              # true: accept every valid proposal of a member
 min_epoch_age: 24h              # auto_accept takes part in no new epoch before the last is as old as this
+# rotation: {period: 90d, keysets: ['tenant-*'], close_after: 1d, destroy_after: 30d, reporters: [rotator]} # see docs/rotation.md
 strict_start: false             # true: serve nothing after a start before other members agree that nothing was missed
 quic: false                     # true: also use /udp/.../quic-v1 addresses
 require_post_quantum: false     # true: refuse every key exchange but X25519MLKEM768

@@ -4,17 +4,21 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
 var retireSeeds = flag.Uint64("retire-seeds", 0, "seeds of TestRetirementScenario; default 4, in the long tier 40")
 
-// Nodes crash, are restored and have their clocks set during a wait. No node erases early or
-// after a read, and all erase once the faults stop and the operators schedule again.
+// Nodes crash, are restored and have their clocks set during a wait. No node erases early, after
+// a read or against a report, and all erase once the faults stop and the operators schedule again.
 func TestRetirementScenario(t *testing.T) {
 	t.Parallel()
 	events := map[string]int{}
@@ -22,7 +26,7 @@ func TestRetirementScenario(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			opts := []Option{WithSeed(seed)}
 			if seed&2 != 0 {
-				opts = append(opts, unattended)
+				opts = append(opts, unattended, func(c *Cluster) { c.rotation.CloseAfter = new(config.Duration(seed & 4 * uint64(destroyWait) / 8)) })
 			}
 			retiringTest(t, 3+int(seed&1), func(c *retiring) { c.playFaults(rand.New(rand.NewPCG(seed, 0)), events) }, opts...)
 		})
@@ -32,7 +36,7 @@ func TestRetirementScenario(t *testing.T) {
 
 func (c *retiring) playFaults(rng *rand.Rand, events map[string]int) {
 	// Only one node is ever restored: a read is forgotten if all who saw it are rolled back.
-	restored, begun, read := 1+rng.IntN(c.n), time.Now(), false
+	restored, begun, read, doubted := 1+rng.IntN(c.n), time.Now(), false, false
 	backups := []*disk.Sim{c.stoppedCopy(restored)}
 	if c.rotation.DestroyAfter == 0 {
 		c.schedule()
@@ -57,13 +61,20 @@ func (c *retiring) playFaults(rng *rand.Rand, events map[string]int) {
 			c.swap(restored, backups[rng.IntN(len(backups))].Copy())
 		case action == 9:
 			events["read"]++
+			closed := c.rotation.OpenFor() == 0 || c.closedEverywhere()
 			c.with(func() { c.opens(c.t, c.object) }, i, 1+i%c.n)
-			read = true
+			read = read || closed // until then it only delays the wait
+		case action == 10: // two nodes hear of a store that no later report has
+			events["unclean store"]++
+			all := c.all
+			c.all, doubted = []int{i, 1 + i%c.n}, true
+			c.report(withStore(2, storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 1}))
+			c.all = all
 		default:
 			c.report(cleanReport("billing"))
 		}
-		if c.holders() < c.n && (read || time.Since(begun) < destroyWait) {
-			c.t.Fatalf("keys erased after %v; read: %v", time.Since(begun), read)
+		if c.holders() < c.n && (read || doubted || time.Since(begun) < destroyWait) {
+			c.t.Fatalf("keys erased after %v; read: %v, unclean store: %v", time.Since(begun), read, doubted)
 		}
 	}
 	if c.holders() < c.n {
@@ -71,6 +82,19 @@ func (c *retiring) playFaults(rng *rand.Rand, events map[string]int) {
 	} else if read && !c.survives() {
 		c.t.Fatal("the object is lost")
 	}
-	c.schedule()
+	if c.schedule(); doubted {
+		c.wantHolders(destroyWait+2*time.Minute, c.n)
+		for range 2 { // a clock that was set back costs one report
+			c.report(withStore(2, storereport.Store{Verdict: storereport.Clean, Current: 1}))
+		}
+	}
 	c.wantHolders(destroyWait+2*time.Minute, 0)
+}
+
+// closedEverywhere reports whether every node has a wait or a hold.
+func (c *retiring) closedEverywhere() bool {
+	return !slices.ContainsFunc(c.all, func(i int) bool {
+		d := c.destruction(i)
+		return d == nil || d.WaitSeconds == 0 && d.State != admin.DestructionHeld
+	})
 }

@@ -33,7 +33,7 @@ type retiring struct {
 }
 
 func unattended(c *Cluster) {
-	c.rotation = config.Rotation{DestroyAfter: config.Duration(destroyWait), Reporters: []string{"app"}}
+	c.rotation = config.Rotation{DestroyAfter: config.Duration(destroyWait), Reporters: []string{"app"}, CloseAfter: new(config.Duration)}
 }
 
 func newRetiring(t *testing.T, n int, opts ...Option) *retiring {

@@ -67,11 +67,15 @@ func destroyCommand() *cobra.Command {
 	selected := epochRange{withAborted: true}
 	var order erasureFlags
 	c := &cobra.Command{
-		Use:   "destroy NAME {--epoch N | --before N} --after DURATION --dir DIR",
+		Use:   "destroy {NAME | PATTERN} {--epoch N | --before N} --after DURATION --dir DIR",
 		Short: "Erase this node's keys of a retired epoch after a wait",
 		Long: `Close a retired epoch on this node, and erase its keys if no member sees it used during
 the wait. An attempt to decrypt holds the destruction until you schedule it again.
-"tae-node keyset list" shows its state.
+"tae-node keyset list" shows its state. A store that was last reported as unclean, or has
+vanished or shrunk, postpones the erasure; see "tae-node keyset forget-store".
+
+A quoted pattern such as 'tenant-*' requires --after or --cancel. It selects the retired
+epochs that each keyset has.
 
 Without --after, the keys are erased at once. Objects still in the epoch are unrecoverable
 once fewer than t nodes hold or archive its keys.
@@ -85,6 +89,9 @@ destruction if it cannot. Share backups still contain the keys too.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := order.check(c); err != nil {
 				return err
+			}
+			if isPattern(args[0]) {
+				return destroyMany(c, args, &selected, &order)
 			}
 			epochs, err := selected.resolve(c, dir, args[0])
 			if err == nil && len(epochs) > 0 && !order.Cancel {
@@ -102,6 +109,39 @@ destruction if it cannot. Share backups still contain the keys too.`,
 	order.add(c)
 	c.Flags().BoolVar(&order.WithoutBackup, "without-backup", false, "erase the keys even if this node cannot archive them")
 	return dirFlag(c, &dir)
+}
+
+func destroyMany(c *cobra.Command, args []string, selected *epochRange, order *erasureFlags) error {
+	if order.After == 0 && !order.Cancel {
+		return exit.With(exit.Usage, errors.New("a pattern requires --after or --cancel; erase at once only by name"))
+	}
+	if err := selected.check(c); err != nil {
+		return err
+	}
+	s, err := selectKeysets(c, args, false)
+	if err != nil {
+		return err
+	}
+	names := admin.Names(s.keysets, admin.Held)
+	if len(names) == 0 {
+		return s.noMatch()
+	}
+	var outcomes []outcome
+	for _, name := range names {
+		epochs := selected.retired(s.keysets, name)
+		if len(epochs) == 0 {
+			fmt.Fprintf(cli.Notes(c), "keyset %s has no such retired epoch\n", name)
+		} else if !order.Cancel {
+			if err := confirmDestroy(c, s.dir, name, epochs, order); err != nil {
+				return err
+			}
+		}
+		for _, epoch := range epochs {
+			info, err := admin.EraseEpoch(c.Context(), s.dir, name, epoch, order.Erasure)
+			outcomes = append(outcomes, outcome{name, info, err})
+		}
+	}
+	return s.report(outcomes)
 }
 
 // confirmDestroy shows what still uses the epochs, and asks for confirmation.
@@ -128,6 +168,10 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 	if order.After != 0 {
 		if u, err := admin.AskUsage(c.Context(), dir, name); err == nil { // the order reports the same errors
 			warnAboutStores(c, u)
+			if names := u.Uncovered(slices.Max(epochs)); len(names) > 0 {
+				cli.Warnf(c.ErrOrStderr(), "no report covers these writers of keyset %s: %s; a program that caches its key, such as Vault with auto-unseal, "+
+					"reads nothing during the wait and will not hold it: restart it or rotate its key first", name, strings.Join(names, ", "))
+			}
 		}
 	}
 	which := fmt.Sprint("epoch ", epochs[0])
@@ -184,6 +228,9 @@ func retirementNote(k *admin.KeysetInfo) (note string) {
 		note += "; destruction " + k.Destruction.String()
 	case k.Deletion != nil:
 		note += "; deletion " + k.Deletion.String()
+	}
+	for _, r := range k.ErasedReads {
+		note += "; reads of erased epochs: " + r.String()
 	}
 	return note
 }

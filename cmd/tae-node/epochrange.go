@@ -27,12 +27,30 @@ func (r *epochRange) flags(c *cobra.Command) {
 	f.BoolVar(&r.json, "json", false, "print one JSON object, or an array with --before")
 }
 
+func (r *epochRange) check(c *cobra.Command) error {
+	if c.Flags().Changed("epoch") == c.Flags().Changed("before") {
+		return exit.With(exit.Usage, errors.New("exactly one of --epoch and --before is required"))
+	}
+	return nil
+}
+
+// retired is resolve for one of many keysets, which need not all have the same epochs.
+func (r *epochRange) retired(all []admin.KeysetInfo, name string) (epochs []uint16) {
+	for _, k := range all {
+		state := admin.ParseState(k.State)
+		if k.Name == name && (state == admin.StateRetired || state == admin.StateClosed) && (k.Epoch == r.epoch || k.Epoch < r.before) {
+			epochs = append(epochs, k.Epoch)
+		}
+	}
+	return slices.Compact(epochs)
+}
+
 // resolve returns the selected epochs in ascending order.
 func (r *epochRange) resolve(c *cobra.Command, dir, name string) (epochs []uint16, err error) {
-	switch one := c.Flags().Changed("epoch"); {
-	case one == c.Flags().Changed("before"):
-		return nil, exit.With(exit.Usage, errors.New("exactly one of --epoch and --before is required"))
-	case one:
+	if err := r.check(c); err != nil {
+		return nil, err
+	}
+	if c.Flags().Changed("epoch") {
 		return []uint16{r.epoch}, nil
 	}
 	s, err := admin.Status(c.Context(), dir)

@@ -27,7 +27,7 @@ func keysetCommand() *cobra.Command {
 		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
 		forMany(serveCommand(), serveMany),
 		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
-	parent.AddCommand(recallCommand(), usageCommand(), deleteCommand(),
+	parent.AddCommand(recallCommand(), usageCommand(), deleteCommand(), forgetStoreCommand(), resumeCommand(),
 		verbCommand("disable", "Refuse all client operations on this node (reversible)", admin.DisableKeyset),
 		verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset))
 	return parent
@@ -118,6 +118,10 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 	}
 	if _, cluster, _, err := daemon.Check(dir); err == nil && info.N < len(cluster.Members) && info.T < cluster.LeastThreshold() {
 		fmt.Fprintf(c.ErrOrStderr(), "the keyset omits some nodes of the cluster, so clients need min_threshold: %d in client.yaml\n", info.T)
+	}
+	if info.UpgradeClients {
+		cli.Warnf(c.ErrOrStderr(), "this is the keyset's first reshare of several epochs, which auto_accept does not cover: the operator of every other member must run "+
+			"`tae-node keyset accept %s --from NODE`, naming this node; no new epoch is possible until then, or until `tae-node keyset abort %[1]s`", info.Name)
 	}
 	if w.noWait {
 		printWarning(c, unreachableMembers(c.Context(), dir, info))

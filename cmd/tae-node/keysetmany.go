@@ -24,6 +24,8 @@ type selection struct {
 	keysets []admin.KeysetInfo
 }
 
+func isPattern(arg string) bool { return strings.ContainsAny(arg, "*?[") }
+
 // keysetPattern returns the pattern in args, or * if there is none.
 func keysetPattern(args []string, all bool) (string, error) {
 	switch {
@@ -83,7 +85,7 @@ func forMany(c *cobra.Command, many func(*selection) error) *cobra.Command {
 		return oneArg(c, args)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if !*all && !strings.ContainsAny(args[0], "*?[") {
+		if !*all && !isPattern(args[0]) {
 			return one(c, args)
 		}
 		s, err := selectKeysets(c, args, *all)
@@ -158,7 +160,7 @@ func rotateMany(s *selection) error {
 	if len(names) == 0 {
 		return s.noMatch()
 	}
-	outcomes := s.start("proposing a new epoch", names, admin.RotateKeyset)
+	outcomes := s.start("proposing a new epoch", names, namingTheWayOut(admin.RotateKeyset))
 	if !s.flag("no-wait") {
 		s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
 			return waitServing(ctx, cli.Notes(s.c), s.dir, o.info)

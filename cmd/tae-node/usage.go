@@ -96,9 +96,14 @@ func counterText(c records.Counter) string {
 }
 
 func warnAboutStores(c *cobra.Command, u *admin.Usage) {
+	for _, s := range u.Stores {
+		if s.Doubt != "" {
+			cli.Warnf(c.ErrOrStderr(), "%s", s.Doubt)
+		}
+	}
 	for _, r := range u.Reports {
 		for _, s := range r.Stores {
-			if s.Verdict != storereport.Clean {
+			if s.Verdict != storereport.Clean && len(u.Stores) == 0 { // a node up to 0.3.0 remembers none
 				cli.Warnf(c.ErrOrStderr(), "%s reports store %q as %s", r.Reporter, s.Name, s.Verdict)
 			}
 		}

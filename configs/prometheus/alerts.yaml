@@ -119,7 +119,7 @@ groups:
         labels: {severity: warn}
         annotations:
           summary: A destruction of keys of {{ $labels.keyset }} is {{ $labels.state }}
-          remedy: tae-node doctor names the member, report or writer that it is waiting for.
+          remedy: tae-node doctor names the member, store, report or writer that it is waiting for.
       - alert: TaeRotationUnfinished
         expr: max by (keyset) (tae_destructions{state="pending"}) > 0
         for: 72h
@@ -127,6 +127,40 @@ groups:
         annotations:
           summary: A retired epoch of {{ $labels.keyset }} has had no clean report for three days
           remedy: tae-node keyset usage shows the latest reports. Check that tae-client rotate --stores runs and succeeds.
+      - alert: TaeErasedEpochRead
+        expr: max by (keyset) (tae_erased_epoch_reads) > 0
+        labels: {severity: page}
+        annotations:
+          summary: A client asks for an erased epoch of {{ $labels.keyset }}
+          remedy: tae-node doctor names the client. Add its store to the inventory, then run tae-node keyset resume on every member.
+      - alert: TaeRotationOverdue
+        expr: max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: The active epoch of {{ $labels.keyset }} is two periods old
+          remedy: The nodes log the cause as "scheduled rotation postponed". tae-node keyset list shows aborted and pending proposals.
+      - alert: TaeEpochDatedAhead
+        expr: min by (keyset) (tae_active_epoch_age_seconds) < -60 and max by (keyset) (tae_rotation_period_seconds) > 0
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: A wrong clock has dated the active epoch of {{ $labels.keyset }} in the future, which delays its rotation
+          remedy: Correct the clock, run tae-node keyset rotate, and approve with tae-node keyset accept.
+      - alert: TaeEraEnding
+        expr: min by (keyset) (tae_era_epochs_left) <= 3 and max by (keyset) (tae_rotation_period_seconds) > 0
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: Scheduled rotation of {{ $labels.keyset }} stops at the end of its era, after {{ $value }} more epochs
+          remedy: Upgrade all clients. In the era's last epoch, run tae-node keyset rotate --new-era.
+      - alert: TaeEpochOutlived
+        expr: max by (keyset, epoch) (tae_retired_epoch_age_seconds / (tae_retired_epoch_limit_seconds > 0)) > 1
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: Epoch {{ $labels.epoch }} of {{ $labels.keyset }} should have been erased by now
+          remedy: tae-node keyset list says what its destruction waits for, and tae-node keyset usage who still uses it.
       - alert: TaeSlow
         expr: histogram_quantile(0.99, sum by (le, op) (rate(tae_request_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -166,3 +166,39 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeDestructionHeld",keyset="a"}', value: 1}
           - {labels: '{alertname="TaeDestructionStalled",keyset="b"}', value: 1}
+  - name: each stall of unattended rotation alerts, a healthy or unscheduled keyset does not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae",instance="n1"}', values: 1x15}
+      - {series: 'tae_active_epoch_age_seconds{keyset="healthy",instance="n1"}', values: 3000+60x15}
+      - {series: 'tae_rotation_period_seconds{keyset="healthy",instance="n1"}', values: 3600x15}
+      - {series: 'tae_era_epochs_left{keyset="healthy",instance="n1"}', values: 40x15}
+      - {series: 'tae_active_epoch_age_seconds{keyset="manual",instance="n1"}', values: 900000+60x15}
+      - {series: 'tae_rotation_period_seconds{keyset="manual",instance="n1"}', values: 0x15}
+      - {series: 'tae_era_epochs_left{keyset="manual",instance="n1"}', values: 0x15}
+      - {series: 'tae_active_epoch_age_seconds{keyset="era",instance="n1"}', values: 0+60x15}
+      - {series: 'tae_rotation_period_seconds{keyset="era",instance="n1"}', values: 3600x15}
+      - {series: 'tae_era_epochs_left{keyset="era",instance="n1"}', values: 3x15}
+      - {series: 'tae_active_epoch_age_seconds{keyset="aborted",instance="n1"}', values: 7200+60x15}
+      - {series: 'tae_rotation_period_seconds{keyset="aborted",instance="n1"}', values: 3600x15}
+      - {series: 'tae_era_epochs_left{keyset="aborted",instance="n1"}', values: 40x15}
+      - {series: 'tae_active_epoch_age_seconds{keyset="clock",instance="n1"}', values: -900000+60x15}
+      - {series: 'tae_rotation_period_seconds{keyset="clock",instance="n1"}', values: 3600x15}
+      - {series: 'tae_era_epochs_left{keyset="clock",instance="n1"}', values: 40x15}
+      - {series: 'tae_retired_epoch_age_seconds{keyset="healthy",epoch="1",instance="n1"}', values: 3000+60x15}
+      - {series: 'tae_retired_epoch_limit_seconds{keyset="healthy",epoch="1",instance="n1"}', values: 7000x15}
+      - {series: 'tae_retired_epoch_age_seconds{keyset="manual",epoch="1",instance="n1"}', values: 900000+60x15}
+      - {series: 'tae_retired_epoch_limit_seconds{keyset="manual",epoch="1",instance="n1"}', values: 0x15}
+      - {series: 'tae_retired_epoch_age_seconds{keyset="restarting",epoch="1",instance="n1"}', values: 7000+60x15}
+      - {series: 'tae_retired_epoch_limit_seconds{keyset="restarting",epoch="1",instance="n1"}', values: 7000x15}
+      - {series: 'tae_erased_epoch_reads{keyset="healthy",instance="n1"}', values: 0x15}
+      - {series: 'tae_erased_epoch_reads{keyset="lost",instance="n1"}', values: 0x5 1x10}
+    promql_expr_test:
+      - expr: group by (alertname, keyset) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TaeEraEnding",keyset="era"}', value: 1}
+          - {labels: '{alertname="TaeRotationOverdue",keyset="aborted"}', value: 1}
+          - {labels: '{alertname="TaeEpochDatedAhead",keyset="clock"}', value: 1}
+          - {labels: '{alertname="TaeEpochOutlived",keyset="restarting"}', value: 1}
+          - {labels: '{alertname="TaeErasedEpochRead",keyset="lost"}', value: 1}

@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -70,10 +71,25 @@ func (n *Node) EpochAge() time.Duration {
 // Rotation is the schedule on which a node proposes epochs.
 type Rotation struct {
 	Period  Duration `yaml:"period,omitempty"`       // age of the active epoch; 0: no schedule
-	Keysets []string `yaml:"keysets,flow,omitempty"` // default: all
+	Keysets []string `yaml:"keysets,flow,omitempty"` // names, or patterns such as tenant-*; default: all
 	// With DestroyAfter the node schedules destructions by itself, on the word of all Reporters.
 	DestroyAfter Duration `yaml:"destroy_after,omitempty"`
 	Reporters    []string `yaml:"reporters,flow,omitempty"`
+	// CloseAfter is how long it leaves an epoch open after its retirement and its last read.
+	CloseAfter *Duration `yaml:"close_after,omitempty"`
+}
+
+// Applies reports whether the settings cover a keyset.
+func (r Rotation) Applies(keyset string) bool {
+	return len(r.Keysets) == 0 || slices.ContainsFunc(r.Keysets, func(pattern string) bool { return Covers(pattern, keyset) })
+}
+
+// OpenFor returns CloseAfter or its default: a day, or half of DestroyAfter if that is less.
+func (r Rotation) OpenFor() time.Duration {
+	if r.CloseAfter == nil {
+		return min(24*time.Hour, time.Duration(r.DestroyAfter)/2)
+	}
+	return time.Duration(*r.CloseAfter)
 }
 
 // Destroy guards the erasure of keys.
@@ -83,8 +99,8 @@ type Destroy struct {
 
 func (r Rotation) check(minEpochAge, minWait time.Duration) error {
 	for _, name := range r.Keysets {
-		if err := CheckName(name); err != nil {
-			return fmt.Errorf("rotation.keysets: %w", err)
+		if !IsKeysetPattern(name) {
+			return fmt.Errorf("rotation.keysets: %s; a pattern such as 'tenant-*' ends in *", nameRule)
 		}
 	}
 	for _, name := range r.Reporters {
@@ -97,6 +113,8 @@ func (r Rotation) check(minEpochAge, minWait time.Duration) error {
 		return errors.New("rotation.destroy_after and rotation.reporters: set both or neither; a reporter is a client that runs `tae-client rotate --stores`")
 	case r.DestroyAfter != 0 && time.Duration(r.DestroyAfter) < max(minWait, time.Second):
 		return fmt.Errorf("rotation.destroy_after: must be at least 1s and at least destroy.min_wait, which is %v", minWait)
+	case r.CloseAfter != nil && r.DestroyAfter == 0:
+		return errors.New("rotation.close_after: requires rotation.destroy_after")
 	case r.Period == 0 && r.DestroyAfter == 0 && len(r.Keysets) > 0:
 		return errors.New("rotation.period: missing, for example 90d")
 	case r.Period != 0 && time.Duration(r.Period) < max(minEpochAge, time.Second):
@@ -206,7 +224,10 @@ func (n *Node) check(file string) error {
 // packages define, by the name of the setting.
 func (n *Node) Settings(defaults map[string]string) []Setting {
 	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "rotation.period": "none", "rotation.keysets": "all",
-		"rotation.destroy_after": "none", "rotation.reporters": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
+		"rotation.destroy_after": "none", "rotation.reporters": "none", "rotation.close_after": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
+	if n.Rotation.DestroyAfter != 0 {
+		all["rotation.close_after"] = n.Rotation.OpenFor().String()
+	}
 	maps.Copy(all, defaults)
 	return settings(n, n.from, NodeVariables, all)
 }

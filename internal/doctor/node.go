@@ -143,6 +143,8 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	}
 	for _, k := range status.Keysets {
 		r.retirement(dir, &k)
+		r.erasedReads(dir, &k)
+		r.rotation(&k, status.Keysets)
 		if admin.ParseState(k.State) == admin.StateDamaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
 			r.command("keyset", "repair", k.Name)

@@ -3,9 +3,11 @@ package doctor
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/units"
 )
 
 func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
@@ -25,6 +27,50 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 		r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
 	default:
 		r.ok(check, "%s %v", what, d)
+	}
+}
+
+func (r *Report) erasedReads(dir string, k *admin.KeysetInfo) {
+	for _, read := range k.ErasedReads {
+		if read.New == 0 {
+			continue
+		}
+		r.warn("keyset "+k.Name, "find that client's store and add it to the inventory, then run on every member: tae-node keyset resume "+k.Name+" --dir "+dir,
+			"reads of erased epochs: %v", read)
+		r.command("keyset", "resume", k.Name)
+	}
+}
+
+// rotation judges the outcome, so that it also notices a stall whose cause nobody foresaw.
+func (r *Report) rotation(k *admin.KeysetInfo, all []admin.KeysetInfo) {
+	const check = "rotation"
+	if admin.ParseState(k.State) != admin.StateActive || k.Disabled {
+		return
+	}
+	before, age := len(r.Findings), time.Duration(k.AgeSeconds)*time.Second
+	if k.Rotation != nil && age < -time.Minute {
+		r.warn(check, "correct the clock, then run `tae-node keyset rotate "+k.Name+"`, and approve it with `tae-node keyset accept`",
+			"keyset %s: epoch %d is dated %s ahead, so scheduled rotation waits that much longer", k.Name, k.Epoch, units.FormatDuration(-age))
+	}
+	if k.Rotation != nil && k.Rotation.PeriodSeconds > 0 {
+		period := time.Duration(k.Rotation.PeriodSeconds * float64(time.Second))
+		if left := int(k.LastEpoch) - int(k.Epoch); left <= admin.EraNotice {
+			r.warn(check, "upgrade all clients; in epoch "+fmt.Sprint(k.LastEpoch)+", run `tae-node keyset rotate "+k.Name+" --new-era`",
+				"keyset %s: scheduled rotation stops at the end of the era, after %d more epochs", k.Name, left)
+		}
+		if age >= 2*period {
+			r.warn(check, "the node's log gives the cause under \"scheduled rotation postponed\"; see `tae-node keyset list`, and run `tae-node keyset rotate "+k.Name+"`",
+				"keyset %s: epoch %d has been active for %s, but rotation.period is %s", k.Name, k.Epoch, units.FormatDuration(age), units.FormatDuration(period))
+		}
+	}
+	for _, l := range admin.Lifetimes(k, all) {
+		if l.Limit > 0 && l.Age > l.Limit {
+			r.warn(check, "`tae-node keyset list` says what its destruction waits for, and `tae-node keyset usage "+k.Name+"` who still uses it",
+				"keyset %s: epoch %d was retired %s ago, and should have been erased within %s", k.Name, l.Epoch, units.FormatDuration(l.Age), units.FormatDuration(l.Limit))
+		}
+	}
+	if k.Rotation != nil && len(r.Findings) == before {
+		r.ok(check, "keyset %s is on schedule", k.Name)
 	}
 }
 

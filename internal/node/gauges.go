@@ -28,10 +28,17 @@ var (
 
 	descDestructions = prometheus.NewDesc("tae_destructions", "Planned destructions of epochs, and deletions of the keyset, by state.", []string{"keyset", "state"}, nil)
 	descDisabled     = prometheus.NewDesc("tae_keyset_disabled", "1 if the keyset is disabled or deleted here.", []string{"keyset"}, nil)
+	descErasedReads  = prometheus.NewDesc("tae_erased_epoch_reads", "Requests for erased epochs from clients that may decrypt, since the operator last ran keyset resume.", []string{"keyset"}, nil)
+	descActiveAge    = prometheus.NewDesc("tae_active_epoch_age_seconds", "Age of the active epoch; negative if a wrong clock dated it.", []string{"keyset"}, nil)
+	descPeriod       = prometheus.NewDesc("tae_rotation_period_seconds", "The setting rotation.period; 0 if it does not apply to the keyset.", []string{"keyset"}, nil)
+	descEraLeft      = prometheus.NewDesc("tae_era_epochs_left", "Epochs that can follow the active one in its era.", []string{"keyset"}, nil)
+	descRetiredAge   = prometheus.NewDesc("tae_retired_epoch_age_seconds", "Time since a live epoch was retired.", []string{"keyset", "epoch"}, nil)
+	descRetiredLimit = prometheus.NewDesc("tae_retired_epoch_limit_seconds", "The age by which it should be erased: close_after and three waits; 0 if nothing is meant to erase it.", []string{"keyset", "epoch"}, nil)
 )
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descDestructions, descDisabled, descPeerUp, descPeerRTT, descPeerSkew} {
+	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descDestructions, descDisabled,
+		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew} {
 		out <- d
 	}
 }
@@ -73,6 +80,7 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(descDamaged, damaged)
 	collectRetirement(list, gauge)
+	collectAges(list, out)
 	for _, p := range g.n.monitor.watched() {
 		up := 0
 		if p.Status != nil {
@@ -101,6 +109,33 @@ func collectRetirement(list []keysets.Status, gauge func(d *prometheus.Desc, v i
 	}
 	for name, value := range disabled {
 		gauge(descDisabled, value, name)
+	}
+}
+
+func collectAges(list []keysets.Status, out chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
+	epochs := map[string][]admin.KeysetInfo{}
+	for _, k := range list {
+		epochs[k.ID] = append(epochs[k.ID], k.KeysetInfo)
+	}
+	gauge(descRetiredAge, 0, noKeyset, "0") // so that the metrics exist before the first rotation
+	gauge(descRetiredLimit, 0, noKeyset, "0")
+	for name, k := range newestByName(list) {
+		var reads uint64
+		for _, r := range k.ErasedReads {
+			reads += r.New
+		}
+		gauge(descErasedReads, float64(reads), name)
+		gauge(descActiveAge, float64(k.AgeSeconds), name)
+		gauge(descEraLeft, float64(k.LastEpoch)-float64(k.Epoch), name)
+		gauge(descPeriod, cmp.Or(k.Rotation, new(admin.Rotation)).PeriodSeconds, name)
+		for _, l := range admin.Lifetimes(&k.KeysetInfo, epochs[k.ID]) {
+			epoch := strconv.Itoa(int(l.Epoch))
+			gauge(descRetiredAge, l.Age.Seconds(), name, epoch)
+			gauge(descRetiredLimit, l.Limit.Seconds(), name, epoch)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 
@@ -57,10 +58,28 @@ func (r *Request) noteUse(served bool) {
 		kind = usage.RotatedOut
 		r.keeper.Usage.Note(s.Keyset, s.ToEpoch, client, usage.RotatedIn, s.Items)
 	}
-	if r.Server.Keyset(s.Keyset).Epochs[s.Epoch] == nil { // or a client could add 65,535 entries
-		s.Epoch = usage.NoEpoch
+	if r.Server.Keyset(s.Keyset).Epochs[s.Epoch] == nil {
+		if kind == usage.Refused {
+			r.keeper.NoteRefusedEpoch(r.Server.KeysetName(s.Keyset), s.Epoch, client)
+		}
+		s.Epoch = usage.NoEpoch // or a client could add 65,535 entries
 	}
 	r.keeper.Usage.Note(s.Keyset, s.Epoch, client, kind, s.Items)
+}
+
+// serveCertificates notes the requests for erased epochs. A client that lacks an epoch's
+// certificate asks for it by number, and never gets as far as a decryption.
+func serveCertificates(ctx context.Context, r *Request) []byte {
+	response := serve(ctx, r)
+	if codeOf(response) != protocol.CodeUnknownEpoch {
+		return response
+	}
+	body := r.Body() // length, name and epoch, as the server has checked
+	name, epoch := string(body[1:len(body)-2]), binary.BigEndian.Uint16(body[len(body)-2:])
+	if client, ok := r.Gate.Client(r.From); ok && r.Gate.Decide(r.From, name, "", policy.Decrypt, 0) == nil {
+		r.keeper.NoteRefusedEpoch(name, epoch, client)
+	}
+	return response
 }
 
 func (n *Node) retirementOperations() []Operation {

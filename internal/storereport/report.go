@@ -25,6 +25,8 @@ const (
 	MaxStores    = 256
 	MaxStoreName = 100 // bytes
 	MaxDuration  = 10 * 365 * 24 * time.Hour
+	MaxRemarks   = 16
+	maxRemark    = 600 // bytes
 )
 
 const (
@@ -45,6 +47,11 @@ const (
 	Failed      Verdict = "failed" // missing, unreachable or interrupted
 )
 
+// Valid reports whether v is one of the verdicts.
+func (v Verdict) Valid() bool {
+	return slices.Contains([]Verdict{Clean, LeftBehind, NotExamined, Empty, Failed}, v)
+}
+
 // A Report describes one complete pass.
 type Report struct {
 	Epoch uint16 `json:"epoch"` // active when the pass began
@@ -63,12 +70,25 @@ type Store struct {
 	Current     uint64   `json:"current"`
 	LeftBehind  uint64   `json:"left_behind"`
 	NotExamined uint64   `json:"not_examined"`
+
+	// Nodes up to 0.3.0 ignore the rest, and clients up to 0.3.0 omit it.
+
+	// Oldest is the earliest epoch of the objects left behind, or 0 if some may be older.
+	Oldest uint16 `json:"oldest,omitempty"`
+	// Hidden counts copies in an old epoch that a later pass cannot see, such as hard links.
+	Hidden uint64 `json:"hidden,omitempty"`
+	// Steady is set unless the store is expected to lose most of its objects at times.
+	Steady bool `json:"steady,omitempty"`
 }
 
 // A Response is what one node makes of a report. It is advice for the rotator's user.
 type Response struct {
 	Unknown     []string `json:"unknown,omitempty"`     // listed, but neither a client nor a past writer here
 	Unaccounted []string `json:"unaccounted,omitempty"` // wrote here, but is in no reporter's inventory
+	// Doubts and Warnings are what the sender's earlier reports add to this one. Doubts
+	// postpone the destruction of a retired epoch. Each has at most MaxRemarks texts.
+	Doubts   []string `json:"doubts,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Clean reports whether every store is.
@@ -137,7 +157,7 @@ func Parse(req []byte) (*Report, error) {
 
 func (s *Store) check() error {
 	switch {
-	case !slices.Contains([]Verdict{Clean, LeftBehind, NotExamined, Empty, Failed}, s.Verdict):
+	case !s.Verdict.Valid():
 		return errors.New("unknown verdict")
 	case s.Verdict == Clean && s.LeftBehind > 0:
 		return errors.New("called clean, but has objects left behind")
@@ -147,11 +167,19 @@ func (s *Store) check() error {
 
 // CheckStoreName refuses names that could not be shown safely on a terminal.
 func CheckStoreName(name string) error {
-	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
-	if name == "" || len(name) > MaxStoreName || !utf8.ValidString(name) || strings.ContainsFunc(name, unprintable) {
+	if name == "" || len(name) > MaxStoreName || !IsRemark(name) {
 		return fmt.Errorf("a store's name is 1 to %d bytes of printable text", MaxStoreName)
 	}
 	return nil
+}
+
+// IsRemark reports whether a node's text is short, and can be shown safely on a terminal.
+func IsRemark(text string) bool {
+	return len(text) <= maxRemark && utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+func areRemarks(texts []string) bool {
+	return len(texts) <= MaxRemarks && !slices.ContainsFunc(texts, func(text string) bool { return !IsRemark(text) })
 }
 
 // ParseResponse parses a node's whole response. A refusal is a *protocol.Refusal.
@@ -160,7 +188,7 @@ func ParseResponse(response []byte) (r Response, err error) {
 	if err != nil {
 		return r, err
 	}
-	if json.Unmarshal(body, &r) != nil || checkClients(slices.Concat(r.Unknown, r.Unaccounted)) != nil {
+	if json.Unmarshal(body, &r) != nil || checkClients(slices.Concat(r.Unknown, r.Unaccounted)) != nil || !areRemarks(r.Doubts) || !areRemarks(r.Warnings) {
 		return Response{}, protocol.ErrAnswer
 	}
 	return r, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/node/usage"
@@ -14,12 +15,13 @@ import (
 // A DestructionState is part of the JSON output and a metric label.
 type DestructionState string
 
-// The states of a destruction. The first two occur only in unattended mode.
+// The states of a destruction. The first three occur only in unattended mode.
 const (
-	DestructionPending   DestructionState = "pending" // awaits clean reports
-	DestructionBlocked   DestructionState = "blocked" // a writer is unknown or unaccounted for
+	DestructionPending   DestructionState = "pending"  // awaits clean reports
+	DestructionBlocked   DestructionState = "blocked"  // a writer is unknown or unaccounted for, or evidence stands
+	DestructionDraining  DestructionState = "draining" // stays open for rotation.close_after
 	DestructionScheduled DestructionState = "scheduled"
-	DestructionPostponed DestructionState = "postponed" // awaits a member or the final report
+	DestructionPostponed DestructionState = "postponed" // awaits a member, a store or the final report
 	DestructionOverdue   DestructionState = "overdue"   // postponed for too long
 	DestructionHeld      DestructionState = "held"      // until the operator schedules it again
 )
@@ -35,6 +37,9 @@ type Destruction struct {
 	Reason     string           `json:"reason,omitempty"` // may name clients
 	Due        time.Time        `json:"due,omitzero"`     // the earliest end of the wait
 	Unattended bool             `json:"unattended,omitempty"`
+	// WaitSeconds is the length of a wait, and OrderedSeconds the time since it first began.
+	WaitSeconds    float64 `json:"wait_seconds,omitempty"`
+	OrderedSeconds int64   `json:"ordered_seconds,omitempty"`
 	// Command schedules it again. It lacks --dir.
 	Command string `json:"command,omitempty"`
 }
@@ -48,6 +53,19 @@ func (d *Destruction) String() string {
 		text += " (" + d.Reason + ")"
 	}
 	return text
+}
+
+// An ErasedRead counts the requests for an erased epoch from clients that may decrypt.
+type ErasedRead struct {
+	Epoch    uint16    `json:"epoch"`
+	Requests uint64    `json:"requests"`
+	New      uint64    `json:"new"`              // since the operator last resumed
+	Client   string    `json:"client,omitempty"` // of the last one
+	Last     time.Time `json:"last"`
+}
+
+func (r ErasedRead) String() string {
+	return fmt.Sprintf("%d of epoch %d, the last by client %s at %s", r.Requests, r.Epoch, r.Client, r.Last.Format(time.RFC3339))
 }
 
 // An Erasure is an operator's order about the keys of an epoch or a keyset.
@@ -66,6 +84,43 @@ type Usage struct {
 	Members     []MemberUsage `json:"members"`
 	Reports     []StoreReport `json:"reports"`               // the latest of each client since this node started
 	Unaccounted []string      `json:"unaccounted,omitempty"` // writers that no report lists, if there is one
+	// Stores are those that this node remembers. Reporters are the clients whose rotations do
+	// not make them writers.
+	Stores    []RememberedStore `json:"stores,omitempty"`
+	Reporters []string          `json:"reporters,omitempty"`
+}
+
+// Uncovered returns the writers of an epoch or an earlier one that no report from a later
+// epoch lists.
+func (u *Usage) Uncovered(epoch uint16) (names []string) {
+	for _, m := range u.Members {
+		record := usage.Record{Entries: m.Entries}
+		rotators := slices.DeleteFunc(record.Rotators(epoch), func(name string) bool { return slices.Contains(u.Reporters, name) })
+		names = slices.Concat(names, record.Writers(epoch), rotators)
+	}
+	for _, r := range u.Reports {
+		if listed := r.Clients(); r.Epoch > epoch {
+			names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(listed, name) })
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// A RememberedStore is a store that some client has reported to this node.
+type RememberedStore struct {
+	Name     string              `json:"name"`
+	Reporter string              `json:"reporter"`
+	Checked  time.Time           `json:"checked,omitzero"`
+	Verdict  storereport.Verdict `json:"verdict"`
+	Objects  uint64              `json:"objects"`
+	Doubt    string              `json:"doubt,omitempty"` // why it may still need a live epoch
+}
+
+// A StoreName selects remembered stores. Without Reporter, only one may have the name.
+type StoreName struct {
+	Name     string `json:"name"`
+	Reporter string `json:"reporter,omitempty"`
 }
 
 // A MemberUsage is one member's record, or the reason why it is missing.
@@ -115,6 +170,20 @@ func erase(ctx context.Context, dir, name, route string, e Erasure) (*KeysetInfo
 	}
 	i := new(KeysetInfo)
 	return i, call(ctx, dir, http.MethodPost, "/keysets/"+name+"/"+route, e, i)
+}
+
+// ForgetStore makes the node that runs in dir forget all that it was told about a store.
+func ForgetStore(ctx context.Context, dir, name string, s StoreName) (*KeysetInfo, error) {
+	if err := protocol.CheckName(name); err != nil {
+		return nil, err
+	}
+	i := new(KeysetInfo)
+	return i, call(ctx, dir, http.MethodPost, "/keysets/"+name+"/forget-store", s, i)
+}
+
+// ResumeErasure acknowledges the reads of held and erased epochs at the node that runs in dir.
+func ResumeErasure(ctx context.Context, dir, name string) (*KeysetInfo, error) {
+	return keysetVerb(ctx, dir, name, "resume")
 }
 
 // DisableKeyset makes the node that runs in dir refuse all client operations on a keyset.

@@ -52,6 +52,10 @@ type KeysetInfo struct {
 	Deletion    *Destruction `json:"deletion,omitempty"`    // of the keyset; set on its newest epoch
 	Archive     *Archive     `json:"archive,omitempty"`
 	Recall      *Recall      `json:"recall,omitempty"`
+
+	// These concern the whole keyset too, and are set on its newest epoch.
+	Rotation    *Rotation    `json:"rotation,omitempty"`
+	ErasedReads []ErasedRead `json:"erased_reads,omitempty"`
 }
 
 // Erased reports whether this node has destroyed the epoch.

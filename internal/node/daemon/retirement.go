@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -17,6 +18,11 @@ func (a *adminServer) retirementRoutes(mux *http.ServeMux) {
 	})
 	mux.HandleFunc("POST /keysets/{name}/epochs/{epoch}/erasure", a.eraseEpoch)
 	mux.HandleFunc("POST /keysets/{name}/deletion", a.deleteKeyset)
+	mux.HandleFunc("POST /keysets/{name}/forget-store", a.forgetStore)
+	mux.HandleFunc("POST /keysets/{name}/resume", func(w http.ResponseWriter, r *http.Request) {
+		name := r.PathValue("name")
+		a.act(w, "resume", name, 0, "", func() (admin.KeysetInfo, error) { return a.result(name, 0, a.control.Keeper.Resume(name)) })
+	})
 	for verb, disabled := range map[string]bool{"disable": true, "enable": false} {
 		mux.HandleFunc("POST /keysets/{name}/"+verb, func(w http.ResponseWriter, r *http.Request) {
 			name := r.PathValue("name")
@@ -39,6 +45,18 @@ func (a *adminServer) eraseEpoch(w http.ResponseWriter, r *http.Request) {
 			return a.control.Keysets.Destroy(name, epoch, keysets.Destruction{WithoutBackup: e.WithoutBackup})
 		}
 		return a.result(name, epoch, a.control.Keeper.Schedule(r.Context(), name, epoch, e))
+	})
+}
+
+func (a *adminServer) forgetStore(w http.ResponseWriter, r *http.Request) {
+	var s admin.StoreName
+	if err := decode(r, &s); err != nil {
+		admin.Reply(w, nil, err)
+		return
+	}
+	name := r.PathValue("name")
+	a.act(w, "forget-store", name, 0, fmt.Sprintf("%.100q of %.64s", s.Name, cmp.Or(s.Reporter, "any reporter")), func() (admin.KeysetInfo, error) {
+		return a.result(name, 0, a.control.Keeper.ForgetStore(name, s))
 	})
 }
 
@@ -92,6 +110,9 @@ func (a *adminServer) describePublic() admin.NodeStatus {
 		}
 		if k.Recall != nil {
 			k.Recall.Clients = nil
+		}
+		for i := range k.ErasedReads {
+			k.ErasedReads[i].Client = ""
 		}
 	}
 	return s

@@ -60,7 +60,7 @@ func (s *schedule) interval() time.Duration { return min(time.Duration(s.Period)
 
 func (s *schedule) check(all []admin.KeysetInfo) {
 	for _, name := range s.Keysets {
-		if !slices.ContainsFunc(all, func(k admin.KeysetInfo) bool { return k.Name == name }) {
+		if !slices.ContainsFunc(all, func(k admin.KeysetInfo) bool { return config.Covers(name, k.Name) }) {
 			s.report(name, errors.New("rotation.keysets names it, but this node has no such keyset"))
 		}
 	}
@@ -79,7 +79,7 @@ func (s *schedule) check(all []admin.KeysetInfo) {
 // due staggers the members, so that one proposes even if all have the same schedule.
 func (s *schedule) due(k admin.KeysetInfo) bool {
 	delay := 2 * s.interval() * time.Duration(slices.Index(k.Members, s.self))
-	return admin.ParseState(k.State) == admin.StateActive && !k.Disabled && (len(s.Keysets) == 0 || slices.Contains(s.Keysets, k.Name)) &&
+	return admin.ParseState(k.State) == admin.StateActive && !k.Disabled && s.Applies(k.Name) &&
 		time.Duration(k.AgeSeconds)*time.Second-delay >= time.Duration(s.Period)
 }
 
@@ -95,7 +95,7 @@ func obstacle(active admin.KeysetInfo, all []admin.KeysetInfo) error {
 		case k.Epoch > active.Epoch && aborted:
 			return fmt.Errorf("an attempt at epoch %d was aborted; `tae-node keyset rotate %s` continues", k.Epoch, k.Name)
 		case k.Epoch > active.Epoch, k.Epoch == active.Epoch && k.Attempt > active.Attempt && !aborted:
-			return errors.New("a proposal is pending; see `tae-node keyset list`")
+			return fmt.Errorf("a proposal is pending; run `tae-node keyset accept %s` on the members that `tae-node keyset list` names, or `tae-node keyset abort %[1]s`", k.Name)
 		}
 	}
 	return nil

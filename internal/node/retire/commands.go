@@ -94,7 +94,12 @@ func (k *Keeper) order(ctx context.Context, h keysets.Holding, epoch uint16, e a
 	defer k.poke()
 	s := newSchedule(e.After, p, k.now())
 	s.WithoutBackup = e.WithoutBackup
-	return k.start(h, t, s)
+	if err := k.start(h, t, s); err != nil {
+		return err
+	}
+	k.evidence.change(t.keyset, func(e *evidence) { e.dropHold(epoch) }) // the operator has answered it
+	k.storeEvidence(t.keyset)
+	return nil
 }
 
 // start stores a new schedule and closes its target. Callers hold acting.

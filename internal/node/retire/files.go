@@ -136,6 +136,12 @@ func (ss *schedules) setUnscheduled(reasons map[target]admin.Destruction) {
 	ss.unscheduled = reasons
 }
 
+func (ss *schedules) anyUnscheduled() bool {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	return len(ss.unscheduled) > 0
+}
+
 func (ss *schedules) whyUnscheduled(t target) (admin.Destruction, bool) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()

@@ -24,6 +24,7 @@ import (
 type Keys interface {
 	Holdings() []keysets.Holding
 	Holding(protocol.KeysetID) (keysets.Holding, bool)
+	Snapshot() []keysets.Status
 	CloseEpoch(name string, epoch uint16, undo bool) (admin.KeysetInfo, error)
 	Destroy(name string, epoch uint16, how keysets.Destruction) (admin.KeysetInfo, error)
 	Delete(protocol.KeysetID) error
@@ -52,6 +53,7 @@ type Keeper struct {
 	schedules *schedules
 	disabled  *disabled
 	reports   reports
+	evidence  *evidenceFiles
 	wake      chan struct{}
 
 	// acting makes a decision and its effect one step, so that a cancellation that has
@@ -68,6 +70,9 @@ func Open(cfg Config) (k *Keeper, err error) {
 		return nil, err
 	}
 	if k.schedules, err = openSchedules(cfg.Sealer, continuous); err != nil {
+		return nil, err
+	}
+	if k.evidence, err = openEvidence(cfg.Sealer, cfg.Logger); err != nil {
 		return nil, err
 	}
 	k.disabled, err = openDisabled(cfg.Sealer.FS())

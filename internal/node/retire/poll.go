@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/usage"
+	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 
@@ -37,10 +38,12 @@ const (
 type observation struct {
 	usage.Coverage
 	usage.Activity
-	Now     time.Time     `json:"now"`
-	Writers []string      `json:"writers,omitempty"`
-	Held    bool          `json:"held,omitempty"`
-	Entries []usage.Entry `json:"entries,omitempty"`
+	Now      time.Time     `json:"now"`
+	Writers  []string      `json:"writers,omitempty"`
+	Rotators []string      `json:"rotators,omitempty"`
+	Held     bool          `json:"held,omitempty"`
+	Entries  []usage.Entry `json:"entries,omitempty"`
+	objections
 }
 
 // A poll has one response for every member, this node included: a node sees only the quorums
@@ -56,9 +59,11 @@ type response struct {
 	observation
 }
 
-func (p poll) writers() (names []string) {
+// writers includes the clients that rotated objects in, except reporters: such a client has a
+// store, whose first writer the nodes may never have seen.
+func (p poll) writers(reporters []string) (names []string) {
 	for _, m := range p.responses {
-		names = append(names, m.Writers...)
+		names = slices.Concat(names, m.Writers, without(m.Rotators, reporters))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -96,7 +101,10 @@ func (k *Keeper) observe(t target, why purpose) (o observation, err error) {
 		o.Entries = r.Entries
 	} else if r, err = k.Usage.Watch(t.keyset, t.epoch); err != nil {
 		return o, fmt.Errorf("cannot store its usage record: %w", err)
+	} else if err = k.evidence.store(t.keyset); err != nil {
+		return o, fmt.Errorf("cannot store its remembered stores: %w", err)
 	}
+	o.Rotators, o.objections = r.Rotators(t.epoch), k.evidence.of(t.keyset).against(t)
 	s := k.schedules.get(t)
 	o.Coverage, o.Activity, o.Writers = r.Coverage, r.Activity(t.epoch), r.Writers(t.epoch)
 	o.Now, o.Held = k.now().wall, s != nil && s.Hold != ""
@@ -106,10 +114,10 @@ func (k *Keeper) observe(t target, why purpose) (o observation, err error) {
 var errInvalid = errors.New("sent an invalid response")
 
 func parseObservation(body []byte) (o observation, err error) {
-	if json.Unmarshal(body, &o) != nil || o.ID == "" || len(o.ID) > maxRecordID {
+	if json.Unmarshal(body, &o) != nil || o.ID == "" || len(o.ID) > maxRecordID || !storereport.IsRemark(o.Doubt) || !storereport.IsRemark(o.Stop) {
 		return observation{}, errInvalid
 	}
-	names := slices.Clone(o.Writers)
+	names := slices.Concat(o.Writers, o.Rotators)
 	if o.Client != "" {
 		names = append(names, o.Client)
 	}

@@ -1,6 +1,7 @@
 package retire
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,13 +9,14 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 
 // reports holds the latest report of each client. They are not stored: a node that was down
-// may have missed a later one that was not clean.
+// may have missed a later one that was not clean. Only what speaks against an erasure is.
 type reports struct {
 	mu     sync.Mutex
 	latest map[protocol.KeysetID]map[string]*report
@@ -58,14 +60,85 @@ func (k *Keeper) Report(active *protocol.Terms, client string, req []byte, isCli
 		return storereport.Response{}, err
 	}
 	record, now := k.Usage.Record(active.Keyset), k.now()
-	writers := record.Writers(usage.AllEpochs)
-	unknown := slices.DeleteFunc(r.Clients(), func(name string) bool { return isClient(name) || slices.Contains(writers, name) })
-	k.reports.set(active.Keyset, client, &report{
+	writers, rotators := record.Writers(usage.AllEpochs), record.Rotators(usage.AllEpochs)
+	unknown := slices.DeleteFunc(without(r.Clients(), slices.Concat(writers, rotators)), isClient)
+	p := pass{active: active.Epoch, now: now.wall, report: &report{
 		StoreReport: admin.StoreReport{Reporter: client, Began: now.wall.Add(-r.Duration), Report: *r, UnknownWriters: unknown},
 		began:       now.running.Add(-r.Duration),
-	})
+	}}
+	k.evidence.change(active.Keyset, func(e *evidence) { e.Stores = remember(e.Stores, p) })
+	k.reports.set(active.Keyset, client, p.report)
+	k.storeEvidence(active.Keyset)
 	k.poke()
-	return storereport.Response{Unknown: unknown, Unaccounted: without(k.unaccounted(active.Keyset, writers), r.Clients())}, nil
+	writers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(writers, without(rotators, k.reporters(active.Keyset))))))
+	response := storereport.Response{Unknown: unknown, Unaccounted: without(k.unaccounted(active.Keyset, writers), r.Clients())}
+	response.Doubts, response.Warnings = k.remarks(active, client)
+	return response, nil
+}
+
+// remarks returns what a reporter cannot tell from its last pass.
+func (k *Keeper) remarks(active *protocol.Terms, reporter string) (doubts, warnings []string) {
+	h, _ := k.keys.Holding(active.Keyset)
+	for _, s := range k.evidence.of(active.Keyset).Stores {
+		if s.Reporter != reporter {
+			continue
+		}
+		why := firstReason(h, s.unseenDoubt)
+		if why != "" && !s.abandoned() {
+			doubts = append(doubts, why)
+		} else if why = cmp.Or(why, s.unseenDoubt(active.Epoch)); why != "" {
+			warnings = append(warnings, why)
+		}
+	}
+	return doubts[:min(len(doubts), storereport.MaxRemarks)], warnings[:min(len(warnings), storereport.MaxRemarks)]
+}
+
+// firstReason returns the first answer of why for a retired epoch that is not "".
+func firstReason(h keysets.Holding, why func(epoch uint16) string) (reason string) {
+	for _, epoch := range slices.Sorted(maps.Keys(h.Retired)) {
+		reason = cmp.Or(reason, why(epoch))
+	}
+	return reason
+}
+
+// reporters returns those of the settings, or else all clients that have reported.
+func (k *Keeper) reporters(keyset protocol.KeysetID) (names []string) {
+	if names = k.cfg.Rotation.Reporters; len(names) > 0 {
+		return names
+	}
+	for _, s := range k.evidence.of(keyset).Stores {
+		if s.Reporter != "" {
+			names = append(names, s.Reporter)
+		}
+	}
+	return slices.Compact(names)
+}
+
+// ForgetStore forgets a store with all that speaks against an erasure. A later report of it
+// starts afresh.
+func (k *Keeper) ForgetStore(name string, which admin.StoreName) error {
+	h, err := k.named(name)
+	if err != nil {
+		return err
+	}
+	k.evidence.change(h.Terms.Keyset, func(e *evidence) {
+		rest := slices.DeleteFunc(slices.Clone(e.Stores), func(s remembered) bool {
+			return s.Name == which.Name && (which.Reporter == "" || s.Reporter == which.Reporter)
+		})
+		switch matches := len(e.Stores) - len(rest); {
+		case matches == 0:
+			err = fmt.Errorf("%w: this node remembers no store %.100q; see `tae-node keyset usage %s`", admin.ErrUsage, which.Name, name)
+		case matches > 1 && which.Reporter == "":
+			err = fmt.Errorf("%w: %d clients report a store %q; choose with --reporter", admin.ErrUsage, matches, which.Name)
+		default:
+			e.Stores = rest
+		}
+	})
+	if err != nil {
+		return err
+	}
+	defer k.poke()
+	return k.evidence.store(h.Terms.Keyset)
 }
 
 // WithdrawReport forgets a client's report.

@@ -1,9 +1,9 @@
 package retire
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -59,12 +59,18 @@ func (k *Keeper) interval() time.Duration {
 			d = min(d, s.After/8)
 		}
 	}
+	if k.schedules.anyUnscheduled() {
+		d = min(d, max(time.Duration(k.cfg.Rotation.DestroyAfter), k.cfg.MinWait)/8)
+	}
 	return d - minInterval
 }
 
 func (k *Keeper) store() {
 	if err := k.Usage.Flush(); err != nil {
 		k.cfg.Logger.Error("cannot store a usage record", zap.Error(err))
+	}
+	for _, keyset := range k.evidence.keysets() {
+		k.storeEvidence(keyset)
 	}
 	if len(k.schedules.all()) > 0 {
 		k.storeSchedules()
@@ -82,31 +88,53 @@ func (k *Keeper) storeSchedules() {
 // review advances every wait. The results are stored together: after a crash, the stored
 // baselines lead to the same holds and restarts.
 func (k *Keeper) review(ctx context.Context, pl *poller) {
-	var changed atomic.Bool
+	all := k.schedules.all()
+	steps := make(chan step, len(all))
 	var group errgroup.Group
 	group.SetLimit(parallelPolls)
-	for t, s := range k.schedules.all() {
+	for t, s := range all {
 		group.Go(func() error {
-			if k.reviewOne(ctx, pl, t, s) {
-				changed.Store(true)
+			if next, ok := k.examine(ctx, pl, t, s); ok {
+				steps <- next
 			}
 			return nil
 		})
 	}
 	_ = group.Wait()
-	if changed.Load() {
+	close(steps)
+	// New holds come first, because they stop the unattended erasure of other epochs.
+	var holds, others []step
+	for s := range steps {
+		if s.next != nil && s.next.Hold != "" {
+			holds = append(holds, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	changed := false
+	for _, s := range append(holds, others...) {
+		changed = k.take(ctx, s) || changed
+	}
+	if changed {
 		k.storeSchedules()
 	}
 }
 
-// reviewOne reports whether the schedule has changed by more than the passing of time.
-func (k *Keeper) reviewOne(ctx context.Context, pl *poller, t target, s *schedule) bool {
+// A step leads from one schedule of a target to the next, which is nil once it is erased.
+type step struct {
+	holding      keysets.Holding
+	target       target
+	before, next *schedule
+}
+
+// examine polls the members about a running wait.
+func (k *Keeper) examine(ctx context.Context, pl *poller, t target, s *schedule) (_ step, ok bool) {
 	h, ok := k.keys.Holding(t.keyset)
 	var next *schedule
 	switch _, retired := h.Retired[t.epoch]; {
 	case ok && erased(h, t):
 	case !ok, !retired && !t.whole(), s.Hold != "": // a repair may bring the keys back
-		return false
+		return step{}, false
 	default:
 		now := k.now() // before the poll, which then covers the whole wait
 		p := pl.poll(ctx, h.Terms, t.epoch, forWait)
@@ -114,12 +142,23 @@ func (k *Keeper) reviewOne(ctx context.Context, pl *poller, t target, s *schedul
 			next.obstacle = k.finalObstacle(h, t, p, next.ended)
 		}
 	}
+	return step{h, t, s, next}, true
+}
+
+// take reports whether the schedule has changed by more than the passing of time.
+func (k *Keeper) take(ctx context.Context, st step) bool {
+	h, t, s, next := st.holding, st.target, st.before, st.next
 	k.acting.Lock()
 	defer k.acting.Unlock()
 	if k.schedules.get(t) != s || ctx.Err() != nil {
 		return false // the operator has decided meanwhile
 	}
 	if next != nil {
+		if next.reader != "" && !t.whole() {
+			k.raise(h, alarm{Epoch: t.epoch, Client: next.reader})
+		}
+		// Evidence may have arrived since the poll.
+		next.obstacle = cmp.Or(next.obstacle, k.evidence.of(t.keyset).against(t).reason(next.Unattended))
 		k.announce(h, t, s, next)
 		if done, err := k.act(t, next); err != nil {
 			next.obstacle = err.Error()

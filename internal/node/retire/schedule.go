@@ -42,6 +42,7 @@ type schedule struct {
 
 	counted  time.Time // Running is counted up to here
 	ended    time.Time // when this process first saw the wait over
+	reader   string    // the client whose read has just set Hold
 	obstacle string    // why the keys cannot be erased, apart from the wait
 }
 
@@ -59,14 +60,14 @@ func newSchedule(after time.Duration, p poll, now instant) *schedule {
 			s.Baselines[m.key] = baseline{m.ID, m.Activity}
 		}
 	}
-	s.obstacle = p.failures()
+	s.obstacle = p.obstacle(false)
 	return s
 }
 
 // advance returns the schedule after a poll that began at now.
 func (s schedule) advance(p poll, now instant) *schedule {
 	s.Running += max(0, now.running.Sub(s.counted))
-	s.counted, s.obstacle = now.running, p.failures()
+	s.counted, s.obstacle = now.running, p.obstacle(s.Unattended)
 	s.Baselines = maps.Collect(maps.All(s.Baselines)) // a copy that is never nil
 	for _, m := range p.responses {
 		if m.err == nil {
@@ -93,6 +94,7 @@ func (s *schedule) compare(m response, now instant) {
 	}
 	switch {
 	case used:
+		s.reader = m.Client
 		s.Hold = fmt.Sprintf("used by client %s at %s, as %s reports", m.Client, m.Holding.Last.Format(time.RFC3339), m.name)
 	case !known, base.Record != m.ID, base.Holding.Exceeds(m.Holding):
 		s.restart(now, "the record of "+m.name+" does not cover the whole wait")
@@ -118,6 +120,20 @@ func (s *schedule) remaining(now instant) time.Duration {
 }
 
 func (s *schedule) due() bool { return s.Hold == "" && s.obstacle == "" && !s.ended.IsZero() }
+
+// obstacle returns what forbids an erasure whatever the wait. One member's evidence counts for
+// all, since the others may have been down when it arrived.
+func (p poll) obstacle(unattended bool) string {
+	if why := p.failures(); why != "" {
+		return why
+	}
+	for _, m := range p.responses {
+		if why := m.reason(unattended); why != "" {
+			return "at " + m.name + ", " + why
+		}
+	}
+	return ""
+}
 
 // failures names the members without an observation.
 func (p poll) failures() string {

@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/internal/units"
+	"github.com/tae/tae/protocol"
 )
 
 const (
@@ -30,14 +31,33 @@ func (t target) verb() string {
 	return "destroy"
 }
 
-// Annotate adds the destruction, the deletion and the disabled flag to an epoch's status.
+// Annotate adds the destruction, the deletion, the settings and the disabled flag to an epoch's status.
 func (k *Keeper) Annotate(s *keysets.Status) {
 	switch {
 	case s.Newest:
 		s.Disabled, s.Deletion = k.Disabled(s.Keyset), k.describe(s.Name, target{s.Keyset, usage.AllEpochs})
+		s.Rotation, s.ErasedReads = k.rotation(s.Name), k.erasedReads(s.Keyset)
 	case s.HasKeys:
 		s.Disabled, s.Destruction = k.Disabled(s.Keyset), k.describe(s.Name, target{s.Keyset, s.Epoch})
 	}
+}
+
+// rotation returns the settings that apply to a keyset, or nil.
+func (k *Keeper) rotation(name string) *admin.Rotation {
+	r := k.cfg.Rotation
+	if !r.Applies(name) || r.Period == 0 && r.DestroyAfter == 0 {
+		return nil
+	}
+	return &admin.Rotation{PeriodSeconds: time.Duration(r.Period).Seconds(), CloseAfterSeconds: r.OpenFor().Seconds(), DestroyAfterSeconds: time.Duration(r.DestroyAfter).Seconds()}
+}
+
+func (k *Keeper) erasedReads(keyset protocol.KeysetID) (list []admin.ErasedRead) {
+	for _, a := range k.evidence.of(keyset).Alarms {
+		if a.Erased {
+			list = append(list, admin.ErasedRead{Epoch: a.Epoch, Requests: a.Reads, New: a.Reads - a.Acknowledged, Client: a.Client, Last: a.Last})
+		}
+	}
+	return list
 }
 
 func (k *Keeper) describe(name string, t target) *admin.Destruction {
@@ -62,6 +82,7 @@ func (s *schedule) describe(now instant) admin.Destruction {
 		return admin.Destruction{State: admin.DestructionHeld, Reason: s.Hold, Unattended: s.Unattended}
 	}
 	d := admin.Destruction{State: admin.DestructionScheduled, Reason: s.obstacle, Due: now.wall.Add(s.remaining(now)).Round(time.Second), Unattended: s.Unattended}
+	d.WaitSeconds, d.OrderedSeconds = s.After.Seconds(), int64(now.wall.Sub(s.Ordered).Seconds())
 	allowed := grace
 	if s.Unattended {
 		allowed = unattendedGrace
@@ -87,7 +108,7 @@ func (k *Keeper) AskUsage(ctx context.Context, name string) (admin.Usage, error)
 		return admin.Usage{}, err
 	}
 	p := k.poller().poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
-	u := admin.Usage{Schema: 1, Keyset: name, Reports: []admin.StoreReport{}}
+	u := admin.Usage{Schema: 1, Keyset: name, Reports: []admin.StoreReport{}, Reporters: k.reporters(h.Terms.Keyset)}
 	for _, m := range p.responses {
 		member := admin.MemberUsage{Name: m.name, Since: m.Since, Entries: append([]usage.Entry{}, m.Entries...)}
 		if m.err != nil {
@@ -100,11 +121,15 @@ func (k *Keeper) AskUsage(ctx context.Context, name string) (admin.Usage, error)
 	latest := k.reports.of(h.Terms.Keyset)
 	for _, reporter := range slices.Sorted(maps.Keys(latest)) {
 		r := latest[reporter].StoreReport
-		r.UnknownWriters = without(r.UnknownWriters, p.writers())
+		r.UnknownWriters = without(r.UnknownWriters, p.writers(nil))
 		u.Reports = append(u.Reports, r)
 	}
 	if len(latest) > 0 {
-		u.Unaccounted = k.unaccounted(h.Terms.Keyset, p.writers())
+		u.Unaccounted = k.unaccounted(h.Terms.Keyset, p.writers(u.Reporters))
+	}
+	for _, s := range k.evidence.of(h.Terms.Keyset).Stores {
+		u.Stores = append(u.Stores, admin.RememberedStore{Name: s.Name, Reporter: s.Reporter, Checked: s.Began, Verdict: s.Verdict, Objects: s.Objects,
+			Doubt: cmp.Or(firstReason(h, s.doubt), s.doubt(h.Terms.Epoch))})
 	}
 	return u, nil
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tae/tae/internal/node/admin"
@@ -14,21 +16,28 @@ import (
 	"github.com/tae/tae/internal/units"
 )
 
-func (k *Keeper) unattended(h keysets.Holding) bool {
+func (k *Keeper) unattended(name string) bool {
 	r := k.cfg.Rotation
-	return r.DestroyAfter > 0 && len(r.Reporters) > 0 && (len(r.Keysets) == 0 || slices.Contains(r.Keysets, h.Terms.Name))
+	return r.DestroyAfter > 0 && len(r.Reporters) > 0 && r.Applies(name)
 }
 
 // scheduleUnattended starts the waits that need no operator.
 func (k *Keeper) scheduleUnattended(ctx context.Context, pl *poller, holdings []keysets.Holding) {
 	reasons := map[target]admin.Destruction{}
+	epochs := sync.OnceValue(func() (list []admin.KeysetInfo) {
+		for _, s := range k.keys.Snapshot() {
+			list = append(list, s.KeysetInfo)
+		}
+		return list
+	})
 	for _, h := range holdings {
 		for epoch, retired := range h.Retired {
 			t, follow := target{h.Terms.Keyset, epoch}, retired.Follow && k.cfg.MinWait > 0
-			if k.bound(t) || !follow && !k.unattended(h) {
+			if k.bound(t) || !follow && !k.unattended(h.Terms.Name) {
 				continue
 			}
-			if state, why := k.trySchedule(ctx, pl, h, t, follow); why != "" {
+			retiredFor := admin.RetiredFor(t.keyset.String(), epoch, epochs())
+			if state, why := k.trySchedule(ctx, pl, h, t, follow, retiredFor); why != "" {
 				reasons[t] = admin.Destruction{State: state, Reason: why, Unattended: true}
 			}
 		}
@@ -38,7 +47,7 @@ func (k *Keeper) scheduleUnattended(ctx context.Context, pl *poller, holdings []
 
 // trySchedule starts a wait, or returns why not. With follow, it is the wait that
 // destroy.min_wait imposes on auto_accept.
-func (k *Keeper) trySchedule(ctx context.Context, pl *poller, h keysets.Holding, t target, follow bool) (admin.DestructionState, string) {
+func (k *Keeper) trySchedule(ctx context.Context, pl *poller, h keysets.Holding, t target, follow bool, retiredFor time.Duration) (admin.DestructionState, string) {
 	if why := k.reportObstacle(t, time.Time{}); why != "" && !follow {
 		return admin.DestructionPending, why
 	}
@@ -48,8 +57,11 @@ func (k *Keeper) trySchedule(ctx context.Context, pl *poller, h keysets.Holding,
 	}
 	s := newSchedule(k.cfg.MinWait, p, k.now())
 	if !follow {
-		if why := k.usageObstacle(t, p); why != "" {
+		if why := cmp.Or(k.usageObstacle(t, p), p.obstacle(true)); why != "" {
 			return admin.DestructionBlocked, why
+		}
+		if open := k.cfg.Rotation.OpenFor(); open > 0 && min(retiredFor, p.unreadFor()) < open {
+			return admin.DestructionDraining, "open until " + units.FormatDuration(open) + " after its retirement and its last read"
 		}
 		s.After, s.Unattended = time.Duration(k.cfg.Rotation.DestroyAfter), true
 	}
@@ -72,9 +84,20 @@ func (k *Keeper) trySchedule(ctx context.Context, pl *poller, h keysets.Holding,
 	return "", ""
 }
 
+// unreadFor returns the time since any member saw a read, by that member's clock.
+func (p poll) unreadFor() time.Duration {
+	d := time.Duration(math.MaxInt64)
+	for _, m := range p.responses {
+		if m.Holding.Items > 0 {
+			d = min(d, m.Now.Sub(m.Holding.Last))
+		}
+	}
+	return d
+}
+
 // finalObstacle returns why an unattended wait that is over does not lead to the erasure.
 func (k *Keeper) finalObstacle(h keysets.Holding, t target, p poll, ended time.Time) string {
-	if !k.unattended(h) {
+	if !k.unattended(h.Terms.Name) {
 		return "unattended mode was turned off"
 	}
 	return cmp.Or(k.reportObstacle(t, ended), k.usageObstacle(t, p))
@@ -111,12 +134,13 @@ func (k *Keeper) usageObstacle(t target, p poll) string {
 			return "it is held at " + m.name
 		}
 	}
-	if names := k.unaccounted(t.keyset, p.writers()); len(names) > 0 {
+	writers := p.writers(k.cfg.Rotation.Reporters)
+	if names := k.unaccounted(t.keyset, writers); len(names) > 0 {
 		return "writers unaccounted for in the inventory: " + strings.Join(names, ", ")
 	}
 	for reporter, r := range k.reports.of(t.keyset) {
 		// A removed client may have written through other members only.
-		if names := without(r.UnknownWriters, p.writers()); len(names) > 0 && slices.Contains(k.cfg.Rotation.Reporters, reporter) {
+		if names := without(r.UnknownWriters, p.writers(nil)); len(names) > 0 && slices.Contains(k.cfg.Rotation.Reporters, reporter) {
 			return fmt.Sprintf("the inventory of %s lists unknown clients: %s", reporter, strings.Join(names, ", "))
 		}
 	}

@@ -109,7 +109,7 @@ func (b *Book) Note(keyset protocol.KeysetID, epoch uint16, client string, kind 
 	p, now := b.page(keyset), b.wall().UTC()
 	p.mu.Lock()
 	c := p.record.entry(epoch, client).counter(kind)
-	first := !p.noted[event{epoch, kind}] || kind == Encrypted && c.Items == 0
+	first := !p.noted[event{epoch, kind}] || (kind == Encrypted || kind == RotatedIn) && c.Items == 0
 	if first {
 		p.noted[event{epoch, kind}] = true
 	}

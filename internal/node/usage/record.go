@@ -128,9 +128,14 @@ func (r *Record) Activity(epoch uint16) (a Activity) {
 
 // Writers returns the clients that encrypted in an epoch or an earlier one, sorted. Their
 // objects may have been rotated into it.
-func (r *Record) Writers(epoch uint16) (names []string) {
+func (r *Record) Writers(epoch uint16) []string { return r.clients(Encrypted, epoch) }
+
+// Rotators is Writers for the clients that rotated objects in.
+func (r *Record) Rotators(epoch uint16) []string { return r.clients(RotatedIn, epoch) }
+
+func (r *Record) clients(kind Kind, epoch uint16) (names []string) {
 	for _, e := range r.Entries {
-		if e.Encrypted.Items > 0 && (e.Epoch <= epoch || epoch == AllEpochs) {
+		if e.counter(kind).Items > 0 && (e.Epoch <= epoch || epoch == AllEpochs) {
 			names = append(names, e.Client)
 		}
 	}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/storereport"
+)
+
+func forgetStoreCommand() *cobra.Command {
+	var store admin.StoreName
+	forget := func(ctx context.Context, dir, name string) (*admin.KeysetInfo, error) {
+		return admin.ForgetStore(ctx, dir, name, store)
+	}
+	c := verbCommand("forget-store", "Let destructions proceed without a store that was reported earlier", forget)
+	c.Use = "forget-store {NAME | PATTERN} STORE --dir DIR"
+	c.Long = `Forget a store, with all that its reports said against erasing an epoch: that it was not
+clean, left the inventory, lost most of its objects, or had hard links that stayed behind.
+Objects that it still has in an old epoch are lost when that epoch is erased.
+
+"tae-node keyset usage" names these stores. Run this command on every member.`
+	c.Example = "  tae-node keyset forget-store orders backups --dir /var/lib/tae"
+	c.Args = argsBetween(2, 2, "a keyset name or a quoted pattern, and the name of a store")
+	c.Flags().StringVar(&store.Reporter, "reporter", "", "the client that reported it, if several have a store of this name")
+	one := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		store.Name = args[1]
+		if err := storereport.CheckStoreName(store.Name); err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		if !isPattern(args[0]) {
+			return one(c, args)
+		}
+		s, err := selectKeysets(c, args[:1], false)
+		if err != nil {
+			return err
+		}
+		names := slices.DeleteFunc(admin.Names(s.keysets, admin.Held), func(name string) bool {
+			u, err := admin.AskUsage(c.Context(), s.dir, name) // the order reports the same errors
+			return err == nil && !slices.ContainsFunc(u.Stores, func(o admin.RememberedStore) bool { return o.Name == store.Name })
+		})
+		if len(names) == 0 {
+			return exit.With(exit.Usage, errors.New("no keyset that matches has such a store; see `tae-node keyset usage`"))
+		}
+		return s.report(s.start(fmt.Sprintf("forgetting store %q", store.Name), names, forget))
+	}
+	return c
+}
+
+func resumeCommand() *cobra.Command {
+	c := verbCommand("resume", "Resume unattended erasure after a read of a held or erased epoch", admin.ResumeErasure)
+	c.Long = `A read that holds a destruction, or a request for an erased epoch, shows that the inventory
+lacks a store. So it stops the unattended erasure of the keyset's other epochs.
+
+Add that store to the inventory, then run this command on every member. Further reads of the
+same erased epoch are counted, but stop nothing. A held epoch stays held.`
+	return forMany(c, func(s *selection) error {
+		names := admin.Names(s.keysets, admin.Held)
+		if len(names) == 0 {
+			return s.noMatch()
+		}
+		return s.report(s.start("resuming", names, admin.ResumeErasure))
+	})
+}

@@ -1,0 +1,104 @@
+package retire
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/protocol"
+)
+
+// maxAlarms bounds the alarms of one keyset.
+const maxAlarms = 256
+
+// An alarm records reads of an epoch that nobody should have needed any more. They show that
+// the inventory lacks a store, which may hold objects of any epoch.
+type alarm struct {
+	Epoch        uint16    `json:"epoch"`
+	Erased       bool      `json:"erased,omitempty"` // otherwise the read set a hold
+	Client       string    `json:"client"`           // of the last read
+	Last         time.Time `json:"last"`
+	Reads        uint64    `json:"reads"`
+	Acknowledged uint64    `json:"acknowledged,omitempty"` // Reads when the operator last resumed
+}
+
+// stops is true once per epoch: an object that is lost for good may be asked for forever.
+func (a alarm) stops() bool { return a.Acknowledged == 0 }
+
+func (a alarm) String() string {
+	what := "held"
+	if a.Erased {
+		what = "erased"
+	}
+	return fmt.Sprintf("client %s tried to read the %s epoch %d; add its store to the inventory, then run `tae-node keyset resume`", a.Client, what, a.Epoch)
+}
+
+// raise counts a read, and reports whether it is the first since the operator resumed.
+func (e *evidence) raise(read alarm) (first bool) {
+	i := slices.IndexFunc(e.Alarms, func(a alarm) bool { return a.Epoch == read.Epoch && a.Erased == read.Erased })
+	if i < 0 {
+		if len(e.Alarms) >= maxAlarms { // the new one keeps the stop in force
+			e.Alarms = slices.Delete(e.Alarms, 0, 1)
+		}
+		i, e.Alarms = len(e.Alarms), append(e.Alarms, read)
+	}
+	a := &e.Alarms[i]
+	first = a.Reads == a.Acknowledged
+	a.Client, a.Last, a.Reads = read.Client, read.Last, a.Reads+1
+	return first
+}
+
+// dropHold removes the alarm of a hold, so that the next hold raises it again.
+func (e *evidence) dropHold(epoch uint16) {
+	e.Alarms = slices.DeleteFunc(e.Alarms, func(a alarm) bool { return !a.Erased && a.Epoch == epoch })
+}
+
+// NoteRefusedEpoch takes a request for an epoch that the node does not serve, from a client
+// that may decrypt. It counts it if the epoch is erased.
+func (k *Keeper) NoteRefusedEpoch(name string, epoch uint16, client string) {
+	h, err := k.named(name)
+	if err != nil || !erased(h, target{h.Terms.Keyset, epoch}) {
+		return
+	}
+	k.raise(h, alarm{Epoch: epoch, Erased: true, Client: client})
+}
+
+func (k *Keeper) raise(h keysets.Holding, read alarm) {
+	var first bool
+	read.Last = k.now().wall
+	k.evidence.change(h.Terms.Keyset, func(e *evidence) { first = e.raise(read) })
+	if !first {
+		return
+	}
+	if read.Erased {
+		k.cfg.Logger.Warn("read of an erased epoch", zap.String("keyset", h.Terms.Name), zap.Uint16("epoch", read.Epoch), zap.String("client", read.Client))
+	}
+	k.storeEvidence(h.Terms.Keyset)
+}
+
+// storeEvidence keeps the node serving on a full disk. Usage requests fail meanwhile, which
+// postpones every destruction.
+func (k *Keeper) storeEvidence(keyset protocol.KeysetID) {
+	if err := k.evidence.store(keyset); err != nil {
+		k.cfg.Logger.Error("cannot store the remembered stores", zap.Error(err))
+	}
+}
+
+// Resume acknowledges a keyset's alarms, so that unattended erasure goes on. Holds stay.
+func (k *Keeper) Resume(name string) error {
+	h, err := k.named(name)
+	if err != nil {
+		return err
+	}
+	defer k.poke()
+	k.evidence.change(h.Terms.Keyset, func(e *evidence) {
+		e.Alarms = slices.DeleteFunc(e.Alarms, func(a alarm) bool { return !a.Erased })
+		for i := range e.Alarms {
+			e.Alarms[i].Acknowledged = e.Alarms[i].Reads
+		}
+	})
+	return k.evidence.store(h.Terms.Keyset)
+}

@@ -1,0 +1,128 @@
+package retire
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/storereport"
+)
+
+func TestFrozenEvidence(t *testing.T) {
+	frozen, sealer := fixture(t, "evidence-v1.json"), openFrozen(t).cfg.Sealer
+	must(t, sealer.Write(evidenceName(frozenKeyset), secret.Copy(frozen)))
+	files, err := openEvidence(sealer, zap.NewNop())
+	must(t, err)
+	e := files.of(frozenKeyset)
+	if got, _ := json.Marshal(e); !bytes.Equal(got, frozen) {
+		t.Errorf("got %s", got)
+	}
+	for epoch, want := range map[uint16]objections{1: {"hard links", "held epoch 2"}, 2: {"", "misspelt"}, 3: {"lost 19 objects", "held epoch 2"}} {
+		got := e.against(target{frozenKeyset, epoch})
+		if (got.Doubt == "") != (want.Doubt == "") || !strings.Contains(got.Doubt, want.Doubt) || !strings.Contains(got.Stop, want.Stop) {
+			t.Errorf("epoch %d: %+v", epoch, got)
+		}
+	}
+}
+
+// passAt returns a pass that began so many minutes into the test.
+func passAt(minute int, epoch uint16, stores ...storereport.Store) pass {
+	began := time.Unix(1e9, 0).Add(time.Duration(minute) * time.Minute)
+	r := &report{admin.StoreReport{Reporter: "app", Began: began, Report: storereport.Report{Epoch: epoch, Stores: stores}}, began}
+	return pass{report: r, active: epoch, now: began.Add(time.Hour)}
+}
+
+func TestWhichEpochsAStoreConcerns(t *testing.T) {
+	clean := func(objects uint64) storereport.Store {
+		return storereport.Store{Name: "s", Verdict: storereport.Clean, Current: objects, Steady: true}
+	}
+	other, shrinking := storereport.Store{Name: "other", Verdict: storereport.Clean}, storereport.Store{Name: "s", Verdict: storereport.Clean}
+	failed, empty := storereport.Store{Name: "s", Verdict: storereport.Failed, Steady: true}, storereport.Store{Name: "s", Verdict: storereport.Empty, Steady: true}
+	left := storereport.Store{Name: "s", Verdict: storereport.LeftBehind, LeftBehind: 1}
+	leftIn2, linked := left, clean(1)
+	leftIn2.Oldest, linked.Hidden = 2, 1
+	var refilled []pass
+	for i := range 30 {
+		refilled = append(refilled, passAt(1+i, 3, clean(uint64(1+i))))
+	}
+	for name, c := range map[string]struct {
+		passes []pass // after one that found 20 objects in epoch 2
+		want   string // the doubted ones of epochs 1 to 3
+	}{
+		"rotated":                       {[]pass{passAt(1, 3, clean(20))}, ""},
+		"halved":                        {[]pass{passAt(1, 3, clean(10))}, ""},
+		"shrunk":                        {[]pass{passAt(1, 3, clean(9))}, "23"},
+		"shrunk after its rotation":     {[]pass{passAt(1, 3, clean(20)), passAt(2, 3, clean(1))}, "3"},
+		"may shrink":                    {[]pass{passAt(1, 3, shrinking)}, ""},
+		"refilled by its writer":        {refilled, "23"},
+		"mounted again":                 {[]pass{passAt(1, 3, empty), passAt(2, 3, clean(1)), passAt(3, 3, clean(20))}, ""},
+		"failed":                        {[]pass{passAt(1, 3, failed)}, "23"},
+		"failed, then shrunk":           {[]pass{passAt(1, 3, failed), passAt(2, 3, clean(1))}, "23"},
+		"failed, then clean":            {[]pass{passAt(1, 3, failed), passAt(2, 3, clean(20))}, ""},
+		"left behind":                   {[]pass{passAt(1, 3, left)}, "123"},
+		"left behind in a known epoch":  {[]pass{passAt(1, 3, leftIn2)}, "23"},
+		"clean in an earlier pass":      {[]pass{passAt(2, 3, left), passAt(1, 3, clean(20))}, "123"},
+		"unclean in an earlier pass":    {[]pass{passAt(2, 3, clean(20)), passAt(1, 3, left)}, "123"},
+		"missing":                       {[]pass{passAt(1, 3, other)}, "23"},
+		"missing, and the first repeat": {[]pass{passAt(1, 3, other), passAt(0, 2, clean(20))}, "23"},
+		"listed again":                  {[]pass{passAt(1, 3, other), passAt(2, 3, other, clean(20))}, ""},
+		"hard links":                    {[]pass{passAt(1, 3, linked), passAt(2, 3, clean(20))}, "12"},
+	} {
+		for _, restarts := range []bool{false, true} {
+			e := evidence{Version: evidenceVersion, Stores: remember(nil, passAt(0, 2, clean(20)))}
+			for _, p := range c.passes {
+				if content, _ := json.Marshal(e); restarts {
+					e, _ = parseEvidence(content)
+				}
+				e.Stores = remember(e.Stores, p)
+			}
+			got := ""
+			for epoch := uint16(1); epoch <= 3; epoch++ {
+				if e.against(target{epoch: epoch}).Doubt != "" {
+					got += fmt.Sprint(epoch)
+				}
+			}
+			if got != c.want {
+				t.Errorf("%s, restarts %v: epochs %q, want %q", name, restarts, got, c.want)
+			}
+		}
+	}
+}
+
+func TestEvidenceIsBounded(t *testing.T) {
+	var e evidence
+	for i := range 2000 {
+		e.Stores = remember(e.Stores, passAt(i, 5, storereport.Store{Name: fmt.Sprint(i), Verdict: storereport.Clean, Current: 1}))
+		e.raise(alarm{Epoch: uint16(i + 2), Erased: true, Client: "app"})
+		if len(e.Stores) > maxRemembered || len(e.Alarms) > maxAlarms {
+			t.Fatalf("%d stores, %d alarms", len(e.Stores), len(e.Alarms))
+		}
+	}
+	if o := e.against(target{epoch: 1}); !strings.Contains(o.Doubt, overflowStore) || o.Stop == "" {
+		t.Errorf("%+v", o)
+	}
+}
+
+// Whatever a node accepts as its file, it can store again and show to the other members.
+func FuzzEvidence(f *testing.F) {
+	f.Add(fixture(f, "evidence-v1.json"), uint16(1))
+	f.Fuzz(func(t *testing.T, content []byte, epoch uint16) {
+		e, err := parseEvidence(content)
+		if err != nil {
+			return
+		}
+		e.Stores = remember(e.Stores, passAt(0, 2, storereport.Store{Name: "files", Verdict: storereport.Clean, Steady: true}))
+		content, _ = json.Marshal(e)
+		o := e.against(target{epoch: epoch})
+		if _, err := parseEvidence(content); err != nil || !storereport.IsRemark(o.Doubt) || !storereport.IsRemark(o.Stop) {
+			t.Errorf("%v, %+v", err, o)
+		}
+	})
+}
