@@ -95,13 +95,15 @@ func (b *Backups) CancelRecall(name string, epoch uint16) error {
 		return file.Attempt.Terms().Name == name && (epoch == 0 || e == epoch)
 	})
 	if ended == 0 {
-		return fmt.Errorf("%w: nothing matches a recall on this node; see `tae-node keyset list %s`", admin.ErrUnknownKeyset, name)
+		return &admin.Error{Kind: admin.ErrUnknownKeyset, Text: "this node has no such recall; see `tae-node keyset list " + name + "`"}
 	}
 	return nil
 }
 
-// server returns the keys that answer a request. Only requests on objects of a recalled epoch,
-// from a client that the recall names, get that epoch.
+// server returns the keys that answer a request.
+//
+// Rule RECALL_APART: only requests on objects of a recalled epoch, from a client that the recall
+// names, get that epoch. It is never in the manager's table, from which ceremonies take shares.
 func (b *Backups) server(from protocol.Caller, req []byte) *protocol.Server {
 	base := b.n.keysets.Server()
 	switch {

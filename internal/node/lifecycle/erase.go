@@ -165,8 +165,10 @@ func (v View) afterOtherShares(a *Attempt, last Action) (actions []Action, err e
 
 // ToArchive returns the attempt that a node with backups must archive before the actions of one
 // destruction, or nil: an aborted attempt has served no object, and a former member's share is
-// obsolete. It fails while a reshare of the epoch may be complete at other members, which would
-// archive another generation.
+// obsolete.
+//
+// Rule ARCHIVE_SETTLED: it fails while a reshare of the epoch may be complete at other members,
+// which would archive another generation.
 func ToArchive(v View, actions []Action) (*keygen.ID, error) {
 	last := v.Find(actions[len(actions)-1].ID)
 	if last.Phase != keygen.Complete || v.Left() {

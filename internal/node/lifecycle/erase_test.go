@@ -58,3 +58,29 @@ func TestDiscard(t *testing.T) {
 	wantActions(t, discard(2, map[uint16]Shown{1: {generated(1, 1), 1}}))
 	wantActions(t, discard(2, map[uint16]Shown{1: {generated(1, 1), 2}}), DiscardObsolete(lost))
 }
+
+func TestToArchive(t *testing.T) {
+	first, second := generated(1, 1), generated(2, 1)
+	_, next := reshare(2, 2, first, second)
+	certified := aborted(next[1], second)
+	certified.Joint = []uint16{1, 2}
+	uncertified := *certified
+	uncertified.Certified, uncertified.Holds = false, false
+	for name, c := range map[string]struct {
+		other *Attempt
+		want  string
+	}{
+		"a certified reshare":    {certified, "not complete"},
+		"an uncertified reshare": {&uncertified, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := viewOf(1, complete(first), complete(second), c.other)
+			actions, err := Destroy(v, v.Attempts[0], Ordered)
+			wantError(t, err, "")
+			id, err := ToArchive(v, actions)
+			if wantError(t, err, c.want); err == nil && (id == nil || *id != v.Attempts[0].ID) {
+				t.Errorf("got %v, want epoch 1", id)
+			}
+		})
+	}
+}

@@ -1,6 +1,7 @@
 /*
- * Next epoch, reshare, abort and destroy of a TAE3 keyset (docs/spec.md 10.5 and 10.7,
- * docs/spec/joint-reshare.md). .ci/model runs it; docs/testing.md states what it abstracts.
+ * Next epoch, reshare, abort, destroy and recall of a TAE3 keyset (docs/spec.md 10.5 and 10.7,
+ * docs/spec/joint-reshare.md, docs/spec/backups.md).
+ * .ci/model runs it; docs/testing.md states what it abstracts.
  *
  * Nodes 0 to 2 are honest. A fourth is a Byzantine member of every attempt: it chooses the
  * proposals, and holds a certificate as soon as the honest members have signed. It shows
@@ -27,6 +28,8 @@
 #define RETIRED_FIRST 7 /* write retired epochs before the active one */
 #define DESTROY_ALL   8 /* destroy the shares of incomplete attempts too */
 #define ERASE_LAST    9 /* erase the previous generation only after the switch */
+#define ARCHIVE_SETTLED 10 /* archive no epoch that an incomplete, certified reshare holds */
+#define RECALL_APART    11 /* no ceremony uses a recalled share */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -37,7 +40,9 @@ typedef Node {
 	byte shares[5]; /* by attempt, the epochs held */
 	byte unstored;  /* mask of attempts whose shares are in memory only */
 	byte staged;    /* mask of reshares whose retired epoch has its own file */
-	bool destroyed  /* epoch 1 */
+	bool destroyed; /* epoch 1 */
+	byte archived;  /* 1 + the attempt that made its archived share, or 0 */
+	bool recalled
 };
 Node node[3];
 byte base[5], epochs[5];
@@ -56,13 +61,17 @@ bool collides[5]; /* the reshare has the attempt number of epoch 1 */
 #define serves(n) (!member(n, node[n].follows) || (due(node[n].follows) & ~held(n, node[n].follows)) == 0)
 #define returned(n) (node[n].destroyed && (held(n, node[n].follows) & 1))
 
-hidden byte k, no_epoch_lost, one_key_per_epoch, destroyed_stays_gone;
+#define dealable(a) (held(_pid, base[a]) | (OFF == RECALL_APART && me.recalled))
+#define unsettled ((me.follows < 3 && (me.shares[3] & 1)) || (me.follows < 4 && (me.shares[4] & 1)))
+#define fit(m, n) (!node[m].archived || !node[n].archived || node[m].archived == node[n].archived)
+
+hidden byte k, no_epoch_lost, one_key_per_epoch, destroyed_stays_gone, archives_fit;
 
 #define mayRotate (me.follows == 0 && (OFF == ONE_KEY || !(me.certified & 6)) && (OFF == EXCLUSIVE || !(me.certified & 24)))
 #define mayDeal(a) (me.follows == base[a] && (me.certified >> a) == 0 && \
 	(OFF == EXCLUSIVE || base[a] > 0 || !(me.certified & 6)) && \
 	(OFF == HIGHER_NUMBER || !collides[a]) && \
-	(OFF == EXACT_EPOCHS -> (epochs[a] & ~held(_pid, base[a])) == 0 : epochs[a] == held(_pid, base[a])))
+	(OFF == EXACT_EPOCHS -> (epochs[a] & ~dealable(a)) == 0 : epochs[a] == dealable(a)))
 
 inline act(a) {
 	if
@@ -97,6 +106,14 @@ inline act(a) {
 	fi
 }
 
+inline destroy() {
+	me.destroyed = true;
+	for (k : 0 .. 4) {
+		me.shares[k] = (OFF == DESTROY_ALL && k > me.follows -> me.shares[k] : me.shares[k] & 2)
+	}
+	skip
+}
+
 active [3] proctype honest() {
 	epochs[0];
 end:	do
@@ -104,13 +121,18 @@ end:	do
 	:: act(2)
 	:: act(3)
 	:: act(4)
-	:: d_step { /* the operator destroys epoch 1 */
+	:: d_step { /* the operator destroys epoch 1 without a backup */
 		held(_pid, me.follows) == 3;
-		me.destroyed = true;
-		for (k : 0 .. 4) {
-			me.shares[k] = (OFF == DESTROY_ALL && k > me.follows -> me.shares[k] : me.shares[k] & 2)
-		}
-		skip
+		destroy()
+	}
+	:: d_step { /* or archives it first */
+		held(_pid, me.follows) == 3 && (OFF == ARCHIVE_SETTLED || !unsettled);
+		me.archived = 1 + (me.follows < 3 -> 0 : me.follows);
+		destroy()
+	}
+	:: d_step { /* a recall begins or ends */
+		me.archived;
+		me.recalled = !me.recalled
 	}
 	od
 }
@@ -148,9 +170,11 @@ end:	do
 		no_epoch_lost = (live & ~(held(0, k) & held(partner(k), k))) == 0 && serves(0) && serves(1) && serves(2);
 		one_key_per_epoch = !(complete(1) && complete(2));
 		destroyed_stays_gone = !(returned(0) || returned(1) || returned(2));
+		archives_fit = fit(0, partner(k));
 		assert(no_epoch_lost);
 		assert(one_key_per_epoch);
-		assert(destroyed_stays_gone)
+		assert(destroyed_stays_gone);
+		assert(archives_fit)
 	}
 	od
 }
