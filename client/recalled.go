@@ -48,7 +48,7 @@ func (v *recallVotes) explanation() string {
 	}
 	switch {
 	case most > 0:
-		return fmt.Sprintf("%d members recall it, and %d must; ask the other operators to run `tae-node keyset recall`", most, v.newest.T)
+		return fmt.Sprintf("it is recalled on %d of the %d members needed; ask the other operators to run `tae-node keyset recall`", most, v.newest.T)
 	case v.archived != "":
 		return v.archived
 	}

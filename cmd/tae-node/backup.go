@@ -65,21 +65,25 @@ type copyFlags struct {
 func (f *copyFlags) add(c *cobra.Command) {
 	c.Args = cli.OneArg("backup directory")
 	c.Flags().StringArrayVarP(&f.identities, "identity", "i", nil, "file with the backup key; repeat it for earlier keys (required)")
-	c.Flags().StringVar(&f.nodeKey, "node-key", "", "the node's public key, ed25519:..., from another source than the backup")
+	c.Flags().StringVar(&f.nodeKey, "node-key", "", "the node's public key or its descriptor file, from another source than the backup")
 	_ = c.MarkFlagRequired("identity")
 }
 
 func (f *copyFlags) open(dir string) (*backupdir.Copy, error) {
 	var node *config.PublicKey
 	if f.nodeKey != "" {
-		node = new(config.PublicKey)
-		if err := node.UnmarshalText([]byte(f.nodeKey)); err != nil {
+		key, err := config.KeyOrDescriptor(f.nodeKey)
+		if err != nil {
 			return nil, exit.With(exit.Usage, fmt.Errorf("--node-key: %w", err))
 		}
+		node = &key
 	}
 	keys, err := backupdir.LoadKeys(f.identities...)
 	if err != nil {
 		return nil, err
+	}
+	if _, err := os.Stat(dir); err != nil {
+		return nil, exit.With(exit.Input, err)
 	}
 	backup, err := backupdir.Open(os.DirFS(dir), keys, node)
 	if err != nil {
@@ -137,9 +141,9 @@ invalid, and 20 if archived epochs need an earlier backup key.`,
 			case err != nil:
 				return err
 			case invalid > 0:
-				return exit.With(exit.Authentication, fmt.Errorf("%s: %d files are invalid", args[0], invalid))
+				return exit.With(exit.Authentication, fmt.Errorf("%s: invalid files: %d", args[0], invalid))
 			case otherKey > 0:
-				return exit.With(exit.Partial, fmt.Errorf("%d archived epochs were written for earlier recipients; keep that key, and add it with --identity", otherKey))
+				return exit.With(exit.Partial, fmt.Errorf("archived epochs that were written for earlier recipients: %d; keep that key, and add it with --identity", otherKey))
 			}
 			return nil
 		},
@@ -170,6 +174,9 @@ func printVerified(c *cobra.Command, f *backupdir.NodeFile, results []backupdir.
 		} else {
 			fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", r.Keyset, r.Epoch, r.State, cmp.Or(r.Error, "ok"))
 		}
+	}
+	if len(results) == 0 {
+		printWarning(c, "this copy has no keys; if the node has keysets, copy its directory again")
 	}
 	if err := t.Flush(); err != nil || code == "" {
 		return err

@@ -40,13 +40,16 @@ func backupRestoreCommand() *cobra.Command {
 epochs, with the retired ones held. The backup directory is copied to --backup-dir. A
 signature does not prove that a backup is the latest, so check what is shown.
 
+Run it on your own machine, and move the result to the node. Relative paths are stored
+relative to --dir, so they can move together.
+
 The restored node serves once other members confirm its state. If too few are left, see
 "tae-node keyset serve".
 
 With --keyset and --epoch, it makes a node of a separate cluster that only decrypts that
 epoch. Use this where "tae-node keyset recall" cannot: after a change of n, t or the indices.`,
-		Example: "  tae-node backup restore n1-backup --identity n1-backup.key --node-key ed25519:... \\\n" +
-			"    --dir /var/lib/tae --new-passphrase-file /etc/tae/passphrase --backup-dir /var/backups/tae",
+		Example: "  tae-node backup restore n1-backup --identity n1-backup.key --node-key n1.pub \\\n" +
+			"    --dir root/var/lib/tae --new-passphrase-file root/etc/tae/passphrase --backup-dir root/var/backups/tae",
 		RunE: func(c *cobra.Command, args []string) error { return backupDirExit(o.run(c, args[0])) },
 	}
 	o.add(c)
@@ -98,7 +101,7 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	}
 	fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; %s\n", o.to.Dir, next)
 	if invalid > 0 {
-		return exit.With(exit.Partial, fmt.Errorf("%d invalid files were left out; run `tae-node keyset repair --all` on the restored node", invalid))
+		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d; run `tae-node keyset repair --all` on the restored node", invalid))
 	}
 	return nil
 }
@@ -122,7 +125,7 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 			return nil, 0, err
 		}
 		if invalid, _ = failures(results); invalid > 0 && !o.partial {
-			return nil, 0, exit.With(exit.Authentication, fmt.Errorf("%d files are invalid, so nothing was restored; use another copy, or give --partial", invalid))
+			return nil, 0, exit.With(exit.Authentication, fmt.Errorf("invalid files: %d; nothing was restored; use another copy, or give --partial", invalid))
 		}
 	}
 	if err := r.SetAddresses(o.addresses); err != nil {

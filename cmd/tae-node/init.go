@@ -141,7 +141,7 @@ func (o *initOptions) checkBackup() (err error) {
 			o.backup.Recipients[i] = strings.TrimSpace(string(content))
 		}
 	}
-	if err := backupdir.CheckSettings(o.backup); err != nil || o.backup.Dir == "" {
+	if err := cmp.Or(backupdir.CheckSettings(o.backup), o.backup.CheckApart(o.dir, cmp.Or(o.newPassphrase, o.passphrase.File))); err != nil || o.backup.Dir == "" {
 		return err
 	}
 	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/node/admin"
@@ -45,6 +46,13 @@ a new epoch first.`,
 			case term.IsTerminal(int(os.Stdin.Fd())):
 				return exit.With(exit.Usage, errors.New("pipe the output of `tae-node backup open` to this command"))
 			}
+			if o.Predecessor != "" {
+				key, err := config.KeyOrDescriptor(o.Predecessor)
+				if err != nil {
+					return exit.With(exit.Usage, fmt.Errorf("--predecessor: %w", err))
+				}
+				o.Predecessor = key.String()
+			}
 			file, err := textfile.ReadExact(c.InOrStdin(), admin.MaxRecallFile)
 			if err == nil && len(file) == 0 {
 				err = errors.New("empty; `tae-node backup open` may have failed")
@@ -71,7 +79,7 @@ a new epoch first.`,
 	f := c.Flags()
 	f.StringSliceVar(&o.Clients, "client", nil, "a client that may use the epoch; repeatable")
 	f.DurationVar(&o.For, "for", 0, "how long to serve it, such as 7d; at most 90d")
-	f.StringVar(&o.Predecessor, "predecessor", "", "the public key of the replaced member whose file this is")
+	f.StringVar(&o.Predecessor, "predecessor", "", "the public key or descriptor file of the replaced member whose file this is")
 	f.BoolVar(&cancel, "cancel", false, "end the recall")
 	f.Uint16Var(&epoch, "epoch", 0, "with --cancel: the epoch (default: all)")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object")

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"path/filepath"
 	"errors"
 	"fmt"
 	"strings"
@@ -38,4 +39,21 @@ func (b Backup) Check() error {
 		}
 	}
 	return nil
+}
+
+// CheckApart fails if the backup directory contains the node's directory or its passphrase
+// file, which would be shipped with it.
+func (b Backup) CheckApart(nodeDir, passphraseFile string) error {
+	for _, path := range []string{nodeDir, passphraseFile} {
+		if rel, err := filepath.Rel(located(b.Dir), located(path)); b.Dir != "" && path != "" && err == nil && filepath.IsLocal(rel) {
+			return fmt.Errorf("backup.dir: contains %s, which would be shipped with the backups; use a directory of its own", path)
+		}
+	}
+	return nil
+}
+
+// located makes a path absolute. It follows no links, since the backup disk may be hung.
+func located(path string) string {
+	abs, _ := filepath.Abs(path) // Rel refuses ""
+	return abs
 }

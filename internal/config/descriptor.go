@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"cmp"
 	"errors"
 	"fmt"
@@ -32,6 +33,19 @@ func CheckName(name string) error {
 		return errors.New(nameRule)
 	}
 	return nil
+}
+
+// KeyOrDescriptor parses a public key, or reads it from the descriptor file of that name.
+func KeyOrDescriptor(text string) (key PublicKey, err error) {
+	if strings.HasPrefix(text, keyPrefix) {
+		err = key.UnmarshalText([]byte(text))
+		return key, err
+	}
+	d, err := loadDescriptor(text)
+	if err != nil {
+		return key, err
+	}
+	return d.Key, nil
 }
 
 func loadDescriptor(file string) (*Descriptor, error) {

@@ -59,9 +59,9 @@ func (r *Report) archives(dir string, keysets []admin.KeysetInfo) {
 	}
 	switch {
 	case !first.IsZero():
-		r.ok("archive", "%d erased epochs can be recalled, the first until %s", archived, first.Format(time.RFC3339))
+		r.ok("archive", "erased epochs that can be recalled: %d, the first until %s", archived, first.Format(time.RFC3339))
 	case archived > 0:
-		r.ok("archive", "%d erased epochs can be recalled until they are purged", archived)
+		r.ok("archive", "erased epochs that can be recalled until they are purged: %d", archived)
 	}
 }
 
@@ -86,8 +86,8 @@ func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced b
 	case taken == nil || keysets == nil:
 	case len(taken.Lacks(keysets)) > 0:
 		names := taken.Lacks(keysets)
-		r.warn(check, remedy, "the last one, of %s, is stale: it lacks the active keys of %d keysets, such as %s",
-			taken.Last.Format(time.RFC3339), len(names), strings.Join(names[:min(len(names), 3)], ", "))
+		r.warn(check, remedy, "the last one, of %s, is stale: it lacks the active keys of %s (%d in all)",
+			taken.Last.Format(time.RFC3339), strings.Join(names[:min(len(names), 3)], ", "), len(names))
 	default:
 		r.ok(check, "the last one, of %s, has all active keys", taken.Last.Format(time.RFC3339))
 	}

@@ -161,7 +161,7 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 	}
 	if len(few) > 0 {
 		s.Problems = append(s.Problems, admin.BackupProblem{Kind: admin.BackupFewHolders,
-			Text:   fmt.Sprintf("fewer than t members archive %d epochs: %s", len(few), strings.Join(few[:min(len(few), 3)], ", ")),
+			Text:   fmt.Sprintf("fewer than t members archive some epochs, %d in all: %s", len(few), strings.Join(few[:min(len(few), 3)], ", ")),
 			Remedy: "keep the backups of former members; or, if no object needs these epochs, run `tae-node backup purge`"})
 	}
 	return s
@@ -173,7 +173,7 @@ func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 		return append(list, keysets.Separate(b.n.roster, t))
 	}
 	own, recalls, others := map[string][]admin.BackupFile{}, b.recalls.List(b.n.keysets.Server()), b.census.latest()
-	for _, f := range b.files() {
+	for _, f := range b.recallable() {
 		own[f.ID] = append(own[f.ID], f)
 	}
 	members := map[protocol.KeysetID][]string{} // the present ones
@@ -182,6 +182,7 @@ func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 			members[k.Keyset] = k.Members
 		}
 	}
+	list = withRecalled(list, recalls)
 	self := b.n.roster.Name(b.n.cfg.Self)
 	for i := range list {
 		k := &list[i]
@@ -190,7 +191,7 @@ func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 		}
 		a, byAttempt := &admin.Archive{}, map[uint16]int{}
 		for _, f := range own[k.ID] {
-			if f.Epoch == k.Epoch && recallable(f) {
+			if f.Epoch == k.Epoch {
 				a.Here, a.Until = true, f.Until
 				byAttempt[f.Attempt]++
 			}
@@ -220,6 +221,27 @@ func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 	return list
 }
 
-func recallable(f admin.BackupFile) bool {
-	return !f.Damaged && (f.State == admin.FileLive || f.State == admin.FileArchived)
+// withRecalled adds the recalled epochs that this node has never held, as at a newcomer.
+func withRecalled(list []keysets.Status, recalls map[protocol.KeysetID][]admin.Recall) []keysets.Status {
+	for keyset, epochs := range recalls {
+		for _, r := range epochs {
+			i := slices.IndexFunc(list, func(k keysets.Status) bool {
+				return k.Keyset == keyset && k.Epoch >= r.Epoch && (k.HasKeys || k.Erased())
+			})
+			if i >= 0 && list[i].Epoch > r.Epoch {
+				k := list[i]
+				info := admin.KeysetInfo{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Modes: k.Modes, Members: k.Members, Epoch: r.Epoch, State: admin.StateDestroyed.String()}
+				list = slices.Insert(list, i, keysets.Status{KeysetInfo: info, Kind: admin.StateDestroyed, Keyset: keyset})
+			}
+		}
+	}
+	return list
+}
+
+// recallable returns the files from which an epoch can be recalled, now or once it is erased.
+func (b *Backups) recallable() []admin.BackupFile {
+	failing := b.writer != nil && b.writer.Failing()
+	return slices.DeleteFunc(b.files(), func(f admin.BackupFile) bool {
+		return f.Damaged || f.State != admin.FileArchived && (f.State != admin.FileLive || failing)
+	})
 }

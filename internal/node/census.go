@@ -58,8 +58,8 @@ func (b *Backups) archivesOperation() Operation {
 				report[h.Terms.Keyset.String()] = k
 			}
 		}
-		for _, f := range b.files() {
-			if k, shared := report[f.ID]; shared && recallable(f) {
+		for _, f := range b.recallable() {
+			if k, shared := report[f.ID]; shared {
 				k.Attempts[f.Epoch] = f.Attempt
 			}
 		}
@@ -73,7 +73,7 @@ func (b *Backups) archivesOperation() Operation {
 
 // AskMembers learns what the other members archive and recall, unless every epoch is active.
 func (b *Backups) AskMembers(ctx context.Context, within time.Duration) {
-	if !slices.ContainsFunc(b.n.keysets.Holdings(), func(h keysets.Holding) bool { return len(h.Retired)+len(h.Erased) > 0 }) {
+	if b.recalls.Empty() && !slices.ContainsFunc(b.n.keysets.Holdings(), func(h keysets.Holding) bool { return len(h.Retired)+len(h.Erased) > 0 }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)

@@ -28,7 +28,7 @@ func (w *Writer) Archive(id keygen.ID, unattended bool, erase func() error) erro
 		if err := w.survey(false); err != nil {
 			return err
 		}
-		if err := w.syncNodeFile(); err != nil { // which the present recipients need for a restore
+		if err := w.syncNodeFile(false); err != nil { // which the present recipients need for a restore
 			return err
 		}
 		return w.sync(id.Keyset, &id)

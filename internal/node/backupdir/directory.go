@@ -72,7 +72,7 @@ func (w *Writer) survey(thorough bool) error {
 	}
 	err := w.with(func(fsys disk.FS) error { return w.compare(fsys, thorough) })
 	if err == nil && !w.state.Used {
-		err = w.syncNodeFile()
+		err = w.syncNodeFile(false)
 	}
 	if err != nil {
 		return err
@@ -138,16 +138,16 @@ func (w *Writer) compare(fsys disk.FS, thorough bool) error {
 	return nil
 }
 
-// syncNodeFile writes the node file if the configuration has changed. New sequence numbers
-// wait for listEvery, or each change of one keyset would write those of all.
-func (w *Writer) syncNodeFile() error {
+// syncNodeFile writes the node file if it has changed. Unless atOnce is set, new sequence numbers
+// wait the longer the more keysets there are, or each change of one would write those of all.
+func (w *Writer) syncNodeFile(atOnce bool) error {
 	configuration, err := w.cfg.Source.Configuration()
 	if err != nil {
 		return err
 	}
 	last := &w.nodeFile
 	current := last.sum != "" && configuration == last.configuration
-	if current && time.Since(last.written) < listEvery {
+	if current && !atOnce && time.Since(last.written) < min(listEvery, time.Duration(len(w.records)-1)*listEvery/1000) {
 		return nil
 	}
 	lists := map[string]uint64{}

@@ -78,7 +78,7 @@ func (w *Writer) Status() admin.BackupStatus {
 		s.Problems = append(s.Problems, admin.BackupProblem{Kind: kind, Text: strings.ReplaceAll(text, "\n", "; "), Remedy: remedy})
 	}
 	if h.failure != nil {
-		add(admin.BackupFailing, fmt.Sprintf("%s: %v", dir, h.failure), "remove the cause; no epoch is erased until then")
+		add(admin.BackupFailing, fmt.Sprintf("%s: %v", dir, h.failure), "no epoch is erased until that is fixed")
 	}
 	if age := time.Since(h.incomplete); age >= staleAfter {
 		text := fmt.Sprintf("%s has not been complete for %v", dir, age.Truncate(time.Second))
@@ -94,7 +94,7 @@ func (w *Writer) Status() admin.BackupStatus {
 		add(admin.BackupOwnDisk, dir+" is on the node's own disk, and no copy was recorded in the last day", "mount another disk there, or ship it with tae-backup-ship.timer")
 	}
 	if len(damaged) > 0 {
-		add(admin.BackupDamaged, fmt.Sprintf("%d archived files are missing or changed: %s", len(damaged), strings.Join(damaged[:min(len(damaged), maxNamed)], ", ")),
+		add(admin.BackupDamaged, fmt.Sprintf("files of archived epochs are missing or changed, %d in all: %s", len(damaged), strings.Join(damaged[:min(len(damaged), maxNamed)], ", ")),
 			"copy them back to "+dir+", or run `tae-node backup reset` to accept the directory as it is")
 	}
 	return s
@@ -125,6 +125,13 @@ func (w *Writer) Files() []admin.BackupFile {
 	w.mu.Unlock()
 	slices.SortStableFunc(files, func(a, b admin.BackupFile) int { return strings.Compare(a.Keyset+" "+a.ID, b.Keyset+" "+b.ID) })
 	return files
+}
+
+// Failing reports whether the last pass could not use the directory.
+func (w *Writer) Failing() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.health.failure != nil
 }
 
 // Archived reports whether the directory holds an erased epoch.

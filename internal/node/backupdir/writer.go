@@ -27,8 +27,8 @@ const (
 	// Changes of keys wake the Writer. Those of holds and of the configuration wait for passEvery.
 	passEvery = 5 * time.Second
 	minPause  = 100 * time.Millisecond
-	// listEvery is the time between two listings of the directory, and between two writes of
-	// an unchanged configuration. readEvery is the time between two readings of all files.
+	// listEvery is the time between two listings of the directory, and the longest that
+	// the node file lags behind the lists. readEvery is the time between two readings of all files.
 	listEvery = time.Minute
 	readEvery = 6 * time.Hour
 	// patience bounds how long a caller waits for the directory, which may be on a hung mount.
@@ -167,7 +167,7 @@ func (w *Writer) Run(ctx context.Context) {
 		case <-ctx.Done():
 			// The last changes, and the running time.
 			_ = w.pass(context.WithoutCancel(ctx), false)
-			_ = w.inTurn(func() error { return w.saveState(w.state) })
+			_ = w.inTurn(func() error { return errors.Join(w.syncNodeFile(true), w.saveState(w.state)) })
 			return
 		case <-w.wake:
 		case <-time.After(passEvery - pause):
@@ -194,7 +194,7 @@ func (w *Writer) pass(ctx context.Context, thorough bool) error {
 		}
 	}
 	if err == nil {
-		err = w.inTurn(w.syncNodeFile)
+		err = w.inTurn(func() error { return w.syncNodeFile(thorough) })
 	}
 	w.note(err, behind)
 	return err

@@ -69,7 +69,7 @@ func Check(dir string) (*config.Node, *config.Cluster, *config.Policy, error) {
 			return nil, nil, nil, fmt.Errorf("%w: %s: listen: %w", config.ErrConfig, filepath.Join(dir, ConfigFile), err)
 		}
 	}
-	if err := backupdir.CheckSettings(cfg.Backup); err != nil {
+	if err := cmp.Or(backupdir.CheckSettings(cfg.Backup), cfg.Backup.CheckApart(dir, cfg.Passphrase.File)); err != nil {
 		return nil, nil, nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, filepath.Join(dir, ConfigFile), err)
 	}
 	if peer.PlaceByName(cluster, cfg.Name) == 0 {

@@ -90,8 +90,10 @@ func (s *Set) fits(file *backupdir.Epoch, k *protocol.ServedKeyset) error {
 	}
 	active, index := k.Active.Certificate, old.Position(file.Signer)
 	switch {
-	case old.Epoch >= active.Epoch || k.Epochs[old.Epoch] != nil:
-		return refusal("epoch %d of keyset %s is not erased here; epoch %d is active", old.Epoch, old.Name, active.Epoch)
+	case old.Epoch > active.Epoch:
+		return refusal("epoch %d is later than this node's active epoch %d; run `tae-node keyset repair %s`", old.Epoch, active.Epoch, old.Name)
+	case k.Epochs[old.Epoch] != nil, old.Epoch == active.Epoch:
+		return refusal("epoch %d of keyset %s is not erased here, and needs no recall", old.Epoch, old.Name)
 	case old.Suite != active.Suite || old.Modes != active.Modes || old.Layers != active.Layers || old.N != active.N || old.T != active.T:
 		return refusal("epoch %d is shared %d of %d, but the keyset is now %d of %d; %s", old.Epoch, old.T, old.N, active.T, active.N, separate)
 	case index != active.Position(s.self):

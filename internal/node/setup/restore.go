@@ -112,6 +112,9 @@ type Destination struct {
 
 // Check returns why a restore would overwrite or mix with other files.
 func (d Destination) Check() error {
+	if err := (config.Backup{Dir: d.BackupDir}).CheckApart(d.Dir, d.PassphraseFile); err != nil {
+		return usageError("%v", err)
+	}
 	if names, err := others(d.Dir, d.PassphraseFile); err != nil || len(names) > 0 {
 		return cmp.Or(err, usageError("%s is not empty; restore into a new directory", d.Dir))
 	}
@@ -189,12 +192,12 @@ func (r *Restoration) Write(d Destination, cost store.SealCost) (err error) {
 }
 
 func (r *Restoration) writeConfiguration(d Destination) (err error) {
-	// Paths inside the directory stay valid when it is moved to the node.
+	// Relative paths, and those inside the directory, stay valid when all is moved to the node.
 	place := func(path string) string {
 		dir, err1 := filepath.Abs(d.Dir)
 		abs, err2 := filepath.Abs(path)
 		err = cmp.Or(err, err1, err2)
-		if rel, err := filepath.Rel(dir, abs); err == nil && filepath.IsLocal(rel) {
+		if rel, err := filepath.Rel(dir, abs); err == nil && (filepath.IsLocal(rel) || !filepath.IsAbs(path)) {
 			return rel
 		}
 		return abs
