@@ -143,7 +143,7 @@ var allowed = map[string]string{
 
 // pure packages are cryptography and protocol only: no network, disk, clock, lock or
 // log. (uae splits blocks over goroutines, so it may use sync.)
-var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/node/lifecycle", "internal/aesrows", "internal/ctrsum", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
+var pure = []string{"dprf", "dprf/internal/point", "dprf/internal/xmd", "dprf/ristretto", "sig", "sig/bls", "protocol", "protocol/dkg", "protocol/keygen", "internal/node/lifecycle", "internal/description", "internal/repair", "internal/aesrows", "internal/ctrsum", "internal/hashrows", "internal/labelhash", "column/ope", "compute/scalarprod", "volume/fast"}
 
 var impure = []string{"net", "os", "time", "sync", "log", "log/slog", "math/rand", "math/rand/v2"}
 
