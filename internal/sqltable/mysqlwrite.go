@@ -16,8 +16,7 @@ func (d mysql) swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap
 		all[i] = &batch[i]
 	}
 	together := max(len(all), 1)
-	// With several prefix keys in one condition, MySQL scans and locks the whole table.
-	if slices.ContainsFunc(t.Key, func(c Column) bool { return c.prefixed }) {
+	if t.keyedByPrefix() {
 		together = 1
 	}
 	lock := "FOR UPDATE"
@@ -32,6 +31,12 @@ func (d mysql) swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap
 		}
 		return nil
 	})
+}
+
+// keyedByPrefix is set where MySQL cannot search ranges of the key. It would scan and lock the
+// whole table for a condition with several keys, and for any UPDATE that is not a join.
+func (t *Table) keyedByPrefix() bool {
+	return slices.ContainsFunc(t.Key, func(c Column) bool { return c.prefixed })
 }
 
 func (d mysql) swapTogether(ctx context.Context, tx Querier, t *Table, c Column, batch []*Swap, lock string) error {
@@ -114,7 +119,11 @@ func (d mysql) update(ctx context.Context, tx Querier, t *Table, c Column, batch
 			assignments += fmt.Sprintf(", %s = %[1]s", other.Ref())
 		}
 	}
-	_, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET %s WHERE %s", t.From(), assignments, condition), append(args, keys...)...)
+	tables := t.From()
+	if t.keyedByPrefix() {
+		tables += ", (SELECT 1) AS one"
+	}
+	_, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET %s WHERE %s", tables, assignments, condition), append(args, keys...)...)
 	return err
 }
 

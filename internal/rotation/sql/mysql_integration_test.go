@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/internal/sqlopen"
 	"github.com/tae/tae/internal/testing/sqltest"
@@ -81,12 +82,17 @@ func (f fixture) setGlobal(name, value string) {
 }
 
 func (f fixture) testPrefixKeys() {
-	f.exec(`CREATE TABLE pages (url text, v text, PRIMARY KEY (url(20)));
-		INSERT INTO pages WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300) SELECT concat(i, repeat('/path', 10)), 'BASE64' FROM n`)
-	tx := must(f.db.Begin()) // a scan that locks all rows would meet this one
+	for i, keyType := range []string{"varchar(300)", "text"} {
+		f.exec(fmt.Sprintf(`CREATE TABLE pages%d (url %s, v text, changed datetime ON UPDATE current_timestamp, PRIMARY KEY (url(20)));
+			INSERT INTO pages%[1]d (url, v) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100)
+				SELECT concat(i, repeat('/path', 10)), 'BASE64' FROM n`, i, keyType))
+	}
+	tx := must(f.db.Begin()) // a scan that locks all rows would meet these
 	defer tx.Rollback()
-	must(tx.Exec("INSERT INTO pages VALUES ('held', '')"))
-	f.pass(Source{}, rotating, counts{300, 0, 0, 0})
+	must(tx.Exec("INSERT INTO pages0 (url) VALUES ('held')"))
+	must(tx.Exec("INSERT INTO pages1 (url) VALUES ('held')"))
+	f.pass(Source{Timeout: 20 * time.Second}, rotating, counts{200, 0, 0, 0})
+	f.expect("SELECT count(changed) FROM pages0", "0")
 }
 
 // Both rows are at 02:30 local time, in the hour that repeats.
