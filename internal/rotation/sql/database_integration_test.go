@@ -91,6 +91,12 @@ func TestIntegrationPostgres(t *testing.T) {
 		f.exec("GRANT SET ON PARAMETER session_replication_role TO rotator; INSERT INTO users VALUES (2, 'BASE64', '', false)")
 		f.pass(Source{Table: "users", Columns: []string{"c"}}, rotating, counts{1, 1, 0, 0})
 		f.expect("SELECT touched FROM users WHERE id = 2", "false")
+
+		tx := must(f.db.Begin()) // of another role
+		defer tx.Rollback()
+		must(tx.Exec("INSERT INTO users VALUES (3)"))
+		waitAtMost(t, 0)
+		f.pass(Source{Table: "users", Columns: []string{"c"}}, checking, counts{0, 2, 0, 1}, reasonOpen)
 	})
 }
 
