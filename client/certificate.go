@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/description"
 	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
@@ -17,12 +18,26 @@ import (
 // vet checks a certificate by itself: all its members are nodes of the cluster and have
 // signed it. If only some of the cluster's nodes are members, they could have made the
 // keyset up among themselves, under any name. So its threshold must then be at least the
-// client's minimum.
+// client's minimum. Nor may it contradict what the client has trusted in an earlier run.
 func (c *Client) vet(cert *protocol.Certificate) error {
 	if err := c.verify(cert); err != nil || c.certs.has(cert) {
 		return err
 	}
-	return c.roster.Load().trust(cert)
+	r := c.roster.Load()
+	if err := r.trust(cert); err != nil {
+		return err
+	}
+	return c.records.Admit(cert, r.thresholdSet)
+}
+
+// remember stores a certificate under which a quorum has just served an operation.
+func (c *Client) remember(cert *protocol.Certificate) {
+	if description.Is(cert) { // no member has signed it
+		return
+	}
+	if err := c.records.Remember(cert); err != nil && !c.unrecorded.Swap(true) {
+		c.membership.log.Warn("cannot record the keysets in use, so a restart trusts the nodes as at first use; make the directory of client.yaml writable", "error", err)
+	}
 }
 
 // vetAll vets a node's certificates, one for each live epoch, on all processors. Nodes show

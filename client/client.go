@@ -16,6 +16,7 @@ import (
 
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/knownkeysets"
 	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
@@ -69,8 +70,9 @@ type Option func(*options)
 // Other options take precedence over the file: with WithIdentity, for example, the key
 // file that it names is not read.
 //
-// The client reloads the cluster file when it changes, and stores a node list that it has
-// learned from the cluster in file + ".nodes".
+// The client reloads the cluster file when it changes. It stores a node list that it has
+// learned from the cluster in file + ".nodes", and the ID, members and threshold of each keyset
+// that it has used in file + ".keysets"; later runs refuse what contradicts these records.
 func WithConfigFile(file string) Option { return func(o *options) { o.file = file } }
 
 // WithEnvironment lets environment variables TAE_CLIENT_... take precedence over the file
@@ -106,8 +108,8 @@ func WithMinThreshold(t int) Option { return func(o *options) { o.minThreshold =
 func WithoutFollowing() Option { return func(o *options) { o.pinned = true } }
 
 // WithLogger logs invalid responses, disputes between nodes and changes of the node list.
-// Without it, only warnings about the node list and about a stream's epoch are logged, to
-// slog.Default. Nothing secret is ever logged.
+// Without it, only warnings about the node list, the keyset records and a stream's epoch are
+// logged, to slog.Default. Nothing secret is ever logged.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
 
 // An Evidence proves to others that a node lied. `tae-client blame verify` checks it
@@ -145,6 +147,8 @@ type Client struct {
 	names      atomic.Pointer[map[[32]byte]string] // of clients, by public key
 	health     health
 	certs      *certCache
+	records    *knownkeysets.Store // nil without a cluster file, and with WithTransport
+	unrecorded atomic.Bool         // a record could not be written, and that was logged
 	counter    atomic.Uint64
 	spare      spare
 	workers    workers
@@ -228,6 +232,11 @@ func newClient(o *options, previous *Client) (_ *Client, err error) {
 		list = before.list
 	case o.cluster != nil:
 		if list, err = nodelist.Load(o.file, configured); err != nil {
+			return nil, err
+		}
+	}
+	if o.cluster != nil && o.transport == nil {
+		if c.records, err = knownkeysets.Open(o.file, configured.Keys()); err != nil {
 			return nil, err
 		}
 	}

@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"fmt"
+	"math/bits"
 	"slices"
+	"sync/atomic"
 
 	"github.com/tae/tae/internal/description"
 	"github.com/tae/tae/internal/members"
@@ -44,7 +46,7 @@ func withMembers(ctx context.Context, owner members.Client, keyset string, epoch
 		return next
 	}
 	return c.Keyset(keyset).followingRepeatable(ctx, cert, again, func(cert *protocol.Certificate) error {
-		return f(&memberGroup{c, cert, c.places(cert)})
+		return f(&memberGroup{c: c, cert: cert, places: c.places(cert)})
 	})
 }
 
@@ -71,6 +73,7 @@ type memberGroup struct {
 	c      *Client
 	cert   *protocol.Certificate
 	places []int
+	served atomic.Uint64 // one bit for each member that has served a request
 }
 
 func (g *memberGroup) Certificate() *protocol.Certificate { return g.cert }
@@ -89,6 +92,9 @@ func (g *memberGroup) Call(ctx context.Context, node int, req []byte) ([]byte, e
 	if _, err := protocol.OpenAnswer(answer); err != nil {
 		g.c.learn(g.places[node-1], err)
 		return nil, err
+	}
+	if bit := uint64(1) << (node - 1); bits.OnesCount64(g.served.Or(bit)|bit) >= g.cert.T {
+		g.c.remember(g.cert)
 	}
 	return answer, nil
 }

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// listInterval is how often a client considers asking for the node list.
+	// listInterval is how often a client asks for the node list while it doubts its own.
+	// Otherwise it asks half as often.
 	listInterval = 5 * time.Second
 	// listWait bounds a round in which no node responds.
 	listWait = 4 * time.Second
@@ -73,7 +74,8 @@ func (m *membership) refresh(ctx context.Context, r *roster) {
 	}
 }
 
-// quorum returns how many listed nodes must agree on another list.
+// quorum returns how many listed nodes must agree on another list, by what this process has
+// seen. The stored records may require more.
 func (m *membership) quorum(r *roster) int {
 	k := max(r.minThreshold, int(r.shown.Load()))
 	for _, cert := range m.c.certs.all() {
@@ -86,9 +88,23 @@ func (m *membership) quorum(r *roster) int {
 func (m *membership) vote(ctx context.Context, r *roster) *nodelist.List {
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
-	tally := nodelist.NewTally(r.list, m.quorum(r))
+	k := m.quorum(r)
+	recorded, keyset, err := m.c.records.Threshold(r.list.Keys())
+	if r.thresholdSet {
+		recorded = 0
+	}
+	tally := nodelist.NewTally(r.list, max(k, recorded))
 	m.c.askAll(ctx, r.listed, nodelist.Request(), 1, func(_ int, answer []byte) (bool, error) { return tally.Add(answer), nil })
-	return tally.Result()
+	if list := tally.Result(); list != nil && err == nil {
+		return list
+	}
+	if digest, votes := tally.Unopposed(); votes >= k && m.rejected != digest { // only the records stand against it
+		if m.rejected = digest; err == nil {
+			err = fmt.Errorf("%d nodes report it, but keyset %s needed %d when this client last used it; %s", votes, keyset, recorded, m.c.records.Remedy(keyset))
+		}
+		m.log.Warn("ignored another node list", "error", err)
+	}
+	return nil
 }
 
 // survey asks for all certificates, whose thresholds raise the quorum, and returns those that
@@ -156,28 +172,35 @@ func (m *membership) setCluster(cluster *config.Cluster) error {
 		if err := m.install(c.roster.Load().with(list, c.opts.minThreshold), list); err != nil {
 			return err
 		}
+		c.records.SetNodes(list.Keys())
 		c.log.Info("loaded the nodes of the cluster file", "nodes", list.String())
 	}
 	c.setNames(cluster)
 	return nil
 }
 
-// watchNodes asks for the list while there is a reason to, until the client is closed.
+// watchNodes asks for the list until the client is closed.
 func (m *membership) watchNodes() {
-	for sleep(m.c.life, listInterval) {
-		if r := m.c.roster.Load(); m.doubts(r) {
-			m.c.refreshNodes(m.c.life, r)
-		}
+	for round := 1; sleep(m.c.life, listInterval); round++ {
+		m.poll(round%2 == 0)
+	}
+}
+
+// poll asks for the list if the client doubts its own, or as a routine: connections outlive a
+// change of addresses, so nothing else would show it before the next start.
+func (m *membership) poll(routine bool) {
+	r, peers := m.c.roster.Load(), m.host.Peers()
+	if !slices.ContainsFunc(peers, func(p p2p.PeerStatus) bool { return p.Connected }) {
+		return // nobody to ask, and a request would cut short the pause after a refusal
+	}
+	if routine || m.doubts(r, peers) {
+		m.c.refreshNodes(m.c.life, r)
 	}
 }
 
 // doubts reports whether the list may be outdated: a certificate had an unlisted member, or a
 // listed node is unreachable or in none of the client's keysets.
-func (m *membership) doubts(r *roster) bool {
-	peers := m.host.Peers()
-	if !slices.ContainsFunc(peers, func(p p2p.PeerStatus) bool { return p.Connected }) {
-		return false // nobody to ask, and a request would cut short the pause after a refusal
-	}
+func (m *membership) doubts(r *roster, peers []p2p.PeerStatus) bool {
 	certs := m.c.certs.all()
 	unused := func(n nodelist.Node) bool {
 		return len(certs) > 0 && !slices.ContainsFunc(certs, func(cert *protocol.Certificate) bool { return cert.Position(n.Key) > 0 })

@@ -255,6 +255,20 @@ func TestListKeepsClientWorking(t *testing.T) {
 	}
 }
 
+// Nothing fails, so only the routine request can show that a node has moved.
+func TestRoutineRequestLearnsAddresses(t *testing.T) {
+	s := newStage(t, "123", "")
+	c := s.open()
+	moved := s.give("123", "123", 0)
+	s.mu.Lock()
+	moved.Nodes[0].Addrs = s.hosts['6'].Addrs()
+	s.mu.Unlock()
+	c.membership.poll(true)
+	if s.open().roster.Load().list.Digest() != moved.Digest() {
+		t.Error("a restart loses the new address")
+	}
+}
+
 func TestClusterFileSupersedesList(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "123", "")

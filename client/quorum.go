@@ -106,6 +106,9 @@ func (o *operation[R]) run(ctx context.Context) (r R, err error) {
 		if o.pending == 0 { // no answer can still arrive on the channel
 			o.c.spare.events.Put(o.events)
 		}
+		if ok {
+			o.c.remember(o.cert)
+		}
 		if ok || err != nil {
 			return r, err
 		}

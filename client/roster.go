@@ -96,12 +96,7 @@ func (r *roster) peers(configured *nodelist.List) (peers []p2p.Peer) {
 }
 
 // memberKeys returns the keys of the listed nodes.
-func (c *Client) memberKeys() (keys [][32]byte) {
-	for _, n := range c.roster.Load().list.Nodes {
-		keys = append(keys, n.Key)
-	}
-	return keys
-}
+func (c *Client) memberKeys() [][32]byte { return c.roster.Load().list.Keys() }
 
 // places returns the places of the members of an adopted certificate. The caller must not
 // change the slice.

@@ -200,6 +200,7 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 		r := &comparison{RotateRound: round}
 		results := k.askRotation(ctx, cert, r, r.Quorum(), cert.T, all)
 		if r.Answered() >= cert.T {
+			k.c.remember(cert)
 			if err := k.splits(cert, rot, round, results); err != nil {
 				return nil, err
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/knownkeysets"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/nodelist"
@@ -43,6 +44,10 @@ func Client(ctx context.Context, file, software string) *Report {
 		r.fail("key", "chmod 600 the file, or make another with `tae-client keygen` and put its public key into cluster.yaml", "%v", err)
 		return r.done()
 	}
+	if _, err := knownkeysets.Open(file, cluster.MemberKeys()); err != nil {
+		r.fail("keyset records", "do what the error says", "%v", err)
+		return r.done()
+	}
 	list, faults, err := ask(ctx, file)
 	r.clientName(cluster, key, list)
 	if err != nil {
@@ -57,7 +62,10 @@ func Client(ctx context.Context, file, software string) *Report {
 	r.disabled(list, faults)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		var low *nodelist.ThresholdError
+		var conflict *knownkeysets.ConflictError
 		switch err := faults[name]; {
+		case errors.As(err, &conflict):
+			r.fail("keyset "+name, conflict.Remedy, "%s", conflict.Problem)
 		case errors.As(err, &low):
 			r.fail("keyset "+name, low.Remedy(), "%s", low.Problem())
 		case errors.Is(err, nodelist.ErrOutdated):

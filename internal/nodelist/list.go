@@ -51,6 +51,14 @@ func FromCluster(c *config.Cluster) *List {
 	return l
 }
 
+// Keys returns the keys of the nodes.
+func (l *List) Keys() (keys [][32]byte) {
+	for _, n := range l.Nodes {
+		keys = append(keys, n.Key)
+	}
+	return keys
+}
+
 // Request returns the request for the list.
 func Request() []byte { return []byte{wireVersion, byte(Op)} }
 

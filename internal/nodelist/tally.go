@@ -44,6 +44,17 @@ func (t *Tally) Result() *List {
 	return t.agreed[0]
 }
 
+// Unopposed returns the digest and the votes of another list than the client's, if no third
+// list and not the client's own has a vote.
+func (t *Tally) Unopposed() (digest [32]byte, votes int) {
+	for d, v := range t.votes {
+		if d != t.own && len(t.votes) == 1 {
+			return d, v
+		}
+	}
+	return digest, 0
+}
+
 // Weight returns the lower bound that a certificate puts on k: its threshold, but no more than
 // its valid signatures by nodes of l, since anybody can sign with other keys.
 func (l *List) Weight(cert *protocol.Certificate) (signers int) {

@@ -1,0 +1,147 @@
+package client
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/knownkeysets"
+	"github.com/tae/tae/protocol"
+)
+
+// reshare makes the members, and no other node, show a certificate of this version.
+func (s *stage) reshare(members string, threshold int, version uint32) *protocol.Certificate {
+	cert := s.show("", members, threshold)
+	cert.Version = version
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.certs)
+	for i, id := range members {
+		cert.Signatures[i] = cert.Sign(stageKey(id))
+		s.certs[id] = []*protocol.Certificate{cert}
+	}
+	return cert
+}
+
+// use is one run of a client, in which a quorum serves it under the certificate that it accepts.
+func (s *stage) use(opts ...Option) (list string, err error) {
+	c := s.open(opts...)
+	defer c.Close()
+	cert, err := c.askCertificate(s.t.Context(), "orders")
+	if err == nil {
+		c.remember(cert)
+	}
+	return s.refresh(c), err
+}
+
+// Between two runs of a client, t-1 nodes offer it their own list and a keyset under the genuine
+// name and ID, while the honest nodes show nothing. The control has lost its records.
+func TestGameRedirectAcrossRestarts(t *testing.T) {
+	for name, game := range map[string]struct {
+		listed, nodes string
+		least, t      int
+	}{
+		"3 of 3":            {"123", "123", 2, 3},
+		"4 of 5":            {"12345", "12345", 3, 4},
+		"grown from 2 of 3": {"123", "12345", 2, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, liars := newStage(t, game.listed, ""), game.nodes[:game.t-1]
+			s.give(game.nodes, game.nodes, game.least)
+			s.reshare(game.nodes, game.t, 1)
+			genuine, err := s.use()
+			s.check(err)
+
+			s.mu.Lock()
+			clear(s.lists)
+			s.mu.Unlock()
+			s.give(liars, liars, game.t-1)
+			s.reshare(liars, game.t-1, 9)
+			var log bytes.Buffer
+			for range 2 {
+				var conflict *knownkeysets.ConflictError
+				if list, err := s.use(WithLogger(slog.New(slog.NewTextHandler(&log, nil)))); list != genuine || !errors.As(err, &conflict) {
+					t.Fatalf("the client went from %s to %s; keyset: %v", genuine, list, err)
+				}
+			}
+			if !strings.Contains(log.String(), "remove the line of orders") {
+				t.Errorf("log: %s", &log)
+			}
+
+			s.check(os.Remove(s.path("client.yaml.keysets")))
+			if list, err := s.use(); !strings.HasPrefix(list, liars+"/") || err != nil {
+				t.Errorf("control: %s, %v", list, err)
+			}
+		})
+	}
+}
+
+// The client runs once after each change, and nobody edits its files.
+func TestRecordsFollowLegitimateChanges(t *testing.T) {
+	type step struct {
+		nodes string
+		t     int
+	}
+	for name, steps := range map[string][]step{
+		"shrink":             {{"12345", 4}, {"1234", 3}, {"123", 2}, {"126", 2}},
+		"three replacements": {{"123", 2}, {"124", 2}, {"154", 2}, {"654", 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t, steps[0].nodes, "")
+			for i, step := range steps {
+				want := s.give(step.nodes, step.nodes, 0)
+				s.reshare(step.nodes, step.t, uint32(i+1))
+				if _, err := s.use(); err != nil || s.open().roster.Load().list.Digest() != want.Digest() {
+					t.Fatalf("%d of %s: %v", step.t, step.nodes, err)
+				}
+			}
+		})
+	}
+}
+
+func TestRecordsYieldToTheUser(t *testing.T) {
+	for name, remedy := range map[string]func(*stage) []Option{
+		"min_threshold": func(*stage) []Option { return []Option{WithMinThreshold(2)} },
+		"other nodes":   func(s *stage) []Option { s.check(s.cluster("12", 0).Save(s.path("cluster.yaml"))); return nil },
+	} {
+		s := newStage(t, "123", "")
+		s.open().remember(s.reshare("123", 3, 1))
+		s.give("12", "12", 0)
+		s.reshare("12", 2, 2)
+		if list, err := s.use(remedy(s)...); list != "12/2" || err != nil {
+			t.Errorf("%s: %s, %v", name, list, err)
+		}
+	}
+}
+
+func TestDescriptionIsNotRecorded(t *testing.T) {
+	s := newStage(t, "123", "")
+	unsigned := s.reshare("123", 2, 1)
+	unsigned.Signatures = nil
+	s.open().remember(unsigned)
+	if _, err := os.Stat(s.path("client.yaml.keysets")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("recorded: %v", err)
+	}
+}
+
+func TestRecordFailures(t *testing.T) {
+	s := newStage(t, "123", "")
+	var log bytes.Buffer
+	s.check(os.Symlink("missing", s.path("client.yaml.keysets"))) // unwritable even for root
+	for start := 1; start <= 2; start++ {
+		c := s.open(WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		c.remember(s.reshare("123", 2, 1))
+		c.remember(s.reshare("123", 2, 2))
+		if s.check(c.Close()); strings.Count(log.String(), "cannot record") != start {
+			t.Errorf("start %d: %s", start, &log)
+		}
+	}
+	s.check(os.WriteFile(s.path("missing"), []byte("tae-keys"), 0o600))
+	if _, err := Open(t.Context(), WithConfigFile(s.path("client.yaml"))); !errors.Is(err, config.ErrConfig) {
+		t.Errorf("damaged records: %v", err)
+	}
+}
