@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/rights"
 	"github.com/tae/tae/protocol"
 )
 
@@ -25,6 +27,9 @@ type NodeStatus struct {
 	// earlier version, does not have. Everything else works with it.
 	Lacks   []string
 	Keysets []KeysetStatus
+	// Rights lists, by keyset name, which of "encrypt", "decrypt" and "rotate" the node grants this
+	// client now. It is nil if the node did not report them.
+	Rights map[string][]string
 }
 
 // A KeysetStatus is the state of a keyset at one node.
@@ -66,31 +71,35 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 			if c.membership != nil {
 				list[i].KeyExchange = string(c.membership.host.Exchange(places[i]))
 			}
-			group.Go(func() { list[i].Skew, list[i].Lacks = c.capabilities(ctx, results[i].Index) })
+			group.Go(func() { c.describe(ctx, &list[i]) })
 		}
 	}
 	group.Wait()
 	return list, nil
 }
 
-// capabilities asks a node for its clock and its functions. A node of an earlier version
-// does not know this request.
-func (c *Client) capabilities(ctx context.Context, place int) (skew *time.Duration, lacks []string) {
+// describe asks a node for its clock and its functions, and then for the client's rights. A node
+// of an earlier version does not know these requests.
+func (c *Client) describe(ctx context.Context, n *NodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*grace)
 	defer cancel()
 	begun := time.Now()
-	answer, err := c.transport.Call(ctx, place, protocol.CapabilitiesRequest())
+	answer, err := c.transport.Call(ctx, n.Index, protocol.CapabilitiesRequest())
 	took := time.Since(begun)
 	if err != nil {
-		return nil, nil
+		return
 	}
 	can, err := protocol.ParseCapabilities(answer)
 	if err != nil {
 		if protocol.IsUnknownOperation(err) {
-			return nil, can.Lacks()
+			n.Lacks = can.Lacks()
 		}
-		return nil, nil
+		return
 	}
-	d := time.UnixMilli(can.Clock).Sub(begun.Add(took / 2))
-	return &d, can.Lacks()
+	n.Skew, n.Lacks = new(time.UnixMilli(can.Clock).Sub(begun.Add(took/2))), can.Lacks()
+	if !slices.Contains(can.Operations, rights.Op) {
+		n.Lacks = append(n.Lacks, "rights in status")
+	} else if answer, err := c.transport.Call(ctx, n.Index, rights.Request()); err == nil {
+		n.Rights, _ = rights.ParseAnswer(answer)
+	}
 }

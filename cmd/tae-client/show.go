@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/margin"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
@@ -48,13 +49,18 @@ type keysetOutput struct {
 	T       int               `json:"t"`
 	Epoch   int               `json:"epoch"`
 	Serving int               `json:"serving"` // number of nodes that serve it
-	Margin  int               `json:"margin"`  // how many of them may fail; negative: there is no quorum
+	Margin  int               `json:"margin"`  // how many of them may fail, for this client's rights; negative: there is no quorum
 	Others  map[string]string `json:"others,omitempty"`
 
 	// CrossCheckMargin is Margin for rewrap, rotation, volume create and column encrypt, which need 2t-1 nodes under tae1.
 	CrossCheckMargin int    `json:"cross_check_margin"`
 	Error            string `json:"error,omitempty"` // why this client cannot use the keyset
 
+	// MissingRights lists, by node, the rights that it denies this client and another member grants.
+	MissingRights map[string][]string `json:"missing_rights,omitempty"`
+
+	attempt    int
+	margin     margin.Margin
 	stalled    bool // a member should serve it and does not
 	disabledAt int  // number of nodes
 }
@@ -68,6 +74,7 @@ func statusCommand(g *global) *cobra.Command {
 		Use:   "status",
 		Short: "Show which nodes are reachable and which keysets have a quorum",
 		Long: `Show which nodes are reachable, and how many more may fail before each keyset stops.
+A node that denies this client a right that other members grant is named, and is no spare.
 The second margin is for cross-checked operations, which need 2t-1 nodes under tae1: rewrap,
 SQL and S3 rotation, volume create and column encrypt.
 
@@ -124,7 +131,7 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 			if !ok {
 				i = len(s.Keysets)
 				at[key] = i
-				s.Keysets = append(s.Keysets, keysetOutput{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Epoch: k.Epoch, Others: map[string]string{}})
+				s.Keysets = append(s.Keysets, keysetOutput{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Epoch: k.Epoch, Others: map[string]string{}, attempt: k.Attempt})
 			}
 			if s.Keysets[i].T == 0 {
 				// A node whose file is damaged tells neither suite nor threshold.
@@ -150,7 +157,8 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 	}
 	for i := range s.Keysets {
 		k := &s.Keysets[i]
-		k.Margin = k.Serving - max(k.T, 1) // damaged files tell no threshold
+		k.margin = margin.Of(nodes, client.KeysetStatus{Name: k.Name, ID: k.ID, N: k.N, T: k.T, Epoch: k.Epoch, Attempt: k.attempt})
+		k.Margin, k.MissingRights = k.margin.Spare, k.margin.Missing
 		if k.CrossCheckMargin = k.Margin; k.Suite == protocol.SuiteTAE1.String() {
 			k.CrossCheckMargin -= k.T - 1
 		}
@@ -224,6 +232,9 @@ func (s *statusOutput) print(out io.Writer) error {
 		for node, state := range k.Others {
 			fmt.Fprintf(out, "%s: keyset %s: %s\n", node, k.Name, state)
 		}
+		if gaps := k.margin.Gaps(); gaps != "" {
+			fmt.Fprintf(out, "keyset %s: %s\n", k.Name, gaps)
+		}
 	}
 	for _, n := range s.Nodes {
 		if len(n.Lacks) > 0 {
@@ -254,6 +265,9 @@ func (s *statusOutput) verdict() error {
 		return exit.With(exit.Quorum, errors.New("all keysets of this client are disabled; operators can run `tae-node keyset enable`"))
 	}
 	for _, k := range s.Keysets {
+		if k.Margin < 0 && k.Serving >= k.T && len(k.margin.Short) > 0 {
+			return exit.With(exit.Quorum, fmt.Errorf("keyset %s has no quorum to %s: %s", k.Name, strings.Join(k.margin.Short, " or "), k.margin.Gaps()))
+		}
 		if k.Margin < 0 && !k.disabled() {
 			return exit.With(exit.Quorum, fmt.Errorf("keyset %s has no quorum: %d nodes serve it, %d are needed", k.Name, k.Serving, k.T))
 		}

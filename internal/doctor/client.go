@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/knownkeysets"
+	"github.com/tae/tae/internal/margin"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/nodelist"
@@ -48,7 +49,7 @@ func Client(ctx context.Context, file, software string) *Report {
 		r.fail("keyset records", "do what the error says", "%v", err)
 		return r.done()
 	}
-	list, faults, err := ask(ctx, file)
+	list, faults, margins, err := ask(ctx, file)
 	r.clientName(cluster, key, list)
 	if err != nil {
 		r.fail("transport", "see the error", "%v", err)
@@ -60,6 +61,7 @@ func Client(ctx context.Context, file, software string) *Report {
 	r.nodes(cluster, list, software)
 	r.holdings(list)
 	r.disabled(list, faults)
+	r.rights(margins)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		var low *nodelist.ThresholdError
 		var conflict *knownkeysets.ConflictError
@@ -115,15 +117,15 @@ func (r *Report) adopted(file string, cluster *config.Cluster) {
 const askLimit = 10 * time.Second
 
 // ask asks all nodes for their status, and checks their keysets.
-func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, err error) {
+func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, margins map[string]margin.Margin, err error) {
 	c, err := client.Open(ctx, client.WithConfigFile(file), client.WithEnvironment(), client.WithTimeout(askLimit))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	defer c.Close()
 	list, faults, err := c.Check(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	for _, n := range list {
 		a := admin.NodeAnswer{Name: n.Name, Index: n.Index}
@@ -142,7 +144,7 @@ func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults m
 		}
 		answers = append(answers, a)
 	}
-	return answers, faults, nil
+	return answers, faults, margin.All(list), nil
 }
 
 // clientName looks for the key in the cluster file.

@@ -124,7 +124,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.backups.source.Manager = n.keysets
 	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
-	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), []Operation{n.backups.archivesOperation()}, cfg.Operations)); err != nil {
+	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), []Operation{n.backups.archivesOperation()}, cfg.Operations)); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {

@@ -76,6 +76,18 @@ func (g *Gate) Visible(caller protocol.Caller, keyset string) bool {
 	return caller.Node != 0 || len(config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now).List()) > 0
 }
 
+// Rights returns the names of a client's present rights on the objects of a keyset.
+func (g *Gate) Rights(caller protocol.Caller, keyset string) (names []string) {
+	rules := g.rules.Load()
+	r := config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now)
+	for _, rule := range []*Rule{Encrypt, Decrypt, Rotate} {
+		if rule.Right(r, "") {
+			names = append(names, rule.Name)
+		}
+	}
+	return names
+}
+
 // Decide checks a right and counts items against its limit.
 // It denies everything that the policy does not list,
 // and everything to members, since nodes are not clients.
