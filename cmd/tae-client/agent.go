@@ -33,6 +33,7 @@ type agentFlags struct {
 	tlsCert string
 	tlsKey  string
 	authors []string
+	metrics string
 }
 
 func agentCommand(g *global) *cobra.Command {
@@ -72,6 +73,7 @@ SIGHUP reloads the token, the TLS certificate, and the client's configuration an
 	fl.StringVar(&f.token, "token-file", "", "file with the token for --listen")
 	fl.StringVar(&f.tlsCert, "tls-cert-file", "", "PEM certificate chain; makes --listen serve HTTPS")
 	fl.StringVar(&f.tlsKey, "tls-key-file", "", "PEM private key for --tls-cert-file")
+	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
 	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
 	fl.StringSliceVar(&f.authors, "column-author", nil, "also trust the index keys of encrypted columns made by these `CLIENTS`, by name or public key")
@@ -121,6 +123,13 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 	}
 	defer a.Close()
 	a.ServeColumns(trimNames(f.authors))
+	if f.metrics != "" {
+		stop, err := a.EnableMetrics().Listen(f.metrics, f.cfg.Logger)
+		if err != nil {
+			return exit.With(exit.Config, err)
+		}
+		defer stop()
+	}
 	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error { return errors.Join(f.reloadToken(a), f.reloadTLS(a), a.ReloadClient(ctx)) })
 	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)

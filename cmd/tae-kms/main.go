@@ -23,7 +23,7 @@ func main() {
 }
 
 func runCommand() *cobra.Command {
-	var config, keyset, socket string
+	var config, keyset, socket, metrics string
 	plugin := &kms.Plugin{}
 	c := &cobra.Command{
 		Use:   "run --socket PATH",
@@ -52,6 +52,13 @@ The client needs the rights to encrypt and decrypt. See docs/kubernetes.md.`,
 				return exit.With(exit.Config, err)
 			}
 			plugin.Keyset = cl.Keyset(cmp.Or(keyset, cl.DefaultKeysetName()))
+			if metrics != "" {
+				stop, err := plugin.EnableMetrics().Listen(metrics, plugin.Log)
+				if err != nil {
+					return errors.Join(exit.With(exit.Config, err), l.Close())
+				}
+				defer stop()
+			}
 			plugin.Log.Info("listening", "socket", socket, "keyset", plugin.Keyset.Name())
 			return plugin.Serve(c.Context(), l)
 		},
@@ -60,6 +67,7 @@ The client needs the rights to encrypt and decrypt. See docs/kubernetes.md.`,
 	f.StringVar(&config, "config", "", "client configuration file (default: TAE_CONFIG)")
 	f.StringVar(&keyset, "keyset", "", "keyset to use (default: that of the configuration)")
 	f.StringVar(&socket, "socket", "", "path of the Unix socket (required)")
+	f.StringVar(&metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
 	f.BoolVar(&plugin.RequireCrossCheck, "cross-check", false, "tae1: fail instead of falling back when fewer than 2t-1 nodes respond")
 	return c
 }

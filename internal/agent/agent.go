@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/clientmetrics"
 	"github.com/tae/tae/internal/liveclient"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -68,6 +69,7 @@ type Agent struct {
 	admission *admission
 	health    health
 	live      *liveclient.Holder
+	metrics   *clientmetrics.Metrics       // nil until EnableMetrics
 	token     atomic.Pointer[secret.Bytes] // nil until SetToken
 	tls       atomic.Pointer[tls.Config]   // nil until SetTLS
 

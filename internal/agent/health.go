@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/margin"
+	"github.com/tae/tae/internal/rights"
 )
 
 // healthAge is how long an answer about health is given again: it needs no token, and must
@@ -26,6 +28,7 @@ type health struct {
 	mu     sync.Mutex
 	until  time.Time
 	sealed bool
+	gaps   map[string]string // by keyset, as last logged
 }
 
 // healthStatus answers 200 or, without a quorum, 503 as a sealed server does. The query may
@@ -78,14 +81,9 @@ func (a *Agent) sealed(ctx context.Context) bool {
 func (a *Agent) check(ctx context.Context) error {
 	cl, release := a.live.Acquire()
 	defer release()
-	names, configured := a.cfg.Keysets, len(a.cfg.Keysets) > 0
-	if !configured {
-		a.mu.Lock()
-		names = slices.Collect(maps.Keys(a.known))
-		a.mu.Unlock()
-	}
+	names, configured := a.neededKeysets()
 	if len(names) > 0 {
-		_, keysets, err := cl.Check(ctx, names...)
+		_, keysets, err := a.checkWithRights(ctx, cl, names...)
 		for name, fault := range keysets {
 			if fault != nil && (configured || statusOf(fault) >= http.StatusInternalServerError) {
 				return fmt.Errorf("keyset %s: %w", name, fault)
@@ -95,11 +93,44 @@ func (a *Agent) check(ctx context.Context) error {
 			return err
 		}
 	}
-	nodes, keysets, err := cl.Check(ctx)
+	nodes, keysets, err := a.checkWithRights(ctx, cl)
 	if err != nil || len(names)+len(keysets) == 0 && awaitsFirstKeyset(nodes) {
 		return err
 	}
 	return anyUsable(keysets)
+}
+
+// neededKeysets returns the keysets of Config.Keysets, or else those that were used.
+func (a *Agent) neededKeysets() (names []string, configured bool) {
+	if len(a.cfg.Keysets) > 0 {
+		return a.cfg.Keysets, true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Collect(maps.Keys(a.known)), false
+}
+
+// checkWithRights is Client.Check that also faults a keyset without a quorum to encrypt or
+// decrypt, and logs which nodes lack a right. The caller holds health.mu.
+func (a *Agent) checkWithRights(ctx context.Context, cl *client.Client, names ...string) ([]client.NodeStatus, map[string]error, error) {
+	nodes, keysets, err := cl.Check(ctx, names...)
+	margins, logged := margin.All(nodes), map[string]string{}
+	for name, fault := range keysets {
+		m := margins[name]
+		gaps := m.Gaps()
+		if fault != nil || gaps == "" {
+			continue
+		}
+		if logged[name] = gaps; gaps != a.health.gaps[name] {
+			a.log.Warn("members disagree about this client's rights", "keyset", name, "margin", m.Spare, "detail", gaps)
+		}
+		// Rewrapping can wait, and a failed readiness probe would stop all other requests.
+		if slices.ContainsFunc(m.Short, func(right string) bool { return right != rights.Rotate }) {
+			keysets[name] = fmt.Errorf("%w: %s", client.ErrQuorum, gaps)
+		}
+	}
+	a.health.gaps = logged
+	return nodes, keysets, err
 }
 
 // anyUsable returns nil if some keyset is usable, and otherwise one of the faults.

@@ -77,6 +77,7 @@ func (rt *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		writeJSON(w, ans.code, ans.data)
 	}
+	rt.agent.metrics.Note(rt.op, resultOf(ans.code), c.arrived)
 	rt.log(c, &ans)
 }
 

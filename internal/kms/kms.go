@@ -17,6 +17,7 @@ import (
 	kmsapi "k8s.io/kms/apis/v2"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/clientmetrics"
 	"github.com/tae/tae/internal/liveclient"
 )
 
@@ -37,11 +38,13 @@ type Plugin struct {
 	Live *liveclient.Holder
 	// RequireCrossCheck refuses to wrap a seed under tae1 with fewer than 2t-1 nodes.
 	RequireCrossCheck bool
+
+	metrics *clientmetrics.Metrics // nil until EnableMetrics
 }
 
 // Serve answers on l until ctx ends, and then finishes the requests in progress.
 func (p *Plugin) Serve(ctx context.Context, l net.Listener) error {
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.UnaryInterceptor(p.holdClient))
+	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.ChainUnaryInterceptor(p.count, p.holdClient))
 	kmsapi.RegisterKeyManagementServiceServer(server, p)
 	defer context.AfterFunc(ctx, server.GracefulStop)()
 	if err := server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
@@ -66,11 +69,15 @@ func (p *Plugin) keyset() *client.Keyset {
 	return p.Live.Current().Keyset(p.Keyset.Name())
 }
 
-// Status encrypts a probe, because only that shows a quorum, the right to encrypt and
+// Status encrypts and decrypts a probe, because only that shows a quorum, both rights and
 // the active epoch; a certificate may come from the client's cache.
 func (p *Plugin) Status(ctx context.Context, _ *kmsapi.StatusRequest) (*kmsapi.StatusResponse, error) {
 	// Its own associated data keep this known plaintext from ever serving as a seed.
-	probe, err := p.keyset().Encrypt(ctx, make([]byte, seedSize), []byte(associatedData+"/probe"))
+	plaintext, aad := make([]byte, seedSize), []byte(associatedData+"/probe")
+	probe, err := p.keyset().Encrypt(ctx, plaintext, aad)
+	if err == nil {
+		err = p.verify(ctx, probe, plaintext, aad)
+	}
 	if err != nil {
 		return nil, p.failed("status", "", err)
 	}
@@ -86,7 +93,7 @@ func (p *Plugin) Encrypt(ctx context.Context, r *kmsapi.EncryptRequest) (*kmsapi
 	defer clear(r.Plaintext)
 	object, err := p.wrap(ctx, r.Plaintext)
 	if err == nil {
-		err = p.verify(ctx, object, r.Plaintext)
+		err = p.verify(ctx, object, r.Plaintext, []byte(associatedData))
 	}
 	if err != nil {
 		return nil, p.failed("encrypt", r.Uid, err)
@@ -115,10 +122,10 @@ func (p *Plugin) wrap(ctx context.Context, seed []byte) ([]byte, error) {
 	return p.keyset().Encrypt(ctx, seed, []byte(associatedData))
 }
 
-// verify decrypts a new seed. The API server caches it, so a missing right or a dead
+// verify decrypts a new ciphertext. The API server caches seeds, so a missing right or a dead
 // ciphertext would otherwise show only after its next restart.
-func (p *Plugin) verify(ctx context.Context, object, seed []byte) error {
-	opened, err := p.keyset().Decrypt(ctx, object, []byte(associatedData))
+func (p *Plugin) verify(ctx context.Context, object, seed, aad []byte) error {
+	opened, err := p.keyset().Decrypt(ctx, object, aad)
 	if err != nil {
 		return fmt.Errorf("the new ciphertext does not decrypt: %w", err)
 	}

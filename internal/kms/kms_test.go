@@ -2,16 +2,20 @@ package kms
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	kmsapi "k8s.io/kms/apis/v2"
 
+	"github.com/tae/tae/internal/liveclient"
 	"github.com/tae/tae/taetest"
 )
 
@@ -77,6 +81,28 @@ func TestNoSeedWithoutRightToDecrypt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, p := start(t, 3, 2, false)
 		encrypt(t, p, codes.PermissionDenied)
+		if _, err := p.Status(t.Context(), nil); status.Code(err) != codes.PermissionDenied {
+			t.Errorf("status: %v", err)
+		}
+	})
+}
+
+func TestMetrics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, p := start(t, 3, 2, true)
+		p.Live = liveclient.New(c.Client("kms"))
+		metrics, scrape := p.EnableMetrics().Handler(), httptest.NewRecorder()
+		for _, node := range []int{3, 2} {
+			c.Stop(node)
+			_, _ = p.count(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: kmsapi.KeyManagementService_Status_FullMethodName},
+				func(ctx context.Context, _ any) (any, error) { return p.Status(ctx, nil) })
+		}
+		metrics.ServeHTTP(scrape, httptest.NewRequest("GET", "/metrics", nil))
+		for _, want := range []string{`total{op="status",result="ok"} 1`, `total{op="status",result="failed"} 1`, `margin{keyset="default"} -1`} {
+			if !strings.Contains(scrape.Body.String(), want) {
+				t.Errorf("no %s", want)
+			}
+		}
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/tae/tae/internal/osutil"
 	"github.com/tae/tae/protocol"
 )
 
@@ -189,6 +190,18 @@ func (m *Metrics) note(req, answer []byte, took time.Duration) {
 	case result == resultBusy:
 		m.throttled[op].Inc()
 	}
+}
+
+// WatchAuditDisk adds a gauge for the disk of the audit log, where the system reports its space.
+func (m *Metrics) WatchAuditDisk(dir string) {
+	if _, known := osutil.FreeBytes(dir); m == nil || !known {
+		return
+	}
+	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "tae_audit_disk_free_bytes",
+		Help: "Space that the audit log can still use on its file system; 0 if its directory is gone."}, func() float64 {
+		free, _ := osutil.FreeBytes(dir)
+		return float64(free)
+	}))
 }
 
 // AuditFailed counts a failed write to the audit log.

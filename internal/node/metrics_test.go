@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/osutil"
 	"github.com/tae/tae/protocol"
 )
 
@@ -56,6 +57,15 @@ func TestMetricLabelsAreClosed(t *testing.T) {
 	m.resolve(map[protocol.KeysetID]string{{1}: "orders", {2}: "payments"})
 	if slices.Equal(before, m.series(t)) {
 		t.Error("a new keyset has no series")
+	}
+}
+
+func TestAuditDiskMetric(t *testing.T) {
+	m, dir := NewMetrics("test"), t.TempDir()
+	m.WatchAuditDisk(dir)
+	_, known := osutil.FreeBytes(dir)
+	if shown := strings.Contains(strings.Join(m.series(t), " "), "tae_audit_disk_free_bytes"); shown != known {
+		t.Errorf("the system reports free space: %v; the metric exists: %v", known, shown)
 	}
 }
 

@@ -181,6 +181,7 @@ func openAudit(cfg *config.Node, log *zap.Logger, metrics *node.Metrics) (*audit
 	if err != nil {
 		return nil, fmt.Errorf("audit log: %w", err)
 	}
+	metrics.WatchAuditDisk(cfg.Audit.Dir)
 	return l, nil
 }
 

@@ -1,11 +1,11 @@
 //go:build linux || darwin
 
-package doctor
+package osutil
 
 import "golang.org/x/sys/unix"
 
-// freeBytes is what an ordinary user may still write to the disk of a directory.
-func freeBytes(dir string) (free uint64, ok bool) {
+// FreeBytes returns what an ordinary user may still write to the disk of a directory.
+func FreeBytes(dir string) (free uint64, ok bool) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
 		return 0, false

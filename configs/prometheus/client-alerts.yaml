@@ -1,0 +1,69 @@
+# Alert rules for the agent and tae-kms (docs/agent.md), and for the disk of a node's audit log.
+# They expect a scrape job named tae-client that collects the ports of --metrics-listen.
+# Test changes with: promtool test rules client-alerts_test.yaml
+groups:
+  - name: tae-client
+    rules:
+      - alert: TaeClientDown
+        expr: up{job="tae-client"} == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond"
+          remedy: Start the agent or the KMS plugin. If it is running, check --metrics-listen and the network.
+      - alert: TaeClientQuorumLost
+        expr: tae_client_margin < 0 or sum without (node) (tae_client_node_up) == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum for keyset {{ or $labels.keyset \"(all)\" }}"
+          remedy: Run tae-client doctor with its configuration.
+      - alert: TaeClientNoMargin
+        # A keyset with t = n never has a margin, so there must also be a fault to repair.
+        expr: >-
+          tae_client_margin == 0
+          and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0)
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} loses keyset {{ $labels.keyset }} if one more node stops"
+          remedy: Restart no node until tae-client status shows a margin with this client's configuration.
+      - alert: TaeClientRightMissing
+        expr: group without (keyset) (tae_client_right_missing)
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.node }} does not let {{ $labels.instance }} {{ $labels.right }}, but other members do"
+          remedy: Run tae-node client grant there, or tae-node client revoke on the others. tae-client status names the keysets.
+      - alert: TaeClientErrors
+        expr: >-
+          sum without (op, result) (rate(tae_client_requests_total{result=~"failed|denied|busy"}[5m]))
+          / sum without (op, result) (rate(tae_client_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: More than 5% of the requests to {{ $labels.instance }} fail
+          remedy: Its log and the label result tell an outage from a missing right or an overload.
+      - alert: TaeClientSlow
+        expr: histogram_quantile(0.99, sum without (op) (rate(tae_client_request_seconds_bucket[5m]))) > 1
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: More than 1% of the requests to {{ $labels.instance }} take over a second
+          remedy: Compare the nodes' round-trip times in tae-client status, and check their load.
+  - name: tae-audit-disk
+    rules:
+      - alert: TaeAuditDiskFilling
+        expr: predict_linear(tae_audit_disk_free_bytes[6h], 3 * 86400) < 0
+        for: 30m
+        labels: {severity: warn}
+        annotations:
+          summary: The audit disk of {{ $labels.instance }} will be full within three days
+          remedy: Archive the oldest audit files, set audit.retain_bytes, or enlarge the disk.
+      - alert: TaeAuditDiskAlmostFull
+        expr: predict_linear(tae_audit_disk_free_bytes[30m], 4 * 3600) < 0 or tae_audit_disk_free_bytes < 256 * 1024 * 1024
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: The audit disk of {{ $labels.instance }} has under 256 MiB or four hours left
+          remedy: Free space now. A node that cannot write its audit log decrypts nothing, and all nodes fill at about the same rate.

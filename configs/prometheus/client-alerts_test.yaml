@@ -1,0 +1,122 @@
+# Run with: promtool test rules client-alerts_test.yaml
+# Each case lists all alerts that fire after an hour.
+rule_files: [client-alerts.yaml]
+tests:
+  - name: healthy
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae-client",instance="a"}', values: 1x60}
+      - {series: 'tae_client_margin{job="tae-client",instance="a",keyset="k"}', values: 1x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n1"}', values: 1x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n2"}', values: 1x60}
+      - {series: 'tae_client_requests_total{job="tae-client",instance="a",op="decrypt",result="ok"}', values: 0+100x60}
+      - {series: 'tae_client_requests_total{job="tae-client",instance="a",op="decrypt",result="invalid"}', values: 0+100x60}
+      - {series: 'tae_client_requests_total{job="tae-client",instance="a",op="decrypt",result="failed"}', values: 0+1x60}
+      - {series: 'tae_client_request_seconds_bucket{job="tae-client",instance="a",op="decrypt",le="0.5"}', values: 0+100x60}
+      - {series: 'tae_client_request_seconds_bucket{job="tae-client",instance="a",op="decrypt",le="+Inf"}', values: 0+100x60}
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 900e9-11e6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: []
+  - name: healthy with t = n
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_margin{job="tae-client",instance="a",keyset="k"}', values: 0x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n1"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: []
+  - name: the server is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae-client",instance="a"}', values: 1x4 0x55}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientDown",severity="page"}', value: 1}
+  - name: started with a node down
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_margin{job="tae-client",instance="a",keyset="k"}', values: 0x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n1"}', values: 0x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n2"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientNoMargin",severity="warn"}', value: 1}
+  - name: a node loses a right
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_margin{job="tae-client",instance="a",keyset="k"}', values: 1x4 0x55}
+      - {series: 'tae_client_right_missing{job="tae-client",instance="a",keyset="k",node="n2",right="decrypt"}', values: _x5 1x55}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientNoMargin",severity="warn"}', value: 1}
+          - {labels: '{alertname="TaeClientRightMissing",severity="warn"}', value: 1}
+  - name: no quorum
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_margin{job="tae-client",instance="a",keyset="k"}', values: 1x4 -1x55}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientQuorumLost",severity="page"}', value: 1}
+  - name: no node responds before the first request
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n1"}', values: 0x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="a",node="n2"}', values: 0x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientQuorumLost",severity="page"}', value: 1}
+  - name: requests fail and are slow
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_requests_total{job="tae-client",instance="a",op="decrypt",result="ok"}', values: 0+100x60}
+      - {series: 'tae_client_requests_total{job="tae-client",instance="a",op="decrypt",result="failed"}', values: 0+10x60}
+      - {series: 'tae_client_request_seconds_bucket{job="tae-client",instance="a",op="decrypt",le="1.024"}', values: 0+100x60}
+      - {series: 'tae_client_request_seconds_bucket{job="tae-client",instance="a",op="decrypt",le="2.048"}', values: 0+110x60}
+      - {series: 'tae_client_request_seconds_bucket{job="tae-client",instance="a",op="decrypt",le="+Inf"}', values: 0+110x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientErrors",severity="page"}', value: 1}
+          - {labels: '{alertname="TaeClientSlow",severity="warn"}', value: 1}
+  - name: 16 GB a day, 30 GB left
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 30e9-11e6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditDiskFilling",severity="warn"}', value: 1}
+  - name: 16 GB a day, 2 GB left
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 2e9-11e6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditDiskFilling",severity="warn"}', value: 1}
+          - {labels: '{alertname="TaeAuditDiskAlmostFull",severity="page"}', value: 1}
+  - name: idle, 100 MB left
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 100e6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditDiskAlmostFull",severity="page"}', value: 1}
