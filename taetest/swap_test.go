@@ -3,12 +3,16 @@ package taetest
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/netsim"
 )
 
@@ -50,6 +54,86 @@ func TestGameSwapApprovesOnlyTheOrder(t *testing.T) {
 			})
 		})
 	}
+}
+
+// n4 and n5 of a 3 of 5 keyset are lost.
+func TestSwapOfTwoLostNodes(t *testing.T) {
+	t.Parallel()
+	for suite, options := range map[string][]Option{"tae1": nil, "tae3": {WithTAE3()}} {
+		t.Run(suite, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := NewCluster(t, 7, 3, append(options, WithMembers(1, 2, 3, 4, 5))...)
+				c.Stop(4)
+				c.Stop(5)
+				keys := c.config.MemberKeys()
+				order := admin.SwapOrder{Swap: admin.Swap{Old: keys[3], New: keys[5], Proposer: keys[0]}, LeaversGone: true}
+				swapper := func(i int) *keysets.Swapper { return node.ControlOf(c.Node(i)).Swapper }
+				advance := func(i int) string {
+					waiting, err := swapper(i).Advance(t.Context(), c.Network.Dial(netsim.Caller{Key: keys[i-1], Node: i}), order)
+					if err != nil {
+						t.Fatal(err)
+					}
+					return strings.Join(waiting, "\n")
+				}
+				if err := swapper(1).Begin(order); err != nil {
+					t.Fatal(err)
+				}
+				want := map[string]string{"tae1": "needs n5; tae1 .* restored from its backup", "tae3": "`n5 NEW.pub`.*keyset reshare"}[suite]
+				if got := advance(1); !regexp.MustCompile(want).MatchString(got) {
+					t.Errorf("one pair: %s", got)
+				}
+
+				order.More = []admin.Pair{{Old: keys[4], New: keys[6]}}
+				if suite == "tae1" {
+					if err := swapper(1).Begin(order); !strings.Contains(fmt.Sprint(err), "restored from its backup") {
+						t.Errorf("two pairs: %v", err)
+					}
+					return
+				}
+				live := []int{1, 2, 3, 6, 7}
+				for _, i := range live {
+					if err := swapper(i).Begin(order); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for round, waiting := 0, "begin"; waiting != ""; round++ {
+					if round == 100 {
+						t.Fatal(waiting)
+					}
+					waiting = ""
+					for _, i := range live {
+						waiting += advance(i)
+					}
+					time.Sleep(200 * time.Millisecond)
+				}
+				if got := c.certificateAt(t, 7, "default"); got.T != 3 || !slices.Equal(got.Members, slices.Concat(keys[:3], keys[5:])) {
+					t.Errorf("%d of %x", got.T, got.Members)
+				}
+			})
+		})
+	}
+}
+
+func TestSecondReplacementNeedsConfirmation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t, 5, 2, WithMembers(1, 2, 3))
+		c.Stop(3)
+		c.replace(t, 1, 3, 4, 2, 4)
+		c.serves(t, 1, 2, 1, 2, 4)
+		for _, i := range []int{1, 2} {
+			c.acceptReplacement(t, i, 4) // the epoch that the new node proposes
+		}
+		c.serves(t, 2, 2, 1, 2, 4)
+		manager, who := node.ControlOf(c.Node(1)).Keysets, admin.Newcomer{Old: "n2", New: "n5"}
+		if _, err := manager.ReplaceMember("default", who); !errors.Is(err, admin.ErrUsage) || !strings.Contains(err.Error(), "--accept-exposure") {
+			t.Fatalf("unconfirmed: %v", err)
+		}
+		who.AcceptExposure = true
+		if _, err := manager.ReplaceMember("default", who); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A proposer sends another proposal between the operator's review and the approval. The

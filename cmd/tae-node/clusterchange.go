@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/setup"
 )
 
@@ -66,17 +67,35 @@ func nodesCommand(c *cobra.Command, change func(ctx context.Context, a *setup.Ac
 }
 
 func clusterAddCommand() *cobra.Command {
-	return nodesCommand(&cobra.Command{
+	var dir string
+	return dirFlag(&cobra.Command{
 		Use:   "add NODE.pub --dir DIR",
 		Short: "Add a node to the cluster",
 		Long: `Add a node to the cluster file of this running node. Verify the key with its operator
 first. The new node holds no share until a keyset is created or reshared with it.`,
 		Example: "  tae-node cluster add n4.pub --dir /var/lib/tae",
 		Args:    cli.OneArg("descriptor"),
-	}, func(ctx context.Context, a *setup.Access, dir string, args []string) (string, error) {
-		m, err := a.AddNode(ctx, dir, args[0], "")
-		return fmt.Sprintf("%s %v at %s", m.Name, m.Key, m.Addrs), err
+		RunE:    func(c *cobra.Command, args []string) error { return addNode(c, dir, args[0]) },
+	}, &dir)
+}
+
+// addNode prints the hash that the new node's operator sees, and then any step that is left there.
+func addNode(c *cobra.Command, dir, descriptor string) error {
+	var joined *config.Cluster
+	files, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
+		before := *a.Cluster
+		m, err := a.AddNode(c.Context(), dir, descriptor, "")
+		joined = setup.Joined(before, m)
+		return fmt.Sprintf("cluster add: %s %v at %s", m.Name, m.Key, m.Addrs), err
 	})
+	if err != nil {
+		return err
+	}
+	if err = printCluster(c, joined); files.Cluster.Hash() != joined.Hash() {
+		cli.Warnf(c.ErrOrStderr(), "a keyset needs only %d nodes, so min_threshold was then lowered to that; run `tae-node cluster set-min-threshold %[1]d` "+
+			"on the new node, after which all nodes have the hash %x", files.Cluster.LeastThreshold(), files.Cluster.Hash())
+	}
+	return err
 }
 
 func clusterSetAddressCommand() *cobra.Command {
@@ -95,7 +114,8 @@ func clusterSetMinThresholdCommand() *cobra.Command {
 		Use:   "set-min-threshold T --dir DIR",
 		Short: "Set the lowest threshold that clients accept by default",
 		Long: `Set the lowest threshold that clients accept for a keyset on only some of the nodes. Any T
-nodes together could invent such a keyset. min_threshold in client.yaml takes precedence.`,
+nodes together could invent such a keyset, or lead a new client to other nodes. T may be up to
+a majority, or the highest threshold of a keyset. min_threshold in client.yaml takes precedence.`,
 		Args: cli.OneArg("threshold"),
 	}, func(ctx context.Context, a *setup.Access, dir string, args []string) (string, error) {
 		t, err := strconv.Atoi(args[0])
@@ -113,24 +133,37 @@ func clusterRemoveCommand() *cobra.Command {
 		Short:   "Remove a node that is in no keyset",
 		Example: "  tae-node cluster remove n4 --dir /var/lib/tae",
 		Args:    cli.OneArg("node name"),
-		RunE:    func(c *cobra.Command, args []string) error { return removeNode(c, dir, args[0]) },
+		RunE:    func(c *cobra.Command, args []string) error { return removeNodes(c, dir, args[0]) },
 	}, &dir)
 }
 
-func removeNode(c *cobra.Command, dir, name string) error {
+func removeNodes(c *cobra.Command, dir string, names ...string) (err error) {
+	var files *setup.Access
+	for _, name := range names {
+		if files, err = removeNode(c, dir, name); err != nil {
+			return err
+		}
+	}
+	if s, err := admin.Status(c.Context(), dir); err == nil { // a majority of fewer nodes may be below t
+		printWarning(c, setup.ThresholdAdvice(files.Cluster, admin.HighestThreshold(s.Keysets, nil)))
+	}
+	return printCluster(c, files.Cluster)
+}
+
+func removeNode(c *cobra.Command, dir, name string) (*setup.Access, error) {
 	var removal setup.Removal
 	files, err := editFiles(c, dir, func(a *setup.Access) (_ string, err error) {
 		removal, err = a.RemoveNode(c.Context(), dir, name)
 		return "cluster remove: " + name, err
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	fmt.Fprintf(cli.Notes(c), "removed %s; take a new backup with `tae-node share backup`, and keep %s for older backups and audit logs\n", name, removal.Previous)
 	if removal.StillServes {
 		cli.Warnf(c.ErrOrStderr(), "%s still serves its old shares, probably because it does not list the new members; stop it and wipe its disk", name)
 	}
-	return printCluster(c, files.Cluster)
+	return files, nil
 }
 
 func clusterJoinCommand() *cobra.Command {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ import (
 func clusterReplaceCommand() *cobra.Command {
 	var r setup.Replacement
 	c := &cobra.Command{
-		Use:   "replace OLD NEW.pub --from NODE --dir DIR",
+		Use:   "replace OLD NEW.pub [OLD NEW.pub]... --from NODE --dir DIR",
 		Short: "Replace a node in the cluster and in all its keysets",
 		Long: `Add a node, give it the place of OLD in every keyset, and remove OLD. The operators of all
 remaining nodes and of the new one run the same command; it waits for the others. Verify
@@ -29,13 +30,21 @@ the new key out of band first. If the command is interrupted, run it again.
 The node named by --from proposes the changes. The others approve only proposals that
 exchange exactly these two keys and keep the threshold and all other members.
 
+Every member that stays must be online. If several members of a tae3 keyset are lost, give
+a pair for each. Under tae1, all but one must first be restored from their backups.
+
 If OLD is still running, first run "tae-node cluster add NEW.pub" there, so that it can
 verify the new certificates and stop serving.` + severalEpochsHelp,
 		Example: "  tae-node cluster replace n3 n4.pub --from n1 --leavers-are-gone --dir /var/lib/tae",
-		Args:    argsBetween(2, 2, "the old node's name and the new node's descriptor"),
+		Args:    argsBetween(2, math.MaxInt, "the old node's name and the new node's descriptor"),
 		RunE: func(c *cobra.Command, args []string) error {
-			r.Old, r.Descriptor = args[0], args[1]
-			warnAboutReplacement(c, r.Dir, "", r.Old)
+			if len(args)%2 != 0 {
+				return exit.With(exit.Usage, errors.New("give pairs of an old node's name and a new node's descriptor"))
+			}
+			for pair := range slices.Chunk(args, 2) {
+				r.Old, r.Descriptors = append(r.Old, pair[0]), append(r.Descriptors, pair[1])
+				warnAboutReplacement(c, r.Dir, "", pair[0])
+			}
 			return replaceNode(c, &r)
 		},
 	}
@@ -72,12 +81,12 @@ func replaceNode(c *cobra.Command, r *setup.Replacement) error {
 	case err != nil:
 		return adminExit(err)
 	}
-	if err := removeNode(c, r.Dir, r.Old); err != nil {
+	if err := removeNodes(c, r.Dir, r.Old...); err != nil {
 		return withHint(err, "all keysets have the new node; run the command again to finish")
 	}
 	s, err := admin.Status(c.Context(), r.Dir)
 	if exposed := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool { return k.Exposed }); len(exposed) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "the disk of %s still has valid keys of %s; %s", r.Old, admin.Abridge(exposed, ", "), admin.ExposureRemedy)
+		cli.Warnf(c.ErrOrStderr(), "the disk of %s still has valid keys of %s; %s", strings.Join(r.Old, " or "), admin.Abridge(exposed, ", "), admin.ExposureRemedy)
 	}
 	if restricted := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool {
 		return k.Serving && (k.Disabled || k.Suite == protocol.SuiteTAE1.String() && admin.ParseState(k.State) == admin.StateClosed)

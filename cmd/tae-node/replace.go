@@ -26,7 +26,9 @@ decrypt. Until then "tae-node keyset abort NAME" cancels it; once all have appro
 can only be aborted on all of them.
 
 Treat the lost node's keys as compromised. The new node proposes a new epoch as soon as
-it has its keys: rotate all objects to it and destroy the earlier epochs.`,
+it has its keys: rotate all objects to it and destroy the earlier epochs. Until then,
+another replacement needs --accept-exposure. All other members must be online, so if two
+are lost, restore one from its backup first.`,
 		Example: "  tae-node keyset replace orders --node n3 --with n4 --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -41,6 +43,7 @@ it has its keys: rotate all objects to it and destroy the earlier epochs.`,
 	f := c.Flags()
 	f.StringVar(&who.Old, "node", "", "name of the lost node, or its index if the cluster file no longer lists it (required)")
 	f.StringVar(&who.New, "with", "", "name of the new node (required)")
+	f.BoolVar(&who.AcceptExposure, "accept-exposure", false, "proceed although a node that was replaced earlier has keys of live epochs")
 	_ = c.MarkFlagRequired("node")
 	_ = c.MarkFlagRequired("with")
 	w.flags(c)

@@ -19,9 +19,33 @@ type Swap struct {
 // A SwapOrder is an operator's consent to a Swap.
 type SwapOrder struct {
 	Swap
-	LeaversGone bool `json:"leavers_gone"`
+	// More are further nodes that change in the same ceremonies, when several are lost at once.
+	More        []Pair `json:"more,omitempty"`
+	LeaversGone bool   `json:"leavers_gone"`
 	// AcceptExposure allows it while a node that was replaced earlier has keys of live epochs.
 	AcceptExposure bool `json:"accept_exposure"`
+}
+
+// A Pair is a node and its successor, by their keys.
+type Pair struct {
+	Old [32]byte `json:"old"`
+	New [32]byte `json:"new"`
+}
+
+// Pairs returns all exchanges of the order.
+func (o SwapOrder) Pairs() []Pair { return append([]Pair{{o.Old, o.New}}, o.More...) }
+
+// Leavers returns the old keys.
+func (o SwapOrder) Leavers() (keys [][32]byte) {
+	for _, p := range o.Pairs() {
+		keys = append(keys, p.Old)
+	}
+	return keys
+}
+
+// Equal reports whether two orders are the same.
+func (o SwapOrder) Equal(other SwapOrder) bool {
+	return o.Swap == other.Swap && slices.Equal(o.More, other.More) && o.LeaversGone == other.LeaversGone && o.AcceptExposure == other.AcceptExposure
 }
 
 // BeginSwap checks that every keyset of the node in dir allows the swap. It changes no keyset.
@@ -75,7 +99,29 @@ func Names(list []KeysetInfo, match func(KeysetInfo) bool) (names []string) {
 // NeededThreshold returns the highest min_threshold, from current up to a majority of the
 // nodes, under which the keysets that clients accept now stay usable.
 func NeededThreshold(current, nodes int, own []KeysetInfo, others []NodeAnswer) int {
-	needed, silent := nodes/2+1, 0
+	return min(nodes/2+1, UsableThreshold(current, nodes, own, others))
+}
+
+// HighestThreshold returns the highest t of a keyset that this node holds or another reports as active.
+func HighestThreshold(own []KeysetInfo, others []NodeAnswer) (t int) {
+	for _, k := range own {
+		if Held(k) {
+			t = max(t, k.T)
+		}
+	}
+	for _, other := range others {
+		for _, k := range other.Keysets {
+			if ParseState(k.State) == StateActive {
+				t = max(t, k.T)
+			}
+		}
+	}
+	return t
+}
+
+// UsableThreshold is NeededThreshold up to all nodes.
+func UsableThreshold(current, nodes int, own []KeysetInfo, others []NodeAnswer) int {
+	needed, silent := nodes, 0
 	consider := func(n, t int) {
 		if n < nodes && t >= current {
 			needed = min(needed, t)

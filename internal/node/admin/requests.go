@@ -32,6 +32,8 @@ type NewSharing struct {
 type Newcomer struct {
 	Old string `json:"old"` // name of the lost member, or its index if the cluster file does not list it any more
 	New string `json:"new"`
+	// AcceptExposure is as in SwapOrder.
+	AcceptExposure bool `json:"accept_exposure,omitempty"`
 }
 
 // Acceptance has the options of an operator's order to accept a proposal.

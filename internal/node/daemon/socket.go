@@ -156,7 +156,7 @@ func (a *adminServer) replace(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	name := r.PathValue("name")
-	a.act(w, "replace", name, 0, fmt.Sprintf("%s in the place of %s", who.New, who.Old), func() (admin.KeysetInfo, error) { return a.node.ReplaceMember(name, who) })
+	a.act(w, "replace", name, 0, fmt.Sprintf("%s in the place of %s", who.New, who.Old), func() (admin.KeysetInfo, error) { return a.control.Keysets.ReplaceMember(name, who) })
 }
 
 // act records an operator's order in the audit record and then carries it out.

@@ -36,21 +36,48 @@ func (m *Manager) ReplaceMember(name string, who admin.Newcomer) (admin.KeysetIn
 	if err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	return m.proposeReplacement(base.Keyset, index, keys[0])
-}
-
-// proposeReplacement proposes a replacement and accepts it here. Callers hold mu.
-func (m *Manager) proposeReplacement(keyset protocol.KeysetID, index int, newcomer [32]byte) (admin.KeysetInfo, error) {
-	v := m.table.view(keyset)
-	live, err := lifecycle.LiveCertificates(v, index)
+	p, err := m.replacement(base.Keyset, index, keys[0])
+	if err == nil {
+		err = checkExposure(p.replacement, who.AcceptExposure)
+	}
 	if err != nil {
 		return admin.KeysetInfo{}, err
 	}
+	return m.proposeWith(p, p.terms.T == 1)
+}
+
+// checkExposure requires the operator's confirmation of a replacement that discards a second
+// disk with keys of the same epoch.
+func checkExposure(r *protocol.Replacement, accepted bool) error {
+	if len(r.Former) > 0 && !accepted {
+		return refusal("a node that was replaced earlier still has keys of live epochs, and t discarded disks together can decrypt; " +
+			"finish the rotation and destroy those epochs, or pass --accept-exposure")
+	}
+	return nil
+}
+
+// proposeReplacement proposes again a replacement that this node's operator had approved.
+// Callers hold mu.
+func (m *Manager) proposeReplacement(keyset protocol.KeysetID, index int, newcomer [32]byte) (admin.KeysetInfo, error) {
+	p, err := m.replacement(keyset, index, newcomer)
+	if err != nil {
+		return admin.KeysetInfo{}, err
+	}
+	return m.proposeWith(p, p.terms.T == 1)
+}
+
+// replacement returns the unsigned proposal of a replacement. Callers hold mu.
+func (m *Manager) replacement(keyset protocol.KeysetID, index int, newcomer [32]byte) (*proposal, error) {
+	v := m.table.view(keyset)
+	live, err := lifecycle.LiveCertificates(v, index)
+	if err != nil {
+		return nil, err
+	}
 	terms, r, err := protocol.NewReplacement(live, index, newcomer, v.FreeAttempt())
 	if err != nil {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %w", admin.ErrUsage, err)
+		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	return m.proposeWith(&proposal{terms: terms, base: v.Newest.Cert, replacement: r}, terms.T == 1)
+	return &proposal{terms: terms, base: v.Newest.Cert, replacement: r}, nil
 }
 
 // carryOver stores the keys of all live epochs under the certificate of a replacement.

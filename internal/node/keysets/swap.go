@@ -24,7 +24,7 @@ const (
 	swapWindow = 8
 )
 
-// A Swapper puts one node in the place of another in every keyset, by the ordinary
+// A Swapper puts nodes in the place of others in every keyset, by the ordinary
 // ceremonies. It acts only while its operator's command calls Advance, and stores nothing:
 // the keysets show what remains. Safe for concurrent use.
 type Swapper struct {
@@ -43,24 +43,31 @@ func NewSwapper(m *Manager, record func(op, keyset string, epoch int, detail str
 	return &Swapper{m: m, record: record}
 }
 
-func swapped(members [][32]byte, s admin.Swap) [][32]byte {
-	members = slices.Clone(members)
-	members[slices.Index(members, s.Old)] = s.New
+// pairsIn returns the exchanges of an order that concern a keyset.
+func pairsIn(t *protocol.Terms, order admin.SwapOrder) []admin.Pair {
+	return slices.DeleteFunc(order.Pairs(), func(p admin.Pair) bool { return t.Position(p.Old) == 0 })
+}
+
+func swapped(base *protocol.Certificate, order admin.SwapOrder) [][32]byte {
+	members := slices.Clone(base.Members)
+	for _, p := range pairsIn(&base.Terms, order) {
+		members[base.Position(p.Old)-1] = p.New
+	}
 	return members
 }
 
-// isSwap reports whether terms change that one key of base, and neither t nor another member.
-func isSwap(t *protocol.Terms, base *protocol.Certificate, s admin.Swap) bool {
-	return base != nil && base.Position(s.Old) > 0 && t.Epoch == base.Epoch && t.T == base.T && slices.Equal(t.Members, swapped(base.Members, s))
+// isSwap reports whether terms change all ordered keys of base, and neither t nor another member.
+func isSwap(t *protocol.Terms, base *protocol.Certificate, order admin.SwapOrder) bool {
+	return base != nil && len(pairsIn(&base.Terms, order)) > 0 && t.Epoch == base.Epoch && t.T == base.T && slices.Equal(t.Members, swapped(base, order))
 }
 
 // survey returns the swap's running attempts, and the keysets that have yet to begin one.
-func (tb *table) survey(s admin.Swap) (running []keygen.ID, due []*protocol.Certificate) {
+func (tb *table) survey(s admin.SwapOrder) (running []keygen.ID, due []*protocol.Certificate) {
 	for id, c := range tb.attempts {
 		switch a := c.attempt; {
 		case a.Phase() < keygen.Complete && isSwap(a.Terms(), a.Base(), s):
 			running = append(running, id)
-		case a.Phase() == keygen.Complete && a.Terms().Position(s.Old) > 0 && c == tb.newest(id.Keyset):
+		case a.Phase() == keygen.Complete && len(pairsIn(a.Terms(), s)) > 0 && c == tb.newest(id.Keyset):
 			due = append(due, a.Certificate())
 		}
 	}
@@ -75,7 +82,7 @@ func (s *Swapper) Begin(order admin.SwapOrder) error {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	obstacles := byReason{}
-	_, due := s.m.table.survey(order.Swap)
+	_, due := s.m.table.survey(order)
 	for _, base := range due {
 		_, err := s.prepare(base, order)
 		obstacles.add(base.Name, err)
@@ -86,7 +93,7 @@ func (s *Swapper) Begin(order admin.SwapOrder) error {
 		}
 	}
 	if len(obstacles) > 0 {
-		return refusal("%s cannot be replaced yet, and nothing was changed:\n  %s", s.m.roster.KeyName(order.Old), admin.Abridge(obstacles.lines(), "\n  "))
+		return refusal("%s cannot be replaced yet, and nothing was changed:\n  %s", s.names(order.Leavers()), admin.Abridge(obstacles.lines(), "\n  "))
 	}
 	s.order, s.proposed = order, map[string]bool{}
 	return nil
@@ -94,57 +101,61 @@ func (s *Swapper) Begin(order admin.SwapOrder) error {
 
 // prepare returns the unsigned proposal for one keyset, after the checks of its ceremony.
 func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
+	pairs := pairsIn(&base.Terms, order)
 	switch other, _ := s.m.proposals.proposed(base.Name); {
 	case other != nil && order.Proposer == s.m.roster.OwnKey() && !s.m.proposals.refusedBefore(other):
 		return nil, errors.New("another proposal is pending; reject it with `tae-node keyset abort`")
 	case base.T == base.N:
 		return nil, errors.New("t equals n, so no member can be replaced; re-encrypt the objects under a new keyset")
-	case base.Position(order.New) > 0:
+	case slices.ContainsFunc(pairs, func(p admin.Pair) bool { return base.Position(p.New) > 0 }):
 		return nil, errors.New("the new node is a member already; use `tae-node keyset replace` or `reshare` first")
 	case base.Position(order.Proposer) == 0:
 		return nil, errors.New("the proposer is not a member; choose another with --from, or use `tae-node keyset replace` or `reshare` first")
+	case len(pairs) > replaceable(base):
+		return nil, errors.New(restoreRemedy(base))
 	case base.Suite == protocol.SuiteTAE1:
-		return s.prepareReplacement(base, order)
+		return s.prepareReplacement(base, pairs[0], order.AcceptExposure)
 	}
 	next := base.Terms
 	next.Version++
 	next.Generation++
-	next.Attempt, next.Members = s.m.proposals.reshareAttempt(base), swapped(base.Members, order.Swap)
+	next.Attempt, next.Members = s.m.proposals.reshareAttempt(base), swapped(base, order)
 	// Advance proposes only when all nodes report the swap, and every version that can do
 	// that supports joint reshares.
 	return s.m.prepareReshare(&next, base, order.LeaversGone)
 }
 
-func (s *Swapper) prepareReplacement(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
-	v, index := s.m.table.view(base.Keyset), base.Position(order.Old)
-	live, err := lifecycle.LiveCertificates(v, index)
-	if err != nil {
-		return nil, err
+// replaceable returns how many members of a keyset one ceremony can do without.
+func replaceable(base *protocol.Certificate) int {
+	if base.Suite == protocol.SuiteTAE1 {
+		return 1
 	}
-	terms, r, err := protocol.NewReplacement(live, index, order.New, v.FreeAttempt())
-	if err != nil {
-		return nil, err
-	}
-	listed := *terms
-	listed.Members = base.Members // the new node may not be in the roster yet
-	return &proposal{terms: terms, base: base, replacement: r}, cmp.Or(checkExposure(r, order), lifecycle.CheckReplacement(v, &listed, base))
+	return max(1, base.N-max(base.T, base.N/2+1)) // the ceremony itself explains why not even one
 }
 
-func checkExposure(r *protocol.Replacement, order admin.SwapOrder) error {
-	if len(r.Former) > 0 && !order.AcceptExposure {
-		return errors.New("a node that was replaced earlier still has keys of live epochs, and t discarded disks together can decrypt; " +
-			"finish the rotation and destroy those epochs, or pass --accept-exposure")
+func restoreRemedy(base *protocol.Certificate) string {
+	return fmt.Sprintf("%v with %d of %d can replace only %d at a time, so any other lost node must first be restored from its backup with `tae-node share restore`",
+		base.Suite, base.T, base.N, replaceable(base))
+}
+
+func (s *Swapper) prepareReplacement(base *protocol.Certificate, pair admin.Pair, acceptExposure bool) (*proposal, error) {
+	p, err := s.m.replacement(base.Keyset, base.Position(pair.Old), pair.New)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	listed := *p.terms
+	listed.Members = base.Members // the new node may not be in the roster yet
+	return p, cmp.Or(checkExposure(p.replacement, acceptExposure), lifecycle.CheckReplacement(s.m.table.view(base.Keyset), &listed, base))
 }
 
 // Advance proposes and approves what is due, and returns what remains on any node.
 func (s *Swapper) Advance(ctx context.Context, t peer.Transport, order admin.SwapOrder) (waiting []string, err error) {
 	// The others first: once they have finished, no further attempt begins here.
-	waiting, agreed := s.compare(peer.AskDependence(ctx, t, s.m.roster, order.Old), order.Swap)
+	reports := peer.AskDependence(ctx, t, s.m.roster, order.Leavers()...)
+	waiting, agreed := s.compare(reports, order)
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	if s.order != order || s.proposed == nil {
+	if !s.order.Equal(order) || s.proposed == nil {
 		return nil, errors.New("the node has restarted, or has begun another replacement")
 	}
 	s.lastCall = time.Now()
@@ -157,7 +168,8 @@ func (s *Swapper) Advance(ctx context.Context, t peer.Transport, order admin.Swa
 		return nil, err
 	}
 	s.describe(obstacles)
-	if names := s.m.dependents(order.Old); len(names) > 0 {
+	s.describeAbsent(obstacles, reports)
+	if names := s.dependents(order.Leavers()); len(names) > 0 {
 		waiting = append(waiting, "keysets left on this node: "+admin.Abridge(names, ", "))
 	}
 	if len(waiting) == 0 {
@@ -168,13 +180,15 @@ func (s *Swapper) Advance(ctx context.Context, t peer.Transport, order admin.Swa
 
 // compare describes the other nodes that are not finished, and reports whether all of their
 // operators are running this swap.
-func (s *Swapper) compare(reports []peer.DependenceReport, want admin.Swap) (waiting []string, agreed bool) {
-	roster, agreed := s.m.roster, true
-	finished := len(locked(&s.m.mu, func() []string { return s.m.dependents(want.Old) })) == 0 &&
+func (s *Swapper) compare(reports []peer.DependenceReport, order admin.SwapOrder) (waiting []string, agreed bool) {
+	roster, want, agreed := s.m.roster, peer.SwapOf(order), true
+	finished := len(locked(&s.m.mu, func() []string { return s.dependents(order.Leavers()) })) == 0 &&
 		!slices.ContainsFunc(reports, func(r peer.DependenceReport) bool { return r.Keysets > 0 })
 	for _, r := range reports {
 		agreed = agreed && r.Swap == want
 		switch {
+		case protocol.IsUnknownOperation(r.Err) && len(order.More) > 0:
+			waiting = append(waiting, r.Name+" runs a version that cannot replace several nodes at once; upgrade it, or use `tae-node keyset reshare`")
 		case protocol.IsUnknownOperation(r.Err):
 			waiting = append(waiting, r.Name+" runs a version without `cluster replace`; upgrade it")
 		case r.Err != nil:
@@ -182,6 +196,8 @@ func (s *Swapper) compare(reports []peer.DependenceReport, want admin.Swap) (wai
 		case finished:
 		case r.Swap == admin.Swap{}:
 			waiting = append(waiting, r.Name+": its operator is not running `tae-node cluster replace`")
+		case r.Swap != want && r.Swap.Old == r.Swap.New:
+			waiting = append(waiting, fmt.Sprintf("%s disagrees: it replaces several nodes --from %s; compare the commands", r.Name, roster.KeyName(r.Swap.Proposer)))
 		case r.Swap != want:
 			waiting = append(waiting, fmt.Sprintf("%s disagrees: it replaces %s with key ed25519:%x --from %s", r.Name, roster.KeyName(r.Swap.Old), r.Swap.New, roster.KeyName(r.Swap.Proposer)))
 		case r.Keysets > 0:
@@ -192,11 +208,32 @@ func (s *Swapper) compare(reports []peer.DependenceReport, want admin.Swap) (wai
 }
 
 func (s *Swapper) act(op, keyset string) error {
-	return s.record(op, keyset, 0, fmt.Sprintf("cluster replace: %s in the place of %s", s.m.roster.KeyName(s.order.New), s.m.roster.KeyName(s.order.Old)))
+	var parts []string
+	for _, p := range s.order.Pairs() {
+		parts = append(parts, s.m.roster.KeyName(p.New)+" in the place of "+s.m.roster.KeyName(p.Old))
+	}
+	return s.record(op, keyset, 0, "cluster replace: "+strings.Join(parts, ", "))
+}
+
+func (s *Swapper) names(keys [][32]byte) string {
+	var names []string
+	for _, key := range keys {
+		names = append(names, s.m.roster.KeyName(key))
+	}
+	return strings.Join(names, " and ")
+}
+
+// dependents returns the keysets that need any of these nodes.
+func (s *Swapper) dependents(keys [][32]byte) (names []string) {
+	for _, key := range keys {
+		names = append(names, s.m.dependents(key)...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (s *Swapper) propose() error {
-	running, due := s.m.table.survey(s.order.Swap)
+	running, due := s.m.table.survey(s.order)
 	for _, base := range due[:min(len(due), max(0, swapWindow-len(running)))] {
 		if s.proposed[base.Name] {
 			return fmt.Errorf("keyset %s: the attempt was aborted; see `tae-node keyset list`", base.Name)
@@ -219,10 +256,10 @@ func (s *Swapper) propose() error {
 func (s *Swapper) approve(obstacles byReason) error {
 	// The latest first: an earlier proposal for the same keyset was aborted.
 	for _, p := range slices.SortedFunc(maps.Values(s.m.proposals.pending), func(a, b *proposal) int { return cmp.Compare(b.terms.Attempt, a.terms.Attempt) }) {
-		if p.base == nil || p.base.Position(s.order.Old) == 0 {
+		if p.base == nil || len(pairsIn(&p.base.Terms, s.order)) == 0 {
 			continue
 		}
-		if sender := offerOf(p).sender; sender != s.order.Proposer || !isSwap(p.terms, p.base, s.order.Swap) {
+		if sender := offerOf(p).sender; sender != s.order.Proposer || !isSwap(p.terms, p.base, s.order) {
 			obstacles.add(p.terms.Name, fmt.Errorf("a different proposal from %s was not approved; see `tae-node keyset list --pending`", s.m.roster.KeyName(sender)))
 			continue
 		}
@@ -232,7 +269,7 @@ func (s *Swapper) approve(obstacles byReason) error {
 		}
 		err := checkLeavers(p.terms, p.base, s.order.LeaversGone)
 		if p.replacement != nil {
-			err = checkExposure(p.replacement, s.order)
+			err = checkExposure(p.replacement, s.order.AcceptExposure)
 		}
 		if err == nil {
 			err = s.act("accept", p.terms.Name)
@@ -250,14 +287,16 @@ func (s *Swapper) approve(obstacles byReason) error {
 // renewConsent lets the new node fetch its tae1 keys after a restart here, which forgets
 // the consent that came with the approval.
 func (s *Swapper) renewConsent() error {
-	newcomer := s.m.roster.KeyName(s.order.New)
-	for _, c := range s.m.table.attempts {
-		a := c.attempt
-		if a.Phase() == keygen.Complete && replaced(a.Certificate(), s.order.Old) && slices.Contains(s.m.donor.asking(a.Terms()), newcomer) {
-			if err := s.act("accept", a.Terms().Name); err != nil {
-				return err
+	for _, p := range s.order.Pairs() {
+		newcomer := s.m.roster.KeyName(p.New)
+		for _, c := range s.m.table.attempts {
+			a := c.attempt
+			if a.Phase() == keygen.Complete && replaced(a.Certificate(), p.Old) && slices.Contains(s.m.donor.asking(a.Terms()), newcomer) {
+				if err := s.act("accept", a.Terms().Name); err != nil {
+					return err
+				}
+				s.m.donor.agreeToHelp(a.Terms(), newcomer)
 			}
-			s.m.donor.agreeToHelp(a.Terms(), newcomer)
 		}
 	}
 	return nil
@@ -265,7 +304,7 @@ func (s *Swapper) renewConsent() error {
 
 // describe adds what other members have refused.
 func (s *Swapper) describe(obstacles byReason) {
-	running, _ := s.m.table.survey(s.order.Swap)
+	running, _ := s.m.table.survey(s.order)
 	for _, id := range running {
 		k := s.m.info(id)
 		for member, problem := range k.Problems {
@@ -274,16 +313,38 @@ func (s *Swapper) describe(obstacles byReason) {
 	}
 }
 
+// describeAbsent adds what to do if members that should stay are lost as well.
+func (s *Swapper) describeAbsent(obstacles byReason, reports []peer.DependenceReport) {
+	_, due := s.m.table.survey(s.order)
+	for _, base := range due {
+		absent := slices.DeleteFunc(slices.Clone(base.Members), func(key [32]byte) bool {
+			return !slices.ContainsFunc(reports, func(r peer.DependenceReport) bool {
+				return r.Name == s.m.roster.KeyName(key) && r.Err != nil && !protocol.IsUnknownOperation(r.Err)
+			})
+		})
+		if len(absent) == 0 {
+			continue
+		}
+		remedy := restoreRemedy(base)
+		if len(absent)+len(pairsIn(&base.Terms, s.order)) <= replaceable(base) {
+			remedy = fmt.Sprintf("if it is lost too, stop this command on all nodes and add a pair such as `%s NEW.pub`, or leave the lost nodes out with `tae-node keyset reshare`",
+				s.m.roster.KeyName(absent[0]))
+		}
+		obstacles.add(base.Name, fmt.Errorf("needs %s; %s", s.names(absent), remedy))
+	}
+}
+
 // AnswerDependence responds to peer.OpDependence.
 func (s *Swapper) AnswerDependence(_ int, body []byte) []byte {
-	if len(body) != 32 {
-		return peer.Refusal(protocol.CodeMalformed, "expected a node's key")
+	keys := peer.ReadLeavers(body)
+	if keys == nil {
+		return peer.Refusal(protocol.CodeMalformed, "expected the keys of nodes")
 	}
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	d := peer.Dependence{Keysets: uint32(len(s.m.dependents([32]byte(body))))}
+	d := peer.Dependence{Keysets: uint32(len(s.dependents(keys)))}
 	if time.Since(s.lastCall) < swapLease && s.m.roster.PlaceOf(s.order.New) > 0 {
-		d.Swap = s.order.Swap
+		d.Swap = peer.SwapOf(s.order)
 	}
 	return d.Answer()
 }

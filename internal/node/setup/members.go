@@ -28,22 +28,37 @@ func (a *Access) AddNode(ctx context.Context, dir, descriptor, replaces string) 
 	if err != nil {
 		return m, err
 	}
-	appendMember(a.Cluster, m, status.Keysets)
+	spanned := len(a.Cluster.Members)
+	appendMember(a.Cluster, m)
+	// Keysets that spanned the cluster stay acceptable to clients. Proposals do not count,
+	// since one node can make them.
+	for _, k := range status.Keysets {
+		if k.N == spanned && admin.Held(k) && k.T < a.Cluster.LeastThreshold() {
+			a.Cluster.SetLeastThreshold(k.T)
+		}
+	}
 	return m, nil
 }
 
-// appendMember keeps the keysets that spanned the cluster acceptable to clients. Proposals
-// do not count, since one node can make them.
-func appendMember(c *config.Cluster, m config.Member, keysets []admin.KeysetInfo) {
-	least := c.LeastThreshold()
-	for _, k := range keysets {
-		if k.N == len(c.Members) && admin.Held(k) {
-			least = min(least, k.T)
-		}
-	}
+// appendMember keeps the minimum threshold. It depends on the file alone, so that the new node
+// and the others arrive at the same one.
+func appendMember(c *config.Cluster, m config.Member) {
+	least, raised := c.LeastThreshold(), c.MinThreshold >= config.MinThreshold(len(c.Members))
 	m.Index = len(c.Members) + 1
 	c.Members = append(c.Members, m)
-	c.SetLeastThreshold(least)
+	if !raised { // that one stays explicit, or removing a node would lower it
+		c.SetLeastThreshold(least)
+	}
+}
+
+// Joined returns the cluster that Join makes of c and a new node. That of AddNode differs if a
+// keyset needs a lower minimum threshold, which the new node cannot know.
+func Joined(c config.Cluster, m config.Member) *config.Cluster {
+	if c.Member(m.Name) == nil {
+		c.Members = slices.Clone(c.Members)
+		appendMember(&c, m)
+	}
+	return &c
 }
 
 func (a *Access) checkAddrs(dir string, m config.Member, except string) error {
@@ -86,25 +101,41 @@ func (a *Access) SetAddress(dir, name string, addrs []string) error {
 
 // SetMinThreshold sets the clients' default min_threshold, unless they would lose a keyset.
 func (a *Access) SetMinThreshold(ctx context.Context, dir string, t int) error {
-	if majority := config.MinThreshold(len(a.Cluster.Members)); t < 2 || t > majority {
-		return usageError("the minimum threshold must be 2 to %d, a majority of the nodes", majority)
+	if nodes := len(a.Cluster.Members); t < 2 || t > nodes {
+		return usageError("the minimum threshold must be 2 to %d, the number of nodes", nodes)
 	}
-	needed, err := a.neededThreshold(ctx, dir)
-	if err == nil && t > needed {
-		err = usageError("clients would reject keysets with threshold %d; reshare those first, and check that all nodes are up", needed)
+	usable, highest, err := a.thresholds(ctx, dir)
+	switch most := max(highest, config.MinThreshold(len(a.Cluster.Members))); {
+	case err != nil:
+		return err
+	case t > most:
+		return usageError("the minimum threshold must be 2 to %d: a majority of the nodes, or the highest threshold of a keyset", most)
+	case t > usable:
+		return usageError("clients would reject keysets with threshold %d; reshare those first, and check that all nodes are up", usable)
 	}
 	a.Cluster.SetLeastThreshold(t)
-	return err
+	return nil
 }
 
-func (a *Access) neededThreshold(ctx context.Context, dir string) (int, error) {
+// thresholds returns admin.UsableThreshold and admin.HighestThreshold for the listed nodes.
+func (a *Access) thresholds(ctx context.Context, dir string) (usable, highest int, err error) {
 	status, err := admin.Status(ctx, dir)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	others, err := admin.Look(ctx, dir, 0)
 	others = slices.DeleteFunc(others, func(o admin.NodeAnswer) bool { return a.Cluster.Member(o.Name) == nil })
-	return admin.NeededThreshold(a.Cluster.LeastThreshold(), len(a.Cluster.Members), status.Keysets, others), err
+	return admin.UsableThreshold(a.Cluster.LeastThreshold(), len(a.Cluster.Members), status.Keysets, others), admin.HighestThreshold(status.Keysets, others), err
+}
+
+// ThresholdAdvice says how to raise the minimum threshold to that of a keyset, or returns "" if
+// it is as high already.
+func ThresholdAdvice(cluster *config.Cluster, t int) string {
+	if t <= cluster.LeastThreshold() {
+		return ""
+	}
+	return fmt.Sprintf("a new client takes the word of %d nodes, fewer than t; to raise that, run `tae-node cluster set-min-threshold %d` on every node "+
+		"when the keyset is active, and give new clients that cluster.yaml", cluster.LeastThreshold(), t)
 }
 
 // A Removal is what the operator must know about a removed node.
@@ -130,11 +161,12 @@ func (a *Access) RemoveNode(ctx context.Context, dir, name string) (r Removal, e
 	}
 	a.Cluster.RemoveMember(name)
 	if a.Cluster.MinThreshold != 0 {
-		needed, err := a.neededThreshold(ctx, dir)
+		usable, highest, err := a.thresholds(ctx, dir)
 		if err != nil {
 			return r, err
 		}
-		a.Cluster.SetLeastThreshold(needed)
+		raised := min(a.Cluster.MinThreshold, highest) // above a majority only if the operator has set that
+		a.Cluster.SetLeastThreshold(min(usable, max(raised, config.MinThreshold(len(a.Cluster.Members)))))
 	}
 	return r, keepPrevious(cfg, m)
 }
@@ -192,9 +224,8 @@ func Join(dir, clusterFile, descriptor, policyFile string) (*Access, error) {
 		return nil, err
 	case m.Name != cfg.Name:
 		return nil, fmt.Errorf("%w: %s: describes %s, but this node is %s", config.ErrConfig, descriptor, m.Name, cfg.Name)
-	case cluster.Member(m.Name) == nil:
-		appendMember(cluster, m, nil)
 	}
+	cluster = Joined(*cluster, m)
 	rights, err := config.LoadPolicy(cmp.Or(policyFile, cfg.Policy), cluster)
 	if err != nil {
 		return nil, err

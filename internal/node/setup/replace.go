@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,13 +13,13 @@ import (
 
 const replacePoll = 200 * time.Millisecond
 
-// A Replacement is one operator's part in replacing a node in the cluster and all its keysets.
+// A Replacement is one operator's part in replacing nodes in the cluster and all their keysets.
 type Replacement struct {
-	Dir        string
-	Old        string        // a node's name
-	Descriptor string        // of the new node
-	Proposer   string        // a node's name
-	Timeout    time.Duration // for the other nodes
+	Dir         string
+	Old         []string      // names of nodes, at least one
+	Descriptors []string      // of their successors
+	Proposer    string        // a node's name
+	Timeout     time.Duration // for the other nodes
 
 	LeaversGone, AcceptExposure bool // see admin.SwapOrder
 
@@ -34,15 +35,12 @@ type Replacement struct {
 func (r *Replacement) Run(ctx context.Context) error {
 	var order admin.SwapOrder
 	var files *Access
-	edits, _, err := edit(ctx, r.Dir, func(a *Access) (string, error) {
-		m, err := a.AddNode(ctx, r.Dir, r.Descriptor, r.Old)
-		if err == nil {
-			order, err = r.order(a.Cluster, m)
-		}
-		if files = a; err == nil {
+	edits, _, err := edit(ctx, r.Dir, func(a *Access) (summary string, err error) {
+		files = a
+		if order, summary, err = r.addNodes(ctx, a); err == nil {
 			err = admin.BeginSwap(ctx, r.Dir, order)
 		}
-		return fmt.Sprintf("cluster replace: %s with %s %v at %s", r.Old, m.Name, m.Key, m.Addrs), err
+		return summary, err
 	})
 	if err != nil {
 		return err
@@ -53,28 +51,64 @@ func (r *Replacement) Run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
-	if _, begun := admin.Dismiss(ctx, r.Dir, order.New); begun == nil && revert(ctx, r.Dir, edits, "cluster replace: canceled") == nil {
-		return fmt.Errorf("%w\nthe files are unchanged; all operators must run the command at the same time", err)
+	begun := slices.ContainsFunc(order.Pairs(), func(p admin.Pair) bool { _, err := admin.Dismiss(ctx, r.Dir, p.New); return err != nil })
+	if !begun && revert(ctx, r.Dir, edits, "cluster replace: canceled") == nil {
+		return fmt.Errorf("%w\nthe files are unchanged", err)
 	}
-	return fmt.Errorf("%w\nboth nodes stay listed; run the command again to finish", err)
+	return fmt.Errorf("%w\nthe old and new nodes stay listed; run the command again to finish", err)
 }
 
-func (r *Replacement) order(cluster *config.Cluster, newcomer config.Member) (none admin.SwapOrder, err error) {
+// addNodes lists the new nodes, and returns the order and its summary for the audit log.
+func (r *Replacement) addNodes(ctx context.Context, a *Access) (order admin.SwapOrder, summary string, err error) {
 	cfg, err := loadNode(r.Dir)
 	if err != nil {
-		return none, err
+		return order, "", err
 	}
-	old, err := leaver(cfg, cluster, r.Old)
-	proposer := cluster.Member(r.Proposer)
-	switch {
-	case err != nil:
-		return none, err
-	case old.Key == newcomer.Key:
-		return none, usageError("%s describes %s itself; give the descriptor of the new node", r.Descriptor, r.Old)
-	case proposer == nil || proposer.Key == old.Key || proposer.Key == newcomer.Key:
-		return none, usageError("--from must name a node that stays, other than the new one")
+	var pairs []admin.Pair
+	var parts []string
+	involved := map[[32]byte]bool{}
+	for i, descriptor := range r.Descriptors {
+		m, err := a.AddNode(ctx, r.Dir, descriptor, r.Old[i])
+		if err != nil {
+			return order, "", err
+		}
+		old, err := leaver(cfg, a.Cluster, r.Old[i])
+		switch {
+		case err != nil:
+			return order, "", err
+		case old.Key == m.Key:
+			return order, "", usageError("%s describes %s itself; give the descriptor of the new node", descriptor, old.Name)
+		case involved[old.Key] || involved[m.Key]:
+			return order, "", usageError("%s or %s is in two pairs", old.Name, m.Name)
+		}
+		involved[old.Key], involved[m.Key] = true, true
+		pairs = append(pairs, admin.Pair{Old: old.Key, New: m.Key})
+		parts = append(parts, fmt.Sprintf("%s with %s %v at %s", old.Name, m.Name, m.Key, m.Addrs))
 	}
-	return admin.SwapOrder{Swap: admin.Swap{Old: old.Key, New: newcomer.Key, Proposer: proposer.Key}, LeaversGone: r.LeaversGone, AcceptExposure: r.AcceptExposure}, nil
+	proposer := a.Cluster.Member(r.Proposer)
+	if proposer == nil || involved[proposer.Key] {
+		return order, "", usageError("--from must name a node that stays, other than the new one")
+	}
+	sortNewcomers(a.Cluster, pairs)
+	return admin.SwapOrder{Swap: admin.Swap{Old: pairs[0].Old, New: pairs[0].New, Proposer: proposer.Key}, More: pairs[1:],
+		LeaversGone: r.LeaversGone, AcceptExposure: r.AcceptExposure}, "cluster replace: " + strings.Join(parts, ", "), nil
+}
+
+// sortNewcomers orders the new nodes by name. Each has listed itself first, and the cluster
+// hash depends on the order.
+func sortNewcomers(c *config.Cluster, pairs []admin.Pair) {
+	var places []int
+	var newcomers []config.Member
+	for i, m := range c.Members {
+		if slices.ContainsFunc(pairs, func(p admin.Pair) bool { return p.New == m.Key }) {
+			places, newcomers = append(places, i), append(newcomers, m)
+		}
+	}
+	slices.SortFunc(newcomers, func(a, b config.Member) int { return strings.Compare(a.Name, b.Name) })
+	for i, m := range newcomers {
+		m.Index = places[i] + 1
+		c.Members[places[i]] = m
+	}
 }
 
 func (r *Replacement) wait(ctx context.Context, order admin.SwapOrder) error {
