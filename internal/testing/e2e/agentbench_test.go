@@ -109,14 +109,19 @@ func reportAgentMemory(b *testing.B, pid int) {
 
 func startLoopbackAgent(t testing.TB, config string) (s vaulttest.Server, pid int) {
 	t.Helper()
+	return startAgentFrom(t, bin, config)
+}
+
+func startAgentFrom(t testing.TB, programs, config string, flags ...string) (s vaulttest.Server, pid int) {
+	t.Helper()
 	dir, addr := t.TempDir(), vaulttest.FreeAddress(t)
 	log, err := os.Create(filepath.Join(dir, "agent.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), "agent", "--config", config, "--listen", addr, "--token-file", filepath.Join(dir, "token"))
-	cmd.Stderr = log
+	cmd := exec.Command(filepath.Join(programs, "tae-client"), "agent", "--config", config, "--listen", addr, "--token-file", filepath.Join(dir, "token"))
+	cmd.Args, cmd.Stderr = append(cmd.Args, flags...), log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -250,3 +250,63 @@ func TestPreviousVersionClusterFile(t *testing.T) {
 	s.write("app/client.yaml", s.read("app/client.yaml")+line)
 	decrypt(strings.Replace(s.read("n1/cluster.yaml"), line, "", 1), 0, "secret")
 }
+
+// The client's files are never edited while a cluster grows, loses two nodes and raises its threshold.
+func TestMembershipTwoLostNodes(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	s := newSite(t)
+	add := func(name string) {
+		s.initNode(name)
+		joined := s.run("tae-node cluster join n1/cluster.yaml " + name + ".pub --policy n1/policy.yaml --dir " + name)
+		s.everywhere("tae-node cluster add "+name+".pub", joined[strings.Index(joined, "cluster hash"):])
+		s.startNode(name)
+	}
+	add("n4")
+	add("n5")
+	s.run("tae-node keyset create k0 --suite tae3 --threshold 3 --no-wait --dir n1")
+	s.approve("n1", 1)
+	s.write("plain", "secret")
+	s.run("tae-client status")
+	if _, err := os.Stat(s.path("app/client.yaml.keysets")); err == nil {
+		t.Error("a keyset was recorded although no quorum has served it")
+	}
+	s.run("tae-client encrypt -o k0.tae plain")
+	recorded := s.read("app/client.yaml.keysets")
+
+	s.run("tae-node client revoke app k*=decrypt --dir n3")
+	s.start("tae-client status --json").expect(0, `"missing_rights"`)
+	s.start("tae-client doctor").expect(0, "n3 does not let this client decrypt")
+	s.stopNode("n4", os.Kill)
+	s.stopNode("n5", os.Kill)
+	s.start("tae-client status").expect(10, "no quorum to decrypt")
+	s.run("tae-node client grant app k*=decrypt --dir n3")
+
+	s.newMachine("n6")
+	s.newMachine("n7")
+	s.everywhere(replaceLine("n4", "n7")+" n5 n6.pub", "5 members")
+	s.start("tae-client decrypt k0.tae").expect(0, "secret")
+	if s.read("app/client.yaml.keysets") == recorded || s.read("n7/cluster.yaml") != s.read("n1/cluster.yaml") {
+		t.Errorf("the record is unchanged, or the cluster files differ:\n%s\n%s", s.read("n1/cluster.yaml"), s.read("n7/cluster.yaml"))
+	}
+
+	s.start("tae-node cluster set-min-threshold 4 --dir n1").expect(2, "must be 2 to 3")
+	s.run("tae-node keyset reshare k0 --members n1,n2,n3,n6,n7 --threshold 4 --no-wait --dir n1")
+	s.approve("n1", 1)
+	s.everywhere("tae-node cluster set-min-threshold 4", "cluster hash")
+	s.initNode("n8")
+	s.run("tae-node cluster add n8.pub --dir n1")
+	s.run("tae-node cluster remove n8 --dir n1")
+	if text := s.read("n1/cluster.yaml"); !strings.Contains(text, "min_threshold: 4") {
+		t.Errorf("the raised minimum is lost:\n%s", text)
+	}
+
+	// The new node cannot know of a keyset whose threshold is below the minimum.
+	s.run("tae-node keyset create k1 --threshold 2 --no-wait --dir n1")
+	s.approve("n1", 1)
+	joined := s.run("tae-node cluster join n1/cluster.yaml n8.pub --policy n1/policy.yaml --dir n8")
+	added := s.start("tae-node cluster add n8.pub --dir n1").expect(0, joined[strings.Index(joined, "cluster hash"):])
+	s.startNode("n8")
+	_, final, _ := strings.Cut(added, "set-min-threshold 2` on the new node, after which all nodes have the hash ")
+	s.start("tae-node cluster set-min-threshold 2 --dir n8").expect(0, fmt.Sprintf("cluster hash %-64.64s", final))
+}
