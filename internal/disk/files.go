@@ -38,8 +38,9 @@ type primitives interface {
 
 // files implements FS over primitives.
 type files struct {
-	p  primitives
-	mu sync.Mutex // serialises writers, since a name has one temporary file
+	p      primitives
+	shared bool       // content is never overwritten; see Shared
+	mu     sync.Mutex // serialises writers, since a name has one temporary file
 }
 
 // ReadFile implements FS.
@@ -85,7 +86,7 @@ type content struct {
 // content opens a file. It returns nil if there is none, or if it cannot be opened.
 func (f *files) content(name string) *content {
 	size, isDir, err := f.p.size(name)
-	if err != nil || isDir {
+	if err != nil || isDir || f.shared {
 		return nil
 	}
 	h, err := f.p.open(name, 0, false)
@@ -171,6 +172,11 @@ func (f *files) Remove(name string) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if _, _, err := f.p.size(name + tempSuffix); err == nil { // a crash has left a copy
+		if err := f.discard(name + tempSuffix); err != nil {
+			return err
+		}
+	}
 	if _, _, err := f.p.size(name); err != nil {
 		return err
 	}

@@ -28,6 +28,16 @@ func OS(root string) (*Root, error) {
 	return &Root{files: files{p: osPrimitives{r}}, root: r}, nil
 }
 
+// Shared is OS for a directory that other programs copy. It overwrites no content with zeros,
+// which would also hit a copier's open file and a snapshot made of hard links.
+func Shared(root string) (*Root, error) {
+	r, err := OS(root)
+	if err == nil {
+		r.shared = true
+	}
+	return r, err
+}
+
 // Close releases the directory. Files already written stay.
 func (r *Root) Close() error { return r.root.Close() }
 

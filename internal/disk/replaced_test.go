@@ -2,6 +2,9 @@ package disk
 
 import (
 	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -49,5 +52,22 @@ func TestReadWhileReplaced(t *testing.T) {
 				torn++
 			}
 		}
+	}
+}
+
+func TestSharedLeavesHardLinksAndNoTemporaryFile(t *testing.T) {
+	dir := t.TempDir()
+	root, err := Shared(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	file := filepath.Join(dir, "f")
+	err = errors.Join(root.WriteFileAtomic("f", []byte("one"), 0o600), os.Link(file, file+"1"), root.WriteFileAtomic("f", []byte("two"), 0o600),
+		os.Link(file, file+"2"), os.WriteFile(file+tempSuffix, []byte("three"), 0o600), root.Remove("f"))
+	one, _ := os.ReadFile(file + "1")
+	two, _ := os.ReadFile(file + "2")
+	if left, _ := os.ReadDir(dir); err != nil || string(one)+string(two) != "onetwo" || len(left) != 2 {
+		t.Errorf("got %q, %q, %d files and %v, want both links intact and nothing else", one, two, len(left), err)
 	}
 }

@@ -25,7 +25,7 @@ func (l backupLocation) Open(create bool) (disk.FS, func(), error) {
 			return nil, nil, err
 		}
 	}
-	root, err := disk.OS(l.dir)
+	root, err := disk.Shared(l.dir)
 	if err != nil {
 		return nil, nil, err
 	}
