@@ -358,7 +358,11 @@ func TestRecallHoldsWaitsAndEndsAtRestart(t *testing.T) {
 		c.mustAct(c.Node(1).Rotate("default"))
 		c.serves(c.t, 3, 1, c.all...)
 		c.must(c.keeper(1).Schedule(c.t.Context(), "default", 2, admin.Erasure{After: destroyWait}))
-		c.recall(1, 2)
+		c.recall(1, 2, 3)
+		if c.keeper(3).MayFollow(c.id, 2) {
+			c.t.Error("auto_accept may destroy an epoch during the recall")
+		}
+		c.Stop(3)
 		c.Stop(1)
 		c.Start(1)
 		if d := c.Node(1).List()[1].Destruction; d == nil || d.State != admin.DestructionHeld || c.opens(c.t, c.object) {

@@ -453,6 +453,70 @@ func TestOutdatedNodeLeavesItsBackupAlone(t *testing.T) {
 	})
 }
 
+func TestRestoredNodeKeepsItsArchives(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.eraseEverywhere()
+		c.changeMembers()
+		time.Sleep(archiveOverlap + backupPass)
+		c.wantFiles(3, "1 archived")
+		c.install(3, c.shipped(3), nil) // a former member
+		copied := c.backupDisk(3).mount(disk.NewSim())
+		c.Start(3)
+		time.Sleep(backupPass)
+		c.wantProblems(3, admin.BackupFailing, admin.BackupUnconfirmed)
+		c.backupDisk(3).mount(copied)
+		time.Sleep(6 * time.Minute)
+		c.wantFiles(3, "1 archived")
+		c.wantProblems(3, admin.BackupUnconfirmed)
+		if got := len(c.shipped(3).Node.Lists); got != 1 {
+			c.t.Errorf("the node file has %d sequence numbers, want 1", got)
+		}
+		c.must(c.backupsOf(3).Purge("default", 1))
+		c.wantFiles(3)
+	})
+}
+
+func TestStrayEpochFileIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.eraseEverywhere()
+		c.must(c.backupDisk(1).mounted().WriteFileAtomic(c.id.String()+"-1-9.age", []byte("x"), 0o600))
+		time.Sleep(2 * archiveOverlap)
+		c.wantFiles(1, "1 archived", "1 unknown", "2 live")
+		c.recall(1)
+	})
+}
+
+// auto_accept erases the epoch while the operator's own order waits for the backup disk.
+func TestConcurrentErasures(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		resume := c.backupDisk(3).hang()
+		results := make(chan error, 2)
+		for range 2 {
+			go func() { results <- c.erase(3, keysets.Destruction{}) }()
+		}
+		synctest.Wait()
+		resume()
+		c.must(errors.Join(<-results, <-results))
+	})
+}
+
+func TestCancelDoesNotWaitForBackup(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.order(admin.Erasure{After: time.Second}, 1)
+		resume := c.backupDisk(1).hang()
+		time.Sleep(backupPass)
+		c.order(admin.Erasure{Cancel: true}, 1)
+		resume()
+		c.wantHolders(time.Minute, 3)
+		c.wantState(1, admin.DestructionHeld, "cancelled")
+		c.wantFiles(1, "1 live", "2 live")
+	})
+}
+
 func TestRestoreKeepsDisabledAndClosed(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {

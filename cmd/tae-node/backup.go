@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/protocol/keygen"
 )
 
 func backupCommand() *cobra.Command {
@@ -187,14 +188,21 @@ func printVerified(c *cobra.Command, f *backupdir.NodeFile, results []backupdir.
 
 // epochFlags select one epoch of a backup.
 type epochFlags struct {
-	keyset string
-	epoch  uint16
+	keyset         string
+	epoch, attempt uint16
 }
 
 func (f *epochFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.keyset, "keyset", "", "the keyset's name or ID")
 	c.Flags().Uint16Var(&f.epoch, "epoch", 0, "the epoch")
+	c.Flags().Uint16Var(&f.attempt, "attempt", 0, "an earlier generation of the epoch: the last number in its file's name")
 	c.MarkFlagsRequiredTogether("keyset", "epoch")
+}
+
+func (f *epochFlags) find(backup *backupdir.Copy) (keygen.ID, error) {
+	id, err := backup.Find(f.keyset, f.epoch)
+	id.Attempt = cmp.Or(f.attempt, id.Attempt)
+	return id, err
 }
 
 func backupOpenCommand() *cobra.Command {
@@ -216,7 +224,7 @@ node's key share in the clear: pipe it to the node, and do not store it.`,
 				return err
 			}
 			defer backup.Close()
-			id, err := backup.Find(which.keyset, which.epoch)
+			id, err := which.find(backup)
 			if err == nil {
 				err = backup.Epoch(id, func(_ *backupdir.Epoch, plain secret.Bytes) error {
 					_, err := c.OutOrStdout().Write(plain.Expose())

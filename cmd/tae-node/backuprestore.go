@@ -73,6 +73,9 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	if o.nodeKey == "" || o.to.BackupDir == "" && o.which.keyset == "" || o.to.PassphraseFile+o.newPassphrase == "" {
 		return exit.With(exit.Usage, errors.New("a required flag is empty"))
 	}
+	if o.which.attempt != 0 && o.which.keyset == "" {
+		return exit.With(exit.Usage, errors.New("--attempt requires --keyset and --epoch"))
+	}
 	o.to.PassphraseFile, o.to.NewPassphrase = cmp.Or(o.newPassphrase, o.to.PassphraseFile), o.newPassphrase != ""
 	source, _ := os.Stat(dir) // open reports errors
 	target, _ := os.Stat(o.to.BackupDir)
@@ -112,7 +115,7 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 		return nil, 0, err
 	}
 	if o.which.keyset != "" {
-		id, err := backup.Find(o.which.keyset, o.which.epoch)
+		id, err := o.which.find(backup)
 		if err == nil {
 			err = r.Separate(id)
 		}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -129,13 +130,13 @@ func (b *Backups) Purge(name string, epoch uint16) error {
 		return err
 	}
 	var ids []protocol.KeysetID
-	for _, k := range b.n.keysets.Snapshot() {
-		if k.Name == name && k.Kind != admin.StateProposed && !k.Kind.Aborted() && !slices.Contains(ids, k.Keyset) {
-			ids = append(ids, k.Keyset)
+	for _, f := range w.Files() {
+		if id, _ := hex.DecodeString(f.ID); (f.Keyset == name || f.ID == name) && f.Epoch == epoch {
+			ids = append(ids, protocol.KeysetID(id))
 		}
 	}
-	if len(ids) != 1 {
-		return fmt.Errorf("%w: %d keysets are named %s", admin.ErrUnknownKeyset, len(ids), name)
+	if ids = slices.Compact(ids); len(ids) != 1 {
+		return &admin.Error{Kind: admin.ErrUnknownKeyset, Text: fmt.Sprintf("the backup directory has epoch %d of %d keysets named %s; see `tae-node backup list`, and give a name or an ID", epoch, len(ids), name)}
 	}
 	b.recalls.Cancel(func(keyset protocol.KeysetID, e uint16, _ *backupdir.Epoch) bool {
 		return keyset == ids[0] && e == epoch

@@ -104,11 +104,11 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.ledger.OtherKeys = n.gate.OtherKeys
 	var err error
-	n.keeper, err = retire.Open(retire.Config{Self: me.Key, Sealer: cfg.Sealer, Wall: n.cfg.Wall, Logger: n.log, MinWait: cfg.MinWait, Rotation: cfg.Rotation, Audit: n.auditor.recordAct})
-	if err != nil {
+	if n.backups, err = newBackups(n); err != nil {
 		return nil, err
 	}
-	if n.backups, err = newBackups(n); err != nil {
+	n.keeper, err = retire.Open(retire.Config{Recalling: n.backups.recalls.HasKeyset, Self: me.Key, Sealer: cfg.Sealer, Wall: n.cfg.Wall, Logger: n.log, MinWait: cfg.MinWait, Rotation: cfg.Rotation, Audit: n.auditor.recordAct})
+	if err != nil {
 		return nil, err
 	}
 	n.keysets, err = keysets.New(keysets.Config{

@@ -68,6 +68,7 @@ const (
 	FileLive       FileState = "live"
 	FileArchived   FileState = "archived"   // the node has erased the epoch
 	FileSuperseded FileState = "superseded" // it holds an earlier generation
+	FileUnknown    FileState = "unknown"    // the node does not know its attempt, and leaves it alone
 	FilePurged     FileState = "purged"     // its deletion has not succeeded yet
 )
 

@@ -91,11 +91,7 @@ func (w *Writer) Purge(keyset protocol.KeysetID, epoch uint16) error {
 	return w.inTurn(func() error {
 		_ = w.sync(keyset, nil) // the epoch may just have been erased
 		r := w.records[keyset].clone()
-		i := slices.IndexFunc(r.Files, func(f file) bool { return f.Epoch == epoch })
-		switch {
-		case i < 0:
-			return fmt.Errorf("%w: the backup directory has no epoch %d of it", admin.ErrUnknownKeyset, epoch)
-		case slices.ContainsFunc(r.Files, func(f file) bool { return f.Epoch == epoch && f.State == admin.FileLive }):
+		if slices.ContainsFunc(r.Files, func(f file) bool { return f.Epoch == epoch && (f.State == admin.FileLive || r.Sequence == 0) }) {
 			return &admin.Error{Kind: admin.ErrUsage, Text: fmt.Sprintf("epoch %d is not archived; run `tae-node keyset destroy` first, or see `tae-node doctor` if you have", epoch)}
 		}
 		r.purge(file{Epoch: epoch, State: admin.FileArchived}, w.now())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -128,6 +129,7 @@ func (w *Writer) compare(fsys disk.FS, thorough bool) error {
 		for i, f := range r.Files {
 			r.Files[i].Damaged = f.Sum == "" || sumOf(epochName(f.id(keyset)), f.Sum, thorough || f.Damaged) != f.Sum
 		}
+		r.Files = slices.DeleteFunc(r.Files, func(f file) bool { return f.State == admin.FileUnknown && !slices.Contains(ids, f.id(keyset)) })
 		if err := w.saveRecord(keyset, r); err != nil {
 			return err
 		}

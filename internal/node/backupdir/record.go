@@ -50,8 +50,10 @@ func (now moment) since(then moment) time.Duration {
 
 // A record describes the files of one keyset. One that is in Writer.records is never modified.
 type record struct {
-	Version  int    `json:"version"`
-	Name     string `json:"name"`
+	Version int    `json:"version"`
+	Name    string `json:"name"`
+	// Member says that the node held the active epoch when it last knew of one.
+	Member   bool   `json:"member"`
 	Sequence uint64 `json:"sequence"`
 	Listed   string `json:"listed"` // the sum of what the list says, and to whom; empty if it must be written
 	ListSum  string `json:"list_sum"`
@@ -84,7 +86,7 @@ func (r record) clone() record {
 }
 
 func (r record) equal(o record) bool {
-	return r.Name == o.Name && r.Sequence == o.Sequence && r.Listed == o.Listed && r.ListSum == o.ListSum && slices.Equal(r.Files, o.Files)
+	return r.Name == o.Name && r.Member == o.Member && r.Sequence == o.Sequence && r.Listed == o.Listed && r.ListSum == o.ListSum && slices.Equal(r.Files, o.Files)
 }
 
 // file returns the entry of an attempt, which it adds if necessary. The pointer is valid until
@@ -94,7 +96,7 @@ func (r *record) file(id keygen.ID) *file {
 		return cmp.Or(cmp.Compare(f.Epoch, id.Epoch), cmp.Compare(f.Attempt, id.Attempt))
 	})
 	if !found {
-		r.Files = slices.Insert(r.Files, i, file{Epoch: id.Epoch, Attempt: id.Attempt, State: admin.FileLive})
+		r.Files = slices.Insert(r.Files, i, file{Epoch: id.Epoch, Attempt: id.Attempt, State: admin.FileUnknown})
 	}
 	return &r.Files[i]
 }

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -23,13 +25,24 @@ import (
 func (c *Copy) Install(s *store.Sealer) error {
 	key := ed25519.NewKeyFromSeed(c.Node.Seed.Expose())
 	defer clear(key)
-	if err := errors.Join(s.FS().MkdirAll(store.KeysetDir, 0o700), store.MarkRestored(s.FS(), store.HoldRetired)); err != nil {
+	if err := errors.Join(s.FS().MkdirAll(store.KeysetDir, 0o700), s.FS().MkdirAll(recordDir, 0o700), store.MarkRestored(s.FS(), store.HoldRetired),
+		save(s, stateFile, state{Version: stateVersion, Used: true})); err != nil {
 		return err
 	}
 	index := store.Index{}
 	for _, k := range c.Keysets {
 		if k.List == nil {
 			continue
+		}
+		r, err := c.record(k)
+		if err == nil {
+			err = save(s, recordName(k.ID), r)
+		}
+		if err != nil {
+			return err
+		}
+		if !r.Member {
+			continue // only the files of its archived epochs are left
 		}
 		missing := store.IndexEntry{Name: k.List.Name, Since: time.Now().Unix()}
 		for _, id := range k.Unlisted {
@@ -51,6 +64,31 @@ func (c *Copy) Install(s *store.Sealer) error {
 		}
 	}
 	return index.Save(s)
+}
+
+// record returns what the restored node knows about the files of a keyset, so that it notices
+// if they do not arrive with it. Their periods begin again.
+func (c *Copy) record(k *Keyset) (record, error) {
+	r, now := record{Version: stateVersion, Name: k.List.Name, Sequence: k.List.Sequence}, moment{Date: time.Now().UTC()}
+	for _, id := range k.files {
+		content, err := c.readEncrypted(epochName(id))
+		if err != nil {
+			return r, fmt.Errorf("%s: %w", epochName(id), err)
+		}
+		f := r.file(id)
+		if f.Sum = sum(content); !slices.Contains(k.Unlisted, id) {
+			f.enter(admin.FileSuperseded, now)
+		}
+	}
+	for _, e := range k.List.Epochs {
+		state := admin.FileLive
+		if e.State == Archived {
+			state = admin.FileArchived
+		}
+		r.file(k.Attempt(e)).enter(state, now)
+		r.Member = r.Member || e.State == Active
+	}
+	return r, nil
 }
 
 func install(s *store.Sealer, key ed25519.PrivateKey, saved *keygen.Attempt, listed ListedEpoch) error {

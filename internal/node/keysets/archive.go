@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/store"
@@ -25,6 +26,8 @@ type Backups interface {
 type Destruction struct {
 	Unattended    bool // no operator is waiting for the result
 	WithoutBackup bool
+	// Lock, if set, is held around the erasure, but not while the backup is written.
+	Lock sync.Locker
 	// Record, if set, is called when nothing else postpones the erasure, which its error does.
 	Record func() error
 }
@@ -34,6 +37,10 @@ type Destruction struct {
 func (m *Manager) destroy(how Destruction, plan func() ([]lifecycle.Action, error)) error {
 	// run erases, unless there is an attempt to archive other than the given one.
 	run := func(archived *keygen.ID) (pending *keygen.ID, err error) {
+		if how.Lock != nil {
+			how.Lock.Lock()
+			defer how.Lock.Unlock()
+		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		actions, err := plan()
@@ -54,13 +61,19 @@ func (m *Manager) destroy(how Destruction, plan func() ([]lifecycle.Action, erro
 	if id == nil {
 		return err
 	}
-	return m.cfg.Backups.Archive(*id, how.Unattended, func() error {
+	err = m.cfg.Backups.Archive(*id, how.Unattended, func() error {
 		other, err := run(id)
 		if other != nil {
 			return fmt.Errorf("epoch %d has just been reshared; try again", id.Epoch)
 		}
 		return err
 	})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.table.attempts[*id]; c != nil && c.attempt.Phase() == keygen.Destroyed {
+		return nil // possibly by auto_accept, while this call awaited its turn
+	}
+	return err
 }
 
 // KeysetIDs returns the keysets of which this node has a usable file.

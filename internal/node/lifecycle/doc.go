@@ -6,6 +6,8 @@
 //   - [MayJoin]: whether the node may take part in a proposal (join.go, reshare.go, replace.go).
 //   - [Settle], [Destroy], [DestroyLeft], [Delete] and [Discard]: what to erase, in which order,
 //     and why (erase.go).
+//   - [MayFollowDestruction] and [ToArchive]: what else a destruction requires (erase.go). Package
+//     backupdir decides when an archived share is deleted.
 //
 // A comment such as "Rule ONE_KEY" marks the code that enforces that rule of
 // protocol/keygen/model/ceremony.pml. STORE_FIRST and RETIRED_FIRST concern the order of

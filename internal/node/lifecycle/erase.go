@@ -164,14 +164,14 @@ func (v View) afterOtherShares(a *Attempt, last Action) (actions []Action, err e
 }
 
 // ToArchive returns the attempt that a node with backups must archive before the actions of one
-// destruction, or nil: an aborted attempt has served no object, and a former member's share is
-// obsolete.
+// destruction, or nil: an aborted attempt has served no object, and a share that others have
+// taken over is obsolete.
 //
 // Rule ARCHIVE_SETTLED: it fails while a reshare of the epoch may be complete at other members,
 // which would archive another generation.
 func ToArchive(v View, actions []Action) (*keygen.ID, error) {
 	last := v.Find(actions[len(actions)-1].ID)
-	if last.Phase != keygen.Complete || v.Left() {
+	if last.Phase != keygen.Complete || v.TakenOver(last.Epoch) {
 		return nil, nil
 	}
 	for _, action := range actions[:len(actions)-1] {
@@ -181,6 +181,16 @@ func ToArchive(v View, actions []Action) (*keygen.ID, error) {
 		}
 	}
 	return &last.ID, nil
+}
+
+// TakenOver reports whether this node has left the keyset, and the members hold the epoch.
+func (v View) TakenOver(epoch uint16) bool {
+	if !v.Left() {
+		return false
+	}
+	cert := v.Newest.Cert
+	replaced := cert.Replacement != nil && slices.ContainsFunc(cert.Replacement.Live, func(e protocol.LiveEpoch) bool { return e.Epoch == epoch })
+	return replaced || epoch == cert.Epoch || slices.Contains(cert.JointEpochs(), epoch)
 }
 
 // MayFollowDestruction reports whether auto_accept may destroy the epoch of a, once the active

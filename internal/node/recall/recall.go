@@ -164,6 +164,18 @@ func (s *Set) Has(keyset protocol.KeysetID, epoch uint16) bool {
 	return s.recalls[target{keyset, epoch}] != nil
 }
 
+// HasKeyset reports whether any epoch of a keyset is recalled.
+func (s *Set) HasKeyset(keyset protocol.KeysetID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for t := range s.recalls {
+		if t.keyset == keyset {
+			return true
+		}
+	}
+	return false
+}
+
 // Serve returns a recalled epoch and a server that has it besides the keyset's epochs in base,
 // or nils if it is not recalled for this client. The epoch's certificate may be a description.
 func (s *Set) Serve(base *protocol.Server, client string, keyset protocol.KeysetID, epoch uint16) (*protocol.Epoch, *protocol.Server) {

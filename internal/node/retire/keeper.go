@@ -40,6 +40,8 @@ type Config struct {
 	Logger   *zap.Logger
 	MinWait  time.Duration
 	Rotation config.Rotation
+	// Recalling reports whether this node serves an erased epoch of a keyset.
+	Recalling func(protocol.KeysetID) bool
 	// Audit records what the Keeper does by itself. If it fails, nothing is closed or erased.
 	Audit func(op, keyset string, epoch int, detail string) error
 }
@@ -116,9 +118,9 @@ func (k *Keeper) MayFollow(keyset protocol.KeysetID, epoch uint16) bool {
 	return k.cfg.MinWait == 0 && !k.bound(target{keyset, epoch})
 }
 
-// bound reports whether a wait or a hold keeps the node from acting on an epoch by itself.
+// bound reports whether a wait, a hold or a recall keeps the node from acting on an epoch by itself.
 func (k *Keeper) bound(t target) bool {
-	return k.schedules.get(t) != nil || k.schedules.get(target{t.keyset, usage.AllEpochs}) != nil
+	return k.schedules.get(t) != nil || k.schedules.get(target{t.keyset, usage.AllEpochs}) != nil || k.cfg.Recalling(t.keyset)
 }
 
 // Disabled reports whether this node refuses client operations on a keyset.

@@ -160,7 +160,9 @@ func (k *Keeper) take(ctx context.Context, st step) bool {
 		// Evidence may have arrived since the poll.
 		next.obstacle = cmp.Or(next.obstacle, k.evidence.of(t.keyset).against(t).reason(next.Unattended))
 		k.announce(h, t, s, next)
-		if done, err := k.act(t, next); err != nil {
+		if done, err := k.act(t, next); k.schedules.get(t) != s {
+			return false // while the epoch was being archived
+		} else if err != nil {
 			next.obstacle = err.Error()
 		} else if done {
 			next = nil
@@ -170,7 +172,7 @@ func (k *Keeper) take(ctx context.Context, st step) bool {
 	return next == nil || next.Hold != "" || !next.Started.Equal(s.Started)
 }
 
-// act erases the keys if that is due. Callers hold acting.
+// act erases the keys if that is due. Callers hold acting, which it may release meanwhile.
 func (k *Keeper) act(t target, s *schedule) (done bool, err error) {
 	switch h, ok := k.keys.Holding(t.keyset); {
 	case s.Hold != "":
@@ -192,9 +194,17 @@ func (k *Keeper) erase(h keysets.Holding, t target, s *schedule) error {
 	if _, err := k.named(h.Terms.Name); err != nil {
 		return err
 	}
-	record := func() error { return k.cfg.Audit(t.verb(), h.Terms.Name, int(t.epoch), "the wait is over") }
+	before := k.schedules.get(t)
+	record := func() error {
+		if k.schedules.get(t) != before || k.evidence.of(t.keyset).against(t).reason(s.Unattended) != "" {
+			return errors.New("its schedule or the evidence has just changed")
+		}
+		return k.cfg.Audit(t.verb(), h.Terms.Name, int(t.epoch), "the wait is over")
+	}
 	if !t.whole() {
-		_, err := k.keys.Destroy(h.Terms.Name, t.epoch, keysets.Destruction{Unattended: true, WithoutBackup: s.WithoutBackup, Record: record})
+		k.acting.Unlock() // no command waits for the backup disk
+		defer k.acting.Lock()
+		_, err := k.keys.Destroy(h.Terms.Name, t.epoch, keysets.Destruction{Unattended: true, WithoutBackup: s.WithoutBackup, Lock: &k.acting, Record: record})
 		return err
 	}
 	if err := record(); err != nil {
