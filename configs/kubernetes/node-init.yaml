@@ -30,6 +30,8 @@ spec:
           image: registry.example.org/tae
           args: [init, --dir, /data/node, --name, n1, --passphrase-file, /secret/passphrase,
                  --cluster, prod, --addr, "n1.example.org:7700", --output, "-"]
+          # For backups, add --backup-dir /backups --backup-recipient age1pq1..., and mount a
+          # volume there in node.yaml that does not share the fate of this one.
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
