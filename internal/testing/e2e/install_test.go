@@ -18,22 +18,20 @@ import (
 )
 
 // The commands of docs/install.md work as written, with a directory for each machine. Only
-// descriptors travel between the machines.
+// descriptors, recipients and encrypted backups travel between the machines.
 func TestInstallGuide(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	install, rest, _ := strings.Cut(string(page), "\n## Check the installation\n")
+	install, rest, _ := strings.Cut(string(page), "\n## Confirm the backups\n")
+	backups, rest, _ := strings.Cut(rest, "\n## Check the installation\n")
 	check, application, _ := strings.Cut(rest, "\n## Add another application\n")
 	site := newInstallSite(t)
 
 	counts, out := site.play(install)
-	total := 0
-	for _, count := range counts {
-		total += count
-	}
+	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["app"]
 	if total > 15 || !strings.Contains(install, fmt.Sprintf("take %d commands", total)) {
 		t.Errorf("%d commands to the first decryption: %v", total, counts)
 	}
@@ -41,8 +39,13 @@ func TestInstallGuide(t *testing.T) {
 	if len(hashes) != 4 || len(slices.Compact(hashes)) != 1 || !strings.HasSuffix(out, "my secret\n") {
 		t.Fatalf("want four equal hashes and the plaintext:\n%s", out)
 	}
-	if counts, _ = site.play(check); len(counts) != 4 {
+	site.play(backups)
+	counts, out = site.play(check)
+	if len(counts) != 4 {
 		t.Errorf("checked machines: %v", counts)
+	}
+	if strings.Count(out, "warn ") != 3 || strings.Count(out, "on the node's own disk") != 3 {
+		t.Errorf("want one warning from each node, about shipping:\n%s", out)
 	}
 	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
 		t.Errorf("commands to add an application: %v", counts)
@@ -57,7 +60,8 @@ type installSite struct {
 	*testing.T
 	ctx   context.Context
 	dir   string
-	ports map[string]int // by node
+	ports map[string]int    // by node
+	codes map[string]string // by node, as backup verify printed them
 }
 
 func newInstallSite(t *testing.T) *installSite {
@@ -68,7 +72,7 @@ func newInstallSite(t *testing.T) *installSite {
 	t.Cleanup(release)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}}
+	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}, map[string]string{}}
 }
 
 // play runs the blocks of a text, and returns the number of commands for each machine.
@@ -77,7 +81,7 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
 		lines := strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")
 		machines, ok := strings.CutPrefix(lines[0], "# on ")
-		if !ok || strings.ContainsAny(block[1], ";&>") {
+		if !ok || strings.ContainsAny(strings.TrimSuffix(block[1], "> NAME.recipient"), ";&>") {
 			s.Fatalf("a block names no machines, joins commands or writes a file by hand:\n%s", block[1])
 		}
 		for machine := range strings.SplitSeq(machines, ", ") {
@@ -108,15 +112,27 @@ func (s *installSite) step(machine, line string) string {
 		for node := range s.ports {
 			s.await(node, func(list []admin.KeysetInfo) bool { return len(list) > 0 && list[0].Serving })
 		}
+	case strings.HasPrefix(line, "scp "):
+		s.run(nodeOf(machine), "tae-node backup list --dir /var/lib/tae") // the node writes in the background
+		line = strings.NewReplacer("scp", "cp", "root@NAME.example.org:", "../NAME/").Replace(line)
+	case strings.Contains(line, ".recipient") && machine == nodeOf(machine):
+		s.run(machine, "cp ../op*/NAME.recipient .")
 	case strings.Contains(line, ".pub"):
 		s.run(machine, `for f in ../*/*.pub; do [ -e "${f##*/}" ] || cp "$f" .; done`)
 	}
-	return s.run(machine, line)
+	out := s.run(machine, line)
+	if _, code, ok := strings.Cut(out, "tae-node backup confirm "); ok {
+		s.codes[nodeOf(machine)] = strings.TrimSpace(code)
+	}
+	return out
 }
 
+// nodeOf returns the node of an operator's machine, or the machine itself.
+func nodeOf(machine string) string { return strings.Replace(machine, "op", "n", 1) }
+
 func (s *installSite) command(machine, line string) *exec.Cmd {
-	line = strings.NewReplacer("NAME.example.org:7700", fmt.Sprint("127.0.0.1:", s.ports[machine]), "NAME", machine,
-		"/var/lib/tae", "node", "/etc/tae", "etc").Replace(line)
+	line = strings.NewReplacer("NAME.example.org:7700", fmt.Sprint("127.0.0.1:", s.ports[machine]), "NAME", nodeOf(machine),
+		"CODE", s.codes[machine], "/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae", "etc").Replace(line)
 	if strings.Contains(line, "example.") || strings.Contains(line, " /") {
 		s.Fatalf("the command would leave its machine: %s", line)
 	}
