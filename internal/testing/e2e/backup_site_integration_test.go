@@ -1,0 +1,183 @@
+//go:build integration && unix
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/setup"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// A backupSite is a 2-of-3 cluster with confirmed backups, the keyset k0, and the clients app
+// and vault. Node NAME writes to NAME.backups, and only its operator's NAME.key opens that.
+type backupSite struct{ *site }
+
+var firstNodes = []string{"n1", "n2", "n3"}
+
+// forBothSuites runs a drill on two clusters at once.
+func forBothSuites(t *testing.T, drill func(s backupSite, suite string)) {
+	t.Parallel()
+	for _, suite := range []string{"tae1", "tae3"} {
+		t.Run(suite, func(t *testing.T) {
+			t.Parallel()
+			drill(newBackupSite(t, suite), suite)
+		})
+	}
+}
+
+func newBackupSite(t *testing.T, suite string) backupSite {
+	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	s := backupSite{&site{t, dir, map[string]*siteProcess{}}}
+	for _, name := range firstNodes {
+		s.initNode(name)
+	}
+	s.run("tae-client init --name app --keyset k0 --dir app n1.pub n2.pub n3.pub")
+	s.run("tae-client init --name vault --keyset k0 --dir vault n1.pub n2.pub n3.pub")
+	for _, name := range firstNodes {
+		s.run("tae-node cluster build n1.pub n2.pub n3.pub --client app/app.pub --grant k0=encrypt,decrypt,rotate --dir " + name)
+		s.run("tae-node client add vault/vault.pub --grant k0=encrypt,decrypt --dir " + name)
+		s.startNode(name)
+	}
+	s.run("tae-node keyset create k0 --threshold 2 --suite " + suite + " --dir n1")
+	for _, name := range firstNodes {
+		s.awaitState(name, 1, admin.StateActive)
+		s.confirm(name)
+	}
+	return s
+}
+
+// initNode does not run tae-node init, whose passphrase hash would slow every later command.
+func (s backupSite) initNode(name string) {
+	recipient := strings.TrimSpace(s.run("tae-node backup keygen -o " + name + ".key"))
+	s.write(name+".recipient", recipient)
+	pass, err := setup.NewPassphrase(s.path(name), s.path(name+".pass"))
+	s.check(err)
+	_, err = daemon.InitWith(s.path(name), name, pass, store.DefaultSealCost, config.Destroy{}, config.Backup{Dir: s.path(name + ".backups"), Recipients: []string{recipient}})
+	s.check(err)
+	s.run("tae-node descriptor --cluster prod --dir " + name + " --addr " + s.freeAddress())
+	s.edit(name+"/node.yaml", "auto_accept: false", "auto_accept: true\nmin_epoch_age: 0s")
+}
+
+func (s backupSite) edit(file, old, next string) {
+	s.Helper()
+	text := s.read(file)
+	if !strings.Contains(text, old) {
+		s.Fatalf("%s has no %q", file, old)
+	}
+	s.write(file, strings.Replace(text, old, next, 1))
+}
+
+func (s backupSite) confirm(name string) {
+	s.run("tae-node backup list --dir " + name)
+	out := s.run(fmt.Sprintf("tae-node backup verify %s.backups --identity %[1]s.key", name))
+	s.run(regexp.MustCompile(`tae-node backup confirm \w+`).FindString(out) + " --dir " + name)
+}
+
+func (s backupSite) shell(line string) *siteProcess {
+	script, err := os.CreateTemp(s.dir, "script")
+	s.check(err)
+	_, err = fmt.Fprintf(script, "set -eo pipefail\nPATH=%q:$PATH\n%s\n", bin, line)
+	s.check(err)
+	s.check(script.Close())
+	return s.startFrom(filepath.Dir(testtier.Program(s, "bash")), "bash "+filepath.Base(script.Name()))
+}
+
+func (s backupSite) epochs(node string) []admin.KeysetInfo {
+	status, err := admin.Status(s.Context(), s.path(node))
+	s.check(err)
+	return status.Keysets
+}
+
+func (s backupSite) awaitState(node string, epoch uint16, state admin.State) {
+	s.Helper()
+	var last []admin.KeysetInfo
+	defer func() {
+		if s.Failed() {
+			s.Logf("%s: %+v", node, last)
+		}
+	}()
+	s.await(fmt.Sprintf("epoch %d on %s to be %v", epoch, node, state), func() bool {
+		last = s.epochs(node)
+		return slices.ContainsFunc(last, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && admin.ParseState(k.State) == state })
+	})
+}
+
+// nextEpoch makes an epoch, and waits until all nodes have it.
+func (s backupSite) nextEpoch(epoch uint16) {
+	s.run("tae-node keyset rotate k0 --dir n1")
+	for name := range s.nodes {
+		s.awaitState(name, epoch, admin.StateActive)
+	}
+}
+
+// erase destroys an epoch on two nodes, and waits until the third has followed.
+func (s backupSite) erase(epoch uint16) {
+	for _, name := range firstNodes[:2] {
+		s.run(fmt.Sprintf("tae-node keyset destroy k0 --yes --epoch %d --dir %s", epoch, name))
+	}
+	for name := range s.nodes {
+		s.awaitState(name, epoch, admin.StateDestroyed)
+	}
+}
+
+func (s backupSite) stopAll(signal syscall.Signal) {
+	for name := range s.nodes {
+		s.stopNode(name, signal)
+	}
+}
+
+// recall gives a node epoch 1 from a copy of the backup directory of owner.
+func (s backupSite) recall(node, owner, backups string, flags ...string) string {
+	s.Helper()
+	return s.shell(fmt.Sprintf("tae-node backup open %s --identity %s.key --keyset k0 --epoch 1 | "+
+		"tae-node keyset recall --client app --client vault --for 1h --dir %s %s", backups, owner, node, strings.Join(flags, " "))).expect(0, "is recalled")
+}
+
+// ship runs the command of the systemd unit on a directory. The remote is the directory remote.
+func (s backupSite) ship(backups, remote string) *siteProcess {
+	testtier.Program(s, "rclone")
+	configs, err := filepath.Abs("../../../configs")
+	s.check(err)
+	unit, err := os.ReadFile(filepath.Join(configs, "tae-backup-ship.service"))
+	s.check(err)
+	command := regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/(\S+) /var/backups/tae (\w+):$`).FindSubmatch(unit)
+	if command == nil {
+		s.Fatal("the unit has another command than this test expects")
+	}
+	s.write(remote+".conf", fmt.Sprintf("[%s]\ntype = alias\nremote = %s\n", command[2], s.path(remote)))
+	return s.shell(fmt.Sprintf("RCLONE_CONFIG=%s.conf '%s/%s' %s %s:", remote, configs, command[1], backups, command[2]))
+}
+
+// shipAll ships the backup directory of each running node NAME to NAME.remote.
+func (s backupSite) shipAll() {
+	s.everywhere("tae-node backup list", "")
+	var started []*siteProcess
+	for name := range s.nodes {
+		started = append(started, s.ship(name+".backups", name+".remote"))
+	}
+	for _, p := range started {
+		p.expect(0, "")
+	}
+}
+
+func (s backupSite) glob(pattern string) []string {
+	paths, err := filepath.Glob(s.path(pattern))
+	s.check(err)
+	return paths
+}
