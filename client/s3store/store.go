@@ -115,7 +115,7 @@ func New(ctx context.Context, c Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	s.api.SetS3EnableDualstack(false) // as in the AWS tools; VPC endpoints may not serve those names
+	s.api.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.")) // as in the AWS tools; VPC endpoints may not serve those names
 	if err := s.retry.do(ctx, s.locate); err != nil {
 		return nil, fmt.Errorf("finding the region of bucket %s: %w", c.Bucket, err)
 	}
