@@ -16,3 +16,9 @@ limits: {connections: 64, in_flight: 128, workers: 16}
 audit: {dir: audit, max_bytes: 67108864} # off: true keeps none; encrypt_without: true lets encryption go on when the disk is full
 ops: 127.0.0.1:9770             # /metrics, /livez, /readyz and /statusz over plain HTTP; without the line there is none
 log_level: info                 # debug, info, warn or error
+
+# An encrypted copy of the keys, including erased epochs; see docs/recovery.md.
+# backup:
+#   dir: /var/backups/tae
+#   recipients: [age1pq1...]   # printed by `tae-node backup keygen` on another machine
+#   keep: 400d                 # default: forever

@@ -161,6 +161,26 @@ groups:
         annotations:
           summary: Epoch {{ $labels.epoch }} of {{ $labels.keyset }} should have been erased by now
           remedy: tae-node keyset list says what its destruction waits for, and tae-node keyset usage who still uses it.
+      - alert: TaeBackupProblem
+        expr: tae_backup_problem{problem!="unset"} > 0
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: The backup directory of {{ $labels.instance }} has the problem {{ $labels.problem }}
+          remedy: tae-node doctor on that node gives the cause and the remedy.
+      - alert: TaeNoBackup
+        expr: tae_backup_problem{problem="unset"} > 0
+        for: 24h
+        labels: {severity: warn}
+        annotations:
+          summary: Node {{ $labels.instance }} has no backup directory, so erasing a key is final
+          remedy: Set backup in node.yaml; see docs/install.md.
+      - alert: TaeEpochRecalled
+        expr: max by (keyset) (tae_epochs_recalled) > 0
+        labels: {severity: warn}
+        annotations:
+          summary: An erased epoch of {{ $labels.keyset }} is recalled
+          remedy: tae-node keyset list names the clients. Rotate their objects, then run tae-node keyset recall --cancel.
       - alert: TaeSlow
         expr: histogram_quantile(0.99, sum by (le, op) (rate(tae_request_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -202,3 +202,16 @@ tests:
           - {labels: '{alertname="TaeEpochDatedAhead",keyset="clock"}', value: 1}
           - {labels: '{alertname="TaeEpochOutlived",keyset="restarting"}', value: 1}
           - {labels: '{alertname="TaeErasedEpochRead",keyset="lost"}', value: 1}
+  - name: a backup disk is unmounted during a recall
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae",instance="n1"}', values: 1x4 1x10}
+      - {series: 'tae_backup_problem{problem="failing",instance="n1"}', values: 0x4 1x10}
+      - {series: 'tae_backup_problem{problem="unset",instance="n2"}', values: 1x4 1x10}
+      - {series: 'tae_epochs_recalled{keyset="k",instance="n1"}', values: 0x4 1x10}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TaeBackupProblem",severity="warn"}', value: 1}
+          - {labels: '{alertname="TaeEpochRecalled",severity="warn"}', value: 1}

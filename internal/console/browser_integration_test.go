@@ -20,6 +20,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -125,6 +126,9 @@ func TestIntegrationConsole(t *testing.T) {
 	must(t, err)
 	defer app.Close()
 	forgotten, err := app.Keyset("orders").Encrypt(t.Context(), []byte("order"), nil)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(c.BackupDir(1), "shipped"), fmt.Append(nil, time.Now().Unix()), 0o600))
+	_, err = admin.CheckBackup(t.Context(), c.NodeDirs()[0])
 	must(t, err)
 	address, stop := startConsole(t, "console", "--dir", c.NodeDirs()[0])
 	b := startBrowser(t)

@@ -50,7 +50,7 @@ func eventually(t testing.TB, check func() error) {
 type cluster struct{ *devcluster.Cluster }
 
 func startCluster(t testing.TB, nodes int) cluster {
-	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: filepath.Join(t.TempDir(), "a b"), Nodes: nodes, Threshold: 2,
+	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: filepath.Join(t.TempDir(), "a b"), Nodes: nodes, Threshold: 2, Backups: true,
 		Program: installNode(t), Guests: []string{"billing", "support"}})
 	must(t, err)
 	t.Cleanup(c.Stop)

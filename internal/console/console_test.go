@@ -135,6 +135,14 @@ func TestHealth(t *testing.T) {
 	}
 }
 
+func TestArchivedEpoch(t *testing.T) {
+	o := healthyNode(t)
+	o.Status.Keysets = append([]admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 1, T: 2, N: 3, State: admin.StateDestroyed.String(),
+		Archive: &admin.Archive{Here: true, Holders: 1, Until: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)},
+		Recall:  &admin.Recall{Clients: []string{"shop"}, Members: 1, ToDecrypt: 2, ToRotate: 2}}}, o.Status.Keysets...)
+	pages(showing(t, o))(t, "keyset?name=orders", "archived by 1 member, here until 2030-01-02", "a recall needs 2", "recalled for shop")
+}
+
 func TestTextStaysText(t *testing.T) {
 	o := healthyNode(t)
 	o.Others[0].Software = markup

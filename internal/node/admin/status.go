@@ -59,7 +59,7 @@ type KeysetInfo struct {
 }
 
 // Erased reports whether this node has destroyed the epoch.
-func (k *KeysetInfo) Erased() bool {
+func (k KeysetInfo) Erased() bool {
 	state := ParseState(k.State)
 	return state == StateDestroyedHere || state == StateDestroyed
 }
