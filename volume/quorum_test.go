@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"testing/synctest"
 
@@ -79,6 +80,43 @@ func TestLifeCycle(t *testing.T) {
 			wantError(t, opens(t, k, path, Options{}), client.ErrQuorum)
 		}, opts...)
 	}
+}
+
+func TestRewrapBesideAServer(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs locks that belong to the open file")
+	}
+	withCluster(t, 3, 2, func(t *testing.T, c *taetest.Cluster, k *client.Keyset) {
+		path := createSample(t, k)
+		for _, readOnly := range []bool{false, true} {
+			v, err := Open(t.Context(), k, path, Options{ReadOnly: readOnly, AllowRewrap: true})
+			must(t, err)
+			c.Rotate("default")
+			wantState(t, Rewrap(t.Context(), k, path, client.RotateOptions{}), client.RotateMoved)
+			wantError(t, Rekey(t.Context(), k, path, RekeyOptions{}), ErrLocked)
+			if !readOnly {
+				_, err = v.WriteAt([]byte("after"), 0)
+				must(t, err)
+			}
+			got := make([]byte, 5)
+			if _, err := v.ReadAt(got, 0); err != nil || string(got) != "after" {
+				t.Fatalf("%q, %v", got, err)
+			}
+
+			// A rewrap excludes another, and whatever follows the server.
+			header, err := openHeader(path)
+			must(t, err)
+			_, err = openHeader(path)
+			wantError(t, err, ErrLocked)
+			must(t, v.Close())
+			wantError(t, Rekey(t.Context(), k, path, RekeyOptions{}), ErrLocked)
+			if _, err := header.WriteAt([]byte{0}, 0); err == nil {
+				t.Error("a write after the server has stopped")
+			}
+			must(t, header.Close())
+			wantState(t, Rewrap(t.Context(), k, path, client.RotateOptions{}), client.RotateCurrent)
+		}
+	})
 }
 
 func TestLocking(t *testing.T) {

@@ -19,7 +19,8 @@ import (
 //
 // Of the options it uses DryRun, NoVerify, MinResponses and Warn. Reencrypt applies to the
 // wrapped key, and can transfer the volume to another keyset. Tokens are not supported. A
-// volume that is open fails with ErrLocked, unless nothing has to be written.
+// volume that is open fails with ErrLocked, unless nothing has to be written or it was opened
+// with Options.AllowRewrap.
 func Rewrap(ctx context.Context, k *client.Keyset, path string, o client.RotateOptions) client.Rotated {
 	if warn := o.Warn; warn != nil {
 		o.Warn = func(err error) { warn(fmt.Errorf("%s: %w", path, err)) }
@@ -50,11 +51,35 @@ func rewrapFile(ctx context.Context, k *client.Keyset, path string, o client.Rot
 	case o.Tokens != nil:
 		return planned, errors.New("a volume cannot be rotated by token; rotate it where it is stored")
 	}
-	if f, err = openFile(path, exclusive); err != nil {
+	s, err := openHeader(path)
+	if err != nil {
 		return planned, err
 	}
-	result, err := rewrap(ctx, k, f, o)
-	return result, errors.Join(err, f.Close())
+	result, err := rewrap(ctx, k, s, o)
+	return result, errors.Join(err, s.Close())
+}
+
+// openHeader opens a volume for writing its header, beside a server if need be.
+func openHeader(path string) (storage, error) {
+	f, err := openFile(path, exclusive)
+	if !errors.Is(err, ErrLocked) {
+		return f, err
+	}
+	if f, beside := openFile(path, headerOnly); beside == nil {
+		return besideServer{f}, nil
+	}
+	return nil, err
+}
+
+// besideServer writes only while the server runs. Its lock on the whole volume is what keeps
+// out programs that do not know the lock on the header.
+type besideServer struct{ *file }
+
+func (s besideServer) WriteAt(b []byte, offset int64) (int, error) {
+	if !s.served() {
+		return 0, errors.New("its server stopped meanwhile; rotate it again")
+	}
+	return s.file.WriteAt(b, offset)
 }
 
 // planRewrap is a dry run. An interrupted rewrap is not done while the older copy is behind.

@@ -33,9 +33,10 @@ type storage interface {
 type access int
 
 const (
-	unlocked  access = iota // read, whoever else has it open
-	shared                  // read
-	exclusive               // read and write
+	unlocked   access = iota // read, whoever else has it open
+	shared                   // read
+	exclusive                // read and write
+	headerOnly               // read and write the header of a volume that is served
 )
 
 // file is a regular file or a block device.
@@ -57,7 +58,9 @@ func openFile(path string, a access) (*file, error) {
 		return nil, fmt.Errorf("%w: it is neither a regular file nor a block device", ErrNotVolume)
 	}
 	flags := os.O_RDONLY
-	if a == exclusive {
+	if a == headerOnly {
+		flags = os.O_RDWR
+	} else if a == exclusive {
 		if flags = os.O_RDWR; isDevice(info) && runtime.GOOS == "linux" {
 			flags |= os.O_EXCL // refuses a mounted device
 		}
@@ -79,8 +82,13 @@ func openFile(path string, a access) (*file, error) {
 }
 
 func (f *file) acquire(a access, device bool) error {
-	if a == unlocked {
+	switch {
+	case a == unlocked:
 		return nil
+	case a == headerOnly && !f.served():
+		return ErrLocked
+	case a == headerOnly:
+		return f.lockHeader(a)
 	}
 	err := f.lock(a)
 	// udev locks a device briefly whenever a writer has closed it.
@@ -88,7 +96,10 @@ func (f *file) acquire(a access, device bool) error {
 		time.Sleep(50 * time.Millisecond)
 		err = f.lock(a)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return f.lockHeader(a)
 }
 
 func readFull(r io.ReaderAt, b []byte, offset int64) error {

@@ -18,6 +18,9 @@ type Options struct {
 	// wrapped. Without it, any client that may encrypt and can write to the storage can
 	// substitute a volume whose key it knows.
 	Author func(publicKey [32]byte) bool
+	// AllowRewrap lets Rewrap, in any process, rotate the header while the volume is open. It
+	// has an effect only on Linux.
+	AllowRewrap bool
 	// Warn, if set, is told of a damaged or outdated header copy.
 	Warn func(error)
 }
@@ -56,6 +59,8 @@ func Open(ctx context.Context, k *client.Keyset, path string, o Options) (*Volum
 	v, err := open(ctx, quorum{keyset: k}, f, o)
 	if err != nil {
 		f.Close()
+	} else if o.AllowRewrap {
+		f.releaseHeader() // a Volume never reads or writes it again
 	}
 	return v, withPath("open", path, err)
 }

@@ -103,7 +103,7 @@ func (f *volumeUnlockFlags) unlock(c *cobra.Command, g *global, path string, use
 
 func (f *volumeUnlockFlags) open(c *cobra.Command, g *global, path string, readOnly bool) (v *volume.Volume, err error) {
 	err = f.unlock(c, g, path, func(k *client.Keyset, o volume.Options) (err error) {
-		o.ReadOnly = readOnly
+		o.ReadOnly, o.AllowRewrap = readOnly, true
 		v, err = volume.Open(c.Context(), k, path, o)
 		return err
 	})

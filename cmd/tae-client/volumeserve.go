@@ -34,7 +34,8 @@ func volumeServeCommand(g *global) *cobra.Command {
 		Short: "Unlock a volume and serve it over NBD",
 		Long: `Unlock a volume and serve its plaintext over NBD on a Unix socket of mode 0600. The nodes are
 needed only at the start. Once the server is ready it prints its URI on standard output.
-SIGINT or SIGTERM makes it finish the requests in progress, sync and exit. SIGHUP is ignored.`,
+SIGINT or SIGTERM makes it finish the requests in progress, sync and exit. SIGHUP is ignored.
+On Linux, "tae-client rotate" can rotate the volume while it is served.`,
 		Example: "  tae-client volume serve --socket disk.sock --author app disk.vol\n  qemu-img info 'nbd+unix:///?socket=disk.sock'",
 		Args:    cli.OneArg("volume"),
 		RunE: func(c *cobra.Command, args []string) error {
