@@ -70,7 +70,7 @@ type key struct {
 	Backup      bool             `json:"allow_plaintext_backup"`
 	Deletable   bool             `json:"deletion_allowed"`
 	Imported    bool             `json:"imported_key"`
-	AutoRotate  int              `json:"auto_rotate_period"`
+	AutoRotate  int              `json:"auto_rotate_period"` // seconds
 	KeysetID    string           `json:"tae_keyset"`
 	Members     int              `json:"tae_nodes"`
 	Threshold   int              `json:"tae_threshold"`
@@ -110,7 +110,9 @@ func (a *Agent) readKey(ctx context.Context, c *call) answer {
 	if err != nil {
 		return answer{err: err}
 	}
-	return ok(name, describe(info))
+	described := describe(info)
+	described.AutoRotate = int(a.period(ctx, name).Seconds())
+	return ok(name, described)
 }
 
 func describe(info *client.KeysetInfo) key {

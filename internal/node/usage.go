@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/tae/tae/internal/audit"
 	"github.com/tae/tae/internal/node/peer"
@@ -36,6 +37,9 @@ func (r *Request) useObjects() *protocol.Refusal {
 }
 
 func (r *Request) noteUse(served bool) {
+	if r.op.Code == opKeysets && !served {
+		r.noteRefusedCertificate()
+	}
 	s := r.use
 	if s.Op == 0 {
 		return
@@ -67,27 +71,44 @@ func (r *Request) noteUse(served bool) {
 	r.keeper.Usage.Note(s.Keyset, s.Epoch, client, kind, s.Items)
 }
 
-// serveCertificates notes the requests for erased epochs. A client that lacks an epoch's
+// noteRefusedCertificate notes a request for an erased epoch. A client that lacks an epoch's
 // certificate asks for it by number, and never gets as far as a decryption.
-func serveCertificates(ctx context.Context, r *Request) []byte {
-	response := serve(ctx, r)
-	if codeOf(response) != protocol.CodeUnknownEpoch {
-		return response
+func (r *Request) noteRefusedCertificate() {
+	body := r.Body() // the name's length, the name and the epoch
+	if len(body) < 3 || int(body[0]) != len(body)-3 {
+		return
 	}
-	body := r.Body() // length, name and epoch, as the server has checked
 	name, epoch := string(body[1:len(body)-2]), binary.BigEndian.Uint16(body[len(body)-2:])
-	if client, ok := r.Gate.Client(r.From); ok && r.Gate.Decide(r.From, name, "", policy.Decrypt, 0) == nil {
+	if epoch == 0 || r.Gate.Decide(r.From, name, "", policy.Decrypt, 0) != nil {
+		return
+	}
+	if client, ok := r.Gate.Client(r.From); ok {
 		r.keeper.NoteRefusedEpoch(name, epoch, client)
 	}
-	return response
 }
 
 func (n *Node) retirementOperations() []Operation {
 	return []Operation{
 		{Code: storereport.Op, Callers: Clients, Rule: policy.Rotate, Handle: n.handleReport, Audit: describeReport},
+		{Code: storereport.OpPeriod, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.handlePeriod},
 		{Code: retire.OpUsage, Callers: Members, Unaudited: "uses no key share", quiet: true,
 			Handle: func(_ context.Context, r *Request) []byte { return n.keeper.HandleUsage(r.From.Key, r.Body()) }},
 	}
+}
+
+func (n *Node) handlePeriod(_ context.Context, r *Request) []byte {
+	if len(r.Body()) != len(protocol.KeysetID{}) {
+		return peer.Refusal(protocol.CodeMalformed, "malformed request for a rotation period")
+	}
+	keyset := protocol.KeysetID(r.Body())
+	name := r.Server.KeysetName(keyset)
+	switch {
+	case r.Server.Keyset(keyset) == nil || !r.Gate.Visible(r.From, name):
+		return peer.Refusal(protocol.CodeUnknownKeyset, "no keyset %v here", keyset)
+	case !n.cfg.Rotation.Applies(name):
+		return peer.OK(storereport.PeriodBody(0))
+	}
+	return peer.OK(storereport.PeriodBody(time.Duration(n.cfg.Rotation.Period)))
 }
 
 func (n *Node) handleReport(_ context.Context, r *Request) []byte {

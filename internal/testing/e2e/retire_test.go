@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/vaulttest"
 )
 
 // A retireSite runs commands beside a development cluster in its subdirectory c.
@@ -151,4 +153,19 @@ func TestPreviousVersionPostponesDestruction(t *testing.T) {
 	s.awaitEpoch(1, "destroyed here", 2)
 	s.awaitEpoch(1, "held (the node directory was restored, copied, or used by an earlier version)", 1)
 	s.client("decrypt data").expect(0, filesInventory)
+}
+
+func TestTransitShowsTheRotationPeriod(t *testing.T) {
+	t.Parallel()
+	s := newRetireSite(t, 3, 2)
+	s.write("c/n2/node.yaml", s.read("c/n2/node.yaml")+"rotation: {period: 2d}\n")
+	s.c.StopNode(2)
+	s.resume(2)
+	s.write("token", "a-token-that-is-long-enough-for-the-agent")
+	addr := s.freeAddress()
+	s.client("agent --token-file token --listen " + addr).awaitOutput(addr)
+	s.await("the period of n2", func() bool {
+		_, body := vaulttest.Server{URL: "http://" + addr, Token: s.read("token")}.Do(t, http.MethodGet, "transit/keys/default", "", nil)
+		return strings.Contains(string(body), `"auto_rotate_period":172800`)
+	})
 }
