@@ -151,6 +151,9 @@ type rotation struct {
 	keysetID string // of to, in hexadecimal
 	convert  converter
 
+	keysets   map[protocol.KeysetID]*rotation // see shareWith
+	writeSize int                             // the most entries in one ReplaceBatch; 0 is a window
+
 	batch       BatchStore // the store, if it is one
 	slots       limiter    // for calls of a ConcurrentStore
 	conversions limiter    // for the entries of a batch
@@ -208,6 +211,7 @@ func (r *rotation) prepare(ctx context.Context) error {
 	if r.due = time.Now(); r.o.Rate > 0 && !r.o.DryRun { // a window is written at once
 		r.size = max(1, int(min(r.o.Rate/2, float64(r.size))))
 	}
+	r.shareWith(ctx)
 	r.batch, r.shared = r.store.(BatchStore)
 	switch s := r.store.(type) {
 	case *FileStore:
@@ -285,6 +289,7 @@ func (r *rotation) sweep(ctx context.Context) error {
 // mode. Their identities differ, except that copies of a sealed tae1 object can share a request.
 func (r *rotation) groups(list []*entry) (groups [][]*moving) {
 	type key struct {
+		owner *rotation
 		epoch uint16
 		mode  protocol.Mode
 		copy  int // how many objects of the same identity came before it
@@ -292,7 +297,8 @@ func (r *rotation) groups(list []*entry) (groups [][]*moving) {
 	at := map[key]int{}
 	seen := map[protocol.Identity]int{}
 	for m := range pendingOf(list) {
-		k, limit := key{epoch: m.header.Epoch, mode: m.header.Mode}, r.size
+		r := r.of(m)
+		k, limit := key{owner: r, epoch: m.header.Epoch, mode: m.header.Mode}, r.size
 		if r.to.Suite != protocol.SuiteTAE1 || k.mode != protocol.ModeSealed {
 			id := m.header.ID()
 			k.copy, limit = seen[id], r.k.rotateChunk(r.to, k.mode, r.o.NoVerify)

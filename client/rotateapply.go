@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/tae/tae/internal/armor"
@@ -84,6 +85,10 @@ func (e *entry) rewrite(ctx context.Context, dst io.Writer, src io.Reader, conve
 // write stores the new form of entries whose tokens have come.
 func (r *rotation) write(ctx context.Context, entries []*entry) {
 	switch {
+	case r.batch != nil && r.writeSize > 0:
+		for part := range slices.Chunk(entries, r.writeSize) {
+			r.writeBatch(ctx, part)
+		}
 	case r.batch != nil:
 		r.writeBatch(ctx, entries)
 	case r.slots == nil: // spares a closure per entry
@@ -138,9 +143,11 @@ func (r *rotation) writeBatch(ctx context.Context, entries []*entry) {
 // approve reports whether an entry is to be replaced, and otherwise settles it. It keeps
 // the old entry if too few responses were compared.
 func (r *rotation) approve(ctx context.Context, e *entry) bool {
-	unverified := false
+	unverified, owner := false, r
 	for m := range e.pending {
-		unverified = unverified || r.unverified(m)
+		if r.unverified(m) {
+			unverified, owner = true, r.of(m)
+		}
 	}
 	keeper := r.keeper()
 	switch {
@@ -148,7 +155,7 @@ func (r *rotation) approve(ctx context.Context, e *entry) bool {
 	case r.o.DryRun:
 		e.settle(RotateWould, nil)
 	case unverified && keeper == nil:
-		e.settle(RotateFailed, r.unchecked())
+		e.settle(RotateFailed, owner.unchecked())
 	case r.o.Tokens != nil:
 		e.settle(RotateToken, r.o.Tokens(e.Name, e.objects[0].token.Append(nil)))
 	case unverified:

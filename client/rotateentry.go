@@ -147,7 +147,7 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 			m.result.Part = i + 1
 		}
 		if m.result.State == "" {
-			r.decide(m)
+			r.of(m).decide(m)
 		}
 	}
 	r.guardParts(ctx, e)

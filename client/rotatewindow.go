@@ -129,12 +129,12 @@ const layeredRequests = 4
 // groupsAtOnce calls group concurrently and returns the first error.
 func (r *rotation) groupsAtOnce(ctx context.Context, groups [][]*moving) error {
 	if len(groups) == 1 {
-		return r.group(ctx, groups[0])
+		return r.groupOfAny(ctx, groups[0])
 	}
 	errs := make([]error, len(groups))
 	var wg sync.WaitGroup
 	for i, group := range groups {
-		wg.Go(func() { errs[i] = r.group(ctx, group) })
+		wg.Go(func() { errs[i] = r.groupOfAny(ctx, group) })
 	}
 	wg.Wait()
 	return cmp.Or(errs...)
@@ -145,6 +145,8 @@ func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
 	width := 1
 	if r.to.Suite == protocol.SuiteTAE3 && r.to.Modes.Has(protocol.ModeLayered) {
 		width = layeredRequests
+	} else if r.keysets != nil {
+		width = sharedRequests
 	}
 	for wave := range slices.Chunk(groups, width) {
 		if err := r.outage.err(); err != nil {

@@ -4,4 +4,4 @@ keyset: orders
 stores:
   - {name: invoices, path: /var/invoices, writers: [billing]}
   - {name: shop, db: "env:SHOP_DB", writers: [shop]}
-  - {name: backups, s3: "s3://backups/daily/", writers: [backup]}
+  - {name: uploads, s3: "s3://uploads/scans/", writers: [scanner]}

@@ -35,7 +35,10 @@ accounted for. An inventory looks like this:
   stores:
     - {name: invoices, path: /var/invoices, writers: [billing]}
     - {name: shop, db: "env:SHOP_DB", writers: [shop]}
-    - {name: backups, s3: "s3://backups/daily/", writers: [backup]}`
+    - {name: uploads, s3: "s3://uploads/scans/", writers: [scanner]}
+
+The keyset may be a pattern such as "tenant-*". Then each keyset gets its own table, or its
+own line of JSON.`
 
 // storesFlags are the flags of rotate that apply to a whole inventory.
 var storesFlags = []string{"stores", "watch", "interval", "check", "json", "rate", "min-responses", "no-verify", "queue", "range-size", "job-timeout"}
@@ -97,10 +100,12 @@ func (s *storesRotation) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.g.keysetGiven && s.g.keyset != inv.Keyset {
+	if s.g.keysetGiven && (s.g.keyset != inv.Keyset || inv.HasPattern()) {
 		return exit.With(exit.Usage, fmt.Errorf("--keyset is %s, but the inventory names %s; omit the flag", s.g.keyset, inv.Keyset))
 	}
-	s.g.keyset, s.g.keysetGiven = inv.Keyset, true
+	if !inv.HasPattern() {
+		s.g.keyset, s.g.keysetGiven = inv.Keyset, true
+	}
 	if s.watch {
 		logWriter := cli.NewLogWriter(s.cmd.ErrOrStderr())
 		defer logWriter.Close()
@@ -155,19 +160,37 @@ func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o i
 		progress.Clear()
 		cli.Warnf(s.cmd.ErrOrStderr(), "%v", s.withHint(err))
 	}
-	summary, err := inv.Run(ctx, cl, o)
-	if progress.Clear(); err != nil {
-		return err
+	all, leftOut := inv.RunAll(ctx, cl, o)
+	if progress.Clear(); len(all) == 0 {
+		return leftOut
 	}
-	err = summary.Send(ctx, cl)
-	warnUndelivered(summary, o.Warn)
-	if problems := summary.Problems(); err == nil && len(problems) > 0 {
+	err = all.Send(ctx, cl)
+	var problems []string
+	if leftOut != nil {
+		problems = strings.Split(leftOut.Error(), "\n")
+	}
+	var printErr error
+	for _, summary := range all {
+		prefix := ""
+		if inv.HasPattern() {
+			prefix = "keyset " + summary.Keyset + ": "
+		}
+		warnOfDelivery(summary, func(err error) { o.Warn(fmt.Errorf("%s%w", prefix, err)) })
+		for _, problem := range summary.Problems() {
+			problems = append(problems, prefix+problem)
+		}
+		printErr = cmp.Or(printErr, s.print(summary))
+	}
+	if err == nil && len(problems) > 0 {
 		err = exit.With(exit.Partial, errors.New("do not destroy old epochs yet:\n  "+strings.Join(problems, "\n  ")))
 	}
-	return cmp.Or(s.print(summary), err)
+	return cmp.Or(printErr, err)
 }
 
-func warnUndelivered(summary *inventory.Summary, warn func(error)) {
+func warnOfDelivery(summary *inventory.Summary, warn func(error)) {
+	for _, text := range summary.Warnings {
+		warn(errors.New(text))
+	}
 	for _, n := range summary.Nodes {
 		if n.Error != "" {
 			warn(fmt.Errorf("no report to %s: %s", n.Name, rotation.Printable(n.Error)))
@@ -213,10 +236,10 @@ func (s *storesRotation) keepWatch(ctx context.Context, o inventory.Options) err
 	o.Warn = func(err error) { log.Warn(s.withHint(err).Error()) }
 	w := inventory.Watcher{File: s.file, Client: live, Options: o, Interval: s.interval, Wake: wake, Log: log}
 	w.OnPass = func(summary *inventory.Summary) {
-		warnUndelivered(summary, o.Warn)
+		warnOfDelivery(summary, func(err error) { log.Warn(err.Error(), "keyset", summary.Keyset) })
 		problems, rotated := summary.Problems(), 0
 		for _, problem := range problems {
-			log.Error(problem)
+			log.Error(problem, "keyset", summary.Keyset)
 		}
 		for _, store := range summary.Stores {
 			rotated += store.Rotated

@@ -54,11 +54,15 @@ func (r *Report) CurrentData() int {
 
 // AddHardLinks adds to a check the one finding that only the preceding rotation can make.
 func (r *Report) AddHardLinks(rotated Tally) {
-	const reason = "another hard link stays in the old epoch" // of client.FileStore; part of JSON
-	if links := rotated.Skipped[reason]; links > 0 {
-		r.Add(Tally{AtRisk: links, Skipped: map[string]int{reason: links}})
+	if links := rotated.HardLinks(); links > 0 {
+		r.Add(Tally{AtRisk: links, Skipped: map[string]int{reasonHardLink: links}})
 	}
 }
+
+const reasonHardLink = "another hard link stays in the old epoch" // of client.FileStore; part of JSON
+
+// HardLinks counts the rotated files of which another link still holds the old object.
+func (t *Tally) HardLinks() int { return t.Skipped[reasonHardLink] }
 
 // attribute assigns to a dependent store what was counted since before.
 func (r *Report) attribute(dependent string, before Counts) {
@@ -100,6 +104,9 @@ func DescribeFailure(x client.Rotated) string {
 	}
 	if why, skipped := errors.AsType[*client.SkipError](x.Err); skipped && why.AtRisk && x.From > 0 {
 		return fmt.Sprint("not examined: ", why)
+	}
+	if errors.Is(x.Err, client.ErrFewAnswers) {
+		return fmt.Sprintf("%s: %v; if a member has already erased epoch %d, accept fewer with --min-responses", x.State, x.Err, x.From)
 	}
 	return fmt.Sprintf("%s: %v", x.State, x.Err)
 }

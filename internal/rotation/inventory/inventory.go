@@ -24,7 +24,7 @@ import (
 // An Inventory is a stores.yaml.
 type Inventory struct {
 	Version   int      `yaml:"version"`
-	Keyset    string   `yaml:"keyset"`
+	Keyset    string   `yaml:"keyset"` // a name, or a pattern such as tenant-*
 	Stores    []Store  `yaml:"stores"`
 	Transient []string `yaml:"transient"` // clients whose objects need not survive
 }
@@ -34,6 +34,7 @@ type Store struct {
 	Name         string   `yaml:"name"`
 	Writers      []string `yaml:"writers"`
 	MayBeEmpty   bool     `yaml:"may_be_empty"`
+	MayShrink    bool     `yaml:"may_shrink"`
 	AllowSkipped bool     `yaml:"allow_skipped"`
 	Complete     []string `yaml:"complete"`
 	Exclude      []string `yaml:"exclude"` // with Path or DB
@@ -55,6 +56,8 @@ type Store struct {
 	NoACL         bool             `yaml:"no_acl"`
 	Concurrency   int              `yaml:"concurrency"`
 	WaitUploads   *config.Duration `yaml:"wait_uploads"`
+
+	AllowUnlistedUploads bool `yaml:"allow_unlisted_uploads"`
 }
 
 // Load reads an inventory. It does not examine locations, so that a wrong one fails only its
@@ -75,8 +78,8 @@ func (inv *Inventory) Check(resolve func(string) (string, error)) error {
 	if inv.Keyset == "" {
 		return errors.New("keyset: missing; name the keyset whose objects the stores hold")
 	}
-	if err := protocol.CheckName(inv.Keyset); err != nil {
-		return fmt.Errorf("keyset: %w", err)
+	if err := protocol.CheckName(inv.Keyset); err != nil && !config.IsKeysetPattern(inv.Keyset) {
+		return fmt.Errorf("keyset: %w; a pattern such as 'tenant-*' ends in *", err)
 	}
 	if n := len(inv.Stores); n == 0 || n > storereport.MaxStores {
 		return fmt.Errorf("stores: has %d entries; list 1 to %d", n, storereport.MaxStores)
@@ -84,7 +87,8 @@ func (inv *Inventory) Check(resolve func(string) (string, error)) error {
 	if err := checkClients("transient", inv.Transient); err != nil {
 		return err
 	}
-	// A report must not turn out too large after hours of work.
+	// A report must not turn out too large after hours of work. No count has more than 12
+	// digits, which leaves room for the optional fields.
 	largest := storereport.Report{Epoch: math.MaxUint16, Duration: storereport.MaxDuration, Transient: inv.Transient}
 	for i := range inv.Stores {
 		s := &inv.Stores[i]
@@ -109,7 +113,8 @@ func (s *Store) check() error {
 	ofDB := given(map[string]bool{"table": s.Table != "", "key": s.Key != nil, "column": s.Column != nil,
 		"fire_triggers": s.FireTriggers, "db_timeout": s.DBTimeout != 0})
 	ofS3 := given(map[string]bool{"endpoint": s.Endpoint != "", "region": s.Region != "", "instance_role": s.InstanceRole,
-		"unconditional": s.Unconditional, "no_acl": s.NoACL, "concurrency": s.Concurrency != 0, "wait_uploads": s.WaitUploads != nil})
+		"unconditional": s.Unconditional, "no_acl": s.NoACL, "concurrency": s.Concurrency != 0, "wait_uploads": s.WaitUploads != nil,
+		"allow_unlisted_uploads": s.AllowUnlistedUploads})
 	bucket, _, _ := strings.Cut(strings.TrimPrefix(strings.ToLower(s.S3), "s3://"), "/")
 	switch {
 	case len(kinds) != 1:
@@ -170,7 +175,7 @@ func (s *Store) open(ctx context.Context, warn func(error)) (rotation.Target, er
 		return source.Open(ctx, s.DB, warn)
 	case s.S3 != "":
 		return s3.Source{Endpoint: s.Endpoint, Region: s.Region, InstanceRole: s.InstanceRole, Unconditional: s.Unconditional, NoACL: s.NoACL,
-			Concurrency: s.Concurrency, UploadWait: (*time.Duration)(s.WaitUploads), MayBeEmpty: s.MayBeEmpty}.Open(ctx, s.S3, warn)
+			Concurrency: s.Concurrency, UploadWait: (*time.Duration)(s.WaitUploads), MayBeEmpty: s.MayBeEmpty, AllowUnlistedUploads: s.AllowUnlistedUploads}.Open(ctx, s.S3, warn)
 	}
 	return files.Source{Exclude: s.Exclude}.Open(ctx, s.Path, warn)
 }

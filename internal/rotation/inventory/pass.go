@@ -28,7 +28,7 @@ type Options struct {
 	Progress func(step, steps int, what string, objects int)
 }
 
-// A Summary is the result of a complete pass.
+// A Summary is the result of a complete pass for one keyset.
 type Summary struct {
 	Keyset   string    `json:"keyset"`
 	KeysetID string    `json:"keyset_id"`
@@ -38,6 +38,14 @@ type Summary struct {
 	Delivery
 
 	transient []string
+}
+
+// Summaries are the results of one pass, by keyset name.
+type Summaries []*Summary
+
+// Clean reports whether every store is, for every keyset.
+func (all Summaries) Clean() bool {
+	return !slices.ContainsFunc(all, func(s *Summary) bool { return !s.Clean() })
 }
 
 // An Outcome is the result for one store.
@@ -66,28 +74,71 @@ func (s *Summary) Problems() (list []string) {
 	if len(s.Unaccounted) > 0 {
 		list = append(list, "writers unaccounted for: "+strings.Join(s.Unaccounted, ", ")+"; add their stores to the inventory, or list them as transient")
 	}
+	list = append(list, s.Doubts...)
 	if !s.WritersChecked {
 		list = append(list, "too few nodes accepted the report to check the writers")
 	}
 	return list
 }
 
-// Run rotates all stores, and then checks them all, since objects may move between stores
-// meanwhile. A store that fails does not stop the others. Summary.Send must follow.
+// Run is RunAll for an inventory that names one keyset.
 func (inv *Inventory) Run(ctx context.Context, c *client.Client, o Options) (*Summary, error) {
-	began, k := time.Now(), c.Keyset(inv.Keyset)
-	active, err := rotation.ActiveKeyset(ctx, k)
+	all, err := inv.run(ctx, c, []string{inv.Keyset}, o)
 	if err != nil {
 		return nil, err
+	}
+	return all[0], nil
+}
+
+// RunAll rotates all stores, and then checks them all, since objects may move between stores
+// meanwhile. Each step reads a store once for all keysets. A store that fails does not stop the
+// others, nor does a keyset: an error may come with the summaries of the rest. Summaries.Send
+// must follow.
+func (inv *Inventory) RunAll(ctx context.Context, c *client.Client, o Options) (Summaries, error) {
+	if !inv.HasPattern() {
+		s, err := inv.Run(ctx, c, o)
+		if err != nil {
+			return nil, err
+		}
+		return Summaries{s}, nil
+	}
+	epochs, err := inv.keysets(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return inv.run(ctx, c, slices.Sorted(maps.Keys(epochs)), o)
+}
+
+// begin returns a summary without stores for each keyset whose active epoch it can find.
+func (inv *Inventory) begin(ctx context.Context, c *client.Client, names []string) (Summaries, error) {
+	began, all := time.Now(), make(Summaries, len(names))
+	errs := forEach(len(names), func(i int) error {
+		active, err := rotation.ActiveKeyset(ctx, c.Keyset(names[i]))
+		if err == nil {
+			all[i] = &Summary{Keyset: names[i], KeysetID: active.ID, Epoch: active.Epoch, Began: began, transient: inv.Transient}
+		} else if inv.HasPattern() {
+			err = fmt.Errorf("keyset %s: %w", names[i], err)
+		}
+		return err
+	})
+	return slices.DeleteFunc(all, func(s *Summary) bool { return s == nil }), errors.Join(errs...)
+}
+
+func (inv *Inventory) run(ctx context.Context, c *client.Client, names []string, o Options) (Summaries, error) {
+	all, leftOut := inv.begin(ctx, c, names)
+	if len(all) == 0 {
+		return nil, leftOut
 	}
 	// Nobody is there to resolve kept copies, whereas the next pass retries a failure.
 	o.NoKeep = true
 	visits := make([]visit, len(inv.Stores))
 	for i := range visits {
-		s := &inv.Stores[i]
-		visits[i] = visit{store: s, keyset: k, options: o, Outcome: Outcome{Store: storereport.Store{Name: s.Name, Writers: s.Writers}}}
+		visits[i] = visit{store: &inv.Stores[i], client: c, keysets: all, options: o, shares: map[string]*share{}}
+		for _, s := range all {
+			visits[i].shares[s.KeysetID] = new(share)
+		}
 	}
-	phases := []phase{{"rotating", (*visit).rotate}, {"checking", (*visit).check}}
+	phases := []phase{{"rotating", false, (*visit).rotate}, {"checking", true, (*visit).check}}
 	if o.CheckOnly {
 		phases = phases[1:]
 	}
@@ -99,149 +150,22 @@ func (inv *Inventory) Run(ctx context.Context, c *client.Client, o Options) (*Su
 			}
 		}
 	}
-	s := &Summary{Keyset: inv.Keyset, KeysetID: active.ID, Epoch: active.Epoch, Began: began, transient: inv.Transient}
 	var covered []sql.Coverage
 	for _, v := range visits {
 		covered = append(covered, v.coverage)
 	}
-	for _, v := range visits {
-		v.requireCoverage(active.ID, covered)
-		s.Stores = append(s.Stores, v.Outcome)
+	for _, s := range all {
+		for _, v := range visits {
+			outcome := v.outcome(s.KeysetID)
+			v.requireCoverage(&outcome, s.KeysetID, covered)
+			s.Stores = append(s.Stores, outcome)
+		}
 	}
-	return s, nil
+	return all, leftOut
 }
 
 type phase struct {
-	verb string
-	run  func(*visit, context.Context, rotation.Target, rotation.Options) error
-}
-
-// A visit is the work on one store in one pass.
-type visit struct {
-	Outcome
-	store   *Store
-	keyset  *client.Keyset
-	options Options
-
-	tally rotation.Tally  // of the rotation
-	named map[string]bool // items that had a warning
-
-	coverage sql.Coverage // of the check
-}
-
-func (v *visit) warn(err error) {
-	if v.options.Warn != nil {
-		v.options.Warn(fmt.Errorf("store %q: %w", v.Name, err))
-	}
-}
-
-func (v *visit) name(item, problem string) {
-	if v.named == nil {
-		v.named = map[string]bool{}
-	}
-	if len(v.named) < maxNamed && !v.named[item] {
-		v.named[item] = true
-		v.warn(fmt.Errorf("%s: %s", rotation.Printable(item), rotation.Printable(problem)))
-	}
-}
-
-func (v *visit) run(ctx context.Context, p phase, step, steps int) {
-	if v.Verdict == storereport.Failed {
-		return
-	}
-	o, what, objects := rotation.Options{RotateOptions: v.options.RotateOptions, OnUnexamined: v.name}, p.verb+" "+v.Name, 0
-	o.Warn = v.warn
-	o.OnResult = func(x rotation.Result) error {
-		switch {
-		case x.Notable && x.Err != nil:
-			v.name(x.Name, rotation.DescribeFailure(x.Rotated))
-		case x.State == client.RotateWould:
-			v.name(x.Name, fmt.Sprint("left behind in epoch ", x.From))
-		}
-		if objects++; v.options.Progress != nil {
-			v.options.Progress(step, steps, what, objects)
-		}
-		return nil
-	}
-	if complete, _ := rotation.ParsePatterns(v.store.Complete); complete != nil { // Store.check has accepted them
-		o.Complete = complete.Match
-	}
-	target, err := v.store.open(ctx, v.warn)
-	if err == nil {
-		err = errors.Join(p.run(v, ctx, target, o), target.Close())
-	}
-	if err != nil {
-		v.Verdict, v.Error = storereport.Failed, err.Error()
-	}
-}
-
-// rotate leaves it to the check to judge a rotation that failed.
-func (v *visit) rotate(ctx context.Context, t rotation.Target, o rotation.Options) error {
-	rotate := v.options.Delegate
-	if s := v.store; rotate == nil {
-		rotate = rotateHere
-	} else if s.Unconditional || s.NoACL || s.Complete != nil {
-		v.warn(errors.New("unconditional, no_acl and complete do not pass through the queue; give them to each `rotate worker`"))
-	}
-	tally, err := rotate(ctx, v.keyset, t, o)
-	v.Rotated, v.tally = tally.Moved, tally
-	for _, f := range tally.Failures {
-		v.name(f.Name, f.Error)
-	}
-	if err != nil && ctx.Err() == nil {
-		v.warn(err)
-	}
-	return nil
-}
-
-func rotateHere(ctx context.Context, k *client.Keyset, t rotation.Target, o rotation.Options) (rotation.Tally, error) {
-	r, err := rotation.Run(ctx, k, t, o)
-	return r.Tally, err
-}
-
-func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options) error {
-	o.Check = true
-	r, err := rotation.Run(ctx, v.keyset, t, o)
-	r.AddHardLinks(v.tally)
-	v.Current, v.LeftBehind, v.NotExamined, v.NotCovered = uint64(r.Current), uint64(r.Moved+r.Failed), uint64(r.AtRisk), r.NotCovered
-	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
-		v.name("keyset ID "+id, fmt.Sprintf("%d objects of this other keyset were ignored", r.Others[id]))
-	}
-	v.Verdict, v.Error = v.store.judge(r)
-	v.coverage = sql.CoverageOf(ctx, t)
-	return err
-}
-
-// requireCoverage keeps a store of one column from being clean while its database has another
-// that the inventory forgets. allow_skipped does not waive that, since exclude can name it.
-func (v *visit) requireCoverage(keysetID string, all []sql.Coverage) {
-	gaps, err := v.coverage.Gaps(keysetID, all, v.store.Exclude)
-	v.NotExamined += uint64(len(gaps))
-	switch {
-	case v.Verdict != storereport.Clean:
-	case err != nil:
-		v.Verdict, v.Error = storereport.Failed, err.Error()
-	case len(gaps) > 0:
-		if len(gaps) > maxNamed {
-			gaps = append(gaps[:maxNamed], "and others")
-		}
-		v.Verdict = storereport.NotExamined
-		v.Error = fmt.Sprintf("no store covers the encrypted columns %s; omit table and column, add stores for them, or name them in exclude", rotation.Printable(strings.Join(gaps, ", ")))
-	}
-}
-
-func (s *Store) judge(r *rotation.Report) (_ storereport.Verdict, why string) {
-	switch v := r.Verdict(rotation.Policy{AllowSkipped: s.AllowSkipped, KeysetNamed: true}); {
-	case v == rotation.LeftBehind:
-		return storereport.LeftBehind, fmt.Sprintf("%d left behind, %d unreadable or not rotatable", r.Moved, r.Failed)
-	case v == rotation.NotExamined && r.FirstParts() > 0:
-		return storereport.NotExamined, fmt.Sprintf("%d objects in an old epoch may continue in other parts; join them, or list those that are whole under complete", r.FirstParts())
-	case v == rotation.NotExamined:
-		return storereport.NotExamined, fmt.Sprintf("%d not examined; resolve the warnings, or set allow_skipped", r.AtRisk)
-	case !v.Passed():
-		return storereport.Failed, string(v)
-	case r.CurrentData() == 0 && !s.MayBeEmpty:
-		return storereport.Empty, "empty: it has no object of the keyset; check the location and that it is mounted, or set may_be_empty"
-	}
-	return storereport.Clean, ""
+	verb   string
+	checks bool
+	run    func(*visit, context.Context, rotation.Target, rotation.Options) error
 }

@@ -29,6 +29,9 @@ type Delivery struct {
 	Unaccounted []string `json:"unaccounted_writers"` // according to any
 	// WritersChecked is set if a node of every quorum accepted it.
 	WritersChecked bool `json:"writers_checked"`
+	// Doubts and Warnings are what any node remembers against the stores; see storereport.Response.
+	Doubts   []string `json:"doubts,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // A Node is a member of the keyset.
@@ -44,6 +47,30 @@ type Node struct {
 func (s *Summary) Send(ctx context.Context, c *client.Client) error {
 	s.Nodes = nil
 	return s.sendMissing(ctx, c)
+}
+
+// Send is Summary.Send for each keyset.
+func (all Summaries) Send(ctx context.Context, c *client.Client) error {
+	return errors.Join(forEach(len(all), func(i int) error { return all[i].Send(ctx, c) })...)
+}
+
+func (all Summaries) sendMissing(ctx context.Context, c *client.Client) error {
+	return errors.Join(forEach(len(all), func(i int) error { return all[i].sendMissing(ctx, c) })...)
+}
+
+// keepHidden takes over the findings that only an earlier pass could make, unless a node has them.
+func (all Summaries) keepHidden(earlier Summaries) {
+	for _, before := range earlier {
+		at := slices.IndexFunc(all, func(s *Summary) bool { return s.KeysetID == before.KeysetID })
+		if at < 0 || slices.ContainsFunc(before.Nodes, func(n Node) bool { return n.Error == "" }) {
+			continue
+		}
+		for _, found := range before.Stores {
+			if i := slices.IndexFunc(all[at].Stores, func(o Outcome) bool { return o.Name == found.Name }); i >= 0 {
+				all[at].Stores[i].Hidden += found.Hidden
+			}
+		}
+	}
 }
 
 // sendMissing leaves out the nodes that have accepted the report, since they audit each one.
@@ -133,7 +160,11 @@ func merge(nodes []Node, threshold int) Delivery {
 		}
 		d.Unknown = slices.DeleteFunc(d.Unknown, func(name string) bool { return !slices.Contains(n.response.Unknown, name) })
 		d.Unaccounted = append(d.Unaccounted, n.response.Unaccounted...)
+		d.Doubts, d.Warnings = append(d.Doubts, n.response.Doubts...), append(d.Warnings, n.response.Warnings...)
 	}
+	slices.Sort(d.Doubts)
+	slices.Sort(d.Warnings)
+	d.Doubts, d.Warnings = slices.Compact(d.Doubts), slices.Compact(d.Warnings)
 	slices.Sort(d.Unaccounted)
 	d.Unaccounted, d.WritersChecked = slices.Compact(d.Unaccounted), accepted > len(nodes)-threshold
 	return d

@@ -2,8 +2,10 @@ package inventory
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/client"
@@ -27,11 +29,12 @@ type Watcher struct {
 	Options  Options
 	Interval time.Duration   // from the end of a clean pass to the next
 	Wake     <-chan struct{} // starts a pass
-	OnPass   func(*Summary)
+	OnPass   func(*Summary)  // for each keyset
 	Log      *slog.Logger
 
 	checked    *Inventory // by last
-	last       *Summary
+	last       Summaries
+	epochs     map[string]int // the newest that caused or began a pass, by keyset
 	next, sent time.Time
 	retried    time.Time
 	backoff    time.Duration // after passes that were not clean
@@ -65,15 +68,19 @@ func (w *Watcher) step(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	active, err := c.Keyset(inv.Keyset).Info(ctx)
+	epochs, err := inv.keysets(ctx, c)
 	switch {
 	case err != nil:
 		return err
-	case !reflect.DeepEqual(inv, w.checked) || active.Epoch > w.last.Epoch:
+	case !reflect.DeepEqual(inv, w.checked) || w.advanced(ctx, c, epochs):
 		w.backoff = 0
 		return w.pass(ctx, c, inv)
 	case !time.Now().Before(w.next):
 		return w.pass(ctx, c, inv)
+	}
+	// A keyset that was disabled since must get no report, which would hold its deletion.
+	w.last = slices.DeleteFunc(w.last, func(s *Summary) bool { return epochs[s.Keyset] == 0 })
+	switch {
 	case time.Since(w.sent) >= repeatEvery:
 		w.sent = time.Now()
 		return w.last.Send(ctx, c)
@@ -84,23 +91,44 @@ func (w *Watcher) step(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-func (w *Watcher) pass(ctx context.Context, c *client.Client, inv *Inventory) error {
-	s, err := inv.Run(ctx, c, w.Options)
-	if err != nil {
-		return err
+// advanced reports whether a keyset or an epoch is new. It takes a certificate, not one node's word.
+func (w *Watcher) advanced(ctx context.Context, c *client.Client, claimed map[string]int) bool {
+	for name, epoch := range claimed {
+		if epoch <= w.epochs[name] {
+			continue
+		}
+		if info, err := c.Keyset(name).Info(ctx); err == nil && info.Epoch > w.epochs[name] {
+			w.epochs[name], w.next = info.Epoch, time.Time{} // a pass that fails stays due
+			return true
+		}
 	}
-	if now, err := Load(w.File); s.Clean() && !reflect.DeepEqual(now, inv) {
+	return false
+}
+
+func (w *Watcher) pass(ctx context.Context, c *client.Client, inv *Inventory) error {
+	all, leftOut := inv.RunAll(ctx, c, w.Options)
+	if len(all) == 0 {
+		return leftOut
+	}
+	all.keepHidden(w.last)
+	if now, err := Load(w.File); all.Clean() && !reflect.DeepEqual(now, inv) {
 		return err // the next step covers what was added meanwhile
 	}
 	pause := w.Interval
-	if s.Clean() {
+	if all.Clean() && leftOut == nil {
 		w.backoff = 0
 	} else {
-		w.backoff = min(max(2*w.backoff, pollEvery, time.Since(s.Began)), w.Interval)
+		w.backoff = min(max(2*w.backoff, pollEvery, time.Since(all[0].Began)), w.Interval)
 		pause = w.backoff
 	}
-	w.checked, w.last, w.next, w.sent = inv, s, time.Now().Add(pause), time.Now()
-	err = s.Send(ctx, c)
-	w.OnPass(s)
-	return err
+	w.checked, w.last, w.next, w.sent = inv, all, time.Now().Add(pause), time.Now()
+	err := all.Send(ctx, c)
+	if w.epochs == nil {
+		w.epochs = map[string]int{}
+	}
+	for _, s := range all {
+		w.epochs[s.Keyset] = s.Epoch
+		w.OnPass(s)
+	}
+	return errors.Join(leftOut, err)
 }

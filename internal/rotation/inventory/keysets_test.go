@@ -1,0 +1,175 @@
+package inventory
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/taetest"
+)
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// tenantCluster gives client app all rights on all keysets, and accepts any number of them.
+func tenantCluster(t testing.TB) *taetest.Cluster {
+	c := taetest.NewCluster(t, 3, 2, taetest.WithMembers(1, 2, 3))
+	rights := &config.Policy{Clients: map[string]map[string]config.PolicyRights{"app": {"*": {Encrypt: true, Decrypt: true, Rotate: true}}}}
+	for i := 1; i <= 3; i++ {
+		gate := node.ControlOf(c.Node(i)).Gate
+		gate.SetRules(policy.NewRules(gate.Rules().Cluster, rights))
+	}
+	return c
+}
+
+// tenants is a directory whose files belong to the keysets PREFIX-0, PREFIX-1 and so on, in turn.
+type tenants struct {
+	*taetest.Cluster
+	names []string
+	inv   *Inventory
+}
+
+func newTenants(t testing.TB, c *taetest.Cluster, prefix string, keysets, objects int) *tenants {
+	dir, app := t.TempDir(), c.Client("app")
+	s := &tenants{Cluster: c, inv: &Inventory{Keyset: prefix + "-*", Stores: []Store{{Name: "files", Path: dir, Writers: []string{"app"}}}}}
+	for i := range keysets {
+		s.names = append(s.names, fmt.Sprint(prefix, "-", i))
+		c.Create(s.names[i])
+		sealed, err := app.Keyset(s.names[i]).EncryptBatch(t.Context(), make([]client.Item, min(objects/keysets, 100)))
+		check(t, err)
+		for j := i; j < objects; j += keysets {
+			if j/keysets%100 == 0 && j >= keysets {
+				sealed, err = app.Keyset(s.names[i]).EncryptBatch(t.Context(), make([]client.Item, 100))
+				check(t, err)
+			}
+			check(t, os.WriteFile(s.path(j), sealed[j/keysets%100].Data, 0o600))
+		}
+	}
+	return s
+}
+
+func (s *tenants) path(i int) string {
+	return filepath.Join(s.inv.Stores[0].Path, fmt.Sprint(i, "x.tae"))
+}
+
+func (s *tenants) rotate() {
+	for _, name := range s.names {
+		s.Rotate(name)
+	}
+}
+
+// pass returns the verdict and the counts of each keyset and store.
+func (s *tenants) pass(t testing.TB, c *client.Client, o Options) (text string, _ Summaries) {
+	all, err := s.inv.RunAll(t.Context(), c, o)
+	check(t, err)
+	check(t, all.Send(t.Context(), c))
+	for _, summary := range all {
+		for _, o := range summary.Stores {
+			text += fmt.Sprintf("%s %d/%d/%d;", o.Verdict, o.Rotated, o.Current, o.LeftBehind)
+		}
+	}
+	return text, all
+}
+
+func TestOnePassForManyKeysets(t *testing.T) {
+	c := tenantCluster(t)
+	s, app := newTenants(t, c, "tenant", 3, 6), c.Client("app")
+	url := sqltest.SQLite(t)
+	db := sqltest.Open(t, url)
+	sqltest.Exec(t, db, "CREATE TABLE m (id integer PRIMARY KEY, v)")
+	for i := range 2 { // the third keyset has no row
+		object, err := os.ReadFile(s.path(i))
+		check(t, err)
+		sqltest.Exec(t, db, "INSERT INTO m VALUES ($1, $2)", i, object)
+	}
+	s.inv.Stores = append(s.inv.Stores, Store{Name: "rows", DB: url, Table: "m", Column: []string{"v"}})
+	c.Rotate("tenant-1")
+	want := func(o Options, want string) Summaries {
+		t.Helper()
+		got, all := s.pass(t, app, o)
+		if got != want {
+			t.Fatalf("got  %s\nwant %s", got, want)
+		}
+		return all
+	}
+	all := want(Options{CheckOnly: true}, "clean 0/2/0;clean 0/1/0;left_behind 0/0/2;left_behind 0/0/1;clean 0/2/0;clean 0/0/0;")
+	if oldest := all[1].Stores[0].Oldest; oldest != 1 {
+		t.Errorf("the oldest epoch is %d", oldest)
+	}
+	s.rotate()
+	read := 0
+	want(Options{Progress: func(int, int, string, int) { read++ }}, "clean 2/2/0;clean 1/1/0;clean 2/2/0;clean 1/1/0;clean 2/2/0;clean 0/0/0;")
+	if read != 2*8 {
+		t.Errorf("%d objects were read to rotate and check 8", read)
+	}
+	for i := range 6 {
+		object, err := os.ReadFile(s.path(i))
+		check(t, err)
+		_, err = app.Keyset(s.names[i%3]).Decrypt(t.Context(), object, nil)
+		check(t, err)
+	}
+
+	// A disabled keyset is left out, and the nodes miss the objects of another.
+	s.rotate()
+	check(t, node.ControlOf(c.Node(1)).Keeper.SetDisabled("tenant-2", true))
+	check(t, os.Remove(s.path(1)))
+	check(t, os.Remove(s.path(4)))
+	all = want(Options{}, "clean 2/2/0;clean 1/1/0;clean 0/0/0;clean 1/1/0;")
+	if a, b := all[0].Problems(), all[1].Problems(); len(a) != 0 || len(b) != 1 || !strings.Contains(b[0], "lost 2 objects") {
+		t.Errorf("%q, %q", a, b)
+	}
+}
+
+func TestHardLinkOutlastsItsPass(t *testing.T) {
+	c := tenantCluster(t)
+	s, app := newTenants(t, c, "tenant", 1, 1), c.Client("app")
+	check(t, os.Link(s.path(0), filepath.Join(t.TempDir(), "snapshot")))
+	s.rotate()
+	unsent, err := s.inv.RunAll(t.Context(), app, Options{})
+	check(t, err)
+	all, err := s.inv.RunAll(t.Context(), app, Options{})
+	check(t, err)
+	all.keepHidden(unsent)
+	check(t, all.Send(t.Context(), app))
+	_, all = s.pass(t, app, Options{})
+	if p := all[0].Problems(); all[0].Stores[0].Verdict != storereport.Clean || len(p) != 1 || !strings.Contains(p[0], "hard links") {
+		t.Errorf("%+v: %q", all[0].Stores, p)
+	}
+}
+
+// BenchmarkManyKeysets compares whole passes over 20,000 files: rotation, check and reports.
+// The nodes run in this process, on simulated disks.
+func BenchmarkManyKeysets(b *testing.B) {
+	const objects = 20_000
+	c := tenantCluster(b)
+	sides, app := []*tenants{newTenants(b, c, "one", 1, objects), newTenants(b, c, "many", 100, objects)}, c.Client("app")
+	var rotating, idle [2]time.Duration
+	for b.Loop() {
+		for i, s := range sides {
+			s.rotate()
+			for _, total := range []*time.Duration{&rotating[i], &idle[i]} {
+				begun := time.Now()
+				if _, all := s.pass(b, app, Options{}); !all.Clean() || len(all) != len(s.names) {
+					b.Fatal(all[0].Problems())
+				}
+				*total += time.Since(begun)
+			}
+		}
+	}
+	b.ReportMetric(float64(rotating[1])/float64(rotating[0]), "x-rotating")
+	b.ReportMetric(float64(idle[1])/float64(idle[0]), "x-unchanged")
+	b.ReportMetric(rotating[0].Seconds()/float64(b.N), "s-rotating-one")
+}
