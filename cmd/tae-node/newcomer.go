@@ -1,0 +1,110 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/units"
+)
+
+// warnOfOwnSettings tells a joining node's operator what the cluster file does not bring.
+func warnOfOwnSettings(c *cobra.Command, dir string) {
+	cfg, _, _, err := daemon.Check(dir)
+	if err != nil {
+		return // the node's start reports it
+	}
+	var unset []string
+	for _, s := range memberSettings(cfg) {
+		if !s.set {
+			unset = append(unset, s.name)
+		}
+	}
+	if len(unset) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "node.yaml is not shared, and this one does not set %s; if the other members do, copy their lines", strings.Join(unset, ", "))
+	}
+}
+
+// warnOfNewcomersGaps names what this node has and a new member does not inherit.
+func warnOfNewcomersGaps(c *cobra.Command, dir string, epochs []admin.KeysetInfo) {
+	if cfg, _, _, err := daemon.Check(dir); err == nil {
+		var lines []string
+		for _, s := range memberSettings(cfg) {
+			if s.set {
+				lines = append(lines, s.name+": "+s.value)
+			}
+		}
+		if len(lines) > 0 {
+			cli.Warnf(c.ErrOrStderr(), "the new node does not inherit settings; compare its node.yaml with these:\n  %s", strings.Join(lines, "\n  "))
+		}
+	}
+	if commands := ordersToRepeat(epochs); len(commands) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "the new node does not inherit `keyset close` and `keyset disable`, nor waits and holds; run these there, with --dir:\n  %s", strings.Join(commands, "\n  "))
+	}
+}
+
+type memberSetting struct {
+	name, value string
+	set         bool
+}
+
+// memberSettings returns the settings without which one member stalls rotation, or erases early.
+func memberSettings(n *config.Node) []memberSetting {
+	duration := func(name string, d config.Duration) memberSetting {
+		return memberSetting{name, units.FormatDuration(time.Duration(d)), d != 0}
+	}
+	r := n.Rotation
+	all := []memberSetting{
+		{"auto_accept", "true", n.AutoAccept},
+		duration("destroy.min_wait", n.Destroy.MinWait),
+		duration("rotation.period", r.Period),
+		duration("rotation.destroy_after", r.DestroyAfter),
+	}
+	for _, refinement := range []memberSetting{
+		{"rotation.close_after", units.FormatDuration(r.OpenFor()), r.CloseAfter != nil},
+		{"rotation.reporters", strings.Join(r.Reporters, ", "), len(r.Reporters) > 0},
+		{"rotation.keysets", strings.Join(r.Keysets, ", "), len(r.Keysets) > 0},
+		{"min_epoch_age", units.FormatDuration(n.EpochAge()), n.MinEpochAge != nil},
+	} {
+		if refinement.set {
+			all = append(all, refinement)
+		}
+	}
+	return all
+}
+
+// ordersToRepeat returns the commands that give another member this node's closed epochs, waits
+// and holds. An unattended wait is among them: a newcomer's record does not cover the epoch.
+func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
+	add := func(verb string, k *admin.KeysetInfo, flags string) {
+		commands = append(commands, "tae-node keyset "+verb+" "+k.Name+flags)
+	}
+	after := func(d *admin.Destruction) string {
+		return " --after " + units.FormatDuration(time.Duration(d.WaitSeconds*float64(time.Second)))
+	}
+	for i := range epochs {
+		k := &epochs[i]
+		state, epoch := admin.ParseState(k.State), fmt.Sprint(" --epoch ", k.Epoch)
+		switch d := k.Destruction; {
+		case k.Deletion != nil && k.Deletion.WaitSeconds > 0:
+			add("delete", k, after(k.Deletion))
+		case k.Disabled && state == admin.StateActive:
+			add("disable", k, "")
+		case d != nil && d.WaitSeconds > 0:
+			add("destroy", k, epoch+after(d))
+			continue // which closes it
+		case d != nil && d.State == admin.DestructionHeld:
+			add("destroy", k, epoch+" --cancel")
+		}
+		if state == admin.StateClosed {
+			add("close", k, epoch)
+		}
+	}
+	return commands
+}
