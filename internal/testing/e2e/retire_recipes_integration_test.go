@@ -42,7 +42,7 @@ func TestIntegrationProgramsWithTheirOwnKey(t *testing.T) {
 	s, agentAddr, vaultAddr := newRetireSite(t, 3, 2), vaulttest.FreeAddress(t), vaulttest.FreeAddress(t)
 	s.write("token", "a-token-that-is-long-enough-for-the-agent")
 	agent := vaulttest.Server{URL: "http://" + agentAddr, Token: s.read("token")}
-	s.client("agent --token-file token --listen " + agentAddr).awaitOutput(agentAddr)
+	s.client("agent --token-file token --listen " + agentAddr).awaitOutput("msg=serving")
 	run := func(program, args string) string {
 		t.Helper()
 		var stderr strings.Builder

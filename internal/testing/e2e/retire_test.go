@@ -163,7 +163,7 @@ func TestTransitShowsTheRotationPeriod(t *testing.T) {
 	s.resume(2)
 	s.write("token", "a-token-that-is-long-enough-for-the-agent")
 	addr := s.freeAddress()
-	s.client("agent --token-file token --listen " + addr).awaitOutput(addr)
+	s.client("agent --token-file token --listen " + addr).awaitOutput("msg=serving")
 	s.await("the period of n2", func() bool {
 		_, body := vaulttest.Server{URL: "http://" + addr, Token: s.read("token")}.Do(t, http.MethodGet, "transit/keys/default", "", nil)
 		return strings.Contains(string(body), `"auto_rotate_period":172800`)
