@@ -181,6 +181,7 @@ other operators admit it with "tae-node cluster add" or "tae-node cluster replac
 				return setupExit(err)
 			}
 			warnAbout(c, files)
+			warnOfOwnSettings(c, dir)
 			return printCluster(c, files.Cluster)
 		},
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/setup"
-	"github.com/tae/tae/protocol"
 )
 
 func clusterReplaceCommand() *cobra.Command {
@@ -88,10 +87,6 @@ func replaceNode(c *cobra.Command, r *setup.Replacement) error {
 	if exposed := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool { return k.Exposed }); len(exposed) > 0 {
 		cli.Warnf(c.ErrOrStderr(), "the disk of %s still has valid keys of %s; %s", strings.Join(r.Old, " or "), admin.Abridge(exposed, ", "), admin.ExposureRemedy)
 	}
-	if restricted := admin.Names(s.Keysets, func(k admin.KeysetInfo) bool {
-		return k.Serving && (k.Disabled || k.Suite == protocol.SuiteTAE1.String() && admin.ParseState(k.State) == admin.StateClosed)
-	}); len(restricted) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "the new node does not inherit `keyset close` and `keyset disable`; repeat them there for %s", strings.Join(restricted, ", "))
-	}
+	warnOfNewcomersGaps(c, r.Dir, s.Keysets)
 	return err
 }

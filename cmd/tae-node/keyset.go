@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/protocol"
 )
 
@@ -116,8 +117,11 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 		fmt.Fprintf(c.ErrOrStderr(), "its keys can be rotated %d more times in this era, which ends with epoch %d; layered and lattice objects enter the next era by re-encryption\n",
 			info.LastEpoch-info.Epoch, info.LastEpoch)
 	}
-	if _, cluster, _, err := daemon.Check(dir); err == nil && info.N < len(cluster.Members) && info.T < cluster.LeastThreshold() {
-		fmt.Fprintf(c.ErrOrStderr(), "the keyset omits some nodes of the cluster, so clients need min_threshold: %d in client.yaml\n", info.T)
+	if _, cluster, _, err := daemon.Check(dir); err == nil {
+		if info.N < len(cluster.Members) && info.T < cluster.LeastThreshold() {
+			fmt.Fprintf(c.ErrOrStderr(), "the keyset omits some nodes of the cluster, so clients need min_threshold: %d in client.yaml\n", info.T)
+		}
+		printWarning(c, setup.ThresholdAdvice(cluster, info.T))
 	}
 	if info.UpgradeClients {
 		cli.Warnf(c.ErrOrStderr(), "this is the keyset's first reshare of several epochs, which auto_accept does not cover: the operator of every other member must run "+

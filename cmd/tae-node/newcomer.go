@@ -62,6 +62,7 @@ func memberSettings(n *config.Node) []memberSetting {
 	r := n.Rotation
 	all := []memberSetting{
 		{"auto_accept", "true", n.AutoAccept},
+		{"backup.dir", n.Backup.Dir, n.Backup.Dir != ""},
 		duration("destroy.min_wait", n.Destroy.MinWait),
 		duration("rotation.period", r.Period),
 		duration("rotation.destroy_after", r.DestroyAfter),

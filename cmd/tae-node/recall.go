@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
