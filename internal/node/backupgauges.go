@@ -12,7 +12,7 @@ type backupGauges struct{ n *Node }
 var (
 	descBackupProblem = prometheus.NewDesc("tae_backup_problem", "1 if the backup directory has this problem; `tae-node doctor` gives the remedy.", []string{"problem"}, nil)
 	descArchived      = prometheus.NewDesc("tae_epochs_archived", "Erased epochs in this node's backup directory.", []string{"keyset"}, nil)
-	descArchiveEnd    = prometheus.NewDesc("tae_archive_expiry_timestamp_seconds", "When the next archived epoch is deleted, at the earliest; absent without backup.keep.", []string{"keyset"}, nil)
+	descArchiveEnd    = prometheus.NewDesc("tae_archive_expiry_timestamp_seconds", "When the next archived epoch is deleted, at the earliest; 0 or absent if none is.", []string{"keyset"}, nil)
 	descRecalled      = prometheus.NewDesc("tae_epochs_recalled", "Erased epochs that this node serves again.", []string{"keyset"}, nil)
 )
 
@@ -24,7 +24,7 @@ func (backupGauges) Describe(out chan<- *prometheus.Desc) {
 
 func (g backupGauges) Collect(out chan<- prometheus.Metric) {
 	var list []admin.KeysetInfo
-	archived, recalled, expiry := map[string]int64{noKeyset: 0}, map[string]int64{noKeyset: 0}, map[string]int64{}
+	archived, recalled, expiry := map[string]int64{noKeyset: 0}, map[string]int64{noKeyset: 0}, map[string]int64{noKeyset: 0}
 	for _, f := range g.n.backups.files() {
 		if f.State != admin.FileArchived {
 			continue
