@@ -1,15 +1,19 @@
 package inventory
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/liveclient"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/storereport"
@@ -131,6 +135,41 @@ func TestOnePassForManyKeysets(t *testing.T) {
 	if a, b := all[0].Problems(), all[1].Problems(); len(a) != 0 || len(b) != 1 || !strings.Contains(b[0], "lost 2 objects") {
 		t.Errorf("%q, %q", a, b)
 	}
+}
+
+func TestWatcherFollowsAPattern(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := tenantCluster(t)
+		s, file := newTenants(t, c, "tenant", 2, 2), filepath.Join(t.TempDir(), "stores.yaml")
+		check(t, os.WriteFile(file, fmt.Appendf(nil, "{version: 1, keyset: tenant-*, stores: [{name: files, path: %q, writers: app}]}", s.inv.Stores[0].Path), 0o600))
+		passes := make(chan string, 100)
+		w := Watcher{File: file, Client: liveclient.New(c.Client("app")), Interval: time.Hour, Log: slog.New(slog.DiscardHandler),
+			OnPass: func(s *Summary) { passes <- fmt.Sprintf("%s@%d+%d ", s.Keyset, s.Epoch, s.Stores[0].Rotated) }}
+		ctx, stop := context.WithCancel(t.Context())
+		defer time.Sleep(time.Minute)
+		defer stop()
+		go w.Run(ctx)
+		for _, step := range []struct {
+			change func(name string)
+			name   string
+			want   string
+		}{
+			{func(string) {}, "", "tenant-0@1+0 tenant-1@1+0 "},
+			{func(name string) { c.Rotate(name) }, "tenant-1", "tenant-0@1+0 tenant-1@2+1 "},
+			{c.Create, "other", ""},
+			{c.Create, "tenant-2", "tenant-0@1+0 tenant-1@2+0 tenant-2@1+0 "},
+		} {
+			step.change(step.name)
+			time.Sleep(10 * time.Second)
+			got := ""
+			for len(passes) > 0 {
+				got += <-passes
+			}
+			if got != step.want {
+				t.Errorf("after %q: %q, want %q", step.name, got, step.want)
+			}
+		}
+	})
 }
 
 func TestHardLinkOutlastsItsPass(t *testing.T) {
