@@ -33,7 +33,7 @@ type moving struct {
 	text   *armor.Object    // nil if the entry is this one binary object
 	field  *storemeta.Field // the metadata that holds it; nil for the content
 	token  *protocol.Token
-	extent *extent // of the entry, if the object may continue in another
+	extent *extent // set if the object may be only a first part
 }
 
 func (m *moving) fail(err error) { m.result.State, m.result.Err = RotateFailed, err }

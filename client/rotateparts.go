@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ import (
 type extent struct {
 	size     int64 // in bytes; 0 if unknown
 	openFrom int64 // from this offset on, a text has only unpadded base64 and white space
+	inWord   bool  // a text ends with a character of base64
 }
 
 // add accounts for the next bytes of a text.
@@ -37,6 +39,9 @@ func (x *extent) add(p []byte) {
 	}
 	if end > 0 {
 		x.openFrom = x.size + int64(end)
+	}
+	if len(p) > 0 {
+		x.inWord = end < len(p) && p[len(p)-1] > ' '
 	}
 	x.size += int64(len(p))
 }
@@ -57,13 +62,32 @@ func (m *moving) needsWhole() bool {
 	return m.header.Mode != protocol.ModeSealed || m.text != nil && m.header.Suite != protocol.SuiteTAE1
 }
 
-// openEnded returns the pending object that reaches the end of the entry and needs to be
-// whole, or nil.
-func (e *entry) openEnded() *moving {
-	for m := range e.pending {
-		if m.field == nil && m.needsWhole() && (m.text == nil || m.text.Offset() >= e.finder.extent.openFrom && e.isLast(m)) {
-			return m
-		}
+// chunkSized reports whether a size is one that programs choose for the chunks of a value, as
+// PostgreSQL and pg_dump do for large objects. Too many whole objects have one for that alone
+// to decide.
+func chunkSized(size int64) bool { return size > 0 && (size%1024 == 0 || size%1000 == 0) }
+
+// extentOf returns what may be only the first part of an object, or nil if the object is taken
+// to be whole. That is the entry if the object reaches its end, and otherwise the object, if it
+// may have been cut before it was encoded.
+func (e *entry) extentOf(m *moving) *extent {
+	if m.field != nil || !m.needsWhole() {
+		return nil
+	}
+	whole, text := &e.finder.extent, m.text
+	if text == nil {
+		return whole
+	}
+	open := text.Offset() >= whole.openFrom && e.isLast(m)
+	switch {
+	case open && whole.round():
+		return whole
+	case chunkSized(text.ByteaSize):
+		return &extent{size: text.ByteaSize}
+	case m.header.Mode != protocol.ModeSealed && chunkSized(text.Size):
+		return &extent{size: text.Size}
+	case open, m.header.Mode != protocol.ModeSealed && text.Size > 0 && text.Offset() == 0 && e.isLast(m):
+		return whole
 	}
 	return nil
 }
@@ -76,36 +100,41 @@ func (e *entry) isLast(m *moving) bool {
 	return m == &e.objects[i]
 }
 
-// guardParts settles an object that may be only a first part.
+// guardParts settles the objects that may be only first parts.
 func (r *rotation) guardParts(ctx context.Context, e *entry) {
-	m := e.openEnded()
-	if _, given := r.store.(*rowStore); m == nil || given || r.o.Reencrypt != nil { // that authenticates the object first
+	if _, given := r.store.(*rowStore); given || r.o.Reencrypt != nil { // that authenticates the object first
 		return
 	}
-	if r.o.Complete != nil && r.o.Complete(e.Name) {
-		return
-	}
-	m.extent = &e.finder.extent
-	switch reason, err := r.partsReason(ctx, e.Name, m); {
-	case err != nil:
-		m.fail(err)
-	case reason != "":
-		m.result.State, m.result.To, m.result.Err = RotateNotObject, 0, &SkipError{Reason: reason, AtRisk: true}
+	for m := range e.pending {
+		x := e.extentOf(m)
+		if x == nil || r.o.Complete != nil && r.o.Complete(e.Name) {
+			continue
+		}
+		m.extent = x
+		switch reason, err := r.partsReason(ctx, e.Name, m, e.finder.extent.inWord); {
+		case err != nil:
+			m.fail(err)
+		case reason != "":
+			m.result.State, m.result.To, m.result.Err = RotateNotObject, 0, &SkipError{Reason: reason, AtRisk: true}
+		}
 	}
 }
 
-func (r *rotation) partsReason(ctx context.Context, name string, m *moving) (string, error) {
+func (r *rotation) partsReason(ctx context.Context, name string, m *moving, inWord bool) (string, error) {
 	seconds, err := r.parts.seconds(ctx, r.store, name)
 	if err != nil {
 		return "", fmt.Errorf("looking for further parts of it: %w", err)
 	}
 	for _, second := range seconds {
-		if found, err := holdsFragment(ctx, r.store, second); err != nil {
+		if found, err := holdsFragment(ctx, r.store, second, inWord); err != nil {
 			// Not %w: the second entry's error must not pass for one of the first.
 			return "", fmt.Errorf("%q may be its second part, and cannot be read: %v", second, err)
 		} else if found {
 			return storemeta.ReasonContinued, nil
 		}
+	}
+	if m.text != nil && chunkSized(m.text.ByteaSize) { // the other chunks are in the same dump, or in other rows
+		return storemeta.ReasonRoundSize, nil
 	}
 	if m.header.Mode == protocol.ModeLayered { // it can be repaired; see warnOfRoundSize
 		return "", nil
@@ -152,8 +181,9 @@ func readSize(ctx context.Context, store Store, name string) (int64, error) {
 // fragmentProbe is how many bytes of a second part are examined.
 const fragmentProbe = 32 << 10
 
-// holdsFragment reports whether an entry exists and has data that is not recognized.
-func holdsFragment(ctx context.Context, store Store, name string) (bool, error) {
+// holdsFragment reports whether an entry exists and has data that is not recognized. inWord
+// says that the previous entry may have been cut within a word of base64.
+func holdsFragment(ctx context.Context, store Store, name string, inWord bool) (bool, error) {
 	src, err := openSecond(ctx, store, name)
 	if errors.Is(err, fs.ErrNotExist) || isSkipped(err) {
 		return isUnexamined(err), nil
@@ -171,8 +201,12 @@ func holdsFragment(ctx context.Context, store Store, name string) (bool, error) 
 	}
 	// An object among binary data shows nothing: several may have been joined, and then cut.
 	found, _ := armor.Scan(bytes.NewReader(head)) // too small to exceed a limit
-	return !slices.ContainsFunc(found, func(o armor.Object) bool { return o.Err == nil || errors.Is(o.Err, armor.ErrArmor) }), nil
+	i := slices.IndexFunc(found, func(o armor.Object) bool { return o.Err == nil || errors.Is(o.Err, armor.ErrArmor) })
+	return i < 0 || inWord && restOfBase64.Match(head[:min(found[i].Offset(), int64(len(head)))]), nil
 }
+
+// restOfBase64 matches a text that begins with the end of an object, and not with a name.
+var restOfBase64 = regexp.MustCompile(`^([A-Za-z0-9+/]{16}|[A-Za-z0-9+/]*=+[\s",])`)
 
 func openSecond(ctx context.Context, store Store, name string) (io.ReadCloser, error) {
 	if files, ok := store.(*fileRun); ok { // unlike Open, it follows a link, as whoever joins the parts does

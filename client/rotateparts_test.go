@@ -197,3 +197,40 @@ func TestRotateDistrustsRoundLengths(t *testing.T) {
 		}
 	}
 }
+
+// Chunks that were encoded singly, and documents that were cut within an object, stay as they are.
+func TestRotateLeavesEncodedChunks(t *testing.T) {
+	d := newLayered(t, protocol.SuiteTAE1, 4)
+	object := sealed(t, withMode(t, d.client(), "layered"), "file", make([]byte, 20_000), nil)
+	d.next()
+	k, encode := d.client(), base64.StdEncoding.EncodeToString
+	text := encode(object)
+	for _, c := range []struct {
+		name, first, second string
+		complete            bool
+		want                client.RotateState
+	}{
+		{name: "padded parts", first: encode(object[:10_001]) + "\n", second: encode(object[10_001:]), want: client.RotateNotObject},
+		{name: "chunks in JSON", first: `{"data":"` + encode(object[:8192]) + `"}`, second: `{"data":"` + encode(object[8192:]) + `"}`, want: client.RotateNotObject},
+		{name: "large object", first: fmt.Sprintf("SELECT lowrite(0, '\\x%x');\nSELECT lowrite(0, '\\x%x');\n", object[:16_384], object[16_384:]), want: client.RotateNotObject},
+		{name: "audit row", first: fmt.Sprintf(`{"data": "\\x%x"}`, object[:4000]), want: client.RotateNotObject},
+		{name: "audit row of base64", first: fmt.Sprintf(`{"data": "\\x%x"}`, text[:4096]), want: client.RotateNotObject},
+		{name: "declared", first: fmt.Sprintf(`{"data": "\\x%x"}`, object[:4000]), complete: true, want: client.RotateMoved},
+		{name: "whole bytea", first: fmt.Sprintf(`{"data": "\\x%x"}`, object), want: client.RotateMoved},
+		{name: "bytea alone", first: fmt.Sprintf(`\x%x`, object), want: client.RotateMoved},
+		{name: "cut dump", first: fmt.Sprintf("1\t\\\\x%x", object[:5003]), want: client.RotateFailed},
+		{name: "cut JSON", first: `{"data":"` + text[:5004], want: client.RotateFailed},
+		{name: "cut SQL", first: `VALUES ('vault:v1:` + text[:5004], want: client.RotateFailed},
+		{name: "cut lines", first: "1," + text[:5004], second: text[5004:] + "\n2," + text + "\n", want: client.RotateNotObject},
+		{name: "whole lines", first: "KEY=" + text, second: "KEY=" + text, want: client.RotateMoved},
+	} {
+		store := new(client.MemoryStore)
+		if store.Put("0", []byte(c.first)); c.second != "" {
+			store.Put("1", []byte(c.second))
+		}
+		results, err := rotateAll(t, k, store, client.RotateOptions{Complete: func(string) bool { return c.complete }})
+		if changed := string(store.Get("0")) != c.first; err != nil || results[0].State != c.want || changed != (c.want == client.RotateMoved) {
+			t.Errorf("%s: %+v, %v", c.name, results[0], err)
+		}
+	}
+}

@@ -38,7 +38,7 @@ func readBytea(src *source) (objects []Object, err error) {
 			return nil, nil
 		}
 		o := Object{hex: hexOfObject}
-		o.Head, o.Err = readHead(value)
+		o.Head, o.Size, o.Err = readHead(value)
 		o.start, o.end = start, src.offset
 		if len(o.Head) < len(head) && !endsBytea(src.chars()) {
 			o.Head = head // which spans line breaks
@@ -55,6 +55,12 @@ func readBytea(src *source) (objects []Object, err error) {
 				o.versionAt = start + 2*o.versionAt
 			}
 		}
+	}
+	if n := len(objects); n > 0 && src.offset-objects[n-1].end <= int64(2*len("\r\n")) {
+		last := &objects[n-1]
+		last.ByteaSize = (src.offset - start) / 2
+		// Something follows a value in a dump or in JSON, unless the document was cut.
+		last.Ambiguous = last.Ambiguous || len(src.peek(1)) == 0 && start > int64(len(`\`+byteaPrefix))
 	}
 	if !endsBytea(src.chars()) {
 		for i := range objects {

@@ -68,6 +68,11 @@ type Object struct {
 	// Ambiguous is set if the object may extend beyond what was recognized. Only a change
 	// that keeps its length and its body is safe then.
 	Ambiguous bool
+	// Size is the length in bytes of an object in bare base64 or in a bytea, which may be a
+	// chunk that was encoded alone. It is 0 for the forms that only whole objects have.
+	Size int64
+	// ByteaSize is the length in bytes of the bytea value that ends with the object, or 0.
+	ByteaSize int64
 
 	layout
 	versionAt int64 // offset of N in vault:vN:, or 0
@@ -106,6 +111,10 @@ func scan(r io.Reader, outer bool) ([]Object, error) {
 			objects = append(objects, inner...)
 		default:
 			if o, ok := readObject(src, m); ok {
+				// The document was cut if it ends within a string.
+				if (content.last == '"' || content.last == '\'') && m.form != armored && len(src.peek(1)) == 0 && o.end == src.offset {
+					o.Ambiguous = o.Ambiguous || !src.bare.padded
+				}
 				objects = append(objects, o)
 			}
 		}
@@ -132,6 +141,7 @@ func scan(r io.Reader, outer bool) ([]Object, error) {
 type textCheck struct {
 	zeros  int
 	binary bool
+	last   byte // of the text so far, apart from objects
 }
 
 func newTextCheck(head []byte) *textCheck {
@@ -145,6 +155,9 @@ func newTextCheck(head []byte) *textCheck {
 }
 
 func (c *textCheck) add(b []byte) bool {
+	if len(b) > 0 {
+		c.last = b[len(b)-1]
+	}
 	switch {
 	case c.binary:
 	case c.zeros > 0:
@@ -161,18 +174,21 @@ func readObject(src *source, m *marker) (o Object, ok bool) {
 	switch text := src.chars(); m.form {
 	case armored:
 		if block := openBlock(src); block != nil {
-			return decodeObject(block), true
+			o, _ = decodeObject(block)
+			return o, true
 		}
 	case transit:
 		rest := bytes.TrimLeft(text[len(transitPrefix):], "0123456789")
 		if hasPrefix(rest, ":"+magic64) {
 			versionAt := src.offset + int64(len(transitPrefix)*(src.zeros+1))
 			src.skip(len(text) - len(rest) + 1)
-			o = decodeObject(bareDecoder(src))
+			o, _ = decodeObject(bareDecoder(src))
 			o.versionAt = versionAt
 		}
 	case bare:
-		o = decodeObject(bareDecoder(src))
+		var size int64
+		o, size = decodeObject(bareDecoder(src))
+		o.Size = size
 	case binary:
 		o.Head, o.Err = bytes.Clone(text[:min(len(text), protocol.MinHeader)]), errBinary
 	case encoded:
@@ -190,13 +206,13 @@ func isObject(head []byte) bool {
 
 // decodeObject reads an object to its end and keeps its header. The decoder's errors are
 // sticky, so the last read reports them.
-func decodeObject(d *decoder) Object {
-	head, err := readHead(d)
-	return Object{Head: head, Err: err, Ambiguous: d.ambiguous, layout: d.layout}
+func decodeObject(d *decoder) (o Object, size int64) {
+	head, size, err := readHead(d)
+	return Object{Head: head, Err: err, Ambiguous: d.ambiguous, layout: d.layout}, size
 }
 
-func readHead(r io.Reader) ([]byte, error) {
-	head := make([]byte, protocol.MinHeader)
+func readHead(r io.Reader) (head []byte, length int64, err error) {
+	head = make([]byte, protocol.MinHeader)
 	n, _ := io.ReadFull(r, head)
 	if size, err := protocol.HeaderSize(head[:n]); err == nil && size > n {
 		head = append(head, make([]byte, size-n)...)
@@ -206,6 +222,6 @@ func readHead(r io.Reader) ([]byte, error) {
 	if n < len(head) {
 		head = bytes.Clone(head[:n]) // the size that a damaged header claims is not retained
 	}
-	_, err := io.Copy(io.Discard, r)
-	return head, err
+	rest, err := io.Copy(io.Discard, r)
+	return head, int64(n) + rest, err
 }

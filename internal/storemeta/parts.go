@@ -66,7 +66,7 @@ func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 // keys in JSON reports.
 const (
 	ReasonContinued = "may be the first part of an object, since the next name holds unrecognized data" + partsRemedy
-	ReasonRoundSize = "may be the first part of an object, since its length is a multiple of 65,536 or 100,000" + partsRemedy
+	ReasonRoundSize = "may be the first part of an object, since it has a round length" + partsRemedy
 
 	partsRemedy = "; join the parts, use mode sealed, or declare it complete"
 )
