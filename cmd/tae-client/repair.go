@@ -112,9 +112,48 @@ func (f *repairFlags) target(c *cobra.Command, g *global, parts []string) (*outp
 func decodeParts(r *bufio.Reader) (io.Reader, error) {
 	magic := base64.StdEncoding.EncodeToString([]byte(protocol.Magic[:6]))
 	if start, _ := r.Peek(len(magic)); string(start) == magic {
-		return base64.NewDecoder(base64.StdEncoding, r), nil
+		return &base64Parts{part: untilPadding{src: r}}, nil
 	}
 	return armor.Detect(r)
+}
+
+// base64Parts decodes parts that were encoded together or singly, and so may each be padded.
+type base64Parts struct {
+	part    untilPadding
+	decoder io.Reader
+}
+
+func (b *base64Parts) Read(p []byte) (n int, err error) {
+	for n == 0 && err == nil && len(p) > 0 {
+		if b.decoder == nil {
+			b.part.padded, b.decoder = false, base64.NewDecoder(base64.StdEncoding, &b.part)
+		}
+		if n, err = b.decoder.Read(p); err == io.EOF && b.part.padded {
+			b.decoder, err = nil, nil
+		}
+	}
+	return n, err
+}
+
+// untilPadding reads base64 up to the end of its padding.
+type untilPadding struct {
+	src    *bufio.Reader
+	padded bool
+}
+
+func (u *untilPadding) Read(p []byte) (int, error) {
+	if u.padded {
+		return 0, io.EOF
+	}
+	next, err := u.src.Peek(min(len(p)+1, u.src.Size()))
+	if len(next) == 0 || err != nil && err != io.EOF {
+		return 0, err
+	}
+	n := min(len(p), len(next))
+	if i := bytes.IndexByte(next[:n], '='); i >= 0 {
+		n, u.padded = i+1, !bytes.HasPrefix(next[i+1:], []byte("="))
+	}
+	return u.src.Read(p[:n])
 }
 
 // joinedFiles reads files one after another. There may be more than a process can hold open.

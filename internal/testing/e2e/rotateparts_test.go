@@ -60,6 +60,15 @@ func TestRotateAndRepairParts(t *testing.T) {
 	c.run(12, "`tae-client repair` restores it", nil, "decrypt", "--aad", "monday", binary[0])
 	repair(0, "missing layers added from about byte 1000", append([]string{"--aad", "monday"}, binary...)...)
 	repair(0, "missing layers added", append([]string{"--aad", "monday"}, text...)...)
+	var singly []string // each is padded
+	for _, name := range binary {
+		part, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		singly = append(singly, writeParts(t, name+".b64", append(base64.StdEncoding.AppendEncode(nil, part), '\n'), 1<<20)...)
+	}
+	repair(0, "missing layers added", append([]string{"--aad", "monday"}, singly...)...)
 	repair(12, "no associated data was given", binary...)
 	repair(12, "a part is missing", "--aad", "monday", binary[0], binary[2])
 	repair(3, "must be the first part", binary[1:]...)
