@@ -22,6 +22,9 @@ func splitCode(code string) (words sqlWords) {
 			code = strings.ReplaceAll(code, `"`, " ")
 		}
 	}
+	// The search would read to the end for each comment that is not closed.
+	unclosed := strings.LastIndex(code, "*/") + 1
+	code = code[:unclosed] + strings.ReplaceAll(code[unclosed:], "/*", "/ *")
 	for _, word := range codeWord.FindAllString(code, -1) {
 		switch quote := word[:1]; {
 		case strings.HasPrefix(word, "--"), strings.HasPrefix(word, "/*"):
@@ -85,7 +88,7 @@ func (w sqlWords) assigns(column string) bool {
 	return false
 }
 
-// A write is the target of an INSERT, REPLACE, MERGE or UPDATE.
+// A write is the target of an INSERT, REPLACE, MERGE, UPDATE or REFRESH.
 type write struct {
 	schema, name string
 	listed       bool // the statement names the columns that it sets
@@ -101,6 +104,12 @@ func (w sqlWords) writes() (all []write) {
 		case (word == "insert" || word == "merge" || word == "replace" && w.at(i-1) != "or") && w.at(at) == "into":
 			schema, name, end := w.name(at + 1)
 			all = append(all, write{schema, name, w.at(end) == "(" && !w.is(end+1, "select", "with", "values")})
+		case word == "refresh" && w.at(at) == "materialized":
+			if at += 2; w.at(at) == "concurrently" {
+				at++
+			}
+			schema, name, _ := w.name(at)
+			all = append(all, write{schema, name, false})
 		case word == "update" && !w.is(i-1, "for", "key", "do") && !w.is(at, "set", "then", ",", ")"):
 			statement := w[i:]
 			if end := slices.Index(statement, ";"); end >= 0 {

@@ -12,6 +12,8 @@ var writingCode = map[string]string{
 	`SELECT v INTO x FROM t FOR UPDATE; RAISE 'cannot insert into t'; /* update t set */`:           "[]",
 	`IF tg_op = 'UPDATE' THEN EXECUTE format('UPDATE %I SET v = $1', name); END IF`:                 "[{ % true}]",
 	`EXECUTE 'INSERT INTO history VALUES ($1)' USING new.v`:                                         "[{ history false}]",
+	`/* update a set */* EXECUTE 'SELECT ''logs/*''; INSERT INTO t VALUES ($1)'`:                    "[{ t false}]",
+	`REFRESH MATERIALIZED VIEW a; REFRESH MATERIALIZED VIEW CONCURRENTLY s.b`:                       "[{ a false} {s b false}]",
 }
 
 func TestWrites(t *testing.T) {

@@ -39,8 +39,13 @@ func (sqlite) triggerCode(ctx context.Context, q Querier, t *Table, column strin
 		}
 		return nil
 	}, sqliteTriggers, t.Name)
+	for i := 0; err == nil && i < len(all); i++ {
+		all[i].body, err = withDefinitions(ctx, q, sqliteDefinitions, all[i].body)
+	}
 	return all, err
 }
+
+const sqliteDefinitions = `SELECT sql FROM sqlite_master WHERE type = 'view' AND lower(name) IN (SELECT value FROM json_each(?1))`
 
 const postgresBody = `CASE WHEN l.lanname IN ('c', 'internal') THEN '' WHEN p.prosrc = '' THEN pg_get_functiondef(p.oid) ELSE p.prosrc END`
 
@@ -57,9 +62,11 @@ UNION SELECT 'rule', rulename, substring(pg_get_ruledef(r.oid) FROM '\sDO\s(.*)'
 FROM family JOIN pg_rewrite r ON ev_class = id WHERE ev_enabled <> 'D' AND (ev_type = '2' OR ev_type = '3' AND $2::text = '')
 ORDER BY 1, 2`
 
-const postgresFunctions = `
+const postgresDefinitions = `
 SELECT ` + postgresBody + ` FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang
-WHERE lower(p.proname) IN (SELECT json_array_elements_text($1::text::json)) AND p.pronamespace <> 'pg_catalog'::regnamespace`
+WHERE lower(p.proname) IN (SELECT json_array_elements_text($1::text::json)) AND p.pronamespace <> 'pg_catalog'::regnamespace
+UNION ALL SELECT pg_get_viewdef(oid) FROM pg_class WHERE relkind IN ('v', 'm')
+AND lower(relname) IN (SELECT json_array_elements_text($1::text::json)) AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)`
 
 func (postgres) triggerCode(ctx context.Context, q Querier, t *Table, column string) (all []triggerCode, err error) {
 	err = Each(ctx, q, func(rows *sql.Rows) error {
@@ -74,17 +81,22 @@ func (postgres) triggerCode(ctx context.Context, q Querier, t *Table, column str
 		return err
 	}, postgresTriggerCode, t.SQL, column)
 	for i := 0; err == nil && i < len(all); i++ {
-		all[i].body, err = withFunctions(ctx, q, all[i].body)
+		all[i].body, err = withDefinitions(ctx, q, postgresDefinitions, all[i].body)
 	}
 	return all, err
 }
 
-// withFunctions appends the bodies of the functions that code calls, directly or not.
-func withFunctions(ctx context.Context, q Querier, code sqlWords) (sqlWords, error) {
+// withDefinitions appends the code of the functions and views that code uses, directly or not.
+// The query returns it for a JSON array of names.
+func withDefinitions(ctx context.Context, q Querier, query string, code sqlWords) (sqlWords, error) {
 	for seen := map[string]bool{}; ; {
 		var called []string
 		for i, word := range code {
-			if code.at(i+1) == "(" && !seen[word] {
+			before := i - 1
+			if code.at(before) == "." {
+				before -= 2
+			}
+			if !seen[word] && (code.at(i+1) == "(" || code.is(before, "from", "join", "using", "view", "concurrently")) {
 				seen[word], called = true, append(called, word)
 			}
 		}
@@ -97,7 +109,7 @@ func withFunctions(ctx context.Context, q Querier, code sqlWords) (sqlWords, err
 			err := rows.Scan(&body)
 			code = append(append(code, ";"), splitCode(body)...)
 			return err
-		}, postgresFunctions, string(names))
+		}, query, string(names))
 		if err != nil {
 			return nil, err
 		}

@@ -35,6 +35,16 @@ func TestCopiesAreBroughtAlong(t *testing.T) {
 	f.pass(Source{}, checking, counts{3, 4, 0, 0})
 }
 
+func TestCopiesMadeThroughViews(t *testing.T) {
+	f := newFixture(t, sqltest.SQLite(t))
+	f.exec(`CREATE TABLE cards (id integer PRIMARY KEY, v); CREATE TABLE report (id integer PRIMARY KEY, card);
+		INSERT INTO cards VALUES (1, 'BASE64'); INSERT INTO report VALUES (1, 'BASE64');
+		CREATE VIEW renamed AS SELECT id, v AS card FROM cards; CREATE VIEW front AS SELECT * FROM renamed;
+		CREATE TRIGGER copy AFTER UPDATE ON cards BEGIN REPLACE INTO report SELECT * FROM front WHERE id = new.id; END`)
+	f.pass(cards, rotating, counts{2, 0, 0, 0})
+	f.decrypts("SELECT card FROM report", secret)
+}
+
 type anywhere struct{}
 
 func (anywhere) CheckDatabase(string) error { return nil }

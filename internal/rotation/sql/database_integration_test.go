@@ -137,6 +137,17 @@ func (f fixture) testPostgresCopies() {
 	}
 	f.expect("SELECT count(changed) FROM cards", "0")
 	f.pass(Source{}, checking, counts{2, 5, 0, 0})
+
+	f.exec(`CREATE TABLE tickets (id int PRIMARY KEY, v text); INSERT INTO tickets VALUES (1, 'BASE64');
+		CREATE MATERIALIZED VIEW summary AS SELECT v AS ticket FROM tickets;
+		CREATE FUNCTION renew() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN REFRESH MATERIALIZED VIEW public.summary; RETURN NULL; END$$;
+		CREATE TRIGGER renew AFTER UPDATE ON tickets EXECUTE FUNCTION renew()`)
+	tickets := Source{Table: "tickets", Columns: []string{"v"}}
+	f.pass(tickets, rotating, counts{1, 0, 1, 0}, "materialized view; refresh")
+	f.pass(tickets, checking, counts{1, 1, 0, 0})
+	f.exec("REFRESH MATERIALIZED VIEW summary")
+	f.pass(tickets, checking, counts{0, 2, 0, 0})
+	f.exec("DROP TABLE tickets CASCADE")
 }
 
 func (f fixture) testAuditLog() {
