@@ -77,6 +77,9 @@ type Store struct {
 	Oldest uint16 `json:"oldest,omitempty"`
 	// Hidden counts copies in an old epoch that a later pass cannot see, such as hard links.
 	Hidden uint64 `json:"hidden,omitempty"`
+	// Incidental is the part of Current and LeftBehind that comes and goes while the data
+	// stays: index keys, and unreadable items of no known keyset.
+	Incidental uint64 `json:"incidental,omitempty"`
 	// Steady is set unless the store is expected to lose most of its objects at times.
 	Steady bool `json:"steady,omitempty"`
 }

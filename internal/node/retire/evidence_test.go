@@ -48,6 +48,9 @@ func TestWhichEpochsAStoreConcerns(t *testing.T) {
 	left := storereport.Store{Name: "s", Verdict: storereport.LeftBehind, LeftBehind: 1}
 	leftIn2, linked := left, clean(1)
 	leftIn2.Oldest, linked.Hidden = 2, 1
+	partly, unreadable := leftIn2, clean(20)
+	partly.NotExamined = 1
+	unreadable.Verdict, unreadable.LeftBehind, unreadable.Incidental = storereport.LeftBehind, 40, 40
 	var refilled []pass
 	for i := range 30 {
 		refilled = append(refilled, passAt(1+i, 3, clean(uint64(1+i))))
@@ -68,6 +71,8 @@ func TestWhichEpochsAStoreConcerns(t *testing.T) {
 		"failed, then clean":            {[]pass{passAt(1, 3, failed), passAt(2, 3, clean(20))}, ""},
 		"left behind":                   {[]pass{passAt(1, 3, left)}, "123"},
 		"left behind in a known epoch":  {[]pass{passAt(1, 3, leftIn2)}, "23"},
+		"left behind, partly examined":  {[]pass{passAt(1, 3, partly)}, "123"},
+		"unreadable items removed":      {[]pass{passAt(1, 3, unreadable), passAt(2, 3, clean(20))}, ""},
 		"clean in an earlier pass":      {[]pass{passAt(2, 3, left), passAt(1, 3, clean(20))}, "123"},
 		"unclean in an earlier pass":    {[]pass{passAt(2, 3, clean(20)), passAt(1, 3, left)}, "123"},
 		"missing":                       {[]pass{passAt(1, 3, other)}, "23"},

@@ -96,7 +96,7 @@ func (s *remembered) update(found storereport.Store, p pass) {
 	switch {
 	case found.Verdict == storereport.Clean:
 		from = p.Epoch
-	case found.Verdict == storereport.LeftBehind:
+	case found.Verdict == storereport.LeftBehind && found.NotExamined == 0:
 		from = min(found.Oldest, p.Epoch)
 	case found.Verdict == storereport.NotExamined, found.LeftBehind > 0, found.NotExamined > 0:
 		from = 0
@@ -108,7 +108,7 @@ func (s *remembered) update(found storereport.Store, p pass) {
 		return
 	}
 	if complete {
-		s.recount(count, found.Steady)
+		s.recount(count-min(count, found.Incidental), found.Steady)
 	}
 	if s.Lost > 0 {
 		from = min(s.From, from)

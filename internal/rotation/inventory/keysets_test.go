@@ -137,6 +137,25 @@ func TestOnePassForManyKeysets(t *testing.T) {
 	}
 }
 
+func TestUnreadableFileIsNoLossOfOtherKeysets(t *testing.T) {
+	c := tenantCluster(t)
+	s, app := newTenants(t, c, "tenant", 2, 2), c.Client("app")
+	c.Create("tenant-2") // has no object
+	object, err := os.ReadFile(s.path(0))
+	check(t, err)
+	check(t, os.WriteFile(s.path(9), object[:10], 0o600))
+	if got, _ := s.pass(t, app, Options{}); got != "left_behind 0/1/1;left_behind 0/1/1;left_behind 0/0/1;" {
+		t.Fatal(got)
+	}
+	check(t, os.Remove(s.path(9)))
+	_, all := s.pass(t, app, Options{})
+	for _, summary := range all {
+		if remarks := append(summary.Problems(), summary.Warnings...); len(remarks) > 0 {
+			t.Errorf("%s: %q", summary.Keyset, remarks)
+		}
+	}
+}
+
 func TestWatcherFollowsAPattern(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := tenantCluster(t)

@@ -130,9 +130,13 @@ func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options
 type share struct {
 	rotated               int
 	current, left, failed int // in the check
+	data                  int // those of them that are in no dependent store
 }
 
 func (s *share) count(x rotation.Result, checking bool) {
+	if s != nil && checking && x.Store.Dependent == "" && (x.Notable || x.State == client.RotateCurrent) {
+		s.data++
+	}
 	switch {
 	case s == nil:
 	case x.State == client.RotateMoved:
@@ -162,6 +166,7 @@ func (v *visit) outcome(keysetID string) Outcome {
 			}
 		}
 		o.Current, o.LeftBehind, o.NotExamined, o.NotCovered = uint64(own.Current), uint64(own.Moved+own.Failed), uint64(own.AtRisk), own.NotCovered
+		o.Incidental = o.Current + o.LeftBehind - uint64(v.shares[keysetID].data)
 		// Not every keyset of a pattern has objects in every store.
 		o.Verdict, o.Error = store.judge(&own, v.report.CurrentData()+v.report.Moved == 0)
 		if own.Moved > 0 && own.Moved == v.shares[keysetID].left && own.Failed+own.AtRisk == 0 {
@@ -183,7 +188,9 @@ func (v *visit) outcome(keysetID string) Outcome {
 // that the inventory forgets. allow_skipped does not waive that, since exclude can name it.
 func (v *visit) requireCoverage(o *Outcome, keysetID string, all []sql.Coverage) {
 	gaps, err := v.coverage.Gaps(keysetID, all, v.store.Exclude)
-	o.NotExamined += uint64(len(gaps))
+	if o.NotExamined += uint64(len(gaps)); err != nil || len(gaps) > 0 {
+		o.Oldest = 0
+	}
 	switch {
 	case o.Verdict != storereport.Clean:
 	case err != nil:
