@@ -156,6 +156,19 @@ func TestUnreadableFileIsNoLossOfOtherKeysets(t *testing.T) {
 	}
 }
 
+func TestNewEpochDuringAPassForManyKeysets(t *testing.T) {
+	c := tenantCluster(t)
+	s := newTenants(t, c, "tenant", 3, 3)
+	got, _ := s.pass(t, c.Client("app"), Options{CheckOnly: true, Progress: func(_, _ int, _ string, objects int) {
+		if objects == 3 {
+			c.Rotate("tenant-1")
+		}
+	}})
+	if got != "clean 0/1/0;failed 0/1/0;clean 0/1/0;" {
+		t.Error(got)
+	}
+}
+
 func TestWatcherFollowsAPattern(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := tenantCluster(t)

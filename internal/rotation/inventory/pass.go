@@ -161,7 +161,26 @@ func (inv *Inventory) run(ctx context.Context, c *client.Client, names []string,
 			s.Stores = append(s.Stores, outcome)
 		}
 	}
+	all[1:].confirmEpochs(ctx, c) // each check has confirmed that of the first
 	return all, leftOut
+}
+
+// confirmEpochs fails the stores whose objects were current when they were read, but no longer are.
+func (all Summaries) confirmEpochs(ctx context.Context, c *client.Client) {
+	errs := forEach(len(all), func(i int) error {
+		active, err := rotation.ActiveKeyset(ctx, c.Keyset(all[i].Keyset))
+		if err == nil && active.Epoch > all[i].Epoch {
+			err = fmt.Errorf("epoch %d became active during the pass; rotate and check again", active.Epoch)
+		}
+		return err
+	})
+	for i, err := range errs {
+		for j := range all[i].Stores {
+			if o := &all[i].Stores[j]; err != nil && o.Verdict == storereport.Clean && o.Current > 0 {
+				o.Verdict, o.Error = storereport.Failed, err.Error()
+			}
+		}
+	}
 }
 
 type phase struct {
