@@ -21,6 +21,9 @@ var ErrNotRegular = errors.New("not a regular file")
 type Options struct {
 	// Perm is the mode of a new file, before the umask. Zero means 0600.
 	Perm fs.FileMode
+	// Public sets the mode 0644, regardless of Perm, the umask and the replaced file. A chmod
+	// by name after the write could follow a link that the directory's owner has put there.
+	Public bool
 	// Exclusive fails with fs.ErrExist instead of replacing anything.
 	Exclusive bool
 	// NoFollow fails with ErrNotRegular if the path is a symbolic link. By default the
@@ -167,6 +170,11 @@ func (f *File) Commit() error {
 	if old != nil {
 		if err := f.copyMetadata(old); err != nil {
 			return err
+		}
+	}
+	if f.opts.Public {
+		if err := f.file.Chmod(0o644); err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, errors.ErrUnsupported) { // some file systems have no modes
+			return f.pathError("set the mode of", err)
 		}
 	}
 	if err := f.file.Sync(); err != nil {

@@ -96,3 +96,15 @@ func TestOwnership(t *testing.T) {
 	replaceAsUser()
 	expectAccess(t, "f", 0o644, testACL(0, 4))
 }
+
+func TestPublicModeIsSetBeforeTheRename(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o077))
+	oldFile(t, 0o600)
+	for _, path := range []string{"f", "new"} {
+		var f *File
+		f, err := Create(path, Options{Public: true, Precommit: func() error { expectAccess(t, f.temp, 0o644, nil); return nil }})
+		must(t, err)
+		must(t, f.Commit())
+		expectAccess(t, path, 0o644, nil)
+	}
+}

@@ -182,13 +182,14 @@ func (s *Store) store(certs []*protocol.Certificate) error {
 	if len(text) > maxFile {
 		return fmt.Errorf("%s: %w; remove the lines of deleted keysets", file, textfile.ErrTooLarge)
 	}
-	if err := atomicfile.WriteBytes(file, text, atomicfile.Options{NoFollow: true, Perm: 0o644}); err != nil {
+	// Public: a service must read what root's command stored.
+	if err := atomicfile.WriteBytes(file, text, atomicfile.Options{NoFollow: true, Public: true}); err != nil {
 		return err
 	}
 	if info, err := os.Stat(file); err == nil {
 		s.stored, s.seen = stored, info
 	}
-	return os.Chmod(file, 0o644) // regardless of the umask: a service must read what root's command stored
+	return nil
 }
 
 // with returns the records after adding certs, or nil if the file needs no change.

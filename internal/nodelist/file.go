@@ -35,11 +35,8 @@ func Save(configFile string, base, l *List) error {
 	if err != nil {
 		return err
 	}
-	file := File(configFile)
-	if err := atomicfile.WriteBytes(file, append(b, '\n'), atomicfile.Options{NoFollow: true}); err != nil {
-		return err
-	}
-	return os.Chmod(file, 0o644) // regardless of the umask: a service must read what root's command stored
+	// Public: a service must read what root's command stored.
+	return atomicfile.WriteBytes(File(configFile), append(b, '\n'), atomicfile.Options{NoFollow: true, Public: true})
 }
 
 // Load returns the stored replacement of base, or base itself if there is none. A damaged
