@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/knownkeysets"
 	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
@@ -171,6 +172,13 @@ func (c *Client) newestOf(certs []shownBy) (*protocol.Certificate, error) {
 	return nil, fmt.Errorf("%w: nodes show two different keysets named %s, %v and %v", ErrDispute, lines[0].newest.Name, lines[0].newest.Keyset, lines[1].newest.Keyset)
 }
 
+// outdated reports whether a held certificate contradicts what another process has recorded since.
+// Following it is then not enough: its former t could sign a successor that replaces the record.
+func (c *Client) outdated(held *protocol.Certificate) bool {
+	_, conflict := errors.AsType[*knownkeysets.ConflictError](c.records.Admit(held, c.roster.Load().thresholdSet))
+	return conflict
+}
+
 // learn adopts a newer certificate that came with a node's refusal.
 func (c *Client) learn(place int, err error) {
 	var r *protocol.Refusal
@@ -183,10 +191,13 @@ func (c *Client) learn(place int, err error) {
 	}
 	// Only for a known name: otherwise one node could plant any certificate by refusing a
 	// request for another keyset. For an unknown name, certificate asks all nodes.
-	if known := c.certs.known(cert.Name); known == nil || !cert.Newer(known) || cert.BornRetired() {
+	known := c.certs.known(cert.Name)
+	if known == nil || !cert.Newer(known) || cert.BornRetired() {
 		return
 	}
-	err = c.verify(cert)
+	if err = c.verify(cert); err == nil && c.outdated(known) {
+		err = c.records.Admit(cert, c.roster.Load().thresholdSet)
+	}
 	if err == nil {
 		if !c.certs.held(cert, place) {
 			return

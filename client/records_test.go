@@ -8,9 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/dprf/ristretto"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/knownkeysets"
 	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/sig/bls"
 )
 
 // reshare makes the members, and no other node, show a certificate of this version.
@@ -77,6 +80,46 @@ func TestGameRedirectAcrossRestarts(t *testing.T) {
 				t.Errorf("control: %s, %v", list, err)
 			}
 		})
+	}
+}
+
+// reshare3 returns a TAE3 certificate, whose t may differ from that of an earlier version.
+func (s *stage) reshare3(members string, threshold int, version uint32) *protocol.Certificate {
+	cert := &protocol.Certificate{Terms: s.show("", members, threshold).Terms}
+	cert.Suite, cert.Version, cert.Generation, cert.Attempt = protocol.SuiteTAE3, version, version, uint16(version)
+	key, err := ristretto.Suite{}.Point().Base().MarshalBinary()
+	s.check(err)
+	sigKey, err := bls.KeyGroup{}.Point().Base().MarshalBinary()
+	s.check(err)
+	for range threshold {
+		cert.KeyPoly, cert.SigPoly = append(cert.KeyPoly, [dprf.ElementSize]byte(key)), append(cert.SigPoly, [bls.PublicKeySize]byte(sigKey))
+	}
+	for _, id := range members {
+		cert.Signatures = append(cert.Signatures, cert.Sign(stageKey(id)))
+	}
+	return cert
+}
+
+// An idle process holds 2 of 3 while another records a reshare to 3 of 3. Two nodes then sign a
+// successor of the former. In the control, nobody has recorded the reshare.
+func TestGameIdleProcessKeepsTheRecord(t *testing.T) {
+	for name, game := range map[string]struct {
+		members           string
+		recorded, follows bool
+	}{"two nodes": {"12", true, false}, "control": {"12", false, true}, "all nodes": {"123", true, true}} {
+		s := newStage(t, "123", "")
+		idle := s.open()
+		s.check(idle.certs.follow(s.reshare3("123", 2, 1)))
+		if game.recorded {
+			s.open().remember(s.reshare3("123", 3, 2))
+		}
+		next := s.reshare3(game.members, 2, 3)
+		idle.learn(1, &protocol.Refusal{Code: protocol.CodeGeneration, Certificate: next.Append(nil)})
+		idle.remember(idle.certs.known("orders"))
+		recorded, _, err := s.open().records.Threshold(idle.memberKeys())
+		if idle.certs.has(next) != game.follows || (recorded == 2) != game.follows || err != nil {
+			t.Errorf("%s: the record has t = %d, %v; not adopted: %v", name, recorded, err, idle.certs.whyNotAdopted("orders"))
+		}
 	}
 }
 
