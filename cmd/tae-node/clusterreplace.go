@@ -42,8 +42,8 @@ verify the new certificates and stop serving.` + severalEpochsHelp,
 			}
 			for pair := range slices.Chunk(args, 2) {
 				r.Old, r.Descriptors = append(r.Old, pair[0]), append(r.Descriptors, pair[1])
-				warnAboutReplacement(c, r.Dir, "", pair[0])
 			}
+			warnAboutReplacement(c, r.Dir, "", r.Old...)
 			return replaceNode(c, &r)
 		},
 	}

@@ -145,13 +145,18 @@ func warnAboutArchives(c *cobra.Command, dir string, after func(active *admin.Ke
 	}
 }
 
-// warnAboutReplacement is warnAboutArchives for all keysets of a node that is replaced, or for one.
-func warnAboutReplacement(c *cobra.Command, dir, keyset, old string) {
+// warnAboutReplacement is warnAboutArchives for all keysets of the nodes that are replaced, or for one.
+func warnAboutReplacement(c *cobra.Command, dir, keyset string, old ...string) {
 	warnAboutArchives(c, dir, func(k *admin.KeysetInfo) ([]string, int) {
-		i := slices.Index(k.Members, old)
-		if i < 0 || keyset != "" && k.Name != keyset {
+		if keyset != "" && k.Name != keyset {
 			return nil, 0
 		}
-		return slices.Replace(slices.Clone(k.Members), i, i+1, ""), k.T
+		members := slices.Clone(k.Members)
+		for i, name := range members {
+			if slices.Contains(old, name) {
+				members[i] = ""
+			}
+		}
+		return members, k.T
 	})
 }
