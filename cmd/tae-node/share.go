@@ -262,15 +262,23 @@ func backupExit(err error) error {
 func printBackup(w io.Writer, b *backup.Backup, jsonOut bool) error {
 	list := b.Epochs()
 	if jsonOut {
+		type epoch struct {
+			backup.Epoch
+			Members []config.PublicKey `json:"members"`
+		}
+		var epochs []epoch
+		for _, e := range list {
+			epochs = append(epochs, epoch{e, e.Members})
+		}
 		return cli.PrintJSON(w, struct {
-			Schema   int            `json:"schema_version"`
-			Cluster  string         `json:"cluster"`
-			Node     string         `json:"node"`
-			Key      string         `json:"key"`
-			Made     time.Time      `json:"made"`
-			Identity bool           `json:"identity"`
-			Epochs   []backup.Epoch `json:"epochs"`
-		}{1, b.Cluster, b.Node, config.PublicKey(b.Key).String(), b.Made, b.HasIdentity(), list})
+			Schema   int       `json:"schema_version"`
+			Cluster  string    `json:"cluster"`
+			Node     string    `json:"node"`
+			Key      string    `json:"key"`
+			Made     time.Time `json:"made"`
+			Identity bool      `json:"identity"`
+			Epochs   []epoch   `json:"epochs"`
+		}{1, b.Cluster, b.Node, config.PublicKey(b.Key).String(), b.Made, b.HasIdentity(), epochs})
 	}
 	identity := "without the identity"
 	if b.HasIdentity() {

@@ -73,7 +73,7 @@ type Epoch struct {
 	// the keys.
 	Certificate string `json:"certificate"`
 	// Members are the members' public keys, in the order of their indices.
-	Members []config.PublicKey `json:"members"`
+	Members []config.PublicKey `json:"-"`
 }
 
 // Epochs lists what is in the backup.
