@@ -1,9 +1,9 @@
 package config
 
 import (
-	"path/filepath"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 )

@@ -1,13 +1,13 @@
 package config
 
 import (
-	"strings"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
