@@ -93,8 +93,13 @@ func (m *membership) vote(ctx context.Context, r *roster) *nodelist.List {
 	if r.thresholdSet {
 		recorded = 0
 	}
-	tally := nodelist.NewTally(r.list, max(k, recorded))
-	m.c.askAll(ctx, r.listed, nodelist.Request(), 1, func(_ int, answer []byte) (bool, error) { return tally.Add(answer), nil })
+	// The vote lasts until it is also decided without the records, or the warning below would
+	// depend on the order of the answers.
+	tally, unrecorded := nodelist.NewTally(r.list, max(k, recorded)), nodelist.NewTally(r.list, k)
+	m.c.askAll(ctx, r.listed, nodelist.Request(), 1, func(_ int, answer []byte) (bool, error) {
+		decided := tally.Add(answer)
+		return unrecorded.Add(answer) && decided, nil
+	})
 	if list := tally.Result(); list != nil && err == nil {
 		return list
 	}
