@@ -198,7 +198,7 @@ func TestIntegrationConsole(t *testing.T) {
 		b.sees(t, "#epochs", "Destruction held")
 		b.checkLayout(t, "keyset")
 		b.runCopied(t, "keyset destroy orders")
-		b.sees(t, "#epochs", "Destruction scheduled")
+		b.sees(t, "#epochs", "Destruction postponed") // the report still has a store left behind
 	})
 	step("clients and audit", func(t *testing.T) {
 		b.open(t, "clients")
