@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/protocol"
@@ -126,15 +128,29 @@ func describe(info *client.KeysetInfo) key {
 	return k
 }
 
+// lookupsInFlight bounds the certificates that a listing fetches at once. A node takes 128
+// requests of one client by default, and other callers need some of them.
+const lookupsInFlight = 100
+
 // listKeys lists the served keysets. A name that a node reports counts only with a certificate.
 func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
 	reported, err := a.reportedKeysets(ctx)
 	if err != nil {
 		return answer{err: err}
 	}
+	faults := make([]error, len(reported))
+	var group errgroup.Group
+	group.SetLimit(lookupsInFlight)
+	for i, name := range reported {
+		group.Go(func() error {
+			_, _, faults[i] = a.keyset(ctx, name)
+			return nil
+		})
+	}
+	_ = group.Wait()
 	var keys []string
-	for _, name := range reported {
-		if _, _, err := a.keyset(ctx, name); err == nil {
+	for i, name := range reported {
+		if err := faults[i]; err == nil {
 			keys = append(keys, name)
 		} else if code := statusOf(err); code != http.StatusBadRequest && code != http.StatusForbidden {
 			return answer{err: err}
