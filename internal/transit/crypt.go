@@ -61,8 +61,12 @@ func decryptFile(ctx context.Context, k *client.Keyset, item client.Item) ([]byt
 		return nil, err
 	}
 	defer r.Close()
+	return readVerified(r, len(item.Data))
+}
+
+func readVerified(r io.Reader, objectSize int) ([]byte, error) {
 	// The buffer never grows, which would leave copies of the plaintext behind.
-	plain := bytes.NewBuffer(make([]byte, 0, len(item.Data)+bytes.MinRead))
+	plain := bytes.NewBuffer(make([]byte, 0, objectSize+bytes.MinRead))
 	if _, err := plain.ReadFrom(r); err != nil {
 		clear(plain.Bytes())
 		return nil, err
