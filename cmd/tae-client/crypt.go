@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/filetree"
 	"github.com/tae/tae/internal/output"
 )
 
@@ -77,14 +78,19 @@ func (p pipeInput) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// encryptFlags are the flags of the encrypt command.
+type encryptFlags struct {
+	aad                   aadFlags
+	tree                  treeFlags
+	output, mode          string
+	armored, crossChecked bool
+}
+
 func encryptCommand(g *global) *cobra.Command {
-	var aad aadFlags
-	var outName string
-	var armored, crossChecked bool
-	var mode string
+	f := &encryptFlags{}
 	c := &cobra.Command{
-		Use:   "encrypt [FILE]",
-		Short: "Encrypt a file or standard input",
+		Use:   "encrypt [FILE | --output-dir DIR PATH...]",
+		Short: "Encrypt files or standard input",
 		Long: `Encrypt a file or standard input of any length, in constant memory.
 
 With -o the file appears only when it is complete. A replaced file keeps its permissions;
@@ -97,59 +103,101 @@ commits to all of it. Anything else becomes a "pipe" object, which is signed at 
 A producer that fails closes its pipe like one that succeeds, and the partial input is
 encrypted. In scripts, use "set -o pipefail" and discard the output on any failure.
 
+With --output-dir, each PATH is a file or a directory, and NAME becomes DIR/NAME.tae.
+` + treeHelp + `
+
 --mode selects how the object is re-encrypted under a new epoch (see docs/uae.md):
   layered  hides the number of rotations; 32 bytes per rotation that the keyset allows
   sealed   smaller; reveals that the object was rotated
   lattice  very many rotations; needs tamper-free storage, and decryptions are counted
   recrypt  very many rotations; slow
 The last two read the input twice, and buffer a pipe in an encrypted temporary file.`,
-		Example: "  tae-client encrypt --aad backups/2026 -o backup.tae backup.tar\n  tar c . | tae-client encrypt > backup.tae",
-		Args:    optionalInput,
+		Example: "  tae-client encrypt --aad backups/2026 -o backup.tae backup.tar\n  tar c . | tae-client encrypt > backup.tae\n  tae-client encrypt --output-dir encrypted invoices",
+		Args:    f.tree.checkArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			if outName == "" && !armored && cli.IsTerminal(c.OutOrStdout()) {
-				return exit.With(exit.Usage, errors.New("refusing to write binary output to a terminal; use -o FILE or --armor, or force it with -o -"))
+			if f.tree.dir != "" {
+				return f.runTree(c, g, args)
 			}
-			ad, err := aad.read()
-			if err != nil {
-				return err
-			}
-			in, err := openInput(args)
-			if err != nil {
-				return err
-			}
-			defer in.Close()
-			if err := aad.checkSeparate(in); err != nil {
-				return err
-			}
-			out, err := g.output(c, outName, output.Input(in).Replaceable())
-			if err != nil {
-				return err
-			}
-			cl, err := g.open(c.Context(), client.WithLogger(slog.New(warningHandler{out: c.ErrOrStderr()})))
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
-			k := cl.Keyset(g.keyset)
-			if crossChecked {
-				k = k.CrossChecked()
-			}
-			if mode != "" {
-				if k, err = k.WithMode(mode); err != nil {
-					return exit.With(exit.Usage, err)
-				}
-			}
-			defer showProgress(c, in, outName)()
-			return encrypt(c.Context(), k, wholeInput(c.Context(), in), out, armored, ad)
+			return f.run(c, g, args)
 		},
 	}
-	aad.add(c)
-	c.Flags().StringVarP(&outName, "output", "o", "", "output file, written atomically (default: standard output)")
-	c.Flags().BoolVar(&armored, "armor", false, "write ASCII-armored text")
-	c.Flags().StringVar(&mode, "mode", "", "rotation mode: sealed, layered, lattice or recrypt (default: layered if the keyset offers it)")
+	f.aad.add(c)
+	c.Flags().StringVarP(&f.output, "output", "o", "", "output file, written atomically (default: standard output)")
+	f.tree.add(c)
+	c.Flags().BoolVar(&f.armored, "armor", false, "write ASCII-armored text")
+	c.Flags().StringVar(&f.mode, "mode", "", "rotation mode: sealed, layered, lattice or recrypt (default: layered if the keyset offers it)")
 	cli.Values(c, "mode", "sealed", "layered", "lattice", "recrypt")
-	c.Flags().BoolVar(&crossChecked, "cross-check", false, "compare the responses of 2t-1 nodes, so that a faulty node cannot make the object undecryptable")
+	c.Flags().BoolVar(&f.crossChecked, "cross-check", false, "compare the responses of 2t-1 nodes, so that a faulty node cannot make the object undecryptable")
 	return c
+}
+
+func (f *encryptFlags) run(c *cobra.Command, g *global, args []string) error {
+	if f.output == "" && !f.armored && cli.IsTerminal(c.OutOrStdout()) {
+		return exit.With(exit.Usage, errors.New("refusing to write binary output to a terminal; use -o FILE or --armor, or force it with -o -"))
+	}
+	aad, err := f.aad.read()
+	if err != nil {
+		return err
+	}
+	in, err := openInput(args)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if err := f.aad.checkSeparate(in); err != nil {
+		return err
+	}
+	out, err := g.output(c, f.output, output.Input(in).Replaceable())
+	if err != nil {
+		return err
+	}
+	cl, k, err := f.open(c, g)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	defer showProgress(c, in, f.output)()
+	return encrypt(c.Context(), k, wholeInput(c.Context(), in), out, f.armored, aad)
+}
+
+func (f *encryptFlags) runTree(c *cobra.Command, g *global, args []string) error {
+	aad, err := f.aad.read()
+	if err != nil {
+		return err
+	}
+	cl, k, err := f.open(c, g)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if _, err := k.Info(c.Context()); err != nil { // once, instead of for every file
+		return err
+	}
+	return f.tree.run(c, filetree.Job{Inputs: args, Convert: func(ctx context.Context, dst client.File, src *os.File) (filetree.Author, error) {
+		if f.armored {
+			return filetree.Author{}, encryptPipe(ctx, k, dst, src, true, aad)
+		}
+		return filetree.Author{}, k.EncryptFile(ctx, dst, src, aad)
+	}})
+}
+
+// open returns a client, which the caller closes, and the keyset as the flags set it up.
+func (f *encryptFlags) open(c *cobra.Command, g *global) (*client.Client, *client.Keyset, error) {
+	cl, err := g.open(c.Context(), client.WithLogger(slog.New(warningHandler{out: c.ErrOrStderr()})))
+	if err != nil {
+		return nil, nil, err
+	}
+	k := cl.Keyset(g.keyset)
+	if f.crossChecked {
+		k = k.CrossChecked()
+	}
+	if f.mode != "" {
+		if k, err = k.WithMode(f.mode); err != nil {
+			cl.Close()
+			return nil, nil, exit.With(exit.Usage, err)
+		}
+	}
+	return cl, k, nil
 }
 
 func encrypt(ctx context.Context, k *client.Keyset, in io.Reader, out *output.Target, armored bool, aad []byte) error {

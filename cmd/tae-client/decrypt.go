@@ -3,9 +3,11 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -15,24 +17,26 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/filetree"
 	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/protocol"
 )
 
 // decryptFlags are the flags of the decrypt command.
 type decryptFlags struct {
 	aad       aadFlags
+	context   []byte
+	tree      treeFlags
 	output    string
 	anyKeyset bool
-
-	layered bool // the input, once its header is read
 }
 
 func decryptCommand(g *global) *cobra.Command {
 	f := &decryptFlags{}
 	c := &cobra.Command{
-		Use:   "decrypt [FILE]",
-		Short: "Decrypt a file or standard input",
+		Use:   "decrypt [FILE | --output-dir DIR PATH...]",
+		Short: "Decrypt files or standard input",
 		Long: `Decrypt a file or standard input, binary or armored, in constant memory. The client that
 encrypted the object is printed on standard error.
 
@@ -40,84 +44,169 @@ With -o a regular file appears only when the whole object is authenticated. Stan
 output, devices and FIFOs receive plaintext before that: discard it unless the exit code
 is 0. The client's key, configuration, cluster file and --aad-file are never replaced.
 
+The input may also be one "vault:vN:" value from the agent, of up to 64 MiB. Pass the
+request's context with --context, and its associated_data, decoded, with --aad or --aad-file.
+
+With --output-dir, each PATH is a file or a directory, and NAME.tae becomes DIR/NAME.
+` + treeHelp + `
+
 An object of another keyset than the selected one is refused. --any-keyset accepts every
 keyset that this client may use; do not pass it where the keyset separates tenants.`,
-		Example: "  tae-client decrypt --aad backups/2026 -o backup.tar backup.tae\n  tae-client decrypt < backup.tae | tar x",
-		Args:    optionalInput,
-		RunE:    func(c *cobra.Command, args []string) error { return f.run(c, g, args) },
+		Example: "  tae-client decrypt --aad backups/2026 -o backup.tar backup.tae\n  tae-client decrypt < backup.tae | tar x\n" +
+			"  tae-client decrypt --output-dir invoices encrypted\n  tae-client decrypt --context ZXU= value.txt",
+		Args: f.tree.checkArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.anyKeyset && c.Flags().Changed("keyset") {
+				return exit.With(exit.Usage, errors.New("--keyset and --any-keyset cannot be used together"))
+			}
+			aad, err := f.aad.read()
+			if err != nil {
+				return err
+			}
+			d := &decrypter{flags: f, g: g, aad: aad, notes: io.Discard}
+			if f.tree.dir != "" {
+				return d.runTree(c, args)
+			}
+			return d.run(c, args)
+		},
 	}
 	f.aad.add(c)
+	c.Flags().BytesBase64Var(&f.context, "context", nil, "the context that the agent was given, in `BASE64`")
 	c.Flags().StringVarP(&f.output, "output", "o", "", "output file, written atomically once authenticated (default: standard output)")
+	f.tree.add(c)
 	c.Flags().BoolVar(&f.anyKeyset, "any-keyset", false, "use the keyset in the object's header")
 	return c
 }
 
-func (f *decryptFlags) run(c *cobra.Command, g *global, args []string) error {
-	if f.anyKeyset && c.Flags().Changed("keyset") {
-		return exit.With(exit.Usage, errors.New("--keyset and --any-keyset cannot be used together"))
-	}
-	aad, err := f.aad.read()
-	if err != nil {
-		return err
-	}
+// A decrypter decrypts the inputs of one command, concurrently once it has its client.
+type decrypter struct {
+	flags *decryptFlags
+	g     *global
+	aad   []byte
+	notes io.Writer
+	cl    *client.Client
+	names keysetNames
+}
+
+func (d *decrypter) run(c *cobra.Command, args []string) error {
 	in, err := openInput(args)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := g.output(c, f.output, output.Input(in).Replaceable())
+	out, err := d.g.output(c, d.flags.output, output.Input(in).Replaceable())
 	if err != nil {
 		return err
 	}
-	src, err := armor.Detect(bufio.NewReaderSize(onlyReader{in}, 64<<10))
-	if err != nil {
-		return exit.With(exit.Input, err)
-	}
-	cl, err := g.open(c.Context())
+	src, err := detectObject(in)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	defer showProgress(c, in, f.output)()
+	if d.cl, err = d.g.open(c.Context()); err != nil {
+		return err
+	}
+	defer d.cl.Close()
+	defer showProgress(c, in, d.flags.output)()
+	d.notes = cli.Notes(c)
 	var author [32]byte
-	err = out.WriteSecret(output.Pipelined(func(w io.Writer) error {
-		if f.output == "" && cli.IsTerminal(w) {
+	err = out.WriteSecret(output.Pipelined(func(w io.Writer) (err error) {
+		if d.flags.output == "" && cli.IsTerminal(w) {
 			w = textOnly{w}
 		}
-		r, err := f.open(c, cl, g.keyset, src, aad)
-		if err != nil {
-			return err
-		}
-		_, err = io.CopyBuffer(onlyWriter{w}, onlyReader{r}, make([]byte, 64<<10))
-		author = r.Author()
-		return errors.Join(err, r.Close())
+		author, err = d.decrypt(c.Context(), w, src)
+		return err
 	}))
 	if err != nil {
-		if err = f.aad.explain(err, aad); f.layered && errors.Is(err, client.ErrAuthentication) {
-			err = fmt.Errorf("%w\nhint: if this layered object was rotated while it was cut into parts, `tae-client repair` restores it", err)
-		}
 		return err
 	}
-	fmt.Fprintln(cli.Notes(c), "encrypted by", authorText(cl, author))
+	fmt.Fprintln(d.notes, "encrypted by", authorText(d.cl, author))
 	return nil
 }
 
-// open starts to decrypt src under keyset, or with --any-keyset under its own.
-func (f *decryptFlags) open(c *cobra.Command, cl *client.Client, keyset string, src io.Reader, aad []byte) (*client.Reader, error) {
+func (d *decrypter) runTree(c *cobra.Command, args []string) (err error) {
+	if d.cl, err = d.g.open(c.Context()); err != nil {
+		return err
+	}
+	defer d.cl.Close()
+	if !d.flags.anyKeyset {
+		if _, err := d.cl.Keyset(d.g.keyset).Info(c.Context()); err != nil { // once, instead of for every file
+			return err
+		}
+	}
+	return d.flags.tree.run(c, filetree.Job{Inputs: args, Decrypt: true, Convert: func(ctx context.Context, dst client.File, in *os.File) (filetree.Author, error) {
+		src, err := detectObject(in)
+		if err != nil {
+			return filetree.Author{}, err
+		}
+		author, err := d.decrypt(ctx, dst, src)
+		return filetree.Author{Key: config.PublicKey(author).String(), Name: d.cl.NameOf(author)}, err
+	}})
+}
+
+// A storedObject reads the binary form of an input.
+type storedObject struct {
+	io.Reader
+	valueSize int // in bytes, if the input is a transit value
+}
+
+func detectObject(in io.Reader) (storedObject, error) {
+	// MultiReader remembers the end of the input, which a terminal reports only once.
+	buffered := bufio.NewReaderSize(onlyReader{io.MultiReader(in)}, 64<<10)
+	if object, err := transit.Detect(buffered); object != nil || err != nil {
+		return storedObject{bytes.NewReader(object), len(object)}, exit.With(exit.Input, err)
+	}
+	src, err := armor.Detect(buffered)
+	return storedObject{Reader: src}, exit.With(exit.Input, err)
+}
+
+// decrypt decrypts src under the selected keyset, or with --any-keyset under its own.
+func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) (author [32]byte, err error) {
+	aad := d.aad
+	if src.valueSize > 0 || len(d.flags.context) > 0 {
+		if aad, err = transit.BindContext(d.flags.context, aad); err != nil {
+			return author, exit.With(exit.Usage, err)
+		}
+	}
 	var header bytes.Buffer
 	info, err := client.Inspect(io.TeeReader(src, &header))
 	if err != nil {
-		return nil, err
+		return author, err
 	}
-	f.layered = info.Mode == protocol.ModeLayered.String()
-	if f.anyKeyset {
-		if keyset, err = keysetName(c.Context(), cl, info.Keyset); err != nil {
-			return nil, err
+	keyset, ownKeyset := d.g.keyset, d.names.of(ctx, d.cl, info.Keyset)
+	if d.flags.anyKeyset {
+		if keyset, err = ownKeyset(); err != nil {
+			return author, err
 		}
-		fmt.Fprintln(cli.Notes(c), "using keyset", keyset)
+		fmt.Fprintln(d.notes, "using keyset", keyset)
 	}
-	r, err := cl.Keyset(keyset).DecryptReader(c.Context(), io.MultiReader(&header, src), aad)
-	return r, explainKeyset(c.Context(), cl, err, keyset, info.Keyset)
+	r, err := d.cl.Keyset(keyset).DecryptReader(ctx, io.MultiReader(&header, src), aad)
+	if err != nil {
+		return author, d.explain(explainKeysetBy(err, keyset, ownKeyset), src, info)
+	}
+	if src.valueSize > 0 {
+		err = transit.CopyVerified(w, r, src.valueSize)
+	} else {
+		_, err = io.CopyBuffer(onlyWriter{w}, onlyReader{r}, make([]byte, 64<<10))
+	}
+	author = r.Author()
+	return author, d.explain(errors.Join(err, r.Close()), src, info)
+}
+
+// explain adds the likely causes to an authentication failure.
+func (d *decrypter) explain(err error, src storedObject, info *client.Info) error {
+	if !errors.Is(err, client.ErrAuthentication) {
+		return err
+	}
+	switch {
+	case len(d.flags.context) > 0:
+		err = fmt.Errorf("%w\nhint: --context must be the request's context field, in base64; omit it if the request had none", err)
+	case src.valueSize > 0:
+		err = fmt.Errorf("%w\nhint: no context was given; if the value was encrypted with one, pass it with --context", err)
+	}
+	if err = d.flags.aad.explain(err, d.aad); info.Mode == protocol.ModeLayered.String() {
+		err = fmt.Errorf("%w\nhint: if this layered object was rotated while it was cut into parts, `tae-client repair` restores it", err)
+	}
+	return err
 }
 
 // authorText returns the name and public key of an author.

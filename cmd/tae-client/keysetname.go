@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
@@ -58,10 +59,14 @@ func mostReportedName(nodes []client.NodeStatus, id string) (name string) {
 // explainKeyset names the keyset with this ID if err came of trying another, which may
 // also be missing or forbidden. The exit code stays that of err.
 func explainKeyset(ctx context.Context, cl *client.Client, err error, tried, id string) error {
+	return explainKeysetBy(err, tried, func() (string, error) { return keysetName(ctx, cl, id) })
+}
+
+func explainKeysetBy(err error, tried string, lookUp func() (string, error)) error {
 	if !errors.Is(err, client.ErrUnknownKeyset) && !errors.Is(err, client.ErrDenied) {
 		return err
 	}
-	name, lookupErr := keysetName(ctx, cl, id)
+	name, lookupErr := lookUp()
 	switch {
 	case lookupErr == nil && name != tried:
 		return exit.With(exit.Code(err), fmt.Errorf("%w: %q, not %q; pass --keyset %[2]s or --any-keyset", protocol.ErrOtherKeyset, name, tried))
@@ -69,6 +74,25 @@ func explainKeyset(ctx context.Context, cl *client.Client, err error, tried, id 
 		return exit.With(exit.Code(err), fmt.Errorf("%w, not %q; %w", protocol.ErrOtherKeyset, tried, lookupErr))
 	}
 	return err
+}
+
+// keysetNames is keysetName that asks once for each ID. It is safe for concurrent use.
+type keysetNames struct {
+	mu   sync.Mutex
+	byID map[string]func() (string, error)
+}
+
+// of returns the function that looks up id.
+func (n *keysetNames) of(ctx context.Context, cl *client.Client, id string) func() (string, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.byID == nil {
+		n.byID = map[string]func() (string, error){}
+	}
+	if n.byID[id] == nil {
+		n.byID[id] = sync.OnceValues(func() (string, error) { return keysetName(ctx, cl, id) })
+	}
+	return n.byID[id]
 }
 
 // A keysetNamer names the keysets of foreign objects in a batch. It asks the nodes once,
