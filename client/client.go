@@ -161,6 +161,8 @@ type Client struct {
 	endLife    context.CancelFunc
 	// behind is the certificate of which some node did not answer a rotation; see rotateKeys.
 	behind atomic.Pointer[protocol.Certificate]
+	// compared counts the rotation requests that enough nodes have answered; see catchUp.
+	compared atomic.Uint64
 	// unfit is the certificate of which some node refuses even one object as too many.
 	unfit atomic.Pointer[protocol.Certificate]
 

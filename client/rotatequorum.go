@@ -175,7 +175,8 @@ func (k *Keyset) rotateError(cert *protocol.Certificate, err error) error {
 // only once; after that a grace period must do until all answer again.
 const patience = 3 * time.Second
 
-// catchUp is how long it waits for nodes that respond, but are busy or lack the epoch.
+// catchUp is how long it waits for nodes that respond, but are busy or lack the epoch. The time
+// starts again when another request was compared in full: this one only waits for its turn.
 const catchUp = 10 * time.Second
 
 // rotateKeys asks the nodes of a tae1 keyset for a rotation. With noVerify it asks t
@@ -277,8 +278,11 @@ func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r 
 // limits.
 func (k *Keyset) awaitEpoch(ctx context.Context, cert *protocol.Certificate, r *comparison, results []NodeResult, all bool) {
 	nodes := r.Quorum().Nodes()
-	begun, pause := time.Now(), firstPause
+	begun, pause, compared := time.Now(), firstPause, k.c.compared.Load()
 	for try := 0; !r.Done() && k.c.behind.Load() != cert; try++ {
+		if now := k.c.compared.Load(); now != compared {
+			begun, compared = time.Now(), now
+		}
 		late, wait := lateNodes(nodes, results)
 		if late == 0 || wait == 0 && try >= maxRetries || time.Since(begun)+wait > catchUp || pastDeadline(ctx, wait+2*pause) || !sleep(ctx, wait+pause/2+rand.N(pause)) {
 			k.c.behind.Store(cert)
@@ -291,6 +295,7 @@ func (k *Keyset) awaitEpoch(ctx context.Context, cert *protocol.Certificate, r *
 		results = k.askRotation(ctx, cert, r, late, late.Size(), all)
 	}
 	if r.Done() {
+		k.c.compared.Add(1)
 		k.c.behind.CompareAndSwap(cert, nil)
 	}
 }
