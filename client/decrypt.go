@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/tae/tae/protocol"
 )
@@ -14,6 +15,10 @@ type epochPart struct {
 	at      []int // their indices in the batch
 	size    int   // of all bodies, in bytes
 }
+
+// requestsAtOnce bounds the requests for the epochs of one chunk, or of one rotation. It is half
+// of what a node accepts from a client by default.
+const requestsAtOnce = 64
 
 // decryptChunk decrypts objects. Those of each epoch go in a request of their own.
 func (k *Keyset) decryptChunk(ctx context.Context, newest *protocol.Certificate, items []Item, results []Result) {
@@ -45,29 +50,54 @@ func (k *Keyset) decryptChunk(ctx context.Context, newest *protocol.Certificate,
 		part.headers, part.bodies, part.at = append(part.headers, h), append(part.bodies, body), append(part.at, i)
 		part.size += len(body)
 	}
-	k.decryptPart(ctx, newest, x, active, items, results)
-	for _, part := range older {
-		k.decryptPart(ctx, newest, x, part, items, results)
+	if older != nil {
+		older[newest.Epoch] = active
+		k.decryptTogether(ctx, newest, older, items, results)
+	} else if cert := k.partCertificate(ctx, newest, active, results); cert != nil {
+		k.decryptPart(ctx, cert, x, active, items, results)
 	}
 }
 
-// decryptPart decrypts the objects of one epoch.
-func (k *Keyset) decryptPart(ctx context.Context, newest *protocol.Certificate, x *decryption, part *epochPart, items []Item, results []Result) {
+// decryptTogether decrypts the parts of several epochs in one round trip. It looks up their
+// certificates in turn, since the response for one that is missing usually brings the others.
+func (k *Keyset) decryptTogether(ctx context.Context, newest *protocol.Certificate, parts map[uint16]*epochPart, items []Item, results []Result) {
+	var all sync.WaitGroup
+	places := make(limiter, requestsAtOnce)
+	for _, part := range parts {
+		if cert := k.partCertificate(ctx, newest, part, results); cert != nil {
+			places.start(&all, func() {
+				x := k.c.spare.decryption()
+				defer k.c.spare.keepDecryption(x)
+				k.decryptPart(ctx, cert, x, part, items, results)
+			})
+		}
+	}
+	all.Wait()
+}
+
+// partCertificate returns the certificate of a part's epoch, and fails the objects that do not
+// fit it. It returns nil if none is left.
+func (k *Keyset) partCertificate(ctx context.Context, newest *protocol.Certificate, part *epochPart, results []Result) *protocol.Certificate {
 	part.fit(results, func(h *protocol.Header) error { return checkKeyset(newest, h) })
 	if len(part.headers) == 0 {
-		return
+		return nil
 	}
 	cert, err := k.epochOf(ctx, newest, part.headers[0].Epoch)
 	if err != nil {
 		for _, i := range part.at {
 			results[i].Err = err
 		}
-		return
+		return nil
 	}
 	part.fit(results, func(h *protocol.Header) error { return checkObject(cert, h) })
 	if len(part.headers) == 0 {
-		return
+		return nil
 	}
+	return cert
+}
+
+// decryptPart decrypts the objects of one epoch.
+func (k *Keyset) decryptPart(ctx context.Context, cert *protocol.Certificate, x *decryption, part *epochPart, items []Item, results []Result) {
 	x.reader.Reset(part.size)
 	in, out := &x.in, &x.out
 	opened, err := k.open(ctx, cert, part.headers, protocol.NewDecryption, func(at []int, opened []protocol.Opened, good []bool) {

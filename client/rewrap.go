@@ -2,10 +2,14 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
+
+	"github.com/tae/tae/internal/format"
 )
 
 // Rewrap moves objects that the caller holds, such as the column of a database table, to
@@ -59,9 +63,14 @@ func (s *rowStore) row(name string) (int, error) {
 }
 
 // List implements Store. It always begins with the first object, since Rewrap has no
-// cursor.
+// cursor. It lists the objects by epoch, so that those of a window share few requests.
 func (s *rowStore) List(_ context.Context, _ string, yield func(string) bool) error {
-	for i := range s.objects {
+	order, epochs := make([]int, len(s.objects)), make([]uint16, len(s.objects))
+	for i, object := range s.objects {
+		order[i], epochs[i] = i, format.ObjectOrigin(object).Epoch
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(epochs[a], epochs[b]) })
+	for _, i := range order {
 		if !yield(strconv.Itoa(i)) {
 			break
 		}

@@ -156,6 +156,7 @@ type rotation struct {
 	writeSize int                             // the most entries in one ReplaceBatch; 0 is a window
 
 	batch       BatchStore // the store, if it is one
+	requests    limiter    // for the requests of all windows
 	slots       limiter    // for calls of a ConcurrentStore
 	conversions limiter    // for the entries of a batch
 	shared      bool       // applications write to the store meanwhile
@@ -212,6 +213,7 @@ func (r *rotation) prepare(ctx context.Context) error {
 	if r.due = time.Now(); r.o.Rate > 0 && !r.o.DryRun { // a window is written at once
 		r.size = max(1, int(min(r.o.Rate/2, float64(r.size))))
 	}
+	r.requests = make(limiter, requestsAtOnce)
 	r.shareWith(ctx)
 	r.batch, r.shared = r.store.(BatchStore)
 	switch s := r.store.(type) {

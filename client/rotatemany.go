@@ -7,13 +7,9 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-const (
-	// sharedWindow bounds a window of several keysets, in objects. It is larger than one
-	// request, or each keyset's requests would have one or two objects.
-	sharedWindow = 8192
-	// sharedRequests is how many requests of such a window are in flight.
-	sharedRequests = 4
-)
+// sharedWindow bounds a window of several keysets, in objects. It is larger than one
+// request, or each keyset's requests would have one or two objects.
+const sharedWindow = 8192
 
 // shareWith lets one reading of the store serve all the keysets that the context names. Each
 // gets a rotation of its own, which only decides and asks for tokens.

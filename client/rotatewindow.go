@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/tae/tae/protocol"
 )
 
 // A rotation goes through its store in windows of consecutive objects. The nodes work on
@@ -122,42 +120,25 @@ func (r *rotation) send(ctx context.Context) error {
 	return r.drain(ctx, min(rotateWindows-1, pendingBytes/max(w.bytes, 1)))
 }
 
-// layeredRequests is how many requests of a window are in flight when each layered tae3
-// object needs its own.
-const layeredRequests = 4
-
-// groupsAtOnce calls group concurrently and returns the first error.
-func (r *rotation) groupsAtOnce(ctx context.Context, groups [][]*moving) error {
-	if len(groups) == 1 {
-		return r.groupOfAny(ctx, groups[0])
-	}
-	errs := make([]error, len(groups))
-	var wg sync.WaitGroup
-	for i, group := range groups {
-		wg.Go(func() { errs[i] = r.groupOfAny(ctx, group) })
-	}
-	wg.Wait()
-	return cmp.Or(errs...)
-}
-
-// ask gets the tokens of some groups of a window.
+// ask gets the tokens of some groups of a window, for all of them at once.
 func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
-	width := 1
-	if r.to.Suite == protocol.SuiteTAE3 && r.to.Modes.Has(protocol.ModeLayered) {
-		width = layeredRequests
-	} else if r.keysets != nil {
-		width = sharedRequests
-	}
-	for wave := range slices.Chunk(groups, width) {
-		if err := r.outage.err(); err != nil {
-			for _, m := range slices.Concat(wave...) {
-				m.fail(err)
+	var all sync.WaitGroup
+	var first outage // errors that the next group would meet too
+	for _, group := range groups {
+		r.requests.start(&all, func() {
+			if err := r.outage.err(); err != nil {
+				for _, m := range group {
+					m.fail(err)
+				}
+			} else if w.fatal == nil && first.err() == nil && !r.o.DryRun && r.o.Reencrypt == nil {
+				if err := r.groupOfAny(ctx, group); err != nil {
+					first.begin(err)
+				}
 			}
-		} else if w.fatal == nil && !r.o.DryRun && r.o.Reencrypt == nil {
-			w.fatal = r.groupsAtOnce(ctx, wave)
-		}
+		})
 	}
-	if w.fatal != nil {
+	all.Wait()
+	if w.fatal = cmp.Or(w.fatal, first.err()); w.fatal != nil {
 		for m := range pendingOf(w.list) {
 			m.fail(w.fatal)
 		}
@@ -233,35 +214,6 @@ func (r *rotation) report(ctx context.Context, e *entry) bool {
 		}
 	}
 	return true
-}
-
-// A limiter bounds concurrent work by its capacity. The nil limiter works sequentially.
-type limiter chan struct{}
-
-func (l limiter) do(work func()) {
-	if l != nil {
-		l <- struct{}{}
-		defer func() { <-l }()
-	}
-	work()
-}
-
-func (l limiter) each(entries []*entry, work func(*entry)) {
-	if l == nil {
-		for _, e := range entries {
-			work(e)
-		}
-		return
-	}
-	var group sync.WaitGroup
-	for _, e := range entries {
-		l <- struct{}{}
-		group.Go(func() {
-			defer func() { <-l }()
-			work(e)
-		})
-	}
-	group.Wait()
 }
 
 // save saves the cursor, unless that was done less than every ago.
