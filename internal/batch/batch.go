@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/exit"
@@ -17,8 +18,11 @@ import (
 const (
 	// window is the largest number of lines that are processed together, and windowBytes
 	// their largest total length.
-	window      = 1024
-	windowBytes = 1 << 20
+	window      = 8192
+	windowBytes = 4 << 20
+	// linesPerTimeout is how many lines share the client's timeout, so that a large window does
+	// not fail under a rate limit or on a slow link.
+	linesPerTimeout = 1024
 	// maxLine is the length of the longest line: the longest message as JSON, or an
 	// object of the largest keyset in base64.
 	maxLine = 1 << 20
@@ -101,6 +105,17 @@ func appendInputLine(b []byte, r *bufio.Reader) ([]byte, error) {
 	}
 }
 
+type operation func(context.Context, []client.Item) ([]client.Result, error)
+
+// timed gives an operation a time limit by the number of its items.
+func (b *batch) timed(f operation) operation {
+	return func(ctx context.Context, items []client.Item) ([]client.Result, error) {
+		ctx, cancel := context.WithTimeout(ctx, b.Client.Timeout()*time.Duration(1+(len(items)-1)/linesPerTimeout))
+		defer cancel()
+		return f(ctx, items)
+	}
+}
+
 // rewrap moves the objects of the items; see Keyset.Rewrap. It does not need associated
 // data.
 func (b *batch) rewrap(ctx context.Context, items []client.Item) ([]client.Result, error) {
@@ -117,7 +132,7 @@ func (b *batch) window(ctx context.Context, lines [][]byte, w io.Writer) error {
 		return ctx.Err()
 	}
 	b.parseWindow(lines)
-	for which, f := range []func(context.Context, []client.Item) ([]client.Result, error){b.Keyset.EncryptBatch, b.Keyset.DecryptBatch, b.rewrap} {
+	for which, f := range []operation{b.timed(b.Keyset.EncryptBatch), b.timed(b.Keyset.DecryptBatch), b.rewrap} {
 		items := b.items[which]
 		if len(items) == 0 {
 			continue
