@@ -163,12 +163,15 @@ type Client struct {
 	behind atomic.Pointer[protocol.Certificate]
 	// compared counts the rotation requests that enough nodes have answered; see catchUp.
 	compared atomic.Uint64
+	// activeRefused is when a node last refused the request of stillActive.
+	activeRefused atomic.Pointer[time.Time]
 	// unfit is the certificate of which some node refuses even one object as too many.
 	unfit atomic.Pointer[protocol.Certificate]
 
-	mu     sync.Mutex
-	groups map[groupKey]*grouper
-	done   bool
+	mu       sync.Mutex
+	groups   map[groupKey]*grouper
+	overflow map[int]limiter // by place; see send
+	done     bool
 }
 
 // Open returns a client. It checks the configuration and contacts no node: connections

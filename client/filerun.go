@@ -5,10 +5,10 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/tae/tae/internal/storemeta"
 )
@@ -19,7 +19,15 @@ type fileRun struct {
 	*FileStore
 	ignored func(string, *SkipError)
 	warn    func(error)
-	linked  map[inode]string // replaced files whose old content still has another name
+
+	mu     sync.Mutex // for re-encryption, which replaces several files at once
+	linked map[inode]*hardLinked
+}
+
+// hardLinked is the old content of a file with several names.
+type hardLinked struct {
+	left     int    // names that still have it
+	replaced string // the last in order of those that do not
 }
 
 type inode struct{ device, number uint64 }
@@ -28,7 +36,15 @@ func newFileRun(s *FileStore, ignored func(string, *SkipError), warn func(error)
 	if ignored == nil {
 		ignored = func(string, *SkipError) {}
 	}
-	return &fileRun{FileStore: s, ignored: ignored, warn: warn, linked: map[inode]string{}}
+	run := &fileRun{FileStore: s, ignored: ignored, linked: map[inode]*hardLinked{}}
+	if warn != nil {
+		run.warn = func(err error) {
+			run.mu.Lock()
+			defer run.mu.Unlock()
+			warn(err)
+		}
+	}
+	return run
 }
 
 func (s *fileRun) List(ctx context.Context, after string, yield func(string) bool) error {
@@ -56,23 +72,41 @@ func (s *fileRun) Open(_ context.Context, name string) (io.ReadCloser, string, e
 }
 
 func (s *fileRun) Replace(_ context.Context, name, version string, write func(io.Writer) error) error {
-	old, err := s.check(name, version)
+	old, err := s.countLinks(name, version)
 	if err != nil {
 		return err
 	}
-	id, links := hardLinks(s.path(name), old)
 	if err := s.replace(name, version, write, s.warn); err != nil {
 		return err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.linked[old]; l != nil {
+		if l.left, l.replaced = l.left-1, max(l.replaced, name); l.left == 0 {
+			delete(s.linked, old)
+		}
+	}
+	return nil
+}
+
+// countLinks notes how many names a file has, before the first of them is replaced.
+func (s *fileRun) countLinks(name, version string) (inode, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old, err := s.check(name, version)
+	if err != nil {
+		return inode{}, err
+	}
+	id, links := hardLinks(s.path(name), old)
 	if kept, err := os.Lstat(s.path(name) + KeptSuffix); err == nil && os.SameFile(kept, old) {
 		links--
 	}
-	if links > 1 {
-		s.linked[id] = name
-	} else {
+	if links <= 1 {
 		delete(s.linked, id)
+	} else if s.linked[id] == nil {
+		s.linked[id] = &hardLinked{left: links}
 	}
-	return nil
+	return id, nil
 }
 
 func isBlockDevice(path string) bool {
@@ -82,7 +116,14 @@ func isBlockDevice(path string) bool {
 
 // reportLinks names the replaced files that have hard links which the run did not meet.
 func (s *fileRun) reportLinks() {
-	for _, name := range slices.Sorted(maps.Values(s.linked)) {
+	var names []string
+	for _, l := range s.linked {
+		if l.replaced != "" {
+			names = append(names, l.replaced)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range names {
 		s.ignored(name, &SkipError{Reason: "another hard link stays in the old epoch", AtRisk: true})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/tae/tae/internal/format"
 	"github.com/tae/tae/internal/members"
@@ -20,7 +21,8 @@ import (
 // replaced only after all of it has verified.
 //
 // Under tae1 the encryption is cross-checked, which needs 2t-1 nodes, unless
-// RotateOptions.NoVerify is set.
+// RotateOptions.NoVerify is set. Small files of a FileStore are re-encrypted up to 64 at a time,
+// so a rotation that is stopped may have replaced more than it reported.
 type Reencryption struct {
 	// To is the keyset of the new objects; nil means the same one. If it is another, objects
 	// of the active epoch are re-encrypted too. Files and pipes keep their mode unless To
@@ -31,9 +33,12 @@ type Reencryption struct {
 	AAD func(name string) ([]byte, error)
 }
 
-// parallelReencryptions is how many entries of batches are re-encrypted at once, so that
-// their encryptions share requests.
-const parallelReencryptions = 64
+const (
+	// parallelReencryptions is how many small files or entries of batches are re-encrypted at once.
+	parallelReencryptions = 64
+	// smallFile is the size in bytes up to which files are. Each takes its space a second time.
+	smallFile = 1 << 20
+)
 
 func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 	if r.o.Tokens != nil || r.o.MinResponses != 0 {
@@ -51,9 +56,39 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 		}
 		to = to.CrossChecked()
 	}
-	r.convert = r.outage.guard((&reencrypter{from: r.k, to: to, aad: r.o.Reencrypt.AAD}).convert)
+	aad := r.o.Reencrypt.AAD
+	if files, ok := r.store.(*fileRun); ok && aad != nil {
+		aad = func(name string) ([]byte, error) {
+			files.mu.Lock()
+			defer files.mu.Unlock()
+			return r.o.Reencrypt.AAD(name)
+		}
+	}
+	r.convert = r.outage.guard((&reencrypter{from: r.k, to: to, aad: aad}).convert)
 	r.conversions = make(limiter, parallelReencryptions)
 	return nil
+}
+
+// writtenTogether returns how many of the next entries of a plain Store are written at once. That
+// is one, except for small files that are re-encrypted. These too wait until one has succeeded,
+// and a ring object goes alone, so that a missing right does not spend their decryption budgets.
+func (r *rotation) writtenTogether(next []*entry) int {
+	files, ok := r.store.(*fileRun)
+	if !ok || r.o.Reencrypt == nil || !r.moved {
+		return 1
+	}
+	alone := slices.IndexFunc(next, func(e *entry) bool {
+		for m := range e.pending {
+			if info, err := os.Lstat(files.path(e.Name)); err != nil || info.Size() > smallFile || m.header.Mode.Ring() {
+				return true
+			}
+		}
+		return false
+	})
+	if alone < 0 {
+		return len(next)
+	}
+	return max(alone, 1)
 }
 
 type reencrypter struct {

@@ -158,7 +158,7 @@ type rotation struct {
 	batch       BatchStore // the store, if it is one
 	requests    limiter    // for the requests of all windows
 	slots       limiter    // for calls of a ConcurrentStore
-	conversions limiter    // for the entries of a batch
+	conversions limiter    // for the entries of a batch, or small files
 	shared      bool       // applications write to the store meanwhile
 
 	due time.Time // when Rate allowed the last request
@@ -167,6 +167,7 @@ type rotation struct {
 	// again.
 	last   string
 	failed bool
+	moved  bool      // some object was
 	saved  time.Time // when the cursor was last saved
 
 	size    int       // number of objects in a window
@@ -197,6 +198,9 @@ func (k *Keyset) activeCertificate(ctx context.Context, interactive bool) (*prot
 	}
 	need := allMembers
 	if interactive {
+		if k.c.stillActive(ctx, known) {
+			return known, nil
+		}
 		need = overlap
 	}
 	// One node alone may be behind, or lie.

@@ -91,6 +91,8 @@ func (r *rotation) write(ctx context.Context, entries []*entry) {
 		}
 	case r.batch != nil:
 		r.writeBatch(ctx, entries)
+	case r.slots == nil && len(entries) > 1: // see writtenTogether
+		r.conversions.each(entries, func(e *entry) { r.writeEntry(ctx, e) })
 	case r.slots == nil: // spares a closure per entry
 		for _, e := range entries {
 			r.writeEntry(ctx, e)

@@ -173,14 +173,16 @@ func (r *rotation) next(ctx context.Context) error {
 	if r.slots == nil && r.batch != nil {
 		r.finish(ctx, w, w.list)
 	}
+	written := 0
 	for i, e := range w.list {
-		if r.slots == nil && r.batch == nil {
-			r.finish(ctx, w, w.list[i:i+1])
+		if r.slots == nil && r.batch == nil && i == written {
+			written += r.writtenTogether(w.list[i:])
+			r.finish(ctx, w, w.list[i:written])
 		}
 		if !r.report(ctx, e) {
 			return errStopped
 		}
-		if errors.Is(e.writeErr, ErrDenied) { // every other re-encryption would be denied too
+		if errors.Is(e.writeErr, ErrDenied) && i+1 >= written { // every other re-encryption would be denied too
 			return e.writeErr
 		}
 		*e = entry{}
@@ -204,6 +206,7 @@ func (r *rotation) report(ctx context.Context, e *entry) bool {
 		}
 		r.warnOfRoundSize(m)
 		r.failed = r.failed || m.result.State == RotateFailed
+		r.moved = r.moved || m.result.State == RotateMoved
 	}
 	if !r.failed {
 		r.last = e.Name

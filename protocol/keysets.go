@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"math"
 	"slices"
 )
 
@@ -28,6 +29,9 @@ func (s *Server) handleKeysets(caller Caller, req []byte) ([]byte, error) {
 	var answer keysetsAnswer
 	if epoch != 0 {
 		e := shown[0].Epochs[epoch]
+		if epoch == math.MaxUint16 {
+			e = shown[0].Active
+		}
 		if e == nil {
 			return nil, refuse(CodeUnknownEpoch, "no epoch %d of keyset %s here", epoch, name)
 		}

@@ -198,7 +198,8 @@ func readDecrypt(b []byte, t *target, keys int) (d decryptItems, err error) {
 // KeysetsRequest returns the request for the certificates of keysets that the caller may
 // use. An empty name means all keysets. epoch selects one live epoch of the named keyset.
 // With epoch 0 the node sends the newest certificates and as many others as fit into an
-// answer; with many keys that are only a few.
+// answer; with many keys that are only a few. The last epoch, 65535, selects the active one;
+// nodes of 0.3.0 and earlier refuse it as unknown.
 func KeysetsRequest(name string, epoch uint16) []byte {
 	b := append([]byte{wireVersion, byte(opKeysets), byte(len(name))}, name...)
 	return binary.BigEndian.AppendUint16(b, epoch)
