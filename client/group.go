@@ -15,12 +15,16 @@ import (
 // Calls of Encrypt or Decrypt that are made at the same time share requests, as a
 // database commits transactions in groups. The first calls are sent at once. Calls that
 // come while maxFlights requests or a larger group are under way wait, and are sent together
-// when one of these is answered or overdue. No call waits for others to come. So a single
+// when one of these is answered or has held them long enough. No call waits for others to come. So a single
 // caller is as fast as without grouping, and many callers get the throughput of a batch.
 const (
 	// maxFlights is the number of requests under way from which on calls wait. A higher
 	// limit makes the groups smaller and the throughput lower.
 	maxFlights = 2
+	// With distant nodes a request holds other calls for this part of a round trip. Under tae3,
+	// where a request costs milliseconds of CPU time, it holds them for at least minHold3.
+	holdsPerTrip = 8
+	minHold3     = 20 * time.Millisecond
 	// maxWaiting and maxWaitingBytes bound the calls that wait and their data. A call
 	// beyond them is sent alone.
 	maxWaiting      = 4096
@@ -51,6 +55,7 @@ type groupKey struct {
 // grouper groups the calls that have the same groupKey. Safe for concurrent use.
 type grouper struct {
 	c     *Client
+	key   groupKey
 	run   batchFunc
 	quick batchFunc // returns errHarder for items that take longer than the others
 	spare sync.Pool // of *single
@@ -98,7 +103,7 @@ func (k *Keyset) grouper(decrypt bool) *grouper {
 	if g == nil {
 		quick := *k
 		quick.quick = true
-		g = &grouper{c: k.c, run: k.EncryptBatch, quick: quick.EncryptBatch}
+		g = &grouper{c: k.c, key: key, run: k.EncryptBatch, quick: quick.EncryptBatch}
 		if decrypt {
 			g.run, g.quick = k.DecryptBatch, quick.DecryptBatch
 		}
@@ -256,11 +261,23 @@ type flight struct {
 }
 
 // startFlight begins a flight that was counted already. A request that takes long, since
-// a node is slow or down, stops counting, so that it does not hold up other calls.
+// a node is distant, slow or down, stops counting, so that it does not hold up other calls.
 func (g *grouper) startFlight(calls int) *flight {
 	f := &flight{g: g, calls: calls}
-	f.timer = time.AfterFunc(2*g.c.health.patience(), func() { f.once.Do(f.land) })
+	f.timer = time.AfterFunc(g.hold(), func() { f.once.Do(f.land) })
 	return f
+}
+
+// hold returns for how long a request counts at most.
+func (g *grouper) hold() time.Duration {
+	distance := g.c.health.distance()
+	if distance < far {
+		return 2 * g.c.health.patience()
+	}
+	if cert := g.c.certs.known(g.key.keyset); cert != nil && cert.Suite == protocol.SuiteTAE3 {
+		return max(distance/holdsPerTrip, minHold3)
+	}
+	return distance / holdsPerTrip
 }
 
 func (f *flight) end() {
@@ -391,7 +408,7 @@ func (g *grouper) send(ctx context.Context, run batchFunc, list []*single) (hard
 		switch {
 		case s.result.Err == errHarder:
 			harder = append(harder, s)
-		case len(list) > 1 && maybeAnothersFault(s.result.Err):
+		case len(list) > 1 && g.maybeAnothersFault(s.result.Err):
 			again = append(again, s)
 		default:
 			s.finish()
@@ -424,12 +441,15 @@ func (g *grouper) serveAlone(list []*single) {
 }
 
 // maybeAnothersFault reports whether a call may have failed because of another one in its
-// request: the nodes found the request malformed or too large, or disagreed about a
-// value. Other refusals are about the caller, the keyset or the node, and hold for every
-// call; an object that does not verify fails alone.
-func maybeAnothersFault(err error) bool {
+// request: the nodes found the request malformed or too large, disagreed about a value, or
+// let this client decrypt only certain objects. Other refusals are about the caller, the keyset
+// or the node, and hold for every call; an object that does not verify fails alone.
+func (g *grouper) maybeAnothersFault(err error) bool {
 	if err == nil || errors.Is(err, ErrAuthentication) {
 		return false
+	}
+	if g.key.decrypt && errors.Is(err, ErrDenied) {
+		return true
 	}
 	var r *protocol.Refusal
 	if errors.As(err, &r) {

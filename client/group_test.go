@@ -24,6 +24,7 @@ func TestGroupSizes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &Client{life: t.Context(), groups: map[groupKey]*grouper{}, opts: options{timeout: time.Minute}}
+				c.certs = newCertCache(&c.roster)
 				c.health.finished(pace{}, test.roundTrip)
 				k := c.Keyset("default")
 				g := k.grouper(false)

@@ -21,9 +21,14 @@ const (
 	forgiven   = 8
 	maxStrikes = 5 * forgiven
 	// In one of `explore` operations, a node that was not measured within `stale` is
-	// asked first: it may have become fast.
+	// asked first: it may have become fast. One that has slowed is asked in the next operation.
 	explore = 128
 	stale   = 10 * time.Second
+
+	// far is the round trip from which more requests at once pay, and distanceWindow how long
+	// the shortest operation stands for it, at least.
+	far            = 10 * time.Millisecond
+	distanceWindow = 2 * time.Second
 
 	firstHedge = 150 * time.Millisecond // before any operation was measured
 	minHedge   = 10 * time.Millisecond
@@ -38,6 +43,9 @@ type health struct {
 	nodes []nodeHealth // by place
 	all   estimate     // over operations of every kind
 	paces map[pace]*estimate
+
+	shortest [2]time.Duration // of the operations in this and the previous distanceWindow
+	window   time.Time        // when this one began
 }
 
 // node returns the record of a place. The caller holds mu.
@@ -84,12 +92,18 @@ func (e *estimate) limit() time.Duration {
 
 type nodeHealth struct {
 	rtt    time.Duration // moving average; 0: unknown
+	best   time.Duration // fastest response; doubles with each probe that it earns
 	failed time.Time
 	heard  time.Time // when rtt was last measured
+	probed time.Time // when it was last asked first for having slowed
 	silent bool      // a rotation waited for it in vain, and it has not responded since
 
 	strikes int // plus `forgiven` for every failure, less one for every success
 }
+
+// slowed reports whether the node seems much slower than it once was. After a short outage that
+// is false news, which a moving average of rare probes would take minutes to correct.
+func (n *nodeHealth) slowed() bool { return n.best > 0 && n.rtt > 2*n.best }
 
 // penalty returns how long after its last failure the node is asked last.
 func (n *nodeHealth) penalty() time.Duration { return penalty << n.grade() }
@@ -122,12 +136,12 @@ func (h *health) note(node int, took time.Duration, err error) {
 	case err != nil:
 		n.fail(time.Now())
 		return
-	case n.rtt == 0:
+	case n.rtt == 0, took < n.rtt/2: // see slowed
 		n.rtt = took
 	default:
 		n.rtt += (took - n.rtt) / 8
 	}
-	n.heard, n.silent = time.Now(), false
+	n.heard, n.silent, n.best = time.Now(), false, min(cmp.Or(n.best, took), took)
 	n.strikes = max(n.strikes-1, 0)
 }
 
@@ -160,6 +174,10 @@ func (h *health) finished(p pace, took time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.all.add(took)
+	if now := time.Now(); now.Sub(h.window) > distanceWindow {
+		h.window, h.shortest = now, [2]time.Duration{took, cmp.Or(h.shortest[0], took)}
+	}
+	h.shortest[0] = min(h.shortest[0], took)
 	e := h.paces[p]
 	if e == nil {
 		if h.paces == nil {
@@ -183,6 +201,14 @@ func (h *health) patience() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.all.limit()
+}
+
+// distance estimates the round trip to a quorum by the shortest recent operation, which has
+// waited least in queues. It is 0 before the first.
+func (h *health) distance() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return min(h.shortest[0], h.shortest[1])
 }
 
 // choose picks size members of a keyset that are not in avoid: fast ones first, then
@@ -211,6 +237,8 @@ func (h *health) choose(places []int, size int, avoid dprf.Set) (q dprf.Set) {
 			class := bits.Len64(uint64(s.rtt))
 			if s.rtt == 0 {
 				class = bits.UintSize
+			} else if n := h.node(place); s.failed.IsZero() && n.slowed() && now.Sub(n.heard) > stale && now.Sub(n.probed) > stale {
+				class, n.probed, n.best = 0, now, 2*n.best
 			}
 			list = append(list, candidate{i + 1, s.failed, grade, class, now.Sub(s.heard) > stale})
 		}

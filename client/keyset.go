@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/members"
@@ -95,10 +94,11 @@ type Result struct {
 const (
 	// chunkItems is the number of items in one request. Under tae3, where an item costs a
 	// node a hundred times as much, it is chunkItems3. chunksInFlight is the number of
-	// requests of one batch that are under way at once.
+	// requests of one batch that are under way at once, and farChunks that with distant nodes.
 	chunkItems     = 512
 	chunkItems3    = 128
 	chunksInFlight = 4
+	farChunks      = 16
 )
 
 // Encrypt encrypts a message of at most MaxMessage bytes and returns the object.
@@ -185,40 +185,59 @@ func (k *Keyset) batch(ctx context.Context, items []Item, f chunkFunc) ([]Result
 		}
 		return results, nil
 	}
-	chunks(ctx, cert, items, results, size, f)
+	k.chunks(ctx, cert, items, results, size, f)
 	return results, nil
 }
 
 // chunks calls f for each part of at most size items, for some parts at once.
-func chunks(ctx context.Context, cert *protocol.Certificate, items []Item, results []Result, size int, f chunkFunc) {
-	var group sync.WaitGroup
-	places := make(chan struct{}, chunksInFlight)
+func (k *Keyset) chunks(ctx context.Context, cert *protocol.Certificate, items []Item, results []Result, size int, f chunkFunc) {
+	running, done := 0, make(chan struct{}, farChunks)
 	for i := 0; i < len(items); i += size {
 		end := min(i+size, len(items))
-		places <- struct{}{}
-		group.Go(func() {
+		for ; running >= k.chunksAtOnce(cert, size); running-- {
+			<-done
+		}
+		running++
+		go func() {
 			ctx, cancel := context.WithCancel(ctx) // ends requests whose answers are not needed any more
 			f.run(ctx, cert, items[i:end], results[i:end])
 			cancel()
-			<-places
-		})
+			done <- struct{}{}
+		}()
 	}
-	group.Wait()
+	for range running {
+		<-done
+	}
+}
+
+// chunksAtOnce returns how many requests of size items may be under way. Further ones only help
+// with distant nodes, and only under tae1, which does not keep their processors busy. Together
+// they are no larger than chunksInFlight of the largest.
+func (k *Keyset) chunksAtOnce(cert *protocol.Certificate, size int) int {
+	if cert.Suite == protocol.SuiteTAE3 || k.c.health.distance() < far {
+		return chunksInFlight
+	}
+	return min(farChunks, chunksInFlight*max(1, maxMessage/(size*k.itemSize(cert))))
 }
 
 // chunkSize returns the number of items in one request. It is so small that request and
 // answers stay well below the largest frame of the transport, however many keys an epoch
 // has.
 func (k *Keyset) chunkSize(cert *protocol.Certificate) int {
-	p := cert.Params()
 	if cert.Suite == protocol.SuiteTAE3 {
 		return min(chunkItems3, int(cert.Limits.MaxBatch))
 	}
+	return max(1, min(chunkItems, int(cert.Limits.MaxBatch), maxMessage/k.itemSize(cert)))
+}
+
+// itemSize returns the most bytes that an item takes in a tae1 request or response.
+func (k *Keyset) itemSize(cert *protocol.Certificate) int {
+	p := cert.Params()
 	perItem := dprf.IDSize + dprf.TagSize*p.Keys()
 	if k.crossChecked {
 		perItem = max(perItem, (dprf.MaskSize+dprf.TagSize)*p.Held())
 	}
-	return max(1, min(chunkItems, int(cert.Limits.MaxBatch), maxMessage/perItem))
+	return perItem
 }
 
 // maxMessage is the size in bytes that a request or an answer should not exceed.

@@ -49,7 +49,8 @@ type direct struct {
 	lieOf   func(node int, req, answer []byte) []byte
 	count   atomic.Int64 // of what lieOf counts
 	bytes   atomic.Int64
-	trim    func(req, answer []byte) []byte // any answer
+	trim    func(req, answer []byte) []byte           // any answer
+	link    func(ctx context.Context, node int) error // the way to a node and back
 }
 
 func newDirect(t testing.TB, suite protocol.Suite, n, th int) *direct {
@@ -209,7 +210,12 @@ type caller struct {
 	key protocol.ClientKey
 }
 
-func (c caller) Call(_ context.Context, node int, req []byte) ([]byte, error) {
+func (c caller) Call(ctx context.Context, node int, req []byte) ([]byte, error) {
+	if c.d.link != nil {
+		if err := c.d.link(ctx, node); err != nil {
+			return nil, err
+		}
+	}
 	c.d.mu.RLock()
 	defer c.d.mu.RUnlock()
 	if c.d.down[node] {

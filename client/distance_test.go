@@ -1,0 +1,421 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/batch"
+	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/protocol"
+)
+
+// Time passes in these tests only on the links, so it counts round trips.
+const trip = 40 * time.Millisecond
+
+func travel(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// distant runs a test with three nodes that are one trip away.
+func distant(t *testing.T, suite protocol.Suite, test func(*testing.T, *direct)) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDirect(t, suite, 3, 2)
+		d.link = func(ctx context.Context, _ int) error { return travel(ctx, trip) }
+		test(t, d)
+		time.Sleep(time.Minute) // requests that nobody awaits end
+	})
+}
+
+func trips(f func()) float64 {
+	begun := time.Now()
+	f()
+	return float64(time.Since(begun)) / float64(trip)
+}
+
+// ofEpochs returns count objects that take turns in so many retired epochs. Each holds its index.
+func (d *direct) ofEpochs(epochs, count int) []client.Item {
+	d.t.Helper()
+	items := make([]client.Item, count)
+	for epoch := range epochs {
+		var plain []client.Item
+		for i := epoch; i < count; i += epochs {
+			plain = append(plain, client.Item{Data: fmt.Append(nil, i)})
+		}
+		results, err := d.client().EncryptBatch(d.t.Context(), plain)
+		if err != nil {
+			d.t.Fatal(err)
+		}
+		for j, r := range results {
+			items[epoch+j*epochs].Data = r.Data
+		}
+		d.next()
+	}
+	return items
+}
+
+func mustHoldIndices(t *testing.T, k *client.Keyset, items []client.Item) {
+	t.Helper()
+	results, err := k.DecryptBatch(t.Context(), items)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, r := range results {
+		if string(r.Data) != fmt.Sprint(i) {
+			t.Fatalf("item %d: %q, %v", i, r.Data, r.Err)
+		}
+	}
+}
+
+func mustRewrap(t *testing.T, k *client.Keyset, items []client.Item) (moved []client.Item) {
+	t.Helper()
+	var objects [][]byte
+	for _, it := range items {
+		objects = append(objects, it.Data)
+	}
+	results, err := k.Rewrap(t.Context(), objects)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, r := range results {
+		if r.Err != nil {
+			t.Fatalf("item %d: %v", i, r.Err)
+		}
+		moved = append(moved, client.Item{Data: r.Data})
+	}
+	return moved
+}
+
+func TestDistantEpochs(t *testing.T) {
+	for suite, size := range map[protocol.Suite]struct{ epochs, count int }{protocol.SuiteTAE1: {60, 1000}, protocol.SuiteTAE3: {4, 8}} {
+		t.Run(suite.String(), func(t *testing.T) {
+			distant(t, suite, func(t *testing.T, d *direct) {
+				items, k := d.ofEpochs(size.epochs, size.count), d.client()
+				if got := trips(func() { mustHoldIndices(t, k, items) }); got != 2 {
+					t.Errorf("certificates and decryption: %v round trips", got)
+				}
+				if got := trips(func() { mustHoldIndices(t, k, items) }); got != 1 {
+					t.Errorf("decryption: %v round trips", got)
+				}
+				if got := trips(func() { items = mustRewrap(t, k, items) }); got > 3 {
+					t.Errorf("rewrap: %v round trips", got)
+				}
+				d.destroy(1)
+				mustHoldIndices(t, k, items)
+			})
+		})
+	}
+}
+
+// One epoch that is gone, and one object that is altered, fail alone.
+func TestDistantEpochsFailAlone(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		items := d.ofEpochs(5, 10)
+		d.destroy(5)
+		items[2].AAD = []byte("other")
+		results, err := d.client().DecryptBatch(t.Context(), items)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, r := range results {
+			want := map[int]error{0: client.ErrEpoch, 5: client.ErrEpoch, 2: client.ErrAuthentication}[i]
+			if !errors.Is(r.Err, want) || want == nil && string(r.Data) != fmt.Sprint(i) {
+				t.Errorf("item %d: %q, %v", i, r.Data, r.Err)
+			}
+		}
+	})
+}
+
+// A node that takes few requests at once slows a batch of many epochs down, and fails none of it.
+func TestDistantNodesWithFewPlaces(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		var running [4]atomic.Int32
+		d.link = func(ctx context.Context, node int) error {
+			_ = travel(ctx, trip/2)
+			full := running[node].Add(1) > 4
+			if !full {
+				_ = travel(ctx, time.Microsecond)
+			}
+			running[node].Add(-1)
+			if err := travel(ctx, trip/2); err != nil || !full {
+				return err
+			}
+			return p2p.ErrBusy
+		}
+		items, k := d.ofEpochs(60, 60), d.client()
+		mustHoldIndices(t, k, items)
+		mustHoldIndices(t, k, mustRewrap(t, k, items))
+	})
+}
+
+// Rewrap confirms the active epoch by one certificate, and still notices a new one.
+func TestRewrapFetchesOneCertificate(t *testing.T) {
+	for _, release := range []string{"current", "0.3.0"} {
+		t.Run(release, func(t *testing.T) {
+			distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+				var certificates, refused atomic.Int64
+				d.trim = func(req, answer []byte) []byte {
+					if release != "current" && slices.Equal(req, protocol.KeysetsRequest("default", 65535)) {
+						refused.Add(1)
+						return (&protocol.Refusal{Code: protocol.CodeUnknownEpoch}).Append(nil)
+					}
+					if certs, err := protocol.ParseKeysetsAnswer(answer); err == nil {
+						certificates.Add(int64(len(certs)))
+					}
+					return answer
+				}
+				items, k := d.ofEpochs(10, 10), d.client()
+				items = mustRewrap(t, k, items)
+				time.Sleep(time.Second)
+				certificates.Store(0)
+				mustRewrap(t, k, items)
+				time.Sleep(time.Second)
+				if got, want := certificates.Load(), map[string]int64{"current": 3, "0.3.0": 33}[release]; got != want || refused.Load() > 3 {
+					t.Errorf("%d certificates, want %d; %d refusals", got, want, refused.Load())
+				}
+				d.next()
+				items = mustRewrap(t, k, items)
+				d.destroy(1)
+				mustHoldIndices(t, k, items)
+			})
+		})
+	}
+}
+
+// The node that responds first is behind, or lies. Objects of its epoch must not pass for current.
+func TestRewrapOutvotesAStaleNode(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		d.link = func(ctx context.Context, node int) error { return travel(ctx, time.Duration(node)*trip) }
+		items, k := d.ofEpochs(1, 1), d.client()
+		items = mustRewrap(t, k, items)
+		stale := d.servers[1]
+		d.next()
+		d.set(func() {
+			d.lieOf = func(node int, req, answer []byte) []byte {
+				if node == 1 && protocol.RequestOp(req) != protocol.OpRotate && protocol.RequestOp(req) != protocol.OpDecrypt {
+					return stale.Handle(protocol.Caller{}, req)
+				}
+				return answer
+			}
+		})
+		items = mustRewrap(t, k, items)
+		d.destroy(1)
+		mustHoldIndices(t, k, items)
+	})
+}
+
+// 32 callers decrypt objects of many epochs, with a moment between their calls. The link becomes
+// slow only while they do.
+func TestDistantCallers(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		items, k := d.ofEpochs(60, 60), d.client()
+		slow := time.Now().Add(100 * time.Millisecond)
+		d.link = func(ctx context.Context, _ int) error {
+			if time.Now().Before(slow) {
+				return travel(ctx, 2*time.Millisecond)
+			}
+			return travel(ctx, trip)
+		}
+		var all sync.WaitGroup
+		took := make([][]float64, 32)
+		for caller := range took {
+			all.Go(func() {
+				random := rand.New(rand.NewPCG(1, uint64(caller)))
+				for len(took[caller]) < 10 {
+					time.Sleep(time.Duration(random.Int64N(int64(trip / 4))))
+					i := random.IntN(len(items))
+					got := trips(func() {
+						if plain, err := k.Decrypt(t.Context(), items[i].Data, nil); string(plain) != fmt.Sprint(i) {
+							t.Errorf("item %d: %q, %v", i, plain, err)
+						}
+					})
+					if time.Since(slow) > 5*time.Second {
+						took[caller] = append(took[caller], got)
+					}
+				}
+			})
+		}
+		all.Wait()
+		sorted := slices.Sorted(slices.Values(slices.Concat(took...)))
+		if median := sorted[len(sorted)/2]; median > 1.125 {
+			t.Errorf("the median is %.2f round trips", median)
+		}
+	})
+}
+
+func TestDistantBatchLines(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		const lines = 20_000 // in requests of 256 lines
+		c := d.open()
+		var out strings.Builder
+		got := trips(func() {
+			in := strings.NewReader(strings.Repeat(`{"text":"a message"}`+"\n", lines))
+			if err := batch.Run(t.Context(), batch.Config{Client: c, Keyset: c.Keyset("default"), Op: "encrypt"}, in, &out); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if results := strings.Count(out.String(), `"ciphertext"`); got > 7 || results != lines {
+			t.Errorf("%d results in %v round trips", results, got)
+		}
+	})
+}
+
+func TestDistantReencryptFiles(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		const count = 100
+		dir, outside, k := t.TempDir(), t.TempDir(), d.client()
+		for i := range count {
+			var object strings.Builder
+			w := k.EncryptWriter(t.Context(), &object, fmt.Appendf(nil, "%03d", i))
+			fmt.Fprint(w, i)
+			if err := w.Close(); err != nil {
+				t.Fatal(err)
+			}
+			write(t, []byte(object.String()), dir, fmt.Sprintf("%03d", i))
+		}
+		for from, to := range map[string]string{"010": filepath.Join(dir, "010-a"), "011": filepath.Join(dir, "011-a"), "020": filepath.Join(outside, "020")} {
+			if err := os.Link(filepath.Join(dir, from), to); err != nil {
+				t.Fatal(err)
+			}
+		}
+		d.next()
+		var left []string
+		calls := 0 // the race detector finds calls that overlap
+		o := client.RotateOptions{
+			Reencrypt: &client.Reencryption{AAD: func(name string) ([]byte, error) { calls++; return []byte(name[:3]), nil }},
+			Ignored:   func(name string, _ *client.SkipError) { left = append(left, name) },
+		}
+		got := trips(func() {
+			list, err := rotateAll(t, d.client(), client.NewDirectory(dir), o)
+			if err != nil || len(list) != count+2 || slices.ContainsFunc(list, func(r client.Rotated) bool { return r.State != client.RotateMoved }) {
+				t.Fatal(states(list), err)
+			}
+		})
+		if got > 8 || calls != count+2 || !slices.Equal(left, []string{"020"}) {
+			t.Errorf("%v round trips, %d calls of AAD, hard links left of %q", got, calls, left)
+		}
+	})
+}
+
+// The nearest of three nodes is silent for 3 s, and later slow for good.
+func TestDistantNodeReturns(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		var extra atomic.Int64
+		d.link = func(ctx context.Context, node int) error {
+			return travel(ctx, []time.Duration{1: trip + time.Duration(extra.Load()), 2: trip, 3: 4 * trip}[node])
+		}
+		k := d.client()
+		// slowCalls encrypts for a while, and counts the calls that take more than so many round trips.
+		slowCalls := func(during time.Duration, most float64) (slow, all int) {
+			for begun := time.Now(); time.Since(begun) < during; all++ {
+				if trips(func() {
+					if _, err := k.Encrypt(t.Context(), nil, nil); err != nil {
+						t.Fatal(err)
+					}
+				}) > most {
+					slow++
+				}
+			}
+			return slow, all
+		}
+		slowCalls(time.Second, 1)
+		extra.Store(int64(3 * time.Second))
+		slowCalls(3*time.Second, 1)
+		extra.Store(0)
+		slowCalls(11*time.Second, 1)
+		if slow, all := slowCalls(5*time.Second, 1); slow > 2 { // a probe of the far node
+			t.Errorf("after the outage, %d of %d calls are slow", slow, all)
+		}
+		extra.Store(int64(time.Second))
+		slowCalls(time.Minute, 4)
+		if slow, all := slowCalls(time.Minute, 4); slow > 7 { // one for each 10 s
+			t.Errorf("%d of %d calls wait for the slow node", slow, all)
+		}
+	})
+}
+
+// One node is slow, silent or fails every other second, under callers of all operations.
+func TestDistantFaultyNode(t *testing.T) {
+	for name, fault := range map[string]func(context.Context) error{
+		"slow":   func(ctx context.Context) error { return travel(ctx, time.Second) },
+		"silent": func(ctx context.Context) error { return travel(ctx, time.Hour) },
+		"flapping": func(ctx context.Context) error {
+			if time.Now().Unix()%2 == 0 {
+				return p2p.ErrUnreachable
+			}
+			return travel(ctx, trip)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+				items, k := d.ofEpochs(10, 20), d.client()
+				mustHoldIndices(t, k, items)
+				time.Sleep(time.Second)
+				d.link = func(ctx context.Context, node int) error {
+					if node == 1 {
+						return fault(ctx)
+					}
+					return travel(ctx, 2*trip)
+				}
+				var all sync.WaitGroup
+				for caller := range 8 {
+					all.Go(func() {
+						for begun := time.Now(); time.Since(begun) < 25*time.Second; time.Sleep(time.Second / 3) {
+							object, err := k.Encrypt(t.Context(), fmt.Append(nil, len(items)), nil)
+							results, batchErr := k.DecryptBatch(t.Context(), append(slices.Clone(items[:3]), client.Item{Data: object}))
+							if err != nil || batchErr != nil || slices.ContainsFunc(results, func(r client.Result) bool { return r.Err != nil }) {
+								t.Errorf("caller %d: %v, %v, %v", caller, err, batchErr, results)
+								return
+							}
+						}
+					})
+				}
+				all.Wait()
+			})
+		})
+	}
+}
+
+// Nodes deny a request with any object but the granted one. Calls that share it are sent again.
+func TestGroupedCallsDeniedSingly(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		items, k := d.ofEpochs(1, 20), d.client()
+		mustHoldIndices(t, k, items)
+		var grouped atomic.Int64
+		d.gate = func(_ protocol.Caller, _ string, op protocol.Op, items int) *protocol.Refusal {
+			if op == protocol.OpDecrypt && items > 1 {
+				grouped.Add(1)
+				return &protocol.Refusal{Code: protocol.CodeDenied}
+			}
+			return nil
+		}
+		var all sync.WaitGroup
+		for i, it := range items {
+			all.Go(func() {
+				if plain, err := k.Decrypt(t.Context(), it.Data, nil); string(plain) != fmt.Sprint(i) {
+					t.Errorf("item %d: %q, %v", i, plain, err)
+				}
+			})
+		}
+		all.Wait()
+		if grouped.Load() == 0 {
+			t.Error("no calls shared a request")
+		}
+	})
+}
