@@ -220,17 +220,19 @@ func TestRewrapOutvotesAStaleNode(t *testing.T) {
 	})
 }
 
-// 32 callers decrypt objects of many epochs, with a moment between their calls. The link becomes
-// slow only while they do.
+// 32 callers decrypt objects of many epochs, with a moment between their calls. The nodes were near
+// until 5 s before.
 func TestDistantCallers(t *testing.T) {
 	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
 		items, k := d.ofEpochs(60, 60), d.client()
-		slow := time.Now().Add(100 * time.Millisecond)
-		d.link = func(ctx context.Context, _ int) error {
-			if time.Now().Before(slow) {
-				return travel(ctx, 2*time.Millisecond)
-			}
-			return travel(ctx, trip)
+		var delay atomic.Int64
+		d.link = func(ctx context.Context, _ int) error { return travel(ctx, time.Duration(delay.Load())) }
+		delay.Store(int64(time.Millisecond))
+		mustHoldIndices(t, k, items)
+		delay.Store(int64(trip))
+		for range 20 {
+			mustHoldIndices(t, k, items[:1])
+			time.Sleep(time.Second / 4)
 		}
 		var all sync.WaitGroup
 		took := make([][]float64, 32)
@@ -245,9 +247,7 @@ func TestDistantCallers(t *testing.T) {
 							t.Errorf("item %d: %q, %v", i, plain, err)
 						}
 					})
-					if time.Since(slow) > 5*time.Second {
-						took[caller] = append(took[caller], got)
-					}
+					took[caller] = append(took[caller], got)
 				}
 			})
 		}
