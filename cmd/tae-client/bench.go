@@ -34,6 +34,7 @@ type benchFlags struct {
 
 func benchCommand(g *global) *cobra.Command {
 	b := &benchFlags{}
+	var rtt time.Duration
 	c := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure throughput, latency and cost of a local cluster against baselines",
@@ -43,13 +44,20 @@ measure a running cluster instead, omitting the baselines that its nodes do not 
 The same run measures these baselines: DiSE1 (tae1) or DiSE2 (tae3) over the same
 transport, an echo over libp2p and over plain TCP, and the floor, which is the same calls
 in one process without a network. CPU time is summed over all processes. Ratios compare
-measurements from the same repetition.`,
-		Example: "  tae-client bench\n  tae-client bench --batch 1,16,128,512 --size 32,4096 --json\n  tae-client bench --suite tae1,tae3 --matrix --duration 500ms",
+measurements from the same repetition.
+
+With --rtt, delay the links between the client and a temporary 2-of-3 cluster, and count
+the round trips of common tasks instead.`,
+		Example: "  tae-client bench\n  tae-client bench --batch 1,16,128,512 --size 32,4096 --json\n  tae-client bench --suite tae1,tae3 --matrix --duration 500ms\n  tae-client bench --rtt 40ms",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if c.Flags().Changed("rtt") {
+				return b.runWAN(c, g, rtt)
+			}
 			return b.run(c, g, func(o bench.Options) (*bench.Report, any, error) { return plain(bench.Run(c.Context(), o)) })
 		},
 	}
+	c.Flags().DurationVar(&rtt, "rtt", 0, "count round trips to nodes that are this far away, from 1ms to 1s")
 	f := c.PersistentFlags()
 	f.IntVar(&b.n, "n", 3, "number of nodes")
 	f.IntVar(&b.t, "t", 2, "threshold: nodes required for an operation")

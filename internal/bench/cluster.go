@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -98,15 +99,17 @@ func start(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params)
 }
 
 func awaitServing(ctx context.Context, dir, id string, attempt uint16) error {
+	return awaitKeyset(ctx, dir, func(k admin.KeysetInfo) bool { return k.ID == id && k.Attempt == attempt && k.Serving })
+}
+
+func awaitKeyset(ctx context.Context, dir string, match func(admin.KeysetInfo) bool) error {
 	for {
 		s, err := admin.Status(ctx, dir)
 		if err != nil {
 			return err
 		}
-		for _, k := range s.Keysets {
-			if k.ID == id && k.Attempt == attempt && k.Serving {
-				return nil
-			}
+		if slices.ContainsFunc(s.Keysets, match) {
+			return nil
 		}
 		select {
 		case <-ctx.Done():

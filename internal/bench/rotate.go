@@ -79,7 +79,7 @@ func (c *cluster) rotations(ctx context.Context, o *Options, size int) ([]*load,
 			return nil, err
 		}
 	}
-	if err := c.newEpoch(ctx); err != nil {
+	if err := c.newEpoch(ctx, c.keyset); err != nil {
 		return nil, err
 	}
 	all, err := c.product(ctx, batch, inFlight, o.Sizes[0])
@@ -95,11 +95,11 @@ func (c *cluster) rotations(ctx context.Context, o *Options, size int) ([]*load,
 	return append(all, apply, ctrLoad(file.Bytes(), size)), err
 }
 
-// newEpoch makes the keyset's second epoch.
-func (c *cluster) newEpoch(ctx context.Context) error {
+// newEpoch makes a keyset's next epoch.
+func (c *cluster) newEpoch(ctx context.Context, keyset string) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	k, err := admin.RotateKeyset(ctx, c.dirs[0], c.keyset)
+	k, err := admin.RotateKeyset(ctx, c.dirs[0], keyset)
 	if err != nil {
 		return err
 	}

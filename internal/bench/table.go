@@ -6,13 +6,17 @@ import (
 	"text/tabwriter"
 )
 
+func (m Machine) summary() string {
+	s := fmt.Sprintf("%s, %d processors, %s/%s, %s", m.CPU, m.CPUs, m.OS, m.Arch, m.Go)
+	if m.Commit != "" {
+		s += ", commit " + m.Commit
+	}
+	return s
+}
+
 // Print writes the report for people.
 func (r *Report) Print(out io.Writer) error {
-	m := r.Machine
-	fmt.Fprintf(out, "%s, %d processors, %s/%s, %s", m.CPU, m.CPUs, m.OS, m.Arch, m.Go)
-	if m.Commit != "" {
-		fmt.Fprintf(out, ", commit %s", m.Commit)
-	}
+	fmt.Fprint(out, r.Machine.summary())
 	fmt.Fprintf(out, "\n%d repetitions of %s each, in turn; GOMAXPROCS %s at nodes, %s at the client\n",
 		r.Reps, r.Duration, procs(r.NodeProcs), procs(r.ClientProcs))
 	fmt.Fprintln(out, "Medians; +- is half the spread between the lowest and the highest. CPU is of all processes, wire is TCP payload both ways.")
