@@ -110,7 +110,7 @@ func (r *run) convertAll(ctx context.Context, groups [][]entry) {
 		workers.Go(func() {
 			defer free.Release(need)
 			for i, e := range group {
-				author, err := r.convert(ctx, e, group[:i])
+				author, err := r.convertInTurn(ctx, e, group[:i])
 				if err != nil && ctx.Err() != nil {
 					return // the failure is the job's, not the file's
 				}
@@ -118,6 +118,24 @@ func (r *run) convertAll(ctx context.Context, groups [][]entry) {
 			}
 		})
 	}
+}
+
+// convertInTurn converts a file again if it found the nodes busy while they served others. Under
+// a rate limit the files compete, and some would lose until their timeout.
+func (r *run) convertInTurn(ctx context.Context, e entry, earlier []entry) (Author, error) {
+	for {
+		before := r.convertedSoFar()
+		author, err := r.convert(ctx, e, earlier)
+		if !errors.Is(err, client.ErrBusy) || r.convertedSoFar() == before {
+			return author, err
+		}
+	}
+}
+
+func (r *run) convertedSoFar() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.summary.Converted
 }
 
 func (r *run) finish(e entry, author Author, err error) {

@@ -304,6 +304,32 @@ func TestOutageEndsTheJob(t *testing.T) {
 	}
 }
 
+func TestBusyNodes(t *testing.T) {
+	create(t, numbered(5)...)
+	synctest.Test(t, func(t *testing.T) {
+		// The nodes serve one file a minute, until a quota of three is used up.
+		quota := make(chan struct{}, 1)
+		go func() {
+			for range 3 {
+				quota <- struct{}{}
+				time.Sleep(time.Minute)
+			}
+		}()
+		_, summary, err := do(t.Context(), Job{Convert: func(context.Context, client.File, *os.File) (Author, error) {
+			select {
+			case <-quota:
+				time.Sleep(time.Second / 2) // the others have begun by then
+				return Author{}, nil
+			case <-time.After(61 * time.Second):
+				return Author{}, client.ErrBusy
+			}
+		}})
+		if exit.Code(err) != exit.Partial || summary != (Summary{Converted: 3, Failed: 2}) {
+			t.Errorf("%+v: %v", summary, err)
+		}
+	})
+}
+
 func TestUnwritableReportEndsTheJob(t *testing.T) {
 	create(t, "in/a")
 	j := Job{Inputs: []string{"in"}, OutputDir: "out", Convert: plainCopy, Report: func(Result) error { return syscall.ENOSPC }}
