@@ -244,6 +244,7 @@ type moveGame struct {
 	move                     moveRules
 	corrupt                  dprf.Set
 	encrypt, decrypt, rotate bool
+	granted                  string // the identity of an object grant, if any
 	span                     *span
 	ids                      []moveID
 	slots                    int   // of the victim's objects; 0 when they are sealed
@@ -367,7 +368,7 @@ func (g *moveGame) askMode(name string, slots int, seen map[string]bool, node in
 				continue
 			}
 			seen[item] = true
-			if g.decrypt || g.move.oneRight && g.rotate {
+			if g.decrypt || m.id == g.granted || g.move.oneRight && g.rotate {
 				sums = append(sums, g.spanModel.decrypt(node, epoch, q, detail, m.id, slots)...)
 			}
 			for to := uint16(1); g.rotate && to <= 3; to++ {

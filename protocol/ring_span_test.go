@@ -402,6 +402,7 @@ type ringGame struct {
 	off                      ringRules
 	corrupt                  dprf.Set
 	encrypt, decrypt, rotate bool
+	granted                  string // the identity of an object grant, if any
 	bits                     *span
 	field                    *fieldSpan
 	ids                      []string
@@ -490,10 +491,10 @@ func (g *ringGame) ask(node int, q dprf.Set, detail bool) (changed bool) {
 			if !g.proven(node, of) {
 				continue
 			}
-			if g.decrypt || g.rotate {
+			if g.decrypt || id == g.granted || g.rotate {
 				learn(g.ringOpen(node, q, detail, of))
 			}
-			if g.decrypt || g.off.oneRight && g.rotate {
+			if g.decrypt || id == g.granted || g.off.oneRight && g.rotate {
 				learn(g.ringDecrypt(node, q, detail, of))
 			}
 			for to := uint16(1); g.rotate && to <= 3; to++ {

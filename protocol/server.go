@@ -93,6 +93,13 @@ func NewServer(node int, gate Gate, keysets map[KeysetID]*ServedKeyset) *Server 
 	return &Server{node: node, gate: gate, keysets: keysets}
 }
 
+// WithGate returns a copy of the server that asks another gate.
+func (s *Server) WithGate(gate Gate) *Server {
+	c := *s
+	c.gate = gate
+	return &c
+}
+
 // Handle answers one request. Any bytes get an answer.
 func (s *Server) Handle(caller Caller, req []byte) []byte {
 	answer, err := s.handle(caller, req)

@@ -44,6 +44,25 @@ func GlanceAt(req []byte) (Summary, bool) {
 	return s, ok
 }
 
+// Identities returns the identities that a decrypt or open request names, in order. If a server
+// accepts the request, it evaluates these and no others. Other requests have none.
+func Identities(req []byte) (ids []Identity) {
+	t, rest, err := readTarget(req)
+	if err != nil || t.op != OpDecrypt && t.op != OpOpen || len(rest) < 2 {
+		return nil
+	}
+	t.op = OpDecrypt // the items of both start with the identity
+	add := func(_ int, id, _ []byte) { ids = append(ids, Identity(id)) }
+	switch count := int(binary.BigEndian.Uint16(rest)); {
+	case count == 0:
+	case t.suite == SuiteTAE3:
+		eachIdentity3(&t, rest, add)
+	default:
+		eachIdentity(&t, rest[2:], count, add)
+	}
+	return ids
+}
+
 // hashed are the parts of a request that its hash covers.
 type hashed struct {
 	target, commitments, items []byte

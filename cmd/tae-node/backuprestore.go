@@ -150,6 +150,11 @@ func printRestoration(out io.Writer, r *setup.Restoration) {
 			fmt.Fprintf(out, "client %s on %s: %v\n", client, keyset, r.Policy.Clients[client][keyset].At(time.Now).List())
 		}
 	}
+	for _, g := range r.Policy.AllObjectGrants() {
+		if !g.Expired(time.Now()) {
+			fmt.Fprintf(out, "client %s on %s: [%s]\n", g.Client, g.Keyset, g.Right())
+		}
+	}
 }
 
 // confirmByTyping asks the operator to type a word, unless yes is set.

@@ -39,6 +39,9 @@ func argsBetween(least, most int, what string) cobra.PositionalArgs {
 	}
 }
 
+// objectsShown bounds the object grants that are printed after a change.
+const objectsShown = 8
+
 // changeCommand makes c apply a change and print the resulting rights of the client.
 func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string) (client string, err error)) *cobra.Command {
 	var dir string
@@ -47,7 +50,7 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 		_, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
 			client, err := change(a, args)
 			if result = client + " removed\n"; a.CheckClient(client) == nil {
-				result = formatClient(a.Describe(client, time.Now()))
+				result = formatClient(a.Describe(client, time.Now()), objectsShown)
 			}
 			return "client " + c.Name() + ": " + strings.Join(strings.Fields(result), " "), err
 		})
@@ -75,7 +78,13 @@ func lifetimeFlag(c *cobra.Command) func(a *setup.Access, client string, args []
 		if err != nil {
 			return err
 		}
-		return a.Grant(client, grants)
+		if err := a.Grant(client, grants); err != nil {
+			return err
+		}
+		for _, keyset := range a.Unrestricted(client, grants, time.Now()) {
+			printWarning(c, fmt.Sprintf("client %s may decrypt every object under keyset %s; an object grant does not narrow that", client, keyset))
+		}
+		return nil
 	}
 }
 
@@ -114,9 +123,15 @@ func clientGrantCommand() *cobra.Command {
 		Short: "Give a client rights, permanently or for a time",
 		Long: `Add to a client's rights on this node. The rights are encrypt, decrypt, rotate, and for
 computation write:HASH and run:HASH. KEYSET may be a prefix such as 'tenant-*', or '*'; the
-most specific entry applies. With --for, the rights end by themselves, without a reload.`,
-		Example: "  tae-node client grant billing orders=decrypt --for 2h --dir /var/lib/tae",
-		Args:    argsBetween(2, math.MaxInt, "a client and rights, such as: billing orders=encrypt,decrypt"),
+most specific entry applies. With --for, the rights end by themselves, without a reload.
+
+decrypt:ID allows one object, by the identity that "tae-client inspect" prints. Inspect the
+object in the store of record yourself: a requester's file or ID may be that of any object.
+A grant on a wrapped key discloses everything under that key, and expiry does not take back
+what was read. A rotated object needs a new grant.`,
+		Example: `  tae-node client grant billing orders=decrypt --for 2h --dir /var/lib/tae
+  tae-node client grant support cards=decrypt:$ID --for 1h --dir /var/lib/tae`,
+		Args: argsBetween(2, math.MaxInt, "a client and rights, such as: billing orders=encrypt,decrypt"),
 	}
 	grant := lifetimeFlag(c)
 	return changeCommand(c, func(a *setup.Access, args []string) (string, error) { return args[0], grant(a, args[0], args[1:]) })
@@ -127,7 +142,8 @@ func clientRevokeCommand() *cobra.Command {
 		Use:   "revoke CLIENT [KEYSET[=RIGHT,...]]... --dir DIR",
 		Short: "Revoke some or all of a client's rights",
 		Long: `Revoke the named rights on this node, all rights under the named keysets, or all rights of
-the client. 'tenant-*' or '*' covers every matching entry. The client's keys and limits stay.`,
+the client. 'tenant-*' or '*' covers every matching entry, and decrypt covers every
+decrypt:ID. The client's keys and limits stay.`,
 		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "a client"),
 	}, func(a *setup.Access, args []string) (string, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/policy"
@@ -42,7 +43,7 @@ func clientListCommand() *cobra.Command {
 			}
 			var text strings.Builder
 			for _, client := range clients {
-				text.WriteString(formatClient(client))
+				text.WriteString(formatClient(client, config.MaxObjectGrants))
 			}
 			_, err = fmt.Fprint(c.OutOrStdout(), cmp.Or(text.String(), "no clients; `tae-node client add` adds one\n"))
 			return err
@@ -66,7 +67,8 @@ func staleWarning(ctx context.Context, dir string, files *setup.Access) string {
 	return ""
 }
 
-func formatClient(client setup.ClientInfo) string {
+// formatClient lists the object grants if there are at most so many, and else counts them.
+func formatClient(client setup.ClientInfo, objects int) string {
 	text := fmt.Sprintf("%s %v\n", client.Name, client.Key)
 	for _, key := range client.Additional {
 		text += fmt.Sprintf("  additional key %v\n", key)
@@ -74,7 +76,7 @@ func formatClient(client setup.ClientInfo) string {
 	for _, key := range client.Retired {
 		text += fmt.Sprintf("  retired key %v\n", key)
 	}
-	if len(client.Keysets) == 0 {
+	if len(client.Keysets)+len(client.Objects) == 0 {
 		return text + "  no rights\n"
 	}
 	for _, keyset := range slices.Sorted(maps.Keys(client.Keysets)) {
@@ -84,7 +86,14 @@ func formatClient(client setup.ClientInfo) string {
 		}
 		text += fmt.Sprintf("  %s: %s\n", keyset, cmp.Or(strings.Join(rights, ", "), "no rights"))
 	}
-	return text
+	if len(client.Objects) > objects {
+		return text + fmt.Sprintf("  %d object grants; see `tae-node client list`\n", len(client.Objects))
+	}
+	lines := []string{text}
+	for _, g := range client.Objects {
+		lines = append(lines, fmt.Sprintf("  %s: %s\n", g.Keyset, formatRight(setup.RightInfo{Right: g.Right(), Expires: g.Expires})))
+	}
+	return strings.Join(lines, "")
 }
 
 func formatRight(r setup.RightInfo) string {

@@ -193,7 +193,7 @@ func warnAbout(c *cobra.Command, files *setup.Access) {
 	for _, warning := range files.Incompatibilities() {
 		printWarning(c, warning)
 	}
-	if len(files.Policy.Clients) == 0 {
+	if len(files.Policy.Clients)+len(files.Policy.Objects) == 0 {
 		printWarning(c, "this node denies every client; give them rights with `tae-node client grant`")
 	}
 }

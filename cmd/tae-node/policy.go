@@ -24,11 +24,11 @@ func policyCommand() *cobra.Command {
 	var dir string
 	var running bool
 	test := &cobra.Command{
-		Use:   "test CLIENT KEYSET {encrypt|decrypt|rotate|write:HASH|run:HASH} --dir DIR",
+		Use:   "test CLIENT KEYSET {encrypt|decrypt|rotate|decrypt:ID|write:HASH|run:HASH} --dir DIR",
 		Short: "Check whether the policy allows an operation",
 		Long: `Check whether policy.yaml allows a client an operation on a keyset. The exit code is 0
 if it does and 11 if it does not. HASH is that of a dataset or formula, as printed by
-"tae-client compute check".
+"tae-client compute check", and ID the identity of an object.
 
 A running node enforces the policy that it loaded at startup or at the last SIGHUP. If that
 differs from the file, a warning gives the node's decision. With --running, the result

@@ -159,6 +159,9 @@ func (c *Cluster) MemberKeys() [][32]byte {
 type Policy struct {
 	Version int                                `yaml:"version"`
 	Clients map[string]map[string]PolicyRights `yaml:"clients"`
+	// Objects has each client's object grants, by KEYSET/IDENTITY. They are apart from Clients,
+	// where an entry for a keyset would override the patterns.
+	Objects map[string]map[string]Expiry `yaml:"objects,omitempty"`
 }
 
 // AnyKeyset stands for all keysets for which a client has no more specific entry.
@@ -219,6 +222,14 @@ func LoadPolicy(file string, cluster *Cluster) (*Policy, error) {
 	}
 	if err := checkVersion(file, p.Version); err != nil {
 		return nil, err
+	}
+	if err := p.checkObjects(); err != nil {
+		return nil, fail(file, "%v", err)
+	}
+	for client := range p.Objects {
+		if _, ok := cluster.Clients[client]; !ok {
+			return nil, fail(file, "objects.%s: the cluster file lists no client of this name", shorten(client))
+		}
 	}
 	for client, keysets := range p.Clients {
 		if _, ok := cluster.Clients[client]; !ok {

@@ -39,7 +39,10 @@ func (c *Cluster) Edit(file string) (*Edit, error) {
 
 // EditClients prepares giving a policy file the rights of p.
 func (p *Policy) EditClients(file string) (*Edit, error) {
-	return prepareEdit(file, func(stored *Policy) { stored.Clients = p.Clients })
+	if err := p.checkObjects(); err != nil {
+		return nil, fail(file, "%v", err)
+	}
+	return prepareEdit(file, func(stored *Policy) { stored.Clients, stored.Objects = p.Clients, p.Objects })
 }
 
 func prepareEdit[T Cluster | Policy](file string, change func(*T)) (*Edit, error) {

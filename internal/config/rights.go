@@ -9,14 +9,20 @@ import (
 	"time"
 )
 
-// A Right is encrypt, decrypt, rotate, write:HASH or run:HASH.
+// A Right is encrypt, decrypt, rotate, decrypt:ID, write:HASH or run:HASH.
 type Right string
 
 // ParseRight returns the canonical form of a right.
 func ParseRight(text string) (Right, error) {
 	right := Right(strings.ToLower(strings.TrimSpace(text)))
+	if digits, ok := strings.CutPrefix(string(right), objectRight); ok {
+		if _, err := parseIdentity(digits); err != nil {
+			return "", fmt.Errorf("right %q: %w", shorten(text), err)
+		}
+		return right, nil
+	}
 	if list, _ := new(ComputeRights).list(right); list == nil && new(PolicyRights).flag(right) == nil {
-		return "", fmt.Errorf("right %q is not encrypt, decrypt, rotate, write:HASH or run:HASH", shorten(text))
+		return "", fmt.Errorf("right %q is not encrypt, decrypt, rotate, decrypt:ID, write:HASH or run:HASH", shorten(text))
 	}
 	return right, nil
 }

@@ -32,7 +32,7 @@ func grants(now snapshot) (list []grant) {
 	access := setup.Access{Cluster: now.Cluster, Policy: now.Policy}
 	for _, name := range slices.Sorted(maps.Keys(now.Cluster.Clients)) {
 		client := access.Describe(name, now.At)
-		if len(client.Keysets) == 0 {
+		if len(client.Keysets)+len(client.Objects) == 0 {
 			list = append(list, grant{Client: &client})
 		}
 		for _, keyset := range slices.Sorted(maps.Keys(client.Keysets)) {
@@ -42,16 +42,29 @@ func grants(now snapshot) (list []grant) {
 	return list
 }
 
+// objectGrants returns the unexpired object grants whose client contains filter, or whose identity
+// starts with it.
+func objectGrants(now snapshot, filter string) []setup.ObjectGrant {
+	if now.Config == nil {
+		return nil
+	}
+	return slices.DeleteFunc(now.Policy.AllObjectGrants(), func(g setup.ObjectGrant) bool {
+		return g.Expired(now.At) || !strings.Contains(g.Client, filter) && !strings.HasPrefix(g.Object.String(), filter)
+	})
+}
+
 type clientsPage struct {
-	Grants excerpt[grant]
-	Tasks  []task // such as files that the running node has not loaded
-	Filter string
+	Grants  excerpt[grant]
+	Objects excerpt[setup.ObjectGrant]
+	Tasks   []task // such as files that the running node has not loaded
+	Filter  string
 }
 
 func (s *Server) clients(r *http.Request, now snapshot) clientsPage {
 	filter := strings.TrimSpace(r.FormValue("q"))
 	return clientsPage{
 		first(slices.DeleteFunc(grants(now), func(g grant) bool { return !strings.Contains(g.Client.Name, strings.ToLower(filter)) })),
+		first(objectGrants(now, strings.ToLower(filter))),
 		slices.DeleteFunc(s.findings(now), func(t task) bool { return t.Subject != "policy" && t.Subject != "process" }),
 		filter,
 	}

@@ -205,3 +205,16 @@ func BenchmarkAuditPage(b *testing.B) {
 		})
 	}
 }
+
+func TestObjectGrantsAreListed(t *testing.T) {
+	o := healthyNode(t)
+	o.Cluster.Clients = map[string]config.PublicKey{"support": {1}}
+	live, expired := config.Hash{0xaa}, config.Hash{0xbb}
+	o.Policy.GrantObject(config.ObjectGrant{Client: "support", Keyset: "cards", Object: live, Expires: 1e10})
+	o.Policy.GrantObject(config.ObjectGrant{Client: "support", Keyset: "cards", Object: expired, Expires: 1e9})
+	page := pages(showing(t, o))
+	if text := page(t, "clients", live.String(), "2286-11-20"); strings.Contains(text, expired.String()) || strings.Contains(text, "no rights") {
+		t.Error(text)
+	}
+	page(t, "clients?q=AA00", live.String())
+}

@@ -177,15 +177,21 @@ func (r *Report) enforced(ctx context.Context, dir string, rights *config.Policy
 
 // grants finds a policy that allows nothing, such as the one that init writes.
 func (r *Report) grants(policy *config.Policy, current bool) {
-	clients := 0
-	for _, keysets := range policy.Clients {
+	entitled := map[string]bool{}
+	for client, keysets := range policy.Clients {
 		for _, rights := range keysets {
 			if len(rights.At(time.Now).List()) > 0 {
-				clients++
+				entitled[client] = true
 				break
 			}
 		}
 	}
+	for _, g := range policy.AllObjectGrants() {
+		if !g.Expired(time.Now()) {
+			entitled[g.Client] = true
+		}
+	}
+	clients := len(entitled)
 	if clients == 0 {
 		r.warn("policy", "give clients rights with `tae-node client grant`", "no client has any rights")
 		return

@@ -25,6 +25,7 @@ type Request struct {
 	use        protocol.Summary // see Use
 
 	objects, rotatedTo []byte // the audit IDs of the served items
+	detail             string // for the audit log: the object that was not granted
 }
 
 // Body returns the request without version and operation.
@@ -82,7 +83,13 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 
 // decide implements protocol.Gate with the rules of the table.
 func (n *Node) decide(caller protocol.Caller, keyset string, code protocol.Op, items int) *protocol.Refusal {
-	return n.gate.Decide(caller, keyset, "", cmp.Or(n.operations[code], unknownOperation).Rule, items)
+	refusal := n.gate.Decide(caller, keyset, "", cmp.Or(n.operations[code], unknownOperation).Rule, items)
+	// With no items the server asks whether to show certificates. An object grant is enough for
+	// that, but only Request.authorizeObjects lets it serve an item.
+	if refusal != nil && items == 0 && code == protocol.OpDecrypt && n.gate.HasObjects(caller, keyset) {
+		return nil
+	}
+	return refusal
 }
 
 // withhold wipes an answer that must not leave the node, and returns a refusal instead.

@@ -79,6 +79,9 @@ func (a *auditor) record(r *Request, answer []byte) []byte {
 	if !described && code != protocol.CodeDenied { // a denial is always worth a line
 		return answer
 	}
+	if !described {
+		line = describeDenied(r)
+	}
 	line.Kind, line.Client, line.Result = "request", a.callerName(r.From), result(answer)
 	err := a.appendRequest(r.From, line, code != protocol.CodeOK)
 	if err == nil {
@@ -93,6 +96,21 @@ func (a *auditor) record(r *Request, answer []byte) []byte {
 		return answer
 	}
 	return withhold(answer, protocol.CodeNotServing, "this node cannot write its audit log")
+}
+
+// describeDenied describes a denied request that has no line otherwise. A client without any right
+// on a keyset is denied its certificate, and so never sends the operation that it intended.
+func describeDenied(r *Request) audit.Line {
+	if r.op.Code == opKeysets {
+		name, epoch := r.certificateAsked() // only the name of a keyset that exists is denied
+		// Without Op: released scripts find this line by a client that directly follows the kind.
+		return audit.Line{Keyset: name, Epoch: int(epoch), Detail: "certificate request"}
+	}
+	line := audit.Line{Op: protocol.RequestOp(r.Bytes).String()}
+	if s, _ := protocol.GlanceAt(r.Bytes); r.Server.Keyset(s.Keyset) != nil {
+		line.Keyset = r.Server.KeysetName(s.Keyset)
+	}
+	return line
 }
 
 // appendRequest writes the line of a request. A caller's refusals get a limited number of
@@ -120,7 +138,7 @@ func (a *auditor) describeObjects(r *Request, answer []byte) (audit.Line, bool) 
 		return audit.Line{}, false
 	}
 	line := audit.Line{Op: s.Op.String(), Keyset: r.Server.KeysetName(s.Keyset), Epoch: int(s.Epoch), ToEpoch: int(s.ToEpoch),
-		Quorum: a.asked(r.Server, s), Items: s.Items, Request: hex.EncodeToString(s.Request[:16])}
+		Quorum: a.asked(r.Server, s), Items: s.Items, Request: hex.EncodeToString(s.Request[:16]), Detail: r.detail}
 	if codeOf(answer) == protocol.CodeOK && (s.Op == protocol.OpDecrypt || s.Op == protocol.OpRotate) {
 		line.BinaryObjects, line.BinaryRotatedTo = r.objects, r.rotatedTo
 		line.Rejected = s.Items - len(line.BinaryObjects)/audit.IDSize

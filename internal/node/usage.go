@@ -30,10 +30,38 @@ func (r *Request) Use(s protocol.Summary) *protocol.Refusal {
 // useObjects calls Use for a request on objects, if the policy permits it.
 func (r *Request) useObjects() *protocol.Refusal {
 	s, ok := protocol.GlanceAt(r.Bytes)
-	if k := r.Server.Keyset(s.Keyset); !ok || k == nil || k.Active == nil || r.Authorize(k.Active.Certificate.Name, "", 0) != nil {
+	k := r.Server.Keyset(s.Keyset)
+	if k == nil || k.Active == nil {
 		return nil // the server words the refusal
 	}
+	switch name := k.Active.Certificate.Name; {
+	case r.Authorize(name, "", 0) == nil:
+	case (s.Op == protocol.OpDecrypt || s.Op == protocol.OpOpen) && r.Gate.HasObjects(r.From, name):
+		if refusal := r.authorizeObjects(name); refusal != nil {
+			return refusal
+		}
+	default:
+		return nil
+	}
+	if !ok {
+		return nil
+	}
 	return r.Use(s)
+}
+
+// authorizeObjects applies the caller's object grants, before anything is evaluated or counted.
+// If they cover the request, it gets a server that goes by them.
+func (r *Request) authorizeObjects(keyset string) *protocol.Refusal {
+	gate, rule, ids := r.Gate, r.op.Rule, protocol.Identities(r.Bytes)
+	refusal := gate.DecideObjects(r.From, keyset, ids, rule, 0)
+	if refusal != nil {
+		r.detail = refusal.Text
+		return refusal
+	}
+	r.Server = r.Server.WithGate(func(caller protocol.Caller, keyset string, _ protocol.Op, items int) *protocol.Refusal {
+		return gate.DecideObjects(caller, keyset, ids, rule, items)
+	})
+	return nil
 }
 
 func (r *Request) noteUse(served bool) {
@@ -74,17 +102,22 @@ func (r *Request) noteUse(served bool) {
 // noteRefusedCertificate notes a request for an erased epoch. A client that lacks an epoch's
 // certificate asks for it by number, and never gets as far as a decryption.
 func (r *Request) noteRefusedCertificate() {
-	body := r.Body() // the name's length, the name and the epoch
-	if len(body) < 3 || int(body[0]) != len(body)-3 {
-		return
-	}
-	name, epoch := string(body[1:len(body)-2]), binary.BigEndian.Uint16(body[len(body)-2:])
+	name, epoch := r.certificateAsked()
 	if epoch == 0 || r.Gate.Decide(r.From, name, "", policy.Decrypt, 0) != nil {
 		return
 	}
 	if client, ok := r.Gate.Client(r.From); ok {
 		r.keeper.NoteRefusedEpoch(name, epoch, client)
 	}
+}
+
+// certificateAsked returns what a request of opKeysets names, or zeros if it is malformed.
+func (r *Request) certificateAsked() (keyset string, epoch uint16) {
+	body := r.Body() // the name's length, the name and the epoch
+	if len(body) < 3 || int(body[0]) != len(body)-3 {
+		return "", 0
+	}
+	return string(body[1 : len(body)-2]), binary.BigEndian.Uint16(body[len(body)-2:])
 }
 
 func (n *Node) retirementOperations() []Operation {

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -66,7 +69,7 @@ func (d *process) readRules(files *config.Node, host admission) error {
 	if err := host.SetClients(clientKeys(cluster)); err != nil {
 		return errors.Join(wrong, err)
 	}
-	d.control.Gate.SetRules(policy.NewRules(cluster, rights))
+	d.setRules(policy.NewRules(cluster, rights))
 	if wrong == nil {
 		d.log.Info("clients and policy read again", zap.Int("clients", len(cluster.Clients)), zap.Int("with_rights", len(rights.Clients)))
 	}
@@ -102,12 +105,27 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 	if err := host.SetClients(clientKeys(cluster)); err != nil {
 		return err
 	}
-	d.control.Gate.SetRules(policy.NewRules(cluster, rights))
+	d.setRules(policy.NewRules(cluster, rights))
 	d.log.Info("configuration changed", zap.String("change", want.Summary))
 	if err := d.control.RecordCommand("policy", "", 0, want.Summary); err != nil {
 		d.log.Error("the new policy is in force, but not in the audit log", zap.Error(err))
 	}
 	return nil
+}
+
+// grantsPerLine of the longest kind fit the detail of an audit entry.
+const grantsPerLine = 16
+
+// setRules puts rules in force, and records every object grant that they add or revoke.
+func (d *process) setRules(rules *policy.Rules) {
+	changes := policy.ObjectChanges(d.control.Gate.Rules(), rules, time.Now())
+	d.control.Gate.SetRules(rules)
+	for some := range slices.Chunk(changes, grantsPerLine) {
+		if err := d.control.RecordCommand("object-grants", "", 0, strings.Join(some, "; ")); err != nil {
+			d.log.Error("object grants are in force, but not in the audit log", zap.Error(err))
+			return
+		}
+	}
 }
 
 func clientKeys(cluster *config.Cluster) (keys []ed25519.PublicKey) {

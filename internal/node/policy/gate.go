@@ -26,11 +26,12 @@ type Rules struct {
 	Cluster *config.Cluster
 	Policy  *config.Policy
 	names   map[protocol.ClientKey]string
+	objects map[holder]objectGrants
 }
 
 // NewRules indexes the clients of a cluster.
 func NewRules(cluster *config.Cluster, policy *config.Policy) *Rules {
-	r := &Rules{Cluster: cluster, Policy: policy, names: make(map[protocol.ClientKey]string, len(cluster.Clients))}
+	r := &Rules{Cluster: cluster, Policy: policy, names: make(map[protocol.ClientKey]string, len(cluster.Clients)), objects: indexObjects(policy)}
 	for name := range cluster.Clients {
 		for _, key := range cluster.ActiveKeys(name) {
 			r.names[protocol.ClientKey(key)] = name
@@ -73,7 +74,7 @@ func (g *Gate) OtherKeys(key protocol.ClientKey) (others []protocol.ClientKey) {
 // Visible reports whether the caller may know of a keyset: it is a node, or has a right on it.
 func (g *Gate) Visible(caller protocol.Caller, keyset string) bool {
 	rules := g.rules.Load()
-	return caller.Node != 0 || len(config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now).List()) > 0
+	return caller.Node != 0 || len(config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now).List()) > 0 || g.HasObjects(caller, keyset)
 }
 
 // Rights returns the names of a client's present rights on the objects of a keyset.
@@ -113,12 +114,26 @@ func (g *Gate) Decide(caller protocol.Caller, keyset, resource string, rule *Rul
 // Try decides about one item as a node with this policy would. It returns why the
 // item is denied, or "" if it is allowed.
 func Try(cluster *config.Cluster, policy *config.Policy, client, keyset, operation string) (why string, err error) {
+	var ids []protocol.Identity
+	if strings.HasPrefix(operation, Decrypt.Name+":") {
+		right, err := config.ParseRight(operation)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", admin.ErrUsage, err)
+		}
+		id, _ := right.Object()
+		operation, ids = Decrypt.Name, append(ids, protocol.Identity(id))
+	}
 	rule, resource := parseOperation(operation)
 	if rule == nil {
-		return "", fmt.Errorf("%w: operation %q is not encrypt, decrypt or rotate, nor write:HASH or run:HASH", admin.ErrUsage, operation)
+		return "", fmt.Errorf("%w: operation %q is not encrypt, decrypt or rotate, nor decrypt:ID, write:HASH or run:HASH", admin.ErrUsage, operation)
 	}
 	caller := protocol.Caller{Key: protocol.ClientKey(cluster.Clients[client])}
-	if r := NewGate(NewRules(cluster, policy), time.Now).Decide(caller, keyset, resource, rule, 1); r != nil {
+	gate := NewGate(NewRules(cluster, policy), time.Now)
+	r := gate.Decide(caller, keyset, resource, rule, 1)
+	if r != nil && ids != nil {
+		r = gate.DecideObjects(caller, keyset, ids, rule, 1)
+	}
+	if r != nil {
 		return r.Text, nil
 	}
 	return "", nil
@@ -141,6 +156,9 @@ func Digest(p *config.Policy) string {
 	h := labelhash.New(labelPolicy)
 	if len(p.Clients) > 0 {
 		_ = json.NewEncoder(h).Encode(p.Clients) // sorts the keys; cannot fail for these types
+	}
+	if len(p.Objects) > 0 {
+		_ = json.NewEncoder(h).Encode([]map[string]map[string]config.Expiry{p.Objects}) // in a list, unlike the clients
 	}
 	return fmt.Sprintf("%x", h.Sum())
 }

@@ -26,6 +26,9 @@ func (a *Access) Incompatibilities() (warnings []string) {
 	if len(a.Cluster.ClientKeys) > 0 {
 		warnings = append(warnings, "the cluster file now has client_keys"+rejected+"give such a client a copy without that section")
 	}
+	if len(a.Policy.Objects) > 0 {
+		warnings = append(warnings, "the policy file now has object grants, which programs of 0.3.0 or older reject; revoke them before a downgrade")
+	}
 	for _, keysets := range a.Policy.Clients {
 		for pattern := range keysets {
 			if pattern != config.AnyKeyset && strings.HasSuffix(pattern, "*") {
@@ -108,18 +111,77 @@ func (a *Access) Grant(client string, grants []Grant) error {
 			return usageError("name the rights, as in %s=encrypt,decrypt", g.Keyset)
 		}
 		for _, right := range g.Rights {
+			if id, ok := right.Object(); ok {
+				if err := a.grantObject(config.ObjectGrant{Client: client, Keyset: g.Keyset, Object: id, Expires: g.Expires}); err != nil {
+					return err
+				}
+				continue
+			}
 			held := own.effective(g.Keyset)
 			if g.Expires != 0 && slices.Contains(held.List(), right) && held.Expires[string(right)] == 0 {
-				return usageError("client %s has %s=%s without expiry; revoke that first to make it temporary", client, g.Keyset, right)
+				return usageError(alreadyPermanent, client, g.Keyset, right)
 			}
 			own[g.Keyset] = held.With(right, g.Expires)
 		}
+	}
+	if len(own) == 0 {
+		return nil
 	}
 	if a.Policy.Clients == nil {
 		a.Policy.Clients = map[string]map[string]config.PolicyRights{}
 	}
 	a.Policy.Clients[client] = own
 	return nil
+}
+
+const alreadyPermanent = "client %s has %s=%s without expiry; revoke that first to make it temporary"
+
+func (a *Access) grantObject(g config.ObjectGrant) error {
+	switch {
+	case strings.HasSuffix(g.Keyset, config.AnyKeyset):
+		return usageError("an object belongs to one keyset; name it in place of %s", g.Keyset)
+	case !a.Policy.GrantObject(g):
+		return usageError(alreadyPermanent, g.Client, g.Keyset, g.Right())
+	}
+	return nil
+}
+
+// Unrestricted returns the keysets under which grants name an object although the client may
+// decrypt all.
+func (a *Access) Unrestricted(client string, grants []Grant, now time.Time) (keysets []string) {
+	isObject := func(r config.Right) bool { _, ok := r.Object(); return ok }
+	for _, g := range grants {
+		held := config.RightsFor(a.Policy.Clients[client], g.Keyset).At(func() time.Time { return now })
+		if held.Decrypt && slices.ContainsFunc(g.Rights, isObject) && !slices.Contains(keysets, g.Keyset) {
+			keysets = append(keysets, g.Keyset)
+		}
+	}
+	return keysets
+}
+
+// revokeObjects removes the object grants that the arguments cover, and reports which arguments
+// did cover one. Revoking decrypt covers every object.
+func (a *Access) revokeObjects(client string, grants []Grant) (matched map[int]bool) {
+	byRight := map[config.Right][]int{}
+	for i, g := range grants {
+		if len(g.Rights) == 0 {
+			byRight["decrypt"] = append(byRight["decrypt"], i)
+		}
+		for _, right := range g.Rights {
+			byRight[right] = append(byRight[right], i)
+		}
+	}
+	matched = map[int]bool{}
+	a.Policy.RemoveObjectGrants(func(held config.ObjectGrant) bool {
+		covered := len(grants) == 0
+		for _, i := range slices.Concat(byRight["decrypt"], byRight[held.Right()]) {
+			if held.Client == client && config.Covers(grants[i].Keyset, held.Keyset) {
+				covered, matched[i] = true, true
+			}
+		}
+		return covered && held.Client == client
+	})
+	return matched
 }
 
 // Revoke removes rights: all of a keyset if a grant names none, and under every keyset that
@@ -134,8 +196,9 @@ func (a *Access) Revoke(client string, grants []Grant) error {
 	if len(grants) == 0 {
 		own.revoke(Grant{Keyset: config.AnyKeyset})
 	}
-	for _, g := range grants {
-		if !own.revoke(g) {
+	objects := a.revokeObjects(client, grants)
+	for i, g := range grants {
+		if !own.revoke(g) && !objects[i] {
 			return usageError("client %s has no such right under keyset %s, and nothing was changed; see `tae-node client list`", client, g.Keyset)
 		}
 	}
@@ -170,6 +233,7 @@ func (a *Access) Remove(client string) error {
 	delete(a.Cluster.Clients, client)
 	delete(a.Cluster.ClientKeys, client)
 	delete(a.Policy.Clients, client)
+	delete(a.Policy.Objects, client)
 	return err
 }
 
@@ -178,8 +242,12 @@ type ClientInfo struct {
 	Name    string                 `json:"name"`
 	Key     config.PublicKey       `json:"key"`
 	Keysets map[string][]RightInfo `json:"keysets"`
+	Objects []config.ObjectGrant   `json:"objects,omitempty"` // without expired ones
 	config.ClientKeys
 }
+
+// An ObjectGrant describes a grant for one object.
+type ObjectGrant = config.ObjectGrant
 
 // A RightInfo describes one right.
 type RightInfo struct {
@@ -190,7 +258,8 @@ type RightInfo struct {
 
 // Describe returns a client's key and rights.
 func (a *Access) Describe(client string, now time.Time) ClientInfo {
-	info := ClientInfo{client, a.Cluster.Clients[client], map[string][]RightInfo{}, a.Cluster.ClientKeys[client]}
+	objects := slices.DeleteFunc(a.Policy.ObjectGrants(client), func(g config.ObjectGrant) bool { return g.Expired(now) })
+	info := ClientInfo{client, a.Cluster.Clients[client], map[string][]RightInfo{}, objects, a.Cluster.ClientKeys[client]}
 	for keyset, rights := range a.Policy.Clients[client] {
 		list := []RightInfo{}
 		for _, right := range rights.List() {

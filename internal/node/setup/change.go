@@ -48,6 +48,8 @@ func edit(ctx context.Context, dir string, change func(*Access) (summary string,
 	if err != nil {
 		return nil, false, err
 	}
+	now := time.Now()
+	rights.RemoveObjectGrants(func(g config.ObjectGrant) bool { return g.Expired(now) })
 	clusterEdit, clusterErr := cluster.Edit(cfg.Cluster)
 	policyEdit, policyErr := rights.EditClients(cfg.Policy)
 	if err := errors.Join(clusterErr, policyErr); err != nil {
