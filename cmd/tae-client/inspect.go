@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/armor"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/output"
 	"github.com/tae/tae/protocol"
@@ -25,7 +24,11 @@ func inspectObjectCommand(g *global) *cobra.Command {
 		Long: `Print an object's header, without authenticating it. No configuration or node is needed.
 
 The header holds the ID of the keyset; --resolve asks the nodes for its name. Pass the
-audit ID to "tae-node audit find --object" to see who decrypted or rotated the object.`,
+audit ID to "tae-node audit find --object" to see who decrypted or rotated the object, and
+the identity to "tae-node client grant" to let a client decrypt this object alone.
+
+The input may also be one "vault:vN:" value from the agent. A header does not depend on the
+context, so --context is accepted but not checked.`,
 		Example: "  tae-client inspect backup.tae\n  tae-client inspect --resolve --json backup.tae",
 		Args:    optionalInput,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -41,6 +44,9 @@ audit ID to "tae-node audit find --object" to see who decrypted or rotated the o
 			report, err := inspectAnyFormat(in)
 			if err != nil {
 				return err
+			}
+			if c.Flags().Changed("context") {
+				fmt.Fprintln(cli.Notes(c), "note: the context was not checked; only `tae-client decrypt --context` can do that")
 			}
 			if resolve {
 				cl, err := g.open(c.Context())
@@ -61,6 +67,7 @@ audit ID to "tae-node audit find --object" to see who decrypted or rotated the o
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	c.Flags().BoolVar(&resolve, "resolve", false, "ask the nodes for the name of the keyset")
+	c.Flags().BytesBase64("context", nil, "the context of a value in `BASE64`, as for decrypt; not checked")
 	return c
 }
 
@@ -98,10 +105,11 @@ type inspection struct {
 	Tags          int    `json:"tags"`
 	HeaderBytes   int    `json:"header_bytes"`
 	AuditID       string `json:"audit_id"`
+	Identity      string `json:"identity"`
 }
 
 func inspect(in io.Reader) (*inspection, error) {
-	src, err := armor.Detect(bufio.NewReaderSize(onlyReader{in}, 64<<10))
+	src, err := detectObject(in)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +125,7 @@ func inspect(in io.Reader) (*inspection, error) {
 	return &inspection{
 		SchemaVersion: 1, Kind: info.Kind, Suite: info.Suite, Mode: info.Mode, Keyset: info.Keyset, Epoch: info.Epoch,
 		Moved: info.Moved, Layers: info.Layers, Tags: info.Tags, HeaderBytes: info.HeaderSize, AuditID: header.AuditID(),
+		Identity: header.ID().String(),
 	}, nil
 }
 
@@ -134,6 +143,6 @@ func (r *inspection) print(out io.Writer) error {
 	} else if r.Mode == "sealed" {
 		fmt.Fprintf(w, "moved\t%v\n", r.Moved)
 	}
-	fmt.Fprintf(w, "tags\t%d\nheader\t%d bytes\naudit id\t%s\n", r.Tags, r.HeaderBytes, r.AuditID)
+	fmt.Fprintf(w, "tags\t%d\nheader\t%d bytes\naudit id\t%s\nidentity\t%s\n", r.Tags, r.HeaderBytes, r.AuditID, r.Identity)
 	return w.Flush()
 }
