@@ -167,7 +167,7 @@ func makeAll(path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return nil
 	}
-	path = strings.TrimRight(path, "/"+string(filepath.Separator))
+	path = strings.TrimRight(filepath.FromSlash(path), string(filepath.Separator))
 	if parent, name := filepath.Split(path); parent != "" && name != "" {
 		if err := makeAll(parent); err != nil {
 			return err
