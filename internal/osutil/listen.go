@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/user"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"sync"
 	"syscall"
 )
@@ -17,7 +19,11 @@ const maxSocketPath = 103
 
 // ListenUnix opens a Unix socket of mode 0600. One that a dead process left is replaced;
 // one that answers, or a file of another kind, is not.
-func ListenUnix(path string) (net.Listener, error) {
+func ListenUnix(path string) (net.Listener, error) { return ListenUnixGroup(path, "") }
+
+// ListenUnixGroup is ListenUnix with mode 0660 and the group that has this name or number,
+// unless that is empty.
+func ListenUnixGroup(path, group string) (net.Listener, error) {
 	if runtime.GOOS == "windows" {
 		return nil, errors.New("socket permissions are not enforced on this system; use a loopback address and a token")
 	}
@@ -40,7 +46,7 @@ func ListenUnix(path string) (net.Listener, error) {
 		return nil, fmt.Errorf("socket: %w", err)
 	}
 	l.(*net.UnixListener).SetUnlinkOnClose(false) // it would look in the first place
-	if err = os.Chmod(inner, 0o600); err == nil {
+	if err = setAccess(inner, group); err == nil {
 		err = os.Rename(inner, path)
 	}
 	var made os.FileInfo
@@ -51,6 +57,24 @@ func ListenUnix(path string) (net.Listener, error) {
 		return nil, errors.Join(err, l.Close())
 	}
 	return &unixListener{Listener: l, path: path, made: made}, nil
+}
+
+func setAccess(path, group string) error {
+	if group == "" {
+		return os.Chmod(path, 0o600)
+	}
+	id := group
+	if g, err := user.LookupGroup(group); err == nil {
+		id = g.Gid
+	}
+	gid, err := strconv.ParseUint(id, 10, 31)
+	if err != nil {
+		return fmt.Errorf("socket: no group %q in /etc/group; give its number", group)
+	}
+	if err := os.Chown(path, -1, int(gid)); err != nil {
+		return fmt.Errorf("socket: cannot give it to group %s: %w; this user must be a member", group, errors.Unwrap(err))
+	}
+	return os.Chmod(path, 0o660)
 }
 
 func checkStale(path string) error {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -67,5 +68,24 @@ func TestListenUnix(t *testing.T) {
 	}
 	if _, err := ListenUnix(filepath.Join(dir, strings.Repeat("l", 100))); err == nil || !strings.Contains(err.Error(), "too long") {
 		t.Errorf("a long path: %v", err)
+	}
+}
+
+func TestListenUnixGroup(t *testing.T) {
+	dir := shortDir(t)
+	path := filepath.Join(dir, "s")
+	if _, err := ListenUnixGroup(path, "no such group"); err == nil || !strings.Contains(err.Error(), "give its number") {
+		t.Errorf("an unknown group: %v", err)
+	}
+	if left, _ := os.ReadDir(dir); len(left) != 0 {
+		t.Errorf("left behind: %v", left)
+	}
+	l, err := ListenUnixGroup(path, strconv.Itoa(os.Getgid()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
+		t.Errorf("%v %v", info, err)
 	}
 }
