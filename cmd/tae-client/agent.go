@@ -1,8 +1,13 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"log/slog"
+	"net"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/exit"
 	"github.com/tae/tae/internal/heapfloor"
+	"github.com/tae/tae/internal/migrate"
 	"github.com/tae/tae/internal/osutil"
 )
 
@@ -28,16 +34,18 @@ const (
 type agentFlags struct {
 	cfg     agent.Config
 	socket  string
+	group   string
 	listen  string
 	token   string
 	tlsCert string
 	tlsKey  string
 	authors []string
 	metrics string
+	vault   migrate.VaultConfig
 }
 
 func agentCommand(g *global) *cobra.Command {
-	f := &agentFlags{}
+	f := &agentFlags{vault: migrate.VaultConfig{Getenv: os.Getenv}}
 	c := &cobra.Command{
 		Use:   "agent {--socket PATH | --listen 127.0.0.1:PORT --token-file FILE}",
 		Short: "Serve the transit HTTP API of Vault and OpenBao to applications on this machine",
@@ -46,10 +54,13 @@ encrypt, decrypt, rewrap, datakey, batches, key metadata and health. Key names a
 names. Plaintext never leaves this machine. docs/agent.md lists the differences.
 
 Every caller gets the permissions of the agent's client key. Only its owner can use the
-Unix socket (mode 0600). On loopback, callers must present the token in --token-file,
-which is generated if it does not exist.
+Unix socket (mode 0600), and the members of --socket-group. On loopback, callers must
+present the token in --token-file, which is generated if it does not exist.
 
-SIGHUP reloads the token, the TLS certificate, and the client's configuration and key.`,
+With --vault-token-file, ciphertexts that Vault made are decrypted by the Vault at
+VAULT_ADDR, and rewrap converts them. See docs/migration.md.
+
+SIGHUP reloads the tokens, the TLS certificates, and the client's configuration and key.`,
 		Example: `  tae-client agent --socket /run/app/transit.sock --serve orders
   tae-client agent --listen 127.0.0.1:8200 --token-file token
   curl -H "X-Vault-Token: $(cat token)" -d '{"plaintext":"bQ=="}' http://127.0.0.1:8200/v1/transit/encrypt/orders`,
@@ -64,11 +75,22 @@ SIGHUP reloads the token, the TLS certificate, and the client's configuration an
 			if (f.tlsCert == "") != (f.tlsKey == "") || f.tlsCert != "" && f.listen == "" {
 				return exit.With(exit.Usage, errors.New("--tls-cert-file and --tls-key-file go together, and need --listen"))
 			}
+			if f.group != "" && f.socket == "" {
+				return exit.With(exit.Usage, errors.New("--socket-group needs --socket"))
+			}
+			if f.vault.TokenFile == "" && slices.ContainsFunc([]string{"vault-token-file", "vault-key-name", "vault-mount", "allow-http"}, c.Flags().Changed) {
+				return exit.With(exit.Usage, errors.New("to pass ciphertexts to Vault, give --vault-token-file FILE"))
+			}
+			// Otherwise the right to decrypt under any keyset would open that key's values.
+			if f.vault.Key != "" && len(f.cfg.Keysets) != 1 {
+				return exit.With(exit.Usage, errors.New("--vault-key-name needs --serve with the one keyset that replaces the key"))
+			}
 			return f.run(c, g)
 		},
 	}
 	fl := c.Flags()
 	fl.StringVar(&f.socket, "socket", "", "Unix socket to serve on, mode 0600")
+	fl.StringVar(&f.group, "socket-group", "", "let this `GROUP`, by name or number, use the socket too: mode 0660")
 	fl.StringVar(&f.listen, "listen", "", "loopback address to listen on")
 	fl.StringVar(&f.token, "token-file", "", "file with the token for --listen")
 	fl.StringVar(&f.tlsCert, "tls-cert-file", "", "PEM certificate chain; makes --listen serve HTTPS")
@@ -76,6 +98,10 @@ SIGHUP reloads the token, the TLS certificate, and the client's configuration an
 	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
 	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
+	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`")
+	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key in Vault (default: that of the keyset)")
+	fl.StringVar(&f.vault.Mount, "vault-mount", "", "mount `PATH` of the transit engine in Vault (default: that of --mount)")
+	fl.BoolVar(&f.vault.AllowHTTP, "allow-http", false, "accept a VAULT_ADDR without TLS beyond loopback")
 	fl.StringSliceVar(&f.authors, "column-author", nil, "also trust the index keys of encrypted columns made by these `CLIENTS`, by name or public key")
 	fl.Int64Var(&f.cfg.MaxBody, "max-body", agent.DefaultMaxBody, "maximum request size, such as 16MiB")
 	cli.AcceptSizes(fl.Lookup("max-body"))
@@ -102,6 +128,10 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 			_ = l.Close()
 		}
 	}()
+	vault, err := f.forwarder(ctx, listeners)
+	if err != nil {
+		return err
+	}
 	stderr := cli.NewLogWriter(c.ErrOrStderr())
 	defer stderr.Close()
 	log := &zapcore.BufferedWriteSyncer{WS: zapcore.AddSync(stderr), FlushInterval: agentLogDelay}
@@ -122,6 +152,7 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 		return exit.With(exit.Usage, err)
 	}
 	defer a.Close()
+	a.SetVault(vault)
 	a.ServeColumns(trimNames(f.authors))
 	if f.metrics != "" {
 		stop, err := a.EnableMetrics().Listen(f.metrics, f.cfg.Logger)
@@ -130,7 +161,9 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 		}
 		defer stop()
 	}
-	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error { return errors.Join(f.reloadToken(a), f.reloadTLS(a), a.ReloadClient(ctx)) })
+	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error {
+		return errors.Join(f.reloadToken(a), f.reloadTLS(a), f.reloadVault(ctx, a), a.ReloadClient(ctx))
+	})
 	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)
 	return a.Serve(ctx, listeners...)
@@ -140,7 +173,7 @@ func (f *agentFlags) run(c *cobra.Command, g *global) error {
 // the agent cannot serve.
 func (f *agentFlags) listeners() (list []agent.Listener, err error) {
 	if f.socket != "" {
-		l, err := osutil.ListenUnix(f.socket)
+		l, err := osutil.ListenUnixGroup(f.socket, f.group)
 		if err != nil {
 			return nil, exit.With(exit.Config, err)
 		}
@@ -172,6 +205,31 @@ func (f *agentFlags) loopback() (l agent.Listener, err error) {
 	l.Token = &token
 	l.Listener, err = agent.ListenLoopback(f.listen)
 	return l, err
+}
+
+// forwarder returns nil without --vault-token-file. The environment alone enables nothing, since
+// the agent often shares it with its callers, whose VAULT_ADDR names the agent.
+func (f *agentFlags) forwarder(ctx context.Context, listeners []agent.Listener) (*migrate.Forwarder, error) {
+	c := f.vault
+	if c.TokenFile == "" {
+		return nil, nil
+	}
+	c.Mount = cmp.Or(c.Mount, f.cfg.Mount, agent.DefaultMount)
+	vault, err := migrate.NewForwarder(c)
+	for _, l := range listeners {
+		if own, ok := l.Addr().(*net.TCPAddr); ok && err == nil {
+			err = vault.CheckNotAt(ctx, own)
+		}
+	}
+	return vault, err
+}
+
+func (f *agentFlags) reloadVault(ctx context.Context, a *agent.Agent) error {
+	vault, err := f.forwarder(ctx, nil) // the address cannot have changed
+	if err == nil {
+		a.SetVault(vault)
+	}
+	return err
 }
 
 func (f *agentFlags) reloadToken(a *agent.Agent) error {

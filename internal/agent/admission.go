@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/tae/tae/internal/migrate"
 )
 
 const (
@@ -21,9 +23,10 @@ const (
 type resource int
 
 const (
-	places     resource = iota // one for each request in flight
-	bodyMemory                 // bytes of request bodies
-	workMemory                 // bytes of items and responses, estimated from the body
+	places      resource = iota // one for each request in flight
+	bodyMemory                  // bytes of request bodies
+	workMemory                  // bytes of items and responses, estimated from the body
+	vaultPlaces                 // one for each request that waits for Vault, in exchange for its place
 	resources
 )
 
@@ -37,7 +40,8 @@ type admission struct {
 
 func newAdmission(c Config) *admission {
 	a := &admission{maxWaiting: int64(c.Queue)}
-	a.capacity = [resources]int64{places: int64(c.InFlight), bodyMemory: c.MaxMemory / 4, workMemory: c.MaxMemory / 4 * 3}
+	a.capacity = [resources]int64{places: int64(c.InFlight), bodyMemory: c.MaxMemory / 4, workMemory: c.MaxMemory / 4 * 3,
+		vaultPlaces: migrate.VaultConnections}
 	for r, n := range a.capacity {
 		a.free[r] = semaphore.NewWeighted(n)
 	}
@@ -55,7 +59,8 @@ type ticket struct {
 // the capacity takes all of it. Each resource may be acquired once.
 func (t *ticket) acquire(ctx context.Context, r resource, n int64) error {
 	a := t.admission
-	if r != places && n <= smallRequest {
+	memory := r == bodyMemory || r == workMemory
+	if memory && n <= smallRequest {
 		return nil
 	}
 	n = min(n, a.capacity[r])
@@ -64,13 +69,20 @@ func (t *ticket) acquire(ctx context.Context, r resource, n int64) error {
 		defer cancel()
 		defer a.waiting.Add(-1)
 		// A request that has a place is not turned away for those that queue behind it.
-		full := a.waiting.Add(1) > a.maxWaiting && r == places
+		full := a.waiting.Add(1) > a.maxWaiting && !memory
 		if full || a.free[r].Acquire(ctx, n) != nil {
 			return errBusy
 		}
 	}
 	t.held[r] = n
 	return nil
+}
+
+// exchange gives up one resource and waits for a place of another kind.
+func (t *ticket) exchange(ctx context.Context, held, wanted resource) error {
+	t.admission.free[held].Release(t.held[held])
+	t.held[held] = 0
+	return t.acquire(ctx, wanted, 1)
 }
 
 func (t *ticket) release() {

@@ -13,9 +13,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/clientmetrics"
 	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/migrate"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 )
@@ -73,8 +76,12 @@ type Agent struct {
 	token     atomic.Pointer[secret.Bytes] // nil until SetToken
 	tls       atomic.Pointer[tls.Config]   // nil until SetTLS
 
-	mu    sync.Mutex
-	known map[string]*client.KeysetInfo // keysets that exist; nothing else gets in
+	vault       atomic.Pointer[migrate.Forwarder] // nil until SetVault
+	vaultFaults rate.Sometimes                    // thins out their log lines
+
+	mu        sync.Mutex
+	known     map[string]*client.KeysetInfo // keysets that exist; nothing else gets in
+	vaultUses map[string]*vaultUse          // only of known keysets
 }
 
 // New makes an agent. Errors are about the configuration.
@@ -93,7 +100,8 @@ func New(c Config) (*Agent, error) {
 			return nil, err
 		}
 	}
-	a := &Agent{cfg: c, live: liveclient.New(c.Client), log: c.Logger, admission: newAdmission(c), known: map[string]*client.KeysetInfo{}}
+	a := &Agent{cfg: c, live: liveclient.New(c.Client), log: c.Logger, admission: newAdmission(c), known: map[string]*client.KeysetInfo{},
+		vaultUses: map[string]*vaultUse{}, vaultFaults: rate.Sometimes{Interval: time.Minute}}
 	a.routes()
 	return a, nil
 }

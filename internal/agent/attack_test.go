@@ -23,7 +23,7 @@ func TestBatchMemory(t *testing.T) {
 	body := []byte(`{"batch_input":[{}` + strings.Repeat(`,{}`, 2_000_000) + `]}`)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err := decodeRequest(encrypting, body, 1024)
+	_, err := decodeRequest(encrypting, body, 1024, false)
 	runtime.ReadMemStats(&after)
 	if !errors.Is(err, errTooMuch) {
 		t.Error(err)
@@ -47,7 +47,7 @@ func TestFieldNames(t *testing.T) {
 		`{"batch_input":[{"plaintext":"bQ=="},{"plaintext":"bQ==","plaintext":"bg=="}]}`,
 		`{"batch_input":[{"plaintext":"bQ=="},{"plaintext":"bQ==","plainteXt":"bg=="}]}`,
 	} {
-		r, err := decodeRequest(encrypting, []byte(body), 8)
+		r, err := decodeRequest(encrypting, []byte(body), 8, false)
 		for i := 0; err == nil && i < len(r.items); i++ {
 			err = r.items[i].err
 		}
@@ -59,7 +59,7 @@ func TestFieldNames(t *testing.T) {
 		`{"plaintext":"bQ==","other":{"plaintext":"x","a":1,"a":[{"b":{}}]},"ttl":[1,"2",null]}`,
 		`{"batch_input":[{"plaintext":"bQ=="},{"plaintext":"bQ==","ttl":1}],"ttl":{}}`,
 	} {
-		if _, err := decodeRequest(encrypting, []byte(body), 8); err != nil {
+		if _, err := decodeRequest(encrypting, []byte(body), 8, false); err != nil {
 			t.Errorf("%s: %v", body, err)
 		}
 	}
@@ -68,7 +68,7 @@ func TestFieldNames(t *testing.T) {
 // What stands beside a batch in place of in its items would not be bound.
 func TestBesideBatch(t *testing.T) {
 	for _, field := range []string{`"associated_data":"YQ=="`, `"context":"YQ=="`, `"nonce":"YQ=="`, `"convergent_encryption":true`, `"key_version":2`} {
-		if _, err := decodeRequest(encrypting, []byte(`{`+field+`,"batch_input":[{"plaintext":"bQ=="}]}`), 8); err == nil {
+		if _, err := decodeRequest(encrypting, []byte(`{`+field+`,"batch_input":[{"plaintext":"bQ=="}]}`), 8, false); err == nil {
 			t.Errorf("%s is passed over", field)
 		}
 	}

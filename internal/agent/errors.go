@@ -57,6 +57,7 @@ func statusOf(err error) int {
 		is   error
 		code int
 	}{
+		{errVault, http.StatusServiceUnavailable},
 		{errTooMuch, http.StatusRequestEntityTooLarge},
 		{errBusy, http.StatusTooManyRequests},
 		{errMethod, http.StatusMethodNotAllowed},

@@ -20,7 +20,7 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	if err := c.acquire(ctx, workMemory, workEstimate(c.body, info.WrappedKeySize)); err != nil {
 		return answer{keyset: name, err: err}
 	}
-	r, err := decodeRequest(v, c.body, a.cfg.MaxBatch)
+	r, err := decodeRequest(v, c.body, a.cfg.MaxBatch, a.vault.Load() != nil)
 	if err != nil {
 		return answer{keyset: name, err: invalid(err)}
 	}
@@ -31,7 +31,10 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	if err := a.run(ctx, v, k, r); err != nil {
 		return answer{keyset: name, err: err}
 	}
-	return respond(v, name, r)
+	forwarded := a.forward(ctx, v, c, k, r)
+	ans := respond(v, name, r)
+	ans.vault = forwarded
+	return ans
 }
 
 func invalid(err error) error {
@@ -53,7 +56,7 @@ func (r *request) wipe(v verb) {
 	}
 }
 
-// run gives each valid item its result or error.
+// run gives each valid item its result or error, except Vault's ciphertexts.
 func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) error {
 	if v != decrypting {
 		if err := a.checkVersions(ctx, k, r); err != nil {
@@ -62,7 +65,7 @@ func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) e
 	}
 	valid := make([]client.Item, 0, len(r.items))
 	for i := range r.items {
-		if it := &r.items[i]; it.err == nil {
+		if it := &r.items[i]; it.err == nil && it.foreign == nil {
 			valid = append(valid, client.Item{Data: it.data, AAD: it.aad})
 		}
 	}
@@ -71,7 +74,7 @@ func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) e
 		return err
 	}
 	for i := range r.items {
-		if it := &r.items[i]; it.err == nil {
+		if it := &r.items[i]; it.err == nil && it.foreign == nil {
 			it.result, it.err, results = results[0].Data, results[0].Err, results[1:]
 			if it.err == nil && v != decrypting {
 				it.version, it.err = transit.Version(it.result)

@@ -75,7 +75,7 @@ func TestCodecAllocations(t *testing.T) {
 	for v, item := range map[verb]string{encrypting: smallItem, decrypting: sealed} {
 		for _, body := range [][]byte{[]byte(item), []byte(batchOf(item, 128))} {
 			allocations := testing.AllocsPerRun(20, func() {
-				r, err := decodeRequest(v, body, 128)
+				r, err := decodeRequest(v, body, 128, false)
 				if err != nil {
 					t.Fatal(err)
 				}

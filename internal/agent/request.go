@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tae/tae/internal/migrate"
 	"github.com/tae/tae/internal/transit"
 )
 
@@ -24,7 +25,8 @@ const (
 
 // An item is one thing to encrypt, decrypt or rewrap. err is what is wrong with it.
 type item struct {
-	data      []byte // plaintext, or object
+	data      []byte              // plaintext, or object
+	foreign   *migrate.Ciphertext // in place of data: a ciphertext to pass to Vault
 	aad       []byte
 	version   int // that the request wants, 0: any; later that of result
 	reference []byte
@@ -113,15 +115,15 @@ type bodyFields struct {
 }
 
 // decodeRequest decodes the body of an encrypt, decrypt or rewrap request. What is wrong
-// with one item of a batch is in the item.
-func decodeRequest(v verb, body []byte, most int) (*request, error) {
+// with one item of a batch is in the item. Vault's ciphertexts are wrong unless forwards is set.
+func decodeRequest(v verb, body []byte, most int, forwards bool) (*request, error) {
 	b, err := decodeBody(body, most)
 	if err != nil {
 		return nil, err
 	}
 	r := &request{partialCode: int(b.PartialCode), decoded: make(arena, 0, base64.RawStdEncoding.DecodedLen(len(body)))}
 	if b.BatchInput == nil {
-		it := b.item(v, &r.decoded)
+		it := b.item(v, &r.decoded, forwards)
 		r.items = []item{it}
 		return r, it.err
 	}
@@ -135,14 +137,14 @@ func decodeRequest(v verb, body []byte, most int) (*request, error) {
 	}
 	r.items = make([]item, len(*b.BatchInput))
 	for i := range r.items {
-		if r.items[i] = (*b.BatchInput)[i].item(v, &r.decoded); r.items[i].err != nil {
+		if r.items[i] = (*b.BatchInput)[i].item(v, &r.decoded, forwards); r.items[i].err != nil {
 			r.items[i].err = invalid(r.items[i].err)
 		}
 	}
 	return r, nil
 }
 
-func (f *fields) item(v verb, mem *arena) (it item) {
+func (f *fields) item(v verb, mem *arena, forwards bool) (it item) {
 	it.reference, it.version = f.Reference, int(f.KeyVersion)
 	if it.err = f.refused(); it.err != nil {
 		return it
@@ -159,8 +161,25 @@ func (f *fields) item(v verb, mem *arena) (it item) {
 		it.err = fmt.Errorf("missing ciphertext to %s", v)
 	default:
 		it.data, it.err = mem.keep(transit.ParseCiphertext(mem.free(), f.Ciphertext))
+		if forwards && errors.Is(it.err, transit.ErrVaultCiphertext) {
+			it.foreign, it.aad, it.err = f.foreign()
+		}
 	}
 	return it
+}
+
+// foreign returns what Vault needs to decrypt its ciphertext, and the associated data of the
+// object that a rewrap makes of it.
+func (f *fields) foreign() (_ *migrate.Ciphertext, aad []byte, err error) {
+	c, mem := &migrate.Ciphertext{Text: bytes.TrimRight(f.Ciphertext, "\r\n")}, new(arena)
+	if c.AAD, err = mem.decode("associated_data", f.AssociatedData); err != nil {
+		return nil, nil, err
+	}
+	if c.Context, err = mem.decode("context", f.Context); err != nil {
+		return nil, nil, err
+	}
+	aad, err = transit.BindContext(c.Context, c.AAD)
+	return c, aad, err
 }
 
 // associatedData binds context and associated_data. A rewrap needs neither.

@@ -12,7 +12,7 @@ import (
 func TestDecodeRequest(t *testing.T) {
 	good := func(body string) *request {
 		t.Helper()
-		r, err := decodeRequest(encrypting, []byte(body), 3)
+		r, err := decodeRequest(encrypting, []byte(body), 3, false)
 		if err != nil {
 			t.Fatalf("%s: %v", body, err)
 		}
@@ -52,17 +52,17 @@ func TestDecodeRequest(t *testing.T) {
 		`{"plaintext":"","derived":"true"}`:    "not supported",
 		`{"plaintext":"","associated_data":5}`: "associated_data",
 	} {
-		if _, err := decodeRequest(encrypting, []byte(body), 3); err == nil || !strings.Contains(err.Error(), text) {
+		if _, err := decodeRequest(encrypting, []byte(body), 3, false); err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v, want %q", body, err, text)
 		}
 	}
-	if _, err := decodeRequest(encrypting, []byte(`{"batch_input":[{},{},{},{}]}`), 3); !errors.Is(err, errTooMuch) {
+	if _, err := decodeRequest(encrypting, []byte(`{"batch_input":[{},{},{},{}]}`), 3, false); !errors.Is(err, errTooMuch) {
 		t.Error(err)
 	}
 	// What a body holds is not in an error about it.
 	for _, body := range []string{`{"plaintext":hunter2}`, `hunter2`, `{"hunter2`, `{"plaintext":["hunter2"]}`, `{"plaintext":"hunter2"}`, `{"ciphertext":"vault:v1:hunter2"}`} {
 		for _, v := range []verb{encrypting, decrypting} {
-			if _, err := decodeRequest(v, []byte(body), 3); err == nil || strings.Contains(err.Error(), "unter") {
+			if _, err := decodeRequest(v, []byte(body), 3, false); err == nil || strings.Contains(err.Error(), "unter") {
 				t.Errorf("%s: %v", body, err)
 			}
 		}
@@ -79,7 +79,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, v := range []verb{encrypting, decrypting, rewrapping} {
-			r, err := decodeRequest(v, body, 8)
+			r, err := decodeRequest(v, body, 8, false)
 			if err != nil {
 				continue
 			}

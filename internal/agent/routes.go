@@ -23,6 +23,7 @@ type answer struct {
 	keyset  string
 	items   int
 	failed  int
+	vault   int   // items that went to Vault
 	err     error // in place of data
 }
 
@@ -90,6 +91,9 @@ func (rt *route) log(c *call, ans *answer) {
 	record := slog.NewRecord(time.Now(), slog.LevelInfo, "request", 0)
 	record.AddAttrs(slog.String("op", rt.op), slog.String("keyset", ans.keyset), slog.Int("status", ans.code), slog.Int("items", ans.items),
 		slog.Int("failed", ans.failed), slog.Float64("ms", float64(record.Time.Sub(c.arrived).Microseconds())/1000))
+	if ans.vault > 0 {
+		record.AddAttrs(slog.Int("vault", ans.vault))
+	}
 	_ = h.Handle(c.Context(), record)
 }
 

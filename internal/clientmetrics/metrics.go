@@ -34,6 +34,8 @@ type Metrics struct {
 	registry *prometheus.Registry
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
+	vault    *prometheus.CounterVec
+	vaultUse *prometheus.GaugeVec
 }
 
 // A Scope returns the keysets that a server is known to need. If exclusive is false, every
@@ -48,6 +50,10 @@ func New(live *liveclient.Holder, scope Scope, ops ...string) *Metrics {
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "tae_client_request_seconds",
 			Help:    "Request latency, including the wait for a turn and for the nodes.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 17)}, []string{"op"}), // 250 us to 16 s
+		vault: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_client_vault_values_total",
+			Help: "Ciphertexts passed to Vault, by keyset and result."}, []string{"keyset", "result"}),
+		vaultUse: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tae_client_vault_last_use_timestamp_seconds",
+			Help: "When a ciphertext was last passed to Vault. Absent if none was since the start."}, []string{"keyset"}),
 	}
 	for _, op := range ops { // a series that first appears with the value 1 shows no increase
 		m.seconds.WithLabelValues(op)
@@ -56,7 +62,7 @@ func New(live *liveclient.Holder, scope Scope, ops ...string) *Metrics {
 		}
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		m.requests, m.seconds, &gauges{live: live, scope: scope})
+		m.requests, m.seconds, m.vault, m.vaultUse, &gauges{live: live, scope: scope})
 	return m
 }
 
@@ -65,6 +71,14 @@ func (m *Metrics) Note(op string, result Result, begun time.Time) {
 	if m != nil {
 		m.requests.WithLabelValues(op, string(result)).Inc()
 		m.seconds.WithLabelValues(op).Observe(time.Since(begun).Seconds())
+	}
+}
+
+// NoteVault counts a ciphertext that was passed to Vault. The keyset must exist.
+func (m *Metrics) NoteVault(keyset string, result Result) {
+	if m != nil {
+		m.vault.WithLabelValues(keyset, string(result)).Inc()
+		m.vaultUse.WithLabelValues(keyset).SetToCurrentTime()
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/tae/tae/internal/exit"
@@ -24,12 +26,22 @@ const (
 	maxResponse   = 2 * (batchBytes + maxLine)
 )
 
-// A Vault decrypts with one transit key of a Vault or OpenBao server.
+// ForwardedHeader marks every request to Vault, so that an agent which receives one does not
+// pass it on in a circle.
+const ForwardedHeader = "X-Tae-Forwarded"
+
+// ErrRejected is Vault's verdict on one ciphertext, as opposed to a failure of the request.
+var ErrRejected = errors.New("rejected by Vault")
+
+// A Vault decrypts with the transit engine of a Vault or OpenBao server. It is safe for
+// concurrent use.
 type Vault struct {
+	cfg       VaultConfig
 	http      *http.Client
-	url       string
+	url       *url.URL // of decryption, without the key's name
 	namespace string
-	token     secret.Bytes
+	token     atomic.Pointer[secret.Bytes]
+	attempts  int
 	backoff   time.Duration // before the second attempt; it doubles
 }
 
@@ -51,8 +63,14 @@ type vaultResponse struct {
 	} `json:"data"`
 }
 
-// decrypt gives each value its plaintext or an error.
+// decrypt gives each value its plaintext or an error, with the configured key.
 func (v *Vault) decrypt(ctx context.Context, values []*value) error {
+	return v.decryptWith(ctx, v.cfg.Key, values)
+}
+
+func (v *Vault) decryptWith(ctx context.Context, key string, values []*value) error {
+	endpoint := *v.url
+	endpoint.Path += key
 	// Vault rejects a batch in which only some items have a context.
 	byContext := map[bool][]*value{}
 	for _, x := range values {
@@ -60,14 +78,14 @@ func (v *Vault) decrypt(ctx context.Context, values []*value) error {
 		byContext[has] = append(byContext[has], x)
 	}
 	for _, batch := range byContext {
-		if err := v.decryptBatch(ctx, batch); err != nil {
-			return fmt.Errorf("decrypting at %s: %w", v.url, err)
+		if err := v.decryptBatch(ctx, endpoint.String(), batch); err != nil {
+			return fmt.Errorf("decrypting at %s: %w", &endpoint, err)
 		}
 	}
 	return nil
 }
 
-func (v *Vault) decryptBatch(ctx context.Context, batch []*value) error {
+func (v *Vault) decryptBatch(ctx context.Context, endpoint string, batch []*value) error {
 	items := make([]vaultItem, len(batch))
 	for i, x := range batch {
 		items[i] = vaultItem{string(x.old), x.Context, x.AAD, strconv.Itoa(i)}
@@ -76,7 +94,7 @@ func (v *Vault) decryptBatch(ctx context.Context, batch []*value) error {
 	if err != nil {
 		return err
 	}
-	response, err := v.postWithRetries(ctx, body)
+	response, err := v.postWithRetries(ctx, endpoint, body)
 	if err != nil {
 		return err
 	}
@@ -88,7 +106,7 @@ func (v *Vault) decryptBatch(ctx context.Context, batch []*value) error {
 		case r.Reference != "" && r.Reference != items[i].Reference: // older servers return none
 			return exit.With(exit.Input, errors.New("invalid response: the results are out of order"))
 		case r.Error != "" || r.Plaintext == nil: // Vault sends an empty plaintext with each error
-			batch[i].fail(fmt.Errorf("rejected by Vault: %.300q; check the key, context and associated data", cmp.Or(r.Error, "no plaintext")))
+			batch[i].fail(fmt.Errorf("%w: %.300q; check the key, context and associated data", ErrRejected, cmp.Or(r.Error, "no plaintext")))
 		default:
 			batch[i].plaintext = secret.New(r.Plaintext)
 		}
@@ -96,22 +114,35 @@ func (v *Vault) decryptBatch(ctx context.Context, batch []*value) error {
 	return nil
 }
 
-func (v *Vault) postWithRetries(ctx context.Context, body []byte) (response *vaultResponse, err error) {
+func (v *Vault) postWithRetries(ctx context.Context, endpoint string, body []byte) (response *vaultResponse, err error) {
 	var transient bool
-	policy := retry.Policy{Initial: v.backoff, Max: time.Minute, Attempts: vaultAttempts}
+	policy := retry.Policy{Initial: v.backoff, Max: time.Minute, Attempts: v.attempts}
 	err = policy.Do(ctx, func(error) bool { return transient }, func() (err error) {
-		response, transient, err = v.post(ctx, body)
+		token := v.token.Load()
+		if response, transient, err = v.post(ctx, endpoint, token, body); exit.Code(err) != exit.Denied {
+			return err
+		}
+		// Whoever replaces the token's file, such as Vault Agent, need not send a signal.
+		next, readErr := v.cfg.token()
+		if readErr != nil {
+			return fmt.Errorf("%w; %v", err, readErr)
+		}
+		if !next.Equal(*token) {
+			v.token.Store(&next)
+			response, transient, err = v.post(ctx, endpoint, &next, body)
+		}
 		return err
 	})
 	return response, err
 }
 
-func (v *Vault) post(ctx context.Context, body []byte) (response *vaultResponse, transient bool, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, v.url, bytes.NewReader(body))
+func (v *Vault) post(ctx context.Context, endpoint string, token *secret.Bytes, body []byte) (response *vaultResponse, transient bool, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, bytes.NewReader(body))
 	if err != nil {
 		return nil, false, err
 	}
-	req.Header = http.Header{"X-Vault-Token": {string(v.token.Expose())}, "X-Vault-Request": {"true"}, "Content-Type": {"application/json"}}
+	req.Header = http.Header{"X-Vault-Token": {string(token.Expose())}, "X-Vault-Request": {"true"}, ForwardedHeader: {"true"},
+		"Content-Type": {"application/json"}}
 	if v.namespace != "" {
 		req.Header.Set("X-Vault-Namespace", v.namespace)
 	}

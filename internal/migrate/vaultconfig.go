@@ -20,6 +20,9 @@ import (
 
 const maxPEMFile = 4 << 20 // bytes
 
+// VaultConnections is the number of idle connections that a Vault keeps for reuse.
+const VaultConnections = 128
+
 // VaultConfig names a transit key. The server is set by the environment of the vault command.
 type VaultConfig struct {
 	Mount, Key string
@@ -36,31 +39,34 @@ func NewVault(c VaultConfig) (*Vault, error) {
 	if err := errors.Join(addrErr, tokenErr, tlsErr); err != nil {
 		return nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
-	return &Vault{url: endpoint, token: token, namespace: c.env("VAULT_NAMESPACE"), backoff: 500 * time.Millisecond,
+	v := &Vault{cfg: c, url: endpoint, namespace: c.env("VAULT_NAMESPACE"), attempts: vaultAttempts, backoff: 500 * time.Millisecond,
 		http: &http.Client{
-			Timeout:   time.Minute,
-			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure},
+			Timeout: time.Minute,
+			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure,
+				MaxIdleConnsPerHost: VaultConnections, IdleConnTimeout: time.Minute},
 			// A redirect would carry the token to another server.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		}}, nil
+		}}
+	v.token.Store(&token)
+	return v, nil
 }
 
 func (c VaultConfig) env(name string) string { return strings.TrimSpace(c.Getenv(name)) }
 
-func (c VaultConfig) endpoint() (string, error) {
+func (c VaultConfig) endpoint() (*url.URL, error) {
 	u, err := url.Parse(c.env("VAULT_ADDR"))
 	if err != nil || u.Hostname() == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
-		return "", errors.New("set VAULT_ADDR to a URL such as https://vault.example.com:8200")
+		return nil, errors.New("set VAULT_ADDR to a URL such as https://vault.example.com:8200")
 	}
 	local := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 	if u.Scheme == "http" && !local && !c.AllowHTTP {
-		return "", errors.New("VAULT_ADDR: plaintext would cross the network unencrypted; use https, or pass --allow-http")
+		return nil, errors.New("VAULT_ADDR: plaintext would cross the network unencrypted; use https, or pass --allow-http")
 	}
-	if c.Key == "" || strings.Contains(c.Key, "/") {
-		return "", errors.New("--vault-key-name takes the name of a key; its mount path goes in --vault-mount")
+	if strings.Contains(c.Key, "/") {
+		return nil, errors.New("--vault-key-name takes the name of a key; its mount path goes in --vault-mount")
 	}
-	u.Path = strings.Join([]string{strings.TrimRight(u.Path, "/"), "v1", strings.Trim(c.Mount, "/"), "decrypt", c.Key}, "/")
-	return u.String(), nil
+	u.Path = strings.Join([]string{strings.TrimRight(u.Path, "/"), "v1", strings.Trim(c.Mount, "/"), "decrypt/"}, "/")
+	return u, nil
 }
 
 func (c VaultConfig) token() (_ secret.Bytes, err error) {
@@ -71,7 +77,7 @@ func (c VaultConfig) token() (_ secret.Bytes, err error) {
 		}
 	}
 	if len(token) == 0 || bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return secret.Bytes{}, errors.New("VAULT_TOKEN or --vault-token-file must hold one Vault token")
+		return secret.Bytes{}, fmt.Errorf("%s must hold one Vault token", cmp.Or(c.TokenFile, "VAULT_TOKEN or --vault-token-file"))
 	}
 	return secret.New(token), nil
 }

@@ -25,14 +25,21 @@ type Server struct{ URL, Token string }
 // and its token is periodic, as an application's would be.
 func Start(t testing.TB) Server {
 	t.Helper()
+	s, _ := StartStoppable(t)
+	return s
+}
+
+// StartStoppable is Start, and also returns a function that kills the server.
+func StartStoppable(t testing.TB) (s Server, stop func()) {
+	t.Helper()
 	addr := FreeAddress(t)
-	s := Server{"http://" + addr, "root"}
-	s.Launch(t, "Root Token:", "-dev", "-dev-no-store-token", "-dev-root-token-id="+s.Token, "-dev-listen-address="+addr)
+	s = Server{"http://" + addr, "root"}
+	stop = s.Launch(t, "Root Token:", "-dev", "-dev-no-store-token", "-dev-root-token-id="+s.Token, "-dev-listen-address="+addr)
 	s.Post(t, "sys/mounts/transit", `{"type":"transit"}`)
 	s.Post(t, "transit/keys/default", `{}`)
 	s.Post(t, "transit/keys/derived", `{"derived":true}`)
 	s.Post(t, "auth/token/create", `{"id":"periodic","period":"768h"}`)
-	return Server{s.URL, "periodic"}
+	return Server{s.URL, "periodic"}, stop
 }
 
 // FreeAddress reserves a loopback address until the test ends.

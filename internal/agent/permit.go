@@ -1,0 +1,104 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/rights"
+	"github.com/tae/tae/protocol"
+)
+
+// permitAge is how long the nodes' word on the right to decrypt is reused, and so how long Vault's
+// values stay readable after a revocation.
+const permitAge = 2 * time.Second
+
+// A permit caches whether the agent may decrypt under one keyset. Vault's values need no key
+// share, so without it they would outlast a revocation or a disabled keyset.
+type permit struct {
+	mu    sync.Mutex
+	until time.Time
+	err   error
+}
+
+// check returns the result of ask, which concurrent callers share.
+func (p *permit) check(ctx context.Context, ask func(context.Context) error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !time.Now().Before(p.until) {
+		// This caller may hang up, and the result is for the others too.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healthWait)
+		defer cancel()
+		p.err = ask(ctx)
+		p.until = time.Now().Add(permitAge)
+	}
+	return p.err
+}
+
+// mayDecrypt returns nil once t members say that they would decrypt for this client.
+func (a *Agent) mayDecrypt(ctx context.Context, k *client.Keyset, name string) error {
+	if _, err := a.look(ctx, k); err != nil { // the members may have changed
+		return err
+	}
+	return members.With(ctx, a.client(), name, 0, func(g members.Group) error {
+		cert := g.Certificate()
+		errs, done := make([]error, cert.N), make(chan int, cert.N)
+		for i := range errs {
+			go func() {
+				errs[i] = wouldDecrypt(ctx, g, i+1)
+				done <- i
+			}()
+		}
+		granted := 0
+		for range errs {
+			if errs[<-done] != nil {
+				continue
+			}
+			if granted++; granted == cert.T {
+				return nil
+			}
+		}
+		return g.NoQuorum(cert.T, errs)
+	})
+}
+
+// wouldDecrypt asks one member. Its rights do not tell whether the keyset is disabled; its status does.
+func wouldDecrypt(ctx context.Context, g members.Group, node int) error {
+	cert := g.Certificate()
+	response, err := g.Call(ctx, node, rights.Request())
+	if protocol.IsUnknownOperation(err) {
+		return errors.New("this version of tae-node does not report rights; upgrade it")
+	} else if err != nil {
+		return err
+	}
+	granted, err := rights.ParseAnswer(response)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(granted[cert.Name], rights.Decrypt) {
+		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "this client may not decrypt under keyset " + cert.Name}
+	}
+	if response, err = g.Call(ctx, node, protocol.StatusRequest()); err != nil {
+		return err
+	}
+	status, err := protocol.ParseStatus(response)
+	if err != nil {
+		return err
+	}
+	code := protocol.CodeNotServing
+	for _, k := range status.Keysets {
+		switch {
+		case k.ID != cert.Keyset:
+		case protocol.IsActive(k.State):
+			return nil
+		case strings.HasPrefix(k.State, "disabled"):
+			code = protocol.CodeDenied
+		}
+	}
+	return &protocol.Refusal{Code: code, Text: "keyset " + cert.Name + " is disabled or not served"}
+}

@@ -1,0 +1,271 @@
+package agent
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/migrate"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/taetest"
+)
+
+const vaultToken = "hvs.secret"
+
+// vaultValue returns an item with a ciphertext of mockVault: the padded context, then the plaintext.
+func vaultValue(plaintext, context string) string {
+	encode := base64.StdEncoding.EncodeToString
+	return fmt.Sprintf(`{"ciphertext":"vault:v7:%s","context":%q}`, encode(fmt.Appendf(nil, "%28s%s", context, plaintext)), encode([]byte(context)))
+}
+
+func batchWith(items ...string) string { return `{"batch_input":[` + strings.Join(items, ",") + `]}` }
+
+// A mockVault counts what reaches it. The tests in internal/testing/e2e use a real one.
+type mockVault struct {
+	connections, requests, values atomic.Int64
+	instead                       atomic.Pointer[http.HandlerFunc]
+}
+
+func (m *mockVault) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	m.requests.Add(1)
+	if h := m.instead.Load(); h != nil {
+		(*h)(w, r)
+		return
+	}
+	var request struct {
+		Items []struct {
+			Ciphertext string
+			Context    []byte
+		} `json:"batch_input"`
+	}
+	if json.NewDecoder(r.Body).Decode(&request) != nil || r.URL.Path != "/v1/transit/decrypt/default" || r.Header.Get("X-Vault-Token") != vaultToken {
+		http.NotFound(w, r)
+		return
+	}
+	var results []document
+	for _, it := range request.Items {
+		m.values.Add(1)
+		payload, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(it.Ciphertext, "vault:v7:"))
+		if plaintext, ok := bytes.CutPrefix(payload, fmt.Appendf(nil, "%28s", it.Context)); ok {
+			results = append(results, document{"plaintext": plaintext})
+		} else {
+			results = append(results, document{"plaintext": "", "error": "message authentication failed"})
+		}
+	}
+	writeJSON(w, http.StatusOK, document{"data": document{"batch_results": results}})
+}
+
+func (m *mockVault) replace(h http.HandlerFunc) { m.instead.Store(&h) }
+
+func withVault(t *testing.T, a *Agent) *mockVault {
+	m := new(mockVault)
+	server := httptest.NewUnstartedServer(m)
+	server.Config.ConnState = func(_ net.Conn, s http.ConnState) {
+		if s == http.StateNew {
+			m.connections.Add(1)
+		}
+	}
+	server.Start()
+	t.Cleanup(server.Close)
+	env := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": vaultToken}
+	f, err := migrate.NewForwarder(migrate.VaultConfig{Mount: "transit", Getenv: func(name string) string { return env[name] }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.SetVault(f)
+	return m
+}
+
+// outcomes sends a batch, and returns the given field of each result, or "!" for an error.
+func outcomes(t *testing.T, a *Agent, v verb, status int, field string, items ...string) (list []string) {
+	t.Helper()
+	code, response := ask(a, "POST", "/v1/transit/"+string(v)+"/default", batchWith(items...))
+	data, _ := response["data"].(map[string]any)
+	if code != status || data == nil {
+		t.Fatalf("%s: %d %.500v", v, code, response)
+	}
+	for _, result := range data["batch_results"].([]any) {
+		value, ok := result.(map[string]any)[field].(string)
+		if !ok {
+			value = "!"
+		}
+		list = append(list, value)
+	}
+	return list
+}
+
+func ownValue(t *testing.T, a *Agent) string {
+	return fmt.Sprintf(`{"ciphertext":%q}`, outcomes(t, a, encrypting, 200, "ciphertext", `{"plaintext":"b3du"}`)[0])
+}
+
+func TestVaultValues(t *testing.T) {
+	var log lockedBuffer
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	metrics, vault := a.EnableMetrics().Handler(), withVault(t, a)
+	wrongContext := strings.Replace(vaultValue("old", "eu"), `"ZXU="`, `"dXM="`, 1)
+	items := []string{vaultValue("old", "eu"), ownValue(t, a), wrongContext, vaultValue("", ""), `{"ciphertext":"junk"}`}
+	want := []string{"b2xk", "b3du", "!", "", "!"}
+	if got := outcomes(t, a, decrypting, 400, "plaintext", items...); !slices.Equal(got, want) {
+		t.Errorf("decrypt: %q", got)
+	}
+	converted := outcomes(t, a, rewrapping, 400, "ciphertext", items...)
+	for i, context := range []string{"ZXU=", "", "", "", ""} {
+		items[i] = fmt.Sprintf(`{"ciphertext":%q,"context":%q}`, converted[i], context)
+	}
+	unbound := fmt.Sprintf(`{"ciphertext":%q}`, converted[0])
+	if got := outcomes(t, a, decrypting, 400, "plaintext", append(items, unbound)...); !slices.Equal(got, append(want, "!")) || vault.values.Load() != 6 {
+		t.Errorf("after rewrap: %q, and Vault saw %d values", got, vault.values.Load())
+	}
+
+	scrape := httptest.NewRecorder()
+	metrics.ServeHTTP(scrape, httptest.NewRequest("GET", "/metrics", nil))
+	for _, series := range []string{`vault_values_total{keyset="default",result="ok"} 4`, `vault_values_total{keyset="default",result="invalid"} 2`,
+		`vault_last_use_timestamp_seconds{keyset="default"} `} {
+		if !strings.Contains(scrape.Body.String(), series) {
+			t.Errorf("no %s", series)
+		}
+	}
+	if text := log.String(); strings.Count(text, " vault=3\n") != 2 || !strings.Contains(text, "still in use") || strings.Contains(text, vaultToken) {
+		t.Errorf("log: %s", text)
+	}
+}
+
+func TestVaultBatches(t *testing.T) {
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{})
+	vault := withVault(t, a)
+	var items, want []string
+	for i := range 1000 {
+		items, want = append(items, vaultValue(fmt.Sprint(i), "")), append(want, base64.StdEncoding.EncodeToString(fmt.Append(nil, i)))
+	}
+	if got := outcomes(t, a, decrypting, 200, "plaintext", items...); !slices.Equal(got, want) {
+		t.Errorf("%.200q", got)
+	}
+	if r, c := vault.requests.Load(), vault.connections.Load(); r != 4 || c != 1 {
+		t.Errorf("%d requests on %d connections", r, c)
+	}
+}
+
+// No damage behind the magic number, and no wrong version or keyset, sends an object to Vault.
+func TestObjectsNeverReachVault(t *testing.T) {
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{})
+	vault := withVault(t, a)
+	object := testObject(t) // of another cluster
+	item := func(object []byte, version int) string {
+		return fmt.Sprintf(`{"ciphertext":%q}`, transit.AppendCiphertext(nil, object, version))
+	}
+	items := []string{item(object, 1), item(object, 7)}
+	for i := len(protocol.Magic); i < len(object); i++ {
+		damaged := bytes.Clone(object)
+		damaged[i] ^= 0x80
+		items = append(items, item(damaged, 1), item(object[:i], 1))
+	}
+	outcomes(t, a, decrypting, 400, "plaintext", items...)
+	outcomes(t, a, rewrapping, 400, "ciphertext", items...)
+	if n := vault.requests.Load(); n != 0 {
+		t.Errorf("Vault got %d requests", n)
+	}
+}
+
+func TestVaultNeedsTheRightToDecrypt(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	c.Create("other")
+	all, withoutDecrypt := config.PolicyRights{Encrypt: true, Decrypt: true, Rotate: true}, config.PolicyRights{Encrypt: true, Rotate: true}
+	grant(c, all, 1, 2, 3)
+	a := newAgent(t, c, Config{Keysets: []string{"default"}})
+	vault := withVault(t, a)
+	expect := func(when, keyset string, status int) {
+		t.Helper()
+		for _, v := range []verb{decrypting, rewrapping} {
+			a.vaultUseOf(keyset).permit.until = time.Time{}
+			before := vault.requests.Load()
+			code, response := ask(a, "POST", "/v1/transit/"+string(v)+"/"+keyset, vaultValue("old", ""))
+			if forwarded := vault.requests.Load() > before; code != status || forwarded != (status == 200) {
+				t.Errorf("%s, %s: %d %v, forwarded: %v", when, v, code, response, forwarded)
+			}
+		}
+	}
+	expect("not served", "other", 400)
+	grant(c, withoutDecrypt, 1)
+	expect("two nodes allow it", "default", 200)
+	grant(c, withoutDecrypt, 2)
+	expect("one node allows it", "default", 403)
+	grant(c, all, 1, 2)
+	expect("allowed again", "default", 200)
+	for i := 1; i <= 2; i++ {
+		if err := node.ControlOf(c.Node(i)).Keeper.SetDisabled("default", true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect("disabled", "default", 403)
+	c.Stop(1)
+	c.Stop(2)
+	expect("no quorum", "default", 503)
+}
+
+// A converted value replaces the old one, so a node that could spoil it unnoticed must not be trusted.
+func TestConversionIsCrossChecked(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	a := newAgent(t, c, Config{})
+	withVault(t, a)
+	c.Stop(3)
+	outcomes(t, a, decrypting, 200, "plaintext", vaultValue("old", ""))
+	if code, v := ask(a, "POST", "/v1/transit/rewrap/default", vaultValue("old", "")); code != 503 {
+		t.Errorf("%d %v", code, v)
+	}
+}
+
+func TestVaultFailures(t *testing.T) {
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{})
+	vault, own := withVault(t, a), ownValue(t, a)
+	for status, requests := range map[int]int64{200: 1, 307: 1, 400: 1, 403: 1, 404: 1, 429: 2, 503: 2} {
+		vault.requests.Store(0)
+		vault.replace(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Location", "/elsewhere")
+			fail(w, status, "no")
+		})
+		got := outcomes(t, a, decrypting, 503, "plaintext", vaultValue("old", ""), own)
+		if !slices.Equal(got, []string{"!", "b3du"}) || vault.requests.Load() != requests {
+			t.Errorf("status %d: %q after %d requests", status, got, vault.requests.Load())
+		}
+	}
+
+	vault.requests.Store(0)
+	vault.replace(a.mux.ServeHTTP) // as through a proxy that leads back to the agent
+	if code, v := ask(a, "POST", "/v1/transit/decrypt/default", vaultValue("old", "")); code != 400 || vault.requests.Load() != 1 || !strings.Contains(fmt.Sprint(v), "leads to an agent") {
+		t.Errorf("in a circle: %d %v after %d requests", code, v, vault.requests.Load())
+	}
+}
+
+func TestHungVaultTakesNoPlace(t *testing.T) {
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{InFlight: 1})
+	vault, own := withVault(t, a), ownValue(t, a)
+	reached, resume := make(chan bool, 2), make(chan bool)
+	vault.replace(func(http.ResponseWriter, *http.Request) {
+		reached <- true
+		<-resume
+	})
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	defer close(resume)
+	waiting.Go(func() { ask(a, "POST", "/v1/transit/decrypt/default", vaultValue("old", "")) })
+	<-reached
+	if !a.admission.free[places].TryAcquire(1) {
+		t.Fatal("the request that waits for Vault holds the only place")
+	}
+	a.admission.free[places].Release(1)
+	outcomes(t, a, decrypting, 200, "plaintext", own)
+}
