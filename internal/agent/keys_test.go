@@ -7,9 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )
@@ -50,6 +52,41 @@ func TestListRoundTrips(t *testing.T) {
 		})
 		if t.Logf("%v round trips", trips); trips > 5 {
 			t.Error("want at most 5")
+		}
+	})
+}
+
+// The agent leaves it to the SDK to group a batch by key version, and so adds no round trip.
+func TestManyVersionsInOneBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := taetest.NewCluster(t, 3, 2)
+		a := newAgent(t, c, Config{})
+		k := a.client().Keyset("default")
+		var texts []string
+		var items []client.Item
+		var objects [][]byte
+		for range 6 {
+			text := outcomes(t, a, encrypting, 200, "ciphertext", smallItem)[0]
+			object, err := transit.ParseCiphertext(nil, []byte(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			texts, items, objects = append(texts, fmt.Sprintf(`{"ciphertext":%q}`, text)), append(items, client.Item{Data: object}), append(objects, object)
+			c.Rotate("default")
+		}
+		for _, v := range []verb{decrypting, rewrapping} {
+			serve := func() { outcomes(t, a, v, 200, "plaintext", texts...) }
+			roundTrips(c, serve) // the client learns the epochs and the distance
+			direct := roundTrips(c, func() {
+				if v == decrypting {
+					_, _ = k.DecryptBatch(t.Context(), items)
+				} else {
+					_, _ = k.Rewrap(t.Context(), objects)
+				}
+			})
+			if trips := roundTrips(c, serve); trips > direct {
+				t.Errorf("%s: %v round trips, and the SDK takes %v", v, trips, direct)
+			}
 		}
 	})
 }

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/devcluster"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )
@@ -45,6 +48,29 @@ func BenchmarkAgentAgainstVault(b *testing.B) {
 				b.ReportMetric(vaultRate, "vault-items/s")
 				b.ReportMetric(rate/vaultRate, "x-vault")
 			})
+		}
+	}
+}
+
+// BenchmarkListKeys lists 1,000 keysets of real nodes through an agent that knows none of them.
+// Run it with -benchtime 1x.
+func BenchmarkListKeys(b *testing.B) {
+	const keysets = 1000
+	c, err := devcluster.Start(b.Context(), devcluster.Options{Dir: b.TempDir(), Nodes: 3, Threshold: 2, Guests: []string{"lister"},
+		Program: filepath.Join(bin, "tae-node")})
+	orFatal(b, err)
+	defer c.Stop()
+	policy := config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{"lister": {config.AnyKeyset: {Encrypt: true}}}}
+	for i, dir := range c.NodeDirs() {
+		orFatal(b, policy.Save(filepath.Join(dir, "policy.yaml")))
+		_, err := enableOps(b, c, i+1) // restarts the node
+		orFatal(b, err)
+	}
+	createManyKeysets(b, c, keysets, 2)
+	for b.Loop() {
+		agent, _ := startLoopbackAgent(b, c.GuestConfig("lister"))
+		if code, body := agent.Do(b, "LIST", "transit/keys", "", nil); code != 200 || bytes.Count(body, []byte(`"k`)) != keysets+1 { // and "keys"
+			b.Fatalf("%d %.500s", code, body)
 		}
 	}
 }
