@@ -313,6 +313,38 @@ func TestDistantReencryptFiles(t *testing.T) {
 	})
 }
 
+// Nodes allow one encryption in 2 s, so 40 at once cannot all have their turn within the timeout.
+func TestReencryptFilesUnderRateLimit(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		dir := t.TempDir()
+		for i, it := range d.ofEpochs(1, 40) {
+			write(t, it.Data, dir, fmt.Sprint(i))
+		}
+		var mu sync.Mutex
+		free := map[int]time.Time{}
+		d.lieOf = func(node int, req, answer []byte) []byte {
+			s, ok := protocol.Summarize(req)
+			if !ok || s.Op != protocol.OpEncrypt {
+				return answer
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if s.Items > 1 {
+				return (&protocol.Refusal{Code: protocol.CodeTooLarge}).Append(nil)
+			}
+			if wait := time.Until(free[node]); wait > 0 {
+				return (&protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: uint32(wait/time.Millisecond) + 1}).Append(nil)
+			}
+			free[node] = time.Now().Add(2 * time.Second)
+			return answer
+		}
+		list, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Reencrypt: &client.Reencryption{}})
+		if err != nil || len(list) != 40 || slices.ContainsFunc(list, func(r client.Rotated) bool { return r.State != client.RotateMoved }) {
+			t.Fatal(states(list), err)
+		}
+	})
+}
+
 // The nearest of three nodes is silent for 3 s, and later slow for good.
 func TestDistantNodeReturns(t *testing.T) {
 	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {

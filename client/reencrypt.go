@@ -74,7 +74,7 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 // and a ring object goes alone, so that a missing right does not spend their decryption budgets.
 func (r *rotation) writtenTogether(next []*entry) int {
 	files, ok := r.store.(*fileRun)
-	if !ok || r.o.Reencrypt == nil || !r.moved {
+	if !ok || r.o.Reencrypt == nil || !r.moved || r.crowded {
 		return 1
 	}
 	alone := slices.IndexFunc(next, func(e *entry) bool {
@@ -89,6 +89,27 @@ func (r *rotation) writtenTogether(next []*entry) int {
 		return len(next)
 	}
 	return max(alone, 1)
+}
+
+// writeNext writes the next entries of a plain Store, and returns how many. Files that are written
+// together may time out by competing, as under a rate limit. These and all later ones then go alone.
+func (r *rotation) writeNext(ctx context.Context, w *window, next []*entry) int {
+	count := r.writtenTogether(next)
+	r.finish(ctx, w, next[:count])
+	if count == 1 {
+		return 1
+	}
+	for _, e := range next[:count] {
+		if Retryable(e.writeErr) {
+			r.crowded = true
+			r.outage.cause.Store(nil)
+			e.reopen()
+		}
+	}
+	for i := 0; r.crowded && i < count; i++ {
+		r.finish(ctx, w, next[i:i+1])
+	}
+	return count
 }
 
 type reencrypter struct {

@@ -161,13 +161,14 @@ type rotation struct {
 	conversions limiter    // for the entries of a batch, or small files
 	shared      bool       // applications write to the store meanwhile
 
+	moved, crowded bool // some object was moved; files have competed for the nodes, see writeNext
+
 	due time.Time // when Rate allowed the last request
 	// All objects up to last are done, and a later run may leave them out. After the
 	// first failure last does not change any more, so that the failed object is tried
 	// again.
 	last   string
 	failed bool
-	moved  bool      // some object was
 	saved  time.Time // when the cursor was last saved
 
 	size    int       // number of objects in a window

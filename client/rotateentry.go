@@ -76,6 +76,16 @@ func (e *entry) settle(state RotateState, err error) {
 	}
 }
 
+// reopen makes the objects pending again whose write has failed.
+func (e *entry) reopen() {
+	for i := range e.objects {
+		if m := &e.objects[i]; m.result.State == RotateFailed && errors.Is(m.result.Err, e.writeErr) {
+			m.result.State, m.result.Err = "", nil
+		}
+	}
+	e.writeErr = nil
+}
+
 // size estimates the memory of an entry beyond that of one header, in bytes.
 func (e *entry) size() int {
 	const perObject = 1 << 10

@@ -176,8 +176,7 @@ func (r *rotation) next(ctx context.Context) error {
 	written := 0
 	for i, e := range w.list {
 		if r.slots == nil && r.batch == nil && i == written {
-			written += r.writtenTogether(w.list[i:])
-			r.finish(ctx, w, w.list[i:written])
+			written += r.writeNext(ctx, w, w.list[i:])
 		}
 		if !r.report(ctx, e) {
 			return errStopped
