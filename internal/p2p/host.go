@@ -177,11 +177,16 @@ func (l *link) call(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	defer func() { <-l.slots }()
 	for {
-		s, err := l.get(ctx)
+		s, opening, err := l.get(ctx)
 		if err != nil {
 			return nil, l.callError(err, "connecting")
 		}
 		r, err := s.call(ctx, req)
+		if err != nil && s.ended() {
+			if err := opening.failure(ctx); err != nil {
+				return nil, l.callError(err, "connecting")
+			}
+		}
 		if err == errNotSent {
 			continue // the session ended just before, and nothing was sent
 		}

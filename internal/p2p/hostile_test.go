@@ -38,7 +38,7 @@ func (c *cluster) rawStream(i int) network.Stream {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	s, err := (&link{host: h}).open(ctx, conn)
+	s, err := (&link{host: h}).open(ctx, conn, nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	mss "github.com/multiformats/go-multistream"
 	"go.uber.org/zap"
 )
@@ -37,13 +38,28 @@ func refused(err error) bool { return errors.Is(err, ErrRefused) || errors.Is(er
 type attempt struct {
 	wanted chan struct{} // closed when a call needs it now
 	hurry  bool          // wanted is closed
+	usable chan struct{} // closed when calls may send before it has ended; early is set then
+	early  *session
 	done   chan struct{} // closed when it ended; sess and err are set then
 	sess   *session
 	err    error
 }
 
 func newAttempt() *attempt {
-	return &attempt{wanted: make(chan struct{}), done: make(chan struct{})}
+	return &attempt{wanted: make(chan struct{}), usable: make(chan struct{}), done: make(chan struct{})}
+}
+
+// failure waits for the end of the attempt and returns its error. a may be nil.
+func (a *attempt) failure(ctx context.Context) error {
+	if a == nil {
+		return nil
+	}
+	select {
+	case <-a.done:
+		return a.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // A link keeps one session to one node, and redials for ever. It does not use libp2p's
@@ -64,12 +80,13 @@ type link struct {
 }
 
 // get returns the live session. If there is none, it waits for an attempt to connect that
-// ends after the call of get, and returns its result.
-func (l *link) get(ctx context.Context) (*session, error) {
+// ends after the call of get, and returns its result. If the node has yet to accept the
+// session, it also returns the attempt, which tells why a call on that session fails.
+func (l *link) get(ctx context.Context) (*session, *attempt, error) {
 	l.mu.Lock()
 	if l.cur != nil && !l.cur.ended() {
 		defer l.mu.Unlock()
-		return l.cur, nil
+		return l.cur, nil, nil
 	}
 	stale := staleFailure
 	if refused(l.lastErr) {
@@ -77,7 +94,7 @@ func (l *link) get(ctx context.Context) (*session, error) {
 	}
 	if l.lastErr != nil && time.Since(l.failed) < stale {
 		defer l.mu.Unlock()
-		return nil, l.lastErr
+		return nil, nil, l.lastErr
 	}
 	a := l.next
 	if !a.hurry {
@@ -87,11 +104,13 @@ func (l *link) get(ctx context.Context) (*session, error) {
 	l.mu.Unlock()
 	select {
 	case <-a.done:
-		return a.sess, a.err
+		return a.sess, nil, a.err
+	case <-a.usable:
+		return a.early, a, nil
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, nil, ctx.Err()
 	case <-l.ctx.Done():
-		return nil, ErrClosed
+		return nil, nil, ErrClosed
 	}
 }
 
@@ -141,10 +160,16 @@ func (l *link) publish(s *session, err error) {
 	close(a.done)
 }
 
+// offer lets calls send on the session of the attempt under way.
+func (l *link) offer(s *session) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.next.early = s
+	close(l.next.usable)
+}
+
 // serve runs a session until it ends.
 func (l *link) serve(s *session) {
-	var wg sync.WaitGroup
-	wg.Go(func() { s.out.run(s.done) })
 	l.host.log.Debug("connected", zap.String("node", l.peer.Load().Name), zap.Stringer("addr", s.stream.Conn().RemoteMultiaddr()))
 	stop := context.AfterFunc(l.ctx, func() { s.end(ErrClosed) })
 	if id, _ := s.live.check(time.Now(), 0, l.host.cfg.PingTimeout); id != 0 {
@@ -152,7 +177,6 @@ func (l *link) serve(s *session) {
 	}
 	s.read()
 	stop()
-	wg.Wait()
 	err := s.reason()
 	l.mu.Lock()
 	l.cur = nil
@@ -185,43 +209,71 @@ func (l *link) pause(d time.Duration) {
 func (l *link) connect(ctx context.Context) (*session, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.host.cfg.DialTimeout)
 	defer cancel()
+	conn, err := l.dial(ctx, l.host.swarm)
+	if err != nil {
+		return nil, err
+	}
+	var s *session
+	exchange := exchangeOf(conn)
+	_, err = l.open(ctx, conn, func(stream network.Stream) {
+		s = newSession(stream, &l.host.cfg, &l.host.buffers)
+		l.host.wg.Go(func() { s.out.run(s.done) })
+		// After any other exchange, a node with RequirePostQuantum must get to refuse first.
+		if exchange == PostQuantum {
+			l.offer(s)
+		}
+	})
+	if err != nil {
+		_ = conn.Close()
+		if s != nil {
+			s.end(err)
+		}
+		if l.ctx.Err() != nil { // this host has reset the stream
+			return nil, ErrClosed
+		}
+		return nil, l.openError(conn.RemoteMultiaddr().String(), exchange, err)
+	}
+	return s, nil
+}
+
+// dial returns a connection of sw to the node, whose key exchange this host admits.
+func (l *link) dial(ctx context.Context, sw *swarm.Swarm) (network.Conn, error) {
 	// Resolved addresses must be forgotten after the attempt, since a name may get
 	// another address.
-	ps := l.host.swarm.Peerstore()
+	ps := sw.Peerstore()
 	ps.ClearAddrs(l.id)
 	ps.AddAddrs(l.id, l.peer.Load().addrs, peerstore.PermanentAddrTTL)
 	// The link has its own pauses between attempts, so clear libp2p's backoff. Do not
 	// bypass it with network.WithForceDirectDial: that asks for the transport of the
 	// address, and panics if the swarm was closed meanwhile.
-	l.host.swarm.Backoff().Clear(l.id)
-	conn, err := l.host.swarm.DialPeer(ctx, l.id)
+	sw.Backoff().Clear(l.id)
+	conn, err := sw.DialPeer(ctx, l.id)
 	if err != nil {
 		return nil, l.dialError(err)
 	}
-	addr, exchange := conn.RemoteMultiaddr().String(), exchangeOf(conn)
-	if !l.host.cfg.admits(exchange) {
+	if exchange := exchangeOf(conn); !l.host.cfg.admits(exchange) {
 		_ = conn.Close()
-		return nil, l.fail(ErrExchange, addr, exchange.refusal())
+		return nil, l.fail(ErrExchange, conn.RemoteMultiaddr().String(), exchange.refusal())
 	}
-	stream, err := l.open(ctx, conn)
-	if err != nil {
-		_ = conn.Close()
-		return nil, l.openError(addr, exchange, err)
-	}
-	return newSession(stream, &l.host.cfg, &l.host.buffers), nil
+	return conn, nil
 }
 
-// open starts the stream on a connection.
-func (l *link) open(ctx context.Context, conn network.Conn) (network.Stream, error) {
+// open starts the stream on a connection, and waits until the node agrees to its protocol.
+// It calls proposed, unless that is nil, one round trip earlier: from then on, frames may be
+// written.
+func (l *link) open(ctx context.Context, conn network.Conn, proposed func(network.Stream)) (network.Stream, error) {
 	s, err := conn.NewStream(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if deadline, ok := ctx.Deadline(); ok {
-		_ = s.SetDeadline(deadline)
-	}
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	_, err = mss.SelectOneOf([]string{l.host.cfg.Protocol}, s)
+	negotiation := mss.NewMSSelect(s, l.host.cfg.Protocol)
+	if err = negotiation.Flush(); err == nil {
+		if proposed != nil {
+			proposed(s)
+		}
+		_, err = negotiation.Read(nil) // reads the node's agreement, and nothing after it
+	}
 	if err == nil {
 		err = s.SetProtocol(protocol.ID(l.host.cfg.Protocol))
 	}
@@ -229,6 +281,5 @@ func (l *link) open(ctx context.Context, conn network.Conn) (network.Stream, err
 		_ = s.Reset()
 		return nil, errors.Join(err, ctx.Err())
 	}
-	_ = s.SetDeadline(time.Time{})
 	return s, nil
 }

@@ -197,7 +197,7 @@ func testMemory(t *testing.T, quic bool) {
 					}
 					continue
 				}
-				s, err := (&link{host: hand}).open(dctx, conn)
+				s, err := (&link{host: hand}).open(dctx, conn, nil)
 				cancel()
 				if err != nil {
 					continue // another goroutine has opened one

@@ -158,7 +158,7 @@ func TestCallEndsPause(t *testing.T) {
 		l.pause(time.Hour)
 		close(over)
 	}()
-	go func() { _, _ = l.get(t.Context()) }()
+	go func() { _, _, _ = l.get(t.Context()) }()
 	select {
 	case <-over:
 	case <-time.After(limit):
@@ -395,7 +395,7 @@ func TestOtherKeyTypes(t *testing.T) {
 	defer st.close()
 	st.swarm.Peerstore().AddAddr(node, ma.StringCast(c.nodes[0].Addrs[0]), peerstore.PermanentAddrTTL)
 	if conn, err := st.swarm.DialPeer(within(t, limit), node); err == nil {
-		_, err = (&link{host: &Host{cfg: cfg}}).open(within(t, limit), conn)
+		_, err = (&link{host: &Host{cfg: cfg}}).open(within(t, limit), conn, nil)
 		if err == nil {
 			t.Fatal("admitted")
 		}

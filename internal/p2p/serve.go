@@ -84,7 +84,8 @@ func (h *Host) accept(s network.Stream) {
 		_ = s.Reset()
 		return
 	}
-	// A caller sends no request until the protocol is negotiated, so nothing has leaked yet.
+	// Without PostQuantum, a caller sends no request until the protocol is negotiated, so
+	// nothing has leaked yet.
 	exchange := exchangeOf(s.Conn())
 	if !h.cfg.admits(exchange) {
 		h.gate.refused(exchange.refusal().Error(), s.Conn().RemotePeer(), s.Conn().RemoteMultiaddr())
