@@ -48,27 +48,35 @@ func exchangeOf(conn network.Conn) Exchange {
 	return Noise
 }
 
-// statefulMuxer makes the TLS state of a TCP connection available through Conn.As, which
-// reaches only as far as the multiplexer.
+// statefulMuxer makes the TLS state and the meter of a TCP connection available through
+// Conn.As, which reaches only as far as the multiplexer.
 type statefulMuxer struct{ network.Multiplexer }
 
 func (m statefulMuxer) NewConn(conn net.Conn, server bool, scope network.PeerScope) (network.MuxedConn, error) {
-	muxed, err := m.Multiplexer.NewConn(conn, server, scope)
-	if secured, ok := conn.(*tlsConn); ok && err == nil {
-		return statefulConn{muxed, secured}, nil
+	metered := &meteredConn{Conn: conn}
+	muxed, err := m.Multiplexer.NewConn(metered, server, scope)
+	if err != nil {
+		return nil, err
 	}
-	return muxed, err
+	return statefulConn{muxed, metered}, nil
 }
 
 type statefulConn struct {
 	network.MuxedConn
-	secured *tlsConn
+	metered *meteredConn
 }
 
 func (c statefulConn) As(target any) bool {
-	if state, ok := target.(*tls.ConnectionState); ok {
-		*state = c.secured.ConnectionState()
+	switch target := target.(type) {
+	case **meteredConn:
+		*target = c.metered
 		return true
+	case *tls.ConnectionState:
+		secured, ok := c.metered.Conn.(*tlsConn)
+		if ok {
+			*target = secured.ConnectionState()
+		}
+		return ok
 	}
 	return c.MuxedConn.As(target)
 }

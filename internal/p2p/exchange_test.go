@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	mss "github.com/multiformats/go-multistream"
 )
 
 func noiseOnly(cfg *Config) { cfg.noiseOnly = true }
@@ -117,5 +120,38 @@ func TestCertificateIgnoresClocks(t *testing.T) {
 		if _, err := cert.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: time.Date(year, 1, 1, 0, 0, 1, 0, time.UTC)}); err != nil {
 			t.Error(year, err)
 		}
+	}
+}
+
+// The first request does not wait for the node's agreement, unless the exchange is classical.
+func TestEarlyRequest(t *testing.T) {
+	for exchange, edit := range map[Exchange]func(*Config){PostQuantum: nil, Noise: noiseOnly} {
+		t.Run(string(exchange), func(t *testing.T) {
+			c := newCluster(t, 1, 1, echo, edit)
+			early := make(chan bool, 1)
+			c.hosts[0].swarm.SetStreamHandler(func(s network.Stream) { // never agrees
+				defer s.Reset()
+				for range 2 {
+					if _, err := mss.ReadNextToken[string](s); err != nil {
+						return
+					}
+				}
+				if exchange != PostQuantum {
+					_ = s.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+				}
+				f, err := newFrameReader(s, 1<<20, limit).next()
+				select {
+				case early <- err == nil && string(f.body) == "secret":
+				default:
+				}
+			})
+			cl := c.client(0, neverProbes)
+			if _, err := cl.Call(within(t, limit), 1, []byte("secret")); !errors.Is(err, ErrRefused) || cl.Peers()[0].Connected {
+				t.Fatal(err, cl.Peers())
+			}
+			if got := <-early; got != (exchange == PostQuantum) {
+				t.Fatal("the request came early:", got)
+			}
+		})
 	}
 }

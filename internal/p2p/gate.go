@@ -50,6 +50,8 @@ type gate struct {
 	log      *zap.Logger
 	maxConns int
 	conns    func(peer.ID) int // open connections; set before the first one
+	evict    func(peer.ID)     // closes the silent ones; set likewise
+	evicting sync.Map          // has the peers for which evict runs
 	unproven *unproven
 
 	mu      sync.RWMutex
@@ -154,10 +156,30 @@ func (g *gate) InterceptSecured(dir network.Direction, id peer.ID, conn network.
 		// The peer has proven its identity. Counting this as a failed handshake would let
 		// its excess replicas lock out other clients behind the same address.
 		g.unproven.succeed(conn.RemoteMultiaddr())
-		g.refused("too many connections of one peer; raise limits.connections", id, conn.RemoteMultiaddr())
-		return false
+		if !g.makeRoom(id, conn.RemoteMultiaddr()) {
+			g.refused("too many connections of one peer; raise limits.connections", id, conn.RemoteMultiaddr())
+			return false
+		}
 	}
 	return true
+}
+
+// makeRoom evicts a peer's silent connections, and reports whether it is below its limit then.
+// Only one connection of a peer waits for that, since it takes the place of a handshake.
+func (g *gate) makeRoom(id peer.ID, remote ma.Multiaddr) bool {
+	if _, running := g.evicting.LoadOrStore(id, true); running {
+		return false
+	}
+	evict := func() {
+		defer g.evicting.Delete(id)
+		g.evict(id)
+	}
+	if _, err := remote.ValueForProtocol(ma.P_QUIC_V1); err == nil {
+		go evict() // libp2p admits QUIC connections one by one, so all others would wait too
+		return false
+	}
+	evict()
+	return g.conns(id) < g.maxConns
 }
 
 // InterceptUpgraded repeats the identity check, which SetClients may have changed.

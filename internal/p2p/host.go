@@ -23,17 +23,18 @@ import (
 // A Host is this process's end of the cluster's connections. It is safe for
 // concurrent use.
 type Host struct {
-	cfg     Config
-	log     *zap.Logger
-	key     [32]byte // own public key
-	gate    *gate
-	stack   *stack
-	swarm   *swarm.Swarm
-	mux     *mss.MultistreamMuxer[string]
-	nodes   atomic.Pointer[nodeTable]
-	workers chan struct{} // bounds the handlers running at once
-	ctx     context.Context
-	cancel  context.CancelFunc
+	cfg      Config
+	log      *zap.Logger
+	key      [32]byte // own public key
+	identity crypto.PrivKey
+	gate     *gate
+	stack    *stack
+	swarm    *swarm.Swarm
+	mux      *mss.MultistreamMuxer[string]
+	nodes    atomic.Pointer[nodeTable]
+	workers  chan struct{} // bounds the handlers running at once
+	ctx      context.Context
+	cancel   context.CancelFunc
 
 	reconfigure sync.Mutex                // serializes SetNodes and SetListen
 	listening   map[string][]ma.Multiaddr // bound addresses, by configured address
@@ -65,7 +66,7 @@ func New(cfg Config) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: own key: %w", ErrConfig, err)
 	}
-	h.key = [32]byte(cfg.Key.Public().(ed25519.PublicKey))
+	h.key, h.identity = [32]byte(cfg.Key.Public().(ed25519.PublicKey)), key
 	h.nodes.Store(&nodeTable{self: Peer{Index: cfg.Self}})
 	h.gate = &gate{log: h.log, maxConns: cfg.MaxConns, nodes: make(map[peer.ID]Caller),
 		unproven: newUnproven(perAddress, cfg.DialTimeout)}
@@ -89,6 +90,7 @@ func New(cfg Config) (*Host, error) {
 	}
 	h.swarm = h.stack.swarm
 	h.gate.conns = func(id peer.ID) int { return len(h.swarm.ConnsToPeer(id)) }
+	h.gate.evict = h.evictSilent
 	h.swarm.SetStreamHandler(h.accept)
 	if err := h.SetListen(cfg.Listen); err != nil {
 		_ = h.Close()

@@ -52,15 +52,25 @@ func (l *liveness) check(now time.Time, interval, timeout time.Duration) (ping u
 	return l.pingID, false
 }
 
+// heardSince reports whether a frame has come after t.
+func (l *liveness) heardSince(t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.last.After(t)
+}
+
 func (l *liveness) roundTrip() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rtt
 }
 
+// probeStep is how often connections are looked at.
+func (c *Config) probeStep() time.Duration { return max(c.PingInterval/4, time.Millisecond) }
+
 // watch probes silent nodes and ends streams whose reader is stuck.
 func (h *Host) watch() {
-	t := time.NewTicker(max(h.cfg.PingInterval/4, time.Millisecond))
+	t := time.NewTicker(h.cfg.probeStep())
 	defer t.Stop()
 	for {
 		select {
@@ -87,6 +97,12 @@ func (h *Host) watchOnce(now time.Time) {
 			s.end(errSilent)
 		} else if ping != 0 {
 			s.out.add(&frame{kind: kindPing, id: ping}, background)
+		}
+		if s.unanswered() > 0 && !s.live.heardSince(now.Add(-h.cfg.probeStep()/2)) && !s.ended() && !s.probing.Swap(true) {
+			h.wg.Go(func() {
+				defer s.probing.Store(false)
+				l.probe(s)
+			})
 		}
 	}
 	for _, st := range h.streams() {

@@ -27,6 +27,7 @@ type outbox struct {
 	since   time.Time // when the Write under way began, or was due
 	due     time.Time // the deadline of the call that writes; zero: none, or the background writer
 	busy    time.Time // until then, letting others run first takes too long
+	much    time.Time // when the last Write of at least largeWrite bytes ended
 	closed  bool
 }
 
@@ -145,7 +146,9 @@ func (o *outbox) writeOnce(most int) (more bool) {
 		_, err = o.w.Write(rest[:n])
 		rest = rest[n:]
 		o.mu.Lock()
-		o.since = time.Now()
+		if o.since = time.Now(); n >= largeWrite {
+			o.much = o.since
+		}
 		o.mu.Unlock()
 	}
 
@@ -202,6 +205,16 @@ func (o *outbox) stuck(t time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.writing && o.since.Before(t)
+}
+
+// largeWrite bytes take half a second on a slow line.
+const largeWrite = slowLine / 2
+
+// wroteMuch reports whether a Write is under way, or a large one has ended after t.
+func (o *outbox) wroteMuch(t time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.writing || o.much.After(t)
 }
 
 // maxHeld is how long after its deadline a call may still be in a Write.

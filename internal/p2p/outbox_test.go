@@ -90,6 +90,7 @@ func TestNodeHoldsNoCall(t *testing.T) {
 	s := &stalledStream{reset: make(chan struct{})}
 	c := newSession(s, &Config{MaxFrame: 4 << 20}, new(sync.Pool))
 	defer c.end(errors.New("the test is over"))
+	c.probing.Store(true) // there is no connection to probe
 	h := &Host{cfg: Config{FrameTimeout: time.Hour, PingTimeout: time.Hour}}
 	h.nodes.Store(&nodeTable{byIndex: map[int]*link{1: {cur: c}}})
 	begun := time.Now()

@@ -228,7 +228,9 @@ func (st *inbound) read(wg *sync.WaitGroup) error {
 		case kindPing:
 			st.out.add(&frame{kind: kindPong, id: f.id}, background)
 		case kindPong:
-			st.drained.Store(f.id == drainPing)
+			if f.id == drainPing {
+				st.drained.Store(true)
+			}
 		default:
 			return fmt.Errorf("%w: kind %d from a caller", ErrFrame, f.kind)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -55,7 +56,8 @@ type session struct {
 	owed      int          // and their bytes
 	spare     []chan reply // of calls that were answered
 
-	live liveness
+	live    liveness
+	probing atomic.Bool // link.probe runs
 }
 
 func newSession(s network.Stream, cfg *Config, pool *sync.Pool) *session {
@@ -99,6 +101,13 @@ func (c *session) reason() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
+}
+
+// unanswered returns the bytes of the requests that the node has not answered.
+func (c *session) unanswered() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.unacked
 }
 
 // maxPongs bounds the answers to pings that wait to be written. A node that sends pings and
