@@ -19,6 +19,9 @@ const (
 	// doubles whenever nothing is new, up to maxPoll.
 	minPoll = 50 * time.Millisecond
 	maxPoll = 2 * time.Second
+	// maxVisits bounds the visits to one member at a time. More would time out while they
+	// wait for the connection, and hold up other messages.
+	maxVisits = 64
 	// maxMessages bounds the messages of one visit.
 	maxMessages = 64
 	// maxPending proposals of one member may wait for the operator whatever their size, and
@@ -274,9 +277,9 @@ func (m *Manager) advance(id keygen.ID) {
 			m.cfg.OnEvent("complete", c.attempt.Terms().Name, int(id.Epoch))
 			m.table.clearDamaged(id) // the node has caught up; see overtaken
 			m.donor.completeReplacement(c.attempt)
-			m.settle()
+			m.settleKeyset(id.Keyset)
 		}
-		m.poke()
+		m.pokeKeyset(id.Keyset)
 	}
 }
 

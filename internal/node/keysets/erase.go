@@ -8,27 +8,48 @@ import (
 
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
 
 // settle updates what is served, and erases what the newest certificates have made obsolete.
 // Callers hold mu, or are New.
 func (m *Manager) settle() {
-	m.carryOver()
-	m.startup.holdCompleted()
-	m.rebuild()
-	for v := range m.table.views {
+	m.unsettled = false
+	m.settleOnly(m.table.keysets(), m.rebuild)
+	m.proposals.prune(func(protocol.KeysetID) bool { return true })
+}
+
+// settleKeyset is settle after a change of one keyset. Callers hold mu.
+func (m *Manager) settleKeyset(keyset protocol.KeysetID) {
+	if m.unsettled {
+		m.settle()
+		return
+	}
+	m.settleOnly([]protocol.KeysetID{keyset}, func() { m.rebuildKeyset(keyset) })
+	m.proposals.prune(func(other protocol.KeysetID) bool { return other == keyset })
+}
+
+func (m *Manager) settleOnly(keysets []protocol.KeysetID, rebuild func()) {
+	for _, keyset := range keysets {
+		m.carryOver(m.table.view(keyset))
+		m.startup.holdCompleted(keyset)
+	}
+	rebuild()
+	for _, keyset := range keysets {
+		v := m.table.view(keyset)
 		for _, action := range lifecycle.Settle(v) {
 			if action.Op == lifecycle.OpRemove && action.Reason == lifecycle.Superseded {
 				if old := v.Find(action.ID); old.Phase == keygen.Complete {
 					m.gossip.announce(old.Terms, v.Newest.Cert)
-					m.poke()
+					m.pokeKeyset(keyset)
 				}
 			}
-			_ = m.erase(action) // logged, and repeated by the next call
+			if m.erase(action) != nil {
+				m.unsettled = true // logged, and repeated by the next call
+			}
 		}
 	}
-	m.proposals.prune()
 }
 
 var errErase = errors.New("cannot erase the keys; see the node's log")

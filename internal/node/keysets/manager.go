@@ -58,7 +58,8 @@ type Manager struct {
 	fetcher   fetcher
 	server    atomic.Pointer[protocol.Server] // answers the clients
 	transport atomic.Pointer[peer.Transport]  // set when Run begins
-	wake      chan struct{}
+	wake      chan struct{}                   // see poke
+	stir      chan struct{}                   // see pokeKeyset
 
 	// mu guards the fields below. It is one lock so that storing a state and making it
 	// visible to other members is one step. Requests on objects never take it.
@@ -69,14 +70,18 @@ type Manager struct {
 	gossip    *gossip
 	recovery  *recovery
 	donor     *donor
-	lastError map[keygen.ID]string // see logOnce
-	following map[keygen.ID]bool   // see destroyRoutine; true once Run has taken it up
+	served    map[protocol.KeysetID]*protocol.ServedKeyset // those of server
+	names     map[protocol.KeysetID]string                 // what OnKeysets was told last
+	unsettled bool                                         // settle has failed to store or erase something
+	lastError map[keygen.ID]string                         // see logOnce
+	following map[keygen.ID]bool                           // see destroyRoutine; true once Run has taken it up
 }
 
 // New loads the keysets of a directory. One whose file is damaged is logged and
 // not served.
 func New(cfg Config) (*Manager, error) {
-	m := &Manager{cfg: cfg, roster: cfg.Roster, log: cfg.Logger, ledger: cfg.Ledger, fetcher: fetcher{cfg.Roster}, wake: make(chan struct{}, 1)}
+	m := &Manager{cfg: cfg, roster: cfg.Roster, log: cfg.Logger, ledger: cfg.Ledger, fetcher: fetcher{cfg.Roster},
+		wake: make(chan struct{}, 1), stir: make(chan struct{}, 1)}
 	m.table, m.following = newTable(cfg), map[keygen.ID]bool{}
 	m.proposals = newProposals(cfg, m.table)
 	m.startup = newStartup(cfg, m.table)
@@ -105,11 +110,15 @@ func (m *Manager) Run(ctx context.Context, t peer.Transport) {
 	poll := minPoll
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	turns := map[int]chan struct{}{} // by member, bounds the visits under way
 	for {
+		all := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.wake:
+			poll, all = minPoll, true
+		case <-m.stir:
 			poll = minPoll
 		case <-timer.C:
 		}
@@ -117,10 +126,17 @@ func (m *Manager) Run(ctx context.Context, t peer.Transport) {
 		if locked(&m.mu, m.startup.mustAsk) {
 			group.Go(func() { m.askBeforeServing(ctx, t) })
 		}
-		for _, id := range locked(&m.mu, m.table.runningAttempts) {
+		for _, id := range m.dueAttempts(all) {
 			for _, peer := range m.others(id) {
-				if m.begin(id, peer) {
-					group.Go(func() { m.visit(ctx, t, id, peer) })
+				if turns[peer] == nil {
+					turns[peer] = make(chan struct{}, maxVisits)
+				}
+				if turn := turns[peer]; m.begin(id, peer) {
+					group.Go(func() {
+						turn <- struct{}{} // the visits under way end with ctx
+						defer func() { <-turn }()
+						m.visit(ctx, t, id, peer)
+					})
 				}
 			}
 		}
@@ -142,6 +158,15 @@ func (m *Manager) Run(ctx context.Context, t peer.Transport) {
 func (m *Manager) poke() {
 	select {
 	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+// pokeKeyset is poke for a change that concerns no other keyset. Callers hold mu.
+func (m *Manager) pokeKeyset(keyset protocol.KeysetID) {
+	m.table.polls.restart(keyset)
+	select {
+	case m.stir <- struct{}{}:
 	default:
 	}
 }

@@ -103,14 +103,21 @@ func (ps *proposals) reshareAttempt(base *protocol.Certificate) uint16 {
 	return first
 }
 
-// prune forgets the proposals and refusals that a complete certificate has overtaken.
-func (ps *proposals) prune() {
+// prune forgets the proposals and refusals that a complete certificate has overtaken, of the
+// keysets that have changed.
+func (ps *proposals) prune(changed func(protocol.KeysetID) bool) {
 	for o := range ps.refused {
+		if !changed(o.Keyset) {
+			continue
+		}
 		if newest := ps.table.newest(o.Keyset); newest != nil && !lifecycle.Later(o.ID, newest.attempt.Terms()) {
 			delete(ps.refused, o)
 		}
 	}
 	for o, p := range ps.pending {
+		if !changed(o.Keyset) {
+			continue
+		}
 		if newest := ps.table.newest(o.Keyset); newest != nil && !p.terms.After(newest.attempt.Terms()) {
 			delete(ps.pending, o)
 		}

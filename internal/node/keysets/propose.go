@@ -120,7 +120,7 @@ func (m *Manager) join(p *proposal, refuse bool) error {
 	for _, p := range m.proposals.offers(id) {
 		m.proposals.remove(p)
 	}
-	m.poke()
+	m.pokeKeyset(id.Keyset)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -71,7 +72,6 @@ func (rc *recovery) beginRepair(name string) *repairJob {
 
 // dueRepairs returns the repairs to be attempted now, and marks them as running.
 func (rc *recovery) dueRepairs() (due []*repairJob) {
-	rc.fetchNew()
 	for name, j := range rc.repairs {
 		if !j.ended.IsZero() {
 			if time.Since(j.ended) > endedFor {
@@ -90,13 +90,12 @@ func (rc *recovery) dueRepairs() (due []*repairJob) {
 // fetchNew begins the repair of a newcomer that waits for keys. After a crash it may have
 // the keys of the active epoch and lack those of others. It tries that only once after
 // each start, since nobody gives keys of epochs that were destroyed meanwhile.
-func (rc *recovery) fetchNew() {
-	for id, c := range rc.table.attempts {
-		name := c.attempt.Terms().Name
-		waits := c.attempt.Phase() == keygen.AwaitKeys || !rc.fetched[id.Keyset] && rc.table.view(id.Keyset).LacksListed()
-		rc.fetched[id.Keyset] = true // a later newcomer begins in phase AwaitKeys
+func (rc *recovery) fetchNew(v lifecycle.View) {
+	for _, a := range v.Attempts {
+		waits := a.Phase == keygen.AwaitKeys || !rc.fetched[a.Keyset] && v.LacksListed()
+		rc.fetched[a.Keyset] = true // a later newcomer begins in phase AwaitKeys
 		if waits {
-			rc.beginRepair(name)
+			rc.beginRepair(a.Terms.Name)
 		}
 	}
 }

@@ -83,14 +83,13 @@ func (m *Manager) replacement(keyset protocol.KeysetID, index int, newcomer [32]
 // carryOver stores the keys of all live epochs under the certificate of a replacement.
 // That certificate is already complete and stored with the keys of one epoch. If a crash
 // leaves old files, the next start carries their keys over. Callers hold mu, or are New.
-func (m *Manager) carryOver() {
-	for v := range m.table.views {
-		for _, a := range v.Attempts {
-			// The view does not show what this loop has stored.
-			if cert, _ := v.Successor(a); cert != nil && m.table.attempts[keygen.IDOf(&cert.Terms)] == nil {
-				if err := m.table.putUnder(cert, a.ID); err != nil {
-					m.logOnce("epoch not served under the new version", a.ID, err, zap.String("keyset", cert.Name))
-				}
+func (m *Manager) carryOver(v lifecycle.View) {
+	for _, a := range v.Attempts {
+		// The view does not show what this loop has stored.
+		if cert, _ := v.Successor(a); cert != nil && m.table.attempts[keygen.IDOf(&cert.Terms)] == nil {
+			if err := m.table.putUnder(cert, a.ID); err != nil {
+				m.unsettled = true
+				m.logOnce("epoch not served under the new version", a.ID, err, zap.String("keyset", cert.Name))
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package keysets
 
 import (
 	"fmt"
+	"maps"
 
 	"go.uber.org/zap"
 
@@ -14,42 +15,72 @@ import (
 // rebuild replaces the server that answers clients. Callers hold mu, or are New.
 func (m *Manager) rebuild() {
 	keysets := map[protocol.KeysetID]*protocol.ServedKeyset{}
-	for v := range m.table.views {
-		if v.Newest == nil {
-			continue
-		}
-		id, cert := v.Newest.ID, v.Newest.Cert
-		if v.Left() {
-			e := &protocol.Epoch{Certificate: cert, Encoded: cert.Append(nil), State: protocol.EpochActive}
-			keysets[id.Keyset] = &protocol.ServedKeyset{Active: e}
-			continue
-		}
-		k := &protocol.ServedKeyset{Epochs: m.table.liveEpochs(v, m.servedEpochs(id.Keyset))}
-		if k.Active = k.Epochs[id.Epoch]; k.Active != nil && m.startup.starts[id.Keyset] != nil {
-			// It shows all certificates: without that of an object's epoch clients take its
-			// keys for destroyed.
-			held, why := m.startup.waits(id.Keyset)
-			k.Damaged, k.RetryAfter = held.Because(why), m.startup.startRetry(id.Keyset)
-		}
-		if k.Active != nil {
-			keysets[id.Keyset] = k
-		} else if v.Newest.DestroyedByThreshold() {
-			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the latest on this node, is destroyed: the keyset was deleted, or this node was restored from an old backup; "+
-				"run `tae-node keyset repair %s` to fetch later epochs", cert.Epoch, cert.Name)}
+	for _, keyset := range m.table.keysets() {
+		if k := m.toServe(keyset); k != nil {
+			keysets[keyset] = k
 		}
 	}
-	for id, why := range m.table.damaged {
-		// The lost file may be that of the active epoch. Then nothing may be encrypted
-		// under the epoch before it.
-		if keysets[id.Keyset] == nil || m.table.view(id.Keyset).Lost() {
-			keysets[id.Keyset] = &protocol.ServedKeyset{Damaged: why}
-		}
+	m.names = m.table.ownNames()
+	m.serve(keysets)
+	m.cfg.OnKeysets(m.names)
+}
+
+// rebuildKeyset is rebuild after a change of one keyset. Callers hold mu.
+func (m *Manager) rebuildKeyset(keyset protocol.KeysetID) {
+	k := m.toServe(keyset)
+	if k == nil || k.Active == nil || m.names[keyset] != k.Active.Certificate.Name { // the names may have changed
+		m.rebuild()
+		return
 	}
+	keysets := maps.Clone(m.served)
+	keysets[keyset] = k
+	m.serve(keysets)
+}
+
+func (m *Manager) serve(keysets map[protocol.KeysetID]*protocol.ServedKeyset) {
+	m.served = keysets
 	m.server.Store(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
-	m.cfg.OnKeysets(m.table.ownNames())
 	if m.cfg.Backups != nil {
 		m.cfg.Backups.Wake()
 	}
+}
+
+// toServe returns what clients get of a keyset, or nil.
+func (m *Manager) toServe(keyset protocol.KeysetID) *protocol.ServedKeyset {
+	v := m.table.view(keyset)
+	k := m.usable(v)
+	// The lost file may be that of the active epoch. Then nothing may be encrypted
+	// under the epoch before it.
+	if len(v.Damaged) > 0 && (k == nil || v.Lost()) {
+		return &protocol.ServedKeyset{Damaged: m.table.damaged[v.Damaged[len(v.Damaged)-1]]}
+	}
+	return k
+}
+
+// usable is toServe without regard to damaged files.
+func (m *Manager) usable(v lifecycle.View) *protocol.ServedKeyset {
+	if v.Newest == nil {
+		return nil
+	}
+	id, cert := v.Newest.ID, v.Newest.Cert
+	if v.Left() {
+		return &protocol.ServedKeyset{Active: &protocol.Epoch{Certificate: cert, Encoded: cert.Append(nil), State: protocol.EpochActive}}
+	}
+	k := &protocol.ServedKeyset{Epochs: m.table.liveEpochs(v, m.servedEpochs(id.Keyset))}
+	if k.Active = k.Epochs[id.Epoch]; k.Active != nil && m.startup.starts[id.Keyset] != nil {
+		// It shows all certificates: without that of an object's epoch clients take its
+		// keys for destroyed.
+		held, why := m.startup.waits(id.Keyset)
+		k.Damaged, k.RetryAfter = held.Because(why), m.startup.startRetry(id.Keyset)
+	}
+	switch {
+	case k.Active != nil:
+		return k
+	case v.Newest.DestroyedByThreshold():
+		return &protocol.ServedKeyset{Damaged: fmt.Sprintf("epoch %d, the latest on this node, is destroyed: the keyset was deleted, or this node was restored from an old backup; "+
+			"run `tae-node keyset repair %s` to fetch later epochs", cert.Epoch, cert.Name)}
+	}
+	return nil
 }
 
 func (m *Manager) servedEpochs(keyset protocol.KeysetID) map[uint16]*protocol.Epoch {

@@ -97,10 +97,10 @@ func (su *startup) doubt(id keygen.ID, c *ceremony) {
 	c.old = (su.copied || su.strict) && c.running() && !c.over() && su.table.newest(id.Keyset) == nil
 }
 
-// holdCompleted is holdKeyset for keysets that were being made in an old directory, and are
+// holdCompleted is holdKeyset for a keyset that was being made in an old directory, and is
 // complete now.
-func (su *startup) holdCompleted() {
-	for id, c := range su.table.attempts {
+func (su *startup) holdCompleted(keyset protocol.KeysetID) {
+	for id, c := range su.table.byKeyset[keyset] {
 		if c.old && (!c.running() || c.over()) {
 			c.old = false
 			su.holdKeyset(id.Keyset)

@@ -30,6 +30,7 @@ type table struct {
 	byKeyset   map[protocol.KeysetID]map[keygen.ID]*ceremony // the same attempts
 	index      store.Index
 	damaged    map[keygen.ID]string // why a stored file cannot be used
+	polls      schedule             // has every keyset whose attempts were added or written since Run last looked
 	lastReread time.Time            // when unusable files were last read again
 }
 
@@ -37,6 +38,7 @@ func newTable(cfg Config) *table {
 	return &table{
 		roster: cfg.Roster, sealer: cfg.Sealer, key: cfg.Key, wall: cfg.Wall, log: cfg.Logger,
 		attempts: map[keygen.ID]*ceremony{}, byKeyset: map[protocol.KeysetID]map[keygen.ID]*ceremony{}, damaged: map[keygen.ID]string{},
+		polls: schedule{},
 	}
 }
 
@@ -46,6 +48,7 @@ func (tb *table) add(id keygen.ID, a *keygen.Attempt) {
 	}
 	c := newCeremony(a)
 	tb.attempts[id], tb.byKeyset[id.Keyset][id] = c, c
+	tb.polls.restart(id.Keyset)
 }
 
 func (tb *table) remove(id keygen.ID) {
@@ -119,8 +122,8 @@ func (tb *table) put(a *keygen.Attempt) error {
 // the operator takes that back.
 func (tb *table) enlist(id keygen.ID, name string) {
 	since := tb.wall().Unix()
-	for other, c := range tb.attempts { // new shares do not make an epoch younger
-		if other != id && other.Keyset == id.Keyset && other.Epoch == id.Epoch && c.attempt.Phase() == keygen.Complete {
+	for other, c := range tb.byKeyset[id.Keyset] { // new shares do not make an epoch younger
+		if other != id && other.Epoch == id.Epoch && c.attempt.Phase() == keygen.Complete {
 			since = min(since, tb.index[other].Since)
 		}
 	}
@@ -209,6 +212,7 @@ func (tb *table) putRetired(epochs []keygen.HeldEpoch) error {
 // state may be said: the node returns to the stored state and tries again later.
 func (tb *table) update(id keygen.ID) bool {
 	c := tb.attempts[id]
+	tb.polls.restart(id.Keyset)
 	// Rule RETIRED_FIRST: the file of a complete joint reshare has only the active epoch.
 	err := tb.putRetired(c.attempt.TakeRetired())
 	if err == nil {

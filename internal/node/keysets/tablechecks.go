@@ -55,7 +55,11 @@ func (tb *table) checkCluster(t *protocol.Terms, base *protocol.Certificate) err
 // yet. next is true if the attempt is not at the keyset's first epoch.
 func (tb *table) checkName(id keygen.ID, name string, next bool) error {
 	known := tb.newest(id.Keyset) != nil
-	for other, c := range tb.attempts {
+	rivals := tb.attempts
+	if known { // it has its name already
+		rivals = tb.byKeyset[id.Keyset]
+	}
+	for other, c := range rivals {
 		switch {
 		case other == id, other.Keyset == id.Keyset && (c.attempt.Phase() == keygen.Abandoned || next):
 		case other.Keyset == id.Keyset, !known && c.attempt.Terms().Name == name && !c.state().FreesName():

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,6 +41,17 @@ func (tb *table) views(yield func(lifecycle.View) bool) {
 			return
 		}
 	}
+}
+
+// keysets returns the keysets that have a file, usable or not.
+func (tb *table) keysets() []protocol.KeysetID {
+	list := slices.Collect(maps.Keys(tb.byKeyset))
+	for id := range tb.damaged {
+		if tb.byKeyset[id.Keyset] == nil {
+			list = append(list, id.Keyset)
+		}
+	}
+	return list
 }
 
 // newest returns the attempt of View.Newest, or nil.
@@ -102,24 +114,22 @@ func (tb *table) target(name string, epoch uint16) (lifecycle.View, *lifecycle.A
 	return v, a, err
 }
 
-func (tb *table) runningAttempts() (ids []keygen.ID) {
-	for v := range tb.views {
-		newest := v.NewestOrTombstone()
-		for _, a := range v.Attempts {
-			if !a.Running() {
+func (tb *table) runningAttempts(v lifecycle.View) (ids []keygen.ID) {
+	newest := v.NewestOrTombstone()
+	for _, a := range v.Attempts {
+		if !a.Running() {
+			continue
+		}
+		if a.Phase == keygen.Destroyed {
+			// After a replacement, the lost member will never say that it has destroyed an
+			// epoch of the version before. Nor will a node that has been removed from the cluster.
+			replaced := newest != nil && a.Terms.Suite == protocol.SuiteTAE1 && a.Terms.Version < newest.Terms.Version
+			listed := func(member int) bool { return tb.roster.Place(a.Terms, member) > 0 }
+			if replaced || !slices.ContainsFunc(tb.attempts[a.ID].attempt.Missing(), listed) {
 				continue
 			}
-			if a.Phase == keygen.Destroyed {
-				// After a replacement, the lost member will never say that it has destroyed an
-				// epoch of the version before. Nor will a node that has been removed from the cluster.
-				replaced := newest != nil && a.Terms.Suite == protocol.SuiteTAE1 && a.Terms.Version < newest.Terms.Version
-				listed := func(member int) bool { return tb.roster.Place(a.Terms, member) > 0 }
-				if replaced || !slices.ContainsFunc(tb.attempts[a.ID].attempt.Missing(), listed) {
-					continue
-				}
-			}
-			ids = append(ids, a.ID)
 		}
+		ids = append(ids, a.ID)
 	}
 	return ids
 }
