@@ -162,8 +162,9 @@ func rotateMany(s *selection) error {
 	}
 	outcomes := s.start("proposing a new epoch", names, namingTheWayOut(admin.RotateKeyset))
 	if !s.flag("no-wait") {
+		status := &statusCache{dir: s.dir}
 		s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
-			return waitServing(ctx, cli.Notes(s.c), s.dir, o.info)
+			return status.waitServing(ctx, cli.Notes(s.c), o.info)
 		})
 	}
 	return s.report(outcomes)

@@ -19,6 +19,25 @@ import (
 // pollInterval is how often a waiting command asks the node for its status.
 const pollInterval = 100 * time.Millisecond
 
+// A statusCache shares a node's status between the keysets of one command. A status lists all
+// epochs of all keysets, so the longer it is, the less often the node is asked.
+type statusCache struct {
+	dir     string
+	last    *node.AdminStatus
+	expires time.Time
+}
+
+func (c *statusCache) get(ctx context.Context) (*node.AdminStatus, error) {
+	if time.Now().Before(c.expires) {
+		return c.last, nil
+	}
+	s, err := admin.Status(ctx, c.dir)
+	if err == nil {
+		c.last, c.expires = s, time.Now().Add(time.Duration(len(s.Keysets))*time.Millisecond/2)
+	}
+	return s, err
+}
+
 // withMissing describes the state of a keyset together with the members that it waits for.
 func withMissing(k *node.KeysetInfo) string {
 	missing := strings.Join(k.Missing, ", ")
@@ -120,13 +139,17 @@ func afterExchange(ctx context.Context, dir string, k *node.KeysetInfo) *node.Ke
 // waitServing waits until the node serves the keyset. It prints for whom the node waits
 // whenever that changes.
 func waitServing(ctx context.Context, w io.Writer, dir string, want *node.KeysetInfo) (*node.KeysetInfo, error) {
+	return (&statusCache{dir: dir}).waitServing(ctx, w, want)
+}
+
+func (c *statusCache) waitServing(ctx context.Context, w io.Writer, want *node.KeysetInfo) (*node.KeysetInfo, error) {
 	if w == nil {
 		w = io.Discard
 	}
 	progress, reasons := "", map[string]string{}
 	explainAt := time.Now().Add(2 * time.Second) // with auto_accept no member takes this long
 	for {
-		s, err := admin.Status(ctx, dir)
+		s, err := c.get(ctx)
 		if err != nil && ctx.Err() == nil {
 			return nil, err
 		}

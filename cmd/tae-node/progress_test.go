@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/internal/node"
 )
@@ -35,5 +37,24 @@ func TestRepairAwaitingApproval(t *testing.T) {
 	want := "repairing: waiting for approval of n2\n  n2: run `tae-node keyset accept orders --from n1` there\n  n3: connection refused"
 	if got := repairProgress(k, "n1"); got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// One status tells about all keysets that have finished, however many they are.
+func TestKeysetsShareOneStatus(t *testing.T) {
+	var status node.AdminStatus
+	for i := range 1000 {
+		status.Keysets = append(status.Keysets, node.KeysetInfo{ID: fmt.Sprint(i), Serving: true})
+	}
+	// No node runs in this directory, so any further request would fail.
+	cache := &statusCache{dir: t.TempDir(), last: &status, expires: time.Now().Add(time.Hour)}
+	for _, k := range status.Keysets {
+		if got, err := cache.waitServing(t.Context(), nil, &k); err != nil || got.ID != k.ID {
+			t.Fatal(got, err)
+		}
+	}
+	cache.expires = time.Now()
+	if _, err := cache.waitServing(t.Context(), nil, &status.Keysets[0]); err == nil {
+		t.Error("an expired status was used")
 	}
 }
