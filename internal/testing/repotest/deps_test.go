@@ -21,7 +21,8 @@ var allowed = map[string]string{
 	"client/rotate":                  "client internal/rotation internal/rotation/files internal/rotation/s3 internal/rotation/sources internal/rotation/sql",
 	"client/s3store":                 "client internal/retry internal/storemeta",
 	"client/sqlstore":                "client internal/sqlcells internal/sqltable",
-	"cmd/tae-client":                 "client column compute compute/scalarprod dprf internal/agent internal/armor internal/atomicfile internal/batch internal/bench internal/bench/columns internal/cli internal/columntext internal/config internal/devcluster internal/doctor internal/exit internal/format internal/he internal/he/plan internal/he/wire internal/heapfloor internal/liveclient internal/margin internal/members internal/migrate internal/nbd internal/node/admin internal/nodelist internal/osutil internal/output internal/p2p internal/repair internal/rotation internal/rotation/files internal/rotation/inventory internal/rotation/queue internal/rotation/s3 internal/rotation/sources internal/rotation/sql internal/sqlopen internal/tabular internal/textfile internal/units protocol volume",
+	"client/transit":                 "client internal/transit",
+	"cmd/tae-client":                 "client column compute compute/scalarprod dprf internal/agent internal/armor internal/atomicfile internal/batch internal/bench internal/bench/columns internal/cli internal/columntext internal/config internal/devcluster internal/doctor internal/exit internal/filetree internal/format internal/he internal/he/plan internal/he/wire internal/heapfloor internal/liveclient internal/margin internal/members internal/migrate internal/nbd internal/node/admin internal/nodelist internal/osutil internal/output internal/p2p internal/repair internal/rotation internal/rotation/files internal/rotation/inventory internal/rotation/queue internal/rotation/s3 internal/rotation/sources internal/rotation/sql internal/sqlopen internal/tabular internal/textfile internal/transit internal/units protocol volume",
 	"cmd/tae-kms":                    "client internal/cli internal/exit internal/kms internal/liveclient internal/osutil",
 	"cmd/tae-node":                   "client dprf internal/audit internal/cli internal/config internal/console internal/devcluster internal/doctor internal/exit internal/node internal/node/admin internal/node/backup internal/node/backupdir internal/node/daemon internal/node/jobs internal/node/policy internal/node/setup internal/node/store internal/node/usage internal/secret internal/storereport internal/textfile internal/units protocol protocol/keygen",
 	"column":                         "client column/ope column/pope internal/config internal/labelhash internal/members internal/secret internal/sqlschema internal/sqltable",
@@ -59,6 +60,7 @@ var allowed = map[string]string{
 	"internal/disk":                  "internal/osutil",
 	"internal/doctor":                "client internal/audit internal/config internal/disk internal/knownkeysets internal/margin internal/node internal/node/admin internal/node/backup internal/node/backupdir internal/node/daemon internal/node/policy internal/node/store internal/nodelist internal/osutil internal/p2p internal/units protocol",
 	"internal/exit":                  "client internal/armor internal/config internal/p2p protocol",
+	"internal/filetree":              "client internal/atomicfile internal/cli internal/exit",
 	"internal/format":                "internal/labelhash protocol",
 	"internal/hashrows":              "",
 	"internal/he":                    "internal/labelhash internal/secret",
@@ -125,7 +127,7 @@ var allowed = map[string]string{
 	"internal/testing/timing":        "dprf internal/aesrows internal/secret sig/bls",
 	"internal/testing/vaulttest":     "internal/devcluster internal/testing/testtier",
 	"internal/textfile":              "internal/units",
-	"internal/transit":               "client internal/labelhash protocol",
+	"internal/transit":               "client internal/labelhash internal/textfile protocol",
 	"internal/units":                 "",
 	"internal/yamledit":              "",
 	"netsim":                         "",
@@ -313,7 +315,7 @@ func heavyImports(all []listed, from string) (found []string) {
 // An application that only encrypts should not pay for the other features.
 func TestSDKLinksNoHeavyLibraries(t *testing.T) {
 	all := list(t)
-	for _, p := range []string{"client", "protocol", "taetest"} {
+	for _, p := range []string{"client", "client/transit", "protocol", "taetest"} {
 		if found := heavyImports(all, p); len(found) > 0 {
 			t.Errorf("below %s: %q", p, found)
 		}
