@@ -43,7 +43,7 @@ func TestRotationsCostLinearWork(t *testing.T) {
 	// Pauses double, so a longer wait adds a few polls.
 	few, many := messages(3), messages(30)
 	t.Log(few, many)
-	if many > 15*few {
+	if many > 13*few {
 		t.Errorf("%d messages for 30 keysets, %d for 3", many, few)
 	}
 }
