@@ -233,6 +233,7 @@ func (g *grantGame) ask(i int, req []byte) []byte {
 
 // opens reports whether an object opens when send handles each decrypt or open request for it.
 func (g *grantGame) opens(object []byte, send func(i int, target, item []byte) []byte) bool {
+	defer synctest.Wait() // for the requests that the client did not await
 	return nil == g.read(object, client.WithTransport(callFunc(func(i int, req []byte) []byte {
 		if len(protocol.Identities(req)) != 1 {
 			return g.ask(i, req)
