@@ -1,5 +1,6 @@
 // Package rights defines the request by which a client asks a node for its own rights
-// (docs/spec/membership.md). The response is advisory: it serves health reports only.
+// (docs/spec/membership.md). The response is advisory: it serves health reports, and
+// tells the agent when to stop passing values to Vault.
 package rights
 
 import (

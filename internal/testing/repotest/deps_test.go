@@ -36,7 +36,7 @@ var allowed = map[string]string{
 	"dprf/internal/xmd":              "",
 	"dprf/ristretto":                 "dprf/internal/xmd",
 	"internal/aesrows":               "",
-	"internal/agent":                 "client column internal/atomicfile internal/clientmetrics internal/config internal/liveclient internal/margin internal/members internal/rights internal/secret internal/storereport internal/textfile internal/transit protocol",
+	"internal/agent":                 "client column internal/atomicfile internal/clientmetrics internal/config internal/liveclient internal/margin internal/members internal/migrate internal/rights internal/secret internal/storereport internal/textfile internal/transit protocol",
 	"internal/armor":                 "internal/format internal/textfile protocol",
 	"internal/armor/armortest":       "internal/textfile",
 	"internal/atomicfile":            "",
