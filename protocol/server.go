@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"errors"
+	"maps"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/bufpool"
@@ -97,6 +98,17 @@ func NewServer(node int, gate Gate, keysets map[KeysetID]*ServedKeyset) *Server 
 func (s *Server) WithGate(gate Gate) *Server {
 	c := *s
 	c.gate = gate
+	return &c
+}
+
+// WithKeyset returns a copy of the server that serves k as the keyset id, and all others as
+// before. The caller must not change k afterwards.
+func (s *Server) WithKeyset(id KeysetID, k *ServedKeyset) *Server {
+	c := *s
+	if c.keysets = maps.Clone(s.keysets); c.keysets == nil {
+		c.keysets = map[KeysetID]*ServedKeyset{}
+	}
+	maps.Copy(c.keysets, NewServer(s.node, s.gate, map[KeysetID]*ServedKeyset{id: k}).keysets)
 	return &c
 }
 

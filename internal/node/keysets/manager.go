@@ -70,11 +70,10 @@ type Manager struct {
 	gossip    *gossip
 	recovery  *recovery
 	donor     *donor
-	served    map[protocol.KeysetID]*protocol.ServedKeyset // those of server
-	names     map[protocol.KeysetID]string                 // what OnKeysets was told last
-	unsettled bool                                         // settle has failed to store or erase something
-	lastError map[keygen.ID]string                         // see logOnce
-	following map[keygen.ID]bool                           // see destroyRoutine; true once Run has taken it up
+	names     map[protocol.KeysetID]string // what OnKeysets was told last
+	unsettled bool                         // settle has failed to store or erase something
+	lastError map[keygen.ID]string         // see logOnce
+	following map[keygen.ID]bool           // see destroyRoutine; true once Run has taken it up
 }
 
 // New loads the keysets of a directory. One whose file is damaged is logged and

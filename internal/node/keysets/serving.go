@@ -2,7 +2,6 @@ package keysets
 
 import (
 	"fmt"
-	"maps"
 
 	"go.uber.org/zap"
 
@@ -21,7 +20,7 @@ func (m *Manager) rebuild() {
 		}
 	}
 	m.names = m.table.ownNames()
-	m.serve(keysets)
+	m.serve(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
 	m.cfg.OnKeysets(m.names)
 }
 
@@ -32,14 +31,11 @@ func (m *Manager) rebuildKeyset(keyset protocol.KeysetID) {
 		m.rebuild()
 		return
 	}
-	keysets := maps.Clone(m.served)
-	keysets[keyset] = k
-	m.serve(keysets)
+	m.serve(m.Server().WithKeyset(keyset, k))
 }
 
-func (m *Manager) serve(keysets map[protocol.KeysetID]*protocol.ServedKeyset) {
-	m.served = keysets
-	m.server.Store(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
+func (m *Manager) serve(s *protocol.Server) {
+	m.server.Store(s)
 	if m.cfg.Backups != nil {
 		m.cfg.Backups.Wake()
 	}

@@ -2,10 +2,13 @@ package store
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"sort"
+	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -52,28 +55,27 @@ func LoadIndex(s *Sealer) (Index, error) {
 
 // Save writes the index durably.
 func (x Index) Save(s *Sealer) error {
-	ids := make([]keygen.ID, 0, len(x))
-	for id := range x {
-		ids = append(ids, id)
-	}
-	sort.Slice(ids, func(i, j int) bool {
-		if c := bytes.Compare(ids[i].Keyset[:], ids[j].Keyset[:]); c != 0 { // the same order, without formatting
-			return c < 0
+	// Every attempt writes the whole index twice, so this must be cheap for thousands of entries.
+	ids := slices.AppendSeq(make([]keygen.ID, 0, len(x)), maps.Keys(x))
+	slices.SortFunc(ids, func(a, b keygen.ID) int {
+		if c := cmp.Compare(binary.BigEndian.Uint64(a.Keyset[:]), binary.BigEndian.Uint64(b.Keyset[:])); c != 0 {
+			return c
 		}
-		return FileOf(ids[i]) < FileOf(ids[j])
+		return cmp.Or(bytes.Compare(a.Keyset[:], b.Keyset[:]), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Attempt, b.Attempt))
 	})
-	c := cryptobyte.NewBuilder(nil)
+	c := cryptobyte.NewBuilder(make([]byte, 0, 48*len(x)))
 	for _, id := range ids {
+		entry := x[id]
 		c.AddBytes(id.Keyset[:])
 		c.AddUint16(id.Epoch)
 		c.AddUint16(id.Attempt)
-		c.AddUint64(uint64(x[id].Since))
+		c.AddUint64(uint64(entry.Since))
 		var flags uint8
-		if x[id].Closed {
+		if entry.Closed {
 			flags = 1
 		}
 		c.AddUint8(flags)
-		c.AddUint8LengthPrefixed(func(c *cryptobyte.Builder) { c.AddBytes([]byte(x[id].Name)) })
+		c.AddUint8LengthPrefixed(func(c *cryptobyte.Builder) { c.AddBytes([]byte(entry.Name)) })
 	}
 	return s.Write(IndexFile, secret.New(c.BytesOrPanic()))
 }
