@@ -256,7 +256,7 @@ func TestRotateSmallerLimitOfOne(t *testing.T) {
 }
 
 // Nodes allow some objects a second, one fewer than the others. A rotation waits, and compares
-// all three.
+// all three. No node serves an object twice.
 func TestRotateUnderRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDirect(t, protocol.SuiteTAE1, 3, 2)
@@ -274,6 +274,7 @@ func TestRotateUnderRateLimit(t *testing.T) {
 				return (&protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: uint32(wait/time.Millisecond) + 1}).Append(nil)
 			}
 			free[node] = time.Now().Add(time.Duration(s.Items*(10+node)) * time.Millisecond)
+			d.count.Add(int64(s.Items))
 			return answer
 		}
 		var s client.MemoryStore
@@ -285,6 +286,9 @@ func TestRotateUnderRateLimit(t *testing.T) {
 			if err != nil || r.Err != nil || r.Unchecked {
 				t.Fatalf("%v %+v", err, r)
 			}
+		}
+		if served := d.count.Load(); served != 3*700 {
+			t.Errorf("the nodes served %d objects", served)
 		}
 	})
 }

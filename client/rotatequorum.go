@@ -193,23 +193,33 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 		return r.Finish()
 	}
 	pause, all := firstPause, false
+	// A retry keeps the responses so far. Asking their nodes again would count against the client's
+	// limits, and concurrent requests could then keep each other from a quorum for ever.
+	var r *comparison
+	results := make([]NodeResult, cert.N)
 	for try := 0; ; try++ {
-		round, err := rot.Round(cert.Params().All(), true)
-		if err != nil {
-			return nil, err
+		if r == nil {
+			round, err := rot.Round(cert.Params().All(), true)
+			if err != nil {
+				return nil, err
+			}
+			r = &comparison{RotateRound: round}
 		}
-		r := &comparison{RotateRound: round}
-		results := k.askRotation(ctx, cert, r, r.Quorum(), cert.T, all)
+		missing := r.Missing()
+		nodes := missing.Nodes()
+		for i, result := range k.askRotation(ctx, cert, r, missing, cert.T-r.Answered(), all) {
+			results[nodes[i]-1] = result
+		}
 		if r.Answered() >= cert.T {
 			k.c.remember(cert)
-			if err := k.splits(cert, rot, round, results); err != nil {
+			if err := k.splits(cert, rot, r.RotateRound, results); err != nil {
 				return nil, err
 			}
 			k.awaitEpoch(ctx, cert, r, results, all)
 			out, err := r.Finish()
 			k.c.repay(&r.memory)
 			if err == nil && !all && r.Answered() < cert.N && disputed(out) {
-				all = true // more answers may show which node is wrong
+				r, all = nil, true // more answers may show which node is wrong
 				continue
 			}
 			return out, err
@@ -217,7 +227,7 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 		for _, node := range results {
 			k.c.learn(node.Index, node.Err) // a newer epoch may have come with a refusal
 		}
-		err = noQuorum(cert, r.Answered(), results)
+		err := noQuorum(cert, r.Answered(), results)
 		wait := RetryAfter(err)
 		if !Retryable(err) || wait == 0 && try >= maxRetries || pastDeadline(ctx, wait) || !sleep(ctx, wait+pause/2+rand.N(pause)) {
 			return nil, err
