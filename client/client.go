@@ -170,7 +170,7 @@ type Client struct {
 
 	mu       sync.Mutex
 	groups   map[groupKey]*grouper
-	overflow map[int]limiter // by place; see send
+	overflow map[int]*overflow // by place; see send
 	done     bool
 }
 

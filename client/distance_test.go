@@ -146,11 +146,13 @@ func TestDistantEpochsFailAlone(t *testing.T) {
 func TestDistantNodesWithFewPlaces(t *testing.T) {
 	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
 		var running [4]atomic.Int32
+		var places atomic.Int32
+		places.Store(p2p.DefaultInFlight)
 		d.link = func(ctx context.Context, node int) error {
 			_ = travel(ctx, trip/2)
-			full := running[node].Add(1) > 4
+			full := running[node].Add(1) > places.Load()
 			if !full {
-				_ = travel(ctx, time.Microsecond)
+				_ = travel(ctx, time.Millisecond)
 			}
 			running[node].Add(-1)
 			if err := travel(ctx, trip/2); err != nil || !full {
@@ -158,9 +160,33 @@ func TestDistantNodesWithFewPlaces(t *testing.T) {
 			}
 			return p2p.ErrBusy
 		}
-		items, k := d.ofEpochs(60, 60), d.client()
+		items, k := d.ofEpochs(40, 40), d.client()
+		for _, n := range []int32{4, 1} {
+			places.Store(n)
+			mustHoldIndices(t, k, items)
+			mustHoldIndices(t, k, mustRewrap(t, k, items))
+		}
+	})
+}
+
+// Other processes have taken all places. The client gives up long before its timeout.
+func TestDistantNodesWithoutPlaces(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		var full atomic.Bool
+		d.link = func(ctx context.Context, _ int) error {
+			if err := travel(ctx, trip); err != nil || !full.Load() {
+				return err
+			}
+			return p2p.ErrBusy
+		}
+		items, k := d.ofEpochs(3, 3), d.client()
 		mustHoldIndices(t, k, items)
-		mustHoldIndices(t, k, mustRewrap(t, k, items))
+		full.Store(true)
+		var results []client.Result
+		got := trips(func() { results, _ = k.DecryptBatch(t.Context(), items) })
+		if got > 100 || len(results) != 3 || slices.ContainsFunc(results, func(r client.Result) bool { return !errors.Is(r.Err, client.ErrBusy) }) {
+			t.Errorf("%v after %v round trips", results, got)
+		}
 	})
 }
 
