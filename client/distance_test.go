@@ -190,6 +190,35 @@ func TestDistantNodesWithoutPlaces(t *testing.T) {
 	})
 }
 
+// The line to one node carries two responses in a second. A cross-check waits only 3 s for it.
+func TestCrossCheckedBatchOnASlowLine(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		line := make(chan struct{}, 1)
+		d.link = func(ctx context.Context, node int) error {
+			if node == 3 {
+				select {
+				case line <- struct{}{}:
+					_ = travel(ctx, time.Second/2)
+					<-line
+				case <-ctx.Done():
+				}
+			}
+			return travel(ctx, trip)
+		}
+		k := d.client().CrossChecked()
+		if _, err := k.Encrypt(t.Context(), nil, nil); err != nil { // measures the distance
+			t.Fatal(err)
+		}
+		results, err := k.EncryptBatch(t.Context(), make([]client.Item, 14*256))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i := slices.IndexFunc(results, func(r client.Result) bool { return r.Err != nil }); i >= 0 {
+			t.Fatalf("item %d: %v", i, results[i].Err)
+		}
+	})
+}
+
 // Rewrap confirms the active epoch by one certificate, and still notices a new one.
 func TestRewrapFetchesOneCertificate(t *testing.T) {
 	for _, release := range []string{"current", "0.3.0"} {

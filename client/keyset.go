@@ -212,9 +212,10 @@ func (k *Keyset) chunks(ctx context.Context, cert *protocol.Certificate, items [
 
 // chunksAtOnce returns how many requests of size items may be under way. Further ones only help
 // with distant nodes, and only under tae1, which does not keep their processors busy. Together
-// they are no larger than chunksInFlight of the largest.
+// they are no larger than chunksInFlight of the largest. A cross-check gets no further ones: it
+// waits only crossCheckWait for a node whose responses queue on a slow line.
 func (k *Keyset) chunksAtOnce(cert *protocol.Certificate, size int) int {
-	if cert.Suite == protocol.SuiteTAE3 || k.c.health.distance() < far {
+	if cert.Suite == protocol.SuiteTAE3 || k.crossChecked || k.c.health.distance() < far {
 		return chunksInFlight
 	}
 	return min(farChunks, chunksInFlight*max(1, maxMessage/(size*k.itemSize(cert))))
