@@ -275,6 +275,30 @@ func TestRewrapOutvotesAStaleNode(t *testing.T) {
 	})
 }
 
+// Only three of four nodes are members. All are awaited then, so two that are behind do not decide.
+func TestRewrapAwaitsAllNodesOfALargerCluster(t *testing.T) {
+	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
+		d.link = func(ctx context.Context, node int) error { return travel(ctx, time.Duration(node)*trip) }
+		items := d.ofEpochs(1, 1)
+		d.outsiders = 1
+		k := d.open(client.WithMinThreshold(2)).Keyset("default")
+		items = mustRewrap(t, k, items)
+		stale := d.servers
+		d.next()
+		d.set(func() {
+			d.lieOf = func(node int, req, answer []byte) []byte {
+				if op := protocol.RequestOp(req); node <= 2 && op != protocol.OpRotate && op != protocol.OpDecrypt {
+					return stale[node].Handle(protocol.Caller{}, req)
+				}
+				return answer
+			}
+		})
+		items = mustRewrap(t, k, items)
+		d.destroy(1)
+		mustHoldIndices(t, k, items)
+	})
+}
+
 // 32 callers decrypt objects of many epochs, with a moment between their calls. The nodes were near
 // until 5 s before.
 func TestDistantCallers(t *testing.T) {

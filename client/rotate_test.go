@@ -51,6 +51,8 @@ type direct struct {
 	bytes   atomic.Int64
 	trim    func(req, answer []byte) []byte           // any answer
 	link    func(ctx context.Context, node int) error // the way to a node and back
+
+	outsiders int // nodes that new clients list after the members; they have no keyset
 }
 
 func newDirect(t testing.TB, suite protocol.Suite, n, th int) *direct {
@@ -221,6 +223,9 @@ func (c caller) Call(ctx context.Context, node int, req []byte) ([]byte, error) 
 	if c.d.down[node] {
 		return nil, errors.New("connection refused")
 	}
+	if node > c.d.n {
+		return (&protocol.Refusal{Code: protocol.CodeUnknownKeyset}).Append(nil), nil
+	}
 	answer := c.d.servers[node].Handle(protocol.Caller{Key: c.key}, req)
 	if protocol.RequestOp(req) == protocol.OpRotate && c.d.lie != nil {
 		answer = c.d.lie(node, answer)
@@ -246,6 +251,10 @@ func (d *direct) open(options ...client.Option) *client.Client {
 	var members []client.Member
 	for i, m := range d.members {
 		members = append(members, client.Member{Name: fmt.Sprint("n", i+1), Key: [32]byte(m.Public().(ed25519.PublicKey))})
+	}
+	for i := range d.outsiders {
+		key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", i))
+		members = append(members, client.Member{Name: fmt.Sprint("outsider", i+1), Key: [32]byte(key.Public().(ed25519.PublicKey))})
 	}
 	c, err := client.Open(d.t.Context(), append(options, client.WithMembers(members...), client.WithIdentity(key), client.WithTransport(caller{d, protocol.ClientKey(pub)}), client.WithTimeout(time.Minute))...)
 	if err != nil {
