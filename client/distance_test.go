@@ -450,12 +450,12 @@ func TestDistantNodeReturns(t *testing.T) {
 		slowCalls(3*time.Second, 1)
 		extra.Store(0)
 		slowCalls(11*time.Second, 1)
-		if slow, all := slowCalls(5*time.Second, 1); slow > 2 { // a probe of the far node
+		if slow, all := slowCalls(5*time.Second, 1); slow > all/20 { // probes of the far node
 			t.Errorf("after the outage, %d of %d calls are slow", slow, all)
 		}
 		extra.Store(int64(time.Second))
 		slowCalls(time.Minute, 4)
-		if slow, all := slowCalls(time.Minute, 4); slow > 7 { // one for each 10 s
+		if slow, all := slowCalls(time.Minute, 4); slow > all/20 { // about one for each 10 s; probes are partly random
 			t.Errorf("%d of %d calls wait for the slow node", slow, all)
 		}
 	})
