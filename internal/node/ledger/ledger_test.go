@@ -78,7 +78,7 @@ func TestKeysOfOneClientShareItsBudget(t *testing.T) {
 		Clients:    map[string]config.PublicKey{"app": {2}, "other": {4}},
 		ClientKeys: map[string]config.ClientKeys{"app": {Retired: []config.PublicKey{{1}}, Additional: []config.PublicKey{{3}}}},
 	}
-	l.OtherKeys = policy.NewGate(policy.NewRules(cluster, nil), time.Now).OtherKeys
+	l.OtherKeys = policy.NewGate(policy.NewRules(cluster, new(config.Policy)), time.Now).OtherKeys
 	for _, step := range []struct{ key, used byte }{{2, 2}, {3, 3}, {2, 4}, {4, 1}} {
 		if used := each - spendOne(t, l, step.key, 7); used != int(step.used) {
 			t.Errorf("key %d: %d used, want %d", step.key, used, step.used)
