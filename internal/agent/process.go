@@ -25,7 +25,7 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 		return answer{keyset: name, err: invalid(err)}
 	}
 	defer r.wipe(v)
-	if v == encrypting && len(r.items) > maxAnswer/info.WrappedKeySize {
+	if r.newObjects(v) > maxAnswer/info.WrappedKeySize {
 		return answer{keyset: name, err: fmt.Errorf("%w: objects of keyset %s take at least %d bytes each; send a smaller batch", errTooMuch, name, info.WrappedKeySize)}
 	}
 	if err := a.run(ctx, v, k, r); err != nil {
@@ -35,6 +35,17 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	ans := respond(v, name, r)
 	ans.vault = forwarded
 	return ans
+}
+
+// newObjects counts the items that are to be encrypted. Only their results can be much larger
+// than the request.
+func (r *request) newObjects(v verb) (n int) {
+	for i := range r.items {
+		if v == encrypting || v == rewrapping && r.items[i].foreign != nil {
+			n++
+		}
+	}
+	return n
 }
 
 func invalid(err error) error {

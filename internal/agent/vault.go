@@ -53,7 +53,7 @@ func (a *Agent) forward(ctx context.Context, v verb, c *call, k *client.Keyset, 
 
 func (a *Agent) askVault(ctx context.Context, c *call, k *client.Keyset, list []migrate.Ciphertext) ([]client.Result, error) {
 	if c.Header.Get(migrate.ForwardedHeader) != "" {
-		return nil, invalid(errors.New("the address that was given as Vault's leads to an agent; check VAULT_ADDR"))
+		return nil, fmt.Errorf("%w: the address that was given as Vault's leads to an agent; check VAULT_ADDR", errVault)
 	}
 	// A Vault that hangs must not take the places of requests that do not need it.
 	if err := c.exchange(ctx, places, vaultPlaces); err != nil {

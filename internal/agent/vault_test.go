@@ -154,8 +154,28 @@ func TestVaultBatches(t *testing.T) {
 	if got := outcomes(t, a, decrypting, 200, "plaintext", items...); !slices.Equal(got, want) {
 		t.Errorf("%.200q", got)
 	}
-	if r, c := vault.requests.Load(), vault.connections.Load(); r != 4 || c != 1 {
+	// One connection is usual, but net/http drops it if its writer is not scheduled within 50 ms.
+	if r, c := vault.requests.Load(), vault.connections.Load(); r != 4 || c >= r {
 		t.Errorf("%d requests on %d connections", r, c)
+	}
+}
+
+// Under tae1 with many keys, a short value of Vault's becomes a large object.
+func TestConversionsAreBounded(t *testing.T) {
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{})
+	vault, own, old := withVault(t, a), ownValue(t, a), vaultValue("old", "")
+	large := *a.known["default"]
+	large.WrappedKeySize = maxAnswer
+	for _, c := range []struct {
+		v      verb
+		second string
+		status int
+	}{{rewrapping, old, 413}, {rewrapping, own, 200}, {decrypting, old, 200}} {
+		a.known["default"] = &large
+		code, response := ask(a, "POST", "/v1/transit/"+string(c.v)+"/default", batchWith(old, c.second))
+		if forwarded := vault.requests.Swap(0) > 0; code != c.status || forwarded != (code == 200) {
+			t.Errorf("%s: %d %v, forwarded: %v", c.v, code, response, forwarded)
+		}
 	}
 }
 
@@ -245,7 +265,7 @@ func TestVaultFailures(t *testing.T) {
 
 	vault.requests.Store(0)
 	vault.replace(a.mux.ServeHTTP) // as through a proxy that leads back to the agent
-	if code, v := ask(a, "POST", "/v1/transit/decrypt/default", vaultValue("old", "")); code != 400 || vault.requests.Load() != 1 || !strings.Contains(fmt.Sprint(v), "leads to an agent") {
+	if code, v := ask(a, "POST", "/v1/transit/decrypt/default", vaultValue("old", "")); code != 503 || vault.requests.Load() != 2 || !strings.Contains(fmt.Sprint(v), "leads to an agent") {
 		t.Errorf("in a circle: %d %v after %d requests", code, v, vault.requests.Load())
 	}
 }
