@@ -81,10 +81,15 @@ func lifetimeFlag(c *cobra.Command) func(a *setup.Access, client string, args []
 		if err := a.Grant(client, grants); err != nil {
 			return err
 		}
-		for _, keyset := range a.Unrestricted(client, grants, time.Now()) {
-			printWarning(c, fmt.Sprintf("client %s may decrypt every object under keyset %s; an object grant does not narrow that", client, keyset))
-		}
+		warnUnrestricted(c, a, client, grants)
 		return nil
+	}
+}
+
+// warnUnrestricted says where granting or revoking an object changes nothing for the client.
+func warnUnrestricted(c *cobra.Command, a *setup.Access, client string, grants []setup.Grant) {
+	for _, keyset := range a.Unrestricted(client, grants, time.Now()) {
+		printWarning(c, fmt.Sprintf("client %s may decrypt every object under keyset %s; object grants do not narrow that", client, keyset))
 	}
 }
 
@@ -138,7 +143,7 @@ what was read. A rotated object needs a new grant.`,
 }
 
 func clientRevokeCommand() *cobra.Command {
-	return changeCommand(&cobra.Command{
+	c := &cobra.Command{
 		Use:   "revoke CLIENT [KEYSET[=RIGHT,...]]... --dir DIR",
 		Short: "Revoke some or all of a client's rights",
 		Long: `Revoke the named rights on this node, all rights under the named keysets, or all rights of
@@ -146,12 +151,17 @@ the client. 'tenant-*' or '*' covers every matching entry, and decrypt covers ev
 decrypt:ID. The client's keys and limits stay.`,
 		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "a client"),
-	}, func(a *setup.Access, args []string) (string, error) {
+	}
+	return changeCommand(c, func(a *setup.Access, args []string) (string, error) {
 		grants, err := setup.ParseGrants(args[1:], 0)
 		if err != nil {
 			return "", err
 		}
-		return args[0], a.Revoke(args[0], grants)
+		if err := a.Revoke(args[0], grants); err != nil {
+			return "", err
+		}
+		warnUnrestricted(c, a, args[0], grants)
+		return args[0], nil
 	})
 }
 
