@@ -46,7 +46,7 @@ printed and the exit code is 12.`,
 			return findAccesses(c, files, q, jsonOut)
 		},
 	}
-	c.Flags().StringSliceVar(&q.Objects, "object", nil, "only the object with this audit `ID` (repeatable)")
+	c.Flags().StringSliceVar(&q.Objects, "object", nil, "only the object with this audit `ID` or identity (repeatable)")
 	c.Flags().StringVar(&q.Client, "client", "", "only requests of this client")
 	c.Flags().StringVar(&q.Keyset, "keyset", "", "only objects of this keyset")
 	c.Flags().StringVar(&q.Op, "op", "", "only this operation: decrypt or rotate")

@@ -9,15 +9,18 @@ import (
 	"github.com/tae/tae/internal/units"
 )
 
-var auditIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
+// auditIDPattern also matches an identity, which begins with the audit ID.
+var auditIDPattern = regexp.MustCompile(`^([0-9a-f]{16})(?:[0-9a-f]{48})?$`)
 
 // Complete validates what a user has entered and sets Since and Until. Its errors name the
 // flags of `tae-node audit find`.
 func (q *Query) Complete(since, until string) (err error) {
 	for i, id := range q.Objects {
-		if q.Objects[i] = strings.ToLower(strings.TrimSpace(id)); !auditIDPattern.MatchString(q.Objects[i]) {
+		match := auditIDPattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(id)))
+		if match == nil {
 			return fmt.Errorf("--object: %.64q is not 16 hexadecimal digits; `tae-client inspect FILE` prints the audit ID", id)
 		}
+		q.Objects[i] = match[1]
 	}
 	if q.Op != "" && q.Op != "decrypt" && q.Op != "rotate" {
 		return fmt.Errorf("--op: %.64q is neither decrypt nor rotate", q.Op)
