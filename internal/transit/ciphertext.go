@@ -21,7 +21,7 @@ const (
 
 var (
 	// ErrVaultCiphertext reports a well-formed ciphertext that holds no tae object.
-	ErrVaultCiphertext = errors.New("invalid ciphertext: it appears to come from Vault or OpenBao, whose keys tae does not have; convert it with `tae-client migrate transit` (docs/migration.md)")
+	ErrVaultCiphertext = errors.New("invalid ciphertext: it appears to come from Vault or OpenBao, whose keys tae does not have; convert it with `tae-client migrate transit` (docs/migration.md), or read it through an agent with --vault-token-file")
 
 	errCiphertext = errors.New("invalid ciphertext: want vault:vN: and base64")
 	strictBase64  = base64.StdEncoding.Strict()
