@@ -88,8 +88,8 @@ func (r *run) checkOutput(e entry, input fs.FileInfo, earlier []entry) error {
 		return fmt.Errorf("%s exists and is not a regular file; move it away", quote(e.out))
 	case !r.SkipExisting:
 		return fmt.Errorf("%s exists; remove it, or keep it with --skip-existing", quote(e.out))
-	case existing.ModTime().Before(input.ModTime()):
-		return fmt.Errorf("%s exists but is older than the input; remove it", quote(e.out))
+	case changedAfter(e.in, input, existing.ModTime()):
+		return fmt.Errorf("%s exists but is older than the input's last change; remove it", quote(e.out))
 	}
 	return errExisting
 }

@@ -219,6 +219,13 @@ func TestNothingIsReplaced(t *testing.T) {
 	wantContents(t, "elsewhere", map[string]string{"kept": "elsewhere/kept"})
 }
 
+// A file that is moved into the place of an input keeps its old modification time.
+func TestReplacedInputIsNotSkipped(t *testing.T) {
+	create(t, "in/a", "other", "out/a.tae")
+	check(t, os.Chtimes("other", time.Time{}, time.Unix(1, 0)), os.Chtimes("out/a.tae", time.Time{}, time.Unix(2, 0)), os.Rename("other", "in/a"))
+	expect(t, Job{SkipExisting: true}, exit.Partial, map[string]string{"in/a": "older than the input"})
+}
+
 func TestCollisions(t *testing.T) {
 	create(t, "one/a", "two/a", "one/\u00c9", "two/e\u0301", "out/\u00c9.tae")
 	// Where the file system tells the two names apart, a hard link makes them one file.
