@@ -94,8 +94,10 @@ func (l *link) probe(s *session) {
 	s.out.add(&frame{kind: kindPing, id: probePing}, background)
 	// The second connection would overtake requests that are still on their way.
 	queued := time.Duration(s.unanswered()) * time.Second / slowLine
+	// A ping during an outage measures the outage, and a busy session sends no other.
+	pong := max(step, min(2*s.live.roundTrip(), l.host.cfg.PingInterval))
 	// The last step is for a node that has just resumed, and answers both at once.
-	if !silentFor(max(step, 2*s.live.roundTrip())+queued) || !l.answersAnew() || !silentFor(step) {
+	if !silentFor(pong+queued) || !l.answersAnew() || !silentFor(step) {
 		return
 	}
 	for _, other := range quiet.conns() {

@@ -40,6 +40,10 @@ func TestForgottenConnection(t *testing.T) {
 			l := newLine(t, c.nodes[0])
 			cl := c.behind(l, onlyProbes)
 			l.hold(1)
+			live := &cl.nodes.Load().byIndex[1].cur0().live
+			live.mu.Lock()
+			live.rtt = time.Hour // as after an earlier outage
+			live.mu.Unlock()
 			if _, err := cl.Call(within(t, limit), 1, nil); !errors.Is(err, ErrUnreachable) || !errors.Is(err, errForgotten) {
 				t.Fatal(err)
 			}
