@@ -90,6 +90,7 @@ func newStack(key crypto.PrivKey, cfg *Config, g *gate) (st *stack, err error) {
 func (st *stack) addTCP(key crypto.PrivKey, rm network.ResourceManager, g *gate, cfg *Config) error {
 	mux := *yamux.DefaultTransport
 	mux.MaxStreamWindowSize = maxWindow
+	mux.InitialStreamWindowSize = maxWindow / 4 // growing to it would cost a large batch five round trips
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: statefulMuxer{&mux}}}
 	ns, err := noise.New(noise.ID, key, muxers)
 	if err != nil {
