@@ -343,8 +343,14 @@ func TestDistantBatchLines(t *testing.T) {
 		const lines = 20_000 // in requests of 256 lines
 		c := d.open()
 		var out strings.Builder
+		dir := t.TempDir()
+		write(t, []byte(strings.Repeat(`{"text":"32 bytes in each row"}`+"\n", lines)), dir, "lines")
+		in, err := os.Open(filepath.Join(dir, "lines"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer in.Close()
 		got := trips(func() {
-			in := strings.NewReader(strings.Repeat(`{"text":"a message"}`+"\n", lines))
 			if err := batch.Run(t.Context(), batch.Config{Client: c, Keyset: c.Keyset("default"), Op: "encrypt"}, in, &out); err != nil {
 				t.Fatal(err)
 			}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/tae/tae/client"
@@ -61,6 +62,7 @@ var ErrPartial = errors.New("items failed; see their lines")
 func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) error {
 	b := &batch{Config: cfg}
 	r := bufio.NewReaderSize(textfile.NewReader(in), 64<<10)
+	whole := isRegularFile(in) // nobody waits for a result before writing the next line
 	var lines [][]byte
 	var input []byte // the memory of lines
 	for {
@@ -77,7 +79,7 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) error {
 		}
 		// Process the lines that were read before waiting for more input: a program may
 		// wait for the answer to one line before it sends the next.
-		if err == io.EOF || len(lines) == window || len(input) >= windowBytes || r.Buffered() == 0 {
+		if err == io.EOF || len(lines) == window || len(input) >= windowBytes || r.Buffered() == 0 && !whole {
 			if err := b.window(ctx, lines, out); err != nil {
 				return err
 			}
@@ -91,6 +93,15 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) error {
 		return exit.With(exit.Partial, fmt.Errorf("%d of %d %w", b.failed, b.done, ErrPartial))
 	}
 	return nil
+}
+
+func isRegularFile(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular()
 }
 
 // appendInputLine appends a line of at most maxLine bytes. If the line is longer, it appends
