@@ -1,14 +1,11 @@
 package store
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"slices"
+	"math"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -56,28 +53,23 @@ func LoadIndex(s *Sealer) (Index, error) {
 // Save writes the index durably.
 func (x Index) Save(s *Sealer) error {
 	// Every attempt writes the whole index twice, so this must be cheap for thousands of entries.
-	ids := slices.AppendSeq(make([]keygen.ID, 0, len(x)), maps.Keys(x))
-	slices.SortFunc(ids, func(a, b keygen.ID) int {
-		if c := cmp.Compare(binary.BigEndian.Uint64(a.Keyset[:]), binary.BigEndian.Uint64(b.Keyset[:])); c != 0 {
-			return c
-		}
-		return cmp.Or(bytes.Compare(a.Keyset[:], b.Keyset[:]), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Attempt, b.Attempt))
-	})
-	c := cryptobyte.NewBuilder(make([]byte, 0, 48*len(x)))
-	for _, id := range ids {
-		entry := x[id]
-		c.AddBytes(id.Keyset[:])
-		c.AddUint16(id.Epoch)
-		c.AddUint16(id.Attempt)
-		c.AddUint64(uint64(entry.Since))
+	// They are in no order.
+	b := make([]byte, 0, 48*len(x))
+	for id, entry := range x {
+		b = append(b, id.Keyset[:]...)
+		b = binary.BigEndian.AppendUint16(b, id.Epoch)
+		b = binary.BigEndian.AppendUint16(b, id.Attempt)
+		b = binary.BigEndian.AppendUint64(b, uint64(entry.Since))
 		var flags uint8
 		if entry.Closed {
 			flags = 1
 		}
-		c.AddUint8(flags)
-		c.AddUint8LengthPrefixed(func(c *cryptobyte.Builder) { c.AddBytes([]byte(entry.Name)) })
+		if len(entry.Name) > math.MaxUint8 {
+			return fmt.Errorf("%s: the name of keyset %v is too long", IndexFile, id.Keyset)
+		}
+		b = append(append(b, flags, uint8(len(entry.Name))), entry.Name...)
 	}
-	return s.Write(IndexFile, secret.New(c.BytesOrPanic()))
+	return s.Write(IndexFile, secret.New(b))
 }
 
 // ErrIndexLost describes a lost index and its remedy.
