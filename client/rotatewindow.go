@@ -124,8 +124,8 @@ func (r *rotation) send(ctx context.Context) error {
 func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
 	var all sync.WaitGroup
 	var first outage // errors that the next group would meet too
-	for _, group := range groups {
-		r.requests.start(&all, func() {
+	for i, group := range groups {
+		request := func() {
 			if err := r.outage.err(); err != nil {
 				for _, m := range group {
 					m.fail(err)
@@ -135,7 +135,12 @@ func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
 					first.begin(err)
 				}
 			}
-		})
+		}
+		if i < len(groups)-1 {
+			r.requests.start(&all, request)
+		} else { // most windows have one group, which needs no goroutine of its own
+			r.requests.do(request)
+		}
 	}
 	all.Wait()
 	if w.fatal = cmp.Or(w.fatal, first.err()); w.fatal != nil {
