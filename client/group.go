@@ -426,15 +426,13 @@ func (s *single) finish() {
 // the others of its group.
 func (g *grouper) serveAlone(list []*single) {
 	var all sync.WaitGroup
-	places := make(chan struct{}, chunksInFlight)
+	places := make(limiter, chunksInFlight)
 	for _, s := range list {
-		places <- struct{}{}
-		all.Go(func() {
+		places.start(&all, func() {
 			ctx, cancel := context.WithDeadline(s.ctx, s.timeout.deadline)
 			defer cancel()
 			s.result = alone(ctx, g.run, s.item)
 			s.finish()
-			<-places
 		})
 	}
 	all.Wait()
