@@ -253,22 +253,28 @@ func TestRewrapFetchesOneCertificate(t *testing.T) {
 	}
 }
 
+// nextUnshownBy begins the next epoch. The first count nodes serve it, but keep showing the
+// certificates that they had before.
+func (d *direct) nextUnshownBy(count int) {
+	stale := d.servers
+	d.next()
+	d.set(func() {
+		d.lieOf = func(node int, req, answer []byte) []byte {
+			if op := protocol.RequestOp(req); node <= count && op != protocol.OpRotate && op != protocol.OpDecrypt {
+				return stale[node].Handle(protocol.Caller{}, req)
+			}
+			return answer
+		}
+	})
+}
+
 // The node that responds first is behind, or lies. Objects of its epoch must not pass for current.
 func TestRewrapOutvotesAStaleNode(t *testing.T) {
 	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
 		d.link = func(ctx context.Context, node int) error { return travel(ctx, time.Duration(node)*trip) }
 		items, k := d.ofEpochs(1, 1), d.client()
 		items = mustRewrap(t, k, items)
-		stale := d.servers[1]
-		d.next()
-		d.set(func() {
-			d.lieOf = func(node int, req, answer []byte) []byte {
-				if node == 1 && protocol.RequestOp(req) != protocol.OpRotate && protocol.RequestOp(req) != protocol.OpDecrypt {
-					return stale.Handle(protocol.Caller{}, req)
-				}
-				return answer
-			}
-		})
+		d.nextUnshownBy(1)
 		items = mustRewrap(t, k, items)
 		d.destroy(1)
 		mustHoldIndices(t, k, items)
@@ -283,16 +289,7 @@ func TestRewrapAwaitsAllNodesOfALargerCluster(t *testing.T) {
 		d.outsiders = 1
 		k := d.open(client.WithMinThreshold(2)).Keyset("default")
 		items = mustRewrap(t, k, items)
-		stale := d.servers
-		d.next()
-		d.set(func() {
-			d.lieOf = func(node int, req, answer []byte) []byte {
-				if op := protocol.RequestOp(req); node <= 2 && op != protocol.OpRotate && op != protocol.OpDecrypt {
-					return stale[node].Handle(protocol.Caller{}, req)
-				}
-				return answer
-			}
-		})
+		d.nextUnshownBy(2)
 		items = mustRewrap(t, k, items)
 		d.destroy(1)
 		mustHoldIndices(t, k, items)
