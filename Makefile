@@ -35,7 +35,7 @@ short:
 
 # Against other projects' libraries, in a module of their own.
 interop:
-	cd internal/interop && go vet -mod=mod ./... && go test -mod=mod ./...
+	cd internal/testing/interop && go vet -mod=mod ./... && go test -mod=mod ./...
 
 ci:
 	.ci/run

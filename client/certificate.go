@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/description"
-	"github.com/tae/tae/internal/knownkeysets"
-	"github.com/tae/tae/internal/nodelist"
+	"github.com/tae/tae/internal/cluster/description"
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/sdk/knownkeysets"
 	"github.com/tae/tae/protocol"
 )
 

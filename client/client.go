@@ -14,11 +14,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/description"
-	"github.com/tae/tae/internal/knownkeysets"
-	"github.com/tae/tae/internal/nodelist"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/description"
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/sdk/knownkeysets"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )

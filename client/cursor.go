@@ -9,8 +9,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/protocol"
 )
 

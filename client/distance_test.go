@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/batch"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cli/batch"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/protocol"
 )
 

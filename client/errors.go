@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/protocol"
 )
 

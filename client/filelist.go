@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // A fileListing is one call of List.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // A fileRun is a FileStore as one rotation sees it. It passes the bytes of files unchanged,

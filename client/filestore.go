@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/armor"
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // KeptSuffix is the end of the name under which a FileStore keeps an old object beside

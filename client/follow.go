@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/tae/tae/internal/description"
-	"github.com/tae/tae/internal/nodelist"
+	"github.com/tae/tae/internal/cluster/description"
+	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

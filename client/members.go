@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/tae/tae/internal/description"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/cluster/description"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )

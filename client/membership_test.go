@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/nodelist"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/protocol"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/armor"
-	"github.com/tae/tae/internal/format"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 var errOffline = fmt.Errorf("%w: it is archived; restore it and run again, or keep its epoch", armor.ErrEmbedded)

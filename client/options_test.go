@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 func newTestKey(t *testing.T) (pub [32]byte, key ed25519.PrivateKey) {

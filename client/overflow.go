@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/p2p"
 )
 
 // send sends a request to a node. A node bounds the requests under way of all processes that

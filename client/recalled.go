@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/protocol"
 )
 

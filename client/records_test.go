@@ -10,8 +10,8 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/dprf/ristretto"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/knownkeysets"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/sdk/knownkeysets"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig/bls"
 )

@@ -9,8 +9,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/tae/tae/internal/format"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

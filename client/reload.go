@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 )
 
 // fileInterval is how often a client looks for a change of its cluster file.

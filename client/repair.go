@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tae/tae/internal/repair"
+	"github.com/tae/tae/internal/crypto/repair"
 	"github.com/tae/tae/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/repair"
+	"github.com/tae/tae/internal/crypto/repair"
 	"github.com/tae/tae/protocol"
 )
 

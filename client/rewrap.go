@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/internal/cluster/format"
 )
 
 // Rewrap moves objects that the caller holds, such as the column of a database table, to

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/nodelist"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/protocol"
 )
 

@@ -7,8 +7,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/tae/tae/internal/rotation/epochpin"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/epochpin"
+	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/protocol"
 )
 

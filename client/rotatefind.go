@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/armor"
-	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/protocol"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/armor/armortest"
-	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/testing/armortest"
 	"github.com/tae/tae/protocol"
 )
 

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/tae/tae/internal/rotation/epochpin"
+	"github.com/tae/tae/internal/sdk/epochpin"
 	"github.com/tae/tae/protocol"
 )
 

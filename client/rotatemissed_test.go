@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/rotation/epochpin"
+	"github.com/tae/tae/internal/sdk/epochpin"
 	"github.com/tae/tae/protocol"
 )
 

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tae/tae/internal/armor"
-	"github.com/tae/tae/internal/format"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/protocol"
 )
 

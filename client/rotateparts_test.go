@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/armor/armortest"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/testing/armortest"
 	"github.com/tae/tae/protocol"
 )
 

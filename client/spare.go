@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/bufpool"
+	"github.com/tae/tae/internal/base/bufpool"
 	"github.com/tae/tae/protocol"
 )
 

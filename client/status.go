@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/rights"
+	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/rotation/storetest"
+	"github.com/tae/tae/internal/testing/storetest"
 )
 
 func TestMemoryStoreContract(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/protocol"
 )
 

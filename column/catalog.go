@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tae/tae/internal/labelhash"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/crypto/labelhash"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 const (

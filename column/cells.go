@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/labelhash"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/crypto/labelhash"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 const (

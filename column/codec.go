@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A CatalogRow is a column's row of the table tae_columns. It need not be trusted, except

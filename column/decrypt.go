@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/sqlschema"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // Decrypt reverses Encrypt in one transaction that locks the table. It restores and

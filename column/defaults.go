@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tae/tae/internal/sqlschema"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // InsertReturning is Insert for rows that may omit key columns which the database

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqlschema"
+	"github.com/tae/tae/column/internal/sqlschema"
 )
 
 // details is what format 2 stores in the catalog's sql_type, where the index key

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqlschema"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // maxNameSize leaves room for a suffix within PostgreSQL's 63 bytes.

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/tae/tae/internal/sqlschema"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // An Outcome classifies a Finding.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/protocol"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // checkNotCleared fails if most encrypted values have lost their plaintext. Operators clear

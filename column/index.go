@@ -6,7 +6,7 @@ import (
 
 	"github.com/tae/tae/column/ope"
 	"github.com/tae/tae/column/pope"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/labelhash"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/crypto/labelhash"
+	"github.com/tae/tae/internal/sdk/members"
 )
 
 func (f *field) hash(label string) labelhash.Hash {

@@ -5,8 +5,8 @@ import (
 	"database/sql"
 	"fmt"
 
-	"github.com/tae/tae/internal/sqlschema"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A Migration holds the arguments of Encrypt, Reindex and Decrypt.

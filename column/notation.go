@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A notation is how applications spell the values of a plaintext column, where that differs

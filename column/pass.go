@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A pass visits all rows, a page at a time.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A plan divides a query between database and client. The statement selects the key, then

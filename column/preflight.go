@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tae/tae/internal/sqlschema"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // checkSchema reports the plan of an encryption. It always includes the drop, so that

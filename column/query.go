@@ -3,7 +3,7 @@ package column
 import (
 	"context"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // An Op is the operator of a Condition.

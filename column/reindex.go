@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqlschema"
+	"github.com/tae/tae/column/internal/sqlschema"
 )
 
 // Reindex replaces a column's index key and all its tokens, in one transaction that locks

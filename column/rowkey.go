@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // timeTypes are the PostgreSQL key types whose text depends on session settings.

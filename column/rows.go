@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 var errStopped = errors.New("the loop has ended")

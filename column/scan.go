@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // execute cannot leave the limit to the database, whose candidates may not match. It asks

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // params collects the arguments of a statement.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // Config names a table and the keys that protect it. DB, Client and Table are required.

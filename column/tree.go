@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/column/pope"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A tree is a pope.Store in two tables. Triggers copy each token into the root's buffer

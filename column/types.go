@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A Type determines a column's values and their order. Every type accepts its text form,

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // Insert adds all rows or none, and encrypts their values in one batch. Each row must

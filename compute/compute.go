@@ -15,10 +15,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/plan"
 )
 
 // MaxRows is the number of rows in one part of a table, and the default of a dataset's

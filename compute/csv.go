@@ -10,9 +10,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/he/wire"
-	"github.com/tae/tae/internal/tabular"
+	"github.com/tae/tae/internal/base/tabular"
+	"github.com/tae/tae/internal/compute/plan"
+	"github.com/tae/tae/internal/compute/wire"
 )
 
 // CSVOptions resolve what a file leaves ambiguous.

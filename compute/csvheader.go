@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/tabular"
+	"github.com/tae/tae/internal/base/tabular"
+	"github.com/tae/tae/internal/compute/plan"
 )
 
 func (o CSVOptions) check(t plan.Table) error {

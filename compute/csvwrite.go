@@ -4,7 +4,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/tae/tae/internal/tabular"
+	"github.com/tae/tae/internal/base/tabular"
 )
 
 // WriteCSV writes the row ID and each output in exact decimals. Sums repeat on every row,

@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/he/wire"
-	"github.com/tae/tae/internal/members"
-	"github.com/tae/tae/internal/tabular"
+	"github.com/tae/tae/internal/base/tabular"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/plan"
+	"github.com/tae/tae/internal/compute/wire"
+	"github.com/tae/tae/internal/sdk/members"
 )
 
 // Rows are the plaintext of one table, in any order.

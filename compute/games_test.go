@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/wire"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/wire"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
@@ -29,7 +29,7 @@ type game struct {
 	wins                       func(c *cluster, hr *Table) bool
 }
 
-const admitFile, accessFile = "../internal/he/wire/admit.go", "../internal/node/jobs/access.go"
+const admitFile, accessFile = "../internal/compute/wire/admit.go", "../internal/compute/jobs/access.go"
 
 var games = []game{
 	{"unapproved formula", "../internal/node/policy/compute.go", "h.String() == resource", "true", func(c *cluster, hr *Table) bool {
@@ -44,10 +44,10 @@ var games = []game{
 	{"revoked reader", "../internal/node/dispatch.go", "r.authorized = refusal == nil", "if r.op.Code == 8 { refusal = nil }; r.authorized = refusal == nil",
 		func(c *cluster, hr *Table) bool { return c.opensAfterRevoking("reader", hr) }},
 	{"revoked source", accessFile, "range f.Tables()", "range f.Tables()[:0]", func(c *cluster, hr *Table) bool { return c.opensAfterRevoking("hr", hr) }},
-	{"stolen job", "../internal/node/jobs/slot.go", "s.job.owner != client", "false", func(c *cluster, hr *Table) bool {
+	{"stolen job", "../internal/compute/jobs/slot.go", "s.job.owner != client", "false", func(c *cluster, hr *Table) bool {
 		return c.accepts("rival", c.load(1, hr))
 	}},
-	{"chosen piece", "../internal/node/jobs/job.go", "wire.PieceHash(piece) != j.begin.Heads[at].Pieces[index]", "false", func(c *cluster, hr *Table) bool {
+	{"chosen piece", "../internal/compute/jobs/job.go", "wire.PieceHash(piece) != j.begin.Heads[at].Pieces[index]", "false", func(c *cluster, hr *Table) bool {
 		put := putRequest(c.load(1, hr).Job, hr, 0)
 		clear(put.Piece)
 		return c.accepts("reader", put)

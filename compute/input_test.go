@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/compute/he"
 )
 
 func wantInvalid(t *testing.T, err error, text string) {
@@ -78,8 +78,8 @@ func TestInvalidTable(t *testing.T) {
 func FuzzInputs(f *testing.F) {
 	f.Add([]byte(payFile))
 	f.Add([]byte(payCSV["hr"]))
-	f.Add(must(os.ReadFile("../internal/he/testdata/table-v1.head")))
-	f.Add(must(os.ReadFile("../internal/he/testdata/table-v2.head")))
+	f.Add(must(os.ReadFile("../internal/compute/he/testdata/table-v1.head")))
+	f.Add(must(os.ReadFile("../internal/compute/he/testdata/table-v2.head")))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, dataset := ParseDataset(b)
 		_, rows := pay.ReadCSV("hr", bytes.NewReader(b), CSVOptions{})
@@ -100,7 +100,7 @@ func withPieces(start []byte) (io.ReaderAt, int64) {
 
 // Package he reproduces the pieces of this table and opens it.
 func TestFrozenTableOpens(t *testing.T) {
-	table := must(OpenTable(withPieces(must(os.ReadFile("../internal/he/testdata/table-v1.head")))))
+	table := must(OpenTable(withPieces(must(os.ReadFile("../internal/compute/he/testdata/table-v1.head")))))
 	if _, err := newJobs(total.plan, []*Table{table}); err != nil || !slices.Equal(table.ids, []string{"a", "b"}) {
 		t.Error(table.ids, err)
 	}

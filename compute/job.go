@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/he/wire"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/plan"
+	"github.com/tae/tae/internal/compute/wire"
 )
 
 const (

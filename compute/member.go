@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/he/wire"
-	"github.com/tae/tae/internal/members"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/compute/wire"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

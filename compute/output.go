@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/tae/tae/internal/he/plan"
+	"github.com/tae/tae/internal/compute/plan"
 )
 
 // An Output describes one result of a formula.

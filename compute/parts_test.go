@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/wire"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/jobs"
+	"github.com/tae/tae/internal/compute/wire"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/node/jobs"
 )
 
 func TestPayrollInParts(t *testing.T) {
@@ -68,7 +68,7 @@ func TestPayrollInParts(t *testing.T) {
 
 // The frozen table lacks its pieces, which package he reproduces.
 func TestPartsAreCompleteAndInOrder(t *testing.T) {
-	frozen := must(os.ReadFile("../internal/he/testdata/table-v2.head"))
+	frozen := must(os.ReadFile("../internal/compute/he/testdata/table-v2.head"))
 	f, heads := must(payWith(40000).ParseFormula([]byte("total = sum(wage)"))), must(wire.ParseTrailer(frozen, frozen))
 	start, pieces := len(wire.Preamble(heads[0].Scope)), make([]byte, he.Pieces*he.PieceSize)
 	admit := func(bodies []int, heads ...*wire.Head) error {

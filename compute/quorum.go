@@ -12,8 +12,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/compute/plan"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

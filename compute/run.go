@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/he/wire"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/plan"
+	"github.com/tae/tae/internal/compute/wire"
+	"github.com/tae/tae/internal/sdk/members"
 )
 
 // RunOptions are the options of Run. The zero value is the default.

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/he/wire"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/compute/jobs"
+	"github.com/tae/tae/internal/compute/wire"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
-	"github.com/tae/tae/internal/node/jobs"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/wire"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/wire"
 )
 
 // A Table is an encrypted table. It is safe for concurrent use.

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/he/wire"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/compute/wire"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A ballot collects the responses of a key's holders to one request. It is safe for

@@ -4,7 +4,7 @@ import (
 	"crypto/subtle"
 	"encoding/binary"
 
-	"github.com/tae/tae/internal/aesrows"
+	"github.com/tae/tae/internal/crypto/aesrows"
 )
 
 // The methods in this file work on many identities under one key, which is several times

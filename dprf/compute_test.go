@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"testing"
 
-	"github.com/tae/tae/internal/aesrows"
+	"github.com/tae/tae/internal/crypto/aesrows"
 	"github.com/tae/tae/internal/secret"
 )
 

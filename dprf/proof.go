@@ -9,7 +9,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf/internal/point"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A Statement is what a batch proof proves. All of it is hashed before any weight is

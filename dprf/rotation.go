@@ -6,7 +6,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf/internal/point"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A RotationStatement is what the proof of a rotation proves. Each value is the node's

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/tae/tae/internal/aesrows"
+	"github.com/tae/tae/internal/crypto/aesrows"
 	"github.com/tae/tae/internal/secret"
 )
 

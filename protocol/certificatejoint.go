@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A joint reshare gives every live epoch of a TAE3 keyset a certificate of version 3

@@ -5,7 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 
-	"github.com/tae/tae/internal/ctrsum"
+	"github.com/tae/tae/internal/crypto/ctrsum"
 	"github.com/tae/tae/sig"
 )
 

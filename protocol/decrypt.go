@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/bufpool"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/base/bufpool"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // Errors of CheckObject, for the part of an object that does not fit the keyset.

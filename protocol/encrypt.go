@@ -13,8 +13,8 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/bufpool"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/base/bufpool"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A Message is one item to encrypt, at most MaxMessage bytes.

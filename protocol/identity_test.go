@@ -3,7 +3,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // The labels that are encoded by hand are encoded right.

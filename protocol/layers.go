@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/tae/tae/internal/ctrsum"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/ctrsum"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

@@ -1,7 +1,7 @@
 package protocol
 
 import (
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

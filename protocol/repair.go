@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tae/tae/internal/ctrsum"
-	"github.com/tae/tae/internal/repair"
+	"github.com/tae/tae/internal/crypto/ctrsum"
+	"github.com/tae/tae/internal/crypto/repair"
 )
 
 func init() { repair.NewBody = newRepairedBody }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

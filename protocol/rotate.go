@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/bufpool"
+	"github.com/tae/tae/internal/base/bufpool"
 )
 
 // A rotation moves objects from a retired epoch to the active one. A node verifies the

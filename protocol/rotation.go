@@ -8,7 +8,7 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/bufpool"
+	"github.com/tae/tae/internal/base/bufpool"
 )
 
 // A Rotation asks the nodes for the tokens that move objects from one epoch to another.

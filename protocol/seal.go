@@ -4,8 +4,8 @@ import (
 	"crypto/subtle"
 	"encoding/binary"
 
-	"github.com/tae/tae/internal/hashrows"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/hashrows"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // together is how many items are hashed at once.

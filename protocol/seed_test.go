@@ -3,7 +3,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // Hashing messages many at a time gives what hashing them one by one does, whatever their

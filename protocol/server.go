@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/bufpool"
+	"github.com/tae/tae/internal/base/bufpool"
 )
 
 // EpochState is the state of an epoch's keys at a node.

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/sig"
 )
 

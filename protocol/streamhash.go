@@ -1,6 +1,6 @@
 package protocol
 
-import "github.com/tae/tae/internal/labelhash"
+import "github.com/tae/tae/internal/crypto/labelhash"
 
 const (
 	// hashBlockSize is large enough that waking another core costs little beside hashing.

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const labelAudit = "tae/v1/audit/request"

@@ -12,8 +12,8 @@ import (
 	"github.com/gtank/ristretto255"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/ctrsum"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/ctrsum"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

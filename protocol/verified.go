@@ -3,7 +3,7 @@ package protocol
 import (
 	"sync/atomic"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // verifiedSlots bounds what is remembered, at 40 bytes a signature.

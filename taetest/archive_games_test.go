@@ -16,7 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"

@@ -16,7 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"

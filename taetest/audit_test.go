@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/protocol"
 )
 

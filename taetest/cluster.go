@@ -29,11 +29,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/audit"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/netsim"

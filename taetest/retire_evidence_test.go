@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/retire"
-	"github.com/tae/tae/internal/storereport"
 )
 
 func (c *retiring) evidenceFile() string { return retire.EvidenceDir + "/" + c.id.String() }

@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/retire"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/storereport"
 )
 
 // lossGame plays twice. The forgotten object must survive, and must be lost in the control,

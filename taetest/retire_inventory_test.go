@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/rotation/inventory"
-	"github.com/tae/tae/internal/storereport"
 )
 
 // The object is on a disk that is not mounted.

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/retire"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 )

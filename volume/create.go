@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/atomicfile"
+	"github.com/tae/tae/internal/base/atomicfile"
 )
 
 // CreateOptions are the options of Create.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/format"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

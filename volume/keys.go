@@ -9,8 +9,8 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/internal/secret"
 )
 

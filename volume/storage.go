@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/base/osutil"
 )
 
 type syncWriter interface {

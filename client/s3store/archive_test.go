@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 func restored(key string) http.Header {

@@ -10,7 +10,7 @@ import (
 	"os"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // A draft receives the new content and metadata of an object. S3 takes the metadata first, so

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // headSize is the length of the first ranged read, which covers small objects entirely.

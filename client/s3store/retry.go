@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/retry"
+	"github.com/tae/tae/internal/base/retry"
 )
 
 const (

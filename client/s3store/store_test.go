@@ -16,8 +16,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/rotation/storetest"
 	"github.com/tae/tae/internal/testing/s3test"
+	"github.com/tae/tae/internal/testing/storetest"
 	"github.com/tae/tae/taetest"
 )
 

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqlcells"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqlcells"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // Config selects a column. Names are looked up in the catalog and never run as SQL.

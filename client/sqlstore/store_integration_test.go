@@ -15,7 +15,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
 

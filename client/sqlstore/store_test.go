@@ -14,9 +14,9 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/sqlstore"
-	"github.com/tae/tae/internal/rotation/storetest"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/storetest"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )

@@ -12,7 +12,7 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/transit"
 )
 
 // ErrVaultCiphertext reports a value that Vault or OpenBao encrypted. The nodes do not have

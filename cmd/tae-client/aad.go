@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 // aadFlags are the flags for associated data.

@@ -16,11 +16,11 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/base/heapfloor"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/heapfloor"
-	"github.com/tae/tae/internal/migrate"
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/internal/batch"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/internal/cli/batch"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 func batchCommand(g *global) *cobra.Command {

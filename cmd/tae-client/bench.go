@@ -16,9 +16,9 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/protocol"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/bench/columns"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/protocol"
 )
 

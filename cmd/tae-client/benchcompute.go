@@ -7,8 +7,8 @@ import (
 
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 func benchComputeCommand(g *global, b *benchFlags) *cobra.Command {

@@ -3,9 +3,9 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/heapfloor"
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/heapfloor"
 )
 
 func benchRotateCommand(g *global, b *benchFlags) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 // runWAN is bench with --rtt, whose cluster and workloads are fixed.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/tae/tae/column"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
 // columnFlags are the flags that all column commands share.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/column"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 // columnMigration holds the flags of a command that changes how a column is stored.

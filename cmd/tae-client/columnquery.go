@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/columncmd/columntext"
 	"github.com/tae/tae/column"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/columntext"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 type columnQuery struct {

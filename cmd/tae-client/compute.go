@@ -11,11 +11,11 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/compute"
+	"github.com/tae/tae/internal/base/tabular"
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/tabular"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/compute/plan"
 )
 
 func computeCommand(g *global) *cobra.Command {

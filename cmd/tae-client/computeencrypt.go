@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/compute"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 type computeEncryptFlags struct {

@@ -8,9 +8,9 @@ import (
 	"os"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/wire"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/wire"
 )
 
 type tableInspection struct {

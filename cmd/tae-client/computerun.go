@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/compute"
+	"github.com/tae/tae/internal/base/tabular"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/he/plan"
-	"github.com/tae/tae/internal/output"
-	"github.com/tae/tae/internal/tabular"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/compute/plan"
 )
 
 type computeRunFlags struct {

@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/cmd/tae-client/internal/filetree"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/filetree"
-	"github.com/tae/tae/internal/output"
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/doctor"
+	"github.com/tae/tae/internal/cli/doctor"
 )
 
 func doctorCommand(g *global) *cobra.Command {

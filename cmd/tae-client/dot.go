@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/compute/scalarprod"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 func dotCommand(g *global) *cobra.Command {

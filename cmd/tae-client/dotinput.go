@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/compute/scalarprod"
+	"github.com/tae/tae/internal/base/tabular"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/tabular"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 // dotError attributes the errors of scalarprod to the input called name.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/output"
 	"github.com/tae/tae/protocol"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/members"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

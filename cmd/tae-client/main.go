@@ -12,8 +12,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // patience is how long a command may take to end after a signal.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // output returns the destination called name ("" or "-": standard output). It refuses the

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/atomicfile"
+	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/cli"
 )
 

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/armor"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/output"
-	"github.com/tae/tae/internal/repair"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/crypto/repair"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/protocol"
 )
 

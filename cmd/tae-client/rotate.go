@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/heapfloor"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/heapfloor"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/files"
 	"github.com/tae/tae/internal/rotation/sources"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/inventory"
 	"github.com/tae/tae/internal/rotation/queue"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
 )
 

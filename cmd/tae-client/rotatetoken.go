@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/protocol"
 )
 

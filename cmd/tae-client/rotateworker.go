@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/heapfloor"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/heapfloor"
-	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/rotation/queue"
 )
 

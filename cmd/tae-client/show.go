@@ -14,8 +14,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/margin"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )

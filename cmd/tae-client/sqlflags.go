@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	sqlsource "github.com/tae/tae/internal/rotation/sql"
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
 // sqlFlags select a database, or a column of one.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/filetree"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/filetree"
+	"github.com/tae/tae/internal/cli/exit"
 )
 
 const treeHelp = `The tree below a directory is kept. No file is replaced, each gets a result, and the exit

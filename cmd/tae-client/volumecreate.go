@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/format"
-	"github.com/tae/tae/internal/units"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/volume"
 )
 

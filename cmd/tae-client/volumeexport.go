@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/internal/atomicfile"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/output"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/volume"
 )
 

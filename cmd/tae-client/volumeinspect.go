@@ -9,8 +9,8 @@ import (
 	"os"
 	"text/tabwriter"
 
-	"github.com/tae/tae/internal/format"
-	"github.com/tae/tae/internal/units"
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/volume"
 )
 

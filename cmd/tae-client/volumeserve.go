@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/volumecmd/nbd"
+	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/nbd"
-	"github.com/tae/tae/internal/osutil"
-	"github.com/tae/tae/internal/units"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/volume"
 )
 

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/agent/kms"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/kms"
-	"github.com/tae/tae/internal/liveclient"
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/liveclient"
 )
 
 func main() {

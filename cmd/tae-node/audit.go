@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/protocol"
 )
 

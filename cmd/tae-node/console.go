@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-node/internal/console"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/console"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/node/daemon"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/node/admin"
 )
 

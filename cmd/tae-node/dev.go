@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/protocol"
 )
 

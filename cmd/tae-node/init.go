@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
-	"github.com/tae/tae/internal/textfile"
 )
 
 type descriptorFlags struct {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"

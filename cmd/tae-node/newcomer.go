@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
-	"github.com/tae/tae/internal/units"
 )
 
 // warnOfOwnSettings tells a joining node's operator what the cluster file does not bring.

@@ -15,12 +15,12 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/compute/jobs"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
-	"github.com/tae/tae/internal/node/jobs"
 	"github.com/tae/tae/internal/node/store"
 )
 

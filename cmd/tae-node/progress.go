@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )

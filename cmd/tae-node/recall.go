@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/textfile"
 )
 
 func recallCommand() *cobra.Command {

@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/backup"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/store"
-	"github.com/tae/tae/internal/textfile"
 )
 
 func shareCommand() *cobra.Command {

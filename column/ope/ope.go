@@ -15,7 +15,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A source overwrites its argument with uniform bytes.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/tae/tae/internal/migrate"
+	"github.com/tae/tae/internal/agent/migrate"
 )
 
 const (

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/clientmetrics"
-	"github.com/tae/tae/internal/liveclient"
-	"github.com/tae/tae/internal/migrate"
+	"github.com/tae/tae/internal/agent/clientmetrics"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 )

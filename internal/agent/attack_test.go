@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/taetest"
 )

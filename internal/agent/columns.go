@@ -15,7 +15,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/column"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
 )
 
 // A columnRequest is the body of the routes for encrypted columns; see docs/columns.md.

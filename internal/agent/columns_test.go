@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/column"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/taetest"
 )

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/margin"
-	"github.com/tae/tae/internal/rights"
+	"github.com/tae/tae/internal/cli/margin"
+	"github.com/tae/tae/internal/cluster/rights"
 )
 
 // healthAge is how long an answer about health is given again: it needs no token, and must

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/protocol"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
-	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // ListenLoopback opens a TCP port that only this machine reaches. Other addresses are

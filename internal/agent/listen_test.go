@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 func TestListenLoopback(t *testing.T) {

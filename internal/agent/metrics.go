@@ -3,7 +3,7 @@ package agent
 import (
 	"net/http"
 
-	"github.com/tae/tae/internal/clientmetrics"
+	"github.com/tae/tae/internal/agent/clientmetrics"
 )
 
 // EnableMetrics makes the agent count its requests. It must be called before Serve.

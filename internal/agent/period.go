@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/members"
-	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/transit"
 )
 
 // process encrypts, decrypts or rewraps the items of a request.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/testing/testtier"
-	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/taetest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tae/tae/internal/migrate"
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/agent/transit"
 )
 
 // verb is what a request asks to be done with each of its items.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/transit"
 )
 
 func TestDecodeRequest(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/transit"
 )
 
 // reply is the envelope of Vault's responses.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 const maxCertificateFile = 1 << 20 // bytes

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/taetest"
 )
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/secret"
 )
 

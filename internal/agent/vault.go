@@ -9,8 +9,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/migrate"
-	"github.com/tae/tae/internal/transit"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/agent/transit"
 )
 
 // errVault is any failure of a request to Vault. None of them is the caller's fault, not even

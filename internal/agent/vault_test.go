@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/migrate"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/transit"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )

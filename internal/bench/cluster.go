@@ -18,10 +18,10 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/bench/dise"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/bench/dotbench"
 	"github.com/tae/tae/internal/bench/stats"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/policy"

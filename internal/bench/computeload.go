@@ -11,9 +11,9 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/compute"
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/he"
-	"github.com/tae/tae/internal/he/plan"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/compute/he"
+	"github.com/tae/tae/internal/compute/plan"
 	"github.com/tae/tae/internal/secret"
 )
 

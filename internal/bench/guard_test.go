@@ -12,8 +12,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 

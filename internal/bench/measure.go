@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/p2p"
 )
 
 // echoSize is the length of an echo in bytes: about that of a request for one message.

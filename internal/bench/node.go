@@ -20,9 +20,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/bench/dise"
+	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/compute/jobs"
 	"github.com/tae/tae/internal/node/daemon"
-	"github.com/tae/tae/internal/node/jobs"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // protocolID keeps the baselines apart from the product: no node of a cluster speaks it.

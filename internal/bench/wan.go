@@ -19,7 +19,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // ClientConfig returns the path of client.yaml: the value of --config, else TAE_CONFIG, else

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/units"
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // pathFlags take a path, as does every flag whose name ends in -file or -dir.

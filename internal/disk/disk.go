@@ -12,7 +12,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/base/osutil"
 )
 
 var (

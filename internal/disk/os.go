@@ -7,7 +7,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/base/osutil"
 )
 
 // A Root is an FS on the operating system's disk, confined to one directory: no

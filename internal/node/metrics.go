@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/tae/tae/internal/osutil"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/protocol"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/audit"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/ledger"
 	"github.com/tae/tae/internal/node/peer"

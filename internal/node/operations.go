@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
-	"github.com/tae/tae/internal/nodelist"
 	"github.com/tae/tae/protocol"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/audit"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/store"

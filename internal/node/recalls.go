@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/recall"
-	"github.com/tae/tae/internal/units"
 	"github.com/tae/tae/protocol"
 )
 

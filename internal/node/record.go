@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/protocol"

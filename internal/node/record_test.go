@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 )

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/protocol"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/tae/tae/internal/rights"
+	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/protocol"
 )
 

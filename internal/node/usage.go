@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tae/tae/internal/audit"
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/retire"
 	"github.com/tae/tae/internal/node/usage"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 

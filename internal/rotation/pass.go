@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/rotation/epochpin"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/epochpin"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // Options are the settings of a pass. Its callbacks are optional.

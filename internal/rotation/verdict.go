@@ -1,6 +1,6 @@
 package rotation
 
-import "github.com/tae/tae/internal/storemeta"
+import "github.com/tae/tae/internal/sdk/storemeta"
 
 // A Verdict says whether a location still needs the old epochs of a keyset.
 type Verdict string

@@ -14,7 +14,7 @@ import (
 	vss "go.dedis.ch/kyber/v3/share/vss/pedersen"
 	"go.dedis.ch/kyber/v3/sign/schnorr"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // nonceSize is that of AES-GCM. kyber seals under a fresh key each time, with a zero

@@ -11,7 +11,7 @@ import (
 	pedersen "go.dedis.ch/kyber/v3/share/dkg/pedersen"
 
 	"github.com/tae/tae/dprf/ristretto"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/sig/bls"
 )

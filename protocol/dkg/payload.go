@@ -10,7 +10,7 @@ import (
 	"go.dedis.ch/protobuf"
 	"golang.org/x/crypto/cryptobyte"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/dkg"

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/uae/internal/frame"
 )
 

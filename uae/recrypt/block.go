@@ -6,7 +6,7 @@ import (
 
 	"github.com/gtank/ristretto255"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/uae/internal/frame"
 )
 

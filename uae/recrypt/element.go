@@ -3,7 +3,7 @@ package recrypt
 import (
 	"github.com/gtank/ristretto255"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (

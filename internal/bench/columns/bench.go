@@ -18,9 +18,9 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/column"
-	"github.com/tae/tae/internal/exit"
-	"github.com/tae/tae/internal/sqlopen"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sql/sqlopen"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // Options select what Run measures.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/column"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A table exists once for each arm. Its rows are an id, references, then attributes.

@@ -24,8 +24,8 @@ import (
 	"errors"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/hashrows"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/hashrows"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 // A Scheme is DiSE1 or DiSE2.

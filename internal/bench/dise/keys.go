@@ -9,7 +9,7 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/dprf/ristretto"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
 )
 

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
 )
 
 const keyset = "default"

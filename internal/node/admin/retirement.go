@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/usage"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 	"golang.org/x/crypto/cryptobyte"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol/keygen"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"

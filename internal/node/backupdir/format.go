@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/backup"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"

@@ -20,7 +20,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"

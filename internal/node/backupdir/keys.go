@@ -10,11 +10,11 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/textfile"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/textfile"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // KindOf returns the kind of a transport's error, or "".

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // setMembers puts the nodes of a cluster file in force, all or nothing. Callers hold reloading.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"

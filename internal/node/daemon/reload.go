@@ -12,10 +12,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/policy"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // admission sets who may connect, and where. *p2p.Host implements it.

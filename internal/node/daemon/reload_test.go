@@ -11,10 +11,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
-	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
-	"github.com/tae/tae/internal/units"
 )
 
 func (a *adminServer) retirementRoutes(mux *http.ServeMux) {

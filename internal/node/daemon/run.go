@@ -13,15 +13,15 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/audit"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/heapfloor"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/disk"
-	"github.com/tae/tae/internal/heapfloor"
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
-	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 

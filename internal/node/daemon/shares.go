@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tae/tae/internal/atomicfile"
+	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"

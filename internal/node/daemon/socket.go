@@ -17,13 +17,13 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
-	"github.com/tae/tae/internal/osutil"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // A node is administered over HTTP on a Unix socket in its directory, which is never on

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 func TestPlacesSurviveRenumbering(t *testing.T) {

@@ -3,7 +3,7 @@ package policy
 import (
 	"slices"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // The rules of the compute operations. The resource is the hash of a dataset or formula in

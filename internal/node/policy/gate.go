@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )

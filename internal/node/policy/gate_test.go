@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/protocol"
 )
 

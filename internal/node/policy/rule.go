@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // A Rule says which right an operation needs and which limit it counts against.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/description"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/protocol"

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/usage"
-	"github.com/tae/tae/internal/units"
 )
 
 // Limits of a wait.

@@ -10,9 +10,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/internal/storereport"
 )
 
 func TestFrozenEvidence(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/store"

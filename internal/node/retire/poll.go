@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/usage"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 

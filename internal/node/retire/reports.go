@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/usage"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 

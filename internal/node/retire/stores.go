@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/cluster/storereport"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
-	"github.com/tae/tae/internal/storereport"
-	"github.com/tae/tae/internal/units"
 )
 
 func (k *Keeper) unattended(name string) bool {

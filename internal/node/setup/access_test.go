@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 func must(t *testing.T, err error) {

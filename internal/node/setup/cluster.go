@@ -6,8 +6,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/p2p"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 )
 
 // BuildCluster writes the cluster file of the node in dir, which must not exist yet, from

@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/store"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // NewDescriptor returns a node's descriptor without its name and key.

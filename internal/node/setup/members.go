@@ -8,10 +8,10 @@ import (
 	"os"
 	"slices"
 
-	"github.com/tae/tae/internal/atomicfile"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/p2p"
 )
 
 // AddNode adds the node of a descriptor, unless it is listed. It may have the address of the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // spelled writes out the identities X and Y. YAML would take X for a number.

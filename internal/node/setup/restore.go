@@ -13,14 +13,14 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/recall"
 	"github.com/tae/tae/internal/node/retire"
 	"github.com/tae/tae/internal/node/store"
-	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol/keygen"
 )

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/disk"
-	"github.com/tae/tae/internal/labelhash"
 	"github.com/tae/tae/internal/secret"
 )
 

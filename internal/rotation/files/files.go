@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/volume"
 )
 

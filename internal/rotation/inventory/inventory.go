@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/files"
 	"github.com/tae/tae/internal/rotation/s3"
 	"github.com/tae/tae/internal/rotation/sql"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/protocol"
 )
 

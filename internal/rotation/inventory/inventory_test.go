@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 )
 
 const fixture = "testdata/stores-v1.yaml"

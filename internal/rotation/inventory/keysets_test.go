@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
-	"github.com/tae/tae/internal/storereport"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/taetest"
 )

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/sql"
-	"github.com/tae/tae/internal/storereport"
 )
 
 // maxNamed is how many items of one store are named in warnings.

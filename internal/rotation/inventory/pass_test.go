@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/taetest"
 )

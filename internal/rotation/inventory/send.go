@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/members"
-	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/sdk/members"
 	"github.com/tae/tae/protocol"
 )
 

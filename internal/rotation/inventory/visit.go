@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/rotation/epochpin"
 	"github.com/tae/tae/internal/rotation/sql"
-	"github.com/tae/tae/internal/storereport"
+	"github.com/tae/tae/internal/sdk/epochpin"
 )
 
 // A visit is the work on one store in one pass.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/cli/liveclient"
 )
 
 const (

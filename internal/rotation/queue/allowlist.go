@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
 // An Allowlist holds the databases and files that a worker may open. Without it, whoever

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/sql/sqlopen"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/liveclient"
+	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/rotation"
 )
 

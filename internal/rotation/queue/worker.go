@@ -14,7 +14,7 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
 // MinTimeout is the smallest Job.Timeout.

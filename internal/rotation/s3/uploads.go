@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/retry"
+	"github.com/tae/tae/internal/base/retry"
 	"github.com/tae/tae/internal/rotation"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqlcells"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqlcells"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A column is the target of one column and the index keys beside it. Nobody would think of

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 	"github.com/tae/tae/protocol"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqlcells"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqlcells"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // A database is the target of everything that a database stores or, for a worker, of a range

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // An exclusion is a pattern [SCHEMA.]TABLE[.COLUMN], in which * stands for any text without

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/sql/sqlopen"
 	"github.com/tae/tae/internal/testing/sqltest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqltable"
-	"github.com/tae/tae/internal/storemeta"
+	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sql/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqlcells"
-	"github.com/tae/tae/internal/sqlopen"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqlcells"
+	"github.com/tae/tae/internal/sql/sqlopen"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // Kind names this source in the queue.

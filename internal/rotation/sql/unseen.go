@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 var (

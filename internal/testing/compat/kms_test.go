@@ -9,7 +9,7 @@ import (
 	kmsapi "k8s.io/kms/apis/v2"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/kms"
+	"github.com/tae/tae/internal/agent/kms"
 )
 
 // The envelopes were made under the frozen cluster: for each suite, one of a seed and one long

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/p2p"
 	"github.com/tae/tae/protocol"
 )
 

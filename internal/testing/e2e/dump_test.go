@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/store"
 )

@@ -25,8 +25,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/kms"
+	"github.com/tae/tae/internal/agent/kms"
+	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/exit"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
 )
 
 // The operations port of a real node: off unless configured, and then it answers questions

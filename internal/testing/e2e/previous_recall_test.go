@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/config"
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/format"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )

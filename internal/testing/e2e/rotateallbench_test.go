@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
 )
 
 // BenchmarkRotateAll compares the CPU time that 2-of-3 nodes spend on `keyset rotate --all`

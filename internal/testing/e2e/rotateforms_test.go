@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/armor"
-	"github.com/tae/tae/internal/armor/armortest"
+	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/testing/armortest"
 )
 
 // A filesClient runs tae-client with keyset "files".

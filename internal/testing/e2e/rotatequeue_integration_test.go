@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sqltable"
+	"github.com/tae/tae/internal/sql/sqltable"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/testing/testtier"
 )

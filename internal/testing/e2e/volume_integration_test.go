@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/nbd/nbdtest"
+	"github.com/tae/tae/internal/testing/nbdtest"
 )
 
 func TestIntegrationVolumeKeepsAFileSystem(t *testing.T) {

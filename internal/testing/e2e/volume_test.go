@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/tae/tae/internal/devcluster"
-	"github.com/tae/tae/internal/nbd/nbdtest"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/testing/nbdtest"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/tae/tae/internal/sqlopen"
+	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
 // SQLite creates an empty database and returns its URL.

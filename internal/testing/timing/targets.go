@@ -7,7 +7,7 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/aesrows"
+	"github.com/tae/tae/internal/crypto/aesrows"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/sig/bls"
 )

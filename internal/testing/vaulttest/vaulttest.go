@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/devcluster"
+	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 

@@ -16,7 +16,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/uae"
 )
 

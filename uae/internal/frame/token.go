@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/tae/tae/internal/labelhash"
+	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/uae"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
 )
 
 const maxFileSize = 4 << 20

@@ -12,7 +12,7 @@ import (
 
 	"gopkg.in/ini.v1"
 
-	"github.com/tae/tae/internal/textfile"
+	"github.com/tae/tae/internal/base/textfile"
 )
 
 // A profile is read here as well as by the SDK, which ignores lines that it does not understand

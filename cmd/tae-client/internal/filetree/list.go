@@ -1,0 +1,213 @@
+package filetree
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cli/exit"
+)
+
+const (
+	suffix = ".tae"
+	// maxEntries bounds the list, which is complete before anything is written so that no
+	// output is taken for an input.
+	maxEntries = 1_000_000
+)
+
+// An entry is a file, or something that cannot be converted.
+type entry struct {
+	in, out string
+	folded  string // equal for outputs that some file system takes for one
+	size    int64
+	follow  bool  // in is an argument, which may be a symbolic link
+	err     error // why it is not converted
+}
+
+// A listing is everything below the arguments of a job.
+type listing struct {
+	job     *Job
+	outDir  fs.FileInfo // nil if it does not exist yet
+	limit   int
+	entries []entry
+	dirs    []entry // parents first
+}
+
+// join does not clean the path, because "link/.." is not ".".
+func join(dir, name string) string {
+	if os.IsPathSeparator(dir[len(dir)-1]) {
+		return dir + name
+	}
+	return dir + string(filepath.Separator) + name
+}
+
+func (j *Job) list(ctx context.Context, limit int) (*listing, error) {
+	l := &listing{job: j, limit: limit}
+	l.outDir, _ = os.Stat(j.OutputDir) // makeDirs reports what is wrong with it
+	for _, in := range j.Inputs {
+		info, err := os.Stat(in)
+		switch {
+		case err != nil:
+			l.entries = append(l.entries, entry{in: in, err: err})
+		case !info.IsDir():
+			l.addFile(entry{in: in, follow: true}, j.OutputDir, info)
+		case os.SameFile(info, l.outDir):
+			return nil, exit.With(exit.Usage, fmt.Errorf("%s is both an input and the output directory; choose another --output-dir", quote(in)))
+		default:
+			if err := l.addTree(ctx, in, j.OutputDir); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return l, nil
+}
+
+func (l *listing) addTree(ctx context.Context, in, out string) error {
+	children, err := os.ReadDir(in)
+	if err != nil {
+		l.entries = append(l.entries, entry{in: in, err: err})
+	}
+	for _, child := range children {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if len(l.entries)+len(l.dirs) >= l.limit {
+			return exit.With(exit.Input, fmt.Errorf("the input has more than %d files and directories; run the command for each subdirectory", l.limit))
+		}
+		e := entry{in: join(in, child.Name())}
+		info, err := child.Info()
+		switch {
+		case err != nil:
+			l.entries = append(l.entries, entry{in: e.in, err: err})
+		case !info.IsDir():
+			l.addFile(e, out, info)
+		case os.SameFile(info, l.outDir):
+			l.entries = append(l.entries, entry{in: e.in, err: errOutputDir})
+		default:
+			e.out = join(out, child.Name())
+			l.dirs = append(l.dirs, e)
+			if err := l.addTree(ctx, e.in, e.out); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (l *listing) addFile(e entry, outDir string, info fs.FileInfo) {
+	name, err := l.job.outputName(filepath.Base(e.in))
+	if e.err = cmp.Or(checkRegular(info), err); e.err == nil {
+		e.out, e.size = join(outDir, name), info.Size()
+		e.folded = cases.Fold().String(norm.NFD.String(e.out))
+	}
+	l.entries = append(l.entries, e)
+}
+
+func (j *Job) outputName(input string) (string, error) {
+	if !j.Decrypt {
+		return input + suffix, nil
+	}
+	name, ok := strings.CutSuffix(input, suffix)
+	if !ok || name == "" || name == "." || name == ".." {
+		return "", errors.New("its name is not NAME" + suffix + "; rename it, or decrypt it alone with -o")
+	}
+	return name, nil
+}
+
+func checkRegular(info fs.FileInfo) error {
+	switch {
+	case info.Mode().IsRegular():
+		return nil
+	case info.Mode()&fs.ModeSymlink != 0:
+		return errors.New("it is a symbolic link, which is followed only as an argument; tar can store links")
+	}
+	return errors.New("it is not a regular file; pass a device or FIFO alone, with -o")
+}
+
+// makeDirs creates the output tree. What belongs in a directory that cannot be created fails.
+func (l *listing) makeDirs(ctx context.Context) error {
+	if err := makeAll(l.job.OutputDir); err != nil {
+		return exit.With(exit.Input, fmt.Errorf("--output-dir: %w", err))
+	}
+	failed := map[string]error{}
+	parentFailure := func(e entry) error {
+		dir, _ := filepath.Split(e.out)
+		return failed[dir]
+	}
+	for _, d := range l.dirs {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if d.err = parentFailure(d); d.err == nil {
+			d.err = makeDir(d.out)
+		}
+		if d.err != nil {
+			failed[join(d.out, "")] = d.err
+			l.entries = append(l.entries, d)
+		}
+	}
+	for i, e := range l.entries {
+		l.entries[i].err = cmp.Or(e.err, parentFailure(e))
+	}
+	return nil
+}
+
+// makeAll is os.MkdirAll with durable names.
+func makeAll(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return nil
+	}
+	path = strings.TrimRight(filepath.FromSlash(path), string(filepath.Separator))
+	if parent, name := filepath.Split(path); parent != "" && name != "" {
+		if err := makeAll(parent); err != nil {
+			return err
+		}
+	}
+	return makeDir(path)
+}
+
+// makeDir accepts an existing directory, but no link to one, which would lead out of the tree.
+func makeDir(path string) error {
+	err := os.Mkdir(path, 0o700)
+	if err == nil {
+		return atomicfile.SyncDir(join(path, ".."))
+	}
+	if info, statErr := os.Lstat(path); statErr != nil {
+		return err
+	} else if !info.IsDir() {
+		return fmt.Errorf("%s is a file or a symbolic link, where a directory is needed", quote(path))
+	}
+	return nil
+}
+
+// groups returns the entries, with those together whose outputs may be one file. Inputs that
+// certainly have the same output all fail, so that the order of the arguments decides nothing.
+func (l *listing) groups() (groups [][]entry) {
+	slices.SortFunc(l.entries, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.folded, b.folded), cmp.Compare(a.out, b.out), cmp.Compare(a.in, b.in))
+	})
+	all := slices.CompactFunc(l.entries, func(a, b entry) bool { return a.in == b.in && a.out == b.out })
+	start := 0
+	for i := 1; i <= len(all); i++ {
+		if i == len(all) || all[i].folded == "" || all[i].folded != all[start].folded {
+			groups, start = append(groups, all[start:i]), i
+		} else if a, b := &all[i-1], &all[i]; a.out == b.out {
+			a.err, b.err = collision(a.out, b.in), collision(b.out, a.in)
+		}
+	}
+	return groups
+}
+
+func collision(out, otherInput string) error {
+	return fmt.Errorf("%s is also the output of %s; use a separate --output-dir for each", quote(out), quote(otherInput))
+}

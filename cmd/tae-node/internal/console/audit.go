@@ -1,0 +1,52 @@
+package console
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tae/tae/internal/node/audit"
+)
+
+type auditPage struct {
+	Form    map[string]string
+	Error   string
+	Tail    audit.Tail
+	Oldest  *audit.Line
+	Lines   excerpt[*audit.Line]
+	Command string
+}
+
+func (s *Server) audit(r *http.Request, now snapshot) auditPage {
+	p := auditPage{Form: map[string]string{}}
+	var flags []string
+	for _, name := range []string{"client", "keyset", "op", "object", "since", "until"} {
+		if p.Form[name] = strings.TrimSpace(r.FormValue(name)); p.Form[name] != "" {
+			flags = append(flags, "--"+name, p.Form[name])
+		}
+	}
+	if now.Config == nil || now.Config.Audit.Off {
+		p.Error = "The audit log is disabled, or the configuration is invalid."
+		return p
+	}
+	q := audit.Query{Client: p.Form["client"], Keyset: p.Form["keyset"], Op: p.Form["op"]}
+	if ids := p.Form["object"]; ids != "" {
+		q.Objects = strings.Split(ids, ",")
+	}
+	err := q.Complete(p.Form["since"], p.Form["until"])
+	if err == nil {
+		p.Tail, err = audit.ReadTail(now.Config.Audit.Dir)
+	}
+	if err != nil {
+		p.Error = strings.TrimPrefix(err.Error(), "--")
+		return p
+	}
+	lines := p.Tail.Lines
+	if len(lines) > 0 {
+		p.Oldest = lines[len(lines)-1]
+	}
+	if len(flags) > 0 {
+		lines = p.Tail.Find(q)
+	}
+	p.Lines, p.Command = first(lines), "tae-node audit find "+shellWords(append(flags, now.Config.Audit.Dir)...)
+	return p
+}

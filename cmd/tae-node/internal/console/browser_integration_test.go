@@ -1,0 +1,234 @@
+//go:build integration && unix
+
+package console
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	cdpbrowser "github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+type browser struct {
+	ctx  context.Context
+	home string
+}
+
+func startBrowser(t *testing.T) *browser {
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(testtier.Program(t, "chromium")),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.WSURLReadTimeout(time.Minute),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
+	for _, flag := range []string{"disable-gpu", "disable-quic", "disable-background-networking", "disable-component-update", "no-proxy-server"} {
+		options = append(options, chromedp.Flag(flag, true))
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	t.Cleanup(cancel)
+	ctx, cancel = chromedp.NewExecAllocator(ctx, options...)
+	t.Cleanup(cancel)
+	ctx, cancel = chromedp.NewContext(ctx)
+	t.Cleanup(cancel)
+	b := &browser{ctx: ctx}
+	b.do(t, emulation.SetFocusEmulationEnabled(true),
+		cdpbrowser.SetPermission(&cdpbrowser.PermissionDescriptor{Name: "clipboard-read"}, cdpbrowser.PermissionSettingGranted))
+	b.do(t, chromedp.ActionFunc(func(ctx context.Context) error {
+		_, err := page.AddScriptToEvaluateOnNewDocument(fastTimers).Do(ctx)
+		return err
+	}))
+	return b
+}
+
+// fastTimers shortens the pause between refreshes, two of which pass before a change shows.
+const fastTimers = `{ const after = setTimeout; window.setTimeout = (f, ms) => after(f, ms / 8); }`
+
+func (b *browser) do(t *testing.T, actions ...chromedp.Action) {
+	t.Helper()
+	must(t, chromedp.Run(b.ctx, actions...))
+}
+
+func (b *browser) signIn(t *testing.T, address string) {
+	b.do(t, chromedp.Navigate(address), chromedp.Location(&b.home))
+	if strings.Contains(b.home, "token") {
+		t.Fatal("the token stays in the address bar")
+	}
+}
+
+func (b *browser) open(t *testing.T, path string) { b.do(t, chromedp.Navigate(b.home+path)) }
+
+// await repeats the actions and a script until its result contains want. It never reloads the page.
+func (b *browser) await(t *testing.T, script, want string, before ...chromedp.Action) (got string) {
+	t.Helper()
+	eventually(t, func() error {
+		err := chromedp.Run(b.ctx, chromedp.Tasks(before), chromedp.Evaluate(script, &got, func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }))
+		if err == nil && !strings.Contains(got, want) {
+			err = fmt.Errorf("%s: %q lacks %q", script, got, want)
+		}
+		return err
+	})
+	return got
+}
+
+func (b *browser) sees(t *testing.T, selector, want string) {
+	t.Helper()
+	b.await(t, fmt.Sprintf("document.querySelector(%q).textContent", selector), want)
+}
+
+// runCopied copies a command by keyboard, and runs the clipboard in a shell.
+func (b *browser) runCopied(t *testing.T, part string) {
+	t.Helper()
+	// A refresh may move the command between focus and key press, so both are repeated.
+	focus := chromedp.Evaluate(fmt.Sprintf(`document.querySelector('button[aria-label*=%q]').focus()`, part), nil)
+	shell(t, b.await(t, "navigator.clipboard.readText()", part, focus, chromedp.KeyEvent(kb.Enter)))
+}
+
+// checkLayout requires the page to fit its window, and saves it in TEST_TAE_SCREENSHOTS, if set.
+func (b *browser) checkLayout(t *testing.T, name string) {
+	for _, view := range []struct {
+		scheme string
+		width  int64
+	}{{"light", 400}, {"dark", 1180}, {"light", 1180}} {
+		var overflow int
+		b.do(t, chromedp.EmulateViewport(view.width, 500),
+			emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: view.scheme}}),
+			chromedp.Evaluate("document.documentElement.scrollWidth - innerWidth", &overflow))
+		if overflow > 0 {
+			t.Errorf("%s exceeds %d px by %d", name, view.width, overflow)
+		}
+		if dir := os.Getenv("TEST_TAE_SCREENSHOTS"); dir != "" {
+			var png []byte
+			b.do(t, chromedp.FullScreenshot(&png, 100))
+			must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s-%s-%d.png", name, view.scheme, view.width)), png, 0o644))
+		}
+	}
+}
+
+func TestIntegrationConsole(t *testing.T) {
+	c := startCluster(t, 4)
+	c.run(t, 2, "keyset create orders --threshold 2 --no-wait")
+	c.run(t, 2, "keyset create payments --threshold 3 --suite tae3 --no-wait")
+	c.awaitEpochs(t, 2)
+	app, err := client.Open(t.Context(), client.WithConfigFile(c.ClientConfig()))
+	must(t, err)
+	defer app.Close()
+	forgotten, err := app.Keyset("orders").Encrypt(t.Context(), []byte("order"), nil)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(c.BackupDir(1), "shipped"), fmt.Append(nil, time.Now().Unix()), 0o600))
+	_, err = admin.CheckBackup(t.Context(), c.NodeDirs()[0])
+	must(t, err)
+	address, stop := startConsole(t, "console", "--dir", c.NodeDirs()[0])
+	b := startBrowser(t)
+	b.signIn(t, address)
+	b.sees(t, "h1", "Healthy")
+	b.sees(t, "#keysets", "tolerates 2 failures")
+	b.checkLayout(t, "healthy")
+	step := func(name string, f func(*testing.T)) {
+		if !t.Run(name, f) {
+			t.FailNow()
+		}
+	}
+
+	step("node stops", func(t *testing.T) {
+		b.do(t, chromedp.SendKeys("input", "half-typed", chromedp.ByQuery))
+		c.StopNode(1)
+		b.sees(t, "h1", "Node not responding")
+		b.sees(t, "main", "It last responded")
+		b.await(t, "document.activeElement.value", "half-typed")
+		b.checkLayout(t, "stopped")
+	})
+	step("proposal", func(t *testing.T) {
+		file := filepath.Join(c.NodeDirs()[0], "node.yaml")
+		text, err := os.ReadFile(file)
+		must(t, err)
+		must(t, os.WriteFile(file, []byte(strings.Replace(string(text), "auto_accept: true", "auto_accept: false", 1)), 0o600))
+		must(t, c.StartNode(1))
+		must(t, c.AwaitNode(t.Context(), 1))
+		c.run(t, 1, "client grant billing orders=encrypt,decrypt payments=encrypt")
+		c.run(t, 1, "client grant support 'tenant-*=decrypt' --for 3h")
+		c.run(t, 2, "keyset rotate orders --no-wait")
+		b.open(t, "")
+		b.sees(t, "#tasks", "proposed by n2")
+		b.checkLayout(t, "overview")
+		b.runCopied(t, "keyset accept orders")
+		b.runCopied(t, "client grant support")
+		b.sees(t, "#tasks", "No approvals, holds, expiring grants")
+		b.open(t, "keyset?name=orders")
+		b.sees(t, "#epochs", "Epoch 2 active")
+	})
+	sendReport := func(t *testing.T) {
+		report := storereport.Report{Epoch: 2, Duration: time.Second, Stores: []storereport.Store{
+			{Name: "orders-db", Verdict: storereport.Clean, Current: 48210}, {Name: markup, Verdict: storereport.LeftBehind, LeftBehind: 1}}}
+		eventually(t, func() error {
+			return members.With(t.Context(), app, "orders", 0, func(g members.Group) error {
+				req, err := report.Request(g.Certificate().Keyset)
+				must(t, err)
+				_, err = g.Call(t.Context(), 1, req)
+				return err
+			})
+		})
+	}
+	step("markup in a store's name", func(t *testing.T) {
+		c.awaitEpochs(t, 3)
+		sendReport(t)
+		b.sees(t, "#stores", markup)
+		b.await(t, "String(document.getElementById('injected'))", "null")
+	})
+	step("held destruction", func(t *testing.T) {
+		for node := 4; node > 0; node-- {
+			c.run(t, node, "keyset destroy orders --epoch 1 --after 1h")
+		}
+		if _, err := app.Keyset("orders").Decrypt(t.Context(), forgotten, nil); err == nil {
+			t.Fatal("a closed epoch decrypts")
+		}
+		sendReport(t) // makes the node review its schedules at once
+		b.sees(t, "#epochs", "Destruction held")
+		b.checkLayout(t, "keyset")
+		b.runCopied(t, "keyset destroy orders")
+		b.sees(t, "#epochs", "Destruction postponed") // the report still has a store left behind
+	})
+	step("clients and audit", func(t *testing.T) {
+		b.open(t, "clients")
+		b.sees(t, "#rights", "tenant-*")
+		b.checkLayout(t, "clients")
+		b.open(t, "audit")
+		b.sees(t, "#entries", "payments")
+		b.checkLayout(t, "audit")
+		b.do(t, chromedp.SendKeys("[name=keyset]", "orders"+kb.Enter, chromedp.ByQuery))
+		b.await(t, "location.search.slice(0, 22) + document.readyState", "keyset=orderscomplete")
+		b.runCopied(t, "audit find --keyset orders")
+	})
+	step("one peer stops and one hangs", func(t *testing.T) {
+		b.open(t, "")
+		c.StopNode(4)
+		defer c.freeze(t, 3)()
+		b.sees(t, ".lead", "2 of 4 nodes")
+		b.sees(t, "h1", "Keysets unavailable")
+		b.sees(t, "#keysets", "tolerates no failure")
+		b.checkLayout(t, "degraded")
+	})
+	step("console stops", func(t *testing.T) {
+		stop()
+		b.sees(t, "#stale:not([hidden])", "Out of date")
+		b.sees(t, "h1", "Unknown")
+		b.checkLayout(t, "stale")
+	})
+	step("dev", func(t *testing.T) {
+		address, _ := startConsole(t, "dev", "--console", "--dir", t.TempDir())
+		b.signIn(t, address)
+		b.sees(t, "#keysets", "default")
+	})
+}

@@ -1,0 +1,220 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/audit"
+)
+
+const markup = `<img id="injected" src=x>'$(id)`
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// healthyNode is n1 of three nodes that serve epoch 2 of a keyset with threshold 2.
+func healthyNode(t testing.TB) *doctor.Observation {
+	peer := func(name string) admin.NodeAnswer {
+		return admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "1", Epoch: 2, State: "active"}}}
+	}
+	return &doctor.Observation{
+		Config: &config.Node{Name: "n1", Audit: config.Audit{Dir: t.TempDir()}}, Cluster: &config.Cluster{}, Policy: &config.Policy{},
+		Status: &admin.NodeStatus{Node: "n1", Keysets: []admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 2, T: 2, N: 3, Members: []string{"n1", "n2", "n3"}, State: "active"}}},
+		Others: []admin.NodeAnswer{peer("n2"), peer("n3")},
+	}
+}
+
+func showing(t testing.TB, o *doctor.Observation) *Server {
+	s := &Server{dir: t.TempDir(), token: "token", cookie: "cookie", base: "/base"}
+	s.source.observe = func(context.Context) *doctor.Observation { return o }
+	return s
+}
+
+func request(h http.Handler, method, target string, cookie credential) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, target, nil)
+	r.AddCookie(&http.Cookie{Name: cookieName, Value: string(cookie)})
+	h.ServeHTTP(w, r)
+	return w
+}
+
+// pages returns a function that fetches a page and requires the given texts in it.
+func pages(s *Server) func(t testing.TB, path string, want ...string) string {
+	h := s.handler()
+	return func(t testing.TB, path string, want ...string) string {
+		t.Helper()
+		w := request(h, "GET", "http://localhost"+s.base+"/"+path, s.cookie)
+		for _, text := range append(want, "</html>") {
+			if !strings.Contains(w.Body.String(), text) {
+				t.Fatalf("/%s lacks %q:\n%.6000s", path, text, w.Body)
+			}
+		}
+		return w.Body.String()
+	}
+}
+
+func TestAccess(t *testing.T) {
+	h := showing(t, healthyNode(t)).handler()
+	for _, c := range []struct {
+		method, target string
+		cookie         credential
+		want           int
+	}{
+		{"GET", "127.0.0.1:1/?token=token", "", 303},
+		{"GET", "[::1]:1/base/", "cookie", 200},
+		{"GET", "localhost/base/static/console.js", "cookie", 200},
+		{"GET", "localhost/?token=other", "", 403},
+		{"GET", "localhost/base/audit", "", 403},
+		{"GET", "localhost/base/", "token", 403},
+		{"GET", "localhost.invalid/base/", "cookie", 421},
+		{"GET", "localhost.invalid/?token=token", "", 421},
+		{"POST", "localhost/base/", "cookie", 405},
+	} {
+		w := request(h, c.method, "http://"+c.target, c.cookie)
+		granted := w.Header().Get("Set-Cookie") == "tae-console=cookie; Path=/base/; HttpOnly; SameSite=Lax"
+		if w.Code != c.want || granted != (c.want == 303) || w.Header().Get("Content-Security-Policy") != securityPolicy {
+			t.Errorf("%+v: %d %v", c, w.Code, w.Header())
+		}
+	}
+	for _, addr := range []string{":x", "0.0.0.0:x", "[::]:x", "7800"} {
+		if _, err := Listen(addr, t.TempDir(), ""); !errors.Is(err, ErrAddress) {
+			t.Errorf("%s: %v", addr, err)
+		}
+	}
+}
+
+func TestHealth(t *testing.T) {
+	for name, c := range map[string]struct {
+		change            func(*doctor.Observation)
+		health, tolerance string
+	}{
+		"all serve":        {func(*doctor.Observation) {}, "Healthy", "tolerates 1 failure"},
+		"peer behind":      {func(o *doctor.Observation) { o.Others[0].Keysets[0].Epoch = 1 }, "Degraded", "tolerates no failure"},
+		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].State = "disabled" }, "Degraded", "not served by n2"},
+		"audit log fails": {func(o *doctor.Observation) {
+			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: "audit record"}}
+		}, "Degraded", "not served by n1"},
+		"alone":         {func(o *doctor.Observation) { o.Others = nil }, "Keysets unavailable", "no quorum"},
+		"damaged":       {func(o *doctor.Observation) { o.Status.Keysets[0].State = "damaged: x" }, "Keysets unavailable", "not served by this node"},
+		"joined":        {func(o *doctor.Observation) { o.Status.Keysets[0].State = "waiting for keys" }, "Keysets unavailable", "not served by this node"},
+		"lagging":       {func(o *doctor.Observation) { o.Status.Keysets[0].State = "waiting for signatures" }, "Keysets unavailable", "not served by this node"},
+		"being created": {func(o *doctor.Observation) { o.Status.Keysets[0].State, o.Others = "waiting for signatures", nil }, "Healthy", "waiting for signatures"},
+		"stopped":       {func(o *doctor.Observation) { o.Status = nil }, "Node not responding", "It last responded"},
+		"invalid files": {func(o *doctor.Observation) { *o = doctor.Observation{} }, "Invalid configuration", ">unknown<"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := healthyNode(t)
+			s := showing(t, o)
+			get := pages(s)
+			get(t, "", "Healthy")
+			c.change(o)
+			s.source.latest.At = time.Now().Add(-2 * maxAge)
+			page := get(t, "", c.health, c.tolerance)
+			if o.Status != nil && o.Findings == nil && strings.Contains(page, "keysets below") == (c.health == "Healthy") {
+				t.Error("the list of tasks contradicts the verdict")
+			}
+			for _, path := range []string{"keyset?name=orders", "keyset?name=other", "clients", "audit"} {
+				get(t, path, c.health)
+			}
+		})
+	}
+}
+
+func TestArchivedEpoch(t *testing.T) {
+	o := healthyNode(t)
+	o.Status.Keysets = append([]admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 1, T: 2, N: 3, State: admin.StateDestroyed.String(),
+		Archive: &admin.Archive{Here: true, Holders: 1, Until: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)},
+		Recall:  &admin.Recall{Clients: []string{"shop"}, Members: 1, ToDecrypt: 2, ToRotate: 2}}}, o.Status.Keysets...)
+	pages(showing(t, o))(t, "keyset?name=orders", "archived by 1 member, here until 2030-01-02", "a recall needs 2", "recalled for shop")
+}
+
+func TestTextStaysText(t *testing.T) {
+	o := healthyNode(t)
+	o.Others[0].Software = markup
+	o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: markup, Text: markup, Remedy: "`" + markup + "`", Command: []string{markup}}}
+	get := pages(showing(t, o))
+	for _, path := range []string{"?q=", "keyset?name=", "clients?q=", "audit?client=", "audit?since="} {
+		if strings.Contains(get(t, path+url.QueryEscape(markup), "&lt;img id"), "<img id") {
+			t.Errorf("%s: markup was not escaped", path)
+		}
+	}
+	words := []string{"", "a b", "it's", "$(echo x)", "`echo x`", "*=decrypt", "~", `\`, "a;b"}
+	out, err := exec.Command("sh", "-c", "printf '%s|' "+shellWords(append(words, "\x03\n")...)).Output()
+	if want := strings.Join(words, "|") + "|\ufffd\ufffd|"; err != nil || string(out) != want {
+		t.Errorf("the shell received %q, want %q: %v", out, want, err)
+	}
+}
+
+// withLog returns a node whose log has the given number of decryptions, then last.
+func withLog(t testing.TB, lines int, fileSize int64, last ...audit.Line) *doctor.Observation {
+	o := healthyNode(t)
+	log, err := audit.Open(o.Config.Audit.Dir, "n1", fileSize)
+	must(t, err)
+	for i := range lines {
+		must(t, log.Append(audit.Line{Kind: "request", Op: "decrypt", Client: "app", Keyset: "orders", Result: "ok", Objects: []string{objectID(i)}}, false))
+	}
+	for _, line := range last {
+		must(t, log.Append(line, false))
+	}
+	must(t, log.Close())
+	return o
+}
+
+func objectID(i int) string { return fmt.Sprintf("%016d", i) }
+
+func TestAuditPage(t *testing.T) {
+	o := withLog(t, 6000, 300<<10, audit.Line{Kind: "request", Op: "rotate", Client: "rotator", Result: "ok", Objects: []string{objectID(3000)}, RotatedTo: []string{objectID(9000)}})
+	get := pages(showing(t, o))
+	for query, want := range map[string]int{"": maxRows, "client=rotator": 1, "op=rotate&since=1d": 1, "until=1d": 0, "keyset=other": 0,
+		"object=" + objectID(9000): 2, "object=" + objectID(1): 0} {
+		page := get(t, "audit?"+query, "Older entries were not searched")
+		if got := strings.Count(page, `data-label="Event"`); got != want || strings.Contains(page, "damaged") {
+			t.Errorf("%q: %d rows, want %d and no damage", query, got, want)
+		}
+	}
+	get(t, "audit?since=yesterday", "is not a time")
+	files, err := audit.Files(o.Config.Audit.Dir)
+	must(t, err)
+	must(t, os.WriteFile(files[len(files)-1], []byte("garbage\n{\"seq\":"), 0o600))
+	get(t, "audit", "1 damaged line ignored")
+}
+
+func BenchmarkAuditPage(b *testing.B) {
+	for _, lines := range []int{10_000, 500_000} {
+		b.Run(fmt.Sprint("lines=", lines), func(b *testing.B) {
+			get := pages(showing(b, withLog(b, lines, 0)))
+			b.ReportAllocs()
+			for b.Loop() {
+				get(b, "audit?client=app", objectID(lines-1))
+			}
+		})
+	}
+}
+
+func TestObjectGrantsAreListed(t *testing.T) {
+	o := healthyNode(t)
+	o.Cluster.Clients = map[string]config.PublicKey{"support": {1}}
+	live, expired := config.Hash{0xaa}, config.Hash{0xbb}
+	o.Policy.GrantObject(config.ObjectGrant{Client: "support", Keyset: "cards", Object: live, Expires: 1e10})
+	o.Policy.GrantObject(config.ObjectGrant{Client: "support", Keyset: "cards", Object: expired, Expires: 1e9})
+	page := pages(showing(t, o))
+	if text := page(t, "clients", live.String(), "2286-11-20"); strings.Contains(text, expired.String()) || strings.Contains(text, "no rights") {
+		t.Error(text)
+	}
+	page(t, "clients?q=AA00", live.String())
+}

@@ -1,0 +1,144 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/sdk/members"
+)
+
+var urgency = map[doctor.Level]int{doctor.Fail: 4, doctor.Warn: 3, notice: 2, doctor.OK: 1}
+
+func mostUrgentFirst(a, b badge) int { return urgency[b.Level] - urgency[a.Level] }
+
+func health(now snapshot) badge {
+	found := func(level doctor.Level) bool {
+		return slices.ContainsFunc(now.Findings, func(f doctor.Finding) bool { return f.Level == level && f.Check != doctor.Approvals })
+	}
+	switch {
+	case now.Config == nil:
+		return badge{doctor.Fail, "Invalid configuration"}
+	case now.Status == nil:
+		return badge{doctor.Fail, "Node not responding"}
+	case slices.ContainsFunc(now.keysets, func(k keysetRow) bool { return k.Tolerance.Level == doctor.Fail }):
+		return badge{doctor.Fail, "Keysets unavailable"}
+	case found(doctor.Fail) || slices.ContainsFunc(now.keysets, func(k keysetRow) bool { return len(k.Absent) > 0 }):
+		return badge{doctor.Warn, "Degraded"}
+	case found(doctor.Warn):
+		return badge{doctor.Warn, "Serving, with warnings"}
+	}
+	return badge{doctor.OK, "Healthy"}
+}
+
+// A keysetRow describes a keyset by its active epoch, or else by its last entry.
+type keysetRow struct {
+	*admin.KeysetInfo
+	Tolerance badge
+	Absent    []string // members that do not serve the epoch
+	Note      string
+}
+
+// A service is a node's claim to serve an epoch as the active one.
+type service struct {
+	node, keyset string
+	epoch        uint16
+}
+
+func isActive(state string) bool { return admin.ParseState(state) == admin.StateActive }
+
+func keysetRows(now snapshot) (rows []keysetRow) {
+	served := map[service]bool{}
+	for _, n := range now.Others {
+		for _, k := range n.Keysets {
+			if isActive(k.State) {
+				served[service{n.Name, k.ID, k.Epoch}] = true
+			}
+		}
+	}
+	// A node that cannot write its audit log refuses to decrypt.
+	auditFails := slices.ContainsFunc(now.Findings, func(f doctor.Finding) bool { return f.Level == doctor.Fail && f.Check == "audit record" })
+	rank := func(k *admin.KeysetInfo) int {
+		switch {
+		case isActive(k.State):
+			return 2
+		case admin.Held(*k) || admin.ParseState(k.State) == admin.StateDamaged:
+			return 1
+		}
+		return 0
+	}
+	current := map[string]*admin.KeysetInfo{}
+	for i := range now.epochs {
+		if k := &now.epochs[i]; current[k.Name] == nil || rank(k) >= rank(current[k.Name]) {
+			current[k.Name] = k
+		}
+	}
+	for _, k := range current {
+		row := keysetRow{KeysetInfo: k, Tolerance: unknown}
+		switch {
+		case now.Status == nil:
+		case k.Deleted:
+			row.Tolerance.Text = "deleted"
+		case k.Disabled:
+			row.Tolerance.Text = "disabled on this node"
+		case isActive(k.State):
+			served[service{now.Status.Node, k.ID, k.Epoch}] = !auditFails
+			row.assess(served)
+		case rank(k) > 0, lagging(k, served):
+			row.Tolerance, row.Note = badge{doctor.Fail, "not served by this node"}, k.State
+		default:
+			row.Tolerance, row.Note = stateOf(k)
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, func(a, b keysetRow) int {
+		return cmp.Or(mostUrgentFirst(a.Tolerance, b.Tolerance), len(b.Absent)-len(a.Absent), strings.Compare(a.Name, b.Name))
+	})
+	return rows
+}
+
+// lagging reports whether this node has yet to complete an epoch that is already in force.
+func lagging(k *admin.KeysetInfo, served map[service]bool) bool {
+	state := admin.ParseState(k.State)
+	return state == admin.StateAwaitKeys || state == admin.StateAwaitSignatures &&
+		slices.ContainsFunc(k.Members, func(m string) bool { return served[service{m, k.ID, k.Epoch}] })
+}
+
+func (k *keysetRow) assess(served map[service]bool) {
+	for _, m := range k.Members {
+		if !served[service{m, k.ID, k.Epoch}] && !served[service{m, k.ID, 0}] {
+			k.Absent = append(k.Absent, m)
+		}
+	}
+	serving := len(k.Members) - len(k.Absent)
+	switch {
+	case serving < k.T:
+		k.Tolerance = badge{doctor.Fail, fmt.Sprintf("no quorum: %d serving, %d needed", serving, k.T)}
+		return
+	case serving == k.T:
+		k.Tolerance = badge{doctor.Warn, "tolerates no failure"}
+	default:
+		k.Tolerance = badge{doctor.OK, "tolerates " + count(serving-k.T, "failure")}
+	}
+	if members.CanCrossCheck(k.Name, k.Suite, k.T, serving) != nil {
+		k.Note = "too few nodes for rewrap and other cross-checked operations"
+	}
+}
+
+// stateOf splits the state of an epoch into its name and its reason or note.
+func stateOf(k *admin.KeysetInfo) (badge, string) {
+	state := admin.ParseState(k.State)
+	b := badge{neutral, strings.Replace(state.String(), "given up", "aborted", 1)} // JSON keeps the released name
+	switch {
+	case state == admin.StateActive && !k.Disabled:
+		b.Level = doctor.OK
+	case state == admin.StateDamaged, state == admin.StateNotServed:
+		b.Level = doctor.Fail
+	case state == admin.StateProposed, len(k.Missing) > 0:
+		b.Level = notice
+	}
+	return b, strings.TrimLeft(strings.TrimPrefix(k.State, state.String()), ":; ")
+}

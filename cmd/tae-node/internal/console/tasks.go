@@ -1,0 +1,89 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// expiryNotice is how long before its end a grant is listed.
+const expiryNotice = 3 * 24 * time.Hour
+
+// A task is something that needs the operator.
+type task struct {
+	Kind                           badge
+	Subject, Text, Remedy, Command string
+}
+
+func (s *Server) tasks(now snapshot) []task {
+	tasks := slices.Concat(s.findings(now), s.approvals(now), s.expiries(now))
+	slices.SortStableFunc(tasks, func(a, b task) int { return mostUrgentFirst(a.Kind, b.Kind) })
+	return tasks
+}
+
+func (s *Server) findings(now snapshot) (tasks []task) {
+	for _, f := range now.Findings {
+		if f.Level == doctor.OK || f.Check == doctor.Approvals {
+			continue
+		}
+		t := task{badge{f.Level, "warning"}, f.Check, f.Text, f.Remedy, s.command("doctor")}
+		if f.Level == doctor.Fail {
+			t.Kind.Text = "failed check"
+		}
+		if len(f.Command) > 0 {
+			t.Command = s.command(f.Command...)
+			t.Remedy = strings.TrimSuffix(f.Remedy, "tae-node "+strings.Join(f.Command, " ")+" --dir "+s.dir)
+		} else {
+			t.Remedy += "; then check again:"
+		}
+		tasks = append(tasks, t)
+	}
+	return tasks
+}
+
+func (s *Server) approvals(now snapshot) (tasks []task) {
+	if now.Status == nil {
+		return nil
+	}
+	for _, k := range now.epochs {
+		for _, r := range admin.Requests(k) {
+			t := task{badge{notice, "approval"}, "keyset " + r.Keyset, r.Text, "", s.command("keyset", "accept", r.Keyset, "--from", r.From)}
+			if r.Sensitive {
+				t.Kind.Level, t.Remedy = doctor.Warn, "confirm this with the operator of "+r.From+" first"
+			} else if !contested(now.epochs, r) {
+				// --from would also approve a sensitive request that replaces this one.
+				t.Command = s.command("keyset", "accept", r.Keyset)
+			}
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+// contested reports whether another node has a proposal for the same keyset.
+func contested(epochs []admin.KeysetInfo, r admin.Request) bool {
+	for i := range epochs {
+		if k := &epochs[i]; k.Name == r.Keyset && k.Proposer != r.From && admin.ParseState(k.State) == admin.StateProposed {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Server) expiries(now snapshot) (tasks []task) {
+	for _, g := range grants(now) {
+		for _, r := range g.Rights {
+			if r.Expires != 0 && !r.Expired && r.Expires.Reached(now.At.Add(expiryNotice)) {
+				left := time.Unix(int64(r.Expires), 0).Sub(now.At)
+				tasks = append(tasks, task{badge{notice, "expiring grant"}, "client " + g.Client.Name,
+					fmt.Sprintf("%s on %s expires in %s", r.Right, g.Keyset, span(left)), "if it is still needed, renew it on each node:",
+					s.command("client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")})
+			}
+		}
+	}
+	return tasks
+}

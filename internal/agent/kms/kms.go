@@ -1,0 +1,163 @@
+// Package kms is a Kubernetes KMS v2 plugin: it wraps the API server's key seeds
+// under a keyset.
+package kms
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	kmsapi "k8s.io/kms/apis/v2"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/agent/clientmetrics"
+	"github.com/tae/tae/internal/cli/liveclient"
+)
+
+const (
+	seedSize   = 32
+	maxRequest = 64 << 10
+	// crossCheckWait leaves time for the fallback within the API server's default timeout of 3 s.
+	crossCheckWait = time.Second
+)
+
+// A Plugin implements the KMS v2 service. It is safe for concurrent use.
+type Plugin struct {
+	kmsapi.UnimplementedKeyManagementServiceServer
+
+	Keyset *client.Keyset
+	Log    *slog.Logger
+	// Live, if set, supplies the client through which Keyset is used.
+	Live *liveclient.Holder
+	// RequireCrossCheck refuses to wrap a seed under tae1 with fewer than 2t-1 nodes.
+	RequireCrossCheck bool
+
+	metrics *clientmetrics.Metrics // nil until EnableMetrics
+}
+
+// Serve answers on l until ctx ends, and then finishes the requests in progress.
+func (p *Plugin) Serve(ctx context.Context, l net.Listener) error {
+	server := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.ChainUnaryInterceptor(p.count, p.holdClient))
+	kmsapi.RegisterKeyManagementServiceServer(server, p)
+	defer context.AfterFunc(ctx, server.GracefulStop)()
+	if err := server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
+		return err
+	}
+	return nil
+}
+
+// holdClient keeps a reload from closing the client during a request.
+func (p *Plugin) holdClient(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	if p.Live != nil {
+		_, release := p.Live.Acquire()
+		defer release()
+	}
+	return handle(ctx, request)
+}
+
+func (p *Plugin) keyset() *client.Keyset {
+	if p.Live == nil {
+		return p.Keyset
+	}
+	return p.Live.Current().Keyset(p.Keyset.Name())
+}
+
+// Status encrypts and decrypts a probe, because only that shows a quorum, both rights and
+// the active epoch; a certificate may come from the client's cache.
+func (p *Plugin) Status(ctx context.Context, _ *kmsapi.StatusRequest) (*kmsapi.StatusResponse, error) {
+	// Its own associated data keep this known plaintext from ever serving as a seed.
+	plaintext, aad := make([]byte, seedSize), []byte(associatedData+"/probe")
+	probe, err := p.keyset().Encrypt(ctx, plaintext, aad)
+	if err == nil {
+		err = p.verify(ctx, probe, plaintext, aad)
+	}
+	if err != nil {
+		return nil, p.failed("status", "", err)
+	}
+	packed, err := pack(probe)
+	if err != nil {
+		return nil, p.failed("status", "", err)
+	}
+	return &kmsapi.StatusResponse{Version: "v2", Healthz: "ok", KeyId: packed.KeyId}, nil
+}
+
+// Encrypt wraps a seed.
+func (p *Plugin) Encrypt(ctx context.Context, r *kmsapi.EncryptRequest) (*kmsapi.EncryptResponse, error) {
+	defer clear(r.Plaintext)
+	object, err := p.wrap(ctx, r.Plaintext)
+	if err == nil {
+		err = p.verify(ctx, object, r.Plaintext, []byte(associatedData))
+	}
+	if err != nil {
+		return nil, p.failed("encrypt", r.Uid, err)
+	}
+	packed, err := pack(object)
+	if err != nil {
+		return nil, p.failed("encrypt", r.Uid, err)
+	}
+	p.Log.Info("wrapped a seed", "uid", r.Uid, "key_id", packed.KeyId)
+	return packed, nil
+}
+
+// wrap prefers a cross-checked encryption. It falls back to t nodes because an API server
+// needs a new seed at every start, and would otherwise not start with one node of three down.
+func (p *Plugin) wrap(ctx context.Context, seed []byte) ([]byte, error) {
+	if p.RequireCrossCheck {
+		return p.keyset().CrossChecked().Encrypt(ctx, seed, []byte(associatedData))
+	}
+	soon, cancel := context.WithTimeout(ctx, crossCheckWait)
+	defer cancel()
+	object, err := p.keyset().CrossChecked().Encrypt(soon, seed, []byte(associatedData))
+	if err == nil || errors.Is(err, client.ErrDispute) {
+		return object, err
+	}
+	p.Log.Warn("retrying without a cross-check; for a tae1 keyset, rotate it and rewrite all resources once 2t-1 nodes respond", "cause", err)
+	return p.keyset().Encrypt(ctx, seed, []byte(associatedData))
+}
+
+// verify decrypts a new ciphertext. The API server caches seeds, so a missing right or a dead
+// ciphertext would otherwise show only after its next restart.
+func (p *Plugin) verify(ctx context.Context, object, seed, aad []byte) error {
+	opened, err := p.keyset().Decrypt(ctx, object, aad)
+	if err != nil {
+		return fmt.Errorf("the new ciphertext does not decrypt: %w", err)
+	}
+	defer clear(opened)
+	if subtle.ConstantTimeCompare(opened, seed) != 1 {
+		return client.ErrAuthentication
+	}
+	return nil
+}
+
+// Decrypt unwraps a seed.
+func (p *Plugin) Decrypt(ctx context.Context, r *kmsapi.DecryptRequest) (*kmsapi.DecryptResponse, error) {
+	object, err := unpack(r)
+	if err != nil {
+		return nil, p.failed("decrypt", r.Uid, err)
+	}
+	seed, err := p.keyset().Decrypt(ctx, object, []byte(associatedData))
+	if err != nil {
+		return nil, p.failed("decrypt", r.Uid, err)
+	}
+	return &kmsapi.DecryptResponse{Plaintext: seed}, nil
+}
+
+// failed logs err and gives it the gRPC code that the API server's metrics show.
+func (p *Plugin) failed(operation, uid string, err error) error {
+	p.Log.Error(operation+" failed", "uid", uid, "error", err)
+	code := codes.FailedPrecondition
+	switch {
+	case errors.Is(err, client.ErrDenied):
+		code = codes.PermissionDenied
+	case client.Retryable(err), errors.Is(err, client.ErrQuorum):
+		code = codes.Unavailable
+	}
+	return status.Error(code, err.Error())
+}

@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backup"
+	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/node/store"
+)
+
+// backups checks the backup directory, recalls and share backups. status is nil if the node is
+// not running.
+func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus) {
+	const check = "backup"
+	var keysets []admin.KeysetInfo
+	healthy := false
+	switch {
+	case status == nil && cfg.Backup.Dir == "":
+		r.warn(check, backupdir.Unset().Remedy, "%s", backupdir.Unset().Text)
+	case status == nil:
+		r.warn(check, "start the node", "%s was not examined, since the node is not running", cfg.Backup.Dir)
+	case status.Backup == nil, status.Backup.Settings != backupdir.SettingsID(cfg.Backup):
+		r.warn(check, "restart the node; SIGHUP does not reload node.yaml", "the running node does not use the backup settings of the file")
+	default:
+		for _, p := range status.Backup.Problems {
+			if p.Kind == admin.BackupFailing {
+				r.fail(check, p.Remedy, "%s", p.Text)
+			} else {
+				r.warn(check, p.Remedy, "%s", p.Text)
+			}
+		}
+		if healthy = len(status.Backup.Problems) == 0; healthy && !status.Backup.Current.IsZero() {
+			r.ok(check, "%s was complete at %s", status.Backup.Dir, status.Backup.Current.Format(time.RFC3339))
+		}
+	}
+	if status != nil {
+		keysets = status.Keysets
+	}
+	r.archives(dir, keysets)
+	r.shareBackups(dir, keysets, healthy)
+}
+
+func (r *Report) archives(dir string, keysets []admin.KeysetInfo) {
+	archived, first := 0, time.Time{}
+	for _, k := range keysets {
+		if a := k.Archive; a != nil && a.Here && k.Erased() {
+			if archived++; first.IsZero() || a.Until.Before(first) {
+				first = a.Until
+			}
+		}
+		if k.Recall != nil {
+			r.warn("keyset "+k.Name, "rotate its objects, then run: tae-node keyset recall "+k.Name+" --cancel --dir "+dir, "epoch %d is %v", k.Epoch, k.Recall)
+			r.command("keyset", "recall", k.Name, "--cancel")
+		}
+	}
+	switch {
+	case !first.IsZero():
+		r.ok("archive", "erased epochs that can be recalled: %d, the first until %s", archived, first.Format(time.RFC3339))
+	case archived > 0:
+		r.ok("archive", "erased epochs that can be recalled until they are purged: %d", archived)
+	}
+}
+
+// shareBackups finds a stale share backup, which matters unless the backup directory is healthy.
+func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced bool) {
+	const check = "share backup"
+	root, err := disk.OS(dir)
+	if err != nil {
+		return // another check reports that
+	}
+	defer root.Close()
+	if store.ReviewDisabled.In(root) {
+		r.warn(check, "disable them again with `tae-node keyset disable`, then run: tae-node share confirm --dir "+dir,
+			"this node was restored from a share backup, which does not say which keysets were disabled")
+		r.command("share", "confirm")
+	}
+	const remedy = "take a new one with `tae-node share backup`, or set up a backup directory on another disk, which stays current"
+	switch taken, err := backup.LoadTaken(root); {
+	case replaced:
+	case err != nil:
+		r.warn(check, remedy, "%v", err)
+	case taken == nil || keysets == nil:
+	case len(taken.Lacks(keysets)) > 0:
+		names := taken.Lacks(keysets)
+		r.warn(check, remedy, "the last one, of %s, is stale: it lacks the active keys of %s (%d in all)",
+			taken.Last.Format(time.RFC3339), strings.Join(names[:min(len(names), 3)], ", "), len(names))
+	default:
+		r.ok(check, "the last one, of %s, has all active keys", taken.Last.Format(time.RFC3339))
+	}
+}

@@ -1,0 +1,163 @@
+package doctor
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cli/margin"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/sdk/knownkeysets"
+)
+
+// Client checks a client's configuration and the nodes as it sees them.
+func Client(ctx context.Context, file, software string) *Report {
+	r := new(Report)
+	cfg, err := config.LoadClient(file, os.Environ())
+	if err != nil {
+		r.fail("configuration", "correct the file that is named", "%v", err)
+		return r.done()
+	}
+	cluster, err := config.LoadCluster(cfg.Cluster)
+	if err != nil {
+		r.fail("configuration", "copy the cluster file of the nodes to that place", "%v", err)
+		return r.done()
+	}
+	r.ok("configuration", "%s, cluster %s of %d nodes", file, cluster.Name, len(cluster.Members))
+	for _, m := range cluster.Members {
+		if err := p2p.CheckAddrs(m.Addrs, cfg.QUIC); err != nil {
+			r.fail("addresses", "correct addrs of "+m.Name+" in cluster.yaml", "%s: %v", m.Name, err)
+			return r.done()
+		}
+	}
+	key, err := config.LoadClientKey(cfg.KeyFile)
+	if err != nil {
+		r.fail("key", "chmod 600 the file, or make another with `tae-client keygen` and put its public key into cluster.yaml", "%v", err)
+		return r.done()
+	}
+	if _, err := knownkeysets.Open(file, cluster.MemberKeys()); err != nil {
+		r.fail("keyset records", "do what the error says", "%v", err)
+		return r.done()
+	}
+	list, faults, margins, err := ask(ctx, file)
+	r.clientName(cluster, key, list)
+	if err != nil {
+		r.fail("transport", "see the error", "%v", err)
+		return r.done()
+	}
+	if cfg.Follows() {
+		r.adopted(file, cluster)
+	}
+	r.nodes(cluster, list, software)
+	r.holdings(list)
+	r.disabled(list, faults)
+	r.rights(margins)
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		var low *nodelist.ThresholdError
+		var conflict *knownkeysets.ConflictError
+		switch err := faults[name]; {
+		case errors.As(err, &conflict):
+			r.fail("keyset "+name, conflict.Remedy, "%s", conflict.Problem)
+		case errors.As(err, &low):
+			r.fail("keyset "+name, low.Remedy(), "%s", low.Problem())
+		case errors.Is(err, nodelist.ErrOutdated):
+			r.fail("keyset "+name, "copy the current cluster.yaml from a node; if that lacks the member too, its operators must list it again with `tae-node cluster add`", "has a member that this client does not list")
+		case err != nil:
+			r.fail("keyset "+name, "correct what is reported for its members", "this client cannot use it: %v", err)
+		}
+	}
+	return r.done()
+}
+
+// disabled reports the keysets that Client.Check left out because operators have disabled them.
+// That is a failure only if no other keyset remains.
+func (r *Report) disabled(nodes []admin.NodeAnswer, checked map[string]error) {
+	names := map[string]bool{}
+	for _, n := range nodes {
+		for _, k := range n.Keysets {
+			if _, ok := checked[k.Name]; !ok && admin.ParseState(k.State) == admin.StateDisabled {
+				names[k.Name] = true
+			}
+		}
+	}
+	report := r.warn
+	if len(checked) == 0 {
+		report = r.fail
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		report("keyset "+name, "if that is not intended, run `tae-node keyset enable "+nameInCommand(name)+"` on its members", "disabled")
+	}
+}
+
+// adopted reports a stored node list, and puts it in place of the cluster's members.
+func (r *Report) adopted(file string, cluster *config.Cluster) {
+	configured := nodelist.FromCluster(cluster)
+	list, err := nodelist.Load(file, configured)
+	if err != nil || list.Digest() == configured.Digest() { // opening the client has reported errors
+		return
+	}
+	r.warn("node list", "copy the current cluster.yaml from a node", "the cluster file is outdated; the client uses the %d nodes in %s", len(list.Nodes), nodelist.File(file))
+	cluster.Members = nil
+	for i, n := range list.Nodes {
+		cluster.Members = append(cluster.Members, config.Member{Index: i + 1, Name: n.Name, Key: n.Key, Addrs: n.Addrs})
+	}
+}
+
+// askLimit bounds the wait for all nodes.
+const askLimit = 10 * time.Second
+
+// ask asks all nodes for their status, and checks their keysets.
+func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, margins map[string]margin.Margin, err error) {
+	c, err := client.Open(ctx, client.WithConfigFile(file), client.WithEnvironment(), client.WithTimeout(askLimit))
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	defer c.Close()
+	list, faults, err := c.Check(ctx)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	for _, n := range list {
+		a := admin.NodeAnswer{Name: n.Name, Index: n.Index}
+		if n.Err != nil {
+			a.Error, a.Kind = n.Err.Error(), daemon.KindOf(n.Err)
+		} else {
+			a.RTTMillis, a.Software, a.ClusterHash = float64(n.RTT.Microseconds())/1000, n.Software, fmt.Sprintf("%x", n.ClusterHash)
+			a.KeyExchange = n.KeyExchange
+			if a.Lacks = n.Lacks; n.Skew != nil {
+				ms := float64(n.Skew.Microseconds()) / 1000
+				a.SkewMillis = &ms
+			}
+		}
+		for _, k := range n.Keysets {
+			a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State})
+		}
+		answers = append(answers, a)
+	}
+	return answers, faults, margin.All(list), nil
+}
+
+// clientName looks for the key in the cluster file.
+func (r *Report) clientName(cluster *config.Cluster, key ed25519.PrivateKey, nodes []admin.NodeAnswer) {
+	public := config.PublicKey(key.Public().(ed25519.PublicKey))
+	switch name, active := cluster.ActiveClient(public); {
+	case active:
+		r.ok("key", "is client %s", name)
+	case cluster.ClientNames()[public] != "":
+		r.fail("key", "use the client's current key", "the key %v is retired", public)
+	case slices.ContainsFunc(nodes, func(n admin.NodeAnswer) bool { return n.Error == "" }):
+		r.warn("key", "copy the current cluster.yaml from a node", "nodes accept the key %v, but the cluster file lists no client with it", public)
+	default:
+		r.fail("key", "run `tae-node client add` or `add-key` on every node", "the cluster file lists no client with the key %v", public)
+	}
+}

@@ -1,0 +1,289 @@
+package doctor
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/audit"
+	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/node/store"
+)
+
+// Node checks a node's directory, and the other nodes as this one sees them. The node may
+// run or not.
+func Node(ctx context.Context, dir, software string) *Report {
+	r := new(Report)
+	cfg, cluster, policy, err := daemon.Check(dir)
+	if err != nil {
+		r.fail("configuration", "correct the file, then run `tae-node config validate`", "%v", err)
+		return r.done()
+	}
+	self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
+	r.ok("configuration", "node %s of cluster %s, %d nodes", cfg.Name, cluster.Name, len(cluster.Members))
+	r.permissions(dir, cfg)
+	r.space(dir)
+	r.space(cfg.Audit.Dir)
+	r.record(cfg)
+	r.reporters(cfg, cluster)
+	status := r.running(ctx, dir, cluster)
+	r.backups(dir, cfg, status)
+	r.grants(policy, status == nil || r.enforced(ctx, dir, policy))
+	x, err := store.Examine(dir, cfg.Passphrase)
+	if err != nil {
+		if hint := cfg.Passphrase.Hint(); hint != "" && errors.Is(err, store.ErrPassphrase) {
+			err = fmt.Errorf("%w; %s", err, hint)
+		}
+		r.stored(err, status != nil)
+		if status != nil {
+			r.others(ctx, dir, cluster, cfg, nil, status, software)
+		}
+		return r.done()
+	}
+	defer clear(x.Seed)
+	r.ok("passphrase", "decrypts the node's files")
+	r.keysets(x)
+	if key := cluster.Members[self-1].Key; key != x.Key {
+		r.fail("identity", "correct the key of "+cfg.Name+" in cluster.yaml, or use the directory that belongs to it",
+			"the cluster file lists %s with key %v, but this directory holds %v", cfg.Name, key, x.Key)
+		return r.done()
+	}
+	r.ok("identity", "the key matches %s in the cluster file", cfg.Name)
+	r.others(ctx, dir, cluster, cfg, ed25519.NewKeyFromSeed(x.Seed), status, software)
+	return r.done()
+}
+
+// others asks the other nodes. A running node asks itself, over the connections that it
+// has: another process with its key could be taken for it. When it runs with another
+// cluster file, the one that is here is what counts at its next start.
+func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster, cfg *config.Node, key ed25519.PrivateKey, status *node.AdminStatus, software string) {
+	var list []admin.NodeAnswer
+	var err error
+	switch {
+	case status != nil && (key == nil || status.ClusterHash == fmt.Sprintf("%x", cluster.Hash())):
+		list, err = admin.Look(ctx, dir, askLimit)
+	default:
+		ctx, cancel := context.WithTimeout(ctx, askLimit)
+		defer cancel()
+		self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
+		list, err = daemon.LookFrom(ctx, cluster, self, key, cfg)
+	}
+	if err != nil {
+		r.fail("transport", "see the error", "%v", err)
+		return
+	}
+	r.answers(dir, cluster, cfg, status, list, software)
+}
+
+func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, status *node.AdminStatus, list []admin.NodeAnswer, software string) {
+	r.nodes(cluster, list, software)
+	if status != nil {
+		r.membership(cluster, status.Keysets, list)
+		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
+			r.fail("key exchange", "restart the node; SIGHUP does not reload node.yaml", "require_post_quantum is set, but the running node does not enforce it")
+		}
+		for _, c := range status.Clients {
+			r.exchange("client "+c.Name, c.KeyExchange)
+		}
+	}
+	r.holdings(append(list, ownHoldings(cfg.Name, dir, status)))
+}
+
+// stored explains files that cannot be opened.
+func (r *Report) stored(err error, running bool) {
+	switch {
+	case errors.Is(err, store.ErrPassphrase):
+		r.fail("passphrase", "use the passphrase given to `tae-node init`; the files cannot be decrypted without it", "%v", err)
+	case errors.Is(err, config.ErrConfig) && running:
+		r.warn("passphrase", "run this command with the node's passphrase source to check its files too", "the node is running, but this command cannot read its passphrase: %v", err)
+	case errors.Is(err, config.ErrConfig):
+		r.fail("passphrase", "make the passphrase source in node.yaml readable by the node's user only", "%v", err)
+	default:
+		r.fail("stored files", "restore the file from a backup of this directory", "%v", err)
+	}
+}
+
+func (r *Report) keysets(x *store.Examination) {
+	for _, text := range x.Damaged {
+		r.fail("keyset files", "restore the file and restart the node, or run `tae-node keyset repair` while it is running", "%s", text)
+	}
+	if len(x.Damaged) == 0 {
+		r.ok("keyset files", "all %d are intact", x.Keysets)
+	}
+}
+
+// running says whether the node runs, and with which files.
+func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluster) *node.AdminStatus {
+	status, err := admin.ArchiveStatus(ctx, dir)
+	if err != nil {
+		if errors.Is(err, admin.ErrNotRunning) {
+			r.warn("process", "tae-node run --dir "+dir, "the node is not running")
+			r.command("run")
+		} else if ctx.Err() != nil {
+			r.fail("process", "check its log, and restart it if it hangs", "the node does not respond")
+		} else {
+			r.fail("process", "run this command as the user that the node runs as", "%v", err)
+		}
+		return nil
+	}
+	if status.ClusterHash != fmt.Sprintf("%x", cluster.Hash()) {
+		r.warn("process", "send it SIGHUP, and check its log", "the running node has not loaded the current cluster file")
+	} else {
+		r.ok("process", "the node is running, %s", status.Software)
+	}
+	for _, k := range status.Keysets {
+		r.retirement(dir, &k)
+		r.erasedReads(dir, &k)
+		r.rotation(&k, status.Keysets)
+		if admin.ParseState(k.State) == admin.StateDamaged {
+			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
+			r.command("keyset", "repair", k.Name)
+		}
+	}
+	problems, err := admin.AskProblems(ctx, dir)
+	if err != nil {
+		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", err)
+	}
+	for _, p := range problems {
+		if p.Local && !strings.HasPrefix(p.Reason, "damaged") {
+			r.fail(p.About, "see the node's log", "%s", p.Reason)
+		}
+	}
+	return status
+}
+
+// enforced reports whether the running node has loaded this policy.
+func (r *Report) enforced(ctx context.Context, dir string, rights *config.Policy) bool {
+	switch live, err := admin.AskPolicy(ctx, dir, "", "", ""); {
+	case err != nil:
+		r.warn("policy", "restart the node if it runs an earlier version", "cannot compare with the running node: %v", err)
+	case live.Digest != policy.Digest(rights):
+		r.warn("policy", "send the node SIGHUP", "the running node enforces a different policy than the file")
+	default:
+		return true
+	}
+	return false
+}
+
+// grants finds a policy that allows nothing, such as the one that init writes.
+func (r *Report) grants(policy *config.Policy, current bool) {
+	entitled := map[string]bool{}
+	for client, keysets := range policy.Clients {
+		for _, rights := range keysets {
+			if len(rights.At(time.Now).List()) > 0 {
+				entitled[client] = true
+				break
+			}
+		}
+	}
+	for _, g := range policy.AllObjectGrants() {
+		if !g.Expired(time.Now()) {
+			entitled[g.Client] = true
+		}
+	}
+	clients := len(entitled)
+	if clients == 0 {
+		r.warn("policy", "give clients rights with `tae-node client grant`", "no client has any rights")
+		return
+	}
+	if current {
+		r.ok("policy", "%d clients have rights on this node", clients)
+	}
+}
+
+// record checks the two newest audit files: a node starts a new one when the current one
+// is tampered with.
+func (r *Report) record(cfg *config.Node) {
+	if cfg.Audit.Off {
+		r.warn("audit record", "remove audit.off from node.yaml", "disabled")
+		return
+	}
+	files, err := audit.Files(cfg.Audit.Dir)
+	if errors.Is(err, os.ErrNotExist) {
+		r.warn("audit record", "none; it is created at the first start", "%s does not exist yet", cfg.Audit.Dir)
+		return
+	}
+	if err == nil && len(files) == 0 {
+		err = fmt.Errorf("%s: contains no audit files", cfg.Audit.Dir)
+	}
+	var report *audit.Report
+	for try := 0; err == nil && try < 3; try++ { // a line may just be being written
+		if report, err = audit.VerifyChains(files[max(0, len(files)-2):]); err == nil {
+			if text := report.Records[0].Displaced; text != "" {
+				r.warn("audit record", "find out what changed the file; use audit.retain_age or audit.retain_bytes instead of logrotate", "%s", text)
+				return
+			}
+			r.ok("audit record", "the hash chain of the last %d lines is intact", report.Records[0].Lines)
+			return
+		}
+		if try < 2 {
+			err = nil
+		}
+	}
+	r.fail("audit record", "keep the file as evidence, and compare it with copies and with the logs of other nodes (`tae-node audit verify`)", "%v", err)
+}
+
+// space warns before the disk is full: a node that cannot record does not decrypt.
+func (r *Report) space(dir string) {
+	free, ok := freeBytes(dir)
+	const least, low = 16 << 20, 256 << 20
+	switch {
+	case !ok:
+	case free < least:
+		r.fail("disk space", "free disk space, or archive the oldest audit files", "%d MiB are free on the disk of %s", free>>20, dir)
+	case free < low:
+		r.warn("disk space", "free disk space, or archive the oldest audit files", "%d MiB are free on the disk of %s", free>>20, dir)
+	default:
+		r.ok("disk space", "%d MiB are free on the disk of %s", free>>20, dir)
+	}
+}
+
+// permissions checks that nobody else can read or replace what belongs to the node.
+func (r *Report) permissions(dir string, cfg *config.Node) {
+	bad, shared := false, false
+	check := func(file string, forbidden os.FileMode, remedy string) {
+		info, err := os.Stat(file)
+		if err != nil {
+			return // what must be there is missed by another check
+		}
+		switch excess := info.Mode().Perm() & forbidden; {
+		case excess == 0:
+		case excess&0o007 == 0 && file != cfg.Passphrase.File && inVolumeGroup(dir, info):
+			shared = true
+		default:
+			bad = true
+			r.fail("permissions", remedy+" "+file, "%s has mode %04o", file, info.Mode().Perm())
+		}
+	}
+	check(dir, 0o077, "chmod 700")
+	check(filepath.Join(dir, "keysets"), 0o077, "chmod 700")
+	check(filepath.Join(dir, admin.SocketFile), 0o077, "chmod 600")
+	check(cfg.Audit.Dir, 0o077, "chmod 700")
+	for _, pattern := range []string{"*.tae", "*.key", "keysets/*"} {
+		files, _ := filepath.Glob(filepath.Join(dir, pattern))
+		for _, f := range files {
+			check(f, 0o077, "chmod 600")
+		}
+	}
+	if cfg.Passphrase.File != "" && config.CheckPrivate(cfg.Passphrase.File) != nil {
+		check(cfg.Passphrase.File, 0o077, "chmod 600")
+	}
+	for _, f := range []string{filepath.Join(dir, daemon.ConfigFile), cfg.Policy, cfg.Cluster} {
+		check(f, 0o022, "chmod go-w")
+	}
+	if shared {
+		r.warn("permissions", "none if only the node is in that group; otherwise chmod -R g-rwxs "+dir, "the group of %s has access, as fsGroup in Kubernetes sets it", dir)
+	} else if !bad {
+		r.ok("permissions", "no other user can read the node's secrets or change its configuration")
+	}
+}

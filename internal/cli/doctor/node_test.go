@@ -1,0 +1,30 @@
+package doctor
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func TestUnknownReadiness(t *testing.T) {
+	dir, cluster := t.TempDir(), new(config.Cluster)
+	listener, err := net.Listen("unix", filepath.Join(dir, admin.SocketFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	statusOnly := http.NewServeMux()
+	statusOnly.HandleFunc("/status", func(w http.ResponseWriter, _ *http.Request) {
+		admin.Reply(w, admin.NodeStatus{ClusterHash: fmt.Sprintf("%x", cluster.Hash())}, nil)
+	})
+	go func() { _ = http.Serve(listener, statusOnly) }()
+	var r Report
+	if r.running(t.Context(), dir, cluster) == nil || r.Findings[len(r.Findings)-1].Level != Warn {
+		t.Errorf("want a status and a warning: %v", r.Findings)
+	}
+}

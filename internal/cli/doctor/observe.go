@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	"context"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
+)
+
+// An Observation is a report with the data behind it. What could not be read is nil, and a
+// finding says why.
+type Observation struct {
+	Report
+	Config  *config.Node
+	Cluster *config.Cluster
+	Policy  *config.Policy
+	Status  *admin.NodeStatus
+	Others  []admin.NodeAnswer
+}
+
+// Observe runs the checks of Node that can be repeated every few seconds: it opens no key
+// files and does not verify the audit log. Peers have peerWait to respond.
+func Observe(ctx context.Context, dir, software string, peerWait time.Duration) *Observation {
+	o := new(Observation)
+	defer o.done()
+	cfg, cluster, policy, err := daemon.Check(dir)
+	if err != nil {
+		o.fail("configuration", "correct the file, then validate it", "%v", err)
+		o.command("config", "validate")
+		return o
+	}
+	o.Config, o.Cluster, o.Policy = cfg, cluster, policy
+	o.permissions(dir, cfg)
+	o.space(dir)
+	o.space(cfg.Audit.Dir)
+	if cfg.Audit.Off {
+		o.record(cfg)
+	}
+	o.reporters(cfg, cluster)
+	status := o.running(ctx, dir, cluster)
+	if status == nil {
+		return o
+	}
+	o.grants(policy, o.enforced(ctx, dir, policy))
+	others, err := admin.Look(ctx, dir, peerWait)
+	if err != nil {
+		o.fail("process", "check the node's log", "%v", err)
+		return o
+	}
+	o.Status, o.Others = status, others
+	o.answers(dir, cluster, cfg, status, others, software)
+	return o
+}

@@ -1,0 +1,83 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
+	check, what, d := "keyset "+k.Name, fmt.Sprint("destruction of epoch ", k.Epoch), k.Destruction
+	if k.Deletion != nil {
+		what, d = "deletion", k.Deletion
+	}
+	switch {
+	case d == nil && k.Disabled && admin.ParseState(k.State) == admin.StateActive:
+		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+dir, "disabled on this node")
+		r.command("keyset", "enable", k.Name)
+	case d == nil:
+	case d.State == admin.DestructionOverdue:
+		r.warn(check, "remove the cause; if a member stalls it for good, give --now in place of --after", "%s %v", what, d)
+	case d.State.NeedsOperator():
+		r.warn(check, fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, dir), "%s %v", what, d)
+		r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
+	default:
+		r.ok(check, "%s %v", what, d)
+	}
+}
+
+func (r *Report) erasedReads(dir string, k *admin.KeysetInfo) {
+	for _, read := range k.ErasedReads {
+		if read.New == 0 {
+			continue
+		}
+		r.warn("keyset "+k.Name, "find that client's store and add it to the inventory, then run on every member: tae-node keyset resume "+k.Name+" --dir "+dir,
+			"reads of erased epochs: %v", read)
+		r.command("keyset", "resume", k.Name)
+	}
+}
+
+// rotation judges the outcome, so that it also notices a stall whose cause nobody foresaw.
+func (r *Report) rotation(k *admin.KeysetInfo, all []admin.KeysetInfo) {
+	const check = "rotation"
+	if admin.ParseState(k.State) != admin.StateActive || k.Disabled {
+		return
+	}
+	before, age := len(r.Findings), time.Duration(k.AgeSeconds)*time.Second
+	if k.Rotation != nil && age < -time.Minute {
+		r.warn(check, "correct the clock, then run `tae-node keyset rotate "+k.Name+"`, and approve it with `tae-node keyset accept`",
+			"keyset %s: epoch %d is dated %s ahead, so scheduled rotation waits that much longer", k.Name, k.Epoch, units.FormatDuration(-age))
+	}
+	if k.Rotation != nil && k.Rotation.PeriodSeconds > 0 {
+		period := time.Duration(k.Rotation.PeriodSeconds * float64(time.Second))
+		if left := int(k.LastEpoch) - int(k.Epoch); left <= admin.EraNotice {
+			r.warn(check, "upgrade all clients; in epoch "+fmt.Sprint(k.LastEpoch)+", run `tae-node keyset rotate "+k.Name+" --new-era`",
+				"keyset %s: scheduled rotation stops at the end of the era, after %d more epochs", k.Name, left)
+		}
+		if age >= 2*period {
+			r.warn(check, "the node's log gives the cause under \"scheduled rotation postponed\"; see `tae-node keyset list`, and run `tae-node keyset rotate "+k.Name+"`",
+				"keyset %s: epoch %d has been active for %s, but rotation.period is %s", k.Name, k.Epoch, units.FormatDuration(age), units.FormatDuration(period))
+		}
+	}
+	for _, l := range admin.Lifetimes(k, all) {
+		if l.Limit > 0 && l.Age > l.Limit {
+			r.warn(check, "`tae-node keyset list` says what its destruction waits for, and `tae-node keyset usage "+k.Name+"` who still uses it",
+				"keyset %s: epoch %d was retired %s ago, and should have been erased within %s", k.Name, l.Epoch, units.FormatDuration(l.Age), units.FormatDuration(l.Limit))
+		}
+	}
+	if k.Rotation != nil && len(r.Findings) == before {
+		r.ok(check, "keyset %s is on schedule", k.Name)
+	}
+}
+
+func (r *Report) reporters(cfg *config.Node, cluster *config.Cluster) {
+	for _, name := range cfg.Rotation.Reporters {
+		if _, ok := cluster.Clients[name]; !ok {
+			r.fail("rotation.reporters", "correct the name in node.yaml, or run `tae-node client add`", "%s is not a client, so no epoch is destroyed", name)
+		}
+	}
+}

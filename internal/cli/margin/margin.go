@@ -1,0 +1,116 @@
+// Package margin counts how many more nodes may fail before a client loses a keyset, by what
+// the nodes report about themselves and about the client's rights.
+package margin
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/protocol"
+)
+
+// A Margin is the state of one epoch of a keyset for one client.
+//
+// A right counts as the client's if some member grants it, unless so many deny it that it could
+// never have a quorum: that is how operators revoke one. A node that does not report rights
+// counts as granting them.
+type Margin struct {
+	// Spare is the number of members that may fail before the keyset, or one of the client's
+	// rights, has no quorum. It is negative if that has happened.
+	Spare int
+	// Short lists the client's rights that have no quorum now.
+	Short []string
+	// Revoked lists the rights that some members grant, but never enough.
+	Revoked []string
+	// Missing lists, by node name, the rights that it denies and another member grants.
+	Missing map[string][]string
+}
+
+// Of returns the margin of the epoch that k describes.
+func Of(nodes []client.NodeStatus, k client.KeysetStatus) Margin {
+	var serving, denying []client.NodeStatus // the latter deny everything
+	for _, n := range nodes {
+		for _, own := range n.Keysets {
+			if own.ID != k.ID || own.Epoch != k.Epoch || own.Attempt != k.Attempt {
+				continue
+			}
+			if protocol.IsActive(own.State) {
+				serving = append(serving, n)
+			} else if own.State == client.ErrDenied.Error() {
+				denying = append(denying, n)
+			}
+			break
+		}
+	}
+	m := Margin{Spare: len(serving) - max(k.T, 1)} // damaged files tell no threshold
+	for _, right := range rights.All {
+		able, granted, lacking := 0, false, slices.Clone(denying)
+		for _, n := range serving {
+			has := slices.Contains(n.Rights[k.Name], right)
+			if granted = granted || has; has || n.Rights == nil {
+				able++
+			} else {
+				lacking = append(lacking, n)
+			}
+		}
+		if granted {
+			m.count(right, k, able, lacking)
+		}
+	}
+	return m
+}
+
+func (m *Margin) count(right string, k client.KeysetStatus, able int, lacking []client.NodeStatus) {
+	for _, n := range lacking {
+		if m.Missing == nil {
+			m.Missing = map[string][]string{}
+		}
+		m.Missing[n.Name] = append(m.Missing[n.Name], right)
+	}
+	if len(lacking) > k.N-k.T {
+		m.Revoked = append(m.Revoked, right)
+		return
+	}
+	if m.Spare = min(m.Spare, able-k.T); able < k.T {
+		m.Short = append(m.Short, right)
+	}
+}
+
+// All returns the margin of every keyset that a node reports as active, by name. Where nodes
+// disagree, it takes the description that most of them give.
+func All(nodes []client.NodeStatus) map[string]Margin {
+	votes, best := map[client.KeysetStatus]int{}, map[string]client.KeysetStatus{}
+	for _, n := range nodes {
+		voted := map[string]bool{}
+		for _, k := range n.Keysets {
+			if !protocol.IsActive(k.State) || voted[k.Name] {
+				continue
+			}
+			voted[k.Name], k.State = true, ""
+			if votes[k]++; votes[k] > votes[best[k.Name]] {
+				best[k.Name] = k
+			}
+		}
+	}
+	margins := make(map[string]Margin, len(best))
+	for name, k := range best {
+		margins[name] = Of(nodes, k)
+	}
+	return margins
+}
+
+// Gaps describes Missing and Revoked, or returns "" if all members agree on the client's rights.
+func (m Margin) Gaps() string {
+	var parts []string
+	for _, node := range slices.Sorted(maps.Keys(m.Missing)) {
+		parts = append(parts, fmt.Sprintf("%s does not let this client %s", node, strings.Join(m.Missing[node], " or ")))
+	}
+	if len(m.Revoked) > 0 {
+		parts = append(parts, "too few members remain that let it "+strings.Join(m.Revoked, " or "))
+	}
+	return strings.Join(parts, "; ")
+}

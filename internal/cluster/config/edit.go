@@ -1,0 +1,122 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cluster/config/internal/yamledit"
+)
+
+// An Edit is a prepared change to a file, which keeps its comments, encoding and line
+// endings.
+type Edit struct {
+	file          string
+	before, after []byte
+}
+
+// Edit validates c and prepares giving a cluster file its content.
+func (c *Cluster) Edit(file string) (*Edit, error) {
+	if err := c.check(file); err != nil {
+		return nil, err
+	}
+	return prepareEdit(file, func(stored *Cluster) {
+		next := *c
+		next.Members = slices.Clone(c.Members)
+		for i, m := range c.Members {
+			if old := stored.Member(m.Name); old != nil && slices.Equal(Multiaddrs(old.Addrs), m.Addrs) {
+				next.Members[i].Addrs = old.Addrs // as the operator wrote them
+			}
+		}
+		*stored = next
+	})
+}
+
+// EditClients prepares giving a policy file the rights of p.
+func (p *Policy) EditClients(file string) (*Edit, error) {
+	if err := p.checkObjects(); err != nil {
+		return nil, fail(file, "%v", err)
+	}
+	return prepareEdit(file, func(stored *Policy) { stored.Clients, stored.Objects = p.Clients, p.Objects })
+}
+
+func prepareEdit[T Cluster | Policy](file string, change func(*T)) (*Edit, error) {
+	raw, err := textfile.ReadFileExact(file, maxYAML)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return nil, fail(file, "%v", err)
+	}
+	edited, err := editText(text, change)
+	if err != nil {
+		return nil, fail(file, "cannot be changed automatically: %v; edit it and send the node SIGHUP", err)
+	}
+	e := &Edit{file, raw, raw}
+	if !bytes.Equal(edited, text) {
+		e.after = encodeLike(raw, edited)
+	}
+	if len(e.after) > maxYAML {
+		return nil, fail(file, "would be larger than %d bytes", maxYAML)
+	}
+	return e, nil
+}
+
+// editText reads its result back, so that no unusual YAML makes an edit grant something else.
+func editText[T Cluster | Policy](text []byte, change func(*T)) ([]byte, error) {
+	var value, result T
+	var before, want, got yaml.Node
+	if err := errors.Join(new(decoder).parse(text, &value), before.Encode(&value)); err != nil {
+		return nil, err
+	}
+	change(&value)
+	if err := want.Encode(&value); err != nil {
+		return nil, err
+	}
+	edited, err := yamledit.Apply(text, &before, &want)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(new(decoder).parse(edited, &result), got.Encode(&result)); err != nil {
+		return nil, err
+	}
+	if !yamledit.Equal(&got, &want) {
+		return nil, errors.New("the change would affect other entries")
+	}
+	return edited, nil
+}
+
+func encodeLike(original, text []byte) []byte {
+	encoding, bom := textfile.Detect(original)
+	if bytes.Contains(original, encoding.Encode([]byte("\r\n"))) {
+		text = bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))
+	}
+	return slices.Concat(original[:bom], encoding.Encode(text))
+}
+
+// Apply replaces the file atomically, unless another program has changed it meanwhile.
+func (e *Edit) Apply() error { return e.replace(e.before, e.after) }
+
+// Undo restores the file byte for byte, whether or not Apply succeeded.
+func (e *Edit) Undo() error { return e.replace(e.after, e.before) }
+
+func (e *Edit) replace(from, to []byte) error {
+	switch current, err := textfile.ReadFileExact(e.file, maxYAML); {
+	case err != nil, bytes.Equal(current, to):
+		return err
+	case !bytes.Equal(current, from):
+		return fail(e.file, "another program changed it meanwhile; check it and try again")
+	}
+	// With another owner, the file might be unreadable at the node's next start.
+	var notPreserved error
+	return atomicfile.WriteBytes(e.file, to, atomicfile.Options{
+		Warn:      func(err error) { notPreserved = fail(e.file, "%v; run the command as its owner or as root", err) },
+		Precommit: func() error { return notPreserved },
+	})
+}

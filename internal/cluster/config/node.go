@@ -1,0 +1,398 @@
+package config
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/secret"
+)
+
+// A Node is the content of node.yaml. Paths are relative to the file.
+type Node struct {
+	Version    int        `yaml:"version"`
+	Name       string     `yaml:"name"`
+	Cluster    string     `yaml:"cluster"`               // path of cluster.yaml
+	Policy     string     `yaml:"policy"`                // path of policy.yaml
+	Listen     []string   `yaml:"listen,flow,omitempty"` // multiaddrs; default: the addresses in the cluster file, or all addresses of the machine if that has a host name
+	Passphrase Passphrase `yaml:"passphrase,flow"`       // where the passphrase of the stored keys comes from
+	AutoAccept bool       `yaml:"auto_accept"`           // accept every valid proposal of a member
+	// MinEpochAge is the age that an epoch must have before this node, with AutoAccept,
+	// helps to make the next one or destroys it when it is retired. The default is 24h.
+	MinEpochAge *Duration `yaml:"min_epoch_age,omitempty"`
+	Rotation    Rotation  `yaml:"rotation,flow,omitempty"`
+	Destroy     Destroy   `yaml:"destroy,flow,omitempty"`
+	Backup      Backup    `yaml:"backup,omitempty"`
+	// With StrictStart the node serves nothing after a start until enough other members
+	// have confirmed that its stored certificates and destroyed epochs are the newest
+	// (docs/spec.md section 11.3).
+	StrictStart bool `yaml:"strict_start,omitempty"`
+	QUIC        bool `yaml:"quic,omitempty"` // also use /udp/.../quic-v1 addresses
+	// RequirePostQuantum refuses connections whose key exchange is not X25519MLKEM768.
+	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
+	// InsecureThresholdOne allows keysets with t = 1, in which each node alone can
+	// decrypt.
+	InsecureThresholdOne bool       `yaml:"insecure_threshold_one,omitempty"`
+	Limits               NodeLimits `yaml:"limits,flow,omitempty"`
+	Audit                Audit      `yaml:"audit,flow,omitempty"`
+	// Ops is the address, host:port, of the port for operations. By default there is
+	// none.
+	Ops      string `yaml:"ops,omitempty"`
+	LogLevel string `yaml:"log_level,omitempty"` // debug, info, warn or error; default info
+
+	from origins
+}
+
+// DefaultMinEpochAge is the default of MinEpochAge. A keyset has few epochs, and one member
+// could use them up in days if it were an hour.
+const DefaultMinEpochAge = 24 * time.Hour
+
+// EpochAge returns MinEpochAge or its default.
+func (n *Node) EpochAge() time.Duration {
+	if n.MinEpochAge == nil {
+		return DefaultMinEpochAge
+	}
+	return time.Duration(*n.MinEpochAge)
+}
+
+// Rotation is the schedule on which a node proposes epochs.
+type Rotation struct {
+	Period  Duration `yaml:"period,omitempty"`       // age of the active epoch; 0: no schedule
+	Keysets []string `yaml:"keysets,flow,omitempty"` // names, or patterns such as tenant-*; default: all
+	// With DestroyAfter the node schedules destructions by itself, on the word of all Reporters.
+	DestroyAfter Duration `yaml:"destroy_after,omitempty"`
+	Reporters    []string `yaml:"reporters,flow,omitempty"`
+	// CloseAfter is how long it leaves an epoch open after its retirement and its last read.
+	CloseAfter *Duration `yaml:"close_after,omitempty"`
+}
+
+// Applies reports whether the settings cover a keyset.
+func (r Rotation) Applies(keyset string) bool {
+	return len(r.Keysets) == 0 || slices.ContainsFunc(r.Keysets, func(pattern string) bool { return Covers(pattern, keyset) })
+}
+
+// OpenFor returns CloseAfter or its default: a day, or half of DestroyAfter if that is less.
+func (r Rotation) OpenFor() time.Duration {
+	if r.CloseAfter == nil {
+		return min(24*time.Hour, time.Duration(r.DestroyAfter)/2)
+	}
+	return time.Duration(*r.CloseAfter)
+}
+
+// Destroy guards the erasure of keys.
+type Destroy struct {
+	MinWait Duration `yaml:"min_wait,omitempty"`
+}
+
+func (r Rotation) check(minEpochAge, minWait time.Duration) error {
+	for _, name := range r.Keysets {
+		if !IsKeysetPattern(name) {
+			return fmt.Errorf("rotation.keysets: %s; a pattern such as 'tenant-*' ends in *", nameRule)
+		}
+	}
+	for _, name := range r.Reporters {
+		if err := CheckName(name); err != nil {
+			return fmt.Errorf("rotation.reporters: %w", err)
+		}
+	}
+	switch {
+	case (r.DestroyAfter == 0) != (len(r.Reporters) == 0):
+		return errors.New("rotation.destroy_after and rotation.reporters: set both or neither; a reporter is a client that runs `tae-client rotate --stores`")
+	case r.DestroyAfter != 0 && time.Duration(r.DestroyAfter) < max(minWait, time.Second):
+		return fmt.Errorf("rotation.destroy_after: must be at least 1s and at least destroy.min_wait, which is %v", minWait)
+	case r.CloseAfter != nil && r.DestroyAfter == 0:
+		return errors.New("rotation.close_after: requires rotation.destroy_after")
+	case r.Period == 0 && r.DestroyAfter == 0 && len(r.Keysets) > 0:
+		return errors.New("rotation.period: missing, for example 90d")
+	case r.Period != 0 && time.Duration(r.Period) < max(minEpochAge, time.Second):
+		return fmt.Errorf("rotation.period: must be at least 1s and at least min_epoch_age, which is %v", minEpochAge)
+	}
+	return nil
+}
+
+// Audit says whether and where the node keeps its audit record.
+type Audit struct {
+	Off      bool   `yaml:"off,omitempty"`
+	Dir      string `yaml:"dir,omitempty"`       // default: audit, beside node.yaml
+	MaxBytes int64  `yaml:"max_bytes,omitempty"` // of one file; default 64 MiB
+	// RetainAge and RetainBytes bound the age and the total size of the files that are
+	// kept. 0 keeps all.
+	RetainAge   Duration `yaml:"retain_age,omitempty"`
+	RetainBytes int64    `yaml:"retain_bytes,omitempty"`
+	// EncryptWithout allows encryption when the record cannot be written. Decryption and
+	// rotation are never allowed then.
+	EncryptWithout bool `yaml:"encrypt_without,omitempty"`
+}
+
+// NodeLimits bound the connections and requests that a node serves at the same time.
+type NodeLimits struct {
+	Connections int `yaml:"connections,omitempty"` // of one peer, such as of processes that share a client's key; default 64
+	InFlight    int `yaml:"in_flight,omitempty"`   // requests of one peer; default 128
+	Workers     int `yaml:"workers,omitempty"`     // requests of all peers that run; default 8 per processor
+}
+
+// A Passphrase says where to read the passphrase. Exactly one field is set.
+type Passphrase struct {
+	File       string `yaml:"file,omitempty"`       // a file readable by the node only
+	FDEnv      string `yaml:"fd_env,omitempty"`     // an environment variable with the number of a file descriptor
+	Credential string `yaml:"credential,omitempty"` // a systemd credential's name
+}
+
+// LoadNode reads and checks node.yaml. The TAE_NODE_ variables in environ, which is as
+// os.Environ returns it, take precedence over the file.
+func LoadNode(file string, environ []string) (*Node, error) {
+	n := new(Node)
+	from, err := loadSettings(file, n, environ, NodeVariables)
+	if err != nil {
+		return nil, err
+	}
+	n.from, n.Listen = from, Multiaddrs(n.Listen)
+	if err := n.check(file); err != nil {
+		return nil, from.blame(err)
+	}
+	return n, nil
+}
+
+func (n *Node) check(file string) error {
+	if err := checkVersion(file, n.Version); err != nil {
+		return err
+	}
+	if !namePattern.MatchString(n.Name) {
+		return fail(file, "name: %s", nameRule) // without the value: a variable may hold a secret that belongs in another one
+	}
+	if n.Cluster == "" || n.Policy == "" {
+		return fail(file, "cluster and policy: both paths are needed")
+	}
+	if len(n.Listen) > maxAddrs {
+		return fail(file, "listen: more than %d addresses", maxAddrs)
+	}
+	set := 0
+	for _, s := range []string{n.Passphrase.File, n.Passphrase.FDEnv, n.Passphrase.Credential} {
+		if s != "" {
+			set++
+		}
+	}
+	if set != 1 {
+		return fail(file, "passphrase: set exactly one of file, fd_env and credential")
+	}
+	if min(n.Limits.Connections, n.Limits.InFlight, n.Limits.Workers) < 0 {
+		return fail(file, "limits: must not be negative")
+	}
+	if n.Audit.MaxBytes < 0 || n.Audit.MaxBytes > 0 && n.Audit.MaxBytes < 4096 {
+		return fail(file, "audit.max_bytes: must be at least 4096")
+	}
+	if n.Audit.RetainBytes < 0 {
+		return fail(file, "audit.retain_bytes: must not be negative")
+	}
+	if err := n.Rotation.check(n.EpochAge(), time.Duration(n.Destroy.MinWait)); err != nil {
+		return fail(file, "%v", err)
+	}
+	if err := n.Backup.Check(); err != nil {
+		return fail(file, "%v", err)
+	}
+	if n.Ops != "" {
+		host, port, err := net.SplitHostPort(n.Ops)
+		if _, number := strconv.ParseUint(port, 10, 16); err != nil || host == "" || number != nil {
+			return fail(file, "ops: is not an address such as 127.0.0.1:9770")
+		}
+	}
+	if n.Audit.Dir == "" {
+		n.Audit.Dir = filepath.Join(filepath.Dir(file), "audit")
+	}
+	switch n.LogLevel {
+	case "", "debug", "info", "warn", "error":
+	default:
+		return fail(file, "log_level: is not debug, info, warn or error")
+	}
+	return nil
+}
+
+// Settings returns all settings and their origins. defaults has the defaults that other
+// packages define, by the name of the setting.
+func (n *Node) Settings(defaults map[string]string) []Setting {
+	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "rotation.period": "none", "rotation.keysets": "all",
+		"rotation.destroy_after": "none", "rotation.reporters": "none", "rotation.close_after": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
+	if n.Rotation.DestroyAfter != 0 {
+		all["rotation.close_after"] = n.Rotation.OpenFor().String()
+	}
+	maps.Copy(all, defaults)
+	return settings(n, n.from, NodeVariables, all)
+}
+
+// Save writes node.yaml.
+func (n *Node) Save(file string) error {
+	return save(file, "One node of the cluster. Paths are relative to this file.", n, 0o600)
+}
+
+// Read reads the passphrase, without a line end after it.
+func (p Passphrase) Read() (secret.Bytes, error) {
+	b, err := p.read()
+	if err != nil {
+		return secret.Bytes{}, fmt.Errorf("%w: passphrase: %w", ErrConfig, err)
+	}
+	text := strings.TrimRight(string(b), "\r\n")
+	clear(b)
+	if text == "" {
+		return secret.Bytes{}, fmt.Errorf("%w: passphrase: %s is empty", ErrConfig, cmp.Or(p.File, p.FDEnv, p.Credential))
+	}
+	return secret.New([]byte(text)), nil
+}
+
+func (p Passphrase) read() ([]byte, error) {
+	switch {
+	case p.File != "":
+		return readSecret(p.File, maxPassphrase, checkMode)
+	case p.FDEnv != "":
+		return readDescriptor(p.FDEnv)
+	}
+	dir := os.Getenv("CREDENTIALS_DIRECTORY")
+	if dir == "" {
+		return nil, fmt.Errorf("credential %s: CREDENTIALS_DIRECTORY is not set; is the node started by systemd with LoadCredential?", p.Credential)
+	}
+	return readSecret(filepath.Join(dir, p.Credential), maxPassphrase)
+}
+
+// Hint describes invisible bytes that are part of the passphrase, or is empty. It reads the
+// source again, so it reports nothing for a descriptor or a pipe.
+func (p Passphrase) Hint() string {
+	file := cmp.Or(p.File, filepath.Join(os.Getenv("CREDENTIALS_DIRECTORY"), p.Credential))
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	pass, err := p.Read()
+	if err != nil {
+		return ""
+	}
+	defer pass.Wipe()
+	hint := textfile.Hint(pass.Expose())
+	if hint == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s %s, and every byte before the final line ending is part of the passphrase", file, hint)
+}
+
+// A Client is the content of client.yaml. Paths are relative to the file.
+type Client struct {
+	Version int      `yaml:"version"`
+	Cluster string   `yaml:"cluster"`  // path of cluster.yaml
+	KeyFile string   `yaml:"key_file"` // as `tae-client keygen` writes it
+	Timeout Duration `yaml:"timeout"`  // of one operation; default 30s
+	QUIC    bool     `yaml:"quic"`
+	// RequirePostQuantum refuses connections whose key exchange is not X25519MLKEM768.
+	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
+	// MinThreshold is the lowest threshold of a keyset that the client accepts if some
+	// nodes of the cluster are not members. The default is more than half of the cluster.
+	MinThreshold int `yaml:"min_threshold,omitempty"`
+	// Follow lets the client learn a changed node list from the nodes. The default is true.
+	Follow *bool `yaml:"follow,omitempty"`
+	// Keyset is the keyset that commands use without --keyset.
+	Keyset string `yaml:"keyset,omitempty"`
+
+	from origins
+}
+
+// Follows returns Follow or its default.
+func (c *Client) Follows() bool { return c.Follow == nil || *c.Follow }
+
+// DefaultKeyset is the default of Client.Keyset.
+const DefaultKeyset = "default"
+
+// DefaultTimeout is the default time limit of a client's operation.
+const DefaultTimeout = 30 * time.Second
+
+// LoadClient reads and checks client.yaml. The TAE_CLIENT_ variables in environ take
+// precedence over the file.
+func LoadClient(file string, environ []string) (*Client, error) {
+	c := new(Client)
+	from, err := loadSettings(file, c, environ, clientVariables)
+	if err != nil {
+		return nil, err
+	}
+	c.from = from
+	if err := c.check(file); err != nil {
+		return nil, from.blame(err)
+	}
+	return c, nil
+}
+
+func (c *Client) check(file string) error {
+	if err := checkVersion(file, c.Version); err != nil {
+		return err
+	}
+	if c.Cluster == "" || c.KeyFile == "" {
+		return fail(file, "cluster and key_file: both paths are needed")
+	}
+	if strings.Contains(c.KeyFile, clientKeyPrefix) { // errors and lists of settings show the path
+		return fail(file, "key_file: give the path of the key's file, and not the key")
+	}
+	if c.Keyset != "" && !namePattern.MatchString(c.Keyset) {
+		return fail(file, "keyset: %s", nameRule)
+	}
+	if c.MinThreshold < 0 {
+		return fail(file, "min_threshold: must not be negative")
+	}
+	if c.Timeout == 0 {
+		c.Timeout = Duration(DefaultTimeout)
+		delete(c.from, "timeout")
+	}
+	return nil
+}
+
+// Settings returns all settings of a client and their origins. least is the minimum
+// threshold of its node list.
+func (c *Client) Settings(least int) []Setting {
+	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true", "min_threshold": strconv.Itoa(least)})
+}
+
+// MinThreshold returns the default of Client.MinThreshold in a cluster of n nodes.
+func MinThreshold(n int) int { return n/2 + 1 }
+
+// Save writes client.yaml.
+func (c *Client) Save(file string) error {
+	return save(file, "A client of the cluster. Paths are relative to this file.", c, 0o600)
+}
+
+const clientKeyPrefix = "tae-client-key-1:"
+
+// SaveClientKey writes a new client key. It never replaces a file.
+func SaveClientKey(file string, key ed25519.PrivateKey) error {
+	text := clientKeyPrefix + hex.EncodeToString(key.Seed()) + "\n"
+	err := atomicfile.WriteBytes(file, []byte(text), atomicfile.Options{Exclusive: true, Secret: true})
+	if errors.Is(err, fs.ErrExist) {
+		return fail(file, "exists, and a key is never replaced; give another name, or remove it if nothing needs it")
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	return nil
+}
+
+// LoadClientKey reads a client's private key. Its errors never contain any of the file's
+// content.
+func LoadClientKey(file string) (ed25519.PrivateKey, error) {
+	b, err := readSecretText(file, checkMode)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	defer clear(b)
+	digits, ok := strings.CutPrefix(string(b), clientKeyPrefix)
+	seed, err := hex.DecodeString(digits)
+	if !ok || err != nil || len(seed) != ed25519.SeedSize {
+		return nil, fail(file, "is not a client key as `tae-client keygen` writes it")
+	}
+	defer clear(seed)
+	return ed25519.NewKeyFromSeed(seed), nil
+}

@@ -1,0 +1,62 @@
+package config
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+
+	"github.com/tae/tae/internal/base/textfile"
+)
+
+// CheckPrivate refuses a secret file that others may access. A read-only file for one of
+// the process's groups is accepted.
+func CheckPrivate(file string) error {
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	return checkMode(file, info)
+}
+
+// ReadOwn reads the text of a secret file, without surrounding white space. Besides the
+// check of CheckPrivate, the owner must be this user or root: any other owner could change
+// the secret.
+func ReadOwn(file string) ([]byte, error) { return readSecretText(file, checkMode, checkOwner) }
+
+type fileCheck func(file string, info os.FileInfo) error
+
+func readSecretText(file string, checks ...fileCheck) ([]byte, error) {
+	raw, err := readSecret(file, maxKeyFile, checks...)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(raw)
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return bytes.TrimSpace(text), nil
+}
+
+// readSecret checks the open file, so that it cannot be replaced between check and read.
+func readSecret(file string, limit int64, checks ...fileCheck) ([]byte, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	for _, check := range checks {
+		if err := check(file, info); err != nil {
+			return nil, err
+		}
+	}
+	raw, err := textfile.ReadExact(f, limit)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return raw, nil
+}

@@ -1,0 +1,70 @@
+//go:build unix
+
+package config
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/tae/tae/internal/base/textfile"
+)
+
+func TestSecretFilesAsSaved(t *testing.T) {
+	key := clientKeyPrefix + strings.Repeat("61", 32)
+	for _, text := range savedForms(key + "\n") {
+		file := write(t, text)
+		if err := errors.Join(os.Chown(file, -1, os.Getegid()), os.Chmod(file, 0o440)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := LoadClientKey(file); err != nil || string(got.Seed()) != strings.Repeat("a", 32) {
+			t.Errorf("key %q: %v", text, err)
+		}
+		if got, err := ReadOwn(file); err != nil || string(got) != key {
+			t.Errorf("token %q: %v", text, err)
+		}
+		source := Passphrase{File: file}
+		if got, err := source.Read(); err != nil || string(got.Expose()) != strings.TrimRight(text, "\r\n") {
+			t.Errorf("passphrase %q did not keep its bytes: %v", text, err)
+		}
+		if hint := source.Hint(); (hint == "") != (text == key+"\n") {
+			t.Errorf("passphrase %q: hint %q", text, hint)
+		}
+	}
+}
+
+func TestSecretFileLimits(t *testing.T) {
+	const endless = "/dev/zero"
+	_, keyErr := LoadClientKey(endless)
+	_, passErr := Passphrase{File: endless}.Read()
+	_, tokenErr := ReadOwn(write(t, strings.Repeat("a", maxKeyFile+1)))
+	for name, err := range map[string]error{"key": keyErr, "passphrase": passErr, "token": tokenErr} {
+		if !errors.Is(err, textfile.ErrTooLarge) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestReadOnlyForGroup(t *testing.T) {
+	const root, user, group, other = 0, 1000, 2000, 3000
+	for _, c := range []struct {
+		perm     os.FileMode
+		uid, gid uint32
+		want     bool
+	}{
+		{0o440, root, group, true},
+		{0o640, root, group, true},
+		{0o440, user, group, true},
+		{0o640, user, group, false},
+		{0o440, user, other, false},
+		{0o440, other, group, false},
+		{0o460, root, group, false},
+		{0o444, root, group, false},
+	} {
+		if got := readOnlyForGroup(c.perm, &syscall.Stat_t{Uid: c.uid, Gid: c.gid}, user, []int{group}); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+// Package storereport encodes the report that a rotator sends to the nodes after a pass
+// over its inventory (docs/spec/retirement.md).
+package storereport
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/protocol"
+)
+
+// Op is the operation that carries a report.
+const Op protocol.Op = 21
+
+// Limits of a report.
+const (
+	MaxSize      = 64 << 10 // bytes of JSON
+	MaxStores    = 256
+	MaxStoreName = 100 // bytes
+	MaxDuration  = 10 * 365 * 24 * time.Hour
+	MaxRemarks   = 16
+	maxRemark    = 600 // bytes
+)
+
+const (
+	wireVersion = 1
+	version     = 1
+	headerSize  = 2 + len(protocol.KeysetID{}) + 1
+)
+
+// A Verdict is the result of checking one store. Only Clean permits a destruction.
+type Verdict string
+
+// The verdicts.
+const (
+	Clean       Verdict = "clean"
+	LeftBehind  Verdict = "left_behind"
+	NotExamined Verdict = "not_examined"
+	Empty       Verdict = "empty"  // and not marked may_be_empty
+	Failed      Verdict = "failed" // missing, unreachable or interrupted
+)
+
+// Valid reports whether v is one of the verdicts.
+func (v Verdict) Valid() bool {
+	return slices.Contains([]Verdict{Clean, LeftBehind, NotExamined, Empty, Failed}, v)
+}
+
+// A Report describes one complete pass.
+type Report struct {
+	Epoch uint16 `json:"epoch"` // active when the pass began
+	// Duration runs from the start of the pass until the report is sent, so that a node
+	// dates the start by its own clock.
+	Duration  time.Duration `json:"duration_ns"`
+	Stores    []Store       `json:"stores"`
+	Transient []string      `json:"transient,omitempty"` // clients whose objects need not survive
+}
+
+// A Store is one entry of the inventory, with its counts of items.
+type Store struct {
+	Name        string   `json:"name"`
+	Writers     []string `json:"writers,omitempty"`
+	Verdict     Verdict  `json:"verdict"`
+	Current     uint64   `json:"current"`
+	LeftBehind  uint64   `json:"left_behind"`
+	NotExamined uint64   `json:"not_examined"`
+
+	// Nodes up to 0.3.0 ignore the rest, and clients up to 0.3.0 omit it.
+
+	// Oldest is the earliest epoch of the objects left behind, or 0 if some may be older.
+	Oldest uint16 `json:"oldest,omitempty"`
+	// Hidden counts copies in an old epoch that a later pass cannot see, such as hard links.
+	Hidden uint64 `json:"hidden,omitempty"`
+	// Incidental is the part of Current and LeftBehind that comes and goes while the data
+	// stays: index keys, and unreadable items of no known keyset.
+	Incidental uint64 `json:"incidental,omitempty"`
+	// Steady is set unless the store is expected to lose most of its objects at times.
+	Steady bool `json:"steady,omitempty"`
+}
+
+// A Response is what one node makes of a report. It is advice for the rotator's user.
+type Response struct {
+	Unknown     []string `json:"unknown,omitempty"`     // listed, but neither a client nor a past writer here
+	Unaccounted []string `json:"unaccounted,omitempty"` // wrote here, but is in no reporter's inventory
+	// Doubts and Warnings are what the sender's earlier reports add to this one. Doubts
+	// postpone the destruction of a retired epoch. Each has at most MaxRemarks texts.
+	Doubts   []string `json:"doubts,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Clean reports whether every store is.
+func (r *Report) Clean() bool {
+	return !slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Verdict != Clean })
+}
+
+// Clients returns the clients that the report accounts for, sorted.
+func (r *Report) Clients() []string {
+	names := slices.Clone(r.Transient)
+	for _, s := range r.Stores {
+		names = append(names, s.Writers...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Request returns the request that carries r, or why a node would refuse it.
+func (r *Report) Request(keyset protocol.KeysetID) ([]byte, error) {
+	body, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	req := slices.Concat([]byte{wireVersion, byte(Op)}, keyset[:], []byte{version}, body)
+	_, err = Parse(req)
+	return req, err
+}
+
+// KeysetOf returns the keyset that a request names. A node authorizes the sender by it
+// before parsing the rest.
+func KeysetOf(req []byte) (keyset protocol.KeysetID, ok bool) {
+	if len(req) < headerSize {
+		return keyset, false
+	}
+	return protocol.KeysetID(req[2:]), true
+}
+
+// Parse returns the report in a request.
+func Parse(req []byte) (*Report, error) {
+	if len(req) < headerSize || req[headerSize-1] != version {
+		return nil, fmt.Errorf("not a report of version %d", version)
+	}
+	body := req[headerSize:]
+	if len(body) > MaxSize {
+		return nil, fmt.Errorf("the report has %d bytes and the limit is %d; split the inventory between reporters", len(body), MaxSize)
+	}
+	r := new(Report)
+	if json.Unmarshal(body, r) != nil {
+		return nil, errors.New("the report is malformed")
+	}
+	switch {
+	case r.Epoch == 0:
+		return nil, errors.New("the report names no epoch")
+	case r.Duration <= 0 || r.Duration > MaxDuration:
+		return nil, errors.New("the report's duration is out of range")
+	case len(r.Stores) == 0 || len(r.Stores) > MaxStores:
+		return nil, fmt.Errorf("the report has %d stores; 1 to %d are allowed", len(r.Stores), MaxStores)
+	}
+	for i, s := range r.Stores {
+		if err := s.check(); err != nil {
+			return nil, fmt.Errorf("store %d: %w", i+1, err)
+		}
+	}
+	return r, checkClients(r.Clients())
+}
+
+func (s *Store) check() error {
+	switch {
+	case !s.Verdict.Valid():
+		return errors.New("unknown verdict")
+	case s.Verdict == Clean && s.LeftBehind > 0:
+		return errors.New("called clean, but has objects left behind")
+	}
+	return CheckStoreName(s.Name)
+}
+
+// CheckStoreName refuses names that could not be shown safely on a terminal.
+func CheckStoreName(name string) error {
+	if name == "" || len(name) > MaxStoreName || !IsRemark(name) {
+		return fmt.Errorf("a store's name is 1 to %d bytes of printable text", MaxStoreName)
+	}
+	return nil
+}
+
+// IsRemark reports whether a node's text is short, and can be shown safely on a terminal.
+func IsRemark(text string) bool {
+	return len(text) <= maxRemark && utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+func areRemarks(texts []string) bool {
+	return len(texts) <= MaxRemarks && !slices.ContainsFunc(texts, func(text string) bool { return !IsRemark(text) })
+}
+
+// ParseResponse parses a node's whole response. A refusal is a *protocol.Refusal.
+func ParseResponse(response []byte) (r Response, err error) {
+	body, err := protocol.OpenAnswer(response)
+	if err != nil {
+		return r, err
+	}
+	if json.Unmarshal(body, &r) != nil || checkClients(slices.Concat(r.Unknown, r.Unaccounted)) != nil || !areRemarks(r.Doubts) || !areRemarks(r.Warnings) {
+		return Response{}, protocol.ErrAnswer
+	}
+	return r, nil
+}
+
+func checkClients(names []string) error {
+	for _, name := range names {
+		if err := config.CheckName(name); err != nil {
+			return fmt.Errorf("client %.64q: %w", name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package audit
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/base/units"
+)
+
+// auditIDPattern also matches an identity, which begins with the audit ID.
+var auditIDPattern = regexp.MustCompile(`^([0-9a-f]{16})(?:[0-9a-f]{48})?$`)
+
+// Complete validates what a user has entered and sets Since and Until. Its errors name the
+// flags of `tae-node audit find`.
+func (q *Query) Complete(since, until string) (err error) {
+	for i, id := range q.Objects {
+		match := auditIDPattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(id)))
+		if match == nil {
+			return fmt.Errorf("--object: %.64q is not 16 hexadecimal digits; `tae-client inspect FILE` prints the audit ID", id)
+		}
+		q.Objects[i] = match[1]
+	}
+	if q.Op != "" && q.Op != "decrypt" && q.Op != "rotate" {
+		return fmt.Errorf("--op: %.64q is neither decrypt nor rotate", q.Op)
+	}
+	if q.Since, err = parseTimeFlag("--since", since); err != nil {
+		return err
+	}
+	if q.Until, err = parseTimeFlag("--until", until); err == nil && until != "" && !q.Until.After(q.Since) {
+		return fmt.Errorf("--until %s is not after --since %s", until, since)
+	}
+	return err
+}
+
+func parseTimeFlag(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateOnly} {
+		if at, err := time.Parse(layout, text); err == nil {
+			return at, nil
+		}
+	}
+	age, err := units.ParseDuration(text)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%s: %.64q is not a time; use 2026-03-01T12:00:00Z, 2026-03-01 or 7d", flag, text)
+	}
+	return time.Now().Add(-age.Abs()), nil
+}
