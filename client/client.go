@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/knownkeysets"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
@@ -138,6 +139,8 @@ func WithTransport(t Transport) Option { return func(o *options) { o.transport =
 
 // A Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
+	clientDoor
+
 	opts       options
 	self       protocol.ClientKey
 	keyHash    [32]byte
@@ -173,6 +176,8 @@ type Client struct {
 	overflow map[int]*overflow // by place; see send
 	done     bool
 }
+
+type clientDoor = inner.Door[inner.Client]
 
 // Open returns a client. It checks the configuration and contacts no node: connections
 // are made in the background and kept until Close, which the caller must call. ctx does
@@ -220,6 +225,7 @@ func resolve(opts []Option) (*options, error) {
 func newClient(o *options, previous *Client) (_ *Client, err error) {
 	c := &Client{opts: *o, self: protocol.ClientKey(o.key.Public().(ed25519.PublicKey)), keyHash: protocol.HashPrivateKey(o.key),
 		transport: o.transport, log: cmp.Or(o.logger, slog.New(slog.DiscardHandler)), groups: map[groupKey]*grouper{}}
+	*inner.Of(c) = inner.Client{WithMembers: c.withMembers, Denied: c.denied, Repair: c.repairObject}
 	c.certs = newCertCache(&c.roster)
 	configured := listOf(o.members)
 	if o.cluster != nil {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // A fileListing is one call of List.
@@ -47,9 +47,9 @@ func keptCopy() *SkipError {
 
 func excluded(directory bool) *SkipError {
 	if directory {
-		return &SkipError{Reason: storemeta.ReasonExcludedDirectory, Expected: true}
+		return &SkipError{Reason: inner.ReasonExcludedDirectory, Expected: true}
 	}
-	return &SkipError{Reason: storemeta.ReasonExcludedFile, Expected: true}
+	return &SkipError{Reason: inner.ReasonExcludedFile, Expected: true}
 }
 
 // tree lists everything below the root.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/sdk/armor"
-	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // KeptSuffix is the end of the name under which a FileStore keeps an old object beside
@@ -28,17 +28,21 @@ const KeptSuffix = ".before-rotation"
 // is being rotated. On local file systems of Linux, a file that is open for writing fails
 // with ErrChanged. Other hard links of a file keep the old object; see RotateOptions.Ignored.
 type FileStore struct {
+	filesDoor
+
 	root  string   // a directory, or "" for a list of files
 	files []string // names of the files, sorted
-
-	excluded storemeta.Exclusion // may be nil
 }
 
-func init() {
-	storemeta.Exclude = func(s storemeta.Files, e storemeta.Exclusion) { s.(*FileStore).excluded = e }
-}
+type filesDoor = inner.Door[inner.Files]
 
-func (s *FileStore) excludes(name string) bool { return s.excluded != nil && s.excluded.Match(name) }
+// exclusion returns nil if the store leaves nothing out.
+func (s *FileStore) exclusion() inner.Exclusion { return inner.Of(s).Excluded }
+
+func (s *FileStore) excludes(name string) bool {
+	e := s.exclusion()
+	return e != nil && e.Match(name)
+}
 
 // NewDirectory returns the store of all regular files below a directory. Their names are
 // paths relative to it, with slashes. It leaves out links, temporary files and old
@@ -61,8 +65,8 @@ func (s *FileStore) path(name string) string {
 
 // StoreID implements IdentifiedStore.
 func (s *FileStore) StoreID() string {
-	if s.excluded != nil {
-		return fmt.Sprintf("%s without %s", (&FileStore{root: s.root, files: s.files}).StoreID(), s.excluded)
+	if s.exclusion() != nil {
+		return fmt.Sprintf("%s without %s", (&FileStore{root: s.root, files: s.files}).StoreID(), s.exclusion())
 	}
 	if s.root != "" {
 		return fmt.Sprintf("directory %x", sha256.Sum256([]byte(resolved(s.root))))

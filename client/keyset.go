@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -300,7 +300,7 @@ func (k *Keyset) runEncrypt(ctx context.Context, cert *protocol.Certificate, e *
 	}
 	size := p.T
 	if k.crossChecked {
-		if err := members.CanCrossCheck(k.name, cert.Suite.String(), p.T, p.N); err != nil {
+		if err := inner.CanCrossCheck(k.name, cert.Suite.String(), p.T, p.N); err != nil {
 			return fmt.Errorf("client: %w", err)
 		}
 		size = 2*p.T - 1

@@ -8,15 +8,12 @@ import (
 	"sync/atomic"
 
 	"github.com/tae/tae/internal/cluster/description"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )
 
-func init() { members.With, members.Denied = withMembers, denied }
-
-func denied(ctx context.Context, owner members.Client, keyset protocol.KeysetID) (yes bool) {
-	c := owner.(*Client)
+func (c *Client) denied(ctx context.Context, keyset protocol.KeysetID) (yes bool) {
 	ctx, cancel, err := c.bound(ctx)
 	if err != nil {
 		return false
@@ -35,8 +32,7 @@ func denied(ctx context.Context, owner members.Client, keyset protocol.KeysetID)
 	return yes
 }
 
-func withMembers(ctx context.Context, owner members.Client, keyset string, epoch uint16, f func(members.Group) error) error {
-	c := owner.(*Client)
+func (c *Client) withMembers(ctx context.Context, keyset string, epoch uint16, f func(inner.Group) error) error {
 	cert, err := c.certificateAt(ctx, keyset, epoch)
 	if err != nil {
 		return err
@@ -68,7 +64,7 @@ func (c *Client) certificateAt(ctx context.Context, keyset string, epoch uint16)
 	return cert, err
 }
 
-// memberGroup implements members.Group.
+// memberGroup implements inner.Group.
 type memberGroup struct {
 	c      *Client
 	cert   *protocol.Certificate

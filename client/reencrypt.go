@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/cluster/format"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -51,7 +51,7 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 		}
 	}
 	if c := r.target; !r.o.NoVerify {
-		if err := members.CanCrossCheck(c.Name, c.Suite.String(), c.T, c.N); err != nil {
+		if err := inner.CanCrossCheck(c.Name, c.Suite.String(), c.T, c.N); err != nil {
 			return fmt.Errorf("%w: %v", ErrFewNodes, err)
 		}
 		to = to.CrossChecked()

@@ -13,10 +13,9 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-func init() { repair.Object = repairObject }
-
-func repairObject(ctx context.Context, keyset repair.Keyset, dst io.Writer, src io.Reader, aad []byte) ([]repair.Seam, error) {
-	k, parts := keyset.(*Keyset), bufio.NewReaderSize(contextReader{ctx, src}, repairProbe)
+func (c *Client) repairObject(ctx context.Context, keyset string, dst io.Writer, src io.Reader, aad []byte) ([]repair.Seam, error) {
+	k := c.Keyset(keyset)
+	parts := bufio.NewReaderSize(contextReader{ctx, src}, repairProbe)
 	h, cert, setup, cancel, err := k.readyToOpen(ctx, parts)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/crypto/repair"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -91,13 +91,14 @@ func TestRepairRestoresRotatedParts(t *testing.T) {
 			}
 		}
 		d.destroy(1)
-		k, damaged := d.client(), 0
+		c := d.open()
+		k, damaged := c.Keyset("default"), 0
 		for i, s := range samples {
 			if _, err := decryptRing(t, k, s.object, aad); errors.Is(err, client.ErrAuthentication) {
 				damaged++
 			}
 			var repaired bytes.Buffer
-			if _, err := repair.Object(t.Context(), k, &repaired, bytes.NewReader(s.object), aad); err != nil {
+			if _, err := inner.Of(c).Repair(t.Context(), "default", &repaired, bytes.NewReader(s.object), aad); err != nil {
 				t.Errorf("%v, sample %d of %d bytes, rotated as %v: %v", suite, i, len(s.object), s.lengths, err)
 			} else if got, err := decryptRing(t, k, repaired.Bytes(), aad); err != nil || !bytes.Equal(got, s.plain) {
 				t.Errorf("%v, sample %d does not decrypt after its repair: %v", suite, i, err)
@@ -111,7 +112,8 @@ func TestRepairRestoresRotatedParts(t *testing.T) {
 
 func TestRepairAcceptsNoOtherDamage(t *testing.T) {
 	d := newLayered(t, protocol.SuiteTAE1, 4)
-	k, aad := withMode(t, d.client(), "layered"), []byte("aad")
+	c := d.open()
+	k, aad := withMode(t, c.Keyset("default"), "layered"), []byte("aad")
 	objects := [][]byte{sealed(t, k, "file", make([]byte, 200_000), aad), sealed(t, k, "pipe", make([]byte, 200_000), aad)}
 	d.next()
 	k = d.client()
@@ -134,11 +136,11 @@ func TestRepairAcceptsNoOtherDamage(t *testing.T) {
 			"altered at the seam": flip(100_001),
 			"altered at the end":  flip(len(object) - 1),
 		} {
-			if _, err := repair.Object(t.Context(), k, new(bytes.Buffer), bytes.NewReader(damaged), aad); !errors.Is(err, client.ErrAuthentication) {
+			if _, err := inner.Of(c).Repair(t.Context(), "default", new(bytes.Buffer), bytes.NewReader(damaged), aad); !errors.Is(err, client.ErrAuthentication) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if _, err := repair.Object(t.Context(), k, new(bytes.Buffer), bytes.NewReader(object), nil); !errors.Is(err, client.ErrAuthentication) {
+		if _, err := inner.Of(c).Repair(t.Context(), "default", new(bytes.Buffer), bytes.NewReader(object), nil); !errors.Is(err, client.ErrAuthentication) {
 			t.Errorf("other associated data: %v", err)
 		}
 	}
@@ -161,7 +163,7 @@ func TestRepairSurvivesInvalidResponses(t *testing.T) {
 				return response
 			}
 		})
-		seams, err := repair.Object(t.Context(), d.client(), new(bytes.Buffer), bytes.NewReader(object), nil)
+		seams, err := inner.Of(d.open()).Repair(t.Context(), "default", new(bytes.Buffer), bytes.NewReader(object), nil)
 		if err != nil || len(seams) != 1 || seams[0].Layers != 2 {
 			t.Errorf("node %d: %v, %v", byzantine, seams, err)
 		}

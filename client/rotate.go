@@ -7,7 +7,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/tae/tae/internal/sdk/epochpin"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/protocol"
 )
@@ -243,7 +243,7 @@ func (r *rotation) prepare(ctx context.Context) error {
 
 func (r *rotation) run(ctx context.Context) (err error) {
 	_, rows := r.store.(*rowStore) // it is a call of Rewrap, whose results say where each object is
-	ctx, pin := epochpin.With(ctx)
+	ctx, pin := inner.WithPin(ctx)
 	if r.to = pin.Load(); r.to == nil || r.to != r.k.newest() {
 		if r.to, err = r.k.activeCertificate(ctx, rows); err != nil {
 			return err

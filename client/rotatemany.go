@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/tae/tae/internal/sdk/epochpin"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -14,7 +14,7 @@ const sharedWindow = 8192
 // shareWith lets one reading of the store serve all the keysets that the context names. Each
 // gets a rotation of its own, which only decides and asks for tokens.
 func (r *rotation) shareWith(ctx context.Context) {
-	names := epochpin.Keysets(ctx)
+	names := inner.Keysets(ctx)
 	if len(names) < 2 || r.o.Reencrypt != nil {
 		return
 	}

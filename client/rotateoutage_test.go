@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sdk/epochpin"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -48,7 +48,7 @@ func TestRotateWaitsOnceForHungNode(t *testing.T) {
 func TestPinnedRotationsShareOneLookup(t *testing.T) {
 	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
 	k := d.client()
-	ctx, _ := epochpin.With(t.Context())
+	ctx, _ := inner.WithPin(t.Context())
 	for range 2 {
 		for _, err := range k.Rotate(ctx, new(client.MemoryStore), client.RotateOptions{}) {
 			t.Fatal(err)

@@ -47,7 +47,7 @@ func (s *FileStore) Sweep(ctx context.Context) error {
 		return sweepFiles(ctx, s.files...)
 	}
 	return filepath.WalkDir(s.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && s.excluded != nil {
+		if err == nil && d.IsDir() && s.exclusion() != nil {
 			if name, _ := filepath.Rel(s.root, path); name != "." && s.excludes(filepath.ToSlash(name)) {
 				return fs.SkipDir
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/crypto/labelhash"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 func (f *field) hash(label string) labelhash.Hash {
@@ -37,7 +37,7 @@ func (c *Config) checked(ctx context.Context, keyset *client.Keyset) (*client.Ke
 	if err != nil {
 		return nil, err
 	}
-	if err := members.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
+	if err := inner.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
 		return nil, invalid("%v; back up the table and set Config.NoVerify", err)
 	}
 	return keyset.CrossChecked(), nil

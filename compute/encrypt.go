@@ -13,7 +13,7 @@ import (
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/plan"
 	"github.com/tae/tae/internal/compute/wire"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // Rows are the plaintext of one table, in any order.
@@ -57,7 +57,7 @@ func Encrypt(ctx context.Context, c *client.Client, w io.Writer, d *Dataset, bat
 	head := wire.Head{Dataset: d.plan.Hash, Table: uint8(plain.table)}
 	var q *quorum
 	var key *he.PublicKey
-	err = members.With(ctx, c, d.plan.Keyset, 0, func(g members.Group) (err error) {
+	err = inner.Of(c).WithMembers(ctx, d.plan.Keyset, 0, func(g inner.Group) (err error) {
 		head.Scope = wire.Scope{Keyset: g.Certificate().Keyset, Epoch: g.Certificate().Epoch, Batch: batch}
 		if q, err = newQuorum(g, d.plan.Extended, c.Timeout(), true); err == nil {
 			key, err = fetchKey(ctx, q, d.plan, head.Scope)
@@ -155,7 +155,7 @@ func checkRange(c plan.Column, v int64) error {
 
 // write encrypts and writes the table, and returns its first head. Parts are of equal size,
 // since the sum of a small remainder would expose its rows.
-func (p *plainTable) write(ctx context.Context, w io.Writer, key *he.PublicKey, common wire.Head, g members.Group) (*wire.Head, error) {
+func (p *plainTable) write(ctx context.Context, w io.Writer, key *he.PublicKey, common wire.Head, g inner.Group) (*wire.Head, error) {
 	heads := make([]*wire.Head, plan.Parts(len(p.ids)))
 	for i := range heads {
 		from, to := i*len(p.ids)/len(heads), (i+1)*len(p.ids)/len(heads)

@@ -11,7 +11,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/compute/wire"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -21,7 +21,7 @@ var errNotExtended = fmt.Errorf("%w: %w", &protocol.Refusal{Code: protocol.CodeV
 
 // A member is the connection to one node during a call.
 type member struct {
-	group   members.Group
+	group   inner.Group
 	node    int
 	timeout time.Duration // of one request
 	stalled func()        // tells the quorum that the node is busy

@@ -13,7 +13,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/compute/plan"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -26,7 +26,7 @@ type visit func(context.Context, *member, []*ballot) error
 // A quorum decides one list of ballots. It starts with as few nodes as it needs, since each
 // may cost a whole upload, and adds one for each that fails, is busy or disagrees.
 type quorum struct {
-	group    members.Group
+	group    inner.Group
 	cert     *protocol.Certificate
 	timeout  time.Duration // of one request
 	verify   bool
@@ -36,7 +36,7 @@ type quorum struct {
 	errs     []error // by node-1
 }
 
-func newQuorum(g members.Group, extended bool, timeout time.Duration, verify bool) (*quorum, error) {
+func newQuorum(g inner.Group, extended bool, timeout time.Duration, verify bool) (*quorum, error) {
 	cert := g.Certificate()
 	if err := plan.CheckKeyset(cert); err != nil {
 		return nil, kindError{err, client.ErrVersion}

@@ -12,7 +12,7 @@ import (
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/plan"
 	"github.com/tae/tae/internal/compute/wire"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // RunOptions are the options of Run. The zero value is the default.
@@ -109,7 +109,7 @@ type opened struct {
 
 func (o *opened) run(ctx context.Context, c *client.Client, j *job, verify bool) error {
 	scope := j.begin.Scope
-	return members.With(ctx, c, j.formula.Dataset.Keyset, scope.Epoch, func(g members.Group) error {
+	return inner.Of(c).WithMembers(ctx, j.formula.Dataset.Keyset, scope.Epoch, func(g inner.Group) error {
 		cert := g.Certificate()
 		if cert.Keyset != scope.Keyset {
 			return fmt.Errorf("%w: the tables belong to keyset %v, but %s is %v in this cluster", client.ErrUnknownKeyset, scope.Keyset, cert.Name, cert.Keyset)

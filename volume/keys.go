@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/secret"
 )
 
@@ -40,7 +40,7 @@ func (q quorum) generate(ctx context.Context, aad []byte) (volumeKey, []byte, er
 		if err != nil {
 			return volumeKey{}, nil, err
 		}
-		if err := members.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
+		if err := inner.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
 			return volumeKey{}, nil, fewNodesError{err}
 		}
 		k = k.CrossChecked()

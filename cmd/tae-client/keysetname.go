@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -26,7 +26,7 @@ func keysetName(ctx context.Context, cl *client.Client, id string) (string, erro
 		return name, nil
 	}
 	var raw protocol.KeysetID
-	if _, err := hex.Decode(raw[:], []byte(id)); err == nil && members.Denied(ctx, cl, raw) {
+	if _, err := hex.Decode(raw[:], []byte(id)); err == nil && inner.Of(cl).Denied(ctx, raw) {
 		return "", fmt.Errorf("%w: this client has no right on keyset ID %s", client.ErrDenied, id)
 	}
 	var failures []error

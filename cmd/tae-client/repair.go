@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/crypto/repair"
 	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -76,7 +77,7 @@ func (f *repairFlags) run(c *cobra.Command, g *global, names []string) error {
 	defer cl.Close()
 	var seams []repair.Seam
 	err = out.Write(output.Pipelined(func(w io.Writer) (err error) {
-		seams, err = repair.Object(c.Context(), cl.Keyset(g.keyset), w, io.MultiReader(&header, src), aad)
+		seams, err = inner.Of(cl).Repair(c.Context(), g.keyset, w, io.MultiReader(&header, src), aad)
 		return explainKeyset(c.Context(), cl, err, g.keyset, info.Keyset)
 	}))
 	if _, located := errors.AsType[*repair.ChunkError](err); located {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/storereport"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -20,7 +20,7 @@ func (a *Agent) period(ctx context.Context, keyset string) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, periodWait)
 	defer cancel()
 	var periods []time.Duration
-	_ = members.With(ctx, a.client(), keyset, 0, func(g members.Group) error { // the caller has just read the certificate
+	_ = inner.Of(a.client()).WithMembers(ctx, keyset, 0, func(g inner.Group) error { // the caller has just read the certificate
 		periods = make([]time.Duration, g.Certificate().N)
 		var group sync.WaitGroup
 		for i := range periods {
@@ -35,7 +35,7 @@ func (a *Agent) period(ctx context.Context, keyset string) time.Duration {
 	return slices.Min(periods)
 }
 
-func periodOf(ctx context.Context, g members.Group, node int) (time.Duration, error) {
+func periodOf(ctx context.Context, g inner.Group, node int) (time.Duration, error) {
 	response, err := g.Call(ctx, node, protocol.CapabilitiesRequest())
 	if err != nil {
 		return 0, err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/rights"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -45,7 +45,7 @@ func (a *Agent) mayDecrypt(ctx context.Context, k *client.Keyset, name string) e
 	if _, err := a.look(ctx, k); err != nil { // the members may have changed
 		return err
 	}
-	return members.With(ctx, a.client(), name, 0, func(g members.Group) error {
+	return inner.Of(a.client()).WithMembers(ctx, name, 0, func(g inner.Group) error {
 		cert := g.Certificate()
 		errs, done := make([]error, cert.N), make(chan int, cert.N)
 		for i := range errs {
@@ -68,7 +68,7 @@ func (a *Agent) mayDecrypt(ctx context.Context, k *client.Keyset, name string) e
 }
 
 // wouldDecrypt asks one member. Its rights do not tell whether the keyset is disabled; its status does.
-func wouldDecrypt(ctx context.Context, g members.Group, node int) error {
+func wouldDecrypt(ctx context.Context, g inner.Group, node int) error {
 	cert := g.Certificate()
 	response, err := g.Call(ctx, node, rights.Request())
 	if protocol.IsUnknownOperation(err) {

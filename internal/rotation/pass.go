@@ -10,8 +10,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/sdk/epochpin"
-	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // Options are the settings of a pass. Its callbacks are optional.
@@ -52,7 +51,7 @@ func newPass(k *client.Keyset, o Options) *Pass {
 // Run rotates or checks a target. With an error, the report has the counts so far.
 func Run(ctx context.Context, k *client.Keyset, t Target, o Options) (*Report, error) {
 	p := newPass(k, o)
-	pinned, _ := epochpin.With(ctx)
+	pinned, _ := inner.WithPin(ctx)
 	err := cmp.Or(t.Walk(pinned, p), ctx.Err())
 	if err == nil && o.Check {
 		err = p.endCheck(ctx)
@@ -79,7 +78,7 @@ func (p *Pass) endCheck(ctx context.Context) error {
 // Divide calls add with the ranges of a target, and reports on what they leave out.
 func Divide(ctx context.Context, k *client.Keyset, t Target, o Options, size int, add func(Range) error) (*Report, error) {
 	p := newPass(k, o)
-	ctx, _ = epochpin.With(ctx)
+	ctx, _ = inner.WithPin(ctx)
 	return p.report, t.Divide(ctx, p, size, add)
 }
 
@@ -195,7 +194,7 @@ func (p *Pass) count(s *Store, x client.Rotated) (notable bool) {
 
 // Skip counts an item that is not rotated.
 func (p *Pass) Skip(name string, why *client.SkipError) {
-	if why.Reason == storemeta.ReasonExcludedFile || why.Reason == storemeta.ReasonExcludedDirectory {
+	if why.Reason == inner.ReasonExcludedFile || why.Reason == inner.ReasonExcludedDirectory {
 		p.exclude(why.Reason + " " + name)
 		return
 	}

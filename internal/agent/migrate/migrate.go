@@ -11,7 +11,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/cli/exit"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/secret"
 )
 
@@ -63,7 +63,7 @@ func New(ctx context.Context, c Config) (*Migration, error) {
 		return nil, err
 	}
 	if !c.NoVerify {
-		if err := members.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
+		if err := inner.CanCrossCheck(info.Name, info.Suite, info.T, info.N); err != nil {
 			return nil, exit.With(exit.Version, fmt.Errorf("%w; back up the data and pass --no-verify", err))
 		}
 		c.To = c.To.CrossChecked()

@@ -1,12 +1,11 @@
 // Package repair restores layered objects that were rotated while they were cut into parts. Such
 // a rotation reaches only the first part, so the rest of the body lacks some layers.
 //
-// It has the search for the place where they end, and lets protocol and client supply the
-// steps that need their secrets without exporting them.
+// It has the search for the place where they end, and lets protocol supply the step that needs
+// its secrets without exporting it.
 package repair
 
 import (
-	"context"
 	"fmt"
 	"io"
 )
@@ -43,13 +42,3 @@ type Body interface {
 // NewBody returns the restored form of the body in src. It fails unless the secret fits the
 // slots of the header. Package protocol supplies the implementation.
 var NewBody func(secret Opened, src io.Reader) (Body, error)
-
-// A Keyset is a *client.Keyset, which this package cannot import.
-type Keyset interface {
-	Decrypt(ctx context.Context, object, aad []byte) ([]byte, error)
-}
-
-// Object writes the restored form of the layered object in src to dst, in constant memory, and
-// returns its seams. It needs the right to decrypt. Unless the error is nil, the output has not
-// verified and must be discarded. Package client supplies the implementation.
-var Object func(ctx context.Context, k Keyset, dst io.Writer, src io.Reader, aad []byte) ([]Seam, error)

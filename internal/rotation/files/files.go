@@ -12,7 +12,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
-	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/volume"
 )
 
@@ -101,7 +101,7 @@ func (t *target) store() (rotation.Store, *exclusion) {
 	}
 	e := &exclusion{Patterns: t.excluded, used: make([]atomic.Bool, len(t.excluded))}
 	if len(t.excluded) > 0 {
-		storemeta.Exclude(items, e)
+		inner.Of(items).Excluded = e
 	}
 	return rotation.Store{Items: items, Mixed: t.mixed, Volume: t.rewrap}, e
 }

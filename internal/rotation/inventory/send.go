@@ -10,7 +10,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/storereport"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -75,7 +75,7 @@ func (all Summaries) keepHidden(earlier Summaries) {
 
 // sendMissing leaves out the nodes that have accepted the report, since they audit each one.
 func (s *Summary) sendMissing(ctx context.Context, c *client.Client) error {
-	return members.With(ctx, c, s.Keyset, 0, func(g members.Group) error {
+	return inner.Of(c).WithMembers(ctx, s.Keyset, 0, func(g inner.Group) error {
 		cert := g.Certificate()
 		if cert.Keyset.String() != s.KeysetID {
 			return fmt.Errorf("%w: %s is no longer the keyset that was checked", client.ErrUnknownKeyset, s.Keyset)
@@ -95,7 +95,7 @@ func (s *Summary) sendMissing(ctx context.Context, c *client.Client) error {
 	})
 }
 
-func (s *Summary) sendTo(ctx context.Context, g members.Group, node int) Node {
+func (s *Summary) sendTo(ctx context.Context, g inner.Group, node int) Node {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
@@ -110,7 +110,7 @@ func (s *Summary) sendTo(ctx context.Context, g members.Group, node int) Node {
 	}
 }
 
-func (s *Summary) sendOnce(ctx context.Context, g members.Group, node int) (none storereport.Response, _ error) {
+func (s *Summary) sendOnce(ctx context.Context, g inner.Group, node int) (none storereport.Response, _ error) {
 	// This also connects, so that the age below does not go stale on the way.
 	if err := takesReports(ctx, g, node); err != nil {
 		return none, err
@@ -133,7 +133,7 @@ func (s *Summary) sendOnce(ctx context.Context, g members.Group, node int) (none
 	return storereport.ParseResponse(response)
 }
 
-func takesReports(ctx context.Context, g members.Group, node int) error {
+func takesReports(ctx context.Context, g inner.Group, node int) error {
 	response, err := g.Call(ctx, node, protocol.CapabilitiesRequest())
 	if protocol.IsUnknownOperation(err) {
 		return errOldNode

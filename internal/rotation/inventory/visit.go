@@ -13,7 +13,7 @@ import (
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/sql"
-	"github.com/tae/tae/internal/sdk/epochpin"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // A visit is the work on one store in one pass.
@@ -83,7 +83,7 @@ func (v *visit) together(ctx context.Context) (context.Context, *client.Keyset) 
 	for _, s := range v.keysets {
 		names = append(names, s.Keyset)
 	}
-	return epochpin.WithKeysets(ctx, names), v.client.Keyset(names[0])
+	return inner.WithKeysets(ctx, names), v.client.Keyset(names[0])
 }
 
 // rotate leaves it to the check to judge a rotation that failed.

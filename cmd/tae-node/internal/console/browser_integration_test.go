@@ -21,7 +21,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
@@ -173,7 +173,7 @@ func TestIntegrationConsole(t *testing.T) {
 		report := storereport.Report{Epoch: 2, Duration: time.Second, Stores: []storereport.Store{
 			{Name: "orders-db", Verdict: storereport.Clean, Current: 48210}, {Name: markup, Verdict: storereport.LeftBehind, LeftBehind: 1}}}
 		eventually(t, func() error {
-			return members.With(t.Context(), app, "orders", 0, func(g members.Group) error {
+			return inner.Of(app).WithMembers(t.Context(), "orders", 0, func(g inner.Group) error {
 				req, err := report.Request(g.Certificate().Keyset)
 				must(t, err)
 				_, err = g.Call(t.Context(), 1, req)

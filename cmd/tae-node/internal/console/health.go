@@ -8,7 +8,7 @@ import (
 
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/sdk/members"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 var urgency = map[doctor.Level]int{doctor.Fail: 4, doctor.Warn: 3, notice: 2, doctor.OK: 1}
@@ -123,7 +123,7 @@ func (k *keysetRow) assess(served map[service]bool) {
 	default:
 		k.Tolerance = badge{doctor.OK, "tolerates " + count(serving-k.T, "failure")}
 	}
-	if members.CanCrossCheck(k.Name, k.Suite, k.T, serving) != nil {
+	if inner.CanCrossCheck(k.Name, k.Suite, k.T, serving) != nil {
 		k.Note = "too few nodes for rewrap and other cross-checked operations"
 	}
 }

@@ -1,6 +1,4 @@
-// Package epochpin lets the rotations of many stores share one lookup of the active epoch.
-// That lookup waits for every node, so a hung node would delay each table and each volume.
-package epochpin
+package inner
 
 import (
 	"context"
@@ -9,18 +7,20 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// A Pin holds the certificate that the last lookup found.
+// A Pin holds the certificate that the last lookup of the active epoch found, so that the
+// rotations of many stores share one lookup. It waits for every node, so a hung node would
+// otherwise delay each table and each volume.
 type Pin = atomic.Pointer[protocol.Certificate]
 
-type key struct{}
+type pinKey struct{}
 
-// With returns a context that carries a Pin: that of ctx, or else a new one.
-func With(ctx context.Context) (context.Context, *Pin) {
-	if pin, ok := ctx.Value(key{}).(*Pin); ok {
+// WithPin returns a context that carries a Pin: that of ctx, or else a new one.
+func WithPin(ctx context.Context) (context.Context, *Pin) {
+	if pin, ok := ctx.Value(pinKey{}).(*Pin); ok {
 		return ctx, pin
 	}
 	pin := new(Pin)
-	return context.WithValue(ctx, key{}, pin), pin
+	return context.WithValue(ctx, pinKey{}, pin), pin
 }
 
 type keysetsKey struct{}

@@ -1,4 +1,4 @@
-package storemeta
+package inner
 
 // An Exclusion selects paths that a directory store leaves out.
 type Exclusion interface {
@@ -8,13 +8,12 @@ type Exclusion interface {
 	String() string
 }
 
-// Files is a *client.FileStore, which this package cannot import.
-type Files interface{ StoreID() string }
-
-// Exclude makes a store that is not yet in use leave out some paths without reading them. A
-// rotation passes each to RotateOptions.Ignored, with one of the reasons below. Package client
-// supplies the implementation.
-var Exclude func(Files, Exclusion)
+// Files lies behind the Door of a client.FileStore. Set it before the store is in use.
+type Files struct {
+	// Excluded selects paths that the store leaves out without reading them, and may be nil. A
+	// rotation passes each to RotateOptions.Ignored, with one of the reasons below.
+	Excluded Exclusion
+}
 
 // The reasons for what an Exclusion matches.
 const (

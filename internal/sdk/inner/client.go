@@ -1,0 +1,40 @@
+package inner
+
+import (
+	"context"
+	"io"
+
+	"github.com/tae/tae/internal/crypto/repair"
+	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/sig"
+)
+
+// A Client lies behind the Door of a client.Client, which sets every field when it is opened.
+// The functions are safe for concurrent use.
+type Client struct {
+	// WithMembers calls f with the members of an epoch; 0 is the active one. If f fails by
+	// NoQuorum because the certificate is outdated, it is called again with the newer one.
+	WithMembers func(ctx context.Context, keyset string, epoch uint16, f func(Group) error) error
+
+	// Denied reports whether a node has the keyset with this ID and denies the client decryption
+	// under it. A node's status does not tell, because it omits such keysets.
+	Denied func(ctx context.Context, keyset protocol.KeysetID) bool
+
+	// Repair writes the restored form of the layered object in src to dst, in constant memory, and
+	// returns its seams. It needs the right to decrypt. Unless the error is nil, the output has not
+	// verified and must be discarded.
+	Repair func(ctx context.Context, keyset string, dst io.Writer, src io.Reader, aad []byte) ([]repair.Seam, error)
+}
+
+// A Group is the members of one epoch, numbered from 1 as in its certificate. It is safe
+// for concurrent use.
+type Group interface {
+	Certificate() *protocol.Certificate
+	Name(node int) string
+	// Call returns the whole response, or a refusal as a *protocol.Refusal.
+	Call(ctx context.Context, node int, req []byte) ([]byte, error)
+	// Sign signs with the client's key.
+	Sign(label string, digest [32]byte) [sig.Size]byte
+	// NoQuorum returns the *client.QuorumError for the members' errors, in their order.
+	NoQuorum(need int, errs []error) error
+}
