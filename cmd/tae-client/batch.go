@@ -10,13 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/cli/batch"
 	"github.com/tae/tae/internal/cli/exit"
 )
 
-func batchCommand(g *global) *cobra.Command {
-	var aad aadFlags
+func batchCommand(g *app.Global) *cobra.Command {
+	var aad app.AADFlags
 	var outName string
 	c := &cobra.Command{
 		Use:   "batch [encrypt|decrypt|rewrap [FILE]]",
@@ -63,22 +64,22 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 				defer f.Close()
 				c.SetIn(f)
 			}
-			ad, err := aad.read()
+			ad, err := aad.Read()
 			if err != nil {
 				return err
 			}
-			out, err := g.output(c, outName, output.Input(c.InOrStdin()))
+			out, err := g.Output(c, outName, output.Input(c.InOrStdin()))
 			if err != nil {
 				return err
 			}
-			cl, err := g.open(c.Context())
+			cl, err := g.Open(c.Context())
 			if err != nil {
 				return err
 			}
 			defer cl.Close()
-			var namer keysetNamer
-			cfg := batch.Config{Client: cl, Keyset: cl.Keyset(g.keyset), AAD: ad, Explain: func(err error, object []byte) error {
-				return namer.explain(c.Context(), cl, err, g.keyset, object)
+			var namer app.KeysetNamer
+			cfg := batch.Config{Client: cl, Keyset: cl.Keyset(g.Keyset), AAD: ad, Explain: func(err error, object []byte) error {
+				return namer.Explain(c.Context(), cl, err, g.Keyset, object)
 			}}
 			if len(args) > 0 {
 				cfg.Op = args[0]
@@ -86,7 +87,7 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 			return runBatch(c.Context(), cfg, c.InOrStdin(), out)
 		},
 	}
-	aad.add(c)
+	aad.Add(c)
 	c.Flags().StringVarP(&outName, "output", "o", "", "file to write; it appears only when all lines are done")
 	return c
 }
@@ -95,7 +96,7 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 // since their lines say so.
 func runBatch(ctx context.Context, cfg batch.Config, in io.Reader, out *output.Target) error {
 	if out.Atomic() {
-		in = wholeInput(ctx, in)
+		in = app.WholeInput(ctx, in)
 	}
 	var partial error
 	err := out.WriteSecret(func(w io.Writer) error {

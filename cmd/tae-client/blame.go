@@ -1,16 +1,13 @@
 package main
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
@@ -18,27 +15,10 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// keepEvidence writes evidence of lies into a directory, one file for each lie.
-func keepEvidence(dir string, stderr io.Writer) client.Option {
-	return client.WithEvidence(func(e client.Evidence) {
-		if dir == "" {
-			cli.Warnf(stderr, "node %s sent an invalid response: %s; run again with --evidence DIR to save the evidence", e.Node, e.Reason)
-			return
-		}
-		sum := sha256.Sum256(e.Bundle)
-		name := filepath.Join(dir, fmt.Sprintf("%s-%x.evidence", e.Node, sum[:6]))
-		if err := writeBundle(name, e.Bundle); err != nil {
-			cli.Warnf(stderr, "node %s sent an invalid response: %s; cannot save the evidence: %v", e.Node, e.Reason, err)
-			return
-		}
-		cli.Warnf(stderr, "node %s sent an invalid response: %s; evidence in %s", e.Node, e.Reason, name)
-	})
-}
-
 // maxEvidence is well above the largest evidence: certificates and one response to a full batch.
 const maxEvidence = 4 << 20
 
-func blameCommand(g *global) *cobra.Command {
+func blameCommand(g *app.Global) *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "blame", Short: "Verify evidence of node misbehavior"})
 	var cluster string
 	verify := &cobra.Command{
@@ -82,9 +62,9 @@ evidence proves misbehavior and 12 if it does not. FILE may have up to 4 MiB.`,
 	return parent
 }
 
-func blameMembers(g *global, cluster string) (*config.Cluster, error) {
+func blameMembers(g *app.Global, cluster string) (*config.Cluster, error) {
 	if cluster == "" {
-		file := g.configFile()
+		file := g.ConfigFile()
 		if file == "" {
 			return nil, exit.With(exit.Config, errors.New("give --cluster FILE, or --config or TAE_CONFIG"))
 		}

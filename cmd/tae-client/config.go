@@ -5,20 +5,22 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/nodelist"
 )
 
-func configCommand(g *global) *cobra.Command {
+func configCommand(g *app.Global) *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "config", Short: "Show the configuration"})
-	parent.AddCommand(cli.SettingsCommand("show", "  tae-client config show --effective --config client.yaml", g.settings))
+	load := func() ([]config.Setting, error) { return settings(g) }
+	parent.AddCommand(cli.SettingsCommand("show", "  tae-client config show --effective --config client.yaml", load))
 	return parent
 }
 
 // settings returns the client's settings, with those that flags override.
-func (g *global) settings() ([]config.Setting, error) {
-	file, err := g.needConfigFile()
+func settings(g *app.Global) ([]config.Setting, error) {
+	file, err := g.NeedConfigFile()
 	if err != nil {
 		return nil, err
 	}
@@ -38,11 +40,11 @@ func (g *global) settings() ([]config.Setting, error) {
 	}
 	list := c.Settings(nodes.MinThreshold)
 	for i := range list {
-		if list[i].Name == "timeout" && g.timeout > 0 {
-			list[i].Value, list[i].From = g.timeout.String(), "--timeout"
+		if list[i].Name == "timeout" && g.Timeout > 0 {
+			list[i].Value, list[i].From = g.Timeout.String(), "--timeout"
 		}
-		if list[i].Name == "keyset" && g.keysetGiven {
-			list[i].Value, list[i].From = g.keyset, "--keyset"
+		if list[i].Name == "keyset" && g.KeysetGiven {
+			list[i].Value, list[i].From = g.Keyset, "--keyset"
 		}
 	}
 	return list, nil

@@ -8,11 +8,11 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/filetree"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/cli"
@@ -21,72 +21,15 @@ import (
 	"github.com/tae/tae/internal/sdk/armor"
 )
 
-// openInput opens the input file, or standard input.
-func openInput(args []string) (*os.File, error) {
-	if len(args) == 0 || args[0] == "-" {
-		return os.Stdin, nil
-	}
-	f, err := os.Open(args[0])
-	if err != nil {
-		return nil, err
-	}
-	if info, err := f.Stat(); err == nil && info.IsDir() {
-		f.Close()
-		return nil, exit.With(exit.Input, fmt.Errorf("%s is a directory", args[0]))
-	}
-	return f, nil
-}
-
-// settle is how long to wait after the end of a pipe for a signal that may have caused
-// it, and that is sent to one process of the pipeline after the other.
-const settle = 50 * time.Millisecond
-
-// wholeInput returns a reader of in that fails if the input pipe ends because a signal
-// ends the whole pipeline. Otherwise half of the data would pass for all. The signal may
-// be noticed only a moment after the end of the pipe; see settle. A pipe that has ended
-// before the command begins to read, as that of echo has, is not waited for.
-func wholeInput(ctx context.Context, in io.Reader) io.Reader {
-	if f, ok := in.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return in
-		}
-		if hungUp(f) {
-			return pipeInput{ctx, in, 0}
-		}
-	}
-	return pipeInput{ctx, in, settle}
-}
-
-type pipeInput struct {
-	ctx    context.Context
-	in     io.Reader
-	settle time.Duration
-}
-
-func (p pipeInput) Read(b []byte) (int, error) {
-	n, err := p.in.Read(b)
-	if err == io.EOF {
-		noticeSignals(p.ctx)
-		select {
-		case <-p.ctx.Done():
-		case <-time.After(p.settle):
-		}
-		if err := p.ctx.Err(); err != nil {
-			return n, err
-		}
-	}
-	return n, err
-}
-
 // encryptFlags are the flags of the encrypt command.
 type encryptFlags struct {
-	aad                   aadFlags
+	aad                   app.AADFlags
 	tree                  treeFlags
 	output, mode          string
 	armored, crossChecked bool
 }
 
-func encryptCommand(g *global) *cobra.Command {
+func encryptCommand(g *app.Global) *cobra.Command {
 	f := &encryptFlags{}
 	c := &cobra.Command{
 		Use:   "encrypt [FILE | --output-dir DIR PATH...]",
@@ -121,7 +64,7 @@ The last two read the input twice, and buffer a pipe in an encrypted temporary f
 			return f.run(c, g, args)
 		},
 	}
-	f.aad.add(c)
+	f.aad.Add(c)
 	c.Flags().StringVarP(&f.output, "output", "o", "", "output file, written atomically (default: standard output)")
 	f.tree.add(c)
 	c.Flags().BoolVar(&f.armored, "armor", false, "write ASCII-armored text")
@@ -131,23 +74,23 @@ The last two read the input twice, and buffer a pipe in an encrypted temporary f
 	return c
 }
 
-func (f *encryptFlags) run(c *cobra.Command, g *global, args []string) error {
+func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error {
 	if f.output == "" && !f.armored && cli.IsTerminal(c.OutOrStdout()) {
 		return exit.With(exit.Usage, errors.New("refusing to write binary output to a terminal; use -o FILE or --armor, or force it with -o -"))
 	}
-	aad, err := f.aad.read()
+	aad, err := f.aad.Read()
 	if err != nil {
 		return err
 	}
-	in, err := openInput(args)
+	in, err := app.OpenInput(args)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	if err := f.aad.checkSeparate(in); err != nil {
+	if err := f.aad.CheckSeparate(in); err != nil {
 		return err
 	}
-	out, err := g.output(c, f.output, output.Input(in).Replaceable())
+	out, err := g.Output(c, f.output, output.Input(in).Replaceable())
 	if err != nil {
 		return err
 	}
@@ -157,11 +100,11 @@ func (f *encryptFlags) run(c *cobra.Command, g *global, args []string) error {
 	}
 	defer cl.Close()
 	defer showProgress(c, in, f.output)()
-	return encrypt(c.Context(), k, wholeInput(c.Context(), in), out, f.armored, aad)
+	return encrypt(c.Context(), k, app.WholeInput(c.Context(), in), out, f.armored, aad)
 }
 
-func (f *encryptFlags) runTree(c *cobra.Command, g *global, args []string) error {
-	aad, err := f.aad.read()
+func (f *encryptFlags) runTree(c *cobra.Command, g *app.Global, args []string) error {
+	aad, err := f.aad.Read()
 	if err != nil {
 		return err
 	}
@@ -182,12 +125,12 @@ func (f *encryptFlags) runTree(c *cobra.Command, g *global, args []string) error
 }
 
 // open returns a client, which the caller closes, and the keyset as the flags set it up.
-func (f *encryptFlags) open(c *cobra.Command, g *global) (*client.Client, *client.Keyset, error) {
-	cl, err := g.open(c.Context(), client.WithLogger(slog.New(warningHandler{out: c.ErrOrStderr()})))
+func (f *encryptFlags) open(c *cobra.Command, g *app.Global) (*client.Client, *client.Keyset, error) {
+	cl, err := g.Open(c.Context(), client.WithLogger(slog.New(app.WarningHandler{Out: c.ErrOrStderr()})))
 	if err != nil {
 		return nil, nil, err
 	}
-	k := cl.Keyset(g.keyset)
+	k := cl.Keyset(g.Keyset)
 	if f.crossChecked {
 		k = k.CrossChecked()
 	}

@@ -2,11 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"io"
-	"os"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -28,34 +23,5 @@ func TestTextOnly(t *testing.T) {
 		if _, err := w.Write([]byte(bad)); err == nil {
 			t.Errorf("%q reaches the terminal", bad)
 		}
-	}
-}
-
-func TestWholeInputWaitsOnlyForOpenPipes(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("pipes cannot be polled")
-	}
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	if _, err := w.WriteString("data"); err != nil {
-		t.Fatal(err)
-	}
-	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
-	open := wholeInput(ctx, r).(pipeInput)
-	w.Close()
-	ended := wholeInput(ctx, r).(pipeInput)
-	if open.settle != settle || ended.settle != 0 {
-		t.Errorf("waits %v for an open pipe and %v for one that has ended", open.settle, ended.settle)
-	}
-	if got, err := io.ReadAll(ended); string(got) != "data" || err != nil {
-		t.Errorf("%q, %v", got, err)
-	}
-	interrupt()
-	if _, err := io.ReadAll(ended); !errors.Is(err, context.Canceled) {
-		t.Errorf("after a signal: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
@@ -19,7 +20,7 @@ import (
 
 // dataKeyFlags are the flags of the datakey command.
 type dataKeyFlags struct {
-	aad         aadFlags
+	aad         app.AADFlags
 	bits        int
 	output      string
 	wrapped     string
@@ -28,7 +29,7 @@ type dataKeyFlags struct {
 	json        bool
 }
 
-func dataKeyCommand(g *global) *cobra.Command {
+func dataKeyCommand(g *app.Global) *cobra.Command {
 	f := &dataKeyFlags{}
 	c := &cobra.Command{
 		Use:   "datakey {-o FILE | --json | --wrapped-only}",
@@ -48,7 +49,7 @@ replaced, since it may be the only copy of another key; a FIFO is written direct
 			if err := f.check(cli.IsTerminal(c.OutOrStdout())); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			aad, err := f.aad.read()
+			aad, err := f.aad.Read()
 			if err != nil {
 				return err
 			}
@@ -56,24 +57,24 @@ replaced, since it may be the only copy of another key; a FIFO is written direct
 			if err != nil {
 				return err
 			}
-			cl, err := g.open(c.Context())
+			cl, err := g.Open(c.Context())
 			if err != nil {
 				return err
 			}
 			defer cl.Close()
-			d, err := cl.Keyset(g.keyset).DataKey(c.Context(), f.bits/8, aad)
+			d, err := cl.Keyset(g.Keyset).DataKey(c.Context(), f.bits/8, aad)
 			if err != nil {
 				return err
 			}
 			defer d.Wipe()
 			if len(d.Wrapped) > client.WrappedKeyLimit {
 				cli.Warnf(c.ErrOrStderr(), "the wrapped key has %d bytes, since every object of keyset %s carries a tag per key; common envelope formats take at most %d",
-					len(d.Wrapped), g.keyset, client.WrappedKeyLimit)
+					len(d.Wrapped), g.Keyset, client.WrappedKeyLimit)
 			}
-			return f.write(out, wrappedOut, g.keyset, d)
+			return f.write(out, wrappedOut, g.Keyset, d)
 		},
 	}
-	f.aad.add(c)
+	f.aad.Add(c)
 	c.Flags().IntVar(&f.bits, "bits", 256, "key size in bits: 128, 256 or 512")
 	c.Flags().StringVarP(&f.output, "output", "o", "", "file for the plaintext key, or for the output of --json or --wrapped-only")
 	c.Flags().StringVar(&f.wrapped, "wrapped", "", "file for the wrapped key (default: standard output)")
@@ -109,11 +110,11 @@ func (f *dataKeyFlags) check(terminal bool) error {
 }
 
 // targets returns the destinations of -o and, if it is written separately, of the wrapped key.
-func (f *dataKeyFlags) targets(c *cobra.Command, g *global) (out, wrappedOut *output.Target, err error) {
-	if out, err = g.output(c, f.output); err != nil || f.json || f.wrappedOnly {
+func (f *dataKeyFlags) targets(c *cobra.Command, g *app.Global) (out, wrappedOut *output.Target, err error) {
+	if out, err = g.Output(c, f.output); err != nil || f.json || f.wrappedOnly {
 		return out, nil, err
 	}
-	if wrappedOut, err = g.output(c, f.wrapped); err == nil && out.Same(wrappedOut) {
+	if wrappedOut, err = g.Output(c, f.wrapped); err == nil && out.Same(wrappedOut) {
 		err = exit.With(exit.Usage, errors.New("the plaintext key and the wrapped key would go to the same stream; give --wrapped another file"))
 	}
 	return out, wrappedOut, err

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/filetree"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/agent/transit"
@@ -25,14 +26,14 @@ import (
 
 // decryptFlags are the flags of the decrypt command.
 type decryptFlags struct {
-	aad       aadFlags
+	aad       app.AADFlags
 	context   []byte
 	tree      treeFlags
 	output    string
 	anyKeyset bool
 }
 
-func decryptCommand(g *global) *cobra.Command {
+func decryptCommand(g *app.Global) *cobra.Command {
 	f := &decryptFlags{}
 	c := &cobra.Command{
 		Use:   "decrypt [FILE | --output-dir DIR PATH...]",
@@ -59,7 +60,7 @@ keyset that this client may use; do not pass it where the keyset separates tenan
 			if f.anyKeyset && c.Flags().Changed("keyset") {
 				return exit.With(exit.Usage, errors.New("--keyset and --any-keyset cannot be used together"))
 			}
-			aad, err := f.aad.read()
+			aad, err := f.aad.Read()
 			if err != nil {
 				return err
 			}
@@ -70,7 +71,7 @@ keyset that this client may use; do not pass it where the keyset separates tenan
 			return d.run(c, args)
 		},
 	}
-	f.aad.add(c)
+	f.aad.Add(c)
 	c.Flags().BytesBase64Var(&f.context, "context", nil, "the context that the agent was given, in `BASE64`")
 	c.Flags().StringVarP(&f.output, "output", "o", "", "output file, written atomically once authenticated (default: standard output)")
 	f.tree.add(c)
@@ -81,20 +82,20 @@ keyset that this client may use; do not pass it where the keyset separates tenan
 // A decrypter decrypts the inputs of one command, concurrently once it has its client.
 type decrypter struct {
 	flags *decryptFlags
-	g     *global
+	g     *app.Global
 	aad   []byte
 	notes io.Writer
 	cl    *client.Client
-	names keysetNames
+	names app.KeysetNames
 }
 
 func (d *decrypter) run(c *cobra.Command, args []string) error {
-	in, err := openInput(args)
+	in, err := app.OpenInput(args)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := d.g.output(c, d.flags.output, output.Input(in).Replaceable())
+	out, err := d.g.Output(c, d.flags.output, output.Input(in).Replaceable())
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (d *decrypter) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if d.cl, err = d.g.open(c.Context()); err != nil {
+	if d.cl, err = d.g.Open(c.Context()); err != nil {
 		return err
 	}
 	defer d.cl.Close()
@@ -119,17 +120,17 @@ func (d *decrypter) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(d.notes, "encrypted by", authorText(d.cl, author))
+	fmt.Fprintln(d.notes, "encrypted by", app.AuthorText(d.cl, author))
 	return nil
 }
 
 func (d *decrypter) runTree(c *cobra.Command, args []string) (err error) {
-	if d.cl, err = d.g.open(c.Context()); err != nil {
+	if d.cl, err = d.g.Open(c.Context()); err != nil {
 		return err
 	}
 	defer d.cl.Close()
 	if !d.flags.anyKeyset {
-		if _, err := d.cl.Keyset(d.g.keyset).Info(c.Context()); err != nil { // once, instead of for every file
+		if _, err := d.cl.Keyset(d.g.Keyset).Info(c.Context()); err != nil { // once, instead of for every file
 			return err
 		}
 	}
@@ -172,7 +173,7 @@ func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) 
 	if err != nil {
 		return author, err
 	}
-	keyset, ownKeyset := d.g.keyset, d.names.of(ctx, d.cl, info.Keyset)
+	keyset, ownKeyset := d.g.Keyset, d.names.Of(ctx, d.cl, info.Keyset)
 	if d.flags.anyKeyset {
 		if keyset, err = ownKeyset(); err != nil {
 			return author, err
@@ -181,7 +182,7 @@ func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) 
 	}
 	r, err := d.cl.Keyset(keyset).DecryptReader(ctx, io.MultiReader(&header, src), aad)
 	if err != nil {
-		return author, d.explain(explainKeysetBy(err, keyset, ownKeyset), src, info)
+		return author, d.explain(app.ExplainKeysetBy(err, keyset, ownKeyset), src, info)
 	}
 	if src.valueSize > 0 {
 		err = transit.CopyVerified(w, r, src.valueSize)
@@ -203,19 +204,10 @@ func (d *decrypter) explain(err error, src storedObject, info *client.Info) erro
 	case src.valueSize > 0:
 		err = fmt.Errorf("%w\nhint: no context was given; if the value was encrypted with one, pass it with --context", err)
 	}
-	if err = d.flags.aad.explain(err, d.aad); info.Mode == protocol.ModeLayered.String() {
+	if err = d.flags.aad.Explain(err, d.aad); info.Mode == protocol.ModeLayered.String() {
 		err = fmt.Errorf("%w\nhint: if this layered object was rotated while it was cut into parts, `tae-client repair` restores it", err)
 	}
 	return err
-}
-
-// authorText returns the name and public key of an author.
-func authorText(cl *client.Client, author [32]byte) string {
-	key := config.PublicKey(author).String()
-	if name := cl.NameOf(author); name != "" {
-		return name + ", " + key
-	}
-	return key + ", which the cluster file does not name"
 }
 
 // textOnly refuses to write binary data to a terminal.

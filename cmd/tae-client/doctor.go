@@ -3,11 +3,12 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/doctor"
 )
 
-func doctorCommand(g *global) *cobra.Command {
+func doctorCommand(g *app.Global) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "doctor",
@@ -17,7 +18,7 @@ nodes serve their keysets. Each check prints ok, warn or fail, with a remedy. Li
 client, it stores a node list that it learns. The exit code is 4 if a check fails.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			file, err := g.needConfigFile()
+			file, err := g.NeedConfigFile()
 			if err != nil {
 				return err
 			}

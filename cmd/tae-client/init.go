@@ -7,13 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/p2p"
 )
 
-func initCommand(g *global) *cobra.Command {
+func initCommand(g *app.Global) *cobra.Command {
 	var dir, name, clusterFile string
 	c := &cobra.Command{
 		Use:   "init --name NAME {NODE.pub... | --cluster FILE}",
@@ -26,14 +27,14 @@ client's defaults. Each operator then runs "tae-node client add NAME.pub".`,
 			if err := config.CheckName(name); err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("--name: %w", err))
 			}
-			if g.timeout < 0 {
+			if g.Timeout < 0 {
 				return exit.With(exit.Usage, errors.New("--timeout must not be negative"))
 			}
 			cluster, err := clusterToJoin(clusterFile, nodes)
 			if err != nil {
 				return err
 			}
-			key, err := config.InitClient(dir, name, cluster, config.Client{Keyset: g.keyset, Timeout: config.Duration(g.timeout)})
+			key, err := config.InitClient(dir, name, cluster, config.Client{Keyset: g.Keyset, Timeout: config.Duration(g.Timeout)})
 			if err != nil {
 				return err
 			}

@@ -11,12 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/cmd/tae-client/internal/computecmd"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/cmd/tae-client/internal/volumecmd"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/protocol"
 )
 
-func inspectObjectCommand(g *global) *cobra.Command {
+func inspectObjectCommand(g *app.Global) *cobra.Command {
 	var asJSON, resolve bool
 	c := &cobra.Command{
 		Use:   "inspect [FILE]",
@@ -30,9 +33,9 @@ the identity to "tae-node client grant" to let a client decrypt this object alon
 The input may also be one "vault:vN:" value from the agent. A header does not depend on the
 context, so --context is accepted but not checked.`,
 		Example: "  tae-client inspect backup.tae\n  tae-client inspect --resolve --json backup.tae",
-		Args:    optionalInput,
+		Args:    app.OptionalInput,
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := openInput(args)
+			in, err := app.OpenInput(args)
 			if err != nil {
 				return err
 			}
@@ -49,20 +52,20 @@ context, so --context is accepted but not checked.`,
 				fmt.Fprintln(cli.Notes(c), "note: the context was not checked; only `tae-client decrypt --context` can do that")
 			}
 			if resolve {
-				cl, err := g.open(c.Context())
+				cl, err := g.Open(c.Context())
 				if err != nil {
 					return err
 				}
 				defer cl.Close()
-				id, name := report.keyset()
-				if *name, err = keysetName(c.Context(), cl, id); err != nil {
+				id, name := report.KeysetFields()
+				if *name, err = app.KeysetName(c.Context(), cl, id); err != nil {
 					return err
 				}
 			}
 			if asJSON {
 				return out.Write(func(w io.Writer) error { return cli.PrintJSON(w, report) })
 			}
-			return out.Write(report.print)
+			return out.Write(report.Print)
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
@@ -71,18 +74,11 @@ context, so --context is accepted but not checked.`,
 	return c
 }
 
-// A headerReport is what inspect prints, as text or as JSON.
-type headerReport interface {
-	// keyset returns the keyset's ID and the field that --resolve fills.
-	keyset() (id string, name *string)
-	print(io.Writer) error
-}
-
 // inspectors read the formats other than objects. For a format that is not its own, an
 // inspector returns nil, nil and consumes nothing of stream, which reads from file.
-var inspectors = []func(file *os.File, stream *bufio.Reader) (headerReport, error){inspectTable, inspectVolume}
+var inspectors = []func(file *os.File, stream *bufio.Reader) (app.HeaderReport, error){computecmd.Inspect, volumecmd.Inspect}
 
-func inspectAnyFormat(file *os.File) (headerReport, error) {
+func inspectAnyFormat(file *os.File) (app.HeaderReport, error) {
 	stream := bufio.NewReader(file)
 	for _, inspector := range inspectors {
 		if report, err := inspector(file, stream); report != nil || err != nil {
@@ -129,9 +125,9 @@ func inspect(in io.Reader) (*inspection, error) {
 	}, nil
 }
 
-func (r *inspection) keyset() (string, *string) { return r.Keyset, &r.KeysetName }
+func (r *inspection) KeysetFields() (string, *string) { return r.Keyset, &r.KeysetName }
 
-func (r *inspection) print(out io.Writer) error {
+func (r *inspection) Print(out io.Writer) error {
 	keyset := r.Keyset
 	if r.KeysetName != "" {
 		keyset += " (" + r.KeysetName + ")"

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
@@ -23,11 +24,11 @@ import (
 
 // repairFlags are the flags of the repair command.
 type repairFlags struct {
-	aad    aadFlags
+	aad    app.AADFlags
 	output string
 }
 
-func repairCommand(g *global) *cobra.Command {
+func repairCommand(g *app.Global) *cobra.Command {
 	f := &repairFlags{}
 	c := &cobra.Command{
 		Use:   "repair -o OUT PART...",
@@ -42,16 +43,16 @@ first part, but none of the earlier epochs.`,
 		Args:    cobra.ArbitraryArgs,
 		RunE:    func(c *cobra.Command, args []string) error { return f.run(c, g, args) },
 	}
-	f.aad.add(c)
+	f.aad.Add(c)
 	c.Flags().StringVarP(&f.output, "output", "o", "", "file for the restored object, written atomically once authenticated")
 	return c
 }
 
-func (f *repairFlags) run(c *cobra.Command, g *global, names []string) error {
+func (f *repairFlags) run(c *cobra.Command, g *app.Global, names []string) error {
 	if len(names) == 0 {
 		return exit.With(exit.Usage, errors.New("give the parts of the object, in order"))
 	}
-	aad, err := f.aad.read()
+	aad, err := f.aad.Read()
 	if err != nil {
 		return err
 	}
@@ -70,20 +71,20 @@ func (f *repairFlags) run(c *cobra.Command, g *global, names []string) error {
 	if err != nil {
 		return fmt.Errorf("%s must be the first part: %w", names[0], err)
 	}
-	cl, err := g.open(c.Context())
+	cl, err := g.Open(c.Context())
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	var seams []repair.Seam
 	err = out.Write(output.Pipelined(func(w io.Writer) (err error) {
-		seams, err = inner.Of(cl).Repair(c.Context(), g.keyset, w, io.MultiReader(&header, src), aad)
-		return explainKeyset(c.Context(), cl, err, g.keyset, info.Keyset)
+		seams, err = inner.Of(cl).Repair(c.Context(), g.Keyset, w, io.MultiReader(&header, src), aad)
+		return app.ExplainKeyset(c.Context(), cl, err, g.Keyset, info.Keyset)
 	}))
 	if _, located := errors.AsType[*repair.ChunkError](err); located {
 		return err
 	} else if err != nil {
-		return f.aad.explain(err, aad)
+		return f.aad.Explain(err, aad)
 	}
 	for _, s := range seams {
 		fmt.Fprintf(cli.Notes(c), "missing layers added from about byte %d on: %d\n", s.Offset, s.Layers)
@@ -94,7 +95,7 @@ func (f *repairFlags) run(c *cobra.Command, g *global, names []string) error {
 	return nil
 }
 
-func (f *repairFlags) target(c *cobra.Command, g *global, parts []string) (*output.Target, error) {
+func (f *repairFlags) target(c *cobra.Command, g *app.Global, parts []string) (*output.Target, error) {
 	var inputs []output.Dependency
 	for _, name := range parts {
 		if _, err := os.Stat(name); err != nil {
@@ -102,7 +103,7 @@ func (f *repairFlags) target(c *cobra.Command, g *global, parts []string) (*outp
 		}
 		inputs = append(inputs, output.File("input", name))
 	}
-	out, err := g.output(c, f.output, inputs...)
+	out, err := g.Output(c, f.output, inputs...)
 	if err == nil && !out.Atomic() {
 		err = exit.With(exit.Usage, errors.New("give a regular file with -o, so that nothing appears before it is authenticated"))
 	}

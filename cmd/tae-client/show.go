@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/margin"
@@ -68,7 +69,7 @@ type keysetOutput struct {
 // disabled reports whether operators have stopped the keyset on purpose.
 func (k *keysetOutput) disabled() bool { return k.disabledAt > k.N-k.T }
 
-func statusCommand(g *global) *cobra.Command {
+func statusCommand(g *app.Global) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "status",
@@ -83,7 +84,7 @@ or this client does not accept its certificate. Certificates are verified; the r
 self-reported.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			cl, err := g.open(c.Context())
+			cl, err := g.Open(c.Context())
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,257 @@
+// Package agentcmd has the commands "agent" and "migrate".
+package agentcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/agent"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/base/heapfloor"
+	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+)
+
+const (
+	// agentLogDelay is how long a log line may wait to share a write with others.
+	agentLogDelay = 100 * time.Millisecond
+	// agentHeapFloor is in bytes; see package heapfloor.
+	agentHeapFloor = 32 << 20
+)
+
+// agentFlags are the flags of the agent command that need processing.
+type agentFlags struct {
+	cfg     agent.Config
+	socket  string
+	group   string
+	listen  string
+	token   string
+	tlsCert string
+	tlsKey  string
+	authors []string
+	metrics string
+	vault   migrate.VaultConfig
+}
+
+func Command(g *app.Global) *cobra.Command {
+	f := &agentFlags{vault: migrate.VaultConfig{Getenv: os.Getenv}}
+	c := &cobra.Command{
+		Use:   "agent {--socket PATH | --listen 127.0.0.1:PORT --token-file FILE}",
+		Short: "Serve the transit HTTP API of Vault and OpenBao to applications on this machine",
+		Long: `Serve the HTTP API of the Vault and OpenBao transit engine to local applications:
+encrypt, decrypt, rewrap, datakey, batches, key metadata and health. Key names are keyset
+names. Plaintext never leaves this machine. docs/agent.md lists the differences.
+
+Every caller gets the permissions of the agent's client key. Only its owner can use the
+Unix socket (mode 0600), and the members of --socket-group. On loopback, callers must
+present the token in --token-file, which is generated if it does not exist.
+
+With --vault-token-file, ciphertexts that Vault made are decrypted by the Vault at
+VAULT_ADDR, and rewrap converts them. See docs/migration.md.
+
+SIGHUP reloads the tokens, the TLS certificates, and the client's configuration and key.`,
+		Example: `  tae-client agent --socket /run/app/transit.sock --serve orders
+  tae-client agent --listen 127.0.0.1:8200 --token-file token
+  curl -H "X-Vault-Token: $(cat token)" -d '{"plaintext":"bQ=="}' http://127.0.0.1:8200/v1/transit/encrypt/orders`,
+		Args: cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if f.socket == "" && f.listen == "" {
+				return exit.With(exit.Usage, errors.New("give --socket PATH, or --listen 127.0.0.1:PORT and --token-file FILE"))
+			}
+			if (f.listen == "") != (f.token == "") {
+				return exit.With(exit.Usage, errors.New("--listen and --token-file go together"))
+			}
+			if (f.tlsCert == "") != (f.tlsKey == "") || f.tlsCert != "" && f.listen == "" {
+				return exit.With(exit.Usage, errors.New("--tls-cert-file and --tls-key-file go together, and need --listen"))
+			}
+			if f.group != "" && f.socket == "" {
+				return exit.With(exit.Usage, errors.New("--socket-group needs --socket"))
+			}
+			if f.vault.TokenFile == "" && slices.ContainsFunc([]string{"vault-token-file", "vault-key-name", "vault-mount", "allow-http"}, c.Flags().Changed) {
+				return exit.With(exit.Usage, errors.New("to pass ciphertexts to Vault, give --vault-token-file FILE"))
+			}
+			// Otherwise the right to decrypt under any keyset would open that key's values.
+			if f.vault.Key != "" && len(f.cfg.Keysets) != 1 {
+				return exit.With(exit.Usage, errors.New("--vault-key-name needs --serve with the one keyset that replaces the key"))
+			}
+			return f.run(c, g)
+		},
+	}
+	fl := c.Flags()
+	fl.StringVar(&f.socket, "socket", "", "Unix socket to serve on, mode 0600")
+	fl.StringVar(&f.group, "socket-group", "", "let this `GROUP`, by name or number, use the socket too: mode 0660")
+	fl.StringVar(&f.listen, "listen", "", "loopback address to listen on")
+	fl.StringVar(&f.token, "token-file", "", "file with the token for --listen")
+	fl.StringVar(&f.tlsCert, "tls-cert-file", "", "PEM certificate chain; makes --listen serve HTTPS")
+	fl.StringVar(&f.tlsKey, "tls-key-file", "", "PEM private key for --tls-cert-file")
+	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
+	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
+	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
+	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`")
+	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key in Vault (default: that of the keyset)")
+	fl.StringVar(&f.vault.Mount, "vault-mount", "", "mount `PATH` of the transit engine in Vault (default: that of --mount)")
+	fl.BoolVar(&f.vault.AllowHTTP, "allow-http", false, "accept a VAULT_ADDR without TLS beyond loopback")
+	fl.StringSliceVar(&f.authors, "column-author", nil, "also trust the index keys of encrypted columns made by these `CLIENTS`, by name or public key")
+	fl.Int64Var(&f.cfg.MaxBody, "max-body", agent.DefaultMaxBody, "maximum request size, such as 16MiB")
+	cli.AcceptSizes(fl.Lookup("max-body"))
+	fl.IntVar(&f.cfg.MaxBatch, "max-batch", 0, "maximum number of items in a batch (default: as many as fit in a request)")
+	fl.Int64Var(&f.cfg.MaxMemory, "max-memory", agent.DefaultMaxMemory, "memory that large requests share; further ones wait")
+	cli.AcceptSizes(fl.Lookup("max-memory"))
+	fl.IntVar(&f.cfg.InFlight, "in-flight", agent.DefaultInFlight, "maximum concurrent requests; further ones wait")
+	fl.IntVar(&f.cfg.Queue, "queue", agent.DefaultQueue, "maximum waiting requests; further ones get status 429")
+	return c
+}
+
+func (f *agentFlags) run(c *cobra.Command, g *app.Global) error {
+	hangups := cli.Hangups()
+	ctx, level := c.Context(), slog.LevelInfo
+	if cli.Quiet(c) { // then there is no line for each request
+		level = slog.LevelWarn
+	}
+	listeners, err := f.listeners()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		for _, l := range listeners {
+			_ = l.Close()
+		}
+	}()
+	vault, err := f.forwarder(ctx, listeners)
+	if err != nil {
+		return err
+	}
+	stderr := cli.NewLogWriter(c.ErrOrStderr())
+	defer stderr.Close()
+	log := &zapcore.BufferedWriteSyncer{WS: zapcore.AddSync(stderr), FlushInterval: agentLogDelay}
+	defer log.Stop()
+	f.cfg.Logger, f.cfg.LogDropped = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})), stderr.Dropped
+	opts := []client.Option{client.WithLogger(f.cfg.Logger), app.KeepEvidence(g.Evidence, stderr)}
+	if g.Receipts != "" {
+		opts = append(opts, app.KeepReceipts(g.Receipts, stderr))
+	}
+	cl, err := g.Open(ctx, opts...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	f.cfg.Client, f.cfg.Timeout, f.cfg.Version = cl, g.Timeout, strings.TrimSpace(cli.Software())
+	a, err := agent.New(f.cfg)
+	if err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	defer a.Close()
+	a.SetVault(vault)
+	a.ServeColumns(app.TrimNames(f.authors))
+	if f.metrics != "" {
+		stop, err := a.EnableMetrics().Listen(f.metrics, f.cfg.Logger)
+		if err != nil {
+			return exit.With(exit.Config, err)
+		}
+		defer stop()
+	}
+	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error {
+		return errors.Join(f.reloadToken(a), f.reloadTLS(a), f.reloadVault(ctx, a), a.ReloadClient(ctx))
+	})
+	defer heapfloor.Hold(agentHeapFloor)()
+	cli.EndsItself(ctx)
+	return a.Serve(ctx, listeners...)
+}
+
+// listeners opens all listeners before anything else, so that the user sees at once if
+// the agent cannot serve.
+func (f *agentFlags) listeners() (list []agent.Listener, err error) {
+	if f.socket != "" {
+		l, err := osutil.ListenUnixGroup(f.socket, f.group)
+		if err != nil {
+			return nil, exit.With(exit.Config, err)
+		}
+		list = append(list, agent.Listener{Listener: l})
+	}
+	if f.listen == "" {
+		return list, nil
+	}
+	l, err := f.loopback()
+	if err == nil {
+		return append(list, l), nil
+	}
+	for _, l := range list {
+		err = errors.Join(err, l.Close())
+	}
+	return nil, err
+}
+
+func (f *agentFlags) loopback() (l agent.Listener, err error) {
+	if f.tlsCert != "" {
+		if l.TLS, err = agent.LoadTLS(f.tlsCert, f.tlsKey); err != nil {
+			return l, err
+		}
+	}
+	token, err := agent.LoadToken(f.token)
+	if err != nil {
+		return l, err
+	}
+	l.Token = &token
+	l.Listener, err = agent.ListenLoopback(f.listen)
+	return l, err
+}
+
+// forwarder returns nil without --vault-token-file. The environment alone enables nothing, since
+// the agent often shares it with its callers, whose VAULT_ADDR names the agent.
+func (f *agentFlags) forwarder(ctx context.Context, listeners []agent.Listener) (*migrate.Forwarder, error) {
+	c := f.vault
+	if c.TokenFile == "" {
+		return nil, nil
+	}
+	c.Mount = cmp.Or(c.Mount, f.cfg.Mount, agent.DefaultMount)
+	vault, err := migrate.NewForwarder(c)
+	for _, l := range listeners {
+		if own, ok := l.Addr().(*net.TCPAddr); ok && err == nil {
+			err = vault.CheckNotAt(ctx, own)
+		}
+	}
+	return vault, err
+}
+
+func (f *agentFlags) reloadVault(ctx context.Context, a *agent.Agent) error {
+	vault, err := f.forwarder(ctx, nil) // the address cannot have changed
+	if err == nil {
+		a.SetVault(vault)
+	}
+	return err
+}
+
+func (f *agentFlags) reloadToken(a *agent.Agent) error {
+	if f.token == "" {
+		return nil
+	}
+	token, err := agent.LoadToken(f.token)
+	if err == nil {
+		a.SetToken(token)
+	}
+	return err
+}
+
+func (f *agentFlags) reloadTLS(a *agent.Agent) error {
+	if f.tlsCert == "" {
+		return nil
+	}
+	config, err := agent.LoadTLS(f.tlsCert, f.tlsKey)
+	if err == nil {
+		a.SetTLS(config)
+	}
+	return err
+}

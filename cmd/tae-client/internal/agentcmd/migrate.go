@@ -1,0 +1,197 @@
+package agentcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/cmd/tae-client/internal/rotatecmd"
+	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+)
+
+const migrateProgressEvery = 10 * time.Second
+
+func MigrateCommand(g *app.Global) *cobra.Command {
+	c := cli.Group(&cobra.Command{Use: "migrate", Short: "Convert the ciphertexts of another system"})
+	c.AddCommand(migrateTransitCommand(g))
+	return c
+}
+
+type migrateFlags struct {
+	vault                    migrate.VaultConfig
+	cfg                      migrate.Config
+	sql                      rotatecmd.SQLFlags
+	contextColumn, aadColumn string
+	out, field               string
+	json                     bool
+}
+
+func migrateTransitCommand(g *app.Global) *cobra.Command {
+	f := &migrateFlags{vault: migrate.VaultConfig{Getenv: os.Getenv}}
+	c := &cobra.Command{
+		Use:   "transit --vault-key-name NAME {[FILE] [-o FILE] | --db URL --table TABLE --column COLUMN}",
+		Short: "Decrypt at Vault or OpenBao and encrypt for the agent",
+		Long: `Replace transit ciphertexts in JSON Lines or in a database column with ones that
+tae-client agent decrypts. Plaintext is never written to disk. A value that fails is
+reported and left unchanged (exit code 20). To resume, run the same command again.
+
+The server is set by VAULT_ADDR, VAULT_TOKEN, VAULT_NAMESPACE, VAULT_CACERT,
+VAULT_TLS_SERVER_NAME, VAULT_CLIENT_CERT and VAULT_CLIENT_KEY.
+
+Give exactly the context and associated data that the application sends. A line can set
+its own in the base64 fields context and associated_data. See docs/migration.md.`,
+		Example: `  tae-client migrate transit --vault-key-name orders --keyset orders old.jsonl -o new.jsonl
+  tae-client migrate transit --vault-key-name orders --keyset orders --db env:DATABASE_URL --table orders --column card`,
+		Args: app.OptionalInput,
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.check(c, args); err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			return f.run(c, g, args)
+		},
+	}
+	fl := c.Flags()
+	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key")
+	fl.StringVar(&f.vault.Mount, "vault-mount", "transit", "mount `PATH` of the transit engine")
+	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "`FILE` with the Vault token (default: $VAULT_TOKEN)")
+	fl.BoolVar(&f.vault.AllowHTTP, "allow-http", false, "accept a VAULT_ADDR without TLS beyond loopback")
+	fl.StringVarP(&f.out, "output", "o", "", "output `FILE`, which may be the input (default: standard output)")
+	fl.StringVar(&f.field, "field", "ciphertext", "`NAME` of the JSON field that holds the ciphertext")
+	fl.BytesBase64Var(&f.cfg.Binding.Context, "context", nil, "context of all values, in `BASE64`")
+	fl.BytesBase64Var(&f.cfg.Binding.AAD, "associated-data", nil, "associated data of all values, in `BASE64`")
+	fl.StringVar(&f.contextColumn, "context-column", "", "with --db: `COLUMN` with each row's context, not in base64")
+	fl.StringVar(&f.aadColumn, "associated-data-column", "", "with --db: `COLUMN` with each row's associated data, not in base64")
+	fl.BoolVar(&f.cfg.NoVerify, "no-verify", false, "do not cross-check 2t-1 nodes; one Byzantine node can then destroy values")
+	fl.BoolVar(&f.cfg.DryRun, "dry-run", false, "decrypt and encrypt, but write nothing")
+	fl.BoolVar(&f.json, "json", false, "print the summary as JSON")
+	f.sql.Add(c)
+	return c
+}
+
+func (f *migrateFlags) check(c *cobra.Command, args []string) error {
+	database, given := f.sql.Given(), c.Flags().Changed
+	switch {
+	case f.vault.Key == "":
+		return errors.New("give the name of the transit key with --vault-key-name")
+	case database && (len(args) > 0 || given("output") || given("field")):
+		return errors.New("a column is migrated in place; FILE, -o and --field are for JSON Lines")
+	case !database && f.contextColumn+f.aadColumn != "":
+		return errors.New("--context-column and --associated-data-column need --db")
+	case given("context") && f.contextColumn != "", given("associated-data") && f.aadColumn != "":
+		return errors.New("give a context or associated data either as a value or as a column")
+	case len(f.sql.Columns) == 1 && (strings.EqualFold(f.sql.Columns[0], f.contextColumn) || strings.EqualFold(f.sql.Columns[0], f.aadColumn)) && f.sql.Columns[0] != "":
+		return errors.New("the migrated column cannot be its own context or associated data")
+	case f.json && !database && !f.cfg.DryRun && cmp.Or(f.out, "-") == "-":
+		return errors.New("--json needs -o FILE, since both would go to standard output")
+	}
+	return nil
+}
+
+func (f *migrateFlags) run(c *cobra.Command, g *app.Global, args []string) (err error) {
+	if f.cfg.From, err = migrate.NewVault(f.vault); err != nil {
+		return err
+	}
+	cl, err := g.Open(c.Context())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	f.cfg.To = cl.Keyset(g.Keyset)
+	f.cfg.Failed = func(err error) { fmt.Fprintln(c.ErrOrStderr(), err) }
+	shown := time.Now()
+	f.cfg.Progress = func(s migrate.Summary) {
+		if time.Since(shown) >= migrateProgressEvery {
+			shown = time.Now()
+			fmt.Fprintln(cli.Notes(c), "so far:", s)
+		}
+	}
+	m, err := migrate.New(c.Context(), f.cfg)
+	if err != nil {
+		return err
+	}
+	if f.sql.Given() {
+		err = f.column(c, m)
+	} else {
+		err = f.lines(c, g, m, args)
+	}
+	return f.report(c, m.Summary, err)
+}
+
+func (f *migrateFlags) column(c *cobra.Command, m *migrate.Migration) error {
+	ctx := c.Context()
+	source := f.sql.Source
+	source.FireTriggers = true // no check would find the Vault ciphertexts in a copy that missed its update
+	store, db, err := source.OpenColumn(ctx, f.sql.DB, func(err error) { cli.Warnf(c.ErrOrStderr(), "%v", err) })
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	contexts, contextErr := migrate.ColumnLookup(store, f.contextColumn)
+	aads, aadErr := migrate.ColumnLookup(store, f.aadColumn)
+	if err := cmp.Or(contextErr, aadErr); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	if err := store.Announce(ctx, ""); err != nil {
+		return err
+	}
+	return m.Column(ctx, migrate.Column{Store: store, Context: contexts, AAD: aads})
+}
+
+func (f *migrateFlags) lines(c *cobra.Command, g *app.Global, m *migrate.Migration, args []string) (err error) {
+	in, err := app.OpenInput(args)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := g.Output(c, f.out, output.Input(in).Replaceable(), output.File("Vault token", f.vault.TokenFile),
+		output.File("Vault client key", os.Getenv("VAULT_CLIENT_KEY")))
+	if err != nil {
+		return err
+	}
+	var journal *migrate.Journal
+	write := func(w io.Writer) error {
+		return m.Lines(c.Context(), w, app.WholeInput(c.Context(), in), f.field, journal)
+	}
+	if f.cfg.DryRun {
+		return write(io.Discard)
+	}
+	if out.Atomic() {
+		if journal, err = m.OpenJournal(f.out + ".journal"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, journal.Close(err != nil || m.Summary.Failed > 0)) }()
+	}
+	return out.WriteSecret(write) // leaves no temporary file after a kill
+}
+
+func (f *migrateFlags) report(c *cobra.Command, s migrate.Summary, err error) error {
+	switch {
+	case err != nil && s.Migrated > 0 && !f.cfg.DryRun:
+		return fmt.Errorf("%w\nstopped at %v; run the same command again to finish", err, s)
+	case err != nil:
+		return err
+	case f.json:
+		err = cli.PrintJSON(c.OutOrStdout(), s)
+	case f.cfg.DryRun:
+		fmt.Fprintln(cli.Notes(c), "dry run, nothing written:", s)
+	default:
+		fmt.Fprintln(cli.Notes(c), s)
+	}
+	if s.Migrated+s.Current+s.Failed == 0 {
+		cli.Warnf(c.ErrOrStderr(), "the input holds no ciphertext")
+	}
+	if s.Failed > 0 {
+		return exit.With(exit.Partial, fmt.Errorf("%d of the values failed and are unchanged; keep the Vault key", s.Failed))
+	}
+	return err
+}

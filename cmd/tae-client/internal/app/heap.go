@@ -1,0 +1,4 @@
+package app
+
+// RotateHeapFloor is in bytes; see package heapfloor.
+const RotateHeapFloor = 16 << 20

@@ -1,0 +1,240 @@
+// Package benchcmd has the command "bench" and its subcommands.
+package benchcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/bench"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/protocol"
+)
+
+// benchFlags are the flags of the bench command that need processing.
+type benchFlags struct {
+	o      bench.Options
+	n, t   int
+	matrix bool
+	only   string
+	suites []string
+	json   bool
+}
+
+func Command(g *app.Global) *cobra.Command {
+	b := &benchFlags{}
+	var rtt time.Duration
+	c := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure throughput, latency and cost of a local cluster against baselines",
+		Long: `Measure throughput, latency and CPU cost on a temporary loopback cluster. With --config,
+measure a running cluster instead, omitting the baselines that its nodes do not support.
+
+The same run measures these baselines: DiSE1 (tae1) or DiSE2 (tae3) over the same
+transport, an echo over libp2p and over plain TCP, and the floor, which is the same calls
+in one process without a network. CPU time is summed over all processes. Ratios compare
+measurements from the same repetition.
+
+With --rtt, delay the links between the client and a temporary 2-of-3 cluster, and count
+the round trips of common tasks instead.`,
+		Example: "  tae-client bench\n  tae-client bench --batch 1,16,128,512 --size 32,4096 --json\n  tae-client bench --suite tae1,tae3 --matrix --duration 500ms\n  tae-client bench --rtt 40ms",
+		Args:    cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if c.Flags().Changed("rtt") {
+				return b.runWAN(c, g, rtt)
+			}
+			return b.run(c, g, func(o bench.Options) (*bench.Report, any, error) { return plain(bench.Run(c.Context(), o)) })
+		},
+	}
+	c.Flags().DurationVar(&rtt, "rtt", 0, "count round trips to nodes that are this far away, from 1ms to 1s")
+	f := c.PersistentFlags()
+	f.IntVar(&b.n, "n", 3, "number of nodes")
+	f.IntVar(&b.t, "t", 2, "threshold: nodes required for an operation")
+	f.BoolVar(&b.matrix, "matrix", false, "measure (3,2), (5,3), (6,4), (10,6), (12,3), (12,6) and (24,2) in place of --n and --t")
+	f.StringSliceVar(&b.suites, "suite", []string{"tae1"}, "suites to measure")
+	f.IntSliceVar(&b.o.Batches, "batch", []int{128}, "messages per call")
+	f.IntSliceVar(&b.o.InFlight, "inflight", []int{10}, "concurrent calls")
+	f.IntSliceVar(&b.o.Sizes, "size", []int{32}, "message sizes, such as 32 or 4KiB; messages over 64 KiB are streamed")
+	cli.AcceptSizes(f.Lookup("size"))
+	f.IntVar(&b.o.Singles, "singles", 0, "also measure this many single-message callers, with and without request coalescing")
+	f.DurationVar(&b.o.Duration, "duration", time.Second, "duration of each measurement")
+	f.IntVar(&b.o.Reps, "reps", 5, "repetitions")
+	f.IntVar(&b.o.NodeProcs, "node-procs", 1, "GOMAXPROCS of each node; 0 uses all processors")
+	f.IntVar(&b.o.ClientProcs, "client-procs", 1, "GOMAXPROCS of the client")
+	f.BoolVar(&b.o.NoAudit, "no-audit", false, "turn off the audit log of the nodes, which is on by default")
+	f.StringVar(&b.only, "only", "", `run only benchmarks matching this regular expression, such as "^tae1 encrypt"`)
+	f.StringVar(&b.o.Profile, "profile", "", "directory for CPU profiles of the client and of every node")
+	f.BoolVar(&b.json, "json", false, "print one JSON object")
+	c.AddCommand(benchFileCommand(g, b), benchUAECommand(g, b), benchSweepCommand(g, b), benchRotateCommand(g, b), benchComputeCommand(g, b), benchNodeCommand())
+	c.AddCommand(benchVolumeCommand(g), benchColumnsCommand(g))
+	return c
+}
+
+// options returns the options that the flags stand for.
+func (b *benchFlags) options(c *cobra.Command, g *app.Global) (bench.Options, error) {
+	o := b.o
+	o.Params = []dprf.Params{{N: b.n, T: b.t}}
+	if b.matrix {
+		o.Params = bench.Matrix
+	}
+	for _, name := range b.suites {
+		s, err := protocol.ParseSuite(name)
+		if err != nil {
+			return o, exit.With(exit.Usage, fmt.Errorf("unknown suite %q; use tae1 or tae3", name))
+		}
+		o.Suites = append(o.Suites, s)
+	}
+	if b.only != "" {
+		var err error
+		if o.Only, err = regexp.Compile(b.only); err != nil {
+			return o, exit.With(exit.Usage, fmt.Errorf("--only: %w", err))
+		}
+	}
+	o.Config, o.Keyset = g.Config, g.Keyset
+	if g.Config != "" && !g.KeysetGiven {
+		cfg, err := config.LoadClient(g.Config, os.Environ())
+		if err != nil {
+			return o, err
+		}
+		o.Keyset = cmp.Or(cfg.Keyset, g.Keyset)
+	}
+	o.Args = []string{"bench", "node"}
+	progress := cli.NewProgress(c, "steps")
+	o.Progress = func(done, total int, what string) {
+		if what == "" {
+			progress.Clear()
+			return
+		}
+		progress.At(int64(done), int64(total), what)
+	}
+	return o, nil
+}
+
+// run measures what f does and prints it.
+func (b *benchFlags) run(c *cobra.Command, g *app.Global, f func(bench.Options) (*bench.Report, any, error)) error {
+	o, err := b.options(c, g)
+	if err != nil {
+		return err
+	}
+	report, all, err := f(o)
+	if errors.Is(err, bench.ErrUsage) || errors.Is(err, devcluster.ErrUsage) {
+		return exit.With(exit.Usage, err)
+	}
+	if err != nil {
+		return err
+	}
+	if b.json {
+		return cli.PrintJSON(c.OutOrStdout(), all)
+	}
+	return report.Print(c.OutOrStdout())
+}
+
+func plain(r *bench.Report, err error) (*bench.Report, any, error) { return r, r, err }
+
+func benchFileCommand(g *app.Global, b *benchFlags) *cobra.Command {
+	size := 64
+	c := &cobra.Command{
+		Use:   "file",
+		Short: "Measure a long stream against AES-256-GCM alone",
+		Args:  cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return b.run(c, g, func(o bench.Options) (*bench.Report, any, error) { return plain(bench.RunFile(c.Context(), o, size)) })
+		},
+	}
+	c.Flags().IntVar(&size, "mib", size, "length of the stream in MiB; it is held in memory")
+	return c
+}
+
+func benchUAECommand(g *app.Global, b *benchFlags) *cobra.Command {
+	return &cobra.Command{
+		Use:   "uae",
+		Short: "Measure the updatable schemes with local keys against AES-256-GCM",
+		Args:  cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return b.run(c, g, func(o bench.Options) (*bench.Report, any, error) {
+				if !c.Flags().Changed("size") {
+					o.Sizes = []int{32 << 10}
+				}
+				return plain(bench.RunUAE(c.Context(), o))
+			})
+		},
+	}
+}
+
+func benchSweepCommand(g *app.Global, b *benchFlags) *cobra.Command {
+	var nodes []int
+	var svg string
+	c := &cobra.Command{
+		Use:   "sweep",
+		Short: "Measure and plot encryption by cluster size and batch size",
+		Long: `Measure encryption with t = 2, n/2 and n-1 for each cluster size, using the first --batch
+value. The smallest cluster is also measured with every other --batch value.`,
+		Example: "  tae-client bench sweep --suite tae1,tae3 --nodes 3,6,12 --svg sweep.svg",
+		Args:    cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if g.Config != "" {
+				return exit.With(exit.Usage, errors.New("a sweep starts its own clusters; omit --config"))
+			}
+			plot, err := g.Output(c, svg)
+			if err != nil {
+				return err
+			}
+			return b.run(c, g, func(o bench.Options) (*bench.Report, any, error) {
+				if !c.Flags().Changed("batch") {
+					o.Batches = []int{128, 1, 4, 16, 64, 256, 512}
+				}
+				s, err := bench.RunSweep(c.Context(), o, nodes)
+				if err != nil {
+					return nil, nil, err
+				}
+				if svg != "" {
+					err = plot.Write(s.Plot)
+				}
+				return s.Report, s, err
+			})
+		},
+	}
+	c.Flags().IntSliceVar(&nodes, "nodes", []int{3, 4, 6, 8, 12}, "cluster sizes")
+	c.Flags().StringVar(&svg, "svg", "", "write a plot to this file")
+	return c
+}
+
+// benchNodeCommand is the hidden command with which bench starts this program again for
+// each node.
+func benchNodeCommand() *cobra.Command {
+	var dir string
+	var withStdin bool
+	run := &cobra.Command{
+		Use:  "run",
+		Args: cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			ctx, stop := context.WithCancel(c.Context())
+			defer stop()
+			if withStdin {
+				go func() {
+					_, _ = io.Copy(io.Discard, os.Stdin)
+					stop()
+				}()
+			}
+			return bench.RunNode(ctx, dir, zap.NewNop())
+		},
+	}
+	run.Flags().StringVar(&dir, "dir", "", "")
+	run.Flags().BoolVar(&withStdin, "exit-with-stdin", false, "")
+	parent := cli.Group(&cobra.Command{Use: "node", Hidden: true, Short: "Run one node of a benchmark"})
+	parent.AddCommand(run)
+	return parent
+}

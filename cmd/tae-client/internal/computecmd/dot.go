@@ -1,0 +1,148 @@
+package computecmd
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/compute/scalarprod"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+)
+
+func DotCommand(g *app.Global) *cobra.Command {
+	c := cli.Group(&cobra.Command{
+		Use:   "dot",
+		Short: "Compute the scalar product of two parties' private vectors",
+		Long: `Compute the scalar product of two parties' private vectors by exchanging two files.
+No cluster is needed. The requester learns the products, and the responder only the
+length and the maximum entry. If the requester's entries have names, the responder can
+also test guesses of them and their order.
+
+Both parties must follow the protocol, and each product reveals something about the
+responder's vector. Read docs/scalar-product.md before answering repeated requests.`,
+	})
+	c.AddCommand(dotRequestCommand(g), dotRespondCommand(g), dotOpenCommand(g))
+	return c
+}
+
+func dotRequestCommand(g *app.Global) *cobra.Command {
+	var stateName, outName string
+	var maxEntry uint16
+	c := &cobra.Command{
+		Use:   "request --state STATE -o REQUEST CSV",
+		Short: "Create a request from your vector",
+		Long: `Create a request from a CSV file with one row or column of integers from 0 to --max.
+Send REQUEST to the other party. STATE contains your vector: keep it secret.
+An existing STATE is never replaced, because a pending response may need it.`,
+		Example: "  tae-client dot request --max 255 --state x.state -o x.request x.csv",
+		Args:    cli.OneArg("CSV file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if stateName == "" || stateName == "-" || outName == "" || maxEntry == 0 {
+				return exit.With(exit.Usage, errors.New("give --state FILE, -o FILE and a --max of at least 1"))
+			}
+			x, names, err := readOneVector(c, args[0], maxEntry)
+			if err != nil {
+				return err
+			}
+			request, state, err := scalarprod.NewNamedRequest(c.Context(), x, names, maxEntry)
+			if err != nil {
+				return dotError(args[0], err)
+			}
+			defer state.Wipe()
+			stateOut, err := g.Output(c, stateName)
+			if err != nil {
+				return err
+			}
+			if err := stateOut.CreateSecret(state.EncodeSecret); errors.Is(err, fs.ErrExist) {
+				return exit.With(exit.Input, fmt.Errorf("%s exists; give another --state, or remove it if no response is pending", stateName))
+			} else if err != nil {
+				return err
+			}
+			out, err := g.Output(c, outName, output.File("vector", args[0]), output.File("state", stateName))
+			if err == nil {
+				err = out.Write(request.Encode)
+			}
+			if err != nil && stateOut.Atomic() {
+				_ = os.Remove(stateName) // useless without its request, and it would block a retry
+			}
+			return err
+		},
+	}
+	c.Flags().Uint16Var(&maxEntry, "max", 1, "largest entry of either party's vectors")
+	c.Flags().StringVar(&stateName, "state", "", "file to create for the secret state (required)")
+	c.Flags().StringVarP(&outName, "output", "o", "", "file for the request (required)")
+	addDotHeaderFlag(c)
+	return c
+}
+
+func dotRespondCommand(g *app.Global) *cobra.Command {
+	var outName string
+	c := &cobra.Command{
+		Use:     "respond -o RESPONSE REQUEST CSV",
+		Short:   "Respond to a request with one vector per CSV row",
+		Example: "  tae-client dot respond -o y.response x.request y.csv",
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) != 2 || outName == "" {
+				return exit.With(exit.Usage, errors.New("give -o FILE, the request and a CSV file"))
+			}
+			out, err := g.Output(c, outName, output.File("request", args[0]), output.File("vectors", args[1]))
+			if err != nil {
+				return err
+			}
+			request, err := readDotFile(args[0], scalarprod.ReadRequest)
+			if err != nil {
+				return err
+			}
+			return out.Write(func(w io.Writer) error { return respondWithFile(c, w, request, args[1]) })
+		},
+	}
+	c.Flags().StringVarP(&outName, "output", "o", "", "file for the response (required)")
+	addDotHeaderFlag(c)
+	return c
+}
+
+func dotOpenCommand(g *app.Global) *cobra.Command {
+	var stateName, outName string
+	c := &cobra.Command{
+		Use:     "open --state STATE RESPONSE",
+		Short:   "Print the products in a response, one per line",
+		Example: "  tae-client dot open --state x.state y.response",
+		Args:    cli.OneArg("response"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if stateName == "" {
+				return exit.With(exit.Usage, errors.New("give --state with the file that `dot request` created"))
+			}
+			out, err := g.Output(c, outName, output.File("state", stateName), output.File("response", args[0]))
+			if err != nil {
+				return err
+			}
+			state, err := readDotFile(stateName, scalarprod.ReadState)
+			if err != nil {
+				return err
+			}
+			defer state.Wipe()
+			products, err := readDotFile(args[0], state.Open)
+			if err != nil {
+				return err
+			}
+			return out.WriteSecret(func(w io.Writer) error {
+				lines := bufio.NewWriter(w)
+				for _, product := range products {
+					fmt.Fprintln(lines, product)
+				}
+				return lines.Flush()
+			})
+		},
+	}
+	c.Flags().StringVar(&stateName, "state", "", "the state saved with the request (required)")
+	c.Flags().StringVarP(&outName, "output", "o", "", "file for the products (default: standard output)")
+	return c
+}

@@ -1,0 +1,231 @@
+// Package rotatecmd has the command "rotate" and its subcommands.
+package rotatecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/base/heapfloor"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/files"
+	"github.com/tae/tae/internal/rotation/sources"
+)
+
+const rotateHelp = `Rotate objects to the active epoch of the keyset without decrypting them. This needs the
+right to rotate, but neither the right to decrypt nor the associated data. Objects in the
+active epoch are left unchanged, so the command is safe to repeat.
+
+Every file is searched for binary, armored, base64 and vault:vN: objects. Each is rotated
+with the text around it intact, or reported as failed. Files are replaced atomically and
+must not be written meanwhile. Symbolic links are not followed. The summary counts what
+was skipped, by reason.
+
+An object that was cut into parts is rotated only if it is sealed. Others would be damaged,
+and are reported as not examined if their names or lengths suggest parts.
+
+Under tae1 the responses of 2t-1 nodes are compared. If fewer respond, the old file is
+kept as FILE` + client.KeptSuffix + `. For a keyset with fewer nodes, such as 3 of 4, pass
+--min-responses with the number of nodes.
+
+Run with --check before destroying an epoch. The exit code is 20 if an object failed or
+the check did not pass.`
+
+// A rotateSelector returns the location that the command line gives for its source, if any.
+// The command's Args reject a command line that selects two.
+type rotateSelector func(args []string) (location string, selected bool)
+
+// A rotateRun is one invocation of the rotate command.
+type rotateRun struct {
+	g       *app.Global
+	options client.RotateOptions
+
+	json, check, allowSkipped bool
+	tokenDir                  string
+	complete                  []string
+	excludedPaths             []string
+	reencrypt                 bool
+	toKeyset, mode            string
+	aad                       app.AADFlags
+
+	sources   rotation.Sources          // with the settings of the flags
+	selectors map[string]rotateSelector // by kind of source
+	// delegate, if set, may run the validated command elsewhere, such as on a queue.
+	delegate func(c *cobra.Command, args []string) (handled bool, err error)
+}
+
+func Command(g *app.Global) *cobra.Command {
+	r := &rotateRun{g: g, sources: sources.Default(), selectors: map[string]rotateSelector{}}
+	c := &cobra.Command{
+		Use:     "rotate FILE... | DIRECTORY | --stores FILE",
+		Aliases: []string{"rewrap"},
+		Short:   "Rotate objects to the keyset's active epoch",
+		Long:    rotateHelp,
+		Example: `  tae-client rotate --cursor rotation.cursor /var/backups
+  tae-client rotate --check /var/backups
+  tae-client rotate --reencrypt --to-keyset archive --aad backups /var/backups
+  tae-client rotate --token-only tokens backup.tae
+  tae-client rotate apply tokens/backup.tae.token backup.tae`,
+		Args: cobra.ArbitraryArgs,
+		RunE: r.run,
+	}
+	r.addFlags(c)
+	c.AddCommand(rotateApplyCommand())
+	worker := rotateWorkerCommand(r)
+	addRotateSQL(r, c)
+	addRotateS3(r, c, worker)
+	addRotateStores(addRotateQueue(r, c, worker), c)
+	c.Args = cobra.MatchAll(r.takeExclusions, c.Args)
+	c.Flags().Lookup("exclude").Usage = "comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths, or with --db [SCHEMA.]TABLE[.COLUMN]"
+	cli.GroupFlags(c, rotateFlagGroups...)
+	return c
+}
+
+// rotateFlagGroups leave under "Flags" those that apply to every store.
+var rotateFlagGroups = []cli.FlagGroup{
+	{Title: "Inventory", Flags: []string{"stores", "watch", "interval"}},
+	{Title: "File", Flags: []string{"exclude", "token-only"}},
+	{Title: "Database", Flags: []string{"db", "table", "column", "key", "exclude", "fire-triggers", "db-timeout"}},
+	{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads"}},
+	{Title: "Queue", Flags: []string{"queue", "detach", "range-size", "job-timeout"}},
+	{Title: "Re-encryption", Flags: []string{"reencrypt", "to-keyset", "mode", "aad", "aad-file"}},
+}
+
+// takeExclusions gives --exclude to the local files, if there are any. Otherwise it belongs to
+// the database.
+func (r *rotateRun) takeExclusions(c *cobra.Command, args []string) error {
+	patterns := c.Flags().Lookup("exclude").Value.(pflag.SliceValue)
+	if len(args) == 0 {
+		return nil
+	}
+	if namesBucket(args) {
+		return app.RejectFlags(c, "works only with local files and --db", "exclude")
+	}
+	r.excludedPaths = patterns.GetSlice()
+	return patterns.Replace(nil)
+}
+
+func (r *rotateRun) addFlags(c *cobra.Command) {
+	f, o := c.Flags(), &r.options
+	f.BoolVar(&o.DryRun, "dry-run", false, "report what would be rotated, and change nothing")
+	f.BoolVar(&r.check, "check", false, "count objects by keyset and epoch; fail if any of this keyset is in an old epoch or unreadable")
+	f.BoolVar(&r.allowSkipped, "allow-skipped", false, "with --check: pass although some items were not examined and may hold old objects")
+	f.BoolVar(&o.NoVerify, "no-verify", false, "do not compare the responses of tae1 nodes: one Byzantine node can then destroy objects undetected")
+	f.IntVar(&o.MinResponses, "min-responses", 0, "accept a rotation once `M` tae1 nodes agree, which detects up to M-t Byzantine nodes (default: 2t-1)")
+	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second (default: no limit)")
+	f.StringVar(&o.Cursor, "cursor", "", "file that records progress, so that an interrupted run resumes")
+	f.StringVar(&r.tokenDir, "token-only", "", "write a secret token for each object to this directory instead of rotating it")
+	f.BoolVar(&r.reencrypt, "reencrypt", false, "re-encrypt: decrypt each object and encrypt it again, which a rotation never does; needs both rights and the associated data")
+	f.StringVar(&r.toKeyset, "to-keyset", "", "with --reencrypt: keyset of the new objects (default: the same)")
+	f.StringVar(&r.mode, "mode", "", "with --reencrypt: mode of the new files and pipes (default: unchanged)")
+	f.BoolVar(&r.json, "json", false, "print one JSON object per line")
+	r.addCompleteFlag(c)
+	r.aad.Add(c)
+}
+
+func (r *rotateRun) addCompleteFlag(c *cobra.Command) {
+	c.Flags().StringArrayVar(&r.complete, "complete", nil, "rotate the items that match this `PATTERN` even if they look like the first part of an object; repeatable")
+}
+
+// validate checks the flags, and completes the options.
+func (r *rotateRun) validate() error {
+	complete, err := rotation.ParsePatterns(r.complete)
+	if err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--complete: %w", err))
+	}
+	r.options.Complete = complete.Match
+	var problem string
+	switch o := &r.options; {
+	case o.Rate < 0:
+		problem = "--rate must not be negative"
+	case o.MinResponses < 0:
+		problem = "--min-responses must not be negative"
+	case o.MinResponses > 0 && (o.NoVerify || r.reencrypt):
+		problem = "--min-responses cannot be combined with --no-verify or --reencrypt"
+	case r.check && (o.Cursor != "" || r.tokenDir != ""):
+		problem = "--check reads everything and writes nothing; omit --cursor and --token-only"
+	case r.allowSkipped && !r.check:
+		problem = "--allow-skipped requires --check"
+	case r.reencrypt && r.tokenDir != "":
+		problem = "--reencrypt cannot be combined with --token-only"
+	case !r.reencrypt && (r.toKeyset != "" || r.mode != "" || r.aad != app.AADFlags{}):
+		problem = "--to-keyset, --mode, --aad and --aad-file require --reencrypt"
+	default:
+		return nil
+	}
+	return exit.With(exit.Usage, errors.New(problem))
+}
+
+func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
+	defer heapfloor.Hold(app.RotateHeapFloor)()
+	if err := r.validate(); err != nil {
+		return err
+	}
+	if r.delegate != nil {
+		if handled, err := r.delegate(c, args); handled || err != nil {
+			return err
+		}
+	}
+	report := newRotateReport(c, r)
+	target, err := r.openTarget(c.Context(), args, report.warn)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, target.Close()) }()
+	cl, err := r.g.Open(c.Context())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	o, err := r.sdkOptions(c.Context(), cl)
+	if err != nil {
+		return err
+	}
+	err = report.rotate(cl.Keyset(r.g.Keyset), target, o)
+	report.summarize(cl)
+	return report.verdict(err)
+}
+
+// sdkOptions returns the options that the flags stand for.
+func (r *rotateRun) sdkOptions(ctx context.Context, cl *client.Client) (o client.RotateOptions, err error) {
+	switch o = r.options; {
+	case r.tokenDir != "":
+		o.Tokens = func(name string, token []byte) error { return saveToken(ctx, r.tokenDir, name, token) }
+		err = os.MkdirAll(r.tokenDir, 0o700)
+	case r.reencrypt:
+		o.Reencrypt, err = r.reencryption(cl)
+	}
+	return o, err
+}
+
+func (r *rotateRun) reencryption(cl *client.Client) (*client.Reencryption, error) {
+	aad, err := r.aad.Read()
+	if err != nil {
+		return nil, err
+	}
+	to := cl.Keyset(cmp.Or(r.toKeyset, r.g.Keyset))
+	if r.mode != "" {
+		if to, err = to.WithMode(r.mode); err != nil {
+			return nil, exit.With(exit.Usage, err)
+		}
+	}
+	return &client.Reencryption{To: to, AAD: func(string) ([]byte, error) { return aad, nil }}, nil
+}
+
+func (r *rotateRun) openTarget(ctx context.Context, args []string, warn func(error)) (rotation.Target, error) {
+	for kind, selector := range r.selectors {
+		if location, selected := selector(args); selected {
+			return r.sources[kind].Open(ctx, location, warn)
+		}
+	}
+	return files.Source{Exclude: r.excludedPaths}.OpenPaths(args...)
+}

@@ -1,0 +1,77 @@
+package rotatecmd
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/rotation/s3"
+)
+
+const rotateS3Help = `
+
+With s3://BUCKET/PREFIX, the objects of a bucket are rotated by conditional writes while
+applications use it. They keep metadata, tags, storage class, server-side encryption and
+ACL. Wrapped keys in metadata are rotated too. Credentials come from the AWS variables and
+profiles.`
+
+// s3Flags are the settings of the S3 source.
+type s3Flags struct{ s3.Source }
+
+var s3WriterFlags = []string{"unconditional", "no-acl", "concurrency"}
+
+func (f *s3Flags) add(c *cobra.Command) {
+	c.Args = cobra.MatchAll(c.Args, f.checkEndpoint)
+	flags := c.Flags()
+	flags.StringVar(&f.Endpoint, "endpoint", "", "`URL` of the S3 server (default: AWS_ENDPOINT_URL, the profile's, or Amazon S3)")
+	flags.BoolVar(&f.InstanceRole, "instance-role", false, "for S3: get credentials from the EC2 instance metadata service")
+	flags.BoolVar(&f.Unconditional, "unconditional", false, "for S3: write without If-Match: a concurrent write can then be lost")
+	flags.BoolVar(&f.NoACL, "no-acl", false, "for S3: neither read nor keep the ACLs of objects")
+	flags.IntVar(&f.Concurrency, "concurrency", 16, "for S3: objects in progress at once, 1 to 128")
+}
+
+// checkEndpoint keeps an unset shell variable from selecting Amazon S3.
+func (f *s3Flags) checkEndpoint(c *cobra.Command, _ []string) error {
+	if f.Endpoint != "" {
+		return nil
+	}
+	return app.RejectFlags(c, "is empty", "endpoint")
+}
+
+func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
+	f := new(s3Flags)
+	f.add(c)
+	f.add(worker)
+	c.Flags().StringVar(&f.Region, "region", "", "region of the bucket (default: AWS_REGION, the profile's, or ask the server)")
+	f.UploadWait = c.Flags().Duration("wait-uploads", s3.DefaultUploadWait, "for S3: how long --check waits for open multipart uploads to end")
+	c.Flags().BoolVar(&f.AllowUnlistedUploads, "allow-unlisted-uploads", false, "for S3: let --check pass if multipart uploads cannot be listed")
+	c.Long += rotateS3Help
+	c.Example += "\n  tae-client rotate s3://backups/daily/"
+	c.Args = cobra.MatchAll(c.Args, checkS3Usage)
+	r.sources[s3.Kind] = &f.Source
+	r.selectors[s3.Kind] = func(args []string) (string, bool) {
+		if !namesBucket(args) {
+			return "", false
+		}
+		return args[0], true
+	}
+}
+
+func namesBucket(args []string) bool {
+	return slices.ContainsFunc(args, s3.IsURL)
+}
+
+func checkS3Usage(c *cobra.Command, args []string) error {
+	switch {
+	case !namesBucket(args):
+		return app.RejectFlags(c, "requires s3://BUCKET/PREFIX", append([]string{"endpoint", "region", "instance-role", "wait-uploads", "allow-unlisted-uploads"}, s3WriterFlags...)...)
+	case len(args) > 1:
+		return exit.With(exit.Usage, errors.New("give one s3://BUCKET/PREFIX, and no files"))
+	case c.Flags().Changed("queue"):
+		return app.RejectFlags(c, "does not pass through the queue; give it to each `rotate worker`", s3WriterFlags...)
+	}
+	return app.RejectFlags(c, "works only with local files", "token-only")
+}

@@ -1,0 +1,258 @@
+package rotatecmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/inventory"
+	"github.com/tae/tae/internal/rotation/queue"
+)
+
+const rotateStoresHelp = `
+
+With --stores, every store of an inventory is rotated and then checked, and the result is
+reported to the nodes. The exit code is 20 unless all stores are clean and all writers are
+accounted for. An inventory looks like this:
+
+  version: 1
+  keyset: orders
+  stores:
+    - {name: invoices, path: /var/invoices, writers: [billing]}
+    - {name: shop, db: "env:SHOP_DB", writers: [shop]}
+    - {name: uploads, s3: "s3://uploads/scans/", writers: [scanner]}
+
+The keyset may be a pattern such as "tenant-*". Then each keyset gets its own table, or its
+own line of JSON.`
+
+// storesFlags are the flags of rotate that apply to a whole inventory.
+var storesFlags = []string{"stores", "watch", "interval", "check", "json", "rate", "min-responses", "no-verify", "queue", "range-size", "job-timeout"}
+
+// A storesRotation is the rotate command with --stores.
+type storesRotation struct {
+	*queuedRotation
+	cmd      *cobra.Command
+	file     string
+	watch    bool
+	interval time.Duration
+}
+
+func addRotateStores(q *queuedRotation, c *cobra.Command) {
+	s, f, single := &storesRotation{queuedRotation: q, cmd: c}, c.Flags(), q.delegate
+	f.StringVar(&s.file, "stores", "", "rotate and check all stores in this inventory `FILE`, and report to the nodes")
+	f.BoolVar(&s.watch, "watch", false, "with --stores: repeat after each new epoch and every --interval, until stopped")
+	f.DurationVar(&s.interval, "interval", 24*time.Hour, "with --watch: longest time between passes")
+	c.Long += rotateStoresHelp
+	c.Example = "  tae-client rotate --stores stores.yaml\n" + c.Example
+	c.Args = cobra.MatchAll(s.checkUsage, c.Args)
+	q.delegate = func(c *cobra.Command, args []string) (bool, error) {
+		if f.Changed("stores") {
+			return true, s.run(c.Context())
+		}
+		return single(c, args)
+	}
+}
+
+func (s *storesRotation) checkUsage(c *cobra.Command, args []string) error {
+	switch {
+	case !c.Flags().Changed("stores"):
+		return app.RejectFlags(c, "requires --stores", "watch", "interval")
+	case len(args) > 0 || s.file == "":
+		return exit.With(exit.Usage, errors.New("give one inventory with --stores, and list all locations in it"))
+	case c.Flags().Changed("interval") && (!s.watch || s.interval < time.Second):
+		return exit.With(exit.Usage, errors.New("--interval requires --watch, and must be at least 1s"))
+	}
+	var others []string
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains(storesFlags, f.Name) {
+			others = append(others, f.Name)
+		}
+	})
+	if err := app.RejectFlags(c, "cannot be combined with --stores; a store's options belong in the inventory", others...); err != nil {
+		return err
+	}
+	if c.Flags().Changed("queue") {
+		return s.checkFlags(c)
+	}
+	return app.RejectFlags(c, "requires --queue", "range-size", "job-timeout")
+}
+
+func (s *storesRotation) run(ctx context.Context) (err error) {
+	if s.file, err = config.ExpandHome(s.file); err != nil {
+		return err
+	}
+	inv, err := inventory.Load(s.file)
+	if err != nil {
+		return err
+	}
+	if s.g.KeysetGiven && (s.g.Keyset != inv.Keyset || inv.HasPattern()) {
+		return exit.With(exit.Usage, fmt.Errorf("--keyset is %s, but the inventory names %s; omit the flag", s.g.Keyset, inv.Keyset))
+	}
+	if !inv.HasPattern() {
+		s.g.Keyset, s.g.KeysetGiven = inv.Keyset, true
+	}
+	if s.watch {
+		logWriter := cli.NewLogWriter(s.cmd.ErrOrStderr())
+		defer logWriter.Close()
+		s.cmd.SetErr(logWriter)
+	}
+	o := inventory.Options{RotateOptions: s.options, CheckOnly: s.check}
+	if s.cmd.Flags().Changed("queue") {
+		jobs, err := openQueue(s.cmd, s.queue)
+		if err != nil {
+			return err
+		}
+		defer jobs.Close()
+		o.Delegate = func(ctx context.Context, k *client.Keyset, t rotation.Target, o rotation.Options) (rotation.Tally, error) {
+			return s.rotateOn(ctx, jobs, k, t, o)
+		}
+	}
+	if s.watch {
+		return s.keepWatch(ctx, o)
+	}
+	return s.once(ctx, inv, o)
+}
+
+func (s *storesRotation) rotateOn(ctx context.Context, jobs *queue.Queue, k *client.Keyset, t rotation.Target, o rotation.Options) (rotation.Tally, error) {
+	s.submission.Unqueued = o
+	id, err := jobs.SubmitTarget(ctx, k, t, s.submission)
+	if err != nil {
+		return rotation.Tally{}, err
+	}
+	status, err := awaitRun(s.cmd, jobs, id)
+	if err != nil {
+		return rotation.Tally{}, err
+	}
+	if status.Ranges.Aborted > 0 {
+		err = fmt.Errorf("%d ranges were aborted; see `tae-client rotate status %d`", status.Ranges.Aborted, id)
+	}
+	return status.Objects, err
+}
+
+func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o inventory.Options) error {
+	cl, err := s.g.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	progress := cli.NewProgress(s.cmd, "steps")
+	if progress != nil {
+		o.Progress = func(step, steps int, what string, objects int) {
+			progress.At(int64(step), int64(steps), fmt.Sprintf("%s: %d objects", what, objects))
+		}
+	}
+	o.Warn = func(err error) {
+		progress.Clear()
+		cli.Warnf(s.cmd.ErrOrStderr(), "%v", s.withHint(err))
+	}
+	all, leftOut := inv.RunAll(ctx, cl, o)
+	if progress.Clear(); len(all) == 0 {
+		return leftOut
+	}
+	err = all.Send(ctx, cl)
+	var problems []string
+	if leftOut != nil {
+		problems = strings.Split(leftOut.Error(), "\n")
+	}
+	var printErr error
+	for _, summary := range all {
+		prefix := ""
+		if inv.HasPattern() {
+			prefix = "keyset " + summary.Keyset + ": "
+		}
+		warnOfDelivery(summary, func(err error) { o.Warn(fmt.Errorf("%s%w", prefix, err)) })
+		for _, problem := range summary.Problems() {
+			problems = append(problems, prefix+problem)
+		}
+		printErr = cmp.Or(printErr, s.print(summary))
+	}
+	if err == nil && len(problems) > 0 {
+		err = exit.With(exit.Partial, errors.New("do not destroy old epochs yet:\n  "+strings.Join(problems, "\n  ")))
+	}
+	return cmp.Or(printErr, err)
+}
+
+func warnOfDelivery(summary *inventory.Summary, warn func(error)) {
+	for _, text := range summary.Warnings {
+		warn(errors.New(text))
+	}
+	for _, n := range summary.Nodes {
+		if n.Error != "" {
+			warn(fmt.Errorf("no report to %s: %s", n.Name, rotation.Printable(n.Error)))
+		}
+	}
+}
+
+func (s *storesRotation) print(summary *inventory.Summary) error {
+	if s.json {
+		return json.NewEncoder(s.cmd.OutOrStdout()).Encode(struct {
+			SchemaVersion int  `json:"schema_version"`
+			OK            bool `json:"ok"`
+			*inventory.Summary
+		}{1, len(summary.Problems()) == 0, summary})
+	}
+	w := tabwriter.NewWriter(s.cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "STORE\tVERDICT\tROTATED\tCURRENT\tLEFT BEHIND\tNOT EXAMINED")
+	for _, o := range summary.Stores {
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\n", o.Name, o.Verdict, o.Rotated, o.Current, o.LeftBehind, o.NotExamined)
+	}
+	reached := slices.DeleteFunc(slices.Clone(summary.Nodes), func(n inventory.Node) bool { return n.Error != "" })
+	fmt.Fprintf(w, "keyset %s, epoch %d: reported to %d of %d nodes\n", summary.Keyset, summary.Epoch, len(reached), len(summary.Nodes))
+	return w.Flush()
+}
+
+func (s *storesRotation) keepWatch(ctx context.Context, o inventory.Options) error {
+	hangups, log := cli.Hangups(), queueLogger(s.cmd)
+	cl, err := s.g.Open(ctx, client.WithLogger(log))
+	if err != nil {
+		return err
+	}
+	live, wake := liveclient.New(cl), make(chan struct{}, 1)
+	defer live.Close()
+	cli.OnHangup(ctx, hangups, log, func() error {
+		err := live.Reload(ctx)
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+		return err
+	})
+	cli.EndsItself(ctx)
+	o.Warn = func(err error) { log.Warn(s.withHint(err).Error()) }
+	w := inventory.Watcher{File: s.file, Client: live, Options: o, Interval: s.interval, Wake: wake, Log: log}
+	w.OnPass = func(summary *inventory.Summary) {
+		warnOfDelivery(summary, func(err error) { log.Warn(err.Error(), "keyset", summary.Keyset) })
+		problems, rotated := summary.Problems(), 0
+		for _, problem := range problems {
+			log.Error(problem, "keyset", summary.Keyset)
+		}
+		for _, store := range summary.Stores {
+			rotated += store.Rotated
+		}
+		log.Info("pass finished", "keyset", summary.Keyset, "epoch", summary.Epoch, "ok", len(problems) == 0, "stores", len(summary.Stores), "rotated", rotated)
+		if !s.json {
+			return
+		}
+		if err := s.print(summary); err != nil {
+			o.Warn(err)
+		}
+	}
+	w.Run(ctx)
+	return nil
+}

@@ -1,0 +1,154 @@
+package rotatecmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/rotation"
+)
+
+// summarize prints the totals, and warnings that --quiet does not suppress.
+func (r *rotateReport) summarize(cl *client.Client) {
+	if len(r.Others) > 0 || r.run.check && len(r.Epochs) > 0 {
+		nodes, _ := cl.Status(r.cmd.Context()) // without it, keysets are shown by ID
+		for at := range r.Epochs {
+			r.names[at.Keyset] = app.MostReportedName(nodes, at.Keyset)
+		}
+	}
+	notes, warnings := cli.Notes(r.cmd), r.cmd.ErrOrStderr()
+	fmt.Fprintf(notes, "%d of %d objects %s, %d in the active epoch already, %d failed\n", r.Moved, r.Total(), r.outcome(), r.Current, r.Failed)
+	for _, reason := range slices.Sorted(maps.Keys(r.Skipped)) {
+		fmt.Fprintf(notes, "%d skipped: %s\n", r.Skipped[reason], reason)
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
+		if name := r.names[id]; name != "" {
+			r.warn(fmt.Errorf("found %d of keyset %s; run again with --keyset %[2]s", r.Others[id], name))
+		} else {
+			r.warn(fmt.Errorf("found %d of keyset ID %s, which no node lists for this client", r.Others[id], id))
+		}
+	}
+	if r.AtRisk > 0 && !r.run.check {
+		r.warn(fmt.Errorf("%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.AtRisk))
+	}
+	if r.Kept > 0 {
+		fmt.Fprintf(warnings, "%d old objects are kept: %s\n", r.Kept, r.keptAdvice(cl))
+	}
+}
+
+func (r *rotateReport) outcome() string {
+	switch run := r.run; {
+	case run.check:
+		return "left behind"
+	case run.options.DryRun:
+		return "would be rotated (dry run)"
+	case run.tokenDir != "":
+		return "have a token to apply"
+	case run.reencrypt:
+		return "re-encrypted"
+	}
+	return "moved to the active epoch"
+}
+
+func (r *rotateReport) keptAdvice(cl *client.Client) string {
+	const again = "put them back and rotate them again when %v nodes answer"
+	if need := r.run.options.MinResponses; need > 0 {
+		return fmt.Sprintf(again, need)
+	}
+	k, err := cl.Keyset(r.run.g.Keyset).Info(r.cmd.Context())
+	if err != nil || k.N >= 2*k.T-1 {
+		return fmt.Sprintf(again, "2t-1")
+	}
+	return fmt.Sprintf("full verification takes %d nodes and this keyset has %d, whose agreement detects up to %d Byzantine. "+
+		"To accept that, remove the *%s files where %[2]d responses were compared, and pass --min-responses %[2]d from now on",
+		2*k.T-1, k.N, k.N-k.T, client.KeptSuffix)
+}
+
+// checkSummary is the last line of rotate --check --json.
+type checkSummary struct {
+	SchemaVersion int              `json:"schema_version"`
+	OK            bool             `json:"ok"`
+	Verdict       rotation.Verdict `json:"verdict"`
+	Error         string           `json:"error,omitempty"`
+	Keyset        string           `json:"keyset"`
+	Active        int              `json:"active_epoch,omitempty"`
+	rotation.Counts
+	Epochs     []epochCount               `json:"epochs"`
+	Skipped    map[string]int             `json:"skipped"`
+	Others     map[string]int             `json:"other_keysets"`
+	Dependent  map[string]rotation.Counts `json:"dependent"`
+	NotCovered []string                   `json:"not_covered"`
+	Warnings   []string                   `json:"warnings"`
+}
+
+type epochCount struct {
+	Keyset   string `json:"keyset,omitempty"`
+	KeysetID string `json:"keyset_id"`
+	Epoch    int    `json:"epoch"`
+	Objects  int    `json:"objects"`
+}
+
+// checkVerdict prints the counts by keyset and epoch, and fails unless it is safe to
+// destroy the old epochs as far as this store goes. err is that of the pass.
+func (r *rotateReport) checkVerdict(err error) error {
+	verdict := r.Verdict(rotation.Policy{AllowSkipped: r.run.allowSkipped, KeysetNamed: r.run.g.KeysetGiven})
+	switch verdict {
+	case rotation.Incomplete:
+		if !r.run.json {
+			return err
+		}
+	case rotation.LeftBehind:
+		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d left behind, %d unreadable or not rotatable; do not destroy old epochs yet", r.Moved, r.Failed))
+	case rotation.NotExamined:
+		if parts := r.FirstParts(); parts > 0 {
+			err = exit.With(exit.Partial, fmt.Errorf("check failed: %d objects in an old epoch may continue in other parts; join them, or pass --complete for those that are whole", parts))
+			break
+		}
+		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d of the skipped items may hold old objects; resolve the warnings, or pass --allow-skipped", r.AtRisk))
+	case rotation.OtherKeyset:
+		err = exit.With(exit.Partial, fmt.Errorf("check failed: found objects of other keysets, but none of %s; name the keyset to check with --keyset", r.run.g.Keyset))
+	case rotation.Empty:
+		r.warn(fmt.Errorf("found no object of keyset %s", r.run.g.Keyset))
+	}
+	out, counts := r.cmd.OutOrStdout(), r.epochCounts()
+	if !r.run.json {
+		return cmp.Or(printEpochCounts(out, counts), err)
+	}
+	summary := checkSummary{
+		SchemaVersion: 1, OK: verdict.Passed(), Verdict: verdict, Keyset: r.run.g.Keyset, Active: r.Active.Epoch,
+		Counts: r.Counts(), Epochs: counts, Skipped: r.Skipped, Others: r.Others, Dependent: r.Dependent,
+		NotCovered: append([]string{}, r.NotCovered...), Warnings: append([]string{}, r.warnings...),
+	}
+	if err != nil {
+		summary.Error = err.Error()
+	}
+	return cmp.Or(json.NewEncoder(out).Encode(summary), err)
+}
+
+func (r *rotateReport) epochCounts() []epochCount {
+	counts := []epochCount{}
+	for at, objects := range r.Epochs {
+		counts = append(counts, epochCount{r.names[at.Keyset], at.Keyset, at.Epoch, objects})
+	}
+	slices.SortFunc(counts, func(a, b epochCount) int {
+		return cmp.Or(cmp.Compare(a.Keyset, b.Keyset), cmp.Compare(a.KeysetID, b.KeysetID), a.Epoch-b.Epoch)
+	})
+	return counts
+}
+
+func printEpochCounts(out io.Writer, counts []epochCount) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "KEYSET\tEPOCH\tOBJECTS")
+	for _, c := range counts {
+		fmt.Fprintf(w, "%s\t%d\t%d\n", cmp.Or(c.Keyset, c.KeysetID), c.Epoch, c.Objects)
+	}
+	return w.Flush()
+}

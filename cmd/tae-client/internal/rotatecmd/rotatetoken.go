@@ -1,0 +1,97 @@
+package rotatecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/protocol"
+)
+
+// tokenSuffix is the end of the names of token files.
+const tokenSuffix = ".token"
+
+// saveToken writes a token to its own file, which only its owner can read. It replaces that of
+// a run that was interrupted, but not that of another object with the same name.
+func saveToken(ctx context.Context, dir, name string, token []byte) error {
+	file := filepath.Join(dir, strings.ReplaceAll(filepath.ToSlash(filepath.Clean(name)), "/", "%2F")+tokenSuffix)
+	there, err := readToken(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err == nil && !sameObject(there, token) {
+		return exit.With(exit.Input, fmt.Errorf("%s is there already, and for another object or an earlier state of it: apply or remove it, or name another directory", file))
+	}
+	return atomicfile.WriteBytes(file, token, atomicfile.Options{Secret: true, Precommit: ctx.Err})
+}
+
+// sameObject reports whether two tokens are for the same object in the same state.
+func sameObject(a, b []byte) bool {
+	x, errX := protocol.ParseToken(a)
+	y, errY := protocol.ParseToken(b)
+	return errX == nil && errY == nil && x.Old == y.Old
+}
+
+func rotateApplyCommand() *cobra.Command {
+	var keep bool
+	c := &cobra.Command{
+		Use:   "apply TOKEN FILE",
+		Short: "Apply a token of rotate --token-only to its object",
+		Long: `Apply a token to the object it was generated for, without contacting a node. An object
+that is already rotated is left unchanged, and any other object is refused. The token is
+secret and is removed afterwards.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return exit.With(exit.Usage, errors.New("give the token's file and the object's"))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			token, err := readToken(args[0])
+			if err != nil {
+				return err
+			}
+			changed, err := client.ApplyToken(c.Context(), client.NewFiles(args[1]), args[1], token)
+			if err != nil {
+				return err
+			}
+			text := "moved"
+			if !changed {
+				text = "had moved already"
+			}
+			fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", args[1], text)
+			if keep {
+				return nil
+			}
+			return os.Remove(args[0])
+		},
+	}
+	c.Flags().BoolVar(&keep, "keep-token", false, "do not remove the token")
+	return c
+}
+
+// maxToken is larger than any token; the largest has 20,000 tags.
+const maxToken = 1 << 20
+
+func readToken(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxToken+1))
+	if err == nil && len(b) > maxToken {
+		err = &fs.PathError{Op: "read", Path: name, Err: errors.New("too long for a token")}
+	}
+	return b, err
+}

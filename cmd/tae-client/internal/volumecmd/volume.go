@@ -1,0 +1,129 @@
+// Package volumecmd has the command "volume" and its subcommands.
+package volumecmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/volume"
+)
+
+func Command(g *app.Global) *cobra.Command {
+	c := cli.Group(&cobra.Command{
+		Use:   "volume",
+		Short: "Create and serve encrypted disk images",
+		Long: `A volume is a disk image in a file or on a block device, encrypted under a key that only a
+quorum can unwrap. It provides confidentiality, not integrity: a modified sector reads as
+noise. "tae-client inspect" and "tae-client rotate" work on volumes too.`,
+	})
+	c.AddCommand(volumeCreateCommand(g), volumeImportCommand(g), volumeExportCommand(g), volumeRekeyCommand(g), volumeServeCommand(g))
+	return c
+}
+
+const volumeNoVerifyHelp = "wrap the key with t nodes instead of comparing 2t-1 (tae1); one faulty node can then lose the volume"
+
+func sourceAndDestination(c *cobra.Command, args []string) error {
+	if len(args) != 2 {
+		return exit.With(exit.Usage, fmt.Errorf("give a source and a destination: %s", c.UseLine()))
+	}
+	return nil
+}
+
+func volumeWarning(c *cobra.Command, path string) func(error) {
+	return func(err error) { cli.Warnf(c.ErrOrStderr(), "%s: %v", path, err) }
+}
+
+// volumeUnlockFlags are the flags of the commands that unwrap a volume key.
+type volumeUnlockFlags struct {
+	authors   []string
+	anyKeyset bool
+}
+
+func (f *volumeUnlockFlags) add(c *cobra.Command) {
+	c.Flags().StringArrayVar(&f.authors, "author", nil, "require that this client (name or public key) wrapped the volume key; repeat to allow several")
+	c.Flags().BoolVar(&f.anyKeyset, "any-keyset", false, "use the keyset in the volume's header")
+}
+
+func (f *volumeUnlockFlags) check(g *app.Global) error {
+	if f.anyKeyset && g.KeysetGiven {
+		return errors.New("--keyset and --any-keyset cannot be used together")
+	}
+	for _, author := range f.authors {
+		if protocol.CheckName(author) != nil && new(config.PublicKey).UnmarshalText([]byte(author)) != nil {
+			return errors.New("--author takes a client's name or public key, as in the cluster file")
+		}
+	}
+	return nil
+}
+
+func (f *volumeUnlockFlags) accepts(cl *client.Client, author [32]byte) bool {
+	return len(f.authors) == 0 || slices.ContainsFunc(f.authors, func(want string) bool {
+		var key config.PublicKey
+		return want == cl.NameOf(author) || key.UnmarshalText([]byte(want)) == nil && key == author
+	})
+}
+
+// unlock runs use with a client that is closed afterwards, and explains its errors.
+func (f *volumeUnlockFlags) unlock(c *cobra.Command, g *app.Global, path string, use func(*client.Keyset, volume.Options) error) error {
+	if err := f.check(g); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	cl, err := g.Open(c.Context())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	info, keyset := volumeInfo(path), g.Keyset
+	if f.anyKeyset && info != nil {
+		if keyset, err = app.KeysetName(c.Context(), cl, info.Keys[0].Keyset); err != nil {
+			return err
+		}
+	}
+	err = use(cl.Keyset(keyset), volume.Options{Warn: volumeWarning(c, path), Author: func(author [32]byte) bool {
+		fmt.Fprintln(cli.Notes(c), "volume key wrapped by", app.AuthorText(cl, author))
+		return f.accepts(cl, author)
+	}})
+	switch {
+	case errors.Is(err, volume.ErrAuthor):
+		return exit.With(exit.Authentication, fmt.Errorf("%w; --author allows %s", err, strings.Join(f.authors, ", ")))
+	case info != nil:
+		return app.ExplainKeyset(c.Context(), cl, err, keyset, info.Keys[0].Keyset)
+	}
+	return err
+}
+
+func (f *volumeUnlockFlags) open(c *cobra.Command, g *app.Global, path string, readOnly bool) (v *volume.Volume, err error) {
+	err = f.unlock(c, g, path, func(k *client.Keyset, o volume.Options) (err error) {
+		o.ReadOnly, o.AllowRewrap = readOnly, true
+		v, err = volume.Open(c.Context(), k, path, o)
+		return err
+	})
+	return v, err
+}
+
+// volumeInfo returns nil unless path is a volume with a readable header.
+func volumeInfo(path string) *volume.Info {
+	if stat, err := os.Stat(path); err != nil || !isFileOrDisk(stat) {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	info, _ := volume.Inspect(f)
+	return info
+}
+
+func isFileOrDisk(stat os.FileInfo) bool { return stat.Mode().Type()&^os.ModeDevice == 0 }

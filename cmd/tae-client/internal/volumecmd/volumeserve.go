@@ -1,0 +1,77 @@
+package volumecmd
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/cmd/tae-client/internal/volumecmd/nbd"
+	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/volume"
+)
+
+// volumeServerHeap keeps garbage from doubling the server's buffers, of at most 48 MiB.
+const volumeServerHeap = 80 << 20
+
+type volumeServeFlags struct {
+	volumeUnlockFlags
+	socket   string
+	readOnly bool
+}
+
+func volumeServeCommand(g *app.Global) *cobra.Command {
+	f := &volumeServeFlags{}
+	c := &cobra.Command{
+		Use:   "serve --socket PATH FILE",
+		Short: "Unlock a volume and serve it over NBD",
+		Long: `Unlock a volume and serve its plaintext over NBD on a Unix socket of mode 0600. The nodes are
+needed only at the start. Once the server is ready it prints its URI on standard output.
+SIGINT or SIGTERM makes it finish the requests in progress, sync and exit. SIGHUP is ignored.
+On Linux, "tae-client rotate" can rotate the volume while it is served.`,
+		Example: "  tae-client volume serve --socket disk.sock --author app disk.vol\n  qemu-img info 'nbd+unix:///?socket=disk.sock'",
+		Args:    cli.OneArg("volume"),
+		RunE: func(c *cobra.Command, args []string) error {
+			switch {
+			case runtime.GOOS == "windows":
+				return exit.With(exit.Usage, errors.New("volumes cannot be served on Windows, where a socket's mode does not protect it"))
+			case f.socket == "":
+				return exit.With(exit.Usage, errors.New("give --socket PATH"))
+			}
+			cli.Hangups() // there is nothing to reload, but the disk must not disappear
+			log := cli.NewLogWriter(c.ErrOrStderr())
+			defer log.Close()
+			c.SetErr(log)
+			v, err := f.open(c, g, args[0], f.readOnly)
+			if err != nil {
+				return err
+			}
+			return errors.Join(f.serve(c, args[0], v), v.Close())
+		},
+	}
+	f.add(c)
+	c.Flags().StringVar(&f.socket, "socket", "", "path of the Unix socket to create")
+	c.Flags().BoolVar(&f.readOnly, "read-only", false, "refuse writes, and share the volume with other readers")
+	return c
+}
+
+func (f *volumeServeFlags) serve(c *cobra.Command, path string, v *volume.Volume) error {
+	l, err := osutil.ListenUnix(f.socket)
+	if err != nil {
+		return exit.With(exit.Config, err)
+	}
+	cli.EndsItself(c.Context())
+	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), volumeServerHeap))
+	fmt.Fprintf(cli.Notes(c), "serving %s (%s)\n", path, units.FormatSize(v.Size()))
+	fmt.Fprintln(c.OutOrStdout(), "nbd+unix:///?socket="+strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(f.socket)))
+	server := &nbd.Server{Device: v, ReadOnly: f.readOnly, Warn: volumeWarning(c, path)}
+	return server.Serve(c.Context(), l)
+}
