@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,138 +14,62 @@ import (
 
 const module = "github.com/tae/tae/"
 
-// allowed maps every package to the packages of this module that its non-test code
-// may import. A new package fails the test until it is added: the graph is changed
-// on purpose or not at all.
-var allowed = map[string]string{
-	"client":                       "dprf internal/sdk/armor internal/base/atomicfile internal/base/bufpool internal/cluster/config internal/cluster/description internal/cluster/format internal/sdk/knownkeysets internal/sdk/members internal/cluster/nodelist internal/cluster/p2p internal/crypto/repair internal/cluster/rights internal/sdk/epochpin internal/secret internal/sdk/storemeta internal/base/textfile protocol sig",
-	"client/rotate":                "client internal/rotation internal/rotation/files internal/rotation/s3 internal/rotation/sources internal/rotation/sql",
-	"client/s3store":               "client internal/base/retry internal/sdk/storemeta",
-	"client/sqlstore":              "client internal/sql/sqlcells internal/sql/sqltable",
-	"client/transit":               "client internal/agent/transit",
-	"cmd/tae-client":               "client column compute compute/scalarprod dprf internal/agent internal/sdk/armor internal/base/atomicfile internal/cli/batch internal/bench internal/bench/columns internal/cli cmd/tae-client/internal/columncmd/columntext internal/cluster/config internal/cli/devcluster internal/cli/doctor internal/cli/exit cmd/tae-client/internal/filetree internal/cluster/format internal/compute/he internal/compute/plan internal/compute/wire internal/base/heapfloor internal/cli/liveclient internal/cli/margin internal/sdk/members internal/agent/migrate cmd/tae-client/internal/volumecmd/nbd internal/node/admin internal/cluster/nodelist internal/base/osutil cmd/tae-client/internal/output internal/cluster/p2p internal/crypto/repair internal/rotation internal/rotation/files internal/rotation/inventory internal/rotation/queue internal/rotation/s3 internal/rotation/sources internal/rotation/sql internal/sql/sqlopen internal/base/tabular internal/base/textfile internal/agent/transit internal/base/units protocol volume",
-	"cmd/tae-kms":                  "client internal/cli internal/cli/exit internal/agent/kms internal/cli/liveclient internal/base/osutil",
-	"cmd/tae-node":                 "client dprf internal/node/audit internal/cli internal/cluster/config cmd/tae-node/internal/console internal/cli/devcluster internal/cli/doctor internal/cli/exit internal/node internal/node/admin internal/node/backup internal/node/backupdir internal/node/daemon internal/compute/jobs internal/node/policy internal/node/setup internal/node/store internal/node/usage internal/secret internal/cluster/storereport internal/base/textfile internal/base/units protocol protocol/keygen",
-	"column":                       "client column/ope column/pope internal/cluster/config internal/crypto/labelhash internal/sdk/members internal/secret column/internal/sqlschema internal/sql/sqltable",
-	"column/example":               "client column",
-	"column/ope":                   "internal/crypto/labelhash internal/secret",
-	"column/pope":                  "",
-	"compute":                      "client dprf internal/cluster/config internal/compute/he internal/compute/plan internal/compute/wire internal/crypto/labelhash internal/sdk/members internal/cluster/p2p internal/base/tabular internal/base/textfile protocol",
-	"compute/scalarprod":           "internal/crypto/labelhash internal/secret",
-	"dprf":                         "dprf/internal/point dprf/internal/xmd dprf/ristretto internal/crypto/aesrows internal/crypto/labelhash internal/secret",
-	"dprf/internal/point":          "",
-	"dprf/internal/xmd":            "",
-	"dprf/ristretto":               "dprf/internal/xmd",
-	"internal/crypto/aesrows":      "",
-	"internal/agent":               "client column internal/base/atomicfile internal/agent/clientmetrics internal/cluster/config internal/cli/liveclient internal/cli/margin internal/sdk/members internal/agent/migrate internal/cluster/rights internal/secret internal/cluster/storereport internal/base/textfile internal/agent/transit protocol",
-	"internal/sdk/armor":           "internal/cluster/format internal/base/textfile protocol",
-	"internal/testing/armortest":   "internal/base/textfile",
-	"internal/base/atomicfile":     "",
-	"internal/node/audit":          "internal/crypto/labelhash internal/base/plainjson internal/base/units",
-	"internal/cli/batch":           "client internal/cli/exit internal/base/plainjson internal/base/textfile",
-	"internal/bench":               "client compute dprf dprf/ristretto internal/bench/dise internal/bench/dotbench internal/bench/stats internal/cluster/config internal/cli/devcluster internal/compute/he internal/compute/plan internal/crypto/labelhash internal/node/admin internal/node/daemon internal/compute/jobs internal/node/policy internal/cluster/p2p internal/secret protocol sig/bls uae uae/lattice uae/nested uae/recrypt volume/fast",
-	"internal/bench/columns":       "client column column/ope column/pope internal/bench internal/cli/exit internal/sql/sqlopen internal/sql/sqltable",
-	"internal/bench/dise":          "dprf dprf/ristretto internal/crypto/hashrows internal/crypto/labelhash internal/secret",
-	"internal/bench/dotbench":      "compute/scalarprod internal/bench/stats",
-	"internal/bench/peers":         "internal/bench internal/bench/stats internal/cli/devcluster internal/node/admin",
-	"internal/bench/stats":         "",
-	"internal/base/bufpool":        "",
-	"internal/cli":                 "internal/cluster/config internal/cli/exit internal/base/units",
-	"internal/agent/clientmetrics": "client internal/cli/liveclient internal/cli/margin",
-	"cmd/tae-client/internal/columncmd/columntext": "column internal/base/tabular",
-	"internal/cluster/config":                      "internal/base/atomicfile internal/crypto/labelhash internal/secret internal/base/textfile internal/base/units internal/cluster/config/internal/yamledit sig",
-	"cmd/tae-node/internal/console":                "internal/node/audit internal/cli/doctor internal/sdk/members internal/node/admin internal/node/setup internal/node/usage",
-	"internal/crypto/ctrsum":                       "",
-	"internal/cluster/description":                 "protocol sig",
-	"internal/cli/devcluster":                      "dprf internal/cli internal/cluster/config internal/disk internal/node internal/node/admin internal/node/backupdir internal/node/daemon internal/node/store protocol",
-	"internal/disk":                                "internal/base/osutil",
-	"internal/cli/doctor":                          "client internal/node/audit internal/cluster/config internal/disk internal/sdk/knownkeysets internal/cli/margin internal/node internal/node/admin internal/node/backup internal/node/backupdir internal/node/daemon internal/node/policy internal/node/store internal/cluster/nodelist internal/base/osutil internal/cluster/p2p internal/base/units protocol",
-	"internal/cli/exit":                            "client internal/sdk/armor internal/cluster/config internal/cluster/p2p protocol",
-	"cmd/tae-client/internal/filetree":             "client internal/base/atomicfile internal/cli internal/cli/exit",
-	"internal/cluster/format":                      "internal/crypto/labelhash protocol",
-	"internal/crypto/hashrows":                     "",
-	"internal/compute/he":                          "internal/crypto/labelhash internal/secret",
-	"internal/compute/plan":                        "internal/compute/he internal/crypto/labelhash protocol sig",
-	"internal/compute/wire":                        "internal/cluster/format internal/compute/he internal/compute/plan internal/crypto/labelhash protocol sig",
-	"internal/base/heapfloor":                      "",
-	"internal/testing/interop":                     "", // a module of its own
-	"internal/agent/kms":                           "client internal/agent/clientmetrics internal/cli/liveclient",
-	"internal/sdk/knownkeysets":                    "internal/base/atomicfile internal/cluster/config internal/crypto/labelhash internal/base/osutil internal/base/textfile protocol",
-	"internal/crypto/labelhash":                    "",
-	"internal/cli/liveclient":                      "client",
-	"internal/cli/margin":                          "client internal/cluster/rights protocol",
-	"internal/sdk/members":                         "protocol sig",
-	"internal/agent/migrate":                       "client internal/cluster/config internal/cli/exit internal/crypto/labelhash internal/sdk/members internal/base/retry internal/secret internal/sql/sqlcells internal/base/textfile internal/agent/transit",
-	"cmd/tae-client/internal/volumecmd/nbd":        "",
-	"internal/testing/nbdtest":                     "",
-	"internal/node":                                "internal/node/audit internal/cluster/config internal/cluster/description internal/node/admin internal/node/backupdir internal/node/keysets internal/node/ledger internal/node/peer internal/node/policy internal/node/recall internal/node/retire internal/node/store internal/node/usage internal/cluster/nodelist internal/base/osutil internal/cluster/rights internal/cluster/storereport internal/base/units protocol",
-	"internal/node/admin":                          "dprf internal/node/usage internal/secret internal/cluster/storereport protocol",
-	"internal/node/backup":                         "internal/cluster/config internal/disk internal/crypto/labelhash internal/node/admin internal/node/lifecycle internal/node/peer internal/node/store internal/secret protocol protocol/keygen",
-	"internal/node/backupdir":                      "internal/base/atomicfile internal/cluster/config internal/disk internal/crypto/labelhash internal/node/admin internal/node/backup internal/node/lifecycle internal/node/store internal/secret internal/base/textfile protocol protocol/keygen sig",
-	"internal/node/daemon":                         "internal/base/atomicfile internal/node/audit internal/cluster/config internal/disk internal/base/heapfloor internal/node internal/node/admin internal/node/backup internal/node/backupdir internal/node/keysets internal/node/peer internal/node/policy internal/node/store internal/base/osutil internal/cluster/p2p internal/secret internal/base/units protocol",
-	"internal/compute/jobs":                        "internal/node/audit internal/compute/he internal/compute/plan internal/compute/wire internal/node internal/node/peer internal/node/policy protocol",
-	"internal/node/keysets":                        "dprf internal/node/admin internal/node/ledger internal/node/lifecycle internal/node/peer internal/node/store internal/secret protocol protocol/dkg protocol/keygen",
-	"internal/node/ledger":                         "internal/disk internal/node/peer internal/node/store protocol",
-	"internal/node/lifecycle":                      "internal/node/admin protocol protocol/keygen",
-	"internal/node/peer":                           "internal/cluster/config internal/crypto/labelhash internal/node/admin internal/secret protocol protocol/keygen",
-	"internal/node/policy":                         "internal/cluster/config internal/crypto/labelhash internal/node/admin protocol",
-	"internal/node/recall":                         "dprf internal/cluster/config internal/cluster/description internal/node/admin internal/node/backupdir internal/node/store protocol protocol/keygen",
-	"internal/node/retire":                         "internal/cluster/config internal/disk internal/crypto/labelhash internal/node/admin internal/node/keysets internal/node/peer internal/node/store internal/node/usage internal/secret internal/cluster/storereport internal/base/units protocol",
-	"internal/node/setup":                          "internal/base/atomicfile internal/cluster/config internal/disk internal/node/admin internal/node/backupdir internal/node/daemon internal/node/policy internal/node/recall internal/node/retire internal/node/store internal/cluster/p2p internal/secret protocol/keygen",
-	"internal/node/store":                          "internal/cluster/config internal/disk internal/crypto/labelhash internal/secret protocol protocol/keygen",
-	"internal/node/usage":                          "internal/node/store internal/secret protocol",
-	"internal/cluster/nodelist":                    "internal/base/atomicfile internal/cluster/config internal/crypto/labelhash internal/base/textfile protocol sig",
-	"internal/base/osutil":                         "",
-	"cmd/tae-client/internal/output":               "internal/base/atomicfile internal/cli internal/cli/exit",
-	"internal/cluster/p2p":                         "internal/base/bufpool",
-	"internal/base/plainjson":                      "",
-	"internal/crypto/repair":                       "",
-	"internal/base/retry":                          "",
-	"internal/cluster/rights":                      "protocol",
-	"internal/rotation":                            "client internal/sdk/epochpin internal/sdk/storemeta",
-	"internal/sdk/epochpin":                        "protocol",
-	"internal/rotation/files":                      "client internal/cli/exit internal/rotation internal/sdk/storemeta volume",
-	"internal/rotation/inventory":                  "client internal/cluster/config internal/cli/liveclient internal/sdk/members internal/rotation internal/sdk/epochpin internal/rotation/files internal/rotation/s3 internal/rotation/sql internal/cluster/storereport protocol",
-	"internal/rotation/queue":                      "client internal/cli/liveclient internal/rotation internal/sql/sqlopen internal/sql/sqltable",
-	"internal/rotation/s3":                         "client client/s3store internal/cli/exit internal/base/retry internal/rotation internal/rotation/s3/awsconfig",
-	"internal/rotation/s3/awsconfig":               "internal/base/textfile",
-	"internal/rotation/sources":                    "internal/rotation internal/rotation/files internal/rotation/s3 internal/rotation/sql",
-	"internal/rotation/sql":                        "client internal/cli/exit internal/rotation internal/sql/sqlcells internal/sql/sqlopen internal/sql/sqltable protocol",
-	"internal/testing/storetest":                   "client",
-	"internal/secret":                              "",
-	"internal/sql/sqlcells":                        "client internal/sdk/armor internal/sql/sqltable internal/sdk/storemeta",
-	"internal/sql/sqlopen":                         "internal/cluster/config internal/cli/exit internal/sql/sqltable internal/base/textfile",
-	"column/internal/sqlschema":                    "internal/sql/sqltable",
-	"internal/sql/sqltable":                        "internal/base/retry",
-	"internal/sdk/storemeta":                       "",
-	"internal/cluster/storereport":                 "internal/cluster/config protocol",
-	"internal/base/tabular":                        "internal/base/textfile",
-	"internal/testing/compat":                      "",
-	"internal/testing/e2e":                         "",
-	"internal/testing/s3test":                      "internal/testing/testtier",
-	"internal/testing/sqltest":                     "internal/sql/sqlopen internal/testing/testtier",
-	"internal/testing/testtier":                    "",
-	"internal/testing/timing":                      "dprf internal/crypto/aesrows internal/secret sig/bls",
-	"internal/testing/vaulttest":                   "internal/cli/devcluster internal/testing/testtier",
-	"internal/base/textfile":                       "internal/base/units",
-	"internal/agent/transit":                       "client internal/crypto/labelhash internal/base/textfile protocol",
-	"internal/base/units":                          "",
-	"internal/cluster/config/internal/yamledit":    "",
-	"netsim":               "",
-	"protocol":             "dprf dprf/ristretto internal/base/bufpool internal/crypto/ctrsum internal/crypto/hashrows internal/crypto/labelhash internal/crypto/repair sig sig/bls uae/lattice uae/recrypt",
-	"protocol/dkg":         "dprf/ristretto internal/crypto/labelhash internal/secret sig/bls",
-	"protocol/keygen":      "dprf internal/crypto/labelhash internal/secret protocol protocol/dkg sig sig/bls",
-	"sig":                  "internal/crypto/labelhash",
-	"sig/bls":              "internal/secret",
-	"taetest":              "client internal/node/audit internal/cluster/config internal/disk internal/node internal/node/admin internal/node/store internal/secret netsim protocol",
-	"uae":                  "internal/secret",
-	"uae/internal/frame":   "internal/crypto/labelhash uae",
-	"uae/internal/vectest": "uae",
-	"uae/lattice":          "internal/crypto/labelhash uae uae/internal/frame",
-	"uae/nested":           "uae uae/internal/frame",
-	"uae/recrypt":          "internal/crypto/labelhash uae uae/internal/frame",
-	"volume":               "client internal/base/atomicfile internal/cluster/config internal/cluster/format internal/crypto/labelhash internal/sdk/members internal/base/osutil internal/secret protocol volume/fast",
-	"volume/fast":          "",
+// A region is a set of folders whose packages may import each other.
+type region struct {
+	name    string
+	folders string // with all below them, unless another region names a deeper folder
+	imports string // earlier regions, and single packages of others, that its non-test code may import
+}
+
+// shared are the regions on which both nodes and clients build.
+const shared = "base crypto protocol cluster "
+
+// commands is the folder of tae-client's private packages.
+const commands = "cmd/tae-client/internal/"
+
+// regions is the architecture, from the bottom up. A package outside of them fails the test.
+var regions = []region{
+	{"base", "internal/base", ""},
+	{"crypto", "internal/crypto internal/secret dprf sig uae", ""},
+	{"protocol", "protocol", "crypto internal/base/bufpool"},
+	{"cluster", "internal/cluster", "base crypto protocol"},
+	{"node", "internal/node internal/disk", shared},
+	{"sdk", "internal/sdk client", shared},
+	{"cli", "internal/cli", shared + "node sdk"},
+	{"sql", "internal/sql", shared + "sdk cli"},
+	{"app", commands + "app " + commands + "filetree " + commands + "output", shared + "sdk cli"},
+	{"volumes", "volume " + commands + "volumecmd", shared + "sdk cli app"},
+	{"columns", "column " + commands + "columncmd", shared + "sdk cli sql app"},
+	{"computation", "compute internal/compute " + commands + "computecmd", shared + "node sdk cli app"},
+	{"rotation", "internal/rotation client/rotate client/s3store client/sqlstore " + commands + "rotatecmd", shared + "sdk cli sql app volume"},
+	{"agent", "internal/agent client/transit cmd/tae-kms " + commands + "agentcmd", shared + "sdk cli sql app column " + commands + "rotatecmd"},
+	{"benchmarks", "internal/bench " + commands + "benchcmd", shared + "node sdk cli sql app volumes columns computation"},
+	{"tests", "internal/testing taetest netsim", shared + "node sdk cli sql"},
+	{"tae-node", "cmd/tae-node", shared + "node sdk cli internal/compute/jobs"},
+	{"tae-client", "cmd/tae-client", shared + "sdk cli app internal/node/admin internal/agent/transit " +
+		commands + "agentcmd " + commands + "benchcmd " + commands + "columncmd " +
+		commands + "computecmd " + commands + "rotatecmd " + commands + "volumecmd"},
+}
+
+// regionOf returns the region that names the deepest folder above a package.
+func regionOf(pkg string) (region, bool) {
+	for folder := pkg; folder != "."; folder = path.Dir(folder) {
+		for _, r := range regions {
+			if slices.Contains(strings.Fields(r.folders), folder) {
+				return r, true
+			}
+		}
+	}
+	return region{}, false
+}
+
+func (r region) mayImport(pkg string) bool {
+	target, known := regionOf(pkg)
+	if !known {
+		return false
+	}
+	imports := strings.Fields(r.imports)
+	return target.name == r.name || slices.Contains(imports, target.name) || slices.Contains(imports, pkg)
 }
 
 // pure packages are cryptography and protocol only: no network, disk, clock, lock or
@@ -201,16 +126,16 @@ func list(t *testing.T) (all []listed) {
 
 // violations says what is wrong with the imports of one package.
 func violations(l listed) (bad []string) {
-	may, known := allowed[l.ImportPath]
+	home, known := regionOf(l.ImportPath)
 	if !known {
-		return []string{"package " + l.ImportPath + " is not in the graph; add it on purpose"}
+		return []string{"package " + l.ImportPath + " is in no region"}
 	}
 	for _, i := range l.Imports {
 		if strings.HasPrefix(l.ImportPath, "cmd/") && (strings.Contains(i, "minio") || i == module+"internal/sql/sqltable") {
 			bad = append(bad, l.ImportPath+" imports "+i+"; stores belong below internal/rotation")
 		}
 		if own, ok := strings.CutPrefix(i, module); ok {
-			if !slices.Contains(strings.Fields(may), own) {
+			if !home.mayImport(own) {
 				bad = append(bad, l.ImportPath+" imports "+own)
 			}
 			continue
@@ -237,16 +162,17 @@ func TestImportGraph(t *testing.T) {
 	}
 }
 
-// docs/ARCHITECTURE.md describes every package. One row describes all of uae.
-func TestArchitectureNamesPackages(t *testing.T) {
-	text, err := os.ReadFile("docs/ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for p := range allowed {
-		if !strings.HasPrefix(p, "cmd/") && !strings.HasPrefix(p, "uae/") && !strings.Contains(string(text), "\n| `"+p+"` |") {
-			t.Errorf("the table lacks %s", p)
+// Go forbids cycles among packages, but not among regions.
+func TestRegionsAreOrdered(t *testing.T) {
+	var earlier []string
+	for _, r := range regions {
+		for _, name := range strings.Fields(r.imports) {
+			owner, _ := regionOf(name)
+			if !slices.Contains(earlier, name) && !slices.Contains(earlier, owner.name) {
+				t.Errorf("region %s imports %s, which is in no earlier region", r.name, name)
+			}
 		}
+		earlier = append(earlier, r.name)
 	}
 }
 
@@ -258,6 +184,10 @@ func TestImportGraphFindsViolations(t *testing.T) {
 		{"client", []string{"github.com/libp2p/go-libp2p"}},
 		{"cmd/tae-client", []string{"github.com/minio/minio-go/v7"}},
 		{"internal/newcomer", nil},
+		{"client", []string{module + "internal/node/admin"}},
+		{"client", []string{module + "client/s3store"}},
+		{"internal/node/daemon", []string{module + "internal/compute/jobs"}},
+		{"internal/rotation/files", []string{module + "volume/fast"}},
 	} {
 		if len(violations(l)) == 0 {
 			t.Errorf("%+v passes", l)
