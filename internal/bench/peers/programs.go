@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "e318ff5"
+const latestRelease = "ccdabc5"
 
 type version int
 
