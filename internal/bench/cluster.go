@@ -190,7 +190,8 @@ func awaitAddrs(ctx context.Context, dir string) (a addrs, err error) {
 	for {
 		b, err := os.ReadFile(filepath.Join(dir, addrFile))
 		if err == nil {
-			return a, json.Unmarshal(b, &a)
+			err = json.Unmarshal(b, &a)
+			return a, err
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			return a, err
