@@ -113,10 +113,7 @@ func (c *certCache) follow(cert *protocol.Certificate) error {
 	if known != nil && !cert.Newer(known) {
 		return nil
 	}
-	// A liar may be the only node for which the known certificate was ever complete. The
-	// others then went on from the certificate before it, so following that one is
-	// enough, unless that takes members that the known certificate has left out.
-	if known == nil || cert.CheckFollows(known) != nil && (before == nil || cert.CheckFollows(before) != nil || !stayed(cert, known, before)) {
+	if !vouchedFor(cert, known, before) {
 		if err := r.trust(cert); err != nil {
 			return err
 		}
@@ -142,6 +139,21 @@ func (c *certCache) follow(cert *protocol.Certificate) error {
 	}
 	delete(c.notAdopted, cert.Name)
 	return nil
+}
+
+// vouchedFor reports whether the members of a trusted certificate vouch for cert: those of known,
+// or of before, which known followed. Either may be nil.
+func vouchedFor(cert, known, before *protocol.Certificate) bool {
+	if known == nil {
+		return false
+	}
+	if cert.CheckFollows(known) == nil {
+		return true
+	}
+	// A liar may be the only node for which the known certificate was ever complete. The
+	// others then went on from the certificate before it, so following that one is
+	// enough, unless that takes members that the known certificate has left out.
+	return before != nil && cert.CheckFollows(before) == nil && stayed(cert, known, before)
 }
 
 // addOlder keeps a verified certificate of an earlier epoch, if version, generation,

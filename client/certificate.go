@@ -122,6 +122,15 @@ func related(a, b *protocol.Certificate) bool {
 	return a.Digest() == b.Digest() || a.CheckSucceeds(b) == nil || b.CheckSucceeds(a) == nil
 }
 
+// prevails reports whether cert is to be trusted in place of another certificate of its keyset.
+// The later of the two prevails, unless it undercuts the earlier one.
+func (r *roster) prevails(cert, other *protocol.Certificate) bool {
+	if cert.CheckSucceeds(other) == nil && !r.undercuts(cert, other) {
+		return true
+	}
+	return other.CheckSucceeds(cert) == nil && r.undercuts(other, cert)
+}
+
 // newestOf chooses among the certificates that nodes show for one name to a client that
 // knows none. Certificates that succeed each other belong to one keyset, whose newest one
 // counts. If there are several such keysets, the one that all nodes of the cluster have
@@ -148,7 +157,7 @@ func (c *Client) newestOf(certs []shownBy) (*protocol.Certificate, error) {
 		l := lines[i]
 		l.nodes[s.node] = true
 		l.whole = l.whole || r.whole(s.cert)
-		if s.cert.CheckSucceeds(l.newest) == nil && !r.undercuts(s.cert, l.newest) || l.newest.CheckSucceeds(s.cert) == nil && r.undercuts(l.newest, s.cert) {
+		if r.prevails(s.cert, l.newest) {
 			l.newest = s.cert
 		}
 	}

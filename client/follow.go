@@ -36,13 +36,16 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 		if try == maxFollows {
 			return k.c.certs.explain(k.name, err)
 		}
-		if try > 1 && k.c.certs.unserved(cert) && k.c.certs.giveUp(cert, k.c.lacking(ctx, cert)) { // the members were shown it when try was 1
-			k.c.log.Warn("no quorum holds the newest epoch that a node showed; using the previous one", "keyset", k.name, "epoch", cert.Epoch)
-			_, _ = k.c.askCertificate(ctx, k.name)
+		if try > 1 { // the members were shown it when try was 1
+			k.dropUnheld(ctx, cert)
 		}
 		k.catchUp(ctx)
 		next := again()
-		if next == nil || next == cert && try > 0 && next != k.c.certs.known(k.name) {
+		if next == nil {
+			return err
+		}
+		refusedAgain := next == cert && try > 0
+		if refusedAgain && cert != k.newest() {
 			return err
 		}
 		if next != cert {
@@ -52,13 +55,28 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 			}
 		}
 		// An epoch that is not the newest one is tried only once more.
-		if try == 1 || try == 0 && cert != k.c.certs.known(k.name) {
+		lastTry := try == 0 && cert != k.newest()
+		if try == 1 || lastTry {
 			k.c.showAll(ctx, cert)
 		}
 		if !sleep(ctx, pause/2+rand.N(pause)) {
 			return k.c.certs.explain(k.name, err)
 		}
 		pause *= 2
+	}
+}
+
+// dropUnheld returns to the previous certificate if no quorum has served cert, and too many of its
+// members lack it.
+func (k *Keyset) dropUnheld(ctx context.Context, cert *protocol.Certificate) {
+	if !k.c.certs.unserved(cert) {
+		return
+	}
+	lacking := k.c.lacking(ctx, cert)
+	dropped := k.c.certs.giveUp(cert, lacking)
+	if dropped {
+		k.c.log.Warn("no quorum holds the newest epoch that a node showed; using the previous one", "keyset", k.name, "epoch", cert.Epoch)
+		_, _ = k.c.askCertificate(ctx, k.name)
 	}
 }
 

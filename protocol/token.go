@@ -163,21 +163,38 @@ func (t *Token) Apply(h *Header) (*Header, bool, error) { return t.apply(new(Hea
 
 // apply is separate so that Apply is inlined, and the new header can stay on the caller's stack.
 func (t *Token) apply(next, h *Header) (*Header, bool, error) {
-	if h.Keyset == t.Keyset && h.Suite == t.Suite && h.Mode == t.Mode && h.Epoch == t.To && h.ID() == t.ID {
+	if t.appliedTo(h) {
 		return h, false, nil
 	}
 	known := t.of != nil && t.of.equal(h) // then both hashes are known to be those of the token
-	if !known && h.Digest() != t.Old || h.Epoch != t.From {
+	madeForHeader := known || h.Digest() == t.Old
+	if !madeForHeader || h.Epoch != t.From {
 		return nil, false, ErrTokenObject
 	}
 	*next = Header{Params: h.Params, Epoch: t.To, Proof: t.Proof, Index: t.Index, Count: t.Count}
 	if err := t.applySums(h, next); err != nil {
 		return nil, false, err
 	}
-	if err := next.check(); err != nil || !known && next.ID() != t.ID || h.Suite != t.Suite || h.Mode != t.Mode || h.Layers != t.Layers || h.Keyset != t.Keyset {
-		return nil, false, badToken("its fields are inconsistent")
+	if next.check() != nil {
+		return nil, false, badToken("it yields an invalid header")
+	}
+	if !known && next.ID() != t.ID {
+		return nil, false, badToken("it yields another identity than it states")
+	}
+	if !t.sameScheme(h) || h.Layers != t.Layers {
+		return nil, false, badToken("its keyset, suite, mode or number of layers is not that of the object")
 	}
 	return next, true, nil
+}
+
+// sameScheme reports whether h has the token's keyset, suite and mode.
+func (t *Token) sameScheme(h *Header) bool {
+	return h.Keyset == t.Keyset && h.Suite == t.Suite && h.Mode == t.Mode
+}
+
+// appliedTo reports whether h is a header that the token has moved already.
+func (t *Token) appliedTo(h *Header) bool {
+	return t.sameScheme(h) && h.Epoch == t.To && h.ID() == t.ID
 }
 
 // applySums sets the fields of the new header that follow from h and the sums of the

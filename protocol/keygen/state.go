@@ -162,8 +162,8 @@ func (a *Attempt) restore(s *cryptobyte.String) error {
 	}
 	switch a.phase {
 	case AwaitCommits, AwaitCertificates, Abandoning:
-		if bound := a.reshare() && a.phase != AwaitCommits; len(seed) != 32 && !bound || a.statements[Commit][a.self] == nil && a.statements[GroupKeys][a.self] == nil && a.statements[Approve][a.self] == nil {
-			return errState
+		if err := a.checkRunning(len(seed)); err != nil {
+			return err
 		}
 	case Complete, Abandoned, Left, Destroyed, AwaitKeys:
 	default:
@@ -188,6 +188,22 @@ func (a *Attempt) restore(s *cryptobyte.String) error {
 	}
 	return nil
 }
+
+// checkRunning checks that the state of an unfinished attempt has what this member needs to
+// go on: its seed, and the statement with which it joined.
+func (a *Attempt) checkRunning(seedSize int) error {
+	needsSeed := !a.reshare() || a.phase == AwaitCommits
+	if needsSeed && seedSize != 32 {
+		return fmt.Errorf("%w: it lacks the seed", errState)
+	}
+	if !a.stated(Commit) && !a.stated(GroupKeys) && !a.stated(Approve) {
+		return fmt.Errorf("%w: it lacks this member's first statement", errState)
+	}
+	return nil
+}
+
+// stated reports whether this member has made a statement of the kind.
+func (a *Attempt) stated(kind Kind) bool { return a.statements[kind][a.self] != nil }
 
 // restoreCertificate makes the unsigned certificate again, from the key checks of all
 // members, which were stored with the keys.

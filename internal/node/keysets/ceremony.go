@@ -235,8 +235,12 @@ func (m *Manager) learn(peer int, e *peer.Exchange) {
 }
 
 func (m *Manager) learnLocked(peer int, e *peer.Exchange) {
-	if e.Cert != nil && !m.takeCertificate(m.roster.Name(peer), e.Cert, holdersOf(peer, e)) || e.Cert != nil && keygen.IDOf(&e.Cert.Terms) != e.ID {
-		return
+	if e.Cert != nil {
+		accepted := m.takeCertificate(m.roster.Name(peer), e.Cert, holdersOf(peer, e))
+		ofThisAttempt := keygen.IDOf(&e.Cert.Terms) == e.ID
+		if !accepted || !ofThisAttempt {
+			return
+		}
 	}
 	c := m.table.attempts[e.ID]
 	if c != nil && (c.attempt.Phase() == keygen.Complete || c.attempt.Phase() == keygen.Destroyed) {

@@ -62,6 +62,20 @@ func (g *gossip) relay(cert *protocol.Certificate) {
 	}
 }
 
+// showsCertificate reports whether this node regularly shows an attempt's certificate to its members.
+func (g *gossip) showsCertificate(id keygen.ID, c *ceremony) bool {
+	switch c.attempt.Phase() {
+	case keygen.Complete, keygen.AwaitKeys:
+		// Also for older epochs. Other members may have certified such an epoch, given it
+		// up, and followed a newer one before they learned that it is complete.
+		return true
+	case keygen.Left:
+		return c == g.table.newest(id.Keyset)
+	default:
+		return false
+	}
+}
+
 // dueShows returns the messages that have to be sent now.
 func (g *gossip) dueShows() []show {
 	now, due := time.Now(), g.shows
@@ -78,9 +92,7 @@ func (g *gossip) dueShows() []show {
 				due = append(due, show{peer: peer, cert: base})
 			}
 		}
-		// Also for older epochs. Other members may have certified such an epoch, given it
-		// up, and followed a newer one before they learned that it is complete.
-		if p := c.attempt.Phase(); p != keygen.Complete && p != keygen.Left && p != keygen.AwaitKeys || p == keygen.Left && c != g.table.newest(id.Keyset) {
+		if !g.showsCertificate(id, c) {
 			continue
 		}
 		// The certificate of a first tae1 epoch can be large, and no other one can have
