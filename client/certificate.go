@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -235,13 +234,16 @@ func (c *Client) certificate(ctx context.Context, name string) (*protocol.Certif
 
 // askPatiently is askCertificates that asks again while nodes are away or busy.
 func (c *Client) askPatiently(ctx context.Context, name string, least int, need func(*protocol.Certificate) int) (*protocol.Certificate, error) {
-	pause := firstPause
+	var b backoff
 	for try := 0; ; try++ {
 		cert, err := c.askCertificates(ctx, name, least, need)
-		if err == nil || !Retryable(err) || try == maxRetries || !sleep(ctx, pause/2+rand.N(pause)) {
+		if err == nil || !Retryable(err) {
 			return cert, err
 		}
-		pause *= 2
+		// A wait that nodes ask for is ignored: without a threshold, one node could dictate it.
+		if !b.wait(ctx, try, 0) {
+			return cert, err
+		}
 	}
 }
 

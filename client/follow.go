@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/tae/tae/internal/cluster/description"
@@ -23,7 +22,7 @@ const maxFollows = 6
 // It gives up if again returns nil, or the same certificate twice for an epoch that is
 // not the newest: the keys of that epoch are gone.
 func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, again func() *protocol.Certificate, f func(*protocol.Certificate) error) error {
-	pause := firstPause
+	var b backoff
 	for try := 0; ; try++ {
 		err := f(cert)
 		if err == nil {
@@ -59,10 +58,9 @@ func (k *Keyset) following(ctx context.Context, cert *protocol.Certificate, agai
 		if try == 1 || lastTry {
 			k.c.showAll(ctx, cert)
 		}
-		if !sleep(ctx, pause/2+rand.N(pause)) {
+		if !sleep(ctx, b.next(0)) {
 			return k.c.certs.explain(k.name, err)
 		}
-		pause *= 2
 	}
 }
 

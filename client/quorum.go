@@ -12,10 +12,6 @@ import (
 const (
 	// maxRounds is the number of quorums asked at once: the first one and two hedges.
 	maxRounds = 3
-	// An operation is retried maxRetries times when nodes are busy or cannot be reached.
-	// The first pause is firstPause; each next one is twice as long, with jitter.
-	maxRetries = 4
-	firstPause = 50 * time.Millisecond
 	// crossCheckWait is how long a cross-check waits for further nodes once t have responded,
 	// in addition to the time that the last response took.
 	crossCheckWait = 3 * time.Second
@@ -68,7 +64,7 @@ type operation[R round] struct {
 	begun   time.Time
 	overdue <-chan time.Time // see limitCrossCheck
 	recheck <-chan time.Time // fires once, a moment after a node has shown a newer certificate
-	pause   time.Duration    // after the present try, if no node says how long to wait
+	backoff backoff
 }
 
 type event struct {
@@ -86,7 +82,8 @@ func newOperation[R round](c *Client, cert *protocol.Certificate, p pace, size i
 // run returns the first round that is complete, or a *QuorumError. The caller must cancel
 // ctx soon afterwards, which ends the requests of the other rounds.
 func (o *operation[R]) run(ctx context.Context) (r R, err error) {
-	o.begun, o.pause = time.Now(), firstPause
+	o.begun = time.Now()
+	o.backoff = backoff{}
 	for try := 0; ; try++ {
 		// The buffer has room for every request under way, so that late answers block no
 		// goroutine.
@@ -347,16 +344,4 @@ func unnamed(err error, node int) error {
 		return inner.Err
 	}
 	return err
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -21,18 +20,16 @@ func (o *operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err er
 		if begun := o.roundAfter(); begun > 0 && begun <= max(wait, shortWait) {
 			wait = begun
 		}
-		if o.again == 0 || wait == 0 && try >= maxRetries || pastDeadline(ctx, wait) {
+		if o.again == 0 || !mayRetry(ctx, try, wait) {
 			return r, false, o.fail(ctx)
 		}
-		if r, ok = o.rest(ctx, wait+o.pause/2+rand.N(o.pause)); ok {
+		if r, ok = o.rest(ctx, o.backoff.next(wait)); ok {
 			return r, true, nil
 		}
 		if ctx.Err() != nil {
 			return r, false, o.fail(ctx)
 		}
-		if wait == 0 {
-			o.pause *= 2
-		} else {
+		if wait != 0 {
 			o.limitCrossCheck(0)
 		}
 		ready := o.ready(wait)
@@ -190,13 +187,6 @@ func (o *operation[R]) retryAfter() time.Duration {
 	}
 	slices.Sort(waits)
 	return waits[o.size-1]
-}
-
-// pastDeadline reports whether ctx would end during the wait, so that waiting is
-// pointless.
-func pastDeadline(ctx context.Context, wait time.Duration) bool {
-	deadline, ok := ctx.Deadline()
-	return ok && wait > 0 && time.Until(deadline) < wait
 }
 
 // revive asks nodes again that were busy and can serve now, when others do not answer. A round

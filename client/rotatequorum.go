@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -192,7 +191,8 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 		}
 		return r.Finish()
 	}
-	pause, all := firstPause, false
+	var b backoff
+	all := false
 	// A retry keeps the responses so far. Asking their nodes again would count against the client's
 	// limits, and concurrent requests could then keep each other from a quorum for ever.
 	var r *comparison
@@ -228,12 +228,11 @@ func (k *Keyset) rotateKeys(ctx context.Context, cert *protocol.Certificate, rot
 			k.c.learn(node.Index, node.Err) // a newer epoch may have come with a refusal
 		}
 		err := noQuorum(cert, r.Answered(), results)
-		wait := RetryAfter(err)
-		if !Retryable(err) || wait == 0 && try >= maxRetries || pastDeadline(ctx, wait) || !sleep(ctx, wait+pause/2+rand.N(pause)) {
+		if !Retryable(err) {
 			return nil, err
 		}
-		if wait == 0 {
-			pause *= 2
+		if !b.wait(ctx, try, RetryAfter(err)) {
+			return nil, err
 		}
 	}
 }
@@ -288,18 +287,20 @@ func (k *Keyset) askRotation(ctx context.Context, cert *protocol.Certificate, r 
 // limits.
 func (k *Keyset) awaitEpoch(ctx context.Context, cert *protocol.Certificate, r *comparison, results []NodeResult, all bool) {
 	nodes := r.Quorum().Nodes()
-	begun, pause, compared := time.Now(), firstPause, k.c.compared.Load()
+	var b backoff
+	begun := time.Now()
+	compared := k.c.compared.Load()
 	for try := 0; !r.Done() && k.c.behind.Load() != cert; try++ {
 		if now := k.c.compared.Load(); now != compared {
 			begun, compared = time.Now(), now
 		}
 		late, wait := lateNodes(nodes, results)
-		if late == 0 || wait == 0 && try >= maxRetries || time.Since(begun)+wait > catchUp || pastDeadline(ctx, wait+2*pause) || !sleep(ctx, wait+pause/2+rand.N(pause)) {
+		// The round has a quorum already, so it must not run into the deadline by waiting for more.
+		inTime := time.Since(begun)+wait <= catchUp && !pastDeadline(ctx, wait+2*b.pause())
+		again := late != 0 && inTime && b.wait(ctx, try, wait)
+		if !again {
 			k.c.behind.Store(cert)
 			return
-		}
-		if wait == 0 {
-			pause *= 2
 		}
 		nodes = late.Nodes()
 		results = k.askRotation(ctx, cert, r, late, late.Size(), all)
