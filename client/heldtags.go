@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/protocol"
 )
 
@@ -45,11 +46,8 @@ func (s *shortSupport) members(c *Client, places []int) (known dprf.Set) {
 func (s *shortSupport) query(c *Client, place int) {
 	ctx, cancel := context.WithTimeout(c.life, c.opts.timeout)
 	defer cancel()
-	response, err := c.transport.Call(ctx, place, protocol.CapabilitiesRequest())
-	if err != nil {
-		return
-	}
-	if can, err := protocol.ParseCapabilities(response); err == nil && can.HeldTags {
+	node, err := capability.Ask(ctx, c.transport, place)
+	if err == nil && node.Supports(capability.HeldTags) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.places[place] = true

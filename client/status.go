@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/protocol"
 )
@@ -83,21 +83,17 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 func (c *Client) describe(ctx context.Context, n *NodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*grace)
 	defer cancel()
-	begun := time.Now()
-	answer, err := c.transport.Call(ctx, n.Index, protocol.CapabilitiesRequest())
-	took := time.Since(begun)
+	node, err := capability.Ask(ctx, c.transport, n.Index)
 	if err != nil {
 		return
 	}
-	can, err := protocol.ParseCapabilities(answer)
-	if err != nil {
-		if protocol.IsUnknownOperation(err) {
-			n.Lacks = can.Lacks()
-		}
+	n.Lacks = node.Lacks()
+	skew, known := node.Skew()
+	if !known { // Lacks says that the node cannot describe itself
 		return
 	}
-	n.Skew, n.Lacks = new(time.UnixMilli(can.Clock).Sub(begun.Add(took/2))), can.Lacks()
-	if !slices.Contains(can.Operations, rights.Op) {
+	n.Skew = &skew
+	if !node.Supports(capability.Operation(rights.Op)) {
 		n.Lacks = append(n.Lacks, "rights in status")
 	} else if answer, err := c.transport.Call(ctx, n.Index, rights.Request()); err == nil {
 		n.Rights, _ = rights.ParseAnswer(answer)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/compute/wire"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -29,21 +29,17 @@ type member struct {
 
 // probe checks that the node is up and can compute.
 func (m *member) probe(ctx context.Context, extended bool) error {
-	answer, err := m.group.Call(ctx, m.node, protocol.CapabilitiesRequest())
-	if protocol.IsUnknownOperation(err) {
-		return errOldNode
-	}
+	node, err := capability.Ask(ctx, m.group, m.node)
 	if err != nil {
 		return err
 	}
-	capabilities, err := protocol.ParseCapabilities(answer)
-	if err == nil && !slices.Contains(capabilities.Operations, wire.OpBegin) {
+	if !node.Supports(capability.Operation(wire.OpBegin)) {
 		return errOldNode
 	}
-	if err == nil && extended && !slices.Contains(capabilities.Operations, wire.OpBeginExtended) {
+	if extended && !node.Supports(capability.Operation(wire.OpBeginExtended)) {
 		return errNotExtended
 	}
-	return err
+	return nil
 }
 
 // callOnce returns the body of a response, which must have size bytes.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/sdk/inner"
-	"github.com/tae/tae/protocol"
 )
 
 // periodWait bounds how long a member that hangs delays the reading of a key.
@@ -36,14 +36,15 @@ func (a *Agent) period(ctx context.Context, keyset string) time.Duration {
 }
 
 func periodOf(ctx context.Context, g inner.Group, node int) (time.Duration, error) {
-	response, err := g.Call(ctx, node, protocol.CapabilitiesRequest())
+	member, err := capability.Ask(ctx, g, node)
 	if err != nil {
 		return 0, err
 	}
-	if can, err := protocol.ParseCapabilities(response); err != nil || !slices.Contains(can.Operations, storereport.OpPeriod) {
-		return 0, err
+	if !member.Supports(capability.Operation(storereport.OpPeriod)) {
+		return 0, nil
 	}
-	if response, err = g.Call(ctx, node, storereport.PeriodRequest(g.Certificate().Keyset)); err != nil {
+	response, err := g.Call(ctx, node, storereport.PeriodRequest(g.Certificate().Keyset))
+	if err != nil {
 		return 0, err
 	}
 	return storereport.ParsePeriod(response)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
@@ -24,7 +25,7 @@ func (m *Manager) NewEra(ctx context.Context, name string) (admin.KeysetInfo, er
 		return admin.KeysetInfo{}, fmt.Errorf("%w: the era of keyset %s lasts until epoch %d; omit --new-era", admin.ErrUsage, name, base.LastEpoch())
 	}
 	for _, member := range m.roster.Peers(next) {
-		if err := m.checkSupport(ctx, member, "a new era", "eras", func(c *protocol.Capabilities) bool { return c.Eras }); err != nil {
+		if err := m.checkSupport(ctx, member, "a new era", "eras", capability.Eras); err != nil {
 			return admin.KeysetInfo{}, err
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/sdk/inner"
-	"github.com/tae/tae/protocol"
 )
 
 const (
@@ -134,18 +134,14 @@ func (s *Summary) sendOnce(ctx context.Context, g inner.Group, node int) (none s
 }
 
 func takesReports(ctx context.Context, g inner.Group, node int) error {
-	response, err := g.Call(ctx, node, protocol.CapabilitiesRequest())
-	if protocol.IsUnknownOperation(err) {
-		return errOldNode
-	}
+	member, err := capability.Ask(ctx, g, node)
 	if err != nil {
 		return err
 	}
-	can, err := protocol.ParseCapabilities(response)
-	if err == nil && !slices.Contains(can.Operations, storereport.Op) {
+	if !member.Supports(capability.Operation(storereport.Op)) {
 		return errOldNode
 	}
-	return err
+	return nil
 }
 
 // merge combines the responses. A node knows only the writers of its own quorums.
