@@ -1,11 +1,13 @@
 package client_test
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/protocol"
 )
 
@@ -40,6 +42,42 @@ func TestBusyNodeCostsNobodyElse(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A client waits for as long as busy nodes ask, except while it has no certificate: it then knows
+// no threshold, and one node could dictate the wait.
+func TestAskedWaitNeedsCertificate(t *testing.T) {
+	const asked = 2 * time.Second
+	for _, c := range []struct {
+		name             string
+		knowsCertificate bool
+		want             error
+	}{
+		{name: "request for objects", knowsCertificate: true},
+		{name: "request for the certificate", want: client.ErrQuorum},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+			k := d.client()
+			if c.knowsCertificate {
+				if _, err := k.Encrypt(t.Context(), nil, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			free := time.Now().Add(asked)
+			d.set(func() {
+				d.lieOf = func(_ int, _, answer []byte) []byte {
+					if time.Now().Before(free) {
+						return (&protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: uint32(asked.Milliseconds())}).Append(nil)
+					}
+					return answer
+				}
+			})
+			if _, err := k.Encrypt(t.Context(), nil, nil); !errors.Is(err, c.want) {
+				t.Errorf("%s: got %v, want %v", c.name, err, c.want)
+			}
+		})
 	}
 }
 
