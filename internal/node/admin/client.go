@@ -127,7 +127,8 @@ func keysetVerb(ctx context.Context, dir, name, verb string) (*KeysetInfo, error
 // most `within`, and never longer than 5 s. For nodes that have not answered by then, the
 // answers have an error.
 func Look(ctx context.Context, dir string, within time.Duration) (answers []NodeAnswer, err error) {
-	return answers, call(ctx, dir, http.MethodGet, "/nodes?within="+within.String(), nil, &answers)
+	err = call(ctx, dir, http.MethodGet, "/nodes?within="+within.String(), nil, &answers)
+	return answers, err
 }
 
 // AskPolicy asks the node that runs in dir about its policy and, unless operation is empty,
