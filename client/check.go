@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/protocol"
 )
 
@@ -66,7 +66,7 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 		for _, denial := range denials[i] {
 			cert, n := c.certs.known(name), &nodes[slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Index == denial.Index })]
 			n.Keysets = append(n.Keysets, KeysetStatus{Name: name, ID: cert.Keyset.String(), Suite: cert.Suite.String(), N: cert.N, T: cert.T,
-				Epoch: int(cert.Epoch), Attempt: int(cert.Attempt), State: ErrDenied.Error()})
+				Epoch: int(cert.Epoch), Attempt: int(cert.Attempt), State: keystate.Denied.String()})
 		}
 	}
 	return keysets
@@ -124,7 +124,7 @@ func (c *Client) checkServed(ctx context.Context, nodes []NodeStatus, name strin
 	}
 	// The epoch may have changed since the nodes reported their status.
 	serving := c.reporting(nodes, cert, func(k KeysetStatus) bool { return protocol.IsActive(k.State) })
-	switch disabled := c.reporting(nodes, cert, func(k KeysetStatus) bool { return strings.HasPrefix(k.State, "disabled") }); {
+	switch disabled := c.reporting(nodes, cert, func(k KeysetStatus) bool { return keystate.Parse(k.State) == keystate.Disabled }); {
 	case serving >= cert.T:
 		return nil
 	case disabled > cert.N-cert.T:

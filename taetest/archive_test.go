@@ -17,6 +17,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -526,7 +527,7 @@ func TestRestoreKeepsDisabledAndClosed(t *testing.T) {
 		c.install(1, c.shipped(1), nil)
 		c.Start(1)
 		time.Sleep(backupPass)
-		if got := c.Node(1).List(); admin.ParseState(got[0].State) != admin.StateClosed || !got[1].Disabled {
+		if got := c.Node(1).List(); got[0].Kind != keystate.Closed || !got[1].Disabled {
 			c.t.Fatalf("got %+v, want epoch 1 closed and the keyset disabled", got)
 		}
 		c.wantFiles(1, "1 live", "2 live")

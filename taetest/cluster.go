@@ -30,9 +30,9 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
@@ -220,7 +220,7 @@ const startLimit = 7 * time.Second
 
 func (c *Cluster) awaitStart(i int) {
 	for begun := time.Now(); time.Since(begun) < startLimit; time.Sleep(2 * time.Millisecond) {
-		if !slices.ContainsFunc(c.Node(i).List(), func(k node.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateStarting }) {
+		if !slices.ContainsFunc(c.Node(i).List(), func(k node.KeysetInfo) bool { return k.Kind == keystate.Starting }) {
 			return
 		}
 	}
@@ -383,7 +383,7 @@ func (c *Cluster) Rotate(name string) (epoch uint16) {
 func (c *Cluster) AwaitEpoch(i int, name string, epoch uint16, limit time.Duration) error {
 	for deadline := time.Now().Add(limit); ; time.Sleep(5 * time.Millisecond) {
 		state := c.epochState(i, name, epoch)
-		if admin.ParseState(state) == admin.StateActive {
+		if keystate.Parse(state) == keystate.Active {
 			return nil
 		}
 		if time.Now().After(deadline) {
@@ -405,7 +405,7 @@ func (c *Cluster) epochState(i int, name string, epoch uint16) (state string) {
 // accept accepts a proposal at a node, unless it was accepted already.
 func (c *Cluster) accept(i int, name string, attempt uint16) bool {
 	for _, k := range c.Node(i).List() {
-		if k.Name == name && k.Attempt == attempt && admin.ParseState(k.State) == admin.StateProposed {
+		if k.Name == name && k.Attempt == attempt && k.Kind == keystate.Proposed {
 			if _, err := c.Node(i).AcceptFrom(k.Proposer, name, true); err == nil {
 				return true
 			}
@@ -414,7 +414,7 @@ func (c *Cluster) accept(i int, name string, attempt uint16) bool {
 	done, latest := false, uint16(0)
 	for _, k := range c.Node(i).List() {
 		if k.Name == name && k.Epoch >= latest {
-			done = k.Attempt == attempt && admin.ParseState(k.State) != admin.StateProposed || done && k.Epoch == latest
+			done = k.Attempt == attempt && k.Kind != keystate.Proposed || done && k.Epoch == latest
 			latest = k.Epoch
 		}
 	}
@@ -428,7 +428,7 @@ func (c *Cluster) acceptAny(i int, name string, leaversGone bool) (node.KeysetIn
 		return k, err
 	}
 	for _, k := range c.Node(i).List() {
-		if k.Name == name && admin.ParseState(k.State) == admin.StateProposed {
+		if k.Name == name && k.Kind == keystate.Proposed {
 			return c.Node(i).AcceptFrom(k.Proposer, name, leaversGone)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
-	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
@@ -29,11 +29,11 @@ func jointTest(t *testing.T, f func(c *retiring)) {
 }
 
 // wantEpochs requires exactly one file for each state, all of one generation.
-func (c *retiring) wantEpochs(i int, generation uint32, states ...admin.State) {
+func (c *retiring) wantEpochs(i int, generation uint32, states ...keystate.State) {
 	c.t.Helper()
 	list := c.Node(i).List()
-	if files(c.t, c.Cluster, i) != len(states) || !slices.EqualFunc(list, states, func(k node.KeysetInfo, s admin.State) bool {
-		return k.Generation == generation && admin.ParseState(k.State) == s
+	if files(c.t, c.Cluster, i) != len(states) || !slices.EqualFunc(list, states, func(k node.KeysetInfo, s keystate.State) bool {
+		return k.Generation == generation && k.Kind == s
 	}) {
 		c.t.Fatalf("n%d: %+v, want generation %d, %v", i, list, generation, states)
 	}
@@ -58,14 +58,14 @@ func TestJointReshare(t *testing.T) {
 		mustOpen(c.t, k, c.object, "before")
 		c.Stop(3)
 		c.Reshare("default", 2, 2, 4, 1)
-		c.wantEpochs(4, 2, admin.StateRetired, admin.StateActive)
+		c.wantEpochs(4, 2, keystate.Retired, keystate.Active)
 		c.Start(3)
 		c.Stop(1)
 		mustOpen(c.t, k, c.object, "a client of the first generation")
 		if epochOfObject(c.t, mustSeal(c.t, k)) != 2 {
 			c.t.Error("the client encrypts under the retired epoch")
 		}
-		c.wantEpochs(3, 2, admin.StateLeft)
+		c.wantEpochs(3, 2, keystate.Left)
 
 		names, err := c.Disk(1).List("keysets")
 		c.must(err)
@@ -77,7 +77,7 @@ func TestJointReshare(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.mustAct(c.Node(1).Reshare("default", node.NewSharing{})) // no longer the first, so auto_accept joins
 		time.Sleep(10 * time.Second)
-		c.wantEpochs(1, 3, admin.StateRetired, admin.StateActive)
+		c.wantEpochs(1, 3, keystate.Retired, keystate.Active)
 		mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "after a repair and a refresh")
 	})
 }
@@ -91,10 +91,10 @@ func TestJointReshareKeepsSchedule(t *testing.T) {
 		c.wantHolders(2*destroyWait, 3)
 		c.Reshare("default", 2, 1, 2, 4)
 		c.all = []int{1, 2, 4}
-		c.wantEpochs(4, 2, admin.StateClosed, admin.StateActive)
+		c.wantEpochs(4, 2, keystate.Closed, keystate.Active)
 		c.wantHolders(destroyWait/2, 3)
 		c.wantHolders(2*destroyWait, 0)
-		c.wantEpochs(1, 2, admin.StateDestroyed, admin.StateActive)
+		c.wantEpochs(1, 2, keystate.Destroyed, keystate.Active)
 	})
 }
 
@@ -114,7 +114,7 @@ func TestJointReshareRefusals(t *testing.T) {
 
 		base := c.certificatesAt(c.t, 1)[0]
 		c.sendProposal(c.t, 3, nextTerms(base, 2), base, 1) // leaves out epoch 1
-		c.wantEpochs(1, 1, admin.StateRetired, admin.StateActive)
+		c.wantEpochs(1, 1, keystate.Retired, keystate.Active)
 
 		c.mustAct(c.Node(1).Reshare("default", node.NewSharing{}))
 		time.Sleep(time.Second)
@@ -150,7 +150,7 @@ func TestJointReshareWithheldSignature(t *testing.T) {
 			_, err := c.ProposeReshare("default", 2, 1, 2, 3)
 			c.must(err)
 			c.stuck(c.t, 1, 2)
-			retired, want := c.certificatesAt(c.t, 3)[1], admin.StateRetired
+			retired, want := c.certificatesAt(c.t, 3)[1], keystate.Retired
 			c.Network.Lie(3, func(req, resp []byte) []byte {
 				if !slices.Equal(req, protocol.KeysetsRequest("default", 0)) {
 					return nil
@@ -171,15 +171,15 @@ func TestJointReshareWithheldSignature(t *testing.T) {
 			for _, i := range []int{1, 2} {
 				if destroy {
 					c.destroy(c.t, 1, i)
-					want = admin.StateDestroyedHere
+					want = keystate.DestroyedHere
 				}
 				c.crash(i)
 				c.Start(i)
 			}
 			c.Node(1).Handle(c.t.Context(), app, protocol.ShowRequest(retired))
 			time.Sleep(2 * showEvery)
-			c.wantEpochs(1, 2, want, admin.StateActive)
-			c.wantEpochs(2, 2, want, admin.StateActive)
+			c.wantEpochs(1, 2, want, keystate.Active)
+			c.wantEpochs(2, 2, want, keystate.Active)
 			if _, err := c.Client("app").Keyset("default").Decrypt(c.t.Context(), c.object, nil); destroy && !errors.Is(err, client.ErrEpoch) || !destroy && err != nil {
 				c.t.Errorf("destroyed: %v, decryption: %v", destroy, err)
 			}
@@ -302,11 +302,11 @@ func (c *retiring) crashJoint(who int, seed uint64, arm func(*disk.Sim)) (crashe
 			c.Start(who)
 		}
 	}
-	c.wantEpochs(1, 2, admin.StateRetired, admin.StateActive)
-	c.wantEpochs(3, 2, admin.StateLeft)
+	c.wantEpochs(1, 2, keystate.Retired, keystate.Active)
+	c.wantEpochs(3, 2, keystate.Left)
 	c.Stop(1)
 	for _, i := range []int{2, 4} { // one dealer's word does not open the epoch at n4
-		c.wantEpochs(i, 2, admin.StateClosed, admin.StateActive)
+		c.wantEpochs(i, 2, keystate.Closed, keystate.Active)
 		c.mustAct(c.Node(i).CloseEpoch("default", 1, true))
 	}
 	mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "afterwards")
@@ -394,7 +394,7 @@ func TestJointReshareUnreadableEpoch(t *testing.T) {
 		c.mustAct(c.Node(1).Repair("default"))
 		time.Sleep(10 * time.Second)
 		c.Reshare("default", 2, 1, 2, 3)
-		c.wantEpochs(1, 2, admin.StateRetired, admin.StateActive)
+		c.wantEpochs(1, 2, keystate.Retired, keystate.Active)
 	})
 }
 
@@ -451,7 +451,7 @@ func TestJointReshareLimit(t *testing.T) {
 		}
 		_, err := c.Node(1).Reshare("default", node.NewSharing{})
 		c.wantRefusal(err, "17 epochs are live, but at most 16")
-		c.wantEpochs(1, 1, append(slices.Repeat([]admin.State{admin.StateRetired}, 16), admin.StateActive)...)
+		c.wantEpochs(1, 1, append(slices.Repeat([]keystate.State{keystate.Retired}, 16), keystate.Active)...)
 		c.destroy(c.t, 5, 1, 2)
 		c.Reshare("default", 2, 1, 2)
 		mustOpen(c.t, c.Client("app").Keyset("default"), c.object, "16 epochs")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -306,7 +307,7 @@ func TestDisableAndDelete(t *testing.T) {
 		c.wantHolders(destroyWait+time.Minute, 0)
 		c.swap(1, c.Disk(1))
 		for _, k := range c.Node(1).List() {
-			if !k.Deleted || admin.ParseState(k.State) != admin.StateDestroyed {
+			if !k.Deleted || k.Kind != keystate.Destroyed {
 				t.Errorf("%+v", k)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/margin"
-	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/protocol"
 )
 
@@ -141,13 +141,13 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 			if protocol.IsActive(k.State) {
 				s.Keysets[i].Serving++
 			}
-			switch admin.ParseState(k.State) {
-			case admin.StateNotServed, admin.StateDamaged:
+			switch keystate.Parse(k.State) {
+			case keystate.NotServed, keystate.Damaged:
 				s.Keysets[i].stalled = true
-			case admin.StateDisabled:
+			case keystate.Disabled:
 				s.Keysets[i].disabledAt++
 			}
-			if k.State != "active" {
+			if k.State != keystate.Active.String() { // also to show a note
 				s.Keysets[i].Others[n.Name] = k.State
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -66,8 +67,8 @@ func namingTheWayOut(propose keysetVerb) keysetVerb {
 		}
 		s, _ := admin.Status(ctx, dir) // without it there is no hint
 		for _, k := range s.Keysets {
-			if k.Name == name && admin.ParseState(k.State) == admin.StateAwaitCommits && slices.ContainsFunc(s.Keysets, func(o admin.KeysetInfo) bool {
-				return o.ID == k.ID && o.Epoch == k.Epoch && admin.ParseState(o.State) == admin.StateActive
+			if k.Name == name && k.Kind == keystate.AwaitCommits && slices.ContainsFunc(s.Keysets, func(o admin.KeysetInfo) bool {
+				return o.ID == k.ID && o.Epoch == k.Epoch && o.Kind == keystate.Active
 			}) {
 				return info, withHint(err, fmt.Sprintf("run `tae-node keyset accept %s --from NODE` on %s, naming the proposer, or cancel with `tae-node keyset abort %[1]s`", name, strings.Join(k.Missing, ", ")))
 			}

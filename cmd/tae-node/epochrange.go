@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -37,8 +38,7 @@ func (r *epochRange) check(c *cobra.Command) error {
 // retired is resolve for one of many keysets, which need not all have the same epochs.
 func (r *epochRange) retired(all []admin.KeysetInfo, name string) (epochs []uint16) {
 	for _, k := range all {
-		state := admin.ParseState(k.State)
-		if k.Name == name && (state == admin.StateRetired || state == admin.StateClosed) && (k.Epoch == r.epoch || k.Epoch < r.before) {
+		if k.Name == name && (k.Kind == keystate.Retired || k.Kind == keystate.Closed) && (k.Epoch == r.epoch || k.Epoch < r.before) {
 			epochs = append(epochs, k.Epoch)
 		}
 	}
@@ -57,7 +57,7 @@ func (r *epochRange) resolve(c *cobra.Command, dir, name string) (epochs []uint1
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Name == name && admin.ParseState(k.State) == admin.StateActive })
+	i := slices.IndexFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Name == name && k.Kind == keystate.Active })
 	if i < 0 {
 		return nil, exit.With(exit.Epoch, fmt.Errorf("keyset %s has no active epoch on this node; see `tae-node keyset list`, and use --epoch", name))
 	}
@@ -67,11 +67,10 @@ func (r *epochRange) resolve(c *cobra.Command, dir, name string) (epochs []uint1
 	}
 	r.completed = map[uint16]bool{}
 	for _, k := range s.Keysets {
-		state := admin.ParseState(k.State)
-		gone := state == admin.StateDestroyed || state == admin.StateDestroyedHere || state.Aborted() && !r.withAborted
+		gone := k.Kind == keystate.Destroyed || k.Kind == keystate.DestroyedHere || k.Kind.Aborted() && !r.withAborted
 		if k.ID == active.ID && k.Epoch > 0 && k.Epoch < r.before && !gone {
 			epochs = append(epochs, k.Epoch)
-			r.completed[k.Epoch] = r.completed[k.Epoch] || !state.Aborted()
+			r.completed[k.Epoch] = r.completed[k.Epoch] || !k.Kind.Aborted()
 		}
 	}
 	return slices.Compact(epochs), nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -149,7 +150,7 @@ func (s *selection) report(outcomes []outcome) (err error) {
 }
 
 func heldOrLost(k admin.KeysetInfo) bool {
-	return admin.Held(k) || admin.ParseState(k.State) == admin.StateDamaged
+	return admin.Held(k) || k.Kind == keystate.Damaged
 }
 
 func rotateMany(s *selection) error {
@@ -190,14 +191,14 @@ func repairMany(s *selection) error {
 		return err
 	}
 	own := admin.Names(s.keysets, heldOrLost)
-	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateLeft })
+	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left })
 	names := slices.Clone(own)
 	for _, other := range others {
 		if other.Error != "" {
 			cli.Warnf(s.c.ErrOrStderr(), "%s is unreachable, so its keysets were not compared", other.Name)
 		}
 		for _, k := range other.Keysets {
-			if state := admin.ParseState(k.State); (state == admin.StateActive || state == admin.StateDisabled) && s.matches(k.Name) && !slices.Contains(names, k.Name) {
+			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && s.matches(k.Name) && !slices.Contains(names, k.Name) {
 				names = append(names, k.Name)
 			}
 		}
@@ -209,7 +210,7 @@ func repairMany(s *selection) error {
 	s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
 		info, err := waitRepaired(ctx, cli.Notes(s.c), s.dir, o.name)
 		if exit.Code(err) == exit.Epoch && !slices.Contains(own, o.name) {
-			return &admin.KeysetInfo{Name: o.name, State: err.Error()}, nil // this node is not a member
+			return &admin.KeysetInfo{Name: o.name, State: err.Error(), Kind: keystate.NothingToRepair}, nil // this node is not a member
 		}
 		return info, err
 	})

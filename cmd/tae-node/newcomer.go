@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 )
@@ -91,11 +92,11 @@ func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
 	}
 	for i := range epochs {
 		k := &epochs[i]
-		state, epoch := admin.ParseState(k.State), fmt.Sprint(" --epoch ", k.Epoch)
+		epoch := fmt.Sprint(" --epoch ", k.Epoch)
 		switch d := k.Destruction; {
 		case k.Deletion != nil && k.Deletion.WaitSeconds > 0:
 			add("delete", k, after(k.Deletion))
-		case k.Disabled && state == admin.StateActive:
+		case k.Disabled && k.Kind == keystate.Active:
 			add("disable", k, "")
 		case d != nil && d.WaitSeconds > 0:
 			add("destroy", k, epoch+after(d))
@@ -103,7 +104,7 @@ func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
 		case d != nil && d.State == admin.DestructionHeld:
 			add("destroy", k, epoch+" --cancel")
 		}
-		if state == admin.StateClosed {
+		if k.Kind == keystate.Closed {
 			add("close", k, epoch)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/compute/jobs"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -188,7 +189,7 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 	fmt.Fprintln(w, "KEYSET\tSUITE\tT OF N\tMEMBERS\tEPOCH\tGENERATION\tMODES\tSTATE")
 	for _, k := range list {
 		state := k.State
-		if admin.ParseState(k.State) == admin.StateProposed {
+		if k.Kind == keystate.Proposed {
 			state = fmt.Sprintf("proposed by %s; `tae-node keyset accept %s` accepts it", k.Proposer, k.Name)
 			switch {
 			case k.Newcomer != "":
@@ -201,7 +202,7 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 				state = fmt.Sprintf("proposed by %s: %d of these members will be able to decrypt; `tae-node keyset accept %s --from %[1]s` accepts it", k.Proposer, k.T, k.Name)
 			}
 		}
-		if k.Serving && admin.ParseState(k.State) != admin.StateActive {
+		if k.Serving && k.Kind != keystate.Active {
 			state += "; " + usage(&k)
 		}
 		if len(k.Missing) > 0 {

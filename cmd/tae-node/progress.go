@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -41,21 +42,20 @@ func (c *statusCache) get(ctx context.Context) (*node.AdminStatus, error) {
 // withMissing describes the state of a keyset together with the members that it waits for.
 func withMissing(k *node.KeysetInfo) string {
 	missing := strings.Join(k.Missing, ", ")
-	state := admin.ParseState(k.State)
-	reason := strings.TrimPrefix(k.State, state.String())
+	reason := strings.TrimPrefix(k.State, k.Kind.String())
 	listed := func(member string) bool { return config.CheckName(member) == nil } // the node describes any other
 	switch {
 	case missing == "":
 		return k.State
-	case state == admin.StateDestroyedHere && !slices.ContainsFunc(k.Missing, listed):
+	case k.Kind == keystate.DestroyedHere && !slices.ContainsFunc(k.Missing, listed):
 		return "destroyed by the remaining members; the disk of a removed node may still have its share" + reason
-	case state == admin.StateDestroyedHere:
+	case k.Kind == keystate.DestroyedHere:
 		return "destroyed here; not yet confirmed by " + missing + reason
-	case state == admin.StateAbortedHere:
+	case k.Kind == keystate.AbortedHere:
 		return "aborted here; not yet confirmed by " + missing + reason
-	case state == admin.StateRepairing && len(approvers(k)) > 0:
+	case k.Kind == keystate.Repairing && len(approvers(k)) > 0:
 		return "repairing: waiting for approval of " + strings.Join(approvers(k), ", ")
-	case state == admin.StateRepairing, state.Aborted():
+	case k.Kind == keystate.Repairing, k.Kind.Aborted():
 		return k.State + "; waiting for " + missing
 	}
 	return k.State + " of " + missing
@@ -82,13 +82,12 @@ func repairProgress(k *node.KeysetInfo, self string) string {
 
 // whyMissing says why a member has not joined a proposal, or returns "" if it is just slow.
 func whyMissing(s *node.AdminStatus, k *node.KeysetInfo, member string) string {
-	state := admin.ParseState(k.State)
 	switch {
 	case slices.ContainsFunc(s.Peers, func(p node.PeerInfo) bool { return p.Name == member && !p.Connected }):
 		return member + " is unreachable; every member must be online to change keys"
 	case k.Problems[member] != "":
 		return member + ": " + k.Problems[member]
-	case state == admin.StateAwaitApproval, state == admin.StateAwaitCommits:
+	case k.Kind == keystate.AwaitApproval, k.Kind == keystate.AwaitCommits:
 		return member + " has not accepted the proposal; `tae-node keyset list` there shows how to accept it"
 	}
 	return ""
@@ -157,7 +156,7 @@ func (c *statusCache) waitServing(ctx context.Context, w io.Writer, want *node.K
 		case k == nil:
 		case k.Serving:
 			return k, nil
-		case admin.ParseState(k.State).Aborted():
+		case k.Kind.Aborted():
 			return nil, fmt.Errorf("the proposal for keyset %s was aborted: %s", k.Name, k.State)
 		case len(k.Missing) > 0:
 			if line := withMissing(k); line != progress {

@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
 )
@@ -126,7 +127,7 @@ func warnAboutArchives(c *cobra.Command, dir string, after func(active *admin.Ke
 		}
 	}
 	for _, k := range s.Keysets {
-		if archived[k.ID] == nil || admin.ParseState(k.State) != admin.StateActive {
+		if archived[k.ID] == nil || k.Kind != keystate.Active {
 			continue
 		}
 		members, t := after(&k)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -97,11 +98,11 @@ func waitRepaired(ctx context.Context, w io.Writer, dir, name string) (*node.Key
 		var serving *node.KeysetInfo
 		line := ""
 		for _, k := range s.Keysets {
-			switch state := admin.ParseState(k.State); {
+			switch {
 			case k.Name != name:
-			case state == admin.StateNothingToRepair:
+			case k.Kind == keystate.NothingToRepair:
 				return nil, exit.With(exit.Epoch, errors.New(k.State))
-			case state == admin.StateRepairing:
+			case k.Kind == keystate.Repairing:
 				line = repairProgress(&k, s.Node)
 			case k.Serving:
 				serving = &k
@@ -110,7 +111,7 @@ func waitRepaired(ctx context.Context, w io.Writer, dir, name string) (*node.Key
 		if line == "" && serving != nil {
 			return serving, nil
 		}
-		if line != admin.StateRepairing.String() && line != said {
+		if line != keystate.Repairing.String() && line != said {
 			said = line
 			fmt.Fprintln(w, line)
 		}

@@ -8,12 +8,12 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/margin"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/rights"
 )
 
@@ -147,7 +147,7 @@ func anyUsable(keysets map[string]error) error {
 
 // awaitsFirstKeyset reports whether a majority of the nodes respond and have no disabled keyset.
 func awaitsFirstKeyset(nodes []client.NodeStatus) bool {
-	disabled := func(k client.KeysetStatus) bool { return strings.HasPrefix(k.State, "disabled") }
+	disabled := func(k client.KeysetStatus) bool { return keystate.Parse(k.State) == keystate.Disabled }
 	count := 0
 	for _, n := range nodes {
 		if n.Err == nil && !slices.ContainsFunc(n.Keysets, disabled) {

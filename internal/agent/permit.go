@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
@@ -92,11 +92,13 @@ func wouldDecrypt(ctx context.Context, g inner.Group, node int) error {
 	}
 	code := protocol.CodeNotServing
 	for _, k := range status.Keysets {
-		switch {
-		case k.ID != cert.Keyset:
-		case protocol.IsActive(k.State):
+		if k.ID != cert.Keyset {
+			continue
+		}
+		switch keystate.Parse(k.State) {
+		case keystate.Active:
 			return nil
-		case strings.HasPrefix(k.State, "disabled"):
+		case keystate.Disabled:
 			code = protocol.CodeDenied
 		}
 	}

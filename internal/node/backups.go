@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/keysets"
@@ -231,8 +232,9 @@ func withRecalled(list []keysets.Status, recalls map[protocol.KeysetID][]admin.R
 			})
 			if i >= 0 && list[i].Epoch > r.Epoch {
 				k := list[i]
-				info := admin.KeysetInfo{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Modes: k.Modes, Members: k.Members, Epoch: r.Epoch, State: admin.StateDestroyed.String()}
-				list = slices.Insert(list, i, keysets.Status{KeysetInfo: info, Kind: admin.StateDestroyed, Keyset: keyset})
+				info := admin.KeysetInfo{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Modes: k.Modes, Members: k.Members, Epoch: r.Epoch,
+					State: keystate.Destroyed.String(), Kind: keystate.Destroyed}
+				list = slices.Insert(list, i, keysets.Status{KeysetInfo: info, Keyset: keyset})
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 )
@@ -68,7 +69,7 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 		if k.Serving {
 			uses[epoch{k.Name, k.Epoch}] += k.Uses
 		}
-		if k.Kind == admin.StateDamaged {
+		if k.Kind == keystate.Damaged {
 			damaged++
 		}
 	}

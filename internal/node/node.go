@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/ledger"
@@ -144,11 +144,11 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 		if !n.gate.Visible(caller, k.Name) {
 			continue
 		}
-		if !records && k.Kind == admin.StateActive {
-			k.State = admin.StateNotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
+		if !records && k.Kind == keystate.Active {
+			k.State = keystate.NotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
 		}
-		if k.Disabled && k.Kind == admin.StateActive {
-			k.State = admin.StateDisabled.String()
+		if k.Disabled && k.Kind == keystate.Active {
+			k.State = keystate.Disabled.String()
 		}
 		s.Keysets = append(s.Keysets, protocol.KeysetStatus{ID: k.Keyset, Name: k.Name, Suite: k.SuiteID, N: uint8(k.N), T: uint8(k.T),
 			Epoch: k.Epoch, Attempt: k.Attempt, State: k.State})

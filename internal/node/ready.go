@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
@@ -18,7 +19,7 @@ func (n *Node) Problems() []admin.Problem {
 	for _, k := range list {
 		about := "keyset " + k.Name
 		switch {
-		case k.Kind == admin.StateDamaged:
+		case k.Kind == keystate.Damaged:
 			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: true})
 		case k.Disabled: // on purpose, and the other keysets need this node
 		case k.Newest && !k.Loaded:
@@ -26,7 +27,7 @@ func (n *Node) Problems() []admin.Problem {
 		case k.Newest && !k.Serving:
 			// Not local: the other members end the wait, and a restart does not.
 			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: false})
-		case k.Kind == admin.StateActive && n.reachable(k) < k.T:
+		case k.Kind == keystate.Active && n.reachable(k) < k.T:
 			problems = append(problems, admin.Problem{About: about, Reason: n.tooFew(k), Local: false})
 		}
 	}
@@ -78,10 +79,10 @@ func (n *Node) reachable(k keysets.Status) (count int) {
 func serves(s peer.Report, k keysets.Status) (yes bool) {
 	for _, o := range s.ByKeyset[k.Keyset] {
 		switch {
-		case admin.ParseState(o.State) == admin.StateDamaged && (o.Epoch > k.Epoch || o.Epoch == k.Epoch && o.Attempt > k.Attempt):
+		case keystate.Parse(o.State) == keystate.Damaged && (o.Epoch > k.Epoch || o.Epoch == k.Epoch && o.Attempt > k.Attempt):
 			return false
 		case o.Epoch == k.Epoch && o.Attempt == k.Attempt:
-			yes = yes || admin.ParseState(o.State) == admin.StateActive
+			yes = yes || keystate.Parse(o.State) == keystate.Active
 		}
 	}
 	return yes

@@ -22,6 +22,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -356,6 +357,5 @@ func (c *Cluster) EnsureKeyset(ctx context.Context, name string) (*node.KeysetIn
 
 // hasKeys reports whether a node serves an epoch, or may once the others have answered.
 func hasKeys(k node.KeysetInfo) bool {
-	state := admin.ParseState(k.State)
-	return state.Serving() || state == admin.StateStarting || state == admin.StateNotServed
+	return k.Kind.Serving() || k.Kind == keystate.Starting || k.Kind == keystate.NotServed
 }

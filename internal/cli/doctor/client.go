@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
@@ -85,7 +86,7 @@ func (r *Report) disabled(nodes []admin.NodeAnswer, checked map[string]error) {
 	names := map[string]bool{}
 	for _, n := range nodes {
 		for _, k := range n.Keysets {
-			if _, ok := checked[k.Name]; !ok && admin.ParseState(k.State) == admin.StateDisabled {
+			if _, ok := checked[k.Name]; !ok && k.Kind == keystate.Disabled {
 				names[k.Name] = true
 			}
 		}
@@ -140,7 +141,7 @@ func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults m
 			}
 		}
 		for _, k := range n.Keysets {
-			a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State})
+			a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State, Kind: keystate.Parse(k.State)})
 		}
 		answers = append(answers, a)
 	}

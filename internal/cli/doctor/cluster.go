@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/protocol"
 )
 
 // nodes says what the answers of the nodes show.
@@ -77,7 +77,7 @@ func usableByClient(cluster *config.Cluster, list []admin.NodeAnswer) bool {
 			return false
 		}
 		for _, k := range n.Keysets {
-			if protocol.IsActive(k.State) && k.N > len(cluster.Members) {
+			if k.Kind == keystate.Active && k.N > len(cluster.Members) {
 				return false
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
@@ -31,7 +32,7 @@ func (r *Report) holdings(list []admin.NodeAnswer) {
 				h = &holders{name: k.Name, states: map[string][]string{}}
 				keysets[k.ID] = h
 			}
-			if protocol.IsActive(k.State) {
+			if k.Kind == keystate.Active {
 				h.name, h.members = k.Name, k.N
 			}
 			h.states[n.Name] = append(h.states[n.Name], k.State)
@@ -80,9 +81,9 @@ func nameInCommand(name string) string {
 func unserved(states []string) (why string) {
 	for _, state := range states {
 		switch {
-		case protocol.IsActive(state), admin.ParseState(state) == admin.StateLeft:
+		case protocol.IsActive(state), keystate.Parse(state) == keystate.Left:
 			return ""
-		case admin.ParseState(state) == admin.StateNotServed, admin.ParseState(state) == admin.StateDamaged:
+		case keystate.Parse(state) == keystate.NotServed, keystate.Parse(state) == keystate.Damaged:
 			why = state
 		}
 	}
@@ -104,7 +105,7 @@ func ownHoldings(name, dir string, status *node.AdminStatus) admin.NodeAnswer {
 		return own
 	}
 	for _, k := range status.Keysets {
-		own.Keysets = append(own.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State})
+		own.Keysets = append(own.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State, Kind: k.Kind})
 	}
 	return own
 }

@@ -4,13 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
 func TestHoldings(t *testing.T) {
 	holds := func(members int, states ...string) (list []admin.KeysetState) {
 		for _, state := range states {
-			list = append(list, admin.KeysetState{ID: "01", Name: "orders", N: members, State: state})
+			list = append(list, admin.KeysetState{ID: "01", Name: "orders", N: members, State: state, Kind: keystate.Parse(state)})
 		}
 		return list
 	}
@@ -40,7 +41,7 @@ func TestHoldings(t *testing.T) {
 }
 
 func TestDisabledKeyset(t *testing.T) {
-	nodes := []admin.NodeAnswer{{Keysets: []admin.KeysetState{{Name: "orders", State: "disabled"}}}}
+	nodes := []admin.NodeAnswer{{Keysets: []admin.KeysetState{{Name: "orders", Kind: keystate.Disabled}}}}
 	for want, checked := range map[Level]map[string]error{Fail: {}, Warn: {"other": nil}, "": {"orders": nil}} {
 		var r Report
 		r.disabled(nodes, checked)
@@ -57,7 +58,7 @@ func TestDisabledKeyset(t *testing.T) {
 func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 	for _, name := range []string{"a; echo b", "--all", "*"} {
 		nodes := []admin.NodeAnswer{{Name: "n1", Keysets: []admin.KeysetState{
-			{Name: name, N: 2, State: "active"}, {Name: name, State: "disabled"}}}, {Name: "n2"}}
+			{Name: name, N: 2, Kind: keystate.Active}, {Name: name, Kind: keystate.Disabled}}}, {Name: "n2"}}
 		var r Report
 		r.holdings(nodes)
 		r.disabled(nodes, nil)

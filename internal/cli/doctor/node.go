@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
@@ -145,7 +145,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		r.retirement(dir, &k)
 		r.erasedReads(dir, &k)
 		r.rotation(&k, status.Keysets)
-		if admin.ParseState(k.State) == admin.StateDamaged {
+		if k.Kind == keystate.Damaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
 			r.command("keyset", "repair", k.Name)
 		}
@@ -155,7 +155,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", err)
 	}
 	for _, p := range problems {
-		if p.Local && !strings.HasPrefix(p.Reason, "damaged") {
+		if p.Local && keystate.Parse(p.Reason) != keystate.Damaged {
 			r.fail(p.About, "see the node's log", "%s", p.Reason)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -16,7 +17,7 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 		what, d = "deletion", k.Deletion
 	}
 	switch {
-	case d == nil && k.Disabled && admin.ParseState(k.State) == admin.StateActive:
+	case d == nil && k.Disabled && k.Kind == keystate.Active:
 		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+dir, "disabled on this node")
 		r.command("keyset", "enable", k.Name)
 	case d == nil:
@@ -44,7 +45,7 @@ func (r *Report) erasedReads(dir string, k *admin.KeysetInfo) {
 // rotation judges the outcome, so that it also notices a stall whose cause nobody foresaw.
 func (r *Report) rotation(k *admin.KeysetInfo, all []admin.KeysetInfo) {
 	const check = "rotation"
-	if admin.ParseState(k.State) != admin.StateActive || k.Disabled {
+	if k.Kind != keystate.Active || k.Disabled {
 		return
 	}
 	before, age := len(r.Findings), time.Duration(k.AgeSeconds)*time.Second

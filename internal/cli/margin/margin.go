@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/protocol"
 )
@@ -40,7 +41,7 @@ func Of(nodes []client.NodeStatus, k client.KeysetStatus) Margin {
 			}
 			if protocol.IsActive(own.State) {
 				serving = append(serving, n)
-			} else if own.State == client.ErrDenied.Error() {
+			} else if keystate.Parse(own.State) == keystate.Denied {
 				denying = append(denying, n)
 			}
 			break

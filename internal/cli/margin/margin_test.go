@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
 )
 
 // cluster returns the members of a 2 of 3 keyset. Each is given by its rights or its condition.
@@ -16,7 +17,7 @@ func cluster(members ...string) (nodes []client.NodeStatus) {
 		case "down":
 			n.Keysets = nil
 		case "denied":
-			n.Keysets[0].State = client.ErrDenied.Error()
+			n.Keysets[0].State = keystate.Denied.String()
 		case "claims t=1":
 			n.Keysets[0].T = 1
 		case "old":

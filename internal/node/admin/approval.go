@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/tae/tae/internal/cluster/keystate"
 )
 
 // An Approval identifies exactly what an operator has seen: a proposal, or else a member's
@@ -24,7 +26,7 @@ func Approve(ctx context.Context, dir string, a Approval) (*KeysetInfo, error) {
 
 // Pending reports whether an entry awaits this node's operator.
 func Pending(k KeysetInfo) bool {
-	return ParseState(k.State) == StateProposed || len(k.RepairsAsked) > 0
+	return k.Kind == keystate.Proposed || len(k.RepairsAsked) > 0
 }
 
 // A Request awaits this node's operator.
@@ -40,7 +42,7 @@ func Requests(k KeysetInfo) (list []Request) {
 	for _, member := range k.RepairsAsked {
 		list = append(list, Request{Approval{Keyset: k.Name, From: member}, "send " + member + " its lost shares", true})
 	}
-	if ParseState(k.State) != StateProposed {
+	if k.Kind != keystate.Proposed {
 		return list
 	}
 	what := fmt.Sprintf("epoch %d", k.Epoch)

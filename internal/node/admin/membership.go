@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/cluster/keystate"
 )
 
 // A Swap names, by their keys, a node, its successor in every keyset, and the node that
@@ -72,8 +74,7 @@ const ExposureRemedy = "approve the new epochs with `tae-node keyset accept --al
 
 // Held reports whether the node serves an epoch, or has its keys and may serve it later.
 func Held(k KeysetInfo) bool {
-	state := ParseState(k.State)
-	return state.Serving() || state == StateStarting || state == StateNotServed
+	return k.Kind.Serving() || k.Kind == keystate.Starting || k.Kind == keystate.NotServed
 }
 
 // Abridge joins a list for a message, and counts what exceeds a few items.
@@ -111,7 +112,7 @@ func HighestThreshold(own []KeysetInfo, others []NodeAnswer) (t int) {
 	}
 	for _, other := range others {
 		for _, k := range other.Keysets {
-			if ParseState(k.State) == StateActive {
+			if k.Kind == keystate.Active {
 				t = max(t, k.T)
 			}
 		}
@@ -139,7 +140,7 @@ func UsableThreshold(current, nodes int, own []KeysetInfo, others []NodeAnswer) 
 		}
 		for _, k := range other.Keysets {
 			key := KeysetState{ID: k.ID, N: k.N, T: k.T}
-			if state := ParseState(k.State); (state == StateActive || state == StateDisabled) && !slices.Contains(reporters[key], other.Name) {
+			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && !slices.Contains(reporters[key], other.Name) {
 				reporters[key] = append(reporters[key], other.Name)
 			}
 		}

@@ -2,11 +2,13 @@ package admin
 
 import (
 	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
 )
 
 // A cluster has grown from three nodes to five, with min_threshold 2.
 func TestNeededThreshold(t *testing.T) {
-	small := KeysetState{ID: "k", N: 3, T: 2, State: "active"}
+	small := KeysetState{ID: "k", N: 3, T: 2, Kind: keystate.Active}
 	reports := func(name string) NodeAnswer { return NodeAnswer{Name: name, Keysets: []KeysetState{small, small}} }
 	down := NodeAnswer{Error: "unreachable"}
 	for name, c := range map[string]struct {
@@ -14,10 +16,10 @@ func TestNeededThreshold(t *testing.T) {
 		others []NodeAnswer
 		want   int
 	}{
-		"own keyset":              {KeysetInfo{N: 3, T: 2, State: "starting"}, nil, 2},
-		"spans the cluster":       {KeysetInfo{N: 5, T: 2, State: "active"}, nil, 3},
-		"only proposed":           {KeysetInfo{N: 3, T: 2, State: "proposed"}, nil, 3},
-		"never lowered":           {KeysetInfo{N: 3, T: 1, State: "active"}, nil, 3},
+		"own keyset":              {KeysetInfo{N: 3, T: 2, Kind: keystate.Starting}, nil, 2},
+		"spans the cluster":       {KeysetInfo{N: 5, T: 2, Kind: keystate.Active}, nil, 3},
+		"only proposed":           {KeysetInfo{N: 3, T: 2, Kind: keystate.Proposed}, nil, 3},
+		"never lowered":           {KeysetInfo{N: 3, T: 1, Kind: keystate.Active}, nil, 3},
 		"one node claims it":      {others: []NodeAnswer{reports("a")}, want: 3},
 		"t nodes report it":       {others: []NodeAnswer{reports("a"), reports("b")}, want: 2},
 		"one node is down":        {others: []NodeAnswer{down}, want: 3},

@@ -1,5 +1,11 @@
 package admin
 
+import (
+	"encoding/json"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+)
+
 // A KeysetInfo is the state of one keyset at this node, for people and scripts.
 type KeysetInfo struct {
 	Name    string   `json:"name"`
@@ -17,7 +23,8 @@ type KeysetInfo struct {
 	// LastEpoch is the last epoch of this epoch's era.
 	LastEpoch uint16            `json:"last_epoch,omitempty"`
 	Members   []string          `json:"members"`
-	State     string            `json:"state"`
+	State     string            `json:"state"` // for people; decide by Kind
+	Kind      keystate.State    `json:"-"`
 	Serving   bool              `json:"serving"`
 	Missing   []string          `json:"missing,omitempty"`  // members for whose part this node waits
 	Problems  map[string]string `json:"problems,omitempty"` // by member, the last failed message
@@ -58,10 +65,17 @@ type KeysetInfo struct {
 	ErasedReads []ErasedRead `json:"erased_reads,omitempty"`
 }
 
+// UnmarshalJSON sets Kind, of which JSON has only the text.
+func (k *KeysetInfo) UnmarshalJSON(data []byte) error {
+	type fields KeysetInfo
+	err := json.Unmarshal(data, (*fields)(k))
+	k.Kind = keystate.Parse(k.State)
+	return err
+}
+
 // Erased reports whether this node has destroyed the epoch.
 func (k KeysetInfo) Erased() bool {
-	state := ParseState(k.State)
-	return state == StateDestroyedHere || state == StateDestroyed
+	return k.Kind == keystate.DestroyedHere || k.Kind == keystate.Destroyed
 }
 
 // An NodeStatus is the status that a node shows its operator.
@@ -132,12 +146,21 @@ type NodeAnswer struct {
 
 // A KeysetState is what a node reports about one epoch of a keyset.
 type KeysetState struct {
-	ID    string `json:"id"`
-	Name  string `json:"name"`
-	N     int    `json:"n"`
-	T     int    `json:"t,omitempty"`
-	State string `json:"state"`
-	Epoch uint16 `json:"epoch,omitempty"` // 0 if the asking node runs an earlier version
+	ID    string         `json:"id"`
+	Name  string         `json:"name"`
+	N     int            `json:"n"`
+	T     int            `json:"t,omitempty"`
+	State string         `json:"state"` // for people; decide by Kind
+	Kind  keystate.State `json:"-"`
+	Epoch uint16         `json:"epoch,omitempty"` // 0 if the asking node runs an earlier version
+}
+
+// UnmarshalJSON sets Kind, of which JSON has only the text.
+func (k *KeysetState) UnmarshalJSON(data []byte) error {
+	type fields KeysetState
+	err := json.Unmarshal(data, (*fields)(k))
+	k.Kind = keystate.Parse(k.State)
+	return err
 }
 
 // Kinds of errors that have a remedy of their own.

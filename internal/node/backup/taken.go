@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -57,7 +58,7 @@ func (b *Backup) RecordTaken(fsys disk.FS) error {
 // Lacks returns the names of the keysets whose active keys are in no recorded backup.
 func (t *Taken) Lacks(list []admin.KeysetInfo) (names []string) {
 	for _, k := range list {
-		if admin.ParseState(k.State) == admin.StateActive && t.Newest[k.ID] != [2]uint16{k.Epoch, k.Attempt} {
+		if k.Kind == keystate.Active && t.Newest[k.ID] != [2]uint16{k.Epoch, k.Attempt} {
 			names = append(names, k.Name)
 		}
 	}

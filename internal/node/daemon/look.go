@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
@@ -43,7 +44,8 @@ func lookAll(ctx context.Context, t *p2p.Host, roster peer.Roster) []admin.NodeA
 				a.KeyExchange = string(t.Exchange(place))
 				a.SkewMillis, a.Lacks = peer.AskCapabilities(ctx, t, place)
 				for _, k := range s.Status.Keysets {
-					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T), State: k.State, Epoch: k.Epoch})
+					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T),
+						State: k.State, Kind: keystate.Parse(k.State), Epoch: k.Epoch})
 				}
 			}
 			answers[i] = a

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 )
@@ -93,7 +94,7 @@ func (a *adminServer) erasure(w http.ResponseWriter, r *http.Request, op string,
 // result returns the state of an epoch after a command; 0 is the newest.
 func (a *adminServer) result(name string, epoch uint16, err error) (info admin.KeysetInfo, _ error) {
 	for _, k := range a.control.Keysets.Snapshot() {
-		generated := k.HasKeys || k.Kind == admin.StateDestroyedHere || k.Kind == admin.StateDestroyed
+		generated := k.HasKeys || k.Kind == keystate.DestroyedHere || k.Kind == keystate.Destroyed
 		if k.Name == name && generated && (epoch == 0 || k.Epoch == epoch) {
 			info = k.KeysetInfo
 		}

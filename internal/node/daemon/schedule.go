@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
@@ -79,7 +80,7 @@ func (s *schedule) check(all []admin.KeysetInfo) {
 // due staggers the members, so that one proposes even if all have the same schedule.
 func (s *schedule) due(k admin.KeysetInfo) bool {
 	delay := 2 * s.interval() * time.Duration(slices.Index(k.Members, s.self))
-	return admin.ParseState(k.State) == admin.StateActive && !k.Disabled && s.Applies(k.Name) &&
+	return k.Kind == keystate.Active && !k.Disabled && s.Applies(k.Name) &&
 		time.Duration(k.AgeSeconds)*time.Second-delay >= time.Duration(s.Period)
 }
 
@@ -89,7 +90,7 @@ func obstacle(active admin.KeysetInfo, all []admin.KeysetInfo) error {
 		return fmt.Errorf("epoch %d is the last of its era; only `tae-node keyset rotate %s --new-era` continues", active.Epoch, active.Name)
 	}
 	for _, k := range all {
-		aborted := admin.ParseState(k.State).Aborted()
+		aborted := k.Kind.Aborted()
 		switch {
 		case k.ID != active.ID:
 		case k.Epoch > active.Epoch && aborted:

@@ -7,28 +7,29 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
 func TestSchedule(t *testing.T) {
-	epoch := func(number uint16, state admin.State, age int64) admin.KeysetInfo {
-		return admin.KeysetInfo{Name: "orders", Members: []string{"n1", "n2"}, Epoch: number, LastEpoch: 63, State: state.String(), AgeSeconds: age}
+	epoch := func(number uint16, state keystate.State, age int64) admin.KeysetInfo {
+		return admin.KeysetInfo{Name: "orders", Members: []string{"n1", "n2"}, Epoch: number, LastEpoch: 63, Kind: state, AgeSeconds: age}
 	}
-	due := epoch(2, admin.StateActive, 3600)
+	due := epoch(2, keystate.Active, 3600)
 	for name, c := range map[string]struct {
 		self string
 		list []admin.KeysetInfo
 		want int
 	}{
-		"due":            {"n1", []admin.KeysetInfo{epoch(1, admin.StateRetired, 9000), due}, 1},
-		"too young":      {"n1", []admin.KeysetInfo{epoch(2, admin.StateActive, 3599)}, 0},
+		"due":            {"n1", []admin.KeysetInfo{epoch(1, keystate.Retired, 9000), due}, 1},
+		"too young":      {"n1", []admin.KeysetInfo{epoch(2, keystate.Active, 3599)}, 0},
 		"n1 goes first":  {"n2", []admin.KeysetInfo{due}, 0},
-		"then n2":        {"n2", []admin.KeysetInfo{epoch(2, admin.StateActive, 3720)}, 1},
-		"unconfirmed":    {"n1", []admin.KeysetInfo{epoch(2, admin.StateNotServed, 3600)}, 0},
-		"pending":        {"n1", []admin.KeysetInfo{due, epoch(3, admin.StateProposed, 0)}, 0},
-		"aborted":        {"n1", []admin.KeysetInfo{due, epoch(3, admin.StateAborted, 0)}, 0},
-		"aborted before": {"n1", []admin.KeysetInfo{epoch(2, admin.StateAborted, 0), due}, 1},
-		"end of the era": {"n1", []admin.KeysetInfo{epoch(63, admin.StateActive, 3600)}, 0},
+		"then n2":        {"n2", []admin.KeysetInfo{epoch(2, keystate.Active, 3720)}, 1},
+		"unconfirmed":    {"n1", []admin.KeysetInfo{epoch(2, keystate.NotServed, 3600)}, 0},
+		"pending":        {"n1", []admin.KeysetInfo{due, epoch(3, keystate.Proposed, 0)}, 0},
+		"aborted":        {"n1", []admin.KeysetInfo{due, epoch(3, keystate.Aborted, 0)}, 0},
+		"aborted before": {"n1", []admin.KeysetInfo{epoch(2, keystate.Aborted, 0), due}, 1},
+		"end of the era": {"n1", []admin.KeysetInfo{epoch(63, keystate.Active, 3600)}, 0},
 	} {
 		proposals := 0
 		s := &schedule{Rotation: config.Rotation{Period: config.Duration(time.Hour)}, self: c.self, log: zap.NewNop(), logged: map[string]string{},

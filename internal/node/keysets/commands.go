@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -176,7 +177,7 @@ func (m *Manager) Abort(name string) (admin.KeysetInfo, error) {
 			return admin.KeysetInfo{}, fmt.Errorf("%w: this node has joined keyset %s and is waiting for its keys; this cannot be aborted", admin.ErrUsage, name)
 		}
 		m.recovery.cancel(name)
-		return admin.KeysetInfo{Name: name, State: admin.StateRepairAborted.String()}, nil
+		return admin.KeysetInfo{Name: name, State: keystate.RepairAborted.String(), Kind: keystate.RepairAborted}, nil
 	}
 	return admin.KeysetInfo{}, fmt.Errorf("%w: nothing to abort for keyset %s", admin.ErrUnknownKeyset, name)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
@@ -79,7 +79,7 @@ func (ps *proposals) refuse(name string) (k Status) {
 		ps.refused[id] = true
 		delete(ps.pending, id)
 		k = infoOf(ps.roster, p.statement.ID, p.terms)
-		k.set(admin.StateRefused)
+		k.set(keystate.Refused)
 	}
 	return k
 }

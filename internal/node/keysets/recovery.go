@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
@@ -44,12 +45,12 @@ func (j *repairJob) describe() Status {
 	k := Status{KeysetInfo: admin.KeysetInfo{Name: j.name}}
 	switch {
 	case !j.ended.IsZero():
-		k.setBecause(admin.StateNothingToRepair, j.err.Error())
+		k.setBecause(keystate.NothingToRepair, j.err.Error())
 		return k
 	case j.err != nil:
-		k.setBecause(admin.StateRepairing, j.err.Error())
+		k.setBecause(keystate.Repairing, j.err.Error())
 	default:
-		k.set(admin.StateRepairing)
+		k.set(keystate.Repairing)
 	}
 	k.Problems = map[string]string{}
 	for member, text := range j.problems {

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
@@ -263,17 +264,17 @@ func (su *startup) agreeing(keyset protocol.KeysetID, s *starting) (agree, sure 
 }
 
 // waits returns why a keyset is not served yet, or "" if it does not wait.
-func (su *startup) waits(keyset protocol.KeysetID) (admin.State, string) {
+func (su *startup) waits(keyset protocol.KeysetID) (keystate.State, string) {
 	s := su.starts[keyset]
 	if s == nil {
-		return admin.StateUnknown, ""
+		return keystate.Unknown, ""
 	}
 	newest := su.table.newest(keyset)
 	switch {
 	case newest == nil:
-		return admin.StateUnknown, ""
+		return keystate.Unknown, ""
 	case !s.proof:
-		return admin.StateStarting, fmt.Sprintf("checking with the other members for destroyed epochs, for up to %v", startWait)
+		return keystate.Starting, fmt.Sprintf("checking with the other members for destroyed epochs, for up to %v", startWait)
 	}
 	cert := newest.attempt.Certificate()
 	agree, sure := su.agreeing(keyset, s)
@@ -288,7 +289,7 @@ func (su *startup) waits(keyset protocol.KeysetID) (admin.State, string) {
 	if su.copied {
 		why += " (" + ownershipHint + ")"
 	}
-	return admin.StateNotServed, why
+	return keystate.NotServed, why
 }
 
 // startRetry returns after how many milliseconds a client may ask again. It returns 0 if

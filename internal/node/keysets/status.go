@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
@@ -17,7 +18,6 @@ import (
 // A Status is a KeysetInfo together with the values that its text stands for.
 type Status struct {
 	admin.KeysetInfo
-	Kind    admin.State
 	Keyset  protocol.KeysetID
 	SuiteID protocol.Suite
 	HasKeys bool // a complete epoch whose keys this node holds
@@ -25,27 +25,27 @@ type Status struct {
 	Loaded  bool // the server has the keyset's active epoch, though it may still wait for other members
 }
 
-func (k *Status) set(s admin.State) { k.Kind, k.State, k.Serving = s, s.String(), s.Serving() }
+func (k *Status) set(s keystate.State) { k.Kind, k.State, k.Serving = s, s.String(), s.Serving() }
 
-func (k *Status) setBecause(s admin.State, reason string) {
+func (k *Status) setBecause(s keystate.State, reason string) {
 	k.set(s)
 	k.State = s.Because(reason)
 }
 
-var phaseStates = map[keygen.Phase]admin.State{
-	keygen.AwaitCommits:      admin.StateAwaitCommits,
-	keygen.AwaitReveals:      admin.StateAwaitReveals,
-	keygen.AwaitChecks:       admin.StateAwaitChecks,
-	keygen.AwaitCertificates: admin.StateAwaitSignatures,
-	keygen.AwaitKeys:         admin.StateAwaitKeys,
-	keygen.Abandoning:        admin.StateAbandoning,
-	keygen.Abandoned:         admin.StateAbandoned,
+var phaseStates = map[keygen.Phase]keystate.State{
+	keygen.AwaitCommits:      keystate.AwaitCommits,
+	keygen.AwaitReveals:      keystate.AwaitReveals,
+	keygen.AwaitChecks:       keystate.AwaitChecks,
+	keygen.AwaitCertificates: keystate.AwaitSignatures,
+	keygen.AwaitKeys:         keystate.AwaitKeys,
+	keygen.Abandoning:        keystate.Abandoning,
+	keygen.Abandoned:         keystate.Abandoned,
 }
 
-var epochStates = map[protocol.EpochState]admin.State{
-	protocol.EpochActive:  admin.StateActive,
-	protocol.EpochRetired: admin.StateRetired,
-	protocol.EpochClosed:  admin.StateClosed,
+var epochStates = map[protocol.EpochState]keystate.State{
+	protocol.EpochActive:  keystate.Active,
+	protocol.EpochRetired: keystate.Retired,
+	protocol.EpochClosed:  keystate.Closed,
 }
 
 // Snapshot describes all keysets that this node knows at one instant, sorted by name.
@@ -60,7 +60,7 @@ func (m *Manager) Snapshot() []Status {
 	}
 	for _, p := range m.proposals.pending {
 		k := infoOf(m.roster, p.statement.ID, p.terms)
-		k.set(admin.StateProposed)
+		k.set(keystate.Proposed)
 		k.Proposer, k.ChangesHolders = m.roster.MemberName(p.terms, p.statement.Sender), p.changesHolders()
 		k.NewEra, k.UpgradeClients, k.Proposal = p.beginsEra(), p.firstJoint(), p.digest()
 		if r := p.replacement; r != nil {
@@ -73,7 +73,7 @@ func (m *Manager) Snapshot() []Status {
 	}
 	for id, why := range m.table.damaged {
 		k := Status{Keyset: id.Keyset, KeysetInfo: admin.KeysetInfo{Name: m.table.nameOf(id), ID: id.Keyset.String(), Epoch: id.Epoch, Attempt: id.Attempt}}
-		k.setBecause(admin.StateDamaged, why)
+		k.setBecause(keystate.Damaged, why)
 		list = append(list, k)
 	}
 	slices.SortFunc(list, func(a, b Status) int {
@@ -105,7 +105,7 @@ func infoOf(nodes peer.Roster, id keygen.ID, t *protocol.Terms) Status {
 // Separate describes the only epoch of a separate cluster.
 func Separate(nodes peer.Roster, t *protocol.Terms) Status {
 	k := infoOf(nodes, keygen.IDOf(t), t)
-	k.setBecause(admin.StateRetired, "this cluster only decrypts it")
+	k.setBecause(keystate.Retired, "this cluster only decrypts it")
 	return k
 }
 
@@ -125,22 +125,22 @@ func (m *Manager) describe(v lifecycle.View, id keygen.ID) Status {
 		}
 		return k
 	case c.attempt.Phase() == keygen.Destroyed && len(c.attempt.Missing()) == 0:
-		k.set(admin.StateDestroyed)
+		k.set(keystate.Destroyed)
 		return k
 	case c.attempt.Phase() == keygen.Destroyed:
-		k.set(admin.StateDestroyedHere)
+		k.set(keystate.DestroyedHere)
 	case c.over() && c.running():
-		k.set(admin.StateAbortedHere)
+		k.set(keystate.AbortedHere)
 	case c.attempt.Replaces() && c.attempt.Phase() == keygen.AwaitCommits:
-		k.set(admin.StateAwaitApproval)
+		k.set(keystate.AwaitApproval)
 	case c.attempt.GivenUp() && (k.Version > 1 || k.Epoch > 1):
-		k.set(admin.StateAborted)
+		k.set(keystate.Aborted)
 	}
 	if f := c.attempt.Fault(); f != nil {
 		k.State += ": " + faultText(m.roster, c.attempt.Terms(), f)
 	}
 	if c.attempt.Phase() == keygen.Left {
-		k.setBecause(admin.StateLeft, "the members now are "+strings.Join(k.Members, ", "))
+		k.setBecause(keystate.Left, "the members now are "+strings.Join(k.Members, ", "))
 		var kept []string
 		for _, e := range lifecycle.Epochs(v) {
 			kept = append(kept, fmt.Sprint(e.Epoch))
@@ -170,7 +170,7 @@ func (m *Manager) describeComplete(k *Status, v lifecycle.View, id keygen.ID, c 
 		k.Uses, k.LastUse = c.use.count.Load(), c.use.last.Load()
 	}
 	if v.Lost() {
-		k.setBecause(admin.StateNotServed, "a later file is damaged")
+		k.setBecause(keystate.NotServed, "a later file is damaged")
 		return
 	}
 	state := v.Epoch(v.Find(id)).State
@@ -186,13 +186,13 @@ func (m *Manager) describeComplete(k *Status, v lifecycle.View, id keygen.ID, c 
 		k.RepairsAsked = names
 		k.State += fmt.Sprintf("; %s lost its keys and requests a repair (accept --from)", strings.Join(names, ", "))
 	case state == 0 && len(gone) == 0 && v.Left():
-		k.setBecause(admin.StateNotServed, "this node was replaced (destroy)")
+		k.setBecause(keystate.NotServed, "this node was replaced (destroy)")
 	case state == 0 && len(gone) == 0 && k.SuiteID == protocol.SuiteTAE3 && v.Newest != nil && id.Epoch < v.Newest.Epoch:
-		k.setBecause(admin.StateNotServed, lifecycle.OutdatedShare(k.Name))
+		k.setBecause(keystate.NotServed, lifecycle.OutdatedShare(k.Name))
 	case state == 0 && len(gone) == 0:
-		k.set(admin.StateSuperseded)
+		k.set(keystate.Superseded)
 	case state == 0:
-		k.setBecause(admin.StateNotServed, fmt.Sprintf("%s have destroyed it (destroy)", strings.Join(gone, ", ")))
+		k.setBecause(keystate.NotServed, fmt.Sprintf("%s have destroyed it (destroy)", strings.Join(gone, ", ")))
 	case len(gone) > 0:
 		k.State += fmt.Sprintf("; destroyed by %s (destroy)", strings.Join(gone, ", "))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/protocol"
 )
 
@@ -47,10 +48,11 @@ func (inv *Inventory) keysets(ctx context.Context, c *client.Client) (map[string
 	epochs, disabled := map[string]int{}, map[string]bool{}
 	for _, n := range nodes {
 		for _, k := range n.Keysets {
-			if protocol.IsActive(k.State) && protocol.CheckName(k.Name) == nil && config.Covers(inv.Keyset, k.Name) {
+			state := keystate.Parse(k.State)
+			if state == keystate.Active && protocol.CheckName(k.Name) == nil && config.Covers(inv.Keyset, k.Name) {
 				epochs[k.Name] = max(epochs[k.Name], k.Epoch)
 			}
-			disabled[k.Name] = disabled[k.Name] || k.State == "disabled"
+			disabled[k.Name] = disabled[k.Name] || state == keystate.Disabled
 		}
 	}
 	// A report would hold the keyset's deletion.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -46,7 +47,7 @@ func (f fixture) nextEpoch(dirs []string, epoch uint16, newEra bool) {
 		f.run(2, "tae-node", "keyset", "rotate", "default", "--dir", dirs[0])
 		f.run(0, "tae-node", "keyset", "rotate", "default", "--new-era", "--no-wait", "--dir", dirs[0])
 		for _, dir := range dirs[1:] {
-			f.await(dir, "default", epoch, admin.StateProposed)
+			f.await(dir, "default", epoch, keystate.Proposed)
 			f.run(0, "tae-node", "keyset", "accept", "default", "--from", "n1", "--dir", dir)
 		}
 	} else {
@@ -54,6 +55,6 @@ func (f fixture) nextEpoch(dirs []string, epoch uint16, newEra bool) {
 		f.check(err)
 	}
 	for _, dir := range dirs {
-		f.await(dir, "default", epoch, admin.StateActive)
+		f.await(dir, "default", epoch, keystate.Active)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -63,12 +64,12 @@ func (s backupSite) cycle(db string) {
 	s.write("stores.yaml", fmt.Sprintf("version: 1\nkeyset: k0\nstores:\n- {name: shop, db: %q, writers: [app]}\ntransient: [vault]\n", db))
 	rotator := s.start("tae-client rotate --stores stores.yaml --watch --interval 1s")
 	for epoch := range uint16(3) {
-		s.awaitState("n1", epoch+1, admin.StateDestroyed)
+		s.awaitState("n1", epoch+1, keystate.Destroyed)
 	}
 	reconfigure(period, "")
 	s.await("one live epoch", func() bool {
 		return !slices.ContainsFunc(firstNodes, func(name string) bool {
-			live := slices.DeleteFunc(s.epochs(name), func(k admin.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateDestroyed })
+			live := slices.DeleteFunc(s.epochs(name), func(k admin.KeysetInfo) bool { return k.Kind == keystate.Destroyed })
 			return len(live) != 1 || !live[0].Serving
 		})
 	})
@@ -216,7 +217,7 @@ func TestIntegrationArchiveNeedsBackupKeys(t *testing.T) {
 			s.startNode(name)
 		}
 		for _, name := range firstNodes {
-			s.awaitState(name, 2, admin.StateActive)
+			s.awaitState(name, 2, keystate.Active)
 		}
 		s.everywhere("tae-node backup purge k0 --epoch 1 --yes", "purged")
 		s.shipAll()

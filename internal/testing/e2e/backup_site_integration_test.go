@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/setup"
@@ -56,7 +57,7 @@ func newBackupSite(t *testing.T, suite string) backupSite {
 	}
 	s.run("tae-node keyset create k0 --threshold 2 --suite " + suite + " --dir n1")
 	for _, name := range firstNodes {
-		s.awaitState(name, 1, admin.StateActive)
+		s.awaitState(name, 1, keystate.Active)
 		s.confirm(name)
 	}
 	return s
@@ -104,7 +105,7 @@ func (s backupSite) epochs(node string) []admin.KeysetInfo {
 	return status.Keysets
 }
 
-func (s backupSite) awaitState(node string, epoch uint16, state admin.State) {
+func (s backupSite) awaitState(node string, epoch uint16, state keystate.State) {
 	s.Helper()
 	var last []admin.KeysetInfo
 	defer func() {
@@ -114,7 +115,7 @@ func (s backupSite) awaitState(node string, epoch uint16, state admin.State) {
 	}()
 	s.await(fmt.Sprintf("epoch %d on %s to be %v", epoch, node, state), func() bool {
 		last = s.epochs(node)
-		return slices.ContainsFunc(last, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && admin.ParseState(k.State) == state })
+		return slices.ContainsFunc(last, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Kind == state })
 	})
 }
 
@@ -122,7 +123,7 @@ func (s backupSite) awaitState(node string, epoch uint16, state admin.State) {
 func (s backupSite) nextEpoch(epoch uint16) {
 	s.run("tae-node keyset rotate k0 --dir n1")
 	for name := range s.nodes {
-		s.awaitState(name, epoch, admin.StateActive)
+		s.awaitState(name, epoch, keystate.Active)
 	}
 }
 
@@ -132,7 +133,7 @@ func (s backupSite) erase(epoch uint16) {
 		s.run(fmt.Sprintf("tae-node keyset destroy k0 --yes --epoch %d --dir %s", epoch, name))
 	}
 	for name := range s.nodes {
-		s.awaitState(name, epoch, admin.StateDestroyed)
+		s.awaitState(name, epoch, keystate.Destroyed)
 	}
 }
 

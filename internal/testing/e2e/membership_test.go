@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -212,7 +213,7 @@ func TestMembershipReplaceResumes(t *testing.T) {
 		p.expect(0, "3 members")
 	}
 	s.awaitKeysets("n4", 2, func(k admin.KeysetInfo) bool { return k.Serving })
-	s.awaitKeysets("n3", 2, func(k admin.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateLeft })
+	s.awaitKeysets("n3", 2, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left })
 	s.start(replaceLine("n3", "n4")+" --dir n1").expect(0, "3 members")
 	s.run("tae-node audit verify --cluster n1/cluster.yaml.with-n3 n1/audit n2/audit n3/audit n4/audit")
 }

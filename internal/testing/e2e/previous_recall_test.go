@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -46,7 +47,7 @@ func TestPreviousVersionRecall(t *testing.T) {
 		s.startFrom(old, "tae-client --config c/client.yaml encrypt -o 1.tae plain").expect(0, "")
 		newEpoch(t, c, "default")
 		destroyEpoch(t, c, "default", 1)
-		awaitNodes(func(k admin.KeysetInfo) bool { return admin.ParseState(k.State) == admin.StateDestroyed })
+		awaitNodes(func(k admin.KeysetInfo) bool { return k.Kind == keystate.Destroyed })
 		refusal := s.startFrom(old, decrypt).expect(13, "")
 		recall()
 		s.startFrom(old, decrypt).expect(0, "the plaintext")

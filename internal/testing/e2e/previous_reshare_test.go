@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
@@ -24,8 +25,8 @@ func TestPreviousVersionReshare(t *testing.T) {
 		s.nodes[name] = s.startFrom(programs, "tae-node run --dir "+name)
 		s.nodes[name].awaitOutput(`"ready"`)
 	}
-	await := func(name string, epoch uint16, state admin.State) {
-		s.awaitKeysets(name, 1, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && admin.ParseState(k.State) == state })
+	await := func(name string, epoch uint16, state keystate.State) {
+		s.awaitKeysets(name, 1, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Kind == state })
 	}
 	for _, name := range first {
 		s.write(name+"/policy.yaml", strings.ReplaceAll(s.read(name+"/policy.yaml"), "k*", "k0")) // the release has no prefixes
@@ -36,11 +37,11 @@ func TestPreviousVersionReshare(t *testing.T) {
 		epoch := uint16(i + 1)
 		s.startFrom(old, "tae-node keyset "+verb+" k0 --no-wait --dir n1").expect(0, "")
 		for _, name := range first[1:] {
-			await(name, epoch, admin.StateProposed)
+			await(name, epoch, keystate.Proposed)
 			s.startFrom(old, "tae-node keyset accept k0 --dir "+name).expect(0, "")
 		}
 		for _, name := range first {
-			await(name, epoch, admin.StateActive)
+			await(name, epoch, keystate.Active)
 		}
 		s.startFrom(old, fmt.Sprintf("tae-client encrypt -o %d.tae plain", epoch)).expect(0, "")
 	}
@@ -49,7 +50,7 @@ func TestPreviousVersionReshare(t *testing.T) {
 	}
 	for _, name := range first[:2] {
 		restart(name, bin)
-		await(name, 3, admin.StateActive)
+		await(name, 3, keystate.Active)
 	}
 	s.start("tae-node keyset refresh k0 --dir n1").expect(2, "n3 runs a version without")
 	if protocol.ServedModes(protocol.SuiteTAE3).Has(protocol.ModeLayered) {
@@ -60,7 +61,7 @@ func TestPreviousVersionReshare(t *testing.T) {
 	s.newMachine("n4")
 	s.everywhere(replaceLine("n3", "n4"), "")
 	for name := range s.nodes {
-		await(name, 1, admin.StateClosed)
+		await(name, 1, keystate.Closed)
 		if files, _ := filepath.Glob(s.path(name + "/keysets/*")); len(files) != 3 {
 			t.Errorf("%s has %v, want one file per epoch", name, files)
 		}
@@ -73,7 +74,7 @@ func TestPreviousVersionReshare(t *testing.T) {
 	s.check(os.RemoveAll(s.path("n4/keysets")))
 	s.run("tae-node share restore n4.backup --backup-passphrase-file n3.pass --dir n4")
 	s.startNode("n4")
-	await("n4", 3, admin.StateActive)
+	await("n4", 3, keystate.Active)
 	s.stopNode("n1", syscall.SIGTERM)
 	s.start("tae-client decrypt 2.tae").expect(0, "the plaintext")
 	s.start("tae-client decrypt 3.tae").expect(0, "the plaintext")

@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/sqltest"
@@ -89,7 +90,7 @@ func TestIntegrationUnattendedCycles(t *testing.T) {
 			s.resume(3)
 		}
 		app.writeUntil(fmt.Sprint("the end of epoch ", epoch), func(k admin.KeysetInfo) bool {
-			return k.Epoch == epoch && admin.ParseState(k.State) == admin.StateDestroyed
+			return k.Epoch == epoch && k.Kind == keystate.Destroyed
 		})
 	}
 	s.check(rotator.Process.Kill())

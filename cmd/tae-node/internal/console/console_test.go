@@ -15,6 +15,7 @@ import (
 
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
 )
@@ -31,11 +32,11 @@ func must(t testing.TB, err error) {
 // healthyNode is n1 of three nodes that serve epoch 2 of a keyset with threshold 2.
 func healthyNode(t testing.TB) *doctor.Observation {
 	peer := func(name string) admin.NodeAnswer {
-		return admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "1", Epoch: 2, State: "active"}}}
+		return admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "1", Epoch: 2, Kind: keystate.Active}}}
 	}
 	return &doctor.Observation{
 		Config: &config.Node{Name: "n1", Audit: config.Audit{Dir: t.TempDir()}}, Cluster: &config.Cluster{}, Policy: &config.Policy{},
-		Status: &admin.NodeStatus{Node: "n1", Keysets: []admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 2, T: 2, N: 3, Members: []string{"n1", "n2", "n3"}, State: "active"}}},
+		Status: &admin.NodeStatus{Node: "n1", Keysets: []admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 2, T: 2, N: 3, Members: []string{"n1", "n2", "n3"}, Kind: keystate.Active}}},
 		Others: []admin.NodeAnswer{peer("n2"), peer("n3")},
 	}
 }
@@ -105,15 +106,15 @@ func TestHealth(t *testing.T) {
 	}{
 		"all serve":        {func(*doctor.Observation) {}, "Healthy", "tolerates 1 failure"},
 		"peer behind":      {func(o *doctor.Observation) { o.Others[0].Keysets[0].Epoch = 1 }, "Degraded", "tolerates no failure"},
-		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].State = "disabled" }, "Degraded", "not served by n2"},
+		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].Kind = keystate.Disabled }, "Degraded", "not served by n2"},
 		"audit log fails": {func(o *doctor.Observation) {
 			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: "audit record"}}
 		}, "Degraded", "not served by n1"},
 		"alone":         {func(o *doctor.Observation) { o.Others = nil }, "Keysets unavailable", "no quorum"},
-		"damaged":       {func(o *doctor.Observation) { o.Status.Keysets[0].State = "damaged: x" }, "Keysets unavailable", "not served by this node"},
-		"joined":        {func(o *doctor.Observation) { o.Status.Keysets[0].State = "waiting for keys" }, "Keysets unavailable", "not served by this node"},
-		"lagging":       {func(o *doctor.Observation) { o.Status.Keysets[0].State = "waiting for signatures" }, "Keysets unavailable", "not served by this node"},
-		"being created": {func(o *doctor.Observation) { o.Status.Keysets[0].State, o.Others = "waiting for signatures", nil }, "Healthy", "waiting for signatures"},
+		"damaged":       {func(o *doctor.Observation) { o.Status.Keysets[0].Kind = keystate.Damaged }, "Keysets unavailable", "not served by this node"},
+		"joined":        {func(o *doctor.Observation) { o.Status.Keysets[0].Kind = keystate.AwaitKeys }, "Keysets unavailable", "not served by this node"},
+		"lagging":       {func(o *doctor.Observation) { o.Status.Keysets[0].Kind = keystate.AwaitSignatures }, "Keysets unavailable", "not served by this node"},
+		"being created": {func(o *doctor.Observation) { o.Status.Keysets[0].Kind, o.Others = keystate.AwaitSignatures, nil }, "Healthy", "waiting for signatures"},
 		"stopped":       {func(o *doctor.Observation) { o.Status = nil }, "Node not responding", "It last responded"},
 		"invalid files": {func(o *doctor.Observation) { *o = doctor.Observation{} }, "Invalid configuration", ">unknown<"},
 	} {
@@ -137,7 +138,7 @@ func TestHealth(t *testing.T) {
 
 func TestArchivedEpoch(t *testing.T) {
 	o := healthyNode(t)
-	o.Status.Keysets = append([]admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 1, T: 2, N: 3, State: admin.StateDestroyed.String(),
+	o.Status.Keysets = append([]admin.KeysetInfo{{Name: "orders", ID: "1", Epoch: 1, T: 2, N: 3, Kind: keystate.Destroyed,
 		Archive: &admin.Archive{Here: true, Holders: 1, Until: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)},
 		Recall:  &admin.Recall{Clients: []string{"shop"}, Members: 1, ToDecrypt: 2, ToRotate: 2}}}, o.Status.Keysets...)
 	pages(showing(t, o))(t, "keyset?name=orders", "archived by 1 member, here until 2030-01-02", "a recall needs 2", "recalled for shop")

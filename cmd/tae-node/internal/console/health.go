@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/sdk/inner"
 )
@@ -48,13 +49,11 @@ type service struct {
 	epoch        uint16
 }
 
-func isActive(state string) bool { return admin.ParseState(state) == admin.StateActive }
-
 func keysetRows(now snapshot) (rows []keysetRow) {
 	served := map[service]bool{}
 	for _, n := range now.Others {
 		for _, k := range n.Keysets {
-			if isActive(k.State) {
+			if k.Kind == keystate.Active {
 				served[service{n.Name, k.ID, k.Epoch}] = true
 			}
 		}
@@ -63,9 +62,9 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 	auditFails := slices.ContainsFunc(now.Findings, func(f doctor.Finding) bool { return f.Level == doctor.Fail && f.Check == "audit record" })
 	rank := func(k *admin.KeysetInfo) int {
 		switch {
-		case isActive(k.State):
+		case k.Kind == keystate.Active:
 			return 2
-		case admin.Held(*k) || admin.ParseState(k.State) == admin.StateDamaged:
+		case admin.Held(*k) || k.Kind == keystate.Damaged:
 			return 1
 		}
 		return 0
@@ -84,7 +83,7 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 			row.Tolerance.Text = "deleted"
 		case k.Disabled:
 			row.Tolerance.Text = "disabled on this node"
-		case isActive(k.State):
+		case k.Kind == keystate.Active:
 			served[service{now.Status.Node, k.ID, k.Epoch}] = !auditFails
 			row.assess(served)
 		case rank(k) > 0, lagging(k, served):
@@ -102,8 +101,7 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 
 // lagging reports whether this node has yet to complete an epoch that is already in force.
 func lagging(k *admin.KeysetInfo, served map[service]bool) bool {
-	state := admin.ParseState(k.State)
-	return state == admin.StateAwaitKeys || state == admin.StateAwaitSignatures &&
+	return k.Kind == keystate.AwaitKeys || k.Kind == keystate.AwaitSignatures &&
 		slices.ContainsFunc(k.Members, func(m string) bool { return served[service{m, k.ID, k.Epoch}] })
 }
 
@@ -130,15 +128,14 @@ func (k *keysetRow) assess(served map[service]bool) {
 
 // stateOf splits the state of an epoch into its name and its reason or note.
 func stateOf(k *admin.KeysetInfo) (badge, string) {
-	state := admin.ParseState(k.State)
-	b := badge{neutral, strings.Replace(state.String(), "given up", "aborted", 1)} // JSON keeps the released name
+	b := badge{neutral, strings.Replace(k.Kind.String(), "given up", "aborted", 1)} // JSON keeps the released name
 	switch {
-	case state == admin.StateActive && !k.Disabled:
+	case k.Kind == keystate.Active && !k.Disabled:
 		b.Level = doctor.OK
-	case state == admin.StateDamaged, state == admin.StateNotServed:
+	case k.Kind == keystate.Damaged, k.Kind == keystate.NotServed:
 		b.Level = doctor.Fail
-	case state == admin.StateProposed, len(k.Missing) > 0:
+	case k.Kind == keystate.Proposed, len(k.Missing) > 0:
 		b.Level = notice
 	}
-	return b, strings.TrimLeft(strings.TrimPrefix(k.State, state.String()), ":; ")
+	return b, strings.TrimLeft(strings.TrimPrefix(k.State, k.Kind.String()), ":; ")
 }

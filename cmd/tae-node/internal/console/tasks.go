@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -67,7 +68,7 @@ func (s *Server) approvals(now snapshot) (tasks []task) {
 // contested reports whether another node has a proposal for the same keyset.
 func contested(epochs []admin.KeysetInfo, r admin.Request) bool {
 	for i := range epochs {
-		if k := &epochs[i]; k.Name == r.Keyset && k.Proposer != r.From && admin.ParseState(k.State) == admin.StateProposed {
+		if k := &epochs[i]; k.Name == r.Keyset && k.Proposer != r.From && k.Kind == keystate.Proposed {
 			return true
 		}
 	}
