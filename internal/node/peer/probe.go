@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/protocol"
 )
 
@@ -45,19 +46,12 @@ func Probe(ctx context.Context, t Transport, peer int, name string) Report {
 func AskCapabilities(ctx context.Context, t Transport, place int) (skew *float64, lacks []string) {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
-	begun := time.Now()
-	answer, err := t.Call(ctx, place, protocol.CapabilitiesRequest())
-	took := time.Since(begun)
+	node, err := capability.Ask(ctx, t, place)
 	if err != nil {
 		return nil, nil
 	}
-	c, err := protocol.ParseCapabilities(answer)
-	if err != nil {
-		if protocol.IsUnknownOperation(err) {
-			return nil, c.Lacks()
-		}
-		return nil, nil
+	if ahead, known := node.Skew(); known {
+		skew = new(float64(ahead.Microseconds()) / 1000)
 	}
-	ms := float64(time.UnixMilli(c.Clock).Sub(begun.Add(took/2)).Microseconds()) / 1000
-	return &ms, c.Lacks()
+	return skew, node.Lacks()
 }
