@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evidence,layers3,objects,queued,receipts,tokens,uae,volumes}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evidence,inventory/{dropped,kept},layers3,objects,queued,receipts,tokens,uae,volumes}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test"; do
 	read -r name package <<<"$entry"
@@ -15,10 +15,18 @@ done
 cd "$work/fixture"
 "$work/evidence" -test.run '^TestFreeze$'
 export PATH=$1/bin:$PATH TAE_CONFIG=cluster/client.yaml
-tae-node dev --dir cluster >"$work/log" &
-cluster=$!
+start() {
+	: >"$work/log"
+	tae-node dev --dir cluster >"$work/log" &
+	cluster=$!
+	until grep -q ready "$work/log"; do kill -0 $cluster; sleep 1; done
+}
+stop() {
+	kill $cluster
+	wait $cluster || true
+}
 trap 'kill $cluster 2>/dev/null || true; rm -rf "$work"' EXIT
-until grep -q ready "$work/log"; do kill -0 $cluster; sleep 1; done
+start
 for file in evidence/*.evidence; do tae-client blame verify --cluster evidence/cluster.yaml "$file"; done
 
 everywhere() { for n in n1 n2 n3; do tae-node "$@" --dir cluster/$n; done; }
@@ -123,6 +131,32 @@ for n in n2 n3; do tae-node keyset accept eras --from n1 --dir cluster/$n; done
 sleep 5
 client rotate eras/eras.short.crossed
 client encrypt --aad frozen -o eras/eras.short.second short
+# No object needs the earlier epochs, whose backups would add half a megabyte.
+everywhere keyset destroy eras --before 63 --yes
+for epoch in $(seq 62); do everywhere backup purge eras --epoch "$epoch" --yes; done
+
+# The store "dropped" leaves the inventory while its object is still in epoch 1.
+keyset=inventory
+tae-node keyset create inventory --threshold 2 --dir cluster/n1
+sleep 2
+for store in dropped kept; do message >inventory/$store/inventory.short.message; done
+next_epoch
+printf 'version: 1\nkeyset: inventory\nstores:\n- {name: kept, path: kept, writers: [dev]}\n' >inventory/one.yaml
+{ cat inventory/one.yaml && echo '- {name: dropped, path: dropped}'; } >inventory/both.yaml
+tae-client rotate --stores inventory/both.yaml --check || [ $? = 20 ]
+tae-client rotate --stores inventory/one.yaml || [ $? = 20 ]
+
+# A client without rights has three object grants: permanent, for a century, and expired.
+tae-client init --name support --dir support --cluster cluster/cluster.yaml
+everywhere client add support/support.pub
+grant() { # object, flags
+	local identity
+	identity=$(tae-client inspect "objects/$1" | sed -n 's/^identity *//p')
+	everywhere client grant support "${1%%.*}=decrypt:$identity" "${@:2}"
+}
+grant default.short.sealed-file
+grant verified.short.sealed-file --for 36500d
+grant default.short.layered-file --for 10s
 
 for n in n1 n2 n3; do
 	tae-node descriptor --cluster frozen --addr $n.example.org:7700 -o descriptors/$n.pub --dir cluster/$n
@@ -133,7 +167,19 @@ everywhere client add descriptors/app.pub --grant default=decrypt --for 1h
 for n in n1 n2 n3; do
 	tae-node share backup --with-identity -o backups/$n --backup-passphrase-file backups/passphrase --dir cluster/$n
 done
-kill $cluster
-wait $cluster || true
+for n in n1 n2 n3; do tae-node backup list --dir cluster/$n; done # brings the backup directory up to date
+stop
+
+# The client has a record of the keyset "recorded", which the frozen nodes have never had.
+cp -a cluster "$work/earlier"
+start
+tae-node keyset create recorded --threshold 2 --dir cluster/n1
+sleep 2
+tae-client encrypt --keyset recorded short >/dev/null
+stop
+mv cluster/client.yaml.keysets "$work/earlier"
+rm -r cluster
+mv "$work/earlier" cluster
+
 rm cluster/n?/log
 zip -qrX "$2" .
