@@ -15,7 +15,8 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// A released client reads a recalled epoch. After a refresh, it fails as it does without a recall.
+// A released client reads a recalled epoch. After a refresh, a client up to 0.3.0 fails as it does
+// without a recall.
 func TestPreviousVersionRecall(t *testing.T) {
 	old := os.Getenv(previousVar)
 	if old == "" {
@@ -59,6 +60,10 @@ func TestPreviousVersionRecall(t *testing.T) {
 		awaitNodes(func(k admin.KeysetInfo) bool { return k.Serving && k.Generation == 2 })
 		recall()
 		s.start(decrypt).expect(0, "the plaintext")
-		s.startFrom(old, decrypt).expect(13, strings.TrimSpace(refusal))
+		if help := s.startFrom(old, "tae-node keyset --help").expect(0, ""); strings.Contains(help, "\n  recall ") {
+			s.startFrom(old, decrypt).expect(0, "the plaintext")
+		} else {
+			s.startFrom(old, decrypt).expect(13, strings.TrimSpace(refusal))
+		}
 	}
 }
