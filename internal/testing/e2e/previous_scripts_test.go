@@ -21,6 +21,8 @@ const (
 	releasesVar = "TEST_TAE_E2E_RELEASES"
 	// scriptsPassedVar says that TestScripts has just passed, which covers the unchanged scripts.
 	scriptsPassedVar = "TEST_TAE_E2E_SCRIPTS_PASSED"
+
+	firstRelease = "333640b"
 )
 
 // An exception replaces one line of a released script, in every release that has the line.
@@ -83,7 +85,8 @@ func TestReleasedScripts(t *testing.T) {
 		t.Logf("%s: %d scripts, of which %d differ from later ones", release, len(scripts), distinct)
 	}
 	for _, e := range exceptions {
-		if !used[e] {
+		// A run that omits the earlier releases does not see every excepted line.
+		if !used[e] && slices.Contains(releases, firstRelease) {
 			t.Errorf("no %s has the line %s, which is excepted because %s", e.script, e.line, e.reason)
 		}
 	}
