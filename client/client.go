@@ -139,6 +139,7 @@ func WithTransport(t Transport) Option { return func(o *options) { o.transport =
 
 // A Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
+	//lint:ignore U1000 inner.Of calls its promoted method
 	clientDoor
 
 	opts       options

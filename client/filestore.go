@@ -28,6 +28,7 @@ const KeptSuffix = ".before-rotation"
 // is being rotated. On local file systems of Linux, a file that is open for writing fails
 // with ErrChanged. Other hard links of a file keep the old object; see RotateOptions.Ignored.
 type FileStore struct {
+	//lint:ignore U1000 inner.Of calls its promoted method
 	filesDoor
 
 	root  string   // a directory, or "" for a list of files
