@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/memberstates"
 )
 
 func TestStatusFailsIfAllKeysetsAreDisabled(t *testing.T) {
@@ -13,4 +14,10 @@ func TestStatusFailsIfAllKeysetsAreDisabled(t *testing.T) {
 			t.Errorf("second keyset %s: %v", second, err)
 		}
 	}
+}
+
+func TestMemberStates(t *testing.T) {
+	memberstates.Run(t, func(c memberstates.Case) bool {
+		return summarise(c.Statuses(), nil).verdict() == nil
+	}, "earlier epoch", "earlier attempt", "later epoch damaged, n2 down", "later attempt damaged, n2 down")
 }

@@ -1,11 +1,14 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/memberstates"
 )
 
 func TestHoldings(t *testing.T) {
@@ -71,4 +74,19 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The node's doctor does not count the serving members, so it finds a quorum in every case.
+func TestMemberStates(t *testing.T) {
+	var differs []string
+	for _, name := range []string{"later epoch damaged", "later attempt damaged", "damaged", "not served", "without the keyset", "down",
+		"earlier epoch", "earlier attempt", "starting", "disabled", "disabled with a stale epoch", "left", "state of a later version"} {
+		differs = append(differs, name+", n2 down")
+	}
+	memberstates.Run(t, func(c memberstates.Case) bool {
+		own, others := c.AtFirst(t)
+		var r Report
+		r.answers(t.TempDir(), &config.Cluster{}, &config.Node{Name: own.Node}, own, others, "")
+		return !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == "quorum" })
+	}, differs...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/testing/memberstates"
 )
 
 // cluster returns the members of a 2 of 3 keyset. Each is given by its rights or its condition.
@@ -46,4 +47,10 @@ func TestMargin(t *testing.T) {
 			t.Errorf("%q: got %s, want %s", members, got, want)
 		}
 	}
+}
+
+func TestMemberStates(t *testing.T) {
+	memberstates.Run(t, func(c memberstates.Case) bool {
+		return All(c.Statuses())["orders"].Spare >= 0
+	}, "later epoch damaged, n2 down", "later attempt damaged, n2 down")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
+	"github.com/tae/tae/internal/testing/memberstates"
 )
 
 const markup = `<img id="injected" src=x>'$(id)`
@@ -218,4 +219,13 @@ func TestObjectGrantsAreListed(t *testing.T) {
 		t.Error(text)
 	}
 	page(t, "clients?q=AA00", live.String())
+}
+
+func TestMemberStates(t *testing.T) {
+	memberstates.Run(t, func(c memberstates.Case) bool {
+		now := snapshot{Observation: new(doctor.Observation)}
+		now.Status, now.Others = c.AtFirst(t)
+		now.epochs = now.Status.Keysets
+		return keysetRows(now)[0].Tolerance.Level != doctor.Fail
+	}, "earlier attempt, n2 down", "later epoch damaged, n2 down", "later attempt damaged, n2 down")
 }
