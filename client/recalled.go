@@ -3,7 +3,6 @@ package client
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/protocol"
@@ -34,7 +33,7 @@ func (v *recallVotes) add(err error) *protocol.Certificate {
 				return d
 			}
 		}
-	case strings.Contains(r.Text, "keyset recall"):
+	case description.IsArchived(r.Text):
 		v.archived = r.Text
 	}
 	return nil

@@ -210,7 +210,7 @@ func printKeysets(out io.Writer, list []node.KeysetInfo) error {
 		}
 		state = strings.Replace(state, "given up", "aborted", 1) // JSON keeps the released name
 		for _, member := range k.Missing {
-			if _, why, refused := strings.Cut(k.Problems[member], "proposal refused: "); refused {
+			if _, why, refused := strings.Cut(k.Problems[member], admin.ProposalRefused); refused {
 				state += "; refused by " + member + ": " + why
 			}
 		}

@@ -36,7 +36,7 @@ func (n *Node) Problems() []admin.Problem {
 	}
 	if n.cfg.Audit != nil {
 		if err := n.cfg.Audit.Writable(); err != nil {
-			problems = append(problems, admin.Problem{About: "audit record", Reason: err.Error() + "; decryption and rotation are disabled until it is writable; check disk space and permissions", Local: true})
+			problems = append(problems, admin.Problem{About: admin.AboutAudit, Reason: err.Error() + "; decryption and rotation are disabled until it is writable; check disk space and permissions", Local: true})
 		}
 	}
 	return problems

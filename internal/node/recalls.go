@@ -142,7 +142,7 @@ func (b *Backups) amend(r *Request, answer []byte) []byte {
 	case e != nil: // in a refusal, which older clients take as they always have
 		refusal.Text, refusal.Certificate = fmt.Sprintf("epoch %d of keyset %s is recalled here", epoch, name), description.Encode(e.Certificate)
 	case b.writer != nil && b.writer.Archived(keyset, epoch):
-		refusal.Text = fmt.Sprintf("epoch %d of keyset %s is archived; ask the operators to run `tae-node keyset recall --client %s` for it", epoch, name, client)
+		refusal.Text = description.Archived(name, epoch, client)
 	}
 	return refusal.Append(nil)
 }

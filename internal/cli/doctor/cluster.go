@@ -127,7 +127,7 @@ func (r *Report) silent(cluster *config.Cluster, n admin.NodeAnswer) {
 	case admin.KindRefused:
 		// The node closes the connection in the same way in both cases.
 		var exchange string
-		if strings.Contains(n.Error, "require_post_quantum") {
+		if p2p.BlamesExchange(n.Error) {
 			exchange = "enable the post-quantum key exchange as the error says; if that does not help: "
 		}
 		r.fail(check, exchange+"if many processes share this key, raise limits.connections in the node.yaml of "+n.Name+" and restart it (its log gives the reason); "+

@@ -155,6 +155,9 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", err)
 	}
 	for _, p := range problems {
+		if p.About == admin.AboutAudit {
+			r.AuditFails = true
+		}
 		if p.Local && keystate.Parse(p.Reason) != keystate.Damaged {
 			r.fail(p.About, "see the node's log", "%s", p.Reason)
 		}

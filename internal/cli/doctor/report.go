@@ -33,6 +33,9 @@ type Finding struct {
 type Report struct {
 	Schema   int       `json:"schema_version"`
 	Findings []Finding `json:"findings"`
+
+	// AuditFails is set if the running node cannot write its audit log, and so decrypts nothing.
+	AuditFails bool `json:"-"`
 }
 
 // clusterFile is the check that comes first: what follows means little when the nodes do

@@ -54,6 +54,13 @@ func presented(err error) (peer.ID, bool) {
 	return "", false
 }
 
+// exchangeSetting marks a refusal that the key exchange may have caused.
+const exchangeSetting = "require_post_quantum"
+
+// BlamesExchange reports whether the text of an ErrRefused names the key exchange as a possible
+// cause. Only the text crosses a node's administration socket.
+func BlamesExchange(text string) bool { return strings.Contains(text, exchangeSetting) }
+
 // openError explains the failure of a stream right after the handshake. The accepting
 // side checks our key only after our handshake is complete. So its refusal looks like a
 // connection that ends.
@@ -65,7 +72,7 @@ func (l *link) openError(addr string, exchange Exchange, err error) *Error {
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, swarm.ErrConnClosed) {
 		var weak string
 		if exchange != PostQuantum && exchange != Noise { // Noise points to an older node, which lacks the setting
-			weak = fmt.Sprintf("it sets require_post_quantum and the connection uses %s (%s), or ", exchange, exchange.Remedy())
+			weak = fmt.Sprintf("it sets %s and the connection uses %s (%s), or ", exchangeSetting, exchange, exchange.Remedy())
 		}
 		return l.fail(ErrRefused, addr, fmt.Errorf("either %sits configuration lacks this host's key, ed25519:%s, or it has as many connections of this key as it allows (%w: %v)",
 			weak, identity(l.host.swarm.LocalPeer()), ErrUnreachable, err))

@@ -24,3 +24,7 @@ func AwaitsApproval(keyset, asker string) error {
 
 // IsAwaitingApproval reports whether a member's problem is that refusal.
 func IsAwaitingApproval(problem string) bool { return strings.Contains(problem, awaitsApproval) }
+
+// ProposalRefused precedes the reason in a member's refusal of a proposal. Nodes of other
+// versions send it too, so it never changes.
+const ProposalRefused = "proposal refused: "

@@ -127,6 +127,9 @@ type Problem struct {
 	Local  bool   `json:"local"`  // it concerns this node alone; no other node can cause or solve it
 }
 
+// AboutAudit is the About of the problem that the audit log cannot be written. It is part of the JSON format.
+const AboutAudit = "audit record"
+
 // A NodeAnswer is the result of asking a node for its status.
 type NodeAnswer struct {
 	Name        string  `json:"name"`

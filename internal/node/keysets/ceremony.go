@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/secret"
@@ -314,7 +315,7 @@ func (m *Manager) HandleExchange(from int, body []byte) []byte {
 	}
 	if m.table.attempts[e.ID] == nil {
 		if err := m.takeProposal(from, e); err != nil {
-			return peer.Refusal(protocol.CodeDenied, "proposal refused: %v", err)
+			return peer.Refusal(protocol.CodeDenied, "%s%v", admin.ProposalRefused, err)
 		}
 	}
 	if m.table.attempts[e.ID] == nil && m.table.damaged[e.ID] != "" {

@@ -109,7 +109,8 @@ func TestHealth(t *testing.T) {
 		"peer behind":      {func(o *doctor.Observation) { o.Others[0].Keysets[0].Epoch = 1 }, "Degraded", "tolerates no failure"},
 		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].Kind = keystate.Disabled }, "Degraded", "not served by n2"},
 		"audit log fails": {func(o *doctor.Observation) {
-			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: "audit record"}}
+			o.AuditFails = true
+			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: "any title"}}
 		}, "Degraded", "not served by n1"},
 		"alone":         {func(o *doctor.Observation) { o.Others = nil }, "Keysets unavailable", "no quorum"},
 		"damaged":       {func(o *doctor.Observation) { o.Status.Keysets[0].Kind = keystate.Damaged }, "Keysets unavailable", "not served by this node"},

@@ -58,8 +58,6 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 			}
 		}
 	}
-	// A node that cannot write its audit log refuses to decrypt.
-	auditFails := slices.ContainsFunc(now.Findings, func(f doctor.Finding) bool { return f.Level == doctor.Fail && f.Check == "audit record" })
 	rank := func(k *admin.KeysetInfo) int {
 		switch {
 		case k.Kind == keystate.Active:
@@ -84,7 +82,7 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 		case k.Disabled:
 			row.Tolerance.Text = "disabled on this node"
 		case k.Kind == keystate.Active:
-			served[service{now.Status.Node, k.ID, k.Epoch}] = !auditFails
+			served[service{now.Status.Node, k.ID, k.Epoch}] = !now.AuditFails
 			row.assess(served)
 		case rank(k) > 0, lagging(k, served):
 			row.Tolerance, row.Note = badge{doctor.Fail, "not served by this node"}, k.State

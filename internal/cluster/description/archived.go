@@ -1,0 +1,18 @@
+package description
+
+import (
+	"fmt"
+	"strings"
+)
+
+// recallCommand marks the refusal of an archived epoch, which has no code of its own. Clients of
+// other versions look for these words, so they never change.
+const recallCommand = "keyset recall"
+
+// Archived returns the text with which a node refuses a client an epoch that it could recall.
+func Archived(keyset string, epoch uint16, client string) string {
+	return fmt.Sprintf("epoch %d of keyset %s is archived; ask the operators to run `tae-node %s --client %s` for it", epoch, keyset, recallCommand, client)
+}
+
+// IsArchived reports whether the text of a refusal is one that Archived returns, in any version.
+func IsArchived(text string) bool { return strings.Contains(text, recallCommand) }
