@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/protocol"
 )
 
@@ -16,7 +17,7 @@ const checksInFlight = 64
 
 // Check is Status, and also reports by name whether this client can use each keyset. A nil
 // entry means that the client accepts the keyset's certificate and that t of its members say
-// they serve it. Check uses no key share, so it tests neither individual rights nor limits.
+// they serve the same epoch. Check uses no key share, so it tests neither individual rights nor limits.
 //
 // Without names it checks the keysets that any node reports as active, except those that are
 // denied to this client, and adds the state "denied by policy" for single members that deny one.
@@ -45,12 +46,13 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 		names = activeKeysets(nodes)
 	}
 	errs, denials := make([]error, len(names)), make([][]NodeResult, len(names))
+	reports := reportsOf(nodes)
 	var group sync.WaitGroup
 	slots := make(chan struct{}, checksInFlight)
 	for i, name := range names {
 		slots <- struct{}{}
 		group.Go(func() {
-			errs[i] = c.checkServed(ctx, nodes, name)
+			errs[i] = c.checkServed(ctx, reports, name)
 			if all {
 				denials[i] = c.denials(ctx, nodes, name)
 			}
@@ -106,41 +108,52 @@ func activeKeysets(nodes []NodeStatus) (names []string) {
 	return slices.Compact(names)
 }
 
-func (c *Client) checkServed(ctx context.Context, nodes []NodeStatus, name string) error {
+func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report, name string) error {
 	if err := protocol.CheckName(name); err != nil {
 		return err
 	}
-	held := c.certs.known(name)
-	current := func(k KeysetStatus) bool {
-		return protocol.IsActive(k.State) && k.Epoch == int(held.Epoch) && k.Attempt == int(held.Attempt)
-	}
-	if held != nil && c.reporting(nodes, held, current) >= held.T {
-		return nil
+	if held := c.certs.known(name); held != nil {
+		epoch := serving.Epoch{Keyset: held.Keyset.String(), Number: int(held.Epoch), Attempt: int(held.Attempt)}
+		if serving.Of(epoch, c.ofMembers(reports, held)).Count(serving.Serves) >= held.T {
+			return nil
+		}
 	}
 	const quorum = 2 // any value above 1 requires t nodes to show a certificate
 	cert, err := c.askCertificates(ctx, name, quorum, threshold)
 	if err != nil {
 		return err
 	}
-	// The epoch may have changed since the nodes reported their status.
-	serving := c.reporting(nodes, cert, func(k KeysetStatus) bool { return protocol.IsActive(k.State) })
-	switch disabled := c.reporting(nodes, cert, func(k KeysetStatus) bool { return keystate.Parse(k.State) == keystate.Disabled }); {
-	case serving >= cert.T:
+	// The epoch may have changed since the nodes reported their status, so it need not be the certificate's.
+	own := c.ofMembers(reports, cert)
+	members := serving.Of(serving.Current(cert.Keyset.String(), own), own)
+	count := members.Count(serving.Serves)
+	switch {
+	case count >= cert.T:
 		return nil
-	case disabled > cert.N-cert.T:
+	case members.Count(serving.Disabled) > cert.N-cert.T:
 		return fmt.Errorf("%w: keyset %s is disabled", ErrDenied, name)
 	}
-	return fmt.Errorf("%w: %d members serve keyset %s, %d are needed", ErrQuorum, serving, name, cert.T)
+	return fmt.Errorf("%w: %d members serve keyset %s, %d are needed", ErrQuorum, count, name, cert.T)
 }
 
-// reporting counts the members of a certificate whose status of its keyset satisfies f.
-func (c *Client) reporting(nodes []NodeStatus, cert *protocol.Certificate, f func(KeysetStatus) bool) (count int) {
-	id, places := cert.Keyset.String(), c.places(cert)
-	matches := func(k KeysetStatus) bool { return k.ID == id && f(k) }
+// reportsOf parses the nodes' statuses, and returns them by place.
+func reportsOf(nodes []NodeStatus) map[int]serving.Report {
+	reports := map[int]serving.Report{}
 	for _, n := range nodes {
-		if slices.Contains(places, n.Index) && slices.ContainsFunc(n.Keysets, matches) {
-			count++
+		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
+		for _, k := range n.Keysets {
+			epoch := serving.Epoch{Keyset: k.ID, Number: k.Epoch, Attempt: k.Attempt}
+			r.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State})
 		}
+		reports[n.Index] = r
 	}
-	return count
+	return reports
+}
+
+// ofMembers returns the reports of a certificate's members.
+func (c *Client) ofMembers(reports map[int]serving.Report, cert *protocol.Certificate) (list []serving.Report) {
+	for _, place := range c.places(cert) {
+		list = append(list, reports[place])
+	}
+	return list
 }

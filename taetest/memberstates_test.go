@@ -60,6 +60,6 @@ func TestMemberStatesInCheck(t *testing.T) {
 				t.Fatal(err)
 			}
 			return faults["default"] == nil
-		}, "earlier epoch, n2 down", "earlier attempt, n2 down", "later epoch damaged, n2 down", "later attempt damaged, n2 down")
+		})
 	})
 }

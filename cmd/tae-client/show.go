@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/protocol"
 )
 
@@ -68,6 +70,24 @@ type keysetOutput struct {
 
 // disabled reports whether operators have stopped the keyset on purpose.
 func (k *keysetOutput) disabled() bool { return k.disabledAt > k.N-k.T }
+
+func (k *keysetOutput) epoch() client.KeysetStatus {
+	return client.KeysetStatus{Name: k.Name, ID: k.ID, N: k.N, T: k.T, Epoch: k.Epoch, Attempt: k.attempt}
+}
+
+// count counts the nodes that serve the epoch, and explains those that have no state to show for it.
+func (k *keysetOutput) count(cluster margin.Cluster) {
+	members := cluster.Members(k.epoch())
+	k.Serving = members.Count(serving.Serves)
+	for _, m := range members {
+		switch {
+		case m.Reason == serving.Missing:
+			k.Others[m.Node] = "does not have it"
+		case m.Reason == serving.Stalled && k.Others[m.Node] == "":
+			k.Others[m.Node] = m.Text
+		}
+	}
+}
 
 func statusCommand(g *app.Global) *cobra.Command {
 	var asJSON bool
@@ -138,9 +158,6 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 				// A node whose file is damaged tells neither suite nor threshold.
 				s.Keysets[i].Suite, s.Keysets[i].N, s.Keysets[i].T = k.Suite, k.N, k.T
 			}
-			if protocol.IsActive(k.State) {
-				s.Keysets[i].Serving++
-			}
 			switch keystate.Parse(k.State) {
 			case keystate.NotServed, keystate.Damaged:
 				s.Keysets[i].stalled = true
@@ -152,13 +169,14 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 			}
 		}
 	}
+	cluster := margin.Parse(nodes)
+	for i := range s.Keysets {
+		s.Keysets[i].count(cluster)
+	}
 	s.dropAttempts()
 	for i := range s.Keysets {
-		s.nameMissing(i, nodes)
-	}
-	for i := range s.Keysets {
 		k := &s.Keysets[i]
-		k.margin = margin.Of(nodes, client.KeysetStatus{Name: k.Name, ID: k.ID, N: k.N, T: k.T, Epoch: k.Epoch, Attempt: k.attempt})
+		k.margin = cluster.Of(k.epoch())
 		k.Margin, k.MissingRights = k.margin.Spare, k.margin.Missing
 		if k.CrossCheckMargin = k.Margin; k.Suite == protocol.SuiteTAE1.String() {
 			k.CrossCheckMargin -= k.T - 1
@@ -185,18 +203,14 @@ func (s *statusOutput) dropAttempts() {
 	s.Keysets = served
 }
 
-// nameMissing records which of the nodes that answered do not know the keyset.
-func (s *statusOutput) nameMissing(i int, nodes []client.NodeStatus) {
-	k := &s.Keysets[i]
-	for _, n := range nodes {
-		has := n.Err != nil
-		for _, nk := range n.Keysets {
-			has = has || nk.ID == k.ID
-		}
-		if !has {
-			k.Others[n.Name] = "does not have it"
-		}
-	}
+// overtaken reports whether a later epoch of the keyset has a quorum. Then k only shows members
+// that are behind.
+func (s *statusOutput) overtaken(k keysetOutput) bool {
+	return slices.ContainsFunc(s.Keysets, func(o keysetOutput) bool {
+		later := cmp.Or(cmp.Compare(o.Epoch, k.Epoch), cmp.Compare(o.attempt, k.attempt)) > 0
+		// The threshold of k counts too, so that one node cannot claim a quorum of its own.
+		return o.ID == k.ID && later && o.Serving >= max(o.T, k.T)
+	})
 }
 
 func (s *statusOutput) print(out io.Writer) error {
@@ -266,6 +280,9 @@ func (s *statusOutput) verdict() error {
 		return exit.With(exit.Quorum, errors.New("all keysets of this client are disabled; operators can run `tae-node keyset enable`"))
 	}
 	for _, k := range s.Keysets {
+		if k.Margin < 0 && s.overtaken(k) {
+			continue
+		}
 		if k.Margin < 0 && k.Serving >= k.T && len(k.margin.Short) > 0 {
 			return exit.With(exit.Quorum, fmt.Errorf("keyset %s has no quorum to %s: %s", k.Name, strings.Join(k.margin.Short, " or "), k.margin.Gaps()))
 		}

@@ -19,5 +19,5 @@ func TestStatusFailsIfAllKeysetsAreDisabled(t *testing.T) {
 func TestMemberStates(t *testing.T) {
 	memberstates.Run(t, func(c memberstates.Case) bool {
 		return summarise(c.Statuses(), nil).verdict() == nil
-	}, "earlier epoch", "earlier attempt", "later epoch damaged, n2 down", "later attempt damaged, n2 down")
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
@@ -48,42 +49,37 @@ func (n *Node) tooFew(k keysets.Status) string {
 	if !n.auditor.records() {
 		missing = append(missing, "this node (cannot write its audit log)")
 	}
-	for _, s := range n.monitor.watched() {
+	peers, members := n.otherMembers(k)
+	for i, m := range members {
 		switch {
-		case !slices.Contains(k.Members, s.Name) || serves(s, k):
-		case s.Status == nil:
-			missing = append(missing, s.Name+" ("+s.Err.Error()+")")
+		case m.Reason == serving.Serves:
+		case peers[i].Err != nil:
+			missing = append(missing, peers[i].Name+" ("+peers[i].Err.Error()+")")
 		default:
-			missing = append(missing, s.Name+" (reachable, but does not serve this epoch)")
+			missing = append(missing, peers[i].Name+" (reachable, but does not serve this epoch)")
 		}
 	}
 	return fmt.Sprintf("no quorum: %d of its members serve epoch %d, %d are needed; missing: %s", n.reachable(k), k.Epoch, k.T, strings.Join(missing, ", "))
 }
 
 // reachable returns how many members serve the active epoch, including this node.
-func (n *Node) reachable(k keysets.Status) (count int) {
+func (n *Node) reachable(k keysets.Status) int {
+	_, members := n.otherMembers(k)
+	count := members.Count(serving.Serves)
 	if k.Serving && k.Loaded && n.auditor.records() {
 		count++
-	}
-	for _, s := range n.monitor.watched() {
-		if slices.Contains(k.Members, s.Name) && serves(s, k) {
-			count++
-		}
 	}
 	return count
 }
 
-// serves reports whether the node says that it serves the epoch as the active one. A node
-// that has lost the keys of a later epoch does not serve this one as active, although it
-// still has its keys.
-func serves(s peer.Report, k keysets.Status) (yes bool) {
-	for _, o := range s.ByKeyset[k.Keyset] {
-		switch {
-		case keystate.Parse(o.State) == keystate.Damaged && (o.Epoch > k.Epoch || o.Epoch == k.Epoch && o.Attempt > k.Attempt):
-			return false
-		case o.Epoch == k.Epoch && o.Attempt == k.Attempt:
-			yes = yes || keystate.Parse(o.State) == keystate.Active
+// otherMembers returns the last responses of the other members of an epoch, and the verdict on each.
+func (n *Node) otherMembers(k keysets.Status) (peers []peer.Report, members serving.Members) {
+	var reports []serving.Report
+	for _, p := range n.monitor.watched() {
+		if slices.Contains(k.Members, p.Name) {
+			peers = append(peers, p)
+			reports = append(reports, p.Serving)
 		}
 	}
-	return yes
+	return peers, serving.Of(k.ServingEpoch(), reports)
 }

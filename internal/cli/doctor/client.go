@@ -128,6 +128,11 @@ func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults m
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	return answersOf(list), faults, margin.All(list), nil
+}
+
+// answersOf converts what a client has learned to the form in which a node passes it on.
+func answersOf(list []client.NodeStatus) (answers []admin.NodeAnswer) {
 	for _, n := range list {
 		a := admin.NodeAnswer{Name: n.Name, Index: n.Index}
 		if n.Err != nil {
@@ -141,11 +146,12 @@ func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults m
 			}
 		}
 		for _, k := range n.Keysets {
-			a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State, Kind: keystate.Parse(k.State)})
+			a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State, Kind: keystate.Parse(k.State),
+				Epoch: uint16(k.Epoch), Attempt: uint16(k.Attempt)})
 		}
 		answers = append(answers, a)
 	}
-	return answers, faults, margin.All(list), nil
+	return answers
 }
 
 // clientName looks for the key in the cluster file.

@@ -9,48 +9,47 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
 
-// holders are the responding nodes that know one keyset.
+// holders describes one keyset that some node knows.
 type holders struct {
 	name    string
-	members int                 // 0 if the keyset is active nowhere
-	states  map[string][]string // by node
+	members int // 0 if the keyset is active nowhere
 }
 
 // holdings finds nodes that lack a keyset or do not serve it. A node restored from an older
 // backup cannot tell this from its own files. list has every node, this one last.
 func (r *Report) holdings(list []admin.NodeAnswer) {
-	keysets := map[string]*holders{}
+	keysets := map[string]holders{}
+	var reports []serving.Report
 	for _, n := range list {
+		reports = append(reports, reportOf(n))
 		for _, k := range n.Keysets {
-			h := keysets[k.ID]
-			if h == nil {
-				h = &holders{name: k.Name, states: map[string][]string{}}
-				keysets[k.ID] = h
-			}
 			if k.Kind == keystate.Active {
-				h.name, h.members = k.Name, k.N
+				keysets[k.ID] = holders{name: k.Name, members: k.N}
+			} else if _, known := keysets[k.ID]; !known {
+				keysets[k.ID] = holders{name: k.Name}
 			}
-			h.states[n.Name] = append(h.states[n.Name], k.State)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(keysets)) {
-		r.holding(keysets[id], list)
+		r.holding(keysets[id], serving.Of(serving.Current(id, reports), reports))
 	}
 }
 
-func (r *Report) holding(h *holders, list []admin.NodeAnswer) {
+func (r *Report) holding(h holders, list serving.Members) {
 	check := "keyset " + h.name
 	var lacking []string
-	for _, n := range list {
-		if states := h.states[n.Name]; n.Error == "" && len(states) == 0 {
-			lacking = append(lacking, n.Name)
-		} else if why := unserved(states); why != "" {
-			r.fail(check, "see `tae-node keyset list` on "+n.Name, "at %s: %s", n.Name, why)
+	for _, m := range list {
+		switch m.Reason {
+		case serving.Missing:
+			lacking = append(lacking, m.Node)
+		case serving.Stalled:
+			r.fail(check, "see `tae-node keyset list` on "+m.Node, "at %s: %s", m.Node, m.Text)
 		}
 	}
 	name := nameInCommand(h.name)
@@ -60,7 +59,7 @@ func (r *Report) holding(h *holders, list []admin.NodeAnswer) {
 	case missing <= 0 || len(lacking) == 0:
 	case h.members == len(list):
 		r.fail(check, repair, "missing at %s", strings.Join(lacking, ", "))
-		if slices.Contains(lacking, list[len(list)-1].Name) {
+		if slices.Contains(lacking, list[len(list)-1].Node) {
 			r.command("keyset", "repair", name)
 		}
 	default:
@@ -75,19 +74,6 @@ func nameInCommand(name string) string {
 		return "NAME"
 	}
 	return name
-}
-
-// unserved returns why a member with epochs in these states does not serve the keyset, or "".
-func unserved(states []string) (why string) {
-	for _, state := range states {
-		switch {
-		case protocol.IsActive(state), keystate.Parse(state) == keystate.Left:
-			return ""
-		case keystate.Parse(state) == keystate.NotServed, keystate.Parse(state) == keystate.Damaged:
-			why = state
-		}
-	}
-	return why
 }
 
 var keysetIDPattern = regexp.MustCompile(`^[0-9a-f]{32}`)
@@ -105,7 +91,8 @@ func ownHoldings(name, dir string, status *node.AdminStatus) admin.NodeAnswer {
 		return own
 	}
 	for _, k := range status.Keysets {
-		own.Keysets = append(own.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State, Kind: k.Kind})
+		own.Keysets = append(own.Keysets, admin.KeysetState{ID: k.ID, Name: k.Name, N: k.N, State: k.State, Kind: k.Kind,
+			Epoch: k.Epoch, Attempt: k.Attempt})
 	}
 	return own
 }

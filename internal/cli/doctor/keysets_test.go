@@ -76,17 +76,23 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 	}
 }
 
-// The node's doctor does not count the serving members, so it finds a quorum in every case.
+// The client's doctor takes the quorum from Client.Check, which package taetest runs through the table.
 func TestMemberStates(t *testing.T) {
-	var differs []string
-	for _, name := range []string{"later epoch damaged", "later attempt damaged", "damaged", "not served", "without the keyset", "down",
-		"earlier epoch", "earlier attempt", "starting", "disabled", "disabled with a stale epoch", "left", "state of a later version"} {
-		differs = append(differs, name+", n2 down")
+	blamesThird := func(f Finding) bool {
+		return f.Level == Fail && strings.Contains(f.Check+f.Text, "n3") && f.Check != clusterFile
 	}
 	memberstates.Run(t, func(c memberstates.Case) bool {
+		var ofNode, ofClient Report
 		own, others := c.AtFirst(t)
-		var r Report
-		r.answers(t.TempDir(), &config.Cluster{}, &config.Node{Name: own.Node}, own, others, "")
-		return !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == "quorum" })
-	}, differs...)
+		ofNode.answers(t.TempDir(), &config.Cluster{}, &config.Node{Name: own.Node}, own, others, "")
+		answers := answersOf(c.Statuses())
+		ofClient.nodes(&config.Cluster{}, answers, "")
+		ofClient.holdings(answers)
+		for doctor, r := range map[string]Report{"node": ofNode, "client": ofClient} {
+			if got := slices.ContainsFunc(r.Findings, blamesThird); got != c.Faulty {
+				t.Errorf("%+v: the %s's doctor fails for n3: got %v, want %v", c, doctor, got, c.Faulty)
+			}
+		}
+		return !slices.ContainsFunc(ofNode.Findings, func(f Finding) bool { return f.Check == quorumCheck })
+	})
 }

@@ -89,6 +89,7 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 	r.nodes(cluster, list, software)
 	if status != nil {
 		r.membership(cluster, status.Keysets, list)
+		r.quorums(status, list)
 		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
 			r.fail("key exchange", "restart the node; SIGHUP does not reload node.yaml", "require_post_quantum is set, but the running node does not enforce it")
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/protocol"
 )
 
@@ -31,26 +32,49 @@ type Margin struct {
 	Missing map[string][]string
 }
 
-// Of returns the margin of the epoch that k describes.
-func Of(nodes []client.NodeStatus, k client.KeysetStatus) Margin {
-	var serving, denying []client.NodeStatus // the latter deny everything
+// A Cluster holds the statuses of the nodes, parsed.
+type Cluster struct {
+	nodes   []client.NodeStatus
+	reports []serving.Report
+}
+
+// Parse prepares the statuses for questions about any number of keysets.
+func Parse(nodes []client.NodeStatus) Cluster {
+	c := Cluster{nodes: nodes}
 	for _, n := range nodes {
-		for _, own := range n.Keysets {
-			if own.ID != k.ID || own.Epoch != k.Epoch || own.Attempt != k.Attempt {
-				continue
-			}
-			if protocol.IsActive(own.State) {
-				serving = append(serving, n)
-			} else if keystate.Parse(own.State) == keystate.Denied {
-				denying = append(denying, n)
-			}
-			break
+		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
+		for _, k := range n.Keysets {
+			r.Add(serving.Entry{Epoch: epochOf(k), State: keystate.Parse(k.State), Text: k.State})
+		}
+		c.reports = append(c.reports, r)
+	}
+	return c
+}
+
+func epochOf(k client.KeysetStatus) serving.Epoch {
+	return serving.Epoch{Keyset: k.ID, Number: k.Epoch, Attempt: k.Attempt}
+}
+
+// Members returns which nodes serve the epoch that k describes.
+func (c Cluster) Members(k client.KeysetStatus) serving.Members {
+	return serving.Of(epochOf(k), c.reports)
+}
+
+// Of returns the margin of the epoch that k describes.
+func (c Cluster) Of(k client.KeysetStatus) Margin {
+	var active, denying []client.NodeStatus // the latter deny everything
+	for i, member := range c.Members(k) {
+		switch member.Reason {
+		case serving.Serves:
+			active = append(active, c.nodes[i])
+		case serving.Denied:
+			denying = append(denying, c.nodes[i])
 		}
 	}
-	m := Margin{Spare: len(serving) - max(k.T, 1)} // damaged files tell no threshold
+	m := Margin{Spare: len(active) - max(k.T, 1)} // damaged files tell no threshold
 	for _, right := range rights.All {
 		able, granted, lacking := 0, false, slices.Clone(denying)
-		for _, n := range serving {
+		for _, n := range active {
 			has := slices.Contains(n.Rights[k.Name], right)
 			if granted = granted || has; has || n.Rights == nil {
 				able++
@@ -97,9 +121,10 @@ func All(nodes []client.NodeStatus) map[string]Margin {
 			}
 		}
 	}
+	cluster := Parse(nodes)
 	margins := make(map[string]Margin, len(best))
 	for name, k := range best {
-		margins[name] = Of(nodes, k)
+		margins[name] = cluster.Of(k)
 	}
 	return margins
 }

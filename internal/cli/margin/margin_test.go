@@ -52,5 +52,5 @@ func TestMargin(t *testing.T) {
 func TestMemberStates(t *testing.T) {
 	memberstates.Run(t, func(c memberstates.Case) bool {
 		return All(c.Statuses())["orders"].Spare >= 0
-	}, "later epoch damaged, n2 down", "later attempt damaged, n2 down")
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 )
 
 // A KeysetInfo is the state of one keyset at this node, for people and scripts.
@@ -71,6 +72,11 @@ func (k *KeysetInfo) UnmarshalJSON(data []byte) error {
 	err := json.Unmarshal(data, (*fields)(k))
 	k.Kind = keystate.Parse(k.State)
 	return err
+}
+
+// ServingEpoch identifies the epoch for package serving.
+func (k KeysetInfo) ServingEpoch() serving.Epoch {
+	return serving.Epoch{Keyset: k.ID, Number: int(k.Epoch), Attempt: int(k.Attempt)}
 }
 
 // Erased reports whether this node has destroyed the epoch.
@@ -149,13 +155,14 @@ type NodeAnswer struct {
 
 // A KeysetState is what a node reports about one epoch of a keyset.
 type KeysetState struct {
-	ID    string         `json:"id"`
-	Name  string         `json:"name"`
-	N     int            `json:"n"`
-	T     int            `json:"t,omitempty"`
-	State string         `json:"state"` // for people; decide by Kind
-	Kind  keystate.State `json:"-"`
-	Epoch uint16         `json:"epoch,omitempty"` // 0 if the asking node runs an earlier version
+	ID      string         `json:"id"`
+	Name    string         `json:"name"`
+	N       int            `json:"n"`
+	T       int            `json:"t,omitempty"`
+	State   string         `json:"state"` // for people; decide by Kind
+	Kind    keystate.State `json:"-"`
+	Epoch   uint16         `json:"epoch,omitempty"`   // 0 if the asking node runs an earlier version
+	Attempt uint16         `json:"attempt,omitempty"` // likewise
 }
 
 // UnmarshalJSON sets Kind, of which JSON has only the text.

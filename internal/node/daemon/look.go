@@ -45,7 +45,7 @@ func lookAll(ctx context.Context, t *p2p.Host, roster peer.Roster) []admin.NodeA
 				a.SkewMillis, a.Lacks = peer.AskCapabilities(ctx, t, place)
 				for _, k := range s.Status.Keysets {
 					a.Keysets = append(a.Keysets, admin.KeysetState{ID: k.ID.String(), Name: k.Name, N: int(k.N), T: int(k.T),
-						State: k.State, Kind: keystate.Parse(k.State), Epoch: k.Epoch})
+						State: k.State, Kind: keystate.Parse(k.State), Epoch: k.Epoch, Attempt: k.Attempt})
 				}
 			}
 			answers[i] = a

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/capability"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/protocol"
 )
 
@@ -17,7 +19,7 @@ type Report struct {
 
 	SkewMillis *float64 // its clock minus the clock here; nil if not known
 
-	ByKeyset map[protocol.KeysetID][]protocol.KeysetStatus // the entries of Status
+	Serving serving.Report // the entries of Status, parsed
 }
 
 // ProbeTimeout bounds a request for status or capabilities.
@@ -33,10 +35,12 @@ func Probe(ctx context.Context, t Transport, peer int, name string) Report {
 	if err == nil {
 		s.Status, err = protocol.ParseStatus(answer)
 	}
-	if s.Err = err; err == nil {
-		s.ByKeyset = make(map[protocol.KeysetID][]protocol.KeysetStatus, len(s.Status.Keysets))
+	s.Err = err
+	s.Serving = serving.Report{Node: name, Silent: err != nil}
+	if err == nil {
 		for _, k := range s.Status.Keysets {
-			s.ByKeyset[k.ID] = append(s.ByKeyset[k.ID], k)
+			epoch := serving.Epoch{Keyset: k.ID.String(), Number: int(k.Epoch), Attempt: int(k.Attempt)}
+			s.Serving.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State})
 		}
 	}
 	return s

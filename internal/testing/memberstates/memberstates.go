@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/tae/tae/client"
@@ -72,8 +71,8 @@ type Case struct {
 }
 
 // Run checks a view against the table. quorum reports whether the view finds that enough members
-// serve the keyset. differs lists the cases in which the view departs from the table.
-func Run(t *testing.T, quorum func(Case) bool, differs ...string) {
+// serve the keyset.
+func Run(t *testing.T, quorum func(Case) bool) {
 	t.Helper()
 	for _, r := range table {
 		for _, secondDown := range []bool{false, true} {
@@ -82,9 +81,6 @@ func Run(t *testing.T, quorum func(Case) bool, differs ...string) {
 				name += ", n2 down"
 			}
 			want := r.serves || !secondDown
-			if slices.Contains(differs, name) {
-				want = !want
-			}
 			for _, reworded := range []bool{false, true} {
 				c := Case{SecondDown: secondDown, ThirdDown: r.down, Faulty: r.faulty, entries: r.entries, reworded: reworded}
 				if got := quorum(c); got != want {

@@ -228,5 +228,5 @@ func TestMemberStates(t *testing.T) {
 		now.Status, now.Others = c.AtFirst(t)
 		now.epochs = now.Status.Keysets
 		return keysetRows(now)[0].Tolerance.Level != doctor.Fail
-	}, "earlier attempt, n2 down", "later epoch damaged, n2 down", "later attempt damaged, n2 down")
+	})
 }

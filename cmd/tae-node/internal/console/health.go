@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/sdk/inner"
 )
@@ -43,20 +44,10 @@ type keysetRow struct {
 	Note      string
 }
 
-// A service is a node's claim to serve an epoch as the active one.
-type service struct {
-	node, keyset string
-	epoch        uint16
-}
-
 func keysetRows(now snapshot) (rows []keysetRow) {
-	served := map[service]bool{}
-	for _, n := range now.Others {
-		for _, k := range n.Keysets {
-			if k.Kind == keystate.Active {
-				served[service{n.Name, k.ID, k.Epoch}] = true
-			}
-		}
+	var view doctor.View
+	if now.Status != nil {
+		view = doctor.ViewOf(now.Status, now.AuditFails, now.Others)
 	}
 	rank := func(k *admin.KeysetInfo) int {
 		switch {
@@ -82,9 +73,8 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 		case k.Disabled:
 			row.Tolerance.Text = "disabled on this node"
 		case k.Kind == keystate.Active:
-			served[service{now.Status.Node, k.ID, k.Epoch}] = !now.AuditFails
-			row.assess(served)
-		case rank(k) > 0, lagging(k, served):
+			row.assess(view.Members(k))
+		case rank(k) > 0, lagging(k, view):
 			row.Tolerance, row.Note = badge{doctor.Fail, "not served by this node"}, k.State
 		default:
 			row.Tolerance, row.Note = stateOf(k)
@@ -98,28 +88,26 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 }
 
 // lagging reports whether this node has yet to complete an epoch that is already in force.
-func lagging(k *admin.KeysetInfo, served map[service]bool) bool {
-	return k.Kind == keystate.AwaitKeys || k.Kind == keystate.AwaitSignatures &&
-		slices.ContainsFunc(k.Members, func(m string) bool { return served[service{m, k.ID, k.Epoch}] })
+func lagging(k *admin.KeysetInfo, view doctor.View) bool {
+	if k.Kind == keystate.AwaitSignatures {
+		return view.Members(k).Count(serving.Serves) > 0
+	}
+	return k.Kind == keystate.AwaitKeys
 }
 
-func (k *keysetRow) assess(served map[service]bool) {
-	for _, m := range k.Members {
-		if !served[service{m, k.ID, k.Epoch}] && !served[service{m, k.ID, 0}] {
-			k.Absent = append(k.Absent, m)
-		}
-	}
-	serving := len(k.Members) - len(k.Absent)
+func (k *keysetRow) assess(members serving.Members) {
+	k.Absent = members.Absent()
+	active := members.Count(serving.Serves)
 	switch {
-	case serving < k.T:
-		k.Tolerance = badge{doctor.Fail, fmt.Sprintf("no quorum: %d serving, %d needed", serving, k.T)}
+	case active < k.T:
+		k.Tolerance = badge{doctor.Fail, fmt.Sprintf("no quorum: %d serving, %d needed", active, k.T)}
 		return
-	case serving == k.T:
+	case active == k.T:
 		k.Tolerance = badge{doctor.Warn, "tolerates no failure"}
 	default:
-		k.Tolerance = badge{doctor.OK, "tolerates " + count(serving-k.T, "failure")}
+		k.Tolerance = badge{doctor.OK, "tolerates " + count(active-k.T, "failure")}
 	}
-	if inner.CanCrossCheck(k.Name, k.Suite, k.T, serving) != nil {
+	if inner.CanCrossCheck(k.Name, k.Suite, k.T, active) != nil {
 		k.Note = "too few nodes for rewrap and other cross-checked operations"
 	}
 }
