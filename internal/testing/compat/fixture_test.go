@@ -15,6 +15,7 @@ import (
 
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -164,15 +165,15 @@ func (f fixture) serve(keyset string, epoch uint16) {
 		// Every directory is a copy, so no member can vouch for another. The command
 		// is refused once enough members serve; the status decides.
 		_ = f.command("tae-node", "keyset", "serve", keyset, "--dir", "cluster/"+n).Run()
-		f.await(f.path("cluster/"+n), keyset, epoch, admin.StateActive)
+		f.await(f.path("cluster/"+n), keyset, epoch, keystate.Active)
 	}
 }
 
-func (f fixture) await(dir, keyset string, epoch uint16, state admin.State) {
+func (f fixture) await(dir, keyset string, epoch uint16, state keystate.State) {
 	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 	defer cancel()
 	reached := func(k admin.KeysetInfo) bool {
-		return k.Name == keyset && k.Epoch == epoch && admin.ParseState(k.State) == state
+		return k.Name == keyset && k.Epoch == epoch && k.Kind == state
 	}
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		status, err := admin.Status(ctx, dir)
