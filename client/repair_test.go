@@ -3,7 +3,7 @@ package client_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -78,16 +78,9 @@ func TestRepairRestoresRotatedParts(t *testing.T) {
 		}
 		for n := range layers {
 			d.next()
-			store := new(client.MemoryStore)
 			for i, s := range samples {
-				store.Put(fmt.Sprint(i, "/head"), s.object[:s.lengths[n]])
-				store.Put(fmt.Sprint(i, "/tail"), s.object[s.lengths[n]:])
-			}
-			if _, err := rotateAll(t, k, store, client.RotateOptions{}); err != nil {
-				t.Fatal(err)
-			}
-			for i := range samples {
-				samples[i].object = append(store.Get(fmt.Sprint(i, "/head")), store.Get(fmt.Sprint(i, "/tail"))...)
+				head, tail := s.object[:s.lengths[n]], s.object[s.lengths[n]:]
+				samples[i].object = append(applyUnguarded(t, head, tokenFor(t, k, head)), tail...)
 			}
 		}
 		d.destroy(1)
@@ -168,4 +161,24 @@ func TestRepairSurvivesInvalidResponses(t *testing.T) {
 			t.Errorf("node %d: %v, %v", byzantine, seams, err)
 		}
 	}
+}
+
+// applyUnguarded rotates the start of an object, however short it is.
+func applyUnguarded(t *testing.T, object, encoded []byte) []byte {
+	t.Helper()
+	token, err := protocol.ParseToken(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h, body, err := protocol.ParseHeader(object)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h, _, err = token.Apply(h); err != nil {
+		t.Fatal(err)
+	}
+	if body, err = io.ReadAll(token.Body(bytes.NewReader(body))); err != nil {
+		t.Fatal(err)
+	}
+	return append(h.Append(nil), body...)
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -19,30 +20,45 @@ import (
 // the object was moved already. ErrChanged means that the object is in another state than
 // the one that the token was made for; it is left as it is. Apply no token after the epoch that
 // it moves to was destroyed: the object would be lost.
+//
+// As in Rotate, what may be the first part of an object is left as it is, and the error is a
+// SkipError with AtRisk set. To find the next part, ApplyToken may call List.
 func ApplyToken(ctx context.Context, store Store, name string, token []byte) (changed bool, err error) {
 	t, err := protocol.ParseToken(token)
 	if err != nil {
 		return false, err
 	}
+	r := &rotation{store: store}
 	if files, ok := store.(*FileStore); ok {
-		store = newFileRun(files, nil, nil)
+		r.store = newFileRun(files, nil, nil)
+		r.o.Complete = inner.Of(files).Complete
 	}
 	e := &entry{Entry: Entry{Name: name}}
-	if err := e.read(ctx, store); err != nil {
+	if err := e.read(ctx, r.store); err != nil {
 		return false, err
 	}
 	if len(e.objects) > 1 {
 		return false, errSeveral
 	}
 	m := &e.objects[0]
+	if m.noBody {
+		return false, errNoBody
+	}
 	if err := cmp.Or(m.result.Err, m.checkExtent(false)); err != nil {
 		return false, err
 	}
 	if _, changed, err := t.Apply(m.header); err != nil || !changed {
 		return false, tokenError(err)
 	}
+	if e.extentOf(m) != nil {
+		r.parts.learn(ctx, r.store, name)
+	}
+	r.guardParts(ctx, e)
+	if !e.hasPending() {
+		return false, m.result.Err
+	}
 	m.token, m.result.To = t, int(t.To)
-	err = e.replace(ctx, store, applyToken)
+	err = e.replace(ctx, r.store, applyToken)
 	return err == nil, err
 }
 

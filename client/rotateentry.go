@@ -34,6 +34,14 @@ type moving struct {
 	field  *storemeta.Field // the metadata that holds it; nil for the content
 	token  *protocol.Token
 	extent *extent // set if the object may be only a first part
+	noBody bool    // it is too short to be more than a header
+}
+
+// intact reports whether the object is sound as far as can be told without a key. Its result may
+// still have an error that says why it cannot be rotated.
+func (m *moving) intact() bool {
+	err := m.result.Err
+	return err == nil || err == errTable || err == errVolume || errors.Is(err, armor.ErrEmbedded)
 }
 
 func (m *moving) fail(err error) { m.result.State, m.result.Err = RotateFailed, err }
@@ -156,6 +164,9 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 		if len(e.objects) > 1 {
 			m.result.Part = i + 1
 		}
+		if m.noBody && r.o.Tokens == nil { // a token needs only the header
+			m.result.Err = errNoBody
+		}
 		if m.result.State == "" {
 			r.of(m).decide(m)
 		}
@@ -174,10 +185,9 @@ func (r *rotation) decide(m *moving) {
 	if m.origin.Keyset != r.to.Keyset {
 		result.Keyset = m.origin.Keyset.String()
 	}
-	intact := result.Err == nil || result.Err == errTable || result.Err == errVolume || errors.Is(result.Err, armor.ErrEmbedded)
 	arrived := m.origin.Keyset == r.target.Keyset && (m.origin.Epoch == r.target.Epoch || r.target.Keyset != r.to.Keyset)
 	switch {
-	case arrived && intact:
+	case arrived && m.intact():
 		result.State, result.From, result.To, result.Err = RotateCurrent, epoch, epoch, nil
 	case m.origin.Keyset != r.to.Keyset:
 		result.State = RotateOther

@@ -20,7 +20,11 @@ var (
 	errVolume  = errors.New("it is an encrypted volume, which must be rewrapped in place as a local file")
 	errTable   = errors.New("it is a compute table, which cannot follow to a new epoch; encrypt it again from its source")
 	errMangled = fmt.Errorf("%w: it is a binary object that a text conversion has damaged; restore it from the original", ErrNotObject)
+	errNoBody  = fmt.Errorf("%w: it ends too early to have a body; restore the object, or remove this copy of its header", ErrNotObject)
 )
+
+// minBody is the length in bytes of the shortest body, that of an empty message.
+const minBody = 64
 
 const reasonEmpty = "empty"
 
@@ -63,12 +67,13 @@ func unexamined(text *armor.Object) moving {
 type finder struct {
 	peeked peeked
 	header headerRoom
+	body   [minBody]byte
 	object [1]moving
 	extent extent
 }
 
 // findObjects returns the objects in src, or a *SkipError if there are none. Of a binary
-// object it reads only the header.
+// object it reads only the header and minBody bytes.
 func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, error) {
 	p := &f.peeked
 	p.rest, f.extent = unbroken{src}, extent{}
@@ -85,10 +90,18 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	switch format.Identify(head) {
 	case format.Object:
 		objects, err := f.binaryObject(src)
-		if err == nil && objects[0].needsWhole() {
+		if err != nil {
+			return nil, err
+		}
+		n, err := io.ReadFull(src, f.body[:])
+		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+			return nil, err
+		}
+		objects[0].noBody = n < minBody
+		if objects[0].needsWhole() {
 			f.extent.size = sizeOf(p.rest.src)
 		}
-		return objects, err
+		return objects, nil
 	case format.Volume:
 		slots, err := io.ReadAll(io.LimitReader(src, 2*format.VolumeSlot))
 		return []moving{{origin: format.VolumeOrigin(slots), result: Rotated{Err: errVolume}}}, err
@@ -174,6 +187,7 @@ func embeddedObjects(src io.Reader) ([]moving, error) {
 			continue
 		}
 		m.header = h
+		m.noBody = !text.Ambiguous && text.Length < int64(h.Size()+minBody)
 	}
 	return objects, nil
 }

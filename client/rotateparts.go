@@ -226,6 +226,17 @@ type partNames struct {
 	err    error
 }
 
+// learn has the store declare its Naming, for a caller that does not list it anyway.
+func (p *partNames) learn(ctx context.Context, store Store, name string) {
+	ctx, p.declared = storemeta.WithNaming(ctx)
+	if files, ok := store.(*fileRun); ok { // spares reading the directory
+		storemeta.DeclareNaming(ctx, files.secondParts)
+		return
+	}
+	// If this fails before the store has declared anything, seconds lists it again and reports why.
+	_ = store.List(ctx, name, func(string) bool { return false })
+}
+
 func (p *partNames) seconds(ctx context.Context, store Store, name string) ([]string, error) {
 	if naming := p.declared.Load(); naming != nil {
 		return (*naming)(name), nil

@@ -234,3 +234,78 @@ func TestRotateLeavesEncodedChunks(t *testing.T) {
 		}
 	}
 }
+
+// tokenFor returns the token of an object, made from a copy of its header.
+func tokenFor(t *testing.T, k *client.Keyset, object []byte) (token []byte) {
+	t.Helper()
+	headers := new(client.MemoryStore)
+	headers.Put("header", object[:headerSize(t, object)])
+	results, err := rotateAll(t, k, headers, client.RotateOptions{Tokens: func(_ string, made []byte) error {
+		token = made
+		return nil
+	}})
+	if err != nil || token == nil {
+		t.Fatalf("got %v, %v; want a token", results, err)
+	}
+	return token
+}
+
+func TestApplyTokenLeavesFirstParts(t *testing.T) {
+	d := newRing(t, 3, 2)
+	object := encryptRing(t, d.client(), "lattice", make([]byte, 60_000), nil)
+	d.next()
+	token := tokenFor(t, d.client(), object)
+	for _, c := range []struct {
+		first, second string
+		cut           int
+		want          string
+	}{
+		{"backup.00", "backup.01", 30_245, storemeta.ReasonContinued},
+		{"head", "tail", 65_536, storemeta.ReasonRoundSize},
+	} {
+		dir, memory := t.TempDir(), new(client.MemoryStore)
+		for name, part := range map[string][]byte{c.first: object[:c.cut], c.second: object[c.cut:]} {
+			write(t, part, dir, name)
+			memory.Put(name, part)
+		}
+		for _, store := range []client.Store{client.NewDirectory(dir), memory} {
+			changed, err := client.ApplyToken(t.Context(), store, c.first, token)
+			if got := reasonOf(client.Rotated{Err: err}); changed || got != c.want {
+				t.Errorf("%s in %T: got %v, %v; want %q", c.first, store, changed, err, c.want)
+			}
+		}
+	}
+}
+
+// A copy of a header gets a token, but is neither rotated nor current.
+func TestRotateRefusesHeaderWithoutBody(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	old := sealed(t, d.client(), "message", nil, nil)
+	d.next()
+	k := d.client()
+	current := sealed(t, k, "message", nil, nil)
+	for _, object := range [][]byte{old, current} {
+		for _, size := range []int{headerSize(t, object), len(object) - 1, len(object)} {
+			text := base64.StdEncoding.EncodeToString(object[:size])
+			s := new(client.MemoryStore)
+			s.Put("binary", object[:size])
+			s.Put("base64", []byte(text+"\n"))
+			s.Put("transit", []byte(`"vault:v1:`+text+`"`))
+			s.Put("bytea", fmt.Appendf(nil, "\\x%x\n", object[:size]))
+			results, err := rotateAll(t, k, s, client.RotateOptions{})
+			if err != nil || len(results) != 4 {
+				t.Fatalf("got %v, %v; want 4 results", results, err)
+			}
+			for _, r := range results {
+				if failed := r.State == client.RotateFailed; failed != (size < len(object)) {
+					t.Errorf("%s with %d of %d bytes: got %s, %v", r.Name, size, len(object), r.State, r.Err)
+				}
+			}
+		}
+	}
+	s := new(client.MemoryStore)
+	s.Put("header", old[:headerSize(t, old)])
+	if changed, err := client.ApplyToken(t.Context(), s, "header", tokenFor(t, k, old)); changed || !errors.Is(err, client.ErrNotObject) {
+		t.Errorf("got %v, %v; want ErrNotObject", changed, err)
+	}
+}

@@ -35,6 +35,9 @@ func FuzzToken(f *testing.F) {
 	addSeeds(f, layered, "token")
 	ring := movesOfVectors(loadVectors(f, "ring"))
 	addSeeds(f, ring, "token") // those of lattice are too long to be stored
+	for _, b := range storedTokens(f) {
+		f.Add(withChecksum(b))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		token, err := ParseToken(b)
 		if err != nil {
@@ -43,7 +46,7 @@ func FuzzToken(f *testing.F) {
 			}
 			return
 		}
-		if !bytes.Equal(token.Append(nil), b) {
+		if !bytes.Equal(token.Append(nil), b) && !bytes.Equal(token.AppendChecked(nil), b) {
 			t.Error("not canonical")
 		}
 		objects := [][]byte{layered[0].bytes(t, "object"), ring[0].bytes(t, "object")}

@@ -17,9 +17,12 @@ import (
 )
 
 const (
-	labelOldHeader = "tae/v1/old-header"
-	tokenMagic     = "TAET"
-	tokenVersion   = 1
+	labelOldHeader     = "tae/v1/old-header"
+	labelTokenChecksum = "tae/v1/token-checksum"
+
+	tokenMagic          = "TAET"
+	tokenVersion        = 1
+	checkedTokenVersion = 2 // version 1, followed by a checksum
 
 	tokenFixed = len(tokenMagic) + 5 + 16 + 2 + 2 + 32 + 32
 )
@@ -66,10 +69,26 @@ func (h *Header) Digest() [32]byte {
 	return sha256.Sum256(h.Append(binary.BigEndian.AppendUint64(b, uint64(h.Size()))))
 }
 
-// Append appends the canonical encoding.
-func (t *Token) Append(b []byte) []byte {
+// Append appends the canonical encoding of version 1, which every release reads. It has no
+// checksum, and a damaged token can destroy its object: send or store AppendChecked instead.
+func (t *Token) Append(b []byte) []byte { return t.appendFields(b, tokenVersion) }
+
+// AppendChecked appends the canonical encoding of version 2, which ends in a checksum. That
+// detects damage, but not a deliberate change.
+func (t *Token) AppendChecked(b []byte) []byte {
+	start := len(b)
+	b = t.appendFields(b, checkedTokenVersion)
+	sum := tokenChecksum(b[start:])
+	return append(b, sum[:]...)
+}
+
+func tokenChecksum(fields []byte) [labelhash.Size]byte {
+	return labelhash.New(labelTokenChecksum).Var(fields).Sum()
+}
+
+func (t *Token) appendFields(b []byte, version uint8) []byte {
 	b = append(b, tokenMagic...)
-	b = append(b, tokenVersion, uint8(t.Suite), uint8(t.Mode), 0, t.Layers)
+	b = append(b, version, uint8(t.Suite), uint8(t.Mode), 0, t.Layers)
 	b = append(b, t.Keyset[:]...)
 	b = binary.BigEndian.AppendUint16(b, t.From)
 	b = binary.BigEndian.AppendUint16(b, t.To)
@@ -92,15 +111,33 @@ func badToken(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrToken, fmt.Sprintf(format, args...))
 }
 
-// ParseToken parses a token. It accepts the canonical form only.
-func ParseToken(b []byte) (*Token, error) {
-	if len(b) < tokenFixed+4 || string(b[:len(tokenMagic)]) != tokenMagic {
+// tokenFields returns a token without its checksum, which it verifies if the version has one.
+func tokenFields(b []byte) ([]byte, error) {
+	if len(b) < tokenFixed+4+labelhash.Size || string(b[:len(tokenMagic)]) != tokenMagic {
 		return nil, badToken("it is truncated or does not start with %s", tokenMagic)
 	}
-	p := b[len(tokenMagic):]
-	if p[0] != tokenVersion {
-		return nil, badToken("version %d, this program reads version %d", p[0], tokenVersion)
+	switch version := b[len(tokenMagic)]; version {
+	case tokenVersion:
+		return b, nil
+	case checkedTokenVersion:
+		end := len(b) - labelhash.Size
+		sum := tokenChecksum(b[:end])
+		if subtle.ConstantTimeCompare(sum[:], b[end:]) != 1 {
+			return nil, badToken("it is damaged, since its checksum is wrong; transfer or issue it again")
+		}
+		return b[:end], nil
+	default:
+		return nil, badToken("version %d, this program reads versions %d and %d", version, tokenVersion, checkedTokenVersion)
 	}
+}
+
+// ParseToken parses a token of either version. It accepts the canonical form only.
+func ParseToken(b []byte) (*Token, error) {
+	b, err := tokenFields(b)
+	if err != nil {
+		return nil, err
+	}
+	p := b[len(tokenMagic):]
 	t := &Token{Suite: Suite(p[1]), Mode: Mode(p[2]), Layers: p[4], Keyset: KeysetID(p[5:]),
 		From: binary.BigEndian.Uint16(p[21:]), To: binary.BigEndian.Uint16(p[23:]), Old: [32]byte(p[25:]), ID: Identity(p[57:])}
 	switch {

@@ -39,6 +39,7 @@ func readBytea(src *source) (objects []Object, err error) {
 		}
 		o := Object{hex: hexOfObject}
 		o.Head, o.Size, o.Err = readHead(value)
+		o.Length = o.Size
 		o.start, o.end = start, src.offset
 		if len(o.Head) < len(head) && !endsBytea(src.chars()) {
 			o.Head = head // which spans line breaks

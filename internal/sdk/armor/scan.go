@@ -71,6 +71,8 @@ type Object struct {
 	// Size is the length in bytes of an object in bare base64 or in a bytea, which may be a
 	// chunk that was encoded alone. It is 0 for the forms that only whole objects have.
 	Size int64
+	// Length is the length in bytes of what was decoded, in any form that can be rewritten.
+	Length int64
 	// ByteaSize is the length in bytes of the bytea value that ends with the object, or 0.
 	ByteaSize int64
 
@@ -174,21 +176,19 @@ func readObject(src *source, m *marker) (o Object, ok bool) {
 	switch text := src.chars(); m.form {
 	case armored:
 		if block := openBlock(src); block != nil {
-			o, _ = decodeObject(block)
-			return o, true
+			return decodeObject(block), true
 		}
 	case transit:
 		rest := bytes.TrimLeft(text[len(transitPrefix):], "0123456789")
 		if hasPrefix(rest, ":"+magic64) {
 			versionAt := src.offset + int64(len(transitPrefix)*(src.zeros+1))
 			src.skip(len(text) - len(rest) + 1)
-			o, _ = decodeObject(bareDecoder(src))
+			o = decodeObject(bareDecoder(src))
 			o.versionAt = versionAt
 		}
 	case bare:
-		var size int64
-		o, size = decodeObject(bareDecoder(src))
-		o.Size = size
+		o = decodeObject(bareDecoder(src))
+		o.Size = o.Length
 	case binary:
 		o.Head, o.Err = bytes.Clone(text[:min(len(text), protocol.MinHeader)]), errBinary
 	case encoded:
@@ -206,9 +206,9 @@ func isObject(head []byte) bool {
 
 // decodeObject reads an object to its end and keeps its header. The decoder's errors are
 // sticky, so the last read reports them.
-func decodeObject(d *decoder) (o Object, size int64) {
-	head, size, err := readHead(d)
-	return Object{Head: head, Err: err, Ambiguous: d.ambiguous, layout: d.layout}, size
+func decodeObject(d *decoder) Object {
+	head, length, err := readHead(d)
+	return Object{Head: head, Err: err, Ambiguous: d.ambiguous, Length: length, layout: d.layout}
 }
 
 func readHead(r io.Reader) (head []byte, length int64, err error) {

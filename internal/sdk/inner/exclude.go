@@ -13,6 +13,8 @@ type Files struct {
 	// Excluded selects paths that the store leaves out without reading them, and may be nil. A
 	// rotation passes each to RotateOptions.Ignored, with one of the reasons below.
 	Excluded Exclusion
+	// Complete is RotateOptions.Complete for client.ApplyToken, which has no options.
+	Complete func(name string) bool
 }
 
 // The reasons for what an Exclusion matches.

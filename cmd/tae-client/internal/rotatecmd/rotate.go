@@ -51,6 +51,7 @@ type rotateRun struct {
 
 	json, check, allowSkipped bool
 	tokenDir                  string
+	tokenVersion              int
 	complete                  []string
 	excludedPaths             []string
 	reencrypt                 bool
@@ -84,7 +85,7 @@ func Command(g *app.Global) *cobra.Command {
 	addRotateSQL(r, c)
 	addRotateS3(r, c, worker)
 	addRotateStores(addRotateQueue(r, c, worker), c)
-	c.Args = cobra.MatchAll(r.takeExclusions, c.Args)
+	c.Args = cobra.MatchAll(r.takeExclusions, c.Args, r.checkTokenVersion)
 	c.Flags().Lookup("exclude").Usage = "comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths, or with --db [SCHEMA.]TABLE[.COLUMN]"
 	cli.GroupFlags(c, rotateFlagGroups...)
 	return c
@@ -93,7 +94,7 @@ func Command(g *app.Global) *cobra.Command {
 // rotateFlagGroups leave under "Flags" those that apply to every store.
 var rotateFlagGroups = []cli.FlagGroup{
 	{Title: "Inventory", Flags: []string{"stores", "watch", "interval"}},
-	{Title: "File", Flags: []string{"exclude", "token-only"}},
+	{Title: "File", Flags: []string{"exclude", "token-only", "token-version"}},
 	{Title: "Database", Flags: []string{"db", "table", "column", "key", "exclude", "fire-triggers", "db-timeout"}},
 	{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads"}},
 	{Title: "Queue", Flags: []string{"queue", "detach", "range-size", "job-timeout"}},
@@ -124,6 +125,7 @@ func (r *rotateRun) addFlags(c *cobra.Command) {
 	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second (default: no limit)")
 	f.StringVar(&o.Cursor, "cursor", "", "file that records progress, so that an interrupted run resumes")
 	f.StringVar(&r.tokenDir, "token-only", "", "write a secret token for each object to this directory instead of rotating it")
+	f.IntVar(&r.tokenVersion, "token-version", checkedTokens, "with --token-only: `VERSION` 1 is for a storage side of 0.4.0 or earlier, and has no checksum")
 	f.BoolVar(&r.reencrypt, "reencrypt", false, "re-encrypt: decrypt each object and encrypt it again, which a rotation never does; needs both rights and the associated data")
 	f.StringVar(&r.toKeyset, "to-keyset", "", "with --reencrypt: keyset of the new objects (default: the same)")
 	f.StringVar(&r.mode, "mode", "", "with --reencrypt: mode of the new files and pipes (default: unchanged)")
@@ -199,7 +201,7 @@ func (r *rotateRun) run(c *cobra.Command, args []string) (err error) {
 func (r *rotateRun) sdkOptions(ctx context.Context, cl *client.Client) (o client.RotateOptions, err error) {
 	switch o = r.options; {
 	case r.tokenDir != "":
-		o.Tokens = func(name string, token []byte) error { return saveToken(ctx, r.tokenDir, name, token) }
+		o.Tokens = func(name string, token []byte) error { return r.saveToken(ctx, name, token) }
 		err = os.MkdirAll(r.tokenDir, 0o700)
 	case r.reencrypt:
 		o.Reencrypt, err = r.reencryption(cl)

@@ -13,18 +13,43 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
 // tokenSuffix is the end of the names of token files.
 const tokenSuffix = ".token"
 
+// The values of --token-version.
+const (
+	plainTokens   = 1
+	checkedTokens = 2
+)
+
+func (r *rotateRun) checkTokenVersion(c *cobra.Command, _ []string) error {
+	if r.tokenDir == "" {
+		return app.RejectFlags(c, "requires --token-only", "token-version")
+	}
+	if r.tokenVersion != plainTokens && r.tokenVersion != checkedTokens {
+		return exit.With(exit.Usage, errors.New("--token-version must be 1 or 2"))
+	}
+	return nil
+}
+
 // saveToken writes a token to its own file, which only its owner can read. It replaces that of
 // a run that was interrupted, but not that of another object with the same name.
-func saveToken(ctx context.Context, dir, name string, token []byte) error {
-	file := filepath.Join(dir, strings.ReplaceAll(filepath.ToSlash(filepath.Clean(name)), "/", "%2F")+tokenSuffix)
+func (r *rotateRun) saveToken(ctx context.Context, name string, token []byte) error {
+	if r.tokenVersion == checkedTokens {
+		t, err := protocol.ParseToken(token)
+		if err != nil {
+			return err
+		}
+		token = t.AppendChecked(nil)
+	}
+	file := filepath.Join(r.tokenDir, strings.ReplaceAll(filepath.ToSlash(filepath.Clean(name)), "/", "%2F")+tokenSuffix)
 	there, err := readToken(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -43,13 +68,14 @@ func sameObject(a, b []byte) bool {
 }
 
 func rotateApplyCommand() *cobra.Command {
-	var keep bool
+	var keep, complete bool
 	c := &cobra.Command{
 		Use:   "apply TOKEN FILE",
 		Short: "Apply a token of rotate --token-only to its object",
 		Long: `Apply a token to the object it was generated for, without contacting a node. An object
-that is already rotated is left unchanged, and any other object is refused. The token is
-secret and is removed afterwards.`,
+that is already rotated is left unchanged, and any other object is refused. So is a damaged
+token, and a file that may be only the first part of an object. The token is secret and is
+removed afterwards. For many objects, use "tae-client token".`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 {
 				return exit.With(exit.Usage, errors.New("give the token's file and the object's"))
@@ -61,7 +87,15 @@ secret and is removed afterwards.`,
 			if err != nil {
 				return err
 			}
-			changed, err := client.ApplyToken(c.Context(), client.NewFiles(args[1]), args[1], token)
+			file := client.NewFiles(args[1])
+			inner.Of(file).Complete = func(string) bool { return complete }
+			changed, err := client.ApplyToken(c.Context(), file, args[1], token)
+			if errors.Is(err, protocol.ErrToken) {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			if why, skipped := errors.AsType[*client.SkipError](err); skipped && why.AtRisk {
+				return fmt.Errorf("%s: %w", args[1], err)
+			}
 			if err != nil {
 				return err
 			}
@@ -77,6 +111,7 @@ secret and is removed afterwards.`,
 		},
 	}
 	c.Flags().BoolVar(&keep, "keep-token", false, "do not remove the token")
+	c.Flags().BoolVar(&complete, "complete", false, "rotate the file even if it looks like the first part of an object")
 	return c
 }
 
