@@ -172,6 +172,8 @@ func printVerified(c *cobra.Command, f *backupdir.NodeFile, results []backupdir.
 	for _, r := range results {
 		if r.Epoch == 0 {
 			fmt.Fprintf(t, "%s\t-\t-\t%s\n", r.Keyset, r.Error)
+		} else if r.NotServed != "" {
+			fmt.Fprintf(t, "%s\t%d\t%s\tnot served after a restore: %s\n", r.Keyset, r.Epoch, r.State, r.NotServed)
 		} else {
 			fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", r.Keyset, r.Epoch, r.State, cmp.Or(r.Error, "ok"))
 		}

@@ -28,6 +28,7 @@ type restoreOptions struct {
 	to            setup.Destination
 	newPassphrase string
 	addresses     []string
+	rehearsal     bool
 	partial, yes  bool
 }
 
@@ -46,6 +47,10 @@ relative to --dir, so they can move together.
 The restored node serves once other members confirm its state. If too few are left, see
 "tae-node keyset serve".
 
+To rehearse, give --rehearsal: a node that was restored without it is the member itself, and
+what it signs counts in the live cluster. A rehearsal decrypts all live and archived epochs,
+does nothing else, and connects to no other node. Give each member that takes part an --address.
+
 With --keyset and --epoch, it makes a node of a separate cluster that only decrypts that
 epoch. Use this where "tae-node keyset recall" cannot: after a change of n, t or the indices.`,
 		Example: "  tae-node backup restore n1-backup --identity n1-backup.key --node-key n1.pub \\\n" +
@@ -59,18 +64,20 @@ epoch. Use this where "tae-node keyset recall" cannot: after a change of n, t or
 	f.StringVar(&o.newPassphrase, "new-passphrase-file", "", "generate a passphrase and write it to this new file")
 	f.StringVar(&o.to.BackupDir, "backup-dir", "", "the restored node's backup directory: a new one, or DIR itself")
 	f.StringArrayVar(&o.addresses, "address", nil, "NAME=HOST:PORT, a node's new address; repeatable")
+	f.BoolVar(&o.rehearsal, "rehearsal", false, "make a node of a separate cluster that only decrypts, and cannot affect the live one")
 	f.BoolVar(&o.partial, "partial", false, "restore what is valid although other files are not; the exit code is then 20")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	_ = c.MarkFlagRequired("node-key")
 	c.MarkFlagsOneRequired("passphrase-file", "new-passphrase-file")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "new-passphrase-file")
-	c.MarkFlagsOneRequired("backup-dir", "epoch")
-	c.MarkFlagsMutuallyExclusive("backup-dir", "epoch")
+	c.MarkFlagsOneRequired("backup-dir", "epoch", "rehearsal")
+	c.MarkFlagsMutuallyExclusive("backup-dir", "epoch", "rehearsal")
 	return dirFlag(c, &o.to.Dir)
 }
 
 func (o *restoreOptions) run(c *cobra.Command, dir string) error {
-	if o.nodeKey == "" || o.to.BackupDir == "" && o.which.keyset == "" || o.to.PassphraseFile+o.newPassphrase == "" {
+	separate := o.which.keyset != "" || o.rehearsal
+	if o.nodeKey == "" || o.to.BackupDir == "" && !separate || o.to.PassphraseFile+o.newPassphrase == "" {
 		return exit.With(exit.Usage, errors.New("a required flag is empty"))
 	}
 	if o.which.attempt != 0 && o.which.keyset == "" {
@@ -92,17 +99,21 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := confirmByTyping(c, o.yes, "Is this the latest backup, and are these the right recipients and rights?", backup.Node.Name); err != nil {
+	// A rehearsal takes over no recipients and rights, so there is nothing to confirm.
+	if err := confirmByTyping(c, o.yes || o.rehearsal, "Is this the latest backup, and are these the right recipients and rights?", backup.Node.Name); err != nil {
 		return err
 	}
 	if err := r.Write(o.to, store.DefaultSealCost); err != nil {
 		return err
 	}
 	next := "if the other members cannot confirm it, run `tae-node keyset serve --all`"
-	if o.which.keyset != "" {
+	if separate {
 		next = "then add the client that will decrypt with `tae-node client add`"
 	}
 	fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; %s\n", o.to.Dir, next)
+	if invalid > 0 && o.rehearsal {
+		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d", invalid))
+	}
 	if invalid > 0 {
 		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d; run `tae-node keyset repair --all` on the restored node", invalid))
 	}
@@ -129,6 +140,11 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 		}
 		if invalid, _ = failures(results); invalid > 0 && !o.partial {
 			return nil, 0, exit.With(exit.Authentication, fmt.Errorf("invalid files: %d; nothing was restored; use another copy, or give --partial", invalid))
+		}
+	}
+	if o.rehearsal {
+		for _, epoch := range r.Rehearse().LeftOut {
+			printWarning(c, "the rehearsal leaves out "+epoch)
 		}
 	}
 	if err := r.SetAddresses(o.addresses); err != nil {

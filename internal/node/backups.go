@@ -37,9 +37,7 @@ type Backups struct {
 	recalls *recall.Set
 	census  census
 
-	// In a separate cluster, the only epoch and its server. Otherwise nil.
-	separateTerms *protocol.Terms
-	separate      *protocol.Server
+	separate *recall.Separate // nil unless the node is of a separate cluster
 }
 
 // newBackups must precede keysets.New, whose result its source then needs.
@@ -51,7 +49,7 @@ func newBackups(n *Node) (b *Backups, err error) {
 		NewServer: func(served map[protocol.KeysetID]*protocol.ServedKeyset) *protocol.Server {
 			return protocol.NewServer(cfg.Self, n.decide, served).WithLedger(n.ledger.Spend)
 		}})
-	if b.separateTerms, b.separate, err = recall.Separate(cfg.Sealer, cfg.Key, cfg.Self, n.decide, n.ledger.Spend); err != nil || cfg.Backup == nil {
+	if b.separate, err = recall.OpenSeparate(cfg.Sealer, cfg.Key, cfg.Self, n.decide, n.ledger.Spend); err != nil || cfg.Backup == nil {
 		return b, err
 	}
 	b.writer, err = backupdir.New(backupdir.Config{Name: n.roster.Name(cfg.Self), Key: cfg.Key, Sealer: cfg.Sealer, Settings: cfg.Backup.Settings.Backup,
@@ -171,8 +169,11 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 
 // annotate adds archives and recalls to a snapshot.
 func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
-	if t := b.separateTerms; t != nil {
-		return append(list, keysets.Separate(b.n.roster, t))
+	if b.separate != nil {
+		for _, t := range b.separate.Terms {
+			list = append(list, keysets.Separate(b.n.roster, t))
+		}
+		return list
 	}
 	own, recalls, others := map[string][]admin.BackupFile{}, b.recalls.List(b.n.keysets.Server()), b.census.latest()
 	for _, f := range b.recallable() {

@@ -108,7 +108,7 @@ func (b *Backups) server(from protocol.Caller, req []byte) *protocol.Server {
 	base := b.n.keysets.Server()
 	switch {
 	case b.separate != nil:
-		return b.separate
+		return b.separate.Server(req)
 	case b.recalls.Empty():
 		return base
 	}
@@ -135,7 +135,11 @@ func (b *Backups) amend(r *Request, answer []byte) []byte {
 	}
 	client, _ := b.n.gate.Client(r.From)
 	name := r.Server.KeysetName(keyset)
-	switch e, _ := b.recalls.Serve(b.n.keysets.Server(), client, keyset, epoch); {
+	e, _ := b.recalls.Serve(b.n.keysets.Server(), client, keyset, epoch)
+	if b.separate != nil {
+		e = b.separate.Epoch(keyset, epoch)
+	}
+	switch {
 	case e != nil && r.op.Code != opKeysets: // the client has an outdated certificate
 	case e != nil && !description.Is(e.Certificate):
 		return protocol.KeysetsAnswer([]*protocol.Certificate{e.Certificate})

@@ -133,7 +133,8 @@ func (r *Report) silent(cluster *config.Cluster, n admin.NodeAnswer) {
 		r.fail(check, exchange+"if many processes share this key, raise limits.connections in the node.yaml of "+n.Name+" and restart it (its log gives the reason); "+
 			"otherwise put this key into the cluster file of "+n.Name+" with `tae-node client add` or `tae-node cluster add`", "%s", n.Error)
 	default:
-		r.fail(check, "start it, or open the port between the machines; run `tae-node cluster set-address` if it has moved, or `tae-node cluster replace` if it is lost", "%s", n.Error)
+		r.fail(check, "start it, or open the port between the machines; run `tae-node cluster set-address` if it has moved; "+
+			"if it is lost, restore it with `tae-node backup restore`, or without a backup run `tae-node cluster replace`", "%s", n.Error)
 	}
 }
 

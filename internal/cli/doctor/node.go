@@ -59,6 +59,9 @@ func Node(ctx context.Context, dir, software string) *Report {
 		return r.done()
 	}
 	r.ok("identity", "the key matches %s in the cluster file", cfg.Name)
+	if x.Copy && status == nil && !r.alone(ctx, dir, cluster, x.Key) {
+		return r.done()
+	}
 	r.others(ctx, dir, cluster, cfg, ed25519.NewKeyFromSeed(x.Seed), status, software)
 	return r.done()
 }
@@ -67,6 +70,9 @@ func Node(ctx context.Context, dir, software string) *Report {
 // has: another process with its key could be taken for it. When it runs with another
 // cluster file, the one that is here is what counts at its next start.
 func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster, cfg *config.Node, key ed25519.PrivateKey, status *node.AdminStatus, software string) {
+	if r.rehearsal(dir) {
+		return
+	}
 	var list []admin.NodeAnswer
 	var err error
 	switch {

@@ -53,6 +53,7 @@ type gate struct {
 	evict    func(peer.ID)     // closes the silent ones; set likewise
 	evicting sync.Map          // has the peers for which evict runs
 	unproven *unproven
+	proven   func(ma.Multiaddr) // if set, it is told where a configured peer has proven its identity
 
 	mu      sync.RWMutex
 	nodes   map[peer.ID]Caller
@@ -151,6 +152,9 @@ func (g *gate) InterceptSecured(dir network.Direction, id peer.ID, conn network.
 	if _, ok := g.caller(id); !ok {
 		g.refused("identity is not configured", id, conn.RemoteMultiaddr())
 		return false
+	}
+	if g.proven != nil {
+		g.proven(conn.RemoteMultiaddr())
 	}
 	if dir == network.DirInbound && g.conns(id) >= g.maxConns {
 		// The peer has proven its identity. Counting this as a failed handshake would let

@@ -54,6 +54,16 @@ func (k *Keyset) Attempt(e ListedEpoch) keygen.ID {
 	return keygen.ID{Keyset: k.ID, Epoch: e.Epoch, Attempt: e.Attempt}
 }
 
+// Held returns one attempt of each live or archived epoch, ascending.
+func (k *Keyset) Held() (held []keygen.ID) {
+	if k.List != nil {
+		for _, e := range k.List.Epochs {
+			held = append(held, k.Attempt(e))
+		}
+	}
+	return held
+}
+
 // Problem returns why the list cannot be trusted to be complete, or nil.
 func (k *Keyset) Problem() error {
 	if k.Err == nil && len(k.Unlisted) > 0 {
@@ -225,6 +235,8 @@ type Verified struct {
 	Error  string     `json:"error,omitempty"`
 	// OtherKey is set for an archived epoch that was written for earlier recipients.
 	OtherKey bool `json:"other_key,omitempty"`
+	// NotServed says why a restored node would not serve a live epoch whose file is valid.
+	NotServed string `json:"not_served,omitempty"`
 }
 
 // Verify opens every listed epoch.
@@ -239,7 +251,11 @@ func (c *Copy) Verify() []Verified {
 		}
 		for _, e := range k.List.Epochs {
 			v := Verified{Keyset: k.Name(), ID: k.ID.String(), Epoch: e.Epoch, State: e.State}
-			if err := c.Epoch(k.Attempt(e), func(*Epoch, secret.Bytes) error { return nil }); err != nil {
+			err := c.Epoch(k.Attempt(e), func(file *Epoch, _ secret.Bytes) (err error) {
+				v.NotServed, err = c.notServed(k, file, e)
+				return err
+			})
+			if err != nil {
 				v.Error, v.OtherKey = err.Error(), e.State == Archived && errors.Is(err, ErrWrongKey)
 			}
 			results = append(results, v)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -91,21 +92,56 @@ func (c *Copy) record(k *Keyset) (record, error) {
 	return r, nil
 }
 
-func install(s *store.Sealer, key ed25519.PrivateKey, saved *keygen.Attempt, listed ListedEpoch) error {
+// restored returns an attempt as a restore installs it. The caller must Forget it.
+func restored(key ed25519.PrivateKey, saved *keygen.Attempt, listed ListedEpoch) (*keygen.Attempt, error) {
 	state := saved.Marshal()
 	defer state.Wipe()
 	a, err := keygen.Restore(state, 0, key)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer a.Forget()
 	encoded := cryptobyte.String(listed.Statements)
 	statements, _ := keygen.ReadStatements(&encoded) // there may be none
 	for _, statement := range statements {
 		if _, err := a.Add(statement); err != nil {
-			return err
+			a.Forget()
+			return nil, err
 		}
 	}
+	return a, nil
+}
+
+// notServed returns why a restored node would not serve a live epoch, or "".
+func (c *Copy) notServed(k *Keyset, file *Epoch, listed ListedEpoch) (string, error) {
+	if listed.State == Archived {
+		return "", nil
+	}
+	key := ed25519.NewKeyFromSeed(c.Node.Seed.Expose())
+	defer clear(key)
+	a, err := restored(key, file.Attempt, listed)
+	if err != nil {
+		return "", err
+	}
+	defer a.Forget()
+	switch {
+	case lifecycle.Describe(a).DestroyedFor(a.Terms().Position(c.Node.Key)):
+		return "its members have destroyed it", nil
+	case len(k.Unlisted) > 0:
+		return "the list lacks a later epoch", nil
+	case !slices.ContainsFunc(k.List.Epochs, func(e ListedEpoch) bool { return e.State == Active }):
+		return "the list has no active epoch", nil
+	case k.List.Disabled:
+		return "the keyset is disabled", nil
+	}
+	return "", nil
+}
+
+func install(s *store.Sealer, key ed25519.PrivateKey, saved *keygen.Attempt, listed ListedEpoch) error {
+	a, err := restored(key, saved, listed)
+	if err != nil {
+		return err
+	}
+	defer a.Forget()
 	if listed.State == Archived {
 		if err := a.Destroy(); err != nil {
 			return err

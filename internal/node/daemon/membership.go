@@ -32,7 +32,8 @@ func (d *process) setMembers(files *config.Node, host admission, next *config.Cl
 	if err := d.control.Keysets.ChangeRoster(next.MemberKeys(), func() { d.control.Roster.Set(next) }); err != nil {
 		return errors.Join(err, moveListener(host, listenAddrs(files, next), before))
 	}
-	return host.SetNodes(peersOf(d.control.Roster))
+	d.noteSite(next)
+	return host.SetNodes(d.peers())
 }
 
 func moveListener(host admission, from, to []string) error {

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/recall"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
 )
@@ -96,6 +98,8 @@ type process struct {
 	cfg     node.Config
 	log     *zap.Logger
 
+	rehearsal bool // see rehearsal.go
+
 	reloading sync.Mutex // so that older files never replace newer rules
 }
 
@@ -132,6 +136,11 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	if copied, _ := store.Restored(sealer); copied { // true after an error, which node.New reports
+		if err := CheckOriginal(ctx, root, cluster, config.PublicKey(key[ed25519.SeedSize:])); err != nil {
+			return fmt.Errorf("%s: %w", o.Dir, err)
+		}
+	}
 	self := peer.PlaceByName(cluster, cfg.Name)
 	var metrics *node.Metrics
 	if cfg.Ops != "" {
@@ -151,7 +160,8 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	d := &process{node: n, control: node.ControlOf(n), cfg: settings, log: cmp.Or(o.Logger, zap.NewNop())}
+	d := &process{node: n, control: node.ControlOf(n), cfg: settings, log: cmp.Or(o.Logger, zap.NewNop()), rehearsal: recall.IsRehearsal(root)}
+	d.noteSite(cluster)
 	return d.serve(ctx, o, cfg)
 }
 
@@ -238,7 +248,7 @@ func (d *process) transportConfig(cfg *config.Node) p2p.Config {
 	c := p2p.Config{Key: d.cfg.Key, Listen: listenAddrs(cfg, d.cfg.Cluster), Self: d.cfg.Self, QUIC: cfg.QUIC, RequirePostQuantum: cfg.RequirePostQuantum,
 		MaxConns: cfg.Limits.Connections, MaxInFlight: cfg.Limits.InFlight, Workers: cfg.Limits.Workers, Logger: d.log.Named("transport")}
 	c.Transient = node.Transient
-	c.Nodes = peersOf(d.control.Roster)
+	c.Nodes = d.peers()
 	c.Clients = clientKeys(d.cfg.Cluster)
 	c.Handler = func(ctx context.Context, from p2p.Caller, req []byte) []byte {
 		return d.node.Handle(ctx, protocol.Caller{Key: from.Key, Node: from.Node}, req)

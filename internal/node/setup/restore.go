@@ -32,9 +32,11 @@ type Restoration struct {
 	Cluster  config.Cluster
 	Policy   config.Policy
 
-	from     *backupdir.Copy
-	separate *keygen.ID // the only epoch, in a separate cluster
-	aliases  map[string]string
+	from      *backupdir.Copy
+	original  store.Site // the addresses in the backup
+	separate  *keygen.ID // the only epoch, in a separate cluster
+	rehearsal *Rehearsal // nil unless it is one
+	aliases   map[string]string
 }
 
 // NewRestoration prepares to restore a whole node.
@@ -45,8 +47,15 @@ func NewRestoration(from *backupdir.Copy) (*Restoration, error) {
 		return nil, fmt.Errorf("%w: the configuration in the node file: %w", backupdir.ErrInvalid, err)
 	}
 	r.Settings.Cluster, r.Settings.Policy, r.Settings.Audit.Dir = "cluster.yaml", "policy.yaml", ""
+	r.original = store.SiteOf(&r.Cluster)
 	return r, nil
 }
+
+// whole reports whether the plan is that of a member of the live cluster.
+func (r *Restoration) whole() bool { return r.separate == nil && r.rehearsal == nil }
+
+// noAddress returns addresses that never resolve (RFC 6761), since a member must have one.
+func noAddress(name string) []string { return []string{"/dns4/" + name + ".invalid/tcp/7700"} }
 
 // Separate changes the plan to a node that serves one epoch, in a cluster of that epoch's
 // members. They are named after their indices, which all operators' backups agree on.
@@ -57,7 +66,7 @@ func (r *Restoration) Separate(id keygen.ID) error {
 		r.Cluster = config.Cluster{Version: 1, Name: "recall", Clients: map[string]config.PublicKey{}}
 		for i, key := range t.Members {
 			name := fmt.Sprint("member", i+1)
-			r.Cluster.Members = append(r.Cluster.Members, config.Member{Index: i + 1, Name: name, Key: key, Addrs: []string{"/dns4/" + name + ".invalid/tcp/7700"}})
+			r.Cluster.Members = append(r.Cluster.Members, config.Member{Index: i + 1, Name: name, Key: key, Addrs: noAddress(name)})
 			if at := slices.IndexFunc(live.Members, func(m config.Member) bool { return m.Key == key }); at >= 0 {
 				r.aliases[live.Members[at].Name] = name
 			}
@@ -95,7 +104,7 @@ func (r *Restoration) SetAddresses(list []string) error {
 	}
 	if addrs[r.Settings.Name] != nil {
 		r.Settings.Listen = nil // those of the lost machine
-	} else if r.separate != nil {
+	} else if !r.whole() {
 		return usageError("give the new address of each member that takes part, at least --address %s=HOST:PORT for this one", r.Settings.Name)
 	}
 	return nil
@@ -202,7 +211,7 @@ func (r *Restoration) writeConfiguration(d Destination) (err error) {
 		}
 		return abs
 	}
-	if r.Settings.Passphrase = (config.Passphrase{File: place(d.PassphraseFile)}); r.separate == nil {
+	if r.Settings.Passphrase = (config.Passphrase{File: place(d.PassphraseFile)}); r.whole() {
 		r.Settings.Backup.Dir = place(d.BackupDir)
 	}
 	in := func(name string) string { return filepath.Join(d.Dir, name) }
@@ -229,6 +238,12 @@ func (r *Restoration) writeKeys(d Destination, cost store.SealCost) error {
 	defer root.Close()
 	sealer, err := store.NewSealer(root, pass, cost)
 	if err != nil {
+		return err
+	}
+	if r.rehearsal != nil {
+		return r.rehearsal.Install(sealer, r.from)
+	}
+	if err := store.SaveSites(root, r.original); err != nil {
 		return err
 	}
 	return InstallKeys(sealer, r.from, r.separate)

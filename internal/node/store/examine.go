@@ -12,6 +12,7 @@ import (
 type Examination struct {
 	Key     config.PublicKey
 	Seed    []byte   // of the private key, to connect in the node's name; the caller must clear it
+	Copy    bool     // see Restored
 	Keysets int      // number of files without damage
 	Damaged []string // one line for each damaged file, with the remedy
 }
@@ -38,6 +39,7 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 		return nil, err
 	}
 	x := &Examination{Key: config.PublicKey(key[32:]), Seed: key.Seed()}
+	x.Copy, _ = Restored(sealer) // true after an error
 	if sealer.Changing() {
 		x.Damaged = append(x.Damaged, sealFile+": a change of the passphrase was interrupted, and both passphrases work; run `tae-node passphrase change` again")
 	}
