@@ -3,6 +3,7 @@ package repotest
 import (
 	"fmt"
 	"go/ast"
+	"go/parser"
 	"go/token"
 	"go/types"
 	"path/filepath"
@@ -27,10 +28,12 @@ var constantTime = []string{"dprf.Share.VerifyEach", "protocol.encryptRequest.ch
 // branchFree are functions that accumulate differences of such bytes. They may compare indices only.
 var branchFree = []string{"dprf.Share.tagDifferences", "protocol.Header.planted"}
 
-const planted = `package protocol
+// plantedIn is the file to which planted is appended; it imports bytes. With an overlay,
+// all dependencies would be type-checked from source.
+const plantedIn = "/protocol/object.go"
 
-import "bytes"
-
+const planted = `
+//line planted.go:1
 func plantedEqual(a, b Rho) bool { return a == b }
 
 func plantedBytes(a, b Rho) bool { return bytes.Equal(a[:], b[:]) }
@@ -43,11 +46,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("type-checks the whole module")
 	}
-	file, err := filepath.Abs(filepath.Join("protocol", "planted.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := variableTimeComparisons(t, map[string][]byte{file: []byte(planted)})
+	found := variableTimeComparisons(t)
 	control := 0
 	for _, f := range found {
 		if strings.Contains(f, "planted.go") {
@@ -61,10 +60,17 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	}
 }
 
-func variableTimeComparisons(t *testing.T, overlay map[string][]byte) (found []string) {
+func parsePlanted(fset *token.FileSet, name string, src []byte) (*ast.File, error) {
+	if strings.HasSuffix(filepath.ToSlash(name), plantedIn) {
+		src = slices.Concat(src, []byte(planted))
+	}
+	return parser.ParseFile(fset, name, src, 0)
+}
+
+func variableTimeComparisons(t *testing.T) (found []string) {
 	t.Helper()
 	list, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedImports |
-		packages.NeedDeps | packages.NeedFiles, Overlay: overlay}, "./...")
+		packages.NeedFiles, ParseFile: parsePlanted}, "./...")
 	if err != nil {
 		t.Fatal(err)
 	}
