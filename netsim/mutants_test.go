@@ -148,7 +148,7 @@ func (m *mutant) run(t *testing.T, root string) ([]byte, error) {
 	}
 	flags := []string{"-overlay", filepath.Join(dir, "overlay.json")}
 	if pkg, name, ok := strings.Cut(m.test, " "); ok {
-		cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", pkg, "-vet=off", "-run", name}, flags...)...)
+		cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", pkg, "-vet=off", "-failfast", "-run", name}, flags...)...)
 		cmd.Dir = root
 		return cmd.CombinedOutput()
 	}
