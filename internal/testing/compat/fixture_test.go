@@ -25,6 +25,11 @@ import (
 var bin string
 
 func TestMain(m *testing.M) {
+	s3test.IsolateEnvironment()
+	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
+		m.Run()
+		return
+	}
 	var err error
 	if bin, err = os.MkdirTemp("", "tae-compat-"); err != nil {
 		panic(err)
@@ -35,7 +40,6 @@ func TestMain(m *testing.M) {
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(fmt.Sprintf("build: %v\n%s", err, out))
 	}
-	s3test.IsolateEnvironment()
 	m.Run()
 }
 
