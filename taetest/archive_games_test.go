@@ -141,7 +141,7 @@ func TestGameForgedBackup(t *testing.T) {
 		time.Sleep(backupPass)
 		own, forged := c.snapshot(c.backupDisk(1).mounted(), "."), c.snapshot(c.backupDisk(2).mounted(), ".")
 		for name := range own {
-			if mixed := maps.Clone(own); forged[name] != nil {
+			if mixed := maps.Clone(own); forged[name] != nil && name != "manifest" {
 				mixed[name] = forged[name]
 				b, err := c.openCopy(1, mixed)
 				if c.must(err); !slices.ContainsFunc(b.Verify(), func(v backupdir.Verified) bool { return strings.Contains(v.Error, name) }) {

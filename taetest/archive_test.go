@@ -247,8 +247,8 @@ func (c *retiring) wantFiles(i int, want ...string) {
 		got = append(got, fmt.Sprint(f.Epoch, " ", f.State))
 		delete(onDisk, f.File)
 	}
-	if !slices.Equal(got, want) || len(onDisk) != 2 {
-		c.t.Fatalf("n%d has the epoch files %q and %d other files, want %q, a list and a node file", i, got, len(onDisk), want)
+	if !slices.Equal(got, want) || len(onDisk) != 3 {
+		c.t.Fatalf("n%d has the epoch files %q and %d other files, want %q, a list, a node file and a manifest", i, got, len(onDisk), want)
 	}
 }
 

@@ -32,13 +32,14 @@ const (
 	BackupStale       BackupProblemKind = "stale"
 	BackupUnconfirmed BackupProblemKind = "unconfirmed"
 	BackupOwnDisk     BackupProblemKind = "own_disk"    // and not shipped lately
+	BackupUnshipped   BackupProblemKind = "unshipped"   // it was shipped once, but not since its last change
 	BackupDamaged     BackupProblemKind = "damaged"     // the file of an archived epoch
 	BackupFewHolders  BackupProblemKind = "few_holders" // fewer than t members archive an epoch
 )
 
 // BackupProblemKinds lists them all.
 func BackupProblemKinds() []BackupProblemKind {
-	return []BackupProblemKind{BackupUnset, BackupFailing, BackupStale, BackupUnconfirmed, BackupOwnDisk, BackupDamaged, BackupFewHolders}
+	return []BackupProblemKind{BackupUnset, BackupFailing, BackupStale, BackupUnconfirmed, BackupOwnDisk, BackupUnshipped, BackupDamaged, BackupFewHolders}
 }
 
 // A BackupProblem is a reason not to rely on the backups.

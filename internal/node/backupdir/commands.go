@@ -101,6 +101,6 @@ func (w *Writer) Purge(keyset protocol.KeysetID, epoch uint16) error {
 		if err := w.sync(keyset, nil); err != nil {
 			return fmt.Errorf("the node keeps trying to purge it: %w", err)
 		}
-		return nil
+		return w.syncManifest()
 	})
 }

@@ -51,6 +51,8 @@ func (w *Writer) write(name string, plain secret.Bytes) (string, error) {
 		if err := fsys.WriteFileAtomic(name, content, 0o600); err != nil {
 			return fmt.Errorf("cannot write %s: %w", name, err)
 		}
+		w.manifest.hashes[name] = fileHash(content)
+		w.manifest.outdated = true
 		return nil
 	})
 }
@@ -104,14 +106,18 @@ func (w *Writer) compare(fsys disk.FS, thorough bool) error {
 	sumOf := func(name, known string, read bool) string {
 		if _, listed := slices.BinarySearch(names, name); !listed {
 			return ""
-		} else if !read {
+		} else if !read && w.manifest.hashes[name] != "" {
 			return known
 		}
 		content, err := fsys.ReadFile(name)
 		if err != nil {
 			return ""
 		}
-		return sum(content)
+		found := sum(content)
+		if found == known {
+			w.manifest.hashes[name] = fileHash(content)
+		}
+		return found
 	}
 	if sumOf(nodeName(w.self), w.nodeFile.sum, thorough) != w.nodeFile.sum {
 		w.nodeFile.sum = ""
@@ -124,6 +130,7 @@ func (w *Writer) compare(fsys disk.FS, thorough bool) error {
 		for _, id := range ids { // an unknown file may be the only copy of an epoch
 			if f := r.file(id); f.Sum == "" {
 				f.Sum = sumOf(epochName(id), "", true)
+				delete(w.manifest.hashes, epochName(id))
 			}
 		}
 		for i, f := range r.Files {
@@ -137,7 +144,7 @@ func (w *Writer) compare(fsys disk.FS, thorough bool) error {
 	stamp, _ := fsys.ReadFile(shippedFile) // without a valid one, it counts as never shipped
 	seconds, _ := strconv.ParseUint(strings.TrimSpace(string(stamp)), 10, 37)
 	w.noteLocation(w.cfg.Location.OwnDisk(), int64(seconds))
-	return nil
+	return w.readManifest(fsys)
 }
 
 // syncNodeFile writes the node file if it has changed. Unless atOnce is set, new sequence numbers

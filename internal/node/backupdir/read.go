@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,8 +27,9 @@ type Copy struct {
 	Node    *NodeFile
 	Keysets []*Keyset // by name
 
-	fsys fs.FS
-	keys []age.Identity
+	fsys     fs.FS
+	keys     []age.Identity
+	manifest manifest // empty without a valid one
 }
 
 // A Keyset is what a Copy has of one keyset.
@@ -39,6 +41,9 @@ type Keyset struct {
 	Unlisted []keygen.ID
 
 	files []keygen.ID
+	// forgotten are earlier epochs that neither the list nor a deletion names: the list is of a
+	// machine that was rolled back, and its shipped copy has kept them.
+	forgotten []keygen.ID
 }
 
 // Name returns the keyset's name, or its ID if the list is unreadable.
@@ -61,7 +66,19 @@ func (k *Keyset) Held() (held []keygen.ID) {
 			held = append(held, k.Attempt(e))
 		}
 	}
+	held = append(held, k.forgotten...)
+	slices.SortFunc(held, func(a, b keygen.ID) int { return cmp.Compare(a.Epoch, b.Epoch) })
 	return held
+}
+
+// latestFile returns the highest attempt of an epoch that has a file, or zero.
+func (k *Keyset) latestFile(epoch uint16) (found keygen.ID) {
+	for _, id := range k.files {
+		if id.Epoch == epoch && id.Attempt > found.Attempt {
+			found = id
+		}
+	}
+	return found
 }
 
 // Problem returns why the list cannot be trusted to be complete, or nil.
@@ -102,6 +119,9 @@ func Open(fsys fs.FS, keys []age.Identity, node *config.PublicKey) (*Copy, error
 	if err := c.readNodeFile(nodeFiles[0], node); err != nil {
 		return nil, err
 	}
+	if text, err := c.readEncrypted(manifestFile); err == nil {
+		c.manifest, _ = parseManifest(text) // a restore needs none
+	}
 	for keyset := range c.Node.Lists {
 		if id, ok := parseName(keyset + "-list" + suffix); ok {
 			add(id)
@@ -141,10 +161,20 @@ func (c *Copy) takeList(k *Keyset, plain secret.Bytes) error {
 	case l.Sequence < c.Node.Lists[l.ID]:
 		return fmt.Errorf("%w: this list of keyset %s is older than the node file allows; copy the directory again", ErrInvalid, l.Name)
 	}
+	// A machine that was rolled back still lists what it had purged, and shipping leaves that out.
+	l.Epochs = slices.DeleteFunc(l.Epochs, func(e ListedEpoch) bool {
+		return e.State == Archived && !slices.Contains(k.files, k.Attempt(e)) && c.manifest.deleted(epochName(k.Attempt(e)))
+	})
 	k.List = l
 	if i := slices.IndexFunc(l.Epochs, func(e ListedEpoch) bool { return e.State == Active }); i >= 0 {
 		active := &protocol.Terms{Epoch: l.Epochs[i].Epoch, Attempt: l.Epochs[i].Attempt}
 		k.Unlisted = slices.DeleteFunc(slices.Clone(k.files), func(id keygen.ID) bool { return !lifecycle.Later(id, active) })
+		for _, id := range k.files {
+			listed := slices.ContainsFunc(l.Epochs, func(e ListedEpoch) bool { return e.Epoch == id.Epoch })
+			if !listed && id.Epoch < active.Epoch && id == k.latestFile(id.Epoch) && !c.manifest.deleted(epochName(id)) {
+				k.forgotten = append(k.forgotten, id)
+			}
+		}
 	}
 	return nil
 }
@@ -209,12 +239,7 @@ func (c *Copy) Find(keyset string, epoch uint16) (keygen.ID, error) {
 		return keygen.ID{}, errors.Join(fmt.Errorf("%w: %d keysets in the backup are named %.80q; see `tae-node backup verify`, and give a name or an ID", admin.ErrUnknownKeyset, len(matches), keyset), unreadable)
 	}
 	k := matches[0]
-	var found keygen.ID
-	for _, id := range k.files {
-		if id.Epoch == epoch && id.Attempt > found.Attempt {
-			found = id
-		}
-	}
+	found := k.latestFile(epoch)
 	if k.List != nil {
 		if i := slices.IndexFunc(k.List.Epochs, func(e ListedEpoch) bool { return e.Epoch == epoch }); i >= 0 {
 			found = k.Attempt(k.List.Epochs[i])

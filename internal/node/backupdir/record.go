@@ -58,6 +58,8 @@ type record struct {
 	Listed   string `json:"listed"` // the sum of what the list says, and to whom; empty if it must be written
 	ListSum  string `json:"list_sum"`
 	Files    []file `json:"files"` // ascending
+	// Deleted has the epoch and attempt of every file that the node has deleted, ascending.
+	Deleted [][2]uint16 `json:"deleted,omitempty"`
 }
 
 type file struct {
@@ -86,7 +88,8 @@ func (r record) clone() record {
 }
 
 func (r record) equal(o record) bool {
-	return r.Name == o.Name && r.Member == o.Member && r.Sequence == o.Sequence && r.Listed == o.Listed && r.ListSum == o.ListSum && slices.Equal(r.Files, o.Files)
+	return r.Name == o.Name && r.Member == o.Member && r.Sequence == o.Sequence && r.Listed == o.Listed && r.ListSum == o.ListSum &&
+		slices.Equal(r.Files, o.Files) && slices.Equal(r.Deleted, o.Deleted)
 }
 
 // file returns the entry of an attempt, which it adds if necessary. The pointer is valid until

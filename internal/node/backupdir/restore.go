@@ -77,7 +77,7 @@ func (c *Copy) record(k *Keyset) (record, error) {
 			return r, fmt.Errorf("%s: %w", epochName(id), err)
 		}
 		f := r.file(id)
-		if f.Sum = sum(content); !slices.Contains(k.Unlisted, id) {
+		if f.Sum = sum(content); !slices.Contains(k.Unlisted, id) && !slices.Contains(k.forgotten, id) {
 			f.enter(admin.FileSuperseded, now)
 		}
 	}
@@ -185,6 +185,11 @@ func (c *Copy) CopyTo(to disk.FS) error {
 	}
 	for _, name := range names {
 		if err := copyFile(name, name); err != nil {
+			return err
+		}
+	}
+	if c.manifest.sequence > 0 { // for its deletions
+		if err := to.WriteFileAtomic(manifestFile, c.manifest.encode(), 0o600); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,9 @@ const (
 	staleAfter = 5 * time.Minute
 	// shippedWithin is how recently a directory on the node's own disk must have been copied.
 	shippedWithin = 24 * time.Hour
-	maxNamed      = 3 // in one problem
+	// shippedLag is how old the last copy may be while it lacks a change.
+	shippedLag = time.Hour
+	maxNamed   = 3 // in one problem
 )
 
 // health is the outcome of the last pass.
@@ -30,6 +32,7 @@ type health struct {
 	incomplete time.Time // monotonic; when that pass ended, or the node started
 	ownDisk    bool
 	shipped    time.Time
+	written    time.Time // the date of the last change
 }
 
 func (w *Writer) note(failure error, behind []error) {
@@ -50,6 +53,12 @@ func (w *Writer) noteLocation(ownDisk bool, shipped int64) {
 	if w.health.ownDisk, w.health.shipped = ownDisk, (time.Time{}); shipped > 0 {
 		w.health.shipped = time.Unix(shipped, 0).UTC()
 	}
+}
+
+func (w *Writer) noteWrite() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.health.written = w.cfg.Wall()
 }
 
 // Unset is the problem of a node without a backup directory.
@@ -90,12 +99,16 @@ func (w *Writer) Status() admin.BackupStatus {
 	if !s.Confirmed {
 		add(admin.BackupUnconfirmed, "nobody has confirmed the backup key, so scheduled destructions wait", confirmRemedy)
 	}
-	if age := w.cfg.Wall().Sub(h.shipped); h.ownDisk && age.Abs() > shippedWithin {
+	switch age := w.cfg.Wall().Sub(h.shipped); {
+	case h.ownDisk && age.Abs() > shippedWithin:
 		add(admin.BackupOwnDisk, dir+" is on the node's own disk, and no copy was recorded in the last day", "mount another disk there, or ship it with tae-backup-ship.timer")
+	case !h.shipped.IsZero() && h.written.After(h.shipped) && age > shippedLag:
+		add(admin.BackupUnshipped, fmt.Sprintf("%s has changed since it was last shipped, at %s", dir, h.shipped.Format(time.RFC3339)),
+			"see `journalctl -u tae-backup-ship`; if it is no longer to be shipped, delete its file "+shippedFile)
 	}
 	if len(damaged) > 0 {
 		add(admin.BackupDamaged, fmt.Sprintf("files of archived epochs are missing or changed, %d in all: %s", len(damaged), strings.Join(damaged[:min(len(damaged), maxNamed)], ", ")),
-			"copy them back to "+dir+", or run `tae-node backup reset` to accept the directory as it is")
+			"copy them back to "+dir+" with `tae-backup-ship --fetch`, or run `tae-node backup reset` to accept the directory as it is")
 	}
 	return s
 }

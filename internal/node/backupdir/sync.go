@@ -119,6 +119,8 @@ func (w *Writer) deletePurged(keyset protocol.KeysetID, r record) error {
 			return false
 		}
 		if err = w.remove(epochName(f.id(keyset))); err == nil {
+			r.noteDeleted(f.id(keyset))
+			delete(w.manifest.hashes, epochName(f.id(keyset)))
 			w.cfg.OnDelete("backup-deleted", r.Name, int(f.Epoch))
 		}
 		return err == nil

@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -90,6 +91,7 @@ type Writer struct {
 	// so that callers can stop waiting. The Source is called under it.
 	turn         chan struct{}
 	listed, read time.Time
+	manifest     manifestState
 	nodeFile     struct {
 		configuration Configuration
 		lists         map[string]uint64
@@ -110,6 +112,7 @@ type Writer struct {
 func New(cfg Config) (w *Writer, err error) {
 	w = &Writer{cfg: cfg, self: config.PublicKey(cfg.Key[ed25519.SeedSize:]), begun: time.Now(),
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), records: map[protocol.KeysetID]record{}}
+	w.manifest.hashes = map[string]string{}
 	if w.to, err = parseRecipients(cfg.Settings); err != nil {
 		return nil, err
 	}
@@ -167,7 +170,7 @@ func (w *Writer) Run(ctx context.Context) {
 		case <-ctx.Done():
 			// The last changes, and the running time.
 			_ = w.pass(context.WithoutCancel(ctx), false)
-			_ = w.inTurn(func() error { return errors.Join(w.syncNodeFile(true), w.saveState(w.state)) })
+			_ = w.inTurn(func() error { return errors.Join(w.syncNodeFile(true), w.syncManifest(), w.saveState(w.state)) })
 			return
 		case <-w.wake:
 		case <-time.After(passEvery - pause):
@@ -195,6 +198,9 @@ func (w *Writer) pass(ctx context.Context, thorough bool) error {
 	}
 	if err == nil {
 		err = w.inTurn(func() error { return w.syncNodeFile(thorough) })
+	}
+	if !errors.Is(err, errUnusable) && !errors.Is(err, errHung) { // what has succeeded can be shipped
+		err = cmp.Or(err, w.inTurn(w.syncManifest))
 	}
 	w.note(err, behind)
 	return err
@@ -275,6 +281,7 @@ func (w *Writer) saveRecord(keyset protocol.KeysetID, r record) error {
 		return nil
 	}
 	r.Version = stateVersion
+	w.manifest.outdated = true
 	if err := save(w.cfg.Sealer, recordName(keyset), r); err != nil {
 		return err
 	}
