@@ -353,7 +353,7 @@ func TestPurgeAndDeletionAreRetried(t *testing.T) {
 		c.crash(1)
 		c.Start(1)
 		time.Sleep(6 * time.Minute)
-		c.wantProblems(1, admin.BackupFailing, admin.BackupStale)
+		c.wantProblems(1, admin.BackupFailing, admin.BackupStale, admin.BackupUnsaved)
 		c.backupDisk(1).mounted().Break(nil)
 		c.backupDisk(3).mounted().Break(nil)
 		time.Sleep(backupPass)

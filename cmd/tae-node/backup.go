@@ -137,6 +137,8 @@ invalid, and 20 if archived epochs need an earlier backup key.`,
 			invalid, otherKey := failures(results)
 			if invalid > 0 {
 				code = ""
+			} else if otherKey == 0 {
+				code = cmp.Or(backup.Node.FullCode, code)
 			}
 			switch err := printVerified(c, backup.Node, results, code, asJSON); {
 			case err != nil:
@@ -248,7 +250,10 @@ func backupConfirmCommand() *cobra.Command {
 		Use:   "confirm CODE --dir DIR",
 		Short: "Confirm that the backup key works",
 		Long: `Give the node the code that "tae-node backup verify" has printed. Until then, it erases no
-epoch on a schedule or by auto_accept. New recipients need a new confirmation.`,
+epoch on a schedule or by auto_accept. New recipients need a new confirmation.
+
+Archived epochs count only while their key is confirmed. After a change of recipients, give
+verify the earlier keys too.`,
 		Args: cli.OneArg("code"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := admin.ConfirmBackup(c.Context(), dir, args[0]); err != nil {
@@ -309,6 +314,8 @@ func printBackupFiles(c *cobra.Command, s *admin.BackupStatus, files []admin.Bac
 		state := string(f.State) + until(f.Until)
 		if f.Damaged {
 			state += "; missing or changed"
+		} else if f.State == admin.FileArchived && f.Key == admin.KeyEarlier {
+			state += "; its key is not confirmed"
 		}
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", cmp.Or(f.Keyset, "-"), f.Epoch, f.File, state)
 	}

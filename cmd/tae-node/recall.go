@@ -54,6 +54,13 @@ a new epoch first.`,
 				}
 				o.Predecessor = key.String()
 			}
+			for i, text := range o.Former {
+				key, err := config.KeyOrDescriptor(text)
+				if err != nil {
+					return exit.With(exit.Usage, fmt.Errorf("--former-member: %w", err))
+				}
+				o.Former[i] = key.String()
+			}
 			file, err := textfile.ReadExact(c.InOrStdin(), admin.MaxRecallFile)
 			if err == nil && len(file) == 0 {
 				err = errors.New("empty; `tae-node backup open` may have failed")
@@ -81,6 +88,7 @@ a new epoch first.`,
 	f.StringSliceVar(&o.Clients, "client", nil, "a client that may use the epoch; repeatable")
 	f.DurationVar(&o.For, "for", 0, "how long to serve it, such as 7d; at most 90d")
 	f.StringVar(&o.Predecessor, "predecessor", "", "the public key or descriptor file of the replaced member whose file this is")
+	f.StringArrayVar(&o.Former, "former-member", nil, "the public key or descriptor file of another member of that epoch whom this node never knew; repeatable")
 	f.BoolVar(&cancel, "cancel", false, "end the recall")
 	f.Uint16Var(&epoch, "epoch", 0, "with --cancel: the epoch (default: all)")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object")

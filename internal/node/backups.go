@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -143,30 +142,6 @@ func (b *Backups) Purge(name string, epoch uint16) error {
 	return w.Purge(ids[0], epoch)
 }
 
-// Status describes the backup directory. list is the result of Node.List.
-func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
-	if b.separate != nil {
-		return admin.BackupStatus{Problems: []admin.BackupProblem{}}
-	}
-	s := admin.BackupStatus{Problems: []admin.BackupProblem{backupdir.Unset()}}
-	if b.writer != nil {
-		s = b.writer.Status()
-	}
-	var few []string
-	for _, k := range list {
-		// Members whose keep ends a little earlier are no reason for an alert.
-		if a := k.Archive; a != nil && a.Here && k.Erased() && a.TooFew(k.T) && (a.Until.IsZero() || a.Until.Sub(b.n.cfg.Wall()) > 24*time.Hour) {
-			few = append(few, fmt.Sprintf("epoch %d of %s", k.Epoch, k.Name))
-		}
-	}
-	if len(few) > 0 {
-		s.Problems = append(s.Problems, admin.BackupProblem{Kind: admin.BackupFewHolders,
-			Text:   fmt.Sprintf("fewer than t members archive some epochs, %d in all: %s", len(few), strings.Join(few[:min(len(few), 3)], ", ")),
-			Remedy: "keep the backups of former members; or, if no object needs these epochs, run `tae-node backup purge`"})
-	}
-	return s
-}
-
 // annotate adds archives and recalls to a snapshot.
 func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 	if b.separate != nil {
@@ -186,34 +161,12 @@ func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 		}
 	}
 	list = withRecalled(list, recalls)
-	self := b.n.roster.Name(b.n.cfg.Self)
 	for i := range list {
 		k := &list[i]
 		if k.Newest || !k.HasKeys && !k.Erased() || k.Deleted {
 			continue
 		}
-		a, byAttempt := &admin.Archive{}, map[uint16]int{}
-		for _, f := range own[k.ID] {
-			if f.Epoch == k.Epoch {
-				a.Here, a.Until = true, f.Until
-				byAttempt[f.Attempt]++
-			}
-		}
-		for _, name := range members[k.Keyset] {
-			report, known := others[name]
-			if !known && name != self {
-				a.Unknown = append(a.Unknown, name)
-			}
-			if attempt, ok := report[k.ID].Attempts[k.Epoch]; ok {
-				byAttempt[attempt]++
-			}
-		}
-		for _, count := range byAttempt { // shares of different generations do not combine
-			a.Holders = max(a.Holders, count)
-		}
-		if a.Holders > 0 {
-			k.Archive = a
-		}
+		k.Archive = b.countHolders(&k.KeysetInfo, own[k.ID], members[k.Keyset], others)
 		for _, r := range recalls[k.Keyset] {
 			if r.Epoch == k.Epoch {
 				r.Members = b.recalling(k.Keyset, k.Epoch)
@@ -240,12 +193,4 @@ func withRecalled(list []keysets.Status, recalls map[protocol.KeysetID][]admin.R
 		}
 	}
 	return list
-}
-
-// recallable returns the files from which an epoch can be recalled, now or once it is erased.
-func (b *Backups) recallable() []admin.BackupFile {
-	failing := b.writer != nil && b.writer.Failing()
-	return slices.DeleteFunc(b.files(), func(f admin.BackupFile) bool {
-		return f.Damaged || f.State != admin.FileArchived && (f.State != admin.FileLive || failing)
-	})
 }

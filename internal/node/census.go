@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
@@ -27,8 +28,19 @@ const (
 type archiveReport map[string]keysetArchive
 
 type keysetArchive struct {
-	Attempts map[uint16]uint16 `json:"attempts,omitempty"` // of the epochs in its backup directory
-	Recalled []uint16          `json:"recalled,omitempty"`
+	Attempts    map[uint16]uint16 `json:"attempts,omitempty"`    // of the epochs in its backup directory, under a confirmed key
+	Unconfirmed map[uint16]uint16 `json:"unconfirmed,omitempty"` // the same under a key that awaits its confirmation
+	Active      uint16            `json:"active,omitempty"`      // its newest epoch, if it has a backup directory
+	Recalled    []uint16          `json:"recalled,omitempty"`
+}
+
+// shouldHold reports whether the member had a backup directory and a later epoch when it responded.
+func (k keysetArchive) shouldHold(epoch uint16) bool {
+	newest := k.Active
+	for held := range k.Attempts { // 0.4.0 sends no Active
+		newest = max(newest, held)
+	}
+	return epoch < newest
 }
 
 // census keeps the last responses.
@@ -51,7 +63,10 @@ func (b *Backups) archivesOperation() Operation {
 		report, recalls := archiveReport{}, b.recalls.List(r.Server)
 		for _, h := range b.n.keysets.Holdings() {
 			if h.Terms.Position(r.From.Key) > 0 {
-				k := keysetArchive{Attempts: map[uint16]uint16{}}
+				k := keysetArchive{Attempts: map[uint16]uint16{}, Unconfirmed: map[uint16]uint16{}}
+				if b.writer != nil {
+					k.Active = h.Terms.Epoch
+				}
 				for _, recall := range recalls[h.Terms.Keyset] {
 					k.Recalled = append(k.Recalled, recall.Epoch)
 				}
@@ -59,8 +74,10 @@ func (b *Backups) archivesOperation() Operation {
 			}
 		}
 		for _, f := range b.recallable() {
-			if k, shared := report[f.ID]; shared {
+			if k, shared := report[f.ID]; shared && f.Key == admin.KeyConfirmed {
 				k.Attempts[f.Epoch] = f.Attempt
+			} else if shared {
+				k.Unconfirmed[f.Epoch] = f.Attempt
 			}
 		}
 		body, err := json.Marshal(report)

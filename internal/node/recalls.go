@@ -66,6 +66,17 @@ func (b *Backups) add(file *backupdir.Epoch, predecessor config.PublicKey, o adm
 	if err := b.recalls.Check(file, predecessor, b.n.keysets.Server()); err != nil {
 		return err
 	}
+	named := []config.PublicKey{predecessor}
+	for _, text := range o.Former {
+		var key config.PublicKey
+		if err := key.UnmarshalText([]byte(text)); err != nil {
+			return &admin.Error{Kind: admin.ErrUsage, Text: "--former-member: " + err.Error()}
+		}
+		named = append(named, key)
+	}
+	if err := b.checkSigners(file, named); err != nil {
+		return err
+	}
 	t := file.Attempt.Terms()
 	detail := fmt.Sprintf("for %s to %.512s, share of %v", units.FormatDuration(o.For), strings.Join(o.Clients, ", "), file.Signer)
 	if err := b.n.auditor.recordAct("recall", t.Name, int(t.Epoch), detail); err != nil {

@@ -26,7 +26,7 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	case status.Backup == nil, status.Backup.Settings != backupdir.SettingsID(cfg.Backup):
 		r.warn(check, "restart the node; SIGHUP does not reload node.yaml", "the running node does not use the backup settings of the file")
 	default:
-		for _, p := range status.Backup.Problems {
+		for _, p := range joinUnset(status.Backup.Problems) {
 			if p.Kind == admin.BackupFailing {
 				r.fail(check, p.Remedy, "%s", p.Text)
 			} else {
@@ -44,10 +44,20 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	r.shareBackups(dir, keysets, healthy)
 }
 
+// joinUnset makes one finding of a missing backup directory and its consequence.
+func joinUnset(problems []admin.BackupProblem) []admin.BackupProblem {
+	if len(problems) != 2 || problems[0].Kind != admin.BackupUnset || problems[1].Kind != admin.BackupUnsaved {
+		return problems
+	}
+	joined := problems[0]
+	joined.Text += "; " + problems[1].Text
+	return []admin.BackupProblem{joined}
+}
+
 func (r *Report) archives(dir string, keysets []admin.KeysetInfo) {
 	archived, first := 0, time.Time{}
 	for _, k := range keysets {
-		if a := k.Archive; a != nil && a.Here && k.Erased() {
+		if a := k.Archive; a != nil && a.Here && k.Erased() && !a.TooFew(k.T) {
 			if archived++; first.IsZero() || a.Until.Before(first) {
 				first = a.Until
 			}

@@ -35,11 +35,15 @@ const (
 	BackupUnshipped   BackupProblemKind = "unshipped"   // it was shipped once, but not since its last change
 	BackupDamaged     BackupProblemKind = "damaged"     // the file of an archived epoch
 	BackupFewHolders  BackupProblemKind = "few_holders" // fewer than t members archive an epoch
+	BackupLostHolder  BackupProblemKind = "lost_holder" // t still do, but not all of its members
+	BackupEarlierKey  BackupProblemKind = "earlier_key" // nobody has confirmed the key of an archived epoch
+	BackupUnsaved     BackupProblemKind = "unsaved"     // no backup has the active keys
 )
 
 // BackupProblemKinds lists them all.
 func BackupProblemKinds() []BackupProblemKind {
-	return []BackupProblemKind{BackupUnset, BackupFailing, BackupStale, BackupUnconfirmed, BackupOwnDisk, BackupUnshipped, BackupDamaged, BackupFewHolders}
+	return []BackupProblemKind{BackupUnset, BackupFailing, BackupStale, BackupUnconfirmed, BackupOwnDisk, BackupUnshipped, BackupDamaged, BackupFewHolders,
+		BackupLostHolder, BackupEarlierKey, BackupUnsaved}
 }
 
 // A BackupProblem is a reason not to rely on the backups.
@@ -59,7 +63,18 @@ type BackupFile struct {
 	State   FileState `json:"state"`
 	Until   time.Time `json:"until,omitzero"` // the earliest time of its deletion
 	Damaged bool      `json:"damaged,omitempty"`
+	Key     KeyState  `json:"key"`
 }
+
+// A KeyState says whether an operator has shown a backup key that opens a file.
+type KeyState string
+
+// The states of a file's key.
+const (
+	KeyConfirmed   KeyState = "confirmed"
+	KeyUnconfirmed KeyState = "unconfirmed" // it is the present key
+	KeyEarlier     KeyState = "earlier"     // the file was written for other or unknown recipients
+)
 
 // A FileState says why a node keeps an epoch file.
 type FileState string
@@ -77,8 +92,12 @@ const (
 type Archive struct {
 	Here    bool      `json:"here"`              // this node's does
 	Until   time.Time `json:"until,omitzero"`    // when it is deleted here, at the earliest
-	Holders int       `json:"holders"`           // present members that hold the same generation
+	Holders int       `json:"holders"`           // present members that hold the same generation under a confirmed key
 	Unknown []string  `json:"unknown,omitempty"` // members that did not say
+	// Unconfirmed counts those that would be holders after a confirmation.
+	Unconfirmed int `json:"unconfirmed,omitempty"`
+	// Lost are members of the epoch that have a backup directory, but no usable file of it.
+	Lost []string `json:"lost,omitempty"`
 }
 
 // TooFew reports whether fewer than t members hold the epoch, even if all unknown ones do.
@@ -107,13 +126,14 @@ type RecallOrder struct {
 	File        secret.Bytes // a decrypted epoch file
 	Clients     []string
 	For         time.Duration
-	Predecessor string // the public key of the member that wrote the file, if not this node
+	Predecessor string   // the public key of the member that wrote the file, if not this node
+	Former      []string // the public keys of other former members that have signed its certificate
 }
 
 // RecallEpoch makes the node that runs in dir serve an erased epoch.
 func RecallEpoch(ctx context.Context, dir string, o RecallOrder) (*Recall, error) {
 	r := new(Recall)
-	query := url.Values{"client": o.Clients, "for": {o.For.String()}, "predecessor": {o.Predecessor}}
+	query := url.Values{"client": o.Clients, "for": {o.For.String()}, "predecessor": {o.Predecessor}, "former": o.Former}
 	return r, send(ctx, dir, http.MethodPost, "/recalls?"+query.Encode(), o.File.Expose(), r)
 }
 
@@ -165,9 +185,12 @@ func ArchiveStatus(ctx context.Context, dir string) (*NodeStatus, error) {
 
 // Describe says who archives an epoch with threshold t.
 func (a *Archive) Describe(t int) string {
-	text := fmt.Sprintf("archived by %d members", a.Holders)
-	if a.Holders == 1 {
+	text := fmt.Sprintf("archived by %d members", a.Holders+a.Unconfirmed)
+	if a.Holders+a.Unconfirmed == 1 {
 		text = "archived by 1 member"
+	}
+	if a.Unconfirmed > 0 {
+		text += fmt.Sprintf(" (%d under a confirmed key)", a.Holders)
 	}
 	switch {
 	case !a.Here:

@@ -42,12 +42,27 @@ func (w *Writer) Archive(id keygen.ID, unattended bool, erase func() error) erro
 	return err
 }
 
-// Confirm records that an operator has decrypted the node file, which has this code.
+// Confirm records that an operator has decrypted the node file, which has this code. The full
+// code also vouches for the archived files that were written for other or unknown recipients.
 func (w *Writer) Confirm(code string) error {
+	given := []byte(strings.ToLower(strings.TrimSpace(code)))
 	return w.inTurn(func() error {
-		s := w.state
-		if subtle.ConstantTimeCompare([]byte(strings.ToLower(strings.TrimSpace(code))), []byte(s.Code)) != 1 {
+		s, opened := w.state, ""
+		if subtle.ConstantTimeCompare(given, []byte(s.fullCode())) == 1 {
+			opened = s.Code
+		} else if subtle.ConstantTimeCompare(given, []byte(s.Code)) != 1 {
 			return &admin.Error{Kind: admin.ErrUsage, Text: "that is not the code of this node's present recipients; run `tae-node backup verify` on a fresh copy of " + w.cfg.Settings.Dir}
+		}
+		for keyset, r := range w.records {
+			r = r.clone()
+			for i, f := range r.Files {
+				if f.State == admin.FileArchived && f.Recipients != w.to.id {
+					r.Files[i].Opened = opened
+				}
+			}
+			if err := w.saveRecord(keyset, r); err != nil {
+				return err
+			}
 		}
 		s.Confirmed = true
 		return w.saveState(s)

@@ -171,7 +171,7 @@ func (w *Writer) syncNodeFile(atOnce bool) error {
 	if err := w.saveState(w.state); err != nil { // the code, before anybody can read it
 		return err
 	}
-	f := NodeFile{Name: w.cfg.Name, Configuration: configuration, Recipients: w.cfg.Settings.Recipients, Code: w.state.Code, Lists: lists}
+	f := NodeFile{Name: w.cfg.Name, Configuration: configuration, Recipients: w.cfg.Settings.Recipients, Code: w.state.Code, FullCode: w.state.fullCode(), Lists: lists}
 	written, err := w.write(nodeName(w.self), f.encode(w.cfg.Key, w.cfg.Wall()))
 	if err != nil {
 		return err

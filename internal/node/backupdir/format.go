@@ -111,6 +111,8 @@ type NodeFile struct {
 	Configuration
 	Recipients []string `json:"recipients"`
 	Code       string   `json:"code"` // for `backup confirm`
+	// FullCode also confirms that all archived epochs open, whatever their recipients.
+	FullCode string `json:"full_code,omitempty"`
 	// Lists has each list's lowest valid sequence number, by keyset ID in hexadecimal.
 	Lists map[string]uint64 `json:"lists"`
 
@@ -130,7 +132,8 @@ func parseNodeFile(plain secret.Bytes) (*NodeFile, error) {
 		return nil, err
 	}
 	f := &NodeFile{Key: s.signer, Written: s.written}
-	if len(s.body) < ed25519.SeedSize || json.Unmarshal(s.body[ed25519.SeedSize:], f) != nil || config.CheckName(f.Name) != nil || config.CheckName(f.Code) != nil {
+	if len(s.body) < ed25519.SeedSize || json.Unmarshal(s.body[ed25519.SeedSize:], f) != nil || config.CheckName(f.Name) != nil || config.CheckName(f.Code) != nil ||
+		f.FullCode != "" && config.CheckName(f.FullCode) != nil {
 		return nil, fmt.Errorf("%w: malformed node file", ErrInvalid)
 	}
 	key := ed25519.NewKeyFromSeed(s.body[:ed25519.SeedSize])

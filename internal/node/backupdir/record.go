@@ -37,6 +37,8 @@ type state struct {
 	Running    time.Duration `json:"running_ns"` // of the node, in total
 }
 
+func (s state) fullCode() string { return sum([]byte("full code"), []byte(s.Code))[:12] }
+
 // A moment is a reading of both clocks.
 type moment struct {
 	Date    time.Time     `json:"date"`
@@ -70,6 +72,8 @@ type file struct {
 	Recipients string          `json:"recipients"` // empty if unknown
 	Sum        string          `json:"sum"`        // of the encrypted file
 	Damaged    bool            `json:"damaged,omitempty"`
+	// Opened is the code with whose confirmation the operator has opened this archived file.
+	Opened string `json:"opened,omitempty"`
 }
 
 func (f file) id(keyset protocol.KeysetID) keygen.ID {

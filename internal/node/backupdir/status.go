@@ -78,7 +78,7 @@ func SettingsID(b config.Backup) string {
 
 // Status describes the directory without accessing it.
 func (w *Writer) Status() admin.BackupStatus {
-	damaged := w.damaged()
+	damaged, earlier := w.doubtful()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	h, dir := w.health, w.cfg.Settings.Dir
@@ -110,16 +110,36 @@ func (w *Writer) Status() admin.BackupStatus {
 		add(admin.BackupDamaged, fmt.Sprintf("files of archived epochs are missing or changed, %d in all: %s", len(damaged), strings.Join(damaged[:min(len(damaged), maxNamed)], ", ")),
 			"copy them back to "+dir+" with `tae-backup-ship --fetch`, or run `tae-node backup reset` to accept the directory as it is")
 	}
+	if len(earlier) > 0 && s.Confirmed {
+		add(admin.BackupEarlierKey, fmt.Sprintf("the confirmed backup key may not open some archived epochs, %d in all: %s", len(earlier), strings.Join(earlier[:min(len(earlier), maxNamed)], ", ")),
+			"give `tae-node backup verify` the earlier keys too, and confirm its code; if they are lost, run `tae-node backup purge` here")
+	}
 	return s
 }
 
-func (w *Writer) damaged() (names []string) {
+// doubtful names the archived files that are damaged, and the others that need an earlier key.
+func (w *Writer) doubtful() (damaged, earlier []string) {
 	for _, f := range w.Files() {
-		if f.Damaged && f.State == admin.FileArchived {
-			names = append(names, fmt.Sprintf("%s (epoch %d of %s)", f.File, f.Epoch, f.Keyset))
+		switch {
+		case f.State != admin.FileArchived:
+		case f.Damaged:
+			damaged = append(damaged, fmt.Sprintf("%s (epoch %d of %s)", f.File, f.Epoch, f.Keyset))
+		case f.Key == admin.KeyEarlier:
+			earlier = append(earlier, fmt.Sprintf("epoch %d of %s", f.Epoch, f.Keyset))
 		}
 	}
-	return names
+	return damaged, earlier
+}
+
+// keyOf says whether the operator is known to have a key for a file. Callers hold mu.
+func (w *Writer) keyOf(f file) admin.KeyState {
+	switch present := f.Recipients == w.to.id; {
+	case w.state.Confirmed && (present || f.Opened == w.state.Code):
+		return admin.KeyConfirmed
+	case !w.state.Confirmed && (present || f.Recipients == ""): // the latter after a restore
+		return admin.KeyUnconfirmed
+	}
+	return admin.KeyEarlier
 }
 
 // Files lists the epoch files by keyset name and epoch.
@@ -128,7 +148,7 @@ func (w *Writer) Files() []admin.BackupFile {
 	w.mu.Lock()
 	for keyset, r := range w.records {
 		for _, f := range r.Files {
-			b := admin.BackupFile{Keyset: r.Name, ID: keyset.String(), Epoch: f.Epoch, Attempt: f.Attempt, File: epochName(f.id(keyset)), State: f.State, Damaged: f.Damaged}
+			b := admin.BackupFile{Keyset: r.Name, ID: keyset.String(), Epoch: f.Epoch, Attempt: f.Attempt, File: epochName(f.id(keyset)), State: f.State, Damaged: f.Damaged, Key: w.keyOf(f)}
 			if due, limited := w.remaining(f, now); limited {
 				b.Until = now.Date.Add(due).Round(time.Second)
 			}
@@ -138,6 +158,20 @@ func (w *Writer) Files() []admin.BackupFile {
 	w.mu.Unlock()
 	slices.SortStableFunc(files, func(a, b admin.BackupFile) int { return strings.Compare(a.Keyset+" "+a.ID, b.Keyset+" "+b.ID) })
 	return files
+}
+
+// Complete reports whether the last pass left nothing out.
+func (w *Writer) Complete() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.health.failure == nil && w.health.behind == nil
+}
+
+// Gone reports whether the last pass did not find the directory.
+func (w *Writer) Gone() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return errors.Is(w.health.failure, errUnusable)
 }
 
 // Failing reports whether the last pass could not use the directory.

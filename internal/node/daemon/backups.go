@@ -87,7 +87,7 @@ func (a *adminServer) recall(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query := r.URL.Query()
-	o := admin.RecallOrder{File: secret.New(make([]byte, r.ContentLength)), Clients: query["client"], Predecessor: query.Get("predecessor")}
+	o := admin.RecallOrder{File: secret.New(make([]byte, r.ContentLength)), Clients: query["client"], Predecessor: query.Get("predecessor"), Former: query["former"]}
 	defer o.File.Wipe()
 	o.For, _ = time.ParseDuration(query.Get("for")) // Recall refuses 0
 	if _, err := io.ReadFull(r.Body, o.File.Expose()); err != nil {
