@@ -35,6 +35,12 @@ func (c *retiring) wantArchivedBy(holders int, problems ...admin.BackupProblemKi
 func TestOnlyConfirmedKeysCount(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
+		for _, i := range c.all { // an epoch that expires within a day raises no problem
+			c.Stop(i)
+			c.nodes[i].backup.Settings.Backup.Keep = 0
+			c.Start(i)
+		}
+		time.Sleep(backupPass)
 		c.eraseEverywhere()
 		c.wantArchivedBy(3)
 		first := c.changeBackupKey(1)

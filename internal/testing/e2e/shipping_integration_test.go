@@ -1,0 +1,68 @@
+//go:build integration && unix
+
+package e2e
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// writeBackups writes a directory of made-up files with its manifest. Each keyset has a list and one epoch.
+func (s backupSite) writeBackups(dir string, keysets, sequence int, role, content string) {
+	s.check(os.MkdirAll(s.path(dir), 0o700))
+	manifest := fmt.Sprintf("tae-backup-manifest 1\nsequence %d\n", sequence)
+	add := func(name, role string, sequence int) {
+		s.write(dir+"/"+name, content)
+		manifest += fmt.Sprintf("%s %s %x %d\n", name, role, sha256.Sum256([]byte(content)), sequence)
+	}
+	for i := range keysets {
+		add(fmt.Sprintf("%032x-1-1.age", i), role, 0)
+		add(fmt.Sprintf("%032x-list.age", i), "needed", sequence)
+	}
+	add("node-00.age", "needed", 0)
+	s.write(dir+"/manifest", fmt.Sprintf("%send %x\n", manifest, sha256.Sum256([]byte(manifest))))
+}
+
+func TestIntegrationShippingNothingNew(t *testing.T) {
+	t.Parallel()
+	s := backupSite{&site{T: t, dir: t.TempDir()}}
+	s.writeBackups("dir", 1000, 1, "needed", "one")
+	s.ship("dir", "remote").expect(0, "")
+	const inodes = "find remote -type f -printf '%p %i %C@\\n' | sort"
+	before := s.shell(inodes).expect(0, "")
+	s.ship("dir", "remote").expect(0, "")
+	if after := s.shell(inodes).expect(0, ""); after != before || strings.Count(after, "\n") != 2002 {
+		t.Errorf("got %d remote files, want the same 2002 as before, untouched", strings.Count(after, "\n"))
+	}
+}
+
+// A crypt remote has no checksums, and all versions of these files have the same size.
+func TestIntegrationShippingWithoutChecksums(t *testing.T) {
+	t.Parallel()
+	s := backupSite{&site{T: t, dir: t.TempDir()}}
+	testtier.Program(t, "rclone")
+	script, err := filepath.Abs("../../../configs/tae-backup-ship")
+	s.check(err)
+	s.shell(`printf '[offsite]\ntype = crypt\nremote = %s/remote\npassword = %s\n' "$PWD" "$(rclone obscure made-up)" >conf`).expect(0, "")
+	ship := func(code int, message, remote string) {
+		t.Helper()
+		s.shell(fmt.Sprintf("RCLONE_CONFIG=conf %q dir offsite:", script)).expect(code, message)
+		s.shell("rclone --config conf cat offsite:current --include '*-1-1.age'").expect(0, remote)
+	}
+	s.writeBackups("dir", 1, 2, "needed", "one")
+	ship(0, "", "one")
+	s.writeBackups("dir", 1, 3, "kept", "two")
+	ship(0, "", "two")
+	s.writeBackups("dir", 1, 4, "adopted", "rot")
+	ship(0, "", "two")
+	s.writeBackups("dir", 1, 1, "needed", "old")
+	ship(1, "rolled back", "two")
+	s.check(os.Remove(s.path("dir/manifest")))
+	ship(1, "the directory has none", "two")
+}
