@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/node/audit"
 )
 
@@ -47,6 +48,6 @@ func (s *Server) audit(r *http.Request, now snapshot) auditPage {
 	if len(flags) > 0 {
 		lines = p.Tail.Find(q)
 	}
-	p.Lines, p.Command = first(lines), "tae-node audit find "+shellWords(append(flags, now.Config.Audit.Dir)...)
+	p.Lines, p.Command = first(lines), "tae-node audit find "+shellwords.Join(append(flags, now.Config.Audit.Dir)...)
 	return p
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
@@ -25,7 +26,7 @@ func installNode(t testing.TB) string {
 	program := os.Getenv("TEST_TAE_NODE")
 	if program == "" {
 		program = filepath.Join(t.TempDir(), "tae-node")
-		shell(t, shellWords("go", "build", "-ldflags=-s", "-o", program, "../.."))
+		shell(t, shellwords.Join("go", "build", "-ldflags=-s", "-o", program, "../.."))
 	}
 	t.Setenv("PATH", filepath.Dir(program)+":"+os.Getenv("PATH"))
 	return program
@@ -59,7 +60,7 @@ func startCluster(t testing.TB, nodes int) cluster {
 
 func (c cluster) run(t testing.TB, node int, args string) {
 	t.Helper()
-	shell(t, "tae-node "+args+" --dir "+shellWords(c.NodeDirs()[node-1]))
+	shell(t, "tae-node "+args+" --dir "+shellwords.Join(c.NodeDirs()[node-1]))
 }
 
 // freeze makes a node hang with its connections open.

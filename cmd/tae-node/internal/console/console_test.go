@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -157,7 +158,7 @@ func TestTextStaysText(t *testing.T) {
 		}
 	}
 	words := []string{"", "a b", "it's", "$(echo x)", "`echo x`", "*=decrypt", "~", `\`, "a;b"}
-	out, err := exec.Command("sh", "-c", "printf '%s|' "+shellWords(append(words, "\x03\n")...)).Output()
+	out, err := exec.Command("sh", "-c", "printf '%s|' "+shellwords.Join(append(words, "\x03\n")...)).Output()
 	if want := strings.Join(words, "|") + "|\ufffd\ufffd|"; err != nil || string(out) != want {
 		t.Errorf("the shell received %q, want %q: %v", out, want, err)
 	}

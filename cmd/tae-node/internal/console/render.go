@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
-	"unicode"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -113,26 +112,5 @@ func span(d time.Duration) string {
 
 // command returns a tae-node command for this node.
 func (s *Server) command(args ...string) string {
-	return "tae-node " + shellWords(args...) + " --dir " + shellWords(s.dir)
-}
-
-var plainWord = regexp.MustCompile(`^[\w./-][\w./:,=-]*$`)
-
-// shellWords quotes arguments for a POSIX shell. It replaces control characters, on which a
-// terminal acts even within quotes.
-func shellWords(args ...string) string {
-	printable := func(r rune) rune {
-		if unicode.IsGraphic(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}
-	var words []string
-	for _, arg := range args {
-		if !plainWord.MatchString(arg) {
-			arg = "'" + strings.ReplaceAll(strings.Map(printable, arg), "'", `'\''`) + "'"
-		}
-		words = append(words, arg)
-	}
-	return strings.Join(words, " ")
+	return "tae-node " + shellwords.Join(args...) + " --dir " + shellwords.Join(s.dir)
 }

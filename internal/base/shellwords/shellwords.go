@@ -1,0 +1,29 @@
+// Package shellwords writes commands that people can paste into a shell.
+package shellwords
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+var plainWord = regexp.MustCompile(`^[\w./-][\w./:,=-]*$`)
+
+// Join quotes arguments for a POSIX shell. It replaces control characters, on which a
+// terminal acts even within quotes.
+func Join(args ...string) string {
+	printable := func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}
+	var words []string
+	for _, arg := range args {
+		if !plainWord.MatchString(arg) {
+			arg = "'" + strings.ReplaceAll(strings.Map(printable, arg), "'", `'\''`) + "'"
+		}
+		words = append(words, arg)
+	}
+	return strings.Join(words, " ")
+}
