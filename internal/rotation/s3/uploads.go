@@ -3,11 +3,14 @@ package s3
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/base/retry"
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/rotation"
 )
 
@@ -38,7 +41,27 @@ func (b bucket) checkUploads(ctx context.Context, p *rotation.Pass) error {
 	for _, name := range open {
 		p.NotExamined(name, errStillOpen.Error())
 	}
+	for _, name := range open[:min(len(open), maxAbortCommands)] {
+		p.Warn(fmt.Errorf("if the upload was abandoned, as by a killed rotation, abort it: %s", b.abortCommand(name)))
+	}
 	return nil
+}
+
+// maxAbortCommands is how many commands a check prints. The next check prints further ones.
+const maxAbortCommands = 100
+
+// abortCommand returns the command that aborts an upload from OpenUploads. The check does not
+// do so itself, since it cannot tell an abandoned upload from a slow one.
+func (b bucket) abortCommand(upload string) string {
+	const separator = "?uploadId="
+	at := strings.LastIndex(upload, separator)
+	words := []string{"aws", "s3api", "abort-multipart-upload", "--endpoint-url=" + b.settings.Endpoint}
+	if b.settings.Region != "" {
+		words = append(words, "--region="+b.settings.Region)
+	}
+	// With "=", a value may begin with a dash.
+	words = append(words, "--bucket="+b.settings.Bucket, "--key="+upload[:at], "--upload-id="+upload[at+len(separator):])
+	return shellwords.Join(words...)
 }
 
 // awaitUploads returns those of the uploads that do not end in time. Later ones are ignored,

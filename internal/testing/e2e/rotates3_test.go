@@ -87,6 +87,8 @@ func TestCheckBucketWithOpenUploads(t *testing.T) {
 	id := beginUpload(t, fake.Server, "a")
 	beginUpload(t, fake.Server, "b")
 	check(20, "b?uploadId=1: multipart upload still open", "--wait-uploads=1ms")
+	check(20, "abort-multipart-upload --endpoint-url="+fake.Endpoint, "--wait-uploads=0")
+	check(20, " --bucket=bucket --key=b --upload-id=1\n", "--wait-uploads=0")
 	check(20, "still open", "--wait-uploads=0", "--allow-unlisted-uploads")
 	check(0, "a?uploadId=1", "--wait-uploads=0", "--allow-skipped")
 	abortUpload(t, fake.Server, "b", id)
