@@ -28,12 +28,17 @@ func TestIntegrationMySQL(t *testing.T) {
 		run("chunks", func(f fixture) { f.testChunkKeys("blob", "x'%x'") })
 		if strings.HasSuffix(t.Name(), "MariaDB") {
 			run("open transactions", func(f fixture) { f.testOpenTransaction("the database (locked by connection ") })
-			run("standby", func(f fixture) { f.testDetached("CHANGE MASTER TO MASTER_HOST = '127.0.0.1'", "RESET SLAVE ALL") })
+			run("standby", func(f fixture) {
+				f.testDetached("CHANGE MASTER TO MASTER_HOST = '127.0.0.1'", "STOP SLAVE ''; RESET SLAVE '' ALL;")
+				f.testDetached("CHANGE MASTER 'old' TO MASTER_HOST = '127.0.0.1'", "STOP SLAVE 'old'; RESET SLAVE 'old' ALL;")
+			})
 			return
 		}
 		run("open transactions", func(f fixture) { f.testOpenTransaction(".cards (locked by connection ") })
 		run("standby", func(f fixture) {
-			f.testDetached("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1'", "RESET REPLICA ALL")
+			f.testDetached("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1'", "STOP REPLICA FOR CHANNEL ''; RESET REPLICA ALL FOR CHANNEL '';")
+			f.testDetached("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1' FOR CHANNEL 'old'",
+				"STOP REPLICA FOR CHANNEL 'old'; RESET REPLICA ALL FOR CHANNEL 'old';")
 		})
 		run("JSON", fixture.testMySQLJSON)
 		run("packets", fixture.testPackets)
@@ -127,9 +132,10 @@ func (f fixture) testSQLModes() {
 // testDetached configures replication, and never starts it.
 func (f fixture) testDetached(configure, reset string) {
 	f.exec(configure)
-	defer f.exec(reset)
 	waitAtMost(f.T, pollInterval)
-	f.pass(Source{}, checking, counts{0, 0, 0, 1}, "not following its primary")
+	f.pass(Source{}, checking, counts{0, 0, 0, 1}, "not following its primary", "former source: "+reset)
+	f.exec(strings.ReplaceAll(reset, "; ", ";\n"))
+	f.pass(Source{}, checking, counts{0, 0, 0, 0})
 }
 
 func (f fixture) testMySQLJSON() {

@@ -182,7 +182,17 @@ func (u *unseenWrites) awaitReplay(ctx context.Context) error {
 		}
 		if !u.pause(ctx) {
 			u.pass.NotExamined(lag, reasonLag)
+			u.explainPromotion(now)
 			return ctx.Err()
+		}
+	}
+}
+
+// explainPromotion covers a primary that was a replica once. It looks like one whose replication has stopped.
+func (u *unseenWrites) explainPromotion(sources []sqltable.Replay) {
+	for _, r := range sources {
+		if r.Detached && r.Reset != "" {
+			u.pass.Warn(fmt.Errorf("if this server was promoted to primary, make it forget its former source: %s", rotation.Printable(r.Reset)))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package sqltable
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"strings"
 	"time"
 )
@@ -13,6 +14,7 @@ type Replay struct {
 	Applied, Known int64
 	Unit           string // of the two
 	Detached       bool   // it does not follow its source, so that Known says nothing
+	Reset          string // the statements that make a promoted server forget this source, if it needs any
 }
 
 func (standard) Standby(context.Context, Querier) ([]Replay, error) { return nil, nil }
@@ -34,15 +36,24 @@ func (postgres) Standby(ctx context.Context, q Querier) (all []Replay, err error
 	return all, err
 }
 
+// A replicaSyntax is how one kind of server speaks of replication. reset takes the name of
+// a channel, without which MySQL would reset all.
+type replicaSyntax struct{ status, reset string }
+
+var replicaSyntaxes = []replicaSyntax{
+	{"SHOW ALL SLAVES STATUS", "STOP SLAVE %s; RESET SLAVE %[1]s ALL;"},                          // MariaDB
+	{"SHOW REPLICA STATUS", "STOP REPLICA FOR CHANNEL %s; RESET REPLICA ALL FOR CHANNEL %[1]s;"}, // MySQL since 8.0.22
+	{"SHOW SLAVE STATUS", "STOP SLAVE FOR CHANNEL %s; RESET SLAVE ALL FOR CHANNEL %[1]s;"},
+}
+
 func (mysql) Standby(ctx context.Context, q Querier) (all []Replay, err error) {
 	const syntaxError = 1064
-	// For MariaDB, for MySQL since 8.0.22, and before.
-	for _, query := range []string{"SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"} {
+	for _, syntax := range replicaSyntaxes {
 		err = Each(ctx, q, func(rows *sql.Rows) error {
-			r, err := scanReplica(rows)
+			r, err := scanReplica(rows, syntax)
 			all = append(all, r)
 			return err
-		}, query)
+		}, syntax.status)
 		if !isMySQL(err, syntaxError) {
 			break
 		}
@@ -50,13 +61,13 @@ func (mysql) Standby(ctx context.Context, q Querier) (all []Replay, err error) {
 	return all, err
 }
 
-func scanReplica(rows *sql.Rows) (Replay, error) {
+func scanReplica(rows *sql.Rows, syntax replicaSyntax) (Replay, error) {
 	names, err := rows.Columns()
 	if err != nil {
 		return Replay{}, err
 	}
 	var behind sql.NullInt64 // NULL while replication is stopped
-	var receiving string
+	var receiving, channel string
 	targets := make([]any, len(names))
 	for i, name := range names {
 		switch targets[i] = new(sql.RawBytes); {
@@ -64,9 +75,13 @@ func scanReplica(rows *sql.Rows) (Replay, error) {
 			targets[i] = &behind
 		case strings.HasSuffix(name, "_IO_Running"):
 			targets[i] = &receiving
+		case name == "Channel_Name", name == "Connection_name":
+			targets[i] = &channel
 		}
 	}
 	err = rows.Scan(targets...)
 	now := time.Now().Unix()
-	return Replay{Applied: now - behind.Int64, Known: now, Unit: "seconds", Detached: !behind.Valid || receiving != "Yes"}, err
+	r := Replay{Applied: now - behind.Int64, Known: now, Unit: "seconds", Detached: !behind.Valid || receiving != "Yes"}
+	r.Reset = fmt.Sprintf(syntax.reset, "'"+strings.ReplaceAll(channel, "'", "''")+"'")
+	return r, err
 }
