@@ -35,7 +35,12 @@ func (c *Client) remember(cert *protocol.Certificate) {
 	if description.Is(cert) { // no member has signed it
 		return
 	}
-	if err := c.records.Remember(cert); err != nil && !c.unrecorded.Swap(true) {
+	c.warnUnrecorded(c.records.Remember(cert))
+}
+
+// warnUnrecorded logs the first error in writing the records. err may be nil.
+func (c *Client) warnUnrecorded(err error) {
+	if err != nil && !c.unrecorded.Swap(true) {
 		c.membership.log.Warn("cannot record the keysets in use, so a restart trusts the nodes as at first use; make the directory of client.yaml writable", "error", err)
 	}
 }
@@ -183,8 +188,7 @@ func (c *Client) newestOf(certs []shownBy) (*protocol.Certificate, error) {
 // outdated reports whether a held certificate contradicts what another process has recorded since.
 // Following it is then not enough: its former t could sign a successor that replaces the record.
 func (c *Client) outdated(held *protocol.Certificate) bool {
-	_, conflict := errors.AsType[*knownkeysets.ConflictError](c.records.Admit(held, c.roster.Load().thresholdSet))
-	return conflict
+	return isConflict(c.records.Admit(held, c.roster.Load().thresholdSet))
 }
 
 // learn adopts a newer certificate that came with a node's refusal.
@@ -269,6 +273,9 @@ func (c *Client) askCertificates(ctx context.Context, name string, least int, ne
 	if s.doubtsList() && c.refreshNodes(ctx, r) {
 		s = c.collectCertificates(ctx, c.roster.Load(), name, least, need)
 	}
+	if c.acceptRecreated(name, s) {
+		s = c.collectCertificates(ctx, c.roster.Load(), name, least, need)
+	}
 	return c.chooseCertificate(s, name, least)
 }
 
@@ -279,6 +286,18 @@ type showing struct {
 	answered int  // nodes that responded
 	holders  int  // those that showed a valid certificate
 	enough   bool // so many agreed that the others were not awaited
+
+	admitted, refused []knownkeysets.Claim // each node's newest certificate, by what the records say of it
+}
+
+// note keeps a claim whose certificate is valid by itself. fault is the result of vet.
+func (s *showing) note(claim knownkeysets.Claim, fault error) {
+	switch {
+	case fault == nil:
+		s.admitted = append(s.admitted, claim)
+	case isConflict(fault):
+		s.refused = append(s.refused, claim)
+	}
 }
 
 // doubtsList reports whether nodes failed in a way that another node list could explain.
@@ -305,6 +324,9 @@ func (c *Client) collectCertificates(ctx context.Context, r *roster, name string
 		var first *protocol.Certificate // the format puts the node's newest certificate first
 		certs = slices.DeleteFunc(certs, func(cert *protocol.Certificate) bool { return cert.Name != name })
 		faults := c.vetAll(certs, vetted)
+		if len(certs) > 0 {
+			s.note(knownkeysets.Claim{Node: [32]byte(r.members[r.listed[node-1]-1].Key), Cert: certs[0]}, faults[0])
+		}
 		for i, cert := range certs {
 			if faults[i] != nil {
 				return false, faults[i]
@@ -427,7 +449,8 @@ func (c *Client) askAllFor(ctx context.Context, grace time.Duration, places []in
 			if enough {
 				return results
 			}
-			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) { // the silent node may be the one that was replaced
+			// A silent node may be the one that was replaced, and must not hold up a keyset that was created again.
+			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || isConflict(e.err) {
 				if need--; need == 0 {
 					timer := time.NewTimer(grace)
 					defer timer.Stop()

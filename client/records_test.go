@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/tae/tae/dprf"
@@ -120,6 +121,94 @@ func TestGameIdleProcessKeepsTheRecord(t *testing.T) {
 		if idle.certs.has(next) != game.follows || (recorded == 2) != game.follows || err != nil {
 			t.Errorf("%s: the record has t = %d, %v; not adopted: %v", name, recorded, err, idle.certs.whyNotAdopted("orders"))
 		}
+	}
+}
+
+// recreate makes the nodes in by show a keyset with this ID. The others show what they did.
+func (s *stage) recreate(id byte, by, members string, threshold int) {
+	cert := s.show("", members, threshold)
+	cert.Keyset = protocol.KeysetID{id}
+	for i, member := range members {
+		cert.Signatures[i] = cert.Sign(stageKey(member))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, node := range by {
+		s.certs[node] = []*protocol.Certificate{cert}
+	}
+}
+
+// A client has used keyset 1, which needs 3 of nodes 1 to 4 or of nodes 1 to 6. Others then
+// offer keyset 2 under its name: one that honest members signed and deleted long ago, or their
+// own. Each succeeds in the control, which has lost its records, or once the rule is met.
+func TestGameRecreatedKeyset(t *testing.T) {
+	for name, game := range map[string]struct {
+		recorded    string // the members of keyset 1
+		loyal       string // those that still serve it
+		by, members string // of keyset 2
+		t           int
+		accepted    bool
+	}{
+		"created again":           {"1234", "", "1234", "1234", 3, true},
+		"with a higher t":         {"1234", "", "1234", "1234", 4, true},
+		"one member lags":         {"1234", "4", "123", "123456", 3, true},
+		"replayed by t-1 members": {"1234", "", "12", "123456", 3, false},
+		"helped by strangers":     {"1234", "", "1256", "123456", 3, false},
+		"signed by t-1 members":   {"1234", "", "123456", "1256", 3, false},
+		"with a lower t":          {"1234", "", "123456", "123456", 2, false},
+		"the former is served":    {"123456", "456", "123", "123", 3, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t, "123456", "min_threshold: 3\nfollow: false")
+			s.open().remember(s.show(game.loyal, game.recorded, 3))
+			s.recreate(2, game.by, game.members, game.t)
+			var log bytes.Buffer
+			accepts := func() bool {
+				cert, err := s.open(WithLogger(slog.New(slog.NewTextHandler(&log, nil)))).askCertificate(t.Context(), "orders")
+				return err == nil && cert.Keyset == protocol.KeysetID{2}
+			}
+			for range 2 {
+				if got := accepts(); got != game.accepted {
+					t.Fatalf("accepted: got %v, want %v", got, game.accepted)
+				}
+			}
+			if said := strings.Count(log.String(), "created again"); (said == 1) != game.accepted || said > 1 {
+				t.Errorf("log: %s", &log)
+			}
+			s.check(os.Remove(s.path("client.yaml.keysets")))
+			s.recreate(2, game.loyal, game.members, game.t)
+			if !accepts() {
+				t.Error("the control refuses keyset 2")
+			}
+		})
+	}
+}
+
+func TestRecreatedKeysetAndRunningClients(t *testing.T) {
+	s := newStage(t, "123", "")
+	s.show("123", "123", 2)
+	running := s.open()
+	former, err := running.askCertificate(t.Context(), "orders")
+	s.check(err)
+	running.remember(former)
+	s.recreate(2, "123", "123", 2)
+	if _, err := running.askCertificate(t.Context(), "orders"); !isConflict(err) {
+		t.Errorf("a client that holds the former keyset: got %v, want a conflict", err)
+	}
+
+	var group sync.WaitGroup
+	for _, c := range []*Client{s.open(), s.open()} {
+		for range 4 {
+			group.Go(func() {
+				if cert, err := c.certificate(t.Context(), "orders"); err != nil || cert.Keyset == former.Keyset {
+					t.Errorf("concurrent first use: %v", err)
+				}
+			})
+		}
+	}
+	group.Wait()
+	if !s.open().outdated(former) {
+		t.Error("the records still admit the former keyset")
 	}
 }
 

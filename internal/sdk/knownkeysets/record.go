@@ -58,7 +58,8 @@ func (e *ConflictError) Error() string {
 func (r record) conflict(cert *protocol.Certificate, anyThreshold bool) string {
 	switch {
 	case cert.Keyset != r.id:
-		return fmt.Sprintf("has the ID %v, but this client has used %v under that name", cert.Keyset, r.id)
+		return fmt.Sprintf("has the ID %v, but this client has used %v under that name, and accepts another only "+
+			"at its start, if %d of the same members serve it and it needs no fewer", cert.Keyset, r.id, r.t)
 	case anyThreshold || cert.T >= r.t:
 		return ""
 	case !r.precedes(cert): // honest members signed it once, but its shares may have been kept

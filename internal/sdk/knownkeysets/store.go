@@ -38,12 +38,14 @@ type Store struct {
 	obsolete [32]byte    // the base that the file had when base was set
 	stored   contents    // as last read or written
 	seen     fs.FileInfo // of stored; nil if there is no file
+
+	unwritten map[string]renewal // by name; see Renew
 }
 
 // Open reads the records of a client whose cluster file has nodes with these keys. A damaged
 // file is an error that matches config.ErrConfig.
 func Open(configFile string, nodes [][32]byte) (*Store, error) {
-	s := &Store{configFile: configFile}
+	s := &Store{configFile: configFile, unwritten: map[string]renewal{}}
 	s.SetNodes(nodes)
 	if _, err := s.current(); err != nil {
 		return nil, err
@@ -72,6 +74,16 @@ func (s *Store) current() (map[string]record, error) {
 		return nil, nil
 	}
 	return s.stored.records, nil
+}
+
+// lookup returns the record that applies to a name. The caller holds mu.
+func (s *Store) lookup(name string) (r record, known bool, err error) {
+	records, err := s.current()
+	r, known = records[name]
+	if renewed, ok := s.unwritten[name]; ok && known && renewed.former == r.id {
+		return renewed.record, true, nil
+	}
+	return r, known, err
 }
 
 func (s *Store) read() error {
@@ -106,8 +118,7 @@ func (s *Store) Admit(cert *protocol.Certificate, anyThreshold bool) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	records, err := s.current()
-	r, known := records[cert.Name]
+	r, known, err := s.lookup(cert.Name)
 	if !known {
 		return err
 	}
@@ -192,22 +203,29 @@ func (s *Store) store(certs []*protocol.Certificate) error {
 	return nil
 }
 
-// with returns the records after adding certs, or nil if the file needs no change.
+// with returns the records after the renewals and after adding certs, or nil if the file needs no change.
 func (s *Store) with(certs []*protocol.Certificate) (next map[string]record, err error) {
 	records, err := s.current()
 	if err != nil || s.seen != nil && s.stored.base != s.base && s.stored.base != s.obsolete {
 		return nil, err // without an error: another process has a later cluster file than this one
 	}
-	for _, cert := range certs {
-		if r, known := records[cert.Name]; known && (r.describes(cert) || !r.precedes(cert)) {
-			continue
-		}
+	set := func(name string, r record) {
 		if next == nil {
 			next = make(map[string]record, len(records)+1)
 			maps.Copy(next, records)
 			records = next
 		}
-		next[cert.Name] = recordOf(cert)
+		next[name] = r
+	}
+	for name, renewed := range s.unwritten {
+		if r, known := records[name]; known && r.id == renewed.former {
+			set(name, renewed.record)
+		}
+	}
+	for _, cert := range certs {
+		if r, known := records[cert.Name]; !known || !r.describes(cert) && r.precedes(cert) {
+			set(cert.Name, recordOf(cert))
+		}
 	}
 	return next, nil
 }

@@ -160,6 +160,23 @@ func TestOtherNodesClearRecords(t *testing.T) {
 	}
 }
 
+func TestRenewalOutlastsFailedWrites(t *testing.T) {
+	file, former := configFile(t), cert("orders", 1, 1, 2, "123")
+	s := must(Open(file, keys("123")))
+	check(t, s.Remember(former))
+	check(t, os.Remove(file)) // without its lock, nothing is written
+	for _, id := range []byte{2, 3} {
+		next := cert("orders", id, 1, 2, "123")
+		got, err := s.Renew("orders", []Claim{{keys("1")[0], next}, {keys("2")[0], next}})
+		if got != next || err == nil || s.Admit(next, false) != nil || s.Admit(former, false) == nil {
+			t.Fatalf("keyset %d: got %v, %v; want it admitted in place of the former, and an error", id, got, err)
+		}
+	}
+	check(t, os.WriteFile(file, nil, 0o600))
+	check(t, s.Remember(cert("logs", 4, 1, 2, "123")))
+	check(t, must(Open(file, keys("123"))).Admit(cert("orders", 3, 1, 2, "123"), false))
+}
+
 func FuzzRecords(f *testing.F) {
 	f.Add(must(os.ReadFile("testdata/v1.keysets")))
 	f.Fuzz(func(t *testing.T, b []byte) {
