@@ -1,6 +1,7 @@
 package dprf
 
 import (
+	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/sha256"
 	"encoding/binary"
@@ -58,6 +59,8 @@ type evalKey struct {
 	slots     []firsts                   // of PurposeSlot, for slots 1 and up
 	rot       [RotMasks]firsts           // of PurposeRot
 	ring      firsts                     // of PurposeRing
+
+	sum, slotsSum uint64 // see Intact
 }
 
 // firsts are the encrypted first blocks of both halves of a mask. The CBC-MACs continue
@@ -86,6 +89,7 @@ func NewShare(layout *Layout, node int, keys []secret.Bytes) (*Share, error) {
 		if err := s.keys[i].expand(k); err != nil {
 			return nil, err
 		}
+		s.keys[i].sum = s.keys[i].checksum(held[i])
 	}
 	if err := s.deriveComputeSeeds(keys); err != nil {
 		return nil, err
@@ -110,23 +114,24 @@ func (e *evalKey) expand(k secret.Bytes) error {
 	if e.tag, err = derive(labelTag); err != nil {
 		return err
 	}
-	e.dec = e.firsts(PurposeDec, 0)
-	e.ring = e.firsts(PurposeRing, 0)
+	mask, tag := e.mask.Cipher(), e.tag.Cipher()
+	e.dec = firstsOf(mask, PurposeDec, 0)
+	e.ring = firstsOf(mask, PurposeRing, 0)
 	for i := range e.rot {
-		e.rot[i] = e.firsts(PurposeRot, uint16(i))
+		e.rot[i] = firstsOf(mask, PurposeRot, uint16(i))
 	}
 	for mode := range e.tags {
 		first := firstBlock(byte(mode), 0, 0)
-		e.tag.Encrypt(&e.tags[mode], &first)
+		tag.Encrypt(e.tags[mode][:], first[:])
 	}
 	return nil
 }
 
-// firsts encrypts the first blocks of both halves of a mask.
-func (e *evalKey) firsts(p Purpose, slot uint16) (f firsts) {
+// firstsOf encrypts the first blocks of both halves of a mask.
+func firstsOf(mask cipher.Block, p Purpose, slot uint16) (f firsts) {
 	for counter := range f {
 		first := firstBlock(byte(p), slot, uint32(counter))
-		e.mask.Encrypt(&f[counter], &first)
+		mask.Encrypt(f[counter][:], first[:])
 	}
 	return f
 }
@@ -139,9 +144,11 @@ func (s *Share) WithSlots(n int) *Share {
 	for i := range w.keys {
 		k := &w.keys[i]
 		k.slots = make([]firsts, n)
+		mask := k.mask.Cipher()
 		for slot := range k.slots {
-			k.slots[slot] = k.firsts(PurposeSlot, uint16(slot+1))
+			k.slots[slot] = firstsOf(mask, PurposeSlot, uint16(slot+1))
 		}
+		k.slotsSum = sumOf(k.slots)
 	}
 	return &w
 }

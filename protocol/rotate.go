@@ -162,5 +162,7 @@ func (s *Server) rotate(caller Caller, from, to *Epoch, t *target, keys []int, r
 		w.setCodes(answer[2+first:][:n])
 		s.audit.addChunk(w, n, r.count)
 	})
-	return answer, nil
+	slots := t.mode == ModeLayered
+	verifying := from.Share.Layout().HeldBy(s.node) // all of them have verified tags
+	return release(answer, from.Share.Intact(verifying, slots) && to.Share.Intact(keys, slots))
 }

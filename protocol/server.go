@@ -357,6 +357,19 @@ func (s *Server) encrypt(caller Caller, e *Epoch, t *target, keys []int, rest []
 			}
 		}
 	})
+	return release(answer, e.Share.Intact(keys, t.mode == ModeLayered))
+}
+
+// ErrCorruptKeys is the refusal of a node whose keys have changed in its memory. Do not modify it.
+var ErrCorruptKeys = &Refusal{Code: CodeNotServing, Text: "keys are corrupted in this node's memory; it encrypts and rotates nothing"}
+
+// release returns a response only if its keys were intact after it was computed. The client
+// cannot verify a TAE1 response, and would store objects that never decrypt.
+func release(answer []byte, intact bool) ([]byte, error) {
+	if !intact {
+		clear(answer)
+		return nil, ErrCorruptKeys
+	}
 	return answer, nil
 }
 

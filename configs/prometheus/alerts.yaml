@@ -78,6 +78,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a damaged or missing keyset file"
           remedy: tae-node keyset repair NAME on that node, and accept on the others.
+      - alert: TaeKeysCorrupted
+        expr: tae_keys_corrupted > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Keys have changed in the memory of {{ $labels.instance }}, which encrypts and rotates nothing"
+          remedy: Test that machine's memory, then restart the node.
       - alert: TaeThrottling
         expr: sum by (op) (rate(tae_throttled_total[5m])) > 1
         for: 10m

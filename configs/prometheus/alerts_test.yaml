@@ -215,3 +215,13 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeBackupProblem",severity="warn"}', value: 1}
           - {labels: '{alertname="TaeEpochRecalled",severity="warn"}', value: 1}
+  - name: keys are corrupted in memory
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae",instance="n1"}', values: 1x60}
+      - {series: 'tae_keys_corrupted{instance="n1"}', values: 0x55 1x5}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeKeysCorrupted",severity="page"}', value: 1}

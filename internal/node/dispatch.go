@@ -74,6 +74,7 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 		}
 	}
 	answer := n.backups.amend(r, r.op.Handle(ctx, r))
+	n.noteCorruption(answer)
 	r.noteUse(codeOf(answer) == protocol.CodeOK)
 	if r.op.Rule != nil && !r.authorized && codeOf(answer) == protocol.CodeOK {
 		return withhold(answer, protocol.CodeInternal, "the request was not authorized")
@@ -83,6 +84,9 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 
 // decide implements protocol.Gate with the rules of the table.
 func (n *Node) decide(caller protocol.Caller, keyset string, code protocol.Op, items int) *protocol.Refusal {
+	if items > 0 && n.stopped(code) { // the right was checked with no items
+		return protocol.ErrCorruptKeys
+	}
 	refusal := n.gate.Decide(caller, keyset, "", cmp.Or(n.operations[code], unknownOperation).Rule, items)
 	// With no items the server asks whether to show certificates. An object grant is enough for
 	// that, but only Request.authorizeObjects lets it serve an item.

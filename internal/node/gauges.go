@@ -23,6 +23,7 @@ var (
 	descEpochUse  = prometheus.NewDesc("tae_epoch_requests_total", "Requests under an epoch since this node started.", []string{"keyset", "epoch"}, nil)
 	descCeremony  = prometheus.NewDesc("tae_ceremony_state", "0 idle, 1 proposal awaiting approval, 2 key generation or resharing in progress, 3 failed, 4 repairing.", []string{"keyset"}, nil)
 	descDamaged   = prometheus.NewDesc("tae_keyset_files_damaged", "Damaged or missing keyset files on this node.", nil, nil)
+	descCorrupted = prometheus.NewDesc("tae_keys_corrupted", "1 if keys have changed in this node's memory, so that it encrypts and rotates nothing until it is restarted.", nil, nil)
 	descPeerUp    = prometheus.NewDesc("tae_peer_up", "1 if the peer responded to the last status probe.", []string{"peer"}, nil)
 	descPeerRTT   = prometheus.NewDesc("tae_peer_rtt_seconds", "Round-trip time of the last status probe.", []string{"peer"}, nil)
 	descPeerSkew  = prometheus.NewDesc("tae_peer_clock_skew_seconds", "Peer clock minus local clock, accurate to half the round-trip time; absent if the peer does not report it.", []string{"peer"}, nil)
@@ -38,7 +39,7 @@ var (
 )
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descDestructions, descDisabled,
+	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descDisabled,
 		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew} {
 		out <- d
 	}
@@ -80,6 +81,11 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 		gauge(descCeremony, state, name)
 	}
 	gauge(descDamaged, damaged)
+	corrupted := 0
+	if g.n.keysets.Corrupted() {
+		corrupted = 1
+	}
+	gauge(descCorrupted, corrupted)
 	collectRetirement(list, gauge)
 	collectAges(list, out)
 	for _, p := range g.n.monitor.watched() {

@@ -147,6 +147,9 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 		if !records && k.Kind == keystate.Active {
 			k.State = keystate.NotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
 		}
+		if n.keysets.Corrupted() && k.Kind == keystate.Active {
+			k.State = keystate.NotServed.Because(protocol.ErrCorruptKeys.Text)
+		}
 		if k.Disabled && k.Kind == keystate.Active {
 			k.State = keystate.Disabled.String()
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/protocol"
 )
 
 // Problems returns why this node is not ready. The list is empty if all its keysets are
@@ -32,6 +33,9 @@ func (n *Node) Problems() []admin.Problem {
 			problems = append(problems, admin.Problem{About: about, Reason: n.tooFew(k), Local: false})
 		}
 	}
+	if n.keysets.Corrupted() {
+		problems = append(problems, admin.Problem{About: "key memory", Reason: protocol.ErrCorruptKeys.Text + "; " + corruptionRemedy, Local: true})
+	}
 	if err := n.ledger.Err(); err != nil {
 		problems = append(problems, admin.Problem{About: "counts of decryptions", Reason: err.Error(), Local: true})
 	}
@@ -48,6 +52,8 @@ func (n *Node) tooFew(k keysets.Status) string {
 	var missing []string
 	if !n.auditor.records() {
 		missing = append(missing, "this node (cannot write its audit log)")
+	} else if n.keysets.Corrupted() {
+		missing = append(missing, "this node (keys corrupted in memory)")
 	}
 	peers, members := n.otherMembers(k)
 	for i, m := range members {
@@ -66,7 +72,7 @@ func (n *Node) tooFew(k keysets.Status) string {
 func (n *Node) reachable(k keysets.Status) int {
 	_, members := n.otherMembers(k)
 	count := members.Count(serving.Serves)
-	if k.Serving && k.Loaded && n.auditor.records() {
+	if k.Serving && k.Loaded && n.auditor.records() && !n.keysets.Corrupted() {
 		count++
 	}
 	return count

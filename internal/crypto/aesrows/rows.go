@@ -28,10 +28,11 @@ const (
 	lanes  = 8
 )
 
-// A Key is ready for use. It is immutable and safe for concurrent use.
+// A Key is ready for use. It holds one copy of the round keys, so that Checksum covers all that
+// is used. It is immutable and safe for concurrent use.
 type Key struct {
 	schedule [(rounds + 1) * BlockSize]byte // the assembly takes it from here; empty without it
-	block    cipher.Block
+	block    cipher.Block                   // nil with the assembly
 }
 
 // NewKey expands a key of KeySize bytes.
@@ -39,15 +40,16 @@ func NewKey(key []byte) (*Key, error) {
 	if len(key) != KeySize {
 		return nil, fmt.Errorf("aesrows: a key of %d bytes, want %d", len(key), KeySize)
 	}
+	if accelerated {
+		k := new(Key)
+		k.expand(key)
+		return k, nil
+	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return nil, err
 	}
-	k := &Key{block: block}
-	if accelerated {
-		k.expand(key)
-	}
-	return k, nil
+	return &Key{block: block}, nil
 }
 
 // expand computes the round keys (FIPS 197, 5.2).
@@ -69,8 +71,41 @@ func (k *Key) expand(key []byte) {
 	}
 }
 
-// Encrypt encrypts one block.
-func (k *Key) Encrypt(dst, src *[BlockSize]byte) { k.block.Encrypt(dst[:], src[:]) }
+// Cipher returns crypto/aes under the key, for single blocks. It may expand the key again.
+func (k *Key) Cipher() cipher.Block {
+	if !accelerated {
+		return k.block
+	}
+	block, err := aes.NewCipher(k.schedule[:KeySize]) // the first round keys are the key
+	if err != nil {
+		panic("internal error: " + err.Error())
+	}
+	return block
+}
+
+// Encrypt encrypts one block. Use Cipher for several.
+func (k *Key) Encrypt(dst, src *[BlockSize]byte) { k.Cipher().Encrypt(dst[:], src[:]) }
+
+// Checksum changes when the round keys are corrupted in memory. It is secret.
+func (k *Key) Checksum() (sum uint64) {
+	if !accelerated { // crypto/aes hides its round keys, but a known answer depends on all of them
+		var answer [BlockSize]byte
+		k.block.Encrypt(answer[:], answer[:])
+		return Sum(&answer)
+	}
+	for s := k.schedule[:]; len(s) >= 3*BlockSize; s = s[3*BlockSize:] { // 15 blocks, unrolled for speed
+		sum += Sum((*[BlockSize]byte)(s))
+		sum += Sum((*[BlockSize]byte)(s[BlockSize:]))
+		sum += Sum((*[BlockSize]byte)(s[2*BlockSize:]))
+	}
+	return sum
+}
+
+// Sum adds the two words of a block. A sum of words changes with any change of a single word,
+// and is cheap enough for every response, which a CRC of a large share is not.
+func Sum(b *[BlockSize]byte) uint64 {
+	return binary.LittleEndian.Uint64(b[:8]) + binary.LittleEndian.Uint64(b[8:])
+}
 
 // Format redacts under every verb.
 func (k *Key) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "key [redacted]") }
@@ -125,7 +160,7 @@ func (r *Rows) Flush() {
 	switch {
 	case r.n == 0:
 		return
-	case !accelerated || r.n == 1: // one alone takes longer in a run that it does not fill
+	case !accelerated:
 		for i := range r.n {
 			r.rows[i].run()
 		}

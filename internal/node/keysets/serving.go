@@ -1,11 +1,11 @@
 package keysets
 
 import (
+	"errors"
 	"fmt"
 
 	"go.uber.org/zap"
 
-	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -115,7 +115,10 @@ func (tb *table) liveEpochs(v lifecycle.View, before map[uint16]*protocol.Epoch)
 // loadShares prepares the attempt's keys for use.
 func (tb *table) loadShares(e *protocol.Epoch, a *keygen.Attempt) (err error) {
 	if e.Certificate.Suite == protocol.SuiteTAE1 {
-		e.Share, err = dprf.NewShare(a.Terms().Layout(), e.Node, a.Keys())
+		e.Share, err = a.Share()
+		if errors.Is(err, keygen.ErrKeyCheck) { // they matched when they were made or read
+			tb.corrupted.Store(true)
+		}
 		return err
 	}
 	e.TAE3 = &protocol.TAE3Epoch{NodeKey: tb.key}
@@ -124,6 +127,13 @@ func (tb *table) loadShares(e *protocol.Epoch, a *keygen.Attempt) (err error) {
 	}
 	return e.Certificate.Prepare()
 }
+
+// Corrupted reports whether keys have changed in this process's memory. That lasts until a
+// restart: reloading them would put them into the same memory.
+func (m *Manager) Corrupted() bool { return m.table.corrupted.Load() }
+
+// NoteCorruption makes Corrupted true, and reports whether that is new.
+func (m *Manager) NoteCorruption() (first bool) { return !m.table.corrupted.Swap(true) }
 
 // ownNames returns the names of the keysets whose keys this node has or should have.
 func (tb *table) ownNames() map[protocol.KeysetID]string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -32,6 +33,8 @@ type table struct {
 	damaged    map[keygen.ID]string // why a stored file cannot be used
 	polls      schedule             // has every keyset whose attempts were added or written since Run last looked
 	lastReread time.Time            // when unusable files were last read again
+
+	corrupted atomic.Bool // see Manager.Corrupted; needs no lock
 }
 
 func newTable(cfg Config) *table {

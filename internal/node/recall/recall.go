@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/internal/node/admin"
@@ -226,7 +225,7 @@ func (s *Set) prepare(r *recall, k *protocol.ServedKeyset) (err error) {
 func load(file *backupdir.Epoch, cert *protocol.Certificate, key ed25519.PrivateKey) (e *protocol.Epoch, err error) {
 	e = &protocol.Epoch{Certificate: cert, Encoded: cert.Append(nil), State: protocol.EpochRetired, Node: file.Attempt.Terms().Position(file.Signer)}
 	if cert.Suite == protocol.SuiteTAE1 {
-		e.Share, err = dprf.NewShare(cert.Layout(), e.Node, file.Attempt.Keys())
+		e.Share, err = file.Attempt.Share()
 		return e, err
 	}
 	e.TAE3 = &protocol.TAE3Epoch{NodeKey: key}
