@@ -347,6 +347,8 @@ func (e *Encryption) Round(q dprf.Set, detail bool) (*EncryptRound, error) {
 type EncryptRound struct {
 	round
 	e *Encryption
+
+	sample *Sample // set if the round repeats one
 }
 
 func (e *Encryption) target(op Op, q dprf.Set, detail bool) target {

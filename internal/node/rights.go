@@ -4,12 +4,30 @@ import (
 	"context"
 
 	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 )
 
 // rightsOperations tell a client its own rights, so that it counts no node as a spare that would refuse it.
 func (n *Node) rightsOperations() []Operation {
-	return []Operation{{Code: rights.Op, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.serveRights}}
+	return []Operation{
+		{Code: rights.Op, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.serveRights},
+		{Code: rights.OpDailyLimit, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.serveDailyLimit},
+	}
+}
+
+// serveDailyLimit refuses where an encryption would be denied, so that no spot check is sent:
+// it would show as a denial in the audit log, or as use of a disabled keyset.
+func (n *Node) serveDailyLimit(_ context.Context, r *Request) []byte {
+	if len(r.Body()) != len(protocol.KeysetID{}) {
+		return peer.Refusal(protocol.CodeMalformed, "malformed request for a daily limit")
+	}
+	keyset := protocol.KeysetID(r.Body())
+	allowed, limited := n.gate.EncryptsDaily(r.From, r.Server.KeysetName(keyset))
+	if !allowed || r.Server.Keyset(keyset) == nil || n.keeper.Disabled(keyset) {
+		return peer.Refusal(protocol.CodeDenied, "this client cannot encrypt under keyset %v here", keyset)
+	}
+	return rights.DailyLimitAnswer(limited)
 }
 
 func (n *Node) serveRights(_ context.Context, r *Request) []byte {

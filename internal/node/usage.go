@@ -82,6 +82,8 @@ func (r *Request) noteUse(served bool) {
 		kind = usage.Decrypted
 	case s.Op == protocol.OpDecrypt:
 		kind = usage.Refused
+	case s.Op == protocol.OpEncrypt && served && protocol.IsProbe(r.Bytes):
+		// It yields no object, so the client must not become a writer, which would hold back erasure.
 	case s.Op == protocol.OpEncrypt && served:
 		kind = usage.Encrypted
 	case s.Op == protocol.OpEncrypt: // an outdated certificate is no sign of an object

@@ -89,6 +89,14 @@ func (g *Gate) Rights(caller protocol.Caller, keyset string) (names []string) {
 	return names
 }
 
+// EncryptsDaily reports whether a client may encrypt under a keyset now, and whether it has a
+// daily limit for that.
+func (g *Gate) EncryptsDaily(caller protocol.Caller, keyset string) (allowed, limited bool) {
+	rules := g.rules.Load()
+	r := config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now)
+	return Encrypt.Right(r, ""), Encrypt.Limit(r).PerDay > 0
+}
+
 // Decide checks a right and counts items against its limit.
 // It denies everything that the policy does not list,
 // and everything to members, since nodes are not clients.
