@@ -55,6 +55,7 @@ type options struct {
 	evidence  func(Evidence)
 	receipts  func(NodeReceipt)
 	ungrouped bool
+	checks    Checks
 
 	postQuantum  bool            // see WithPostQuantumRequired
 	minThreshold int             // 0: that of the node list
@@ -109,7 +110,7 @@ func WithMinThreshold(t int) Option { return func(o *options) { o.minThreshold =
 func WithoutFollowing() Option { return func(o *options) { o.pinned = true } }
 
 // WithLogger logs invalid responses, disputes between nodes and changes of the node list.
-// Without it, only warnings about the node list, the keyset records and a stream's epoch are
+// Without it, only warnings about these, the keyset records and a stream's epoch are
 // logged, to slog.Default. Nothing secret is ever logged.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
 
@@ -161,6 +162,8 @@ type Client struct {
 	log        *slog.Logger
 	receipts   *receipts // nil without WithReceipts
 	short      shortSupport
+	spot       spotChecks
+	findings   *findings       // shared with the clients that Reload returns
 	life       context.Context // ends with Close
 	endLife    context.CancelFunc
 	// behind is the certificate of which some node did not answer a rotation; see rotateKeys.
@@ -208,6 +211,10 @@ func resolve(opts []Option) (*options, error) {
 	if o.timeout <= 0 {
 		o.timeout = config.DefaultTimeout
 	}
+	o.checks = cmp.Or(o.checks, ChecksAuto)
+	if err := config.CheckEncryptionChecks(string(o.checks)); err != nil {
+		return nil, fmt.Errorf("client: WithEncryptionChecks: %w", err)
+	}
 	if len(o.members) == 0 || len(o.members) > 64 {
 		return nil, fmt.Errorf("client: %d members given, a cluster has 1 to 64", len(o.members))
 	}
@@ -226,7 +233,9 @@ func resolve(opts []Option) (*options, error) {
 func newClient(o *options, previous *Client) (_ *Client, err error) {
 	c := &Client{opts: *o, self: protocol.ClientKey(o.key.Public().(ed25519.PublicKey)), keyHash: protocol.HashPrivateKey(o.key),
 		transport: o.transport, log: cmp.Or(o.logger, slog.New(slog.DiscardHandler)), groups: map[groupKey]*grouper{}}
-	*inner.Of(c) = inner.Client{WithMembers: c.withMembers, Denied: c.denied, Repair: c.repairObject}
+	*inner.Of(c) = inner.Client{WithMembers: c.withMembers, Denied: c.denied, Repair: c.repairObject, Probe: c.probe, Checks: c.checkCounts}
+	c.spot.init(c)
+	c.findings = newFindings()
 	c.certs = newCertCache(&c.roster)
 	configured := listOf(o.members)
 	if o.cluster != nil {
@@ -237,6 +246,7 @@ func newClient(o *options, previous *Client) (_ *Client, err error) {
 	if previous != nil {
 		c.certs.inherit(previous.certs) // first, so that the roster has all their members
 		before = previous.roster.Load()
+		c.findings = previous.findings
 	}
 	switch {
 	case o.pinned || o.transport != nil:
@@ -263,7 +273,7 @@ func newClient(o *options, previous *Client) (_ *Client, err error) {
 	}
 	if c.transport == nil {
 		if err := c.connect(configured); err != nil {
-			return nil, errors.Join(err, c.Close())
+			return nil, errors.Join(err, c.close())
 		}
 	}
 	return c, nil
@@ -298,6 +308,7 @@ func (o *options) readFile() error {
 	if o.minThreshold == 0 {
 		o.minThreshold = f.MinThreshold
 	}
+	o.checks = cmp.Or(o.checks, Checks(f.EncryptionChecks))
 	o.quic = o.quic || f.QUIC
 	o.postQuantum = o.postQuantum || f.RequirePostQuantum
 	o.pinned = o.pinned || !f.Follows()
@@ -325,9 +336,17 @@ func (c *Client) connect(configured *nodelist.List) error {
 }
 
 // Close closes the connections; operations under way fail, and later ones return
-// ErrClosed. With WithReceipts it first asks for the receipts that are still missing, for
-// 5 s at most.
+// ErrClosed. It first makes the last spot checks (see Checks) and then, with WithReceipts, asks
+// for the receipts that are still missing, each for 5 s at most.
+//
+// An error that matches ErrDispute means that a spot check has failed, now or earlier: objects
+// that this client returned may never decrypt. Later calls return it again.
 func (c *Client) Close() error {
+	err := c.close()
+	return errors.Join(c.spoiled(), err)
+}
+
+func (c *Client) close() error {
 	c.mu.Lock()
 	done := c.done
 	c.done = true
@@ -336,6 +355,7 @@ func (c *Client) Close() error {
 		return nil
 	}
 	c.endLife()
+	c.spot.close() // before the receipts, which cover its requests
 	if c.receipts != nil {
 		c.receipts.close()
 	}
@@ -398,7 +418,7 @@ func (c *Client) accuse(node int, err error) {
 		return
 	}
 	name := c.name(node)
-	c.log.Warn("invalid response from a node", "node", name, "reason", l.Reason, "evidence", l.Evidence != nil)
+	c.alarm("invalid response from a node", "node", name, "reason", l.Reason, "evidence", l.Evidence != nil)
 	if l.Evidence != nil && c.opts.evidence != nil && !description.Is(l.Evidence.Certificate()) {
 		c.opts.evidence(Evidence{Node: name, Reason: l.Reason, Bundle: l.Evidence.Append(nil)})
 	}

@@ -31,3 +31,6 @@ func (k *Keyset) UnprovenReaderAt(ctx context.Context, object, aad []byte) (*Rea
 func (r *Reader) Body() io.Reader { return r.src }
 
 var _ io.ReaderAt = (*ReaderAt)(nil)
+
+// SeedSpotChecks replaces the random choice of items. Call it before the first encryption.
+func (c *Client) SeedSpotChecks(pick func(n int) int) { c.spot.pick = pick }

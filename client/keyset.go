@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -23,7 +22,9 @@ type Keyset struct {
 
 // Keyset returns a handle for the keyset with this name. It contacts no node: whether the
 // keyset exists shows at the first operation.
-func (c *Client) Keyset(name string) *Keyset { return &Keyset{c: c, name: name} }
+func (c *Client) Keyset(name string) *Keyset {
+	return &Keyset{c: c, name: name, crossChecked: c.opts.checks == ChecksFull}
+}
 
 // CrossChecked returns a handle whose encryptions compare the answers of 2t-1 nodes, key
 // by key. Up to t-1 lying nodes then cannot make an object that does not decrypt: where
@@ -215,7 +216,7 @@ func (k *Keyset) chunks(ctx context.Context, cert *protocol.Certificate, items [
 // they are no larger than chunksInFlight of the largest. A cross-check gets no further ones: it
 // waits only crossCheckWait for a node whose responses queue on a slow line.
 func (k *Keyset) chunksAtOnce(cert *protocol.Certificate, size int) int {
-	if cert.Suite == protocol.SuiteTAE3 || k.crossChecked || k.c.health.distance() < far {
+	if cert.Suite == protocol.SuiteTAE3 || k.crossChecks(cert) || k.c.health.distance() < far {
 		return chunksInFlight
 	}
 	return min(farChunks, chunksInFlight*max(1, maxMessage/(size*k.itemSize(cert))))
@@ -235,7 +236,7 @@ func (k *Keyset) chunkSize(cert *protocol.Certificate) int {
 func (k *Keyset) itemSize(cert *protocol.Certificate) int {
 	p := cert.Params()
 	perItem := dprf.IDSize + dprf.TagSize*p.Keys()
-	if k.crossChecked {
+	if k.crossChecks(cert) {
 		perItem = max(perItem, (dprf.MaskSize+dprf.TagSize)*p.Held())
 	}
 	return perItem
@@ -292,43 +293,10 @@ func (k *Keyset) encryptChunk(ctx context.Context, cert *protocol.Certificate, i
 
 // runEncrypt asks quorums until the headers of the objects can be made.
 func (k *Keyset) runEncrypt(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption) error {
-	p, pace := cert.Params(), paceOf(cert.Suite, protocol.OpEncrypt, e.Weight())
 	if cert.Suite == protocol.SuiteTAE3 { // every answer is verified, so there is nothing to cross-check
 		start := func(q dprf.Set) (*protocol.VerifiedEncryptRound, error) { return e.VerifiedRound(q) }
-		_, err := newOperation(k.c, cert, pace, p.T, start, (*protocol.VerifiedEncryptRound).Request).run(ctx)
+		_, err := newOperation(k.c, cert, paceOf(cert.Suite, protocol.OpEncrypt, e.Weight()), cert.T, start, (*protocol.VerifiedEncryptRound).Request).run(ctx)
 		return err
 	}
-	size := p.T
-	if k.crossChecked {
-		if err := inner.CanCrossCheck(k.name, cert.Suite.String(), p.T, p.N); err != nil {
-			return fmt.Errorf("client: %w", err)
-		}
-		size = 2*p.T - 1
-	}
-	start := func(q dprf.Set) (*protocol.EncryptRound, error) { return e.Round(q, k.crossChecked) }
-	o := newOperation(k.c, cert, pace, size, start, (*protocol.EncryptRound).Request)
-	defer o.release()
-	r, err := o.run(ctx)
-	if err != nil {
-		return err
-	}
-	return k.c.dispute(cert, r.Finish())
-}
-
-// dispute turns a dispute of the protocol into a *DisputeError, which has the names of
-// the nodes. It returns other errors as they are.
-func (c *Client) dispute(cert *protocol.Certificate, err error) error {
-	if err == nil {
-		return nil
-	}
-	var d *protocol.DisputeError
-	if !errors.As(err, &d) {
-		return err
-	}
-	e := &DisputeError{Detail: d}
-	for _, node := range d.Liars().Nodes() {
-		e.Liars = append(e.Liars, c.name(c.places(cert)[node-1]))
-	}
-	c.log.Warn("nodes gave different values", "liars", e.Liars, "detail", d.Error())
-	return e
+	return k.encrypt1(ctx, cert, e)
 }

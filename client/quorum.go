@@ -25,7 +25,7 @@ type round interface {
 	Done() bool
 }
 
-// extender is a round of TAE3, where an answer does not depend on which other nodes are
+// extender is a round of TAE3, or an openRound, where an answer does not depend on which other nodes are
 // asked. When a node fails or is slow, the round is extended by another one.
 type extender interface {
 	Extend(q dprf.Set)
@@ -177,6 +177,14 @@ func (o *operation[R]) abandon(ctx context.Context, why error) error {
 	return o.fail(ctx)
 }
 
+// leaveOut keeps the operation from asking these nodes. Call it before run.
+func (o *operation[R]) leaveOut(nodes dprf.Set, why error) {
+	o.failed |= nodes
+	for _, node := range nodes.Nodes() {
+		o.record(node, why)
+	}
+}
+
 // launch starts a round with nodes that have not failed and are not in avoid. An extender
 // is extended by one node instead.
 func (o *operation[R]) launch(ctx context.Context, avoid dprf.Set) error {
@@ -197,7 +205,7 @@ func (o *operation[R]) launch(ctx context.Context, avoid dprf.Set) error {
 		return err
 	}
 	o.rounds = append(o.rounds, r)
-	o.ask(ctx, len(o.rounds)-1, q)
+	o.ask(ctx, len(o.rounds)-1, r.Quorum()) // which is more than q in an openRound
 	return nil
 }
 

@@ -121,7 +121,8 @@ func TestGameReencryptByzantineNode(t *testing.T) {
 				}
 			})
 			s := storeOf(string(object))
-			if _, err := rotateAll(t, d.client(), s, client.RotateOptions{NoVerify: noVerify, Reencrypt: &client.Reencryption{}}); err != nil {
+			k := d.open(silent, client.WithEncryptionChecks(client.ChecksNone)).Keyset("default") // a spot check would hide the difference
+			if _, err := rotateAll(t, k, s, client.RotateOptions{NoVerify: noVerify, Reencrypt: &client.Reencryption{}}); err != nil {
 				t.Fatal(err)
 			}
 			_, err := decryptRing(t, d.client(), s.Get("o"), nil)

@@ -16,8 +16,8 @@ import (
 const fileInterval = time.Second
 
 // Reload reads the configuration, cluster and key files again. If the key and the settings
-// are unchanged, it returns c. Otherwise it returns a new client that inherits c's nodes and
-// certificates; c keeps working, and the caller closes it once its operations have ended.
+// are unchanged, it returns c. Otherwise it returns a new client that inherits c's nodes,
+// certificates and disagreements; c keeps working, and the caller closes it once its operations have ended.
 //
 // It fails if a file is invalid, or if a node that responds to c does not respond to the new
 // client, for example because its operator has not added the new key. It is safe for
@@ -40,7 +40,8 @@ func (c *Client) Reload(ctx context.Context) (*Client, error) {
 		}
 	}
 	if o.key.Equal(old.key) && o.timeout == old.timeout && o.minThreshold == old.minThreshold && o.quic == old.quic &&
-		o.postQuantum == old.postQuantum && o.pinned == old.pinned && o.keyset == old.keyset && o.clusterFile == old.clusterFile {
+		o.postQuantum == old.postQuantum && o.pinned == old.pinned && o.keyset == old.keyset && o.clusterFile == old.clusterFile &&
+		o.checks == old.checks {
 		return c, nil
 	}
 	next, err := newClient(o, c)
@@ -48,7 +49,7 @@ func (c *Client) Reload(ctx context.Context) (*Client, error) {
 		return nil, err
 	}
 	if err := next.canReplace(ctx, c); err != nil {
-		return nil, errors.Join(err, next.Close())
+		return nil, errors.Join(err, next.close())
 	}
 	return next, nil
 }

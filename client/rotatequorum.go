@@ -149,8 +149,9 @@ func (k *Keyset) comparedTokens(ctx context.Context, to *protocol.Certificate, r
 		named |= r.Liars
 	}
 	for _, node := range named.Nodes() {
-		k.c.log.Warn("ignored an invalid response to a rotation", "node", k.c.name(k.c.places(to)[node-1]))
+		k.c.alarm("ignored an invalid response to a rotation", "node", k.c.name(k.c.places(to)[node-1]))
 	}
+	k.c.findings.judge(to, verdict{excluded: named})
 	return made, nil
 }
 

@@ -183,16 +183,22 @@ func (k *Keyset) inDetail(ctx context.Context, cert *protocol.Certificate, heade
 		return false, r.Add(node, answer)
 	})
 	dispute := k.c.dispute(cert, asError(r.Compare()))
+	recovered := false
 	for j, i := range which {
 		switch {
 		case r.Recombine(j, func(o protocol.Opened) bool { return try.one(i, o) }):
-			// The object is good, so the answer of some node was wrong.
-			k.c.log.Warn("a node sent an invalid decryption response", "dispute", dispute)
+			// The object is good, so the answer of some node was wrong, unless that node
+			// had no decryption of a lattice object left.
+			recovered = recovered || headers[i].Mode != protocol.ModeLattice
 		case r.Spent(j) && r.Served(j).Size() < cert.T:
 			errs[i] = ErrSpent
 		default:
 			errs[i] = notOpened(ctx, cert, r.Served(j).Size(), results, dispute)
+			errs[i] = k.c.withFaultyNodeHint(cert, errs[i])
 		}
+	}
+	if recovered && dispute == nil { // a dispute has been reported already
+		k.c.alarm("a node sent an invalid decryption response", "keyset", k.name, "epoch", cert.Epoch)
 	}
 }
 
@@ -271,7 +277,7 @@ func (k *Keyset) unmaskVerified(ctx context.Context, cert *protocol.Certificate,
 // decryption would count twice at the others.
 func (k *Keyset) wrong(cert *protocol.Certificate, nodes dprf.Set) {
 	for _, node := range nodes.Nodes() {
-		k.c.log.Warn("a node sent an invalid decryption response", "node", k.c.name(k.c.places(cert)[node-1]))
+		k.c.alarm("a node sent an invalid decryption response", "node", k.c.name(k.c.places(cert)[node-1]))
 	}
 	k.failed(cert, nodes)
 }

@@ -28,6 +28,7 @@ import (
 //
 //   - no decryption returns another plaintext, and nothing that was altered decrypts;
 //   - every node has at most one active epoch of a keyset;
+//   - honest nodes never seem to disagree;
 //   - every error says of what kind it is;
 //   - operations succeed while enough nodes are there to serve them, where the scenario
 //     says so;
@@ -52,6 +53,8 @@ type scenario struct {
 	liars int           // nodes that lie to clients, at most t-1
 	sure  bool          // operations must succeed all the same
 	spare bool          // there is one node more, no member at first
+
+	checks client.Checks // "": the default
 
 	epochs uint16 // live before the faults begin, if more than one
 }
@@ -234,7 +237,7 @@ func play(t *testing.T, s *scenario, seed uint64) *tally {
 	}
 	w := &world{tally: newTally(), t: t, s: s, c: taetest.NewCluster(t, s.nodes(), s.t, opts...), r: rand.New(rand.NewPCG(seed, 1)),
 		store: &client.MemoryStore{}, plain: map[string]string{}, ailing: map[int]bool{}, ill: map[int]bool{}, bare: map[int]bool{}}
-	w.cl = w.c.Client("app")
+	w.cl = w.c.Client("app", client.WithEncryptionChecks(s.checks))
 	w.work(true) // without faults everything succeeds
 	for epoch := uint16(2); epoch <= s.epochs; epoch++ {
 		time.Sleep(time.Second)
@@ -266,6 +269,7 @@ func play(t *testing.T, s *scenario, seed uint64) *tally {
 	group.Wait()
 	w.heal()
 	w.judge()
+	w.judgeChecks()
 	return w.tally
 }
 

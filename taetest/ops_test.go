@@ -125,7 +125,8 @@ func TestMetricsOfACluster(t *testing.T) {
 		get := opsOf(t, c, 1)
 		k := c.Client("app").Keyset("default")
 		c.Stop(3) // so that node 1 is asked
-		for range 3 {
+		// The third request is the spot check of the second.
+		for range 2 {
 			if _, err := k.Encrypt(t.Context(), []byte("m"), nil); err != nil {
 				t.Fatal(err)
 			}

@@ -200,7 +200,8 @@ func TestUsageAcrossMembers(t *testing.T) {
 				encrypted, in, out = encrypted+e.Encrypted.Items, in+e.RotatedIn.Items, out+e.RotatedOut.Items
 			}
 		}
-		if encrypted != 2 || in != 6 || out != 6 || len(u.Reports) != 1 || !slices.Equal(u.Unaccounted, []string{"billing"}) {
+		// A client's first encryption goes to all three members.
+		if encrypted != 3 || in != 6 || out != 6 || len(u.Reports) != 1 || !slices.Equal(u.Unaccounted, []string{"billing"}) {
 			c.t.Errorf("%+v", u)
 		}
 	})

@@ -300,8 +300,19 @@ type Client struct {
 	Follow *bool `yaml:"follow,omitempty"`
 	// Keyset is the keyset that commands use without --keyset.
 	Keyset string `yaml:"keyset,omitempty"`
+	// EncryptionChecks is a level of client.Checks. The default is auto.
+	EncryptionChecks string `yaml:"encryption_checks,omitempty"`
 
 	from origins
+}
+
+// CheckEncryptionChecks returns an error unless level is a value of Client.EncryptionChecks.
+func CheckEncryptionChecks(level string) error {
+	switch level {
+	case "", "auto", "spot", "full", "warn", "none":
+		return nil
+	}
+	return errors.New("must be auto, spot, full, warn or none")
 }
 
 // Follows returns Follow or its default.
@@ -344,6 +355,9 @@ func (c *Client) check(file string) error {
 	if c.MinThreshold < 0 {
 		return fail(file, "min_threshold: must not be negative")
 	}
+	if err := CheckEncryptionChecks(c.EncryptionChecks); err != nil {
+		return fail(file, "encryption_checks: %v", err)
+	}
 	if c.Timeout == 0 {
 		c.Timeout = Duration(DefaultTimeout)
 		delete(c.from, "timeout")
@@ -354,7 +368,8 @@ func (c *Client) check(file string) error {
 // Settings returns all settings of a client and their origins. least is the minimum
 // threshold of its node list.
 func (c *Client) Settings(least int) []Setting {
-	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true", "min_threshold": strconv.Itoa(least)})
+	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true",
+		"encryption_checks": "auto", "min_threshold": strconv.Itoa(least)})
 }
 
 // MinThreshold returns the default of Client.MinThreshold in a cluster of n nodes.

@@ -24,6 +24,13 @@ type Client struct {
 	// returns its seams. It needs the right to decrypt. Unless the error is nil, the output has not
 	// verified and must be discarded.
 	Repair func(ctx context.Context, keyset string, dst io.Writer, src io.Reader, aad []byte) ([]repair.Seam, error)
+
+	// Probe compares all members of a tae1 keyset on an encryption that yields no object. The error
+	// is a *client.DisputeError with CheckDisputed, and may give the reason for CheckIncomplete.
+	Probe func(ctx context.Context, keyset string) (CheckResult, error)
+
+	// Checks returns what the client, and those that it has replaced by Reload, have found so far.
+	Checks func() CheckCounts
 }
 
 // A Group is the members of one epoch, numbered from 1 as in its certificate. It is safe

@@ -74,6 +74,7 @@ func TestPreviousVersion(t *testing.T) {
 	p.must(old, "tae-node", "keyset", "create", "orders", "--threshold", "3", "--dir", p.c.NodeDirs()[0])
 	p.must(old, "tae-node", "keyset", "create", "verified", "--suite", "tae3", "--threshold", "3", "--dir", p.c.NodeDirs()[0])
 	p.encryptWith(old, "all nodes old")
+	p.spotCheck("all nodes old")
 
 	for i := previousNodes; i > previousOld; i-- {
 		p.restart(ctx, i, bin)
@@ -82,6 +83,7 @@ func TestPreviousVersion(t *testing.T) {
 	p.encryptWith(old, "mixed")
 	p.encryptWith(bin, "mixed")
 	p.check("mixed")
+	p.spotCheck("mixed")
 	p.status()
 
 	p.quorumOf(ctx, "two old nodes and a new one", 4, 5)

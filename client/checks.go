@@ -1,0 +1,126 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/protocol"
+)
+
+// Checks says how encryptions under tae1 are checked. A single response cannot be verified there,
+// and a wrong one yields an object that never decrypts. Under tae3 every response is verified.
+//
+// A spot check repeats one randomly chosen item with all nodes, after every 10 seconds or 1,000
+// requests and in Close. It counts as an encryption in limits and audit logs. If nodes disagree,
+// the client logs that, and until the next epoch it excludes the faulty node or, if that is not
+// known, cross-checks every encryption. docs/threat-model.md states the guarantee.
+type Checks string
+
+// The levels of Checks.
+const (
+	// ChecksAuto, the default, makes spot checks unless they could use up a daily limit.
+	ChecksAuto Checks = "auto"
+	// ChecksSpot makes spot checks even under a daily limit.
+	ChecksSpot Checks = "spot"
+	// ChecksFull makes every handle CrossChecked, which protects every object.
+	ChecksFull Checks = "full"
+	// ChecksWarn is ChecksAuto, but only logs a disagreement: encryption goes on as before.
+	ChecksWarn Checks = "warn"
+	// ChecksNone checks only the encryptions of CrossChecked handles.
+	ChecksNone Checks = "none"
+)
+
+// WithEncryptionChecks sets the level of checks, like encryption_checks in client.yaml.
+func WithEncryptionChecks(level Checks) Option { return func(o *options) { o.checks = level } }
+
+// enforced reports whether a disagreement changes how the client encrypts.
+func (c Checks) enforced() bool { return c != ChecksWarn && c != ChecksNone }
+
+// crossChecks reports whether every encryption of this handle is compared.
+func (k *Keyset) crossChecks(cert *protocol.Certificate) bool {
+	return k.crossChecked || k.c.verdict(cert).unresolved
+}
+
+// encrypt1 is runEncrypt under tae1. It alone decides how a request is checked.
+func (k *Keyset) encrypt1(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption) error {
+	c := k.c
+	v := c.verdict(cert)
+	if k.crossChecked {
+		if err := inner.CanCrossCheck(k.name, cert.Suite.String(), cert.T, cert.N); err != nil {
+			return fmt.Errorf("client: %w", err)
+		}
+	}
+	if k.crossChecked || v.unresolved {
+		err := c.encryptCrossChecked(ctx, cert, e, v.excluded)
+		return c.withRemedy(cert, err)
+	}
+	// Without a spare, each key has one holder, so there is nothing to compare.
+	spotChecked := c.opts.checks != ChecksNone && cert.N-v.excluded.Size() > cert.T
+	if spotChecked && c.spot.isFirst(cert) && e.Len() == 1 {
+		err := c.encryptFirst(ctx, cert, e, v.excluded)
+		onlyWarns := errors.Is(err, ErrDispute) && !c.opts.checks.enforced()
+		if !onlyWarns && !tooMany(err) { // the details of a large keyset may not fit a response
+			return c.withRemedy(cert, err)
+		}
+	}
+	start := func(q dprf.Set) (*protocol.EncryptRound, error) { return e.Round(q, false) }
+	o := newOperation(c, cert, paceOf(cert.Suite, protocol.OpEncrypt, e.Weight()), cert.T, start, (*protocol.EncryptRound).Request)
+	defer o.release()
+	o.leaveOut(v.excluded, errExcluded)
+	r, err := o.run(ctx)
+	if err != nil {
+		return c.withRemedy(cert, err)
+	}
+	if spotChecked {
+		c.spot.add(cert, r, e.Len())
+	}
+	return r.Finish()
+}
+
+// encryptCrossChecked makes the objects only if min(n, 2t-1) nodes agree. It never settles for
+// fewer: the node that is down may be the honest one.
+func (c *Client) encryptCrossChecked(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption, excluded dprf.Set) error {
+	size := enoughToTell(cert)
+	start := func(q dprf.Set) (*protocol.EncryptRound, error) { return e.Round(q, true) }
+	o := newOperation(c, cert, paceOf(cert.Suite, protocol.OpEncrypt, e.Weight()), size, start, (*protocol.EncryptRound).Request)
+	defer o.release()
+	if cert.N-excluded.Size() >= size { // otherwise they take part: a comparison trusts nobody
+		o.leaveOut(excluded, errExcluded)
+	}
+	r, err := o.run(ctx)
+	if err != nil {
+		return err
+	}
+	return c.dispute(cert, r.Finish())
+}
+
+// encryptFirst asks all nodes in detail at once, so that a command that encrypts one object
+// needs no further round trip for its check. It goes on unchecked if only t respond in time.
+func (c *Client) encryptFirst(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption, excluded dprf.Set) error {
+	all := cert.Params().All()
+	o := c.openOperation(cert, func() (*protocol.EncryptRound, error) { return e.Round(all, true) })
+	defer o.release()
+	o.leaveOut(excluded, errExcluded)
+	r, err := o.run(ctx)
+	if err != nil {
+		if superseded(err) {
+			c.spot.repeatFirst(cert)
+		}
+		return err
+	}
+	o.linger(ctx, firstWait)
+	report := r.Compare()
+	c.findings.count(r.result(report))
+	if report == nil {
+		return r.FinishWith(r.responded())
+	}
+	dispute := c.dispute(cert, report)
+	honest := r.responded() &^ report.Liars()
+	if verdictOf(report).unresolved || honest.Size() < cert.T {
+		return dispute
+	}
+	return c.dispute(cert, r.FinishWith(honest)) // which compares them again
+}

@@ -1,0 +1,201 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/protocol"
+)
+
+const remedy = "Inspect the nodes that disagree, repair or replace the faulty one, and start a new epoch with `tae-node keyset rotate`. " +
+	"Do not just stop a node and restart the client: if that was the honest one, new objects are lost."
+
+var errExcluded = errors.New("excluded from encryption until the next epoch, since it gave an invalid response")
+
+// A verdict is what follows from the disagreements in one epoch.
+type verdict struct {
+	excluded   dprf.Set // proven wrong
+	unresolved bool     // nodes disagree, and none of them is proven wrong
+}
+
+// verdictOf attributes a dispute to a proven liar among its holders. If that hides a second
+// faulty node, later checks find it.
+func verdictOf(report *protocol.DisputeError) verdict {
+	v := verdict{excluded: report.Liars()}
+	for _, d := range report.Disputes {
+		if d.Holders&v.excluded == 0 {
+			v.unresolved = true
+		}
+	}
+	return v
+}
+
+type keysetEpoch struct {
+	name   string
+	keyset protocol.KeysetID
+	epoch  uint16
+}
+
+// findings are a client's disagreements and the results of its checks. Safe for concurrent use.
+type findings struct {
+	mu sync.Mutex
+	// A verdict never expires, or a Byzantine node would resume. Nor does a newer certificate
+	// remove it, since the client may return to the older one; see dropUnheld.
+	verdicts map[keysetEpoch]verdict
+	spoiled  error // of the first spot check that failed
+	results  map[inner.CheckResult]uint64
+	disputes uint64
+
+	alarms      map[string]bool
+	alarmsSince time.Time
+}
+
+func newFindings() *findings {
+	return &findings{verdicts: map[keysetEpoch]verdict{}, results: map[inner.CheckResult]uint64{}}
+}
+
+func (f *findings) of(cert *protocol.Certificate) verdict {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.verdicts[keysetEpoch{cert.Name, cert.Keyset, cert.Epoch}]
+}
+
+// judge adds to the verdict of an epoch.
+func (f *findings) judge(cert *protocol.Certificate, v verdict) {
+	if v == (verdict{}) {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	key := keysetEpoch{cert.Name, cert.Keyset, cert.Epoch}
+	before := f.verdicts[key]
+	f.verdicts[key] = verdict{excluded: before.excluded | v.excluded, unresolved: before.unresolved || v.unresolved}
+}
+
+func (f *findings) count(result inner.CheckResult) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.results[result]++
+}
+
+func (f *findings) spoil(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.spoiled = cmp.Or(f.spoiled, err)
+}
+
+// verdict returns what restricts this client's encryptions under a certificate.
+func (c *Client) verdict(cert *protocol.Certificate) verdict {
+	if !c.opts.checks.enforced() {
+		return verdict{}
+	}
+	return c.findings.of(cert)
+}
+
+// spoiled returns the error of Close for objects that may never decrypt, or nil.
+func (c *Client) spoiled() error {
+	if !c.opts.checks.enforced() {
+		return nil
+	}
+	c.findings.mu.Lock()
+	defer c.findings.mu.Unlock()
+	return c.findings.spoiled
+}
+
+// checkCounts implements inner.Client.Checks.
+func (c *Client) checkCounts() inner.CheckCounts {
+	f := c.findings
+	f.mu.Lock()
+	counts := inner.CheckCounts{Results: maps.Clone(f.results), Disputes: f.disputes}
+	judged := slices.Collect(maps.Keys(f.verdicts))
+	f.mu.Unlock()
+	for _, key := range judged {
+		if now := c.certs.known(key.name); now != nil && now.Keyset == key.keyset && now.Epoch == key.epoch {
+			counts.Disputed = append(counts.Disputed, key.name)
+		}
+	}
+	return counts
+}
+
+// alarm counts and logs a disagreement or an invalid response, even without WithLogger.
+func (c *Client) alarm(message string, attrs ...any) {
+	repeated := c.findings.noteAlarm(fmt.Sprint(message, attrs))
+	switch {
+	case c.opts.logger != nil:
+		c.opts.logger.Warn(message, attrs...)
+	case !repeated: // a rotation has one for each object, which would flood a program's output
+		slog.Warn(message, attrs...)
+	}
+}
+
+// noteAlarm counts an alarm, and reports whether it had the same text since alarms were last
+// forgotten, which they are every minute.
+func (f *findings) noteAlarm(text string) (repeated bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.disputes++
+	if time.Since(f.alarmsSince) > time.Minute {
+		f.alarms = map[string]bool{}
+		f.alarmsSince = time.Now()
+	}
+	repeated = f.alarms[text]
+	f.alarms[text] = true
+	return repeated
+}
+
+// dispute records a dispute of the protocol, whichever operation found it, and returns it as
+// a *DisputeError. It returns other errors as they are.
+func (c *Client) dispute(cert *protocol.Certificate, err error) error {
+	report, ok := errors.AsType[*protocol.DisputeError](err)
+	if !ok {
+		return err
+	}
+	c.findings.judge(cert, verdictOf(report))
+	e := c.named(cert, report)
+	c.alarm("nodes gave different values", "keyset", cert.Name, "epoch", cert.Epoch, "liars", e.Liars, "detail", e.Detail.Error())
+	return e
+}
+
+// named adds the names of the nodes to a dispute, which has their numbers in the keyset.
+func (c *Client) named(cert *protocol.Certificate, report *protocol.DisputeError) *DisputeError {
+	names := func(nodes dprf.Set) (list []string) {
+		for _, node := range nodes.Nodes() {
+			list = append(list, c.name(c.places(cert)[node-1]))
+		}
+		return list
+	}
+	suspects := report.Liars()
+	if suspects == 0 {
+		for _, d := range report.Disputes {
+			suspects |= d.Holders
+		}
+	}
+	return &DisputeError{Liars: names(report.Liars()), Detail: fmt.Errorf("%w; inspect %v", report, names(suspects))}
+}
+
+// withRemedy explains an encryption that failed after a disagreement.
+func (c *Client) withRemedy(cert *protocol.Certificate, err error) error {
+	if err == nil || c.verdict(cert) == (verdict{}) {
+		return err
+	}
+	if !errors.Is(err, ErrQuorum) && !errors.Is(err, ErrDispute) {
+		return err
+	}
+	return fmt.Errorf("%w\nNodes have disagreed in epoch %d of keyset %s, so this client needs more of them to encrypt. %s", err, cert.Epoch, cert.Name, remedy)
+}
+
+// withFaultyNodeHint names the other cause of an object that does not verify.
+func (c *Client) withFaultyNodeHint(cert *protocol.Certificate, err error) error {
+	if !errors.Is(err, ErrAuthentication) || c.findings.of(cert) == (verdict{}) {
+		return err
+	}
+	return fmt.Errorf("%w\nhint: nodes disagree in epoch %d, so a faulty node may have spoiled this object when it was encrypted or rotated", err, cert.Epoch)
+}
