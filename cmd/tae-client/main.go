@@ -51,15 +51,15 @@ keyset or epoch, 14 nodes busy, 15 unsupported version, 16 invalid responses fro
 	cli.AddSection(c, "Setup", initCommand(g), keygenCommand(), configCommand(g))
 	cli.AddSection(c, "Diagnostic", statusCommand(g), doctorCommand(g), inspectObjectCommand(g), blameCommand(g), benchcmd.Command(g))
 	c.AddCommand(cli.VersionCommand(), cli.ManCommand())
-	hintKeyset(c, g)
+	wrapCommands(c, g)
 	return c
 }
 
-// hintKeyset makes the commands below c explain an unknown keyset: if the user has named
-// none, it is the default.
-func hintKeyset(c *cobra.Command, g *app.Global) {
+// wrapCommands makes the commands below c fail with a failed spot check, and explain an unknown
+// keyset: if the user has named none, it is the default.
+func wrapCommands(c *cobra.Command, g *app.Global) {
 	for _, sub := range c.Commands() {
-		hintKeyset(sub, g)
+		wrapCommands(sub, g)
 	}
 	run := c.RunE
 	if run == nil {
@@ -71,6 +71,6 @@ func hintKeyset(c *cobra.Command, g *app.Global) {
 		if errors.Is(err, client.ErrUnknownKeyset) && !g.KeysetGiven {
 			err = fmt.Errorf("%w\nno --keyset was given, so keyset %s was used; `tae-client status` lists those that this client may use", err, g.Keyset)
 		}
-		return err
+		return g.Finish(err)
 	}
 }

@@ -60,7 +60,8 @@ The client needs the rights to encrypt and decrypt. See docs/kubernetes.md.`,
 				defer stop()
 			}
 			plugin.Log.Info("listening", "socket", socket, "keyset", plugin.Keyset.Name())
-			return plugin.Serve(c.Context(), l)
+			err = plugin.Serve(c.Context(), l)
+			return errors.Join(err, plugin.Live.Close()) // which reports a failed spot check
 		},
 	}
 	f := c.Flags()

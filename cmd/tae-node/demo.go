@@ -103,7 +103,7 @@ func (d *demo) run(ctx context.Context) error {
 	steps := []demoStep{
 		{"start three node processes on loopback, each with its own directory and passphrase", func() error { return d.start(ctx) }},
 		{"create keyset \"default\" without a dealer: no node holds all of its keys", func() error { return d.makeKeys(ctx) }},
-		{"connect a client and encrypt one message through two of the three nodes", func() (err error) {
+		{"connect a client and encrypt one message, which takes two of the three nodes", func() (err error) {
 			message, err = d.keys.Encrypt(ctx, []byte("a short message"), []byte("context"))
 			return err
 		}},
@@ -115,6 +115,7 @@ func (d *demo) run(ctx context.Context) error {
 			return expect(err, client.ErrAuthentication)
 		}},
 		{"deny a client that lacks the decrypt permission", func() error { return d.guest(ctx, message) }},
+		{"flip a bit in node 3's responses on their way: the client's spot check finds the disagreement", func() error { return d.faultyNode(ctx) }},
 		{"create and use keyset \"verified\" (tae3), whose responses carry proofs", func() error { return d.verified(ctx) }},
 	}
 	steps = append(steps, d.rotation(ctx, "default", "tae1", "layered")...)

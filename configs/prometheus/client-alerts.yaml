@@ -35,6 +35,23 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not let {{ $labels.instance }} {{ $labels.right }}, but other members do"
           remedy: Run tae-node client grant there, or tae-node client revoke on the others. tae-client status names the keysets.
+      - alert: TaeClientNodesDisagree
+        expr: >-
+          group without (keyset) (tae_client_keyset_disputed) or increase(tae_client_disputes_total[15m]) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Nodes gave {{ $labels.instance }} conflicting or invalid responses; new objects may not decrypt"
+          remedy: Inspect the nodes that its log names, repair or replace the faulty one, and run tae-node keyset rotate. Do not just stop one.
+      - alert: TaeClientUnchecked
+        # Single windows go unchecked with every new epoch or restart of a node.
+        expr: >-
+          sum without (result) (increase(tae_client_spot_checks_total{result="unchecked"}[30m]))
+          > 3 + sum without (result) (increase(tae_client_spot_checks_total{result="agreed"}[30m]))
+        for: 15m
+        labels: {severity: warn}
+        annotations:
+          summary: Most spot checks of {{ $labels.instance }} are not completed, so a faulty node could go unnoticed
+          remedy: A check needs more than t members. Run tae-client doctor with its configuration, and look at its rate limits.
       - alert: TaeClientErrors
         expr: >-
           sum without (op, result) (rate(tae_client_requests_total{result=~"failed|denied|busy"}[5m]))

@@ -120,3 +120,43 @@ tests:
         eval_time: 1h
         exp_samples:
           - {labels: '{alertname="TaeAuditDiskAlmostFull",severity="page"}', value: 1}
+  - name: a rare writer misses one check
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_spot_checks_total{job="tae-client",instance="a",result="agreed"}', values: 0x60}
+      - {series: 'tae_client_spot_checks_total{job="tae-client",instance="a",result="unchecked"}', values: 0x35 1x25}
+      - {series: 'tae_client_spot_checks_total{job="tae-client",instance="a",result="limited"}', values: 0+6x60}
+      - {series: 'tae_client_disputes_total{job="tae-client",instance="a"}', values: 0x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: []
+  - name: no spare responds to checks
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_spot_checks_total{job="tae-client",instance="a",result="agreed"}', values: 5x60}
+      - {series: 'tae_client_spot_checks_total{job="tae-client",instance="a",result="unchecked"}', values: 0+6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientUnchecked",severity="warn"}', value: 1}
+  - name: an invalid response
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_disputes_total{job="tae-client",instance="a"}', values: 0x55 1x5}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientNodesDisagree",severity="page"}', value: 1}
+  - name: a dispute lasts for its epoch
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_disputes_total{job="tae-client",instance="a"}', values: 1x60}
+      - {series: 'tae_client_keyset_disputed{job="tae-client",instance="a",keyset="k"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientNodesDisagree",severity="page"}', value: 1}

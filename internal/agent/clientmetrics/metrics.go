@@ -62,7 +62,7 @@ func New(live *liveclient.Holder, scope Scope, ops ...string) *Metrics {
 		}
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		m.requests, m.seconds, m.vault, m.vaultUse, &gauges{live: live, scope: scope})
+		m.requests, m.seconds, m.vault, m.vaultUse, &gauges{live: live, scope: scope}, checks{live})
 	return m
 }
 

@@ -50,7 +50,7 @@ func Client(ctx context.Context, file, software string) *Report {
 		r.fail("keyset records", "do what the error says", "%v", err)
 		return r.done()
 	}
-	list, faults, margins, err := ask(ctx, file)
+	list, faults, margins, probes, err := ask(ctx, file)
 	r.clientName(cluster, key, list)
 	if err != nil {
 		r.fail("transport", "see the error", "%v", err)
@@ -77,6 +77,7 @@ func Client(ctx context.Context, file, software string) *Report {
 			r.fail("keyset "+name, "correct what is reported for its members", "this client cannot use it: %v", err)
 		}
 	}
+	r.spotChecks(probes)
 	return r.done()
 }
 
@@ -118,17 +119,17 @@ func (r *Report) adopted(file string, cluster *config.Cluster) {
 const askLimit = 10 * time.Second
 
 // ask asks all nodes for their status, and checks their keysets.
-func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, margins map[string]margin.Margin, err error) {
+func ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, margins map[string]margin.Margin, probes []probe, err error) {
 	c, err := client.Open(ctx, client.WithConfigFile(file), client.WithEnvironment(), client.WithTimeout(askLimit))
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, nil, nil, err
 	}
 	defer c.Close()
 	list, faults, err := c.Check(ctx)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, nil, nil, err
 	}
-	return answersOf(list), faults, margin.All(list), nil
+	return answersOf(list), faults, margin.All(list), probeAll(ctx, c, list, faults), nil
 }
 
 // answersOf converts what a client has learned to the form in which a node passes it on.

@@ -22,6 +22,8 @@ type Global struct {
 	Receipts string
 
 	KeysetGiven bool // by --keyset, which overrides the configuration
+
+	opened []*client.Client // see Finish
 }
 
 // ConfigFile returns the name of the configuration file, from --config or TAE_CONFIG.
@@ -54,8 +56,24 @@ func (g *Global) Open(ctx context.Context, extra ...client.Option) (*client.Clie
 		opts = append(opts, client.WithTimeout(g.Timeout))
 	}
 	cl, err := client.Open(ctx, append(opts, extra...)...)
-	if err == nil && !g.KeysetGiven {
+	if err != nil {
+		return nil, err
+	}
+	if !g.KeysetGiven {
 		g.Keyset = cl.DefaultKeysetName()
 	}
-	return cl, err
+	g.opened = append(g.opened, cl)
+	return cl, nil
+}
+
+// Finish adds the failed spot checks of the clients from Open to a command's error. So no
+// command succeeds after writing objects that may never decrypt, although each only defers Close.
+func (g *Global) Finish(err error) error {
+	for _, cl := range g.opened {
+		if closing := cl.Close(); errors.Is(closing, client.ErrDispute) {
+			err = errors.Join(err, closing)
+		}
+	}
+	g.opened = nil
+	return err
 }

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/protocol"
+)
+
+// faultyLink flips a bit in node 3's encrypt responses as they reach the client, so that the
+// daemon needs no way to misbehave.
+type faultyLink struct{ *p2p.Host }
+
+func (l faultyLink) Call(ctx context.Context, node int, req []byte) ([]byte, error) {
+	answer, err := l.Host.Call(ctx, node, req)
+	if err == nil && node == 3 && protocol.RequestOp(req) == protocol.OpEncrypt {
+		answer[len(answer)-1] ^= 1
+	}
+	return answer, err
+}
+
+// faultyNode encrypts a batch through a faultyLink. The spot check in Close must find the fault.
+func (d *demo) faultyNode(ctx context.Context) error {
+	host, err := dialCluster(d.cluster.ClientConfig())
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	c, err := client.Open(ctx, client.WithConfigFile(d.cluster.ClientConfig()), client.WithTransport(faultyLink{host}),
+		client.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		return err
+	}
+	if _, err := c.Keyset("default").EncryptBatch(ctx, make([]client.Item, demoBatch)); err != nil {
+		return errors.Join(err, c.Close())
+	}
+	return expect(c.Close(), client.ErrDispute)
+}
+
+// dialCluster returns the transport that a client with this configuration would use.
+func dialCluster(file string) (*p2p.Host, error) {
+	settings, err := config.LoadClient(file, nil)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := config.LoadCluster(settings.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	key, err := config.LoadClientKey(settings.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	var peers []p2p.Peer
+	for i, m := range cluster.Members {
+		peers = append(peers, p2p.Peer{Index: i + 1, Name: m.Name, Key: m.Key[:], Addrs: m.Addrs})
+	}
+	return p2p.New(p2p.Config{Key: key, Nodes: peers})
+}

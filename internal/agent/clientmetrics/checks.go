@@ -1,0 +1,37 @@
+package clientmetrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/sdk/inner"
+)
+
+// The counters have no label for the keyset: a series that first appears with the value 1 shows no increase.
+var (
+	descChecks   = prometheus.NewDesc("tae_client_spot_checks_total", "Windows and first requests under tae1, by the result of their spot check.", []string{"result"}, nil)
+	descDisputes = prometheus.NewDesc("tae_client_disputes_total", "Disagreements between nodes and invalid responses, in any operation.", nil, nil)
+	descDisputed = prometheus.NewDesc("tae_client_keyset_disputed", "1 if nodes have disagreed in the keyset's active epoch.", []string{"keyset"}, nil)
+)
+
+// checks exports what the client has found. It asks no node.
+type checks struct{ live *liveclient.Holder }
+
+func (checks) Describe(out chan<- *prometheus.Desc) {
+	out <- descChecks
+	out <- descDisputes
+	out <- descDisputed
+}
+
+func (c checks) Collect(out chan<- prometheus.Metric) {
+	cl, release := c.live.Acquire()
+	defer release()
+	counts := inner.Of(cl).Checks()
+	for _, result := range inner.CheckResults {
+		out <- prometheus.MustNewConstMetric(descChecks, prometheus.CounterValue, float64(counts.Results[result]), string(result))
+	}
+	out <- prometheus.MustNewConstMetric(descDisputes, prometheus.CounterValue, float64(counts.Disputes))
+	for _, keyset := range counts.Disputed {
+		out <- prometheus.MustNewConstMetric(descDisputed, prometheus.GaugeValue, 1, keyset)
+	}
+}

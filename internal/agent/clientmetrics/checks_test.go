@@ -1,0 +1,56 @@
+package clientmetrics
+
+import (
+	"errors"
+	"log/slog"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/testing/faultycluster"
+)
+
+// A server's reload checks the old client's window, and keeps both the counts and the verdict.
+func TestDisputeSurvivesReload(t *testing.T) {
+	cluster := faultycluster.Start(t)
+	old, err := client.Open(t.Context(), client.WithConfigFile(cluster.Config), client.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	live := liveclient.New(old)
+	metrics := New(live, func() ([]string, bool) { return nil, true })
+	want := func(lines ...string) {
+		t.Helper()
+		response := httptest.NewRecorder()
+		metrics.Handler().ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+		for _, line := range lines {
+			if !strings.Contains(response.Body.String(), line+"\n") {
+				t.Errorf("the metrics lack %s", line)
+			}
+		}
+	}
+	want(`tae_client_spot_checks_total{result="disputed"} 0`, `tae_client_spot_checks_total{result="unchecked"} 0`, "tae_client_disputes_total 0")
+
+	cluster.Faulty.Store(3)
+	if _, err := old.Keyset("default").EncryptBatch(t.Context(), make([]client.Item, 2)); err != nil {
+		t.Fatal(err)
+	}
+	_, release := live.Acquire() // so that the old client is closed here, and not in the background
+	defer release()
+	cluster.Configure(t, "timeout: 20s\n")
+	if err := live.Reload(t.Context()); err != nil || live.Current() == old {
+		t.Fatalf("got %v, want a new client", err)
+	}
+	if err := old.Close(); !errors.Is(err, client.ErrDispute) {
+		t.Errorf("closing the old client: got %v, want a dispute", err)
+	}
+	want(`tae_client_spot_checks_total{result="disputed"} 1`, "tae_client_disputes_total 1", `tae_client_keyset_disputed{keyset="default"} 1`)
+	if r, err := live.Current().Keyset("default").EncryptBatch(t.Context(), make([]client.Item, 2)); err != nil || !errors.Is(r[0].Err, client.ErrDispute) {
+		t.Errorf("the new client: got %v, %v, want a dispute", r, err)
+	}
+	if err := live.Close(); !errors.Is(err, client.ErrDispute) {
+		t.Errorf("closing the new client: got %v, want a dispute", err)
+	}
+}
