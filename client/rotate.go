@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/tokenlist"
 	"github.com/tae/tae/protocol"
 )
 
@@ -81,6 +83,7 @@ const (
 	RotateCurrent   RotateState = "current" // is in the active epoch already
 	RotateWould     RotateState = "would move"
 	RotateToken     RotateState = "token"
+	RotateListed    RotateState = "listed" // by ListHeaders
 	RotateOther     RotateState = "other keyset"
 	RotateNotObject RotateState = "not an object"
 	RotateFailed    RotateState = "failed"
@@ -143,7 +146,7 @@ var errStopped = errors.New("client: stopped")
 
 // rotation is one run of Rotate.
 type rotation struct {
-	k     *Keyset
+	k     *Keyset // nil at a storage party
 	store Store
 	o     RotateOptions
 	to    *protocol.Certificate
@@ -151,6 +154,10 @@ type rotation struct {
 	target   *protocol.Certificate
 	keysetID string // of to, in hexadecimal
 	convert  converter
+
+	// A storage party has one of these in place of a keyset; see lists.go.
+	listing *tokenlist.HeaderWriter
+	tokens  *tokenlist.Index
 
 	keysets   map[protocol.KeysetID]*rotation // see shareWith
 	writeSize int                             // the most entries in one ReplaceBatch; 0 is a window
@@ -213,8 +220,14 @@ func (r *rotation) prepare(ctx context.Context) error {
 	if m := r.o.MinResponses; m != 0 && (m < r.to.T || m > r.to.N) {
 		return fmt.Errorf("client: the minimum of responses must be %d to %d for keyset %s, not %d", r.to.T, r.to.N, r.to.Name, m)
 	}
-	r.target, r.keysetID, r.convert, r.filling = r.to, r.to.Keyset.String(), applyToken, new(window)
-	r.size = r.k.rotateChunk(r.to, protocol.ModeSealed, r.o.NoVerify)
+	r.target, r.keysetID, r.filling = r.to, r.to.Keyset.String(), new(window)
+	if r.convert == nil {
+		r.convert = applyToken
+	}
+	r.size = keylessWindow
+	if r.k != nil {
+		r.size = r.k.rotateChunk(r.to, protocol.ModeSealed, r.o.NoVerify)
+	}
 	if r.due = time.Now(); r.o.Rate > 0 && !r.o.DryRun { // a window is written at once
 		r.size = max(1, int(min(r.o.Rate/2, float64(r.size))))
 	}
@@ -241,30 +254,30 @@ func (r *rotation) prepare(ctx context.Context) error {
 	return r.sweep(ctx)
 }
 
+// pinnedCertificate is activeCertificate, unless the pin has the newest one that the client knows.
+func (k *Keyset) pinnedCertificate(ctx context.Context, pin *inner.Pin, interactive bool) (*protocol.Certificate, error) {
+	if pinned := pin.Load(); pinned != nil && pinned == k.newest() {
+		return pinned, nil
+	}
+	active, err := k.activeCertificate(ctx, interactive)
+	if err != nil {
+		return nil, err
+	}
+	pin.Store(active)
+	k.c.health.setSilent(k.c.places(active), false) // they may be back
+	return active, nil
+}
+
 func (r *rotation) run(ctx context.Context) (err error) {
 	_, rows := r.store.(*rowStore) // it is a call of Rewrap, whose results say where each object is
 	ctx, pin := inner.WithPin(ctx)
-	if r.to = pin.Load(); r.to == nil || r.to != r.k.newest() {
-		if r.to, err = r.k.activeCertificate(ctx, rows); err != nil {
-			return err
-		}
-		pin.Store(r.to)
-		r.k.c.health.setSilent(r.k.c.places(r.to), false) // they may be back
+	if r.to, err = r.k.pinnedCertificate(ctx, pin, rows); err != nil {
+		return err
 	}
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
-	if files, ok := r.store.(*fileRun); ok {
-		defer files.reportLinks()
-	}
-	ctx, stop := context.WithCancel(ctx)
-	defer r.stop(stop)
-	ctx, r.parts.declared = storemeta.WithNaming(ctx)
-	err = r.list(ctx)
-	if err = errors.Join(r.fatal, err, ctx.Err()); err == nil {
-		err = r.rest(ctx)
-	}
-	if err != nil {
+	if err := r.walk(ctx); err != nil {
 		return errors.Join(err, r.save(0))
 	}
 	if r.failed || r.o.DryRun {
@@ -275,6 +288,21 @@ func (r *rotation) run(ctx context.Context) (err error) {
 		err = errors.Join(fmt.Errorf("%w: epoch %d was made during the rotation; rotate again", ErrEpoch, now.Epoch), err)
 	}
 	return err
+}
+
+// walk takes every entry of the store through the windows.
+func (r *rotation) walk(ctx context.Context) error {
+	if files, ok := r.store.(*fileRun); ok {
+		defer files.reportLinks()
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer r.stop(stop)
+	ctx, r.parts.declared = storemeta.WithNaming(ctx)
+	listErr := r.list(ctx)
+	if err := errors.Join(r.fatal, listErr, ctx.Err()); err != nil {
+		return err
+	}
+	return r.rest(ctx)
 }
 
 // sweep removes temporary files of an earlier run that was killed.
@@ -296,6 +324,9 @@ func (r *rotation) sweep(ctx context.Context) error {
 // groups divides the objects into requests. Those of one request have the same epoch and
 // mode. Their identities differ, except that copies of a sealed tae1 object can share a request.
 func (r *rotation) groups(list []*entry) (groups [][]*moving) {
+	if r.k == nil { // there are no requests, and the groups serve only to keep the rate
+		return [][]*moving{slices.Collect(pendingOf(list))}
+	}
 	type key struct {
 		owner *rotation
 		epoch uint16

@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/tokenlist"
 	"github.com/tae/tae/protocol"
 )
 
@@ -23,6 +24,8 @@ type entry struct {
 	objects  []moving
 	writeErr error
 	finder   finder
+
+	listedBytes int // the size of the item, if it comes from a header list
 }
 
 // moving is one object under way. It is pending while its result has no state.
@@ -35,6 +38,7 @@ type moving struct {
 	token  *protocol.Token
 	extent *extent // set if the object may be only a first part
 	noBody bool    // it is too short to be more than a header
+	sound  bool    // in a header list: its result has an error only for the case that it is old
 }
 
 // intact reports whether the object is sound as far as can be told without a key. Its result may
@@ -97,7 +101,7 @@ func (e *entry) reopen() {
 // size estimates the memory of an entry beyond that of one header, in bytes.
 func (e *entry) size() int {
 	const perObject = 1 << 10
-	size := len(e.Data)
+	size := len(e.Data) + e.listedBytes
 	for i := 1; i < len(e.objects); i++ {
 		if size += perObject; e.objects[i].text != nil {
 			size += len(e.objects[i].text.Head)
@@ -139,6 +143,10 @@ func (e *entry) read(ctx context.Context, store Store) (err error) {
 
 // look reads an entry's headers and decides what to do with each object.
 func (r *rotation) look(ctx context.Context, e *entry) {
+	if list, ok := r.store.(*tokenlist.HeaderReader); ok {
+		r.lookListed(e, list.Item())
+		return
+	}
 	err := e.read(ctx, r.store)
 	for try := 0; r.shared && !e.loaded && try < maxRereads && errors.Is(err, ErrChanged); try++ {
 		err = e.read(ctx, r.store)
@@ -167,11 +175,18 @@ func (r *rotation) look(ctx context.Context, e *entry) {
 		if m.noBody && r.o.Tokens == nil { // a token needs only the header
 			m.result.Err = errNoBody
 		}
-		if m.result.State == "" {
+		switch {
+		case m.result.State != "":
+		case r.listing != nil:
+			m.assumeOld()
+		default:
 			r.of(m).decide(m)
 		}
 	}
 	r.guardParts(ctx, e)
+	if r.tokens != nil {
+		r.lookUpTokens(e)
+	}
 }
 
 // decide settles an object unless it is to be rotated.

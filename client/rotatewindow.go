@@ -130,7 +130,7 @@ func (r *rotation) ask(ctx context.Context, w *window, groups [][]*moving) {
 				for _, m := range group {
 					m.fail(err)
 				}
-			} else if w.fatal == nil && first.err() == nil && !r.o.DryRun && r.o.Reencrypt == nil {
+			} else if r.k != nil && w.fatal == nil && first.err() == nil && !r.o.DryRun && r.o.Reencrypt == nil {
 				if err := r.groupOfAny(ctx, group); err != nil {
 					first.begin(err)
 				}
@@ -207,6 +207,9 @@ func (r *rotation) report(ctx context.Context, e *entry) bool {
 			m.result.Name = e.Name
 		} else if r.needsWitness && !r.failed {
 			r.cursor.note(m)
+		}
+		if r.listing != nil {
+			r.addToList(m)
 		}
 		r.warnOfRoundSize(m)
 		r.failed = r.failed || m.result.State == RotateFailed

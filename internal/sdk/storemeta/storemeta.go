@@ -40,3 +40,6 @@ type Writer interface {
 	// SetExaminer lets the store record the origins of content that will go offline.
 	SetExaminer(Examiner)
 }
+
+// ReasonOldVersion is why an object is skipped that no rotation can rewrite. It is a key in JSON reports.
+const ReasonOldVersion = "old version in an old epoch"
