@@ -13,7 +13,7 @@ import (
 )
 
 // pathFlags take a path, as does every flag whose name ends in -file or -dir.
-var pathFlags = []string{"cluster", "config", "cursor", "dir", "evidence", "output", "profile", "receipts", "socket", "svg", "token-only", "wrapped"}
+var pathFlags = []string{"cluster", "config", "cursor", "dir", "evidence", "headers", "output", "profile", "receipts", "socket", "svg", "token-only", "tokens", "wrapped"}
 
 // A normalized flag rewrites its argument into the form that its type parses.
 type normalized struct {

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"iter"
 	"path"
 	"strings"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/sdk/tokenlist"
 )
 
 // Options are the settings of a pass. Its callbacks are optional.
@@ -35,7 +37,9 @@ type Result struct {
 
 // A Pass is one rotation or check of a Target. It is not safe for concurrent use.
 type Pass struct {
-	keyset     *client.Keyset
+	keyset     *client.Keyset // nil at a storage party
+	engine     engine
+	listing    *tokenlist.HeaderWriter // the header list that the pass writes, if any
 	options    Options
 	report     *Report
 	first      KeysetEpoch // of the first current object
@@ -43,9 +47,16 @@ type Pass struct {
 	excluded   int         // paths
 }
 
+// An engine rotates or checks one store.
+type engine func(context.Context, *Store, client.RotateOptions) iter.Seq2[client.Rotated, error]
+
 func newPass(k *client.Keyset, o Options) *Pass {
 	o.DryRun = o.DryRun || o.Check
-	return &Pass{keyset: k, options: o, report: newReport()}
+	p := &Pass{keyset: k, options: o, report: newReport()}
+	p.engine = func(ctx context.Context, s *Store, o client.RotateOptions) iter.Seq2[client.Rotated, error] {
+		return k.Rotate(ctx, s.Items, o)
+	}
+	return p
 }
 
 // Run rotates or checks a target. With an error, the report has the counts so far.
@@ -101,12 +112,16 @@ func (p *Pass) Rotate(ctx context.Context, s Store) error {
 	}
 	o := p.options.RotateOptions
 	o.Cursor, o.Ignored, o.Complete = s.cursor(o.Cursor), p.Skip, p.Complete(&s)
-	if s.Volume != nil {
+	if s.Volume != nil && p.keyset != nil {
 		o.Volume = func(ctx context.Context, name string) client.Rotated { return s.Volume(ctx, p.keyset, name, o) }
 	}
-	for x, err := range p.keyset.Rotate(ctx, s.Items, o) {
+	return p.recordAll(ctx, &s, p.engine(ctx, &s, o))
+}
+
+func (p *Pass) recordAll(ctx context.Context, s *Store, results iter.Seq2[client.Rotated, error]) error {
+	for x, err := range results {
 		if err == nil {
-			err = p.Record(ctx, &s, x)
+			err = p.record(ctx, s, x)
 		}
 		if err != nil && s.Dependent != "" {
 			return fmt.Errorf("%s: %w", s.Dependent, err)
@@ -138,8 +153,15 @@ func (s *Store) cursor(file string) string {
 	return fmt.Sprintf("%s.%08x", file, h.Sum32())
 }
 
-// Record counts a result of a store. Rotate calls it for each of its own.
+// Record counts a result that does not come from Rotate.
 func (p *Pass) Record(ctx context.Context, s *Store, x client.Rotated) error {
+	if x.Err != nil {
+		p.listFinding(s.Prefix+x.Name, tokenlist.Problem{Reason: x.Err.Error()})
+	}
+	return p.record(ctx, s, x)
+}
+
+func (p *Pass) record(ctx context.Context, s *Store, x client.Rotated) error {
 	if x.State == client.RotateFailed && ctx.Err() != nil {
 		return nil // only interrupted, which the pass as a whole reports
 	}
@@ -214,24 +236,33 @@ const maxExcluded = 100
 func (p *Pass) exclude(what string) {
 	switch p.excluded++; {
 	case p.excluded <= maxExcluded:
-		p.NotCovered(what)
+		p.leaveOut(what)
 	case p.excluded == maxExcluded+1:
-		p.NotCovered(fmt.Sprintf("excluded paths after the first %d", maxExcluded))
+		p.leaveOut(fmt.Sprintf("excluded paths after the first %d", maxExcluded))
 	}
 }
 
 // NotExamined counts an item that may hold old objects. The reason is a constant phrase.
 func (p *Pass) NotExamined(name, reason string) {
+	p.listFinding(name, tokenlist.Problem{Reason: reason, Skipped: true, AtRisk: true})
 	p.Skip(name, &client.SkipError{Reason: reason, AtRisk: true})
 }
 
 // NeverCovered is NotCovered without a warning, for what no pass over this kind of location
 // can see.
-func (p *Pass) NeverCovered(what string) { p.report.NotCovered = append(p.report.NotCovered, what) }
+func (p *Pass) NeverCovered(what string) {
+	p.listNote(tokenlist.Note{Text: what})
+	p.report.NotCovered = append(p.report.NotCovered, what)
+}
 
 // NotCovered names something that the user's choice of scope leaves out, such as an
 // excluded table. It does not affect the verdict.
 func (p *Pass) NotCovered(what string) {
+	p.listNote(tokenlist.Note{Text: what, Chosen: true})
+	p.leaveOut(what)
+}
+
+func (p *Pass) leaveOut(what string) {
 	p.report.NotCovered = append(p.report.NotCovered, what)
 	p.Warn(fmt.Errorf("not covered: %s", Printable(what)))
 }

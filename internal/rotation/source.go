@@ -52,6 +52,8 @@ type Store struct {
 	// Mixed is set if the store is expected to hold other things too, as a directory is.
 	// Otherwise whatever is not an object of the keyset fails.
 	Mixed bool
+	// ReadOnly is set if nothing in the store can be rewritten, so that it gets no tokens.
+	ReadOnly bool
 	// Terse asks that only the first successes be listed, as suits the rows of a table.
 	Terse bool
 	// CostlyList asks that the store not be listed a second time, merely to show progress.

@@ -84,6 +84,7 @@ func Code(err error) int {
 		{client.ErrChanged, Input},
 		{client.ErrInput, Input},
 		{protocol.ErrToken, Input},
+		{client.ErrList, Input},
 		{client.ErrFewAnswers, Quorum},
 		{client.ErrFewNodes, Version},
 		{armor.ErrArmor, Input},

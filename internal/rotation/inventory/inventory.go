@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/files"
+	"github.com/tae/tae/internal/rotation/headers"
 	"github.com/tae/tae/internal/rotation/s3"
 	"github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/protocol"
@@ -29,7 +30,7 @@ type Inventory struct {
 	Transient []string `yaml:"transient"` // clients whose objects need not survive
 }
 
-// A Store has one of Path, DB and S3. Its options are named after the flags of rotate.
+// A Store has one of Path, DB, S3 and Headers. Its options are named after the flags of rotate.
 type Store struct {
 	Name         string   `yaml:"name"`
 	Writers      []string `yaml:"writers"`
@@ -40,6 +41,8 @@ type Store struct {
 	Exclude      []string `yaml:"exclude"` // with Path or DB
 
 	Path string `yaml:"path"`
+
+	Headers string `yaml:"headers"` // the file of a storage party's header list
 
 	DB           string          `yaml:"db"`
 	Table        string          `yaml:"table"`
@@ -109,7 +112,7 @@ func (inv *Inventory) Check(resolve func(string) (string, error)) error {
 }
 
 func (s *Store) check() error {
-	kinds := given(map[string]bool{"path": s.Path != "", "db": s.DB != "", "s3": s.S3 != ""})
+	kinds := given(map[string]bool{"path": s.Path != "", "db": s.DB != "", "s3": s.S3 != "", "headers": s.Headers != ""})
 	ofDB := given(map[string]bool{"table": s.Table != "", "key": s.Key != nil, "column": s.Column != nil,
 		"fire_triggers": s.FireTriggers, "db_timeout": s.DBTimeout != 0})
 	ofS3 := given(map[string]bool{"endpoint": s.Endpoint != "", "region": s.Region != "", "instance_role": s.InstanceRole,
@@ -118,7 +121,9 @@ func (s *Store) check() error {
 	bucket, _, _ := strings.Cut(strings.TrimPrefix(strings.ToLower(s.S3), "s3://"), "/")
 	switch {
 	case len(kinds) != 1:
-		return errors.New("give exactly one of path, db and s3")
+		return errors.New("give exactly one of path, db and s3, or headers")
+	case s.Headers != "" && (s.Exclude != nil || s.Complete != nil):
+		return errors.New("exclude and complete do not apply to headers; give them to `tae-client token headers`")
 	case s.DB == "" && ofDB != nil:
 		return fmt.Errorf("%s: requires db", ofDB[0])
 	case s.S3 != "" && s.Exclude != nil:
@@ -161,12 +166,18 @@ func (s *Store) resolve(resolve func(string) (string, error)) (err error) {
 		s.DB = "sqlite:" + file
 		return err
 	}
+	if s.Headers != "" {
+		s.Headers, err = resolve(s.Headers)
+		return err
+	}
 	s.Path, err = resolve(s.Path)
 	return err
 }
 
 func (s *Store) open(ctx context.Context, warn func(error)) (rotation.Target, error) {
 	switch {
+	case s.Headers != "":
+		return headers.Open(s.Headers)
 	case s.DB != "":
 		source := sql.Source{Table: s.Table, Key: s.Key, Columns: s.Column, FireTriggers: s.FireTriggers, Timeout: time.Duration(s.DBTimeout)}
 		if s.Table == "" { // beside one column, it is for visit.requireCoverage

@@ -33,7 +33,7 @@ type Summary struct {
 	Keyset   string    `json:"keyset"`
 	KeysetID string    `json:"keyset_id"`
 	Epoch    int       `json:"epoch"` // active when the pass began
-	Began    time.Time `json:"began"`
+	Began    time.Time `json:"began"` // the pass, or its earliest header list
 	Stores   []Outcome `json:"stores"`
 	Delivery
 
@@ -159,6 +159,10 @@ func (inv *Inventory) run(ctx context.Context, c *client.Client, names []string,
 			outcome := v.outcome(s.KeysetID)
 			v.requireCoverage(&outcome, s.KeysetID, covered)
 			s.Stores = append(s.Stores, outcome)
+			// Nodes erase an epoch only after a pass that began late enough, and a list may be old.
+			if !v.listed.IsZero() && v.listed.Before(s.Began) {
+				s.Began = v.listed
+			}
 		}
 	}
 	all[1:].confirmEpochs(ctx, c) // each check has confirmed that of the first

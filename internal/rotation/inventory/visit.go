@@ -8,10 +8,12 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/headers"
 	"github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/internal/sdk/inner"
 )
@@ -30,6 +32,7 @@ type visit struct {
 	named   map[string]bool // items that had a warning
 
 	coverage sql.Coverage // of the check
+	listed   time.Time    // when the header list began, if the store is one
 }
 
 func (v *visit) warn(err error) {
@@ -49,7 +52,8 @@ func (v *visit) name(item, problem string) {
 }
 
 func (v *visit) run(ctx context.Context, p phase, step, steps int) {
-	if v.failure != nil {
+	rotatedElsewhere := v.store.Headers != "" && !p.checks
+	if v.failure != nil || rotatedElsewhere {
 		return
 	}
 	o, what, objects := rotation.Options{RotateOptions: v.options.RotateOptions, OnUnexamined: v.name}, p.verb+" "+v.store.Name, 0
@@ -116,6 +120,9 @@ func (v *visit) rotate(ctx context.Context, t rotation.Target, o rotation.Option
 
 func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options) (err error) {
 	o.Check = true
+	if list, ok := t.(*headers.Target); ok {
+		v.listed = list.Began()
+	}
 	together, k := v.together(ctx)
 	v.report, err = rotation.Run(together, k, t, o)
 	v.report.AddHardLinks(v.tally)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"reflect"
 	"slices"
 	"time"
@@ -21,8 +22,8 @@ const (
 	repeatEvery = 15 * time.Minute
 )
 
-// A Watcher makes a pass after each new epoch, after each change of the inventory, and
-// periodically.
+// A Watcher makes a pass after each new epoch, after each change of the inventory or of one of
+// its header lists, and periodically.
 type Watcher struct {
 	File     string
 	Client   *liveclient.Holder
@@ -33,6 +34,7 @@ type Watcher struct {
 	Log      *slog.Logger
 
 	checked    *Inventory // by last
+	lists      []int64    // its listTimes before that pass
 	last       Summaries
 	epochs     map[string]int // the newest that caused or began a pass, by keyset
 	next, sent time.Time
@@ -72,7 +74,7 @@ func (w *Watcher) step(ctx context.Context, c *client.Client) error {
 	switch {
 	case err != nil:
 		return err
-	case !reflect.DeepEqual(inv, w.checked) || w.advanced(ctx, c, epochs):
+	case !reflect.DeepEqual(inv, w.checked) || !slices.Equal(inv.listTimes(), w.lists) || w.advanced(ctx, c, epochs):
 		w.backoff = 0
 		return w.pass(ctx, c, inv)
 	case !time.Now().Before(w.next):
@@ -91,6 +93,19 @@ func (w *Watcher) step(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
+// listTimes returns when the header lists that exist were last written.
+func (inv *Inventory) listTimes() (times []int64) {
+	for _, s := range inv.Stores {
+		if s.Headers == "" {
+			continue
+		}
+		if info, err := os.Stat(s.Headers); err == nil {
+			times = append(times, info.ModTime().UnixNano())
+		}
+	}
+	return times
+}
+
 // advanced reports whether a keyset or an epoch is new. It takes a certificate, not one node's word.
 func (w *Watcher) advanced(ctx context.Context, c *client.Client, claimed map[string]int) bool {
 	for name, epoch := range claimed {
@@ -106,6 +121,7 @@ func (w *Watcher) advanced(ctx context.Context, c *client.Client, claimed map[st
 }
 
 func (w *Watcher) pass(ctx context.Context, c *client.Client, inv *Inventory) error {
+	began, lists := time.Now(), inv.listTimes()
 	all, leftOut := inv.RunAll(ctx, c, w.Options)
 	if len(all) == 0 {
 		return leftOut
@@ -118,10 +134,11 @@ func (w *Watcher) pass(ctx context.Context, c *client.Client, inv *Inventory) er
 	if all.Clean() && leftOut == nil {
 		w.backoff = 0
 	} else {
-		w.backoff = min(max(2*w.backoff, pollEvery, time.Since(all[0].Began)), w.Interval)
+		w.backoff = min(max(2*w.backoff, pollEvery, time.Since(began)), w.Interval)
 		pause = w.backoff
 	}
 	w.checked, w.last, w.next, w.sent = inv, all, time.Now().Add(pause), time.Now()
+	w.lists = lists
 	err := all.Send(ctx, c)
 	if w.epochs == nil {
 		w.epochs = map[string]int{}

@@ -7,12 +7,13 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
 // reportOldVersions counts the noncurrent versions. Only a check pays for reading them.
 func (b bucket) reportOldVersions(ctx context.Context, p *rotation.Pass) (err error) {
 	if p.Checking() {
-		err = p.Rotate(ctx, rotation.Store{Items: b.OldVersions(), Dependent: "old versions", Mixed: true, Revise: skipOldVersion})
+		err = p.Rotate(ctx, OldVersions(b.OldVersions()))
 	} else {
 		err = b.OldVersions().List(ctx, "", func(name string) bool {
 			p.NotExamined(name, "old version, which stays in its epoch")
@@ -24,6 +25,11 @@ func (b bucket) reportOldVersions(ctx context.Context, p *rotation.Pass) (err er
 		return nil
 	}
 	return err
+}
+
+// OldVersions describes a store of noncurrent versions.
+func OldVersions(items client.Store) rotation.Store {
+	return rotation.Store{Items: items, Dependent: "old versions", Mixed: true, ReadOnly: true, Revise: skipOldVersion}
 }
 
 // skipOldVersion turns a result into a skipped item, since no version can be rewritten.
@@ -40,7 +46,7 @@ func oldVersionRisk(x client.Rotated) *client.SkipError {
 	case x.State == client.RotateCurrent, skipped && !why.AtRisk:
 		return &client.SkipError{Reason: "old version that needs no old epoch"}
 	case x.From > 0:
-		return &client.SkipError{Reason: "old version in an old epoch", AtRisk: true}
+		return &client.SkipError{Reason: storemeta.ReasonOldVersion, AtRisk: true}
 	}
 	return &client.SkipError{Reason: "old version that could not be examined", AtRisk: true}
 }

@@ -1,4 +1,4 @@
-// Package rotatecmd has the command "rotate" and its subcommands.
+// Package rotatecmd has the commands "rotate" and "token", and their subcommands.
 package rotatecmd
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/files"
+	"github.com/tae/tae/internal/rotation/headers"
 	"github.com/tae/tae/internal/rotation/sources"
 )
 
@@ -52,6 +53,8 @@ type rotateRun struct {
 	json, check, allowSkipped bool
 	tokenDir                  string
 	tokenVersion              int
+	headers                   string // the file of --headers
+	issuing                   bool   // the command is token issue
 	complete                  []string
 	excludedPaths             []string
 	reencrypt                 bool
@@ -64,8 +67,12 @@ type rotateRun struct {
 	delegate func(c *cobra.Command, args []string) (handled bool, err error)
 }
 
+func newRotateRun(g *app.Global) *rotateRun {
+	return &rotateRun{g: g, sources: sources.Default(), selectors: map[string]rotateSelector{}}
+}
+
 func Command(g *app.Global) *cobra.Command {
-	r := &rotateRun{g: g, sources: sources.Default(), selectors: map[string]rotateSelector{}}
+	r := newRotateRun(g)
 	c := &cobra.Command{
 		Use:     "rotate FILE... | DIRECTORY | --stores FILE",
 		Aliases: []string{"rewrap"},
@@ -85,8 +92,9 @@ func Command(g *app.Global) *cobra.Command {
 	addRotateSQL(r, c)
 	addRotateS3(r, c, worker)
 	addRotateStores(addRotateQueue(r, c, worker), c)
-	c.Args = cobra.MatchAll(r.takeExclusions, c.Args, r.checkTokenVersion)
-	c.Flags().Lookup("exclude").Usage = "comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths, or with --db [SCHEMA.]TABLE[.COLUMN]"
+	r.shareExclusions(c)
+	r.addHeaderCheck(c)
+	c.Args = cobra.MatchAll(c.Args, r.checkTokenVersion)
 	cli.GroupFlags(c, rotateFlagGroups...)
 	return c
 }
@@ -94,11 +102,23 @@ func Command(g *app.Global) *cobra.Command {
 // rotateFlagGroups leave under "Flags" those that apply to every store.
 var rotateFlagGroups = []cli.FlagGroup{
 	{Title: "Inventory", Flags: []string{"stores", "watch", "interval"}},
-	{Title: "File", Flags: []string{"exclude", "token-only", "token-version"}},
-	{Title: "Database", Flags: []string{"db", "table", "column", "key", "exclude", "fire-triggers", "db-timeout"}},
-	{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads"}},
+	fileFlagGroup,
+	databaseFlagGroup,
+	s3FlagGroup,
 	{Title: "Queue", Flags: []string{"queue", "detach", "range-size", "job-timeout"}},
 	{Title: "Re-encryption", Flags: []string{"reencrypt", "to-keyset", "mode", "aad", "aad-file"}},
+}
+
+var (
+	fileFlagGroup     = cli.FlagGroup{Title: "File", Flags: []string{"exclude", "token-only", "token-version"}}
+	databaseFlagGroup = cli.FlagGroup{Title: "Database", Flags: []string{"db", "table", "column", "key", "exclude", "fire-triggers", "db-timeout"}}
+	s3FlagGroup       = cli.FlagGroup{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads"}}
+)
+
+// shareExclusions extends the database's --exclude to local files.
+func (r *rotateRun) shareExclusions(c *cobra.Command) {
+	c.Args = cobra.MatchAll(r.takeExclusions, c.Args)
+	c.Flags().Lookup("exclude").Usage = "comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths, or with --db [SCHEMA.]TABLE[.COLUMN]"
 }
 
 // takeExclusions gives --exclude to the local files, if there are any. Otherwise it belongs to
@@ -120,18 +140,31 @@ func (r *rotateRun) addFlags(c *cobra.Command) {
 	f.BoolVar(&o.DryRun, "dry-run", false, "report what would be rotated, and change nothing")
 	f.BoolVar(&r.check, "check", false, "count objects by keyset and epoch; fail if any of this keyset is in an old epoch or unreadable")
 	f.BoolVar(&r.allowSkipped, "allow-skipped", false, "with --check: pass although some items were not examined and may hold old objects")
-	f.BoolVar(&o.NoVerify, "no-verify", false, "do not compare the responses of tae1 nodes: one Byzantine node can then destroy objects undetected")
-	f.IntVar(&o.MinResponses, "min-responses", 0, "accept a rotation once `M` tae1 nodes agree, which detects up to M-t Byzantine nodes (default: 2t-1)")
-	f.Float64Var(&o.Rate, "rate", 0, "maximum objects per second (default: no limit)")
 	f.StringVar(&o.Cursor, "cursor", "", "file that records progress, so that an interrupted run resumes")
 	f.StringVar(&r.tokenDir, "token-only", "", "write a secret token for each object to this directory instead of rotating it")
 	f.IntVar(&r.tokenVersion, "token-version", checkedTokens, "with --token-only: `VERSION` 1 is for a storage side of 0.4.0 or earlier, and has no checksum")
 	f.BoolVar(&r.reencrypt, "reencrypt", false, "re-encrypt: decrypt each object and encrypt it again, which a rotation never does; needs both rights and the associated data")
 	f.StringVar(&r.toKeyset, "to-keyset", "", "with --reencrypt: keyset of the new objects (default: the same)")
 	f.StringVar(&r.mode, "mode", "", "with --reencrypt: mode of the new files and pipes (default: unchanged)")
-	f.BoolVar(&r.json, "json", false, "print one JSON object per line")
+	r.addQuorumFlags(c)
+	r.addRateFlag(c)
+	r.addJSONFlag(c)
 	r.addCompleteFlag(c)
 	r.aad.Add(c)
+}
+
+func (r *rotateRun) addQuorumFlags(c *cobra.Command) {
+	f, o := c.Flags(), &r.options
+	f.BoolVar(&o.NoVerify, "no-verify", false, "do not compare the responses of tae1 nodes: one Byzantine node can then destroy objects undetected")
+	f.IntVar(&o.MinResponses, "min-responses", 0, "accept a rotation once `M` tae1 nodes agree, which detects up to M-t Byzantine nodes (default: 2t-1)")
+}
+
+func (r *rotateRun) addRateFlag(c *cobra.Command) {
+	c.Flags().Float64Var(&r.options.Rate, "rate", 0, "maximum objects per second (default: no limit)")
+}
+
+func (r *rotateRun) addJSONFlag(c *cobra.Command) {
+	c.Flags().BoolVar(&r.json, "json", false, "print one JSON object per line")
 }
 
 func (r *rotateRun) addCompleteFlag(c *cobra.Command) {
@@ -224,6 +257,13 @@ func (r *rotateRun) reencryption(cl *client.Client) (*client.Reencryption, error
 }
 
 func (r *rotateRun) openTarget(ctx context.Context, args []string, warn func(error)) (rotation.Target, error) {
+	if r.headers != "" {
+		in, err := openList(r.headers)
+		if err != nil {
+			return nil, err
+		}
+		return headers.Read(in)
+	}
 	for kind, selector := range r.selectors {
 		if location, selected := selector(args); selected {
 			return r.sources[kind].Open(ctx, location, warn)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,10 @@ type rotateReport struct {
 	cmd              *cobra.Command
 	run              *rotateRun
 
+	out          io.Writer // gets the results
+	failuresOnly bool      // without --json, other results are not printed
+	beforeLine   func()    // makes room for a result or a warning
+
 	terse  int               // successes in terse stores
 	warned map[string]int    // unexamined items, by reason
 	names  map[string]string // of keysets, by ID
@@ -32,7 +37,7 @@ type rotateReport struct {
 }
 
 func newRotateReport(c *cobra.Command, run *rotateRun) *rotateReport {
-	return &rotateReport{cmd: c, run: run, warned: map[string]int{}, names: map[string]string{}}
+	return &rotateReport{cmd: c, run: run, out: c.OutOrStdout(), beforeLine: func() {}, warned: map[string]int{}, names: map[string]string{}}
 }
 
 // options returns options that print warnings, but no results.
@@ -55,7 +60,14 @@ func (r *rotateReport) warn(err error) {
 }
 
 // rotate makes the pass, and prints its results and progress.
-func (r *rotateReport) rotate(k *client.Keyset, target rotation.Target, o client.RotateOptions) (err error) {
+func (r *rotateReport) rotate(k *client.Keyset, target rotation.Target, o client.RotateOptions) error {
+	return r.pass(o, func(ctx context.Context, o rotation.Options) (*rotation.Report, error) {
+		return rotation.Run(ctx, k, target, o)
+	})
+}
+
+// pass is rotate for any kind of pass.
+func (r *rotateReport) pass(o client.RotateOptions, run func(context.Context, rotation.Options) (*rotation.Report, error)) (err error) {
 	ctx, stop := context.WithCancel(r.cmd.Context())
 	defer stop()
 	var store *rotation.Store
@@ -76,7 +88,7 @@ func (r *rotateReport) rotate(k *client.Keyset, target rotation.Target, o client
 		}
 		return err
 	}
-	r.Report, err = rotation.Run(ctx, k, target, options)
+	r.Report, err = run(ctx, options)
 	return err
 }
 
@@ -94,11 +106,15 @@ type rotateLine struct {
 }
 
 func (r *rotateReport) print(x rotation.Result) (err error) {
+	if r.failuresOnly && !r.run.json && (x.Err == nil || !x.Notable) {
+		return nil
+	}
+	r.beforeLine()
 	terse := x.Notable && x.Store.Terse && x.Err == nil
 	if terse {
 		r.terse++
 	}
-	switch out := r.cmd.OutOrStdout(); {
+	switch out := r.out; {
 	case r.run.json && (x.Notable || !r.run.check):
 		line := rotateLine{Name: x.Name, Part: x.Part, State: string(x.State), From: x.From, To: x.To, Unchecked: x.Unchecked, Kept: x.Kept, Keyset: x.Keyset}
 		if x.Err != nil {
@@ -125,6 +141,7 @@ func (r *rotateReport) unexamined(name, reason string) {
 		_ = json.NewEncoder(r.cmd.OutOrStdout()).Encode(rotateLine{Name: name, State: "not examined", Reason: reason})
 	}
 	if r.warned[reason]++; r.warned[reason] <= maxListed || r.run.check {
+		r.beforeLine()
 		cli.Warnf(r.cmd.ErrOrStderr(), "%s: %s", rotation.Printable(name), reason)
 	}
 }

@@ -42,14 +42,17 @@ func (f *s3Flags) checkEndpoint(c *cobra.Command, _ []string) error {
 }
 
 func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
+	c.Long += rotateS3Help
+	c.Example += "\n  tae-client rotate s3://backups/daily/"
+	r.addS3Source(c).add(worker)
+}
+
+func (r *rotateRun) addS3Source(c *cobra.Command) *s3Flags {
 	f := new(s3Flags)
 	f.add(c)
-	f.add(worker)
 	c.Flags().StringVar(&f.Region, "region", "", "region of the bucket (default: AWS_REGION, the profile's, or ask the server)")
 	f.UploadWait = c.Flags().Duration("wait-uploads", s3.DefaultUploadWait, "for S3: how long --check waits for open multipart uploads to end")
 	c.Flags().BoolVar(&f.AllowUnlistedUploads, "allow-unlisted-uploads", false, "for S3: let --check pass if multipart uploads cannot be listed")
-	c.Long += rotateS3Help
-	c.Example += "\n  tae-client rotate s3://backups/daily/"
 	c.Args = cobra.MatchAll(c.Args, checkS3Usage)
 	r.sources[s3.Kind] = &f.Source
 	r.selectors[s3.Kind] = func(args []string) (string, bool) {
@@ -58,6 +61,7 @@ func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
 		}
 		return args[0], true
 	}
+	return f
 }
 
 func namesBucket(args []string) bool {

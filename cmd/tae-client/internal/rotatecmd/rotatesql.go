@@ -23,12 +23,16 @@ never overwritten. The password comes from PGPASSWORD, ~/.pgpass or MYSQL_PWD.`
 const sqlHeap = 80 << 20
 
 func addRotateSQL(r *rotateRun, c *cobra.Command) {
+	c.Long += rotateSQLHelp
+	c.Example += "\n  tae-client rotate --db postgres://rotator@db/app"
+	r.addSQLSource(c)
+}
+
+func (r *rotateRun) addSQLSource(c *cobra.Command) {
 	f := new(SQLFlags)
 	f.Add(c)
 	c.Flags().StringSliceVar(&f.Exclude, "exclude", nil, "with --db: comma-separated `PATTERNS` to leave out, each [SCHEMA.]TABLE[.COLUMN] with * as a wildcard")
 	c.Flags().BoolVar(&f.FireTriggers, "fire-triggers", false, "with --db: let updates fire triggers that could be suppressed")
-	c.Long += rotateSQLHelp
-	c.Example += "\n  tae-client rotate --db postgres://rotator@db/app"
 	r.sources[sqlsource.Kind] = sqlCommandSource{f}
 	r.selectors[sqlsource.Kind] = func(args []string) (string, bool) { return f.DB, f.Given() }
 	c.Args = cobra.MatchAll(c.Args, func(_ *cobra.Command, args []string) error {

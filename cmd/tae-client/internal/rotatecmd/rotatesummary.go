@@ -26,9 +26,7 @@ func (r *rotateReport) summarize(cl *client.Client) {
 	}
 	notes, warnings := cli.Notes(r.cmd), r.cmd.ErrOrStderr()
 	fmt.Fprintf(notes, "%d of %d objects %s, %d in the active epoch already, %d failed\n", r.Moved, r.Total(), r.outcome(), r.Current, r.Failed)
-	for _, reason := range slices.Sorted(maps.Keys(r.Skipped)) {
-		fmt.Fprintf(notes, "%d skipped: %s\n", r.Skipped[reason], reason)
-	}
+	r.summarizeSkipped()
 	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
 		if name := r.names[id]; name != "" {
 			r.warn(fmt.Errorf("found %d of keyset %s; run again with --keyset %[2]s", r.Others[id], name))
@@ -36,11 +34,21 @@ func (r *rotateReport) summarize(cl *client.Client) {
 			r.warn(fmt.Errorf("found %d of keyset ID %s, which no node lists for this client", r.Others[id], id))
 		}
 	}
-	if r.AtRisk > 0 && !r.run.check {
-		r.warn(fmt.Errorf("%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.AtRisk))
-	}
+	r.warnOfRisk()
 	if r.Kept > 0 {
 		fmt.Fprintf(warnings, "%d old objects are kept: %s\n", r.Kept, r.keptAdvice(cl))
+	}
+}
+
+func (r *rotateReport) summarizeSkipped() {
+	for _, reason := range slices.Sorted(maps.Keys(r.Skipped)) {
+		fmt.Fprintf(cli.Notes(r.cmd), "%d skipped: %s\n", r.Skipped[reason], reason)
+	}
+}
+
+func (r *rotateReport) warnOfRisk() {
+	if r.AtRisk > 0 && !r.run.check {
+		r.warn(fmt.Errorf("%d of the skipped items may hold objects that are lost when their epoch is destroyed", r.AtRisk))
 	}
 }
 
@@ -50,7 +58,7 @@ func (r *rotateReport) outcome() string {
 		return "left behind"
 	case run.options.DryRun:
 		return "would be rotated (dry run)"
-	case run.tokenDir != "":
+	case run.tokenDir != "", run.issuing:
 		return "have a token to apply"
 	case run.reencrypt:
 		return "re-encrypted"

@@ -1,0 +1,89 @@
+package rotatecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/internal/base/heapfloor"
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/rotation"
+)
+
+func tokenHeadersCommand(g *app.Global) *cobra.Command {
+	r, out := newRotateRun(g), new(listOutput)
+	c := &cobra.Command{
+		Use:   "headers " + locationUsage,
+		Short: "List the headers of objects, at the storage party",
+		Long: `Write a header list for the owner. It has the name and header of every object, of any
+keyset, and says what could not be examined. The location is searched as by "rotate --check",
+and nothing in it is changed. This needs no configuration.
+
+The exit code is 20 if some items could not be read; the list names them.`,
+		Example: "  tae-client token headers -o data.headers /data",
+		RunE: func(c *cobra.Command, args []string) error {
+			return r.listHeaders(c, args, out)
+		},
+	}
+	out.addFlag(c)
+	r.addLocationFlags(c)
+	return c
+}
+
+func (r *rotateRun) listHeaders(c *cobra.Command, args []string, out *listOutput) (err error) {
+	defer heapfloor.Hold(app.RotateHeapFloor)()
+	if err := r.validate(); err != nil {
+		return err
+	}
+	report := newRotateReport(c, r)
+	report.failuresOnly = true
+	target, err := r.openTarget(c.Context(), args, report.warn)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, target.Close()) }()
+	var objects []output.Dependency
+	for _, name := range args {
+		objects = append(objects, output.File("file to list", name))
+	}
+	err = out.write(report, func(list io.Writer) error {
+		return report.pass(r.options, func(ctx context.Context, o rotation.Options) (*rotation.Report, error) {
+			return rotation.ListHeaders(ctx, list, target, o)
+		})
+	}, objects...)
+	if report.Report == nil {
+		return err
+	}
+	fmt.Fprintf(cli.Notes(c), "%d objects listed, %d failed\n", report.Moved, report.Failed)
+	report.summarizeSkipped()
+	report.warnOfRisk()
+	return report.verdict(err)
+}
+
+// addHeaderCheck lets rotate --check take a header list as its location.
+func (r *rotateRun) addHeaderCheck(c *cobra.Command) {
+	c.Flags().StringVar(&r.headers, "headers", "", "with --check: check the header `LIST` of a storage party (- for standard input); see \"tae-client token\"")
+	c.Args = cobra.MatchAll(r.checkHeadersUsage, c.Args)
+}
+
+func (r *rotateRun) checkHeadersUsage(c *cobra.Command, args []string) error {
+	switch {
+	case !c.Flags().Changed("headers"), c.Flags().Changed("stores"): // which refuses the flag itself
+		return nil
+	case r.headers == "":
+		return app.RejectFlags(c, "is empty", "headers")
+	case !r.check:
+		return app.RejectFlags(c, "requires --check; `tae-client token issue` makes tokens from a header list", "headers")
+	case len(args) > 0:
+		return app.RejectFlags(c, "is the location to check; give no other", "headers")
+	}
+	return errors.Join(
+		app.RejectFlags(c, "cannot be combined with --headers; give it to `tae-client token headers`",
+			"complete", "exclude", "db", "table", "column", "key", "fire-triggers", "db-timeout"),
+		app.RejectFlags(c, "cannot be combined with --headers", "reencrypt"))
+}

@@ -1,0 +1,78 @@
+package rotation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/sdk/tokenlist"
+)
+
+// The passes of this file divide a rotation between an owner and a storage party, which has no
+// keyset. In their reports, Moved counts the objects that were listed, got a token, or were rotated.
+
+// ListHeaders checks a target at the storage party, and writes all findings to a header list.
+// Package headers lets the owner finish that check.
+func ListHeaders(ctx context.Context, dst io.Writer, t Target, o Options) (*Report, error) {
+	o.Check = true
+	p := newPass(nil, o)
+	p.listing = tokenlist.NewHeaderWriter(dst, time.Now())
+	p.engine = func(ctx context.Context, s *Store, o client.RotateOptions) iter.Seq2[client.Rotated, error] {
+		s.Revise = nil // it needs to know which objects are old
+		p.listing.Enter(tokenlist.Store{Dependent: s.Dependent, Mixed: s.Mixed, ReadOnly: s.ReadOnly}, s.Prefix)
+		return client.ListHeaders(inner.WithHeaderWriter(ctx, p.listing), nil, s.Items, o)
+	}
+	err := cmp.Or(t.Walk(ctx, p), ctx.Err())
+	return p.report, p.listing.Finish(err)
+}
+
+// listFinding adds to the header list, if the pass writes one, what a target has found outside its stores.
+func (p *Pass) listFinding(name string, problem tokenlist.Problem) {
+	if p.listing != nil {
+		p.listing.Enter(tokenlist.Store{Mixed: true}, "")
+		p.listing.Add(tokenlist.Item{Name: name, Problem: problem})
+	}
+}
+
+// SkipFree counts items without objects whose names are not known.
+func (p *Pass) SkipFree(reason string, count int) { p.report.Skipped[reason] += count }
+
+func (p *Pass) listNote(n tokenlist.Note) {
+	if p.listing != nil {
+		p.listing.AddNote(n)
+	}
+}
+
+// IssueTokens is client.Keyset.IssueTokens with a report.
+func IssueTokens(ctx context.Context, k *client.Keyset, dst io.Writer, headers io.Reader, validFor time.Duration, o Options) (*Report, error) {
+	p := newPass(k, o)
+	listed := &Store{Mixed: true, CostlyList: true}
+	return p.report, p.recordAll(ctx, listed, k.IssueTokens(ctx, dst, headers, validFor, o.RotateOptions))
+}
+
+// ApplyTokens rotates a target at the storage party. Each token that found no object counts as failed.
+func ApplyTokens(ctx context.Context, tokens *tokenlist.Index, t Target, o Options) (*Report, error) {
+	p := newPass(nil, o)
+	p.engine = func(ctx context.Context, s *Store, o client.RotateOptions) iter.Seq2[client.Rotated, error] {
+		tokens.Enter(s.Prefix)
+		return client.ApplyTokens(inner.WithTokenIndex(ctx, tokens), s.Items, nil, o)
+	}
+	if err := cmp.Or(t.Walk(ctx, p), ctx.Err()); err != nil {
+		return p.report, errors.Join(err, tokens.Fault)
+	}
+	listed := &Store{CostlyList: true}
+	for name, err := range tokens.Unaccounted() {
+		if err == nil {
+			err = p.record(ctx, listed, client.Rotated{Name: name, State: client.RotateFailed, Err: tokenlist.ErrNoObject})
+		}
+		if err != nil {
+			return p.report, err
+		}
+	}
+	return p.report, tokens.Fault
+}
