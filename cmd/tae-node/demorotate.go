@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"time"
@@ -21,19 +22,25 @@ import (
 type moved struct {
 	d       *demo
 	keyset  string
+	suite   string
 	message string
 	objects string // the directory that is rotated
 	old     string // the directory of the copies
+
+	headers, tokens bytes.Buffer // all that passes between storage and owner
 }
 
 // rotation returns the steps that move the objects of one keyset and destroy its old
 // epoch.
 func (d *demo) rotation(ctx context.Context, keyset, suite, kind string) []demoStep {
-	m := &moved{d: d, keyset: keyset, message: "message to move", objects: filepath.Join(d.dir, keyset+"-objects"), old: filepath.Join(d.dir, keyset+"-old")}
+	m := &moved{d: d, keyset: keyset, suite: suite, message: "message to move", objects: filepath.Join(d.dir, keyset+"-objects"), old: filepath.Join(d.dir, keyset+"-old")}
 	return []demoStep{
 		{suite + ": encrypt a message and a " + kind + " file, and keep copies of both", func() error { return m.prepare(ctx) }},
 		{suite + ": create epoch 2 with new keys; epoch 1 is retired", func() error { return m.rotate(ctx) }},
-		{suite + ": rotate the message and file to epoch 2 without exposing plaintext or keys", func() error { return m.move(ctx) }},
+		{suite + ": the storage party, which has no key, lists the headers of both", func() error { return m.listHeaders(ctx) }},
+		{suite + ": the owner, who sees only that list, gets update tokens from the nodes", func() error { return m.issue(ctx) }},
+		{suite + ": the storage party applies them without seeing plaintext or keys", func() error { return m.apply(ctx) }},
+		{suite + ": the owner checks a new header list: nothing is left behind", func() error { return m.check(ctx) }},
 		{suite + ": destroy epoch 1 on all nodes", func() error { return m.destroy(ctx) }},
 		{suite + ": fail to decrypt the copies from epoch 1", func() error { return m.opens(ctx, m.old, client.ErrEpoch) }},
 		{suite + ": recall epoch 1 from two backups, decrypt the copies, and end the recall", func() error { return m.recall(ctx) }},
@@ -81,19 +88,45 @@ func (m *moved) rotate(ctx context.Context) error {
 	return nil
 }
 
-func (m *moved) move(ctx context.Context) error {
+func (m *moved) listHeaders(ctx context.Context) error {
+	return expectBoth(client.RotateListed, client.ListHeaders(ctx, &m.headers, client.NewDirectory(m.objects), client.RotateOptions{}))
+}
+
+func (m *moved) issue(ctx context.Context) error {
+	owner := m.d.app.Keyset(m.keyset)
+	return expectBoth(client.RotateToken, owner.IssueTokens(ctx, &m.tokens, bytes.NewReader(m.headers.Bytes()), 0, client.RotateOptions{}))
+}
+
+func (m *moved) apply(ctx context.Context) error {
+	results := client.ApplyTokens(ctx, client.NewDirectory(m.objects), bytes.NewReader(m.tokens.Bytes()), client.RotateOptions{})
+	return expectBoth(client.RotateMoved, results)
+}
+
+func (m *moved) check(ctx context.Context) error {
+	fmt.Fprintf(m.d.out, "%14s%s: only %d bytes of headers and %d bytes of tokens passed between them, for %d MiB of data\n",
+		"", m.suite, m.headers.Len(), m.tokens.Len(), demoFile>>20)
+	m.headers.Reset()
+	if err := m.listHeaders(ctx); err != nil {
+		return err
+	}
+	owner := m.d.app.Keyset(m.keyset)
+	return expectBoth(client.RotateCurrent, owner.IssueTokens(ctx, nil, &m.headers, 0, client.RotateOptions{DryRun: true}))
+}
+
+// expectBoth fails unless the message and the file both reach a state.
+func expectBoth(state client.RotateState, results iter.Seq2[client.Rotated, error]) error {
 	count := 0
-	for r, err := range m.d.app.Keyset(m.keyset).Rotate(ctx, client.NewDirectory(m.objects), client.RotateOptions{}) {
+	for r, err := range results {
 		if err = errors.Join(err, r.Err); err != nil {
 			return err
 		}
-		if r.State != client.RotateMoved || r.Unchecked {
+		if r.State != state || r.Unchecked {
 			return fmt.Errorf("%s: %s, unchecked %v", r.Name, r.State, r.Unchecked)
 		}
 		count++
 	}
 	if count != 2 {
-		return fmt.Errorf("%d objects rotated, expected 2", count)
+		return fmt.Errorf("%d objects are in state %q, expected 2", count, state)
 	}
 	return nil
 }
