@@ -47,7 +47,8 @@ func TestOnlyConfirmedKeysCount(t *testing.T) {
 		c.must(c.writer(1).Confirm(first.Code))
 		c.wantProblems(1, admin.BackupEarlierKey)
 		c.wantArchivedBy(2, admin.BackupLostHolder)
-		c.must(c.writer(2).Confirm(c.changeBackupKey(2).Code))
+		second := c.changeBackupKey(2)
+		c.must(c.writer(2).Confirm(second.Code))
 		c.wantArchivedBy(1, admin.BackupFewHolders)
 
 		c.must(c.writer(1).Confirm(first.FullCode)) // the operator has kept the earlier key

@@ -318,6 +318,34 @@ func TestRecall(t *testing.T) {
 	})
 }
 
+func TestRecallsAddUp(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		opensFor := func(name string) bool {
+			_, err := c.Client(name).Keyset("default").Decrypt(c.t.Context(), c.object, nil)
+			return err == nil
+		}
+		c.eraseEverywhere()
+		c.recall(1, 2)
+		time.Sleep(3 * time.Minute)
+		r, err := c.recallFrom(1, 1, "other")
+		c.must(err)
+		if p := r.PerClient; len(p) != 2 || p[0].Members != 2 || p[1].Members != 1 || !p[0].Until.Before(p[1].Until) || !opensFor("app") {
+			c.t.Fatalf("got %+v, want app served by two members, and other by one until later", r)
+		}
+		_, err = c.recallFrom(2, 2, "other")
+		c.must(err)
+		time.Sleep(3 * time.Minute)
+		if opensFor("app") || !opensFor("other") {
+			c.t.Fatal("want only the later client served after the first end")
+		}
+		time.Sleep(3 * time.Minute)
+		if opensFor("other") || c.Node(1).List()[0].Recall != nil {
+			c.t.Fatal("want the recall over after the last end")
+		}
+	}, WithClient("other", Rights{true, true, true}))
+}
+
 func TestArchiveExpiresByBothClocks(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {

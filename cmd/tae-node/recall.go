@@ -29,7 +29,8 @@ func recallCommand() *cobra.Command {
 		Short: "Serve an erased epoch again, from the backup",
 		Long: `Read the output of "tae-node backup open" from standard input, and serve that epoch as a
 retired one to the named clients, with their present rights. The node keeps it in memory
-only, until the time ends, --cancel is given or the node stops.
+only, until the time ends, --cancel is given or the node stops. A second recall adds its
+clients, each with its own end.
 
 Decryption needs the recall on t members, and a checked rotation under tae1 on 2t-1. A
 recall holds the keyset's scheduled destructions. If the epoch's keys were stolen, create

@@ -169,7 +169,7 @@ func (b *Backups) annotate(list []keysets.Status) []keysets.Status {
 		k.Archive = b.countHolders(&k.KeysetInfo, own[k.ID], members[k.Keyset], others)
 		for _, r := range recalls[k.Keyset] {
 			if r.Epoch == k.Epoch {
-				r.Members = b.recalling(k.Keyset, k.Epoch)
+				b.countRecalls(k.Keyset, &r)
 				k.Recall = &r
 			}
 		}

@@ -28,10 +28,16 @@ const (
 type archiveReport map[string]keysetArchive
 
 type keysetArchive struct {
-	Attempts    map[uint16]uint16 `json:"attempts,omitempty"`    // of the epochs in its backup directory, under a confirmed key
-	Unconfirmed map[uint16]uint16 `json:"unconfirmed,omitempty"` // the same under a key that awaits its confirmation
-	Active      uint16            `json:"active,omitempty"`      // its newest epoch, if it has a backup directory
-	Recalled    []uint16          `json:"recalled,omitempty"`
+	Attempts    map[uint16]uint16   `json:"attempts,omitempty"`    // of the epochs in its backup directory, under a confirmed key
+	Unconfirmed map[uint16]uint16   `json:"unconfirmed,omitempty"` // the same under a key that awaits its confirmation
+	Active      uint16              `json:"active,omitempty"`      // its newest epoch, if it has a backup directory
+	Recalled    []uint16            `json:"recalled,omitempty"`
+	Clients     map[uint16][]string `json:"clients,omitempty"` // of each recalled epoch
+}
+
+// recalls reports whether the member serves an erased epoch to a client. 0.4.0 names no clients.
+func (k keysetArchive) recalls(epoch uint16, client string) bool {
+	return slices.Contains(k.Recalled, epoch) && (k.Clients == nil || slices.Contains(k.Clients[epoch], client))
 }
 
 // shouldHold reports whether the member had a backup directory and a later epoch when it responded.
@@ -63,12 +69,13 @@ func (b *Backups) archivesOperation() Operation {
 		report, recalls := archiveReport{}, b.recalls.List(r.Server)
 		for _, h := range b.n.keysets.Holdings() {
 			if h.Terms.Position(r.From.Key) > 0 {
-				k := keysetArchive{Attempts: map[uint16]uint16{}, Unconfirmed: map[uint16]uint16{}}
+				k := keysetArchive{Attempts: map[uint16]uint16{}, Unconfirmed: map[uint16]uint16{}, Clients: map[uint16][]string{}}
 				if b.writer != nil {
 					k.Active = h.Terms.Epoch
 				}
 				for _, recall := range recalls[h.Terms.Keyset] {
 					k.Recalled = append(k.Recalled, recall.Epoch)
+					k.Clients[recall.Epoch] = recall.Clients
 				}
 				report[h.Terms.Keyset.String()] = k
 			}

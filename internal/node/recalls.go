@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// Recall serves an erased epoch to the named clients, in place of an earlier recall of it.
+// Recall serves an erased epoch to the named clients, besides those of an earlier recall of it.
 func (b *Backups) Recall(ctx context.Context, o admin.RecallOrder) (admin.Recall, error) {
 	predecessor, err := b.checkOrder(o)
 	if err != nil {
@@ -37,7 +36,7 @@ func (b *Backups) Recall(ctx context.Context, o admin.RecallOrder) (admin.Recall
 	b.AskMembers(ctx, CensusWait)
 	for _, r := range b.recalls.List(b.n.keysets.Server())[t.Keyset] {
 		if r.Epoch == t.Epoch {
-			r.Members = b.recalling(t.Keyset, t.Epoch)
+			b.countRecalls(t.Keyset, &r)
 			return r, nil
 		}
 	}
@@ -89,15 +88,21 @@ func (b *Backups) add(file *backupdir.Epoch, predecessor config.PublicKey, o adm
 	return b.recalls.Add(file, o.Clients, o.For)
 }
 
-// recalling counts the members that recall an epoch that this node does.
-func (b *Backups) recalling(keyset protocol.KeysetID, epoch uint16) int {
-	count := 1
-	for _, report := range b.census.latest() {
-		if slices.Contains(report[keyset.String()].Recalled, epoch) {
-			count++
+// countRecalls fills in how many members recall an epoch for each of this node's clients.
+func (b *Backups) countRecalls(keyset protocol.KeysetID, r *admin.Recall) {
+	reports := b.census.latest()
+	for i, client := range r.Clients {
+		count := 1
+		for _, report := range reports {
+			if report[keyset.String()].recalls(r.Epoch, client) {
+				count++
+			}
+		}
+		r.PerClient[i].Members = count
+		if i == 0 || count < r.Members {
+			r.Members = count
 		}
 	}
-	return count
 }
 
 // CancelRecall ends the recall of an epoch, or with 0 those of all epochs of the keyset.

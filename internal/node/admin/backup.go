@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -108,14 +109,23 @@ type Recall struct {
 	Keyset  string    `json:"keyset"`
 	Epoch   uint16    `json:"epoch"`
 	Clients []string  `json:"clients"`
-	Until   time.Time `json:"until"`
+	Until   time.Time `json:"until"` // the last of their ends
 	// Described is set if the keyset was reshared since, so that clients up to 0.3.0 cannot use it.
 	Described bool `json:"described,omitempty"`
-	// Members counts the members that recall it. Decryption needs ToDecrypt, and a checked
+	// Members is the lowest of the clients' counts. Decryption needs ToDecrypt, and a checked
 	// rotation ToRotate.
 	Members   int `json:"members"`
 	ToDecrypt int `json:"to_decrypt"`
 	ToRotate  int `json:"to_rotate"`
+
+	PerClient []RecalledFor `json:"per_client"` // in the order of Clients
+}
+
+// A RecalledFor is one client's part of a recall.
+type RecalledFor struct {
+	Client  string    `json:"client"`
+	Until   time.Time `json:"until"`
+	Members int       `json:"members"` // that recall the epoch for this client
 }
 
 // MaxRecallFile is the size in bytes of the largest decrypted epoch file.
@@ -207,13 +217,34 @@ func (a *Archive) Describe(t int) string {
 	return text
 }
 
+// String names the clients together whose ends and counts are the same.
 func (r *Recall) String() string {
-	text := fmt.Sprintf("recalled for %s until %s", strings.Join(r.Clients, ", "), r.Until.Format(time.RFC3339))
-	if r.Members < r.ToDecrypt {
-		text += fmt.Sprintf("; decryption needs %d more members", r.ToDecrypt-r.Members)
+	if len(r.PerClient) == 0 { // the node is of 0.4.0
+		return r.describe(r.Clients, r.Until, r.Members)
 	}
-	if r.Members < r.ToRotate && r.ToRotate > r.ToDecrypt {
-		text += fmt.Sprintf("; checked rotation needs %d more members", r.ToRotate-r.Members)
+	var parts []string
+	for rest := slices.Clone(r.PerClient); len(rest) > 0; {
+		first := rest[0]
+		alike := func(c RecalledFor) bool { return c.Until.Equal(first.Until) && c.Members == first.Members }
+		var clients []string
+		for _, c := range rest {
+			if alike(c) {
+				clients = append(clients, c.Client)
+			}
+		}
+		parts = append(parts, r.describe(clients, first.Until, first.Members))
+		rest = slices.DeleteFunc(rest, alike)
+	}
+	return strings.Join(parts, "; ")
+}
+
+func (r *Recall) describe(clients []string, until time.Time, members int) string {
+	text := fmt.Sprintf("recalled for %s until %s", strings.Join(clients, ", "), until.Format(time.RFC3339))
+	if members < r.ToDecrypt {
+		text += fmt.Sprintf("; decryption needs %d more members", r.ToDecrypt-members)
+	}
+	if members < r.ToRotate && r.ToRotate > r.ToDecrypt {
+		text += fmt.Sprintf("; checked rotation needs %d more members", r.ToRotate-members)
 	}
 	return strings.ReplaceAll(text, " 1 more members", " 1 more member")
 }

@@ -52,16 +52,18 @@ type target struct {
 }
 
 type recall struct {
-	file    *backupdir.Epoch
-	clients []string
-	until   time.Time // by the date
-	timer   *time.Timer
+	file  *backupdir.Epoch
+	ends  map[string]end // by client
+	timer *time.Timer    // for the last of them
 
 	// What is served while the node has the keys of base.
 	base   *protocol.ServedKeyset
 	epoch  *protocol.Epoch // nil if the file no longer fits
 	server *protocol.Server
 }
+
+// An end is reached by either clock, so that setting the date back prolongs no recall.
+type end struct{ date, running time.Time }
 
 // New returns an empty Set.
 func New(cfg Config) *Set {
@@ -87,17 +89,17 @@ func (s *Set) fits(file *backupdir.Epoch, k *protocol.ServedKeyset) error {
 	if k == nil || k.Active == nil || k.Active.Certificate.Position(s.self) == 0 {
 		return refusal("this node does not serve keyset %s with ID %v; if it is no longer a member, %s", old.Name, old.Keyset, separate)
 	}
-	active, index := k.Active.Certificate, old.Position(file.Signer)
+	active := k.Active.Certificate
 	switch {
 	case old.Epoch > active.Epoch:
 		return refusal("epoch %d is later than this node's active epoch %d; run `tae-node keyset repair %s`", old.Epoch, active.Epoch, old.Name)
 	case k.Epochs[old.Epoch] != nil, old.Epoch == active.Epoch:
 		return refusal("epoch %d of keyset %s is not erased here, and needs no recall", old.Epoch, old.Name)
-	case old.Suite != active.Suite || old.Modes != active.Modes || old.Layers != active.Layers || old.N != active.N || old.T != active.T:
-		return refusal("epoch %d is shared %d of %d, but the keyset is now %d of %d; %s", old.Epoch, old.T, old.N, active.T, active.N, separate)
-	case index != active.Position(s.self):
-		return refusal("the file holds the share of member %d, but this node is member %d; %s", index, active.Position(s.self), separate)
-	case file.Signer != s.self && wasMember(old, s.self):
+	}
+	if err := SameSharing(file, &active.Terms, s.self); err != nil {
+		return refusal("%v; %s", err, separate)
+	}
+	if file.Signer != s.self && wasMember(old, s.self) {
 		// Two shares on one node would lower the threshold.
 		return refusal("this node has held another share of epoch %d; %s", old.Epoch, separate)
 	}
@@ -109,23 +111,34 @@ func wasMember(c *protocol.Certificate, key [32]byte) bool {
 	return c.Position(key) > 0 || r != nil && (r.Old == key || slices.Contains(r.Former, key))
 }
 
-// Add serves a file that Check has accepted to the named clients, in place of an earlier recall
-// of its epoch. The Set then owns the file.
+// Add serves a file that Check has accepted to the named clients. The other clients of an earlier
+// recall of its epoch keep their ends. The Set then owns the file.
 func (s *Set) Add(file *backupdir.Epoch, clients []string, d time.Duration) error {
 	id := keygen.IDOf(file.Attempt.Terms())
 	t := target{id.Keyset, id.Epoch}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.recalls[t] == nil && len(s.recalls) >= most {
+	r := &recall{file: file, ends: map[string]end{}}
+	if earlier := s.recalls[t]; earlier != nil {
+		earlier.timer.Stop()
+		earlier.file.Attempt.Forget()
+		r.ends = earlier.ends
+	} else if len(s.recalls) >= most {
 		return refusal("%d epochs are recalled, which is the limit; cancel some", most)
+	} else {
+		s.count.Add(1)
 	}
-	s.end(t)
-	r := &recall{file: file, clients: clients, until: s.cfg.Wall().Add(d).UTC()}
-	r.timer = time.AfterFunc(d, func() {
+	for _, client := range clients {
+		r.ends[client] = end{date: s.cfg.Wall().Add(d).UTC(), running: time.Now().Add(d)}
+	}
+	var longest time.Duration
+	for _, e := range r.ends {
+		longest = max(longest, time.Until(e.running))
+	}
+	r.timer = time.AfterFunc(longest, func() {
 		s.Cancel(func(_ protocol.KeysetID, _ uint16, other *backupdir.Epoch) bool { return other == file })
 	})
 	s.recalls[t] = r
-	s.count.Add(1)
 	return nil
 }
 
@@ -181,20 +194,25 @@ func (s *Set) Serve(base *protocol.Server, client string, keyset protocol.Keyset
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.current(base, target{keyset, epoch})
-	if r == nil || !slices.Contains(r.clients, client) {
+	if r == nil {
+		return nil, nil
+	}
+	if _, named := r.ends[client]; !named {
 		return nil, nil
 	}
 	return r.epoch, r.server
 }
 
-// current returns a recall that can be served beside base. It ends one whose time is over by the
-// date, or that a reshare or a deletion has ruled out. Callers hold mu.
+// current returns a recall that can be served beside base. It drops the clients whose time is over,
+// and ends a recall that has none left, or that a reshare or a deletion has ruled out. Callers hold mu.
 func (s *Set) current(base *protocol.Server, t target) *recall {
 	r, k := s.recalls[t], base.Keyset(t.keyset)
-	switch {
-	case r == nil:
+	if r == nil {
 		return nil
-	case !s.cfg.Wall().Before(r.until), k != r.base && s.prepare(r, k) != nil:
+	}
+	date, running := s.cfg.Wall(), time.Now()
+	maps.DeleteFunc(r.ends, func(_ string, e end) bool { return !date.Before(e.date) || !running.Before(e.running) })
+	if len(r.ends) == 0 || k != r.base && s.prepare(r, k) != nil {
 		s.end(t)
 		return nil
 	}
@@ -205,10 +223,7 @@ func (s *Set) prepare(r *recall, k *protocol.ServedKeyset) (err error) {
 	if err := s.fits(r.file, k); err != nil {
 		return err
 	}
-	cert, active := r.file.Attempt.Certificate(), k.Active.Certificate
-	if cert.Version != active.Version || !slices.Equal(cert.Members, active.Members) {
-		cert = description.Of(cert, &active.Terms)
-	}
+	cert := beside(r.file.Attempt.Certificate(), &k.Active.Certificate.Terms)
 	if r.epoch == nil || r.epoch.Certificate.Digest() != cert.Digest() {
 		if r.epoch, err = load(r.file, cert, s.cfg.Key); err != nil {
 			return err
@@ -243,7 +258,14 @@ func (s *Set) List(base *protocol.Server) map[protocol.KeysetID][]admin.Recall {
 	for t := range s.recalls {
 		if r := s.current(base, t); r != nil {
 			c := r.epoch.Certificate
-			info := admin.Recall{Keyset: c.Name, Epoch: t.epoch, Clients: r.clients, Until: r.until.Round(time.Second), Described: description.Is(c), ToDecrypt: c.T, ToRotate: c.T}
+			info := admin.Recall{Keyset: c.Name, Epoch: t.epoch, Clients: slices.Sorted(maps.Keys(r.ends)), Described: description.Is(c), ToDecrypt: c.T, ToRotate: c.T}
+			for _, client := range info.Clients {
+				until := r.ends[client].date.Round(time.Second)
+				info.PerClient = append(info.PerClient, admin.RecalledFor{Client: client, Until: until})
+				if until.After(info.Until) {
+					info.Until = until
+				}
+			}
 			if c.Suite == protocol.SuiteTAE1 {
 				info.ToRotate = 2*c.T - 1
 			}
