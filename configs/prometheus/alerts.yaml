@@ -168,12 +168,19 @@ groups:
           summary: Epoch {{ $labels.epoch }} of {{ $labels.keyset }} should have been erased by now
           remedy: tae-node keyset list says what its destruction waits for, and tae-node keyset usage who still uses it.
       - alert: TaeBackupProblem
-        expr: tae_backup_problem{problem!="unset"} > 0
+        expr: tae_backup_problem{problem!~"unset|unsaved"} > 0
         for: 5m
         labels: {severity: warn}
         annotations:
           summary: The backup directory of {{ $labels.instance }} has the problem {{ $labels.problem }}
           remedy: tae-node doctor on that node gives the cause and the remedy.
+      - alert: TaeKeysUnsaved
+        expr: tae_backup_problem{problem="unsaved"} > 0
+        for: 1h
+        labels: {severity: warn}
+        annotations:
+          summary: Active keys of {{ $labels.instance }} are in no backup
+          remedy: tae-node doctor on that node names the keysets. Set up or repair its backup directory, or run tae-node share backup.
       - alert: TaeNoBackup
         expr: tae_backup_problem{problem="unset"} > 0
         for: 24h

@@ -225,3 +225,16 @@ tests:
         eval_time: 1h
         exp_samples:
           - {labels: '{alertname="TaeKeysCorrupted",severity="page"}', value: 1}
+  - name: backups that would not help
+    interval: 1m
+    input_series:
+      - {series: 'tae_backup_problem{problem="unshipped",instance="n1"}', values: 1x70}
+      - {series: 'tae_backup_problem{problem="lost_holder",instance="n2"}', values: 1x70}
+      - {series: 'tae_backup_problem{problem="unsaved",instance="n3"}', values: 1x70}
+    promql_expr_test:
+      - expr: group by (alertname, problem) (ALERTS{alertstate="firing",problem!=""})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="TaeBackupProblem",problem="unshipped"}', value: 1}
+          - {labels: '{alertname="TaeBackupProblem",problem="lost_holder"}', value: 1}
+          - {labels: '{alertname="TaeKeysUnsaved",problem="unsaved"}', value: 1}
