@@ -184,7 +184,8 @@ func TestGameSpotChecks(t *testing.T) {
 					testtier.Long(t)
 				}
 				withSpotStage(t, p.N, p.T, func(t *testing.T, s *spotStage) {
-					play := func(level client.Checks, seed uint64) (lost float64) {
+					play := func(level client.Checks, trial int) (lost float64) {
+						seed := uint64(p.N<<16 | p.T<<8 | trial)
 						s.setFaulty(strategy.lie(rand.New(rand.NewPCG(seed, 1))))
 						c := s.open(silent, client.WithEncryptionChecks(level))
 						c.SeedSpotChecks(rand.New(rand.NewPCG(seed, 2)).IntN)
@@ -203,7 +204,7 @@ func TestGameSpotChecks(t *testing.T) {
 					}
 					mean := 0.0
 					for trial := range strategy.trials {
-						mean += play(client.ChecksAuto, uint64(trial)) / float64(strategy.trials)
+						mean += play(client.ChecksAuto, trial) / float64(strategy.trials)
 					}
 					control := play(client.ChecksNone, 0)
 					t.Logf("windows lost: %.2f on average, and %.2f without checks", mean, control)

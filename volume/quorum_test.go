@@ -161,7 +161,8 @@ func rewrapError(ctx context.Context, k *client.Keyset, s storage, o client.Rota
 	return cmp.Or(err, result.Err)
 }
 
-// One node is Byzantine, alone or while another is down. NoVerify is the control.
+// One node is Byzantine, alone or while another is down. NoVerify is the control, and spot checks
+// are off since they would hide the difference.
 func TestByzantineNodeCannotLoseAVolume(t *testing.T) {
 	operations := map[string]func(context.Context, quorum, *simDisk) error{
 		"create": func(ctx context.Context, q quorum, d *simDisk) error {
@@ -183,7 +184,7 @@ func TestByzantineNodeCannotLoseAVolume(t *testing.T) {
 		})
 		play := func(noVerify bool) {
 			for name, operation := range operations {
-				d, q := good.clone(), quorum{c.Client("app").Keyset("default"), noVerify}
+				d, q := good.clone(), quorum{c.Client("app", client.WithEncryptionChecks(client.ChecksNone)).Keyset("default"), noVerify}
 				err := operation(t.Context(), q, d)
 				if lost := holdsSample(t.Context(), q, d); (lost != nil) != noVerify {
 					t.Errorf("%s with NoVerify %v returned %v; opening returned %v", name, noVerify, err, lost)
