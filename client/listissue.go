@@ -110,5 +110,8 @@ func (m *moving) settleProblem(p tokenlist.Problem) {
 		return
 	}
 	m.result.State, m.result.To = RotateNotObject, 0
+	if storemeta.IsFirstPart(p.Reason) {
+		m.result.State = RotateFailed
+	}
 	m.result.Err = &SkipError{Reason: p.Reason, AtRisk: p.AtRisk, Expected: p.Expected}
 }

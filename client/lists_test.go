@@ -185,7 +185,7 @@ func TestApplyTokensLeavesFirstParts(t *testing.T) {
 	tokens := tokenListOf(t, d.client(), headerListOf(t, s))
 	s.Put("db.00", object[:2000])
 	s.Put("db.01", object[2000:])
-	results := expectApplied(t, s, tokens, "db.00 not an object 1>0", "db.01 not an object 0>0")
+	results := expectApplied(t, s, tokens, "db.00 failed 1>0", "db.01 not an object 0>0")
 	if reasonOf(results[0]) != storemeta.ReasonContinued || !bytes.Equal(s.Get("db.00"), object[:2000]) {
 		t.Errorf("got %v, want an unchanged first part", results[0].Err)
 	}

@@ -127,11 +127,12 @@ type Rotated struct {
 // an archive. Compressed data is not searched.
 //
 // An object that was cut into parts would be damaged, unless it is sealed. So one whose name
-// has a first counter, such as xaa or .001, is left as it is if the next name holds
-// unrecognized data. So is a lattice or recrypt object whose length is a multiple of 65,536
-// or 100,000, and an object in the hexadecimal of a bytea whose length is a multiple of 1,024
-// or 1,000. Their results have a SkipError with AtRisk set. To find the next name, Rotate
-// may call List once more, during the first call.
+// has a first counter, such as xaa or .001, fails if the next name holds unrecognized data.
+// So does an object whose length is a multiple of 65,536 or 100,000; a layered one only if it
+// has a first counter and is a file or S3 object that was modified within a day. So does an
+// object in the hexadecimal of a bytea whose length is a multiple of 1,024 or 1,000. Their
+// error is a SkipError with AtRisk set. To find the next name, Rotate may call List once
+// more, during the first call.
 func (k *Keyset) Rotate(ctx context.Context, store Store, o RotateOptions) iter.Seq2[Rotated, error] {
 	return func(yield func(Rotated, error) bool) {
 		r := &rotation{k: k, store: store, o: o, yield: yield}

@@ -9,10 +9,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/armor"
@@ -100,7 +102,7 @@ func (e *entry) isLast(m *moving) bool {
 	return m == &e.objects[i]
 }
 
-// guardParts settles the objects that may be only first parts.
+// guardParts fails the objects that may be only first parts, since they stay in an old epoch.
 func (r *rotation) guardParts(ctx context.Context, e *entry) {
 	if _, given := r.store.(*rowStore); given || r.o.Reencrypt != nil { // that authenticates the object first
 		return
@@ -115,7 +117,8 @@ func (r *rotation) guardParts(ctx context.Context, e *entry) {
 		case err != nil:
 			m.fail(err)
 		case reason != "":
-			m.result.State, m.result.To, m.result.Err = RotateNotObject, 0, &SkipError{Reason: reason, AtRisk: true}
+			m.result.To = 0
+			m.fail(&SkipError{Reason: reason, AtRisk: true})
 		}
 	}
 }
@@ -126,7 +129,7 @@ func (r *rotation) partsReason(ctx context.Context, name string, m *moving, inWo
 		return "", fmt.Errorf("looking for further parts of it: %w", err)
 	}
 	for _, second := range seconds {
-		if found, err := holdsFragment(ctx, r.store, second, inWord); err != nil {
+		if found, err := holdsFragment(ctx, r.store, second, m.text == nil, inWord); err != nil {
 			// Not %w: the second entry's error must not pass for one of the first.
 			return "", fmt.Errorf("%q may be its second part, and cannot be read: %v", second, err)
 		} else if found {
@@ -136,8 +139,8 @@ func (r *rotation) partsReason(ctx context.Context, name string, m *moving, inWo
 	if m.text != nil && chunkSized(m.text.ByteaSize) { // the other chunks are in the same dump, or in other rows
 		return storemeta.ReasonRoundSize, nil
 	}
-	if m.header.Mode == protocol.ModeLayered { // it can be repaired; see warnOfRoundSize
-		return "", nil
+	if m.header.Mode == protocol.ModeLayered { // it can be repaired, so a round length alone only warns
+		return r.uploadReason(ctx, name, m.extent)
 	}
 	if m.extent.size == 0 {
 		if m.extent.size, err = readSize(ctx, r.store, name); err != nil {
@@ -148,6 +151,42 @@ func (r *rotation) partsReason(ctx context.Context, name string, m *moving, inWo
 		return storemeta.ReasonRoundSize, nil
 	}
 	return "", nil
+}
+
+// uploadTime is how long after a first part the second may still arrive.
+const uploadTime = 24 * time.Hour
+
+// uploadReason suspects a recent entry with a round length and a first counter, whose second
+// part may not exist yet.
+func (r *rotation) uploadReason(ctx context.Context, name string, x *extent) (string, error) {
+	if !x.round() || len(storemeta.SecondParts(filepath.ToSlash(name))) == 0 {
+		return "", nil
+	}
+	modified, err := readModTime(ctx, r.store, name)
+	if err != nil || time.Since(modified) > uploadTime {
+		return "", err
+	}
+	return storemeta.ReasonUploading, nil
+}
+
+// readModTime returns when an entry was last modified, or the zero time if the store does not tell.
+func readModTime(ctx context.Context, store Store, name string) (time.Time, error) {
+	src, _, err := store.Open(ctx, name)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer src.Close()
+	switch s := src.(type) {
+	case interface{ ModTime() time.Time }:
+		return s.ModTime(), nil
+	case fs.File:
+		info, err := s.Stat()
+		if err != nil {
+			return time.Time{}, err
+		}
+		return info.ModTime(), nil
+	}
+	return time.Time{}, nil
 }
 
 func (r *rotation) warnOfRoundSize(m *moving) {
@@ -181,9 +220,9 @@ func readSize(ctx context.Context, store Store, name string) (int64, error) {
 // fragmentProbe is how many bytes of a second part are examined.
 const fragmentProbe = 32 << 10
 
-// holdsFragment reports whether an entry exists and has data that is not recognized. inWord
-// says that the previous entry may have been cut within a word of base64.
-func holdsFragment(ctx context.Context, store Store, name string, inWord bool) (bool, error) {
+// holdsFragment reports whether an entry exists and may continue the previous one. binary says
+// that the previous entry is a binary object, and inWord that it may have been cut within a word of base64.
+func holdsFragment(ctx context.Context, store Store, name string, binary, inWord bool) (bool, error) {
 	src, err := openSecond(ctx, store, name)
 	if errors.Is(err, fs.ErrNotExist) || isSkipped(err) {
 		return isUnexamined(err), nil
@@ -197,6 +236,10 @@ func holdsFragment(ctx context.Context, store Store, name string, inWord bool) (
 		return false, err
 	}
 	if format.Identify(head) != format.Unknown {
+		return false, nil
+	}
+	// Text may continue base64, even if it begins like a signature.
+	if text := format.BeginsWithText(head); text && binary || !text && format.HasSignature(head) {
 		return false, nil
 	}
 	// An object among binary data shows nothing: several may have been joined, and then cut.

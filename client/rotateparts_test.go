@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/storemeta"
@@ -117,7 +118,7 @@ func TestRotateNeverDamagesNumberedParts(t *testing.T) {
 				t.Errorf("seed %d, sample %d (%s) after %v: %v", seed, i, s.mode, states(results), err)
 			}
 		}
-		if outcomes["not an object"+storemeta.ReasonContinued] < 8 || (outcomes["moved"] > 0) != (c.modes[0] == "sealed") {
+		if outcomes["failed"+storemeta.ReasonContinued] < 8 || (outcomes["moved"] > 0) != (c.modes[0] == "sealed") {
 			t.Errorf("seed %d: %v", seed, outcomes)
 		}
 	}
@@ -154,9 +155,13 @@ func TestRotateTellsWholeObjectsFromParts(t *testing.T) {
 		{name: "armor has an end", first: armortest.Block(object, 64, "\n"), second: "notes", want: client.RotateMoved},
 		{name: "JSON has an end", first: `["` + text + `"]`, second: "notes", want: client.RotateMoved},
 		{name: "declared", first: binary, second: "notes", complete: true, want: client.RotateMoved},
-		{name: "undeclared", first: binary, second: "notes", want: client.RotateNotObject},
-		{name: "lines of base64", first: text + "\r\n", second: "AAAA\r\n", want: client.RotateNotObject},
-		{name: "joined, then cut", first: binary[:len(binary)-9], second: "\x00\x01\x02" + binary, want: client.RotateNotObject},
+		{name: "undeclared", first: binary, second: "notes", want: client.RotateFailed},
+		{name: "beside a log", first: binary, second: strings.Repeat("a line of a log\n", 2), want: client.RotateMoved},
+		{name: "beside an image", first: binary, second: "\x89PNG\r\n", want: client.RotateMoved},
+		{name: "base64 beside an archive", first: text, second: "PK\x03\x04\x00", want: client.RotateMoved},
+		{name: "base64 like a signature", first: text, second: strings.Repeat("RIFF", 8), want: client.RotateFailed},
+		{name: "lines of base64", first: text + "\r\n", second: "AAAA\r\n", want: client.RotateFailed},
+		{name: "joined, then cut", first: binary[:len(binary)-9], second: "\x00\x01\x02" + binary, want: client.RotateFailed},
 		{name: "unreadable", first: binary, second: "unreadable", want: client.RotateFailed},
 	} {
 		store := strictStore{new(client.MemoryStore)}
@@ -198,6 +203,36 @@ func TestRotateDistrustsRoundLengths(t *testing.T) {
 	}
 }
 
+func TestRotateAwaitsTheSecondPart(t *testing.T) {
+	d := newLayered(t, protocol.SuiteTAE1, 4)
+	object := sealed(t, withMode(t, d.client(), "layered"), "file", make([]byte, 100_000), nil)
+	d.next()
+	for _, c := range []struct {
+		name     string
+		size     int
+		age      time.Duration
+		complete bool
+		want     string
+	}{
+		{name: "db.aa", size: 65_536, age: 23 * time.Hour, want: storemeta.ReasonUploading},
+		{name: "db.aa", size: 65_536, age: -time.Hour, want: storemeta.ReasonUploading},
+		{name: "db.aa", size: 65_536, age: 25 * time.Hour},
+		{name: "db.aa", size: 65_536, complete: true},
+		{name: "db.aa", size: len(object)},
+		{name: "db.tae", size: 65_536},
+	} {
+		dir, modified := t.TempDir(), time.Now().Add(-c.age)
+		write(t, object[:c.size], dir, c.name)
+		if err := os.Chtimes(filepath.Join(dir, c.name), modified, modified); err != nil {
+			t.Fatal(err)
+		}
+		results, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Complete: func(string) bool { return c.complete }})
+		if err != nil || reasonOf(results[0]) != c.want || (results[0].State == client.RotateMoved) != (c.want == "") {
+			t.Errorf("%+v: got %+v, %v", c, results, err)
+		}
+	}
+}
+
 // Chunks that were encoded singly, and documents that were cut within an object, stay as they are.
 func TestRotateLeavesEncodedChunks(t *testing.T) {
 	d := newLayered(t, protocol.SuiteTAE1, 4)
@@ -210,18 +245,18 @@ func TestRotateLeavesEncodedChunks(t *testing.T) {
 		complete            bool
 		want                client.RotateState
 	}{
-		{name: "padded parts", first: encode(object[:10_001]) + "\n", second: encode(object[10_001:]), want: client.RotateNotObject},
-		{name: "chunks in JSON", first: `{"data":"` + encode(object[:8192]) + `"}`, second: `{"data":"` + encode(object[8192:]) + `"}`, want: client.RotateNotObject},
-		{name: "large object", first: fmt.Sprintf("SELECT lowrite(0, '\\x%x');\nSELECT lowrite(0, '\\x%x');\n", object[:16_384], object[16_384:]), want: client.RotateNotObject},
-		{name: "audit row", first: fmt.Sprintf(`{"data": "\\x%x"}`, object[:4000]), want: client.RotateNotObject},
-		{name: "audit row of base64", first: fmt.Sprintf(`{"data": "\\x%x"}`, text[:4096]), want: client.RotateNotObject},
+		{name: "padded parts", first: encode(object[:10_001]) + "\n", second: encode(object[10_001:]), want: client.RotateFailed},
+		{name: "chunks in JSON", first: `{"data":"` + encode(object[:8192]) + `"}`, second: `{"data":"` + encode(object[8192:]) + `"}`, want: client.RotateFailed},
+		{name: "large object", first: fmt.Sprintf("SELECT lowrite(0, '\\x%x');\nSELECT lowrite(0, '\\x%x');\n", object[:16_384], object[16_384:]), want: client.RotateFailed},
+		{name: "audit row", first: fmt.Sprintf(`{"data": "\\x%x"}`, object[:4000]), want: client.RotateFailed},
+		{name: "audit row of base64", first: fmt.Sprintf(`{"data": "\\x%x"}`, text[:4096]), want: client.RotateFailed},
 		{name: "declared", first: fmt.Sprintf(`{"data": "\\x%x"}`, object[:4000]), complete: true, want: client.RotateMoved},
 		{name: "whole bytea", first: fmt.Sprintf(`{"data": "\\x%x"}`, object), want: client.RotateMoved},
 		{name: "bytea alone", first: fmt.Sprintf(`\x%x`, object), want: client.RotateMoved},
 		{name: "cut dump", first: fmt.Sprintf("1\t\\\\x%x", object[:5003]), want: client.RotateFailed},
 		{name: "cut JSON", first: `{"data":"` + text[:5004], want: client.RotateFailed},
 		{name: "cut SQL", first: `VALUES ('vault:v1:` + text[:5004], want: client.RotateFailed},
-		{name: "cut lines", first: "1," + text[:5004], second: text[5004:] + "\n2," + text + "\n", want: client.RotateNotObject},
+		{name: "cut lines", first: "1," + text[:5004], second: text[5004:] + "\n2," + text + "\n", want: client.RotateFailed},
 		{name: "whole lines", first: "KEY=" + text, second: "KEY=" + text, want: client.RotateMoved},
 	} {
 		store := new(client.MemoryStore)

@@ -75,8 +75,8 @@ type ConcurrentStore interface {
 }
 
 // A SkipError says why a name was skipped. It is the error of results in the state
-// RotateNotObject, and matches ErrNotObject. A store returns one from Open, or in an
-// Entry, for a name that holds no object by design, such as a NULL cell.
+// RotateNotObject, and of a suspected first part, which fails. It matches ErrNotObject. A store
+// returns one from Open, or in an Entry, for a name that holds no object by design, such as a NULL cell.
 type SkipError struct {
 	// Reason is a short, constant phrase by which skipped names are counted.
 	Reason string

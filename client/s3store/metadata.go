@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/sdk/storemeta"
 )
@@ -39,6 +40,12 @@ func (r *reader) Metadata() storemeta.Metadata {
 		}
 	}
 	return m
+}
+
+// ModTime tells a rotation when the object was written. It is zero if the server does not say.
+func (r *reader) ModTime() time.Time {
+	modified, _ := http.ParseTime(r.head.header.Get("Last-Modified"))
+	return modified
 }
 
 func isEncoded(header http.Header) bool {

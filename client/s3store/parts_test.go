@@ -13,7 +13,7 @@ import (
 	"github.com/tae/tae/taetest"
 )
 
-// The second part lies beyond the range, as it may for a worker.
+// The second part of c lies beyond the range, as it may for a worker. That of b.aa has not arrived.
 func TestRotateLeavesFirstPartAtTheEndOfARange(t *testing.T) {
 	server, cluster := s3test.StartFake(t), taetest.NewCluster(t, 3, 2)
 	k := must(cluster.Client("app").Keyset("default").WithMode("layered"))
@@ -22,7 +22,8 @@ func TestRotateLeavesFirstPartAtTheEndOfARange(t *testing.T) {
 	must(w.Write(make([]byte, 120_000)))
 	wantError(t, w.Close(), "")
 	first := object.Bytes()[:50_000]
-	for key, data := range map[string][]byte{"a.1": object.Bytes(), "b": object.Bytes()[:100_000], "c.001": first, "c.002": object.Bytes()[50_000:]} {
+	for key, data := range map[string][]byte{"a.1": object.Bytes(), "b": object.Bytes()[:100_000], "b.aa": object.Bytes()[:100_000],
+		"c.001": first, "c.002": object.Bytes()[50_000:]} {
 		server.Put(t, key, data, minio.PutObjectOptions{})
 	}
 	cluster.Rotate("default")
@@ -32,7 +33,7 @@ func TestRotateLeavesFirstPartAtTheEndOfARange(t *testing.T) {
 		wantError(t, err, "")
 		got = append(got, r.Name+" "+string(r.State))
 	}
-	if want := []string{"a.1 moved", `"b" has a round length of 100000 bytes`, "b moved", "c.001 not an object"}; !slices.Equal(got, want) {
+	if want := []string{"a.1 moved", `"b" has a round length of 100000 bytes`, "b moved", "b.aa failed", "c.001 failed"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	wantData(t, server.Get(t, "c.001"), first, "")

@@ -30,7 +30,13 @@ type Policy struct {
 // FirstParts counts the items that were not examined because they may be only the start of an
 // object. Whole or not, they are known to need an old epoch.
 func (t *Tally) FirstParts() int {
-	return t.Skipped[storemeta.ReasonContinued] + t.Skipped[storemeta.ReasonRoundSize]
+	parts := 0
+	for reason, count := range t.Skipped {
+		if storemeta.IsFirstPart(reason) {
+			parts += count
+		}
+	}
+	return parts
 }
 
 // Verdict judges the report of a check.

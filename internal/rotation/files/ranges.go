@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"path/filepath"
 
 	"github.com/tae/tae/client"
@@ -22,9 +23,11 @@ func (t *target) Divide(ctx context.Context, p *rotation.Pass, size int, add fun
 	store, exclusion := t.store()
 	next := fileRange{Mixed: t.mixed}
 	for x, err := range p.Keyset().Rotate(ctx, store.Items, client.RotateOptions{DryRun: true, Ignored: p.Skip, Complete: p.Complete(&store)}) {
+		_, skipped := errors.AsType[*client.SkipError](x.Err)
+		forWorker := x.State == client.RotateWould || x.State == client.RotateFailed && !skipped
 		switch {
 		case err != nil, x.Part > 1:
-		case x.Part == 0 && x.State != client.RotateWould && x.State != client.RotateFailed:
+		case x.Part == 0 && !forWorker:
 			err = p.Record(ctx, &store, x)
 		default:
 			err = cmp.Or(next.include(t.path(x.Name)), next.flush(cmp.Or(size, rotation.RangeObjects), add))

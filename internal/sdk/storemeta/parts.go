@@ -67,6 +67,13 @@ func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 const (
 	ReasonContinued = "may be the first part of an object, since the next name holds unrecognized data" + partsRemedy
 	ReasonRoundSize = "may be the first part of an object, since it has a round length" + partsRemedy
+	ReasonUploading = "may be the first part of an object that is still being uploaded, since it is new and has a round length" +
+		"; wait until it is a day old, or declare it complete"
 
 	partsRemedy = "; join the parts, use mode sealed, or declare it complete"
 )
+
+// IsFirstPart reports whether a reason is one of those above.
+func IsFirstPart(reason string) bool {
+	return reason == ReasonContinued || reason == ReasonRoundSize || reason == ReasonUploading
+}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 )
 
 // writeParts cuts data into files called PREFIX00, PREFIX01 and so on.
@@ -34,7 +35,7 @@ func TestRotateAndRepairParts(t *testing.T) {
 	newEpoch(t, cluster, "files")
 
 	c.run(0, "rclone's record of its checksum", nil, "rotate", chunks[0])
-	c.run(0, "db.tae.00: may be the first part", nil, "rotate", dir)
+	c.run(20, "db.tae.00: may be the first part", nil, "rotate", dir)
 	c.run(20, "not examined: may be the first part", nil, "rotate", binary[0])
 	c.run(20, `"verdict":"not_examined"`, nil, "rotate", "--check", "--json", dir)
 	c.run(20, "2 objects in an old epoch may continue", nil, "rotate", "--check", "--allow-skipped", dir)
@@ -54,7 +55,12 @@ func TestRotateAndRepairParts(t *testing.T) {
 	}
 	repair(0, "no layer was missing", append([]string{"--aad", "monday"}, binary...)...)
 
-	c.run(0, "round length", nil, "rotate", "--exclude", "nothing", writeParts(t, filepath.Join(t.TempDir(), "alone"), object[:65_536], 65_536)[0])
+	alone := writeParts(t, filepath.Join(t.TempDir(), "alone"), object[:65_536], 65_536)[0]
+	c.run(20, "still being uploaded", nil, "rotate", filepath.Dir(alone))
+	if err := os.Chtimes(alone, time.Time{}, time.Now().Add(-48*time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	c.run(0, "round length", nil, "rotate", "--exclude", "nothing", alone)
 	c.run(0, "2 of 2 objects moved", nil, "rotate", "--complete", "*.00", dir) // a false declaration
 	destroyEpoch(t, cluster, "files", 1)
 	c.run(12, "`tae-client repair` restores it", nil, "decrypt", "--aad", "monday", binary[0])

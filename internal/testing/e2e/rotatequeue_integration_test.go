@@ -269,6 +269,11 @@ func TestIntegrationRotateQueueCommands(t *testing.T) {
 	rotate(0, "3 moved, 0 in the active epoch already, 0 failed\nskipped  1: symbolic link", dir, "--range-size", "2")
 	c.run(0, "files   3      3", nil, "rotate", "--check", dir)
 	rotate(0, "0 of 0 done", dir)
+	parts := t.TempDir()
+	writeParts(t, filepath.Join(parts, "dump."), c.run(0, "", make([]byte, 2000), "encrypt", "--mode", "layered"), 1500)
+	newEpoch(t, cluster, "files")
+	rotate(20, "1 objects in an old epoch may continue in other parts", parts)
+	rotate(20, "may continue in other parts", "status")
 	rotate(20, "6 moved, 0 in the active epoch already, 1 failed\nskipped  1: NULL\nfailed   6: not an object",
 		"--db", "env:APP_DB", "--table", "accounts", "--column", "secret", "--range-size", "2")
 

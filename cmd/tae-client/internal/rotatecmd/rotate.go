@@ -32,7 +32,7 @@ must not be written meanwhile. Symbolic links are not followed. The summary coun
 was skipped, by reason.
 
 An object that was cut into parts is rotated only if it is sealed. Others would be damaged,
-and are reported as not examined if their names or lengths suggest parts.
+and stay as they are, with exit code 20, if their names or lengths suggest parts.
 
 Under tae1 the responses of 2t-1 nodes are compared. If fewer respond, the old file is
 kept as FILE` + client.KeptSuffix + `. For a keyset with fewer nodes, such as 3 of 4, pass

@@ -26,8 +26,8 @@ func rotateStatusCommand() *cobra.Command {
 		Use:   "status --queue URL [RUN]",
 		Short: "Show the progress and failures of a queued rotation",
 		Long: `Show the progress and failures of a run, by default the latest. The exit code is 20 if it
-has finished with failed objects or aborted ranges. Only "rotate --check" shows whether an
-epoch can be destroyed.`,
+has finished with failed objects, suspected first parts or aborted ranges. Only "rotate --check"
+shows whether an epoch can be destroyed.`,
 		Example: "  tae-client rotate status --queue postgres://rotator@db/queue --wait",
 		Args:    cobra.MaximumNArgs(1),
 	}
@@ -95,6 +95,9 @@ func (v runView) show(c *cobra.Command, jobs *queue.Queue, id int64) error {
 	}
 	if err == nil && s.Finished() && s.Objects.Failed+s.Ranges.Aborted > 0 {
 		err = exit.With(exit.Partial, fmt.Errorf("run %d is incomplete (failed objects: %d, aborted ranges: %d); fix the cause and rotate again", s.ID, s.Objects.Failed, s.Ranges.Aborted))
+	}
+	if err == nil && s.Finished() {
+		err = firstPartsError(&s.Objects)
 	}
 	return err
 }

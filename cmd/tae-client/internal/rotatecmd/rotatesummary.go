@@ -116,8 +116,8 @@ func (r *rotateReport) checkVerdict(err error) error {
 	case rotation.LeftBehind:
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d left behind, %d unreadable or not rotatable; do not destroy old epochs yet", r.Moved, r.Failed))
 	case rotation.NotExamined:
-		if parts := r.FirstParts(); parts > 0 {
-			err = exit.With(exit.Partial, fmt.Errorf("check failed: %d objects in an old epoch may continue in other parts; join them, or pass --complete for those that are whole", parts))
+		if parts := firstPartsError(&r.Tally); parts != nil {
+			err = fmt.Errorf("check failed: %w", parts)
 			break
 		}
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d of the skipped items may hold old objects; resolve the warnings, or pass --allow-skipped", r.AtRisk))
