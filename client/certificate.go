@@ -40,7 +40,10 @@ func (c *Client) remember(cert *protocol.Certificate) {
 
 // warnUnrecorded logs the first error in writing the records. err may be nil.
 func (c *Client) warnUnrecorded(err error) {
-	if err != nil && !c.unrecorded.Swap(true) {
+	if err == nil || c.readOnlyOK.Load() && knownkeysets.IsReadOnly(err) {
+		return
+	}
+	if !c.unrecorded.Swap(true) {
 		c.membership.log.Warn("cannot record the keysets in use, so a restart trusts the nodes as at first use; make the directory of client.yaml writable", "error", err)
 	}
 }

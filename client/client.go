@@ -154,6 +154,7 @@ type Client struct {
 	certs      *certCache
 	records    *knownkeysets.Store // nil without a cluster file, and with WithTransport
 	unrecorded atomic.Bool         // a record could not be written, and that was logged
+	readOnlyOK atomic.Bool         // see inner.Client
 	counter    atomic.Uint64
 	spare      spare
 	workers    workers
@@ -233,7 +234,8 @@ func resolve(opts []Option) (*options, error) {
 func newClient(o *options, previous *Client) (_ *Client, err error) {
 	c := &Client{opts: *o, self: protocol.ClientKey(o.key.Public().(ed25519.PublicKey)), keyHash: protocol.HashPrivateKey(o.key),
 		transport: o.transport, log: cmp.Or(o.logger, slog.New(slog.DiscardHandler)), groups: map[groupKey]*grouper{}}
-	*inner.Of(c) = inner.Client{WithMembers: c.withMembers, Denied: c.denied, Repair: c.repairObject, Probe: c.probe, Checks: c.checkCounts}
+	*inner.Of(c) = inner.Client{WithMembers: c.withMembers, Denied: c.denied, Repair: c.repairObject, Probe: c.probe, Checks: c.checkCounts,
+		AllowReadOnly: func() { c.readOnlyOK.Store(true) }}
 	c.spot.init(c)
 	c.findings = newFindings()
 	c.certs = newCertCache(&c.roster)
@@ -247,6 +249,7 @@ func newClient(o *options, previous *Client) (_ *Client, err error) {
 		c.certs.inherit(previous.certs) // first, so that the roster has all their members
 		before = previous.roster.Load()
 		c.findings = previous.findings
+		c.readOnlyOK.Store(previous.readOnlyOK.Load())
 	}
 	switch {
 	case o.pinned || o.transport != nil:

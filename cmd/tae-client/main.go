@@ -67,6 +67,7 @@ func wrapCommands(c *cobra.Command, g *app.Global) {
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		g.KeysetGiven = c.Flags().Changed("keyset")
+		g.Quiet = cli.Quiet(c)
 		err := run(c, args)
 		if errors.Is(err, client.ErrUnknownKeyset) && !g.KeysetGiven {
 			err = fmt.Errorf("%w\nno --keyset was given, so keyset %s was used; `tae-client status` lists those that this client may use", err, g.Keyset)

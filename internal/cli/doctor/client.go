@@ -46,7 +46,8 @@ func Client(ctx context.Context, file, software string) *Report {
 		r.fail("key", "chmod 600 the file, or make another with `tae-client keygen` and put its public key into cluster.yaml", "%v", err)
 		return r.done()
 	}
-	if _, err := knownkeysets.Open(file, cluster.MemberKeys()); err != nil {
+	records, err := knownkeysets.Open(file, cluster.MemberKeys())
+	if err != nil {
 		r.fail("keyset records", "do what the error says", "%v", err)
 		return r.done()
 	}
@@ -63,6 +64,7 @@ func Client(ctx context.Context, file, software string) *Report {
 	r.holdings(list)
 	r.disabled(list, faults)
 	r.rights(margins)
+	r.unrecorded(file, records, faults)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		var low *nodelist.ThresholdError
 		var conflict *knownkeysets.ConflictError
@@ -79,6 +81,24 @@ func Client(ctx context.Context, file, software string) *Report {
 	}
 	r.spotChecks(probes)
 	return r.done()
+}
+
+// unrecorded warns of usable keysets that have no record and cannot get one.
+func (r *Report) unrecorded(file string, records *knownkeysets.Store, faults map[string]error) {
+	missing := 0
+	for name, fault := range faults {
+		if fault == nil && !records.Has(name) {
+			missing++
+		}
+	}
+	if missing == 0 {
+		return
+	}
+	if err := knownkeysets.CheckWritable(file); err != nil {
+		remedy := "make the directory writable, or use each keyset once with a writable copy of it and install that copy's file"
+		r.warn("keyset records", remedy, "%s lacks %d of the keysets and cannot be written, so every start trusts the nodes as at first use: %v",
+			knownkeysets.File(file), missing, err)
+	}
 }
 
 // disabled reports the keysets that Client.Check left out because operators have disabled them.

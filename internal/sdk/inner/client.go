@@ -31,6 +31,9 @@ type Client struct {
 
 	// Checks returns what the client, and those that it has replaced by Reload, have found so far.
 	Checks func() CheckCounts
+
+	// AllowReadOnly omits the warning that the keyset records are in a read-only directory.
+	AllowReadOnly func()
 }
 
 // A Group is the members of one epoch, numbered from 1 as in its certificate. It is safe

@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/tae/tae/internal/base/atomicfile"
@@ -126,6 +128,31 @@ func (s *Store) Admit(cert *protocol.Certificate, anyThreshold bool) error {
 		return &ConflictError{cert.Name, problem, s.Remedy(cert.Name)}
 	}
 	return nil
+}
+
+// Has reports whether a name has a record.
+func (s *Store) Has(name string) bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, known, _ := s.lookup(name) // Admit reports a damaged file
+	return known
+}
+
+// CheckWritable returns why no file can be created beside the records, or nil.
+func CheckWritable(configFile string) error {
+	probe, err := os.CreateTemp(filepath.Dir(configFile), ".tae-probe-")
+	if err != nil {
+		return err
+	}
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
+}
+
+// IsReadOnly reports whether a write failed because permissions or the mount forbid it.
+func IsReadOnly(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 }
 
 // Remedy says how to make the client forget a keyset.

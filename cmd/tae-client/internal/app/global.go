@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // Global are the flags that all commands have.
@@ -22,6 +23,7 @@ type Global struct {
 	Receipts string
 
 	KeysetGiven bool // by --keyset, which overrides the configuration
+	Quiet       bool // by --quiet
 
 	opened []*client.Client // see Finish
 }
@@ -61,6 +63,9 @@ func (g *Global) Open(ctx context.Context, extra ...client.Option) (*client.Clie
 	}
 	if !g.KeysetGiven {
 		g.Keyset = cl.DefaultKeysetName()
+	}
+	if g.Quiet { // a read-only configuration is usual for jobs and containers; doctor warns of it
+		inner.Of(cl).AllowReadOnly()
 	}
 	g.opened = append(g.opened, cl)
 	return cl, nil
