@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 const (
@@ -89,6 +91,26 @@ func TestReleasedScripts(t *testing.T) {
 		if !used[e] && slices.Contains(releases, firstRelease) {
 			t.Errorf("no %s has the line %s, which is excepted because %s", e.script, e.line, e.reason)
 		}
+	}
+	testscript.Run(t, params)
+	t.Run("usage-0.3.0", testUsage)
+}
+
+// testUsage runs scripts as users of 0.3.0 could have written them, which its own tests do not
+// cover. They also pass with its programs in TEST_TAE_E2E_BIN.
+func testUsage(t *testing.T) {
+	t.Parallel()
+	type testKey struct{}
+	params := scriptParams()
+	params.Dir = "testdata/usage-0.3.0"
+	setup := params.Setup
+	params.Setup = func(e *testscript.Env) error {
+		e.Values[testKey{}] = e.T()
+		return setup(e)
+	}
+	// postgres NAME starts a server, and sets the variable to its URL.
+	params.Cmds["postgres"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		ts.Setenv(args[0], sqltest.StartPostgres(ts.Value(testKey{}).(testing.TB)).URL)
 	}
 	testscript.Run(t, params)
 }
