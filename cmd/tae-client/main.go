@@ -46,7 +46,7 @@ keyset or epoch, 14 nodes busy, 15 unsupported version, 16 invalid responses fro
 	f.StringVar(&g.Evidence, "evidence", "", "directory for evidence of invalid responses (tae3)")
 	cli.QuietFlag(c)
 	cli.AddSection(c, "Encryption", encryptCommand(g), decryptCommand(g), batchCommand(g), dataKeyCommand(g), agentcmd.Command(g))
-	cli.AddSection(c, "Storage", rotatecmd.Command(g), repairCommand(g), agentcmd.MigrateCommand(g), columncmd.Command(g), volumecmd.Command(g))
+	cli.AddSection(c, "Storage", rotatecmd.Command(g), rotatecmd.TokenCommand(g), repairCommand(g), agentcmd.MigrateCommand(g), columncmd.Command(g), volumecmd.Command(g))
 	cli.AddSection(c, "Computation", computecmd.Command(g), computecmd.DotCommand(g))
 	cli.AddSection(c, "Setup", initCommand(g), keygenCommand(), configCommand(g))
 	cli.AddSection(c, "Diagnostic", statusCommand(g), doctorCommand(g), inspectObjectCommand(g), blameCommand(g), benchcmd.Command(g))

@@ -1,0 +1,62 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+)
+
+// BenchmarkTokenPipeline rotates TEST_TAE_FILES small files once with rotate, and once with the three
+// token commands in a pipeline. The files are in TMPDIR.
+func BenchmarkTokenPipeline(b *testing.B) {
+	const perDirectory = 100
+	files, err := strconv.Atoi(cmp.Or(os.Getenv("TEST_TAE_FILES"), "2000"))
+	orFatal(b, err)
+	p, tree := newParties(b), storedTree{b, b.TempDir()}
+	for from := 0; from < files; from += perDirectory {
+		items := make([]client.Item, min(perDirectory, files-from))
+		for i := range items {
+			items[i].Data = make([]byte, 100)
+		}
+		results, err := p.client.Keyset("default").EncryptBatch(b.Context(), items)
+		orFatal(b, err)
+		for i, r := range results {
+			orFatal(b, r.Err)
+			tree.put(fmt.Sprint(from, "-", i), r.Data)
+		}
+	}
+	for b.Loop() {
+		newEpoch(b, p.cluster, "default")
+		direct, _ := runMeasured(b, p.owner("default", "rotate", tree.dir))
+		newEpoch(b, p.cluster, "default")
+		commands, start := p.rotation("default", tree.dir), time.Now()
+		wait, ended := p.startPipeline(commands...), make(chan time.Duration)
+		go func() {
+			wait(0)
+			ended <- time.Since(start)
+		}()
+		var piped time.Duration
+		peaks := make([]int64, len(commands))
+		for piped == 0 {
+			select {
+			case piped = <-ended:
+			case <-time.After(10 * time.Millisecond):
+				for i, cmd := range commands {
+					peaks[i] = max(peaks[i], peakMemory(cmd.Process.Pid))
+				}
+			}
+		}
+		p.pipeline(0, p.storage("headers", tree.dir), p.check("default"))
+		b.ReportMetric(float64(files)/direct.Seconds(), "rotate-files/s")
+		b.ReportMetric(float64(files)/piped.Seconds(), "pipeline-files/s")
+		b.ReportMetric(direct.Seconds()/piped.Seconds(), "ratio")
+		for i, name := range []string{"headers", "issue", "apply"} {
+			b.ReportMetric(float64(peaks[i])/1024, name+"-MiB")
+		}
+	}
+}
