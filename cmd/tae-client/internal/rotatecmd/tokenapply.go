@@ -79,16 +79,7 @@ func (r *rotateRun) applyTokens(c *cobra.Command, args []string, list string) (e
 	if err := report.verdict(err); err != nil {
 		return err
 	}
-	return report.skippedBehind()
-}
-
-// skippedBehind returns an error for old objects that a rotation only warns of.
-func (r *rotateReport) skippedBehind() error {
-	if parts := r.FirstParts(); parts > 0 {
-		return exit.With(exit.Partial, fmt.Errorf("%d objects stay behind, since they may continue in other parts; "+
-			"join them, or pass --complete to `token headers` and `token apply` for those that are whole", parts))
-	}
-	if links := r.HardLinks(); links > 0 { // no later header list shows them
+	if links := report.HardLinks(); links > 0 { // no later header list shows them
 		return exit.With(exit.Partial, fmt.Errorf("%d files have hard links elsewhere that stay behind; apply the list there too", links))
 	}
 	return nil
