@@ -21,6 +21,7 @@ type Capabilities struct {
 	HeldTags   bool  // it accepts DecryptRound.ShortRequest
 	Joint      bool  // it can reshare several live epochs together
 	Layered3   bool  // it serves mode layered under TAE3
+	Places     bool  // it knows the stores in reports by their places, and keeps only the epochs that they list
 }
 
 // Fields of the answer. A reader skips fields that it does not know, so later versions
@@ -31,10 +32,11 @@ const (
 	fieldSoftware   = 3
 	fieldClock      = 4
 	fieldObjects    = 5
-	fieldEras       = 6 // optional and empty
-	fieldHeldTags   = 7 // optional and empty
-	fieldJoint      = 8 // optional and empty
-	fieldLayered3   = 9 // optional and empty
+	fieldEras       = 6  // optional and empty
+	fieldHeldTags   = 7  // optional and empty
+	fieldJoint      = 8  // optional and empty
+	fieldLayered3   = 9  // optional and empty
+	fieldPlaces     = 10 // optional and empty
 
 	maxCapabilityField = 512
 )
@@ -106,7 +108,7 @@ func (c *Capabilities) Append(b []byte) []byte {
 		out.AddUint8(uint8(i) + 1)
 		out.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(value) })
 	}
-	for i, has := range []bool{c.Eras, c.HeldTags, c.Joint, c.Layered3} {
+	for i, has := range []bool{c.Eras, c.HeldTags, c.Joint, c.Layered3, c.Places} {
 		if has {
 			out.AddUint8(fieldEras + uint8(i))
 			out.AddUint16(0)
@@ -164,6 +166,8 @@ func (c *Capabilities) set(field uint8, value []byte) bool {
 		c.Joint = true
 	case fieldLayered3:
 		c.Layered3 = true
+	case fieldPlaces:
+		c.Places = true
 	case fieldSoftware:
 		c.Software = printable(value)
 	case fieldClock:

@@ -2,6 +2,7 @@ package taetest
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -117,6 +118,60 @@ func TestRotatorIsAWriter(t *testing.T) {
 			c.t.Errorf("%d holders of epoch 1; epoch 2: %v", c.holders(), d)
 		}
 	}, unattended, WithClient("archive", Rights{Rotate: true}))
+}
+
+// A worker's rotations stay covered when later reports name no worker, and after a restart.
+func TestQueueWorkerIsCovered(t *testing.T) {
+	t.Parallel()
+	retiringTest(t, 3, func(c *retiring) {
+		worker, store := c.Client("worker"), new(client.MemoryStore)
+		store.Put("object", c.object)
+		for r, err := range worker.Keyset("default").Rotate(c.t.Context(), store, client.RotateOptions{}) {
+			c.must(errors.Join(err, r.Err))
+		}
+		r := cleanReport("billing")
+		r.Workers = []string{fmt.Sprintf("%x", worker.PublicKey())}
+		c.report(r)
+		c.offline(func(int) {})
+		c.Rotate("default")
+		r.Epoch, r.Workers = 3, nil
+		c.cycle(r)
+		if k := c.Node(1).List()[1]; k.Serving {
+			c.t.Errorf("epoch 2: %v", k.Destruction)
+		}
+	}, unattended, WithClient("worker", Rights{Rotate: true}))
+}
+
+// The object is locked in epoch 1. Epoch 2 is erased either way; the control's report lacks epoch 1.
+func TestGameListedEpochs(t *testing.T) {
+	t.Parallel()
+	lossGame(t, 3, func(c *retiring, control bool) {
+		c.Rotate("default")
+		c.Rotate("default")
+		locked := storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 2, Details: storereport.Details{Epochs: []uint16{1, 3}}}
+		if control {
+			locked.Epochs = []uint16{3}
+		}
+		c.cycle(withStore(4, locked))
+		if list := c.Node(1).List(); list[1].Serving || !list[2].Serving {
+			c.t.Errorf("epoch 2: %v; epoch 3: %v", list[1].Destruction, list[2].Destruction)
+		}
+	}, unattended)
+}
+
+// A transient client that also writes to a store may be reading from a forgotten one.
+func TestTransientWriterStillStops(t *testing.T) {
+	t.Parallel()
+	retiringTest(t, 3, func(c *retiring) {
+		r := cleanReport("billing", "app")
+		r.Transient = []string{"app"}
+		c.report(r)
+		c.destroy(c.t, 1, c.all...)
+		c.opens(c.t, c.object)
+		if reads := c.Node(1).List()[1].ErasedReads; len(reads) != 1 || reads[0].New == 0 {
+			c.t.Errorf("got %v, want a new read", reads)
+		}
+	}, unattended)
 }
 
 // A read of epoch 2 shows that a store is missing from the inventory. It has the object too.

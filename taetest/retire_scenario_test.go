@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,7 +69,11 @@ func (c *retiring) playFaults(rng *rand.Rand, events map[string]int) {
 			events["unclean store"]++
 			all := c.all
 			c.all, doubted = []int{i, 1 + i%c.n}, true
-			c.report(withStore(2, storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 1}))
+			left := storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 1}
+			if step%2 == 0 { // as a newer client reports it
+				left.Details = storereport.Details{Place: strings.Repeat("0", 2*storereport.PlaceSize), Total: 1, Epochs: []uint16{1}}
+			}
+			c.report(withStore(2, left))
 			c.all = all
 		default:
 			c.report(cleanReport("billing"))

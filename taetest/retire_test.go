@@ -272,12 +272,10 @@ func TestUnattendedNeedsCleanReports(t *testing.T) {
 		c.wantState(1, admin.DestructionPending, "waiting for a report from app")
 		c.report(empty)
 		c.wantState(1, admin.DestructionPending, `store "files" as empty`)
-		c.report(cleanReport("billing", "biling"))
-		c.wantState(1, admin.DestructionBlocked, "unknown clients: biling")
-		c.report(cleanReport("app"))
+		c.report(cleanReport("biling"))
 		c.wantState(1, admin.DestructionBlocked, "unaccounted for in the inventory: billing")
 
-		clean := cleanReport("billing")
+		clean := cleanReport("billing", "biling") // an unknown name stops nothing
 		req, _ := clean.Request(c.id)
 		if _, err := c.send("billing", req); !peer.RefusedWith(err, protocol.CodeDenied) {
 			c.t.Errorf("a report without the right to rotate: %v", err)

@@ -163,7 +163,7 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 // clock.
 func (n *Node) capabilities() *protocol.Capabilities {
 	return &protocol.Capabilities{Wire: protocol.SupportedWire(), Objects: protocol.ObjectFormats(), Software: n.cfg.Software, Clock: time.Now().UnixMilli(), Eras: true,
-		HeldTags: true, Joint: true, Layered3: protocol.ServedModes(protocol.SuiteTAE3).Has(protocol.ModeLayered),
+		HeldTags: true, Joint: true, Places: true, Layered3: protocol.ServedModes(protocol.SuiteTAE3).Has(protocol.ModeLayered),
 		Operations: slices.Sorted(maps.Keys(n.operations))}
 }
 

@@ -167,10 +167,7 @@ func (n *Node) handleReport(_ context.Context, r *Request) []byte {
 		n.keeper.WithdrawReport(keyset, client)
 		return refusal.Append(nil)
 	}
-	response, err := n.keeper.Report(&k.Active.Certificate.Terms, client, r.Bytes, func(name string) bool {
-		_, ok := r.Gate.Rules().Cluster.Clients[name]
-		return ok
-	})
+	response, err := n.keeper.Report(&k.Active.Certificate.Terms, client, r.Bytes, r.Gate)
 	if err != nil {
 		return peer.Refusal(protocol.CodeMalformed, "%v", err)
 	}

@@ -47,6 +47,9 @@ func Joint(c *protocol.Capabilities) bool { return c.Joint }
 // Layered3 is the feature of serving layered objects under TAE3.
 func Layered3(c *protocol.Capabilities) bool { return c.Layered3 }
 
+// Places is the feature of using the fields that storereport.Report.Basic leaves out.
+func Places(c *protocol.Capabilities) bool { return c.Places }
+
 // A Transport sends a request to a node. It may return a refusal as the response or as the error.
 type Transport interface {
 	Call(ctx context.Context, node int, req []byte) ([]byte, error)

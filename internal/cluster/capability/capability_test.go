@@ -38,6 +38,7 @@ func TestAsk(t *testing.T) {
 		"held tags": HeldTags,
 		"joint":     Joint,
 		"layered3":  Layered3,
+		"places":    Places,
 	}
 	unknown := &protocol.Refusal{Code: protocol.CodeMalformed, Text: "unknown operation"}
 	busy := &protocol.Refusal{Code: protocol.CodeBusy}
@@ -54,6 +55,7 @@ func TestAsk(t *testing.T) {
 		{name: "held tags", node: stating(protocol.Capabilities{HeldTags: true}), supports: []string{"held tags"}},
 		{name: "joint", node: stating(protocol.Capabilities{Joint: true}), supports: []string{"joint"}},
 		{name: "layered3", node: stating(protocol.Capabilities{Layered3: true}), supports: []string{"layered3"}},
+		{name: "places", node: stating(protocol.Capabilities{Places: true}), supports: []string{"places"}},
 		{name: "unknown request, as a response", node: fakeNode{response: unknown.Append(nil)}, predates: true},
 		{name: "unknown request, as an error", node: fakeNode{err: unknown}, predates: true},
 		{name: "busy, as a response", node: fakeNode{response: busy.Append(nil)}, fails: true},

@@ -3,6 +3,7 @@
 package storereport
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ const (
 	MaxStoreName = 100 // bytes
 	MaxDuration  = 10 * 365 * 24 * time.Hour
 	MaxRemarks   = 16
+	MaxEpochs    = 64  // listed for one store
+	PlaceSize    = 16  // bytes of a fingerprint
 	maxRemark    = 600 // bytes
 )
 
@@ -35,7 +38,7 @@ const (
 	headerSize  = 2 + len(protocol.KeysetID{}) + 1
 )
 
-// A Verdict is the result of checking one store. Only Clean permits a destruction.
+// A Verdict is the result of checking one store. Only Clean permits every destruction.
 type Verdict string
 
 // The verdicts.
@@ -60,6 +63,13 @@ type Report struct {
 	Duration  time.Duration `json:"duration_ns"`
 	Stores    []Store       `json:"stores"`
 	Transient []string      `json:"transient,omitempty"` // clients whose objects need not survive
+
+	// The rest is only for nodes with capability.Places.
+
+	// Inventory is the path of the file, for the commands that nodes print.
+	Inventory string `json:"inventory,omitempty"`
+	// Workers are the public keys, in hexadecimal, of the clients that rotated for its queue.
+	Workers []string `json:"workers,omitempty"`
 }
 
 // A Store is one entry of the inventory, with its counts of items.
@@ -82,6 +92,25 @@ type Store struct {
 	Incidental uint64 `json:"incidental,omitempty"`
 	// Steady is set unless the store is expected to lose most of its objects at times.
 	Steady bool `json:"steady,omitempty"`
+
+	Details
+}
+
+// Details are the fields of a Store that are only for nodes with capability.Places.
+type Details struct {
+	// Place is a fingerprint of the location and its exclusions, in hexadecimal.
+	Place string `json:"place,omitempty"`
+	// Total counts the objects of all keysets of the pass, without the incidental ones.
+	Total uint64 `json:"total,omitempty"`
+	// Epochs are those of the objects left behind. It is set only if it is complete.
+	Epochs []uint16 `json:"epochs,omitempty"`
+	// Unopened is set if the pass failed without opening the store.
+	Unopened bool `json:"unopened,omitempty"`
+}
+
+// MayNeed reports whether the store may need an epoch that is earlier than that of the pass.
+func (s Store) MayNeed(epoch uint16) bool {
+	return s.Verdict != Clean && (len(s.Epochs) == 0 || slices.Contains(s.Epochs, epoch))
 }
 
 // A Response is what one node makes of a report. It is advice for the rotator's user.
@@ -97,6 +126,20 @@ type Response struct {
 // Clean reports whether every store is.
 func (r *Report) Clean() bool {
 	return !slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Verdict != Clean })
+}
+
+// Examined reports whether the epochs of every store are known.
+func (r *Report) Examined() bool {
+	return !slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Verdict != Clean && len(s.Epochs) == 0 })
+}
+
+// Basic returns the report without the fields that need capability.Places.
+func (r *Report) Basic() *Report {
+	basic := &Report{Epoch: r.Epoch, Duration: r.Duration, Stores: slices.Clone(r.Stores), Transient: r.Transient}
+	for i := range basic.Stores {
+		basic.Stores[i].Details = Details{}
+	}
+	return basic
 }
 
 // Clients returns the clients that the report accounts for, sorted.
@@ -149,6 +192,10 @@ func Parse(req []byte) (*Report, error) {
 		return nil, errors.New("the report's duration is out of range")
 	case len(r.Stores) == 0 || len(r.Stores) > MaxStores:
 		return nil, fmt.Errorf("the report has %d stores; 1 to %d are allowed", len(r.Stores), MaxStores)
+	case !IsRemark(r.Inventory):
+		return nil, fmt.Errorf("the inventory's path is not printable text of up to %d bytes", maxRemark)
+	case slices.ContainsFunc(r.Workers, func(key string) bool { return !isHex(key, len(protocol.ClientKey{})) }):
+		return nil, errors.New("a worker's key is malformed")
 	}
 	for i, s := range r.Stores {
 		if err := s.check(); err != nil {
@@ -164,8 +211,21 @@ func (s *Store) check() error {
 		return errors.New("unknown verdict")
 	case s.Verdict == Clean && s.LeftBehind > 0:
 		return errors.New("called clean, but has objects left behind")
+	case s.Place != "" && !isHex(s.Place, PlaceSize):
+		return errors.New("its place is malformed")
+	case len(s.Epochs) > MaxEpochs || slices.Contains(s.Epochs, 0):
+		return fmt.Errorf("lists epoch 0, or more than %d epochs", MaxEpochs)
+	case len(s.Epochs) > 0 && (s.Verdict != LeftBehind || s.NotExamined > 0):
+		return errors.New("lists epochs, which requires objects left behind and everything examined")
+	case s.Unopened && (s.Verdict != Failed || s.Current > 0 || s.LeftBehind > 0 || s.NotExamined > 0 || s.Hidden > 0):
+		return errors.New("called unopened, but has findings")
 	}
 	return CheckStoreName(s.Name)
+}
+
+func isHex(text string, size int) bool {
+	decoded, err := hex.DecodeString(text)
+	return err == nil && len(decoded) == size
 }
 
 // CheckStoreName refuses names that could not be shown safely on a terminal.

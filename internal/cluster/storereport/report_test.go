@@ -22,6 +22,46 @@ func TestVector(t *testing.T) {
 	}
 }
 
+// detailedVector is the request with the fields that need capability.Places.
+const detailedVector = "\x01\x150123456789abcdef\x01" + `{"epoch":4,"duration_ns":1000000000,"stores":[` +
+	`{"name":"shop","verdict":"left_behind","current":7,"left_behind":1,"not_examined":0,"place":"000102030405060708090a0b0c0d0e0f","total":9,"epochs":[1]},` +
+	`{"name":"tape","verdict":"failed","current":0,"left_behind":0,"not_examined":0,"unopened":true}],` +
+	`"inventory":"/etc/tae/stores.yaml","workers":["1111111111111111111111111111111111111111111111111111111111111111"]}`
+
+func TestDetailedVector(t *testing.T) {
+	keyset := protocol.KeysetID([]byte("0123456789abcdef"))
+	r, err := Parse([]byte(detailedVector))
+	if err != nil {
+		t.Fatal(err)
+	}
+	basic, _ := r.Basic().Request(keyset)
+	for _, field := range []string{"place", "total", "epochs", "unopened", "inventory", "workers"} {
+		if strings.Contains(string(basic), field) {
+			t.Errorf("the basic report has %s", field)
+		}
+	}
+	if req, err := r.Request(keyset); err != nil || string(req) != detailedVector {
+		t.Errorf("%q, %v", req, err)
+	}
+	if shop := r.Stores[0]; !shop.MayNeed(1) || shop.MayNeed(2) || !r.Stores[1].MayNeed(2) {
+		t.Errorf("wrong epochs are needed: %+v", r.Stores)
+	}
+	for _, c := range []struct{ old, new, want string }{
+		{"0e0f", "0e", "place"},
+		{"[1]", "[0]", "epoch 0"},
+		{"[1]", "[" + strings.Repeat("1,", MaxEpochs) + "1]", "more than 64"},
+		{`0,"place"`, `1,"place"`, "everything examined"},
+		{`"verdict":"left_behind"`, `"verdict":"failed"`, "everything examined"},
+		{`"current":0`, `"current":1`, "unopened"},
+		{"/etc", `\n`, "path"},
+		{`["11`, `["`, "worker"},
+	} {
+		if _, err := Parse([]byte(strings.Replace(detailedVector, c.old, c.new, 1))); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %s", err, c.want)
+		}
+	}
+}
+
 func TestParseRejects(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"f\x01", "f\x02", "version"},
@@ -43,6 +83,7 @@ func TestParseRejects(t *testing.T) {
 
 func FuzzStoreReport(f *testing.F) {
 	f.Add([]byte(vector))
+	f.Add([]byte(detailedVector))
 	f.Add([]byte("\x01\x00" + `{"unknown":["a"]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = ParseResponse(b)

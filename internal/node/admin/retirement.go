@@ -18,7 +18,7 @@ type DestructionState string
 // The states of a destruction. The first three occur only in unattended mode.
 const (
 	DestructionPending   DestructionState = "pending"  // awaits clean reports
-	DestructionBlocked   DestructionState = "blocked"  // a writer is unknown or unaccounted for, or evidence stands
+	DestructionBlocked   DestructionState = "blocked"  // the writers are unknown or one is unaccounted for, or evidence stands
 	DestructionDraining  DestructionState = "draining" // stays open for rotation.close_after
 	DestructionScheduled DestructionState = "scheduled"
 	DestructionPostponed DestructionState = "postponed" // awaits a member, a store or the final report
@@ -62,10 +62,16 @@ type ErasedRead struct {
 	New      uint64    `json:"new"`              // since the operator last resumed
 	Client   string    `json:"client,omitempty"` // of the last one
 	Last     time.Time `json:"last"`
+	// Transient is set for the requests of transient clients, which are never New.
+	Transient bool `json:"transient,omitempty"`
 }
 
 func (r ErasedRead) String() string {
-	return fmt.Sprintf("%d of epoch %d, the last by client %s at %s", r.Requests, r.Epoch, r.Client, r.Last.Format(time.RFC3339))
+	kind := "client"
+	if r.Transient {
+		kind = "transient client"
+	}
+	return fmt.Sprintf("%d of epoch %d, the last by %s %s at %s", r.Requests, r.Epoch, kind, r.Client, r.Last.Format(time.RFC3339))
 }
 
 // An Erasure is an operator's order about the keys of an epoch or a keyset.
@@ -84,10 +90,11 @@ type Usage struct {
 	Members     []MemberUsage `json:"members"`
 	Reports     []StoreReport `json:"reports"`               // the latest of each client since this node started
 	Unaccounted []string      `json:"unaccounted,omitempty"` // writers that no report lists, if there is one
-	// Stores are those that this node remembers. Reporters are the clients whose rotations do
-	// not make them writers.
+	// Stores are those that this node remembers. The rotations of Reporters and of their queues'
+	// Workers do not make them writers.
 	Stores    []RememberedStore `json:"stores,omitempty"`
 	Reporters []string          `json:"reporters,omitempty"`
+	Workers   []string          `json:"workers,omitempty"`
 }
 
 // Uncovered returns the writers of an epoch or an earlier one that no report from a later
@@ -95,7 +102,9 @@ type Usage struct {
 func (u *Usage) Uncovered(epoch uint16) (names []string) {
 	for _, m := range u.Members {
 		record := usage.Record{Entries: m.Entries}
-		rotators := slices.DeleteFunc(record.Rotators(epoch), func(name string) bool { return slices.Contains(u.Reporters, name) })
+		rotators := slices.DeleteFunc(record.Rotators(epoch), func(name string) bool {
+			return slices.Contains(u.Reporters, name) || slices.Contains(u.Workers, name)
+		})
 		names = slices.Concat(names, record.Writers(epoch), rotators)
 	}
 	for _, r := range u.Reports {

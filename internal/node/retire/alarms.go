@@ -38,17 +38,23 @@ func (a alarm) String() string {
 
 // raise counts a read, and reports whether it is the first since the operator resumed.
 func (e *evidence) raise(read alarm) (first bool) {
-	i := slices.IndexFunc(e.Alarms, func(a alarm) bool { return a.Epoch == read.Epoch && a.Erased == read.Erased })
+	a := countRead(&e.Alarms, read)
+	return a.Reads == a.Acknowledged+1
+}
+
+// countRead adds a read to a list, and returns its entry.
+func countRead(list *[]alarm, read alarm) alarm {
+	i := slices.IndexFunc(*list, func(a alarm) bool { return a.Epoch == read.Epoch && a.Erased == read.Erased })
 	if i < 0 {
-		if len(e.Alarms) >= maxAlarms { // the new one keeps the stop in force
-			e.Alarms = slices.Delete(e.Alarms, 0, 1)
+		if len(*list) >= maxAlarms { // the new one keeps the stop in force
+			*list = slices.Delete(*list, 0, 1)
 		}
-		i, e.Alarms = len(e.Alarms), append(e.Alarms, read)
+		i = len(*list)
+		*list = append(*list, read)
 	}
-	a := &e.Alarms[i]
-	first = a.Reads == a.Acknowledged
+	a := &(*list)[i]
 	a.Client, a.Last, a.Reads = read.Client, read.Last, a.Reads+1
-	return first
+	return *a
 }
 
 // dropHold removes the alarm of a hold, so that the next hold raises it again.
@@ -63,7 +69,13 @@ func (k *Keeper) NoteRefusedEpoch(name string, epoch uint16, client string) {
 	if err != nil || !erased(h, target{h.Terms.Keyset, epoch}) {
 		return
 	}
-	k.raise(h, alarm{Epoch: epoch, Erased: true, Client: client})
+	read := alarm{Epoch: epoch, Erased: true, Client: client}
+	if !k.transient(h.Terms.Keyset, client) {
+		k.raise(h, read)
+		return
+	}
+	read.Last = k.now().wall
+	k.evidence.change(h.Terms.Keyset, func(e *evidence) { countRead(&e.TransientReads, read) })
 }
 
 func (k *Keeper) raise(h keysets.Holding, read alarm) {

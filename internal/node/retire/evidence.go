@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -28,6 +29,11 @@ type evidence struct {
 	Version int          `json:"version"`
 	Stores  []remembered `json:"stores,omitempty"` // sorted by reporter and name
 	Alarms  []alarm      `json:"alarms,omitempty"` // the oldest first
+
+	// Nodes up to 0.4.0 ignore the rest, which only makes them keep more.
+
+	Inventories    map[string]inventory `json:"inventories,omitempty"`     // by reporter
+	TransientReads []alarm              `json:"transient_reads,omitempty"` // of erased epochs; they stop nothing
 }
 
 // objections are one member's reasons not to erase an epoch.
@@ -67,8 +73,11 @@ func parseEvidence(content []byte) (e evidence, err error) {
 	for _, s := range e.Stores {
 		valid = valid && (s.Reporter == "" || config.CheckName(s.Reporter) == nil) && storereport.CheckStoreName(s.Name) == nil && s.Verdict.Valid()
 	}
-	for _, a := range e.Alarms {
+	for _, a := range slices.Concat(e.Alarms, e.TransientReads) {
 		valid = valid && config.CheckName(a.Client) == nil
+	}
+	for _, inv := range e.Inventories {
+		valid = valid && inv.valid()
 	}
 	if _, err := json.Marshal(e); err != nil || !valid { // some times parse but cannot be encoded
 		return evidence{}, fmt.Errorf("%w: not remembered stores of version %d", store.ErrForeign, evidenceVersion)
@@ -85,7 +94,7 @@ type evidenceFiles struct {
 }
 
 type evidenceFile struct {
-	content          evidence // its slices are replaced, never modified
+	content          evidence // its slices and maps are replaced, never modified
 	changes, written uint64
 
 	writing sync.Mutex // held during a write, so that readers do not wait for the disk
@@ -131,8 +140,16 @@ func (es *evidenceFiles) change(keyset protocol.KeysetID, edit func(*evidence)) 
 	es.mu.Lock()
 	defer es.mu.Unlock()
 	f := cmp.Or(es.files[keyset], new(evidenceFile))
-	e := evidence{Version: evidenceVersion, Stores: slices.Clone(f.content.Stores), Alarms: slices.Clone(f.content.Alarms)}
-	if edit(&e); !slices.Equal(e.Stores, f.content.Stores) || !slices.Equal(e.Alarms, f.content.Alarms) {
+	e := evidence{
+		Version:        f.content.Version,
+		Stores:         slices.Clone(f.content.Stores),
+		Alarms:         slices.Clone(f.content.Alarms),
+		Inventories:    maps.Clone(f.content.Inventories),
+		TransientReads: slices.Clone(f.content.TransientReads),
+	}
+	edit(&e)
+	if !reflect.DeepEqual(e, f.content) {
+		e.Version = evidenceVersion
 		f.content, f.changes, es.files[keyset] = e, f.changes+1, f
 	}
 }

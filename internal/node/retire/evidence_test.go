@@ -32,6 +32,38 @@ func TestFrozenEvidence(t *testing.T) {
 	}
 }
 
+// The file keeps its version, because a node that is rolled back must not lose its stores.
+func TestFrozenEvidenceWithPlaces(t *testing.T) {
+	frozen := fixture(t, "evidence-v1-places.json")
+	e, err := parseEvidence(frozen)
+	must(t, err)
+	if got, _ := json.Marshal(e); !bytes.Equal(got, frozen) {
+		t.Errorf("got %s", got)
+	}
+	if got := doubted(e, 5); got != "145" {
+		t.Errorf("got epochs %s, want 145", got)
+	}
+	if stop := e.against(target{epoch: 3}).Stop; stop != "" {
+		t.Errorf("a transient client's read stops: %s", stop)
+	}
+	for i, s := range e.Stores { // as 0.4.0 reads them
+		e.Stores[i].needs = needs{From: s.From}
+	}
+	if got := doubted(e, 5); got != "12345" {
+		t.Errorf("after a rollback: got epochs %s, want 12345", got)
+	}
+}
+
+// doubted lists the epochs up to last that have a doubt.
+func doubted(e evidence, last uint16) (epochs string) {
+	for epoch := uint16(1); epoch <= last; epoch++ {
+		if e.against(target{epoch: epoch}).Doubt != "" {
+			epochs += fmt.Sprint(epoch)
+		}
+	}
+	return epochs
+}
+
 // passAt returns a pass that began so many minutes into the test.
 func passAt(minute int, epoch uint16, stores ...storereport.Store) pass {
 	began := time.Unix(1e9, 0).Add(time.Duration(minute) * time.Minute)
@@ -88,15 +120,92 @@ func TestWhichEpochsAStoreConcerns(t *testing.T) {
 				}
 				e.Stores = remember(e.Stores, p)
 			}
-			got := ""
-			for epoch := uint16(1); epoch <= 3; epoch++ {
-				if e.against(target{epoch: epoch}).Doubt != "" {
-					got += fmt.Sprint(epoch)
-				}
-			}
-			if got != c.want {
+			if got := doubted(e, 3); got != c.want {
 				t.Errorf("%s, restarts %v: epochs %q, want %q", name, restarts, got, c.want)
 			}
+		}
+	}
+}
+
+func TestStoresAreKnownByPlace(t *testing.T) {
+	at := func(name, place string, objects uint64) storereport.Store {
+		return storereport.Store{Name: name, Verdict: storereport.Clean, Current: objects, Steady: true, Details: storereport.Details{Place: place, Total: objects}}
+	}
+	locked := func(epochs ...uint16) storereport.Store {
+		s := at("s", "disk", 20)
+		s.Verdict, s.LeftBehind, s.Epochs = storereport.LeftBehind, 1, epochs
+		return s
+	}
+	failed := storereport.Store{Name: "new", Verdict: storereport.Failed, Steady: true}
+	otherTenants, linked, unexamined, elsewhere := at("s", "container", 1), at("s", "disk", 20), locked(), locked(1)
+	otherTenants.Total = 10
+	linked.Hidden = 1
+	unexamined.NotExamined = 1
+	elsewhere.Place, elsewhere.Total = "bare", 1
+	var refilled []pass
+	for i := range 30 {
+		refilled = append(refilled, passAt(1+i, 4, at("s", "bare", uint64(1+i))))
+	}
+	for name, c := range map[string]struct {
+		passes []pass // after one that found 20 objects of store s on the disk, in epoch 2
+		want   string // the doubted ones of epochs 1 to 4
+	}{
+		"drained":                         {[]pass{passAt(1, 4, at("s", "disk", 1))}, ""},
+		"renamed and drained":             {[]pass{passAt(1, 4, at("new", "disk", 1))}, ""},
+		"renamed while it failed":         {[]pass{passAt(1, 4, failed), passAt(2, 4, at("new", "disk", 20))}, ""},
+		"renamed, with hard links":        {[]pass{passAt(1, 3, linked), passAt(2, 4, at("new", "disk", 20))}, "12"},
+		"renamed and moved":               {[]pass{passAt(1, 4, at("new", "container", 20))}, "234"},
+		"listed twice, then once":         {[]pass{passAt(1, 3, at("s", "disk", 20), at("t", "disk", 20)), passAt(2, 4, at("t", "disk", 20))}, ""},
+		"renamed to a dropped store":      {[]pass{passAt(1, 3, at("s", "disk", 20), at("t", "tape", 20)), passAt(2, 4, at("t", "disk", 20))}, "34"},
+		"a new container with half":       {[]pass{passAt(1, 4, at("s", "container", 10))}, ""},
+		"half, over all keysets":          {[]pass{passAt(1, 4, otherTenants)}, ""},
+		"unmounted":                       {[]pass{passAt(1, 4, at("s", "bare", 9))}, "234"},
+		"unmounted and refilled":          {refilled, "234"},
+		"unmounted, then renamed":         {[]pass{passAt(1, 4, at("s", "bare", 1)), passAt(2, 4, at("new", "bare", 1))}, "234"},
+		"unmounted, with listed epochs":   {[]pass{passAt(1, 4, elsewhere)}, "1234"},
+		"mounted again, and drained":      {[]pass{passAt(1, 4, at("s", "bare", 1)), passAt(2, 4, at("s", "disk", 1))}, ""},
+		"mounted again as another device": {[]pass{passAt(1, 4, at("s", "bare", 1)), passAt(2, 4, at("s", "device", 20))}, ""},
+		"drained, by an old reporter":     {[]pass{passAt(1, 4, at("s", "", 1))}, "234"},
+		"upgraded while unmounted":        {[]pass{passAt(1, 3, at("s", "", 1)), passAt(2, 4, otherTenants)}, "234"},
+		"one locked object":               {[]pass{passAt(1, 4, locked(1))}, "14"},
+		"locked, and repeated":            {[]pass{passAt(2, 4, locked(1)), passAt(1, 4, locked(1))}, "14"},
+		"more in an earlier pass":         {[]pass{passAt(2, 4, locked(1)), passAt(1, 4, locked(2))}, "124"},
+		"locked, then missing":            {[]pass{passAt(1, 3, locked(1)), passAt(2, 4, at("t", "tape", 1))}, "134"},
+		"locked, then partly examined":    {[]pass{passAt(1, 4, locked(1)), passAt(2, 4, unexamined)}, "1234"},
+	} {
+		e := evidence{Version: evidenceVersion, Stores: remember(nil, passAt(0, 2, at("s", "disk", 20)))}
+		for _, p := range c.passes {
+			content, _ := json.Marshal(e)
+			stored, err := parseEvidence(content)
+			must(t, err)
+			e.Stores = remember(stored.Stores, p)
+		}
+		if got := doubted(e, 4); got != c.want || e.against(target{epoch: 1}).Stop != "" {
+			t.Errorf("%s: got epochs %q, want %q; %+v", name, got, c.want, e.Stores)
+		}
+	}
+}
+
+func TestOnlyATrialThatOpenedNothingIsIgnored(t *testing.T) {
+	opened := storereport.Store{Name: "s", Verdict: storereport.Failed}
+	unopened := opened
+	unopened.Unopened = true
+	known := remember(nil, passAt(0, 2, storereport.Store{Name: "s", Verdict: storereport.Clean, Current: 1}))
+	for name, c := range map[string]struct {
+		before []remembered
+		found  storereport.Store
+		trial  bool
+		want   string
+	}{
+		"a trial":            {found: unopened, trial: true},
+		"a reporter":         {found: unopened, want: "123"},
+		"opened in the pass": {found: opened, trial: true, want: "123"},
+		"opened earlier":     {before: known, found: unopened, trial: true, want: "23"},
+	} {
+		p := passAt(1, 3, c.found)
+		p.trial = c.trial
+		if got := doubted(evidence{Stores: remember(c.before, p)}, 3); got != c.want {
+			t.Errorf("%s: got epochs %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -118,6 +227,7 @@ func TestEvidenceIsBounded(t *testing.T) {
 // Whatever a node accepts as its file, it can store again and show to the other members.
 func FuzzEvidence(f *testing.F) {
 	f.Add(fixture(f, "evidence-v1.json"), uint16(1))
+	f.Add(fixture(f, "evidence-v1-places.json"), uint16(1))
 	f.Fuzz(func(t *testing.T, content []byte, epoch uint16) {
 		e, err := parseEvidence(content)
 		if err != nil {

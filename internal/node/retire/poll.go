@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/usage"
@@ -59,11 +58,11 @@ type response struct {
 	observation
 }
 
-// writers includes the clients that rotated objects in, except reporters: such a client has a
-// store, whose first writer the nodes may never have seen.
-func (p poll) writers(reporters []string) (names []string) {
+// writers includes the clients that rotated objects in, unless an inventory covers their
+// rotations: such a client has a store, whose first writer the nodes may never have seen.
+func (p poll) writers(covered []string) (names []string) {
 	for _, m := range p.responses {
-		names = slices.Concat(names, m.Writers, without(m.Rotators, reporters))
+		names = slices.Concat(names, m.Writers, without(m.Rotators, covered))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -127,7 +126,7 @@ func parseObservation(body []byte) (o observation, err error) {
 	// Names reach terminals. And some times parse but cannot be encoded, which would keep
 	// this node from storing any schedule.
 	_, err = json.Marshal(o)
-	if err != nil || slices.ContainsFunc(names, func(name string) bool { return config.CheckName(name) != nil }) {
+	if err != nil || !areNames(names) {
 		return observation{}, errInvalid
 	}
 	return o, nil

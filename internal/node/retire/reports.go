@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/protocol"
 )
@@ -39,7 +40,7 @@ func (rs *reports) set(keyset protocol.KeysetID, client string, r *report) {
 	switch before := rs.latest[keyset][client]; {
 	case r == nil:
 		delete(rs.latest[keyset], client)
-	case before != nil && r.began.Before(before.began) && r.Clean():
+	case before != nil && r.began.Before(before.began) && r.Examined():
 		// A repeated or slow pass must not hide what a later one has found.
 	case rs.latest[keyset] == nil:
 		rs.latest[keyset] = map[string]*report{client: r}
@@ -50,7 +51,7 @@ func (rs *reports) set(keyset protocol.KeysetID, client string, r *report) {
 
 // Report takes the report in an authorized client's request. active is the keyset's active
 // epoch. An invalid report withdraws the client's previous one.
-func (k *Keeper) Report(active *protocol.Terms, client string, req []byte, isClient func(name string) bool) (storereport.Response, error) {
+func (k *Keeper) Report(active *protocol.Terms, client string, req []byte, gate *policy.Gate) (storereport.Response, error) {
 	r, err := storereport.Parse(req)
 	if err == nil && r.Epoch > active.Epoch {
 		err = fmt.Errorf("the report names epoch %d, but epoch %d is active", r.Epoch, active.Epoch)
@@ -61,16 +62,27 @@ func (k *Keeper) Report(active *protocol.Terms, client string, req []byte, isCli
 	}
 	record, now := k.Usage.Record(active.Keyset), k.now()
 	writers, rotators := record.Writers(usage.AllEpochs), record.Rotators(usage.AllEpochs)
-	unknown := slices.DeleteFunc(without(r.Clients(), slices.Concat(writers, rotators)), isClient)
-	p := pass{active: active.Epoch, now: now.wall, report: &report{
+	unknown := slices.DeleteFunc(without(r.Clients(), slices.Concat(writers, rotators)), func(name string) bool {
+		_, isClient := gate.Rules().Cluster.Clients[name]
+		return isClient
+	})
+	settings := k.cfg.Rotation
+	trial := len(settings.Reporters) > 0 && settings.Applies(active.Name) && !slices.Contains(settings.Reporters, client)
+	p := pass{active: active.Epoch, now: now.wall, trial: trial, report: &report{
 		StoreReport: admin.StoreReport{Reporter: client, Began: now.wall.Add(-r.Duration), Report: *r, UnknownWriters: unknown},
 		began:       now.running.Add(-r.Duration),
 	}}
-	k.evidence.change(active.Keyset, func(e *evidence) { e.Stores = remember(e.Stores, p) })
+	k.evidence.change(active.Keyset, func(e *evidence) {
+		e.Stores = remember(e.Stores, p)
+		if e.Inventories == nil {
+			e.Inventories = map[string]inventory{}
+		}
+		e.Inventories[client] = e.Inventories[client].after(r, gate)
+	})
 	k.reports.set(active.Keyset, client, p.report)
 	k.storeEvidence(active.Keyset)
 	k.poke()
-	writers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(writers, without(rotators, k.reporters(active.Keyset))))))
+	writers = sortedSet(slices.Concat(writers, without(rotators, k.inventoryRotators(active.Keyset))))
 	response := storereport.Response{Unknown: unknown, Unaccounted: without(k.unaccounted(active.Keyset, writers), r.Clients())}
 	response.Doubts, response.Warnings = k.remarks(active, client)
 	return response, nil
@@ -122,13 +134,19 @@ func (k *Keeper) ForgetStore(name string, which admin.StoreName) error {
 		return err
 	}
 	k.evidence.change(h.Terms.Keyset, func(e *evidence) {
-		rest := slices.DeleteFunc(slices.Clone(e.Stores), func(s remembered) bool {
-			return s.Name == which.Name && (which.Reporter == "" || s.Reporter == which.Reporter)
-		})
-		switch matches := len(e.Stores) - len(rest); {
+		var rest []remembered
+		reporters := map[string]bool{}
+		for _, s := range e.Stores {
+			if s.Name == which.Name && (which.Reporter == "" || s.Reporter == which.Reporter) {
+				reporters[s.Reporter] = true
+			} else {
+				rest = append(rest, s)
+			}
+		}
+		switch matches := len(reporters); {
 		case matches == 0:
 			err = fmt.Errorf("%w: this node remembers no store %.100q; see `tae-node keyset usage %s`", admin.ErrUsage, which.Name, name)
-		case matches > 1 && which.Reporter == "":
+		case matches > 1:
 			err = fmt.Errorf("%w: %d clients report a store %q; choose with --reporter", admin.ErrUsage, matches, which.Name)
 		default:
 			e.Stores = rest

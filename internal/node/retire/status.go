@@ -52,10 +52,14 @@ func (k *Keeper) rotation(name string) *admin.Rotation {
 }
 
 func (k *Keeper) erasedReads(keyset protocol.KeysetID) (list []admin.ErasedRead) {
-	for _, a := range k.evidence.of(keyset).Alarms {
+	e := k.evidence.of(keyset)
+	for _, a := range e.Alarms {
 		if a.Erased {
 			list = append(list, admin.ErasedRead{Epoch: a.Epoch, Requests: a.Reads, New: a.Reads - a.Acknowledged, Client: a.Client, Last: a.Last})
 		}
+	}
+	for _, a := range e.TransientReads {
+		list = append(list, admin.ErasedRead{Epoch: a.Epoch, Requests: a.Reads, Transient: true, Client: a.Client, Last: a.Last})
 	}
 	return list
 }
@@ -108,7 +112,7 @@ func (k *Keeper) AskUsage(ctx context.Context, name string) (admin.Usage, error)
 		return admin.Usage{}, err
 	}
 	p := k.poller().poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
-	u := admin.Usage{Schema: 1, Keyset: name, Reports: []admin.StoreReport{}, Reporters: k.reporters(h.Terms.Keyset)}
+	u := admin.Usage{Schema: 1, Keyset: name, Reports: []admin.StoreReport{}, Reporters: k.reporters(h.Terms.Keyset), Workers: k.workers(h.Terms.Keyset)}
 	for _, m := range p.responses {
 		member := admin.MemberUsage{Name: m.name, Since: m.Since, Entries: append([]usage.Entry{}, m.Entries...)}
 		if m.err != nil {
@@ -125,7 +129,7 @@ func (k *Keeper) AskUsage(ctx context.Context, name string) (admin.Usage, error)
 		u.Reports = append(u.Reports, r)
 	}
 	if len(latest) > 0 {
-		u.Unaccounted = k.unaccounted(h.Terms.Keyset, p.writers(u.Reporters))
+		u.Unaccounted = k.unaccounted(h.Terms.Keyset, p.writers(k.inventoryRotators(h.Terms.Keyset)))
 	}
 	for _, s := range k.evidence.of(h.Terms.Keyset).Stores {
 		u.Stores = append(u.Stores, admin.RememberedStore{Name: s.Name, Reporter: s.Reporter, Checked: s.Began, Verdict: s.Verdict, Objects: s.Objects,

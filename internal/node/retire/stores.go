@@ -27,11 +27,15 @@ type remembered struct {
 	Verdict  storereport.Verdict `json:"verdict"`
 	Missing  bool                `json:"missing,omitempty"` // from a later report
 
-	Seen    bool   `json:"seen,omitempty"`          // some pass found something in it
-	From    uint16 `json:"from_epoch,omitempty"`    // it needs no earlier epoch
+	Seen bool `json:"seen,omitempty"` // some pass found something in it
+	needs
 	Objects uint64 `json:"objects,omitempty"`       // at the last complete count
 	Lost    uint64 `json:"lost,omitempty"`          // objects that vanished
 	Hidden  uint16 `json:"hidden_before,omitempty"` // copies that no pass sees may need earlier epochs than this
+
+	Place  string `json:"place,omitempty"`   // of the last complete count
+	Total  uint64 `json:"total,omitempty"`   // Objects, over all keysets of that pass
+	LostAt string `json:"lost_at,omitempty"` // the place that has the lost objects
 
 	began time.Time // Began on the monotonic clock; zero after a restart
 }
@@ -46,27 +50,38 @@ type pass struct {
 	*report
 	active uint16
 	now    time.Time
+	trial  bool // reporters are configured, and its client is not one of them
 }
 
 // remember returns the stores after a report.
-func remember(stores []remembered, p pass) []remembered {
-	stores = slices.Clone(stores)
-	for i := range stores {
-		s := &stores[i]
+func remember(before []remembered, p pass) (stores []remembered) {
+	known := make([][]remembered, len(p.Stores)) // the entries of each reported store
+	taken := make([]bool, len(p.Stores))         // an entry has its place
+	for _, s := range before {
+		if i := p.atPlaceOf(s); i >= 0 {
+			taken[i] = true
+		}
+	}
+	for _, s := range before {
 		if s.Began.After(p.now) { // or a clock that was wrong once would outdate every report
 			s.Began = p.now
 		}
-		if s.Reporter == p.Reporter && !p.lists(s.Name) && !p.outdatedBy(s) {
+		if i := p.find(s, taken); i >= 0 {
+			known[i] = append(known[i], s)
+			continue
+		}
+		if s.Reporter == p.Reporter && !p.outdatedBy(s) {
 			s.Missing, s.Began, s.began = true, p.Began, p.began
 		}
+		stores = append(stores, s)
 	}
-	for _, found := range p.Stores {
-		i, known := slices.BinarySearchFunc(stores, remembered{Reporter: p.Reporter, Name: found.Name}, compareStores)
-		if !known {
-			stores = slices.Insert(stores, i, remembered{Reporter: p.Reporter, Name: found.Name})
+	for i, found := range p.Stores {
+		if known[i] == nil && found.Unopened && p.trial {
+			continue // it shows nothing about the store
 		}
-		stores[i].update(found, p)
+		stores = append(stores, p.update(known[i], found)...)
 	}
+	slices.SortStableFunc(stores, compareStores)
 	return bounded(stores, p)
 }
 
@@ -74,58 +89,111 @@ func compareStores(a, b remembered) int {
 	return cmp.Or(cmp.Compare(a.Reporter, b.Reporter), cmp.Compare(a.Name, b.Name))
 }
 
-func (p pass) lists(name string) bool {
-	return slices.ContainsFunc(p.Stores, func(s storereport.Store) bool { return s.Name == name })
+// find returns the index of a remembered store in the report, or -1. Its name counts only if its
+// place is not reported, and the store of that name is not known to be another one.
+func (p pass) find(s remembered, taken []bool) int {
+	if i := p.atPlaceOf(s); i >= 0 || s.Reporter != p.Reporter {
+		return i
+	}
+	i := slices.IndexFunc(p.Stores, func(found storereport.Store) bool { return found.Name == s.Name })
+	if i >= 0 && taken[i] && s.Place != "" {
+		return -1
+	}
+	return i
+}
+
+// atPlaceOf returns the index of the reported store that has a remembered one's place, or -1.
+func (p pass) atPlaceOf(s remembered) int {
+	at := -1
+	for i, found := range p.Stores {
+		samePlace := found.Place != "" && (found.Place == s.Place || found.Place == s.LostAt)
+		if s.Reporter == p.Reporter && samePlace && (at < 0 || found.Name == s.Name) {
+			at = i
+		}
+	}
+	return at
 }
 
 // outdatedBy reports whether a pass that began later has reported on the store.
-func (p pass) outdatedBy(s *remembered) bool {
+func (p pass) outdatedBy(s remembered) bool {
 	if s.began.IsZero() {
 		return p.Began.Before(s.Began)
 	}
 	return p.began.Before(s.began)
 }
 
-func (s *remembered) update(found storereport.Store, p pass) {
-	count := found.Current + found.LeftBehind
-	s.Seen = s.Seen || count > 0 || found.NotExamined > 0
+// update returns the entries of a reported store, given those that were known.
+func (p pass) update(known []remembered, found storereport.Store) []remembered {
+	if slices.ContainsFunc(known, p.outdatedBy) { // it may raise a doubt, but not lift one
+		for i := range known {
+			s := &known[i]
+			s.note(found, p)
+			if found.Verdict != storereport.Clean {
+				s.Verdict = found.Verdict
+				s.needs = s.union(s.after(found, p.Epoch))
+			}
+		}
+		return known
+	}
+	s := merged(known)
+	s.note(found, p)
+	if found.Verdict != storereport.Failed {
+		s.recount(found)
+	}
+	needed := s.after(found, p.Epoch)
+	if s.Lost > 0 {
+		needed = needed.union(s.needs)
+	}
+	s.Reporter, s.Name, s.Verdict, s.needs = p.Reporter, found.Name, found.Verdict, needed
+	s.Began, s.began, s.Missing = p.Began, p.began, false
+	return []remembered{s}
+}
+
+// merged joins entries that have turned out to be one store. It keeps every doubt.
+func merged(known []remembered) remembered {
+	if len(known) == 0 {
+		return remembered{}
+	}
+	s := slices.MaxFunc(known, func(a, b remembered) int { return cmp.Or(cmp.Compare(a.Lost, b.Lost), cmp.Compare(a.Total, b.Total)) })
+	for _, other := range known {
+		s.Seen = s.Seen || other.Seen
+		s.Hidden = max(s.Hidden, other.Hidden)
+		s.needs = s.union(other.needs)
+	}
+	return s
+}
+
+// note takes the findings that no later pass overrules.
+func (s *remembered) note(found storereport.Store, p pass) {
+	s.Seen = s.Seen || found.Current+found.LeftBehind > 0 || found.NotExamined > 0
 	if found.Hidden > 0 {
 		s.Hidden = p.active // the pass may have ended in a later epoch than it began in
 	}
-	from, complete := s.From, found.Verdict != storereport.Failed
-	switch {
-	case found.Verdict == storereport.Clean:
-		from = p.Epoch
-	case found.Verdict == storereport.LeftBehind && found.NotExamined == 0:
-		from = min(found.Oldest, p.Epoch)
-	case found.Verdict == storereport.NotExamined, found.LeftBehind > 0, found.NotExamined > 0:
-		from = 0
-	}
-	if p.outdatedBy(s) { // it may raise a doubt, but not lift one
-		if found.Verdict != storereport.Clean {
-			s.Verdict, s.From = found.Verdict, min(s.From, from)
-		}
-		return
-	}
-	if complete {
-		s.recount(count-min(count, found.Incidental), found.Steady)
-	}
-	if s.Lost > 0 {
-		from = min(s.From, from)
-	}
-	s.Began, s.began, s.Verdict, s.Missing, s.From = p.Began, p.began, found.Verdict, false, from
 }
 
-// recount takes only a sudden rise for the return of lost objects: a writer that goes on
-// filling a bare mount point reaches the old count too.
-func (s *remembered) recount(count uint64, steady bool) {
-	switch {
-	case !steady, count > s.Objects && count-s.Objects > s.Lost/2:
-		s.Lost = 0
-	case count < s.Objects && s.Objects-count > count:
-		s.Lost = max(s.Lost, s.Objects-count)
+// recount looks for an unmounted disk: a store that has lost most of its objects, and is not known
+// to be in the same place. Only that place or a sudden rise shows their return, since a writer that
+// goes on filling a bare mount point reaches the old count too.
+func (s *remembered) recount(found storereport.Store) {
+	objects := found.Current + found.LeftBehind
+	objects -= min(objects, found.Incidental)
+	before, now := s.Objects, objects
+	placed := s.Place != "" && found.Place != ""
+	if placed {
+		before, now = s.Total, found.Total
 	}
-	s.Objects = count
+	returned := found.Place != "" && found.Place == s.LostAt
+	switch {
+	case !found.Steady, returned, now > before && now-before > s.Lost/2:
+		s.Lost, s.LostAt = 0, ""
+	case placed && found.Place == s.Place:
+	case now < before && before-now > now:
+		if s.Lost == 0 && placed {
+			s.LostAt = s.Place
+		}
+		s.Lost = max(s.Lost, before-now)
+	}
+	s.Objects, s.Place, s.Total = objects, found.Place, found.Total
 }
 
 // bounded merges the stores that a report lacks into one entry, if its sender has too many.
@@ -140,7 +208,7 @@ func bounded(stores []remembered, p pass) []remembered {
 		return stores
 	}
 	stores = slices.DeleteFunc(stores, func(s remembered) bool {
-		return s.Reporter == reporter && (s.Name == overflowStore || !p.lists(s.Name))
+		return s.Reporter == reporter && (s.Missing || !s.Began.Equal(p.Began))
 	})
 	stores = append(stores, unknownStores(reporter, overflowStore))
 	slices.SortFunc(stores, compareStores)
@@ -149,10 +217,14 @@ func bounded(stores []remembered, p pass) []remembered {
 
 // doubt returns why the store may still need an epoch, or "".
 func (s *remembered) doubt(epoch uint16) string {
-	if why := s.unseenDoubt(epoch); why != "" || epoch < s.From || s.Verdict == storereport.Clean {
+	if why := s.unseenDoubt(epoch); why != "" || !s.includes(epoch) || s.Verdict == storereport.Clean {
 		return why
 	}
-	return fmt.Sprintf("%s reports store %q as %s", s.Reporter, s.Name, strings.ReplaceAll(string(s.Verdict), "_", " "))
+	return describeVerdict(s.Reporter, s.Name, s.Verdict)
+}
+
+func describeVerdict(reporter, store string, v storereport.Verdict) string {
+	return fmt.Sprintf("%s reports store %q as %s", reporter, store, strings.ReplaceAll(string(v), "_", " "))
 }
 
 // unseenDoubt is the part of doubt that the store's latest verdict does not show.
@@ -160,7 +232,7 @@ func (s *remembered) unseenDoubt(epoch uint16) string {
 	switch {
 	case epoch < s.Hidden:
 		return fmt.Sprintf("%s found hard links to store %q that stayed in an old epoch; rotate them, then run `tae-node keyset forget-store`", s.Reporter, s.Name)
-	case epoch < s.From:
+	case !s.includes(epoch):
 	case s.Reporter == "":
 		return fmt.Sprintf("the remembered stores are lost; check the inventories, then run `tae-node keyset forget-store` for %q", s.Name)
 	case s.Missing:

@@ -3,15 +3,12 @@ package retire
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/tae/tae/internal/base/units"
-	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 )
@@ -103,8 +100,8 @@ func (k *Keeper) finalObstacle(h keysets.Holding, t target, p poll, ended time.T
 	return cmp.Or(k.reportObstacle(t, ended), k.usageObstacle(t, p))
 }
 
-// reportObstacle returns "" if every reporter's latest pass was clean, and began in a later
-// epoch and after notBefore.
+// reportObstacle returns "" if every reporter's latest pass found no need for the epoch, and
+// began in a later one and after notBefore.
 func (k *Keeper) reportObstacle(t target, notBefore time.Time) string {
 	latest := k.reports.of(t.keyset)
 	for _, name := range k.cfg.Rotation.Reporters {
@@ -113,8 +110,8 @@ func (k *Keeper) reportObstacle(t target, notBefore time.Time) string {
 			return "waiting for a report from " + name
 		}
 		for _, s := range r.Stores {
-			if s.Verdict != storereport.Clean {
-				return fmt.Sprintf("%s reports store %q as %s", name, s.Name, strings.ReplaceAll(string(s.Verdict), "_", " "))
+			if s.MayNeed(t.epoch) {
+				return describeVerdict(name, s.Name, s.Verdict)
 			}
 		}
 		if r.began.Before(notBefore) {
@@ -134,15 +131,9 @@ func (k *Keeper) usageObstacle(t target, p poll) string {
 			return "it is held at " + m.name
 		}
 	}
-	writers := p.writers(k.cfg.Rotation.Reporters)
+	writers := p.writers(k.inventoryRotators(t.keyset))
 	if names := k.unaccounted(t.keyset, writers); len(names) > 0 {
 		return "writers unaccounted for in the inventory: " + strings.Join(names, ", ")
-	}
-	for reporter, r := range k.reports.of(t.keyset) {
-		// A removed client may have written through other members only.
-		if names := without(r.UnknownWriters, p.writers(nil)); len(names) > 0 && slices.Contains(k.cfg.Rotation.Reporters, reporter) {
-			return fmt.Sprintf("the inventory of %s lists unknown clients: %s", reporter, strings.Join(names, ", "))
-		}
 	}
 	return ""
 }
