@@ -13,11 +13,12 @@ import (
 
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/protocol"
 )
 
 var (
-	errVolume  = errors.New("it is an encrypted volume, which must be rewrapped in place as a local file")
+	errVolume  = storemeta.ErrVolume
 	errTable   = errors.New("it is a compute table, which cannot follow to a new epoch; encrypt it again from its source")
 	errMangled = fmt.Errorf("%w: it is a binary object that a text conversion has damaged; restore it from the original", ErrNotObject)
 	errNoBody  = fmt.Errorf("%w: it ends too early to have a body; restore the object, or remove this copy of its header", ErrNotObject)

@@ -20,6 +20,9 @@ type Report struct {
 	Dependent map[string]Counts
 	// Active is the active epoch at the end of a check.
 	Active KeysetEpoch
+	// OldVolumes counts the local volumes that were not current. Epochs has only one of the keys
+	// of each.
+	OldVolumes int
 
 	complete bool
 }
@@ -51,6 +54,9 @@ func (r *Report) CurrentData() int {
 	}
 	return data
 }
+
+// CountOldVolume adds to Report.OldVolumes.
+func (p *Pass) CountOldVolume() { p.report.OldVolumes++ }
 
 // AddHardLinks adds to a check the one finding that only the preceding rotation can make.
 func (r *Report) AddHardLinks(rotated Tally) {

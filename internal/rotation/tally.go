@@ -17,6 +17,9 @@ type Tally struct {
 	Skipped  map[string]int `json:"skipped,omitempty"`       // by reason
 	Others   map[string]int `json:"other_keysets,omitempty"` // by keyset ID
 	Failures []Failure      `json:"failures,omitempty"`
+	// WorkerKeys are the public keys, in hexadecimal, of the queue's workers that did the work.
+	// Add leaves them out.
+	WorkerKeys []string `json:"worker_keys,omitempty"`
 	// Retry is set if another attempt may rotate some of the failed objects.
 	Retry bool `json:"-"`
 }

@@ -85,6 +85,13 @@ func (t *target) String() string {
 
 func (t *target) Walk(ctx context.Context, p *rotation.Pass) error {
 	store, exclusion := t.store()
+	store.Volume = func(ctx context.Context, k *client.Keyset, name string, o client.RotateOptions) client.Rotated {
+		x := t.rewrap(ctx, k, name, o)
+		if x.State != client.RotateCurrent && x.State != client.RotateOther {
+			p.CountOldVolume()
+		}
+		return x
+	}
 	if err := p.Rotate(ctx, store); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ type Inventory struct {
 	Keyset    string   `yaml:"keyset"` // a name, or a pattern such as tenant-*
 	Stores    []Store  `yaml:"stores"`
 	Transient []string `yaml:"transient"` // clients whose objects need not survive
+
+	file string // absolute, if that can be reported
 }
 
 // A Store has one of Path, DB, S3 and Headers. Its options are named after the flags of rotate.
@@ -69,6 +72,9 @@ func Load(file string) (*Inventory, error) {
 	inv := new(Inventory)
 	if err := config.LoadDocument(file, inv); err != nil {
 		return nil, err
+	}
+	if path, err := filepath.Abs(file); err == nil && storereport.IsRemark(path) {
+		inv.file = path
 	}
 	return inv, nil
 }

@@ -26,6 +26,7 @@ func TestFrozenInventory(t *testing.T) {
 		{Name: "backups", S3: "s3://backups/daily/", Endpoint: "http://127.0.0.1:8333", Region: "eu-west-1", InstanceRole: true,
 			Unconditional: true, NoACL: true, Concurrency: 4, WaitUploads: new(config.Duration), MayBeEmpty: true},
 	}}
+	want.file, _ = filepath.Abs(fixture)
 	if got, err := Load(fixture); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -126,14 +126,16 @@ func TestOnePassForManyKeysets(t *testing.T) {
 		check(t, err)
 	}
 
-	// A disabled keyset is left out, and the nodes miss the objects of another.
+	// A disabled keyset is left out. Another loses its files, and the directory is replaced.
 	s.rotate()
 	check(t, node.ControlOf(c.Node(1)).Keeper.SetDisabled("tenant-2", true))
-	check(t, os.Remove(s.path(1)))
-	check(t, os.Remove(s.path(4)))
-	all = want(Options{}, "clean 2/2/0;clean 1/1/0;clean 0/0/0;clean 1/1/0;")
-	if a, b := all[0].Problems(), all[1].Problems(); len(a) != 0 || len(b) != 1 || !strings.Contains(b[0], "lost 2 objects") {
-		t.Errorf("%q, %q", a, b)
+	kept, err := os.ReadFile(s.path(0))
+	check(t, err)
+	s.inv.Stores[0].Path = t.TempDir()
+	check(t, os.WriteFile(s.path(0), kept, 0o600))
+	all = want(Options{}, "clean 1/1/0;clean 1/1/0;clean 0/0/0;clean 1/1/0;")
+	if b := all[1].Problems(); len(b) != 1 || !strings.Contains(b[0], "objects without a rotation") {
+		t.Errorf("got %q, want a loss", b)
 	}
 }
 

@@ -38,6 +38,8 @@ type Summary struct {
 	Delivery
 
 	transient []string
+	file      string   // of the inventory
+	workers   []string // see storereport.Report
 }
 
 // Summaries are the results of one pass, by keyset name.
@@ -67,9 +69,6 @@ func (s *Summary) Problems() (list []string) {
 		if o.Verdict != storereport.Clean {
 			list = append(list, fmt.Sprintf("store %q: %s", o.Name, o.Error))
 		}
-	}
-	if len(s.Unknown) > 0 {
-		list = append(list, "unknown writers: "+strings.Join(s.Unknown, ", ")+"; use the names that `tae-node client list` shows")
 	}
 	if len(s.Unaccounted) > 0 {
 		list = append(list, "writers unaccounted for: "+strings.Join(s.Unaccounted, ", ")+"; add their stores to the inventory, or list them as transient")
@@ -115,7 +114,7 @@ func (inv *Inventory) begin(ctx context.Context, c *client.Client, names []strin
 	errs := forEach(len(names), func(i int) error {
 		active, err := rotation.ActiveKeyset(ctx, c.Keyset(names[i]))
 		if err == nil {
-			all[i] = &Summary{Keyset: names[i], KeysetID: active.ID, Epoch: active.Epoch, Began: began, transient: inv.Transient}
+			all[i] = &Summary{Keyset: names[i], KeysetID: active.ID, Epoch: active.Epoch, Began: began, transient: inv.Transient, file: inv.file}
 		} else if inv.HasPattern() {
 			err = fmt.Errorf("keyset %s: %w", names[i], err)
 		}
@@ -158,7 +157,9 @@ func (inv *Inventory) run(ctx context.Context, c *client.Client, names []string,
 		for _, v := range visits {
 			outcome := v.outcome(s.KeysetID)
 			v.requireCoverage(&outcome, s.KeysetID, covered)
+			outcome.Details = v.details(outcome.Store, s)
 			s.Stores = append(s.Stores, outcome)
+			s.addWorkers(v.shares[s.KeysetID].workers)
 			// Nodes erase an epoch only after a pass that began late enough, and a list may be old.
 			if !v.listed.IsZero() && v.listed.Before(s.Began) {
 				s.Began = v.listed

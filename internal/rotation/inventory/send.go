@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +31,7 @@ type Delivery struct {
 	// WritersChecked is set if a node of every quorum accepted it.
 	WritersChecked bool `json:"writers_checked"`
 	// Doubts and Warnings are what any node remembers against the stores; see storereport.Response.
+	// Warnings also names the unknown writers.
 	Doubts   []string `json:"doubts,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -66,7 +68,8 @@ func (all Summaries) keepHidden(earlier Summaries) {
 			continue
 		}
 		for _, found := range before.Stores {
-			if i := slices.IndexFunc(all[at].Stores, func(o Outcome) bool { return o.Name == found.Name }); i >= 0 {
+			same := func(o Outcome) bool { return o.Name == found.Name || o.Place != "" && o.Place == found.Place }
+			if i := slices.IndexFunc(all[at].Stores, same); i >= 0 {
 				all[at].Stores[i].Hidden += found.Hidden
 			}
 		}
@@ -112,17 +115,25 @@ func (s *Summary) sendTo(ctx context.Context, g inner.Group, node int) Node {
 
 func (s *Summary) sendOnce(ctx context.Context, g inner.Group, node int) (none storereport.Response, _ error) {
 	// This also connects, so that the age below does not go stale on the way.
-	if err := takesReports(ctx, g, node); err != nil {
+	member, err := capability.Ask(ctx, g, node)
+	if err != nil {
 		return none, err
+	}
+	if !member.Supports(capability.Operation(storereport.Op)) {
+		return none, errOldNode
 	}
 	// Too low an age could hasten a destruction. The monotonic clock stops while the machine
 	// is suspended, and the date may be set back.
 	age := max(time.Since(s.Began), time.Since(s.Began.Round(0)), 1)
-	report := storereport.Report{Epoch: uint16(s.Epoch), Duration: age, Transient: s.transient}
+	report := storereport.Report{Epoch: uint16(s.Epoch), Duration: age, Transient: s.transient, Inventory: s.file, Workers: s.workers}
 	for _, o := range s.Stores {
 		report.Stores = append(report.Stores, o.Store)
 	}
 	req, err := report.Request(g.Certificate().Keyset)
+	// Inventory.Check promises only that the basic report is small enough.
+	if err != nil || !member.Supports(capability.Places) {
+		req, err = report.Basic().Request(g.Certificate().Keyset)
+	}
 	if err != nil {
 		return none, err
 	}
@@ -131,17 +142,6 @@ func (s *Summary) sendOnce(ctx context.Context, g inner.Group, node int) (none s
 		return none, err
 	}
 	return storereport.ParseResponse(response)
-}
-
-func takesReports(ctx context.Context, g inner.Group, node int) error {
-	member, err := capability.Ask(ctx, g, node)
-	if err != nil {
-		return err
-	}
-	if !member.Supports(capability.Operation(storereport.Op)) {
-		return errOldNode
-	}
-	return nil
 }
 
 // merge combines the responses. A node knows only the writers of its own quorums.
@@ -157,6 +157,9 @@ func merge(nodes []Node, threshold int) Delivery {
 		d.Unknown = slices.DeleteFunc(d.Unknown, func(name string) bool { return !slices.Contains(n.response.Unknown, name) })
 		d.Unaccounted = append(d.Unaccounted, n.response.Unaccounted...)
 		d.Doubts, d.Warnings = append(d.Doubts, n.response.Doubts...), append(d.Warnings, n.response.Warnings...)
+	}
+	if len(d.Unknown) > 0 {
+		d.Warnings = append(d.Warnings, "unknown writers: "+strings.Join(d.Unknown, ", ")+"; use the names that `tae-node client list` shows")
 	}
 	slices.Sort(d.Doubts)
 	slices.Sort(d.Warnings)

@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/headers"
+	"github.com/tae/tae/internal/rotation/place"
 	"github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/internal/sdk/inner"
 )
@@ -28,6 +29,8 @@ type visit struct {
 	tally   rotation.Tally    // of the rotation
 	report  *rotation.Report  // of the check
 	shares  map[string]*share // by keyset ID
+	opened  bool
+	place   string // its fingerprint throughout the check, or ""
 	failure error
 	named   map[string]bool // items that had a warning
 
@@ -76,6 +79,7 @@ func (v *visit) run(ctx context.Context, p phase, step, steps int) {
 	}
 	target, err := v.store.open(ctx, v.warn)
 	if err == nil {
+		v.opened = true
 		err = errors.Join(p.run(v, ctx, target, o), target.Close())
 	}
 	v.failure = err
@@ -113,6 +117,7 @@ func (v *visit) rotate(ctx context.Context, t rotation.Target, o rotation.Option
 	for _, s := range v.keysets { // a job has one keyset
 		tally, err := v.options.Delegate(ctx, v.client.Keyset(s.Keyset), t, o)
 		v.shares[s.KeysetID].rotated = tally.Moved
+		v.shares[s.KeysetID].workers = tally.WorkerKeys
 		note(tally, err)
 	}
 	return nil
@@ -124,7 +129,11 @@ func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options
 		v.listed = list.Began()
 	}
 	together, k := v.together(ctx)
+	before := place.Fingerprint(ctx, t, v.store.Exclude)
 	v.report, err = rotation.Run(together, k, t, o)
+	if place.Fingerprint(ctx, t, v.store.Exclude) == before { // or a disk was unmounted meanwhile
+		v.place = before
+	}
 	v.report.AddHardLinks(v.tally)
 	for _, id := range slices.Sorted(maps.Keys(v.report.Others)) {
 		v.name("keyset ID "+id, fmt.Sprintf("%d objects of this other keyset were ignored", v.report.Others[id]))
@@ -138,6 +147,9 @@ type share struct {
 	rotated               int
 	current, left, failed int // in the check
 	data                  int // those of them that are in no dependent store
+
+	epochs  map[uint16]int // see noteEpoch
+	workers []string       // their keys
 }
 
 func (s *share) count(x rotation.Result, checking bool) {
@@ -153,8 +165,10 @@ func (s *share) count(x rotation.Result, checking bool) {
 		s.current++
 	case x.Notable && x.Err == nil:
 		s.left++
+		s.noteEpoch(x)
 	case x.Notable:
 		s.failed++
+		s.noteEpoch(x)
 	}
 }
 

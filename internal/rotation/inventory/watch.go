@@ -127,8 +127,11 @@ func (w *Watcher) pass(ctx context.Context, c *client.Client, inv *Inventory) er
 		return leftOut
 	}
 	all.keepHidden(w.last)
-	if now, err := Load(w.File); all.Clean() && !reflect.DeepEqual(now, inv) {
-		return err // the next step covers what was added meanwhile
+	if now, err := Load(w.File); !reflect.DeepEqual(now, inv) {
+		if all.Clean() {
+			return err // the next step covers what was added meanwhile
+		}
+		all.withholdEpochs()
 	}
 	pause := w.Interval
 	if all.Clean() && leftOut == nil {

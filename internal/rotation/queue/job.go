@@ -30,4 +30,5 @@ func (Job) Kind() string { return "tae_rotate_range_v1" }
 func credit(t *rotation.Tally, earlier rotation.Tally) {
 	moved := min(earlier.Moved, t.Current)
 	t.Moved, t.Current, t.Kept = t.Moved+moved, t.Current-moved, t.Kept+earlier.Kept
+	t.WorkerKeys = append(t.WorkerKeys, earlier.WorkerKeys...)
 }

@@ -6,7 +6,9 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -47,6 +49,7 @@ func testQueue(t *testing.T, url string) {
 		}
 	})
 	t.Run("a slow range gets more time", func(t *testing.T) { testSlowRange(t, q) })
+	t.Run("workers are known by store and keyset", func(t *testing.T) { testWorkerKeys(t, q) })
 	t.Run("only finished runs are pruned", func(t *testing.T) {
 		for want := 1; want <= 2; want++ {
 			sqltest.Exec(t, db, "UPDATE tae_rotate.run SET created_at = '2000-01-01'")
@@ -56,6 +59,32 @@ func testQueue(t *testing.T, url string) {
 		}
 	})
 	t.Run("a hung worker stops", func(t *testing.T) { testStopWhileHung(t, q, db) })
+}
+
+func testWorkerKeys(t *testing.T, q *Queue) {
+	ctx, stop := context.WithCancel(t.Context())
+	stopped := make(chan error)
+	key := func(epoch int) string { return fmt.Sprintf("%064d", epoch) }
+	go func() {
+		stopped <- q.Work(ctx, func(_ context.Context, job Job) (rotation.Tally, error) {
+			return rotation.Tally{WorkerKeys: []string{key(job.Run.Epoch), "no key"}}, nil
+		})
+	}()
+	defer func() { stop(); <-stopped }()
+	var last int64
+	for _, run := range []Run{{"a", "k", "01", 1}, {"b", "k", "01", 2}, {"a", "k", "02", 3}, {"a", "k", "01", 4}} {
+		id, err := q.Submit(ctx, run, time.Minute, emptyRanges(1))
+		if err == nil {
+			_, err = q.Wait(ctx, id, func(*Status) {})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		last = id
+	}
+	if got, err := q.WorkerKeys(ctx, last); err != nil || !slices.Equal(got, []string{key(1), key(4)}) {
+		t.Errorf("got %q, %v; want the keys 1 and 4", got, err)
+	}
 }
 
 func testSlowRange(t *testing.T, q *Queue) {

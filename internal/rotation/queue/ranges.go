@@ -31,6 +31,7 @@ func (r *RangeRotator) Rotate(ctx context.Context, job Job) (rotation.Tally, err
 	}
 	defer target.Close()
 	report, err := rotation.Run(ctx, k, target, o)
+	report.WorkerKeys = []string{fmt.Sprintf("%x", cl.PublicKey())}
 	return report.Tally, err
 }
 

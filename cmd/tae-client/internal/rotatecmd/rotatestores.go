@@ -139,8 +139,9 @@ func (s *storesRotation) rotateOn(ctx context.Context, jobs *queue.Queue, k *cli
 	if err != nil {
 		return rotation.Tally{}, err
 	}
+	status.Objects.WorkerKeys, err = jobs.WorkerKeys(ctx, id)
 	if status.Ranges.Aborted > 0 {
-		err = fmt.Errorf("%d ranges were aborted; see `tae-client rotate status %d`", status.Ranges.Aborted, id)
+		err = errors.Join(err, fmt.Errorf("%d ranges were aborted; see `tae-client rotate status %d`", status.Ranges.Aborted, id))
 	}
 	return status.Objects, err
 }

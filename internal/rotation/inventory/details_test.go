@@ -1,0 +1,77 @@
+package inventory
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/volume"
+)
+
+func TestEpochsAreListedOnlyIfComplete(t *testing.T) {
+	c := tenantCluster(t)
+	s, app := newTenants(t, c, "tenant", 2, 2), c.Client("app")
+	dir, keyset := s.inv.Stores[0].Path, app.Keyset("tenant-0")
+	s.rotate()
+	s.rotate()
+	var object bytes.Buffer
+	check(t, keyset.EncryptWriter(t.Context(), &object, nil).Close())
+	check(t, os.WriteFile(filepath.Join(dir, "later.tae"), object.Bytes(), 0o600))
+	disk := filepath.Join(t.TempDir(), "disk.vol")
+	check(t, volume.Create(t.Context(), keyset, disk, volume.CreateOptions{Size: 1 << 20}))
+	image, err := os.ReadFile(disk)
+	check(t, err)
+	s.rotate()
+	for _, step := range []struct {
+		name    string
+		content []byte
+		want    [2][]uint16
+	}{
+		{"text", []byte("a note"), [2][]uint16{{1, 3}, {1}}},
+		{"an unreadable object", object.Bytes()[:10], [2][]uint16{}},
+		{"a compressed file", []byte("\xfd7zXZ\x00\x00\x04"), [2][]uint16{}},
+		{"a volume, which may have several keys", image, [2][]uint16{}},
+	} {
+		check(t, os.WriteFile(filepath.Join(dir, "extra"), step.content, 0o600))
+		_, all := s.pass(t, app, Options{CheckOnly: true})
+		for i, want := range step.want {
+			if got := all[i].Stores[0].Epochs; !slices.Equal(got, want) {
+				t.Errorf("with %s, %s: got epochs %v, want %v", step.name, all[i].Keyset, got, want)
+			}
+		}
+	}
+}
+
+// The directory is replaced while it is checked, so the count is not that of the first place.
+func TestUnmountDuringACheck(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("files have places only on Linux")
+	}
+	c := tenantCluster(t)
+	s, app := newTenants(t, c, "tenant", 1, 1), c.Client("app")
+	dir := s.inv.Stores[0].Path
+	if _, all := s.pass(t, app, Options{}); all[0].Stores[0].Place == "" || all[0].Stores[0].Total != 1 {
+		t.Fatalf("got %+v, want a place with one object", all[0].Stores[0])
+	}
+	_, all := s.pass(t, app, Options{CheckOnly: true, Progress: func(int, int, string, int) {
+		check(t, os.Rename(dir, filepath.Join(t.TempDir(), "disk")))
+		check(t, os.Mkdir(dir, 0o700))
+	}})
+	if got := all[0].Stores[0].Place; got != "" {
+		t.Errorf("got place %s, want none", got)
+	}
+}
+
+func TestUnknownWriterOnlyWarns(t *testing.T) {
+	c := tenantCluster(t)
+	s := newTenants(t, c, "tenant", 1, 1)
+	s.inv.Transient = []string{"retired"}
+	_, all := s.pass(t, c.Client("app"), Options{})
+	if got := all[0]; len(got.Problems()) > 0 || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "unknown writers: retired") {
+		t.Errorf("problems %q, warnings %q", got.Problems(), got.Warnings)
+	}
+}
