@@ -71,8 +71,8 @@ func destroyCommand() *cobra.Command {
 		Short: "Erase this node's keys of a retired epoch after a wait",
 		Long: `Close a retired epoch on this node, and erase its keys if no member sees it used during
 the wait. An attempt to decrypt holds the destruction until you schedule it again.
-"tae-node keyset list" shows its state. A store that was last reported as unclean, or has
-vanished or shrunk, postpones the erasure; see "tae-node keyset forget-store".
+"tae-node keyset list" shows its state. A store that may still need the epoch postpones
+the erasure; "tae-node keyset usage" names every obstacle.
 
 A quoted pattern such as 'tenant-*' requires --after or --cancel. It selects the retired
 epochs that each keyset has.

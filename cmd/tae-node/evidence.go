@@ -21,10 +21,10 @@ func forgetStoreCommand() *cobra.Command {
 	c := verbCommand("forget-store", "Let destructions proceed without a store that was reported earlier", forget)
 	c.Use = "forget-store {NAME | PATTERN} STORE --dir DIR"
 	c.Long = `Forget a store, with all that its reports said against erasing an epoch: that it was not
-clean, left the inventory, lost most of its objects, or had hard links that stayed behind.
+clean, left the inventory, looked unmounted, or had hard links that stayed behind.
 Objects that it still has in an old epoch are lost when that epoch is erased.
 
-"tae-node keyset usage" names these stores. Run this command on every member.`
+"tae-node keyset usage" prints this command for each member that needs it.`
 	c.Example = "  tae-node keyset forget-store orders backups --dir /var/lib/tae"
 	c.Args = argsBetween(2, 2, "a keyset name or a quoted pattern, and the name of a store")
 	c.Flags().StringVar(&store.Reporter, "reporter", "", "the client that reported it, if several have a store of this name")
@@ -59,7 +59,8 @@ func resumeCommand() *cobra.Command {
 lacks a store. So it stops the unattended erasure of the keyset's other epochs.
 
 Add that store to the inventory, then run this command on every member. Further reads of the
-same erased epoch are counted, but stop nothing. A held epoch stays held.`
+same erased epoch, and those of transient clients, are counted but stop nothing. A held epoch
+stays held.`
 	return forMany(c, func(s *selection) error {
 		names := admin.Names(s.keysets, admin.Held)
 		if len(names) == 0 {

@@ -21,9 +21,10 @@ func usageCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "usage NAME --dir DIR",
-		Short: "Show who wrote and read each epoch, according to all members",
-		Long: `Ask every member which clients used each epoch of a keyset, and show the latest reports
-on its stores. Counts are items, with the time of the last one. Several nodes count each
+		Short: "Show why each old epoch is still there, and who wrote and read it",
+		Long: `List what keeps each retired epoch of a keyset from being erased, at every member, with
+the commands that end it. Then show which clients used each epoch, and the latest reports
+on the stores. Counts are items, with the time of the last one. Several nodes count each
 item, so do not add them up. The exit code is 20 if a member's record is missing.`,
 		Args: cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -53,8 +54,25 @@ item, so do not add them up. The exit code is 20 if a member's record is missing
 	return dirFlag(c, &dir)
 }
 
+func printObstacles(out io.Writer, obstacles []admin.Obstacle) {
+	for _, o := range obstacles {
+		fmt.Fprintln(out, o)
+		for _, remedy := range o.Remedies {
+			if len(remedy.Commands) > 0 {
+				remedy.Advice += ":"
+			}
+			fmt.Fprintln(out, "  "+remedy.Advice)
+			for _, c := range remedy.Commands {
+				fmt.Fprintf(out, "    %s: %s\n", c.Who(), c.Line)
+			}
+		}
+		fmt.Fprintln(out)
+	}
+}
+
 func printUsage(out io.Writer, u *admin.Usage) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	printObstacles(w, u.Obstacles)
 	fmt.Fprintln(w, "NODE\tEPOCH\tCLIENT\tENCRYPTED\tDECRYPTED\tROTATED IN\tROTATED OUT\tREFUSED\tOTHER")
 	for _, m := range u.Members {
 		for _, e := range m.Entries {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 
 	"github.com/tae/tae/internal/base/osutil"
@@ -36,6 +37,14 @@ func Shared(root string) (*Root, error) {
 		r.shared = true
 	}
 	return r, err
+}
+
+// Path returns the directory's path, absolute if possible.
+func (r *Root) Path() string {
+	if path, err := filepath.Abs(r.root.Name()); err == nil {
+		return path
+	}
+	return r.root.Name()
 }
 
 // Close releases the directory. Files already written stay.

@@ -37,6 +37,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.record(cfg)
 	r.reporters(cfg, cluster)
 	status := r.running(ctx, dir, cluster)
+	r.obstacles(ctx, dir)
 	r.backups(dir, cfg, status)
 	r.grants(policy, status == nil || r.enforced(ctx, dir, policy))
 	x, err := store.Examine(dir, cfg.Passphrase)

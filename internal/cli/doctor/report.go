@@ -36,6 +36,8 @@ type Report struct {
 
 	// AuditFails is set if the running node cannot write its audit log, and so decrypts nothing.
 	AuditFails bool `json:"-"`
+
+	stalls []stall
 }
 
 // clusterFile is the check that comes first: what follows means little when the nodes do

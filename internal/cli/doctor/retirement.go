@@ -21,14 +21,30 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+dir, "disabled on this node")
 		r.command("keyset", "enable", k.Name)
 	case d == nil:
-	case d.State == admin.DestructionOverdue:
-		r.warn(check, "remove the cause; if a member stalls it for good, give --now in place of --after", "%s %v", what, d)
-	case d.State.NeedsOperator():
-		r.warn(check, fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, dir), "%s %v", what, d)
-		r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
-	default:
+	case d.State == admin.DestructionHeld:
+		r.held(dir, k, what, d)
+	case !d.State.NeedsOperator():
 		r.ok(check, "%s %v", what, d)
+	case k.Deletion != nil:
+		r.warn(check, "remove the cause; if a member stalls it for good, give --now in place of --after", "%s %v", what, d)
+	default:
+		r.warn(check, "for the commands that end it, run: tae-node keyset usage "+k.Name+" --dir "+dir, "%s %v", what, d)
+		r.command("keyset", "usage", k.Name)
 	}
+	if k.Destruction != nil && (d.State.NeedsOperator() || d.State == admin.DestructionPostponed) {
+		r.stalls = append(r.stalls, stall{finding: len(r.Findings) - 1, keyset: k.Name, epoch: k.Epoch})
+	}
+}
+
+func (r *Report) held(dir string, k *admin.KeysetInfo, what string, d *admin.Destruction) {
+	text := fmt.Sprintf("%s %v", what, d)
+	remedy := fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, dir)
+	if k.Kind == keystate.Closed {
+		text += "; " + admin.ReadsFail
+		remedy = fmt.Sprintf("reopen it on every member with `tae-node keyset close %s --epoch %d --undo --dir %s`; %s", k.Name, k.Epoch, dir, remedy)
+	}
+	r.warn("keyset "+k.Name, remedy, "%s", text)
+	r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
 }
 
 func (r *Report) erasedReads(dir string, k *admin.KeysetInfo) {

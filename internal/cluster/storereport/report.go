@@ -29,7 +29,7 @@ const (
 	MaxRemarks   = 16
 	MaxEpochs    = 64  // listed for one store
 	PlaceSize    = 16  // bytes of a fingerprint
-	maxRemark    = 600 // bytes
+	MaxRemark    = 600 // bytes
 )
 
 const (
@@ -193,7 +193,7 @@ func Parse(req []byte) (*Report, error) {
 	case len(r.Stores) == 0 || len(r.Stores) > MaxStores:
 		return nil, fmt.Errorf("the report has %d stores; 1 to %d are allowed", len(r.Stores), MaxStores)
 	case !IsRemark(r.Inventory):
-		return nil, fmt.Errorf("the inventory's path is not printable text of up to %d bytes", maxRemark)
+		return nil, fmt.Errorf("the inventory's path is not printable text of up to %d bytes", MaxRemark)
 	case slices.ContainsFunc(r.Workers, func(key string) bool { return !isHex(key, len(protocol.ClientKey{})) }):
 		return nil, errors.New("a worker's key is malformed")
 	}
@@ -238,7 +238,7 @@ func CheckStoreName(name string) error {
 
 // IsRemark reports whether a node's text is short, and can be shown safely on a terminal.
 func IsRemark(text string) bool {
-	return len(text) <= maxRemark && utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	return len(text) <= MaxRemark && utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
 func areRemarks(texts []string) bool {

@@ -87,6 +87,7 @@ type Erasure struct {
 type Usage struct {
 	Schema      int           `json:"schema_version"`
 	Keyset      string        `json:"keyset"`
+	Obstacles   []Obstacle    `json:"obstacles,omitempty"`
 	Members     []MemberUsage `json:"members"`
 	Reports     []StoreReport `json:"reports"`               // the latest of each client since this node started
 	Unaccounted []string      `json:"unaccounted,omitempty"` // writers that no report lists, if there is one

@@ -53,19 +53,33 @@ func (e evidence) against(t target) (o objections) {
 	if t.whole() { // a deletion is meant to lose the objects
 		return o
 	}
-	for _, a := range e.Alarms {
-		if a.stops() && a.Epoch != t.epoch {
-			o.Stop = cmp.Or(o.Stop, a.String())
-		}
-	}
-	for _, s := range e.Stores {
-		if s.abandoned() {
-			o.Stop = cmp.Or(o.Stop, s.doubt(t.epoch))
+	for _, found := range e.obstacles(t.epoch) {
+		if found.Stop {
+			o.Stop = cmp.Or(o.Stop, found.Reason)
 		} else {
-			o.Doubt = cmp.Or(o.Doubt, s.doubt(t.epoch))
+			o.Doubt = cmp.Or(o.Doubt, found.Reason)
 		}
 	}
 	return o
+}
+
+// obstacles returns all evidence against erasing an epoch.
+func (e evidence) obstacles(epoch uint16) (list []obstacle) {
+	for _, a := range e.Alarms {
+		if a.stops() && a.Epoch != epoch {
+			list = append(list, obstacle{Cause: causeRead, Reason: a.String(), Stop: true})
+		}
+	}
+	for _, s := range e.Stores {
+		o := obstacle{Cause: causeUnclean, Reason: s.doubt(epoch), Reporter: s.Reporter, Store: s.Name, Stop: s.abandoned()}
+		if s.unseenDoubt(epoch) != "" {
+			o.Cause = causeStore
+		}
+		if o.Reason != "" {
+			list = append(list, o)
+		}
+	}
+	return list
 }
 
 func parseEvidence(content []byte) (e evidence, err error) {

@@ -77,9 +77,34 @@ func TestNoteDoesNotAllocate(t *testing.T) {
 	}
 }
 
+// A member names causes. The commands are this node's own, and its texts stay single words in them.
+func TestFrozenListing(t *testing.T) {
+	frozen := fixture(t, "observation-listing.json")
+	o, err := parseObservation(frozen)
+	must(t, err)
+	if got, _ := json.Marshal(o); !bytes.Equal(got, frozen) {
+		t.Errorf("got %s", got)
+	}
+	a := adviser{keyset: "orders", members: []response{{name: "n2", observation: o}}}
+	var got []string
+	for _, shared := range a.shared() {
+		for _, remedy := range a.remedies(shared) {
+			got = append(got, remedy.Commands[0].Line)
+		}
+	}
+	want := []string{"tae-node keyset forget-store orders 'a; b' --reporter app --dir /var/lib/tae", "tae-node keyset destroy orders --epoch 2 --after 1h0m0s --dir /var/lib/tae"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if _, err := parseObservation(bytes.Replace(frozen, []byte("missing"), []byte(`\u001b[2J`), 1)); err == nil {
+		t.Error("a reason with a control character is accepted")
+	}
+}
+
 // Whatever a member says, the wait does not end early and the schedule can be stored.
 func FuzzObservation(f *testing.F) {
 	f.Add(fixture(f, "observation.json"))
+	f.Add(fixture(f, "observation-listing.json"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		o, err := parseObservation(body)
 		now := instant{time.Unix(1e9, 0), time.Unix(0, 0)}

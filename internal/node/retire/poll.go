@@ -42,6 +42,7 @@ type observation struct {
 	Rotators []string      `json:"rotators,omitempty"`
 	Held     bool          `json:"held,omitempty"`
 	Entries  []usage.Entry `json:"entries,omitempty"`
+	Listing  *listing      `json:"listing,omitempty"` // for display; nodes up to 0.4.0 have none
 	objections
 }
 
@@ -98,6 +99,9 @@ func (k *Keeper) observe(t target, why purpose) (o observation, err error) {
 	if why == forDisplay {
 		r = k.Usage.Record(t.keyset)
 		o.Entries = r.Entries
+		if h, ok := k.keys.Holding(t.keyset); ok {
+			o.Listing = k.list(h)
+		}
 	} else if r, err = k.Usage.Watch(t.keyset, t.epoch); err != nil {
 		return o, fmt.Errorf("cannot store its usage record: %w", err)
 	} else if err = k.evidence.store(t.keyset); err != nil {
@@ -114,6 +118,9 @@ var errInvalid = errors.New("sent an invalid response")
 
 func parseObservation(body []byte) (o observation, err error) {
 	if json.Unmarshal(body, &o) != nil || o.ID == "" || len(o.ID) > maxRecordID || !storereport.IsRemark(o.Doubt) || !storereport.IsRemark(o.Stop) {
+		return observation{}, errInvalid
+	}
+	if o.Listing != nil && !o.Listing.valid() {
 		return observation{}, errInvalid
 	}
 	names := slices.Concat(o.Writers, o.Rotators)

@@ -164,6 +164,7 @@ func (k *Keeper) take(ctx context.Context, st step) bool {
 			return false // while the epoch was being archived
 		} else if err != nil {
 			next.obstacle = err.Error()
+			next.failure = err.Error()
 		} else if done {
 			next = nil
 		}

@@ -44,6 +44,7 @@ type schedule struct {
 	ended    time.Time // when this process first saw the wait over
 	reader   string    // the client whose read has just set Hold
 	obstacle string    // why the keys cannot be erased, apart from the wait
+	failure  string    // the obstacle, if it is an error of the erasure
 }
 
 // A baseline is a member's last accepted observation. Use is a difference from it, so no
@@ -68,6 +69,7 @@ func newSchedule(after time.Duration, p poll, now instant) *schedule {
 func (s schedule) advance(p poll, now instant) *schedule {
 	s.Running += max(0, now.running.Sub(s.counted))
 	s.counted, s.obstacle = now.running, p.obstacle(s.Unattended)
+	s.failure = ""
 	s.Baselines = maps.Collect(maps.All(s.Baselines)) // a copy that is never nil
 	for _, m := range p.responses {
 		if m.err == nil {

@@ -66,14 +66,14 @@ func (k *Keeper) erasedReads(keyset protocol.KeysetID) (list []admin.ErasedRead)
 
 func (k *Keeper) describe(name string, t target) *admin.Destruction {
 	d, ok := k.schedules.whyUnscheduled(t)
-	wait := cmp.Or(time.Duration(k.cfg.Rotation.DestroyAfter), suggestedWait)
-	if s := k.schedules.get(t); s != nil {
-		d, wait = s.describe(k.now()), cmp.Or(s.After, wait)
+	s := k.schedules.get(t)
+	if s != nil {
+		d = s.describe(k.now())
 	} else if !ok {
 		return nil
 	}
 	if d.State.NeedsOperator() {
-		d.Command = fmt.Sprintf("tae-node keyset %s %s --after %s", t.verb(), name, units.FormatDuration(max(wait, k.cfg.MinWait)))
+		d.Command = fmt.Sprintf("tae-node keyset %s %s --after %s", t.verb(), name, units.FormatDuration(k.waitFor(s)))
 		if !t.whole() {
 			d.Command += fmt.Sprint(" --epoch ", t.epoch)
 		}
@@ -113,6 +113,7 @@ func (k *Keeper) AskUsage(ctx context.Context, name string) (admin.Usage, error)
 	}
 	p := k.poller().poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
 	u := admin.Usage{Schema: 1, Keyset: name, Reports: []admin.StoreReport{}, Reporters: k.reporters(h.Terms.Keyset), Workers: k.workers(h.Terms.Keyset)}
+	u.Obstacles = k.explain(h, p)
 	for _, m := range p.responses {
 		member := admin.MemberUsage{Name: m.name, Since: m.Since, Entries: append([]usage.Entry{}, m.Entries...)}
 		if m.err != nil {

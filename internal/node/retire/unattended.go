@@ -13,6 +13,8 @@ import (
 	"github.com/tae/tae/internal/node/keysets"
 )
 
+const turnedOff = "unattended mode was turned off"
+
 func (k *Keeper) unattended(name string) bool {
 	r := k.cfg.Rotation
 	return r.DestroyAfter > 0 && len(r.Reporters) > 0 && r.Applies(name)
@@ -95,7 +97,7 @@ func (p poll) unreadFor() time.Duration {
 // finalObstacle returns why an unattended wait that is over does not lead to the erasure.
 func (k *Keeper) finalObstacle(h keysets.Holding, t target, p poll, ended time.Time) string {
 	if !k.unattended(h.Terms.Name) {
-		return "unattended mode was turned off"
+		return turnedOff
 	}
 	return cmp.Or(k.reportObstacle(t, ended), k.usageObstacle(t, p))
 }
@@ -103,22 +105,30 @@ func (k *Keeper) finalObstacle(h keysets.Holding, t target, p poll, ended time.T
 // reportObstacle returns "" if every reporter's latest pass found no need for the epoch, and
 // began in a later one and after notBefore.
 func (k *Keeper) reportObstacle(t target, notBefore time.Time) string {
+	if list := k.reportObstacles(t, notBefore); len(list) > 0 {
+		return list[0].Reason
+	}
+	return ""
+}
+
+func (k *Keeper) reportObstacles(t target, notBefore time.Time) (list []obstacle) {
 	latest := k.reports.of(t.keyset)
 	for _, name := range k.cfg.Rotation.Reporters {
 		r := latest[name]
 		if r == nil || r.Epoch <= t.epoch {
-			return "waiting for a report from " + name
+			list = append(list, obstacle{Cause: causeNoReport, Reason: "waiting for a report from " + name, Reporter: name})
+			continue
 		}
 		for _, s := range r.Stores {
 			if s.MayNeed(t.epoch) {
-				return describeVerdict(name, s.Name, s.Verdict)
+				list = append(list, obstacle{Cause: causeUnclean, Reason: describeVerdict(name, s.Name, s.Verdict), Reporter: name, Store: s.Name})
 			}
 		}
 		if r.began.Before(notBefore) {
-			return "waiting for a report from " + name + " that began after the wait"
+			list = append(list, obstacle{Cause: causeNoReport, Reason: "waiting for a report from " + name + " that began after the wait", Reporter: name})
 		}
 	}
-	return ""
+	return list
 }
 
 // usageObstacle returns "" if a complete poll shows no sign of a forgotten store.

@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+)
+
+// ReadsFail describes a held epoch that is still closed.
+const ReadsFail = "the epoch stays closed, so an application's reads of it are failing now"
+
+// An Obstacle is one reason why retired epochs are not erased yet.
+type Obstacle struct {
+	Epochs  []uint16 `json:"epochs"`
+	Members []string `json:"members"` // that have it
+	Reason  string   `json:"reason"`
+	// Remedies is empty for a wait, which ends by itself.
+	Remedies []Remedy `json:"remedies,omitempty"`
+}
+
+// A Remedy says what to do, and has the commands that must all be run for it.
+type Remedy struct {
+	Advice   string    `json:"advice"`
+	Commands []Command `json:"commands,omitempty"`
+}
+
+// A Command is for the operator of Node, or for whoever has the key of Client.
+type Command struct {
+	Node   string `json:"node,omitempty"`
+	Client string `json:"client,omitempty"`
+	Line   string `json:"line"` // for a POSIX shell
+}
+
+func (o Obstacle) String() string {
+	noun := "epoch"
+	if len(o.Epochs) > 1 {
+		noun = "epochs"
+	}
+	var epochs []string
+	for _, epoch := range o.Epochs {
+		epochs = append(epochs, fmt.Sprint(epoch))
+	}
+	return fmt.Sprintf("%s %s at %s: %s", noun, strings.Join(epochs, ", "), strings.Join(o.Members, ", "), o.Reason)
+}
+
+// Who says where or with which key to run the command.
+func (c Command) Who() string {
+	if c.Client != "" {
+		return "as client " + c.Client
+	}
+	return "on " + c.Node
+}

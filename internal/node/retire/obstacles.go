@@ -1,0 +1,168 @@
+package retire
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
+)
+
+// A cause selects the remedies of an obstacle. One that a node does not know has none.
+type cause string
+
+const (
+	causeWait        cause = "wait"
+	causeUnscheduled cause = "unscheduled"
+	causeHeld        cause = "held"
+	causeHeldClosed  cause = "held_closed"
+	causeRecall      cause = "recall"
+	causeFailure     cause = "failure" // of the erasure itself
+	causeNoReport    cause = "no_report"
+	causeUnclean     cause = "unclean"
+	causeStore       cause = "store" // a doubt that its verdict does not show
+	causeRead        cause = "read"
+	causeUncovered   cause = "uncovered"
+	causeWriter      cause = "writer"
+)
+
+// An obstacle is one reason of one member not to erase an epoch.
+type obstacle struct {
+	Cause    cause         `json:"cause"`
+	Reason   string        `json:"reason"`
+	Reporter string        `json:"reporter,omitempty"`
+	Store    string        `json:"store,omitempty"`
+	Wait     time.Duration `json:"wait_ns,omitempty"` // with which to schedule again
+	// Stop is set if it concerns only unattended waits, those of all members.
+	Stop bool `json:"stop,omitempty"`
+}
+
+// A listing is what keeps a keyset's epochs at one member. It has no commands: the node that asks
+// writes them, so that no member can make an operator run one of its choice.
+type listing struct {
+	Dir       string           `json:"dir"`
+	Obstacles []listedObstacle `json:"obstacles,omitempty"`
+	// Unattended are the epochs that the member would erase by itself. Wait replaces that by hand.
+	Unattended []uint16      `json:"unattended,omitempty"`
+	Wait       time.Duration `json:"wait_ns"`
+}
+
+type listedObstacle struct {
+	obstacle
+	Epochs []uint16 `json:"epochs"`
+}
+
+func (l *listing) valid() bool {
+	invalid := func(o listedObstacle) bool {
+		return !storereport.IsRemark(o.Reason) || !storereport.IsRemark(o.Store) || o.Reporter != "" && !areNames([]string{o.Reporter})
+	}
+	return storereport.IsRemark(l.Dir) && !slices.ContainsFunc(l.Obstacles, invalid)
+}
+
+// list returns this node's obstacles.
+func (k *Keeper) list(h keysets.Holding) *listing {
+	l := &listing{Dir: "DIR", Wait: k.waitFor(nil)}
+	if root, ok := k.cfg.Sealer.FS().(*disk.Root); ok && storereport.IsRemark(root.Path()) {
+		l.Dir = root.Path()
+	}
+	// Evidence counts for the other members after this one has erased an epoch.
+	awaited := slices.DeleteFunc(slices.Clone(h.Erased), func(epoch uint16) bool { return slices.Contains(h.Destroyed, epoch) })
+	index := map[obstacle]int{}
+	for _, epoch := range slices.Sorted(slices.Values(slices.AppendSeq(awaited, maps.Keys(h.Retired)))) {
+		t := target{h.Terms.Keyset, epoch}
+		found := slices.Concat(k.evidence.of(t.keyset).obstacles(epoch), k.recordObstacles(h, t))
+		if _, retired := h.Retired[epoch]; retired {
+			own, unattended := k.scheduleObstacles(h, t)
+			found = append(found, own...)
+			if unattended {
+				l.Unattended = append(l.Unattended, epoch)
+			}
+		}
+		for _, o := range found {
+			o.Reason = asRemark(o.Reason)
+			if _, listed := index[o]; !listed {
+				index[o] = len(l.Obstacles)
+				l.Obstacles = append(l.Obstacles, listedObstacle{obstacle: o})
+			}
+			entry := &l.Obstacles[index[o]]
+			entry.Epochs = slices.Compact(append(entry.Epochs, epoch))
+		}
+	}
+	return l
+}
+
+// scheduleObstacles returns what this node's own destruction of a retired epoch is waiting for.
+func (k *Keeper) scheduleObstacles(h keysets.Holding, t target) (_ []obstacle, unattended bool) {
+	s, enabled := k.schedules.get(t), k.unattended(h.Terms.Name)
+	only := func(c cause, reason string) []obstacle {
+		return []obstacle{{Cause: c, Reason: reason, Wait: k.waitFor(s)}}
+	}
+	switch {
+	case s == nil && enabled && k.cfg.Recalling(t.keyset):
+		return only(causeRecall, "unattended mode waits for the end of a recall"), true
+	case s == nil && (!enabled || k.bound(t)):
+		return only(causeUnscheduled, "no destruction is scheduled"), false
+	case s == nil:
+		if d, _ := k.schedules.whyUnscheduled(t); d.State == admin.DestructionDraining {
+			return only(causeWait, d.Reason), true
+		}
+		return k.reportObstacles(t, time.Time{}), true
+	case s.Hold != "" && h.Retired[t.epoch].Closed:
+		return only(causeHeldClosed, "held ("+s.Hold+"); "+admin.ReadsFail), false
+	case s.Hold != "":
+		return only(causeHeld, "held ("+s.Hold+")"), false
+	case s.Unattended && !enabled:
+		return only(causeUnscheduled, turnedOff), false
+	case s.failure != "":
+		return only(causeFailure, s.failure), s.Unattended
+	case s.ended.IsZero():
+		now := k.now()
+		return only(causeWait, "the wait runs until "+now.wall.Add(s.remaining(now)).Round(time.Second).Format(time.RFC3339)), s.Unattended
+	case s.Unattended:
+		return k.reportObstacles(t, s.ended), true
+	}
+	return nil, false
+}
+
+// recordObstacles is this node's part of usageObstacle.
+func (k *Keeper) recordObstacles(h keysets.Holding, t target) (list []obstacle) {
+	r := k.Usage.Record(t.keyset)
+	if !r.Covers(t.epoch, membersID(h.Terms)) {
+		list = append(list, obstacle{Cause: causeUncovered, Reason: "the writers are unknown: the usage record does not cover the whole epoch", Stop: true})
+	}
+	latest, reporters := k.reports.of(t.keyset), k.cfg.Rotation.Reporters
+	if len(reporters) == 0 || slices.ContainsFunc(reporters, func(name string) bool { return latest[name] == nil }) {
+		return list // the missing report may account for all
+	}
+	own := poll{responses: []response{{observation: observation{Writers: r.Writers(t.epoch), Rotators: r.Rotators(t.epoch)}}}}
+	for _, name := range k.unaccounted(t.keyset, own.writers(k.inventoryRotators(t.keyset))) {
+		list = append(list, obstacle{Cause: causeWriter, Reason: "writer " + name + " is unaccounted for in the inventory", Reporter: reporters[0], Stop: true})
+	}
+	return list
+}
+
+// waitFor returns the wait to suggest in place of a schedule, which may be nil.
+func (k *Keeper) waitFor(s *schedule) time.Duration {
+	wait := cmp.Or(time.Duration(k.cfg.Rotation.DestroyAfter), suggestedWait)
+	if s != nil {
+		wait = cmp.Or(s.After, wait)
+	}
+	return max(wait, k.cfg.MinWait)
+}
+
+// asRemark makes a text that may quote an error satisfy storereport.IsRemark.
+func asRemark(text string) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+	return strings.ToValidUTF8(text[:min(len(text), storereport.MaxRemark)], "")
+}

@@ -1,0 +1,179 @@
+package retire
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
+)
+
+// An adviser turns the listings of a keyset's members into obstacles with commands.
+type adviser struct {
+	keyset      string
+	members     []response // that have sent a listing
+	reporters   []string   // of the settings
+	inventories map[string]inventory
+}
+
+// A sharedObstacle is one that several members have for the same epochs.
+type sharedObstacle struct {
+	listedObstacle
+	members []response
+}
+
+// explain returns every obstacle of every member of a poll for display, by epoch.
+func (k *Keeper) explain(h keysets.Holding, p poll) (list []admin.Obstacle) {
+	a := adviser{keyset: h.Terms.Name, reporters: k.cfg.Rotation.Reporters, inventories: k.evidence.of(h.Terms.Keyset).Inventories}
+	a.members = slices.DeleteFunc(slices.Clone(p.responses), func(m response) bool { return m.Listing == nil })
+	for _, o := range a.shared() {
+		entry := admin.Obstacle{Epochs: o.Epochs, Reason: o.Reason, Remedies: a.remedies(o)}
+		for _, m := range o.members {
+			entry.Members = append(entry.Members, m.name)
+		}
+		list = append(list, entry)
+	}
+	retired := slices.Sorted(maps.Keys(h.Retired))
+	overdue := slices.DeleteFunc(slices.Clone(retired), func(epoch uint16) bool {
+		s := k.schedules.get(target{h.Terms.Keyset, epoch})
+		return s == nil || s.describe(k.now()).State != admin.DestructionOverdue
+	})
+	for _, m := range p.responses {
+		if m.Listing == nil && len(retired) > 0 {
+			list = append(list, a.unlisted(m, retired, overdue))
+		}
+	}
+	slices.SortStableFunc(list, func(a, b admin.Obstacle) int { return cmp.Compare(a.Epochs[0], b.Epochs[0]) })
+	return list
+}
+
+// shared joins the members' obstacles. It leaves out stops where no wait is unattended.
+func (a adviser) shared() (list []sharedObstacle) {
+	for _, m := range a.members {
+		for _, o := range m.Listing.Obstacles {
+			o.Epochs = slices.DeleteFunc(slices.Clone(o.Epochs), func(epoch uint16) bool { return o.Stop && a.unattendedAt(epoch) == nil })
+			i := slices.IndexFunc(list, func(s sharedObstacle) bool { return s.obstacle == o.obstacle && slices.Equal(s.Epochs, o.Epochs) })
+			if i >= 0 {
+				list[i].members = append(list[i].members, m)
+			} else if len(o.Epochs) > 0 {
+				list = append(list, sharedObstacle{o, []response{m}})
+			}
+		}
+	}
+	return list
+}
+
+func (a adviser) unattendedAt(epoch uint16) (members []response) {
+	for _, m := range a.members {
+		if slices.Contains(m.Listing.Unattended, epoch) {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+func (a adviser) remedies(o sharedObstacle) []admin.Remedy {
+	schedule := []string{"--after", units.FormatDuration(o.Wait)}
+	again := admin.Remedy{Advice: "rotate what was missed, then schedule it again", Commands: a.perEpoch(o.members, o.Epochs, "destroy", schedule...)}
+	switch o.Cause {
+	case causeUnscheduled:
+		return []admin.Remedy{{Advice: "rotate all stores, then schedule it", Commands: again.Commands}}
+	case causeHeld:
+		return []admin.Remedy{again}
+	case causeHeldClosed:
+		return []admin.Remedy{{Advice: "to let the reads succeed meanwhile, reopen it", Commands: a.perEpoch(o.members, o.Epochs, "close", "--undo")}, again}
+	case causeRecall:
+		return []admin.Remedy{{Advice: "to end it now", Commands: a.on(o.members, "recall", "--cancel")}}
+	case causeFailure:
+		commands := a.perEpoch(o.members, o.Epochs, "destroy", append(schedule, "--without-backup")...)
+		return []admin.Remedy{{Advice: "remove the cause; or, if it is the archive and you need none", Commands: commands}}
+	case causeNoReport:
+		return []admin.Remedy{a.pass("make a pass", o.Reporter)}
+	case causeUnclean:
+		pass := a.pass("make a pass, and resolve what it names", o.Reporter)
+		if slices.Contains(a.reporters, o.Reporter) { // its next report would bring the store back
+			return []admin.Remedy{pass}
+		}
+		return []admin.Remedy{pass, a.forget("or, if the store needs no old epoch", o)}
+	case causeStore:
+		return []admin.Remedy{a.forget("if nothing in or from the store needs an old epoch", o)}
+	case causeRead:
+		return []admin.Remedy{{Advice: "once the inventory has that client's store", Commands: a.on(o.members, "resume")}}
+	case causeUncovered:
+		return []admin.Remedy{a.byHand("check that the inventory has every store, then schedule it by hand", o.Epochs)}
+	case causeWriter:
+		return []admin.Remedy{a.pass("add its store to the inventory, or list it as transient; then", o.Reporter),
+			a.byHand("or, if its objects need not survive, schedule it by hand", o.Epochs)}
+	}
+	return nil
+}
+
+// unlisted describes a member whose obstacles are unknown. An immediate erasure is suggested only
+// for overdue epochs, and its command asks for confirmation.
+func (a adviser) unlisted(m response, retired, overdue []uint16) admin.Obstacle {
+	o := admin.Obstacle{Epochs: retired, Members: []string{m.name}}
+	if m.err == nil {
+		o.Reason = "it runs a version that does not list its obstacles, and may have none"
+		o.Remedies = []admin.Remedy{{Advice: "upgrade it, or ask there", Commands: []admin.Command{{Node: m.name, Line: "tae-node keyset usage " + a.keyset + " --dir DIR"}}}}
+		return o
+	}
+	o.Reason = m.name + " " + m.err.Error()
+	o.Remedies = []admin.Remedy{{Advice: "start, repair or upgrade that node"}}
+	if len(overdue) > 0 {
+		o.Remedies = append(o.Remedies, admin.Remedy{Advice: "or, if it is lost for good, erase at once", Commands: a.perEpoch(a.members, overdue, "destroy", "--now")})
+	}
+	return o
+}
+
+func (a adviser) pass(advice, reporter string) admin.Remedy {
+	file := cmp.Or(a.inventories[reporter].File, "stores.yaml")
+	return admin.Remedy{Advice: advice, Commands: []admin.Command{{Client: reporter, Line: shellwords.Join("tae-client", "rotate", "--stores", file)}}}
+}
+
+func (a adviser) forget(advice string, o sharedObstacle) admin.Remedy {
+	args := []string{o.Store}
+	if o.Reporter != "" {
+		args = append(args, "--reporter", o.Reporter)
+	}
+	if !strings.HasPrefix(o.Store, "-") {
+		return admin.Remedy{Advice: advice, Commands: a.on(o.members, "forget-store", args...)}
+	}
+	commands := a.on(o.members, "forget-store", args[1:]...)
+	for i := range commands { // the name must not pass for a flag
+		commands[i].Line += " -- " + shellwords.Join(o.Store)
+	}
+	return admin.Remedy{Advice: advice, Commands: commands}
+}
+
+// byHand replaces the unattended waits of all members.
+func (a adviser) byHand(advice string, epochs []uint16) admin.Remedy {
+	r := admin.Remedy{Advice: advice}
+	for _, epoch := range epochs {
+		for _, m := range a.unattendedAt(epoch) {
+			wait := units.FormatDuration(m.Listing.Wait)
+			r.Commands = append(r.Commands, a.perEpoch([]response{m}, []uint16{epoch}, "destroy", "--after", wait)...)
+		}
+	}
+	return r
+}
+
+func (a adviser) perEpoch(members []response, epochs []uint16, verb string, flags ...string) (commands []admin.Command) {
+	for _, epoch := range epochs {
+		commands = append(commands, a.on(members, verb, append([]string{"--epoch", fmt.Sprint(epoch)}, flags...)...)...)
+	}
+	return commands
+}
+
+// on returns a keyset command for each of the members.
+func (a adviser) on(members []response, verb string, args ...string) (commands []admin.Command) {
+	for _, m := range members {
+		words := slices.Concat([]string{"tae-node", "keyset", verb, a.keyset}, args, []string{"--dir", m.Listing.Dir})
+		commands = append(commands, admin.Command{Node: m.name, Line: shellwords.Join(words...)})
+	}
+	return commands
+}
