@@ -117,22 +117,22 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: A destruction of keys of {{ $labels.keyset }} is held
-          remedy: tae-node keyset list names the client that used them, and when. Rotate its store, then schedule the destruction again.
+          summary: A destruction of keys of {{ $labels.keyset }} is held; unless the epoch was reopened, an application's reads are failing now
+          remedy: To reopen the epoch, run tae-node keyset close {{ $labels.keyset }} --epoch N --undo on every member. tae-node doctor names the client and prints the commands. Rotate its store, then schedule the destruction again.
       - alert: TaeDestructionStalled
         expr: max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0
         for: 10m
         labels: {severity: warn}
         annotations:
           summary: A destruction of keys of {{ $labels.keyset }} is {{ $labels.state }}
-          remedy: tae-node doctor names the member, store, report or writer that it is waiting for.
+          remedy: tae-node keyset usage {{ $labels.keyset }} lists every obstacle, with the command that ends it.
       - alert: TaeRotationUnfinished
         expr: max by (keyset) (tae_destructions{state="pending"}) > 0
         for: 72h
         labels: {severity: warn}
         annotations:
           summary: A retired epoch of {{ $labels.keyset }} has had no clean report for three days
-          remedy: tae-node keyset usage shows the latest reports. Check that tae-client rotate --stores runs and succeeds.
+          remedy: tae-node keyset usage {{ $labels.keyset }} names the report or store that it is waiting for. Check that tae-client rotate --stores runs and succeeds.
       - alert: TaeErasedEpochRead
         expr: max by (keyset) (tae_erased_epoch_reads) > 0
         labels: {severity: page}
@@ -166,7 +166,7 @@ groups:
         labels: {severity: warn}
         annotations:
           summary: Epoch {{ $labels.epoch }} of {{ $labels.keyset }} should have been erased by now
-          remedy: tae-node keyset list says what its destruction waits for, and tae-node keyset usage who still uses it.
+          remedy: tae-node keyset usage {{ $labels.keyset }} lists every obstacle, with the command that ends it.
       - alert: TaeBackupProblem
         expr: tae_backup_problem{problem!~"unset|unsaved"} > 0
         for: 5m
