@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/tokenlist"
+	"github.com/tae/tae/protocol"
 )
 
 // The passes of this file divide a rotation between an owner and a storage party, which has no
@@ -37,6 +38,14 @@ func (p *Pass) listFinding(name string, problem tokenlist.Problem) {
 		p.listing.Enter(tokenlist.Store{Mixed: true}, "")
 		p.listing.Add(tokenlist.Item{Name: name, Problem: problem})
 	}
+}
+
+// OmitColumn is NotCovered for an encrypted column of a keyset, whose ID is zero if it is not known.
+// A header list marks it, because an inventory must not forget such a column.
+func (p *Pass) OmitColumn(name string, keyset protocol.KeysetID) {
+	what := "encrypted column " + name
+	p.listNote(tokenlist.Note{Text: what, Chosen: true, Column: true, Keyset: keyset})
+	p.leaveOut(what)
 }
 
 // SkipFree counts items without objects whose names are not known.

@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/s3"
 	"github.com/tae/tae/internal/sdk/tokenlist"
+	"github.com/tae/tae/protocol"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 	maxSkew = 5 * time.Minute
 	// maxAge keeps a report well within the age that nodes accept.
 	maxAge = 365 * 24 * time.Hour
+	// staleAge is the age that gets a warning. A daily list stays below it.
+	staleAge = 48 * time.Hour
 )
 
 // A Target is an open header list. Unlike other targets, it can be walked only once.
@@ -73,6 +76,17 @@ func (t *Target) begin(f *os.File) (err error) {
 // Began returns when the storage party began its check.
 func (t *Target) Began() time.Time { return t.began }
 
+// OmittedColumns returns, after Walk, the notes of the encrypted columns that the list leaves out
+// and that may belong to the keyset with this ID.
+func (t *Target) OmittedColumns(keysetID string) (notes []string) {
+	for _, n := range t.list.Notes {
+		if n.Column && (n.Keyset == protocol.KeysetID{} || n.Keyset.String() == keysetID) {
+			notes = append(notes, n.Text)
+		}
+	}
+	return notes
+}
+
 func (t *Target) String() string { return "header list " + t.name }
 
 // Close implements rotation.Target.
@@ -90,7 +104,11 @@ func (t *Target) Walk(ctx context.Context, p *rotation.Pass) error {
 	if !p.Checking() {
 		return errCheckOnly
 	}
-	p.NeverCovered(fmt.Sprintf("what the storage party left out, or wrote after %s", t.began.UTC().Format(time.RFC3339)))
+	began := t.began.UTC().Format(time.RFC3339)
+	p.NeverCovered("what the storage party left out, or wrote after " + began)
+	if time.Since(t.began) > staleAge {
+		p.Warn(fmt.Errorf("%s: the header list is from %s, and shows nothing that was written since; make a new one", t.name, began))
+	}
 	for t.list.Item() != nil {
 		if err := p.Rotate(ctx, t.nextStore()); err != nil {
 			return err

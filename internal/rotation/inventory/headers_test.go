@@ -12,8 +12,11 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/tokenlist"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 // headerList returns the list of one object, as if it had begun at a given time.
@@ -63,11 +66,58 @@ func TestHeaderListInInventory(t *testing.T) {
 		if test.want == storereport.Clean && !summary.Began.Equal(hourAgo) {
 			t.Errorf("%s: the report is dated %v, want %v", test.name, summary.Began, hourAgo)
 		}
+		if summary.Began == summary.Began.Round(0) {
+			t.Errorf("%s: the report's date has no monotonic clock", test.name)
+		}
 	}
 	for _, option := range []string{"path: x", "exclude: [x]", "complete: [x]"} {
 		if _, err := loadText(t, dir, strings.Replace(headerInventory, "writers: [app]", option, 1)); err == nil {
 			t.Errorf("headers was accepted with %s", option)
 		}
+	}
+}
+
+func TestOldHeaderListGetsWarning(t *testing.T) {
+	c, _ := oldObject(t)
+	current, err := c.Keyset("default").Encrypt(t.Context(), nil, nil)
+	check(t, err)
+	dir := t.TempDir()
+	inv, err := loadText(t, dir, headerInventory)
+	check(t, err)
+	for age, want := range map[time.Duration]int{25 * time.Hour: 0, 72 * time.Hour: 1} {
+		check(t, os.WriteFile(filepath.Join(dir, "remote.headers"), headerList(t, current, time.Now().Add(-age)), 0o600))
+		var warnings []error
+		_, err := inv.Run(t.Context(), c, Options{RotateOptions: client.RotateOptions{Warn: func(err error) { warnings = append(warnings, err) }}})
+		if err != nil || len(warnings) != want {
+			t.Errorf("after %v: got %v, %v; want %d warnings", age, warnings, err, want)
+		}
+	}
+}
+
+func TestHeaderListMustCoverKnownColumns(t *testing.T) {
+	c, old := oldObject(t)
+	current, err := c.Keyset("default").Encrypt(t.Context(), nil, nil)
+	check(t, err)
+	other := bytes.Clone(old)
+	other[20]++ // within the keyset's ID
+	url, file := sqltest.SQLite(t), filepath.Join(t.TempDir(), "db.headers")
+	db := sqltest.Open(t, url)
+	sqltest.Exec(t, db, `CREATE TABLE m (id integer PRIMARY KEY, a_enc, b_enc, c_enc, d_enc);
+		CREATE TABLE tae_columns (table_name, column_name, index_key, PRIMARY KEY (table_name, column_name))`)
+	sqltest.Exec(t, db, "INSERT INTO m VALUES (1, $1, $2, $3, $2)", current, old, other)
+	sqltest.Exec(t, db, "INSERT INTO tae_columns VALUES ('m', 'a', $1), ('m', 'b', $1), ('m', 'c', $2), ('m', 'd', NULL)", current, other)
+	for problem, source := range map[string]sql.Source{
+		"leaves out encrypted column m.b_enc, encrypted column m.d_enc;": {Table: "m", Columns: []string{"a_enc"}},
+		"": {Exclude: []string{"m.b_enc", "m.d_enc"}},
+	} {
+		target, err := source.Open(t.Context(), url, func(error) {})
+		check(t, err)
+		var list bytes.Buffer
+		_, err = rotation.ListHeaders(t.Context(), &list, target, rotation.Options{})
+		check(t, err)
+		check(t, target.Close())
+		check(t, os.WriteFile(file, list.Bytes(), 0o600))
+		expectFirst(t, c, "{name: a, headers: '"+file+"', allow_skipped: true}", problem)
 	}
 }
 

@@ -161,8 +161,9 @@ func (inv *Inventory) run(ctx context.Context, c *client.Client, names []string,
 			s.Stores = append(s.Stores, outcome)
 			s.addWorkers(v.shares[s.KeysetID].workers)
 			// Nodes erase an epoch only after a pass that began late enough, and a list may be old.
-			if !v.listed.IsZero() && v.listed.Before(s.Began) {
-				s.Began = v.listed
+			// Add keeps the monotonic clock, so that setting the date back does not make the report younger.
+			if v.list != nil {
+				s.Began = s.Began.Add(min(v.list.Began().Sub(s.Began), 0))
 			}
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/storereport"
@@ -34,8 +33,8 @@ type visit struct {
 	failure error
 	named   map[string]bool // items that had a warning
 
-	coverage sql.Coverage // of the check
-	listed   time.Time    // when the header list began, if the store is one
+	coverage sql.Coverage    // of the check
+	list     *headers.Target // that was checked, if the store is one
 }
 
 func (v *visit) warn(err error) {
@@ -125,9 +124,7 @@ func (v *visit) rotate(ctx context.Context, t rotation.Target, o rotation.Option
 
 func (v *visit) check(ctx context.Context, t rotation.Target, o rotation.Options) (err error) {
 	o.Check = true
-	if list, ok := t.(*headers.Target); ok {
-		v.listed = list.Began()
-	}
+	v.list, _ = t.(*headers.Target)
 	together, k := v.together(ctx)
 	before := place.Fingerprint(ctx, t, v.store.Exclude)
 	v.report, err = rotation.Run(together, k, t, o)
@@ -209,6 +206,11 @@ func (v *visit) outcome(keysetID string) Outcome {
 // that the inventory forgets. allow_skipped does not waive that, since exclude can name it.
 func (v *visit) requireCoverage(o *Outcome, keysetID string, all []sql.Coverage) {
 	gaps, err := v.coverage.Gaps(keysetID, all, v.store.Exclude)
+	problem := "no store covers the encrypted columns %s; omit table and column, add stores for them, or name them in exclude"
+	if v.list != nil { // it does not say which database it is of, so no other store can fill its gaps
+		gaps = v.list.OmittedColumns(keysetID)
+		problem = "the header list leaves out %s; run `tae-client token headers` without --table and --column, if necessary with --exclude"
+	}
 	if o.NotExamined += uint64(len(gaps)); err != nil || len(gaps) > 0 {
 		o.Oldest = 0
 	}
@@ -221,7 +223,7 @@ func (v *visit) requireCoverage(o *Outcome, keysetID string, all []sql.Coverage)
 			gaps = append(gaps[:maxNamed], "and others")
 		}
 		o.Verdict = storereport.NotExamined
-		o.Error = fmt.Sprintf("no store covers the encrypted columns %s; omit table and column, add stores for them, or name them in exclude", rotation.Printable(strings.Join(gaps, ", ")))
+		o.Error = fmt.Sprintf(problem, rotation.Printable(strings.Join(gaps, ", ")))
 	}
 }
 

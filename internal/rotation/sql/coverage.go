@@ -15,8 +15,12 @@ import (
 // An encryptedColumn is one that a catalog of package column lists.
 type encryptedColumn struct {
 	table  sqltable.Relation
-	name   string // as the application knows it, without sqltable.ValueSuffix
-	keyset string // the ID in the header of its index key, or "" if that cannot be read
+	name   string            // as the application knows it, without sqltable.ValueSuffix
+	keyset protocol.KeysetID // in the header of its index key, or zero if that cannot be read
+}
+
+func (e encryptedColumn) mayBelongTo(keysetID string) bool {
+	return e.keyset == protocol.KeysetID{} || e.keyset.String() == keysetID
 }
 
 func (e encryptedColumn) String() string {
@@ -48,7 +52,7 @@ func (c *column) nameOmissions(ctx context.Context, p *rotation.Pass) error {
 		for _, e := range listed {
 			if !slices.Contains(c.covered(), e.String()) {
 				c.omitted = append(c.omitted, e)
-				p.NotCovered("encrypted column " + e.String())
+				p.OmitColumn(e.String(), e.keyset)
 			}
 		}
 	}
@@ -79,7 +83,7 @@ func (c *column) readCatalog(ctx context.Context, r sqltable.Relation) (all []en
 		var indexKey []byte
 		err := rows.Scan(&e.table.Name, &e.name, &indexKey)
 		if h, _, err := protocol.ParseHeader(indexKey); err == nil {
-			e.keyset = h.Keyset.String()
+			e.keyset = h.Keyset
 		}
 		all = append(all, e)
 		return err
@@ -122,7 +126,7 @@ func (c Coverage) Gaps(keyset string, all []Coverage, exclude []string) (names [
 			return other.database == c.database && (other.whole || slices.Contains(other.columns, e.String()))
 		}
 		named := func(column string) bool { return excluded.match(e.table, column) }
-		if cmp.Or(e.keyset, keyset) == keyset && !slices.ContainsFunc(all, covers) &&
+		if e.mayBelongTo(keyset) && !slices.ContainsFunc(all, covers) &&
 			!slices.ContainsFunc([]string{"", e.name, e.name + sqltable.ValueSuffix}, named) {
 			names = append(names, e.String())
 		}

@@ -155,7 +155,11 @@ func (r *HeaderReader) readProblem(in cryptobyte.String, item *Item) error {
 
 func (r *HeaderReader) readNote(in cryptobyte.String) error {
 	var n Note
-	if !readFlags(&in, &n.Chosen) || !readText(&in, &n.Text) || !in.Empty() {
+	valid := readFlags(&in, &n.Chosen, &n.Column) &&
+		readText(&in, &n.Text) &&
+		(!n.Column || in.CopyBytes(n.Keyset[:])) &&
+		in.Empty()
+	if !valid {
 		return r.records.malformed()
 	}
 	if err := r.variety.addNote(); err != nil {

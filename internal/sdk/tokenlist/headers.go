@@ -41,6 +41,10 @@ type Problem struct {
 type Note struct {
 	Text   string
 	Chosen bool // by the user, who is to be warned; otherwise no list can cover it
+	// Column is set for an encrypted column that the listed database is known to have. Keyset is
+	// then that of the column, or zero if it is not known.
+	Column bool
+	Keyset protocol.KeysetID
 }
 
 // The owner counts items by origin and by phrase, and keeps the notes. These limits bound its memory.
@@ -158,5 +162,9 @@ func (w *HeaderWriter) Finish(err error) error {
 // AddNote writes a note.
 func (w *HeaderWriter) AddNote(n Note) {
 	w.fail(w.variety.addNote())
-	w.write(recordNote, appendText([]byte{packFlags(n.Chosen)}, n.Text))
+	b := appendText([]byte{packFlags(n.Chosen, n.Column)}, n.Text)
+	if n.Column {
+		b = append(b, n.Keyset[:]...)
+	}
+	w.write(recordNote, b)
 }

@@ -80,6 +80,7 @@ func (s sample) headerList(t testing.TB) []byte {
 	w.Enter(Store{Dependent: "old versions", ReadOnly: true}, "old/")
 	w.Add(Item{Name: "x\n", Part: 2, Origin: originOf(s.headers[0]), Problem: Problem{Reason: "a part", IfOld: true, Skipped: true, AtRisk: true}})
 	w.AddNote(Note{Text: "excluded table logs", Chosen: true})
+	w.AddNote(Note{Text: "encrypted column m.b_enc", Chosen: true, Column: true, Keyset: s.terms.Keyset})
 	check(t, w.Finish(nil))
 	return b.Bytes()
 }
@@ -135,7 +136,8 @@ func (s sample) refHeaderRecords() [][]byte {
 	problem := slices.Concat([]byte{4, 2}, refText("old versions"), refText(`"old/x\n"`), refUint(4, 2),
 		h.Keyset[:], refUint(2, uint64(h.Epoch)), []byte{7}, refText("a part"))
 	note := append([]byte{5, 1}, refText("excluded table logs")...)
-	return append(records, problem, note, slices.Concat([]byte{6}, refUint(8, 1), refText("empty")))
+	column := slices.Concat([]byte{5, 3}, refText("encrypted column m.b_enc"), h.Keyset[:])
+	return append(records, problem, note, column, slices.Concat([]byte{6}, refUint(8, 1), refText("empty")))
 }
 
 func (s sample) refTokenRecords() [][]byte {
