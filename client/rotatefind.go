@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/tokenlist"
 	"github.com/tae/tae/protocol"
 )
 
@@ -87,6 +88,9 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	p.head, src = head, p
 	if n == 0 {
 		return nil, &SkipError{Reason: reasonEmpty}
+	}
+	if tokenlist.IsHeaderList(head) { // its headers have no bodies, so it needs no epoch
+		return nil, &SkipError{Reason: "header list", Expected: true}
 	}
 	switch format.Identify(head) {
 	case format.Object:

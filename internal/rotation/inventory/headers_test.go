@@ -77,6 +77,15 @@ func TestHeaderListInInventory(t *testing.T) {
 	}
 }
 
+// A list is easily saved within a store. Its headers must not pass for objects that stay behind.
+func TestHeaderListIsNoObject(t *testing.T) {
+	c, old := oldObject(t)
+	dir := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(dir, "o"), old, 0o600))
+	check(t, os.WriteFile(filepath.Join(dir, "remote.headers"), headerList(t, old, time.Now()), 0o600))
+	expectFirst(t, c, "{name: a, path: '"+dir+"'}", "")
+}
+
 func TestOldHeaderListGetsWarning(t *testing.T) {
 	c, _ := oldObject(t)
 	current, err := c.Keyset("default").Encrypt(t.Context(), nil, nil)

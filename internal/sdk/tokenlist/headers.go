@@ -1,6 +1,7 @@
 package tokenlist
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"maps"
@@ -92,6 +93,12 @@ func (v *variety) addNote() error {
 		return headerList.errorf("names more than %d places that it does not cover; divide the location", maxNotes)
 	}
 	return nil
+}
+
+// IsHeaderList reports whether data that begins with head is a header list. The length of the
+// first record is part of the test, so that no text passes it.
+func IsHeaderList(head []byte) bool {
+	return bytes.HasPrefix(head, append(headerList.preamble(), byte(recordStart), 0, 0, 0, 8))
 }
 
 // A HeaderWriter writes a header list. Finish must end it.
