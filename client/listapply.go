@@ -18,14 +18,17 @@ var errNoToken = errors.New("the list has no token for it; list the headers and 
 // ApplyTokens rotates a store with the token list of IssueTokens. It is the last step of a storage
 // party, which has no key and contacts no node. Tokens are matched to objects by their headers, so
 // objects may have been renamed or copied since they were listed. It is safe to interrupt and to
-// repeat, also with a newer list.
+// repeat, also with a newer list. The list must arrive over an authentic and confidential channel:
+// its checksums detect damage, but a forged token destroys its object.
 //
-// It first reads the whole list, which takes 60 bytes of memory per token and an encrypted temporary
-// file. The results are those of Rotate. An old object without a token fails. At the end, each token
-// that found no object fails under its listed name, unless the object is rotated already.
+// It first reads the whole list, which takes 60 bytes of memory per token and an encrypted file in
+// os.TempDir. The results are those of Rotate. An old object without a token fails, and so does one
+// in a later epoch than the list's, with ErrEpoch. At the end, each token that found no object fails
+// under its listed name, unless the object is rotated already.
 //
 // An expired list yields ErrList. So does a damaged or incomplete one, after the tokens before the
-// fault have been applied. Of the options, DryRun, Rate, Complete, Ignored and Warn apply.
+// fault have been applied. Of the options, DryRun, Rate, Complete, Ignored and Warn apply. Cursor,
+// Tokens, Reencrypt and Volume are refused, as in ListHeaders and IssueTokens.
 func ApplyTokens(ctx context.Context, store Store, tokens io.Reader, o RotateOptions) iter.Seq2[Rotated, error] {
 	return listResults(o, func(yield yielder) (err error) {
 		if shared := inner.TokenIndex(ctx); shared != nil {

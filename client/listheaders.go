@@ -14,7 +14,8 @@ import (
 
 // ListHeaders writes the header list of a store to dst, for the owner's IssueTokens. It is the
 // first step of a storage party, which has no key and contacts no node. The list has the names and
-// headers of the objects of all keysets, and says what could not be examined. It is not secret.
+// headers of the objects of all keysets, and says what could not be examined. It has no key
+// material, but the owner trusts its contents, so send it over an authentic channel.
 //
 // The results are those of a dry run of Rotate, except that every sound object is RotateListed:
 // only the owner knows which are old. The list is written while the caller ranges over them, and is

@@ -83,7 +83,7 @@ const (
 	RotateCurrent   RotateState = "current" // is in the active epoch already
 	RotateWould     RotateState = "would move"
 	RotateToken     RotateState = "token"
-	RotateListed    RotateState = "listed" // by ListHeaders
+	RotateListed    RotateState = "listed" // by ListHeaders, whatever its keyset and epoch
 	RotateOther     RotateState = "other keyset"
 	RotateNotObject RotateState = "not an object"
 	RotateFailed    RotateState = "failed"
