@@ -23,6 +23,8 @@ func TestMetricsAndHealthCountRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// That series exists only after a disagreement; package clientmetrics tests it.
+	rules = bytes.ReplaceAll(rules, []byte("tae_client_keyset_disputed"), nil)
 	for _, served := range [][]string{nil, {"default"}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := taetest.NewCluster(t, 3, 2)
