@@ -31,7 +31,7 @@ func TestFormatsOfFourthReleaseOpen(t *testing.T) {
 }
 
 // honourKeysetRecords requires that the client accepts the keysets that the release recorded,
-// and refuses another one under a recorded name until that line is removed.
+// and notices another one under a recorded name.
 func (f fixture) honourKeysetRecords() {
 	const file = "cluster/client.yaml.keysets"
 	frozen := f.read(file)
@@ -39,12 +39,15 @@ func (f fixture) honourKeysetRecords() {
 
 	f.run(0, "tae-node", "keyset", "create", "recorded", "--threshold", "2", "--dir", "cluster/n1")
 	f.serve("recorded", 1)
-	f.run(10, "tae-client", "encrypt", "--keyset", "recorded", "short")
-	if now := f.read(file); !bytes.Equal(now, frozen) {
-		f.Errorf("the records changed from\n%s\nto\n%s", frozen, now)
+	out, err := f.command("tae-client", "encrypt", "--keyset", "recorded", "--armor", "short").CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("created again")) {
+		f.Errorf("got error %v and %s, want a warning that the keyset was created again", err, out)
 	}
-	f.check(os.WriteFile(f.path(file), regexp.MustCompile(`(?m)^recorded .*\n`).ReplaceAll(frozen, nil), 0o600))
-	f.run(0, "tae-client", "encrypt", "--keyset", "recorded", "short")
+	line := regexp.MustCompile(`(?m)^recorded .*\n`)
+	now := f.read(file)
+	if bytes.Equal(line.Find(now), line.Find(frozen)) || !bytes.Equal(line.ReplaceAll(now, nil), line.ReplaceAll(frozen, nil)) {
+		f.Errorf("got the records\n%s\nwant only that of keyset recorded to differ from\n%s", now, frozen)
+	}
 }
 
 // useObjectGrants requires that a client without rights opens its granted objects only.
