@@ -139,6 +139,8 @@ func TestStoresAreKnownByPlace(t *testing.T) {
 	failed := storereport.Store{Name: "new", Verdict: storereport.Failed, Steady: true}
 	otherTenants, linked, unexamined, elsewhere := at("s", "container", 1), at("s", "disk", 20), locked(), locked(1)
 	otherTenants.Total = 10
+	otherWriters := otherTenants
+	otherWriters.Total = 30
 	linked.Hidden = 1
 	unexamined.NotExamined = 1
 	elsewhere.Place, elsewhere.Total = "bare", 1
@@ -167,6 +169,9 @@ func TestStoresAreKnownByPlace(t *testing.T) {
 		"mounted again as another device": {[]pass{passAt(1, 4, at("s", "bare", 1)), passAt(2, 4, at("s", "device", 20))}, ""},
 		"drained, by an old reporter":     {[]pass{passAt(1, 4, at("s", "", 1))}, "234"},
 		"upgraded while unmounted":        {[]pass{passAt(1, 3, at("s", "", 1)), passAt(2, 4, otherTenants)}, "234"},
+		"upgraded, and others refill it":  {[]pass{passAt(1, 3, at("s", "", 1)), passAt(2, 4, at("s", "container", 1)), passAt(3, 4, otherWriters)}, "234"},
+		"upgraded, and mounted again":     {[]pass{passAt(1, 3, at("s", "", 1)), passAt(2, 4, at("s", "bare", 1)), passAt(3, 4, at("s", "disk", 20))}, ""},
+		"renamed to a store without one":  {[]pass{passAt(1, 3, at("s", "disk", 20), at("t", "", 20)), passAt(2, 4, at("t", "disk", 20))}, "34"},
 		"one locked object":               {[]pass{passAt(1, 4, locked(1))}, "14"},
 		"locked, and repeated":            {[]pass{passAt(2, 4, locked(1)), passAt(1, 4, locked(1))}, "14"},
 		"more in an earlier pass":         {[]pass{passAt(2, 4, locked(1)), passAt(1, 4, locked(2))}, "124"},

@@ -96,7 +96,8 @@ func (p pass) find(s remembered, taken []bool) int {
 		return i
 	}
 	i := slices.IndexFunc(p.Stores, func(found storereport.Store) bool { return found.Name == s.Name })
-	if i >= 0 && taken[i] && s.Place != "" {
+	counted := s.Place != "" || s.Objects > 0 // otherwise it may be that store, renamed while it failed
+	if i >= 0 && taken[i] && counted {
 		return -1
 	}
 	return i
@@ -182,9 +183,13 @@ func (s *remembered) recount(found storereport.Store) {
 	if placed {
 		before, now = s.Total, found.Total
 	}
+	rise := now - min(now, before)
+	if s.Lost > 0 && s.LostAt == "" { // the loss was counted for this keyset alone
+		rise = objects - min(objects, s.Objects)
+	}
 	returned := found.Place != "" && found.Place == s.LostAt
 	switch {
-	case !found.Steady, returned, now > before && now-before > s.Lost/2:
+	case !found.Steady, returned, rise > s.Lost/2:
 		s.Lost, s.LostAt = 0, ""
 	case placed && found.Place == s.Place:
 	case now < before && before-now > now:
