@@ -27,12 +27,15 @@ func (v *visit) details(o storereport.Store, of *Summary) (d storereport.Details
 	if v.failure != nil || v.store.Headers != "" { // a header list is another party's word
 		return d
 	}
-	if d.Place = v.place; d.Place != "" {
-		for _, s := range v.shares {
-			d.Total += uint64(s.data)
-		}
+	var total uint64
+	for _, s := range v.shares {
+		total += uint64(s.data)
 	}
-	if o.Verdict == storereport.LeftBehind && o.NotExamined == 0 && v.report.OldVolumes == 0 {
+	if v.place != "" {
+		d.Place, d.Total = v.place, total
+	}
+	empty := total == 0 && !v.store.MayBeEmpty // an index key that is left behind hides that verdict
+	if o.Verdict == storereport.LeftBehind && o.NotExamined == 0 && v.report.OldVolumes == 0 && !empty {
 		d.Epochs = v.shares[of.KeysetID].allEpochs(o.LeftBehind, of.Epoch)
 	}
 	return d

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/volume"
 )
 
@@ -42,6 +45,22 @@ func TestEpochsAreListedOnlyIfComplete(t *testing.T) {
 			if got := all[i].Stores[0].Epochs; !slices.Equal(got, want) {
 				t.Errorf("with %s, %s: got epochs %v, want %v", step.name, all[i].Keyset, got, want)
 			}
+		}
+	}
+}
+
+func TestEmptyStoreListsNoEpochs(t *testing.T) {
+	indexKey := rotation.Result{
+		Rotated: client.Rotated{State: client.RotateWould, Epoch: 1},
+		Store:   &rotation.Store{Dependent: "index keys"},
+		Notable: true,
+	}
+	for mayBeEmpty, want := range map[bool][]uint16{false: nil, true: {1}} {
+		v := visit{store: &Store{MayBeEmpty: mayBeEmpty}, report: new(rotation.Report), shares: map[string]*share{"id": {}}}
+		v.shares["id"].count(indexKey, true)
+		got := v.details(storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 1}, &Summary{KeysetID: "id", Epoch: 3})
+		if !slices.Equal(got.Epochs, want) {
+			t.Errorf("may_be_empty %v: got epochs %v, want %v", mayBeEmpty, got.Epochs, want)
 		}
 	}
 }
