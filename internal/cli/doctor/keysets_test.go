@@ -96,3 +96,19 @@ func TestMemberStates(t *testing.T) {
 		return !slices.ContainsFunc(ofNode.Findings, func(f Finding) bool { return f.Check == quorumCheck })
 	})
 }
+
+func TestStalledDestructionsGetCommands(t *testing.T) {
+	for state, stalled := range map[admin.DestructionState]bool{
+		admin.DestructionPending: true, admin.DestructionBlocked: true, admin.DestructionPostponed: true, admin.DestructionHeld: true,
+		admin.DestructionOverdue: true, admin.DestructionDraining: false, admin.DestructionScheduled: false,
+	} {
+		r, k := new(Report), &admin.KeysetInfo{Destruction: &admin.Destruction{State: state}}
+		r.retirement("my node", k)
+		if got := len(r.stalls) > 0; got != stalled {
+			t.Errorf("%s: asks for its obstacles: got %v, want %v", state, got, stalled)
+		}
+		if remedy := r.Findings[0].Remedy; remedy != "" && !strings.Contains(remedy, "--dir 'my node'") {
+			t.Errorf("%s: the directory is not quoted: %s", state, remedy)
+		}
+	}
+}

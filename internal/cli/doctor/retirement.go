@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -18,7 +19,7 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 	}
 	switch {
 	case d == nil && k.Disabled && k.Kind == keystate.Active:
-		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+dir, "disabled on this node")
+		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+shellwords.Join(dir), "disabled on this node")
 		r.command("keyset", "enable", k.Name)
 	case d == nil:
 	case d.State == admin.DestructionHeld:
@@ -28,20 +29,20 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 	case k.Deletion != nil:
 		r.warn(check, "remove the cause; if a member stalls it for good, give --now in place of --after", "%s %v", what, d)
 	default:
-		r.warn(check, "for the commands that end it, run: tae-node keyset usage "+k.Name+" --dir "+dir, "%s %v", what, d)
+		r.warn(check, "for the commands that end it, run: tae-node keyset usage "+k.Name+" --dir "+shellwords.Join(dir), "%s %v", what, d)
 		r.command("keyset", "usage", k.Name)
 	}
-	if k.Destruction != nil && (d.State.NeedsOperator() || d.State == admin.DestructionPostponed) {
+	if k.Destruction != nil && (d.State.NeedsOperator() || d.State == admin.DestructionPending || d.State == admin.DestructionPostponed) {
 		r.stalls = append(r.stalls, stall{finding: len(r.Findings) - 1, keyset: k.Name, epoch: k.Epoch})
 	}
 }
 
 func (r *Report) held(dir string, k *admin.KeysetInfo, what string, d *admin.Destruction) {
 	text := fmt.Sprintf("%s %v", what, d)
-	remedy := fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, dir)
+	remedy := fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, shellwords.Join(dir))
 	if k.Kind == keystate.Closed {
 		text += "; " + admin.ReadsFail
-		remedy = fmt.Sprintf("reopen it on every member with `tae-node keyset close %s --epoch %d --undo --dir %s`; %s", k.Name, k.Epoch, dir, remedy)
+		remedy = fmt.Sprintf("reopen it on every member with `tae-node keyset close %s --epoch %d --undo --dir %s`; %s", k.Name, k.Epoch, shellwords.Join(dir), remedy)
 	}
 	r.warn("keyset "+k.Name, remedy, "%s", text)
 	r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
@@ -52,7 +53,7 @@ func (r *Report) erasedReads(dir string, k *admin.KeysetInfo) {
 		if read.New == 0 {
 			continue
 		}
-		r.warn("keyset "+k.Name, "find that client's store and add it to the inventory, then run on every member: tae-node keyset resume "+k.Name+" --dir "+dir,
+		r.warn("keyset "+k.Name, "find that client's store and add it to the inventory, then run on every member: tae-node keyset resume "+k.Name+" --dir "+shellwords.Join(dir),
 			"reads of erased epochs: %v", read)
 		r.command("keyset", "resume", k.Name)
 	}
