@@ -43,12 +43,18 @@ func TestDisputeSurvivesReload(t *testing.T) {
 	if err := live.Reload(t.Context()); err != nil || live.Current() == old {
 		t.Fatalf("got %v, want a new client", err)
 	}
-	if err := old.Close(); !errors.Is(err, client.ErrDispute) {
-		t.Errorf("closing the old client: got %v, want a dispute", err)
+	var dispute *client.DisputeError
+	if err := old.Close(); !errors.As(err, &dispute) {
+		t.Fatalf("closing the old client: got %v, want a dispute", err)
 	}
 	want(`tae_client_spot_checks_total{result="disputed"} 1`, "tae_client_disputes_total 1", `tae_client_keyset_disputed{keyset="default"} 1`)
-	if r, err := live.Current().Keyset("default").EncryptBatch(t.Context(), make([]client.Item, 2)); err != nil || !errors.Is(r[0].Err, client.ErrDispute) {
-		t.Errorf("the new client: got %v, %v, want a dispute", r, err)
+	// Depending on quorum and sample, node 3 has contradicted itself. It is then excluded instead.
+	r, err := live.Current().Keyset("default").EncryptBatch(t.Context(), make([]client.Item, 2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if unresolved := dispute.Liars == nil; errors.Is(r[0].Err, client.ErrDispute) != unresolved {
+		t.Errorf("the new client: got %v after %v, want a dispute unless a node was named", r[0].Err, dispute)
 	}
 	if err := live.Close(); !errors.Is(err, client.ErrDispute) {
 		t.Errorf("closing the new client: got %v, want a dispute", err)
