@@ -355,6 +355,7 @@ func (c *Client) close() error {
 	c.done = true
 	c.mu.Unlock()
 	if done {
+		c.spot.close() // the first call may still await a check, whose result this one must report
 		return nil
 	}
 	c.endLife()

@@ -44,6 +44,10 @@ type keysetEpoch struct {
 	epoch  uint16
 }
 
+func epochOf(cert *protocol.Certificate) keysetEpoch {
+	return keysetEpoch{cert.Name, cert.Keyset, cert.Epoch}
+}
+
 // findings are a client's disagreements and the results of its checks. Safe for concurrent use.
 type findings struct {
 	mu sync.Mutex
@@ -65,7 +69,7 @@ func newFindings() *findings {
 func (f *findings) of(cert *protocol.Certificate) verdict {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.verdicts[keysetEpoch{cert.Name, cert.Keyset, cert.Epoch}]
+	return f.verdicts[epochOf(cert)]
 }
 
 // judge adds to the verdict of an epoch.
@@ -75,7 +79,7 @@ func (f *findings) judge(cert *protocol.Certificate, v verdict) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	key := keysetEpoch{cert.Name, cert.Keyset, cert.Epoch}
+	key := epochOf(cert)
 	before := f.verdicts[key]
 	f.verdicts[key] = verdict{excluded: before.excluded | v.excluded, unresolved: before.unresolved || v.unresolved}
 }
@@ -166,19 +170,32 @@ func (c *Client) dispute(cert *protocol.Certificate, err error) error {
 
 // named adds the names of the nodes to a dispute, which has their numbers in the keyset.
 func (c *Client) named(cert *protocol.Certificate, report *protocol.DisputeError) *DisputeError {
-	names := func(nodes dprf.Set) (list []string) {
-		for _, node := range nodes.Nodes() {
-			list = append(list, c.name(c.places(cert)[node-1]))
-		}
-		return list
-	}
 	suspects := report.Liars()
 	if suspects == 0 {
 		for _, d := range report.Disputes {
 			suspects |= d.Holders
 		}
 	}
-	return &DisputeError{Liars: names(report.Liars()), Detail: fmt.Errorf("%w; inspect %v", report, names(suspects))}
+	return &DisputeError{Liars: c.namesOf(cert, report.Liars()), Detail: fmt.Errorf("%w; inspect %v", report, c.namesOf(cert, suspects))}
+}
+
+func (c *Client) namesOf(cert *protocol.Certificate, nodes dprf.Set) (names []string) {
+	for _, node := range nodes.Nodes() {
+		names = append(names, c.name(c.places(cert)[node-1]))
+	}
+	return names
+}
+
+// suspicion returns a *DisputeError unless the verdict of an epoch clears all of these nodes.
+func (c *Client) suspicion(cert *protocol.Certificate, nodes dprf.Set) error {
+	v := c.findings.of(cert)
+	if liars := c.namesOf(cert, v.excluded&nodes); liars != nil {
+		return &DisputeError{Liars: liars, Detail: fmt.Errorf("%v took part, and gave invalid values in another request", liars)}
+	}
+	if v.unresolved {
+		return &DisputeError{Detail: errors.New("in another request; the log names the nodes")}
+	}
+	return nil
 }
 
 // withRemedy explains an encryption that failed after a disagreement.

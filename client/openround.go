@@ -47,9 +47,13 @@ func (r *openRound) result(report *protocol.DisputeError) inner.CheckResult {
 }
 
 // linger takes the responses that are still under way after run has succeeded. It waits as long
-// again as run took, and at least the given time.
+// again as run took, and at least the given time, but leaves the caller half of what remains of its own.
 func (o *operation[R]) linger(ctx context.Context, least time.Duration) {
-	timer := time.NewTimer(max(time.Since(o.begun), least))
+	wait := max(time.Since(o.begun), least)
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	for o.pending > 0 {
 		select {

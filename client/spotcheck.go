@@ -26,8 +26,8 @@ const (
 	checkLimit = 5 * time.Second
 )
 
-// spotChecks divides a client's unchecked encryptions into windows, by keyset, and checks one
-// item of each. Safe for concurrent use.
+// spotChecks divides a client's unchecked encryptions into windows, by keyset and epoch, and
+// checks one item of each. Safe for concurrent use.
 type spotChecks struct {
 	c *Client
 	// pick returns a number below n that no node can predict. The global generator of
@@ -36,7 +36,7 @@ type spotChecks struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	windows map[protocol.KeysetID]*spotWindow
+	windows map[keysetEpoch]*spotWindow
 	started map[protocol.KeysetID]bool // the keyset has had its first request
 	closed  bool
 }
@@ -46,13 +46,14 @@ type spotWindow struct {
 	timer    *time.Timer
 	requests int
 	items    int
+	trusted  dprf.Set         // the nodes whose responses went into its objects
 	sample   *protocol.Sample // each of the items with the same probability
 }
 
 func (s *spotChecks) init(c *Client) {
 	s.c = c
 	s.pick = rand.IntN
-	s.windows = map[protocol.KeysetID]*spotWindow{}
+	s.windows = map[keysetEpoch]*spotWindow{}
 	s.started = map[protocol.KeysetID]bool{}
 }
 
@@ -74,7 +75,7 @@ func (s *spotChecks) repeatFirst(cert *protocol.Certificate) {
 	delete(s.started, cert.Keyset)
 }
 
-// add enters a complete round in its keyset's window.
+// add enters a complete round in its epoch's window.
 func (s *spotChecks) add(cert *protocol.Certificate, r *protocol.EncryptRound, items int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,12 +83,14 @@ func (s *spotChecks) add(cert *protocol.Certificate, r *protocol.EncryptRound, i
 		s.c.findings.count(inner.CheckIncomplete)
 		return
 	}
-	w := s.windows[cert.Keyset]
+	key := epochOf(cert)
+	w := s.windows[key]
 	if w == nil {
-		w = s.begin(cert.Keyset)
+		w = s.begin(key)
 	}
 	w.requests++
 	w.items += items
+	w.trusted |= r.Quorum()
 	// Reservoir sampling over items. Over requests, a node could spoil only large batches.
 	if i := s.pick(w.items); i < items {
 		if w.sample != nil {
@@ -96,41 +99,52 @@ func (s *spotChecks) add(cert *protocol.Certificate, r *protocol.EncryptRound, i
 		w.sample = r.Sample(i)
 	}
 	if w.requests == windowRequests {
-		s.end(cert.Keyset)
+		s.end(key)
 	}
 }
 
 // begin opens a window. The caller holds mu.
-func (s *spotChecks) begin(keyset protocol.KeysetID) *spotWindow {
+func (s *spotChecks) begin(key keysetEpoch) *spotWindow {
 	w := &spotWindow{begun: time.Now()}
 	w.timer = time.AfterFunc(windowTime, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.windows[keyset] == w {
-			s.end(keyset)
+		if s.windows[key] == w {
+			s.end(key)
 		}
 	})
-	s.windows[keyset] = w
+	s.windows[key] = w
 	return w
 }
 
-// end closes a keyset's window and checks it in the background. The caller holds mu.
-func (s *spotChecks) end(keyset protocol.KeysetID) {
-	w := s.windows[keyset]
-	delete(s.windows, keyset)
+// end closes a window and checks it in the background. The caller holds mu.
+func (s *spotChecks) end(key keysetEpoch) {
+	w := s.windows[key]
+	delete(s.windows, key)
 	w.timer.Stop()
 	s.running.Go(func() {
 		defer w.sample.Wipe()
 		s.c.findings.count(s.c.checkWindow(w))
+		// Whatever its sample shows: the suspect may have spoiled the other items.
+		if suspicion := s.c.suspicion(w.sample.Certificate(), w.trusted); suspicion != nil {
+			s.c.findings.spoil(w.failure(suspicion))
+		}
 	})
 }
 
-// close checks the open windows, and waits for all checks.
+// failure is the error of Close for a window whose objects are in doubt.
+func (w *spotWindow) failure(dispute error) error {
+	cert := w.sample.Certificate()
+	return fmt.Errorf("client: a spot check of keyset %s failed, and objects that were encrypted in epoch %d may never decrypt, "+
+		"above all those since %s; keep their plaintexts: %w\n%s", cert.Name, cert.Epoch, w.begun.UTC().Format(time.RFC3339), dispute, remedy)
+}
+
+// close checks the open windows, and waits for all checks. It may be called again.
 func (s *spotChecks) close() {
 	s.mu.Lock()
 	s.closed = true
-	for keyset := range s.windows {
-		s.end(keyset)
+	for key := range s.windows {
+		s.end(key)
 	}
 	s.mu.Unlock()
 	s.running.Wait()
@@ -152,8 +166,7 @@ func (c *Client) checkWindow(w *spotWindow) inner.CheckResult {
 	}
 	result, err := c.repeat(ctx, w.sample, nodes)
 	if result == inner.CheckDisputed {
-		c.findings.spoil(fmt.Errorf("client: a spot check of keyset %s failed, and objects that were encrypted in epoch %d may never decrypt, "+
-			"above all those since %s; keep their plaintexts: %w\n%s", cert.Name, cert.Epoch, w.begun.UTC().Format(time.RFC3339), c.dispute(cert, err), remedy))
+		c.findings.spoil(w.failure(c.dispute(cert, err)))
 	}
 	return result
 }

@@ -292,6 +292,92 @@ func TestUnresolvedDisputeFailsClosed(t *testing.T) {
 	}
 }
 
+// The first request finds the disagreement while others already rely on node 1. The window's sample
+// is good, and at 2 of 4 its check does not even ask that node.
+func TestCloseReportsWindowOfSuspect(t *testing.T) {
+	for _, n := range []int{3, 4} { // unresolved, and outvoted
+		withSpotStage(t, n, 2, func(t *testing.T, s *spotStage) {
+			var onlyTwo atomic.Bool
+			link := s.link
+			s.link = func(ctx context.Context, node int) error {
+				switch {
+				case node <= 2:
+					return link(ctx, node)
+				case onlyTwo.Load():
+					return errors.New("unreachable")
+				}
+				return travel(ctx, 40*time.Millisecond)
+			}
+			s.setFaulty(func(answer []byte, _ int, _ bool) []byte { return spoil(answer, 1, always) }) // the first item
+			c := s.open(silent)
+			c.SeedSpotChecks(func(n int) int { return n - 1 }) // the last item
+			k := c.Keyset("default")
+			if _, err := k.Info(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			var first sync.WaitGroup
+			first.Go(func() { writeBatches(t, k, 1) })
+			time.Sleep(2 * time.Millisecond)
+			onlyTwo.Store(true)
+			objects, _ := writeBatches(t, k, 2)
+			onlyTwo.Store(false)
+			first.Wait()
+			s.setFaulty(nil)
+			if err := c.Close(); !errors.Is(err, client.ErrDispute) || s.lost(t, objects) != 1 {
+				t.Errorf("%d nodes: got %v and %d lost objects, want a dispute and 1", n, err, s.lost(t, objects))
+			}
+			wantResults(t, c, map[inner.CheckResult]uint64{inner.CheckAgreed: 1, inner.CheckDisputed: 1})
+		})
+	}
+}
+
+func TestNewEpochHasItsOwnWindow(t *testing.T) {
+	withSpotStage(t, 3, 2, func(t *testing.T, s *spotStage) {
+		c := s.open(silent)
+		c.SeedSpotChecks(func(n int) int { return n - 1 })
+		writeBatches(t, c.Keyset("default"), 2)
+		s.next()
+		s.setFaulty(spoilAll)
+		writeBatches(t, c.Keyset("default"), 2)
+		if err := c.Close(); !errors.Is(err, client.ErrDispute) {
+			t.Errorf("got %v, want a dispute", err)
+		}
+	})
+}
+
+func TestEveryCloseAwaitsTheCheck(t *testing.T) {
+	withSpotStage(t, 3, 2, func(t *testing.T, s *spotStage) {
+		s.setFaulty(spoilAll)
+		c := s.open(silent)
+		writeBatches(t, c.Keyset("default"), 2)
+		go c.Close()
+		synctest.Wait()
+		if err := c.Close(); !errors.Is(err, client.ErrDispute) {
+			t.Errorf("got %v, want a dispute", err)
+		}
+	})
+}
+
+func TestFirstRequestLeavesTimeToCaller(t *testing.T) {
+	withSpotStage(t, 3, 2, func(t *testing.T, s *spotStage) {
+		s.link = func(ctx context.Context, node int) error {
+			if node == 3 {
+				return travel(ctx, time.Hour)
+			}
+			return travel(ctx, time.Millisecond)
+		}
+		k := s.open().Keyset("default")
+		if _, err := k.Info(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Millisecond)
+		defer cancel()
+		if _, err := k.Encrypt(ctx, nil, nil); err != nil || ctx.Err() != nil {
+			t.Errorf("got %v and %v, want an object before the deadline", err, ctx.Err())
+		}
+	})
+}
+
 // A node that never responds to a check is caught by the others' values, within the time limit.
 func TestStalledCheck(t *testing.T) {
 	withSpotStage(t, 4, 3, func(t *testing.T, s *spotStage) {
