@@ -116,12 +116,16 @@ func (f *encryptFlags) runTree(c *cobra.Command, g *app.Global, args []string) e
 	if _, err := k.Info(c.Context()); err != nil { // once, instead of for every file
 		return err
 	}
-	return f.tree.run(c, filetree.Job{Inputs: args, Convert: func(ctx context.Context, dst client.File, src *os.File) (filetree.Author, error) {
+	err = f.tree.run(c, filetree.Job{Inputs: args, Convert: func(ctx context.Context, dst client.File, src *os.File) (filetree.Author, error) {
 		if f.armored {
 			return filetree.Author{}, encryptPipe(ctx, k, dst, src, true, aad)
 		}
 		return filetree.Author{}, k.EncryptFile(ctx, dst, src, aad)
 	}})
+	if errors.Is(cl.Close(), client.ErrDispute) { // app.Global.Finish reports it
+		cli.Warnf(c.ErrOrStderr(), "delete the files that this run wrote to %s: they may never decrypt, and --skip-existing would keep them", f.tree.dir)
+	}
+	return err
 }
 
 // open returns a client, which the caller closes, and the keyset as the flags set it up.

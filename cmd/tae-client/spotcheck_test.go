@@ -51,6 +51,12 @@ func TestCommandsWithFaultyNode(t *testing.T) {
 
 	c.Faulty.Store(2)
 	want(exit.Dispute, "a spot check of keyset default failed", "batch", "encrypt", "-o", filepath.Join(dir, "spoiled"), lines)
+	// Exit code 20 would say that only the last line has failed.
+	mixed := filepath.Join(dir, "mixed")
+	if err := os.WriteFile(mixed, []byte(strings.Repeat(`{"plaintext":"aGk="}`+"\n", 20)+"{}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want(exit.Dispute, "a spot check of keyset default failed", "batch", "encrypt", "-o", filepath.Join(dir, "partial"), mixed)
 	// A wrong associated data makes the client ask all nodes, whichever it chose first.
 	for _, text := range []string{"nodes gave different values", "a faulty node may have spoiled this object"} {
 		want(exit.Dispute, text, "decrypt", "--aad", "other", "-o", filepath.Join(dir, "plain"), object)

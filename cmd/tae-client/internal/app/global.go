@@ -73,10 +73,11 @@ func (g *Global) Open(ctx context.Context, extra ...client.Option) (*client.Clie
 
 // Finish adds the failed spot checks of the clients from Open to a command's error. So no
 // command succeeds after writing objects that may never decrypt, although each only defers Close.
+// Their exit code prevails: that of a partial failure would say that the other results are good.
 func (g *Global) Finish(err error) error {
 	for _, cl := range g.opened {
 		if closing := cl.Close(); errors.Is(closing, client.ErrDispute) {
-			err = errors.Join(err, closing)
+			err = exit.With(exit.Dispute, errors.Join(err, closing))
 		}
 	}
 	g.opened = nil
