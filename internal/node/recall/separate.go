@@ -21,7 +21,7 @@ import (
 // hold the plaintexts of epoch files.
 const (
 	SeparateFile = "recalled.tae" // the only epoch
-	RehearsalDir = "rehearsal"    // any number of them
+	RehearsalDir = "recalled.d"   // any number of them; not a name that an operator would give a directory
 )
 
 // RehearsalFile returns the name of an epoch's file in a rehearsal.

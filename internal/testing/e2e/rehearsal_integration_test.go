@@ -98,10 +98,14 @@ func TestIntegrationCopiesLeaveClusterAlone(t *testing.T) {
 		s.start("tae-client decrypt 2.tae").expect(0, "the plaintext")
 		s.shell("tae-client encrypt plain | tae-client decrypt").expect(0, "the plaintext")
 
-		// Once the original is gone, the same directory starts.
+		// Once the original is gone, the same directory starts, whatever an operator has left in it.
+		s.shell("mkdir restored/rehearsal").expect(0, "")
 		s.stopNode("r1", syscall.SIGKILL)
 		s.stopNode("r2", syscall.SIGKILL)
 		s.stopNode("n1", syscall.SIGKILL)
 		s.startNode("restored")
+		if status, err := admin.Status(s.Context(), s.path("restored")); err != nil || len(status.Peers) != 2 {
+			s.Errorf("got %+v and %v, want a member with two peers", status, err)
+		}
 	})
 }
