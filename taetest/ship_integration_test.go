@@ -174,6 +174,12 @@ func (s *shipment) loseDisk() {
 	}
 	s.backupDisk(1).mount(replacement)
 	s.recoverFiles()
+	_, active := s.fileOf("default", s.active)
+	for name, id := range s.deleted { // as the guide says; shipping fails while the node has a purged epoch again
+		if _, err := replacement.ReadFile(name); err == nil && id.Keyset == active.Keyset {
+			s.must(s.backupsOf(1).Purge("default", id.Epoch))
+		}
+	}
 }
 
 func (s *shipment) damageHere() {
@@ -187,6 +193,7 @@ func (s *shipment) damageHere() {
 func (s *shipment) recoverFiles() {
 	_, _ = s.script(s.backupDisk(1).mounted()) // the timer comes first, and may refuse
 	s.checkRemote()
+	s.writer(1).Check(s.t.Context()) // so that the manifest is no longer the one that was rolled back
 	s.mustRun("--fetch")
 	s.writer(1).Check(s.t.Context())
 	if got := s.problems(1); slices.Contains(got, admin.BackupDamaged) || slices.Contains(got, admin.BackupFailing) {

@@ -59,10 +59,64 @@ func TestIntegrationShippingWithoutChecksums(t *testing.T) {
 	ship(0, "", "one")
 	s.writeBackups("dir", 1, 3, "kept", "two")
 	ship(0, "", "two")
-	s.writeBackups("dir", 1, 4, "adopted", "rot")
+	s.writeBackups("dir", 1, 4, "kept", "new") // rclone does not say that it has compared sizes only
+	s.shell(fmt.Sprintf("RCLONE_QUIET=true RCLONE_CONFIG=conf %q dir offsite:", script)).expect(0, "")
+	s.shell("rclone --config conf cat offsite:current --include '*-1-1.age'").expect(0, "new")
+	s.writeBackups("dir", 1, 5, "kept", "two")
+	ship(0, "", "two")
+	s.writeBackups("dir", 1, 6, "adopted", "rot")
 	ship(0, "", "two")
 	s.writeBackups("dir", 1, 1, "needed", "old")
 	ship(1, "rolled back", "two")
 	s.check(os.Remove(s.path("dir/manifest")))
 	ship(1, "the directory has none", "two")
+}
+
+const firstEpochFile = "00000000000000000000000000000000-1-1.age"
+
+func (s backupSite) fetch(dir, remote string) *siteProcess {
+	testtier.Program(s, "rclone")
+	script, err := filepath.Abs("../../../configs/tae-backup-ship")
+	s.check(err)
+	return s.shell(fmt.Sprintf("RCLONE_CONFIG=/dev/null %q --fetch %s %s", script, dir, remote))
+}
+
+// editManifest changes a manifest with a sed command, and corrects its last line.
+func (s backupSite) editManifest(dir, command string) {
+	s.shell(fmt.Sprintf(`cd %s && sed -e '$d' -e %q manifest >body && { cat body; echo "end $(sha256sum <body | cut -c 1-64)"; } >manifest && rm body`, dir, command)).expect(0, "")
+}
+
+func TestIntegrationShippingDistrustsRemoteManifest(t *testing.T) {
+	t.Parallel()
+	newSite := func(t *testing.T) backupSite {
+		t.Parallel()
+		s := backupSite{&site{T: t, dir: t.TempDir()}}
+		s.writeBackups("dir", 1, 1, "kept", "the key")
+		return s
+	}
+	t.Run("it replaces no good epoch file", func(t *testing.T) {
+		s := newSite(t)
+		s.writeBackups("remote/current", 1, 9, "kept", "garbage")
+		s.fetch("dir", "remote").expect(0, "is kept")
+		s.shell("cat dir/"+firstEpochFile).expect(0, "the key")
+	})
+	t.Run("it withholds no file after an interrupted shipment", func(t *testing.T) {
+		s := newSite(t)
+		s.writeBackups("remote/current", 1, 1, "kept", "earlier")
+		s.shell("cp dir/*.age remote/current && rm dir/*").expect(0, "")
+		s.fetch("dir", "remote").expect(1, "may be damaged")
+		s.shell("cat dir/"+firstEpochFile+" dir/node-00.age").expect(0, "the keythe key")
+	})
+	t.Run("an archive that it calls deleted is a failure", func(t *testing.T) {
+		s := newSite(t)
+		s.writeBackups("remote/current", 1, 1, "kept", "the key")
+		s.editManifest("remote/current", "s/ kept .*/ deleted - 0/")
+		s.ship("dir", "remote").expect(1, "backup purge")
+		s.shell("test ! -e dir/shipped").expect(0, "")
+
+		// An earlier generation goes by itself.
+		s.shell("cp dir/"+firstEpochFile+" dir/"+strings.Replace(firstEpochFile, "-1.age", "-2.age", 1)).expect(0, "")
+		s.editManifest("dir", "/-1-1.age/{p;s/-1-1.age/-1-2.age/}")
+		s.ship("dir", "remote").expect(0, "")
+	})
 }
