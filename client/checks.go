@@ -16,7 +16,7 @@ import (
 // A spot check repeats one randomly chosen item with all nodes, after every 10 seconds or 1,000
 // requests and in Close. It counts as an encryption in limits and audit logs. If nodes disagree,
 // the client logs that, and until the next epoch it excludes the faulty node or, if that is not
-// known, cross-checks every encryption. docs/threat-model.md states the guarantee.
+// known, cross-checks every encryption. docs/design/threat-model.md states the guarantee.
 type Checks string
 
 // The levels of Checks.

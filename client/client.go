@@ -131,7 +131,7 @@ func WithQUIC() Option { return func(o *options) { o.quic = true } }
 
 // WithPostQuantumRequired refuses nodes that do not negotiate the key exchange X25519MLKEM768,
 // before any request is sent; they count as unreachable. By default the client prefers that
-// exchange and accepts others. docs/threat-model.md says what it protects.
+// exchange and accepts others. docs/design/threat-model.md says what it protects.
 func WithPostQuantumRequired() Option { return func(o *options) { o.postQuantum = true } }
 
 // WithTransport sends requests through t, not over the network; it is for tests. Close

@@ -11,7 +11,7 @@
 // Messages of at most MaxMessage bytes: Encrypt and Decrypt take one, EncryptBatch and
 // DecryptBatch many, of which 512 (tae3: 128) share a round trip. Calls of Encrypt and
 // Decrypt that are made at the same time share requests too. That raises the throughput
-// of concurrent callers, though a batch is still faster (docs/performance.md). A single
+// of concurrent callers, though a batch is still faster (docs/design/performance.md). A single
 // caller is not delayed, and a call that fails does not fail the others. WithoutGrouping
 // turns this off.
 //

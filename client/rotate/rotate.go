@@ -30,7 +30,7 @@ type Location struct {
 // Path is a file, or a directory with everything below it.
 func Path(path string) Location { return Location{kind: files.Kind, address: path} }
 
-// Database is a whole database. For URLs and passwords, see docs/rotation-sql.md.
+// Database is a whole database. For URLs and passwords, see docs/reference/databases.md.
 func Database(url string) Location { return Location{kind: sql.Kind, address: url} }
 
 // Bucket is s3://BUCKET/PREFIX. Endpoint and credentials come from the AWS settings.

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command peers prints the table of docs/performance.md: this tree against age,
+// Command peers prints the table of docs/design/performance.md: this tree against age,
 // Vault and DiSE. Run it from the repository's root on an idle machine, with age,
 // age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 1.1 GiB
 // in /dev/shm.

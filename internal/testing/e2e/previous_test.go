@@ -21,7 +21,7 @@ import (
 )
 
 // previousVar names a directory with tae-node and tae-client of an earlier commit, with which
-// this one must get along (docs/testing.md).
+// this one must get along (docs/design/testing.md).
 const previousVar = "TEST_TAE_E2E_OLD"
 
 // previous is a cluster whose nodes are of two versions, with a client of each.

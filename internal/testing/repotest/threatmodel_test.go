@@ -25,7 +25,7 @@ func TestThreatModelNamesTests(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := regexp.MustCompile("`(Test\\w+)`")
-	for _, page := range []string{"threat-model.md", "testing.md"} {
+	for _, page := range []string{"design/threat-model.md", "design/testing.md"} {
 		text := read(t, filepath.Join("docs", page))
 		names := name.FindAllStringSubmatch(text, -1)
 		if len(names) < 20 {
@@ -38,7 +38,7 @@ func TestThreatModelNamesTests(t *testing.T) {
 		}
 	}
 	scripts := 0
-	for _, m := range regexp.MustCompile("scripts? ((?:`[a-z0-9]+`(?:, )?)+)").FindAllStringSubmatch(read(t, "docs/testing.md"), -1) {
+	for _, m := range regexp.MustCompile("scripts? ((?:`[a-z0-9]+`(?:, )?)+)").FindAllStringSubmatch(read(t, "docs/design/testing.md"), -1) {
 		for _, script := range regexp.MustCompile("[a-z0-9]+").FindAllString(m[1], -1) {
 			scripts++
 			if _, err := os.Stat(filepath.Join("internal", "testing", "e2e", "testdata", script+".txt")); err != nil {

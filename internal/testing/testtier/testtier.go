@@ -1,5 +1,5 @@
 // Package testtier tells a test how much work the current run asks for.
-// docs/testing.md describes the tiers.
+// docs/design/testing.md describes the tiers.
 package testtier
 
 import (

@@ -1,7 +1,7 @@
 /*
  * Next epoch, reshare, abort, destroy and recall of a TAE3 keyset (docs/spec.md 10.5 and 10.7,
  * docs/spec/joint-reshare.md, docs/spec/backups.md).
- * .ci/model runs it; docs/testing.md states what it abstracts.
+ * .ci/model runs it; docs/design/testing.md states what it abstracts.
  *
  * Nodes 0 to 2 are honest. A fourth is a Byzantine member of every attempt: it chooses the
  * proposals, and holds a certificate as soon as the honest members have signed. It shows
