@@ -60,6 +60,8 @@ func (o *operation[R]) linger(ctx context.Context, least time.Duration) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
+			// Otherwise they would seem as near as the last node of the quorum.
+			o.noteAwaited()
 			return
 		case e := <-o.events:
 			o.pending--

@@ -142,9 +142,7 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 			o.pending--
 			if o.take(e) {
 				o.c.health.finished(o.pace, time.Since(o.begun))
-				for _, node := range o.awaited().Nodes() {
-					o.c.health.waited(o.places[node-1], time.Since(o.begun))
-				}
+				o.noteAwaited()
 				return o.rounds[e.round], true, nil
 			}
 			if o.live() == 0 || o.pending == 0 {
@@ -157,6 +155,13 @@ func (o *operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 		}
 	}
 	return r, false, nil
+}
+
+// noteAwaited records how long the nodes that have not responded take at least.
+func (o *operation[R]) noteAwaited() {
+	for _, node := range o.awaited().Nodes() {
+		o.c.health.waited(o.places[node-1], time.Since(o.begun))
+	}
 }
 
 // limitCrossCheck restarts the time limit for the nodes beyond the first t, after a response or

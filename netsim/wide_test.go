@@ -90,6 +90,29 @@ func TestWideArea(t *testing.T) {
 	})
 }
 
+// The first encryption asks all nodes, and the distant ones respond late or not in time. They
+// must not be taken for near ones afterwards.
+func TestFirstEncryptionFindsTheNearestNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const europe = 2
+		const nearestQuorum = 81 * time.Millisecond
+		c := taetest.NewCluster(t, 10, 4, taetest.WithClient("shop", taetest.Rights{Encrypt: true}))
+		c.Network.SetDistance(func(_ netsim.Caller, to int) time.Duration {
+			return time.Duration(roundTrip[europe][(to+4)%5]) * time.Millisecond / 2
+		})
+		k := c.Client("shop").Keyset("default")
+		for i := range 20 {
+			begun := time.Now()
+			if _, err := k.Encrypt(t.Context(), []byte("message"), nil); err != nil {
+				t.Fatal(err)
+			}
+			if took := time.Since(begun); i > 0 && took > nearestQuorum {
+				t.Errorf("encryption %d took %v of simulated time", i, took)
+			}
+		}
+	})
+}
+
 // use is one client: now and then it encrypts something and decrypts it. The first
 // operations, in which it learns what is near, are not counted.
 func (w *wide) use(name string, region int, r *rand.Rand) {
