@@ -65,6 +65,7 @@ type initOptions struct {
 	descriptor               descriptorFlags
 	minWait                  time.Duration
 	backup                   config.Backup
+	watchConfig              bool
 }
 
 func initCommand() *cobra.Command {
@@ -89,6 +90,7 @@ the public key. With --cluster and --addr, also write the node's public descript
 	f.StringVar(&o.backup.Dir, "backup-dir", "", "set backup.dir, where the node keeps an encrypted copy of its keys")
 	f.StringArrayVar(&o.backup.Recipients, "backup-recipient", nil, "set backup.recipients: what \"tae-node backup keygen\" printed, or a file with it; repeatable")
 	f.DurationVar((*time.Duration)(&o.backup.Keep), "backup-keep", 0, "set backup.keep, how long erased epochs are archived, such as 400d (default forever)")
+	f.BoolVar(&o.watchConfig, "watch-config", false, "set watch_config, so that the node loads a changed policy or cluster file without SIGHUP")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd-env", "passphrase-credential", "new-passphrase-file")
 	o.descriptor.add(c)
 	return dirFlag(c, &o.dir)
@@ -102,6 +104,9 @@ func (o *initOptions) run(c *cobra.Command) error {
 	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); o.minWait < 0 || o.minWait > 0 && err == nil {
 		return exit.With(exit.Usage, errors.New("--destroy-min-wait takes a positive duration and applies only to a new node.yaml; in an existing one, set destroy.min_wait"))
 	}
+	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); o.watchConfig && err == nil {
+		return exit.With(exit.Usage, errors.New("--watch-config applies only to a new node.yaml; in an existing one, set watch_config: true"))
+	}
 	if err := o.checkBackup(); err != nil {
 		return exit.With(exit.Usage, err)
 	}
@@ -110,7 +115,8 @@ func (o *initOptions) run(c *cobra.Command) error {
 			return adminExit(err)
 		}
 	}
-	pub, err := daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, config.Destroy{MinWait: config.Duration(o.minWait)}, o.backup)
+	settings := config.Node{Destroy: config.Destroy{MinWait: config.Duration(o.minWait)}, Backup: o.backup, WatchConfig: o.watchConfig}
+	pub, err := daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, settings)
 	if err != nil {
 		return err
 	}

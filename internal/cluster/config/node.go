@@ -36,6 +36,9 @@ type Node struct {
 	Rotation    Rotation  `yaml:"rotation,flow,omitempty"`
 	Destroy     Destroy   `yaml:"destroy,flow,omitempty"`
 	Backup      Backup    `yaml:"backup,omitempty"`
+	// With WatchConfig the node loads a changed policy or cluster file by itself, within 10 s,
+	// once both are stable and valid. Otherwise it does so at SIGHUP.
+	WatchConfig bool `yaml:"watch_config,omitempty"`
 	// With StrictStart the node serves nothing after a start until enough other members
 	// have confirmed that its stored certificates and destroyed epochs are the newest
 	// (docs/spec.md section 11.3).

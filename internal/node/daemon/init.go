@@ -15,11 +15,11 @@ import (
 // Init makes a new node directory with the node's encrypted identity, and with examples
 // of node.yaml and policy.yaml if these do not exist. It returns the node's public key.
 func Init(dir, name string, passphrase config.Passphrase, cost store.SealCost) (config.PublicKey, error) {
-	return InitWith(dir, name, passphrase, cost, config.Destroy{}, config.Backup{})
+	return InitWith(dir, name, passphrase, cost, config.Node{})
 }
 
-// InitWith is Init with settings for destructions and backups.
-func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCost, destroy config.Destroy, backup config.Backup) (config.PublicKey, error) {
+// InitWith is Init with the optional settings of a new node.yaml.
+func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCost, settings config.Node) (config.PublicKey, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return config.PublicKey{}, err
 	}
@@ -58,9 +58,13 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 	if err != nil {
 		return config.PublicKey{}, err
 	}
-	cfg := &config.Node{Version: 1, Name: name, Cluster: "cluster.yaml", Policy: "policy.yaml", Passphrase: passphrase, Destroy: destroy, Backup: backup}
+	settings.Version = 1
+	settings.Name = name
+	settings.Cluster = "cluster.yaml"
+	settings.Policy = "policy.yaml"
+	settings.Passphrase = passphrase
 	if file := filepath.Join(dir, ConfigFile); !exists(file) {
-		if err := cfg.Save(file); err != nil {
+		if err := settings.Save(file); err != nil {
 			return config.PublicKey{}, err
 		}
 	}

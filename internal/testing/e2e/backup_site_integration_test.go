@@ -69,7 +69,7 @@ func (s backupSite) initNode(name string) {
 	s.write(name+".recipient", recipient)
 	pass, err := setup.NewPassphrase(s.path(name), s.path(name+".pass"))
 	s.check(err)
-	_, err = daemon.InitWith(s.path(name), name, pass, store.DefaultSealCost, config.Destroy{}, config.Backup{Dir: s.path(name + ".backups"), Recipients: []string{recipient}})
+	_, err = daemon.InitWith(s.path(name), name, pass, store.DefaultSealCost, config.Node{Backup: config.Backup{Dir: s.path(name + ".backups"), Recipients: []string{recipient}}})
 	s.check(err)
 	s.run("tae-node descriptor --cluster prod --dir " + name + " --addr " + s.freeAddress())
 	s.edit(name+"/node.yaml", "auto_accept: false", "auto_accept: true\nmin_epoch_age: 0s")
