@@ -1,6 +1,8 @@
 package repotest
 
 import (
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -8,62 +10,135 @@ import (
 	"testing"
 )
 
+var codeBlock = regexp.MustCompile("(?ms)^```.*?^```")
+
 // anchors are the names by which links reach the headings of a page: in lower case, without
 // punctuation, spaces as hyphens.
 func anchors(page string) map[string]bool {
-	code := regexp.MustCompile("(?ms)^```.*?^```")
 	drop := regexp.MustCompile(`[^\p{L}\p{N}\- _]`)
 	all := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(code.ReplaceAllString(page, ""), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
 		all[strings.ReplaceAll(drop.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 	}
 	return all
 }
 
-// Links from one document to another, to a heading, or to a file, lead somewhere.
-func TestLinks(t *testing.T) {
-	files, err := filepath.Glob("docs/*.md")
+// checkLink returns an error unless the file exists and, if an anchor is given, has that heading.
+func checkLink(file, anchor string) error {
+	if anchor == "" {
+		_, err := os.Stat(file)
+		return err
+	}
+	page, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	if !anchors(string(page))[anchor] {
+		return fmt.Errorf("%s has no heading #%s", file, anchor)
+	}
+	return nil
+}
+
+// ownFiles lists the files of the repository, without test data, whose text is frozen.
+func ownFiles(t *testing.T) (files []string) {
+	t.Helper()
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		hidden := path != "." && strings.HasPrefix(d.Name(), ".")
+		if d.IsDir() && (hidden || d.Name() == "testdata" || path == "bin") {
+			return filepath.SkipDir
+		}
+		if d.Type().IsRegular() {
+			files = append(files, filepath.ToSlash(path))
+		}
+		return nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	specs, err := filepath.Glob("docs/spec/*.md")
-	if err != nil || len(specs) == 0 {
-		t.Fatalf("no pages in docs/spec: %v", err)
-	}
-	index := read(t, "docs/spec.md")
-	for _, page := range specs {
-		if !strings.Contains(index, "](spec/"+filepath.Base(page)+")") {
-			t.Errorf("docs/spec.md does not link %s", page)
-		}
-	}
-	files = append(files, specs...)
-	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	return files
+}
+
+// Links from one document to another, to a heading, or to a file, lead somewhere.
+func TestLinks(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)#:\s]*)(?:#([^)]*))?\)`)
 	found, headings := 0, 0
-	for _, file := range append(files, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "configs/README.md") {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
+	for _, file := range ownFiles(t) {
+		if filepath.Ext(file) != ".md" {
+			continue
 		}
-		for _, m := range link.FindAllStringSubmatch(string(b), -1) {
-			if strings.ContainsAny(m[1], " \n") || m[1]+m[2] == "" {
-				continue
+		for _, m := range link.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, file), ""), -1) {
+			target, anchor := file, m[2]
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(file), m[1])
 			}
 			found++
-			target := filepath.Join(filepath.Dir(file), m[1])
-			if m[1] == "" {
-				target = file
-			}
-			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s: %v", file, err)
-			} else if m[2] != "" {
+			if anchor != "" {
 				headings++
-				if !anchors(read(t, target))[m[2]] {
-					t.Errorf("%s: %s has no heading #%s", file, target, m[2])
-				}
+			}
+			if err := checkLink(target, anchor); err != nil {
+				t.Errorf("%s: %v", file, err)
 			}
 		}
 	}
 	if found < 20 || headings < 5 {
 		t.Errorf("only %d links found, %d of them to headings", found, headings)
+	}
+}
+
+// The pages that help texts, messages, comments and example files name exist.
+func TestLinksFromCode(t *testing.T) {
+	mention := regexp.MustCompile(`(https?://\S*/)?\b(docs/[\w/-]+\.(?:md|svg|png))(?:#([\w-]+))?`)
+	found := 0
+	for _, file := range ownFiles(t) {
+		if filepath.Ext(file) != ".go" && !strings.HasPrefix(file, "configs/") {
+			continue
+		}
+		for line := range strings.Lines(read(t, file)) {
+			if !strings.Contains(line, "docs/") {
+				continue // much faster than the expression
+			}
+			for _, m := range mention.FindAllStringSubmatch(line, -1) {
+				site, page, anchor := m[1], m[2], m[3]
+				if site != "" && !strings.Contains(site, module) {
+					continue // another project's manual
+				}
+				found++
+				if err := checkLink(page, anchor); err != nil {
+					t.Errorf("%s: %v", file, err)
+				}
+			}
+		}
+	}
+	if found < 50 {
+		t.Errorf("only %d mentions found", found)
+	}
+}
+
+// Released programs and their example files name these pages, so they cannot move.
+func TestLinksFromReleases(t *testing.T) {
+	for _, link := range []string{
+		"agent.md", "install.md", "kubernetes.md", "migration.md", "operations.md", "recovery.md",
+		"rotation.md", "scalar-product.md", "uae.md", "volumes.md#recovery",
+	} {
+		page, anchor, _ := strings.Cut(link, "#")
+		if err := checkLink("docs/"+page, anchor); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestLinksToEverySpecPage(t *testing.T) {
+	pages, err := filepath.Glob("docs/spec/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages in docs/spec: %v", err)
+	}
+	index := read(t, "docs/spec.md")
+	for _, page := range pages {
+		if !strings.Contains(index, "](spec/"+filepath.Base(page)+")") {
+			t.Errorf("docs/spec.md does not link %s", page)
+		}
 	}
 }
