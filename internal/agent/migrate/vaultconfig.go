@@ -72,7 +72,7 @@ func (c VaultConfig) endpoint() (*url.URL, error) {
 func (c VaultConfig) token() (_ secret.Bytes, err error) {
 	token := []byte(c.env("VAULT_TOKEN"))
 	if c.TokenFile != "" {
-		if token, err = config.ReadOwn(c.TokenFile); err != nil {
+		if token, err = config.ReadProvided(c.TokenFile); err != nil {
 			return secret.Bytes{}, fmt.Errorf("--vault-token-file: %w", err)
 		}
 	}

@@ -23,6 +23,10 @@ func CheckPrivate(file string) error {
 // the secret.
 func ReadOwn(file string) ([]byte, error) { return readSecretText(file, checkMode, checkOwner) }
 
+// ReadProvided reads the text of a secret file that another program maintains, such as Vault
+// Agent, without surrounding white space. It may have any owner, and its group may read it.
+func ReadProvided(file string) ([]byte, error) { return readSecretText(file, checkProvidedMode) }
+
 type fileCheck func(file string, info os.FileInfo) error
 
 func readSecretText(file string, checks ...fileCheck) ([]byte, error) {

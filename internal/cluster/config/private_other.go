@@ -11,6 +11,8 @@ import (
 func checkMode(string, os.FileInfo) error  { return nil }
 func checkOwner(string, os.FileInfo) error { return nil }
 
+func checkProvidedMode(string, os.FileInfo) error { return nil }
+
 func readDescriptor(string) ([]byte, error) {
 	return nil, errors.New("fd_env is not supported on this system")
 }

@@ -47,6 +47,24 @@ func TestSecretFileLimits(t *testing.T) {
 	}
 }
 
+func TestProvidedSecrets(t *testing.T) {
+	file := write(t, "token\n")
+	if os.Geteuid() == 0 { // nobody else can give a file away
+		if err := os.Chown(file, 65534, 65534); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for mode, want := range map[os.FileMode]bool{0o600: true, 0o640: true, 0o440: true, 0o660: false, 0o644: false, 0o602: false} {
+		if err := os.Chmod(file, mode); err != nil {
+			t.Fatal(err)
+		}
+		got, err := ReadProvided(file)
+		if accepted := err == nil && string(got) == "token"; accepted != want {
+			t.Errorf("mode %04o: got %q and %v, want accepted = %v", mode, got, err, want)
+		}
+	}
+}
+
 func TestReadOnlyForGroup(t *testing.T) {
 	const root, user, group, other = 0, 1000, 2000, 3000
 	for _, c := range []struct {

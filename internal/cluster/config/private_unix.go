@@ -36,6 +36,17 @@ func readOnlyForGroup(perm os.FileMode, st *syscall.Stat_t, user int, groups []i
 	return st.Uid == 0
 }
 
+func checkProvidedMode(file string, info os.FileInfo) error {
+	perm := info.Mode().Perm()
+	if !info.Mode().IsRegular() { // a pipe or a device has no content of its own to protect
+		return checkOwner(file, info)
+	}
+	if perm&0o027 == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: accessible by other users (mode %04o); give it mode 0640 or 0600, in the settings of the program that writes it", file, perm)
+}
+
 func checkOwner(file string, info os.FileInfo) error {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if ok && (int(st.Uid) == os.Geteuid() || st.Uid == 0 && info.Mode().IsRegular()) {
