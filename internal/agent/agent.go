@@ -62,6 +62,9 @@ type Config struct {
 	Logger    *slog.Logger
 	// LogDropped returns the number of lost log lines, for the health response. It may be nil.
 	LogDropped func() uint64
+	// VaultEncrypts has Vault make the results of encrypt and datakey, and rewrap its own values,
+	// so that callers that still use Vault can read them. It needs SetVault before Serve.
+	VaultEncrypts bool
 }
 
 // An Agent answers transit's API. It is safe for concurrent use.

@@ -21,13 +21,16 @@ func (a *Agent) dataKey(ctx context.Context, c *call) answer {
 	if kind != "plaintext" && kind != "wrapped" {
 		return answer{err: fmt.Errorf("%w: invalid path, must be 'plaintext' or 'wrapped'", errInput)}
 	}
-	want, err := decodeDataKey(c.body)
+	want, err := decodeDataKey(c.body, a.forwards(encrypting))
 	if err != nil {
 		return answer{err: invalid(err)}
 	}
 	k, _, err := a.keyset(ctx, name)
 	if err != nil {
 		return answer{err: err}
+	}
+	if want.foreign != nil {
+		return a.vaultDataKey(ctx, c, k, want)
 	}
 	if want.version != 0 {
 		info, err := a.look(ctx, k)
@@ -47,11 +50,15 @@ func (a *Agent) dataKey(ctx context.Context, c *call) answer {
 	if err != nil {
 		return answer{keyset: name, err: err}
 	}
-	data := document{"ciphertext": string(transit.AppendCiphertext(nil, d.Wrapped, version)), "key_version": version}
-	if kind == "plaintext" {
-		data["plaintext"] = bytes.Clone(d.ExposeKey())
+	return dataKeyAnswer(c, d.ExposeKey(), d.Wrapped, version)
+}
+
+func dataKeyAnswer(c *call, key, wrapped []byte, version int) answer {
+	data := document{"ciphertext": string(transit.AppendCiphertext(nil, wrapped, version)), "key_version": version}
+	if c.PathValue("type") == "plaintext" {
+		data["plaintext"] = bytes.Clone(key)
 	}
-	return ok(name, data)
+	return ok(c.PathValue("name"), data)
 }
 
 // key is what transit says of a key, as far as it has a meaning here.
@@ -132,11 +139,23 @@ func describe(info *client.KeysetInfo) key {
 // requests of one client by default, and other callers need some of them.
 const lookupsInFlight = 100
 
-// listKeys lists the served keysets. A name that a node reports counts only with a certificate.
+// listKeys lists the served keysets.
 func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
-	reported, err := a.reportedKeysets(ctx)
+	keys, err := a.certifiedKeysets(ctx)
 	if err != nil {
 		return answer{err: err}
+	}
+	if len(keys) == 0 {
+		return notFound
+	}
+	return ok("", document{"keys": keys})
+}
+
+// certifiedKeysets returns the served keysets. A name that a node reports counts only with a certificate.
+func (a *Agent) certifiedKeysets(ctx context.Context) ([]string, error) {
+	reported, err := a.reportedKeysets(ctx)
+	if err != nil {
+		return nil, err
 	}
 	faults := make([]error, len(reported))
 	var group errgroup.Group
@@ -153,13 +172,10 @@ func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
 		if err := faults[i]; err == nil {
 			keys = append(keys, name)
 		} else if code := statusOf(err); code != http.StatusBadRequest && code != http.StatusForbidden {
-			return answer{err: err}
+			return nil, err
 		}
 	}
-	if len(keys) == 0 {
-		return notFound
-	}
-	return ok("", document{"keys": keys})
+	return keys, nil
 }
 
 // reportedKeysets returns the sorted names of the keysets that any node reports as active.

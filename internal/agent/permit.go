@@ -14,11 +14,11 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// permitAge is how long the nodes' word on the right to decrypt is reused, and so how long Vault's
-// values stay readable after a revocation.
+// permitAge is how long the nodes' word on a right is reused, and so how long values still go to
+// Vault after a revocation.
 const permitAge = 2 * time.Second
 
-// A permit caches whether the agent may decrypt under one keyset. Vault's values need no key
+// A permit caches whether the agent has one right under one keyset. Vault's values need no key
 // share, so without it they would outlast a revocation or a disabled keyset.
 type permit struct {
 	mu    sync.Mutex
@@ -40,8 +40,8 @@ func (p *permit) check(ctx context.Context, ask func(context.Context) error) err
 	return p.err
 }
 
-// mayDecrypt returns nil once t members say that they would decrypt for this client.
-func (a *Agent) mayDecrypt(ctx context.Context, k *client.Keyset, name string) error {
+// hasRight returns nil once t members say that they would let this client use the right.
+func (a *Agent) hasRight(ctx context.Context, k *client.Keyset, name, right string) error {
 	if _, err := a.look(ctx, k); err != nil { // the members may have changed
 		return err
 	}
@@ -50,7 +50,7 @@ func (a *Agent) mayDecrypt(ctx context.Context, k *client.Keyset, name string) e
 		errs, done := make([]error, cert.N), make(chan int, cert.N)
 		for i := range errs {
 			go func() {
-				errs[i] = wouldDecrypt(ctx, g, i+1)
+				errs[i] = wouldServe(ctx, g, i+1, right)
 				done <- i
 			}()
 		}
@@ -67,8 +67,8 @@ func (a *Agent) mayDecrypt(ctx context.Context, k *client.Keyset, name string) e
 	})
 }
 
-// wouldDecrypt asks one member. Its rights do not tell whether the keyset is disabled; its status does.
-func wouldDecrypt(ctx context.Context, g inner.Group, node int) error {
+// wouldServe asks one member. Its rights do not tell whether the keyset is disabled; its status does.
+func wouldServe(ctx context.Context, g inner.Group, node int, right string) error {
 	cert := g.Certificate()
 	response, err := g.Call(ctx, node, rights.Request())
 	if protocol.IsUnknownOperation(err) {
@@ -80,8 +80,8 @@ func wouldDecrypt(ctx context.Context, g inner.Group, node int) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(granted[cert.Name], rights.Decrypt) {
-		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "this client may not decrypt under keyset " + cert.Name}
+	if !slices.Contains(granted[cert.Name], right) {
+		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "this client may not " + right + " under keyset " + cert.Name}
 	}
 	if response, err = g.Call(ctx, node, protocol.StatusRequest()); err != nil {
 		return err

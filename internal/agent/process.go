@@ -20,7 +20,7 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	if err := c.acquire(ctx, workMemory, workEstimate(c.body, info.WrappedKeySize)); err != nil {
 		return answer{keyset: name, err: err}
 	}
-	r, err := decodeRequest(v, c.body, a.cfg.MaxBatch, a.vault.Load() != nil)
+	r, err := decodeRequest(v, c.body, a.cfg.MaxBatch, a.forwards(v))
 	if err != nil {
 		return answer{keyset: name, err: invalid(err)}
 	}
@@ -67,7 +67,7 @@ func (r *request) wipe(v verb) {
 	}
 }
 
-// run gives each valid item its result or error, except Vault's ciphertexts.
+// run gives each valid item its result or error, except those that are for Vault.
 func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) error {
 	if v != decrypting {
 		if err := a.checkVersions(ctx, k, r); err != nil {
@@ -117,7 +117,8 @@ func (a *Agent) checkVersions(ctx context.Context, k *client.Keyset, r *request)
 	var info *client.KeysetInfo
 	for i := range r.items {
 		it := &r.items[i]
-		if it.version == 0 || it.err != nil {
+		vaultsVersion := it.foreign != nil && a.cfg.VaultEncrypts
+		if it.version == 0 || it.err != nil || vaultsVersion {
 			continue
 		}
 		if info == nil {

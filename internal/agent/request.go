@@ -25,8 +25,8 @@ const (
 
 // An item is one thing to encrypt, decrypt or rewrap. err is what is wrong with it.
 type item struct {
-	data      []byte              // plaintext, or object
-	foreign   *migrate.Ciphertext // in place of data: a ciphertext to pass to Vault
+	data      []byte        // plaintext, or object
+	foreign   *migrate.Item // set if Vault processes the item, and not the cluster
 	aad       []byte
 	version   int // that the request wants, 0: any; later that of result
 	reference []byte
@@ -115,7 +115,8 @@ type bodyFields struct {
 }
 
 // decodeRequest decodes the body of an encrypt, decrypt or rewrap request. What is wrong
-// with one item of a batch is in the item. Vault's ciphertexts are wrong unless forwards is set.
+// with one item of a batch is in the item. If forwards is set, plaintexts and Vault's ciphertexts
+// are for Vault; otherwise the latter are wrong.
 func decodeRequest(v verb, body []byte, most int, forwards bool) (*request, error) {
 	b, err := decodeBody(body, most)
 	if err != nil {
@@ -157,21 +158,25 @@ func (f *fields) item(v verb, mem *arena, forwards bool) (it item) {
 		it.err = errors.New("missing plaintext to encrypt")
 	case v == encrypting:
 		it.data, it.err = mem.decode("plaintext", f.Plaintext)
+		if forwards && it.err == nil {
+			it.foreign, _, it.err = f.foreign(it.data)
+		}
 	case len(f.Ciphertext) == 0:
 		it.err = fmt.Errorf("missing ciphertext to %s", v)
 	default:
 		it.data, it.err = mem.keep(transit.ParseCiphertext(mem.free(), f.Ciphertext))
 		if forwards && errors.Is(it.err, transit.ErrVaultCiphertext) {
-			it.foreign, it.aad, it.err = f.foreign()
+			it.foreign, it.aad, it.err = f.foreign(bytes.TrimRight(f.Ciphertext, "\r\n"))
 		}
 	}
 	return it
 }
 
-// foreign returns what Vault needs to decrypt its ciphertext, and the associated data of the
-// object that a rewrap makes of it.
-func (f *fields) foreign() (_ *migrate.Ciphertext, aad []byte, err error) {
-	c, mem := &migrate.Ciphertext{Text: bytes.TrimRight(f.Ciphertext, "\r\n")}, new(arena)
+// foreign returns what Vault needs to process a plaintext or its ciphertext, and the associated
+// data of the object that a rewrap makes of it.
+func (f *fields) foreign(data []byte) (_ *migrate.Item, aad []byte, err error) {
+	c := &migrate.Item{Data: data, Version: int(f.KeyVersion)}
+	mem := new(arena)
 	if c.AAD, err = mem.decode("associated_data", f.AssociatedData); err != nil {
 		return nil, nil, err
 	}
@@ -236,10 +241,11 @@ func (a *arena) decode(field string, encoded text) ([]byte, error) {
 type dataKeyRequest struct {
 	size    int // bytes
 	aad     []byte
-	version int // 0: any
+	version int           // 0: any
+	foreign *migrate.Item // if Vault wraps the key; it lacks the key itself
 }
 
-func decodeDataKey(body []byte) (*dataKeyRequest, error) {
+func decodeDataKey(body []byte, forwards bool) (*dataKeyRequest, error) {
 	b, err := decodeBody(body, 0)
 	if err != nil {
 		return nil, err
@@ -253,6 +259,10 @@ func decodeDataKey(body []byte) (*dataKeyRequest, error) {
 			return nil, errors.New("bits must be 128, 256 or 512")
 		}
 		r.size = int(*b.Bits) / 8
+	}
+	if forwards {
+		r.foreign, _, err = b.foreign(nil)
+		return r, err
 	}
 	r.aad, err = b.associatedData(encrypting, new(arena))
 	return r, err

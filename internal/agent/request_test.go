@@ -100,7 +100,7 @@ func FuzzRequest(f *testing.F) {
 				}
 			}
 		}
-		if d, err := decodeDataKey(body); err == nil && d.size != 16 && d.size != 32 && d.size != 64 {
+		if d, err := decodeDataKey(body, false); err == nil && d.size != 16 && d.size != 32 && d.size != 64 {
 			t.Fatalf("%+v", d)
 		}
 	})

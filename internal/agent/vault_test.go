@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/tae/tae/internal/agent/migrate"
 	"github.com/tae/tae/internal/agent/transit"
@@ -47,26 +47,41 @@ func (m *mockVault) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var request struct {
-		Items []struct {
-			Ciphertext string
-			Context    []byte
-		} `json:"batch_input"`
+		Items []mockItem `json:"batch_input"`
 	}
-	if json.NewDecoder(r.Body).Decode(&request) != nil || r.URL.Path != "/v1/transit/decrypt/default" || r.Header.Get("X-Vault-Token") != vaultToken {
+	op, known := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/v1/transit/"), "/default")
+	if json.NewDecoder(r.Body).Decode(&request) != nil || !known || r.Header.Get("X-Vault-Token") != vaultToken {
 		http.NotFound(w, r)
 		return
 	}
 	var results []document
 	for _, it := range request.Items {
 		m.values.Add(1)
-		payload, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(it.Ciphertext, "vault:v7:"))
-		if plaintext, ok := bytes.CutPrefix(payload, fmt.Appendf(nil, "%28s", it.Context)); ok {
-			results = append(results, document{"plaintext": plaintext})
-		} else {
-			results = append(results, document{"plaintext": "", "error": "message authentication failed"})
-		}
+		results = append(results, it.result(verb(op)))
 	}
 	writeJSON(w, http.StatusOK, document{"data": document{"batch_results": results}})
+}
+
+type mockItem struct {
+	Ciphertext         string
+	Plaintext, Context []byte
+	Version            int `json:"key_version"`
+}
+
+func (it mockItem) result(v verb) document {
+	plaintext, padded := it.Plaintext, fmt.Appendf(nil, "%28s", it.Context)
+	if v != encrypting {
+		payload, _, _ := transit.ParseVaultCiphertext([]byte(it.Ciphertext))
+		var ok bool
+		if plaintext, ok = bytes.CutPrefix(payload, padded); !ok {
+			return document{"plaintext": "", "error": "message authentication failed"}
+		}
+	}
+	if v == decrypting {
+		return document{"plaintext": plaintext}
+	}
+	const latest = 8
+	return document{"ciphertext": string(transit.AppendCiphertext(nil, append(padded, plaintext...), cmp.Or(it.Version, latest)))}
 }
 
 func (m *mockVault) replace(h http.HandlerFunc) { m.instead.Store(&h) }
@@ -107,6 +122,9 @@ func outcomes(t *testing.T, a *Agent, v verb, status int, field string, items ..
 	}
 	return list
 }
+
+// forgetPermits stands for the time after which the agent asks the nodes for its rights again.
+func forgetPermits(a *Agent) { clear(a.vaultUses) }
 
 func ownValue(t *testing.T, a *Agent) string {
 	return fmt.Sprintf(`{"ciphertext":%q}`, outcomes(t, a, encrypting, 200, "ciphertext", `{"plaintext":"b3du"}`)[0])
@@ -155,7 +173,7 @@ func TestVaultBatches(t *testing.T) {
 		t.Errorf("%.200q", got)
 	}
 	// One connection is usual, but net/http drops it if its writer is not scheduled within 50 ms.
-	if r, c := vault.requests.Load(), vault.connections.Load(); r != 4 || c >= r {
+	if r, c := vault.requests.Load(), vault.connections.Load(); r != 10 || c >= r {
 		t.Errorf("%d requests on %d connections", r, c)
 	}
 }
@@ -210,7 +228,7 @@ func TestVaultNeedsTheRightToDecrypt(t *testing.T) {
 	expect := func(when, keyset string, status int) {
 		t.Helper()
 		for _, v := range []verb{decrypting, rewrapping} {
-			a.vaultUseOf(keyset).permit.until = time.Time{}
+			forgetPermits(a)
 			before := vault.requests.Load()
 			code, response := ask(a, "POST", "/v1/transit/"+string(v)+"/"+keyset, vaultValue("old", ""))
 			if forwarded := vault.requests.Load() > before; code != status || forwarded != (status == 200) {
@@ -288,4 +306,100 @@ func TestHungVaultTakesNoPlace(t *testing.T) {
 	}
 	a.admission.free[places].Release(1)
 	outcomes(t, a, decrypting, 200, "plaintext", own)
+}
+
+// dataField returns a text in the data of a response, or "" if there is none.
+func dataField(response map[string]any, name string) string {
+	data, _ := response["data"].(map[string]any)
+	value, _ := data[name].(string)
+	return value
+}
+
+func TestVaultEncrypts(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	own := ownValue(t, newAgent(t, c, Config{})) // from a replica that is already in the second phase
+	var log lockedBuffer
+	a := newAgent(t, c, Config{VaultEncrypts: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	vault := withVault(t, a)
+	sealed := func(version int, plaintext, context string) string {
+		return string(transit.AppendCiphertext(nil, fmt.Appendf(nil, "%28s%s", context, plaintext), version))
+	}
+
+	got := outcomes(t, a, encrypting, 400, "ciphertext", `{"plaintext":"bmV3","context":"ZXU="}`, `{"plaintext":""}`, `{}`,
+		`{"plaintext":"bmV3","key_version":5}`)
+	if want := []string{sealed(8, "new", "eu"), sealed(8, "", ""), "!", sealed(5, "new", "")}; !slices.Equal(got, want) {
+		t.Errorf("encrypt: got %q, want %q", got, want)
+	}
+
+	vault.values.Store(0)
+	got = outcomes(t, a, rewrapping, 200, "ciphertext", vaultValue("old", "eu"), own)
+	if got[0] != sealed(8, "old", "eu") || !strings.Contains(own, got[1]) || vault.values.Load() != 1 {
+		t.Errorf("rewrap: got %q with %d values at Vault, want Vault's value and the unchanged object", got, vault.values.Load())
+	}
+	if got := outcomes(t, a, decrypting, 200, "plaintext", vaultValue("old", "eu"), own); !slices.Equal(got, []string{"b2xk", "b3du"}) {
+		t.Errorf("decrypt: got %q", got)
+	}
+
+	_, response := ask(a, "POST", "/v1/transit/datakey/plaintext/default", `{"bits":128,"context":"ZXU=","key_version":5}`)
+	key, _ := base64.StdEncoding.DecodeString(dataField(response, "plaintext"))
+	if len(key) != 16 || bytes.Equal(key, make([]byte, 16)) || dataField(response, "ciphertext") != sealed(5, string(key), "eu") {
+		t.Errorf("datakey: got %v, want 16 random bytes that Vault wrapped", response)
+	}
+	_, response = ask(a, "POST", "/v1/transit/datakey/wrapped/default", `{}`)
+	if dataField(response, "plaintext") != "" || !strings.HasPrefix(dataField(response, "ciphertext"), "vault:v8:") {
+		t.Errorf("wrapped datakey: got %v, want only Vault's ciphertext", response)
+	}
+	if strings.Contains(log.String(), "WARN") {
+		t.Errorf("got warnings: %s", log.String())
+	}
+}
+
+func TestVaultEncryptsOnlyWithTheRight(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	a := newAgent(t, c, Config{VaultEncrypts: true})
+	vault := withVault(t, a)
+	requests := map[string]string{"encrypt": smallItem, "datakey/plaintext": `{}`, "rewrap": vaultValue("old", ""), "decrypt": vaultValue("old", "")}
+	expect := func(when string, denied ...string) {
+		t.Helper()
+		forgetPermits(a)
+		for path, body := range requests {
+			want := 200
+			if slices.Contains(denied, path) {
+				want = 403
+			}
+			code, response := ask(a, "POST", "/v1/transit/"+path+"/default", body)
+			if forwarded := vault.requests.Swap(0) > 0; code != want || forwarded != (want == 200) {
+				t.Errorf("%s, %s: got %d %v, forwarded: %v; want %d", when, path, code, response, forwarded, want)
+			}
+		}
+	}
+	grant(c, config.PolicyRights{Encrypt: true, Decrypt: true, Rotate: true}, 2, 3)
+	grant(c, config.PolicyRights{Decrypt: true}, 1)
+	expect("two nodes grant all")
+	grant(c, config.PolicyRights{Decrypt: true, Rotate: true}, 2)
+	expect("one node grants encrypt", "encrypt", "datakey/plaintext")
+	grant(c, config.PolicyRights{Encrypt: true, Decrypt: true}, 2)
+	expect("one node grants rotate", "rewrap")
+}
+
+// The cluster must not step in: other replicas could not read its values.
+func TestVaultEncryptsOrFails(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	own := ownValue(t, newAgent(t, c, Config{}))
+	a := newAgent(t, c, Config{VaultEncrypts: true})
+	vault := withVault(t, a)
+	for reply, want := range map[string]int{
+		`{"errors":["Vault is sealed"]}`:                              503,
+		`{"data":{"batch_results":[{}]}}`:                             503,
+		`{"data":{"batch_results":[{"ciphertext":"vault:v1:AAAA"}]}}`: 503,
+		`{"data":{"batch_results":[` + own + `]}}`:                    503,
+		`{"data":{"batch_results":[{"error":"missing context"}]}}`:    400,
+	} {
+		vault.replace(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, reply) })
+		for path, body := range map[string]string{"encrypt": smallItem, "datakey/plaintext": `{}`, "rewrap": vaultValue("old", "")} {
+			if code, response := ask(a, "POST", "/v1/transit/"+path+"/default", body); code != want || response["data"] != nil {
+				t.Errorf("%s after %.70s: got %d %v, want %d", path, reply, code, response, want)
+			}
+		}
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
 )
 
@@ -43,35 +42,12 @@ func (f *Forwarder) CheckNotAt(ctx context.Context, listener *net.TCPAddr) error
 	return nil
 }
 
-// A Ciphertext is one of Vault's, as an application sent it.
-type Ciphertext struct {
-	Text []byte
-	Binding
-}
+// key returns the configured key or, without one, the key with the keyset's name.
+func (f *Forwarder) key(keyset string) string { return cmp.Or(f.vault.cfg.Key, keyset) }
 
-// Decrypt returns a result for each ciphertext, in order. It uses the configured key or, without
-// one, the key with the keyset's name. An error that does not match ErrRejected says nothing
-// about its ciphertext.
-func (f *Forwarder) Decrypt(ctx context.Context, keyset string, list []Ciphertext) []client.Result {
-	results := make([]client.Result, 0, len(list))
-	var outage error
-	for len(results) < len(list) {
-		var batch []*value
-		for size, rest := 0, list[len(results):]; len(rest) > 0 && len(batch) < batchItems && size < batchBytes; rest = rest[1:] {
-			batch = append(batch, &value{Binding: rest[0].Binding, old: rest[0].Text})
-			size += len(rest[0].Text) + len(rest[0].Context) + len(rest[0].AAD)
-		}
-		if outage == nil {
-			outage = f.vault.decryptWith(ctx, cmp.Or(f.vault.cfg.Key, keyset), batch)
-		}
-		for _, v := range batch {
-			if err := cmp.Or(outage, v.err); err != nil {
-				v.plaintext.Wipe()
-				results = append(results, client.Result{Err: err})
-			} else {
-				results = append(results, client.Result{Data: v.plaintext.Expose()})
-			}
-		}
-	}
+// Apply returns a result for each item, in order. An error that does not match ErrRejected
+// says nothing about its item.
+func (f *Forwarder) Apply(ctx context.Context, op Operation, keyset string, items []Item) []Result {
+	results, _ := f.vault.apply(ctx, op, f.key(keyset), items) // the error is also in the results
 	return results
 }

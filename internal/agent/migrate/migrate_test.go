@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -163,7 +164,7 @@ func TestJournalResumes(t *testing.T) {
 		}
 	}
 	if _, err := run(func(w http.ResponseWriter, r *http.Request) {
-		if f.decrypted.Load() == 0 {
+		if f.decrypted.Load() < batchItems-1 { // the first batch, whose first line is empty
 			f.vault(w, r)
 		}
 	}); err == nil {
@@ -227,6 +228,36 @@ func TestVaultFailures(t *testing.T) {
 		if _, err := f.lines(m, oneLine, nil); exit.Code(err) != c.code || m.Summary.Migrated != 0 || requests.Load() != c.requests {
 			t.Errorf("%+v: %d requests, %v, %v", c, requests.Load(), m.Summary, err)
 		}
+	}
+}
+
+// countStrings counts as OpenBao's max_request_json_strings does: names of fields and values.
+func countStrings(body []byte) (n int) {
+	for decoder := json.NewDecoder(bytes.NewReader(body)); ; {
+		token, err := decoder.Token()
+		if err != nil {
+			return n
+		}
+		if _, ok := token.(string); ok {
+			n++
+		}
+	}
+}
+
+func TestRequestsFitOpenBao(t *testing.T) {
+	full := Item{Data: []byte("m"), Binding: Binding{Context: []byte("c"), AAD: []byte("a")}, Version: 2}
+	items := append(slices.Repeat([]Item{full}, 250), Item{Data: []byte("no context")})
+	var sizes []int
+	for _, indexes := range split(items) {
+		sizes = append(sizes, len(indexes))
+		for _, op := range []Operation{Encrypt, Decrypt, Rewrap} {
+			if n := countStrings(batchRequest(op, "k", items[:len(indexes)]).body); n > 1000 {
+				t.Errorf("%s: got %d strings, want at most 1,000", op, n)
+			}
+		}
+	}
+	if want := []int{1, 100, 100, 50}; !slices.Equal(sizes, want) {
+		t.Errorf("got requests of %v items, want %v", sizes, want)
 	}
 }
 

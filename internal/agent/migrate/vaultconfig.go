@@ -65,7 +65,7 @@ func (c VaultConfig) endpoint() (*url.URL, error) {
 	if strings.Contains(c.Key, "/") {
 		return nil, errors.New("--vault-key-name takes the name of a key; its mount path goes in --vault-mount")
 	}
-	u.Path = strings.Join([]string{strings.TrimRight(u.Path, "/"), "v1", strings.Trim(c.Mount, "/"), "decrypt/"}, "/")
+	u.Path = strings.Join([]string{strings.TrimRight(u.Path, "/"), "v1", strings.Trim(c.Mount, "/"), ""}, "/")
 	return u, nil
 }
 

@@ -43,27 +43,46 @@ func AppendCiphertext(dst, object []byte, version int) []byte {
 // ParseCiphertext returns the object in text, in the capacity of buf if it fits. Apart from
 // final line endings, an object has exactly one text.
 func ParseCiphertext(buf, text []byte) ([]byte, error) {
-	rest, prefixed := bytes.CutPrefix(bytes.TrimRight(text, "\r\n"), []byte(prefix))
-	digits, encoded, separated := bytes.Cut(rest, []byte(":"))
-	if !prefixed || !separated {
-		return nil, errCiphertext
+	object, version, err := parseText(buf, text)
+	if err != nil {
+		return nil, err
 	}
-	version, err := strconv.ParseUint(string(digits), 10, 31)
-	if err != nil || digits[0] == '0' {
-		return nil, errCiphertext
-	}
-	object, err := strictBase64.AppendDecode(buf[:0], encoded)
-	if err != nil || strictBase64.EncodedLen(len(object)) != len(encoded) { // the decoder skips line endings
-		return nil, errCiphertext
-	}
-	if err := checkObject(object, int(version)); err != nil {
+	if err := checkObject(object, version); err != nil {
 		return nil, err
 	}
 	return object, nil
 }
 
+// ParseVaultCiphertext returns the parts of a text for which ParseCiphertext returns
+// ErrVaultCiphertext. AppendCiphertext joins them again.
+func ParseVaultCiphertext(text []byte) (payload []byte, version int, ok bool) {
+	payload, version, err := parseText(nil, text)
+	return payload, version, err == nil && isVaults(payload)
+}
+
+func parseText(buf, text []byte) ([]byte, int, error) {
+	rest, prefixed := bytes.CutPrefix(bytes.TrimRight(text, "\r\n"), []byte(prefix))
+	digits, encoded, separated := bytes.Cut(rest, []byte(":"))
+	if !prefixed || !separated {
+		return nil, 0, errCiphertext
+	}
+	version, err := strconv.ParseUint(string(digits), 10, 31)
+	if err != nil || digits[0] == '0' {
+		return nil, 0, errCiphertext
+	}
+	object, err := strictBase64.AppendDecode(buf[:0], encoded)
+	if err != nil || strictBase64.EncodedLen(len(object)) != len(encoded) { // the decoder skips line endings
+		return nil, 0, errCiphertext
+	}
+	return object, int(version), nil
+}
+
+func isVaults(payload []byte) bool {
+	return len(payload) >= minVaultPayload && !bytes.HasPrefix(payload, []byte(protocol.Magic))
+}
+
 func checkObject(object []byte, version int) error {
-	if len(object) >= minVaultPayload && !bytes.HasPrefix(object, []byte(protocol.Magic)) {
+	if isVaults(object) {
 		return ErrVaultCiphertext
 	}
 	var h protocol.Header

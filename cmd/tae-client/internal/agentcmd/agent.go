@@ -60,7 +60,9 @@ Unix socket (mode 0600), and the members of --socket-group. On loopback, callers
 present the token in --token-file, which is generated if it does not exist.
 
 With --vault-token-file, ciphertexts that Vault made are decrypted by the Vault at
-VAULT_ADDR, and rewrap converts them. See docs/migration.md.
+VAULT_ADDR, and rewrap converts them. Add --vault-encrypts while other replicas of the
+application still call Vault. VAULT_NAMESPACE, VAULT_CACERT, VAULT_TLS_SERVER_NAME,
+VAULT_CLIENT_CERT and VAULT_CLIENT_KEY work as for vault. See docs/migration.md.
 
 SIGHUP reloads the tokens, the TLS certificates, and the client's configuration and key.`,
 		Example: `  tae-client agent --socket /run/app/transit.sock --serve orders
@@ -80,7 +82,8 @@ SIGHUP reloads the tokens, the TLS certificates, and the client's configuration 
 			if f.group != "" && f.socket == "" {
 				return exit.With(exit.Usage, errors.New("--socket-group needs --socket"))
 			}
-			if f.vault.TokenFile == "" && slices.ContainsFunc([]string{"vault-token-file", "vault-key-name", "vault-mount", "allow-http"}, c.Flags().Changed) {
+			needsVault := slices.ContainsFunc([]string{"vault-token-file", "vault-key-name", "vault-mount", "allow-http"}, c.Flags().Changed)
+			if f.vault.TokenFile == "" && (needsVault || f.cfg.VaultEncrypts) {
 				return exit.With(exit.Usage, errors.New("to pass ciphertexts to Vault, give --vault-token-file FILE"))
 			}
 			// Otherwise the right to decrypt under any keyset would open that key's values.
@@ -100,7 +103,8 @@ SIGHUP reloads the tokens, the TLS certificates, and the client's configuration 
 	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
 	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
-	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`")
+	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`, which its group may read")
+	fl.BoolVar(&f.cfg.VaultEncrypts, "vault-encrypts", false, "first phase of a migration: encrypt, rewrap and datakey return Vault's ciphertexts")
 	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key in Vault (default: that of the keyset)")
 	fl.StringVar(&f.vault.Mount, "vault-mount", "", "mount `PATH` of the transit engine in Vault (default: that of --mount)")
 	fl.BoolVar(&f.vault.AllowHTTP, "allow-http", false, "accept a VAULT_ADDR without TLS beyond loopback")
