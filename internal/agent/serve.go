@@ -67,6 +67,11 @@ func (a *Agent) Serve(ctx context.Context, listeners ...Listener) error {
 		go func() { failed <- servers[i].Serve(accepting) }()
 		a.log.Info("serving", "network", l.Addr().Network(), "mount", a.cfg.Mount, "tls", l.TLS != nil)
 	}
+	probing, stopProbing := context.WithCancel(ctx)
+	var probe sync.WaitGroup
+	defer probe.Wait()
+	defer stopProbing()
+	probe.Go(func() { a.probeVault(probing) })
 	var err error
 	select {
 	case <-ctx.Done():

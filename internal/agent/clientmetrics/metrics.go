@@ -51,9 +51,9 @@ func New(live *liveclient.Holder, scope Scope, ops ...string) *Metrics {
 			Help:    "Request latency, including the wait for a turn and for the nodes.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 17)}, []string{"op"}), // 250 us to 16 s
 		vault: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_client_vault_values_total",
-			Help: "Ciphertexts passed to Vault, by keyset and result."}, []string{"keyset", "result"}),
+			Help: "Values passed to Vault, by keyset and result: ok, invalid if Vault rejected the value, or failed."}, []string{"keyset", "result"}),
 		vaultUse: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tae_client_vault_last_use_timestamp_seconds",
-			Help: "When a ciphertext was last passed to Vault. Absent if none was since the start."}, []string{"keyset"}),
+			Help: "When a value was last passed to Vault. Absent if none was since the start."}, []string{"keyset"}),
 	}
 	for _, op := range ops { // a series that first appears with the value 1 shows no increase
 		m.seconds.WithLabelValues(op)
@@ -74,7 +74,16 @@ func (m *Metrics) Note(op string, result Result, begun time.Time) {
 	}
 }
 
-// NoteVault counts a ciphertext that was passed to Vault. The keyset must exist.
+// ExpectVault exports a keyset's counts as 0, so that the first failure shows as an increase.
+func (m *Metrics) ExpectVault(keyset string) {
+	if m != nil {
+		for _, result := range []Result{OK, Invalid, Failed} {
+			m.vault.WithLabelValues(keyset, string(result))
+		}
+	}
+}
+
+// NoteVault counts a value that was passed to Vault. The keyset must exist.
 func (m *Metrics) NoteVault(keyset string, result Result) {
 	if m != nil {
 		m.vault.WithLabelValues(keyset, string(result)).Inc()

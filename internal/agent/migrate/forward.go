@@ -51,3 +51,9 @@ func (f *Forwarder) Apply(ctx context.Context, op Operation, keyset string, item
 	results, _ := f.vault.apply(ctx, op, f.key(keyset), items) // the error is also in the results
 	return results
 }
+
+// Probe is Vault.Probe for the key that a keyset replaces. If encrypts is set, it also warns
+// if the token may not encrypt.
+func (f *Forwarder) Probe(ctx context.Context, keyset string, encrypts bool) (warnings []error, err error) {
+	return f.vault.probe(ctx, f.key(keyset), encrypts)
+}

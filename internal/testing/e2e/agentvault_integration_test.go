@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -61,7 +62,7 @@ func TestIntegrationSeaweedLeavesVault(t *testing.T) {
 		orFatal(t, err)
 		_, rest, _ := strings.Cut(string(page), `tae_client_vault_values_total{keyset="default",result="ok"} `)
 		count, _, _ := strings.Cut(rest, "\n")
-		return count
+		return cmp.Or(count, "0") // the series appears soon after the start
 	}
 
 	old, recent := []string{"old1", "old2", "old3", "old4", "old5"}, []string{"new1", "new2"}
@@ -72,7 +73,7 @@ func TestIntegrationSeaweedLeavesVault(t *testing.T) {
 	for _, key := range recent {
 		s3.Put(t, key, content(key), options)
 	}
-	if read(recent...); uses() != "" {
+	if read(recent...); uses() != "0" {
 		t.Errorf("new objects went to Vault %s times", uses())
 	}
 	if read(old...); uses() != "5" {

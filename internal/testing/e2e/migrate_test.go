@@ -26,6 +26,7 @@ func TestIntegrationMigrateTransit(t *testing.T) {
 	m := transitMigration{vault: vaulttest.Start(t), config: cluster.ClientConfig()}
 	m.agent, _ = startLoopbackAgent(t, m.config)
 	t.Run("lines", m.lines)
+	t.Run("probe", m.probe)
 	t.Run("PgBouncer", func(t *testing.T) {
 		server := sqltest.StartPostgres(t)
 		m.column(t, server.StartPgBouncer(t, server.URL), "ALTER card TYPE text")
@@ -79,6 +80,49 @@ func (m transitMigration) lines(t *testing.T) {
 			t.Errorf("line %d: %.20q", i+1, got)
 		}
 	}
+}
+
+// The input is already converted, so only the probe contacts Vault, and every run succeeds.
+func (m transitMigration) probe(t *testing.T) {
+	m.vault.Post(t, "transit/keys/lookup", `{"derived":true,"convergent_encryption":true}`)
+	m.vault.Post(t, "transit/keys/rsa", `{"type":"rsa-2048"}`)
+	narrow := vaultTokenFor(t, m.vault, "transit/decrypt/default")
+	line := fmt.Sprintf(`{"ciphertext":%q}`, m.agent.Post(t, "transit/encrypt/default", `{"plaintext":""}`).Ciphertext)
+	for _, c := range []struct {
+		vault               vaulttest.Server
+		mount, key, warning string
+	}{
+		{m.vault, "transit", "default", ""},
+		{m.vault, "transit", "derived", ""},
+		{m.vault, "transit", "rsa", ""},
+		{narrow, "transit", "default", ""},
+		{m.vault, "transit", "lookup", "convergent"},
+		{m.vault, "transit", "absent", "key not found"},
+		{m.vault, "elsewhere", "default", "--vault-mount"},
+		{narrow, "elsewhere", "default", "--vault-mount"},
+		{vaulttest.Server{URL: m.vault.URL, Token: "expired"}, "transit", "default", "the token must be valid"},
+	} {
+		cmd := exec.Command(filepath.Join(bin, "tae-client"), "migrate", "transit", "--config", m.config, "--dry-run",
+			"--vault-mount", c.mount, "--vault-key-name", c.key)
+		cmd.Env = c.vault.Env(t)
+		cmd.Stdin = strings.NewReader(line)
+		out, err := cmd.CombinedOutput()
+		warned := strings.Contains(string(out), "warning: ")
+		if err != nil || warned != (c.warning != "") || !strings.Contains(string(out), c.warning) {
+			t.Errorf("%s/%s: got %v and %q, want success and the warning %q", c.mount, c.key, err, out, c.warning)
+		}
+	}
+}
+
+// vaultTokenFor returns the server with a token that may update these paths and do nothing else.
+func vaultTokenFor(t *testing.T, vault vaulttest.Server, paths ...string) vaulttest.Server {
+	var policy string
+	for _, path := range paths {
+		policy += fmt.Sprintf("path %q { capabilities = [\"update\"] }\n", path)
+	}
+	vault.Post(t, "sys/policies/acl/narrow", fmt.Sprintf(`{"policy":%q}`, policy))
+	vault.Post(t, "auth/token/create", `{"id":"narrow","policies":["narrow"],"no_default_policy":true}`)
+	return vaulttest.Server{URL: vault.URL, Token: "narrow"}
 }
 
 func (m transitMigration) column(t *testing.T, url, widen string) {

@@ -119,12 +119,24 @@ func (f *migrateFlags) run(c *cobra.Command, g *app.Global, args []string) (err 
 	if err != nil {
 		return err
 	}
+	f.probe(c)
 	if f.sql.Given() {
 		err = f.column(c, m)
 	} else {
 		err = f.lines(c, g, m, args)
 	}
 	return f.report(c, m.Summary, err)
+}
+
+// probe only warns: a run whose values are all converted succeeds without Vault.
+func (f *migrateFlags) probe(c *cobra.Command) {
+	warnings, err := f.cfg.From.Probe(c.Context())
+	if err != nil && c.Context().Err() == nil {
+		cli.Warnf(c.ErrOrStderr(), "values that need Vault will fail: %v", err)
+	}
+	for _, warning := range warnings {
+		cli.Warnf(c.ErrOrStderr(), "%v", warning)
+	}
 }
 
 func (f *migrateFlags) column(c *cobra.Command, m *migrate.Migration) error {
