@@ -1,7 +1,7 @@
 # The common habits. .ci/run is everything that must hold before a change lands.
 export CGO_ENABLED = 0
 
-.PHONY: release reproduce build test test-long test-integration compat fuzz model short interop ci demo bench bench-peers man completions timing
+.PHONY: release reproduce build test test-long test-integration compat fuzz model short interop ci demo bench bench-peers docs man completions timing
 
 build:
 	go build -o bin/ ./cmd/...
@@ -50,6 +50,10 @@ bench: build
 # ARGS=-release compares with the latest release alone.
 bench-peers:
 	. .ci/env && go run ./internal/bench/peers $(ARGS)
+
+# The tables of docs/reference, from the code. The programs share pages, so they take turns.
+docs:
+	go test -p 1 ./cmd/tae-node ./cmd/tae-client ./cmd/tae-kms -run TestReferencePages -update
 
 man: build
 	bin/tae-client man bin/man

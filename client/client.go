@@ -78,7 +78,7 @@ type Option func(*options)
 func WithConfigFile(file string) Option { return func(o *options) { o.file = file } }
 
 // WithEnvironment lets environment variables TAE_CLIENT_... take precedence over the file
-// of WithConfigFile, as in the commands (docs/reference.md). Open then refuses variables
+// of WithConfigFile, as in the commands (docs/reference/settings.md). Open then refuses variables
 // that begin with TAE_ and are not known.
 func WithEnvironment() Option { return func(o *options) { o.environ = os.Environ() } }
 

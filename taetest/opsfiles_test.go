@@ -59,7 +59,7 @@ func TestAlertsAndDashboardUseMetricsThatExist(t *testing.T) {
 	if len(missingMetrics("sum(tae_quorum_margins)", names)) != 1 {
 		t.Fatal("a misspelt metric is not found")
 	}
-	for _, file := range []string{"../configs/prometheus/alerts.yaml", "../configs/grafana/tae.json", "../docs/operations.md"} {
+	for _, file := range []string{"../configs/prometheus/alerts.yaml", "../configs/grafana/tae.json"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -70,10 +70,15 @@ func TestAlertsAndDashboardUseMetricsThatExist(t *testing.T) {
 		for _, name := range missingMetrics(string(b), names) {
 			t.Errorf("%s: no node has a metric %s", file, name)
 		}
-		for _, name := range names {
-			if base := histogramPart.ReplaceAllString(name, ""); strings.HasSuffix(file, ".md") && metricName.MatchString(name) && !strings.Contains(string(b), "`"+base+"`") {
-				t.Errorf("%s: %s is not there", file, base)
-			}
+	}
+	page, err := os.ReadFile("../docs/reference/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		base := histogramPart.ReplaceAllString(name, "")
+		if metricName.MatchString(name) && !strings.Contains(string(page), "`"+base+"`") {
+			t.Errorf("docs/reference/metrics.md lacks %s; run `make docs`", base)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/cmd/tae-client/internal/rotatecmd"
 	"github.com/tae/tae/cmd/tae-client/internal/volumecmd"
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
 )
 
@@ -33,10 +34,7 @@ func root() *cobra.Command {
 		Long: `Encrypt and decrypt through a quorum of nodes. No node sees a plaintext, and no
 node alone can decrypt.
 
-Exit codes: 0 success, 1 other error, 2 usage, 3 I/O error or malformed object,
-4 configuration, 10 no quorum, 11 denied, 12 authentication failed, 13 unknown or closed
-keyset or epoch, 14 nodes busy, 15 unsupported version, 16 invalid responses from nodes,
-20 some items failed, 130 interrupted.`,
+` + exit.Help(),
 	}
 	f := c.PersistentFlags()
 	f.StringVar(&g.Config, "config", "", "path of client.yaml (default: $TAE_CONFIG)")

@@ -16,10 +16,12 @@ import (
 	"github.com/tae/tae/internal/cli/liveclient"
 )
 
-func main() {
-	root := &cobra.Command{Use: "tae-kms", Short: "Kubernetes KMS v2 plugin backed by a quorum of nodes"}
-	root.AddCommand(runCommand(), cli.VersionCommand(), cli.ManCommand())
-	cli.Main(root, 0)
+func main() { cli.Main(root(), 0) }
+
+func root() *cobra.Command {
+	c := &cobra.Command{Use: "tae-kms", Short: "Kubernetes KMS v2 plugin backed by a quorum of nodes"}
+	c.AddCommand(runCommand(), cli.VersionCommand(), cli.ManCommand())
+	return c
 }
 
 func runCommand() *cobra.Command {

@@ -22,9 +22,7 @@ func root() *cobra.Command {
 Every command works on a node's directory (--dir). A running node is administered
 over a Unix socket in that directory, never over the network.
 
-Exit codes: 0 success, 1 other error, 2 usage, 3 I/O error, 4 configuration or passphrase,
-10 members unavailable, 11 denied by the tested policy, 12 verification failed,
-13 unknown keyset, 20 partial success, 130 interrupted.`,
+` + exit.Help(),
 	}
 	cli.QuietFlag(c)
 	cli.AddSection(c, "Setup", initCommand(), descriptorCommand(), clusterCommand(), configCommand())

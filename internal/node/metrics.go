@@ -12,7 +12,7 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// Metrics of requests (docs/operations.md lists all metrics). Every label has a fixed set
+// Metrics of requests (docs/reference/metrics.md lists all metrics). Every label has a fixed set
 // of values: operations and results are listed here, and keysets are those for which this
 // node has made keys. Clients cannot choose a label, so they cannot fill the memory of
 // the node or of the monitoring system. Clients' names do not occur in metrics.

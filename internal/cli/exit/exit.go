@@ -16,22 +16,22 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// The exit codes.
+// The exit codes, which Table explains.
 const (
 	OK             = 0
 	Generic        = 1
 	Usage          = 2
-	Input          = 3   // input or output failed, or the input is not a well-formed object
-	Config         = 4   // configuration, key file, passphrase
-	Quorum         = 10  // too few nodes answered
-	Denied         = 11  // by so many nodes that no quorum is left
-	Authentication = 12  // well formed, but does not verify
-	Epoch          = 13  // epoch or keyset closed, destroyed or unknown
-	Throttled      = 14  // the nodes ask to come back later
-	Version        = 15  // an object or a peer of another version, or a keyset that does not offer this
-	Dispute        = 16  // nodes gave wrong values
-	Partial        = 20  // some items of a batch failed
-	Interrupted    = 130 // by a signal
+	Input          = 3
+	Config         = 4
+	Quorum         = 10
+	Denied         = 11
+	Authentication = 12
+	Epoch          = 13
+	Throttled      = 14
+	Version        = 15
+	Dispute        = 16
+	Partial        = 20
+	Interrupted    = 130
 )
 
 // An Error carries an exit code of its own.

@@ -10,9 +10,13 @@ import (
 
 // Backup configures the backup directory (docs/spec/backups.md).
 type Backup struct {
-	Dir        string   `yaml:"dir,omitempty"`
-	Recipients []string `yaml:"recipients,omitempty"` // hybrid post-quantum age recipients
-	Keep       Duration `yaml:"keep,omitempty"`       // how long an erased epoch is archived; 0: forever
+	// The backup directory, in which the node keeps an encrypted copy of its keys and archives destroyed
+	// epochs. Without it, this node has nothing to recall.
+	Dir string `yaml:"dir,omitempty"`
+	// One to eight public backup keys, as `tae-node backup keygen` prints them.
+	Recipients []string `yaml:"recipients,omitempty"`
+	// How long a destroyed epoch stays archived before it is purged, such as `400d`.
+	Keep Duration `yaml:"keep,omitempty"`
 }
 
 const maxRecipients = 8

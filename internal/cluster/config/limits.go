@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The limits of the inputs, which docs/reference.md lists.
+// The limits of the inputs, which docs/reference/inputs.md lists.
 const (
 	maxYAML          = 8 << 20 // bytes of a file
 	maxIndicators    = 500_000 // see checkIndicators

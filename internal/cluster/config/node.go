@@ -21,40 +21,46 @@ import (
 	"github.com/tae/tae/internal/secret"
 )
 
-// A Node is the content of node.yaml. Paths are relative to the file.
+// A Node is the content of node.yaml. Paths are relative to the file. The comments of its
+// fields, and of Client's, are for users: `make docs` copies them to docs/reference/settings.md.
 type Node struct {
-	Version    int        `yaml:"version"`
-	Name       string     `yaml:"name"`
-	Cluster    string     `yaml:"cluster"`               // path of cluster.yaml
-	Policy     string     `yaml:"policy"`                // path of policy.yaml
-	Listen     []string   `yaml:"listen,flow,omitempty"` // multiaddrs; default: the addresses in the cluster file, or all addresses of the machine if that has a host name
-	Passphrase Passphrase `yaml:"passphrase,flow"`       // where the passphrase of the stored keys comes from
-	AutoAccept bool       `yaml:"auto_accept"`           // accept every valid proposal of a member
-	// MinEpochAge is the age that an epoch must have before this node, with AutoAccept,
-	// helps to make the next one or destroys it when it is retired. The default is 24h.
+	Version int `yaml:"version"`
+	// The node's name in cluster.yaml. Required.
+	Name string `yaml:"name"`
+	// The path of cluster.yaml. Required.
+	Cluster string `yaml:"cluster"`
+	// The path of policy.yaml. Required.
+	Policy string `yaml:"policy"`
+	// The addresses on which the node listens. Default: its addresses in cluster.yaml; all interfaces for
+	// a host name.
+	Listen     []string   `yaml:"listen,flow,omitempty"`
+	Passphrase Passphrase `yaml:"passphrase,flow"`
+	// Approves valid proposals of other members without the operator. A new era always needs the operator.
+	AutoAccept bool `yaml:"auto_accept"`
+	// The age that an epoch must have before auto_accept approves the next one or its destruction. Set it
+	// just below your rotation interval.
 	MinEpochAge *Duration `yaml:"min_epoch_age,omitempty"`
 	Rotation    Rotation  `yaml:"rotation,flow,omitempty"`
 	Destroy     Destroy   `yaml:"destroy,flow,omitempty"`
 	Backup      Backup    `yaml:"backup,omitempty"`
-	// With WatchConfig the node loads a changed policy or cluster file by itself, within 10 s,
-	// once both are stable and valid. Otherwise it does so at SIGHUP.
+	// Loads a changed policy or cluster file within 10 s, once both are stable and valid. Otherwise the
+	// node does so at SIGHUP.
 	WatchConfig bool `yaml:"watch_config,omitempty"`
-	// With StrictStart the node serves nothing after a start until enough other members
-	// have confirmed that its stored certificates and destroyed epochs are the newest
-	// (docs/spec.md section 11.3).
+	// After every start, serves nothing until enough members have confirmed that this node's state is
+	// current. Use it on machines that may be restored from snapshots.
 	StrictStart bool `yaml:"strict_start,omitempty"`
-	QUIC        bool `yaml:"quic,omitempty"` // also use /udp/.../quic-v1 addresses
-	// RequirePostQuantum refuses connections whose key exchange is not X25519MLKEM768.
+	// Also uses `/udp/.../quic-v1` addresses.
+	QUIC bool `yaml:"quic,omitempty"`
+	// Refuses nodes and clients whose key exchange is not X25519MLKEM768.
 	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
-	// InsecureThresholdOne allows keysets with t = 1, in which each node alone can
-	// decrypt.
+	// Allows keysets with t = 1, which any single node can decrypt.
 	InsecureThresholdOne bool       `yaml:"insecure_threshold_one,omitempty"`
 	Limits               NodeLimits `yaml:"limits,flow,omitempty"`
 	Audit                Audit      `yaml:"audit,flow,omitempty"`
-	// Ops is the address, host:port, of the port for operations. By default there is
-	// none.
-	Ops      string `yaml:"ops,omitempty"`
-	LogLevel string `yaml:"log_level,omitempty"` // debug, info, warn or error; default info
+	// The address for metrics and health checks, such as `127.0.0.1:9770`.
+	Ops string `yaml:"ops,omitempty"`
+	// One of `debug`, `info`, `warn` and `error`.
+	LogLevel string `yaml:"log_level,omitempty"`
 
 	from origins
 }
@@ -73,12 +79,19 @@ func (n *Node) EpochAge() time.Duration {
 
 // Rotation is the schedule on which a node proposes epochs.
 type Rotation struct {
-	Period  Duration `yaml:"period,omitempty"`       // age of the active epoch; 0: no schedule
-	Keysets []string `yaml:"keysets,flow,omitempty"` // names, or patterns such as tenant-*; default: all
-	// With DestroyAfter the node schedules destructions by itself, on the word of all Reporters.
+	// The node proposes a new epoch when the active one is this old, such as `90d`. It must be at least
+	// min_epoch_age.
+	Period Duration `yaml:"period,omitempty"`
+	// The keysets to which the rotation settings apply, as names or patterns such as `tenant-*`.
+	Keysets []string `yaml:"keysets,flow,omitempty"`
+	// Turns on unattended mode, in which the node schedules the destruction of retired epochs with this
+	// wait. It must be at least destroy.min_wait.
 	DestroyAfter Duration `yaml:"destroy_after,omitempty"`
-	Reporters    []string `yaml:"reporters,flow,omitempty"`
-	// CloseAfter is how long it leaves an epoch open after its retirement and its last read.
+	// The clients whose clean reports unattended mode needs, from every one of them. Required with
+	// destroy_after.
+	Reporters []string `yaml:"reporters,flow,omitempty"`
+	// How long unattended mode leaves an epoch open after its retirement and its last read. Default: a
+	// day, or half of destroy_after if that is less.
 	CloseAfter *Duration `yaml:"close_after,omitempty"`
 }
 
@@ -97,6 +110,8 @@ func (r Rotation) OpenFor() time.Duration {
 
 // Destroy guards the erasure of keys.
 type Destroy struct {
+	// The shortest wait before a destruction, unless the operator passes `--now`. It also binds
+	// auto_accept.
 	MinWait Duration `yaml:"min_wait,omitempty"`
 }
 
@@ -128,30 +143,40 @@ func (r Rotation) check(minEpochAge, minWait time.Duration) error {
 
 // Audit says whether and where the node keeps its audit record.
 type Audit struct {
-	Off      bool   `yaml:"off,omitempty"`
-	Dir      string `yaml:"dir,omitempty"`       // default: audit, beside node.yaml
-	MaxBytes int64  `yaml:"max_bytes,omitempty"` // of one file; default 64 MiB
-	// RetainAge and RetainBytes bound the age and the total size of the files that are
-	// kept. 0 keeps all.
-	RetainAge   Duration `yaml:"retain_age,omitempty"`
-	RetainBytes int64    `yaml:"retain_bytes,omitempty"`
-	// EncryptWithout allows encryption when the record cannot be written. Decryption and
-	// rotation are never allowed then.
+	// Turns the audit log off.
+	Off bool `yaml:"off,omitempty"`
+	// The directory of the audit log. Default: `audit`, beside node.yaml.
+	Dir string `yaml:"dir,omitempty"`
+	// The size at which the node starts a new audit file.
+	MaxBytes int64 `yaml:"max_bytes,omitempty"`
+	// Audit files older than this are deleted. With 0, all are kept.
+	RetainAge Duration `yaml:"retain_age,omitempty"`
+	// The oldest audit files are deleted when all together exceed this size, and each file is limited to a
+	// quarter of it. With 0, all are kept.
+	RetainBytes int64 `yaml:"retain_bytes,omitempty"`
+	// Keeps encrypting while the audit log cannot be written. Decryption and rotation always stop.
 	EncryptWithout bool `yaml:"encrypt_without,omitempty"`
 }
 
 // NodeLimits bound the connections and requests that a node serves at the same time.
 type NodeLimits struct {
-	Connections int `yaml:"connections,omitempty"` // of one peer, such as of processes that share a client's key; default 64
-	InFlight    int `yaml:"in_flight,omitempty"`   // requests of one peer; default 128
-	Workers     int `yaml:"workers,omitempty"`     // requests of all peers that run; default 8 per processor
+	// Connections of one peer. Each process that uses a client key opens one.
+	Connections int `yaml:"connections,omitempty"`
+	// Concurrent requests of one peer.
+	InFlight int `yaml:"in_flight,omitempty"`
+	// Requests that the node processes at once, for all peers together. Default: 8 for each CPU.
+	Workers int `yaml:"workers,omitempty"`
 }
 
 // A Passphrase says where to read the passphrase. Exactly one field is set.
 type Passphrase struct {
-	File       string `yaml:"file,omitempty"`       // a file readable by the node only
-	FDEnv      string `yaml:"fd_env,omitempty"`     // an environment variable with the number of a file descriptor
-	Credential string `yaml:"credential,omitempty"` // a systemd credential's name
+	// A private file that holds the passphrase of the stored keys.
+	File string `yaml:"file,omitempty"`
+	// An environment variable that holds the number of a file descriptor, from which the passphrase is
+	// read.
+	FDEnv string `yaml:"fd_env,omitempty"`
+	// The name of a systemd credential that holds the passphrase.
+	Credential string `yaml:"credential,omitempty"`
 }
 
 // LoadNode reads and checks node.yaml. The TAE_NODE_ variables in environ, which is as
@@ -289,21 +314,26 @@ func (p Passphrase) Hint() string {
 
 // A Client is the content of client.yaml. Paths are relative to the file.
 type Client struct {
-	Version int      `yaml:"version"`
-	Cluster string   `yaml:"cluster"`  // path of cluster.yaml
-	KeyFile string   `yaml:"key_file"` // as `tae-client keygen` writes it
-	Timeout Duration `yaml:"timeout"`  // of one operation; default 30s
-	QUIC    bool     `yaml:"quic"`
-	// RequirePostQuantum refuses connections whose key exchange is not X25519MLKEM768.
+	Version int `yaml:"version"`
+	// The path of cluster.yaml. Required.
+	Cluster string `yaml:"cluster"`
+	// The path of the private key that `tae-client init` or `keygen` wrote. Required.
+	KeyFile string `yaml:"key_file"`
+	// The time limit for one operation.
+	Timeout Duration `yaml:"timeout"`
+	// Also uses `/udp/.../quic-v1` addresses.
+	QUIC bool `yaml:"quic"`
+	// Refuses nodes whose key exchange is not X25519MLKEM768.
 	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
-	// MinThreshold is the lowest threshold of a keyset that the client accepts if some
-	// nodes of the cluster are not members. The default is more than half of the cluster.
+	// The lowest threshold that the client accepts for a keyset that spans only part of the cluster. That
+	// many nodes could give a new client a forged keyset, so set it to t if t is higher. It overrides the
+	// thresholds in client.yaml.keysets. Default: that of the node list, or a majority.
 	MinThreshold int `yaml:"min_threshold,omitempty"`
-	// Follow lets the client learn a changed node list from the nodes. The default is true.
+	// Learns changes of the node list from the nodes, and stores it in client.yaml.nodes.
 	Follow *bool `yaml:"follow,omitempty"`
-	// Keyset is the keyset that commands use without --keyset.
+	// The keyset of commands without `--keyset`.
 	Keyset string `yaml:"keyset,omitempty"`
-	// EncryptionChecks is a level of client.Checks. The default is auto.
+	// How encryptions under tae1 are checked: `auto`, `spot`, `full`, `warn` or `none`.
 	EncryptionChecks string `yaml:"encryption_checks,omitempty"`
 
 	from origins
