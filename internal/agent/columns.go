@@ -18,7 +18,7 @@ import (
 	"github.com/tae/tae/internal/base/textfile"
 )
 
-// A columnRequest is the body of the routes for encrypted columns; see docs/columns.md.
+// A columnRequest is the body of the routes for encrypted columns; see docs/reference/http-api.md.
 type columnRequest struct {
 	Table          string            `json:"table"`
 	Column         string            `json:"column"`

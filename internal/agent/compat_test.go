@@ -23,7 +23,7 @@ type exchange struct {
 	Body    json.RawMessage
 	Status  int               // Vault's
 	Expect  map[string]string // JSON values by path; "*" is any
-	// AgentStatus and Omits are the intended differences, and Documented is how docs/agent.md
+	// AgentStatus and Omits are the intended differences, and Documented is how docs/reference/http-api.md
 	// introduces their reason.
 	AgentStatus int
 	Omits       string // a regular expression for paths
@@ -123,13 +123,13 @@ func startLikeVault(t *testing.T) vaulttest.Server {
 func TestAnswersAsVault(t *testing.T) { play(t, startLikeVault(t), "default", agentStatus) }
 
 func TestDifferencesAreDocumented(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/agent.md")
+	guide, err := os.ReadFile("../../docs/reference/http-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range readExchanges(t) {
 		if (e.AgentStatus != 0 || e.Omits != "") && !bytes.Contains(guide, []byte("\n| "+e.Documented+" |")) {
-			t.Errorf("%s: docs/agent.md has no row %q", e.Name, e.Documented)
+			t.Errorf("%s: docs/reference/http-api.md has no row %q", e.Name, e.Documented)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/tae/tae/taetest"
 )
 
-// The guide says how wide a column must be: ciphertexts are longer than transit's.
-func TestLengthsInGuide(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/agent.md")
+// The reference says how wide a column must be: ciphertexts are longer than transit's.
+func TestLengthsInReference(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/reference/http-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestLengthsInGuide(t *testing.T) {
 		data, _ := v["data"].(map[string]any)
 		text, _ := data["ciphertext"].(string)
 		if row := fmt.Sprintf(c.row, len(text)); text == "" || !strings.Contains(string(guide), row) {
-			t.Errorf("not in the guide: %s", row)
+			t.Errorf("not in the reference: %s", row)
 		}
 	}
 }
