@@ -61,6 +61,17 @@ groups:
         annotations:
           summary: More than 5% of the requests to {{ $labels.instance }} fail
           remedy: Its log and the label result tell an outage from a missing right or an overload.
+      - alert: TaeClientVaultFailing
+        # Late in a migration, Vault's values are too few for TaeClientErrors. So one failure counts, unless later values show a recovery.
+        expr: >-
+          increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
+          unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
+          > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m])
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: "Values of keyset {{ $labels.keyset }} that need Vault fail at {{ $labels.instance }}"
+          remedy: The agent's log has the reason. Check that Vault is reachable and unsealed, and that the token in --vault-token-file is valid.
       - alert: TaeClientSlow
         expr: histogram_quantile(0.99, sum without (op) (rate(tae_client_request_seconds_bucket[5m]))) > 1
         for: 5m

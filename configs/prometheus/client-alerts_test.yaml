@@ -160,3 +160,52 @@ tests:
         eval_time: 1h
         exp_samples:
           - {labels: '{alertname="TaeClientNodesDisagree",severity="page"}', value: 1}
+  - name: the token for Vault expires
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="ok"}', values: 0+100x30 3000x29}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="failed"}', values: 0x30 100+100x29}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientVaultFailing",severity="warn"}', value: 1}
+  - name: a rare value of Vault's fails, while another keyset works
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="ok"}', values: 0x60}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="failed"}', values: 0x47 1x12}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="other",result="ok"}', values: 0+100x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientVaultFailing",severity="warn"}', value: 1}
+  - name: Vault restarts under load
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="ok"}', values: 0+100x30 3000 3000+100x28}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="failed"}', values: 0x30 100 200x28}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[1h]) # at no time
+        eval_time: 1h
+        exp_samples: []
+  - name: a rare value of Vault's succeeds at the next attempt
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="ok"}', values: 0x31 1x28}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="failed"}', values: 0x30 1x29}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[1h]) # at no time
+        eval_time: 1h
+        exp_samples: []
+  - name: Vault rejects what callers send
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="ok"}', values: 0x60}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="invalid"}', values: 0+100x60}
+      - {series: 'tae_client_vault_values_total{job="tae-client",instance="a",keyset="k",result="failed"}', values: 0x60}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[1h]) # at no time
+        eval_time: 1h
+        exp_samples: []
