@@ -46,7 +46,7 @@ func printCluster(c *cobra.Command, cluster *config.Cluster) error {
 	for _, warning := range cluster.Warnings() {
 		printWarning(c, warning)
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "cluster %s, %d members, cluster hash %x\n", cluster.Name, len(cluster.Members), cluster.Hash())
+	_, err := fmt.Fprint(c.OutOrStdout(), cli.ClusterHashes(cluster))
 	return err
 }
 

@@ -191,6 +191,14 @@ func (a *Access) Revoke(client string, grants []Grant) error {
 	if err := a.CheckClient(client); err != nil {
 		return err
 	}
+	if unmatched := a.RevokeHeld(client, grants); len(unmatched) > 0 {
+		return usageError("client %s has no such right under keyset %s, and nothing was changed; see `tae-node client list`", client, unmatched[0].Keyset)
+	}
+	return nil
+}
+
+// RevokeHeld is Revoke, but returns the grants that match nothing instead of failing.
+func (a *Access) RevokeHeld(client string, grants []Grant) (unmatched []Grant) {
 	own := entries(a.Policy.Clients[client])
 	before := maps.Clone(own)
 	if len(grants) == 0 {
@@ -199,7 +207,7 @@ func (a *Access) Revoke(client string, grants []Grant) error {
 	objects := a.revokeObjects(client, grants)
 	for i, g := range grants {
 		if !own.revoke(g) && !objects[i] {
-			return usageError("client %s has no such right under keyset %s, and nothing was changed; see `tae-node client list`", client, g.Keyset)
+			unmatched = append(unmatched, g)
 		}
 	}
 	// An emptied entry is needed only to override the wildcard. One that was empty before is
@@ -207,7 +215,7 @@ func (a *Access) Revoke(client string, grants []Grant) error {
 	maps.DeleteFunc(own, func(keyset string, r config.PolicyRights) bool {
 		return len(before[keyset].List()) > 0 && len(r.List()) == 0 && r.Limits == nil && !own.grantsAbove(keyset)
 	})
-	return nil
+	return unmatched
 }
 
 func (e entries) revoke(g Grant) (matched bool) {
@@ -244,6 +252,8 @@ type ClientInfo struct {
 	Keysets map[string][]RightInfo `json:"keysets"`
 	Objects []config.ObjectGrant   `json:"objects,omitempty"` // without expired ones
 	config.ClientKeys
+	// Fingerprints has the fingerprint of each of the client's keys.
+	Fingerprints map[config.PublicKey]string `json:"fingerprints"`
 }
 
 // An ObjectGrant describes a grant for one object.
@@ -259,7 +269,10 @@ type RightInfo struct {
 // Describe returns a client's key and rights.
 func (a *Access) Describe(client string, now time.Time) ClientInfo {
 	objects := slices.DeleteFunc(a.Policy.ObjectGrants(client), func(g config.ObjectGrant) bool { return g.Expired(now) })
-	info := ClientInfo{client, a.Cluster.Clients[client], map[string][]RightInfo{}, objects, a.Cluster.ClientKeys[client]}
+	info := ClientInfo{client, a.Cluster.Clients[client], map[string][]RightInfo{}, objects, a.Cluster.ClientKeys[client], map[config.PublicKey]string{}}
+	for _, key := range slices.Concat(a.Cluster.ActiveKeys(client), info.Retired) {
+		info.Fingerprints[key] = key.Fingerprint()
+	}
 	for keyset, rights := range a.Policy.Clients[client] {
 		list := []RightInfo{}
 		for _, right := range rights.List() {
