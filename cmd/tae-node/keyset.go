@@ -23,14 +23,16 @@ import (
 
 func keysetCommand() *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "keyset", Short: "Create, rotate, repair, destroy and list keysets"})
-	parent.AddCommand(createCommand(), listCommand(), forMany(rotateCommand(), rotateMany), closeCommand(), destroyCommand(), refreshCommand(), reshareCommand(), replaceCommand(),
-		forMany(repairCommand(), repairMany), forMany(acceptCommand(), acceptMany), allowDecryptionsCommand(),
-		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
-		forMany(serveCommand(), serveMany),
-		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
-	parent.AddCommand(recallCommand(), usageCommand(), deleteCommand(), forgetStoreCommand(), resumeCommand(),
+	cli.AddSection(parent, "Keyset", createCommand(), listCommand(),
 		verbCommand("disable", "Refuse all client operations on this node (reversible)", admin.DisableKeyset),
-		verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset))
+		verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset),
+		allowDecryptionsCommand(), deleteCommand())
+	cli.AddSection(parent, "Approval", forMany(acceptCommand(), acceptMany),
+		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
+		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
+	cli.AddSection(parent, "Rotation", forMany(rotateCommand(), rotateMany), usageCommand(), closeCommand(), destroyCommand(), forgetStoreCommand())
+	cli.AddSection(parent, "Membership", refreshCommand(), reshareCommand(), replaceCommand())
+	cli.AddSection(parent, "Recovery", forMany(repairCommand(), repairMany), forMany(serveCommand(), serveMany), resumeCommand(), recallCommand())
 	return parent
 }
 
@@ -38,6 +40,7 @@ func createCommand() *cobra.Command {
 	var dir, suite string
 	var k node.NewKeyset
 	var w waiting
+	var ensure bool
 	c := &cobra.Command{
 		Use:   "create NAME --threshold T --dir DIR",
 		Short: "Create a keyset by distributed key generation",
@@ -46,13 +49,18 @@ Each member's operator approves it with "tae-node keyset accept NAME", unless
 auto_accept in node.yaml covers it. The keyset becomes active once every member has
 stored its key shares.
 
+With --ensure, every member's operator runs the same command, in any order and as often as
+they like. The member that comes first in the cluster file proposes. The others wait for a
+proposal to create exactly this keyset, even with --no-wait, and approve it. If the keyset
+exists with these terms, nothing changes. Anything else fails and shows the difference.
+
 With tae1, rewrap, SQL and S3 rotation, "volume create" and "column encrypt" need 2t-1
 nodes. At 2 of 3 they stop when one node is down; at 2 of 4 or with tae3 they do not.
 
 With mode layered, the default for files and pipes, the keys can be rotated --layers
 times per era; layered objects enter the next era by re-encryption. A keyset for
 messages and data keys only (--modes sealed) has no such limit.`,
-		Example: "  tae-node keyset create orders --threshold 2 --dir /var/lib/tae",
+		Example: "  tae-node keyset create orders --threshold 2 --ensure --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			k.Name = args[0]
@@ -67,6 +75,9 @@ messages and data keys only (--modes sealed) has no such limit.`,
 			}
 			if !k.AllowOne && k.Threshold == 1 {
 				return exit.With(exit.Usage, errors.New("t = 1 lets any single node decrypt; if you want that, add --insecure-threshold-one here and in every node.yaml"))
+			}
+			if ensure {
+				return ensureKeyset(c, dir, k, w)
 			}
 			info, err := admin.CreateKeyset(c.Context(), dir, k)
 			if err != nil {
@@ -85,6 +96,7 @@ messages and data keys only (--modes sealed) has no such limit.`,
 	f.IntVar(&k.Layers, "layers", protocol.MaxLayers, "with mode layered: how often the keys can be rotated; each layer adds 32 bytes to a file")
 	f.IntVar(&k.MaxBatch, "max-batch", 0, "maximum items per request (default 1024)")
 	f.BoolVar(&k.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
+	f.BoolVar(&ensure, "ensure", false, "propose, approve or find the keyset with exactly these terms; --json then has \"changed\"")
 	w.flags(c)
 	return dirFlag(c, &dir)
 }
@@ -102,11 +114,20 @@ func (w *waiting) flags(c *cobra.Command) {
 	f.BoolVar(&w.json, "json", false, "print one JSON object")
 }
 
-// finish prints what the operator should know and waits for the members.
+// finish waits for the members and prints the keyset.
 func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) error {
-	suite, err := protocol.ParseSuite(info.Suite)
+	info, err := w.await(c, dir, info)
 	if err != nil {
 		return err
+	}
+	return printKeyset(c, info, w.json)
+}
+
+// await prints what the operator should know and waits for the members.
+func (w *waiting) await(c *cobra.Command, dir string, info *node.KeysetInfo) (*node.KeysetInfo, error) {
+	suite, err := protocol.ParseSuite(info.Suite)
+	if err != nil {
+		return nil, err
 	}
 	params := dprf.Params{N: info.N, T: info.T}
 	fmt.Fprintln(c.ErrOrStderr(), strings.Join(admin.Margins(suite, params), "\n"))
@@ -129,18 +150,15 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 	}
 	if w.noWait {
 		printWarning(c, unreachableMembers(c.Context(), dir, info))
-		return printKeyset(c, info, w.json)
+		return info, nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), w.timeout)
 	defer cancel()
 	served, err := waitServing(ctx, cli.Notes(c), dir, info)
 	if exit.Code(err) == exit.Quorum {
-		return withHint(err, unreachableMembers(c.Context(), dir, info))
+		return nil, withHint(err, unreachableMembers(c.Context(), dir, info))
 	}
-	if err != nil {
-		return err
-	}
-	return printKeyset(c, served, w.json)
+	return served, err
 }
 
 func refreshCommand() *cobra.Command {
@@ -237,35 +255,6 @@ func printKeyset(c *cobra.Command, k *node.KeysetInfo, asJSON bool) error {
 		return cli.PrintJSON(c.OutOrStdout(), k)
 	}
 	return printKeysets(c.OutOrStdout(), []node.KeysetInfo{*k})
-}
-
-func acceptCommand() *cobra.Command {
-	var leaversGone bool
-	var from string
-	var c *cobra.Command
-	c = verbCommand("accept", "Approve a pending proposal or another member's repair", func(ctx context.Context, dir, name string) (*node.KeysetInfo, error) {
-		k, err := admin.AcceptKeyset(ctx, dir, name, from, leaversGone)
-		if asJSON, _ := c.Flags().GetBool("json"); err != nil || asJSON {
-			return k, err
-		}
-		return afterExchange(ctx, dir, k), nil
-	})
-	c.Long = `Approve what another node has proposed: a new keyset, epoch or era, a refresh, or a
-change of members or threshold. The command also approves a member's request to repair
-its lost shares. "tae-node keyset list --pending" shows what awaits you, and
-"tae-node keyset abort NAME" rejects a proposal.
-
-Confirm a repair or a change of members with that node's operator out of band: it gives
-shares to whoever holds the receiving node's identity.
-
-With a pattern or --all, the command lists the requests, asks on a terminal, and approves
-only those listed.`
-	c.Example = `  tae-node keyset accept orders --from n1 --dir /var/lib/tae
-  tae-node keyset accept --all --from n1 --dir /var/lib/tae`
-	c.Flags().Bool("yes", false, "with a pattern or --all: do not ask for confirmation")
-	c.Flags().StringVar(&from, "from", "", "the requesting node; required for a repair, a new era or a change of members or threshold")
-	c.Flags().BoolVar(&leaversGone, "leavers-are-gone", false, "confirm that departing members are decommissioned; required if few stay")
-	return c
 }
 
 type keysetVerb func(ctx context.Context, dir, name string) (*node.KeysetInfo, error)

@@ -40,11 +40,19 @@ type Request struct {
 // Requests returns what an entry asks of the operator.
 func Requests(k KeysetInfo) (list []Request) {
 	for _, member := range k.RepairsAsked {
-		list = append(list, Request{Approval{Keyset: k.Name, From: member}, "send " + member + " its lost shares", true})
+		list = append(list, Request{Approval{Keyset: k.Name, From: member}, RepairText(member), true})
 	}
 	if k.Kind != keystate.Proposed {
 		return list
 	}
+	return []Request{{Approval{Keyset: k.Name, From: k.Proposer, Proposal: k.Proposal}, ProposalText(k), k.ChangesHolders || k.NewEra || k.UpgradeClients}}
+}
+
+// RepairText says what approving a member's repair does.
+func RepairText(member string) string { return "send " + member + " its lost shares" }
+
+// ProposalText says what a pending proposal is for.
+func ProposalText(k KeysetInfo) string {
 	what := fmt.Sprintf("epoch %d", k.Epoch)
 	switch {
 	case k.ChangesHolders:
@@ -60,7 +68,7 @@ func Requests(k KeysetInfo) (list []Request) {
 	if k.UpgradeClients {
 		text += "; " + UpgradeClientsNote
 	}
-	return []Request{{Approval{Keyset: k.Name, From: k.Proposer, Proposal: k.Proposal}, text, k.ChangesHolders || k.NewEra || k.UpgradeClients}}
+	return text
 }
 
 // UpgradeClientsNote explains KeysetInfo.UpgradeClients.

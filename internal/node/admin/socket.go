@@ -53,6 +53,9 @@ func unwrapOp(err error) error {
 	return err
 }
 
+// errNoRoute is the response of a node of an earlier version to a later request.
+var errNoRoute = errors.New("node: administration socket returned 404 Not Found")
+
 // call sends a request to a running node over its socket.
 func call(ctx context.Context, dir, method, path string, in, out any) error {
 	var body []byte
@@ -83,6 +86,9 @@ func send(ctx context.Context, dir, method, path string, body []byte, out any) e
 	}
 	defer resp.Body.Close()
 	d := json.NewDecoder(io.LimitReader(resp.Body, 16<<20))
+	if resp.StatusCode == http.StatusNotFound {
+		return errNoRoute
+	}
 	if resp.StatusCode != http.StatusOK {
 		var e adminError
 		if d.Decode(&e) != nil || e.Text == "" {

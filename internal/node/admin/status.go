@@ -45,6 +45,8 @@ type KeysetInfo struct {
 	Exposed bool `json:"exposed,omitempty"`
 	// Proposal is the digest of a pending proposal.
 	Proposal string `json:"proposal,omitempty"`
+	// Approved says what an approval covered, in the response to it.
+	Approved string `json:"approved,omitempty"`
 	// RepairsAsked are the members whose repairs await this node's operator.
 	RepairsAsked []string `json:"repairs_asked,omitempty"`
 

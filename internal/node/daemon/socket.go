@@ -64,6 +64,7 @@ func (d *process) listenAdmin(dir string, files *config.Node, host *p2p.Host) (*
 	mux.HandleFunc("POST /reload", a.reloadFiles)
 	mux.HandleFunc("POST /backup", a.backup)
 	mux.Handle("POST /approvals", withBody(a.approve))
+	mux.Handle("POST /plans", withBody(a.plan))
 	a.routeMembership(mux)
 	a.retirementRoutes(mux)
 	a.backupRoutes(mux)
@@ -184,6 +185,12 @@ func (a *adminServer) accept(w http.ResponseWriter, r *http.Request) {
 
 func (a *adminServer) approve(w http.ResponseWriter, _ *http.Request, seen admin.Approval) {
 	a.act(w, "accept", seen.Keyset, 0, seen.From, func() (admin.KeysetInfo, error) { return a.control.Keysets.Approve(seen) })
+}
+
+// plan changes nothing, and so is not audited.
+func (a *adminServer) plan(w http.ResponseWriter, _ *http.Request, k admin.NewKeyset) {
+	plan, err := a.control.Keysets.Plan(k)
+	admin.Reply(w, plan, err)
 }
 
 func (a *adminServer) epoch(w http.ResponseWriter, r *http.Request) {

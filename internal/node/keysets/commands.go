@@ -15,15 +15,29 @@ import (
 // Create proposes a keyset and accepts the proposal here. The keyset becomes active when
 // every member has accepted it and stored its keys.
 func (m *Manager) Create(k admin.NewKeyset) (admin.KeysetInfo, error) {
-	members, err := m.roster.KeysOf(k.Members)
+	terms, err := m.termsOf(k)
 	if err != nil {
 		return admin.KeysetInfo{}, err
+	}
+	if err := m.checkMembersSupport(&proposal{terms: terms}); err != nil {
+		return admin.KeysetInfo{}, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.propose(terms, nil, k.AllowOne)
+}
+
+// termsOf returns the valid terms of a new keyset, with a random ID.
+func (m *Manager) termsOf(k admin.NewKeyset) (*protocol.Terms, error) {
+	members, err := m.roster.KeysOf(k.Members)
+	if err != nil {
+		return nil, err
 	}
 	terms := &protocol.Terms{Name: k.Name, Suite: k.Suite, N: len(members), T: k.Threshold, Version: 1, Epoch: 1, Attempt: 1,
 		Members: members, Limits: protocol.Limits{MaxBatch: protocol.MaxBatchLimit, ObjectsLog2: protocol.ObjectsLog2}}
 	if k.MaxBatch != 0 {
 		if k.MaxBatch < 1 || k.MaxBatch > protocol.MaxBatchLimit {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: max_batch must be 1 to %d", admin.ErrUsage, protocol.MaxBatchLimit)
+			return nil, fmt.Errorf("%w: max_batch must be 1 to %d", admin.ErrUsage, protocol.MaxBatchLimit)
 		}
 		terms.Limits.MaxBatch = uint16(k.MaxBatch)
 	}
@@ -34,28 +48,23 @@ func (m *Manager) Create(k admin.NewKeyset) (admin.KeysetInfo, error) {
 	for _, name := range k.Modes {
 		mode, err := protocol.ParseMode(name)
 		if err != nil {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: unknown mode %q; %v offers %s", admin.ErrUsage, name, k.Suite, servedModes(k.Suite))
+			return nil, fmt.Errorf("%w: unknown mode %q; %v offers %s", admin.ErrUsage, name, k.Suite, servedModes(k.Suite))
 		}
 		terms.Modes |= protocol.ModesOf(mode)
 	}
 	if err := checkModes(terms); err != nil {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %w", admin.ErrUsage, err)
+		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
 	if terms.Modes.Has(protocol.ModeLayered) {
 		if k.Layers < 1 || k.Layers > protocol.MaxLayers {
-			return admin.KeysetInfo{}, fmt.Errorf("%w: layers must be 1 to %d", admin.ErrUsage, protocol.MaxLayers)
+			return nil, fmt.Errorf("%w: layers must be 1 to %d", admin.ErrUsage, protocol.MaxLayers)
 		}
 		terms.Layers = uint8(k.Layers)
 	}
 	if err := terms.Validate(k.AllowOne || m.cfg.AllowOne); err != nil {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: %w", admin.ErrUsage, err)
+		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	if err := m.checkMembersSupport(&proposal{terms: terms}); err != nil {
-		return admin.KeysetInfo{}, err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.propose(terms, nil, k.AllowOne)
+	return terms, nil
 }
 
 // acceptOther agrees to help a member that has lost its keys. Its name, asker, is
@@ -78,7 +87,9 @@ func (m *Manager) acceptOther(asker, name string) (admin.KeysetInfo, error) {
 	case !m.donor.agreeToHelp(t, asker):
 		return admin.KeysetInfo{}, fmt.Errorf("%w: no proposal named %s is pending", admin.ErrUnknownKeyset, name)
 	}
-	return m.info(keygen.IDOf(t)), nil
+	info := m.info(keygen.IDOf(t))
+	info.Approved = admin.RepairText(asker)
+	return info, nil
 }
 
 // Accept accepts the pending proposal for the keyset with this name. With leaversGone the
@@ -147,7 +158,9 @@ func (m *Manager) acceptChecked(p *proposal, leaversGone bool) (admin.KeysetInfo
 	if err := m.accept(p); err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	return m.info(p.statement.ID), nil
+	info := m.info(p.statement.ID)
+	info.Approved = admin.ProposalText(m.describeProposal(p).KeysetInfo)
+	return info, nil
 }
 
 // Abort gives up this node's part in the running attempt at the keyset, or refuses a

@@ -23,6 +23,8 @@ type Status struct {
 	HasKeys bool // a complete epoch whose keys this node holds
 	Newest  bool // the newest epoch of its keyset whose keys this node has
 	Loaded  bool // the server has the keyset's active epoch, though it may still wait for other members
+
+	terms *protocol.Terms // nil if they are not known, as of a damaged file
 }
 
 func (k *Status) set(s keystate.State) { k.Kind, k.State, k.Serving = s, s.String(), s.Serving() }
@@ -59,14 +61,7 @@ func (m *Manager) Snapshot() []Status {
 		}
 	}
 	for _, p := range m.proposals.pending {
-		k := infoOf(m.roster, p.statement.ID, p.terms)
-		k.set(keystate.Proposed)
-		k.Proposer, k.ChangesHolders = m.roster.MemberName(p.terms, p.statement.Sender), p.changesHolders()
-		k.NewEra, k.UpgradeClients, k.Proposal = p.beginsEra(), p.firstJoint(), p.digest()
-		if r := p.replacement; r != nil {
-			k.Replaced, k.Newcomer = m.roster.MemberName(&p.base.Terms, r.Index), m.roster.MemberName(p.terms, r.Index)
-		}
-		list = append(list, k)
+		list = append(list, m.describeProposal(p))
 	}
 	for _, j := range m.recovery.repairs {
 		list = append(list, j.describe())
@@ -85,6 +80,17 @@ func (m *Manager) Snapshot() []Status {
 	return list
 }
 
+func (m *Manager) describeProposal(p *proposal) Status {
+	k := infoOf(m.roster, p.statement.ID, p.terms)
+	k.set(keystate.Proposed)
+	k.Proposer, k.ChangesHolders = m.roster.MemberName(p.terms, p.statement.Sender), p.changesHolders()
+	k.NewEra, k.UpgradeClients, k.Proposal = p.beginsEra(), p.firstJoint(), p.digest()
+	if r := p.replacement; r != nil {
+		k.Replaced, k.Newcomer = m.roster.MemberName(&p.base.Terms, r.Index), m.roster.MemberName(p.terms, r.Index)
+	}
+	return k
+}
+
 // info describes one attempt for the operator. Callers hold mu.
 func (m *Manager) info(id keygen.ID) admin.KeysetInfo {
 	return m.describe(m.table.view(id.Keyset), id).KeysetInfo
@@ -99,7 +105,7 @@ func infoOf(nodes peer.Roster, id keygen.ID, t *protocol.Terms) Status {
 	for i := range t.Members {
 		k.Members = append(k.Members, nodes.MemberName(t, i+1))
 	}
-	return Status{KeysetInfo: k, Keyset: id.Keyset, SuiteID: t.Suite}
+	return Status{KeysetInfo: k, Keyset: id.Keyset, SuiteID: t.Suite, terms: t}
 }
 
 // Separate describes the only epoch of a separate cluster.
