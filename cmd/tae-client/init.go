@@ -1,9 +1,12 @@
 package main
 
 import (
+	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,12 +19,16 @@ import (
 
 func initCommand(g *app.Global) *cobra.Command {
 	var dir, name, clusterFile string
+	var ensure, asJSON bool
 	c := &cobra.Command{
 		Use:   "init --name NAME {NODE.pub... | --cluster FILE}",
 		Short: "Set up a client: key, configuration and public descriptor",
 		Long: `Generate a client key and write client.key, client.yaml, cluster.yaml and the public
 descriptor NAME.pub. No existing file is replaced. --keyset and --timeout are saved as the
-client's defaults. Each operator then runs "tae-node client add NAME.pub".`,
+client's defaults. Each operator then runs "tae-node client add NAME.pub".
+
+Compare the printed nodes hash and key fingerprint with what that command prints, out of band.
+With --ensure, an existing client is compared with the arguments instead.`,
 		Example: "  tae-client init --name app --keyset orders n1.pub n2.pub n3.pub",
 		RunE: func(c *cobra.Command, nodes []string) error {
 			if err := config.CheckName(name); err != nil {
@@ -34,19 +41,75 @@ client's defaults. Each operator then runs "tae-node client add NAME.pub".`,
 			if err != nil {
 				return err
 			}
-			key, err := config.InitClient(dir, name, cluster, config.Client{Keyset: g.Keyset, Timeout: config.Duration(g.Timeout)})
+			settings := config.Client{Keyset: g.Keyset, Timeout: config.Duration(g.Timeout)}
+			_, err = os.Lstat(filepath.Join(dir, "client.yaml"))
+			changed := !ensure || err != nil
+			var key config.PublicKey
+			if changed {
+				key, err = config.InitClient(dir, name, cluster, settings)
+			} else {
+				key, cluster, err = existingClient(dir, name, cluster, settings)
+			}
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %v\ncluster %s, %d members, cluster hash %x\n", name, key, cluster.Name, len(cluster.Members), cluster.Hash())
-			fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", filepath.Join(dir, name+".pub"), filepath.Join(dir, "client.yaml"))
+			if asJSON {
+				return cli.PrintJSON(c.OutOrStdout(), initResult{name, key, cli.SummarizeCluster(cluster, changed)})
+			}
+			if ensure {
+				cli.NoteChange(c, changed, "client "+name)
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %v\n%s%s", name, key, cli.ClusterHashes(cluster), cli.Fingerprints(cluster))
+			if changed {
+				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", filepath.Join(dir, name+".pub"), filepath.Join(dir, "client.yaml"))
+			}
 			return err
 		},
 	}
 	c.Flags().StringVar(&name, "name", "", "the client's name (required)")
 	c.Flags().StringVar(&dir, "dir", ".", "directory for the new files")
 	c.Flags().StringVar(&clusterFile, "cluster", "", "an operator's cluster.yaml, instead of the nodes' descriptors")
+	c.Flags().BoolVar(&ensure, "ensure", false, "succeed if this client already exists, and say whether anything changed")
+	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object, with \"changed\"")
 	return c
+}
+
+type initResult struct {
+	Name string           `json:"name"`
+	Key  config.PublicKey `json:"key"`
+	cli.ClusterSummary
+}
+
+// existingClient returns the key and cluster of the client in dir, unless it differs from the
+// arguments. Settings that are not set are not compared.
+func existingClient(dir, name string, want *config.Cluster, settings config.Client) (key config.PublicKey, _ *config.Cluster, _ error) {
+	cfg, err := config.LoadClient(filepath.Join(dir, "client.yaml"), nil)
+	if err != nil {
+		return key, nil, err
+	}
+	cluster, err := config.LoadCluster(cfg.Cluster)
+	if err != nil {
+		return key, nil, err
+	}
+	private, err := config.LoadClientKey(cfg.KeyFile)
+	if err != nil {
+		return key, nil, err
+	}
+	defer clear(private)
+	key = config.PublicKey(private.Public().(ed25519.PublicKey))
+	d := cluster.CompareNodes(want)
+	owner, _ := cluster.ActiveClient(key)
+	d.Compare("name", owner, name)
+	if settings.Keyset != "" {
+		d.Compare("keyset", cfg.Keyset, settings.Keyset)
+	}
+	if settings.Timeout != 0 {
+		d.Compare("timeout", time.Duration(cfg.Timeout).String(), time.Duration(settings.Timeout).String())
+	}
+	if len(d) > 0 {
+		return key, nil, fmt.Errorf("%w: the client in %s differs, and nothing was changed:%v", config.ErrConfig, dir, d)
+	}
+	return key, cluster, nil
 }
 
 func clusterToJoin(file string, nodes []string) (*config.Cluster, error) {

@@ -42,25 +42,66 @@ func argsBetween(least, most int, what string) cobra.PositionalArgs {
 // objectsShown bounds the object grants that are printed after a change.
 const objectsShown = 8
 
+// A clientChange is the result of a command that changes a client.
+type clientChange struct {
+	// Changed is set if the files, or the rules of the running node, are not as before.
+	Changed   bool              `json:"changed"`
+	Client    *setup.ClientInfo `json:"client"` // null if there is none any more
+	NodesHash string            `json:"nodes_hash"`
+}
+
 // changeCommand makes c apply a change and print the resulting rights of the client.
 func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string) (client string, err error)) *cobra.Command {
 	var dir string
+	asJSON := c.Flags().Bool("json", false, "print one JSON object, with \"changed\"")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		var result string
-		_, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
+		var result clientChange
+		var text, before string
+		files, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
+			before = a.Digest()
+			result.Changed = staleWarning(c.Context(), dir, a) != "" // then the reload changes what the node enforces
+			clients := len(a.Cluster.Clients)
 			client, err := change(a, args)
-			if result = client + " removed\n"; a.CheckClient(client) == nil {
-				result = formatClient(a.Describe(client, time.Now()), objectsShown)
+			switch {
+			case a.CheckClient(client) == nil:
+				result.Client = new(a.Describe(client, time.Now()))
+				text = formatClient(*result.Client, objectsShown)
+			case len(a.Cluster.Clients) < clients:
+				text = client + " removed\n"
+			default:
+				text = fmt.Sprintf("no client %.64q\n", client)
 			}
-			return "client " + c.Name() + ": " + strings.Join(strings.Fields(result), " "), err
+			return "client " + c.Name() + ": " + strings.Join(strings.Fields(text), " "), err
 		})
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprint(c.OutOrStdout(), result)
+		result.Changed = result.Changed || files.Digest() != before
+		result.NodesHash = fmt.Sprintf("%x", files.Cluster.NodesHash())
+		if *asJSON {
+			return cli.PrintJSON(c.OutOrStdout(), result)
+		}
+		if c.Name() == "add" || c.Name() == "add-key" { // for comparison with what `tae-client init` printed
+			text += formatFingerprints(*result.Client) + cli.NodesHash(files.Cluster)
+		}
+		if ensures(c) {
+			cli.NoteChange(c, result.Changed, "client "+args[0])
+		}
+		_, err = fmt.Fprint(c.OutOrStdout(), text)
 		return err
 	}
 	return dirFlag(c, &dir)
+}
+
+// ensures reports whether the command has --ensure, and it is set.
+func ensures(c *cobra.Command) bool {
+	set, _ := c.Flags().GetBool("ensure")
+	return set
+}
+
+// alreadyGone reports whether --ensure excuses an unknown client.
+func alreadyGone(c *cobra.Command, a *setup.Access, client string) bool {
+	return ensures(c) && a.CheckClient(client) != nil
 }
 
 // lifetimeFlag adds --for, and returns a function that grants rights for that long.
@@ -152,12 +193,20 @@ decrypt:ID. The client's keys and limits stay.`,
 		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "a client"),
 	}
+	c.Flags().Bool("ensure", false, "succeed if the client or a right is already gone, and say whether anything changed")
 	return changeCommand(c, func(a *setup.Access, args []string) (string, error) {
 		grants, err := setup.ParseGrants(args[1:], 0)
 		if err != nil {
 			return "", err
 		}
-		if err := a.Revoke(args[0], grants); err != nil {
+		if alreadyGone(c, a, args[0]) {
+			return args[0], nil
+		}
+		if ensures(c) {
+			for _, g := range a.RevokeHeld(args[0], grants) {
+				fmt.Fprintf(cli.Notes(c), "client %s has no such right under keyset %s\n", args[0], g.Keyset)
+			}
+		} else if err := a.Revoke(args[0], grants); err != nil {
 			return "", err
 		}
 		warnUnrestricted(c, a, args[0], grants)
@@ -166,9 +215,16 @@ decrypt:ID. The client's keys and limits stay.`,
 }
 
 func clientRemoveCommand() *cobra.Command {
-	return changeCommand(&cobra.Command{
+	c := &cobra.Command{
 		Use:   "remove CLIENT --dir DIR",
 		Short: "Remove a client's keys and rights",
 		Args:  cli.OneArg("client name"),
-	}, func(a *setup.Access, args []string) (string, error) { return args[0], a.Remove(args[0]) })
+	}
+	c.Flags().Bool("ensure", false, "succeed if the client is already gone, and say whether anything changed")
+	return changeCommand(c, func(a *setup.Access, args []string) (string, error) {
+		if alreadyGone(c, a, args[0]) {
+			return args[0], nil
+		}
+		return args[0], a.Remove(args[0])
+	})
 }

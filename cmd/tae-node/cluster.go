@@ -2,24 +2,30 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/setup"
 )
 
 func clusterCommand() *cobra.Command {
 	var dir string
+	var ensure, asJSON bool
 	var clients, grantArgs []string
 	build := &cobra.Command{
 		Use:   "build NODE.pub... --dir DIR",
 		Short: "Write cluster.yaml from the descriptors of all nodes",
 		Long: `Write this node's cluster.yaml from the descriptors of all nodes, in any order. An existing
 file is never replaced. Compare the printed hash with the other operators out of band: if
-it is the same everywhere, no descriptor was altered in transit.`,
+it is the same everywhere, no descriptor was altered in transit.
+
+With --ensure, an existing file is compared instead: it must list exactly these nodes, and
+these clients with at least these rights. Anything else fails and shows the difference.`,
 		Example: "  tae-node cluster build n1.pub n2.pub n3.pub --client app.pub --grant orders=encrypt,decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "the descriptors of all nodes"),
 		RunE: func(c *cobra.Command, nodes []string) error {
@@ -30,15 +36,35 @@ it is the same everywhere, no descriptor was altered in transit.`,
 			if err != nil {
 				return setupExit(err)
 			}
-			cluster, err := setup.BuildCluster(dir, nodes, clients, grants)
-			if err != nil {
-				return setupExit(err)
+			var cluster *config.Cluster
+			if ensure {
+				if cluster, err = setup.BuiltCluster(dir, nodes, clients, grants); err != nil {
+					return setupExit(err)
+				}
 			}
-			return printCluster(c, cluster)
+			changed := cluster == nil
+			if changed {
+				if cluster, err = setup.BuildCluster(dir, nodes, clients, grants); err != nil {
+					return setupExit(err)
+				}
+			}
+			for _, warning := range cluster.Warnings() {
+				printWarning(c, warning)
+			}
+			if asJSON {
+				return cli.PrintJSON(c.OutOrStdout(), cli.SummarizeCluster(cluster, changed))
+			}
+			if ensure {
+				cli.NoteChange(c, changed, "the cluster file")
+			}
+			_, err = fmt.Fprint(c.OutOrStdout(), cli.ClusterHashes(cluster), cli.Fingerprints(cluster))
+			return err
 		},
 	}
 	build.Flags().StringArrayVar(&clients, "client", nil, "descriptor of a client to add; repeatable")
 	build.Flags().StringArrayVar(&grantArgs, "grant", nil, "the client's rights on this node, as KEYSET=RIGHT,...; repeatable")
+	build.Flags().BoolVar(&ensure, "ensure", false, "succeed if the files already say this, and say whether anything changed")
+	build.Flags().BoolVar(&asJSON, "json", false, "print one JSON object, with \"changed\"")
 	parent := cli.Group(&cobra.Command{Use: "cluster", Short: "Build the cluster file, and add, move, replace and remove nodes"})
 	parent.AddCommand(dirFlag(build, &dir), clusterJoinCommand(), clusterAddCommand(), clusterSetAddressCommand(), clusterReplaceCommand(),
 		clusterRemoveCommand(), clusterSetMinThresholdCommand())

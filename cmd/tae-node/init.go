@@ -45,16 +45,13 @@ func (f *descriptorFlags) save(c *cobra.Command, d *config.Descriptor) error {
 	return nil
 }
 
-// forNewNode checks the flags before anything is created. It returns nil if none is set.
-func (f *descriptorFlags) forNewNode(name string) (*config.Descriptor, error) {
+// parse checks the flags before anything is created. It returns nil if none is set.
+func (f *descriptorFlags) parse(name string) (*config.Descriptor, error) {
 	if f.cluster == "" && f.output == "" && len(f.addrs) == 0 {
 		return nil, nil
 	}
 	if err := config.CheckName(name); err != nil {
 		return nil, fmt.Errorf("--name: %w", err)
-	}
-	if _, err := os.Lstat(f.file(name)); err == nil && f.output != "-" {
-		return nil, fmt.Errorf("%s already exists; remove it, or name another file with -o", f.file(name))
 	}
 	return setup.NewDescriptor(f.cluster, f.addrs)
 }
@@ -66,6 +63,7 @@ type initOptions struct {
 	minWait                  time.Duration
 	backup                   config.Backup
 	watchConfig              bool
+	ensure, json             bool
 }
 
 func initCommand() *cobra.Command {
@@ -75,7 +73,10 @@ func initCommand() *cobra.Command {
 		Short: "Create a node directory with a new identity, and print its public key",
 		Long: `Create a node directory with a new identity key, encrypted under a passphrase, and print
 the public key. With --cluster and --addr, also write the node's public descriptor, which
-"tae-node cluster build" and "tae-client init" read.`,
+"tae-node cluster build" and "tae-client init" read.
+
+With --ensure, an existing node is compared with the flags instead, and a missing descriptor is
+written again. A difference fails and is shown; settings without a flag are not compared.`,
 		Example: "  tae-node init --dir /var/lib/tae --cluster prod --name n1 --addr n1.example.org:7700 \\\n    --new-passphrase-file /etc/tae/passphrase",
 		Args:    cli.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
@@ -91,47 +92,149 @@ the public key. With --cluster and --addr, also write the node's public descript
 	f.StringArrayVar(&o.backup.Recipients, "backup-recipient", nil, "set backup.recipients: what \"tae-node backup keygen\" printed, or a file with it; repeatable")
 	f.DurationVar((*time.Duration)(&o.backup.Keep), "backup-keep", 0, "set backup.keep, how long erased epochs are archived, such as 400d (default forever)")
 	f.BoolVar(&o.watchConfig, "watch-config", false, "set watch_config, so that the node loads a changed policy or cluster file without SIGHUP")
+	f.BoolVar(&o.ensure, "ensure", false, "succeed if the node already exists with these settings, and say whether anything changed")
+	f.BoolVar(&o.json, "json", false, "print one JSON object, with \"changed\"")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd-env", "passphrase-credential", "new-passphrase-file")
 	o.descriptor.add(c)
 	return dirFlag(c, &o.dir)
 }
 
+// An initResult is what init prints with --json.
+type initResult struct {
+	Changed    bool             `json:"changed"`
+	Node       string           `json:"node"`
+	Key        config.PublicKey `json:"key"`
+	Descriptor string           `json:"descriptor,omitempty"` // its file
+}
+
 func (o *initOptions) run(c *cobra.Command) error {
-	descriptor, err := o.descriptor.forNewNode(o.name)
+	descriptor, err := o.descriptor.parse(o.name)
+	if err == nil {
+		err = o.check()
+	}
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); o.minWait < 0 || o.minWait > 0 && err == nil {
-		return exit.With(exit.Usage, errors.New("--destroy-min-wait takes a positive duration and applies only to a new node.yaml; in an existing one, set destroy.min_wait"))
+	result := initResult{Node: o.name, Changed: !o.ensure || !o.has(store.KeyFile)}
+	if result.Changed {
+		result.Key, err = o.create(descriptor != nil)
+	} else {
+		result.Key, err = o.existing()
 	}
-	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); o.watchConfig && err == nil {
-		return exit.With(exit.Usage, errors.New("--watch-config applies only to a new node.yaml; in an existing one, set watch_config: true"))
-	}
-	if err := o.checkBackup(); err != nil {
-		return exit.With(exit.Usage, err)
-	}
-	if o.newPassphrase != "" {
-		if o.passphrase, err = setup.NewPassphrase(o.dir, o.newPassphrase); err != nil {
-			return adminExit(err)
-		}
-	}
-	settings := config.Node{Destroy: config.Destroy{MinWait: config.Duration(o.minWait)}, Backup: o.backup, WatchConfig: o.watchConfig}
-	pub, err := daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, settings)
 	if err != nil {
 		return err
 	}
-	if o.descriptor.output != "-" {
-		if _, err := fmt.Fprintln(c.OutOrStdout(), pub); err != nil {
+	if o.descriptor.output != "-" && !o.json {
+		if _, err := fmt.Fprintln(c.OutOrStdout(), result.Key); err != nil {
 			return err
 		}
 	}
 	printWarning(c, nodePassphraseHint(o.dir))
-	if descriptor == nil {
+	if descriptor != nil {
+		descriptor.Node = o.name
+		descriptor.Key = result.Key
+		if err := o.publish(c, descriptor, &result); err != nil {
+			return err
+		}
+	} else if result.Changed {
 		fmt.Fprintf(cli.Notes(c), "created %s; list this key under members in cluster.yaml, and copy that file into the directory\n", o.dir)
-		return nil
 	}
-	descriptor.Node, descriptor.Key = o.name, pub
-	if err := o.descriptor.save(c, descriptor); err != nil {
+	if o.json {
+		return cli.PrintJSON(c.OutOrStdout(), result)
+	}
+	if o.ensure {
+		cli.NoteChange(c, result.Changed, "node "+o.name)
+	}
+	return nil
+}
+
+// check checks what does not depend on the node directory.
+func (o *initOptions) check() error {
+	if o.minWait < 0 {
+		return errMinWait
+	}
+	if o.json && o.descriptor.output == "-" {
+		return errors.New("--json and -o - both write to standard output; name a file for the descriptor")
+	}
+	return o.checkBackup()
+}
+
+var errMinWait = errors.New("--destroy-min-wait takes a positive duration and applies only to a new node.yaml; in an existing one, set destroy.min_wait")
+
+// has reports whether the node directory has a file.
+func (o *initOptions) has(file string) bool {
+	_, err := os.Lstat(filepath.Join(o.dir, file))
+	return err == nil
+}
+
+// settings returns the flags as node.yaml has them.
+func (o *initOptions) settings() config.Node {
+	return config.Node{
+		Name:        o.name,
+		Passphrase:  cmp.Or(o.passphrase, config.Passphrase{File: o.newPassphrase}),
+		Destroy:     config.Destroy{MinWait: config.Duration(o.minWait)},
+		Backup:      o.backup,
+		WatchConfig: o.watchConfig,
+	}
+}
+
+// create makes a new node and returns its key.
+func (o *initOptions) create(withDescriptor bool) (key config.PublicKey, err error) {
+	file := o.descriptor.file(o.name)
+	if _, err := os.Lstat(file); err == nil && withDescriptor && file != "-" {
+		return key, exit.With(exit.Usage, fmt.Errorf("%s already exists; remove it, or name another file with -o", file))
+	}
+	if o.has(daemon.ConfigFile) {
+		if err := o.checkKeptConfig(); err != nil {
+			return key, err
+		}
+	}
+	if o.newPassphrase != "" {
+		if o.passphrase, err = setup.NewPassphrase(o.dir, o.newPassphrase); err != nil {
+			return key, adminExit(err)
+		}
+	}
+	return daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, o.settings())
+}
+
+// checkKeptConfig keeps a flag from being ignored because an existing node.yaml is never replaced.
+func (o *initOptions) checkKeptConfig() error {
+	switch {
+	case o.ensure:
+		return setup.CheckSettings(o.dir, o.settings())
+	case o.minWait > 0:
+		return exit.With(exit.Usage, errMinWait)
+	case o.watchConfig:
+		return exit.With(exit.Usage, errors.New("--watch-config applies only to a new node.yaml; in an existing one, set watch_config: true"))
+	case o.backup.Dir != "":
+		return exit.With(exit.Usage, errors.New("--backup-dir applies only to a new node.yaml; in an existing one, set backup"))
+	}
+	return nil
+}
+
+// existing returns the key of a node that has the settings of the flags.
+func (o *initOptions) existing() (key config.PublicKey, err error) {
+	if err := setup.CheckSettings(o.dir, o.settings()); err != nil {
+		return key, err
+	}
+	_, key, err = setup.Identity(o.dir)
+	return key, setupExit(err)
+}
+
+// publish writes the descriptor, unless its file already has it.
+func (o *initOptions) publish(c *cobra.Command, d *config.Descriptor, result *initResult) error {
+	if o.descriptor.output == "-" {
+		return o.descriptor.save(c, d)
+	}
+	result.Descriptor = o.descriptor.file(o.name)
+	if !result.Changed {
+		written, err := d.Matches(result.Descriptor)
+		if written || err != nil {
+			return err
+		}
+	}
+	result.Changed = true
+	if err := o.descriptor.save(c, d); err != nil {
 		return withHint(err, "the node was created; `tae-node descriptor` writes its descriptor")
 	}
 	return nil
@@ -149,9 +252,6 @@ func (o *initOptions) checkBackup() (err error) {
 	}
 	if err := cmp.Or(backupdir.CheckSettings(o.backup), o.backup.CheckApart(o.dir, cmp.Or(o.newPassphrase, o.passphrase.File))); err != nil || o.backup.Dir == "" {
 		return err
-	}
-	if _, err := os.Lstat(filepath.Join(o.dir, daemon.ConfigFile)); err == nil {
-		return errors.New("--backup-dir applies only to a new node.yaml; in an existing one, set backup")
 	}
 	o.backup.Dir, err = filepath.Abs(o.backup.Dir)
 	return err
