@@ -4,16 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"time"
 
+	"github.com/tae/tae/internal/base/filewatch"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/p2p"
 )
-
-// fileInterval is how often a client looks for a change of its cluster file.
-const fileInterval = time.Second
 
 // Reload reads the configuration, cluster and key files again. If the key and the settings
 // are unchanged, it returns c. Otherwise it returns a new client that inherits c's nodes,
@@ -86,29 +82,15 @@ func (c *Client) canReplace(ctx context.Context, old *Client) error {
 	return nil
 }
 
-// watchFile applies changes of the cluster file until the client is closed. It waits until
-// the file has been stable for an interval, since a partial copy may be valid YAML.
+// watchFile applies changes of the cluster file until the client is closed.
 func (m *membership) watchFile(file string) {
-	var seen, loaded os.FileInfo
-	for sleep(m.c.life, fileInterval) {
-		info, err := os.Stat(file)
-		if err != nil || !info.Mode().IsRegular() {
-			continue
+	filewatch.Watch(m.c.life, file, func() {
+		cluster, err := config.LoadCluster(file)
+		if err == nil {
+			err = m.setCluster(cluster)
 		}
-		if unchanged(info, seen) && !unchanged(info, loaded) {
-			loaded = info
-			cluster, err := config.LoadCluster(file)
-			if err == nil {
-				err = m.setCluster(cluster)
-			}
-			if err != nil {
-				m.log.Warn("ignored a change of the cluster file", "file", file, "error", err)
-			}
+		if err != nil {
+			m.log.Warn("ignored a change of the cluster file", "file", file, "error", err)
 		}
-		seen = info
-	}
-}
-
-func unchanged(now, before os.FileInfo) bool {
-	return os.SameFile(now, before) && now.Size() == before.Size() && now.Mode() == before.Mode() && now.ModTime().Equal(before.ModTime())
+	})
 }
