@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tae/tae/internal/base/filewatch"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/p2p"
 )
+
+// fileSettle is how long a changed cluster file must be stable before a client loads it.
+const fileSettle = time.Second
 
 // Reload reads the configuration, cluster and key files again. If the key and the settings
 // are unchanged, it returns c. Otherwise it returns a new client that inherits c's nodes,
@@ -84,13 +88,21 @@ func (c *Client) canReplace(ctx context.Context, old *Client) error {
 
 // watchFile applies changes of the cluster file until the client is closed.
 func (m *membership) watchFile(file string) {
-	filewatch.Watch(m.c.life, file, func() {
-		cluster, err := config.LoadCluster(file)
-		if err == nil {
-			err = m.setCluster(cluster)
-		}
+	load := func(s filewatch.Snapshot) error {
+		var cluster *config.Cluster
+		err := s.Read(func() (err error) {
+			cluster, err = config.LoadCluster(file)
+			return err
+		})
 		if err != nil {
+			return err
+		}
+		return m.setCluster(cluster)
+	}
+	report := func(err error) {
+		if !errors.Is(err, filewatch.ErrAbsent) { // a program may read it from a pipe, or remove it after Open
 			m.log.Warn("ignored a change of the cluster file", "file", file, "error", err)
 		}
-	})
+	}
+	filewatch.Watcher{Files: []string{file}, Settle: fileSettle, Load: load, Report: report}.Run(m.c.life)
 }
