@@ -194,6 +194,20 @@ groups:
         annotations:
           summary: An erased epoch of {{ $labels.keyset }} is recalled
           remedy: tae-node keyset list names the clients. Rotate their objects, then run tae-node keyset recall --cancel.
+      - alert: TaeConfigNotInForce
+        expr: max without (problem) (tae_config_problem{file!="node"} or tae_config_problem{problem="invalid"}) > 0
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: The {{ $labels.file }} file of {{ $labels.instance }} is invalid or not loaded, so a change in it has no effect
+          remedy: The node's log has the reason. Correct the file; without watch_config, then send the node SIGHUP.
+      - alert: TaeRestartPending
+        expr: tae_config_problem{file="node",problem="not_loaded"} > 0
+        for: 24h
+        labels: {severity: warn}
+        annotations:
+          summary: node.yaml of {{ $labels.instance }} has differed from the running settings for a day
+          remedy: The node's log names the settings. Restart it while the other nodes are up.
       - alert: TaeSlow
         expr: histogram_quantile(0.99, sum by (le, op) (rate(tae_request_seconds_bucket[5m]))) > 0.5
         for: 10m

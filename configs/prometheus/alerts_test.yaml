@@ -238,3 +238,30 @@ tests:
           - {labels: '{alertname="TaeBackupProblem",problem="unshipped"}', value: 1}
           - {labels: '{alertname="TaeBackupProblem",problem="lost_holder"}', value: 1}
           - {labels: '{alertname="TaeKeysUnsaved",problem="unsaved"}', value: 1}
+  - name: files that are not in force
+    interval: 1m
+    input_series:
+      - {series: 'tae_config_problem{file="policy",problem="not_loaded",instance="n1"}', values: 0x4 1x10}
+      - {series: 'tae_config_problem{file="cluster",problem="not_loaded",instance="n2"}', values: 0x4 1x6 0x3}
+      - {series: 'tae_config_problem{file="cluster",problem="invalid",instance="n2"}', values: 0x11 1x3}
+      - {series: 'tae_config_problem{file="node",problem="invalid",instance="n3"}', values: 0x4 1x10}
+    promql_expr_test:
+      - expr: group by (alertname, instance, file) (ALERTS{alertstate="firing",file!=""})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TaeConfigNotInForce",instance="n1",file="policy"}', value: 1}
+          - {labels: '{alertname="TaeConfigNotInForce",instance="n2",file="cluster"}', value: 1}
+          - {labels: '{alertname="TaeConfigNotInForce",instance="n3",file="node"}', value: 1}
+  - name: a policy is loaded after three minutes, and a restart waits for a day
+    interval: 1m
+    input_series:
+      - {series: 'tae_config_problem{file="policy",problem="not_loaded",instance="n1"}', values: 0x4 1x3 0x1500}
+      - {series: 'tae_config_problem{file="node",problem="not_loaded",instance="n1"}', values: 0x4 1x1500}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing",file!=""}[23h]) # at no time
+        eval_time: 23h
+        exp_samples: []
+      - expr: group by (alertname) (ALERTS{alertstate="firing",file!=""})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{alertname="TaeRestartPending"}', value: 1}

@@ -100,6 +100,7 @@ type Metrics struct {
 	registry *prometheus.Registry
 	requests *prometheus.CounterVec
 	items    *prometheus.CounterVec
+	config   *prometheus.GaugeVec
 
 	seconds       [len(opNames)]prometheus.Observer
 	throttled     [len(opNames)]prometheus.Counter
@@ -132,6 +133,7 @@ func NewMetrics(software string) *Metrics {
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		m.requests, m.items, seconds, throttled, m.auditFailures, build)
 	m.registry.MustRegister(m.openGauges()...)
+	m.registerConfig()
 	for i, op := range opNames {
 		m.seconds[i], m.throttled[i] = seconds.WithLabelValues(op), throttled.WithLabelValues(op)
 	}

@@ -24,9 +24,14 @@ func (n *Node) OpsHandler(status func() admin.NodeStatus) http.Handler {
 	mux.HandleFunc("GET /readyz", n.readyz)
 	mux.HandleFunc("GET /statusz", func(w http.ResponseWriter, _ *http.Request) { opsReply(w, http.StatusOK, status()) })
 	if m := n.cfg.Metrics; m != nil {
-		mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}))
+		mux.Handle("GET /metrics", m.Handler())
 	}
 	return mux
+}
+
+// Handler serves the metrics to Prometheus.
+func (m *Metrics) Handler() http.Handler {
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
 }
 
 // A Readiness is the answer of /readyz.

@@ -49,6 +49,7 @@ func (d *process) reload(ctx context.Context, signals <-chan os.Signal, files *c
 func (d *process) readRules(files *config.Node, host admission) error {
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
+	defer d.recheckRules(files)
 	cluster, err := config.LoadCluster(files.Cluster)
 	if err != nil {
 		return err // with the clients from before, a new policy could give rights to a key that was replaced
@@ -57,15 +58,32 @@ func (d *process) readRules(files *config.Node, host admission) error {
 	if cluster.Name != running.Name {
 		return fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, running.Name)
 	}
-	wrong := d.setMembers(files, host, cluster)
-	if wrong != nil {
-		wrong = fmt.Errorf("%w: %s: its clients apply, but the nodes are unchanged: %w", config.ErrConfig, files.Cluster, wrong)
-		cluster.Members, cluster.MinThreshold = running.Members, running.MinThreshold
-	}
+	cluster, wrong := d.admitMembers(files, host, cluster)
 	rights, err := config.LoadPolicy(files.Policy, cluster)
 	if err != nil { // a client that was taken out of the cluster file is still to lose its access
 		rights, wrong = d.control.Gate.Rules().Policy, errors.Join(wrong, err)
 	}
+	return d.enforce(host, cluster, rights, wrong)
+}
+
+// admitMembers puts the nodes of a cluster file in force. If they are refused, it returns the
+// reason, and the file's clients with the running nodes. Callers hold reloading.
+func (d *process) admitMembers(files *config.Node, host admission, cluster *config.Cluster) (*config.Cluster, error) {
+	running := d.control.Gate.Rules().Cluster
+	err := d.setMembers(files, host, cluster)
+	if err == nil {
+		return cluster, nil
+	}
+	mixed := *cluster
+	mixed.Members = running.Members
+	mixed.MinThreshold = running.MinThreshold
+	return &mixed, fmt.Errorf("%w: %s: its clients apply, but the nodes are unchanged: %w", config.ErrConfig, files.Cluster, err)
+}
+
+// enforce puts clients and rights in force, and records that. wrong says what else of the files
+// could not be applied, and is part of the result. Callers hold reloading.
+func (d *process) enforce(host admission, cluster *config.Cluster, rights *config.Policy, wrong error) error {
+	running := d.control.Gate.Rules().Cluster
 	if err := host.SetClients(clientKeys(cluster)); err != nil {
 		return errors.Join(wrong, err)
 	}
@@ -106,6 +124,7 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 		return err
 	}
 	d.setRules(policy.NewRules(cluster, rights))
+	d.exportRuleFiles(ruleFiles{cluster: cluster, policy: rights})
 	d.log.Info("configuration changed", zap.String("change", want.Summary))
 	if err := d.control.RecordCommand("policy", "", 0, want.Summary); err != nil {
 		d.log.Error("the new policy is in force, but not in the audit log", zap.Error(err))

@@ -82,13 +82,18 @@ func Check(dir string) (*config.Node, *config.Cluster, *config.Policy, error) {
 
 // Settings returns the settings of a node and their origins.
 func Settings(cfg *config.Node, cluster *config.Cluster) []config.Setting {
-	return cfg.Settings(map[string]string{
-		"listen":             strings.Join(p2p.ListenAddrs(cluster.Members[peer.PlaceByName(cluster, cfg.Name)-1].Addrs), ","),
+	return cfg.Settings(defaultSettings(cfg.Name, cluster))
+}
+
+// defaultSettings returns the defaults of a member that package config does not know.
+func defaultSettings(name string, cluster *config.Cluster) map[string]string {
+	return map[string]string{
+		"listen":             strings.Join(p2p.ListenAddrs(cluster.Members[peer.PlaceByName(cluster, name)-1].Addrs), ","),
 		"limits.connections": strconv.Itoa(p2p.DefaultConns),
 		"limits.in_flight":   strconv.Itoa(p2p.DefaultInFlight),
 		"limits.workers":     strconv.Itoa(p2p.DefaultWorkers()),
 		"audit.max_bytes":    strconv.Itoa(audit.DefaultMaxBytes),
-	})
+	}
 }
 
 // A process connects a node to the operating system and the network.
@@ -228,6 +233,8 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 	group.Go(func() { d.node.Run(ctx, host) })
 	group.Go(func() { socket.run(ctx) })
 	group.Go(func() { d.reload(ctx, o.Reload, cfg, host) })
+	group.Go(func() { d.watchRules(ctx, cfg, host) })
+	group.Go(func() { d.watchSettings(ctx, o.Dir, cfg) })
 	if cfg.Rotation.Period > 0 {
 		group.Go(func() { d.rotateOnSchedule(ctx, cfg, host) })
 	}
