@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Every rule in docs/spec.md section 15.2 that is built has a test and a control,
+// Every rule in docs/spec.md section 15.2 has a test and a control,
 // every test named there exists, and every game is named there or on a page in docs/spec.
 func TestSpecTable(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join("..", "docs", "spec.md"))
@@ -59,29 +59,22 @@ func TestSpecTable(t *testing.T) {
 			t.Errorf("%s is in no row of the table", test)
 		}
 	}
-	rows, built := 0, 0
+	rows := 0
 	for _, line := range strings.Split(security, "\n") {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| rule") {
 			continue
 		}
 		cells := strings.Split(strings.Trim(line, "|"), "|")
 		rows++
-		if len(cells) != 4 {
+		if len(cells) != 3 {
 			t.Errorf("%d cells: %s", len(cells), line)
 			continue
 		}
-		when := strings.TrimSpace(cells[3])
-		switch {
-		case when == "now":
-			built++
-			if !name.MatchString(cells[1]) || strings.TrimSpace(cells[2]) == "" {
-				t.Errorf("no test or no control: %s", cells[0])
-			}
-		case !strings.HasPrefix(when, "later: ") || strings.TrimSpace(cells[1]) != "":
-			t.Errorf("neither built nor later: %s", line)
+		if !name.MatchString(cells[1]) || strings.TrimSpace(cells[2]) == "" {
+			t.Errorf("no test or no control: %s", cells[0])
 		}
 	}
-	if rows < 40 || built < 20 {
-		t.Errorf("%d rows, %d of them built", rows, built)
+	if rows < 40 {
+		t.Errorf("only %d rows", rows)
 	}
 }
