@@ -16,11 +16,12 @@ func TestReadmeTryIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(readme), "\n## Try it\n")
-	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, 3)
-	if len(blocks) < 3 {
-		t.Fatal("the README has no commands, output and end under \"Try it\"")
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, 4)
+	if len(blocks) < 4 {
+		t.Fatal("the README has no start, commands, output and end under \"Try it\"")
 	}
-	_, commands, ok := strings.Cut(blocks[0], "go build -o bin/ ./cmd/...\n")
+	commands, output, end := blocks[1], blocks[2], blocks[3]
+	_, start, ok := strings.Cut(blocks[0], "go build -o bin/ ./cmd/...\n")
 	if !ok {
 		t.Fatalf("the README builds nothing:\n%s", blocks[0])
 	}
@@ -28,13 +29,13 @@ func TestReadmeTryIt(t *testing.T) {
 	if err := os.Symlink(bin, dir+"/bin"); err != nil {
 		t.Fatal(err)
 	}
-	shell := exec.CommandContext(t.Context(), "sh", "-c", commands+"test -e cluster/n3 || exit 1\n"+blocks[2])
+	shell := exec.CommandContext(t.Context(), "sh", "-c", start+commands+"test -e cluster/n3 || exit 1\n"+end)
 	shell.Dir = dir
 	out, err := shell.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, line := range strings.Split(strings.TrimSpace(blocks[1]), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(output), "\n") {
 		want, open := strings.CutSuffix(strings.TrimSpace(line), "...") // what follows differs
 		if !open {
 			want += "\n"
