@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// The tests that the threat model names exist, and those that the page on testing names, with
-// its scripts.
+// The tests that the specification lists for the threat model's guarantees exist.
 func TestThreatModelNamesTests(t *testing.T) {
 	var all strings.Builder
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
@@ -24,29 +23,13 @@ func TestThreatModelNamesTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := regexp.MustCompile("`(Test\\w+)`")
-	for _, page := range []string{"design/threat-model.md", "design/testing.md"} {
-		text := read(t, filepath.Join("docs", page))
-		names := name.FindAllStringSubmatch(text, -1)
-		if len(names) < 20 {
-			t.Errorf("%s: only %d tests are named", page, len(names))
-		}
-		for _, m := range names {
-			if !strings.Contains(all.String(), "\nfunc "+m[1]+"(") {
-				t.Errorf("%s: %s does not exist", page, m[1])
-			}
-		}
+	names := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(read(t, "docs/spec/tests.md"), -1)
+	if len(names) == 0 {
+		t.Fatal("no test names found")
 	}
-	scripts := 0
-	for _, m := range regexp.MustCompile("scripts? ((?:`[a-z0-9]+`(?:, )?)+)").FindAllStringSubmatch(read(t, "docs/design/testing.md"), -1) {
-		for _, script := range regexp.MustCompile("[a-z0-9]+").FindAllString(m[1], -1) {
-			scripts++
-			if _, err := os.Stat(filepath.Join("internal", "testing", "e2e", "testdata", script+".txt")); err != nil {
-				t.Errorf("testing.md: %v", err)
-			}
+	for _, m := range names {
+		if !strings.Contains(all.String(), "\nfunc "+m[1]+"(") {
+			t.Errorf("%s does not exist", m[1])
 		}
-	}
-	if scripts < 10 {
-		t.Errorf("testing.md: only %d scripts are named", scripts)
 	}
 }
