@@ -1,29 +1,47 @@
 package e2e
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/testing/testtier"
-	"github.com/tae/tae/protocol"
 )
 
-// The steps of the guide run as written, and print what it says. In place of ssh, a shell function
-// runs its command without the owner's configuration.
+// The commands of docs/uae.md run as written. In place of ssh, a shell function runs its
+// command without the owner's configuration.
 func TestTokenGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	orders := node.NewKeyset{Name: "orders", Suite: protocol.SuiteTAE1, Threshold: 2, Modes: []string{"layered", "sealed"}, Layers: 4}
-	p, r := newParties(t, orders), newPageReader(t)
-	data := r.home("data")
-	for _, name := range []string{"april.tae", "may.tae", "june.tae"} {
-		encryptTo(t, p.client.Keyset("orders"), filepath.Join(data, name), strings.NewReader(name))
+	s := newOrdersSite(t)
+	s.replace = append(s.replace, "/data", s.home("objects"))
+	s.prelude = `ssh() { shift; env -u TAE_CONFIG "$@"; }`
+	s.run("owner", "tae-client init --name rotator ../n?/n?.pub")
+	for _, node := range ordersNodes {
+		s.run(node, "tae-node client add ../owner/rotator.pub --grant orders=rotate --dir node")
 	}
-	newEpoch(t, p.cluster, "orders")
-	r.env = append(r.env, "TAE_CONFIG="+p.cluster.ClientConfig())
-	r.replace = []string{"/data", data}
-	r.prelude = `ssh() { shift; env -u TAE_CONFIG "$@"; }`
-	r.follow(pageBlocks(t, "uae.md", "## Update tokens")...)
+	s.run("shop", `for month in april may june; do echo $month | tae-client encrypt -o /data/$month.tae; done
+		echo july | tae-client encrypt -o ../owner/july.tae`)
+	rotate := func(epoch uint16) {
+		s.run("n1", "tae-node keyset rotate orders --no-wait --dir node")
+		for _, node := range ordersNodes[1:] {
+			s.awaitProposal(node, epoch)
+			s.run(node, "tae-node keyset accept orders --dir node")
+		}
+		s.awaitEpoch(epoch)
+	}
+	rotate(2)
+
+	s.before = func(machine string, block pageBlock) {
+		switch {
+		case strings.Contains(block.text, "headers -o"):
+			rotate(3) // so that there is something to rotate again
+		case strings.Contains(block.text, "issue --keyset orders -o"):
+			s.run(machine, "mv ../storage/*.headers .")
+		case strings.Contains(block.text, "--tokens"):
+			s.run(machine, "mv ../owner/*.tokens .")
+		}
+	}
+	s.followOn("owner", pageBlocks(t, "uae.md", "## Update tokens")...)
+	s.run("owner", "tae-client rotate --keyset orders --check /data")
+	s.run("shop", "tae-client decrypt /data/may.tae | grep -x may; tae-client decrypt ../owner/july.tae | grep -x july")
 }
