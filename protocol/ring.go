@@ -14,7 +14,7 @@ import (
 // The body key is the sum of values that a quorum gives, in an additive group. A rotation
 // adds the difference of the new and the old body key to the body. See section 6.6. The
 // functions are those of Boneh, Eskandarian, Kim and Shih, ASIACRYPT 2020, and of
-// Everspaugh, Paterson, Ristenpart and Scott, CRYPTO 2017; see docs/uae.md.
+// Everspaugh, Paterson, Ristenpart and Scott, CRYPTO 2017; see docs/spec/uae.md.
 
 const (
 	labelCoverFresh = "tae/v1/cover-fresh"

@@ -123,7 +123,7 @@ func drawPlot(w io.Writer, curves []curve) error {
 	return err
 }
 
-// TestPlot checks the drawing, and makes the plot of docs/uae.md with -plot (use
+// TestPlot checks the drawing, and makes the plot docs/uae-decrypt-time.svg with -plot (use
 // -cpu 1).
 func TestPlot(t *testing.T) {
 	size, rounds := 300, 1

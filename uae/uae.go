@@ -15,8 +15,8 @@
 // The schemes are those of Boneh, Eskandarian, Kim and Shih, "Improving Speed
 // and Security in Updatable Encryption Schemes" (ASIACRYPT 2020, ePrint
 // 2020/222), and of Everspaugh, Paterson, Ristenpart and Scott, "Key Rotation
-// for Authenticated Encryption" (CRYPTO 2017). docs/uae.md has the formats, the
-// parameters and measurements.
+// for Authenticated Encryption" (CRYPTO 2017). docs/spec/uae.md has the formats and
+// parameters.
 //
 //	scheme   updates   hides the age                   integrity
 //	nested   t         from a holder of snapshots      every bit

@@ -7,7 +7,7 @@ import (
 )
 
 // Params names a parameter set. Security is that of ring learning with errors,
-// from the lattice estimator with the MATZOV cost model (docs/uae.md section 6).
+// from the lattice estimator with the MATZOV cost model (docs/spec/uae.md section 6).
 type Params uint16
 
 const (

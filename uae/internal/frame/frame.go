@@ -1,5 +1,5 @@
 // Package frame is the part of the format that the schemes of uae share: the
-// header with its encryption, and the envelope of a token (docs/uae.md sections
+// header with its encryption, and the envelope of a token (docs/spec/uae.md sections
 // 2 and 3).
 //
 // A header is encrypted under a long-lived key by a committing cipher made of
