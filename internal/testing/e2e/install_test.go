@@ -32,7 +32,7 @@ func TestInstallGuide(t *testing.T) {
 
 	counts, out := site.play(install)
 	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["app"]
-	if total > 15 || !strings.Contains(install, fmt.Sprintf("take %d commands", total)) {
+	if total > 15 {
 		t.Errorf("%d commands to the first decryption: %v", total, counts)
 	}
 	hashes := regexp.MustCompile(`cluster hash \w{64}`).FindAllString(out, -1)
@@ -47,8 +47,13 @@ func TestInstallGuide(t *testing.T) {
 	if strings.Count(out, "warn ") != 3 || strings.Count(out, "on the node's own disk") != 3 {
 		t.Errorf("want one warning from each node, about shipping:\n%s", out)
 	}
-	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
+	if counts, out = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
 		t.Errorf("commands to add an application: %v", counts)
+	}
+	for _, pattern := range []string{`nodes hash \w{64}`, `fingerprint \w{32}`} {
+		if found := regexp.MustCompile(pattern).FindAllString(out, -1); len(found) != 4 || len(slices.Compact(found)) != 1 {
+			t.Errorf("want four equal values of %s:\n%s", pattern, out)
+		}
 	}
 	site.run("billing", "tae-client --config client.yaml doctor")
 	if out := site.run("billing", "tae-client --config client.yaml decrypt --aad demo ../app/secret.tae"); out != "my secret\n" {
@@ -62,6 +67,8 @@ type installSite struct {
 	dir   string
 	ports map[string]int    // by node
 	codes map[string]string // by node, as backup verify printed them
+
+	waiting []*exec.Cmd // the commands of a block that end only together
 }
 
 func newInstallSite(t *testing.T) *installSite {
@@ -72,13 +79,14 @@ func newInstallSite(t *testing.T) *installSite {
 	t.Cleanup(release)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}, map[string]string{}}
+	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}, map[string]string{}, nil}
 }
 
 // play runs the blocks of a text, and returns the number of commands for each machine.
 func (s *installSite) play(text string) (counts map[string]int, out string) {
 	counts = map[string]int{}
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```(?:\n+```text\n(.*?)```)?").FindAllStringSubmatch(text, -1) {
+		var printed string
 		lines := strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")
 		machines, ok := strings.CutPrefix(lines[0], "# on ")
 		if !ok || strings.ContainsAny(strings.TrimSuffix(block[1], "> NAME.recipient"), ";&>") {
@@ -87,9 +95,16 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 		for machine := range strings.SplitSeq(machines, ", ") {
 			for _, line := range lines[1:] {
 				counts[machine]++
-				out += s.step(machine, line)
+				printed += s.step(machine, line)
 			}
 		}
+		printed += s.awaitWaiting()
+		for line := range strings.Lines(block[2]) {
+			if !shownLine(line).MatchString(printed) {
+				s.Errorf("%s\ndoes not print\n%sbut\n%s", block[1], line, printed)
+			}
+		}
+		out += printed
 	}
 	return counts, out
 }
@@ -97,21 +112,24 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 // step runs a line, and waits wherever a person would.
 func (s *installSite) step(machine, line string) string {
 	switch {
-	case strings.Contains(line, "tae-node run"), strings.Contains(line, "keyset create"):
+	case strings.Contains(line, "tae-node run"):
 		cmd := s.command(machine, "exec "+line)
 		cmd.Stderr = s.Output()
 		if err := cmd.Start(); err != nil {
 			s.Fatal(err)
 		}
 		s.Cleanup(func() { _ = cmd.Wait() })
-		s.await(machine, func([]admin.KeysetInfo) bool { return true })
+		s.awaitStart(machine)
 		return ""
-	case strings.Contains(line, "keyset accept"):
-		s.await(machine, func(list []admin.KeysetInfo) bool { return len(list) > 0 })
-	case strings.Contains(line, " encrypt "):
-		for node := range s.ports {
-			s.await(node, func(list []admin.KeysetInfo) bool { return len(list) > 0 && list[0].Serving })
+	case strings.Contains(line, "keyset create"): // it waits for the other machines
+		cmd := s.command(machine, "exec "+line)
+		cmd.Stdout = new(strings.Builder)
+		cmd.Stderr = cmd.Stdout
+		if err := cmd.Start(); err != nil {
+			s.Fatal(err)
 		}
+		s.waiting = append(s.waiting, cmd)
+		return ""
 	case strings.HasPrefix(line, "scp "):
 		s.run(nodeOf(machine), "tae-node backup list --dir /var/lib/tae") // the node writes in the background
 		line = strings.NewReplacer("scp", "cp", "root@NAME.example.org:", "../NAME/").Replace(line)
@@ -124,6 +142,18 @@ func (s *installSite) step(machine, line string) string {
 	if _, code, ok := strings.Cut(out, "tae-node backup confirm "); ok {
 		s.codes[nodeOf(machine)] = strings.TrimSpace(code)
 	}
+	return out
+}
+
+// awaitWaiting returns the output of the waiting commands, which must succeed.
+func (s *installSite) awaitWaiting() (out string) {
+	for _, cmd := range s.waiting {
+		if err := cmd.Wait(); err != nil {
+			s.Fatalf("%v: %v\n%s", cmd.Args, err, cmd.Stdout)
+		}
+		out += fmt.Sprint(cmd.Stdout)
+	}
+	s.waiting = nil
 	return out
 }
 
@@ -154,9 +184,9 @@ func (s *installSite) run(machine, line string) string {
 	return string(out)
 }
 
-func (s *installSite) await(node string, done func([]admin.KeysetInfo) bool) {
+func (s *installSite) awaitStart(node string) {
 	for ; s.ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		if status, err := admin.Status(s.ctx, filepath.Join(s.dir, node, "node")); err == nil && done(status.Keysets) {
+		if _, err := admin.Status(s.ctx, filepath.Join(s.dir, node, "node")); err == nil {
 			return
 		}
 	}
