@@ -1,0 +1,24 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// A repair leaves threshold and members as they are, and so would match any script's terms.
+func TestStatedTermsApproveNoRepair(t *testing.T) {
+	keysets := []admin.KeysetInfo{{Name: "orders", Kind: keystate.Active, T: 2, Members: []string{"n1", "n2", "n3"}, RepairsAsked: []string{"n1"}}}
+	c := acceptCommand()
+	if requests, err := checkedRequests(c, keysets, "n1"); err != nil || len(requests) != 1 {
+		t.Fatalf("without terms: got %v and error %v, want the repair", requests, err)
+	}
+	if err := c.ParseFlags([]string{"--threshold=2", "--members=n1,n2,n3"}); err != nil {
+		t.Fatal(err)
+	}
+	if requests, err := checkedRequests(c, keysets, "n1"); err == nil || !strings.Contains(err.Error(), "found a repair") {
+		t.Errorf("with terms: got %v and error %v, want a refusal", requests, err)
+	}
+}
