@@ -1,0 +1,129 @@
+//go:build integration
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// fakeSystemctl stands for systemd, which a test cannot run. It marks units as enabled or
+// started, and the test starts the node of a started unit.
+const fakeSystemctl = `#!/bin/sh
+unit=$(dirname "$0")/$2
+case $1 in
+show)
+	echo LoadState=loaded
+	if [ -e "$unit.start" ]; then echo ActiveState=active; else echo ActiveState=inactive; fi ;;
+is-enabled) test -e "$unit.enable" ;;
+enable | start) touch "$unit.$1" ;;
+daemon-reload) ;;
+*) exit 2 ;;
+esac
+`
+
+// playbookInventory takes the test's directory, the programs, three addresses, the user and
+// group, and a client's key. Each host has a directory of its own.
+const playbookInventory = `
+tae_nodes:
+  hosts:
+    n3: {tae_address: "%[5]s"}
+    n2: {tae_address: "%[4]s"}
+    n1: {tae_address: "%[3]s"}
+  vars:
+    ansible_connection: local
+    ansible_become: false
+    ansible_pipelining: true
+    ansible_python_interpreter: "{{ ansible_playbook_python }}"
+    tae_program_source: %[2]s/tae-node
+    tae_program: %[1]s/{{ inventory_hostname }}/tae-node
+    tae_node_dir: %[1]s/{{ inventory_hostname }}/node
+    tae_config_dir: %[1]s/{{ inventory_hostname }}/etc
+    tae_backup_dir: %[1]s/{{ inventory_hostname }}/backups
+    tae_unit_file: %[1]s/systemd/{{ inventory_hostname }}.service
+    tae_user: "%[6]s"
+    tae_group: "%[7]s"
+    tae_cluster: prod
+    tae_keysets:
+      orders: {threshold: 2}
+    tae_clients:
+      shop: {key: "%[8]s", grant: ["orders=encrypt,decrypt"], revoke: ["orders=rotate"]}
+    tae_removed_clients: [old]
+`
+
+func TestIntegrationAnsiblePlaybook(t *testing.T) {
+	t.Parallel()
+	ansible := testtier.Program(t, "ansible-playbook")
+	playbook, err := filepath.Abs("../../../configs/ansible/playbook.yaml")
+	orFatal(t, err)
+	self, err := user.Current()
+	orFatal(t, err)
+	group, err := user.LookupGroupId(self.Gid)
+	orFatal(t, err)
+	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
+	orFatal(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	s := &site{T: t, dir: dir}
+	nodes := []string{"n1", "n2", "n3"}
+	for _, name := range append([]string{"public", "systemd", "app"}, nodes...) {
+		s.check(os.Mkdir(s.path(name), 0o700))
+	}
+	s.check(os.WriteFile(s.path("systemd/systemctl"), []byte(fakeSystemctl), 0o700))
+	for _, name := range nodes {
+		printed := s.run("tae-node backup keygen -o " + name + "-backup.key")
+		s.write("public/"+name+".recipient", regexp.MustCompile(`age1pq1\w+`).FindString(printed))
+	}
+	key := regexp.MustCompile(`ed25519:\w+`).FindString(s.run("tae-client keygen -o app/client.key"))
+	s.write("app/client.yaml", "version: 1\ncluster: ../n1/node/cluster.yaml\nkey_file: client.key\nkeyset: orders\n")
+	s.write("inventory.yaml", fmt.Sprintf(playbookInventory, dir, bin, s.freeAddress(), s.freeAddress(), s.freeAddress(), self.Username, group.Name, key))
+
+	play := func(log string) *siteProcess {
+		out, err := os.Create(s.path(log))
+		s.check(err)
+		defer out.Close()
+		cmd := exec.CommandContext(t.Context(), ansible, "-i", s.path("inventory.yaml"), playbook)
+		cmd.Dir = dir
+		cmd.Env = []string{"PATH=" + s.path("systemd") + ":/usr/bin:/bin", "HOME=" + dir, "ANSIBLE_REMOTE_TMP=" + s.path("tmp"), "LC_ALL=C.UTF-8"}
+		cmd.Stdout = out
+		cmd.Stderr = out
+		s.check(cmd.Start())
+		return &siteProcess{cmd, s, log}
+	}
+	first := play("first.log")
+	for _, name := range nodes {
+		s.await("the start of "+name, func() bool {
+			_, err := os.Stat(s.path("systemd/" + name + ".service.start"))
+			if err != nil && strings.Contains(first.output(), "PLAY RECAP") {
+				t.Fatalf("the playbook did not start %s:\n%s", name, first.output())
+			}
+			return err == nil
+		})
+		command := regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindStringSubmatch(s.read("systemd/" + name + ".service"))[1]
+		if !strings.HasPrefix(command, s.path(name)) || !strings.HasSuffix(command, s.path(name+"/node")) {
+			t.Fatalf("the unit of %s starts %s", name, command)
+		}
+		s.startFrom("", command)
+	}
+	first.expect(0, "PLAY RECAP")
+
+	for _, name := range nodes {
+		if text := s.read(name + "/node/node.yaml"); !strings.Contains(text, "auto_accept: false") || !strings.Contains(text, "watch_config: true") {
+			t.Errorf("want watch_config and no auto_accept on %s:\n%s", name, text)
+		}
+	}
+	s.write("plain", "my secret")
+	s.run("tae-client encrypt -o secret.tae plain")
+	s.start("tae-client decrypt secret.tae").expect(0, "my secret")
+
+	if out := play("second.log").expect(0, "PLAY RECAP"); strings.Count(out, " changed=0 ") != len(nodes) {
+		t.Errorf("the second run changed something:\n%s", out)
+	}
+}
