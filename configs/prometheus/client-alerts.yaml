@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: "Values of keyset {{ $labels.keyset }} that need Vault fail at {{ $labels.instance }}"
           remedy: The agent's log has the reason. Check that Vault is reachable and unsealed, and that the token in --vault-token-file is valid.
+      - alert: TaeClientFileInvalid
+        expr: tae_client_file_invalid > 0
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its {{ $labels.file }} files, and still uses the previous ones"
+          remedy: The agent's log names the file and the reason. Correct it; the agent then loads it by itself.
       - alert: TaeClientSlow
         expr: histogram_quantile(0.99, sum without (op) (rate(tae_client_request_seconds_bucket[5m]))) > 1
         for: 5m

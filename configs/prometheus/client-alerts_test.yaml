@@ -209,3 +209,13 @@ tests:
       - expr: max_over_time(ALERTS{alertstate="firing"}[1h]) # at no time
         eval_time: 1h
         exp_samples: []
+  - name: a token stays invalid, and a certificate arrives before its key
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_file_invalid{job="tae-client",instance="a",file="token"}', values: 0x30 1x29}
+      - {series: 'tae_client_file_invalid{job="tae-client",instance="a",file="tls"}', values: 0x30 1x2 0x26}
+    promql_expr_test:
+      - expr: group by (alertname, file) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientFileInvalid",file="token"}', value: 1}

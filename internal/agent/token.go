@@ -19,10 +19,16 @@ const minToken = 32
 // where there is no such file. The file must pass the checks of config.ReadOwn. Errors
 // never show what it holds.
 func LoadToken(file string) (secret.Bytes, error) {
-	b, err := config.ReadOwn(file)
+	token, err := ReadToken(file)
 	if errors.Is(err, os.ErrNotExist) {
 		return makeToken(file)
 	}
+	return token, err
+}
+
+// ReadToken is LoadToken for a file that must exist.
+func ReadToken(file string) (secret.Bytes, error) {
+	b, err := config.ReadOwn(file)
 	if err != nil {
 		return secret.Bytes{}, fmt.Errorf("%w: token: %w", config.ErrConfig, err)
 	}

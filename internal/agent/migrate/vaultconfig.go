@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,15 @@ func NewVault(c VaultConfig) (*Vault, error) {
 		}}
 	v.token.Store(&token)
 	return v, nil
+}
+
+// Files returns the files of the token and for TLS that NewVault reads.
+func (c VaultConfig) Files() []string {
+	files := []string{c.TokenFile, c.env("VAULT_CACERT")}
+	if chain := c.env("VAULT_CLIENT_CERT"); chain != "" {
+		files = append(files, chain, c.env("VAULT_CLIENT_KEY"))
+	}
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" })
 }
 
 func (c VaultConfig) env(name string) string { return strings.TrimSpace(c.Getenv(name)) }

@@ -64,4 +64,10 @@ func BenchmarkClientAgainstPrevious(b *testing.B) {
 			compare(b, 7, func(programs string) float64 { return wrkLoad{"encrypt", 32, 1}.run(b, agents[programs]) })
 		})
 	}
+	b.Run("agent/watch-files", func(b *testing.B) {
+		agents := map[string]vaulttest.Server{}
+		agents[old], _ = startAgentFrom(b, old, config)
+		agents[bin], _ = startAgentFrom(b, bin, config, "--watch-files")
+		compare(b, 7, func(programs string) float64 { return wrkLoad{"encrypt", 32, 1}.run(b, agents[programs]) })
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/agent"
+	"github.com/tae/tae/internal/agent/clientmetrics"
 	"github.com/tae/tae/internal/agent/migrate"
 	"github.com/tae/tae/internal/base/heapfloor"
 	"github.com/tae/tae/internal/base/osutil"
@@ -44,6 +46,9 @@ type agentFlags struct {
 	authors []string
 	metrics string
 	vault   migrate.VaultConfig
+
+	watchFiles bool
+	reloading  sync.Mutex // so that older files never replace newer credentials
 }
 
 func Command(g *app.Global) *cobra.Command {
@@ -64,7 +69,8 @@ VAULT_ADDR, and rewrap converts them. Add --vault-encrypts while other replicas 
 application still call Vault. VAULT_NAMESPACE, VAULT_CACERT, VAULT_TLS_SERVER_NAME,
 VAULT_CLIENT_CERT and VAULT_CLIENT_KEY work as for vault. See docs/migration.md.
 
-SIGHUP reloads the tokens, the TLS certificates, and the client's configuration and key.`,
+SIGHUP reloads the tokens, the TLS certificates, and the client's configuration and key.
+With --watch-files, the tokens and certificates need no signal.`,
 		Example: `  tae-client agent --socket /run/app/transit.sock --serve orders
   tae-client agent --listen 127.0.0.1:8200 --token-file token
   curl -H "X-Vault-Token: $(cat token)" -d '{"plaintext":"bQ=="}' http://127.0.0.1:8200/v1/transit/encrypt/orders`,
@@ -86,6 +92,9 @@ SIGHUP reloads the tokens, the TLS certificates, and the client's configuration 
 			if f.vault.TokenFile == "" && (needsVault || f.cfg.VaultEncrypts) {
 				return exit.With(exit.Usage, errors.New("to pass ciphertexts to Vault, give --vault-token-file FILE"))
 			}
+			if f.watchFiles && f.token == "" && f.vault.TokenFile == "" {
+				return exit.With(exit.Usage, errors.New("--watch-files needs --token-file or --vault-token-file"))
+			}
 			// Otherwise the right to decrypt under any keyset would open that key's values.
 			if f.vault.Key != "" && len(f.cfg.Keysets) != 1 {
 				return exit.With(exit.Usage, errors.New("--vault-key-name needs --serve with the one keyset that replaces the key"))
@@ -100,6 +109,7 @@ SIGHUP reloads the tokens, the TLS certificates, and the client's configuration 
 	fl.StringVar(&f.token, "token-file", "", "file with the token for --listen")
 	fl.StringVar(&f.tlsCert, "tls-cert-file", "", "PEM certificate chain; makes --listen serve HTTPS")
 	fl.StringVar(&f.tlsKey, "tls-key-file", "", "PEM private key for --tls-cert-file")
+	fl.BoolVar(&f.watchFiles, "watch-files", false, "load changed token and certificate files, also those for Vault, within 10 s, once they are stable and valid")
 	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
 	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
@@ -160,16 +170,21 @@ func (f *agentFlags) run(c *cobra.Command, g *app.Global) error {
 	defer a.Close()
 	a.SetVault(vault)
 	a.ServeColumns(app.TrimNames(f.authors))
+	var metrics *clientmetrics.Metrics
 	if f.metrics != "" {
-		stop, err := a.EnableMetrics().Listen(f.metrics, f.cfg.Logger)
+		metrics = a.EnableMetrics()
+		stop, err := metrics.Listen(f.metrics, f.cfg.Logger)
 		if err != nil {
 			return exit.With(exit.Config, err)
 		}
 		defer stop()
 	}
 	cli.OnHangup(ctx, hangups, f.cfg.Logger, func() error {
-		return errors.Join(f.reloadToken(a), f.reloadTLS(a), f.reloadVault(ctx, a), a.ReloadClient(ctx))
+		return errors.Join(f.reloadCredentials(ctx, a), a.ReloadClient(ctx))
 	})
+	if f.watchFiles {
+		f.watch(ctx, a, metrics)
+	}
 	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)
 	return a.Serve(ctx, listeners...)
@@ -228,6 +243,12 @@ func (f *agentFlags) forwarder(ctx context.Context, listeners []agent.Listener) 
 		}
 	}
 	return vault, err
+}
+
+func (f *agentFlags) reloadCredentials(ctx context.Context, a *agent.Agent) error {
+	f.reloading.Lock()
+	defer f.reloading.Unlock()
+	return errors.Join(f.reloadToken(a), f.reloadTLS(a), f.reloadVault(ctx, a))
 }
 
 func (f *agentFlags) reloadVault(ctx context.Context, a *agent.Agent) error {
