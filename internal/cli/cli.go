@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -181,26 +180,4 @@ func PrintJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(v)
-}
-
-// Software is the program's version as the build records it.
-func Software() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	version := info.Main.Version
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-			return version + " " + s.Value[:12]
-		}
-	}
-	return version
-}
-
-// VersionCommand prints the program's version.
-func VersionCommand() *cobra.Command {
-	return &cobra.Command{Use: "version", Short: "Print the program's version", Args: NoArgs, Run: func(c *cobra.Command, _ []string) {
-		fmt.Fprintln(c.OutOrStdout(), c.Root().Name(), Software())
-	}}
 }
