@@ -100,7 +100,13 @@ func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error
 	}
 	defer cl.Close()
 	defer showProgress(c, in, f.output)()
-	return encrypt(c.Context(), k, app.WholeInput(c.Context(), in), out, f.armored, aad)
+	if err := encrypt(c.Context(), k, app.WholeInput(c.Context(), in), out, f.armored, aad); err != nil {
+		return err
+	}
+	if out.Atomic() {
+		filetree.RemoveStamp(f.output)
+	}
+	return nil
 }
 
 func (f *encryptFlags) runTree(c *cobra.Command, g *app.Global, args []string) error {
@@ -116,7 +122,7 @@ func (f *encryptFlags) runTree(c *cobra.Command, g *app.Global, args []string) e
 	if _, err := k.Info(c.Context()); err != nil { // once, instead of for every file
 		return err
 	}
-	err = f.tree.run(c, filetree.Job{Inputs: args, Convert: func(ctx context.Context, dst client.File, src *os.File) (filetree.Author, error) {
+	err = f.tree.run(c, g, filetree.Job{Inputs: args, Convert: func(ctx context.Context, dst client.File, src *os.File) (filetree.Author, error) {
 		if f.armored {
 			return filetree.Author{}, encryptPipe(ctx, k, dst, src, true, aad)
 		}

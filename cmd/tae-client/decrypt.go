@@ -120,6 +120,9 @@ func (d *decrypter) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	if out.Atomic() {
+		filetree.RemoveStamp(d.flags.output)
+	}
 	fmt.Fprintln(d.notes, "encrypted by", app.AuthorText(d.cl, author))
 	return nil
 }
@@ -134,7 +137,7 @@ func (d *decrypter) runTree(c *cobra.Command, args []string) (err error) {
 			return err
 		}
 	}
-	return d.flags.tree.run(c, filetree.Job{Inputs: args, Decrypt: true, Convert: func(ctx context.Context, dst client.File, in *os.File) (filetree.Author, error) {
+	return d.flags.tree.run(c, d.g, filetree.Job{Inputs: args, Decrypt: true, Convert: func(ctx context.Context, dst client.File, in *os.File) (filetree.Author, error) {
 		src, err := detectObject(in)
 		if err != nil {
 			return filetree.Author{}, err

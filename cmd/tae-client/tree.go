@@ -8,24 +8,37 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/filetree"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/rotation"
 )
 
-const treeHelp = `The tree below a directory is kept. No file is replaced, each gets a result, and the exit
-code is 20 if any failed; links and special files in a tree fail. After a failure or an
-interrupt, continue with --skip-existing.`
+const treeHelp = `The tree below a directory is kept, and its own name with --keep-names. Each file gets a
+result, and the exit code is 20 if any failed; links and special files in a tree fail.
+After a failure or an interrupt, continue with --skip-existing. Only --overwrite replaces
+files, and none is ever deleted.
+
+An output records its input's size and times in an extended attribute, so that a change is
+noticed also after a rotation. Without the attribute, an input counts as changed if it is
+newer than its output.`
 
 // treeFlags are the flags with which encrypt and decrypt take many files.
 type treeFlags struct {
 	dir                  string
 	skipExisting, asJSON bool
+	overwrite, keepNames bool
+	exclude              []string
+	patterns             rotation.Patterns // of exclude, once checkArgs has passed
 }
 
 func (t *treeFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&t.dir, "output-dir", "", "`DIR` for the outputs of many files or directories; created if missing")
-	c.Flags().BoolVar(&t.skipExisting, "skip-existing", false, "with --output-dir: skip a file whose output exists and is not older")
+	c.Flags().BoolVar(&t.skipExisting, "skip-existing", false, "with --output-dir: skip a file whose output exists, and fail if the file has changed since")
+	c.Flags().BoolVar(&t.overwrite, "overwrite", false, "with --output-dir: replace the output of a file that has changed, and skip the other existing ones")
+	c.Flags().BoolVar(&t.keepNames, "keep-names", false, "with --output-dir: put the files of a directory NAME into DIR/NAME, not into DIR")
+	c.Flags().StringSliceVar(&t.exclude, "exclude", nil, "with --output-dir: comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths")
 	c.Flags().BoolVar(&t.asJSON, "json", false, "with --output-dir: print one JSON object per file")
 }
 
@@ -39,6 +52,9 @@ func (t *treeFlags) checkArgs(c *cobra.Command, args []string) error {
 	case many && (len(args) == 0 || slices.Contains(args, "-")):
 		return usage("--output-dir needs files or directories as arguments; for standard input use -o FILE")
 	case many:
+		return t.parsePatterns()
+	case t.overwrite || t.keepNames || len(t.exclude) > 0:
+		return usage("--overwrite, --keep-names and --exclude need --output-dir")
 	case t.skipExisting || t.asJSON:
 		return usage("--skip-existing and --json need --output-dir")
 	case len(args) > 1:
@@ -51,12 +67,32 @@ func (t *treeFlags) checkArgs(c *cobra.Command, args []string) error {
 	return nil
 }
 
+func (t *treeFlags) parsePatterns() (err error) {
+	if t.patterns, err = rotation.ParsePatterns(t.exclude); err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
+	}
+	return nil
+}
+
 // run completes job with the flags, runs it and prints its results.
-func (t *treeFlags) run(c *cobra.Command, job filetree.Job) error {
+func (t *treeFlags) run(c *cobra.Command, g *app.Global, job filetree.Job) error {
 	job.OutputDir, job.SkipExisting = t.dir, t.skipExisting
+	job.Overwrite = t.overwrite
+	job.KeepNames = t.keepNames
+	for _, pattern := range t.patterns {
+		job.Exclude = append(job.Exclude, pattern)
+	}
+	job.Protect = func(name string) error {
+		_, err := g.Output(c, name) // refuses the client's own files
+		return err
+	}
 	progress, onScreen := cli.NewProgress(c, ""), cli.IsTerminal(c.OutOrStdout())
 	if progress != nil {
 		job.Progress = func(done, total int64) { progress.At(done, total, "") }
+	}
+	job.Warn = func(err error) {
+		progress.Clear()
+		cli.Warnf(c.ErrOrStderr(), "%v", err)
 	}
 	job.Report = func(r filetree.Result) error {
 		w := c.OutOrStdout()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"golang.org/x/sys/unix"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/devcluster"
@@ -65,6 +66,7 @@ func scriptParams() testscript.Params {
 			e.Setenv("HOME", e.WorkDir)
 			return nil
 		},
+		Condition: scriptCondition,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"cluster":   clusterCommand,
 			"code":      codeCommand,
@@ -79,6 +81,20 @@ func scriptParams() testscript.Params {
 			"serving":   servingCommand,
 		},
 	}
+}
+
+// scriptCondition evaluates [xattr], which holds if temporary files take extended attributes.
+func scriptCondition(name string) (bool, error) {
+	if name != "xattr" {
+		return false, fmt.Errorf("unknown condition %q", name)
+	}
+	probe, err := os.CreateTemp("", "tae-xattr-")
+	if err != nil {
+		return false, err
+	}
+	defer os.Remove(probe.Name())
+	defer probe.Close()
+	return unix.Setxattr(probe.Name(), "user.probe", []byte("1"), 0) == nil, nil
 }
 
 var clusters sync.Map // by directory; scripts run side by side

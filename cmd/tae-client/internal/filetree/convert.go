@@ -28,16 +28,24 @@ var errChanged = exit.With(exit.Input, errors.New("it changed while it was read;
 
 // convert writes the output of e. The outputs of earlier may be the same file.
 func (r *run) convert(ctx context.Context, e entry, earlier []entry) (author Author, err error) {
-	src, before, err := r.open(e, earlier)
+	p, err := r.plan(e, earlier)
+	if err != nil {
+		return author, exit.With(exit.Input, err)
+	}
+	before := p.input
+	src, err := e.open(before)
 	if err != nil {
 		return author, exit.With(exit.Input, err)
 	}
 	defer src.Close()
 	defer r.watch(src)()
-	// Secret also for ciphertext: a temporary file that a crash left would be an input later.
-	dst, err := atomicfile.Create(e.out, atomicfile.Options{Exclusive: true, Secret: true, Precommit: func() error {
-		return cmp.Or(ctx.Err(), e.unchanged(before))
-	}})
+	dst, err := atomicfile.Create(e.out, atomicfile.Options{
+		Exclusive: !p.replace,
+		NoFollow:  true,
+		Secret:    true, // also for ciphertext: a temporary file that a crash left would be an input later
+		Precommit: func() error { return cmp.Or(ctx.Err(), e.unchanged(before)) },
+		Warn:      r.warnOfOutput,
+	})
 	if err != nil {
 		return author, err
 	}
@@ -46,38 +54,47 @@ func (r *run) convert(ctx context.Context, e entry, earlier []entry) (author Aut
 	if author, err = r.Convert(ctx, dst, src); err != nil {
 		return author, cmp.Or(e.unchanged(before), err) // an object that is being written does not verify
 	}
-	return author, dst.Commit()
+	if err := dst.Commit(); err != nil {
+		return author, err
+	}
+	// After the commit, which gives a replacement the attributes of the old output.
+	writeStamp(e.out, p.stamp)
+	return author, nil
 }
 
-// open opens the input if it is to be converted. Much time may have passed since it was listed.
-func (r *run) open(e entry, earlier []entry) (*os.File, fs.FileInfo, error) {
+// A plan is the decision to convert an input.
+type plan struct {
+	input   fs.FileInfo
+	stamp   string // from before the input is read, so that any later change is noticed
+	replace bool
+}
+
+// plan examines the input and its output. Much time may have passed since they were listed.
+func (r *run) plan(e entry, earlier []entry) (plan, error) {
 	if e.err != nil {
-		return nil, nil, e.err
+		return plan{}, e.err
 	}
 	info, err := e.stat()
 	if err != nil {
-		return nil, nil, err
+		return plan{}, err
 	}
-	if err := cmp.Or(checkRegular(info), r.checkOutput(e, info, earlier)); err != nil {
-		return nil, nil, err
+	if err := checkRegular(info); err != nil {
+		return plan{}, err
 	}
-	f, err := os.OpenFile(e.in, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO in its place must not block
-	if err != nil {
-		return nil, nil, err
-	}
-	if opened, err := f.Stat(); err != nil || !os.SameFile(info, opened) {
-		f.Close()
-		return nil, nil, cmp.Or(err, errChanged)
-	}
-	return f, info, nil
-}
-
-// checkOutput returns nil unless the output exists.
-func (r *run) checkOutput(e entry, input fs.FileInfo, earlier []entry) error {
+	p := plan{input: info, stamp: stampOf(e.in)}
 	existing, err := os.Lstat(e.out)
 	if err != nil {
-		return nil // creating it reports any other cause than its absence
+		return p, nil // creating it reports any other cause than its absence
 	}
+	if err := r.checkOutput(e, p, existing, earlier); err != nil {
+		return plan{}, err
+	}
+	p.replace = true
+	return p, nil
+}
+
+// checkOutput returns nil if the existing output is to be replaced.
+func (r *run) checkOutput(e entry, p plan, existing fs.FileInfo, earlier []entry) error {
 	for _, other := range earlier {
 		if info, err := os.Lstat(other.out); err == nil && os.SameFile(info, existing) {
 			return collision(e.out, other.in)
@@ -86,12 +103,35 @@ func (r *run) checkOutput(e entry, input fs.FileInfo, earlier []entry) error {
 	switch {
 	case !existing.Mode().IsRegular():
 		return fmt.Errorf("%s exists and is not a regular file; move it away", quote(e.out))
-	case !r.SkipExisting:
+	case !r.SkipExisting && !r.Overwrite:
 		return fmt.Errorf("%s exists; remove it, or keep it with --skip-existing", quote(e.out))
-	case changedAfter(e.in, input, existing.ModTime()):
-		return fmt.Errorf("%s exists but is older than the input's last change; remove it", quote(e.out))
+	case !outdated(e, p, existing):
+		return errExisting
+	case !r.Overwrite:
+		return fmt.Errorf("%s exists but is older than the input's last change; remove it, or replace it with --overwrite", quote(e.out))
 	}
-	return errExisting
+	return r.checkReplaceable(e, existing)
+}
+
+// outdated reports whether the input has changed since its output was written.
+func outdated(e entry, p plan, output fs.FileInfo) bool {
+	if recorded := readStamp(e.out); recorded != "" {
+		return recorded != p.stamp
+	}
+	return changedAfter(e.in, p.input, output.ModTime())
+}
+
+// open opens the input, if it is still the file that info describes.
+func (e entry) open(info fs.FileInfo) (*os.File, error) {
+	f, err := os.OpenFile(e.in, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO in its place must not block
+	if err != nil {
+		return nil, err
+	}
+	if opened, err := f.Stat(); err != nil || !os.SameFile(info, opened) {
+		f.Close()
+		return nil, cmp.Or(err, errChanged)
+	}
+	return f, nil
 }
 
 func (e entry) stat() (fs.FileInfo, error) {

@@ -1,8 +1,8 @@
 // Package filetree encrypts or decrypts many files into a directory, several at a time so
 // that the round trips to the nodes overlap.
 //
-// It never replaces a file, and an output appears only when it is complete. Whatever it does
-// not convert is reported.
+// It replaces a file only on request, and an output appears only when it is complete. Whatever
+// it does not convert is reported.
 package filetree
 
 import (
@@ -38,15 +38,32 @@ type Job struct {
 	OutputDir string
 	// Decrypt removes the suffix from names instead of adding it.
 	Decrypt bool
-	// SkipExisting accepts an output that is not older than its input.
+	// SkipExisting accepts an output whose input has not changed since it was written.
 	SkipExisting bool
+	// Overwrite is SkipExisting that also replaces the output of a changed input.
+	Overwrite bool
+	// KeepNames puts the files of a directory in Inputs below its name, not directly in OutputDir.
+	KeepNames bool
+	// Exclude selects inputs to skip.
+	Exclude []Pattern
 
 	// Convert writes the output of one file. It is called concurrently.
 	Convert func(ctx context.Context, dst client.File, src *os.File) (Author, error)
 	// Report receives each result when it is known. An error stops the job.
 	Report func(Result) error
-	// Progress, if not nil, receives bytes of input. No two calls of it or Report overlap.
+	// Progress, if not nil, receives bytes of input. No two calls of it, Warn or Report overlap.
 	Progress func(done, total int64)
+	// Warn, if not nil, receives what deserves attention but fails no file.
+	Warn func(error)
+	// Protect, if not nil, returns an error for an output that must not be replaced. It is called
+	// concurrently.
+	Protect func(output string) error
+}
+
+func (j *Job) warn(err error) {
+	if j.Warn != nil {
+		j.Warn(err)
+	}
 }
 
 // A Summary counts the results of a job.
@@ -55,7 +72,8 @@ type Summary struct{ Converted, Skipped, Failed, NotAttempted int }
 // A run is the state of a job under way.
 type run struct {
 	*Job
-	stop context.CancelCauseFunc
+	stop   context.CancelCauseFunc
+	inputs fileSet
 
 	mu       sync.Mutex
 	summary  Summary
@@ -76,7 +94,7 @@ func (j *Job) Run(ctx context.Context) (Summary, error) {
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	r := &run{Job: j, stop: stop, reading: map[*os.File]bool{}}
+	r := &run{Job: j, stop: stop, inputs: l.inputs, reading: map[*os.File]bool{}}
 	r.convertAll(ctx, l.groups())
 	switch s := r.summary; {
 	case ctx.Err() != nil:
@@ -166,6 +184,13 @@ func (r *run) finish(e entry, author Author, err error) {
 	if err := r.Report(result); err != nil {
 		r.stop(err)
 	}
+}
+
+// warnOfOutput is warn for concurrent conversions.
+func (r *run) warnOfOutput(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.warn(err)
 }
 
 // watch counts the position in f as progress, until the returned function is called.

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -224,6 +225,123 @@ func TestReplacedInputIsNotSkipped(t *testing.T) {
 	create(t, "in/a", "other", "out/a.tae")
 	check(t, os.Chtimes("other", time.Time{}, time.Unix(1, 0)), os.Chtimes("out/a.tae", time.Time{}, time.Unix(2, 0)), os.Rename("other", "in/a"))
 	expect(t, Job{SkipExisting: true}, exit.Partial, map[string]string{"in/a": "older than the input"})
+}
+
+// touch gives a file another modification time, whatever the clock's resolution.
+func touch(t *testing.T, name string, seconds int64) {
+	t.Helper()
+	check(t, os.Chtimes(name, time.Time{}, time.Unix(seconds, 0)))
+}
+
+func requireStamps(t *testing.T) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "probe")
+	check(t, os.WriteFile(file, nil, 0o600))
+	writeStamp(file, "probe")
+	if readStamp(file) == "" {
+		t.Skip("the file system has no extended attributes")
+	}
+}
+
+func TestRenewedOutputHidesNoChange(t *testing.T) {
+	requireStamps(t)
+	create(t, "in/same", "in/edited", "in/unstamped")
+	expect(t, Job{}, exit.OK, map[string]string{"in/same": "encrypted", "in/edited": "encrypted", "in/unstamped": "encrypted"})
+	RemoveStamp("out/unstamped.tae")
+	touch(t, "in/edited", 1)
+	touch(t, "in/unstamped", 1)
+	for name := range contents(t, "out") {
+		touch(t, "out/"+name, time.Now().Add(time.Hour).Unix())
+	}
+	want := map[string]string{"in/same": "skipped", "in/edited": "replace it with --overwrite", "in/unstamped": "skipped"}
+	expect(t, Job{SkipExisting: true}, exit.Partial, want)
+	want["in/edited"] = "encrypted"
+	expect(t, Job{Overwrite: true}, exit.OK, want)
+	want["in/edited"] = "skipped"
+	expect(t, Job{Overwrite: true}, exit.OK, want)
+}
+
+// Later releases must recognize the stamps of this one, or they would take every file for changed.
+func TestStampFormat(t *testing.T) {
+	requireStamps(t)
+	create(t, "in/a")
+	touch(t, "in/a", 7)
+	expect(t, Job{}, exit.OK, map[string]string{"in/a": "encrypted"})
+	if got := readStamp("out/a.tae"); !regexp.MustCompile(`^1 4 7000000000 \d{19}$`).MatchString(got) {
+		t.Errorf("got the stamp %q, want version, size, and the times of modification and change", got)
+	}
+}
+
+func TestOverwrite(t *testing.T) {
+	create(t, "in/stale", "in/failing", "in/protected", "in/link", "out/stale.tae", "out/failing.tae", "out/protected.tae", "out/orphan.tae", "target")
+	for _, name := range []string{"out/stale.tae", "out/failing.tae", "out/protected.tae", "target"} {
+		touch(t, name, 1)
+	}
+	check(t, os.Symlink("../target", "out/link.tae"), os.Chmod("out/stale.tae", 0o640))
+	j := Job{Overwrite: true}
+	j.Protect = func(output string) error {
+		if output == "out/protected.tae" {
+			return errors.New("it is needed")
+		}
+		return nil
+	}
+	j.Convert = func(ctx context.Context, dst client.File, src *os.File) (Author, error) {
+		author, err := plainCopy(ctx, dst, src)
+		if src.Name() == "in/failing" {
+			err = client.ErrAuthentication
+		}
+		return author, err
+	}
+	expect(t, j, exit.Partial, map[string]string{
+		"in/stale": "encrypted", "in/failing": "failed", "in/protected": "it is needed", "in/link": "not a regular file",
+	})
+	wantContents(t, "out", map[string]string{
+		"stale.tae": "in/stale", "failing.tae": "out/failing.tae", "protected.tae": "out/protected.tae", "orphan.tae": "out/orphan.tae",
+	})
+	if info, err := os.Stat("out/stale.tae"); err != nil || info.Mode().Perm() != 0o640 {
+		t.Errorf("got %v, %v, want the mode of the replaced file", info, err)
+	}
+}
+
+func TestOverwriteSparesInputs(t *testing.T) {
+	create(t, "a", "a.tae")
+	touch(t, "a.tae", 1)
+	j := Job{Inputs: []string{"a", "a.tae"}, OutputDir: ".", Overwrite: true}
+	expect(t, j, exit.Partial, map[string]string{"a": "is also an input", "a.tae": "encrypted"})
+	wantContents(t, ".", map[string]string{"a": "a", "a.tae": "a.tae", "a.tae.tae": "a.tae"})
+}
+
+func TestKeepNames(t *testing.T) {
+	create(t, "one/a", "deep/two/a", "three/b", "file")
+	check(t, os.Mkdir("empty", 0o755))
+	expect(t, Job{Inputs: []string{"one", "deep/two/", "three/.", "empty", "file"}, KeepNames: true}, exit.OK, map[string]string{
+		"one/a": "-> out/one/a.tae", "deep/two/a": "-> out/two/a.tae", "three/./b": "-> out/b.tae", "file": "-> out/file.tae",
+	})
+	_, err := os.Stat("out/empty")
+	check(t, err)
+	expect(t, Job{Inputs: []string{"one"}, OutputDir: ".", KeepNames: true}, exit.Usage, nil)
+	expect(t, Job{Inputs: []string{"one/.."}, OutputDir: "one/..", KeepNames: true}, exit.Usage, nil)
+}
+
+func TestMergedDirectoriesAreWarnedOfOnce(t *testing.T) {
+	create(t, "one/a", "two/b", "deep/one/c", "file")
+	for _, c := range []struct {
+		inputs    string
+		keepNames bool
+		want      string
+	}{
+		{"one two deep", false, "the files of one and two are merged in the directory out; --keep-names gives each directory its own"},
+		{"one deep/one", true, "the files of one and deep/one are merged in the directory out/one; use a separate --output-dir for each"},
+		{"one two", true, ""},
+		{"one ./one file", false, ""},
+	} {
+		var got string
+		j := Job{Inputs: strings.Fields(c.inputs), OutputDir: "out", KeepNames: c.keepNames, Warn: func(err error) { got += err.Error() }}
+		_, err := j.list(t.Context(), maxEntries)
+		if err != nil || got != c.want {
+			t.Errorf("%s: got %q, %v, want %q", c.inputs, got, err, c.want)
+		}
+	}
 }
 
 func TestCollisions(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,6 +42,16 @@ type listing struct {
 	limit   int
 	entries []entry
 	dirs    []entry // parents first
+
+	inputs      fileSet           // only if the job may overwrite
+	roots       map[string][]root // by the directory that receives their files
+	patternUsed []bool            // by index in job.Exclude
+}
+
+// A root is a directory among the arguments.
+type root struct {
+	in   string
+	info fs.FileInfo
 }
 
 // join does not clean the path, because "link/.." is not ".".
@@ -52,27 +63,81 @@ func join(dir, name string) string {
 }
 
 func (j *Job) list(ctx context.Context, limit int) (*listing, error) {
-	l := &listing{job: j, limit: limit}
+	l := &listing{job: j, limit: limit, inputs: fileSet{}, roots: map[string][]root{}, patternUsed: make([]bool, len(j.Exclude))}
 	l.outDir, _ = os.Stat(j.OutputDir) // makeDirs reports what is wrong with it
 	for _, in := range j.Inputs {
-		info, err := os.Stat(in)
-		switch {
-		case err != nil:
-			l.entries = append(l.entries, entry{in: in, err: err})
-		case !info.IsDir():
-			l.addFile(entry{in: in, follow: true}, j.OutputDir, info)
-		case os.SameFile(info, l.outDir):
-			return nil, exit.With(exit.Usage, fmt.Errorf("%s is both an input and the output directory; choose another --output-dir", quote(in)))
-		default:
-			if err := l.addTree(ctx, in, j.OutputDir); err != nil {
-				return nil, err
-			}
+		if err := l.addArgument(ctx, in); err != nil {
+			return nil, err
 		}
 	}
+	l.warnOfUnusedPatterns()
 	return l, nil
 }
 
-func (l *listing) addTree(ctx context.Context, in, out string) error {
+func (l *listing) addArgument(ctx context.Context, in string) error {
+	info, err := os.Stat(in)
+	if err != nil {
+		l.entries = append(l.entries, entry{in: in, err: err})
+		return nil
+	}
+	name := l.job.keptName(in, info)
+	switch {
+	case name != "" && l.excludes("", name):
+		l.entries = append(l.entries, entry{in: in, err: errExcluded})
+	case !info.IsDir():
+		l.addFile(entry{in: in, follow: true}, l.job.OutputDir, info)
+	default:
+		return l.addRoot(ctx, root{in, info}, name)
+	}
+	return nil
+}
+
+// keptName returns the name of an argument below the output directory, or "" if only its files
+// go there. As with cp, "." and ".." have no name to keep.
+func (j *Job) keptName(in string, info fs.FileInfo) string {
+	if info.IsDir() && !j.KeepNames {
+		return ""
+	}
+	name := filepath.Base(in)
+	if name == "." || name == ".." || name == string(filepath.Separator) {
+		return ""
+	}
+	return name
+}
+
+func (l *listing) addRoot(ctx context.Context, dir root, name string) error {
+	out := l.job.OutputDir
+	if name != "" {
+		out = join(out, name)
+		l.dirs = append(l.dirs, entry{in: dir.in, out: out})
+	}
+	existing, _ := os.Stat(out) // makeDirs reports what is wrong with it
+	if os.SameFile(dir.info, l.outDir) || os.SameFile(dir.info, existing) {
+		return exit.With(exit.Usage, fmt.Errorf("%s is both an input and the output directory; choose another --output-dir", quote(dir.in)))
+	}
+	l.noteRoot(dir, out)
+	return l.addTree(ctx, dir.in, out, name)
+}
+
+// noteRoot warns when a second directory sends its files to out.
+func (l *listing) noteRoot(dir root, out string) {
+	others := l.roots[out]
+	if slices.ContainsFunc(others, func(other root) bool { return os.SameFile(other.info, dir.info) }) {
+		return
+	}
+	l.roots[out] = append(others, dir)
+	if len(others) != 1 {
+		return
+	}
+	remedy := "--keep-names gives each directory its own"
+	if l.job.KeepNames {
+		remedy = "use a separate --output-dir for each"
+	}
+	l.job.warn(fmt.Errorf("the files of %s and %s are merged in the directory %s; %s", quote(others[0].in), quote(dir.in), quote(out), remedy))
+}
+
+// addTree lists the directory in. Patterns see it as relative, the path of out below the output directory.
+func (l *listing) addTree(ctx context.Context, in, out, relative string) error {
 	children, err := os.ReadDir(in)
 	if err != nil {
 		l.entries = append(l.entries, entry{in: in, err: err})
@@ -87,6 +152,8 @@ func (l *listing) addTree(ctx context.Context, in, out string) error {
 		e := entry{in: join(in, child.Name())}
 		info, err := child.Info()
 		switch {
+		case l.excludes(relative, child.Name()):
+			l.entries = append(l.entries, entry{in: e.in, err: errExcluded})
 		case err != nil:
 			l.entries = append(l.entries, entry{in: e.in, err: err})
 		case !info.IsDir():
@@ -96,7 +163,7 @@ func (l *listing) addTree(ctx context.Context, in, out string) error {
 		default:
 			e.out = join(out, child.Name())
 			l.dirs = append(l.dirs, e)
-			if err := l.addTree(ctx, e.in, e.out); err != nil {
+			if err := l.addTree(ctx, e.in, e.out, path.Join(relative, child.Name())); err != nil {
 				return err
 			}
 		}
@@ -105,6 +172,9 @@ func (l *listing) addTree(ctx context.Context, in, out string) error {
 }
 
 func (l *listing) addFile(e entry, outDir string, info fs.FileInfo) {
+	if l.job.Overwrite {
+		l.inputs.add(info)
+	}
 	name, err := l.job.outputName(filepath.Base(e.in))
 	if e.err = cmp.Or(checkRegular(info), err); e.err == nil {
 		e.out, e.size = join(outDir, name), info.Size()

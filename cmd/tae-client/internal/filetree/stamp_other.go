@@ -1,0 +1,12 @@
+//go:build !linux && !darwin
+
+package filetree
+
+func stampOf(string) string { return "" }
+
+func readStamp(string) string { return "" }
+
+func writeStamp(string, string) {}
+
+// RemoveStamp does nothing, since outputs have no stamps on this system.
+func RemoveStamp(string) {}
