@@ -68,9 +68,11 @@ completions: build
 timing:
 	go run ./internal/testing/timing
 
-# Static programs for people, with the version that git knows. The same commit gives the same
-# bytes wherever it is built with the same Go. A node runs on Linux and macOS, a client on Windows too.
+# Static programs for people, with the version that git knows, and an archive for each platform.
+# The same commit and tags give the same bytes wherever they are built with the same Go.
+# A node runs on Linux and macOS, a client on Windows too.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+RELEASE_BUILD = go build -trimpath -buildvcs=true -ldflags=-s
 SHA256 = $(shell command -v sha256sum || echo shasum -a 256)
 # What the environment could change in a program.
 release: export GOFLAGS =
@@ -79,12 +81,14 @@ release: export GOARM64 = v8.0
 release: export GOEXPERIMENT =
 release:
 	@[ -z "$$(git status --porcelain)" ] || { echo "the tree differs from the commit that the programs would name; commit or stash first" >&2; exit 1; }
-	rm -rf bin/release
+	rm -rf bin/release bin/host
 	for p in $(PLATFORMS); do \
 		programs=./cmd/...; case $$p in windows/*) programs=./cmd/tae-client;; esac; \
-		GOOS=$${p%/*} GOARCH=$${p#*/} go build -trimpath -buildvcs=true -ldflags=-s -o bin/release/$${p%/*}-$${p#*/}/ $$programs || exit 1; \
+		GOOS=$${p%/*} GOARCH=$${p#*/} $(RELEASE_BUILD) -o bin/release/$${p%/*}-$${p#*/}/ $$programs || exit 1; \
 	done
-	cd bin/release && $(SHA256) */* > SHA256SUMS
+	$(RELEASE_BUILD) -o bin/host/ ./cmd/...
+	go run -trimpath ./internal/release -host bin/host -o bin/release bin/release/*/
+	cd bin/release && $(SHA256) */* tae-* > SHA256SUMS
 
 # The same again, from a clone in another directory and with nothing cached: the checksums agree.
 reproduce:
