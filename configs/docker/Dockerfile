@@ -1,5 +1,5 @@
-# One image with the programs and nothing else: no shell, no root. Build it from the top of
-# the repository:
+# One image with the programs, the public CA roots and nothing else: no shell, no root. Build it
+# from the top of the repository:
 #   docker build -f configs/docker/Dockerfile -t tae .
 # It expects a node directory, owned by user 65532 and of mode 0700, at /data.
 FROM golang:1.26.8 AS build
@@ -10,6 +10,8 @@ COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/ ./cmd/...
 
 FROM scratch
+# For TLS to S3, Vault and databases. To trust a private CA too, mount it into this directory.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/tae-node /out/tae-client /out/tae-kms /usr/local/bin/
 USER 65532:65532
 VOLUME /data
