@@ -153,7 +153,7 @@ func (k *controlPlane) requireEncrypted(kind, storedPattern string) {
 }
 
 func (k *controlPlane) validateManifests() {
-	for file, namespace := range map[string]string{"node-init.yaml": "test", "node.yaml": "test", "agent-sidecar.yaml": "test", "rotate-cronjob.yaml": "test", "kms-pod.yaml": "kube-system"} {
+	for file, namespace := range map[string]string{"agent-sidecar.yaml": "test", "rotate-cronjob.yaml": "test", "kms-pod.yaml": "kube-system"} {
 		for document := range strings.SplitSeq(k.example(file), "\n---\n") {
 			var head struct {
 				APIVersion string `yaml:"apiVersion"`
@@ -199,6 +199,7 @@ func TestIntegrationKubernetes(t *testing.T) {
 	k.call("POST", kubeNamespace+"secrets", "metadata: {name: db}\nstringData: {password: "+kubePassword+"}")
 	k.call("POST", kubeNamespace+"configmaps", "metadata: {name: db}\nbinaryData: {password: "+base64.StdEncoding.EncodeToString([]byte(kubePassword))+"}")
 	k.validateManifests()
+	k.applyNodes()
 
 	c.StopNode(3)
 	k.restart()

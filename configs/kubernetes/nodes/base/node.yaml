@@ -1,26 +1,21 @@
-# Runs node n1 on the volume of node-init.yaml. See docs/kubernetes.md.
+# Runs a node on the volume of init.yaml. The node's kustomization adds its name and selectors.
 apiVersion: v1
 kind: Service
-metadata: {name: tae-n1}
+metadata: {name: tae, labels: {step: run}}
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local # handshakes are limited by source address
   publishNotReadyAddresses: true # a node needs its peers in order to become ready
-  selector: {app: tae-n1}
   ports:
     - {name: tae, port: 7700}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: tae-n1}
+metadata: {name: tae, labels: {step: run}}
 spec:
   replicas: 1 # an identity must never run twice
-  serviceName: tae-n1
-  selector:
-    matchLabels: {app: tae-n1}
+  serviceName: tae
   template:
-    metadata:
-      labels: {app: tae-n1}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # a service called tae-node would set TAE_NODE_* variables
@@ -38,6 +33,7 @@ spec:
           env:
             - {name: TAE_NODE_CLUSTER, value: /config/cluster.yaml}
             - {name: TAE_NODE_POLICY, value: /config/policy.yaml}
+            - {name: TAE_NODE_WATCH_CONFIG, value: "true"}
             - {name: TAE_NODE_LISTEN, value: /ip4/0.0.0.0/tcp/7700}
             - {name: TAE_NODE_OPS, value: "0.0.0.0:9770"}
             - {name: TAE_NODE_LIMITS_CONNECTIONS, value: "640"}
@@ -60,9 +56,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: config, mountPath: /config, readOnly: true}
+            - {name: config, mountPath: /config, readOnly: true} # with subPath, no change would arrive
             - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
-        - {name: data, persistentVolumeClaim: {claimName: tae-n1}}
-        - {name: config, configMap: {name: tae-n1}}
-        - {name: secret, secret: {secretName: tae-n1, defaultMode: 0440}}
+        - {name: data, persistentVolumeClaim: {claimName: tae}}
+        - {name: config, configMap: {name: tae}}
+        - {name: secret, secret: {secretName: tae, defaultMode: 0440}}

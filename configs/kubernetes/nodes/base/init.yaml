@@ -1,8 +1,8 @@
-# Creates the volume and identity of node n1, once. The log is its descriptor.
-# See docs/kubernetes.md.
+# Creates the volume and identity of a node, once. The log is its descriptor.
+# The node's kustomization adds --name and --addr.
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: tae-n1}
+metadata: {name: tae, labels: {step: init}}
 spec:
   accessModes: [ReadWriteOnce]
   resources:
@@ -10,7 +10,7 @@ spec:
 ---
 apiVersion: batch/v1
 kind: Job
-metadata: {name: tae-n1-init}
+metadata: {name: tae-init, labels: {step: init}}
 spec:
   backoffLimit: 0
   template:
@@ -28,8 +28,7 @@ spec:
       containers:
         - name: init
           image: registry.example.org/tae
-          args: [init, --dir, /data/node, --name, n1, --passphrase-file, /secret/passphrase,
-                 --cluster, prod, --addr, "n1.example.org:7700", --output, "-"]
+          args: [init, --dir, /data/node, --passphrase-file, /secret/passphrase, --cluster, prod, --output, "-"]
           # For backups, add --backup-dir /backups --backup-recipient age1pq1..., and mount a
           # volume there in node.yaml that does not share the fate of this one.
           securityContext:
@@ -40,5 +39,5 @@ spec:
             - {name: data, mountPath: /data}
             - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
-        - {name: data, persistentVolumeClaim: {claimName: tae-n1}}
-        - {name: secret, secret: {secretName: tae-n1, defaultMode: 0440}}
+        - {name: data, persistentVolumeClaim: {claimName: tae}}
+        - {name: secret, secret: {secretName: tae, defaultMode: 0440}}
