@@ -11,7 +11,7 @@ import (
 	"github.com/tae/tae/client"
 )
 
-// These are stored in etcd; docs/kubernetes.md specifies the format.
+// These are stored in etcd; docs/spec/kubernetes.md specifies the format.
 const (
 	associatedData = "tae/v1/kms"
 	overflowKey    = "overflow.v1.kms.tae"
