@@ -104,7 +104,7 @@ func (d *process) readRuleFiles(s filewatch.Snapshot, files *config.Node) (ruleF
 	running := d.control.Gate.Rules()
 	var found ruleFiles
 	found.clusterErr = s.Of(files.Cluster).Read(func() (err error) {
-		found.cluster, err = loadOwnCluster(files, running.Cluster.Name)
+		found.cluster, err = loadOwnCluster(files, running.Cluster)
 		return err
 	})
 	// What is in force has been accepted at the start or by a signal, however it was written.
@@ -132,16 +132,17 @@ func (d *process) readRuleFiles(s filewatch.Snapshot, files *config.Node) (ruleF
 }
 
 // loadOwnCluster reads a cluster file with which this node could start again.
-func loadOwnCluster(files *config.Node, name string) (*config.Cluster, error) {
+func loadOwnCluster(files *config.Node, running *config.Cluster) (*config.Cluster, error) {
 	cluster, err := config.LoadCluster(files.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	if cluster.Name != name {
-		return nil, fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, name)
+	if cluster.Name != running.Name {
+		return nil, fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, running.Name)
 	}
-	if cluster.Member(files.Name) == nil {
-		return nil, fmt.Errorf("%w: %s does not list this node, %s", config.ErrConfig, files.Cluster, files.Name)
+	own := cluster.Member(files.Name)
+	if own == nil || own.Key != running.Member(files.Name).Key {
+		return nil, fmt.Errorf("%w: %s does not list this node, %s, with its key", config.ErrConfig, files.Cluster, files.Name)
 	}
 	if err := checkAddrs(files, cluster); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, files.Cluster, err)

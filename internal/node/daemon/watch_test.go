@@ -21,6 +21,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/protocol"
 )
@@ -71,7 +72,8 @@ func watchNode(t *testing.T, watchConfig bool, test func(*watched)) {
 		w.files = files
 		w.logged = logged
 		w.process = &process{cfg: node.Config{Metrics: node.NewMetrics("test")}, log: zap.New(core),
-			control: node.Control{Gate: policy.NewGate(policy.NewRules(cluster, rights), time.Now), RecordCommand: record}}
+			control: node.Control{Gate: policy.NewGate(policy.NewRules(cluster, rights), time.Now), RecordCommand: record,
+				Roster: peer.NewRoster(cluster, 1)}}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go w.watchRules(ctx, files, &w.host)
@@ -189,6 +191,8 @@ func TestBadFileIsNotLoaded(t *testing.T) {
 		"other cluster":   {"cluster.yaml", strings.Replace(clusterText("shop"), "test", "staging", 1), "cluster:invalid", "cluster.yaml is that of"},
 		"without the node": {"cluster.yaml", strings.Replace(clusterText("shop"), "n1", "n2", 1), "cluster:invalid",
 			"cluster.yaml does not list this node"},
+		"with another key": {"cluster.yaml", strings.Replace(clusterText("shop"), seededKey(1).String(), seededKey(2).String(), 1),
+			"cluster:invalid", "with its key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			watchNode(t, true, func(w *watched) {
@@ -219,6 +223,17 @@ func TestPolicyBeforeItsClusterFile(t *testing.T) {
 		w.expect(outcome{problems: "cluster:invalid policy:not_loaded", logs: "cluster.yaml: line 1"})
 		w.write("cluster.yaml", clusterText("shop", "late"))
 		w.expect(outcome{decrypts: true, audits: 1})
+	})
+}
+
+// The node cannot listen at its new address. It tries again, but records the revocation once.
+func TestRefusedNodesDoNotDelayRevocation(t *testing.T) {
+	watchNode(t, true, func(w *watched) {
+		w.write("cluster.yaml", strings.Replace(clusterText("shop"), ":7700", ":7701", 1))
+		w.write("policy.yaml", revoked)
+		w.expect(outcome{problems: "cluster:not_loaded", logs: "the nodes are unchanged", audits: 1})
+		time.Sleep(2 * time.Minute)
+		w.expect(outcome{problems: "cluster:not_loaded"})
 	})
 }
 
