@@ -32,7 +32,8 @@ func runCommand() *cobra.Command {
 		Use:   "run --dir DIR",
 		Short: "Run the node until SIGINT or SIGTERM",
 		Long: `Run the node until SIGINT or SIGTERM. SIGHUP reloads policy.yaml and cluster.yaml;
-what is invalid in them does not take effect. Changes to node.yaml require a restart.`,
+what is invalid in them does not take effect. With watch_config in node.yaml, they need no
+signal. Changes to node.yaml require a restart.`,
 		Example: "  tae-node run --dir /var/lib/tae",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -30,7 +30,7 @@ func policyCommand() *cobra.Command {
 if it does and 11 if it does not. HASH is that of a dataset or formula, as printed by
 "tae-client compute check", and ID the identity of an object.
 
-A running node enforces the policy that it loaded at startup or at the last SIGHUP. If that
+A running node enforces the policy that it loaded last. If that
 differs from the file, a warning gives the node's decision. With --running, the result
 and the exit code are those of the running node.`,
 		Example: "  tae-node policy test orders-reader orders decrypt --dir /var/lib/tae",
