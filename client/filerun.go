@@ -20,7 +20,7 @@ type fileRun struct {
 	ignored func(string, *SkipError)
 	warn    func(error)
 
-	mu     sync.Mutex // for re-encryption, which replaces several files at once
+	mu     sync.Mutex // small files are replaced together
 	linked map[inode]*hardLinked
 }
 

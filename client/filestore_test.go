@@ -2,9 +2,11 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 
@@ -75,5 +77,65 @@ func TestCheckOfChangingDirectory(t *testing.T) {
 	unmount := func() error { return errors.Join(os.Rename("dir", "disk"), os.Mkdir("dir", 0o700)) }
 	if list, err := rotateAll(t, d.client(), client.NewDirectory("dir"), during(unmount)); err == nil {
 		t.Errorf("%q and no error, although the directory was replaced", states(list))
+	}
+}
+
+// smallFiles fills a directory with outdated objects, more than two windows of them.
+func smallFiles(t *testing.T, d *direct) (dir string, names []string) {
+	dir = t.TempDir()
+	object := d.outdated()
+	for i := range 300 {
+		names = append(names, fmt.Sprintf("file%03d.tae", i))
+		write(t, object, filepath.Join(dir, names[i]))
+	}
+	return dir, names
+}
+
+func TestSmallFilesAreReplacedTogether(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	dir, names := smallFiles(t, d)
+	reported := 0
+	for range d.client().Rotate(t.Context(), client.NewDirectory(dir), client.RotateOptions{}) {
+		if reported++; reported == 2 { // the first goes alone
+			break
+		}
+	}
+	list, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{})
+	if err != nil || len(list) != len(names) {
+		t.Fatalf("got %d results and %v, want %d", len(list), err, len(names))
+	}
+	counts := map[client.RotateState]int{}
+	for i, r := range list {
+		counts[r.State]++
+		if r.Name != names[i] {
+			t.Fatalf("result %d is for %s, want %s", i, r.Name, names[i])
+		}
+	}
+	if current := counts[client.RotateCurrent]; current <= reported || current+counts[client.RotateMoved] != len(names) {
+		t.Errorf("got %v, want more than %d current and the rest moved", counts, reported)
+	}
+}
+
+// With a node down, each name gets a kept copy, which is a further link.
+func TestHardLinksAmongSmallFilesRaiseNoAlarm(t *testing.T) {
+	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
+	object := d.outdated()
+	for i := range 20 {
+		path := filepath.Join(dir, fmt.Sprintf("file%02d.tae", i))
+		write(t, object, path)
+		if err := os.Link(path, path+".link"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.set(func() { d.down[3] = true })
+	ignored := func(name string, why *client.SkipError) {
+		if why.AtRisk {
+			t.Errorf("%s: %v", name, why)
+		}
+	}
+	list, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Ignored: ignored})
+	notKept := func(r client.Rotated) bool { return r.State != client.RotateMoved || r.Kept == "" }
+	if err != nil || len(list) != 40 || slices.ContainsFunc(list, notKept) {
+		t.Errorf("got %v and %v, want 40 moved and kept", states(list), err)
 	}
 }

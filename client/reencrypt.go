@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -21,8 +20,7 @@ import (
 // replaced only after all of it has verified.
 //
 // Under tae1 the encryption is cross-checked, which needs 2t-1 nodes, unless
-// RotateOptions.NoVerify is set. Small files of a FileStore are re-encrypted up to 64 at a time,
-// so a rotation that is stopped may have replaced more than it reported.
+// RotateOptions.NoVerify is set.
 type Reencryption struct {
 	// To is the keyset of the new objects; nil means the same one. If it is another, objects
 	// of the active epoch are re-encrypted too. Files and pipes keep their mode unless To
@@ -32,13 +30,6 @@ type Reencryption struct {
 	// It is called concurrently for a BatchStore or a ConcurrentStore.
 	AAD func(name string) ([]byte, error)
 }
-
-const (
-	// parallelReencryptions is how many small files or entries of batches are re-encrypted at once.
-	parallelReencryptions = 64
-	// smallFile is the size in bytes up to which files are. Each takes its space a second time.
-	smallFile = 1 << 20
-)
 
 func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 	if r.o.Tokens != nil || r.o.MinResponses != 0 {
@@ -65,51 +56,8 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 		}
 	}
 	r.convert = r.outage.guard((&reencrypter{from: r.k, to: to, aad: aad}).convert)
-	r.conversions = make(limiter, parallelReencryptions)
+	r.conversions = make(limiter, parallelConversions)
 	return nil
-}
-
-// writtenTogether returns how many of the next entries of a plain Store are written at once. That
-// is one, except for small files that are re-encrypted. These too wait until one has succeeded,
-// and a ring object goes alone, so that a missing right does not spend their decryption budgets.
-func (r *rotation) writtenTogether(next []*entry) int {
-	files, ok := r.store.(*fileRun)
-	if !ok || r.o.Reencrypt == nil || !r.moved || r.crowded {
-		return 1
-	}
-	alone := slices.IndexFunc(next, func(e *entry) bool {
-		for m := range e.pending {
-			if info, err := os.Lstat(files.path(e.Name)); err != nil || info.Size() > smallFile || m.header.Mode.Ring() {
-				return true
-			}
-		}
-		return false
-	})
-	if alone < 0 {
-		return len(next)
-	}
-	return max(alone, 1)
-}
-
-// writeNext writes the next entries of a plain Store, and returns how many. Files that are written
-// together may time out by competing, as under a rate limit. These and all later ones then go alone.
-func (r *rotation) writeNext(ctx context.Context, w *window, next []*entry) int {
-	count := r.writtenTogether(next)
-	r.finish(ctx, w, next[:count])
-	if count == 1 {
-		return 1
-	}
-	for _, e := range next[:count] {
-		if Retryable(e.writeErr) {
-			r.crowded = true
-			r.outage.cause.Store(nil)
-			e.reopen()
-		}
-	}
-	for i := 0; r.crowded && i < count; i++ {
-		r.finish(ctx, w, next[i:i+1])
-	}
-	return count
 }
 
 type reencrypter struct {

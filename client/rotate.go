@@ -120,7 +120,8 @@ type Rotated struct {
 // rotation can be repeated until nothing is left. An error, which comes with an empty
 // Rotated, ends the rotation. Breaking out of the loop ends it too. Once an object
 // has failed for lack of nodes, those under way fail too, and that error ends the rotation
-// if more remain.
+// if more remain. Small files of a FileStore are replaced up to 64 at a time, so a rotation
+// that is stopped may have replaced more than it reported.
 //
 // Whatever does not begin with a binary object is searched to its end. An object found in
 // it is rotated with its surroundings intact, or fails if that is not possible, as inside
@@ -169,7 +170,7 @@ type rotation struct {
 	conversions limiter    // for the entries of a batch, or small files
 	shared      bool       // applications write to the store meanwhile
 
-	moved, crowded bool // some object was moved; files have competed for the nodes, see writeNext
+	moved, crowded bool // some object was moved; files have competed, see writeNext
 
 	due time.Time // when Rate allowed the last request
 	// All objects up to last are done, and a later run may leave them out. After the
@@ -238,6 +239,7 @@ func (r *rotation) prepare(ctx context.Context) error {
 	switch s := r.store.(type) {
 	case *FileStore:
 		r.store = newFileRun(s, r.o.Ignored, r.o.Warn)
+		r.conversions = make(limiter, parallelConversions)
 	case ConcurrentStore:
 		r.shared = true
 		if n := s.Concurrency(); n > 1 && r.o.Tokens == nil {

@@ -184,11 +184,11 @@ type tree struct {
 	epoch  uint16
 }
 
-func newTree(t *testing.T, files int) *tree {
+func newTree(t *testing.T, files int, sizes []int) *tree {
 	c, k := rotateCluster(t, protocol.MaxLayers)
 	tr := &tree{t: t, c: c, k: k, dir: t.TempDir(), cursor: filepath.Join(t.TempDir(), "cursor"), sums: map[string][32]byte{}, epoch: 1}
 	for i := range files {
-		plain := make([]byte, []int{0, 1, 65_471, 65_472, 65_473, 300_000, 4 << 20}[i%7])
+		plain := make([]byte, sizes[i%len(sizes)])
 		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(plain)
 		mode, err := k.WithMode([]string{"layered", "sealed"}[i/7%2])
 		if err != nil {
@@ -262,16 +262,25 @@ func (tr *tree) finish() time.Duration {
 // or new and whole, and the next one removes what it left behind.
 func TestKill9DuringRotation(t *testing.T) {
 	t.Parallel()
-	kills := scale(t, 8, 60, 400)
-	files := scale(t, 14, 28, 28)
-	tr := newTree(t, files)
+	killRotations(t, scale(t, 8, 60, 400), scale(t, 14, 28, 28), []int{0, 1, 65_471, 65_472, 65_473, 300_000, 4 << 20})
+}
+
+// So does one of small files, which are written together.
+func TestKill9DuringRotationOfSmallFiles(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	killRotations(t, scale(t, 0, 15, 200), 150, []int{0, 1, 1000})
+}
+
+func killRotations(t *testing.T, kills, files int, sizes []int) {
+	tr := newTree(t, files, sizes)
 	tr.epoch = newEpoch(t, tr.c, "files")
 	took := tr.finish()
 	within, temporary := 0, 0
 	for i, moved := 0, len(tr.sums); i < kills || within == 0 && i < 20*kills; i++ {
 		if moved == len(tr.sums) || i%10 == 0 {
 			if tr.finish(); tr.epoch > protocol.MaxLayers {
-				tr = newTree(t, files) // of this one all epochs are used up
+				tr = newTree(t, files, sizes) // of this one all epochs are used up
 			}
 			tr.epoch = newEpoch(t, tr.c, "files")
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // addFiles adds objects to dir as an application would, one at least, until ctx ends. The
@@ -85,5 +86,20 @@ func (c filesClient) startEncryption() (finish func(code int, want string)) {
 		if err := errors.Join(in.Close(), cmd.Wait()); cmd.ProcessState.ExitCode() != code || !strings.Contains(stderr.String(), want) {
 			c.t.Errorf("encrypt: %v, want exit code %d and %q: %s", err, code, want, &stderr)
 		}
+	}
+}
+
+// Files that fail when they are written together are written again one by one.
+func TestRotateWithFewFileDescriptors(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	tr := newTree(t, 150, []int{1000})
+	tr.epoch = newEpoch(t, tr.c, "files")
+	limited := exec.Command("sh", append([]string{"-c", `ulimit -n 24 && exec "$@"`, "sh"}, tr.command().Args...)...)
+	if out, err := limited.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if moved, left := tr.check("with 24 descriptors"), tr.left(); moved != len(tr.sums) || left != 0 {
+		t.Errorf("got %d moved and %d other files, want %d and 0", moved, left, len(tr.sums))
 	}
 }
