@@ -69,6 +69,9 @@ func hashLine(b []byte) string {
 var first = hex.EncodeToString(make([]byte, 32))
 
 func parse(b []byte) (*Line, error) {
+	if l := parsePlain(b); l != nil {
+		return l, nil
+	}
 	l := new(Line)
 	if err := json.Unmarshal(b, l); err != nil {
 		return nil, fmt.Errorf("malformed audit entry: %.200s", err.Error())

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -33,7 +34,13 @@ type Access struct {
 // Search ignores damaged lines, because the rest of a damaged log is still evidence. Only
 // VerifyChains tells whether the result is complete.
 func Search(files []string, q Query, found func(Access) error) (unidentified int, err error) {
-	wanted, err := lineage(q.Objects, func(visit func(*Line) error) error { return eachLineWith(files, `"rotated_to"`, visit) })
+	// The passes alternate in direction: one follows all links to earlier files, and the next all
+	// links to later ones. The first goes backward, since users have an object's present ID.
+	order := slices.Clone(files)
+	wanted, err := lineage(q.Objects, func(visit func(*Line) error) error {
+		slices.Reverse(order)
+		return eachLineWith(order, `"rotated_to"`, visit)
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -69,8 +76,8 @@ func (q *Query) matches(l *Line) bool {
 	return (l.Op == "decrypt" || l.Op == "rotate") && is(q.Op, l.Op) && is(q.Client, l.Client) && is(q.Keyset, l.Keyset)
 }
 
-// lineage returns ids and all IDs that rotations link to them. It makes a pass for each
-// earlier epoch, since the links of all objects need not fit in memory.
+// lineage returns ids and all IDs that rotations link to them. It repeats its pass until
+// nothing is new, since the links of all objects need not fit in memory.
 func lineage(ids []string, eachRotation func(visit func(*Line) error) error) (map[string]bool, error) {
 	linked := map[string]bool{}
 	for _, id := range ids {

@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -40,6 +42,36 @@ func TestSearch(t *testing.T) {
 		n, err := Search([]string{fileName(l.dir, 1)}, c.query, func(a Access) error { got = append(got, a.Object); return nil })
 		if err != nil || n != c.unidentified || strings.Join(got, " ") != c.want {
 			t.Errorf("%+v: %v, %d unidentified, %v", c.query, got, n, err)
+		}
+	}
+}
+
+// Whichever ID is given, all rotations are found in order, however they are spread over files.
+func TestSearchAcrossFiles(t *testing.T) {
+	const rotations = 6
+	for _, perFile := range []int{1, 2, rotations} {
+		dir := t.TempDir()
+		texts := make([][]byte, rotations/perFile)
+		for i := range rotations {
+			line := Line{Op: "rotate", Result: "ok", Epoch: i + 1, Objects: []string{fmt.Sprintf("%016x", i)}, RotatedTo: []string{fmt.Sprintf("%016x", i+1)}}
+			texts[i/perFile] = append(line.appendJSON(texts[i/perFile]), '\n')
+		}
+		var files []string
+		for i, text := range texts {
+			files = append(files, fileName(dir, i+1))
+			if err := os.WriteFile(files[i], text, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for given := range rotations + 1 {
+			var epochs []int
+			_, err := Search(files, Query{Objects: []string{fmt.Sprintf("%016x", given)}}, func(a Access) error {
+				epochs = append(epochs, a.Epoch)
+				return nil
+			})
+			if want := []int{1, 2, 3, 4, 5, 6}; err != nil || !slices.Equal(epochs, want) {
+				t.Errorf("%d rotations per file, from ID %d: got epochs %v, %v; want %v", perFile, given, epochs, err, want)
+			}
 		}
 	}
 }

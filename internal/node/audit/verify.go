@@ -172,8 +172,11 @@ func chain(node string, list []*parsed) (*Record, error) {
 			if l.Request != "" {
 				r.requests[l.asking()] = true
 			}
+			if l.Detail == "" || l.Kind != "request" {
+				continue
+			}
 			var count int
-			if _, err := fmt.Sscanf(l.Detail, LeftOut, &count); err == nil && l.Kind == "request" {
+			if _, err := fmt.Sscanf(l.Detail, LeftOut, &count); err == nil {
 				r.leftOut[l.Client] += count
 			}
 		}
