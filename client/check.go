@@ -1,19 +1,18 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sync"
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/protocol"
 )
-
-// checksInFlight bounds the keysets whose certificates Check fetches at once.
-const checksInFlight = 64
 
 // Check is Status, and also reports by name whether this client can use each keyset. A nil
 // entry means that the client accepts the keyset's certificate and that t of its members say
@@ -21,13 +20,9 @@ const checksInFlight = 64
 //
 // Without names it checks the keysets that any node reports as active, except those that are
 // denied to this client, and adds the state "denied by policy" for single members that deny one.
-// It is safe for concurrent use.
+// Unless ctx has a deadline, the client's timeout applies to each keyset; after 64 have timed out,
+// the rest fail at once. It is safe for concurrent use.
 func (c *Client) Check(ctx context.Context, names ...string) (nodes []NodeStatus, keysets map[string]error, err error) {
-	ctx, cancel, err := c.bound(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer cancel()
 	for again := true; ; again = false {
 		r := c.roster.Load()
 		if nodes, err = c.Status(ctx); err != nil {
@@ -47,19 +42,13 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 	}
 	errs, denials := make([]error, len(names)), make([][]NodeResult, len(names))
 	reports := reportsOf(nodes)
-	var group sync.WaitGroup
-	slots := make(chan struct{}, checksInFlight)
-	for i, name := range names {
-		slots <- struct{}{}
-		group.Go(func() {
-			errs[i] = c.checkServed(ctx, reports, name)
-			if all {
-				denials[i] = c.denials(ctx, nodes, name)
-			}
-			<-slots
-		})
-	}
-	group.Wait()
+	listed := listedNames(nodes)
+	fanout.Each(ctx, len(names), c.opts.timeout, func(ctx context.Context, i int) {
+		errs[i] = c.checkServed(ctx, reports, names[i])
+		if all {
+			denials[i] = c.denials(ctx, listed, names[i])
+		}
+	})
 	keysets := map[string]error{}
 	for i, name := range names {
 		if !all || !errors.Is(errs[i], ErrDenied) {
@@ -74,17 +63,32 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 	return keysets
 }
 
+// listedNames returns the keysets in the status of each node that responded, by place.
+func listedNames(nodes []NodeStatus) map[int]map[string]bool {
+	listed := map[int]map[string]bool{}
+	for _, n := range nodes {
+		if n.Err != nil {
+			continue
+		}
+		listed[n.Index] = map[string]bool{}
+		for _, k := range n.Keysets {
+			listed[n.Index][k.Name] = true
+		}
+	}
+	return listed
+}
+
 // denials returns the members whose status omits a keyset because this client has no right
 // there. They would otherwise appear to have lost it.
-func (c *Client) denials(ctx context.Context, nodes []NodeStatus, name string) []NodeResult {
+func (c *Client) denials(ctx context.Context, listed map[int]map[string]bool, name string) []NodeResult {
 	cert := c.certs.known(name)
 	if cert == nil {
 		return nil
 	}
 	var omitting []int
-	for _, n := range nodes {
-		if n.Err == nil && slices.Contains(c.places(cert), n.Index) && !slices.ContainsFunc(n.Keysets, func(k KeysetStatus) bool { return k.Name == name }) {
-			omitting = append(omitting, n.Index)
+	for _, place := range c.places(cert) {
+		if names, responded := listed[place]; responded && !names[name] {
+			omitting = append(omitting, place)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*grace)
@@ -96,16 +100,20 @@ func (c *Client) denials(ctx context.Context, nodes []NodeStatus, name string) [
 	return slices.DeleteFunc(results, func(n NodeResult) bool { return kindOf(n.Err) != ErrDenied })
 }
 
-func activeKeysets(nodes []NodeStatus) (names []string) {
+// activeKeysets returns the names that any node reports as active. Those that more nodes report come
+// first, so that keysets whose members hang, or that one node has invented, do not fail the others.
+func activeKeysets(nodes []NodeStatus) []string {
+	votes := map[string]int{}
 	for _, n := range nodes {
+		voted := map[string]bool{}
 		for _, k := range n.Keysets {
-			if protocol.IsActive(k.State) {
-				names = append(names, k.Name)
+			if protocol.IsActive(k.State) && !voted[k.Name] {
+				voted[k.Name] = true
+				votes[k.Name]++
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.SortedFunc(maps.Keys(votes), func(a, b string) int { return cmp.Or(votes[b]-votes[a], cmp.Compare(a, b)) })
 }
 
 func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report, name string) error {

@@ -135,7 +135,7 @@ func (r *Report) adopted(file string, cluster *config.Cluster) {
 	}
 }
 
-// askLimit bounds the wait for all nodes.
+// askLimit bounds the wait for one request to the nodes.
 const askLimit = 10 * time.Second
 
 // ask asks all nodes for their status, and checks their keysets.

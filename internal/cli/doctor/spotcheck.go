@@ -4,16 +4,13 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
-
-// probesAtOnce is half of the requests that a node accepts from a client by default.
-const probesAtOnce = 64
 
 // A probe is the doctor's own spot check of one keyset.
 type probe struct {
@@ -25,45 +22,38 @@ type probe struct {
 
 // probeAll checks the usable tae1 keysets under which some node lets the client encrypt.
 func probeAll(ctx context.Context, c *client.Client, nodes []client.NodeStatus, faults map[string]error) (probes []probe) {
+	keysets := encryptable(nodes)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
-		if k, ok := encryptable(nodes, name); ok && faults[name] == nil {
-			probes = append(probes, probe{keyset: name, spare: k.N > k.T})
+		if spare, ok := keysets[name]; ok && faults[name] == nil {
+			probes = append(probes, probe{keyset: name, spare: spare})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	var group sync.WaitGroup
-	slots := make(chan struct{}, probesAtOnce)
-	for i := range probes {
+	// Every probe would wait for a silent node, which has a finding of its own.
+	if slices.ContainsFunc(nodes, func(n client.NodeStatus) bool { return n.Err != nil }) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, askLimit)
+		defer cancel()
+	}
+	fanout.Each(ctx, len(probes), askLimit, func(ctx context.Context, i int) {
 		if p := &probes[i]; p.spare {
-			slots <- struct{}{}
-			group.Go(func() {
-				p.result, p.err = inner.Of(c).Probe(ctx, p.keyset)
-				<-slots
-			})
+			p.result, p.err = inner.Of(c).Probe(ctx, p.keyset)
 		}
-	}
-	group.Wait()
+	})
 	return probes
 }
 
-// encryptable returns a tae1 keyset as reported by a node that lets the client encrypt under it.
-func encryptable(nodes []client.NodeStatus, name string) (found client.KeysetStatus, ok bool) {
+// encryptable returns the tae1 keysets under which some node lets the client encrypt, and
+// whether they have more than t members.
+func encryptable(nodes []client.NodeStatus) (spare map[string]bool) {
+	spare = map[string]bool{}
 	for _, n := range nodes {
-		if !slices.Contains(n.Rights[name], rights.Encrypt) {
-			continue
-		}
 		for _, k := range n.Keysets {
-			if k.Name != name || k.Suite != protocol.SuiteTAE1.String() {
-				continue
+			if k.Suite == protocol.SuiteTAE1.String() && slices.Contains(n.Rights[k.Name], rights.Encrypt) {
+				spare[k.Name] = spare[k.Name] || k.N > k.T // one node's word must not prevent the check
 			}
-			if k.N > k.T { // one node's word must not prevent the check
-				return k, true
-			}
-			found, ok = k, true
 		}
 	}
-	return found, ok
+	return spare
 }
 
 // spotChecks fails only for a disagreement. Whatever else prevents a check is a choice of the
