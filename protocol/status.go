@@ -40,7 +40,7 @@ func StatusRequest() []byte { return []byte{wireVersion, byte(OpStatus)} }
 
 const maxStatusText = 512
 
-// Append appends the encoding of the status as an answer.
+// Append appends the encoding of the status as an answer. The format holds at most 65,535 Keysets.
 func (n *NodeStatus) Append(b []byte) []byte {
 	c := cryptobyte.NewBuilder(append(b, wireVersion, byte(CodeOK)))
 	text := func(s string) {

@@ -15,7 +15,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/ledger"
@@ -134,29 +133,6 @@ func New(cfg Config) (*Node, error) {
 		cfg.Metrics.registry.MustRegister(backupGauges{n})
 	}
 	return n, nil
-}
-
-// status returns what this node reports about itself to a caller.
-func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
-	s := &protocol.NodeStatus{Node: n.roster.Name(n.cfg.Self), Software: n.cfg.Software, ClusterHash: n.gate.Rules().Cluster.Hash()}
-	records := n.auditor.records()
-	for _, k := range n.keysets.Snapshot() {
-		if !n.gate.Visible(caller, k.Name) {
-			continue
-		}
-		if !records && k.Kind == keystate.Active {
-			k.State = keystate.NotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
-		}
-		if n.keysets.Corrupted() && k.Kind == keystate.Active {
-			k.State = keystate.NotServed.Because(protocol.ErrCorruptKeys.Text)
-		}
-		if k.Disabled && k.Kind == keystate.Active {
-			k.State = keystate.Disabled.String()
-		}
-		s.Keysets = append(s.Keysets, protocol.KeysetStatus{ID: k.Keyset, Name: k.Name, Suite: k.SuiteID, N: uint8(k.N), T: uint8(k.T),
-			Epoch: k.Epoch, Attempt: k.Attempt, State: k.State})
-	}
-	return s
 }
 
 // capabilities returns the versions and operations that this node supports, and its

@@ -63,7 +63,7 @@ func (n *Node) builtin() []Operation {
 		objects(protocol.OpOpen, policy.Open),
 		{Code: opKeysets, Callers: Anyone, Handle: serve, Unaudited: "returns certificates only"},
 
-		query(protocol.OpStatus, Anyone, func(r *Request) []byte { return n.status(r.From).Append(nil) }),
+		query(protocol.OpStatus, Anyone, func(r *Request) []byte { return statusResponse(n.status(r.From)) }),
 		query(nodelist.Op, Clients, func(*Request) []byte { return nodelist.Answer(nodelist.FromCluster(n.gate.Rules().Cluster)) }),
 		query(protocol.OpShow, Anyone, func(r *Request) []byte { return n.keysets.HandleShow(r.From, r.Bytes) }),
 		query(protocol.OpReceipt, Clients, func(r *Request) []byte { return n.auditor.handleReceipt(r.From, r.Body()) }),

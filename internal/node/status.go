@@ -1,0 +1,87 @@
+package node
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/protocol"
+)
+
+// status returns what this node reports about itself to a caller.
+func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
+	s := &protocol.NodeStatus{Node: n.roster.Name(n.cfg.Self), Software: n.cfg.Software, ClusterHash: n.gate.Rules().Cluster.Hash()}
+	records := n.auditor.records()
+	for _, k := range n.keysets.Snapshot() {
+		if !n.gate.Visible(caller, k.Name) {
+			continue
+		}
+		if !records && k.Kind == keystate.Active {
+			k.State = keystate.NotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
+		}
+		if n.keysets.Corrupted() && k.Kind == keystate.Active {
+			k.State = keystate.NotServed.Because(protocol.ErrCorruptKeys.Text)
+		}
+		if k.Disabled && k.Kind == keystate.Active {
+			k.State = keystate.Disabled.String()
+		}
+		s.Keysets = append(s.Keysets, protocol.KeysetStatus{ID: k.Keyset, Name: k.Name, Suite: k.SuiteID, N: uint8(k.N), T: uint8(k.T),
+			Epoch: k.Epoch, Attempt: k.Attempt, State: k.State})
+	}
+	return s
+}
+
+// fullStatusBytes is the size up to which a status lists every epoch. Destroyed epochs stay for
+// ever, and each member asks for the status every few seconds.
+const fullStatusBytes = 1 << 20
+
+// statusResponse encodes a status, abridged as far as its size demands. Its rows must be in the
+// order of Manager.Snapshot, and are overwritten.
+func statusResponse(s *protocol.NodeStatus) []byte {
+	if b, fits := encodeWithin(s, fullStatusBytes); fits {
+		return b
+	}
+	s.Keysets = newestOfEachState(s.Keysets)
+	if b, fits := encodeWithin(s, protocol.MaxAnswer); fits {
+		return b
+	}
+	for i, k := range s.Keysets { // after a restore, every keyset has a long explanation
+		s.Keysets[i].State = keystate.Parse(k.State).String()
+	}
+	if b, fits := encodeWithin(s, protocol.MaxAnswer); fits {
+		return b
+	}
+	return peer.Refusal(protocol.CodeTooLarge, "this node has too many keysets for a status; run `tae-node keyset list` there")
+}
+
+func encodeWithin(s *protocol.NodeStatus, limit int) (b []byte, fits bool) {
+	if len(s.Keysets) > math.MaxUint16 {
+		return nil, false
+	}
+	b = s.Append(nil)
+	return b, len(b) <= limit
+}
+
+// newestOfEachState keeps one row for each keyset and state, where all states of the past count as
+// one. That changes no verdict of package serving, nor of a released client.
+func newestOfEachState(rows []protocol.KeysetStatus) (kept []protocol.KeysetStatus) {
+	type class struct {
+		keyset protocol.KeysetID
+		state  keystate.State
+	}
+	seen := map[class]bool{}
+	for _, k := range slices.Backward(rows) {
+		c := class{k.ID, keystate.Parse(k.State)}
+		switch c.state {
+		case keystate.Closed, keystate.DestroyedHere, keystate.Destroyed, keystate.Superseded, keystate.Abandoned, keystate.Aborted:
+			c.state = keystate.Retired
+		}
+		if !seen[c] {
+			seen[c] = true
+			kept = append(kept, k)
+		}
+	}
+	slices.Reverse(kept)
+	return kept
+}
