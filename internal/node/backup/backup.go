@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"golang.org/x/crypto/chacha20poly1305"
@@ -93,6 +94,9 @@ func (b *Backup) Epochs() (list []Epoch) {
 
 // content returns the plaintext of the backup file.
 func (b *Backup) content() (secret.Bytes, error) {
+	if len(b.entries) > math.MaxUint16 {
+		return secret.Bytes{}, fmt.Errorf("a share backup holds at most 65,535 epochs, not %d; make several, each of the keysets that you name", len(b.entries))
+	}
 	c := cryptobyte.NewBuilder(nil)
 	for _, name := range []string{b.Cluster, b.Node} {
 		c.AddUint8LengthPrefixed(func(c *cryptobyte.Builder) { c.AddBytes([]byte(name)) })

@@ -10,6 +10,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -313,3 +315,12 @@ func FuzzBackup(f *testing.F) {
 var cheapCost = store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1}
 
 func passphraseOf(s string) secret.Bytes { return secret.Copy([]byte(s)) }
+
+// The count has 16 bits. A backup with more entries would be written, and could never be opened.
+func TestBackupOfTooManyEpochsIsRefused(t *testing.T) {
+	b := fixedBackup(t, false)
+	b.entries = slices.Repeat(b.entries[:1], 1<<16)
+	if _, err := b.content(); err == nil || !strings.Contains(err.Error(), "at most 65,535 epochs") {
+		t.Errorf("got %v, want the limit", err)
+	}
+}
