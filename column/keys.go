@@ -1,6 +1,7 @@
 package column
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -93,10 +94,19 @@ func (c *Config) authenticate(ctx context.Context, f *field) error {
 	if !errors.Is(err, client.ErrUnknownKeyset) {
 		return err
 	}
+	object, inspectErr := client.Inspect(bytes.NewReader(f.wrapped))
+	if inspectErr != nil {
+		return err
+	}
 	nodes, statusErr := c.Client.Status(ctx)
 	other := *c
+	tried := map[string]bool{}
 	for _, node := range nodes {
 		for _, keyset := range node.Keysets {
+			if keyset.ID != object.Keyset || tried[keyset.Name] {
+				continue
+			}
+			tried[keyset.Name] = true
 			other.IndexKeyset = c.Client.Keyset(keyset.Name)
 			if other.unwrapKey(ctx, f) == nil {
 				return nil

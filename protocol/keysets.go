@@ -1,9 +1,26 @@
 package protocol
 
 import (
+	"maps"
 	"math"
 	"slices"
+	"sync"
 )
+
+// nameIndex returns a function that returns the keysets by name. It indexes them at its first
+// call, since a node replaces its Server at every change.
+func nameIndex(keysets map[KeysetID]*ServedKeyset) func() map[string][]*ServedKeyset {
+	return sync.OnceValue(func() map[string][]*ServedKeyset {
+		index := make(map[string][]*ServedKeyset, len(keysets))
+		for _, k := range keysets {
+			if k.Active != nil {
+				name := k.Active.Certificate.Name
+				index[name] = append(index[name], k)
+			}
+		}
+		return index
+	})
+}
 
 // handleKeysets returns certificates of live epochs. If the request names a keyset, they
 // are those of that keyset. Otherwise they are the newest certificate of each keyset on
@@ -13,10 +30,14 @@ func (s *Server) handleKeysets(caller Caller, req []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	asked := maps.Values(s.keysets)
+	if name != "" && len(s.keysets) > 0 { // the zero Server has no index
+		asked = slices.Values(s.byName()[name])
+	}
 	var shown []*ServedKeyset
-	for _, k := range s.keysets {
+	for k := range asked {
 		switch {
-		case k.Active == nil || name != "" && k.Active.Certificate.Name != name:
+		case k.Active == nil:
 		case s.MayUse(caller, k.Active.Certificate.Name):
 			shown = append(shown, k)
 		case name != "":

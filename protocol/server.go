@@ -75,6 +75,7 @@ type Server struct {
 	gate    Gate
 	ledger  Ledger
 	keysets map[KeysetID]*ServedKeyset
+	byName  func() map[string][]*ServedKeyset
 	audit   *auditIDs // set in the copy that serves one call of HandleAudited
 }
 
@@ -91,7 +92,7 @@ func NewServer(node int, gate Gate, keysets map[KeysetID]*ServedKeyset) *Server 
 			}
 		}
 	}
-	return &Server{node: node, gate: gate, keysets: keysets}
+	return &Server{node: node, gate: gate, keysets: keysets, byName: nameIndex(keysets)}
 }
 
 // WithGate returns a copy of the server that asks another gate.
@@ -109,6 +110,7 @@ func (s *Server) WithKeyset(id KeysetID, k *ServedKeyset) *Server {
 		c.keysets = map[KeysetID]*ServedKeyset{}
 	}
 	maps.Copy(c.keysets, NewServer(s.node, s.gate, map[KeysetID]*ServedKeyset{id: k}).keysets)
+	c.byName = nameIndex(c.keysets)
 	return &c
 }
 

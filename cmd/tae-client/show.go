@@ -203,13 +203,13 @@ func (s *statusOutput) dropAttempts() {
 	s.Keysets = served
 }
 
-// overtaken reports whether a later epoch of the keyset has a quorum. Then k only shows members
+// overtaken reports whether a later one of the keyset's epochs has a quorum. Then k only shows members
 // that are behind.
-func (s *statusOutput) overtaken(k keysetOutput) bool {
-	return slices.ContainsFunc(s.Keysets, func(o keysetOutput) bool {
+func (k *keysetOutput) overtaken(epochs []keysetOutput) bool {
+	return slices.ContainsFunc(epochs, func(o keysetOutput) bool {
 		later := cmp.Or(cmp.Compare(o.Epoch, k.Epoch), cmp.Compare(o.attempt, k.attempt)) > 0
 		// The threshold of k counts too, so that one node cannot claim a quorum of its own.
-		return o.ID == k.ID && later && o.Serving >= max(o.T, k.T)
+		return later && o.Serving >= max(o.T, k.T)
 	})
 }
 
@@ -279,8 +279,12 @@ func (s *statusOutput) verdict() error {
 	if len(s.Keysets) > 0 && !slices.ContainsFunc(s.Keysets, func(k keysetOutput) bool { return !k.disabled() }) {
 		return exit.With(exit.Quorum, errors.New("all keysets of this client are disabled; operators can run `tae-node keyset enable`"))
 	}
+	epochs := map[string][]keysetOutput{} // by ID
 	for _, k := range s.Keysets {
-		if k.Margin < 0 && s.overtaken(k) {
+		epochs[k.ID] = append(epochs[k.ID], k)
+	}
+	for _, k := range s.Keysets {
+		if k.Margin < 0 && k.overtaken(epochs[k.ID]) {
 			continue
 		}
 		if k.Margin < 0 && k.Serving >= k.T && len(k.margin.Short) > 0 {

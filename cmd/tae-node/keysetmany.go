@@ -193,12 +193,17 @@ func repairMany(s *selection) error {
 	own := admin.Names(s.keysets, heldOrLost)
 	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left })
 	names := slices.Clone(own)
+	listed := map[string]bool{}
+	for _, name := range own {
+		listed[name] = true
+	}
 	for _, other := range others {
 		if other.Error != "" {
 			cli.Warnf(s.c.ErrOrStderr(), "%s is unreachable, so its keysets were not compared", other.Name)
 		}
 		for _, k := range other.Keysets {
-			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && s.matches(k.Name) && !slices.Contains(names, k.Name) {
+			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && s.matches(k.Name) && !listed[k.Name] {
+				listed[k.Name] = true
 				names = append(names, k.Name)
 			}
 		}

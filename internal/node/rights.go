@@ -33,6 +33,9 @@ func (n *Node) serveDailyLimit(_ context.Context, r *Request) []byte {
 func (n *Node) serveRights(_ context.Context, r *Request) []byte {
 	granted := map[string][]string{}
 	for _, k := range n.keysets.Snapshot() {
+		if granted[k.Name] != nil { // by another epoch
+			continue
+		}
 		if list := n.gate.Rights(r.From, k.Name); len(list) > 0 && protocol.CheckName(k.Name) == nil { // a damaged file may have no name
 			granted[k.Name] = list
 		}

@@ -149,10 +149,11 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	} else {
 		r.ok("process", "the node is running, %s", status.Software)
 	}
+	epochs := admin.ByKeyset(status.Keysets)
 	for _, k := range status.Keysets {
 		r.retirement(dir, &k)
 		r.erasedReads(dir, &k)
-		r.rotation(&k, status.Keysets)
+		r.rotation(&k, epochs[k.ID])
 		if k.Kind == keystate.Damaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
 			r.command("keyset", "repair", k.Name)

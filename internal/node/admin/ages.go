@@ -26,8 +26,17 @@ func seconds[T int64 | float64](s T) time.Duration {
 	return time.Duration(float64(s) * float64(time.Second))
 }
 
+// ByKeyset divides a node's list by keyset ID, in its order.
+func ByKeyset(all []KeysetInfo) map[string][]KeysetInfo {
+	epochs := map[string][]KeysetInfo{}
+	for _, k := range all {
+		epochs[k.ID] = append(epochs[k.ID], k)
+	}
+	return epochs
+}
+
 // Lifetimes describes the retired epochs that a node serves of the keyset whose newest epoch is
-// active. all is the node's list.
+// active. all is the node's list, or the keyset's part of it.
 func Lifetimes(active *KeysetInfo, all []KeysetInfo) (list []Lifetime) {
 	for _, k := range all {
 		if k.ID != active.ID || k.Epoch >= active.Epoch || !k.Serving {

@@ -65,11 +65,12 @@ func (s *schedule) check(all []admin.KeysetInfo) {
 			s.report(name, errors.New("rotation.keysets names it, but this node has no such keyset"))
 		}
 	}
+	epochs := admin.ByKeyset(all)
 	for _, k := range all {
 		if !s.due(k) {
 			continue
 		}
-		err := obstacle(k, all)
+		err := obstacle(k, epochs[k.ID])
 		if err == nil {
 			err = s.propose(k)
 		}

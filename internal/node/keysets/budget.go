@@ -22,8 +22,8 @@ func (m *Manager) AnswerCounts(from int, body []byte) []byte {
 func (m *Manager) sharesKeyset(keyset protocol.KeysetID, place int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, c := range m.table.attempts {
-		if id.Keyset == keyset && c.attempt.Phase() == keygen.Complete && m.roster.Position(c.attempt.Terms(), place) > 0 {
+	for _, c := range m.table.byKeyset[keyset] {
+		if c.attempt.Phase() == keygen.Complete && m.roster.Position(c.attempt.Terms(), place) > 0 {
 			return true
 		}
 	}

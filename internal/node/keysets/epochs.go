@@ -94,7 +94,7 @@ func (m *Manager) CloseEpoch(name string, epoch uint16, undo bool) (admin.Keyset
 	if err := m.table.setClosed(a.ID, !undo); err != nil {
 		return admin.KeysetInfo{}, err
 	}
-	m.rebuild()
+	m.rebuildKeyset(a.ID.Keyset)
 	return m.info(a.ID), nil
 }
 
@@ -117,7 +117,7 @@ func (m *Manager) Destroy(name string, epoch uint16, how Destruction) (admin.Key
 // planDestruction returns the actions of Destroy, and the attempt that describes the result.
 // Callers hold mu.
 func (m *Manager) planDestruction(name string, epoch uint16) (actions []lifecycle.Action, report keygen.ID, err error) {
-	for v := range m.table.views {
+	for _, v := range m.table.viewsNamed(name) {
 		if v.Left() && v.Newest.Terms.Name == name {
 			if actions, err = lifecycle.DestroyLeft(v, epoch); actions != nil || err != nil {
 				return actions, v.Newest.ID, err
@@ -154,7 +154,7 @@ func (m *Manager) learnDestroyed(id keygen.ID, c *ceremony, statements []*keygen
 		m.keysErased()
 		m.log.Info("epoch destroyed by other members", zap.String("keyset", c.attempt.Terms().Name), zap.Uint16("epoch", id.Epoch),
 			zap.Strings("members", m.roster.MemberNames(c.attempt.Terms(), c.attempt.DestroyedBy())))
-		m.rebuild()
+		m.rebuildKeyset(id.Keyset)
 	}
 	m.destroyRoutine(id)
 }

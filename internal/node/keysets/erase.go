@@ -128,7 +128,7 @@ func (m *Manager) reportDestroyed(action lifecycle.Action, c *ceremony) {
 	name := c.attempt.Terms().Name
 	m.cfg.OnEvent("destroyed", name, int(action.Epoch))
 	m.log.Info("epoch destroyed", zap.String("keyset", name), zap.Uint16("epoch", action.Epoch), zap.String("reason", string(action.Reason)))
-	m.rebuild()
+	m.rebuildKeyset(action.ID.Keyset)
 	m.poke()
 }
 

@@ -31,8 +31,8 @@ func (m *Manager) Repair(name string) (admin.KeysetInfo, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, c := range m.table.attempts {
-		if c.attempt.Terms().Name == name && c == m.table.newest(id.Keyset) && c.attempt.Phase() == keygen.Left && !m.table.anyDamaged(name) {
+	for id, c := range m.table.byName[name] {
+		if c == m.table.newest(id.Keyset) && c.attempt.Phase() == keygen.Left && !m.table.anyDamaged(name) {
 			return admin.KeysetInfo{}, fmt.Errorf("%w: this node is no longer a member of keyset %s", admin.ErrUsage, name)
 		}
 	}

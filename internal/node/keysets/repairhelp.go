@@ -29,7 +29,7 @@ func (m *Manager) AnswerCertificate(from int, body []byte) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var certs []*protocol.Certificate
-	for v := range m.table.views {
+	for _, v := range m.table.viewsNamed(name) {
 		for _, a := range v.Attempts {
 			shown := a == v.Newest || (a.Phase == keygen.Complete && !v.Left())
 			if a.Terms.Name != name || !shown || a.DestroyedFor(m.roster.Position(a.Terms, from)) {

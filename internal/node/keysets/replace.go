@@ -107,8 +107,8 @@ func (m *Manager) catchUp(cert *protocol.Certificate) bool {
 	if _, err := cert.VerifyAmong(m.roster.Keys()); err != nil {
 		return false
 	}
-	for id, c := range m.table.attempts {
-		if id.Keyset != cert.Keyset || id.Epoch != cert.Epoch || c.attempt.Phase() != keygen.Complete || c.attempt.Certificate().OriginDigest() != cert.OriginDigest() {
+	for id, c := range m.table.byKeyset[cert.Keyset] {
+		if id.Epoch != cert.Epoch || c.attempt.Phase() != keygen.Complete || c.attempt.Certificate().OriginDigest() != cert.OriginDigest() {
 			continue
 		}
 		if err := m.table.putUnder(cert, id); err != nil {

@@ -183,8 +183,8 @@ func (su *startup) startQuestions() (list []startQuestion) {
 			if start.proof && !start.counted[peer] && cert.Modes.Has(protocol.ModeLattice) {
 				q.counts = cert
 			}
-			for id, c := range su.table.attempts {
-				if id.Keyset == keyset && c.attempt.Phase() == keygen.Complete {
+			for _, c := range su.table.byKeyset[keyset] {
+				if c.attempt.Phase() == keygen.Complete {
 					q.shows = append(q.shows, show{peer: peer, cert: c.attempt.Certificate()})
 				}
 			}

@@ -63,18 +63,18 @@ func isSwap(t *protocol.Terms, base *protocol.Certificate, order admin.SwapOrder
 
 // survey returns the swap's running attempts, and the keysets that have yet to begin one.
 func (tb *table) survey(s admin.SwapOrder) (running []keygen.ID, due []*protocol.Certificate) {
+	begun := map[protocol.KeysetID]bool{}
 	for id, c := range tb.attempts {
 		switch a := c.attempt; {
 		case a.Phase() < keygen.Complete && isSwap(a.Terms(), a.Base(), s):
 			running = append(running, id)
+			begun[id.Keyset] = true
 		case a.Phase() == keygen.Complete && len(pairsIn(a.Terms(), s)) > 0 && c == tb.newest(id.Keyset):
 			due = append(due, a.Certificate())
 		}
 	}
 	slices.SortFunc(due, func(a, b *protocol.Certificate) int { return cmp.Compare(a.Name, b.Name) })
-	return running, slices.DeleteFunc(due, func(cert *protocol.Certificate) bool {
-		return slices.ContainsFunc(running, func(id keygen.ID) bool { return id.Keyset == cert.Keyset })
-	})
+	return running, slices.DeleteFunc(due, func(cert *protocol.Certificate) bool { return begun[cert.Keyset] })
 }
 
 // Begin takes an order if every keyset here allows it. The new node need not be listed yet.

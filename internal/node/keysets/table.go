@@ -29,6 +29,7 @@ type table struct {
 
 	attempts   map[keygen.ID]*ceremony
 	byKeyset   map[protocol.KeysetID]map[keygen.ID]*ceremony // the same attempts
+	byName     map[string]map[keygen.ID]*ceremony            // and again; several keysets may have had one name
 	index      store.Index
 	damaged    map[keygen.ID]string // why a stored file cannot be used
 	polls      schedule             // has every keyset whose attempts were added or written since Run last looked
@@ -41,20 +42,29 @@ func newTable(cfg Config) *table {
 	return &table{
 		roster: cfg.Roster, sealer: cfg.Sealer, key: cfg.Key, wall: cfg.Wall, log: cfg.Logger,
 		attempts: map[keygen.ID]*ceremony{}, byKeyset: map[protocol.KeysetID]map[keygen.ID]*ceremony{}, damaged: map[keygen.ID]string{},
-		polls: schedule{},
+		byName: map[string]map[keygen.ID]*ceremony{}, polls: schedule{},
 	}
 }
 
 func (tb *table) add(id keygen.ID, a *keygen.Attempt) {
+	tb.remove(id)
+	name := a.Terms().Name
+	if tb.byName[name] == nil {
+		tb.byName[name] = map[keygen.ID]*ceremony{}
+	}
 	if tb.byKeyset[id.Keyset] == nil {
 		tb.byKeyset[id.Keyset] = map[keygen.ID]*ceremony{}
 	}
 	c := newCeremony(a)
 	tb.attempts[id], tb.byKeyset[id.Keyset][id] = c, c
+	tb.byName[name][id] = c
 	tb.polls.restart(id.Keyset)
 }
 
 func (tb *table) remove(id keygen.ID) {
+	if c := tb.attempts[id]; c != nil {
+		delete(tb.byName[c.attempt.Terms().Name], id)
+	}
 	delete(tb.attempts, id)
 	delete(tb.byKeyset[id.Keyset], id)
 }

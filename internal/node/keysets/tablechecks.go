@@ -3,6 +3,7 @@ package keysets
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/tae/tae/internal/node/admin"
@@ -55,10 +56,9 @@ func (tb *table) checkCluster(t *protocol.Terms, base *protocol.Certificate) err
 // yet. next is true if the attempt is not at the keyset's first epoch.
 func (tb *table) checkName(id keygen.ID, name string, next bool) error {
 	known := tb.newest(id.Keyset) != nil
-	rivals := tb.attempts
-	if known { // it has its name already
-		rivals = tb.byKeyset[id.Keyset]
-	}
+	rivals := map[keygen.ID]*ceremony{}
+	maps.Copy(rivals, tb.byKeyset[id.Keyset])
+	maps.Copy(rivals, tb.byName[name])
 	for other, c := range rivals {
 		switch {
 		case other == id, other.Keyset == id.Keyset && (c.attempt.Phase() == keygen.Abandoned || next):

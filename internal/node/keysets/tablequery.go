@@ -43,6 +43,18 @@ func (tb *table) views(yield func(lifecycle.View) bool) {
 	}
 }
 
+// viewsNamed returns the views of the keysets that have an attempt with this name.
+func (tb *table) viewsNamed(name string) (views []lifecycle.View) {
+	seen := map[protocol.KeysetID]bool{}
+	for id := range tb.byName[name] {
+		if !seen[id.Keyset] {
+			seen[id.Keyset] = true
+			views = append(views, tb.view(id.Keyset))
+		}
+	}
+	return views
+}
+
 // keysets returns the keysets that have a file, usable or not.
 func (tb *table) keysets() []protocol.KeysetID {
 	list := slices.Collect(maps.Keys(tb.byKeyset))
@@ -64,8 +76,8 @@ func (tb *table) newest(keyset protocol.KeysetID) *ceremony {
 
 // served returns the attempt whose keys serve the keyset with this name, or nil.
 func (tb *table) served(name string) *ceremony {
-	for id, c := range tb.attempts {
-		if c.attempt.Terms().Name == name && c.attempt.Phase() == keygen.Complete && c == tb.newest(id.Keyset) {
+	for id, c := range tb.byName[name] {
+		if c.attempt.Phase() == keygen.Complete && c == tb.newest(id.Keyset) {
 			return c
 		}
 	}
@@ -92,10 +104,10 @@ func (tb *table) age(id keygen.ID) time.Duration {
 // lastTerms returns the terms of the last attempt at the keyset with this name, or nil. If
 // several keysets had the name, it is the one that this node took part in last.
 func (tb *table) lastTerms(name string) (last *protocol.Terms) {
-	for id, c := range tb.attempts {
+	for id, c := range tb.byName[name] {
 		t := c.attempt.Terms()
 		switch {
-		case t.Name != name, c.attempt.Refused(): // a retry must not propose what the operator refused
+		case c.attempt.Refused(): // a retry must not propose what the operator refused
 		case last == nil, id.Keyset == last.Keyset && lifecycle.Later(id, last), id.Keyset != last.Keyset && tb.age(id) < tb.age(keygen.IDOf(last)):
 			last = t
 		}
@@ -188,8 +200,8 @@ func (tb *table) unfinished(name string) bool {
 			return true
 		}
 	}
-	for _, c := range tb.attempts {
-		if c.attempt.Terms().Name == name && c.running() && !c.over() {
+	for _, c := range tb.byName[name] {
+		if c.running() && !c.over() {
 			return true
 		}
 	}
@@ -199,8 +211,8 @@ func (tb *table) unfinished(name string) bool {
 // awaitsKeys reports whether this node is a newcomer to a keyset with this name and has no
 // keys yet.
 func (tb *table) awaitsKeys(name string) bool {
-	for _, c := range tb.attempts {
-		if c.attempt.Terms().Name == name && c.attempt.Phase() == keygen.AwaitKeys {
+	for _, c := range tb.byName[name] {
+		if c.attempt.Phase() == keygen.AwaitKeys {
 			return true
 		}
 	}

@@ -23,11 +23,12 @@ func (k *Keeper) unattended(name string) bool {
 // scheduleUnattended starts the waits that need no operator.
 func (k *Keeper) scheduleUnattended(ctx context.Context, pl *poller, holdings []keysets.Holding) {
 	reasons := map[target]admin.Destruction{}
-	epochs := sync.OnceValue(func() (list []admin.KeysetInfo) {
+	epochs := sync.OnceValue(func() map[string][]admin.KeysetInfo {
+		var list []admin.KeysetInfo
 		for _, s := range k.keys.Snapshot() {
 			list = append(list, s.KeysetInfo)
 		}
-		return list
+		return admin.ByKeyset(list)
 	})
 	for _, h := range holdings {
 		for epoch, retired := range h.Retired {
@@ -35,7 +36,7 @@ func (k *Keeper) scheduleUnattended(ctx context.Context, pl *poller, holdings []
 			if k.bound(t) || !follow && !k.unattended(h.Terms.Name) {
 				continue
 			}
-			retiredFor := admin.RetiredFor(t.keyset.String(), epoch, epochs())
+			retiredFor := admin.RetiredFor(t.keyset.String(), epoch, epochs()[t.keyset.String()])
 			if state, why := k.trySchedule(ctx, pl, h, t, follow, retiredFor); why != "" {
 				reasons[t] = admin.Destruction{State: state, Reason: why, Unattended: true}
 			}

@@ -91,13 +91,21 @@ func RecoverIndex(s *Sealer, all []KeysetFile, now time.Time) (x Index, lost boo
 	} else if err != nil { // the file may be intact, so it must not be replaced
 		return nil, false, err
 	}
+	epochOf := func(id keygen.ID) keygen.ID { return keygen.ID{Keyset: id.Keyset, Epoch: id.Epoch} }
+	closed := map[keygen.ID]bool{} // IsClosed for all epochs at once
+	for id, entry := range x {
+		if entry.Closed {
+			closed[epochOf(id)] = true
+		}
+	}
 	for _, f := range all {
 		entry, listed := x[f.ID]
 		if !listed {
-			entry = IndexEntry{Since: now.Unix(), Closed: x.IsClosed(f.ID)}
+			entry = IndexEntry{Since: now.Unix(), Closed: closed[epochOf(f.ID)]}
 		}
 		if unusable && (f.Attempt == nil || f.Attempt.Phase() == keygen.Complete) {
 			entry.Closed, lost = true, true
+			closed[epochOf(f.ID)] = true
 		}
 		if f.Attempt != nil {
 			entry.Name = f.Attempt.Terms().Name
