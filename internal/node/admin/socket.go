@@ -68,6 +68,10 @@ func call(ctx context.Context, dir, method, path string, in, out any) error {
 	return send(ctx, dir, method, path, body, out)
 }
 
+// maxResponse bounds a node's response, in bytes. A status takes about 300 for each epoch that the
+// node has ever had.
+const maxResponse = 1 << 30
+
 // send is call with a body that is encoded already.
 func send(ctx context.Context, dir, method, path string, body []byte, out any) error {
 	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -85,7 +89,7 @@ func send(ctx context.Context, dir, method, path string, body []byte, out any) e
 		return err
 	}
 	defer resp.Body.Close()
-	d := json.NewDecoder(io.LimitReader(resp.Body, 16<<20))
+	d := json.NewDecoder(io.LimitReader(resp.Body, maxResponse))
 	if resp.StatusCode == http.StatusNotFound {
 		return errNoRoute
 	}

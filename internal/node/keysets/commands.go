@@ -180,8 +180,8 @@ func (m *Manager) Abort(name string) (admin.KeysetInfo, error) {
 	} else if p != nil {
 		return m.refuseNew(name)
 	}
-	for id, c := range m.table.attempts {
-		if c.attempt.Terms().Name == name && c.running() && c.attempt.Phase() != keygen.Destroyed && !c.over() {
+	for id, c := range m.table.byName[name] {
+		if c.running() && c.attempt.Phase() != keygen.Destroyed && !c.over() {
 			return m.abandon(id)
 		}
 	}
