@@ -189,6 +189,11 @@ func (s *Store) Remember(cert *protocol.Certificate) error {
 	s.pending.Store(cert, nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if _, waits := s.pending.Load(cert); !waits {
+		// Another call has stored it. Storing the latest arrivals now would keep the other callers
+		// of that write waiting, until every keyset had a write of its own.
+		return nil
+	}
 	var certs []*protocol.Certificate
 	for key := range s.pending.Range {
 		s.pending.Delete(key)
