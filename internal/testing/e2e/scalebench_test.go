@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -31,17 +30,14 @@ func BenchmarkScaleAgainstPrevious(b *testing.B) {
 	if old == "" {
 		b.Skip("needs the programs of an earlier commit in " + previousVar)
 	}
-	files, megabytes, keysets := 1000, 128, 1500
+	files, megabytes, keysets := 500, 128, 1000
 	if testtier.FullSize() {
 		files, megabytes, keysets = 2000, 1000, 3500
 	}
-	b.Run(fmt.Sprint("rotate/files=", files), func(b *testing.B) { benchmarkSlowSyncs(b, old, files, false) })
-	b.Run(fmt.Sprint("token-apply/files=", files), func(b *testing.B) { benchmarkSlowSyncs(b, old, files, true) })
+	b.Run(fmt.Sprint("rotate/files=", files), func(b *testing.B) { benchmarkSlowSyncs(b, old, files) })
 	b.Run(fmt.Sprint("audit/MB=", megabytes), func(b *testing.B) { benchmarkAuditLog(b, old, megabytes) })
 	b.Run(fmt.Sprint("status/keysets=", keysets), func(b *testing.B) { benchmarkManyKeysets(b, old, keysets) })
-	if testtier.FullSize() {
-		b.Run("status/epochs=66000", func(b *testing.B) { benchmarkManyEpochs(b, old) })
-	}
+	b.Run("status/epochs=66000", func(b *testing.B) { benchmarkManyEpochs(b, old) })
 }
 
 // reportCosts reports what the earlier and the present programs took, and the ratio.
@@ -53,8 +49,9 @@ func reportCosts(b *testing.B, what string, previous, present time.Duration) {
 }
 
 // benchmarkSlowSyncs rotates messages of 1 KiB in one directory, while strace adds 10 ms to every
-// sync. Syncs overlap, as on network storage.
-func benchmarkSlowSyncs(b *testing.B, old string, files int, byTokens bool) {
+// sync. Syncs overlap, as on network storage. `token apply` is compared with the earlier `rotate`,
+// since 0.4.0 lacks it.
+func benchmarkSlowSyncs(b *testing.B, old string, files int) {
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		b.Skip(err)
@@ -66,7 +63,7 @@ func benchmarkSlowSyncs(b *testing.B, old string, files int, byTokens bool) {
 		orFatal(b, r.Err)
 		orFatal(b, os.WriteFile(filepath.Join(dir, fmt.Sprintf("file%06d.tae", i)), r.Data, 0o600))
 	}
-	rotate := func(programs string) time.Duration {
+	rotate := func(programs string, byTokens bool) time.Duration {
 		newEpoch(b, p.cluster, "default")
 		args, input := []string{"rotate", "--config", p.cluster.ClientConfig(), dir}, []byte(nil)
 		if byTokens {
@@ -86,7 +83,9 @@ func benchmarkSlowSyncs(b *testing.B, old string, files int, byTokens bool) {
 		p.pipeline(0, p.owner("default", "rotate", "--check", dir))
 		return took
 	}
-	reportCosts(b, "wall", rotate(old), rotate(bin))
+	previous := rotate(old, false)
+	reportCosts(b, "rotate", previous, rotate(bin, false))
+	reportCosts(b, "token-apply", previous, rotate(bin, true))
 }
 
 // benchmarkAuditLog searches and verifies a log in which all objects are rotated six times, 128 in
@@ -204,10 +203,10 @@ func (c tenants) throttle() (end func()) {
 	}
 }
 
-// benchmarkManyEpochs counts the keysets that `status` shows as healthy at two nodes with 66,000
-// epochs, for both versions of client and nodes.
+// benchmarkManyEpochs counts the keysets that `status` shows as healthy at a node with 66,000
+// epochs, for both versions of client and node. With more nodes, the ceremonies would take minutes.
 func benchmarkManyEpochs(b *testing.B, old string) {
-	c := newTenants(b, 2, 1100, 60)
+	c := newTenants(b, 1, 1100, 60)
 	c.start(bin)
 	c.awaitReady()
 	c.mustBeRight()
@@ -216,6 +215,6 @@ func benchmarkManyEpochs(b *testing.B, old string) {
 	b.ReportMetric(float64(c.healthy(old)), "keysets-previous-client")
 	c.stopNodes()
 	c.start(old)
-	c.await(func([]admin.Problem) bool { return true }) // they cannot read each other's status, and never become ready
+	c.awaitReady()
 	b.ReportMetric(float64(c.healthy(old)), "keysets-previous")
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/tae/tae/protocol/keygen"
 )
 
-// tenants is a cluster with a tae1 keyset of threshold 2 for each of many tenants.
+// tenants is a cluster with a tae1 keyset for each of many tenants. The threshold is 2, or 1 for a single node.
 type tenants struct {
 	*devcluster.Cluster
 	t       testing.TB
@@ -41,7 +41,8 @@ type tenants struct {
 // newTenants returns a stopped cluster. The ceremonies run in this process, which writes the
 // nodes' files without syncs: the nodes themselves would take many times as long.
 func newTenants(t testing.TB, nodes, keysets, epochs int) tenants {
-	cluster, err := devcluster.Start(t.Context(), devcluster.Options{Dir: t.TempDir(), Nodes: nodes, Threshold: 2, Program: filepath.Join(bin, "tae-node")})
+	options := devcluster.Options{Dir: t.TempDir(), Nodes: nodes, Threshold: min(2, nodes), AllowOne: nodes == 1, Program: filepath.Join(bin, "tae-node")}
+	cluster, err := devcluster.Start(t.Context(), options)
 	orFatal(t, err)
 	t.Cleanup(cluster.Stop)
 	c := tenants{cluster, t, keysets, epochs}
@@ -102,7 +103,7 @@ func (m *offlineMember) save(a *keygen.Attempt) error {
 
 // generateOffline stores a new keyset whose epochs are destroyed, except the last.
 func generateOffline(members []*offlineMember, name string, epochs int) (err error) {
-	terms := protocol.Terms{Name: name, Suite: protocol.SuiteTAE1, N: len(members), T: 2, Modes: protocol.ModesOf(protocol.ModeSealed),
+	terms := protocol.Terms{Name: name, Suite: protocol.SuiteTAE1, N: len(members), T: min(2, len(members)), Modes: protocol.ModesOf(protocol.ModeSealed),
 		Limits: protocol.Limits{MaxBatch: protocol.MaxBatchLimit, ObjectsLog2: protocol.ObjectsLog2}, Version: 1, Epoch: 1, Attempt: 1}
 	rand.Read(terms.Keyset[:])
 	for _, m := range members {
@@ -200,15 +201,11 @@ func (c tenants) start(programs string) {
 
 // awaitReady waits until every node serves all keysets, and knows that the others do.
 func (c tenants) awaitReady() {
-	c.await(func(problems []admin.Problem) bool { return len(problems) == 0 })
-}
-
-func (c tenants) await(done func([]admin.Problem) bool) {
 	deadline := time.Now().Add(2 * time.Minute)
 	for _, dir := range c.NodeDirs() {
 		for {
 			problems, err := admin.AskProblems(c.t.Context(), dir)
-			if err == nil && done(problems) {
+			if err == nil && len(problems) == 0 {
 				break
 			}
 			if time.Now().After(deadline) {
@@ -271,7 +268,7 @@ func (c tenants) mustBeRight() {
 	}
 	c.t.Logf("status took %v", time.Since(begun))
 	spotCheck := "the members agree on a test encryption"
-	if len(c.NodeDirs()) == 2 {
+	if len(c.NodeDirs()) <= 2 {
 		spotCheck = "none is possible, since the keyset needs all its members"
 	}
 	for _, d := range []struct {
