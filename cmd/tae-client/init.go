@@ -59,7 +59,9 @@ With --ensure, an existing client is compared with the arguments instead.`,
 			if ensure {
 				cli.NoteChange(c, changed, "client "+name)
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %v\n%s%s", name, key, cli.ClusterHashes(cluster), cli.Fingerprints(cluster))
+			fmt.Fprintln(c.OutOrStdout(), name, key)
+			err = cli.PrintClusterHashes(c, cluster)
+			cli.NoteFingerprints(c, name, key)
 			if changed {
 				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", filepath.Join(dir, name+".pub"), filepath.Join(dir, "client.yaml"))
 			}

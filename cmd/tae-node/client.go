@@ -81,13 +81,14 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 		if *asJSON {
 			return cli.PrintJSON(c.OutOrStdout(), result)
 		}
-		if c.Name() == "add" || c.Name() == "add-key" { // for comparison with what `tae-client init` printed
-			text += formatFingerprints(*result.Client) + cli.NodesHash(files.Cluster)
-		}
 		if ensures(c) {
 			cli.NoteChange(c, result.Changed, "client "+args[0])
 		}
 		_, err = fmt.Fprint(c.OutOrStdout(), text)
+		if c.Name() == "add" || c.Name() == "add-key" { // for comparison with what `tae-client init` printed
+			cli.NoteNodesHash(c, files.Cluster)
+			cli.NoteFingerprints(c, result.Client.Name, files.Cluster.ActiveKeys(result.Client.Name)...)
+		}
 		return err
 	}
 	return dirFlag(c, &dir)

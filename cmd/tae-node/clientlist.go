@@ -44,7 +44,6 @@ func clientListCommand() *cobra.Command {
 			var text strings.Builder
 			for _, client := range clients {
 				text.WriteString(formatClient(client, config.MaxObjectGrants))
-				text.WriteString(formatFingerprints(client))
 			}
 			_, err = fmt.Fprint(c.OutOrStdout(), cmp.Or(text.String(), "no clients; `tae-node client add` adds one\n"))
 			return err
@@ -95,14 +94,6 @@ func formatClient(client setup.ClientInfo, objects int) string {
 		lines = append(lines, fmt.Sprintf("  %s: %s\n", g.Keyset, formatRight(setup.RightInfo{Right: g.Right(), Expires: g.Expires})))
 	}
 	return strings.Join(lines, "")
-}
-
-func formatFingerprints(client setup.ClientInfo) string {
-	text := fmt.Sprintf("  fingerprint %s\n", client.Key.Fingerprint())
-	for _, key := range slices.Concat(client.Additional, client.Retired) {
-		text += fmt.Sprintf("  fingerprint %s of key %.16s...\n", key.Fingerprint(), key)
-	}
-	return text
 }
 
 func formatRight(r setup.RightInfo) string {

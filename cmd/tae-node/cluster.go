@@ -2,8 +2,9 @@ package main
 
 import (
 	"errors"
-	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -57,7 +58,10 @@ these clients with at least these rights. Anything else fails and shows the diff
 			if ensure {
 				cli.NoteChange(c, changed, "the cluster file")
 			}
-			_, err = fmt.Fprint(c.OutOrStdout(), cli.ClusterHashes(cluster), cli.Fingerprints(cluster))
+			err = cli.PrintClusterHashes(c, cluster)
+			for _, client := range slices.Sorted(maps.Keys(cluster.Clients)) {
+				cli.NoteFingerprints(c, client, cluster.ActiveKeys(client)...)
+			}
 			return err
 		},
 	}

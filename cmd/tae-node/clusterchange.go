@@ -46,8 +46,7 @@ func printCluster(c *cobra.Command, cluster *config.Cluster) error {
 	for _, warning := range cluster.Warnings() {
 		printWarning(c, warning)
 	}
-	_, err := fmt.Fprint(c.OutOrStdout(), cli.ClusterHashes(cluster))
-	return err
+	return cli.PrintClusterHashes(c, cluster)
 }
 
 // nodesCommand makes c apply a change, which returns its description for the audit log.

@@ -99,7 +99,7 @@ func configCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "ok: node %s of cluster %s, %d members, %d clients, %d of them with rights here, cluster hash %x\n",
 				cfg.Name, cluster.Name, len(cluster.Members), len(cluster.Clients), len(policy.Clients), hashStart(cluster))
-			fmt.Fprint(c.OutOrStdout(), cli.NodesHash(cluster))
+			cli.NoteNodesHash(c, cluster)
 			return nil
 		},
 	}

@@ -2,37 +2,37 @@ package cli
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cluster/config"
 )
 
-// ClusterHashes returns the lines by which people compare cluster files.
-func ClusterHashes(c *config.Cluster) string {
-	return fmt.Sprintf("cluster %s, %d members, cluster hash %x\n%s", c.Name, len(c.Members), c.Hash(), NodesHash(c))
+// PrintClusterHashes prints the lines by which people compare cluster files.
+func PrintClusterHashes(c *cobra.Command, cluster *config.Cluster) error {
+	_, err := fmt.Fprintf(c.OutOrStdout(), "cluster %s, %d members, cluster hash %x\n", cluster.Name, len(cluster.Members), cluster.Hash())
+	NoteNodesHash(c, cluster)
+	return err
 }
 
-// NodesHash returns the line by which people compare the nodes of cluster files. It names a
+// NoteNodesHash prints the line by which people compare the nodes of cluster files. It names a
 // min_threshold, which the hash does not cover since descriptors have none.
-func NodesHash(c *config.Cluster) string {
-	if c.MinThreshold != 0 {
-		return fmt.Sprintf("nodes hash %x, min_threshold %d\n", c.NodesHash(), c.MinThreshold)
+//
+// The line is a note, since scripts take the cluster hash from the end of standard output.
+func NoteNodesHash(c *cobra.Command, cluster *config.Cluster) {
+	line := fmt.Sprintf("nodes hash %x", cluster.NodesHash())
+	if cluster.MinThreshold != 0 {
+		line += fmt.Sprintf(", min_threshold %d", cluster.MinThreshold)
 	}
-	return fmt.Sprintf("nodes hash %x\n", c.NodesHash())
+	fmt.Fprintln(Notes(c), line)
 }
 
-// Fingerprints returns a line for each key of each client.
-func Fingerprints(c *config.Cluster) string {
-	var text strings.Builder
-	all := clientFingerprints(c)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		for _, fingerprint := range all[name] {
-			fmt.Fprintf(&text, "client %s, fingerprint %s\n", name, fingerprint)
-		}
+// NoteFingerprints prints a note for each of a client's keys.
+func NoteFingerprints(c *cobra.Command, client string, keys ...config.PublicKey) {
+	for _, key := range keys {
+		fmt.Fprintf(Notes(c), "client %s, fingerprint %s\n", client, key.Fingerprint())
 	}
-	return text.String()
 }
 
 func clientFingerprints(c *config.Cluster) map[string][]string {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -47,12 +48,13 @@ func TestInstallGuide(t *testing.T) {
 	if strings.Count(out, "warn ") != 3 || strings.Count(out, "on the node's own disk") != 3 {
 		t.Errorf("want one warning from each node, about shipping:\n%s", out)
 	}
-	if counts, out = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
+	site.notes.Reset()
+	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
 		t.Errorf("commands to add an application: %v", counts)
 	}
 	for _, pattern := range []string{`nodes hash \w{64}`, `fingerprint \w{32}`} {
-		if found := regexp.MustCompile(pattern).FindAllString(out, -1); len(found) != 4 || len(slices.Compact(found)) != 1 {
-			t.Errorf("want four equal values of %s:\n%s", pattern, out)
+		if found := regexp.MustCompile(pattern).FindAllString(site.notes.String(), -1); len(found) != 4 || len(slices.Compact(found)) != 1 {
+			t.Errorf("want four equal values of %s:\n%s", pattern, site.notes)
 		}
 	}
 	site.run("billing", "tae-client --config client.yaml doctor")
@@ -67,6 +69,7 @@ type installSite struct {
 	dir   string
 	ports map[string]int    // by node
 	codes map[string]string // by node, as backup verify printed them
+	notes *strings.Builder  // the standard error of the commands that have ended
 
 	waiting []*exec.Cmd // the commands of a block that end only together
 }
@@ -79,7 +82,7 @@ func newInstallSite(t *testing.T) *installSite {
 	t.Cleanup(release)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}, map[string]string{}, nil}
+	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}, map[string]string{}, new(strings.Builder), nil}
 }
 
 // play runs the blocks of a text, and returns the number of commands for each machine.
@@ -87,6 +90,7 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 	counts = map[string]int{}
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```(?:\n+```text\n(.*?)```)?").FindAllStringSubmatch(text, -1) {
 		var printed string
+		earlier := s.notes.Len()
 		lines := strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")
 		machines, ok := strings.CutPrefix(lines[0], "# on ")
 		if !ok || strings.ContainsAny(strings.TrimSuffix(block[1], "> NAME.recipient"), ";&>") {
@@ -100,7 +104,7 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 		}
 		printed += s.awaitWaiting()
 		for line := range strings.Lines(block[2]) {
-			if !shownLine(line).MatchString(printed) {
+			if !shownLine(line).MatchString(printed + s.notes.String()[earlier:]) {
 				s.Errorf("%s\ndoes not print\n%sbut\n%s", block[1], line, printed)
 			}
 		}
@@ -176,7 +180,7 @@ func (s *installSite) command(machine, line string) *exec.Cmd {
 
 func (s *installSite) run(machine, line string) string {
 	cmd := s.command(machine, line)
-	cmd.Stderr = s.Output()
+	cmd.Stderr = io.MultiWriter(s.Output(), s.notes)
 	out, err := cmd.Output()
 	if err != nil {
 		s.Fatalf("%s: %s: %v\n%s", machine, line, err, out)
