@@ -28,7 +28,8 @@ descriptor NAME.pub. No existing file is replaced. --keyset and --timeout are sa
 client's defaults. Each operator then runs "tae-node client add NAME.pub".
 
 Compare the printed nodes hash and key fingerprint with what that command prints, out of band.
-With --ensure, an existing client is compared with the arguments instead.`,
+With --ensure, an existing client is compared with the arguments instead, and a missing
+descriptor is written again.`,
 		Example: "  tae-client init --name app --keyset orders n1.pub n2.pub n3.pub",
 		RunE: func(c *cobra.Command, nodes []string) error {
 			if err := config.CheckName(name); err != nil {
@@ -53,6 +54,13 @@ With --ensure, an existing client is compared with the arguments instead.`,
 			if err != nil {
 				return err
 			}
+			descriptor := filepath.Join(dir, name+".pub")
+			if _, err := os.Lstat(descriptor); err != nil {
+				changed = true
+				if err := config.DescribeClient(cluster, name, key).Save(descriptor); err != nil {
+					return err
+				}
+			}
 			if asJSON {
 				return cli.PrintJSON(c.OutOrStdout(), initResult{name, key, cli.SummarizeCluster(cluster, changed)})
 			}
@@ -63,7 +71,7 @@ With --ensure, an existing client is compared with the arguments instead.`,
 			err = cli.PrintClusterHashes(c, cluster)
 			cli.NoteFingerprints(c, name, key)
 			if changed {
-				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", filepath.Join(dir, name+".pub"), filepath.Join(dir, "client.yaml"))
+				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", descriptor, filepath.Join(dir, "client.yaml"))
 			}
 			return err
 		},
@@ -100,8 +108,11 @@ func existingClient(dir, name string, want *config.Cluster, settings config.Clie
 	defer clear(private)
 	key = config.PublicKey(private.Public().(ed25519.PublicKey))
 	d := cluster.CompareNodes(want)
-	owner, _ := cluster.ActiveClient(key)
-	d.Compare("name", owner, name)
+	// After a change of its key, a client works although its cluster file lists only the old one.
+	_, listed := cluster.Clients[name]
+	if owner, _ := cluster.ActiveClient(key); owner != "" || !listed {
+		d.Compare("name", owner, name)
+	}
 	if settings.Keyset != "" {
 		d.Compare("keyset", cfg.Keyset, settings.Keyset)
 	}

@@ -20,13 +20,18 @@ func InitClient(dir, name string, cluster *Cluster, settings Client) (PublicKey,
 	if err := errors.Join(cluster.AddClient(name, PublicKey(pub)), settings.check("client.yaml")); err != nil {
 		return PublicKey{}, err
 	}
-	descriptor := &Descriptor{Version: version, Cluster: cluster.Name, Client: name, Key: PublicKey(pub)}
+	descriptor := DescribeClient(cluster, name, PublicKey(pub))
 	return descriptor.Key, createAll(dir, []newFile{
 		{settings.KeyFile, func(file string) error { return SaveClientKey(file, key) }},
 		{settings.Cluster, cluster.Create},
 		{"client.yaml", settings.Save},
 		{name + ".pub", descriptor.Save},
 	})
+}
+
+// DescribeClient returns the descriptor of a client of the cluster.
+func DescribeClient(cluster *Cluster, name string, key PublicKey) *Descriptor {
+	return &Descriptor{Version: version, Cluster: cluster.Name, Client: name, Key: key}
 }
 
 type newFile struct {
