@@ -39,7 +39,8 @@ these clients with at least these rights. Anything else fails and shows the diff
 			}
 			var cluster *config.Cluster
 			if ensure {
-				if cluster, err = setup.BuiltCluster(dir, nodes, clients, grants); err != nil {
+				warn := func(text string) { printWarning(c, text) }
+				if cluster, err = setup.BuiltCluster(dir, nodes, clients, grants, warn); err != nil {
 					return setupExit(err)
 				}
 			}

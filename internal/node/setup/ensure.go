@@ -101,7 +101,10 @@ func compareRecipients(d *config.Differences, found, want []string) {
 // BuiltCluster returns the cluster of the node in dir, or nil if it has no cluster file yet. It
 // fails and shows the difference unless the files have exactly these nodes, and these clients
 // with at least these grants. It adds nothing, since somebody may have revoked it on purpose.
-func BuiltCluster(dir string, nodes, clients []string, grants []Grant) (*config.Cluster, error) {
+//
+// It passes warn the rights that these clients hold beyond the grants, under their keysets: an
+// operator who leaves one out must not take success for a revocation.
+func BuiltCluster(dir string, nodes, clients []string, grants []Grant, warn func(string)) (*config.Cluster, error) {
 	cfg, err := loadNode(dir)
 	if err != nil {
 		return nil, err
@@ -125,6 +128,9 @@ func BuiltCluster(dir string, nodes, clients []string, grants []Grant) (*config.
 	d := cluster.CompareNodes(want)
 	files := &Access{cluster, rights}
 	for _, name := range slices.Sorted(maps.Keys(want.Clients)) {
+		if further := files.furtherRights(name, grants); len(further) > 0 {
+			warn(fmt.Sprintf("client %s also has %s, which only `tae-node client revoke` takes away", name, strings.Join(further, " ")))
+		}
 		if err := files.compareClient(&d, name, want.Clients[name], grants); err != nil {
 			return nil, err
 		}
@@ -133,6 +139,24 @@ func BuiltCluster(dir string, nodes, clients []string, grants []Grant) (*config.
 		return nil, fmt.Errorf("%w: the files in %s differ, and nothing was changed; `tae-node cluster` and `tae-node client` change them:%v", config.ErrConfig, dir, d)
 	}
 	return cluster, nil
+}
+
+// furtherRights returns, as KEYSET=RIGHT, what a client may do under the keysets of grants without
+// being named in them.
+func (a *Access) furtherRights(client string, grants []Grant) (further []string) {
+	keysets := map[string]bool{}
+	for _, g := range grants {
+		keysets[g.Keyset] = true
+	}
+	for _, keyset := range slices.Sorted(maps.Keys(keysets)) {
+		for _, right := range config.RightsFor(a.Policy.Clients[client], keyset).At(time.Now).List() {
+			covers := func(g Grant) bool { return config.Covers(g.Keyset, keyset) && slices.Contains(g.Rights, right) }
+			if !slices.ContainsFunc(grants, covers) {
+				further = append(further, keyset+"="+string(right))
+			}
+		}
+	}
+	return further
 }
 
 // compareClient applies the grants to a, and adds a difference for each that changes anything.
