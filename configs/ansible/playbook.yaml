@@ -36,6 +36,22 @@
     common_flags: [--json, --dir, "{{ node_dir }}"]
 
   tasks:
+    # Each run would restore these for a moment, and leave a removed client in force.
+    - name: Refuse to grant what the inventory takes away
+      ansible.builtin.fail:
+        msg: "tae_clients grants what is also revoked or removed: {{ both.split() | join(' ') }}"
+      vars:
+        both: >-
+          {% for name, client in (tae_clients | default({})).items() %}
+          {% if name in tae_removed_clients | default([]) %}{{ name }}{% endif %}
+          {% for granted, revoked in client.grant | default([]) | map('split', '=') | product(client.revoke | default([]) | map('split', '=')) %}
+          {% if granted[0] == revoked[0] and (revoked | length == 1 or granted[-1].split(',') | intersect(revoked[1].split(','))) %}
+          {{ name }}:{{ granted | join('=') }}
+          {% endif %}
+          {% endfor %}
+          {% endfor %}
+      when: both | trim != ""
+
     - name: Create the node's identity
       tags: identity
       block:

@@ -85,11 +85,11 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	s.write("app/client.yaml", "version: 1\ncluster: ../n1/node/cluster.yaml\nkey_file: client.key\nkeyset: orders\n")
 	s.write("inventory.yaml", fmt.Sprintf(playbookInventory, dir, bin, s.freeAddress(), s.freeAddress(), s.freeAddress(), self.Username, group.Name, key))
 
-	play := func(log string) *siteProcess {
+	play := func(log string, flags ...string) *siteProcess {
 		out, err := os.Create(s.path(log))
 		s.check(err)
 		defer out.Close()
-		cmd := exec.CommandContext(t.Context(), ansible, "-i", s.path("inventory.yaml"), playbook)
+		cmd := exec.CommandContext(t.Context(), ansible, append(flags, "-i", s.path("inventory.yaml"), playbook)...)
 		cmd.Dir = dir
 		cmd.Env = []string{"PATH=" + s.path("systemd") + ":/usr/bin:/bin", "HOME=" + dir, "ANSIBLE_REMOTE_TMP=" + s.path("tmp"), "LC_ALL=C.UTF-8"}
 		cmd.Stdout = out
@@ -97,6 +97,9 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 		s.check(cmd.Start())
 		return &siteProcess{cmd, s, log}
 	}
+	const contradictory = `{tae_clients: {old: {key: k}, shop: {key: k, grant: ["a=encrypt,decrypt", "b=encrypt", "c=encrypt"], revoke: ["a=decrypt", b, "c=decrypt"]}}}`
+	play("refused.log", "-e", contradictory).expect(2, `revoked or removed: old shop:a=encrypt,decrypt shop:b=encrypt"`)
+
 	first := play("first.log")
 	for _, name := range nodes {
 		s.await("the start of "+name, func() bool {
