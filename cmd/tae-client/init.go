@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -49,6 +50,9 @@ descriptor is written again.`,
 			if changed {
 				key, err = config.InitClient(dir, name, cluster, settings)
 			} else {
+				if !g.KeysetGiven {
+					settings.Keyset = ""
+				}
 				key, cluster, err = existingClient(dir, name, cluster, settings)
 			}
 			if err != nil {
@@ -114,7 +118,7 @@ func existingClient(dir, name string, want *config.Cluster, settings config.Clie
 		d.Compare("name", owner, name)
 	}
 	if settings.Keyset != "" {
-		d.Compare("keyset", cfg.Keyset, settings.Keyset)
+		d.Compare("keyset", cmp.Or(cfg.Keyset, config.DefaultKeyset), settings.Keyset)
 	}
 	if settings.Timeout != 0 {
 		d.Compare("timeout", time.Duration(cfg.Timeout).String(), time.Duration(settings.Timeout).String())
