@@ -180,6 +180,9 @@ func (o *initOptions) settings() config.Node {
 
 // create makes a new node and returns its key.
 func (o *initOptions) create(withDescriptor bool) (key config.PublicKey, err error) {
+	if o.ensure && o.has(store.KeysetDir) { // a new identity would hide the loss
+		return key, exit.With(exit.Config, fmt.Errorf("%s has been in use, but %s is missing, and nothing was changed; restore the node as in docs/recovery.md", o.dir, store.KeyFile))
+	}
 	file := o.descriptor.file(o.name)
 	if _, err := os.Lstat(file); err == nil && withDescriptor && file != "-" {
 		return key, exit.With(exit.Usage, fmt.Errorf("%s already exists; remove it, or name another file with -o", file))
