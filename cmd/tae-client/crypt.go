@@ -105,6 +105,8 @@ func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error
 	}
 	if out.Atomic() {
 		filetree.RemoveStamp(f.output)
+	} else if stdout, ok := c.OutOrStdout().(*os.File); ok {
+		filetree.RemoveStampOf(stdout)
 	}
 	return nil
 }

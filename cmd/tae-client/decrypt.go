@@ -120,9 +120,6 @@ func (d *decrypter) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if out.Atomic() {
-		filetree.RemoveStamp(d.flags.output)
-	}
 	fmt.Fprintln(d.notes, "encrypted by", app.AuthorText(d.cl, author))
 	return nil
 }

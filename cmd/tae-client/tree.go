@@ -21,8 +21,8 @@ After a failure or an interrupt, continue with --skip-existing. Only --overwrite
 files, and none is ever deleted.
 
 An output records its input's size and times in an extended attribute, so that a change is
-noticed also after a rotation. Without the attribute, an input counts as changed if it is
-newer than its output.`
+noticed also after a rotation. Where the file system has no attributes, an input counts as
+changed if it is newer than its output.`
 
 // treeFlags are the flags with which encrypt and decrypt take many files.
 type treeFlags struct {
@@ -36,7 +36,7 @@ type treeFlags struct {
 func (t *treeFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&t.dir, "output-dir", "", "`DIR` for the outputs of many files or directories; created if missing")
 	c.Flags().BoolVar(&t.skipExisting, "skip-existing", false, "with --output-dir: skip a file whose output exists, and fail if the file has changed since")
-	c.Flags().BoolVar(&t.overwrite, "overwrite", false, "with --output-dir: replace the output of a file that has changed, and skip the other existing ones")
+	c.Flags().BoolVar(&t.overwrite, "overwrite", false, "with --output-dir: replace existing outputs, except those that are known to be current")
 	c.Flags().BoolVar(&t.keepNames, "keep-names", false, "with --output-dir: put the files of a directory NAME into DIR/NAME, not into DIR")
 	c.Flags().StringSliceVar(&t.exclude, "exclude", nil, "with --output-dir: comma-separated `PATTERNS` to leave out, with * as a wildcard: names or relative paths")
 	c.Flags().BoolVar(&t.asJSON, "json", false, "with --output-dir: print one JSON object per file")

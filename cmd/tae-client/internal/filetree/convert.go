@@ -58,7 +58,7 @@ func (r *run) convert(ctx context.Context, e entry, earlier []entry) (author Aut
 		return author, err
 	}
 	// After the commit, which gives a replacement the attributes of the old output.
-	writeStamp(e.out, p.stamp)
+	r.stampOutput(e.out, p.stamp)
 	return author, nil
 }
 
@@ -105,20 +105,12 @@ func (r *run) checkOutput(e entry, p plan, existing fs.FileInfo, earlier []entry
 		return fmt.Errorf("%s exists and is not a regular file; move it away", quote(e.out))
 	case !r.SkipExisting && !r.Overwrite:
 		return fmt.Errorf("%s exists; remove it, or keep it with --skip-existing", quote(e.out))
-	case !outdated(e, p, existing):
+	case !r.outdated(e, p, existing):
 		return errExisting
 	case !r.Overwrite:
 		return fmt.Errorf("%s exists but is older than the input's last change; remove it, or replace it with --overwrite", quote(e.out))
 	}
 	return r.checkReplaceable(e, existing)
-}
-
-// outdated reports whether the input has changed since its output was written.
-func outdated(e entry, p plan, output fs.FileInfo) bool {
-	if recorded := readStamp(e.out); recorded != "" {
-		return recorded != p.stamp
-	}
-	return changedAfter(e.in, p.input, output.ModTime())
 }
 
 // open opens the input, if it is still the file that info describes.

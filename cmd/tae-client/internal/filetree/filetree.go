@@ -40,7 +40,7 @@ type Job struct {
 	Decrypt bool
 	// SkipExisting accepts an output whose input has not changed since it was written.
 	SkipExisting bool
-	// Overwrite is SkipExisting that also replaces the output of a changed input.
+	// Overwrite replaces each output that is not known to be current, and skips the others.
 	Overwrite bool
 	// KeepNames puts the files of a directory in Inputs below its name, not directly in OutputDir.
 	KeepNames bool
@@ -74,6 +74,7 @@ type run struct {
 	*Job
 	stop   context.CancelCauseFunc
 	inputs fileSet
+	doubt  sync.Once // the warning of outdated
 
 	mu       sync.Mutex
 	summary  Summary

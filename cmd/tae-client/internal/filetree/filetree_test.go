@@ -238,7 +238,7 @@ func requireStamps(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "probe")
 	check(t, os.WriteFile(file, nil, 0o600))
 	writeStamp(file, "probe")
-	if readStamp(file) == "" {
+	if stamp, _ := readStamp(file); stamp == "" {
 		t.Skip("the file system has no extended attributes")
 	}
 }
@@ -255,19 +255,58 @@ func TestRenewedOutputHidesNoChange(t *testing.T) {
 	}
 	want := map[string]string{"in/same": "skipped", "in/edited": "replace it with --overwrite", "in/unstamped": "skipped"}
 	expect(t, Job{SkipExisting: true}, exit.Partial, want)
-	want["in/edited"] = "encrypted"
-	expect(t, Job{Overwrite: true}, exit.OK, want)
-	want["in/edited"] = "skipped"
-	expect(t, Job{Overwrite: true}, exit.OK, want)
+	expect(t, Job{Overwrite: true}, exit.OK, map[string]string{"in/same": "skipped", "in/edited": "encrypted", "in/unstamped": "encrypted"})
+	expect(t, Job{Overwrite: true}, exit.OK, map[string]string{"in/same": "skipped", "in/edited": "skipped", "in/unstamped": "skipped"})
+}
+
+func TestChangedStatusBeforeARotationIsOnlyAWarning(t *testing.T) {
+	requireStamps(t)
+	create(t, "in/a", "in/b", "out/a.tae", "out/b.tae")
+	for _, name := range []string{"a", "b"} {
+		touch(t, "in/"+name, 7)
+		writeStamp("out/"+name+".tae", "1 4 7000000000 8000000000")
+		touch(t, "out/"+name+".tae", time.Now().Add(time.Hour).Unix())
+	}
+	warnings := 0
+	j := Job{SkipExisting: true, Warn: func(error) { warnings++ }}
+	expect(t, j, exit.OK, map[string]string{"in/a": "skipped", "in/b": "skipped"})
+	if warnings != 1 {
+		t.Errorf("got %d warnings, want 1", warnings)
+	}
+	touch(t, "out/a.tae", 9) // as without a rotation
+	expect(t, j, exit.Partial, map[string]string{"in/a": "older than the input", "in/b": "skipped"})
+	expect(t, Job{Overwrite: true}, exit.OK, map[string]string{"in/a": "encrypted", "in/b": "encrypted"})
+}
+
+func TestOverwriteRestoresDamagedPlaintexts(t *testing.T) {
+	requireStamps(t)
+	create(t, "in/same.tae", "in/truncated.tae", "in/foreign.tae")
+	expect(t, Job{Decrypt: true}, exit.OK, map[string]string{"in/same.tae": "decrypted", "in/truncated.tae": "decrypted", "in/foreign.tae": "decrypted"})
+	check(t, os.Truncate("out/truncated", 0), os.Remove("out/foreign"), os.WriteFile("out/foreign", nil, 0o600))
+	touch(t, "out/truncated", time.Now().Add(time.Hour).Unix())
+	touch(t, "out/foreign", time.Now().Add(time.Hour).Unix())
+	want := map[string]string{"in/same.tae": "skipped", "in/truncated.tae": "skipped", "in/foreign.tae": "skipped"}
+	expect(t, Job{Decrypt: true, SkipExisting: true}, exit.OK, want)
+	want["in/truncated.tae"], want["in/foreign.tae"] = "decrypted", "decrypted"
+	expect(t, Job{Decrypt: true, Overwrite: true}, exit.OK, want)
+	wantContents(t, "out", map[string]string{"same": "in/same.tae", "truncated": "in/truncated.tae", "foreign": "in/foreign.tae"})
 }
 
 // Later releases must recognize the stamps of this one, or they would take every file for changed.
+// Do not change these values: they are what users' outputs hold.
 func TestStampFormat(t *testing.T) {
 	requireStamps(t)
-	create(t, "in/a")
-	touch(t, "in/a", 7)
-	expect(t, Job{}, exit.OK, map[string]string{"in/a": "encrypted"})
-	if got := readStamp("out/a.tae"); !regexp.MustCompile(`^1 4 7000000000 \d{19}$`).MatchString(got) {
+	create(t, "output")
+	touch(t, "output", 9)
+	input := formatStamp(4, 7_000_000_000, 8_000_000_001)
+	for decrypt, want := range map[bool]string{false: "1 4 7000000000 8000000001", true: "1 4 7000000000 8000000001 6 9000000000"} {
+		j := Job{Decrypt: decrypt}
+		j.stampOutput("output", input)
+		if got, _ := readStamp("output"); got != want || stampAttribute != "user.tae.input" {
+			t.Errorf("got %s=%q, want user.tae.input=%q", stampAttribute, got, want)
+		}
+	}
+	if got := stampOf("output"); !regexp.MustCompile(`^1 6 9000000000 \d{19}$`).MatchString(got) {
 		t.Errorf("got the stamp %q, want version, size, and the times of modification and change", got)
 	}
 }

@@ -1,48 +1,66 @@
-//go:build linux || darwin
-
 package filetree
 
 import (
 	"fmt"
-
-	"golang.org/x/sys/unix"
+	"io/fs"
+	"os"
+	"strings"
 )
 
 // An output's stamp records the state of the input from which it was made. Its own modification
 // time cannot, because a rotation renews that. A rotation preserves extended attributes.
-const (
-	stampAttribute = "user.tae.input"
-	maxStampBytes  = 128
-)
+const stampAttribute = "user.tae.input"
 
-// stampOf returns the stamp for an output of the file, or "" if the file cannot be examined: a
-// format version, the size, and the times of modification and of change in nanoseconds.
-func stampOf(input string) string {
-	var st unix.Stat_t
-	if err := unix.Stat(input, &st); err != nil {
-		return ""
-	}
-	return fmt.Sprintf("1 %d %d %d", st.Size, st.Mtim.Nano(), st.Ctim.Nano())
+// formatStamp takes an input's size, and its times of modification and of change in nanoseconds.
+// The first field is the version of the format.
+func formatStamp(size, modified, changed int64) string {
+	return fmt.Sprintf("1 %d %d %d", size, modified, changed)
 }
 
-// readStamp returns "" if the output has no stamp.
-func readStamp(output string) string {
-	stamp := make([]byte, maxStampBytes)
-	n, err := unix.Lgetxattr(output, stampAttribute, stamp)
-	if err != nil {
+// withoutChangeTime returns the part of a stamp that chmod, a rename or cp -p leaves as it is.
+func withoutChangeTime(stamp string) string { return stamp[:strings.LastIndexByte(stamp, ' ')+1] }
+
+// stampSuffix ties the stamp of a plaintext to its own size and time, so that an edit voids it.
+// An object's stamp has none, since a rotation changes both.
+func (j *Job) stampSuffix(output fs.FileInfo) string {
+	if !j.Decrypt {
 		return ""
 	}
-	return string(stamp[:n])
+	return fmt.Sprintf(" %d %d", output.Size(), output.ModTime().UnixNano())
 }
 
-// writeStamp may fail, since many file systems have no attributes. A new output is then judged
+// stampOutput may fail, since many file systems have no attributes. A new output is then judged
 // by its modification time, and a replaced one keeps a stamp that does not match.
-func writeStamp(output, stamp string) {
-	_ = unix.Lsetxattr(output, stampAttribute, []byte(stamp), 0)
+func (j *Job) stampOutput(output, stamp string) {
+	if info, err := os.Lstat(output); err == nil {
+		writeStamp(output, stamp+j.stampSuffix(info))
+	}
 }
 
-// RemoveStamp is for a file that got new content outside a Job. It would otherwise keep the
-// record of an input from which it was not made.
-func RemoveStamp(file string) {
-	_ = unix.Removexattr(file, stampAttribute) // most files have none
+// outdated reports whether an existing output may not be what its input would give now.
+func (r *run) outdated(e entry, p plan, output fs.FileInfo) bool {
+	attribute, supported := readStamp(e.out)
+	recorded, applies := strings.CutSuffix(attribute, r.stampSuffix(output))
+	if !applies {
+		recorded = ""
+	}
+	inputIsNewer := changedAfter(e.in, p.input, output.ModTime())
+	switch {
+	case !supported:
+		return inputIsNewer
+	case recorded != "" && recorded == p.stamp:
+		return false
+	case r.Overwrite: // in doubt, replacing costs only time
+		return true
+	case recorded == "":
+		return inputIsNewer
+	case inputIsNewer || withoutChangeTime(recorded) != withoutChangeTime(p.stamp):
+		return true
+	}
+	// Most likely a chmod or a restore before a rotation, which must not fail the file.
+	r.doubt.Do(func() {
+		r.warnOfOutput(fmt.Errorf("%s and perhaps other files are skipped, although their status has changed, as by chmod or a restore; "+
+			"their sizes and modification times have not; to be sure of their outputs, use --overwrite", quote(e.in)))
+	})
+	return false
 }
