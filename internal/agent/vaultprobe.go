@@ -33,7 +33,7 @@ func (a *Agent) probeVault(ctx context.Context) {
 			return
 		case err != nil:
 			unusable[name] = err
-		default:
+		case len(warnings) == 0:
 			a.log.Info("Vault has the key and accepts the token", "keyset", name, "vault_encrypts", a.cfg.VaultEncrypts)
 		}
 		for _, warning := range warnings {

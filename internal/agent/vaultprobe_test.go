@@ -53,7 +53,7 @@ func TestProbeWarnsOnlyOfFaults(t *testing.T) {
 			status: 400, warnings: 1, text: "decrypt/native"},
 	} {
 		var log lockedBuffer
-		logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		logger := slog.New(slog.NewTextHandler(&log, nil))
 		a := newAgent(t, c, Config{Keysets: test.served, VaultEncrypts: test.encrypts, Logger: logger})
 		metrics := a.EnableMetrics().Handler()
 		withVault(t, a).replace(func(w http.ResponseWriter, r *http.Request) {
@@ -68,7 +68,11 @@ func TestProbeWarnsOnlyOfFaults(t *testing.T) {
 			}
 		})
 		a.probeVault(t.Context())
-		if got := log.String(); strings.Count(got, "\n") != test.warnings || !strings.Contains(got, test.text) {
+		got := log.String()
+		if strings.Contains(got, "accepts the token") && strings.Contains(got, "problem with") {
+			t.Errorf("%s: got %q, want no report of success beside a problem", name, got)
+		}
+		if strings.Count(got, "level=WARN") != test.warnings || !strings.Contains(got, test.text) {
 			t.Errorf("%s: got %q, want %d warnings and %q", name, got, test.warnings, test.text)
 		}
 

@@ -65,8 +65,9 @@ func (v *Vault) try(ctx context.Context, op Operation, key string, batch ...Item
 	return response.Data.Results, nil
 }
 
-// readsAsConvergent ignores errors, since a token need not be allowed to read the key.
+// readsAsConvergent ignores errors, since a token need not be allowed to read the key. So a
+// refusal is no reason to read the token's file again, which blocks if that is a FIFO.
 func (v *Vault) readsAsConvergent(ctx context.Context, key string) bool {
-	response, _, err := v.send(ctx, vaultRequest{method: http.MethodGet, path: "keys/" + key})
+	response, _, err := v.sendAs(ctx, vaultRequest{method: http.MethodGet, path: "keys/" + key}, v.token.Load())
 	return err == nil && response.Data.Convergent
 }
