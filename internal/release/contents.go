@@ -42,6 +42,11 @@ func contents(programs []string, host string, committed time.Time) ([]member, er
 	if err != nil {
 		return nil, err
 	}
+	others, err := licenses(programs)
+	if err != nil {
+		return nil, err
+	}
+	all = append(all, others...)
 	for _, program := range programs {
 		data, err := os.ReadFile(program)
 		if err != nil {

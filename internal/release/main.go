@@ -3,8 +3,8 @@
 //
 //	go run ./internal/release -host DIR -o DIR PLATFORM_DIR...
 //
-// An archive depends only on the programs and on the tracked files, not on the time, the user or
-// the umask.
+// An archive depends only on the programs, their modules and the tracked files, not on the time,
+// the user or the umask.
 package main
 
 import (

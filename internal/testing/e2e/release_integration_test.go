@@ -29,6 +29,9 @@ func packRelease(t *testing.T, environment ...string) string {
 }
 
 func TestIntegrationReleaseArchive(t *testing.T) {
+	if _, err := os.Stat("../../../.git"); err != nil {
+		t.Skip("a release is packed from a clone, and this tree is none")
+	}
 	archive := packRelease(t)
 	first, err := os.ReadFile(archive)
 	if err != nil {
@@ -49,6 +52,7 @@ func TestIntegrationReleaseArchive(t *testing.T) {
 	root := filepath.Join(dir, strings.TrimSuffix(filepath.Base(archive), ".tar.gz"))
 	for name, wantExecutable := range map[string]bool{
 		"LICENSE":                                    false,
+		"licenses/go/LICENSE":                        false,
 		"configs/tae-node.service":                   false,
 		"configs/tae-backup-ship":                    true,
 		"docs/install.md":                            false,
@@ -65,6 +69,10 @@ func TestIntegrationReleaseArchive(t *testing.T) {
 		if info.Size() == 0 || isExecutable != wantExecutable {
 			t.Errorf("%s has %d bytes and the mode %v", name, info.Size(), info.Mode())
 		}
+	}
+
+	if found, _ := filepath.Glob(root + "/licenses/github.com/tuneinsight/lattigo/*/NOTICE"); len(found) != 1 {
+		t.Errorf("got %q, want the notice of a linked module", found)
 	}
 
 	// That test runs the README's commands in an empty directory.
