@@ -44,14 +44,14 @@ func (e *erasureFlags) check(c *cobra.Command) error {
 }
 
 // confirm asks before an erasure that cannot be cancelled.
-func (e *erasureFlags) confirm(c *cobra.Command, which, name string) error {
+func (e *erasureFlags) confirm(c *cobra.Command, which, name, consequence string) error {
 	if e.yes || e.After != 0 || e.Cancel {
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return exit.With(exit.Usage, errors.New("destroying keys is irreversible; schedule it with --after 30d, or pass --yes to confirm"))
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "Erase %s of keyset %s on this node? Objects still under these keys become unrecoverable. Type the keyset's name to confirm: ", which, name)
+	fmt.Fprintf(c.ErrOrStderr(), "Erase %s of keyset %s on this node? %s Type the keyset's name to confirm: ", which, name, consequence)
 	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -178,7 +178,7 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 	if len(epochs) > 1 {
 		which = fmt.Sprintf("%d epochs (%d to %d)", len(epochs), epochs[0], epochs[len(epochs)-1])
 	}
-	return order.confirm(c, which, name)
+	return order.confirm(c, which, name, "Objects still under these keys can then be read only by a recall, which needs the archives of t members.")
 }
 
 func deleteCommand() *cobra.Command {
@@ -201,7 +201,7 @@ keyset's files are deleted from the backup directory.`,
 			if order.Erasure == (admin.Erasure{}) {
 				return exit.With(exit.Usage, errors.New("give a wait such as --after 30d, or --cancel"))
 			}
-			if err := order.confirm(c, "every epoch", args[0]); err != nil {
+			if err := order.confirm(c, "every epoch", args[0], "Its archived epochs are purged too, so its objects become unrecoverable."); err != nil {
 				return err
 			}
 			info, err := admin.DeleteKeyset(c.Context(), dir, args[0], order.Erasure)
