@@ -1,5 +1,5 @@
-# Alert rules for the metrics of tae-node (docs/operations.md). They expect a scrape job
-# named tae that collects http://NODE/metrics from every node. Every node reports what it
+# Alert rules for the metrics of tae-node (docs/operations/monitoring.md). They expect a scrape
+# job named tae that collects http://NODE/metrics from every node. Every node reports what it
 # sees of a quorum; the rules take the best view, because a partitioned node sees no quorum
 # while the others serve. Test changes with: promtool test rules alerts_test.yaml
 groups:
@@ -12,6 +12,7 @@ groups:
         annotations:
           summary: No node responds
           remedy: Start the nodes. If they are running, check the scrape job tae and the network.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
       - alert: TaeKeysetAbsent
         expr: >-
           (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
@@ -22,6 +23,7 @@ groups:
         annotations:
           summary: No responding node holds keyset {{ $labels.keyset }}
           remedy: Start or restore its members. This alert ends a day after the keyset was last seen.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
       - alert: TaeQuorumLost
         expr: max by (keyset) (tae_quorum_margin) < 0
         for: 30s
@@ -29,6 +31,7 @@ groups:
         annotations:
           summary: Keyset {{ $labels.keyset }} has no quorum
           remedy: Start the nodes that are down; tae-node status and /readyz name them. Nothing is encrypted or decrypted until then.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
       - alert: TaeQuorumAtLimit
         expr: >-
           max by (keyset) (tae_quorum_margin) == 0
@@ -38,6 +41,7 @@ groups:
         annotations:
           summary: Keyset {{ $labels.keyset }} has lost several members, and the next failure is an outage
           remedy: Start or repair the nodes that are missing before anything else is changed.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeQuorumDegraded
         expr: min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0
         for: 5m
@@ -45,12 +49,14 @@ groups:
         annotations:
           summary: Not all members serve keyset {{ $labels.keyset }}
           remedy: tae-client doctor names them. Restore them before taking another node down.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeAuditFailures
         expr: increase(tae_audit_failures_total[5m]) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot write its audit log, or its current audit file was removed or changed"
           remedy: The node's log has the cause. If the disk is full, archive the oldest audit files; the node resumes by itself.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-cannot-be-written
       - alert: TaeNodeDown
         expr: up{job="tae"} == 0
         for: 2m
@@ -58,6 +64,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           remedy: Look at the machine, then at the node's log. tae-node doctor checks what can keep it from starting.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaePeerDown
         expr: min by (peer) (tae_peer_up) == 0
         for: 5m
@@ -65,6 +72,7 @@ groups:
         annotations:
           summary: A node does not reach {{ $labels.peer }}
           remedy: tae-node doctor on the node that reports it says whether the address or the identity is wrong.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeClockSkew
         expr: max by (peer) (abs(tae_peer_clock_skew_seconds)) > 2
         for: 10m
@@ -72,18 +80,21 @@ groups:
         annotations:
           summary: The clocks of {{ $labels.peer }} and of another node differ by more than 2 s
           remedy: The node that differs from most has the wrong one; tae-node doctor on each says from whom it differs. Start its time service. Audit records and daily budgets go by clocks, keys and objects do not.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#clocks-differ
       - alert: TaeKeysetDamaged
         expr: tae_keyset_files_damaged > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has a damaged or missing keyset file"
           remedy: tae-node keyset repair NAME on that node, and accept on the others.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-nodes-keys-are-damaged
       - alert: TaeKeysCorrupted
         expr: tae_keys_corrupted > 0
         labels: {severity: page}
         annotations:
           summary: "Keys have changed in the memory of {{ $labels.instance }}, which encrypts and rotates nothing"
           remedy: Test that machine's memory, then restart the node.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-nodes-keys-are-damaged
       - alert: TaeThrottling
         expr: sum by (op) (rate(tae_throttled_total[5m])) > 1
         for: 10m
@@ -91,6 +102,7 @@ groups:
         annotations:
           summary: Clients are held back at {{ $labels.op }} by rates or daily budgets
           remedy: The audit record names the client. A decryption budget that is used up may be a stolen client key.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#requests-are-refused
       - alert: TaeDenied
         expr: sum by (keyset, op) (rate(tae_requests_total{result=~"denied|proof"}[5m])) > 0.2
         for: 5m
@@ -98,6 +110,7 @@ groups:
         annotations:
           summary: Requests to {{ $labels.op }} under {{ $labels.keyset }} are denied, or show proofs that do not verify
           remedy: The audit record names the client. Compare the policies of the nodes, or look for a stolen key.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#requests-are-refused
       - alert: TaeEpochSpread
         expr: max by (keyset) (tae_key_epoch) - min by (keyset) (tae_key_epoch) > 0
         for: 10m
@@ -105,6 +118,7 @@ groups:
         annotations:
           summary: Nodes have different active epochs of keyset {{ $labels.keyset }}
           remedy: tae-node keyset list on each node says who waits for whom.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeCeremonyStuck
         expr: max by (keyset) (tae_ceremony_state) > 0
         for: 30m
@@ -112,6 +126,7 @@ groups:
         annotations:
           summary: A proposal, key generation or repair of keyset {{ $labels.keyset }} is not done
           remedy: tae-node keyset list says for whom it waits; keyset accept or keyset abort ends it.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeDestructionHeld
         expr: max by (keyset) (tae_destructions{state="held"}) > 0
         for: 1m
@@ -119,6 +134,7 @@ groups:
         annotations:
           summary: A destruction of keys of {{ $labels.keyset }} is held; unless the epoch was reopened, an application's reads are failing now
           remedy: To reopen the epoch, run tae-node keyset close {{ $labels.keyset }} --epoch N --undo on every member. tae-node doctor names the client and prints the commands. Rotate its store, then schedule the destruction again.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destruction-is-held
       - alert: TaeDestructionStalled
         expr: max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0
         for: 10m
@@ -126,6 +142,7 @@ groups:
         annotations:
           summary: A destruction of keys of {{ $labels.keyset }} is {{ $labels.state }}
           remedy: tae-node keyset usage {{ $labels.keyset }} lists every obstacle, with the command that ends it.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-old-epoch-is-not-destroyed
       - alert: TaeRotationUnfinished
         expr: max by (keyset) (tae_destructions{state="pending"}) > 0
         for: 72h
@@ -133,12 +150,14 @@ groups:
         annotations:
           summary: A retired epoch of {{ $labels.keyset }} has had no clean report for three days
           remedy: tae-node keyset usage {{ $labels.keyset }} names the report or store that it is waiting for. Check that tae-client rotate --stores runs and succeeds.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-old-epoch-is-not-destroyed
       - alert: TaeErasedEpochRead
         expr: max by (keyset) (tae_erased_epoch_reads) > 0
         labels: {severity: page}
         annotations:
           summary: A client asks for an erased epoch of {{ $labels.keyset }}
-          remedy: tae-node doctor names the client. Add its store to the inventory, then run tae-node keyset resume on every member.
+          remedy: tae-node doctor names the client, whose reads are failing. Recall the epoch, rotate its store, then run tae-node keyset resume on every member.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaeRotationOverdue
         expr: max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2
         for: 10m
@@ -146,6 +165,7 @@ groups:
         annotations:
           summary: The active epoch of {{ $labels.keyset }} is two periods old
           remedy: The nodes log the cause as "scheduled rotation postponed". tae-node keyset list shows aborted and pending proposals.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEpochDatedAhead
         expr: min by (keyset) (tae_active_epoch_age_seconds) < -60 and max by (keyset) (tae_rotation_period_seconds) > 0
         for: 10m
@@ -153,6 +173,7 @@ groups:
         annotations:
           summary: A wrong clock has dated the active epoch of {{ $labels.keyset }} in the future, which delays its rotation
           remedy: Correct the clock, run tae-node keyset rotate, and approve with tae-node keyset accept.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEraEnding
         expr: min by (keyset) (tae_era_epochs_left) <= 3 and max by (keyset) (tae_rotation_period_seconds) > 0
         for: 10m
@@ -160,6 +181,7 @@ groups:
         annotations:
           summary: Scheduled rotation of {{ $labels.keyset }} stops at the end of its era, after {{ $value }} more epochs
           remedy: Upgrade all clients. In the era's last epoch, run tae-node keyset rotate --new-era.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEpochOutlived
         expr: max by (keyset, epoch) (tae_retired_epoch_age_seconds / (tae_retired_epoch_limit_seconds > 0)) > 1
         for: 10m
@@ -167,6 +189,7 @@ groups:
         annotations:
           summary: Epoch {{ $labels.epoch }} of {{ $labels.keyset }} should have been erased by now
           remedy: tae-node keyset usage {{ $labels.keyset }} lists every obstacle, with the command that ends it.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-old-epoch-is-not-destroyed
       - alert: TaeBackupProblem
         expr: tae_backup_problem{problem!~"unset|unsaved"} > 0
         for: 5m
@@ -174,6 +197,7 @@ groups:
         annotations:
           summary: The backup directory of {{ $labels.instance }} has the problem {{ $labels.problem }}
           remedy: tae-node doctor on that node gives the cause and the remedy.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-backup-is-incomplete
       - alert: TaeKeysUnsaved
         expr: tae_backup_problem{problem="unsaved"} > 0
         for: 1h
@@ -181,6 +205,7 @@ groups:
         annotations:
           summary: Active keys of {{ $labels.instance }} are in no backup
           remedy: tae-node doctor on that node names the keysets. Set up or repair its backup directory, or run tae-node share backup.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-backup-is-incomplete
       - alert: TaeNoBackup
         expr: tae_backup_problem{problem="unset"} > 0
         for: 24h
@@ -188,12 +213,14 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has no backup directory, so erasing a key is final
           remedy: Set backup in node.yaml; see docs/install.md.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-backup-is-incomplete
       - alert: TaeEpochRecalled
         expr: max by (keyset) (tae_epochs_recalled) > 0
         labels: {severity: warn}
         annotations:
           summary: An erased epoch of {{ $labels.keyset }} is recalled
           remedy: tae-node keyset list names the clients. Rotate their objects, then run tae-node keyset recall --cancel.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaeConfigNotInForce
         expr: max without (problem) (tae_config_problem{file!="node"} or tae_config_problem{problem="invalid"}) > 0
         for: 5m
@@ -201,6 +228,7 @@ groups:
         annotations:
           summary: The {{ $labels.file }} file of {{ $labels.instance }} is invalid or not loaded, so a change in it has no effect
           remedy: The node's log has the reason. Correct the file; without watch_config, then send the node SIGHUP.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-changed-file-is-not-in-force
       - alert: TaeRestartPending
         expr: tae_config_problem{file="node",problem="not_loaded"} > 0
         for: 24h
@@ -208,6 +236,7 @@ groups:
         annotations:
           summary: node.yaml of {{ $labels.instance }} has differed from the running settings for a day
           remedy: The node's log names the settings. Restart it while the other nodes are up.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-changed-file-is-not-in-force
       - alert: TaeSlow
         expr: histogram_quantile(0.99, sum by (le, op) (rate(tae_request_seconds_bucket[5m]))) > 0.5
         for: 10m
@@ -215,6 +244,7 @@ groups:
         annotations:
           summary: One of a hundred requests to {{ $labels.op }} takes a node more than half a second
           remedy: Look at the node's processor and at the disk that the audit record is on.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#requests-are-slow
       - alert: TaeVersionSkew
         expr: count(count by (version) (tae_build_info)) > 1
         for: 24h
@@ -222,3 +252,4 @@ groups:
         annotations:
           summary: Nodes have run different versions for a day
           remedy: Finish the upgrade.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#versions-differ

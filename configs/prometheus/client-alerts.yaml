@@ -11,6 +11,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond"
           remedy: Start the agent or the KMS plugin. If it is running, check --metrics-listen and the network.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
       - alert: TaeClientQuorumLost
         expr: tae_client_margin < 0 or sum without (node) (tae_client_node_up) == 0
         for: 1m
@@ -18,6 +19,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no quorum for keyset {{ or $labels.keyset \"(all)\" }}"
           remedy: Run tae-client doctor with its configuration.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
       - alert: TaeClientNoMargin
         # A keyset with t = n never has a margin, so there must also be a fault to repair.
         expr: >-
@@ -28,6 +30,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} loses keyset {{ $labels.keyset }} if one more node stops"
           remedy: Restart no node until tae-client status shows a margin with this client's configuration.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeClientRightMissing
         expr: group without (keyset) (tae_client_right_missing)
         for: 5m
@@ -35,6 +38,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not let {{ $labels.instance }} {{ $labels.right }}, but other members do"
           remedy: Run tae-node client grant there, or tae-node client revoke on the others. tae-client status names the keysets.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#requests-are-refused
       - alert: TaeClientNodesDisagree
         expr: >-
           group without (keyset) (tae_client_keyset_disputed) or increase(tae_client_disputes_total[15m]) > 0
@@ -42,6 +46,7 @@ groups:
         annotations:
           summary: "Nodes gave {{ $labels.instance }} conflicting or invalid responses; new objects may not decrypt"
           remedy: Inspect the nodes that its log names, repair or replace the faulty one, and run tae-node keyset rotate. Do not just stop one.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#nodes-disagree
       - alert: TaeClientUnchecked
         # Single windows go unchecked with every new epoch or restart of a node.
         expr: >-
@@ -52,6 +57,7 @@ groups:
         annotations:
           summary: Most spot checks of {{ $labels.instance }} are not completed, so a faulty node could go unnoticed
           remedy: A check needs more than t members. Run tae-client doctor with its configuration, and look at its rate limits.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#nodes-disagree
       - alert: TaeClientErrors
         expr: >-
           sum without (op, result) (rate(tae_client_requests_total{result=~"failed|denied|busy"}[5m]))
@@ -61,6 +67,7 @@ groups:
         annotations:
           summary: More than 5% of the requests to {{ $labels.instance }} fail
           remedy: Its log and the label result tell an outage from a missing right or an overload.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
       - alert: TaeClientVaultFailing
         # Late in a migration, Vault's values are too few for TaeClientErrors. So one failure counts, unless later values show a recovery.
         expr: >-
@@ -72,6 +79,7 @@ groups:
         annotations:
           summary: "Values of keyset {{ $labels.keyset }} that need Vault fail at {{ $labels.instance }}"
           remedy: The agent's log has the reason. Check that Vault is reachable and unsealed, and that the token in --vault-token-file is valid.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#vault-fails-during-a-migration
       - alert: TaeClientFileInvalid
         expr: tae_client_file_invalid > 0
         for: 5m
@@ -79,6 +87,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot load its {{ $labels.file }} files, and still uses the previous ones"
           remedy: The agent's log names the file and the reason. Correct it; the agent then loads it by itself.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-changed-file-is-not-in-force
       - alert: TaeClientSlow
         expr: histogram_quantile(0.99, sum without (op) (rate(tae_client_request_seconds_bucket[5m]))) > 1
         for: 5m
@@ -86,6 +95,7 @@ groups:
         annotations:
           summary: More than 1% of the requests to {{ $labels.instance }} take over a second
           remedy: Compare the nodes' round-trip times in tae-client status, and check their load.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#requests-are-slow
   - name: tae-audit-disk
     rules:
       - alert: TaeAuditDiskFilling
@@ -95,6 +105,7 @@ groups:
         annotations:
           summary: The audit disk of {{ $labels.instance }} will be full within three days
           remedy: Archive the oldest audit files, set audit.retain_bytes, or enlarge the disk.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-cannot-be-written
       - alert: TaeAuditDiskAlmostFull
         expr: predict_linear(tae_audit_disk_free_bytes[30m], 4 * 3600) < 0 or tae_audit_disk_free_bytes < 256 * 1024 * 1024
         for: 5m
@@ -102,3 +113,4 @@ groups:
         annotations:
           summary: The audit disk of {{ $labels.instance }} has under 256 MiB or four hours left
           remedy: Free space now. A node that cannot write its audit log decrypts nothing, and all nodes fill at about the same rate.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-cannot-be-written
