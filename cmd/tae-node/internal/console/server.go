@@ -1,4 +1,4 @@
-// Package console serves a read-only web view of one node (docs/console.md). It presents what
+// Package console serves a read-only web view of one node (docs/operations/monitoring.md). It presents what
 // the administration socket and package doctor report, and opens no key file.
 package console
 
