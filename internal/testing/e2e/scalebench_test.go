@@ -166,7 +166,8 @@ func benchmarkManyKeysets(b *testing.B, old string, keysets int) {
 	b.ReportMetric(float64(alarms), "doctor-failures")
 }
 
-// throttle lets the nodes run for a tenth of the time, as on a busy machine, until it is ended.
+// throttle lets the nodes run for a tenth of the time, as on a busy machine. That lasts until it is
+// ended, or for twice the doctor's time limit.
 func (c tenants) throttle() (end func()) {
 	var pids []int
 	for _, dir := range c.NodeDirs() {
@@ -187,7 +188,7 @@ func (c tenants) throttle() (end func()) {
 	ended := make(chan struct{})
 	var group sync.WaitGroup
 	group.Go(func() {
-		for {
+		for range 200 {
 			select {
 			case <-ended:
 				return
