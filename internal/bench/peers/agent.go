@@ -11,12 +11,20 @@ import (
 	"strings"
 )
 
-var agentResult = regexp.MustCompile(`(?m)^BenchmarkAgentAgainstVault/(\w+)/callers=(\d+)/batch=(\d+)\S*\s+1\s(.*)$`)
+var agentResult = regexp.MustCompile(`(?m)^Benchmark\w+/(\w+)/callers=(\d+)/batch=(\d+)\S*\s+1\s(.*)$`)
 
-// agent runs the benchmark against Vault, which fails if any request is refused.
 func (c *comparison) agent(ctx context.Context) error {
+	return c.againstVault(ctx, "agent", "AgentAgainstVault")
+}
+
+func (c *comparison) agentTAE3(ctx context.Context) error {
+	return c.againstVault(ctx, "tae3 agent", "AgentTAE3")
+}
+
+// againstVault runs a benchmark, which fails if any request is refused.
+func (c *comparison) againstVault(ctx context.Context, subject, benchmark string) error {
 	var out strings.Builder
-	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench=AgentAgainstVault", "-benchtime=1x", "./internal/testing/e2e"); err != nil {
+	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench="+benchmark, "-benchtime=1x", "./internal/testing/e2e"); err != nil {
 		return fmt.Errorf("%w%s", err, &out)
 	}
 	matches := agentResult.FindAllStringSubmatch(out.String(), -1)
@@ -31,7 +39,7 @@ func (c *comparison) agent(ctx context.Context) error {
 		} else if callers == "1" {
 			load = "one caller"
 		}
-		name := "agent " + op + ", " + load
+		name := subject + " " + op + ", " + load
 		if share, overloaded := metrics["of-best"]; overloaded {
 			c.add(now, name+", peak memory in MiB", metrics["peak-MiB"])
 			c.add(now, name+" ÷ best rate", share)

@@ -29,8 +29,7 @@ func BenchmarkAgentAgainstVault(b *testing.B) {
 	}
 	defer cluster.Stop()
 	agent, pid := startLoopbackAgent(b, cluster.ClientConfig())
-	vault := vaulttest.Start(b)
-	vault.Post(b, "sys/audit/file", fmt.Sprintf(`{"type":"file","options":{"file_path":%q}}`, filepath.Join(b.TempDir(), "audit.log")))
+	vault := startAuditedVault(b)
 	for _, op := range []string{"encrypt", "decrypt"} {
 		best := 0.0
 		for _, load := range []wrkLoad{{op, 1, 1}, {op, 32, 1}, {op, 256, 1}, {op, 2000, 1}, {op, 8, 128}} {
@@ -50,6 +49,12 @@ func BenchmarkAgentAgainstVault(b *testing.B) {
 			})
 		}
 	}
+}
+
+func startAuditedVault(b *testing.B) vaulttest.Server {
+	vault := vaulttest.Start(b)
+	vault.Post(b, "sys/audit/file", fmt.Sprintf(`{"type":"file","options":{"file_path":%q}}`, filepath.Join(b.TempDir(), "audit.log")))
+	return vault
 }
 
 // BenchmarkListKeys lists 1,000 keysets of real nodes through an agent that knows none of them.
@@ -84,7 +89,7 @@ func (l wrkLoad) overload() bool { return l.callers > 1000 }
 
 const wrkScript = `wrk.method = "POST"
 wrk.headers["X-Vault-Token"] = %q
-wrk.body = %q
+%s
 function done(s)
   local e = s.errors
   print("summary", s.requests, s.duration, e.connect + e.read + e.write + e.status + e.timeout)
@@ -93,13 +98,18 @@ end
 
 // run returns items per second. A single refused or failed request fails the benchmark.
 func (l wrkLoad) run(b *testing.B, s vaulttest.Server) float64 {
-	script := filepath.Join(b.TempDir(), "load.lua")
-	if err := os.WriteFile(script, fmt.Appendf(nil, wrkScript, s.Token, l.body(b, s)), 0o600); err != nil {
-		b.Fatal(err)
-	}
 	duration := "2s"
 	if l.overload() {
 		duration = "4s" // opening the connections is part of the run
+	}
+	return l.runScript(b, s, duration, fmt.Sprintf("wrk.body = %q", l.body(b, s)))
+}
+
+// runScript is run with the Lua code that provides the bodies of the requests.
+func (l wrkLoad) runScript(b *testing.B, s vaulttest.Server, duration, bodies string) float64 {
+	script := filepath.Join(b.TempDir(), "load.lua")
+	if err := os.WriteFile(script, fmt.Appendf(nil, wrkScript, s.Token, bodies), 0o600); err != nil {
+		b.Fatal(err)
 	}
 	out, err := exec.Command("sh", "-c", `ulimit -n 4096 && exec "$@"`, "sh", testtier.Program(b, "wrk"),
 		"-t1", fmt.Sprint("-c", l.callers), "-d", duration, "-s", script, s.URL+"/v1/transit/"+l.op+"/default").CombinedOutput()
