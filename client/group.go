@@ -25,12 +25,15 @@ const (
 	// where a request costs milliseconds of CPU time, it holds them for at least minHold3.
 	holdsPerTrip = 8
 	minHold3     = 20 * time.Millisecond
+	// near3 is how long operations take at most with near nodes under tae3, where a group of
+	// a few dozen calls computes for longer than minHedge.
+	near3 = 4 * minHedge
 	// maxWaiting and maxWaitingBytes bound the calls that wait and their data. A call
 	// beyond them is sent alone.
 	maxWaiting      = 4096
 	maxWaitingBytes = 32 << 20
 	// A call with less time than shortDeadline does not wait for a larger group: if that
-	// stalls, it holds others up for 2*minHedge.
+	// stalls, it holds others up for 2*minHedge, or 2*near3.
 	shortDeadline = 10 * minHedge
 	// maxRecycled is the size in bytes of the largest call whose memory is reused.
 	maxRecycled = 4 << 10
@@ -274,10 +277,20 @@ func (g *grouper) hold() time.Duration {
 	if distance < far {
 		return 2 * g.c.health.patience()
 	}
-	if cert := g.c.certs.known(g.key.keyset); cert != nil && cert.Suite == protocol.SuiteTAE3 {
+	if g.isTAE3() {
 		return max(distance/holdsPerTrip, minHold3)
 	}
 	return distance / holdsPerTrip
+}
+
+func (g *grouper) isTAE3() bool {
+	cert := g.c.certs.known(g.key.keyset)
+	return cert != nil && cert.Suite == protocol.SuiteTAE3
+}
+
+func (g *grouper) nodesAreNear() bool {
+	patience := g.c.health.patience()
+	return patience <= minHedge || patience <= near3 && g.isTAE3()
 }
 
 func (f *flight) end() {
@@ -292,7 +305,7 @@ func (f *flight) land() {
 	defer g.mu.Unlock()
 	g.flights--
 	g.carried -= f.calls
-	g.near = g.c.health.patience() <= minHedge
+	g.near = g.nodesAreNear()
 	g.launch()
 }
 

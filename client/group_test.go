@@ -6,25 +6,34 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tae/tae/protocol"
 )
 
 // Each case starts with two single calls under way and four queued. One of the two is answered,
 // then the other, and then more calls arrive while the group of four is under way.
 func TestGroupSizes(t *testing.T) {
 	for name, test := range map[string]struct {
+		suite               protocol.Suite
 		roundTrip, deadline time.Duration
 		late                int
 		sent, all           []int // sizes of the requests before and after the rest is answered
 	}{
-		"a few calls wait for a larger group": {time.Millisecond, time.Second, 3, []int{1, 1, 4}, []int{1, 1, 4, 3}},
-		"as many calls do not":                {time.Millisecond, time.Second, 5, []int{1, 1, 4, 4}, []int{1, 1, 4, 4, 1}},
-		"nor does one with a short deadline":  {time.Millisecond, 15 * time.Millisecond, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
-		"no call waits for distant nodes":     {50 * time.Millisecond, time.Second, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
+		"a few calls wait for a larger group": {protocol.SuiteTAE1, time.Millisecond, time.Second, 3, []int{1, 1, 4}, []int{1, 1, 4, 3}},
+		"as many calls do not":                {protocol.SuiteTAE1, time.Millisecond, time.Second, 5, []int{1, 1, 4, 4}, []int{1, 1, 4, 4, 1}},
+		"nor does one with a short deadline":  {protocol.SuiteTAE1, time.Millisecond, 15 * time.Millisecond, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
+		"no call waits for distant nodes":     {protocol.SuiteTAE1, 50 * time.Millisecond, time.Second, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
+		"10 ms are distant under tae1":        {protocol.SuiteTAE1, 10 * time.Millisecond, time.Second, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
+		"but near under tae3":                 {protocol.SuiteTAE3, 10 * time.Millisecond, time.Second, 3, []int{1, 1, 4}, []int{1, 1, 4, 3}},
+		"and 50 ms are not":                   {protocol.SuiteTAE3, 50 * time.Millisecond, time.Second, 3, []int{1, 1, 4, 1}, []int{1, 1, 4, 1, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &Client{life: t.Context(), groups: map[groupKey]*grouper{}, opts: options{timeout: time.Minute}}
 				c.certs = newCertCache(&c.roster)
+				cert := new(protocol.Certificate)
+				cert.Suite = test.suite
+				c.certs.keysets["default"] = &keysetCerts{newest: cert}
 				c.health.finished(pace{}, test.roundTrip)
 				k := c.Keyset("default")
 				g := k.grouper(false)
