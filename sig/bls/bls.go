@@ -313,8 +313,8 @@ func randomWeights(n int) ([]fr.Element, error) {
 }
 
 // multiExpFrom is the size of a batch from which on the library's multi-exponentiation,
-// with its tables, is faster than single multiplications.
-const multiExpFrom = 8
+// with its tables, is faster than sumOf.
+const multiExpFrom = 18
 
 func weighted(points []bls12381.G1Affine, w []fr.Element) (sum bls12381.G1Affine, err error) {
 	if len(points) == 1 {
@@ -324,10 +324,10 @@ func weighted(points []bls12381.G1Affine, w []fr.Element) (sum bls12381.G1Affine
 		_, err = sum.MultiExp(points, w, ecc.MultiExpConfig{NbTasks: 1})
 		return sum, err
 	}
-	for i := range points {
-		var term bls12381.G1Affine
-		term.ScalarMultiplication(&points[i], w[i].BigInt(new(big.Int)))
-		sum.Add(&sum, &term)
+	factors := make([]*big.Int, len(w))
+	for i := range w {
+		factors[i] = w[i].BigInt(new(big.Int))
 	}
+	sum.FromJacobian(sumOf(factors, points))
 	return sum, nil
 }
