@@ -27,9 +27,8 @@ func TestOperationsGuides(t *testing.T) {
 	held := section("alerts.md", "## A destruction is held")
 	s.operate(held[2])
 	s.run("shop", "if tae-client decrypt old.tae; then exit 1; fi")
-	s.stopNode("n1") // it asks the others when it starts, and otherwise only after 30 s
-	s.restart("n1")
-	s.await("n1", "tae-node doctor --dir node | grep held")
+	// Resuming makes the node ask the others at once, and not after 20 s.
+	s.await("n1", "tae-node keyset resume orders --dir node; tae-node doctor --dir node | grep held")
 	s.operate(held[:2]...)
 	s.run("shop", "tae-client decrypt old.tae | grep -x april")
 	s.operate(held[2:]...)
