@@ -4,22 +4,22 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 )
 
-// nameIndex returns a function that returns the keysets by name. It indexes them at its first
-// call, since a node replaces its Server at every change.
-func nameIndex(keysets map[KeysetID]*ServedKeyset) func() map[string][]*ServedKeyset {
-	return sync.OnceValue(func() map[string][]*ServedKeyset {
-		index := make(map[string][]*ServedKeyset, len(keysets))
-		for _, k := range keysets {
-			if k.Active != nil {
-				name := k.Active.Certificate.Name
-				index[name] = append(index[name], k)
-			}
-		}
-		return index
-	})
+// name returns the name of the active epoch, or "" if there is none. k may be nil.
+func (k *ServedKeyset) name() string {
+	if k == nil || k.Active == nil {
+		return ""
+	}
+	return k.Active.Certificate.Name
+}
+
+func nameIndex(keysets map[KeysetID]*ServedKeyset) map[string][]KeysetID {
+	index := make(map[string][]KeysetID, len(keysets))
+	for id, k := range keysets {
+		index[k.name()] = append(index[k.name()], id)
+	}
+	return index
 }
 
 // handleKeysets returns certificates of live epochs. If the request names a keyset, they
@@ -30,13 +30,13 @@ func (s *Server) handleKeysets(caller Caller, req []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	asked := maps.Values(s.keysets)
-	if name != "" && len(s.keysets) > 0 { // the zero Server has no index
-		asked = slices.Values(s.byName()[name])
+	asked := maps.Keys(s.keysets)
+	if name != "" {
+		asked = slices.Values(s.byName[name])
 	}
 	var shown []*ServedKeyset
-	for k := range asked {
-		switch {
+	for id := range asked {
+		switch k := s.keysets[id]; {
 		case k.Active == nil:
 		case s.MayUse(caller, k.Active.Certificate.Name):
 			shown = append(shown, k)

@@ -75,7 +75,7 @@ type Server struct {
 	gate    Gate
 	ledger  Ledger
 	keysets map[KeysetID]*ServedKeyset
-	byName  func() map[string][]*ServedKeyset
+	byName  map[string][]KeysetID
 	audit   *auditIDs // set in the copy that serves one call of HandleAudited
 }
 
@@ -110,7 +110,9 @@ func (s *Server) WithKeyset(id KeysetID, k *ServedKeyset) *Server {
 		c.keysets = map[KeysetID]*ServedKeyset{}
 	}
 	maps.Copy(c.keysets, NewServer(s.node, s.gate, map[KeysetID]*ServedKeyset{id: k}).keysets)
-	c.byName = nameIndex(c.keysets)
+	if k.name() != s.keysets[id].name() {
+		c.byName = nameIndex(c.keysets)
+	}
 	return &c
 }
 
