@@ -154,7 +154,7 @@ func TestIntegrationAllNodesLost(t *testing.T) {
 		dir := func(name string) string { return name + "/var/lib/tae" }
 		for _, name := range firstNodes[:2] {
 			s.check(os.Mkdir(s.path(name), 0o700)) // the root of the new machine
-			// The five commands of docs/recovery.md.
+			// The commands of docs/recovery.md.
 			s.shell(fmt.Sprintf("rclone --config %s.remote.conf copy offsite:current %[1]s.copy", name)).expect(0, "")
 			s.run(fmt.Sprintf("tae-node backup restore %s.copy --identity %[1]s.key --node-key %[1]s.pub --dir root/var/lib/tae "+
 				"--new-passphrase-file root/etc/tae/passphrase --backup-dir root/var/backups/tae --yes%s", name, addresses))
