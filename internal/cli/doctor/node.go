@@ -37,6 +37,9 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.record(cfg)
 	r.reporters(cfg, cluster)
 	status := r.running(ctx, dir, cluster)
+	if status != nil {
+		r.rotatedKeysets(cfg.Rotation, status.Keysets)
+	}
 	r.obstacles(ctx, dir)
 	r.backups(dir, cfg, status)
 	r.grants(policy, status == nil || r.enforced(ctx, dir, policy))

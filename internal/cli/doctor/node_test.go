@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -26,5 +27,13 @@ func TestUnknownReadiness(t *testing.T) {
 	var r Report
 	if r.running(t.Context(), dir, cluster) == nil || r.Findings[len(r.Findings)-1].Level != Warn {
 		t.Errorf("want a status and a warning: %v", r.Findings)
+	}
+}
+
+func TestMisspeltRotationKeyset(t *testing.T) {
+	var r Report
+	r.rotatedKeysets(config.Rotation{Keysets: []string{"orders", "tenant-*", "*", "invioces"}}, []admin.KeysetInfo{{Name: "orders"}, {Name: "invoices"}})
+	if len(r.Findings) != 1 || r.Findings[0].Level != Warn || !strings.Contains(r.Findings[0].Text, "invioces") {
+		t.Errorf("want one warning, of the misspelt name: %v", r.Findings)
 	}
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,6 +97,16 @@ func (r *Report) reporters(cfg *config.Node, cluster *config.Cluster) {
 	for _, name := range cfg.Rotation.Reporters {
 		if _, ok := cluster.Clients[name]; !ok {
 			r.fail("rotation.reporters", "correct the name in node.yaml, or run `tae-node client add`", "%s is not a client, so no epoch is destroyed", name)
+		}
+	}
+}
+
+// rotatedKeysets finds a misspelt name, which no alert would reveal. A pattern may await its first keyset.
+func (r *Report) rotatedKeysets(settings config.Rotation, keysets []admin.KeysetInfo) {
+	for _, name := range settings.Keysets {
+		exists := slices.ContainsFunc(keysets, func(k admin.KeysetInfo) bool { return k.Name == name })
+		if !exists && !strings.HasSuffix(name, config.AnyKeyset) {
+			r.warn("rotation.keysets", "correct the name in node.yaml and restart the node, or create the keyset", "this node has no keyset %s to rotate", name)
 		}
 	}
 }
