@@ -132,7 +132,7 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations:
-          summary: A destruction of keys of {{ $labels.keyset }} is held; unless the epoch was reopened, an application's reads are failing now
+          summary: A destruction of keys of {{ $labels.keyset }} is held; unless the epoch was reopened, any reads of it are failing now
           remedy: To reopen the epoch, run tae-node keyset close {{ $labels.keyset }} --epoch N --undo on every member. tae-node doctor names the client and prints the commands. Rotate its store, then schedule the destruction again.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destruction-is-held
       - alert: TaeDestructionStalled

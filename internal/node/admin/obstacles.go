@@ -6,7 +6,7 @@ import (
 )
 
 // ReadsFail describes a held epoch that is still closed.
-const ReadsFail = "the epoch stays closed, so an application's reads of it are failing now"
+const ReadsFail = "the epoch stays closed, so any reads of it are failing now"
 
 // An Obstacle is one reason why retired epochs are not erased yet.
 type Obstacle struct {
