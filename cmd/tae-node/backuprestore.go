@@ -106,11 +106,12 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	if err := r.Write(o.to, store.DefaultSealCost); err != nil {
 		return err
 	}
-	next := "if the other members cannot confirm it, run `tae-node keyset serve --all`"
 	if separate {
-		next = "then add the client that will decrypt with `tae-node client add`"
+		fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; then add the client that will decrypt with `tae-node client add`\n", o.to.Dir)
+	} else {
+		fmt.Fprintf(cli.Notes(c), "restored; %s is the member itself, so start it only on the node's machine, with `tae-node run`; "+
+			"if the other members cannot confirm it, run `tae-node keyset serve --all`\n", o.to.Dir)
 	}
-	fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; %s\n", o.to.Dir, next)
 	if invalid > 0 && o.rehearsal {
 		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d", invalid))
 	}

@@ -49,7 +49,7 @@ func (e *erasureFlags) confirm(c *cobra.Command, which, name, consequence string
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return exit.With(exit.Usage, errors.New("destroying keys is irreversible; schedule it with --after 30d, or pass --yes to confirm"))
+		return exit.With(exit.Usage, fmt.Errorf("this would destroy %s of keyset %s on this node. %s Schedule it with --after 30d, or pass --yes to confirm", which, name, consequence))
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Erase %s of keyset %s on this node? %s Type the keyset's name to confirm: ", which, name, consequence)
 	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
