@@ -139,3 +139,29 @@ func TestHardLinksAmongSmallFilesRaiseNoAlarm(t *testing.T) {
 		t.Errorf("got %v and %v, want 40 moved and kept", states(list), err)
 	}
 }
+
+// duringWrites returns options that call f within each write, one call at a time.
+func duringWrites(f func()) client.RotateOptions {
+	aad := func(string) ([]byte, error) {
+		f()
+		return nil, nil
+	}
+	return client.RotateOptions{Reencrypt: &client.Reencryption{AAD: aad}}
+}
+
+func TestFileWithTwoNamesIsWrittenOnce(t *testing.T) {
+	const files = 10
+	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
+	object := d.outdated()
+	var paths []string
+	for i := range files {
+		name := fmt.Sprintf("file%d.tae", i)
+		write(t, object, filepath.Join(dir, name))
+		paths = append(paths, dir+"/"+name, dir+"/./"+name)
+	}
+	writes := 0
+	_, err := rotateAll(t, d.client(), client.NewFiles(paths...), duringWrites(func() { writes++ }))
+	if err != nil || writes != files {
+		t.Errorf("got %d writes and %v, want %d", writes, err, files)
+	}
+}

@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -26,20 +28,30 @@ func (r *rotation) writtenTogether(next []*entry) int {
 	if !ok || !r.moved || r.crowded || r.o.Tokens != nil {
 		return 1
 	}
-	alone := slices.IndexFunc(next, func(e *entry) bool { return r.goesAlone(files, e) })
-	if alone < 0 {
-		return len(next)
+	var taken []fs.FileInfo
+	for i, e := range next {
+		if !e.hasPending() {
+			continue
+		}
+		path := files.path(e.Name)
+		info, err := os.Lstat(path)
+		if err != nil || r.goesAlone(e, path, info) {
+			return max(i, 1)
+		}
+		// Both of two paths to one file, such as a and ./a, would pass the last check and replace it.
+		same := func(other fs.FileInfo) bool {
+			return strings.EqualFold(info.Name(), other.Name()) && os.SameFile(info, other)
+		}
+		if slices.ContainsFunc(taken, same) {
+			return i
+		}
+		taken = append(taken, info)
 	}
-	return max(alone, 1)
+	return len(next)
 }
 
-func (r *rotation) goesAlone(files *fileRun, e *entry) bool {
-	if !e.hasPending() {
-		return false
-	}
-	path := files.path(e.Name)
-	info, err := os.Lstat(path)
-	if err != nil || info.Size() > smallFile {
+func (r *rotation) goesAlone(e *entry, path string, info fs.FileInfo) bool {
+	if info.Size() > smallFile {
 		return true
 	}
 	_, links := hardLinks(path, info)
