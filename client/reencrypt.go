@@ -56,7 +56,9 @@ func (r *rotation) prepareReencryption(ctx context.Context) (err error) {
 		}
 	}
 	r.convert = r.outage.guard((&reencrypter{from: r.k, to: to, aad: aad}).convert)
-	r.conversions = make(limiter, parallelConversions)
+	if r.conversions == nil { // files have a limit already
+		r.conversions = make(limiter, parallelConversions)
+	}
 	return nil
 }
 

@@ -239,7 +239,7 @@ func (r *rotation) prepare(ctx context.Context) error {
 	switch s := r.store.(type) {
 	case *FileStore:
 		r.store = newFileRun(s, r.o.Ignored, r.o.Warn)
-		r.conversions = make(limiter, parallelConversions)
+		r.conversions = make(limiter, filesAtOnce())
 	case ConcurrentStore:
 		r.shared = true
 		if n := s.Concurrency(); n > 1 && r.o.Tokens == nil {

@@ -20,6 +20,14 @@ const (
 	smallFile = 1 << 20
 )
 
+// filesAtOnce returns how many small files the process has descriptors for, with most of them to
+// spare: each write takes three. A write that runs out of them cannot always be repeated, since it
+// may have renamed its file already, or have missed a program that writes to it.
+func filesAtOnce() int {
+	const descriptorsPerFile = 16
+	return int(max(1, min(descriptorLimit()/descriptorsPerFile, parallelConversions)))
+}
+
 // writtenTogether returns how many of the next entries of a plain Store are written at once. That
 // is one, except for small files. These too wait until one has succeeded, so that a missing right
 // is met only once.
