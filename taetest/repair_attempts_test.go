@@ -134,7 +134,7 @@ func TestRepairOfGenerationSignedBeforeLoss(t *testing.T) {
 func repairOfSignedBeforeLoss(t *testing.T, first, last int, begin func(c *Cluster) error, opts ...Option) {
 	hit := 0
 	everyStep := testtier.Pick(t, false, true)
-	for step := last; step >= first && (everyStep || hit == 0); step-- {
+	crashAt := func(step int) {
 		synctest.Test(t, func(t *testing.T) {
 			c := NewCluster(t, 4, 2, opts...)
 			object := mustSeal(t, c.Client("app").Keyset("default"))
@@ -184,6 +184,13 @@ func repairOfSignedBeforeLoss(t *testing.T, first, last int, begin func(c *Clust
 			c.serves(t, newest, version, 1, 2, 3, 4)
 			mustOpen(t, c.Client("app").Keyset("default"), object, "after the repair")
 		})
+	}
+	// As few as one step hit, and only if the members' messages arrive in the usual order, which
+	// the scheduler decides.
+	for sweep := 0; sweep < 8 && hit == 0; sweep++ {
+		for step := last; step >= first && (everyStep || hit == 0); step-- {
+			crashAt(step)
+		}
 	}
 	if hit == 0 {
 		t.Error("no crash left the member without keys of what it has signed")
