@@ -136,9 +136,7 @@ func (h *health) note(node int, took time.Duration, err error) {
 	case err != nil:
 		n.fail(time.Now())
 		return
-	case n.best == 0: // the first response replaces what waited has recorded
-		n.rtt = took
-	case took < n.rtt/2: // see slowed
+	case n.best == 0, took < n.rtt/2: // the first response replaces what waited has recorded; see also slowed
 		n.rtt = took
 	default:
 		n.rtt += (took - n.rtt) / 8
