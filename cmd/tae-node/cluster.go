@@ -50,9 +50,7 @@ these clients with at least these rights. Anything else fails and shows the diff
 					return setupExit(err)
 				}
 			}
-			for _, warning := range cluster.Warnings() {
-				printWarning(c, warning)
-			}
+			printClusterWarnings(c, cluster)
 			if asJSON {
 				return cli.PrintJSON(c.OutOrStdout(), cli.SummarizeCluster(cluster, changed))
 			}

@@ -43,10 +43,14 @@ func editFiles(c *cobra.Command, dir string, change func(*setup.Access) (summary
 }
 
 func printCluster(c *cobra.Command, cluster *config.Cluster) error {
+	printClusterWarnings(c, cluster)
+	return cli.PrintClusterHashes(c, cluster)
+}
+
+func printClusterWarnings(c *cobra.Command, cluster *config.Cluster) {
 	for _, warning := range cluster.Warnings() {
 		printWarning(c, warning)
 	}
-	return cli.PrintClusterHashes(c, cluster)
 }
 
 // nodesCommand makes c apply a change, which returns its description for the audit log.
