@@ -6,8 +6,19 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 )
+
+// destroyedEpochs reports those that a client has asked for or a store needs.
+func (r *Report) destroyedEpochs(dir string, _ *config.Cluster, status *admin.NodeStatus) {
+	for _, k := range status.Keysets {
+		r.erasedReads(dir, &k)
+	}
+	if status.Backup != nil {
+		r.neededArchives(dir, status.Backup)
+	}
+}
 
 // neededArchives reports the destroyed epochs that a store contains, and the purges that wait for one.
 func (r *Report) neededArchives(dir string, backup *admin.BackupStatus) {
