@@ -112,6 +112,7 @@ type Cluster struct {
 	members      []int // of keysets
 	minThreshold int
 	strict       bool
+	fullChecks   func(i int) []string // a node's require_full_checks
 	minEpochAge  time.Duration
 	minWait      time.Duration
 	rotation     config.Rotation
@@ -245,7 +246,11 @@ func (c *Cluster) TryStart(i int) error {
 	if c.metrics {
 		metrics = node.NewMetrics("test")
 	}
-	m.node, err = node.New(node.Config{StrictStart: c.strict, Metrics: metrics, Audit: record, EncryptWithoutAudit: c.unrecorded, Cluster: c.config, Policy: c.policy(), Self: i, Key: m.key, Sealer: sealer,
+	var fullChecks []string
+	if c.fullChecks != nil {
+		fullChecks = c.fullChecks(i)
+	}
+	m.node, err = node.New(node.Config{StrictStart: c.strict, RequireFullChecks: fullChecks, Metrics: metrics, Audit: record, EncryptWithoutAudit: c.unrecorded, Cluster: c.config, Policy: c.policy(), Self: i, Key: m.key, Sealer: sealer,
 		Wall: m.wall, AutoAccept: c.auto, MinEpochAge: c.minEpochAge, MinWait: c.minWait, Rotation: c.rotation, Backup: m.backup, Software: "taetest", Logger: c.log.Named(fmt.Sprintf("n%d", i))})
 	if err != nil {
 		return err

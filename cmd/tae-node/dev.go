@@ -28,7 +28,7 @@ client.yaml, then "ready" once all nodes are serving. Stops on SIGINT or SIGTERM
 
 Not for production: the passphrases and the backup key, DIR/backup.key, are stored next to
 the keys. The backup directories are in DIR/backups.`,
-		Example: "  tae-node dev --nodes 3 --threshold 2 --dir ./cluster",
+		Example: "  tae-node dev --nodes 4 --threshold 2 --require-full-checks --dir ./cluster",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := protocol.ParseSuite(suite)
@@ -46,6 +46,7 @@ the keys. The backup directories are in DIR/backups.`,
 	f.IntVar(&o.Threshold, "threshold", 2, "number of nodes required for an operation")
 	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every response verified")
 	f.BoolVar(&o.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
+	f.BoolVar(&o.RequireFullChecks, "require-full-checks", false, "make the nodes require full checks for all keysets, and give the client encryption_checks: full")
 	f.BoolVar(&withConsole, "console", false, "serve the console of the first node, and print its URL after \"ready\"")
 	return dirFlag(c, &o.Dir)
 }

@@ -64,6 +64,7 @@ type initOptions struct {
 	backup                   config.Backup
 	ops                      string
 	watchConfig              bool
+	requireFullChecks        bool
 	ensure, json             bool
 }
 
@@ -95,6 +96,7 @@ written again. A difference fails and is shown; settings without a flag are not 
 	f.DurationVar((*time.Duration)(&o.backup.Keep), "backup-keep", 0, "set backup.keep, how long destroyed epochs are archived, such as 400d (default forever)")
 	f.StringVar(&o.ops, "ops", "", "set ops, the `HOST:PORT` that serves metrics and health checks without authentication")
 	f.BoolVar(&o.watchConfig, "watch-config", false, "set watch_config, so that the node loads a changed policy or cluster file without SIGHUP")
+	f.BoolVar(&o.requireFullChecks, "require-full-checks", false, "set require_full_checks for all keysets, so that the node refuses to encrypt for clients without full checks")
 	f.BoolVar(&o.ensure, "ensure", false, "succeed if the node already exists with these settings, and say whether anything changed")
 	f.BoolVar(&o.json, "json", false, "print one JSON object, with \"changed\"")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd-env", "passphrase-credential", "new-passphrase-file")
@@ -178,7 +180,7 @@ func (o *initOptions) has(file string) bool {
 
 // settings returns the flags as node.yaml has them.
 func (o *initOptions) settings() config.Node {
-	return config.Node{
+	settings := config.Node{
 		Name:        o.name,
 		Passphrase:  cmp.Or(o.passphrase, config.Passphrase{File: o.newPassphrase}),
 		Destroy:     config.Destroy{MinWait: config.Duration(o.minWait)},
@@ -186,6 +188,10 @@ func (o *initOptions) settings() config.Node {
 		Ops:         o.ops,
 		WatchConfig: o.watchConfig,
 	}
+	if o.requireFullChecks {
+		settings.RequireFullChecks = []string{config.AnyKeyset}
+	}
+	return settings
 }
 
 // create makes a new node and returns its key.
@@ -231,6 +237,8 @@ func (o *initOptions) checkKeptConfig() error {
 		return exit.With(exit.Usage, errMinWait)
 	case o.watchConfig:
 		return exit.With(exit.Usage, errors.New("--watch-config applies only to a new node.yaml; in an existing one, set watch_config: true"))
+	case o.requireFullChecks:
+		return exit.With(exit.Usage, errors.New("--require-full-checks applies only to a new node.yaml; in an existing one, set require_full_checks: ['*']"))
 	case o.ops != "":
 		return exit.With(exit.Usage, errors.New("--ops applies only to a new node.yaml; in an existing one, set ops"))
 	case o.backup.Dir != "":

@@ -46,6 +46,8 @@ type Config struct {
 	MinWait  time.Duration
 	Rotation config.Rotation
 	Backup   *archives.Settings // nil: erasure is final
+	// RequireFullChecks has the patterns of the keysets under which unchecked encryptions are refused.
+	RequireFullChecks []string
 	// With StrictStart the node serves nothing after a start until other members agree
 	// with its stored state.
 	StrictStart bool
@@ -131,7 +133,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.backups.Attach(n.keysets, n.keeper)
 	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
-	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), cfg.Operations)); err != nil {
+	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), n.fullChecksOperations(), cfg.Operations)); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {

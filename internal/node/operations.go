@@ -90,6 +90,7 @@ func (n *Node) serveObjects(ctx context.Context, r *Request) []byte {
 	if refusal := r.useObjects(); refusal != nil {
 		return refusal.Append(nil)
 	}
+	n.enforceFullChecks(r)
 	r.authorized = true // the server applies the rule itself, through Node.decide
 	if n.cfg.Audit == nil {
 		return serve(ctx, r)

@@ -22,6 +22,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
@@ -43,6 +44,8 @@ type Options struct {
 	NoAudit   bool      // new nodes keep no audit record
 	Log       io.Writer // where the nodes' logs go, and what happens to them
 	Quiet     bool      // Log gets no notes on what the threshold allows
+	// RequireFullChecks makes new nodes require full checks for all keysets, and new clients make them.
+	RequireFullChecks bool
 	// Guests are further clients, without any right.
 	Guests []string
 	// Program is the tae-node to run; default: this program. Args come before its own
@@ -93,6 +96,9 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	}
 	if err := validate(o.AllowOne); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUsage, err)
+	}
+	if need := fullchecks.Quorum(o.Threshold); o.RequireFullChecks && o.Suite == protocol.SuiteTAE1 && o.Nodes < need {
+		return nil, fmt.Errorf("%w: full checks need 2t-1 = %d nodes; use --nodes %d, so that one may fail", ErrUsage, need, need+1)
 	}
 	if o.Log != nil {
 		params := dprf.Params{N: o.Nodes, T: o.Threshold}

@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -30,6 +31,9 @@ func (c *Cluster) prepare() error {
 		if len(cluster.Members) != c.o.Nodes {
 			return fmt.Errorf("%w: %s is a cluster of %d nodes, not %d; use --nodes %d or another directory",
 				ErrUsage, c.o.Dir, len(cluster.Members), c.o.Nodes, len(cluster.Members))
+		}
+		if err := c.checkRequirement(); err != nil {
+			return err
 		}
 		// The marker allows to remove directories, and may be left from a start that was killed.
 		if err := os.Remove(filepath.Join(c.o.Dir, unfinishedFile)); !errors.Is(err, fs.ErrNotExist) {
@@ -72,6 +76,24 @@ func (c *Cluster) prepare() error {
 	return os.Remove(filepath.Join(c.o.Dir, unfinishedFile))
 }
 
+// checkRequirement keeps RequireFullChecks from being ignored because existing files are reused.
+func (c *Cluster) checkRequirement() error {
+	if !c.o.RequireFullChecks {
+		return nil
+	}
+	for i := 1; i <= c.o.Nodes; i++ {
+		file := filepath.Join(c.dir(i), daemon.ConfigFile)
+		cfg, err := config.LoadNode(file, nil)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(cfg.RequireFullChecks, config.AnyKeyset) {
+			return fmt.Errorf("%w: --require-full-checks applies only to a new cluster; set require_full_checks: ['*'] in %s, or use another directory", ErrUsage, file)
+		}
+	}
+	return nil
+}
+
 // checkUnfinished makes sure that nothing is replaced but what an interrupted start of
 // this package left: a node directory holds keys that nobody else has.
 func (c *Cluster) checkUnfinished() error {
@@ -103,6 +125,9 @@ func (c *Cluster) makeNode(i int, backup config.Backup) (config.PublicKey, error
 	}
 	cfg := &config.Node{Version: 1, Name: "n" + strconv.Itoa(i), Cluster: "../" + clusterFile, Policy: "policy.yaml",
 		Passphrase: config.Passphrase{File: "passphrase"}, AutoAccept: true, MinEpochAge: new(config.Duration), InsecureThresholdOne: c.o.AllowOne, Audit: config.Audit{Off: c.o.NoAudit}, Backup: backup}
+	if c.o.RequireFullChecks {
+		cfg.RequireFullChecks = []string{config.AnyKeyset}
+	}
 	if err := cfg.Save(filepath.Join(dir, daemon.ConfigFile)); err != nil {
 		return config.PublicKey{}, err
 	}
@@ -131,6 +156,9 @@ func (c *Cluster) makeClient(name string) (config.PublicKey, error) {
 		return config.PublicKey{}, err
 	}
 	cfg := &config.Client{Version: 1, Cluster: clusterFile, KeyFile: base + ".key", Timeout: config.Duration(config.DefaultTimeout)}
+	if c.o.RequireFullChecks {
+		cfg.EncryptionChecks = "full"
+	}
 	return config.PublicKey(pub), cfg.Save(file)
 }
 

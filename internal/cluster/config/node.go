@@ -11,7 +11,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +52,9 @@ type Node struct {
 	QUIC bool `yaml:"quic,omitempty"`
 	// Refuses nodes and clients whose key exchange is not X25519MLKEM768.
 	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
+	// The keysets under which the node refuses to encrypt for clients without full checks, as names or
+	// patterns such as `'*'`. It does not apply to tae3, or to keysets with fewer than 2t-1 members.
+	RequireFullChecks []string `yaml:"require_full_checks,flow,omitempty"`
 	// Allows keysets with t = 1, which any single node can decrypt.
 	InsecureThresholdOne bool       `yaml:"insecure_threshold_one,omitempty"`
 	Limits               NodeLimits `yaml:"limits,flow,omitempty"`
@@ -97,7 +99,7 @@ type Rotation struct {
 
 // Applies reports whether the settings cover a keyset.
 func (r Rotation) Applies(keyset string) bool {
-	return len(r.Keysets) == 0 || slices.ContainsFunc(r.Keysets, func(pattern string) bool { return Covers(pattern, keyset) })
+	return len(r.Keysets) == 0 || AnyCovers(r.Keysets, keyset)
 }
 
 // OpenFor returns CloseAfter or its default: a day, or half of DestroyAfter if that is less.
@@ -228,6 +230,12 @@ func (n *Node) check(file string) error {
 	if err := n.Rotation.check(n.EpochAge(), time.Duration(n.Destroy.MinWait)); err != nil {
 		return fail(file, "%v", err)
 	}
+	for _, pattern := range n.RequireFullChecks {
+		// As a variable, `true` would name a keyset, and so turn nothing on.
+		if _, err := strconv.ParseBool(pattern); err == nil || !IsKeysetPattern(pattern) {
+			return fail(file, "require_full_checks: must list keysets or patterns, such as [orders, 'tenant-*'], or ['*'] for all")
+		}
+	}
 	if err := n.Backup.Check(); err != nil {
 		return fail(file, "%v", err)
 	}
@@ -248,7 +256,7 @@ func (n *Node) check(file string) error {
 // Settings returns all settings and their origins. defaults has the defaults that other
 // packages define, by the name of the setting.
 func (n *Node) Settings(defaults map[string]string) []Setting {
-	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "rotation.period": "none", "rotation.keysets": "all",
+	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "require_full_checks": "none", "rotation.period": "none", "rotation.keysets": "all",
 		"rotation.destroy_after": "none", "rotation.reporters": "none", "rotation.close_after": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
 	if n.Rotation.DestroyAfter != 0 {
 		all["rotation.close_after"] = n.Rotation.OpenFor().String()

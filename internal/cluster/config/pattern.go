@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,11 @@ func IsKeysetPattern(pattern string) bool {
 func Covers(pattern, keyset string) bool {
 	prefix, wildcard := strings.CutSuffix(pattern, AnyKeyset)
 	return pattern == keyset || wildcard && strings.HasPrefix(keyset, prefix)
+}
+
+// AnyCovers reports whether one of the patterns matches a keyset.
+func AnyCovers(patterns []string, keyset string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return Covers(pattern, keyset) })
 }
 
 // RightsFor returns the most specific of a client's entries that covers a keyset or pattern.

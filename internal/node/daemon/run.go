@@ -160,7 +160,7 @@ func Run(ctx context.Context, o Options) error {
 		defer record.Close()
 	}
 	settings := node.Config{Metrics: metrics, Cluster: cluster, Policy: policy, Self: self, Key: key, Sealer: sealer, AutoAccept: cfg.AutoAccept, MinEpochAge: cfg.EpochAge(),
-		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation, Backup: backupConfig(o.Dir, cfg),
+		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation, Backup: backupConfig(o.Dir, cfg), RequireFullChecks: cfg.RequireFullChecks,
 		Audit: record, EncryptWithoutAudit: cfg.Audit.EncryptWithout, AllowOne: cfg.InsecureThresholdOne, StrictStart: cfg.StrictStart, Software: o.Software, Logger: o.Logger, Operations: o.Operations}
 	n, err := node.New(settings)
 	if err != nil {

@@ -51,6 +51,9 @@ func CheckSettings(dir string, want config.Node) error {
 	if want.WatchConfig {
 		d.Compare("watch_config", fmt.Sprint(found.WatchConfig), "true")
 	}
+	if len(want.RequireFullChecks) > 0 && !slices.Contains(found.RequireFullChecks, config.AnyKeyset) {
+		d.Compare("require_full_checks", strings.Join(found.RequireFullChecks, ","), config.AnyKeyset)
+	}
 	if len(d) > 0 {
 		return fmt.Errorf("%w: %s differs from the flags, and nothing was changed; correct one of them:%v", config.ErrConfig, file, d)
 	}

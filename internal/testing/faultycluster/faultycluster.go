@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/cluster/rights"
@@ -47,6 +48,9 @@ type Cluster struct {
 	// Limited makes all nodes report a daily limit, and LimitedNode the one with this index.
 	Limited     atomic.Bool
 	LimitedNode atomic.Int32
+	// Requiring makes all nodes require full checks, and RequiringNode the one with this index.
+	Requiring     atomic.Bool
+	RequiringNode atomic.Int32
 
 	fault    atomic.Int32
 	requests atomic.Int64 // to the faulty node
@@ -107,6 +111,9 @@ func (c *Cluster) handle(ctx context.Context, node int, caller protocol.Caller, 
 	if answer := c.describe(k.cert, node, req); answer != nil {
 		return answer
 	}
+	if c.requires(node) && unchecked(k.cert, req) {
+		return fullchecks.Refusal(k.cert.Name).Append(nil)
+	}
 	answer := k.honest[node-1].server.Handle(caller, req)
 	if _, usesKeys := protocol.GlanceAt(req); !usesKeys || int(c.Faulty.Load()) != node {
 		return answer
@@ -126,6 +133,16 @@ func (c *Cluster) handle(ctx context.Context, node int, caller protocol.Caller, 
 	return answer
 }
 
+func (c *Cluster) requires(node int) bool {
+	return c.Requiring.Load() || int(c.RequiringNode.Load()) == node
+}
+
+// unchecked reports whether a request is an unchecked encryption under the active epoch.
+func unchecked(cert *protocol.Certificate, req []byte) bool {
+	s, ok := protocol.GlanceAt(req)
+	return ok && s.Op == protocol.OpEncrypt && s.Epoch == cert.Epoch && fullchecks.LevelOf(req, s, cert) == fullchecks.Unchecked
+}
+
 // Configure writes client.yaml with further settings.
 func (c *Cluster) Configure(t testing.TB, settings string) {
 	check(t, os.WriteFile(c.Config, []byte("version: 1\ncluster: cluster.yaml\nkey_file: key\n"+settings), 0o600))
@@ -138,7 +155,12 @@ func (c *Cluster) describe(cert *protocol.Certificate, node int, req []byte) []b
 		keyset := protocol.KeysetStatus{ID: cert.Keyset, Name: cert.Name, Suite: cert.Suite, N: uint8(cert.N), T: uint8(cert.T), Epoch: cert.Epoch, Attempt: 1, State: keystate.Active.String()}
 		return (&protocol.NodeStatus{Keysets: []protocol.KeysetStatus{keyset}}).Append(nil)
 	case protocol.OpCapabilities:
+		if c.requires(node) {
+			return capabilities(fullchecks.Op)
+		}
 		return Capabilities()
+	case fullchecks.Op:
+		return fullchecks.Response([]protocol.KeysetID{cert.Keyset})
 	case rights.Op:
 		return rights.Answer(map[string][]string{cert.Name: rights.All[:]})
 	case rights.OpDailyLimit:
@@ -148,9 +170,12 @@ func (c *Cluster) describe(cert *protocol.Certificate, node int, req []byte) []b
 }
 
 // Capabilities returns the response of a node that reports rights and daily limits.
-func Capabilities() []byte {
+func Capabilities() []byte { return capabilities() }
+
+func capabilities(further ...protocol.Op) []byte {
 	stated := protocol.Capabilities{Wire: protocol.SupportedWire(), Objects: protocol.ObjectFormats(),
 		Operations: append(protocol.Operations(), rights.Op, rights.OpDailyLimit)}
+	stated.Operations = append(stated.Operations, further...)
 	return stated.Append(nil)
 }
 

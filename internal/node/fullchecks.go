@@ -1,0 +1,69 @@
+package node
+
+import (
+	"context"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/fullchecks"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/protocol"
+)
+
+// requiresFullChecks reports whether this node refuses unchecked encryptions under a keyset.
+func (n *Node) requiresFullChecks(name string, suite protocol.Suite, members, t int) bool {
+	return fullchecks.Possible(suite, members, t) && config.AnyCovers(n.cfg.RequireFullChecks, name)
+}
+
+// enforceFullChecks makes the server refuse an unchecked encryption where it would count the items.
+// That is its last check, so a client with an outdated threshold still gets the new certificate.
+func (n *Node) enforceFullChecks(r *Request) {
+	s := r.use
+	if s.Op != protocol.OpEncrypt || len(n.cfg.RequireFullChecks) == 0 {
+		return
+	}
+	cert := r.Server.Keyset(s.Keyset).Active.Certificate
+	if !n.requiresFullChecks(cert.Name, cert.Suite, cert.N, cert.T) || fullchecks.LevelOf(r.Bytes, s, cert) != fullchecks.Unchecked {
+		return
+	}
+	r.Server = r.Server.WithGate(func(caller protocol.Caller, keyset string, op protocol.Op, items int) *protocol.Refusal {
+		if items > 0 {
+			return fullchecks.Refusal(keyset)
+		}
+		return n.decide(caller, keyset, op, 0)
+	})
+}
+
+// fullChecksOperations is empty without the setting, which spares clients the request.
+func (n *Node) fullChecksOperations() []Operation {
+	if len(n.cfg.RequireFullChecks) == 0 {
+		return nil
+	}
+	return []Operation{{Code: fullchecks.Op, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.serveRequirement}}
+}
+
+func (n *Node) serveRequirement(_ context.Context, r *Request) []byte {
+	var asked, required []protocol.KeysetID
+	switch len(r.Body()) {
+	case 0:
+		for _, k := range n.keysets.Snapshot() {
+			if k.Newest {
+				asked = append(asked, k.Keyset)
+			}
+		}
+	case len(protocol.KeysetID{}):
+		asked = append(asked, protocol.KeysetID(r.Body()))
+	default:
+		return peer.Refusal(protocol.CodeMalformed, "malformed request for the required checks")
+	}
+	for _, id := range asked {
+		k := r.Server.Keyset(id)
+		if k == nil || k.Active == nil {
+			continue
+		}
+		cert := k.Active.Certificate
+		if r.Gate.Visible(r.From, cert.Name) && n.requiresFullChecks(cert.Name, cert.Suite, cert.N, cert.T) {
+			required = append(required, id)
+		}
+	}
+	return fullchecks.Response(required)
+}
