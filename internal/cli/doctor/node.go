@@ -39,6 +39,8 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.reporters(cfg, cluster)
 	status := r.running(ctx, dir, cluster)
 	if status != nil {
+		r.installedVersion(software, status.Software)
+		software = status.Software // the peers are compared with what runs here
 		r.rotatedKeysets(cfg.Rotation, status.Keysets)
 	}
 	r.obstacles(ctx, dir, cfg.Name)
@@ -134,6 +136,14 @@ func (r *Report) keysets(x *store.Examination) {
 	}
 }
 
+// installedVersion warns of a node that was not restarted after an upgrade or a rollback.
+func (r *Report) installedVersion(installed, running string) {
+	if installed != running {
+		r.warn("installed version", "restart the node while the others serve; see docs/operations/upgrade.md",
+			"this program is %s, but the node runs %s", installed, running)
+	}
+}
+
 // running says whether the node runs, and with which files.
 func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluster) *node.AdminStatus {
 	status, err := admin.ArchiveStatus(ctx, dir)
@@ -156,16 +166,13 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	epochs := admin.ByKeyset(status.Keysets)
 	for _, k := range status.Keysets {
 		r.retirement(dir, &k)
-		r.erasedReads(dir, &k)
 		r.rotation(&k, epochs[k.ID])
 		if k.Kind == keystate.Damaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
 			r.command("keyset", "repair", k.Name)
 		}
 	}
-	if status.Backup != nil {
-		r.neededArchives(dir, status.Backup)
-	}
+	r.destroyedEpochs(dir, cluster, status)
 	problems, err := admin.AskProblems(ctx, dir)
 	if err != nil {
 		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", err)

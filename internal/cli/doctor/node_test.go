@@ -37,3 +37,12 @@ func TestMisspeltRotationKeyset(t *testing.T) {
 		t.Errorf("want one warning, of the misspelt name: %v", r.Findings)
 	}
 }
+
+func TestNodeNotRestartedAfterUpgrade(t *testing.T) {
+	var r Report
+	r.installedVersion("v0.7.0", "v0.7.0")
+	r.installedVersion("v0.7.0", "v0.6.0")
+	if len(r.Findings) != 1 || r.Findings[0].Level != Warn || !strings.Contains(r.Findings[0].Text, "the node runs v0.6.0") {
+		t.Errorf("want one warning, of the running version: %v", r.Findings)
+	}
+}
