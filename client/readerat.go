@@ -60,6 +60,7 @@ func (k *Keyset) decryptReaderAt(ctx context.Context, src io.ReaderAt, size int6
 		return nil, err
 	}
 	defer cancel()
+	k = k.only(cert.Name)
 	r := &ReaderAt{src: src, start: int64(h.Size()), size: size, aad: bytes.Clone(aad), index: -1}
 	if h.Kind == protocol.KindMessage {
 		m, err := k.readMessage(setup, cert, h, section, aad)

@@ -24,7 +24,15 @@ import (
 // answer; otherwise the results have ErrFewAnswers, or ErrFewNodes if there are not so many. The returned error concerns the whole
 // call; there are no results then.
 func (k *Keyset) Rewrap(ctx context.Context, objects [][]byte) ([]Result, error) {
-	s := &rowStore{objects: objects, results: make([]Result, len(objects))}
+	items := make([]Item, len(objects))
+	for i, object := range objects {
+		items[i].Data = object
+	}
+	return k.byKeyset(ctx, items, (*Keyset).rewrap)
+}
+
+func (k *Keyset) rewrap(ctx context.Context, items []Item) ([]Result, error) {
+	s := &rowStore{items: items, results: make([]Result, len(items))}
 	for r, err := range k.Rotate(ctx, s, RotateOptions{}) {
 		if err != nil {
 			return nil, err
@@ -37,7 +45,7 @@ func (k *Keyset) Rewrap(ctx context.Context, objects [][]byte) ([]Result, error)
 		case r.Err != nil:
 			s.results[i] = Result{Err: r.Err}
 		case r.State == RotateCurrent:
-			s.results[i].Data = bytes.Clone(objects[i])
+			s.results[i].Data = bytes.Clone(items[i].Data)
 		}
 	}
 	for i, r := range s.results {
@@ -50,13 +58,13 @@ func (k *Keyset) Rewrap(ctx context.Context, objects [][]byte) ([]Result, error)
 
 // A rowStore is the Store of Rewrap. The names of objects are their indices in the list.
 type rowStore struct {
-	objects [][]byte
+	items   []Item
 	results []Result
 }
 
 func (s *rowStore) row(name string) (int, error) {
 	i, err := strconv.Atoi(name)
-	if err != nil || i < 0 || i >= len(s.objects) {
+	if err != nil || i < 0 || i >= len(s.items) {
 		return 0, fmt.Errorf("client: no object %q", name)
 	}
 	return i, nil
@@ -65,9 +73,9 @@ func (s *rowStore) row(name string) (int, error) {
 // List implements Store. It always begins with the first object, since Rewrap has no
 // cursor. It lists the objects by epoch, so that those of a window share few requests.
 func (s *rowStore) List(_ context.Context, _ string, yield func(string) bool) error {
-	order, epochs := make([]int, len(s.objects)), make([]uint16, len(s.objects))
-	for i, object := range s.objects {
-		order[i], epochs[i] = i, format.ObjectOrigin(object).Epoch
+	order, epochs := make([]int, len(s.items)), make([]uint16, len(s.items))
+	for i, item := range s.items {
+		order[i], epochs[i] = i, format.ObjectOrigin(item.Data).Epoch
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(epochs[a], epochs[b]) })
 	for _, i := range order {
@@ -84,7 +92,7 @@ func (s *rowStore) Open(_ context.Context, name string) (io.ReadCloser, string, 
 	if err != nil {
 		return nil, "", err
 	}
-	return io.NopCloser(bytes.NewReader(s.objects[i])), "given", nil
+	return io.NopCloser(bytes.NewReader(s.items[i].Data)), "given", nil
 }
 
 // Replace implements Store.
@@ -93,7 +101,7 @@ func (s *rowStore) Replace(_ context.Context, name, _ string, write func(io.Writ
 	if err != nil {
 		return err
 	}
-	b := bytes.NewBuffer(make([]byte, 0, len(s.objects[i])))
+	b := bytes.NewBuffer(make([]byte, 0, len(s.items[i].Data)))
 	if err := write(b); err != nil {
 		return err
 	}

@@ -284,6 +284,7 @@ func (k *Keyset) openReader(ctx context.Context, src io.Reader, aad []byte, open
 		return nil, err
 	}
 	defer cancel()
+	k = k.only(cert.Name)
 	if h.Kind == protocol.KindMessage {
 		return k.readMessage(setup, cert, h, src, aad)
 	}
@@ -335,7 +336,11 @@ func (k *Keyset) readyToOpen(ctx context.Context, src io.Reader) (h *protocol.He
 
 // certificateOf returns the certificate of the epoch that an object belongs to.
 func (k *Keyset) certificateOf(ctx context.Context, h *protocol.Header) (*protocol.Certificate, error) {
-	cert, err := k.c.certificate(ctx, k.name)
+	holder, err := k.holderOf(ctx, h.Keyset)
+	if err != nil {
+		return nil, err
+	}
+	cert, err := k.c.certificate(ctx, holder.name)
 	if err != nil {
 		return nil, err
 	}
