@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/sdk/fanout"
+	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -91,7 +92,7 @@ func (c *Client) denials(ctx context.Context, listed map[int]map[string]bool, na
 			omitting = append(omitting, place)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*grace)
+	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
 	results := c.askAll(ctx, omitting, protocol.KeysetsRequest(name, 0), 1, func(_ int, answer []byte) (bool, error) {
 		_, err := protocol.OpenAnswer(answer)
@@ -126,8 +127,8 @@ func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report
 			return nil
 		}
 	}
-	const quorum = 2 // any value above 1 requires t nodes to show a certificate
-	cert, err := c.askCertificates(ctx, name, quorum, threshold)
+	const several = 2 // any value above 1 requires t nodes to show a certificate
+	cert, err := c.askCertificates(ctx, name, several, threshold)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -17,7 +18,7 @@ import (
 // operation's refusals do not tell: some nodes are not asked, and a rotation may be refused
 // because of the epoch that its objects leave.
 func (c *Client) lacking(ctx context.Context, cert *protocol.Certificate) (count int) {
-	ctx, cancel := context.WithTimeout(ctx, 2*grace)
+	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
 	holders := 0
 	answers := c.askAll(ctx, c.places(cert), protocol.KeysetsRequest(cert.Name, 0), cert.T, func(_ int, answer []byte) (bool, error) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -18,7 +19,7 @@ func busyFor(d time.Duration) error {
 func TestRetryAfter(t *testing.T) {
 	const day = 14*time.Hour + 46*time.Minute + 40*time.Second
 	denied, down := &protocol.Refusal{Code: protocol.CodeDenied}, errors.New("connection refused")
-	quorum := func(kind error, need int, errs ...error) error {
+	noQuorum := func(kind error, need int, errs ...error) error {
 		e := &QuorumError{Kind: kind, Need: need}
 		for i, err := range errs {
 			e.Nodes = append(e.Nodes, NodeResult{Index: i + 1, Name: fmt.Sprint("n", i+1), Err: err})
@@ -34,13 +35,13 @@ func TestRetryAfter(t *testing.T) {
 		"other":              {errors.New("x"), false, 0},
 		"few answers":        {fmt.Errorf("x: %w", ErrFewAnswers), true, 0},
 		"closed":             {ErrClosed, false, 0},
-		"a day's budget":     {quorum(ErrBusy, 2, busyFor(day), busyFor(day), errNotAsked), true, day},
-		"two of three soon":  {quorum(ErrBusy, 2, busyFor(day), busyFor(time.Second), busyFor(2*time.Second)), true, 2 * time.Second},
-		"one that answered":  {quorum(ErrBusy, 2, nil, busyFor(time.Second), busyFor(day)), true, time.Second},
-		"one that never can": {quorum(ErrBusy, 2, denied, busyFor(time.Second), busyFor(day)), true, day},
-		"down":               {quorum(ErrQuorum, 2, down, down, nil), true, 0},
-		"denied":             {quorum(ErrDenied, 2, denied, denied, busyFor(time.Second)), false, 0},
-		"nobody known":       {quorum(ErrBusy, 2), true, 0},
+		"a day's budget":     {noQuorum(ErrBusy, 2, busyFor(day), busyFor(day), quorum.ErrNotAsked), true, day},
+		"two of three soon":  {noQuorum(ErrBusy, 2, busyFor(day), busyFor(time.Second), busyFor(2*time.Second)), true, 2 * time.Second},
+		"one that answered":  {noQuorum(ErrBusy, 2, nil, busyFor(time.Second), busyFor(day)), true, time.Second},
+		"one that never can": {noQuorum(ErrBusy, 2, denied, busyFor(time.Second), busyFor(day)), true, day},
+		"down":               {noQuorum(ErrQuorum, 2, down, down, nil), true, 0},
+		"denied":             {noQuorum(ErrDenied, 2, denied, denied, busyFor(time.Second)), false, 0},
+		"nobody known":       {noQuorum(ErrBusy, 2), true, 0},
 		"a node's own":       {fmt.Errorf("%w: %w", ErrBusy, busyFor(time.Second)), true, time.Second},
 	} {
 		if got := Retryable(c.err); got != c.retryable {
@@ -50,7 +51,7 @@ func TestRetryAfter(t *testing.T) {
 			t.Errorf("%s: after %v, want %v", name, got, c.after)
 		}
 	}
-	if text := quorum(ErrBusy, 2, busyFor(day), busyFor(day), busyFor(day)).Error(); !strings.Contains(text, "are used; retry after 14h47m") {
+	if text := noQuorum(ErrBusy, 2, busyFor(day), busyFor(day), busyFor(day)).Error(); !strings.Contains(text, "are used; retry after 14h47m") {
 		t.Error(text)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -73,7 +74,7 @@ func (p *probeOutcome) obstacle(node int) error {
 	case p.responded.Has(node):
 		return nil
 	case p.asked.Has(node) && p.failures[node] != nil:
-		return unnamed(p.failures[node], node)
+		return quorum.Unnamed(p.failures[node], node)
 	case p.asked.Has(node):
 		return errStalled
 	case p.limits.limited.Has(node):

@@ -239,10 +239,10 @@ func (r *receipts) close() {
 // call sends a request to a node, and notes it for a receipt when it is answered.
 func (c *Client) call(ctx context.Context, place int, req []byte) ([]byte, error) {
 	if c.receipts == nil {
-		return c.send(ctx, place, req)
+		return c.queues.Send(ctx, c.transport, place, req)
 	}
 	floor := c.receipts.floor(place)
-	answer, err := c.send(ctx, place, req)
+	answer, err := c.queues.Send(ctx, c.transport, place, req)
 	if err == nil {
 		c.receipts.note(place, floor, req, answer)
 	}

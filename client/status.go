@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -81,7 +82,7 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 // describe asks a node for its clock and its functions, and then for the client's rights. A node
 // of an earlier version does not know these requests.
 func (c *Client) describe(ctx context.Context, n *NodeStatus) {
-	ctx, cancel := context.WithTimeout(ctx, 2*grace)
+	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
 	node, err := capability.Ask(ctx, c.transport, n.Index)
 	if err != nil {

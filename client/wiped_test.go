@@ -5,13 +5,15 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/tae/tae/internal/sdk/quorum"
 )
 
 // A grouped call holds a copy of the plaintext, which is wiped after use. That includes
 // calls that give up before their group is sent, and calls that are sent alone after all.
 func TestSingleIsWiped(t *testing.T) {
 	var taken [][]byte
-	c := &Client{}
+	c := &Client{sender: quorum.NewSender(nil)}
 	g := &grouper{c: c, run: func(_ context.Context, items []Item) ([]Result, error) {
 		for _, it := range items {
 			taken = append(taken, it.Data)

@@ -1,4 +1,4 @@
-package client
+package quorum
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 // retry waits until nodes that were busy or out of reach may answer, and there are enough for
 // a quorum. ok is true if a round was completed meanwhile, by answers that were on the way. It
 // returns the operation's error if there are no such nodes, or if time or tries are used up.
-func (o *operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err error) {
+func (o *Operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err error) {
 	_, extends := any(r).(extender)
 	for {
 		wait := o.retryAfter()
@@ -23,7 +23,7 @@ func (o *operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err er
 		if o.again == 0 || !mayRetry(ctx, try, wait) {
 			return r, false, o.fail(ctx)
 		}
-		if r, ok = o.rest(ctx, o.backoff.next(wait)); ok {
+		if r, ok = o.rest(ctx, o.backoff.Next(wait)); ok {
 			return r, true, nil
 		}
 		if ctx.Err() != nil {
@@ -45,7 +45,7 @@ func (o *operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err er
 // what the nodes that it lacks said. 0 means that there is none. To begin a new one costs the
 // others another answer: many requests at once could then take turns in keeping each other
 // from a quorum.
-func (o *operation[R]) roundAfter() (soonest time.Duration) {
+func (o *Operation[R]) roundAfter() (soonest time.Duration) {
 	for _, r := range o.rounds {
 		q := r.Missing()
 		if _, extends := any(r).(extender); extends || q == r.Quorum() || q&^o.again != 0 {
@@ -69,9 +69,9 @@ func (o *operation[R]) roundAfter() (soonest time.Duration) {
 
 // rest waits for d or until ctx ends, and takes the answers that come meanwhile. ok is true
 // when one of them has completed a round.
-func (o *operation[R]) rest(ctx context.Context, d time.Duration) (r R, ok bool) {
-	timer := o.c.spare.timer(d)
-	defer o.c.spare.keepTimer(timer)
+func (o *Operation[R]) rest(ctx context.Context, d time.Duration) (r R, ok bool) {
+	timer := o.s.pool.timer(d)
+	defer o.s.pool.keepTimer(timer)
 	for {
 		select {
 		case <-ctx.Done():
@@ -80,7 +80,7 @@ func (o *operation[R]) rest(ctx context.Context, d time.Duration) (r R, ok bool)
 			return r, false
 		case e := <-o.events:
 			o.pending--
-			if o.take(e) {
+			if o.take(ctx, e) {
 				return o.rounds[e.round], true
 			}
 		}
@@ -89,7 +89,7 @@ func (o *operation[R]) rest(ctx context.Context, d time.Duration) (r R, ok bool)
 
 // ready returns the nodes to ask again after a wait: not those that are still busy by what
 // they said.
-func (o *operation[R]) ready(wait time.Duration) (s dprf.Set) {
+func (o *Operation[R]) ready(wait time.Duration) (s dprf.Set) {
 	for _, node := range o.again.Nodes() {
 		if wait == 0 || !time.Now().Before(o.until[node]) {
 			s |= dprf.SetOf(node)
@@ -100,7 +100,7 @@ func (o *operation[R]) ready(wait time.Duration) (s dprf.Set) {
 
 // resumable returns which round of the last try can go on, since the nodes that it lacks may
 // answer now, or -1. Of several it takes the one that lacks the fewest that gave no reason.
-func (o *operation[R]) resumable() (best int) {
+func (o *Operation[R]) resumable() (best int) {
 	silent := o.silent()
 	best = -1
 	least := o.n + 1
@@ -120,7 +120,7 @@ func (o *operation[R]) resumable() (best int) {
 // resume goes on with a round of the last try. A new round would ask the others again, and
 // they would count it against the client's limits again: two nodes could then be busy by turns
 // for ever.
-func (o *operation[R]) resume(ctx context.Context) bool {
+func (o *Operation[R]) resume(ctx context.Context) bool {
 	best := o.resumable()
 	if best < 0 {
 		return false
@@ -129,7 +129,7 @@ func (o *operation[R]) resume(ctx context.Context) bool {
 	q := r.Missing()
 	if x, ok := any(r).(extender); ok {
 		x.Forget()
-		if q = o.c.health.choose(o.places, o.size-r.Quorum().Size(), o.failed|r.Quorum()); q == 0 {
+		if q = o.s.Health.choose(o.places, o.size-r.Quorum().Size(), o.failed|r.Quorum()); q == 0 {
 			return false
 		}
 		x.Extend(q)
@@ -141,7 +141,7 @@ func (o *operation[R]) resume(ctx context.Context) bool {
 }
 
 // silent returns the nodes that did not say why they failed, or that have not answered.
-func (o *operation[R]) silent() (s dprf.Set) {
+func (o *Operation[R]) silent() (s dprf.Set) {
 	for node := 1; node <= o.n; node++ {
 		var r *protocol.Refusal
 		if !errors.As(o.results[node], &r) {
@@ -157,7 +157,7 @@ const shortWait = 2 * time.Second
 
 // retryAfter returns how long to wait until enough nodes for a quorum will answer, by
 // what the busy nodes said. 0 means that they did not say.
-func (o *operation[R]) retryAfter() time.Duration {
+func (o *Operation[R]) retryAfter() time.Duration {
 	var waits, reached []time.Duration // of all nodes that may answer, and of those of them that can be reached
 	for node := 1; node <= o.n; node++ {
 		var r *protocol.Refusal
@@ -191,7 +191,7 @@ func (o *operation[R]) retryAfter() time.Duration {
 
 // revive asks nodes again that were busy and can serve now, when others do not answer. A round
 // whose missing nodes are all among them goes on; otherwise a new one begins.
-func (o *operation[R]) revive(ctx context.Context) {
+func (o *Operation[R]) revive(ctx context.Context) {
 	var ready dprf.Set
 	for _, node := range o.again.Nodes() {
 		if until, said := o.until[node]; said && !time.Now().Before(until) {
@@ -202,7 +202,7 @@ func (o *operation[R]) revive(ctx context.Context) {
 		return
 	}
 	if x, ok := any(o.rounds[0]).(extender); ok {
-		q := o.c.health.choose(o.places, 1, ^ready)
+		q := o.s.Health.choose(o.places, 1, ^ready)
 		x.Extend(q)
 		o.back(q, 0)
 		o.ask(ctx, 0, q)
@@ -215,7 +215,7 @@ func (o *operation[R]) revive(ctx context.Context) {
 			return
 		}
 	}
-	q := o.c.health.choose(o.places, o.size, o.failed&^ready|o.awaited())
+	q := o.s.Health.choose(o.places, o.size, o.failed&^ready|o.Awaited())
 	if q == 0 {
 		return
 	}
@@ -228,7 +228,7 @@ func (o *operation[R]) revive(ctx context.Context) {
 
 // back takes nodes out of those that failed, as they are asked again in one round. The other
 // rounds that lack them will not get their answers.
-func (o *operation[R]) back(q dprf.Set, round int) {
+func (o *Operation[R]) back(q dprf.Set, round int) {
 	o.limitCrossCheck(0)
 	q &= o.failed
 	o.failed &^= q

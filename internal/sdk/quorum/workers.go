@@ -1,4 +1,4 @@
-package client
+package quorum
 
 import "sync/atomic"
 

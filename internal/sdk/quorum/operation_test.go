@@ -1,4 +1,4 @@
-package client
+package quorum
 
 import (
 	"context"
@@ -39,6 +39,20 @@ func (o *oneByOne) Call(ctx context.Context, node int, _ []byte) ([]byte, error)
 	}
 }
 
+// bareClient is a Client that only sends requests.
+type bareClient struct{ Transport }
+
+func (bareClient) Places(cert *protocol.Certificate) []int                    { return cert.Params().All().Nodes() }
+func (bareClient) Sent(context.Context, []byte) bool                          { return false }
+func (bareClient) Responded(context.Context, int)                             {}
+func (bareClient) Accuse(*protocol.Certificate, int, error)                   {}
+func (bareClient) Learn(int, error)                                           {}
+func (bareClient) Remember(*protocol.Certificate)                             {}
+func (bareClient) MembersChanged(context.Context, *protocol.Certificate) bool { return false }
+func (bareClient) NoQuorum(int, int, []Result) error                          { return errNoQuorum }
+
+var errNoQuorum = errors.New("no quorum")
+
 type askedRound struct{ q dprf.Set }
 
 func (r *askedRound) Quorum() dprf.Set      { return r.q }
@@ -50,19 +64,16 @@ func (r *askedRound) Done() bool            { return false }
 func TestLateAnswersBlockNobody(t *testing.T) {
 	for _, c := range []struct{ n, size int }{{5, 3}, {12, 6}, {13, 7}, {16, 8}, {24, 12}} {
 		transport := &oneByOne{size: c.size, wait: map[int][]chan error{}}
-		var members []Member
 		var all []int
 		for i := range c.n {
-			members, all = append(members, Member{Name: "n"}), append(all, i+1)
+			all = append(all, i+1)
 		}
-		cl := &Client{transport: transport}
-		cl.roster.Store(new(roster).with(listOf(members), 0))
-		o := &operation[*askedRound]{c: cl, places: all, n: c.n, t: c.size, pace: paceOf(protocol.SuiteTAE1, protocol.OpEncrypt, 1), size: c.size,
+		o := &Operation[*askedRound]{s: NewSender(bareClient{transport}), places: all, n: c.n, t: c.size, pace: PaceOf(protocol.SuiteTAE1, protocol.OpEncrypt, 1), size: c.size,
 			start:   func(q dprf.Set) (*askedRound, error) { return &askedRound{q}, nil },
 			request: func(*askedRound, int) []byte { return nil }}
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(140*time.Millisecond, cancel) // before the first hedge
-		_, err := o.run(ctx)
+		_, err := o.Run(ctx)
 		cancel()
 		time.Sleep(50 * time.Millisecond)
 		buf := make([]byte, 1<<20)

@@ -1,4 +1,4 @@
-package client
+package quorum
 
 import (
 	"context"
@@ -8,15 +8,30 @@ import (
 	"github.com/tae/tae/internal/cluster/p2p"
 )
 
-// send sends a request to a node. A node bounds the requests under way of all processes that
+// A Transport sends a request to the node at a place.
+type Transport interface {
+	Call(ctx context.Context, place int, req []byte) ([]byte, error)
+}
+
+// queued is how many requests that a node has refused as too many are sent to it at once.
+const queued = 4
+
+// Queues hold the requests that nodes have refused as too many. The zero value is ready, and safe
+// for concurrent use.
+type Queues struct {
+	mu     sync.Mutex
+	places map[int]*overflow
+}
+
+// Send sends a request to a node. A node bounds the requests under way of all processes that
 // share a key, and a client cannot know how many of these are its own to use. So one that is
 // refused as too many joins a queue that lets only a few through at a time. There it is sent
 // again for as long as the node answers other requests of this client.
-func (c *Client) send(ctx context.Context, place int, req []byte) ([]byte, error) {
-	o := c.overflowAt(place)
+func (q *Queues) Send(ctx context.Context, transport Transport, place int, req []byte) ([]byte, error) {
+	o := q.at(place)
 	call := func() (answer []byte, before uint64, err error) {
 		before = o.begin()
-		answer, err = c.transport.Call(ctx, place, req)
+		answer, err = transport.Call(ctx, place, req)
 		o.end(err == nil)
 		return answer, before, err
 	}
@@ -38,9 +53,9 @@ func (c *Client) send(ctx context.Context, place int, req []byte) ([]byte, error
 	}
 }
 
-// An overflow is the state of send for one node.
+// An overflow is the state of Send for one node.
 type overflow struct {
-	queue limiter
+	queue chan struct{}
 
 	mu       sync.Mutex
 	changed  sync.Cond
@@ -48,16 +63,16 @@ type overflow struct {
 	answered uint64
 }
 
-func (c *Client) overflowAt(place int) *overflow {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	o := c.overflow[place]
+func (q *Queues) at(place int) *overflow {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	o := q.places[place]
 	if o == nil {
-		if c.overflow == nil {
-			c.overflow = map[int]*overflow{}
+		if q.places == nil {
+			q.places = map[int]*overflow{}
 		}
-		o = &overflow{queue: make(limiter, chunksInFlight)}
-		o.changed.L, c.overflow[place] = &o.mu, o
+		o = &overflow{queue: make(chan struct{}, queued)}
+		o.changed.L, q.places[place] = &o.mu, o
 	}
 	return o
 }

@@ -1,0 +1,78 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/nodelist"
+	"github.com/tae/tae/internal/sdk/knownkeysets"
+)
+
+// Grace is how long to wait for the remaining nodes once enough have answered.
+const Grace = time.Second
+
+// AskAll is AskAllFor with the usual grace period.
+func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int, each func(node int, answer []byte) (bool, error)) []Result {
+	return s.AskAllFor(ctx, Grace, places, req, need, each)
+}
+
+// AskAllFor sends one request to the nodes at the given places, and passes each answer to
+// each, with the node's index among places. It returns when each reports that the answers
+// are enough, when all nodes have answered, or a grace period after the answers of need
+// nodes were good.
+func (s *Sender) AskAllFor(ctx context.Context, grace time.Duration, places []int, req []byte, need int, each func(node int, answer []byte) (bool, error)) []Result {
+	// Requests go on for the grace period after AskAllFor returns. Their answers show the
+	// client which nodes are fast, before it sends requests that take longer.
+	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+	defer time.AfterFunc(grace, cancel)
+	traced := s.client.Sent(ctx, req)
+	n := len(places)
+	events := make(chan event, n)
+	for node := 1; node <= n; node++ {
+		s.Go(func() {
+			begun := time.Now()
+			answer, err := s.client.Call(calls, places[node-1], req)
+			if calls.Err() == nil {
+				s.Health.note(places[node-1], time.Since(begun), err)
+			}
+			events <- event{node: node, answer: answer, err: err}
+		})
+	}
+	results := make([]Result, n)
+	for i := range results {
+		results[i] = Result{Place: places[i], Err: context.DeadlineExceeded}
+	}
+	var late <-chan time.Time
+	for range n {
+		select {
+		case <-ctx.Done():
+			return results
+		case <-late:
+			return results
+		case e := <-events:
+			if traced && e.err == nil {
+				s.client.Responded(ctx, places[e.node-1])
+			}
+			enough := false
+			if e.err == nil {
+				enough, e.err = each(e.node, e.answer)
+			}
+			results[e.node-1].Err = Unnamed(e.err, e.node)
+			if enough {
+				return results
+			}
+			// A silent node may be the one that was replaced, and must not hold up a keyset that was created again.
+			_, conflict := errors.AsType[*knownkeysets.ConflictError](e.err)
+			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || conflict {
+				if need--; need == 0 {
+					timer := time.NewTimer(grace)
+					defer timer.Stop()
+					late = timer.C
+				}
+			}
+		}
+	}
+	return results
+}
