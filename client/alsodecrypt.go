@@ -41,7 +41,7 @@ func (k *Keyset) only(name string) *Keyset {
 // knownName returns the name of the handle's keyset with this ID, or "". It asks no node.
 func (k *Keyset) knownName(id protocol.KeysetID) string {
 	matches := func(name string) bool {
-		cert := k.c.certs.known(name)
+		cert := k.c.view.Certs.Known(name)
 		return cert != nil && cert.Keyset == id
 	}
 	if matches(k.name) {
@@ -67,7 +67,7 @@ func (k *Keyset) lookUp(ctx context.Context, ids ...protocol.KeysetID) error {
 		return err
 	}
 	defer cancel()
-	_, failure := k.c.certificate(ctx, k.name)
+	_, failure := k.c.view.Certificate(ctx, k.name)
 	if !missing() {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (k *Keyset) lookUp(ctx context.Context, ids ...protocol.KeysetID) error {
 	outcomes := make(chan error, len(k.also))
 	for _, name := range k.also {
 		go func() {
-			_, err := k.c.certificate(ctx, name)
+			_, err := k.c.view.Certificate(ctx, name)
 			if err != nil {
 				err = fmt.Errorf("the object may belong to keyset %s: %w", name, err)
 			}

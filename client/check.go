@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/quorum"
+	"github.com/tae/tae/internal/sdk/trust"
 	"github.com/tae/tae/protocol"
 )
 
@@ -25,12 +26,12 @@ import (
 // the rest fail at once. It is safe for concurrent use.
 func (c *Client) Check(ctx context.Context, names ...string) (nodes []NodeStatus, keysets map[string]error, err error) {
 	for again := true; ; again = false {
-		r := c.roster.Load()
+		r := c.view.Roster()
 		if nodes, err = c.Status(ctx); err != nil {
 			return nil, nil, err
 		}
 		keysets = c.checkKeysets(ctx, nodes, names)
-		if !again || c.roster.Load() == r {
+		if !again || c.view.Roster() == r {
 			return nodes, keysets, nil
 		}
 	}
@@ -56,7 +57,7 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 			keysets[name] = errs[i]
 		}
 		for _, denial := range denials[i] {
-			cert, n := c.certs.known(name), &nodes[slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Index == denial.Index })]
+			cert, n := c.view.Certs.Known(name), &nodes[slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Index == denial.Index })]
 			n.Keysets = append(n.Keysets, KeysetStatus{Name: name, ID: cert.Keyset.String(), Suite: cert.Suite.String(), N: cert.N, T: cert.T,
 				Epoch: int(cert.Epoch), Attempt: int(cert.Attempt), State: keystate.Denied.String()})
 		}
@@ -82,12 +83,12 @@ func listedNames(nodes []NodeStatus) map[int]map[string]bool {
 // denials returns the members whose status omits a keyset because this client has no right
 // there. They would otherwise appear to have lost it.
 func (c *Client) denials(ctx context.Context, listed map[int]map[string]bool, name string) []NodeResult {
-	cert := c.certs.known(name)
+	cert := c.view.Certs.Known(name)
 	if cert == nil {
 		return nil
 	}
 	var omitting []int
-	for _, place := range c.places(cert) {
+	for _, place := range c.view.Places(cert) {
 		if names, responded := listed[place]; responded && !names[name] {
 			omitting = append(omitting, place)
 		}
@@ -121,14 +122,14 @@ func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report
 	if err := protocol.CheckName(name); err != nil {
 		return err
 	}
-	if held := c.certs.known(name); held != nil {
+	if held := c.view.Certs.Known(name); held != nil {
 		epoch := serving.Epoch{Keyset: held.Keyset.String(), Number: int(held.Epoch), Attempt: int(held.Attempt)}
 		if serving.Of(epoch, c.ofMembers(reports, held)).Count(serving.Serves) >= held.T {
 			return nil
 		}
 	}
 	const several = 2 // any value above 1 requires t nodes to show a certificate
-	cert, err := c.askCertificates(ctx, name, several, threshold)
+	cert, err := c.view.AskCertificates(ctx, name, several, trust.Threshold)
 	if err != nil {
 		return err
 	}
@@ -161,7 +162,7 @@ func reportsOf(nodes []NodeStatus) map[int]serving.Report {
 
 // ofMembers returns the reports of a certificate's members.
 func (c *Client) ofMembers(reports map[int]serving.Report, cert *protocol.Certificate) (list []serving.Report) {
-	for _, place := range c.places(cert) {
+	for _, place := range c.view.Places(cert) {
 		list = append(list, reports[place])
 	}
 	return list

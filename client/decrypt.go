@@ -122,10 +122,10 @@ func (k *Keyset) decryptPart(ctx context.Context, cert *protocol.Certificate, x 
 }
 
 func (k *Keyset) epochOf(ctx context.Context, newest *protocol.Certificate, epoch uint16) (*protocol.Certificate, error) {
-	if k.quick && k.c.certs.knownEpoch(newest.Name, epoch) == nil {
+	if k.quick && k.c.view.Certs.KnownEpoch(newest.Name, epoch) == nil {
 		return nil, errHarder
 	}
-	return k.c.epochCertificate(ctx, newest, epoch)
+	return k.c.view.EpochCertificate(ctx, newest, epoch)
 }
 
 // fit removes the objects that fail check from the part, and stores their errors in

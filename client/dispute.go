@@ -56,7 +56,7 @@ func epochOf(cert *protocol.Certificate) keysetEpoch {
 type findings struct {
 	mu sync.Mutex
 	// A verdict never expires, or a Byzantine node would resume. Nor does a newer certificate
-	// remove it, since the client may return to the older one; see dropUnheld.
+	// remove it, since the client may return to the older one; see trust.View.DropUnheld.
 	verdicts map[keysetEpoch]verdict
 	spoiled  error // of the first spot check that failed
 	results  map[inner.CheckResult]uint64
@@ -127,7 +127,7 @@ func (c *Client) checkCounts() inner.CheckCounts {
 	judged := slices.Collect(maps.Keys(f.verdicts))
 	f.mu.Unlock()
 	for _, key := range judged {
-		if now := c.certs.known(key.name); now != nil && now.Keyset == key.keyset && now.Epoch == key.epoch {
+		if now := c.view.Certs.Known(key.name); now != nil && now.Keyset == key.keyset && now.Epoch == key.epoch {
 			counts.Disputed = append(counts.Disputed, key.name)
 		}
 	}
@@ -197,7 +197,7 @@ func (c *Client) named(cert *protocol.Certificate, report *protocol.DisputeError
 
 func (c *Client) namesOf(cert *protocol.Certificate, nodes dprf.Set) (names []string) {
 	for _, node := range nodes.Nodes() {
-		names = append(names, c.name(c.places(cert)[node-1]))
+		names = append(names, c.view.Name(c.view.Places(cert)[node-1]))
 	}
 	return names
 }

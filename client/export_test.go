@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+
+	"github.com/tae/tae/internal/sdk/trust"
 )
 
 // UnprovenReaderAt is the control for DecryptReaderAt: it leaves out the checks before
@@ -34,3 +36,6 @@ var _ io.ReaderAt = (*ReaderAt)(nil)
 
 // SeedSpotChecks replaces the random choice of items. Call it before the first encryption.
 func (c *Client) SeedSpotChecks(pick func(n int) int) { c.spot.pick = pick }
+
+// Certificates returns the certificates that c follows.
+func (c *Client) Certificates() *trust.Cache { return c.view.Certs }

@@ -138,7 +138,7 @@ func (t *trace) responded(c *Client, place int) {
 	if t == nil {
 		return
 	}
-	name := c.name(place)
+	name := c.view.Name(place)
 	t.note(func(x *traced) { x.addNode(name) })
 }
 

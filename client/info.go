@@ -30,17 +30,17 @@ func (k *Keyset) Info(ctx context.Context) (*KeysetInfo, error) {
 	}
 	defer cancel()
 	known := k.newest()
-	cert, err := k.c.certificate(ctx, k.name)
+	cert, err := k.c.view.Certificate(ctx, k.name)
 	if err != nil {
 		return nil, err
 	}
 	if known != nil {
-		if newest, err := k.c.askCertificate(ctx, k.name); err == nil {
+		if newest, err := k.c.view.AskCertificate(ctx, k.name); err == nil {
 			cert = newest
 		}
 	}
 	info := &KeysetInfo{Name: cert.Name, ID: cert.Keyset.String(), Suite: cert.Suite.String(), N: cert.N, T: cert.T, Epoch: int(cert.Epoch),
-		Epochs: k.c.certs.epochs(k.name), WrappedKeySize: protocol.MessageSize(cert.Suite, cert.Params(), 32)}
+		Epochs: k.c.view.Certs.Epochs(k.name), WrappedKeySize: protocol.MessageSize(cert.Suite, cert.Params(), 32)}
 	for _, m := range cert.Modes.List() {
 		info.Modes = append(info.Modes, m.String())
 	}

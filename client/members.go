@@ -24,7 +24,7 @@ func (c *Client) denied(ctx context.Context, keyset protocol.KeysetID) (yes bool
 	var suiteModeFlags [3]byte
 	var epochAttemptGenerationQuorum [9]byte
 	req := slices.Concat([]byte{1, byte(protocol.OpDecrypt)}, suiteModeFlags[:], keyset[:], epochAttemptGenerationQuorum[:])
-	c.askAll(ctx, c.roster.Load().listed, req, 1, func(_ int, response []byte) (bool, error) {
+	c.askAll(ctx, c.view.Listed(), req, 1, func(_ int, response []byte) (bool, error) {
 		_, err := protocol.OpenAnswer(response)
 		yes = kindOf(err) == ErrDenied
 		return yes, nil
@@ -42,7 +42,7 @@ func (c *Client) withMembers(ctx context.Context, keyset string, epoch uint16, f
 		return next
 	}
 	return c.Keyset(keyset).followingRepeatable(ctx, cert, again, func(cert *protocol.Certificate) error {
-		return f(&memberGroup{c: c, cert: cert, places: c.places(cert)})
+		return f(&memberGroup{c: c, cert: cert, places: c.view.Places(cert)})
 	})
 }
 
@@ -53,11 +53,11 @@ func (c *Client) certificateAt(ctx context.Context, keyset string, epoch uint16)
 		return nil, err
 	}
 	defer cancel()
-	newest, err := c.certificate(ctx, keyset)
+	newest, err := c.view.Certificate(ctx, keyset)
 	if err != nil || epoch == 0 {
 		return newest, err
 	}
-	cert, err := c.epochCertificate(ctx, newest, epoch)
+	cert, err := c.view.EpochCertificate(ctx, newest, epoch)
 	if err == nil && description.Is(cert) {
 		return nil, fmt.Errorf("%w: epoch %d of keyset %s is recalled for decryption and rotation only", ErrEpoch, epoch, keyset)
 	}
@@ -74,7 +74,7 @@ type memberGroup struct {
 
 func (g *memberGroup) Certificate() *protocol.Certificate { return g.cert }
 
-func (g *memberGroup) Name(node int) string { return g.c.name(g.places[node-1]) }
+func (g *memberGroup) Name(node int) string { return g.c.view.Name(g.places[node-1]) }
 
 func (g *memberGroup) Sign(label string, digest [32]byte) [sig.Size]byte {
 	return sig.Sign(g.c.opts.key, label, digest)
@@ -86,11 +86,11 @@ func (g *memberGroup) Call(ctx context.Context, node int, req []byte) ([]byte, e
 		return nil, err
 	}
 	if _, err := protocol.OpenAnswer(answer); err != nil {
-		g.c.learn(g.places[node-1], err)
+		g.c.view.Learn(g.places[node-1], err)
 		return nil, err
 	}
 	if bit := uint64(1) << (node - 1); bits.OnesCount64(g.served.Or(bit)|bit) >= g.cert.T {
-		g.c.remember(g.cert)
+		g.c.view.Remember(g.cert)
 	}
 	return answer, nil
 }

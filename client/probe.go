@@ -19,7 +19,7 @@ func (c *Client) probe(ctx context.Context, keyset string) (inner.CheckResult, e
 		return inner.CheckIncomplete, err
 	}
 	defer cancel()
-	cert, err := c.certificate(ctx, keyset)
+	cert, err := c.view.Certificate(ctx, keyset)
 	if err != nil {
 		return inner.CheckIncomplete, err
 	}
@@ -103,9 +103,9 @@ func (p *probeOutcome) stalled(cert *protocol.Certificate) bool {
 
 func (c *Client) whyIncomplete(cert *protocol.Certificate, p probeOutcome) error {
 	var reasons []string
-	for i, place := range c.places(cert) {
+	for i, place := range c.view.Places(cert) {
 		if err := p.obstacle(i + 1); err != nil {
-			reasons = append(reasons, fmt.Sprintf("%s: %v", c.name(place), err))
+			reasons = append(reasons, fmt.Sprintf("%s: %v", c.view.Name(place), err))
 		}
 	}
 	return errors.New(strings.Join(reasons, "; "))

@@ -165,14 +165,14 @@ func (r *receipts) flush(n *nodeReceipts) {
 		list = list[len(part):]
 	}
 	if dropped += len(list); dropped > 0 {
-		name := r.c.name(n.place)
+		name := r.c.view.Name(n.place)
 		r.give(NodeReceipt{Node: name, Count: dropped, Err: fmt.Errorf("%s: too slow with receipts, so none was requested", name)})
 	}
 }
 
 // ask asks a node for one receipt.
 func (r *receipts) ask(n *nodeReceipts, list []noted) NodeReceipt {
-	out := NodeReceipt{Node: r.c.name(n.place), Count: len(list)}
+	out := NodeReceipt{Node: r.c.view.Name(n.place), Count: len(list)}
 	ctx, cancel := context.WithTimeout(r.ctx, receiptLimit)
 	defer cancel()
 	requests := make([]requestHash, len(list))
@@ -184,7 +184,7 @@ func (r *receipts) ask(n *nodeReceipts, list []noted) NodeReceipt {
 		out.Err = err
 		return out
 	}
-	receipt, err := protocol.ParseReceiptAnswer(answer, r.c.roster.Load().members[n.place-1].Key, r.c.self, requests)
+	receipt, err := protocol.ParseReceiptAnswer(answer, r.c.view.Key(n.place), r.c.self, requests)
 	if protocol.IsUnknownOperation(err) {
 		out.Err = fmt.Errorf("%s: receipts: %w; it answers everything else", out.Node, ErrFeature)
 		return out

@@ -1,19 +1,16 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
-	"time"
 
-	"github.com/tae/tae/internal/base/filewatch"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/p2p"
 )
-
-// fileSettle is how long a changed cluster file must be stable before a client loads it.
-const fileSettle = time.Second
 
 // Reload reads the configuration, cluster and key files again. If the key and the settings
 // are unchanged, it returns c. Otherwise it returns a new client that inherits c's nodes,
@@ -26,8 +23,8 @@ func (c *Client) Reload(ctx context.Context) (*Client, error) {
 	if c.life.Err() != nil {
 		return nil, ErrClosed
 	}
-	m, old := c.membership, &c.opts
-	if m == nil || old.file == "" {
+	old := &c.opts
+	if c.host == nil || old.file == "" {
 		return c, nil
 	}
 	o, err := resolve(append(slices.Clip(old.given), WithConfigFile(old.file)))
@@ -35,7 +32,7 @@ func (c *Client) Reload(ctx context.Context) (*Client, error) {
 		return nil, err
 	}
 	if o.cluster != nil {
-		if err := m.setCluster(o.cluster); err != nil {
+		if err := c.view.SetCluster(o.cluster); err != nil {
 			return nil, fmt.Errorf("%s: %w", o.clusterFile, err)
 		}
 	}
@@ -74,7 +71,7 @@ func (c *Client) canReplace(ctx context.Context, old *Client) error {
 		switch {
 		case errors.Is(n.Err, p2p.ErrExchange) && !old.opts.postQuantum:
 			// The setting is meant to shut this node out; failing would leave it in use.
-			c.membership.log.Warn("no longer using a node", "error", n.Err)
+			cmp.Or(c.opts.logger, slog.Default()).Warn("no longer using a node", "error", n.Err)
 		case n.Err != nil:
 			failed, lost = append(failed, errors.New(n.String())), lost || reached[n.Name]
 		}
@@ -84,25 +81,4 @@ func (c *Client) canReplace(ctx context.Context, old *Client) error {
 			config.PublicKey(c.self), errors.Join(failed...))
 	}
 	return nil
-}
-
-// watchFile applies changes of the cluster file until the client is closed.
-func (m *membership) watchFile(file string) {
-	load := func(s filewatch.Snapshot) error {
-		var cluster *config.Cluster
-		err := s.Read(func() (err error) {
-			cluster, err = config.LoadCluster(file)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		return m.setCluster(cluster)
-	}
-	report := func(err error) {
-		if !errors.Is(err, filewatch.ErrAbsent) { // a program may read it from a pipe, or remove it after Open
-			m.log.Warn("ignored a change of the cluster file", "file", file, "error", err)
-		}
-	}
-	filewatch.Watcher{Files: []string{file}, Settle: fileSettle, Load: load, Report: report}.Run(m.c.life)
 }

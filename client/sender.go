@@ -14,7 +14,7 @@ func (s senderClient) Call(ctx context.Context, place int, req []byte) ([]byte, 
 	return s.c.call(ctx, place, req)
 }
 
-func (s senderClient) Places(cert *protocol.Certificate) []int { return s.c.places(cert) }
+func (s senderClient) Places(cert *protocol.Certificate) []int { return s.c.view.Places(cert) }
 
 func (s senderClient) Sent(ctx context.Context, req []byte) bool { return traceOf(ctx).sent(req) }
 
@@ -24,12 +24,12 @@ func (s senderClient) Accuse(cert *protocol.Certificate, place int, err error) {
 	s.c.accuse(cert, place, err)
 }
 
-func (s senderClient) Learn(place int, err error) { s.c.learn(place, err) }
+func (s senderClient) Learn(place int, err error) { s.c.view.Learn(place, err) }
 
-func (s senderClient) Remember(cert *protocol.Certificate) { s.c.remember(cert) }
+func (s senderClient) Remember(cert *protocol.Certificate) { s.c.view.Remember(cert) }
 
 func (s senderClient) MembersChanged(ctx context.Context, cert *protocol.Certificate) bool {
-	return s.c.membersChanged(ctx, cert)
+	return s.c.view.MembersChanged(ctx, cert)
 }
 
 func (s senderClient) NoQuorum(need, have int, results []quorum.Result) error {
@@ -45,7 +45,7 @@ func (c *Client) askAll(ctx context.Context, places []int, req []byte, need int,
 func (c *Client) nodeResults(results []quorum.Result) []NodeResult {
 	nodes := make([]NodeResult, len(results))
 	for i, r := range results {
-		nodes[i] = NodeResult{Index: r.Place, Name: c.name(r.Place), Err: r.Err}
+		nodes[i] = NodeResult{Index: r.Place, Name: c.view.Name(r.Place), Err: r.Err}
 	}
 	return nodes
 }

@@ -51,7 +51,7 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 		return nil, err
 	}
 	defer cancel()
-	places := c.roster.Load().listed
+	places := c.view.Listed()
 	list := make([]NodeStatus, len(places))
 	begun := time.Now()
 	results := c.askAll(ctx, places, protocol.StatusRequest(), 1, func(node int, answer []byte) (bool, error) {
@@ -69,8 +69,8 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	var group sync.WaitGroup
 	for i := range list {
 		if list[i].NodeResult = results[i]; results[i].Err == nil {
-			if c.membership != nil {
-				list[i].KeyExchange = string(c.membership.host.Exchange(places[i]))
+			if c.host != nil {
+				list[i].KeyExchange = string(c.host.Exchange(places[i]))
 			}
 			group.Go(func() { c.describe(ctx, &list[i]) })
 		}

@@ -41,7 +41,7 @@ func (k *Keyset) encryptFileFollowing(ctx context.Context, dst File, src io.Read
 	if err != nil {
 		return err
 	}
-	cert, err := k.c.certificate(setup, k.name)
+	cert, err := k.c.view.Certificate(setup, k.name)
 	cancel()
 	if err != nil {
 		return err
@@ -340,7 +340,7 @@ func (k *Keyset) certificateOf(ctx context.Context, h *protocol.Header) (*protoc
 	if err != nil {
 		return nil, err
 	}
-	cert, err := k.c.certificate(ctx, holder.name)
+	cert, err := k.c.view.Certificate(ctx, holder.name)
 	if err != nil {
 		return nil, err
 	}

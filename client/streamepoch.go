@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/trust"
 	"github.com/tae/tae/protocol"
 )
 
@@ -45,7 +46,7 @@ func (w *epochWatch) confirm(parent context.Context, k *Keyset) error {
 	ctx, cancel := context.WithTimeout(parent, confirmLimit)
 	defer cancel()
 	epoch := format.ObjectOrigin(w.head).Epoch
-	active, err := k.c.askCertificates(ctx, k.name, k.newest().T, overlap)
+	active, err := k.c.view.AskCertificates(ctx, k.name, k.newest().T, trust.Overlap)
 	log := cmp.Or(k.c.opts.logger, slog.Default())
 	switch {
 	case err == nil && active.Epoch == epoch:
@@ -64,7 +65,7 @@ func (w *epochWatch) confirm(parent context.Context, k *Keyset) error {
 // destroyed reports whether so many members lack an epoch that no quorum can serve it.
 func (k *Keyset) destroyed(ctx context.Context, epoch uint16) bool {
 	cert, holders, lacking := k.newest(), 0, 0
-	k.c.askAll(ctx, k.c.places(cert), protocol.KeysetsRequest(k.name, epoch), cert.T, func(_ int, answer []byte) (bool, error) {
+	k.c.askAll(ctx, k.c.view.Places(cert), protocol.KeysetsRequest(k.name, epoch), cert.T, func(_ int, answer []byte) (bool, error) {
 		_, err := protocol.ParseKeysetsAnswer(answer)
 		if kind := kindOf(err); kind == ErrEpoch || kind == ErrUnknownKeyset {
 			lacking++

@@ -14,7 +14,7 @@ import (
 func TestSingleIsWiped(t *testing.T) {
 	var taken [][]byte
 	c := &Client{sender: quorum.NewSender(nil)}
-	g := &grouper{c: c, run: func(_ context.Context, items []Item) ([]Result, error) {
+	g := &grouper{c: c, isTAE3: func() bool { return false }, run: func(_ context.Context, items []Item) ([]Result, error) {
 		for _, it := range items {
 			taken = append(taken, it.Data)
 		}

@@ -46,7 +46,7 @@ func (w *Writer) begin(first []byte) error {
 		return err
 	}
 	defer cancel()
-	cert, err := w.k.c.certificate(ctx, w.k.name)
+	cert, err := w.k.c.view.Certificate(ctx, w.k.name)
 	if err != nil {
 		return err
 	}

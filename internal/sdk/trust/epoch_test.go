@@ -1,8 +1,7 @@
-package client
+package trust
 
 import (
 	"crypto/ed25519"
-	"fmt"
 	"testing"
 
 	"github.com/tae/tae/protocol"
@@ -28,19 +27,15 @@ func certified(t *testing.T, keys []ed25519.PrivateKey, threshold int, epoch uin
 }
 
 // clientOfFive returns a client of a cluster of five nodes that do not exist, and their keys.
-func clientOfFive(t *testing.T) (*Client, []ed25519.PrivateKey) {
+func clientOfFive(t *testing.T) (*View, []ed25519.PrivateKey) {
 	t.Helper()
 	var keys []ed25519.PrivateKey
-	var members []Member
-	for i := range 5 {
-		pub, key, err := ed25519.GenerateKey(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys, members = append(keys, key), append(members, Member{Name: fmt.Sprintf("n%d", i+1), Key: [32]byte(pub)})
+	var members [][32]byte
+	for _, id := range "12345" {
+		keys = append(keys, stageKey(id))
+		members = append(members, [32]byte(stagePublic(id)))
 	}
-	_, key, _ := ed25519.GenerateKey(nil)
-	c, err := Open(t.Context(), WithMembers(members...), WithIdentity(key), WithTransport(struct{ Transport }{}))
+	c, err := New(Config{Nodes: listOf(members), Offline: true, Errors: testErrors}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,12 +48,12 @@ func clientOfFive(t *testing.T) (*Client, []ed25519.PrivateKey) {
 func TestGameInventedEpoch(t *testing.T) {
 	c, keys := clientOfFive(t)
 	newest := certified(t, keys, 3, 2)
-	if err := c.certs.follow(newest); err != nil {
+	if err := c.Certs.follow(newest); err != nil {
 		t.Fatal(err)
 	}
 	invented := certified(t, keys[3:], 2, 1)
-	c.certs.addOlder(invented)
-	if c.certs.knownEpoch("orders", 1) != nil {
+	c.Certs.addOlder(invented)
+	if c.Certs.KnownEpoch("orders", 1) != nil {
 		t.Error("an epoch that two of five made up is believed")
 	}
 	// Control: all signatures are good, and all signers are members of the newest
@@ -67,17 +62,17 @@ func TestGameInventedEpoch(t *testing.T) {
 		t.Errorf("control: %v", err)
 	}
 	lower := certified(t, keys, 2, 1)
-	if c.certs.addOlder(lower); c.certs.knownEpoch("orders", 1) != nil {
+	if c.Certs.addOlder(lower); c.Certs.KnownEpoch("orders", 1) != nil {
 		t.Error("an epoch with another threshold is believed")
 	}
-	if c.certs.addOlder(certified(t, keys, 3, 1)); c.certs.knownEpoch("orders", 1) == nil {
+	if c.Certs.addOlder(certified(t, keys, 3, 1)); c.Certs.KnownEpoch("orders", 1) == nil {
 		t.Error("control: the true earlier epoch is not believed")
 	}
 	// A newer certificate that not all members signed does not replace the present one.
-	if err := c.certs.follow(certified(t, keys[1:], 3, 3)); err == nil || c.certs.known("orders") != newest {
+	if err := c.Certs.follow(certified(t, keys[1:], 3, 3)); err == nil || c.Certs.Known("orders") != newest {
 		t.Error("other members follow in tae1")
 	}
-	if err := c.certs.follow(certified(t, keys, 3, 3)); err != nil || c.certs.knownEpoch("orders", 1) == nil || c.certs.knownEpoch("orders", 2) != newest {
+	if err := c.Certs.follow(certified(t, keys, 3, 3)); err != nil || c.Certs.KnownEpoch("orders", 1) == nil || c.Certs.KnownEpoch("orders", 2) != newest {
 		t.Error("the next epoch loses those before it:", err)
 	}
 }

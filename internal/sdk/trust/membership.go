@@ -1,14 +1,14 @@
-package client
+package trust
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/base/filewatch"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
@@ -25,11 +25,11 @@ const (
 )
 
 // membership keeps the roster of a client with its own connections up to date
-// (docs/spec/membership.md). It is the only writer of Client.roster after Open.
+// (docs/spec/membership.md). It is the only writer of View.roster after New.
 type membership struct {
-	c       *Client
+	v       *View
+	life    context.Context // ends when the client is closed
 	host    *p2p.Host
-	log     *slog.Logger
 	running sync.WaitGroup
 
 	turn       chan struct{}  // a lock that a context can abandon; it guards the fields below
@@ -38,14 +38,14 @@ type membership struct {
 	rejected   [32]byte       // the last list that could not be used, so that it is logged once
 }
 
-// refreshNodes asks for the node list unless following is off, and reports whether the
+// RefreshNodes asks for the node list unless following is off, and reports whether the
 // roster is now another than seen. Concurrent callers share a vote.
-func (c *Client) refreshNodes(ctx context.Context, seen *roster) bool {
-	if m := c.membership; m != nil && !c.opts.pinned {
+func (v *View) RefreshNodes(ctx context.Context, seen *Roster) bool {
+	if m := v.membership; m != nil && !v.config.Pinned {
 		called := time.Now()
 		select {
 		case m.turn <- struct{}{}:
-			if c.roster.Load() == seen && !m.asked.After(called) {
+			if v.roster.Load() == seen && !m.asked.After(called) {
 				m.asked = time.Now()
 				m.refresh(ctx, seen)
 			}
@@ -53,10 +53,10 @@ func (c *Client) refreshNodes(ctx context.Context, seen *roster) bool {
 		case <-ctx.Done():
 		}
 	}
-	return c.roster.Load() != seen
+	return v.roster.Load() != seen
 }
 
-func (m *membership) refresh(ctx context.Context, r *roster) {
+func (m *membership) refresh(ctx context.Context, r *Roster) {
 	r.unsure.Store(false)
 	if m.vote(ctx, r) == nil { // the usual case, which needs no certificates
 		return
@@ -71,33 +71,33 @@ func (m *membership) refresh(ctx context.Context, r *roster) {
 	}
 	if err := m.adopt(r, list, inUse); err != nil && m.rejected != list.Digest() {
 		m.rejected = list.Digest()
-		m.log.Warn("ignored the cluster's node list", "nodes", list.String(), "error", err)
+		m.v.warnings.Warn("ignored the cluster's node list", "nodes", list.String(), "error", err)
 	}
 }
 
 // quorum returns how many listed nodes must agree on another list, by what this process has
 // seen. The stored records may require more.
-func (m *membership) quorum(r *roster) int {
+func (m *membership) quorum(r *Roster) int {
 	k := max(r.minThreshold, int(r.shown.Load()))
-	for _, cert := range m.c.certs.all() {
+	for _, cert := range m.v.Certs.all() {
 		k = max(k, cert.T)
 	}
 	return k
 }
 
 // vote returns the list that the client may adopt, or nil.
-func (m *membership) vote(ctx context.Context, r *roster) *nodelist.List {
+func (m *membership) vote(ctx context.Context, r *Roster) *nodelist.List {
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
 	k := m.quorum(r)
-	recorded, keyset, err := m.c.records.Threshold(r.list.Keys())
+	recorded, keyset, err := m.v.records.Threshold(r.list.Keys())
 	if r.thresholdSet {
 		recorded = 0
 	}
 	// The vote lasts until it is also decided without the records, or the warning below would
 	// depend on the order of the answers.
 	tally, unrecorded := nodelist.NewTally(r.list, max(k, recorded)), nodelist.NewTally(r.list, k)
-	m.c.askAll(ctx, r.listed, nodelist.Request(), 1, func(_ int, answer []byte) (bool, error) {
+	m.v.sender.AskAll(ctx, r.listed, nodelist.Request(), 1, func(_ int, answer []byte) (bool, error) {
 		decided := tally.Add(answer)
 		return unrecorded.Add(answer) && decided, nil
 	})
@@ -106,20 +106,20 @@ func (m *membership) vote(ctx context.Context, r *roster) *nodelist.List {
 	}
 	if digest, votes := tally.Unopposed(); votes >= k && m.rejected != digest { // only the records stand against it
 		if m.rejected = digest; err == nil {
-			err = fmt.Errorf("%d nodes report it, but keyset %s needed %d when this client last used it; %s", votes, keyset, recorded, m.c.records.Remedy(keyset))
+			err = fmt.Errorf("%d nodes report it, but keyset %s needed %d when this client last used it; %s", votes, keyset, recorded, m.v.records.Remedy(keyset))
 		}
-		m.log.Warn("ignored another node list", "error", err)
+		m.v.warnings.Warn("ignored another node list", "error", err)
 	}
 	return nil
 }
 
 // survey asks for all certificates, whose thresholds raise the quorum, and returns those that
 // a quorum shows. ok is false if nodes have too many to send and the client has seen none yet.
-func (m *membership) survey(ctx context.Context, r *roster) (inUse []*protocol.Certificate, ok bool) {
+func (m *membership) survey(ctx context.Context, r *Roster) (inUse []*protocol.Certificate, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
 	k, holders := m.quorum(r), map[[32]byte][]int{}
-	results := m.c.askAll(ctx, r.listed, protocol.KeysetsRequest("", 0), k, func(node int, answer []byte) (bool, error) {
+	results := m.v.sender.AskAll(ctx, r.listed, protocol.KeysetsRequest("", 0), k, func(node int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
 		for _, cert := range certs {
 			r.witness(cert)
@@ -131,11 +131,12 @@ func (m *membership) survey(ctx context.Context, r *roster) (inUse []*protocol.C
 		}
 		return false, err
 	})
-	return inUse, (&QuorumError{Nodes: results}).tooLarge() == 0 || r.shown.Load() > 0 || len(m.c.certs.all()) > 0
+	tooLarge := slices.ContainsFunc(results, func(r quorum.Result) bool { return refusedWith(r.Err, protocol.CodeTooLarge) })
+	return inUse, !tooLarge || r.shown.Load() > 0 || len(m.v.Certs.all()) > 0
 }
 
-func (m *membership) adopt(r *roster, list *nodelist.List, inUse []*protocol.Certificate) error {
-	next := r.with(list, m.c.opts.minThreshold)
+func (m *membership) adopt(r *Roster, list *nodelist.List, inUse []*protocol.Certificate) error {
+	next := r.with(list, m.v.config.MinThreshold)
 	// Nodes whose file was extended by hand report a minimum that their own keysets may not meet.
 	for _, cert := range inUse {
 		if r.lists(cert) && r.trust(cert) == nil && next.trust(cert) != nil {
@@ -145,23 +146,23 @@ func (m *membership) adopt(r *roster, list *nodelist.List, inUse []*protocol.Cer
 	if err := m.install(next, m.configured); err != nil {
 		return err
 	}
-	m.log.Warn("adopted the cluster's node list", "nodes", list.String())
+	m.v.warnings.Warn("adopted the cluster's node list", "nodes", list.String())
 	err := errors.New("the client has no cluster file")
-	if m.c.opts.cluster != nil {
-		err = nodelist.Save(m.c.opts.file, m.configured, list)
+	if m.v.config.Cluster != nil {
+		err = nodelist.Save(m.v.config.File, m.configured, list)
 	}
 	if err != nil {
-		m.log.Warn("cannot store the node list, so a restart trusts former nodes again; install the current cluster.yaml", "error", err)
+		m.v.warnings.Warn("cannot store the node list, so a restart trusts former nodes again; install the current cluster.yaml", "error", err)
 	}
 	return nil
 }
 
-func (m *membership) install(next *roster, configured *nodelist.List) error {
+func (m *membership) install(next *Roster, configured *nodelist.List) error {
 	if err := m.host.SetNodes(next.peers(configured)); err != nil {
 		return err
 	}
 	m.configured = configured
-	m.c.roster.Store(next)
+	m.v.roster.Store(next)
 	return nil
 }
 
@@ -170,24 +171,24 @@ func (m *membership) install(next *roster, configured *nodelist.List) error {
 func (m *membership) setCluster(cluster *config.Cluster) error {
 	m.turn <- struct{}{}
 	defer func() { <-m.turn }()
-	c := m.c
-	if cluster.Name != c.opts.cluster.Name {
-		return fmt.Errorf("%w: cluster: changed from %s to %s, which requires a restart", config.ErrConfig, c.opts.cluster.Name, cluster.Name)
+	v := m.v
+	if cluster.Name != v.config.Cluster.Name {
+		return fmt.Errorf("%w: cluster: changed from %s to %s, which requires a restart", config.ErrConfig, v.config.Cluster.Name, cluster.Name)
 	}
 	if list := nodelist.FromCluster(cluster); list.Digest() != m.configured.Digest() {
-		if err := m.install(c.roster.Load().with(list, c.opts.minThreshold), list); err != nil {
+		if err := m.install(v.roster.Load().with(list, v.config.MinThreshold), list); err != nil {
 			return err
 		}
-		c.records.SetNodes(list.Keys())
-		c.log.Info("loaded the nodes of the cluster file", "nodes", list.String())
+		v.records.SetNodes(list.Keys())
+		v.log.Info("loaded the nodes of the cluster file", "nodes", list.String())
 	}
-	c.setNames(cluster)
+	v.setNames(cluster)
 	return nil
 }
 
 // watchNodes asks for the list until the client is closed.
 func (m *membership) watchNodes() {
-	for round := 1; quorum.Sleep(m.c.life, listInterval); round++ {
+	for round := 1; quorum.Sleep(m.life, listInterval); round++ {
 		m.poll(round%2 == 0)
 	}
 }
@@ -195,22 +196,46 @@ func (m *membership) watchNodes() {
 // poll asks for the list if the client doubts its own, or as a routine: connections outlive a
 // change of addresses, so nothing else would show it before the next start.
 func (m *membership) poll(routine bool) {
-	r, peers := m.c.roster.Load(), m.host.Peers()
+	r, peers := m.v.roster.Load(), m.host.Peers()
 	if !slices.ContainsFunc(peers, func(p p2p.PeerStatus) bool { return p.Connected }) {
 		return // nobody to ask, and a request would cut short the pause after a refusal
 	}
 	if routine || m.doubts(r, peers) {
-		m.c.refreshNodes(m.c.life, r)
+		m.v.RefreshNodes(m.life, r)
 	}
 }
 
 // doubts reports whether the list may be outdated: a certificate had an unlisted member, or a
 // listed node is unreachable or in none of the client's keysets.
-func (m *membership) doubts(r *roster, peers []p2p.PeerStatus) bool {
-	certs := m.c.certs.all()
+func (m *membership) doubts(r *Roster, peers []p2p.PeerStatus) bool {
+	certs := m.v.Certs.all()
 	unused := func(n nodelist.Node) bool {
 		return len(certs) > 0 && !slices.ContainsFunc(certs, func(cert *protocol.Certificate) bool { return cert.Position(n.Key) > 0 })
 	}
 	return r.unsure.Load() || slices.ContainsFunc(r.list.Nodes, unused) ||
 		slices.ContainsFunc(peers, func(p p2p.PeerStatus) bool { return !p.Connected })
+}
+
+// fileSettle is how long a changed cluster file must be stable before a client loads it.
+const fileSettle = time.Second
+
+// watchFile applies changes of the cluster file until the client is closed.
+func (m *membership) watchFile(file string) {
+	load := func(s filewatch.Snapshot) error {
+		var cluster *config.Cluster
+		err := s.Read(func() (err error) {
+			cluster, err = config.LoadCluster(file)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return m.setCluster(cluster)
+	}
+	report := func(err error) {
+		if !errors.Is(err, filewatch.ErrAbsent) { // a program may read it from a pipe, or remove it after Open
+			m.v.warnings.Warn("ignored a change of the cluster file", "file", file, "error", err)
+		}
+	}
+	filewatch.Watcher{Files: []string{file}, Settle: fileSettle, Load: load, Report: report}.Run(m.life)
 }

@@ -1,9 +1,8 @@
-package client
+package trust
 
 import (
 	"bytes"
 	"errors"
-	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -32,18 +31,18 @@ func (s *stage) reshare(members string, threshold int, version uint32) *protocol
 }
 
 // use is one run of a client, in which a quorum serves it under the certificate that it accepts.
-func (s *stage) use(opts ...Option) (list string, err error) {
+func (s *stage) use(opts ...option) (list string, err error) {
 	c := s.open(opts...)
-	defer c.Close()
-	cert, err := c.askCertificate(s.t.Context(), "orders")
+	defer s.close(c)
+	cert, err := c.AskCertificate(s.t.Context(), "orders")
 	if err == nil {
-		c.remember(cert)
+		c.Remember(cert)
 	}
 	return s.refresh(c), err
 }
 
 // Between two runs of a client, t-1 nodes offer it their own list and a keyset under the genuine
-// name and ID, while the honest nodes show nothing. The control has lost its records.
+// Name and ID, while the honest nodes show nothing. The control has lost its records.
 func TestGameRedirectAcrossRestarts(t *testing.T) {
 	for name, game := range map[string]struct {
 		listed, nodes string
@@ -68,7 +67,7 @@ func TestGameRedirectAcrossRestarts(t *testing.T) {
 			var log bytes.Buffer
 			for range 2 {
 				var conflict *knownkeysets.ConflictError
-				if list, err := s.use(WithLogger(slog.New(slog.NewTextHandler(&log, nil)))); list != genuine || !errors.As(err, &conflict) {
+				if list, err := s.use(loggingTo(&log)); list != genuine || !errors.As(err, &conflict) {
 					t.Fatalf("the client went from %s to %s; keyset: %v", genuine, list, err)
 				}
 			}
@@ -110,16 +109,16 @@ func TestGameIdleProcessKeepsTheRecord(t *testing.T) {
 	}{"two nodes": {"12", true, false}, "control": {"12", false, true}, "all nodes": {"123", true, true}} {
 		s := newStage(t, "123", "")
 		idle := s.open()
-		s.check(idle.certs.follow(s.reshare3("123", 2, 1)))
+		s.check(idle.Certs.follow(s.reshare3("123", 2, 1)))
 		if game.recorded {
-			s.open().remember(s.reshare3("123", 3, 2))
+			s.open().Remember(s.reshare3("123", 3, 2))
 		}
 		next := s.reshare3(game.members, 2, 3)
-		idle.learn(1, &protocol.Refusal{Code: protocol.CodeGeneration, Certificate: next.Append(nil)})
-		idle.remember(idle.certs.known("orders"))
+		idle.Learn(1, &protocol.Refusal{Code: protocol.CodeGeneration, Certificate: next.Append(nil)})
+		idle.Remember(idle.Certs.Known("orders"))
 		recorded, _, err := s.open().records.Threshold(idle.memberKeys())
-		if idle.certs.has(next) != game.follows || (recorded == 2) != game.follows || err != nil {
-			t.Errorf("%s: the record has t = %d, %v; not adopted: %v", name, recorded, err, idle.certs.whyNotAdopted("orders"))
+		if idle.Certs.has(next) != game.follows || (recorded == 2) != game.follows || err != nil {
+			t.Errorf("%s: the record has t = %d, %v; not adopted: %v", name, recorded, err, idle.Certs.whyNotAdopted("orders"))
 		}
 	}
 }
@@ -160,11 +159,11 @@ func TestGameRecreatedKeyset(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStage(t, "123456", "min_threshold: 3\nfollow: false")
-			s.open().remember(s.show(game.loyal, game.recorded, 3))
+			s.open().Remember(s.show(game.loyal, game.recorded, 3))
 			s.recreate(2, game.by, game.members, game.t)
 			var log bytes.Buffer
 			accepts := func() bool {
-				cert, err := s.open(WithLogger(slog.New(slog.NewTextHandler(&log, nil)))).askCertificate(t.Context(), "orders")
+				cert, err := s.open(loggingTo(&log)).AskCertificate(t.Context(), "orders")
 				return err == nil && cert.Keyset == protocol.KeysetID{2}
 			}
 			for range 2 {
@@ -188,19 +187,19 @@ func TestRecreatedKeysetAndRunningClients(t *testing.T) {
 	s := newStage(t, "123", "")
 	s.show("123", "123", 2)
 	running := s.open()
-	former, err := running.askCertificate(t.Context(), "orders")
+	former, err := running.AskCertificate(t.Context(), "orders")
 	s.check(err)
-	running.remember(former)
+	running.Remember(former)
 	s.recreate(2, "123", "123", 2)
-	if _, err := running.askCertificate(t.Context(), "orders"); !isConflict(err) {
+	if _, err := running.AskCertificate(t.Context(), "orders"); !isConflict(err) {
 		t.Errorf("a client that holds the former keyset: got %v, want a conflict", err)
 	}
 
 	var group sync.WaitGroup
-	for _, c := range []*Client{s.open(), s.open()} {
+	for _, c := range []*View{s.open(), s.open()} {
 		for range 4 {
 			group.Go(func() {
-				if cert, err := c.certificate(t.Context(), "orders"); err != nil || cert.Keyset == former.Keyset {
+				if cert, err := c.Certificate(t.Context(), "orders"); err != nil || cert.Keyset == former.Keyset {
 					t.Errorf("concurrent first use: %v", err)
 				}
 			})
@@ -236,12 +235,12 @@ func TestRecordsFollowLegitimateChanges(t *testing.T) {
 }
 
 func TestRecordsYieldToTheUser(t *testing.T) {
-	for name, remedy := range map[string]func(*stage) []Option{
-		"min_threshold": func(*stage) []Option { return []Option{WithMinThreshold(2)} },
-		"other nodes":   func(s *stage) []Option { s.check(s.cluster("12", 0).Save(s.path("cluster.yaml"))); return nil },
+	for name, remedy := range map[string]func(*stage) []option{
+		"min_threshold": func(*stage) []option { return []option{func(c *Config) { c.MinThreshold = 2 }} },
+		"other nodes":   func(s *stage) []option { s.check(s.cluster("12", 0).Save(s.path("cluster.yaml"))); return nil },
 	} {
 		s := newStage(t, "123", "")
-		s.open().remember(s.reshare("123", 3, 1))
+		s.open().Remember(s.reshare("123", 3, 1))
 		s.give("12", "12", 0)
 		s.reshare("12", 2, 2)
 		if list, err := s.use(remedy(s)...); list != "12/2" || err != nil {
@@ -254,7 +253,7 @@ func TestDescriptionIsNotRecorded(t *testing.T) {
 	s := newStage(t, "123", "")
 	unsigned := s.reshare("123", 2, 1)
 	unsigned.Signatures = nil
-	s.open().remember(unsigned)
+	s.open().Remember(unsigned)
 	if _, err := os.Stat(s.path("client.yaml.keysets")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("recorded: %v", err)
 	}
@@ -265,15 +264,16 @@ func TestRecordFailures(t *testing.T) {
 	var log bytes.Buffer
 	s.check(os.Symlink("missing", s.path("client.yaml.keysets"))) // unwritable even for root
 	for start := 1; start <= 2; start++ {
-		c := s.open(WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
-		c.remember(s.reshare("123", 2, 1))
-		c.remember(s.reshare("123", 2, 2))
-		if s.check(c.Close()); strings.Count(log.String(), "cannot record") != start {
+		c := s.open(loggingTo(&log))
+		c.Remember(s.reshare("123", 2, 1))
+		c.Remember(s.reshare("123", 2, 2))
+		s.close(c)
+		if strings.Count(log.String(), "cannot record") != start {
 			t.Errorf("start %d: %s", start, &log)
 		}
 	}
 	s.check(os.WriteFile(s.path("missing"), []byte("tae-keys"), 0o600))
-	if _, err := Open(t.Context(), WithConfigFile(s.path("client.yaml"))); !errors.Is(err, config.ErrConfig) {
+	if _, err := New(s.config(), nil, nil); !errors.Is(err, config.ErrConfig) {
 		t.Errorf("damaged records: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"testing"
@@ -13,28 +13,28 @@ func TestGameDeadEpoch(t *testing.T) {
 	first, second := certified(t, keys, 3, 1), certified(t, keys, 3, 2)
 	adopt := func(cert *protocol.Certificate) {
 		t.Helper()
-		if err := c.certs.follow(cert); err != nil || c.certs.known("orders") != cert {
+		if err := c.Certs.follow(cert); err != nil || c.Certs.Known("orders") != cert {
 			t.Fatal(err)
 		}
 	}
 	adopt(first)
-	c.certs.served(first)
+	c.Certs.Served(first)
 	adopt(second)
-	if c.certs.giveUp(second, 2) {
+	if c.Certs.giveUp(second, 2) {
 		t.Error("given up though three nodes may hold it")
 	}
-	if !c.certs.giveUp(second, 3) || c.certs.known("orders") != first {
+	if !c.Certs.giveUp(second, 3) || c.Certs.Known("orders") != first {
 		t.Fatal("the client stays with an epoch that no quorum holds")
 	}
 	for range 10 { // t-1 liars repeat themselves
-		if c.certs.held(second, 4) || c.certs.held(second, 5) {
+		if c.Certs.held(second, 4) || c.Certs.held(second, 5) {
 			t.Fatal("two nodes bring an epoch back")
 		}
 	}
-	if c.certs.giveUp(first, 5) {
+	if c.Certs.giveUp(first, 5) {
 		t.Error("given up though a quorum has served it")
 	}
-	if !c.certs.held(second, 3) {
+	if !c.Certs.held(second, 3) {
 		t.Error("three nodes hold the epoch, and the client does not take it")
 	}
 	adopt(second)
@@ -47,14 +47,14 @@ func TestGameAliveEpoch(t *testing.T) {
 	keys = keys[:4]
 	second := certified(t, keys, 3, 2)
 	for _, cert := range []*protocol.Certificate{certified(t, keys, 3, 1), second} {
-		if err := c.certs.follow(cert); err != nil {
+		if err := c.Certs.follow(cert); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if c.certs.giveUp(second, 2) {
+	if c.Certs.giveUp(second, 2) {
 		t.Error("t-1 liars lead the client away from an epoch")
 	}
-	if !c.certs.giveUp(second, 3) {
+	if !c.Certs.giveUp(second, 3) {
 		t.Error("control: the epoch is not given up when one of those who lack it is honest")
 	}
 }
@@ -64,14 +64,14 @@ func TestDeadEpochOfNewClient(t *testing.T) {
 	c, keys := clientOfFive(t)
 	first, second := certified(t, keys, 3, 1), certified(t, keys, 3, 2)
 	for _, cert := range []*protocol.Certificate{second, first} {
-		if err := c.certs.follow(cert); err != nil || c.certs.known("orders") != second {
+		if err := c.Certs.follow(cert); err != nil || c.Certs.Known("orders") != second {
 			t.Fatal("control: an older epoch replaces a newer one", err)
 		}
 	}
-	if !c.certs.giveUp(second, 3) {
+	if !c.Certs.giveUp(second, 3) {
 		t.Error("the client stays with an epoch that no quorum holds")
 	}
-	if err := c.certs.follow(first); err != nil || c.certs.known("orders") != first {
+	if err := c.Certs.follow(first); err != nil || c.Certs.Known("orders") != first {
 		t.Error("the client does not take the epoch that the others hold", err)
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,6 +25,7 @@ type stage struct {
 	t     *testing.T
 	dir   string
 	hosts map[rune]*p2p.Host
+	stops map[*View]func()
 
 	mu    sync.Mutex
 	lists map[rune]*nodelist.List // a node without one refuses
@@ -39,7 +39,7 @@ func stageKey(id rune) ed25519.PrivateKey {
 func stagePublic(id rune) ed25519.PublicKey { return stageKey(id).Public().(ed25519.PublicKey) }
 
 func newStage(t *testing.T, listed, settings string) *stage {
-	s := &stage{t: t, dir: t.TempDir(), hosts: map[rune]*p2p.Host{}, lists: map[rune]*nodelist.List{}, certs: map[rune][]*protocol.Certificate{}}
+	s := &stage{t: t, dir: t.TempDir(), hosts: map[rune]*p2p.Host{}, stops: map[*View]func(){}, lists: map[rune]*nodelist.List{}, certs: map[rune][]*protocol.Certificate{}}
 	for _, id := range "123456" {
 		h, err := p2p.New(p2p.Config{Key: stageKey(id), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Clients: []ed25519.PublicKey{stagePublic('a')},
 			Handler: func(_ context.Context, _ p2p.Caller, req []byte) []byte { return s.answer(id, req) }})
@@ -108,25 +108,13 @@ func (s *stage) show(by, members string, threshold int) *protocol.Certificate {
 	return cert
 }
 
-// open returns a client that is connected to its nodes.
-func (s *stage) open(opts ...Option) *Client {
-	c, err := Open(s.t.Context(), append([]Option{WithConfigFile(s.path("client.yaml")), WithLogger(slog.New(slog.DiscardHandler))}, opts...)...)
-	s.check(err)
-	s.t.Cleanup(func() { c.Close() })
-	for _, place := range c.roster.Load().listed {
-		_, err := c.call(s.t.Context(), place, protocol.StatusRequest())
-		s.check(err)
-	}
-	return c
-}
-
-func (s *stage) refresh(c *Client) string {
-	c.refreshNodes(s.t.Context(), c.roster.Load())
+func (s *stage) refresh(c *View) string {
+	c.RefreshNodes(s.t.Context(), c.roster.Load())
 	return rosterText(c)
 }
 
 // rosterText returns the nodes and the minimum threshold, as in "124/2".
-func rosterText(c *Client) (text string) {
+func rosterText(c *View) (text string) {
 	r := c.roster.Load()
 	for _, n := range r.list.Nodes {
 		text += n.Name[1:]
@@ -140,17 +128,17 @@ func TestGameRedirect(t *testing.T) {
 	const low = "min_threshold: 2"
 	for name, game := range map[string]struct {
 		settings string
-		defend   func(*stage, *Client)
+		defend   func(*stage, *View)
 	}{
 		"default minimum":    {"", nil},
 		"configured minimum": {"min_threshold: 3", nil},
 		"follow is off":      {low + "\nfollow: false", nil},
-		"held certificate":   {low, func(s *stage, c *Client) { s.check(c.certs.follow(s.show("", "12345", 3))) }},
-		"shown certificate":  {low, func(s *stage, _ *Client) { s.show("5", "12345", 3) }},
-		"unknown members":    {low, func(s *stage, _ *Client) { s.show("5", "345xy", 3) }},
-		"own list has k":     {low, func(s *stage, _ *Client) { s.give("45", "12345", 0) }},
-		"rival list has k":   {low, func(s *stage, _ *Client) { s.give("45", "345", 0) }},
-		"lists differ":       {low, func(s *stage, _ *Client) { s.give("2", "126", 2) }},
+		"held certificate":   {low, func(s *stage, c *View) { s.check(c.Certs.follow(s.show("", "12345", 3))) }},
+		"shown certificate":  {low, func(s *stage, _ *View) { s.show("5", "12345", 3) }},
+		"unknown members":    {low, func(s *stage, _ *View) { s.show("5", "345xy", 3) }},
+		"own list has k":     {low, func(s *stage, _ *View) { s.give("45", "12345", 0) }},
+		"rival list has k":   {low, func(s *stage, _ *View) { s.give("45", "345", 0) }},
+		"lists differ":       {low, func(s *stage, _ *View) { s.give("2", "126", 2) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStage(t, "12345", game.settings)
@@ -215,8 +203,8 @@ func TestGameFormerNodes(t *testing.T) {
 	edited := s.cluster("123", 0)
 	edited.Clients = map[string]config.PublicKey{"app": config.PublicKey(stagePublic('a'))}
 	s.check(edited.Save(s.path("cluster.yaml")))
-	_, err := c.Reload(t.Context())
-	if running, restarted := s.refresh(c), s.refresh(s.open()); err != nil || c.NameOf(c.PublicKey()) != "app" || running != "145/2" || restarted != running {
+	err := s.reload(c)
+	if running, restarted := s.refresh(c), s.refresh(s.open()); err != nil || c.ClientName([32]byte(stagePublic('a'))) != "app" || running != "145/2" || restarted != running {
 		t.Errorf("running: %s, restarted: %s, %v", running, restarted, err)
 	}
 	s.check(os.Remove(s.path("client.yaml.nodes")))
@@ -228,12 +216,13 @@ func TestGameFormerNodes(t *testing.T) {
 func TestUnknownMemberIsLearned(t *testing.T) {
 	s := newStage(t, "123", "")
 	var log bytes.Buffer
-	c := s.open(WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	c := s.open(loggingTo(&log))
 	s.check(os.Mkdir(s.path("client.yaml.nodes"), 0o700))
 	s.give("12", "124", 0)
 	s.show("124", "124", 2)
-	_, err := c.Keyset("orders").Info(t.Context())
-	s.check(errors.Join(err, c.Close()))
+	_, err := c.Certificate(t.Context(), "orders")
+	s.check(err)
+	s.close(c)
 	if !strings.Contains(log.String(), "adopted") || !strings.Contains(log.String(), "cannot store") {
 		t.Errorf("log: %s", &log)
 	}
@@ -285,46 +274,7 @@ func TestClusterFileSupersedesList(t *testing.T) {
 		t.Errorf("running: %s, restarted: %s", running, restarted)
 	}
 	s.check(os.WriteFile(s.path("cluster.yaml"), []byte("members: ["), 0o600))
-	if _, err := c.Reload(ctx); !errors.Is(err, config.ErrConfig) || rosterText(c) != "456/2" {
+	if err := s.reload(c); !errors.Is(err, config.ErrConfig) || rosterText(c) != "456/2" {
 		t.Errorf("invalid file: %s, %v", rosterText(c), err)
-	}
-}
-
-func TestReloadKey(t *testing.T) {
-	s := newStage(t, "123", "")
-	c := s.open()
-	s.check(c.certs.follow(s.show("", "123", 2)))
-	if same, err := c.Reload(t.Context()); same != c {
-		t.Fatalf("unchanged files: %v", err)
-	}
-	s.check(errors.Join(os.Remove(s.path("key")), config.SaveClientKey(s.path("key"), stageKey('b'))))
-	for _, id := range "123" {
-		if _, err := c.Reload(t.Context()); !strings.Contains(fmt.Sprint(err), "n"+string(id)) {
-			t.Fatalf("n%c lacks the key: %v", id, err)
-		}
-		s.check(s.hosts[id].SetClients([]ed25519.PublicKey{stagePublic('a'), stagePublic('b')}))
-	}
-	next, err := c.Reload(t.Context())
-	s.check(err)
-	defer next.Close()
-	if next.PublicKey() != [32]byte(stagePublic('b')) || next.certs.known("orders") == nil {
-		t.Error("the new client lacks the key or the certificate")
-	}
-}
-
-func TestReloadAppliesPostQuantumDespiteRefusals(t *testing.T) {
-	t.Setenv("GODEBUG", "tlsmlkem=0")
-	s := newStage(t, "123", "")
-	c := s.open()
-	s.check(os.WriteFile(s.path("client.yaml"), []byte("version: 1\ncluster: cluster.yaml\nkey_file: key\nrequire_post_quantum: true\n"), 0o600))
-	next, err := c.Reload(t.Context())
-	s.check(err)
-	defer next.Close()
-	nodes, err := next.Status(t.Context())
-	s.check(err)
-	for _, n := range nodes {
-		if !errors.Is(n.Err, p2p.ErrExchange) {
-			t.Errorf("%s: %v", n.Name, n.Err)
-		}
 	}
 }

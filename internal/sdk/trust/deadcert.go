@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"context"
@@ -17,11 +17,11 @@ import (
 // lacking asks all members, and returns how many say that they do not hold a certificate. An
 // operation's refusals do not tell: some nodes are not asked, and a rotation may be refused
 // because of the epoch that its objects leave.
-func (c *Client) lacking(ctx context.Context, cert *protocol.Certificate) (count int) {
+func (v *View) lacking(ctx context.Context, cert *protocol.Certificate) (count int) {
 	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
 	holders := 0
-	answers := c.askAll(ctx, c.places(cert), protocol.KeysetsRequest(cert.Name, 0), cert.T, func(_ int, answer []byte) (bool, error) {
+	answers := v.sender.AskAll(ctx, v.Places(cert), protocol.KeysetsRequest(cert.Name, 0), cert.T, func(_ int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
 		if err == nil && !slices.ContainsFunc(certs, func(shown *protocol.Certificate) bool { return shown.Keyset == cert.Keyset && !cert.Newer(shown) }) {
 			err = errOlder
@@ -47,7 +47,7 @@ const maxDead = 64
 
 // unserved reports whether the client follows this certificate, and no quorum has served it an
 // operation under it.
-func (c *certCache) unserved(cert *protocol.Certificate) bool {
+func (c *Cache) unserved(cert *protocol.Certificate) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.keysets[cert.Name]
@@ -59,7 +59,7 @@ func (c *certCache) unserved(cert *protocol.Certificate) bool {
 // its keys, and only missed the certificate, takes it then. At least t members must lack it,
 // since t-1 liars could otherwise lead a client away from what is alive. It reports whether it
 // did so.
-func (c *certCache) giveUp(cert *protocol.Certificate, lacking int) bool {
+func (c *Cache) giveUp(cert *protocol.Certificate, lacking int) bool {
 	if lacking < cert.T || cert.N-lacking >= cert.T {
 		return false
 	}
@@ -79,9 +79,9 @@ func (c *certCache) giveUp(cert *protocol.Certificate, lacking int) bool {
 	return true
 }
 
-// reconsider forgets which certificates are dead. A rotation must not take an epoch for the
+// Reconsider forgets which certificates are dead. A rotation must not take an epoch for the
 // active one while there may be a newer one, or objects would be lost with the older keys.
-func (c *certCache) reconsider() {
+func (c *Cache) Reconsider() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.dead)
@@ -90,7 +90,7 @@ func (c *certCache) reconsider() {
 // revived reports whether a certificate is not dead, or t members have shown it since it was
 // given up: one of them is honest, and holds its keys. place is the node that shows it now,
 // or 0. The caller holds mu.
-func (c *certCache) revived(cert *protocol.Certificate, place int) bool {
+func (c *Cache) revived(cert *protocol.Certificate, place int) bool {
 	if len(c.dead) == 0 {
 		return true
 	}

@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"errors"
@@ -55,7 +55,7 @@ func (v *recallVotes) explanation() string {
 }
 
 // keepDescription keeps a description while the client follows newest.
-func (c *certCache) keepDescription(newest, d *protocol.Certificate) {
+func (c *Cache) keepDescription(newest, d *protocol.Certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k := c.keysets[d.Name]; k != nil && k.newest == newest {
@@ -66,9 +66,9 @@ func (c *certCache) keepDescription(newest, d *protocol.Certificate) {
 	}
 }
 
-// refused forgets cert if it is a description and the nodes no longer serve it.
-func (c *certCache) refused(cert *protocol.Certificate, err error) {
-	if !description.Is(cert) || !superseded(err) {
+// Refused forgets cert if it is a description. Call it when the nodes no longer serve its epoch.
+func (c *Cache) Refused(cert *protocol.Certificate) {
+	if !description.Is(cert) {
 		return
 	}
 	c.mu.Lock()

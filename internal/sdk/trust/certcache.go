@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"cmp"
@@ -11,20 +11,20 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// A certCache holds the verified certificates that a client follows. It never asks the
+// A Cache holds the verified certificates that a client follows. It never asks the
 // nodes. Safe for concurrent use.
-type certCache struct {
-	roster *atomic.Pointer[roster]
+type Cache struct {
+	roster *atomic.Pointer[Roster]
 
 	mu         sync.Mutex
 	keysets    map[string]*keysetCerts   // verified, by keyset name
-	notAdopted map[string]error          // why a newer certificate was not adopted, by keyset name; see explain
+	notAdopted map[string]error          // why a newer certificate was not adopted, by keyset name; see Explain
 	holders    protocol.Holders          // see held
 	dead       map[[32]byte]map[int]bool // who shows certificates that were given up, by digest; see giveUp
 }
 
-func newCertCache(r *atomic.Pointer[roster]) *certCache {
-	return &certCache{roster: r, keysets: map[string]*keysetCerts{}, notAdopted: map[string]error{}, holders: protocol.Holders{}, dead: map[[32]byte]map[int]bool{}}
+func newCache(r *atomic.Pointer[Roster]) *Cache {
+	return &Cache{roster: r, keysets: map[string]*keysetCerts{}, notAdopted: map[string]error{}, holders: protocol.Holders{}, dead: map[[32]byte]map[int]bool{}}
 }
 
 // keysetCerts are the certificates of a keyset's live epochs.
@@ -45,23 +45,23 @@ func (k *keysetCerts) followed() *protocol.Certificate {
 	return k.before.newest
 }
 
-// known returns the newest certificate that was adopted for the keyset, or nil.
-func (c *certCache) known(name string) *protocol.Certificate {
+// Known returns the newest certificate that was adopted for the keyset, or nil.
+func (c *Cache) Known(name string) *protocol.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.newest(name)
 }
 
-// newest is known for callers that hold mu.
-func (c *certCache) newest(name string) *protocol.Certificate {
+// newest is Known for callers that hold mu.
+func (c *Cache) newest(name string) *protocol.Certificate {
 	if k := c.keysets[name]; k != nil {
 		return k.newest
 	}
 	return nil
 }
 
-// knownEpoch returns the certificate of an epoch, or nil if it is not known.
-func (c *certCache) knownEpoch(name string, epoch uint16) *protocol.Certificate {
+// KnownEpoch returns the certificate of an epoch, or nil if it is not known.
+func (c *Cache) KnownEpoch(name string, epoch uint16) *protocol.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.keysets[name]
@@ -74,8 +74,8 @@ func (c *certCache) knownEpoch(name string, epoch uint16) *protocol.Certificate 
 	return cmp.Or(k.older[epoch], k.described[epoch])
 }
 
-// epochs returns the epochs of a keyset whose certificates are known, ascending.
-func (c *certCache) epochs(name string) (list []int) {
+// Epochs returns the epochs of a keyset whose certificates are known, ascending.
+func (c *Cache) Epochs(name string) (list []int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.keysets[name]
@@ -93,7 +93,7 @@ func (c *certCache) epochs(name string) (list []int) {
 // follow adopts a verified certificate if it is newer than the known one and either
 // follows it, or succeeds it and would be accepted by a client that knows none
 // (docs/spec.md section 5).
-func (c *certCache) follow(cert *protocol.Certificate) error {
+func (c *Cache) follow(cert *protocol.Certificate) error {
 	if err := cert.Prepare(); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func vouchedFor(cert, known, before *protocol.Certificate) bool {
 // threshold and members are those of the newest certificate. All live epochs of a keyset
 // are held by the same members. Without this check, fewer than t liars could make up an
 // old epoch among themselves, and objects in it. The caller holds mu.
-func (c *certCache) addOlder(cert *protocol.Certificate) {
+func (c *Cache) addOlder(cert *protocol.Certificate) {
 	k := c.keysets[cert.Name]
 	if k == nil {
 		return
@@ -178,9 +178,9 @@ func (c *certCache) addOlder(cert *protocol.Certificate) {
 	}
 }
 
-// served records that a quorum has served an operation under cert. So it was complete for
+// Served records that a quorum has served an operation under cert. So it was complete for
 // honest nodes, and nobody goes on from the one before it.
-func (c *certCache) served(cert *protocol.Certificate) {
+func (c *Cache) Served(cert *protocol.Certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k := c.keysets[cert.Name]; k != nil && k.newest == cert {
@@ -188,20 +188,21 @@ func (c *certCache) served(cert *protocol.Certificate) {
 	}
 }
 
-// explain adds to err why a newer certificate that a node showed was not adopted: the
+// Explain adds to err why a newer certificate that a node showed was not adopted: the
 // cluster file may lack a node, or the client may have missed several changes of members.
-func (c *certCache) explain(name string, err error) error {
+// With such a reason, the result also matches kind.
+func (c *Cache) Explain(name string, err, kind error) error {
 	why := c.whyNotAdopted(name)
 	if why == nil {
 		return err
 	}
-	return fmt.Errorf("%w\n  %w: a newer certificate was shown, but it cannot be followed: %w", err, ErrQuorum, why)
+	return fmt.Errorf("%w\n  %w: a newer certificate was shown, but it cannot be followed: %w", err, kind, why)
 }
 
 // held records that the node with this number shows a verified certificate, and reports
 // whether enough members were seen to hold it: t of them if it is of a replacement
 // (docs/spec.md section 10.8), or was given up. place 0 records nothing.
-func (c *certCache) held(cert *protocol.Certificate, place int) bool {
+func (c *Cache) held(cert *protocol.Certificate, place int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if place > 0 {
@@ -211,33 +212,33 @@ func (c *certCache) held(cert *protocol.Certificate, place int) bool {
 }
 
 // has reports whether exactly this certificate was adopted.
-func (c *certCache) has(cert *protocol.Certificate) bool {
-	known := c.knownEpoch(cert.Name, cert.Epoch)
+func (c *Cache) has(cert *protocol.Certificate) bool {
+	known := c.KnownEpoch(cert.Name, cert.Epoch)
 	return known != nil && known.Equal(cert)
 }
 
 // keepOlder is addOlder for callers that do not hold mu.
-func (c *certCache) keepOlder(cert *protocol.Certificate) {
+func (c *Cache) keepOlder(cert *protocol.Certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.addOlder(cert)
 }
 
-// noteNotAdopted keeps the reason for explain.
-func (c *certCache) noteNotAdopted(name string, why error) {
+// noteNotAdopted keeps the reason for Explain.
+func (c *Cache) noteNotAdopted(name string, why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.notAdopted[name] = why
 }
 
-func (c *certCache) whyNotAdopted(name string) error {
+func (c *Cache) whyNotAdopted(name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.notAdopted[name]
 }
 
 // all returns the newest certificate of every keyset.
-func (c *certCache) all() (certs []*protocol.Certificate) {
+func (c *Cache) all() (certs []*protocol.Certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.keysets {
@@ -247,7 +248,7 @@ func (c *certCache) all() (certs []*protocol.Certificate) {
 }
 
 // inherit copies the certificates of another cache into one that is not in use yet.
-func (c *certCache) inherit(from *certCache) {
+func (c *Cache) inherit(from *Cache) {
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	for name, k := range from.keysets {

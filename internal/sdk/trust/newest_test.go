@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"errors"
@@ -25,10 +25,10 @@ func make1(id byte, n int, version uint32) *protocol.Certificate {
 // All nodes have signed two keysets of one name. One was given up, and a liar has completed it
 // alone; it shows both. What t nodes show counts, however t is in the other one.
 func TestGameKeysetGivenUp(t *testing.T) {
-	c := &Client{}
-	c.roster.Store(new(roster).with(listOf(make([]Member, 5)), 0))
+	c := &View{config: Config{Errors: testErrors}}
+	c.roster.Store(new(Roster).with(listOf(make([][32]byte, 5)), 0))
 	live, dead := make1(1, 5, 1), make1(2, 5, 1)
-	if _, err := c.newestOf(each(dead, live)); !errors.Is(err, ErrDispute) {
+	if _, err := c.newestOf(each(dead, live)); !errors.Is(err, testErrors.Dispute) {
 		t.Errorf("one node each: %v", err)
 	}
 	for _, shown := range [][]shownBy{each(dead, live, live), each(live, live, dead), append(each(dead, live, live), shownBy{dead, 1}, shownBy{live, 1})} {
@@ -37,7 +37,7 @@ func TestGameKeysetGivenUp(t *testing.T) {
 		}
 	}
 	live.T = 3
-	if _, err := c.newestOf(each(dead, dead, live, live)); !errors.Is(err, ErrDispute) {
+	if _, err := c.newestOf(each(dead, dead, live, live)); !errors.Is(err, testErrors.Dispute) {
 		t.Errorf("two liars, as many as t of theirs: %v", err)
 	}
 	if got, err := c.newestOf(each(dead, dead, live, live, live)); err != nil || got.Keyset != live.Keyset {
@@ -48,8 +48,8 @@ func TestGameKeysetGivenUp(t *testing.T) {
 // The certificate that all nodes of the cluster signed is chosen, in whatever order the
 // nodes answer.
 func TestWholeDecides(t *testing.T) {
-	c := &Client{}
-	c.roster.Store(new(roster).with(listOf(make([]Member, 5)), 0))
+	c := &View{config: Config{Errors: testErrors}}
+	c.roster.Store(new(Roster).with(listOf(make([][32]byte, 5)), 0))
 	whole, next, x, y := make1(1, 5, 1), make1(1, 4, 2), make1(2, 3, 1), make1(3, 3, 1)
 	for i, shown := range [][]*protocol.Certificate{{x, whole}, {x, y, whole}, {whole, x, next}, {whole, next, x}, {next, x, whole}, {x, next, whole}} {
 		if got, err := c.newestOf(each(shown...)); err != nil || got.Keyset != whole.Keyset {

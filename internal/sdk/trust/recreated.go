@@ -1,4 +1,4 @@
-package client
+package trust
 
 import (
 	"errors"
@@ -15,17 +15,17 @@ func isConflict(err error) bool {
 // acceptRecreated renews the record of a keyset that was created again under its name. It reports
 // whether a certificate that the records refused is admitted now, also by another caller's doing.
 // A client that holds the former keyset keeps it, since its operations may be under way.
-func (c *Client) acceptRecreated(name string, s *showing) bool {
+func (v *View) acceptRecreated(name string, s *showing) bool {
 	if len(s.refused) == 0 {
 		return false
 	}
-	if c.certs.known(name) == nil {
-		cert, err := c.records.Renew(name, slices.Concat(s.admitted, s.refused))
+	if v.Certs.Known(name) == nil {
+		cert, err := v.records.Renew(name, slices.Concat(s.admitted, s.refused))
 		if cert != nil {
-			c.membership.log.Warn("accepted a keyset that was created again under its name; it cannot decrypt the objects of the former one",
+			v.warnings.Warn("accepted a keyset that was created again under its name; it cannot decrypt the objects of the former one",
 				"keyset", name, "id", cert.Keyset.String())
-			c.warnUnrecorded(err)
+			v.warnUnrecorded(err)
 		}
 	}
-	return slices.ContainsFunc(s.refused, func(claim knownkeysets.Claim) bool { return !c.outdated(claim.Cert) })
+	return slices.ContainsFunc(s.refused, func(claim knownkeysets.Claim) bool { return !v.outdated(claim.Cert) })
 }

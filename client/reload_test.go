@@ -1,0 +1,103 @@
+package client_test
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/testing/faultycluster"
+)
+
+func openCluster(t *testing.T, cluster *faultycluster.Cluster) *client.Client {
+	t.Helper()
+	c, err := client.Open(t.Context(), client.WithConfigFile(cluster.Config), silent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	if _, err := c.Keyset("default").Info(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestReloadKey(t *testing.T) {
+	cluster := faultycluster.Start(t)
+	c := openCluster(t, cluster)
+	if same, err := c.Reload(t.Context()); same != c {
+		t.Fatalf("unchanged files: %v", err)
+	}
+	oldKey := c.PublicKey()
+	key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{'b'}, ed25519.SeedSize))
+	newKey := key.Public().(ed25519.PublicKey)
+	file := filepath.Join(filepath.Dir(cluster.Config), "key")
+	if err := errors.Join(os.Remove(file), config.SaveClientKey(file, key)); err != nil {
+		t.Fatal(err)
+	}
+	for node := 1; node <= 3; node++ {
+		if _, err := c.Reload(t.Context()); !strings.Contains(fmt.Sprint(err), fmt.Sprint("n", node)) {
+			t.Fatalf("n%d lacks the key: %v", node, err)
+		}
+		cluster.SetClients(t, node, oldKey[:], newKey)
+	}
+	next, err := c.Reload(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer next.Close()
+	if next.PublicKey() != [32]byte(newKey) || next.Certificates().Known("default") == nil {
+		t.Error("the new client lacks the key or the certificate")
+	}
+}
+
+func TestReloadAppliesClusterFile(t *testing.T) {
+	cluster := faultycluster.Start(t)
+	c := openCluster(t, cluster)
+	file := filepath.Join(filepath.Dir(cluster.Config), "cluster.yaml")
+	edited, err := config.LoadCluster(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	edited.Clients = map[string]config.PublicKey{"renamed": c.PublicKey()}
+	if err := edited.Save(file); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Reload(t.Context()); err != nil || c.NameOf(c.PublicKey()) != "renamed" {
+		t.Errorf("got %v and the name %q, want the new name", err, c.NameOf(c.PublicKey()))
+	}
+	if err := os.WriteFile(file, []byte("members: ["), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Reload(t.Context()); !errors.Is(err, config.ErrConfig) {
+		t.Errorf("invalid file: got %v, want an error of the configuration", err)
+	}
+}
+
+func TestReloadAppliesPostQuantumDespiteRefusals(t *testing.T) {
+	t.Setenv("GODEBUG", "tlsmlkem=0")
+	cluster := faultycluster.Start(t)
+	c := openCluster(t, cluster)
+	cluster.Configure(t, "require_post_quantum: true\n")
+	next, err := c.Reload(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer next.Close()
+	nodes, err := next.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range nodes {
+		if !errors.Is(n.Err, p2p.ErrExchange) {
+			t.Errorf("%s: %v", n.Name, n.Err)
+		}
+	}
+}
