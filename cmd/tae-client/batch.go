@@ -78,7 +78,7 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 			}
 			defer cl.Close()
 			var namer app.KeysetNamer
-			cfg := batch.Config{Client: cl, Keyset: cl.Keyset(g.Keyset), AAD: ad, Explain: func(err error, object []byte) error {
+			cfg := batch.Config{Client: cl, Keyset: g.Handle(cl, g.Keyset), AAD: ad, Explain: func(err error, object []byte) error {
 				return namer.Explain(c.Context(), cl, err, g.Keyset, object)
 			}}
 			if len(args) > 0 {
@@ -88,6 +88,7 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 		},
 	}
 	aad.Add(c)
+	g.AddAlsoDecrypt(c.Flags())
 	c.Flags().StringVarP(&outName, "output", "o", "", "file to write; it appears only when all lines are done")
 	return c
 }

@@ -76,6 +76,7 @@ keyset that this client may use; do not pass it where the keyset separates tenan
 	c.Flags().StringVarP(&f.output, "output", "o", "", "output file, written atomically once authenticated (default: standard output)")
 	f.tree.add(c)
 	c.Flags().BoolVar(&f.anyKeyset, "any-keyset", false, "use the keyset in the object's header")
+	g.AddAlsoDecrypt(c.Flags())
 	return c
 }
 
@@ -180,7 +181,7 @@ func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) 
 		}
 		fmt.Fprintln(d.notes, "using keyset", keyset)
 	}
-	r, err := d.cl.Keyset(keyset).DecryptReader(ctx, io.MultiReader(&header, src), aad)
+	r, err := d.g.Handle(d.cl, keyset).DecryptReader(ctx, io.MultiReader(&header, src), aad)
 	if err != nil {
 		return author, d.explain(app.ExplainKeysetBy(err, keyset, ownKeyset), src, info)
 	}

@@ -22,6 +22,8 @@ type Global struct {
 	Evidence string
 	Receipts string
 
+	AlsoDecrypt KeysetList // only for commands that call AddAlsoDecrypt
+
 	KeysetGiven bool // by --keyset, which overrides the configuration
 	Quiet       bool // by --quiet
 

@@ -63,7 +63,8 @@ type volumeUnlockFlags struct {
 	wait      bool // for a quorum
 }
 
-func (f *volumeUnlockFlags) add(c *cobra.Command) {
+func (f *volumeUnlockFlags) add(c *cobra.Command, g *app.Global) {
+	g.AddAlsoDecrypt(c.Flags())
 	c.Flags().StringArrayVar(&f.authors, "author", nil, "require that this client (name or public key) wrapped the volume key; repeat to allow several")
 	c.Flags().BoolVar(&f.anyKeyset, "any-keyset", false, "use the keyset in the volume's header")
 }
@@ -97,21 +98,21 @@ func (f *volumeUnlockFlags) unlock(c *cobra.Command, g *app.Global, path string,
 		return err
 	}
 	defer cl.Close()
-	attempt := func() error { return f.unlockWith(c, cl, g.Keyset, path, use) }
+	attempt := func() error { return f.unlockWith(c, g, cl, path, use) }
 	if f.wait {
 		return awaitQuorum(c, attempt)
 	}
 	return attempt()
 }
 
-func (f *volumeUnlockFlags) unlockWith(c *cobra.Command, cl *client.Client, keyset, path string, use func(*client.Keyset, volume.Options) error) (err error) {
-	info := volumeInfo(path)
+func (f *volumeUnlockFlags) unlockWith(c *cobra.Command, g *app.Global, cl *client.Client, path string, use func(*client.Keyset, volume.Options) error) (err error) {
+	keyset, info := g.Keyset, volumeInfo(path)
 	if f.anyKeyset && info != nil {
 		if keyset, err = app.KeysetName(c.Context(), cl, info.Keys[0].Keyset); err != nil {
 			return err
 		}
 	}
-	err = use(cl.Keyset(keyset), volume.Options{Warn: volumeWarning(c, path), Author: func(author [32]byte) bool {
+	err = use(g.Handle(cl, keyset), volume.Options{Warn: volumeWarning(c, path), Author: func(author [32]byte) bool {
 		fmt.Fprintln(cli.Notes(c), "volume key wrapped by", app.AuthorText(cl, author))
 		return f.accepts(cl, author)
 	}})

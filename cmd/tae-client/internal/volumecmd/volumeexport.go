@@ -42,7 +42,7 @@ written sparsely, and appears or is replaced only when it is complete.`,
 			return out.WriteSecret(func(w io.Writer) error { return exportVolume(c, w, v) })
 		},
 	}
-	unlock.add(c)
+	unlock.add(c, g)
 	return c
 }
 

@@ -39,7 +39,7 @@ opened until then, and --author has to allow the authors of both keys.`,
 			})
 		},
 	}
-	unlock.add(c)
+	unlock.add(c, g)
 	c.Flags().BoolVar(&noVerify, "no-verify", false, volumeNoVerifyHelp)
 	return c
 }

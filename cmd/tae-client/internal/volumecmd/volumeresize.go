@@ -47,7 +47,7 @@ again. Afterwards, back up the header again and grow the file system.`,
 			})
 		},
 	}
-	f.add(c)
+	f.add(c, g)
 	c.Flags().StringVar(&f.size, "size", "", "new size of the volume, such as 512MiB or 2TiB")
 	c.Flags().StringVar(&f.beyondEnd, "beyond-end", "refuse", "if the storage holds data beyond the old end: refuse, keep it, or overwrite it")
 	cli.Values(c, "beyond-end", "refuse", "keep", "overwrite")

@@ -61,7 +61,7 @@ On Linux, "tae-client rotate" can rotate the volume while it is served.`,
 			return errors.Join(f.serve(c, args[0], v), v.Close())
 		},
 	}
-	f.add(c)
+	f.add(c, g)
 	c.Flags().StringVar(&f.socket, "socket", "", "path of the Unix socket to create")
 	c.Flags().StringVar(&f.group, "socket-group", "", "let this `GROUP`, by name or number, use the socket too: mode 0660")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait for a quorum, without a time limit, instead of failing")
