@@ -5,7 +5,7 @@
 // # Converting a column
 //
 // [Encrypt] converts a column, of an empty table or a full one. [Reindex] changes its index, and
-// [Decrypt] converts it back. [Check] lists the cells that do not open.
+// [Decrypt] converts it back. [Move] changes its keyset. [Check] lists the cells that do not open.
 //
 // # Writing and querying
 //

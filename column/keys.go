@@ -61,19 +61,29 @@ func (c *Config) unwrapKey(ctx context.Context, f *field) error {
 
 // useKey calls use with the index key, once its author and the definition are authenticated.
 func (c *Config) useKey(ctx context.Context, f *field, use func(key []byte) error) error {
-	key, err := c.IndexKeyset.UnwrapDataKey(ctx, f.wrapped, f.indexAAD())
+	key, err := c.trustedKey(ctx, f)
 	if err != nil {
-		return f.wrap(fmt.Errorf("index key in %s, under index keyset %s: %w", catalogTable, c.IndexKeyset.Name(), err))
+		return err
 	}
 	defer key.Wipe()
+	return use(key.ExposeKey())
+}
+
+// trustedKey unwraps the index key and checks its author. The caller wipes it.
+func (c *Config) trustedKey(ctx context.Context, f *field) (*client.DataKey, error) {
+	key, err := c.IndexKeyset.UnwrapDataKey(ctx, f.wrapped, f.indexAAD())
+	if err != nil {
+		return nil, f.wrap(fmt.Errorf("index key in %s, under index keyset %s: %w", catalogTable, c.IndexKeyset.Name(), err))
+	}
 	name, public := c.Client.NameOf(key.Author), config.PublicKey(key.Author).String()
 	listed := slices.Contains(c.Authors, public) || name != "" && slices.Contains(c.Authors, name)
 	own := key.Author == c.Client.PublicKey() || name != "" && name == c.Client.NameOf(c.Client.PublicKey()) // a client may have several keys
 	if !listed && !own {
-		return f.wrap(fmt.Errorf("%w: it was made by client %s; if that client manages this column, name it with Config.Authors, "+
+		key.Wipe()
+		return nil, f.wrap(fmt.Errorf("%w: it was made by client %s; if that client manages this column, name it with Config.Authors, "+
 			"otherwise reindex the column with an explicit index", ErrUntrusted, cmp.Or(name, public)))
 	}
-	return use(key.ExposeKey())
+	return key, nil
 }
 
 // rebindKey wraps the index key of old for the definition of f.

@@ -9,7 +9,7 @@ import (
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
-// A Migration holds the arguments of Encrypt, Reindex and Decrypt.
+// A Migration holds the arguments of Encrypt, Reindex, Move and Decrypt.
 type Migration struct {
 	Column        string
 	Type          Type  // for Encrypt
@@ -30,6 +30,8 @@ type Migration struct {
 	// ValuesOnly makes Decrypt use a type that holds every value, and omit the default,
 	// constraints and indexes that Encrypt saved.
 	ValuesOnly bool
+	// FireTriggers, for Move, lets the updates fire triggers that could be suppressed.
+	FireTriggers bool
 	// DryRun stops after the checks and the Report, with the errors of a real run so far.
 	DryRun bool
 	// Report receives the plan before anything changes. It must not use the database. If it

@@ -17,6 +17,7 @@ type pass struct {
 	name        string
 	columns     []sqltable.Column
 	expressions []string // selected after the columns
+	where       string   // limits the pass to some rows
 	pageRows    int      // at most; the default is batchRows
 	// convert returns the rows to store. It runs while the database writes the previous page
 	// and reads the next, so it must not use the database.
@@ -28,7 +29,8 @@ type pass struct {
 func (m *migrator) visit(ctx context.Context, tx *sql.Tx, p pass) (err error) {
 	var total int64
 	if m.rows = 0; m.Progress != nil {
-		if err := m.querier(tx).QueryRowContext(ctx, "SELECT count(*) FROM "+m.schema.SQL).Scan(&total); err != nil {
+		count := "SELECT count(*) FROM " + m.schema.From() + " WHERE " + cmp.Or(p.where, "true")
+		if err := m.querier(tx).QueryRowContext(ctx, count).Scan(&total); err != nil {
 			return err
 		}
 	}
@@ -72,7 +74,7 @@ func (m *migrator) querier(tx *sql.Tx) sqltable.Querier {
 
 func (m *migrator) nextPage(ctx context.Context, tx *sql.Tx, p pass, previous []sqltable.Row) (page []sqltable.Row, err error) {
 	// The first page is small, because no other work overlaps its reading.
-	query := sqltable.Query{Limit: batchRows}
+	query := sqltable.Query{Where: p.where, Limit: batchRows}
 	if len(previous) > 0 { // after large rows, ask for fewer
 		query.After, query.Limit = previous[len(previous)-1].Key, min(cmp.Or(p.pageRows, batchRows), 2*len(previous))
 	}

@@ -59,8 +59,11 @@ type Origin struct {
 	Epoch  uint16
 }
 
+// ObjectKeysetAt is the offset of the keyset's ID in a binary object.
+const ObjectKeysetAt = len(protocol.Magic) + 6
+
 // ObjectOrigin returns the origin of the binary object that begins with head.
-func ObjectOrigin(head []byte) Origin { return originAt(head, len(protocol.Magic)+6) }
+func ObjectOrigin(head []byte) Origin { return originAt(head, ObjectKeysetAt) }
 
 // TableOrigin returns the origin of a Table. It is unknown for a later version.
 func TableOrigin(head []byte) Origin {

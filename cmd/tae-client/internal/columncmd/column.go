@@ -46,8 +46,9 @@ Whoever holds an order or pope index key reads the indexed values without a quor
 	flags.StringVar(&f.config.RenamedFrom, "renamed-from", "", "the table's `NAME` when it was encrypted")
 	flags.StringVar(&f.indexKeyset, "index-keyset", "", "`KEYSET` of the index keys (default: that of the values)")
 	flags.StringSliceVar(&f.config.Authors, "author", nil, "also trust index keys made by these `CLIENTS`, by name or public key")
+	g.AddAlsoDecrypt(flags)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object")
-	c.AddCommand(columnEncryptCommand(f), columnDecryptCommand(f), columnReindexCommand(f), columnQueryCommand(f), columnCheckCommand(f))
+	c.AddCommand(columnEncryptCommand(f), columnDecryptCommand(f), columnReindexCommand(f), columnMoveCommand(f), columnQueryCommand(f), columnCheckCommand(f))
 	return c
 }
 
@@ -66,8 +67,8 @@ func (f *columnFlags) connect(c *cobra.Command, run func(column.Config) error) (
 		return err
 	}
 	defer config.Client.Close()
-	if config.Keyset = config.Client.Keyset(f.global.Keyset); f.indexKeyset != "" {
-		config.IndexKeyset = config.Client.Keyset(f.indexKeyset)
+	if config.Keyset = f.global.Handle(config.Client, f.global.Keyset); f.indexKeyset != "" {
+		config.IndexKeyset = f.global.Handle(config.Client, f.indexKeyset)
 	}
 	if err = run(config); err == nil {
 		return nil
@@ -92,6 +93,7 @@ var columnFlagNames = strings.NewReplacer(
 	"Migration.Guard", "--guard",
 	"Migration.DropGuard", "--drop-guard",
 	"Migration.Generation", "--generation",
+	"Migration.FireTriggers", "--fire-triggers",
 	"Migration.FoldCase", "--fold-case",
 	"Migration.AcceptLeakage", "--accept-leakage",
 	"Config.RenamedFrom", "--renamed-from",

@@ -1,0 +1,74 @@
+package columncmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/protocol"
+)
+
+// columnMove holds the flags of "column move".
+type columnMove struct {
+	columnMigration
+	toKeyset, toIndexKeyset string
+}
+
+func columnMoveCommand(f *columnFlags) *cobra.Command {
+	m := &columnMove{columnMigration: columnMigration{columnFlags: f}}
+	c := m.command(&cobra.Command{
+		Use:   "move --to-keyset KEYSET",
+		Short: "Move a column to another keyset",
+		Long: `Re-encrypt the cells of a column under another keyset, while the table is in use, and then
+wrap its index key there. --keyset names the keyset that the column leaves. No plaintext reaches
+the database, and no token changes. Run the command again to resume. It fails while cells of the
+old keyset remain.
+
+Applications must decrypt under both keysets, encrypt under the new one, and trust this client
+as an author of index keys. --dry-run shows the triggers, and the copies and other columns that
+stay behind. See docs/moving.md.`,
+		Example: "  tae-client column move --db sqlite:app.db --table staff --column salary --keyset hr --to-keyset hr-2",
+		RunE: func(c *cobra.Command, _ []string) error {
+			if m.toKeyset == "" && m.toIndexKeyset == "" {
+				return exit.With(exit.Usage, errors.New("give --to-keyset, --to-index-keyset or both"))
+			}
+			for _, name := range []string{m.toKeyset, m.toIndexKeyset} {
+				if err := protocol.CheckName(name); name != "" && err != nil {
+					return exit.With(exit.Usage, err)
+				}
+			}
+			return m.run(c, m.move, "moved", "earlier dumps and backups still need the old keyset; \"tae-client rotate --check --none-left\" finds what else does")
+		},
+	})
+	flags := c.Flags()
+	flags.StringVar(&m.toKeyset, "to-keyset", "", "new `KEYSET` of the cells, and of the index key unless that has a keyset of its own")
+	flags.StringVar(&m.toIndexKeyset, "to-index-keyset", "", "new `KEYSET` of the index key")
+	flags.BoolVar(&m.FireTriggers, "fire-triggers", false, "let updates fire triggers that could be suppressed")
+	flags.BoolVar(&m.config.NoVerify, "no-verify", false, "do not cross-check encryptions with 2t-1 nodes (tae1); a misbehaving node can then cause data loss")
+	return c
+}
+
+// move is column.Move with handles that encrypt under the new keysets and also decrypt under the old ones.
+func (m *columnMove) move(ctx context.Context, config column.Config, migration column.Migration) (int64, error) {
+	from, fromIndex := m.global.Keyset, cmp.Or(m.indexKeyset, m.global.Keyset)
+	to, toIndex := cmp.Or(m.toKeyset, from), fromIndex
+	if fromIndex == from {
+		toIndex = to
+	}
+	toIndex = cmp.Or(m.toIndexKeyset, toIndex)
+	handle := func(to, from string) *client.Keyset {
+		return config.Client.Keyset(to).AlsoDecrypting(append([]string{from}, m.global.AlsoDecrypt...)...)
+	}
+	config.Keyset, config.IndexKeyset = handle(to, from), handle(toIndex, fromIndex)
+	moved, err := column.Move(ctx, config, migration)
+	if errors.Is(err, protocol.ErrOtherKeyset) {
+		err = fmt.Errorf("%w; name the keysets that the column leaves with --keyset and --index-keyset", err)
+	}
+	return moved, err
+}

@@ -1,0 +1,227 @@
+package column
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sql/sqlcells"
+	"github.com/tae/tae/internal/sql/sqltable"
+)
+
+// movePasses bounds the passes over the table. A cell that changes during one is left to the next.
+const movePasses = 3
+
+// Move re-encrypts the cells of a column under Config.Keyset, and then wraps its index key under
+// Config.IndexKeyset. It returns the number of cells that it replaced. The handles must also
+// decrypt under the present keysets, as must those of all applications meanwhile; see
+// [client.Keyset.AlsoDecrypting].
+//
+// It works in constant memory and while the table is in use, never overwrites a concurrent write,
+// and resumes when it is called again. No plaintext reaches the database, no token changes, and
+// open Tables keep working. This client becomes the author of an index key that moves, so
+// applications must trust it beforehand. Migration.Report announces that, and names the copies
+// and the other columns that stay behind. Triggers are suppressed if the role may do so without a lock.
+//
+// It fails with ErrInvalid until Encrypt has dropped the plaintext. While cells of another keyset
+// remain it fails too, and leaves the index key as it is.
+func Move(ctx context.Context, config Config, migration Migration) (moved int64, err error) {
+	m, err := newMigrator(ctx, config, migration)
+	if err != nil {
+		return 0, err
+	}
+	v := &mover{migrator: m}
+	if err := v.prepare(ctx); err != nil || m.DryRun {
+		return 0, err
+	}
+	if err := v.moveCells(ctx); err != nil {
+		return v.moved, err
+	}
+	return v.moved, v.moveKey(ctx)
+}
+
+type mover struct {
+	*migrator
+	field  *field
+	keyset *client.Keyset // encrypts the cells
+	store  *sqlcells.Store
+	// The IDs of the keysets to which the cells and the index key move.
+	cellTarget, keyTarget string
+
+	moved int64
+
+	mu      sync.Mutex // a pass converts one page while it stores another
+	failed  int        // cells, in this pass
+	failure error      // of the first of them
+}
+
+// keysetID returns the ID in an object's header.
+func keysetID(object []byte) string { return format.ObjectOrigin(object).Keyset.String() }
+
+func (v *mover) prepare(ctx context.Context) (err error) {
+	if v.field, err = v.schema.requireField(v.Column); err != nil {
+		return err
+	}
+	if v.field.state != encrypted {
+		return v.field.wrap(invalid("its encryption is unfinished; drop the plaintext first, or decrypt the column and encrypt it under the new keyset"))
+	}
+	cells, err := v.config.Keyset.Info(ctx)
+	if err != nil {
+		return err
+	}
+	key, err := v.config.IndexKeyset.Info(ctx)
+	if err != nil {
+		return err
+	}
+	v.cellTarget, v.keyTarget = cells.ID, key.ID
+	if v.keyset, err = v.config.checked(ctx, v.config.Keyset); err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{v.planCells, v.planKey, v.planWrites, v.nameOtherColumns} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// outside returns the condition for the rows whose cell is not in the target keyset. The database
+// compares the headers, so that a pass reads only what is left to do.
+func (v *mover) outside(f *field) string {
+	id := "x'" + v.cellTarget + "'"
+	if v.schema.Dialect == sqltable.Postgres {
+		id = "decode('" + v.cellTarget + "', 'hex')"
+	}
+	return fmt.Sprintf("substr(%s, %d, %d) <> %s", f.valueColumn().Ref(), format.ObjectKeysetAt+1, len(v.cellTarget)/2, id)
+}
+
+func (v *mover) remaining(ctx context.Context, f *field) (cells int64, err error) {
+	err = sqltable.Retry(ctx, nil, func() error {
+		return v.config.DB.QueryRowContext(ctx, "SELECT count(*) FROM "+v.schema.From()+" WHERE "+v.outside(f)).Scan(&cells)
+	})
+	return cells, err
+}
+
+func (v *mover) moveCells(ctx context.Context) error {
+	f := v.field
+	for passes := 0; ; passes++ {
+		left, err := v.remaining(ctx, f)
+		switch {
+		case err != nil || left == 0:
+			return err
+		case v.failure != nil:
+			return fmt.Errorf("%d cells remain outside keyset %s, of which %d failed; the first is %w", left, v.keyset.Name(), v.failed, v.failure)
+		case passes == movePasses:
+			return f.wrap(fmt.Errorf("%d cells remain outside keyset %s, because others keep writing them; "+
+				"make every application encrypt under it, and move the column again", left, v.keyset.Name()))
+		}
+		err = v.visit(ctx, nil, pass{
+			name:    "moving",
+			columns: []sqltable.Column{f.valueColumn()},
+			where:   v.outside(f),
+			convert: func(page []sqltable.Row) ([]sqltable.Row, error) { return v.reencrypt(ctx, page) },
+			store:   func(rows []sqltable.Row) error { return v.swap(ctx, rows) },
+		})
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (v *mover) fail(row sqltable.Key, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.failed++
+	v.failure = cmp.Or(v.failure, v.field.wrapRow(row, err))
+}
+
+// reencrypt returns the rows whose cells open, each with its old and its new cell.
+func (v *mover) reencrypt(ctx context.Context, page []sqltable.Row) (rows []sqltable.Row, err error) {
+	cells := make([]cell, len(page))
+	for i, row := range page {
+		cells[i] = cell{field: v.field, row: row.Key, object: cellBytes(row.Values[0])}
+	}
+	defer func() {
+		for _, c := range cells {
+			clear(c.value)
+		}
+	}()
+	failures, err := decryptEach(ctx, v.config.Keyset, cells)
+	if err != nil {
+		return nil, err
+	}
+	var opened []cell
+	for i, c := range cells {
+		switch err := failures[i]; {
+		case err == nil:
+			opened = append(opened, cell{field: c.field, row: c.row, value: c.value})
+			rows = append(rows, page[i])
+		case !damaged(err):
+			return nil, v.field.wrapRow(c.row, err)
+		default:
+			v.fail(c.row, err)
+		}
+	}
+	if err := encryptCells(ctx, v.keyset, opened); err != nil {
+		return nil, err
+	}
+	for i, c := range opened {
+		rows[i].Values = append(slices.Clip(rows[i].Values), c.object)
+	}
+	return rows, nil
+}
+
+func (v *mover) swap(ctx context.Context, rows []sqltable.Row) error {
+	swaps := make([]sqltable.Swap, len(rows))
+	for i, row := range rows {
+		swaps[i] = sqltable.Swap{Key: row.Key, Old: row.Values[0], New: row.Values[1]}
+	}
+	for i, err := range v.store.SwapBytes(ctx, swaps) {
+		switch {
+		case err == nil:
+			v.moved++
+		case errors.Is(err, client.ErrChanged):
+		case ctx.Err() != nil || sqltable.Transient(err):
+			return err
+		default:
+			v.fail(rows[i].Key, err)
+		}
+	}
+	return v.store.Err()
+}
+
+// moveKey wraps the same index key again. A rotation may have rewrapped it since it was read.
+func (v *mover) moveKey(ctx context.Context) error {
+	for attempts := 0; ; attempts++ {
+		now := schema{Table: v.schema.Table, recorded: v.schema.recorded, times: v.schema.times}
+		if err := now.readCatalog(ctx, v.config.DB); err != nil {
+			return err
+		}
+		old := now.field(v.field.name)
+		switch {
+		case old == nil || old.definition != v.field.definition:
+			return v.field.wrap(fmt.Errorf("%w; run the migration again", ErrStale))
+		case keysetID(old.wrapped) == v.keyTarget:
+			return nil
+		case attempts == movePasses:
+			return v.field.wrap(fmt.Errorf("the cells have moved, but the index key in %s did not take its new value; check that table's triggers and policies", catalogTable))
+		}
+		f := *old
+		if err := v.config.rebindKey(ctx, old, &f); err != nil {
+			return err
+		}
+		err := sqltable.Retry(ctx, nil, func() error {
+			_, err := v.config.DB.ExecContext(ctx, "UPDATE "+now.beside(catalogTable)+
+				" SET index_key = $1 WHERE table_name = $2 AND column_name = $3 AND index_key = $4", f.wrapped, f.table, f.name, old.wrapped)
+			return err
+		})
+		if err != nil {
+			return f.wrap(fmt.Errorf("the cells have moved, but the index key has not: %w", err))
+		}
+	}
+}

@@ -1,0 +1,25 @@
+package sqlcells
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tae/tae/internal/sql/sqltable"
+)
+
+// SwapBytes is ReplaceBatch for a caller that has read the rows itself. The store must come from
+// Column, and the cells must be bytes.
+func (s *Store) SwapBytes(ctx context.Context, swaps []sqltable.Swap) []error {
+	results := make([]error, len(swaps))
+	var updates []update
+	for i, swap := range swaps {
+		if results[i] = s.checkWritable(0); results[i] == nil {
+			cell, _ := swap.New.([]byte)
+			updates = append(updates, update{Swap: swap, size: len(cell), result: &results[i]})
+		}
+	}
+	for batch := range slices.Chunk(updates, maxBatch) {
+		s.apply(ctx, 0, batch)
+	}
+	return results
+}
