@@ -50,7 +50,8 @@ const (
 type Config struct {
 	Client    *client.Client // the first one; see ReloadClient
 	Mount     string         // path of the transit engine
-	Keysets   []string       // that are served; default: all
+	Keysets   []string       // the key names that are served; default: all
+	Keys      map[string]Key // by key name; any other name is that of its keyset
 	MaxBody   int64          // bytes of a request
 	MaxBatch  int            // items of a request; default: as many as fit
 	MaxMemory int64          // bytes that large requests share
@@ -103,6 +104,9 @@ func New(c Config) (*Agent, error) {
 			return nil, err
 		}
 	}
+	if err := c.checkKeys(); err != nil {
+		return nil, err
+	}
 	a := &Agent{cfg: c, live: liveclient.New(c.Client), log: c.Logger, admission: newAdmission(c), known: map[string]*client.KeysetInfo{},
 		vaultUses: map[string]*vaultUse{}, vaultFaults: rate.Sometimes{Interval: time.Minute}}
 	a.routes()
@@ -132,7 +136,7 @@ func defaults(c *Config) {
 	}
 }
 
-// keyset finds a keyset by name. Names that no keyset has leave nothing behind.
+// keyset finds the handle behind a key name, and the keyset that encrypts. Names that no keyset has leave nothing behind.
 func (a *Agent) keyset(ctx context.Context, name string) (*client.Keyset, *client.KeysetInfo, error) {
 	if err := protocol.CheckName(name); err != nil {
 		return nil, nil, err
@@ -140,9 +144,9 @@ func (a *Agent) keyset(ctx context.Context, name string) (*client.Keyset, *clien
 	if len(a.cfg.Keysets) > 0 && !slices.Contains(a.cfg.Keysets, name) {
 		return nil, nil, client.ErrUnknownKeyset
 	}
-	k := a.client().Keyset(name)
+	k := a.handleOf(name)
 	a.mu.Lock()
-	info := a.known[name]
+	info := a.known[k.Name()]
 	a.mu.Unlock()
 	if info != nil {
 		return k, info, nil

@@ -52,8 +52,12 @@ func (e *activeEpochs) get(ctx context.Context, keyset *client.Keyset) int {
 	return info.Epoch
 }
 
-// warnings announces that a wrapped index key belongs to an epoch that is going to end.
-func (e *activeEpochs) warnings(ctx context.Context, keyset *client.Keyset, indexKey []byte) []string {
+// warnings announces that a wrapped index key belongs to a keyset or an epoch that is going to end.
+func (e *activeEpochs) warnings(ctx context.Context, keyset *client.Keyset, info *client.KeysetInfo, indexKey []byte) []string {
+	if !inKeyset(indexKey, info) {
+		return []string{fmt.Sprintf("catalog: the index key is not yet in keyset %s; "+
+			"read the row of tae_columns again before each request, until the column has moved", info.Name)}
+	}
 	epoch, err := transit.Version(indexKey)
 	active := e.get(ctx, keyset)
 	if err != nil || epoch >= active {

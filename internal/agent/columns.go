@@ -96,7 +96,7 @@ func (a *Agent) processColumn(ctx context.Context, c *call, routes *columnRoutes
 	if err != nil {
 		return answer{keyset: name, err: invalid(err)}
 	}
-	indexKeyset, _, err := a.keyset(ctx, cmp.Or(r.IndexKeyset, name))
+	indexKeyset, indexInfo, err := a.keyset(ctx, cmp.Or(r.IndexKeyset, name))
 	if err != nil {
 		return answer{keyset: name, err: err}
 	}
@@ -111,7 +111,7 @@ func (a *Agent) processColumn(ctx context.Context, c *call, routes *columnRoutes
 		return answer{keyset: name, items: len(r.Items), err: err}
 	}
 	stored := codec.Info()
-	warnings := routes.epochs.warnings(ctx, indexKeyset, r.Catalog.IndexKey)
+	warnings := routes.epochs.warnings(ctx, indexKeyset, indexInfo, r.Catalog.IndexKey)
 	data := document{"value_column": stored.ValueColumn, "token_column": stored.TokenColumn,
 		"catalog_outdated": warnings != nil, "batch_results": append([]document{}, results...)}
 	return answer{code: http.StatusOK, keyset: name, items: len(r.Items), data: reply{Data: data, Warnings: warnings, MountType: "transit"}}

@@ -100,10 +100,10 @@ func (a *Agent) check(ctx context.Context) error {
 	return anyUsable(keysets)
 }
 
-// neededKeysets returns the keysets of Config.Keysets, or else those that were used.
+// neededKeysets returns the keysets that encrypt for Config.Keysets, or else those that were used.
 func (a *Agent) neededKeysets() (names []string, configured bool) {
 	if len(a.cfg.Keysets) > 0 {
-		return a.cfg.Keysets, true
+		return a.encryptingKeysets(a.cfg.Keysets), true
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

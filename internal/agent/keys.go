@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -120,7 +121,8 @@ func (a *Agent) readKey(ctx context.Context, c *call) answer {
 		return answer{err: err}
 	}
 	described := describe(info)
-	described.AutoRotate = int(a.period(ctx, name).Seconds())
+	described.Name = name
+	described.AutoRotate = int(a.period(ctx, k.Name()).Seconds())
 	return ok(name, described)
 }
 
@@ -151,12 +153,15 @@ func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
 	return ok("", document{"keys": keys})
 }
 
-// certifiedKeysets returns the served keysets. A name that a node reports counts only with a certificate.
+// certifiedKeysets returns the served key names. A name that a node reports counts only with a certificate.
 func (a *Agent) certifiedKeysets(ctx context.Context) ([]string, error) {
 	reported, err := a.reportedKeysets(ctx)
 	if err != nil {
 		return nil, err
 	}
+	reported = slices.AppendSeq(reported, maps.Keys(a.cfg.Keys))
+	slices.Sort(reported)
+	reported = slices.Compact(reported)
 	faults := make([]error, len(reported))
 	var group errgroup.Group
 	group.SetLimit(lookupsInFlight)

@@ -26,12 +26,16 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	}
 	defer r.wipe(v)
 	r.id = c.id
+	if v == rewrapping && a.cfg.Keys[name].MoveOnRewrap {
+		r.markMoves(info)
+	}
 	if r.newObjects(v) > maxAnswer/info.WrappedKeySize {
 		return answer{keyset: name, err: fmt.Errorf("%w: objects of keyset %s take at least %d bytes each; send a smaller batch", errTooMuch, name, info.WrappedKeySize)}
 	}
 	if err := a.run(ctx, v, k, r); err != nil {
 		return answer{keyset: name, err: err}
 	}
+	r.move(ctx, k, info)
 	forwarded := a.forward(ctx, v, c, k, r)
 	ans := respond(v, name, r)
 	ans.vault = forwarded
@@ -42,7 +46,7 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 // than the request.
 func (r *request) newObjects(v verb) (n int) {
 	for i := range r.items {
-		if v == encrypting || v == rewrapping && r.items[i].foreign != nil {
+		if v == encrypting || v == rewrapping && r.items[i].foreign != nil || r.items[i].moves {
 			n++
 		}
 	}
@@ -68,7 +72,7 @@ func (r *request) wipe(v verb) {
 	}
 }
 
-// run gives each valid item its result or error, except those that are for Vault.
+// run gives each valid item its result or error, except those that are for Vault or that move.
 func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) error {
 	if v != decrypting {
 		if err := a.checkVersions(ctx, k, r); err != nil {
@@ -77,7 +81,7 @@ func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) e
 	}
 	valid := make([]client.Item, 0, len(r.items))
 	for i := range r.items {
-		if it := &r.items[i]; it.err == nil && it.foreign == nil {
+		if it := &r.items[i]; it.isPlain() {
 			valid = append(valid, client.Item{Data: it.data, AAD: it.aad})
 		}
 	}
@@ -86,7 +90,7 @@ func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) e
 		return err
 	}
 	for i := range r.items {
-		if it := &r.items[i]; it.err == nil && it.foreign == nil {
+		if it := &r.items[i]; it.isPlain() {
 			it.result, it.err, results = results[0].Data, results[0].Err, results[1:]
 			if it.err == nil && v != decrypting {
 				it.version, it.err = transit.Version(it.result)
@@ -95,6 +99,9 @@ func (a *Agent) run(ctx context.Context, v verb, k *client.Keyset, r *request) e
 	}
 	return nil
 }
+
+// isPlain reports whether an item is valid, and takes one operation of the cluster.
+func (it *item) isPlain() bool { return it.err == nil && it.foreign == nil && !it.moves }
 
 func (v verb) apply(ctx context.Context, k *client.Keyset, items []client.Item) ([]client.Result, error) {
 	switch {

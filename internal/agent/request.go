@@ -27,6 +27,8 @@ const (
 type item struct {
 	data      []byte        // plaintext, or object
 	foreign   *migrate.Item // set if Vault processes the item, and not the cluster
+	fields    *fields       // as sent, in a rewrap
+	moves     bool          // a rewrap changes its keyset; see markMoves
 	aad       []byte
 	version   int // that the request wants, 0: any; later that of result
 	reference []byte
@@ -148,6 +150,9 @@ func decodeRequest(v verb, body []byte, most int, forwards bool) (*request, erro
 
 func (f *fields) item(v verb, mem *arena, forwards bool) (it item) {
 	it.reference, it.version = f.Reference, int(f.KeyVersion)
+	if v == rewrapping {
+		it.fields = f
+	}
 	if it.err = f.refused(); it.err != nil {
 		return it
 	}
@@ -188,7 +193,7 @@ func (f *fields) foreign(data []byte) (_ *migrate.Item, aad []byte, err error) {
 	return c, aad, err
 }
 
-// associatedData binds context and associated_data. A rewrap needs neither.
+// associatedData binds context and associated_data. A rewrap within a keyset needs neither.
 func (f *fields) associatedData(v verb, mem *arena) ([]byte, error) {
 	aad, err := mem.decode("associated_data", f.AssociatedData)
 	if err != nil || v == rewrapping {

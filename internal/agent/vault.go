@@ -98,7 +98,7 @@ func (a *Agent) askVault(ctx context.Context, op migrate.Operation, c *call, k *
 	name := c.PathValue("name")
 	use := a.vaultUseOf(name)
 	right := vaultRights[op]
-	if err := use.permits[right].check(ctx, func(ctx context.Context) error { return a.hasRight(ctx, k, name, right) }); err != nil {
+	if err := use.permits[right].check(ctx, func(ctx context.Context) error { return a.hasRight(ctx, k, k.Name(), right) }); err != nil {
 		return nil, err
 	}
 	results := a.vault.Load().Apply(ctx, op, name, list)
@@ -140,8 +140,8 @@ func (a *Agent) vaultUseOf(keyset string) *vaultUse {
 	return a.vaultUses[keyset]
 }
 
-// convert replaces the plaintexts that Vault returned with objects. As in any rewrap, the caller
-// will discard the old value, so the encryption is cross-checked.
+// convert replaces the plaintexts of items, from Vault or another keyset, with objects. As in any
+// rewrap, the caller will discard the old value, so the encryption is cross-checked.
 func convert(ctx context.Context, k *client.Keyset, items []*item) {
 	var opened []*item
 	var plain []client.Item

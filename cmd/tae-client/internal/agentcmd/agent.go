@@ -44,6 +44,8 @@ type agentFlags struct {
 	tlsCert string
 	tlsKey  string
 	authors []string
+	keys    []string // of --key-keysets
+	moving  []string // of --move-on-rewrap
 	metrics string
 	vault   migrate.VaultConfig
 
@@ -59,6 +61,9 @@ func Command(g *app.Global) *cobra.Command {
 		Long: `Serve the HTTP API of the Vault and OpenBao transit engine to local applications:
 encrypt, decrypt, rewrap, datakey, batches, key metadata and health. Key names are keyset
 names. Plaintext never leaves this machine. docs/reference/http-api.md lists the differences.
+
+With --key-keysets, a key name stands for other keysets, so that its values can move to a new one
+while callers stay as they are. See docs/moving.md.
 
 Every caller gets the permissions of the agent's client key. Only its owner can use the
 Unix socket (mode 0600), and the members of --socket-group. On loopback, callers must
@@ -99,6 +104,10 @@ With --watch-files, the tokens and certificates need no signal.`,
 			if f.vault.Key != "" && len(f.cfg.Keysets) != 1 {
 				return exit.With(exit.Usage, errors.New("--vault-key-name needs --serve with the one keyset that replaces the key"))
 			}
+			var err error
+			if f.cfg.Keys, err = parseKeys(f.keys, f.moving); err != nil {
+				return exit.With(exit.Usage, err)
+			}
 			return f.run(c, g)
 		},
 	}
@@ -112,7 +121,9 @@ With --watch-files, the tokens and certificates need no signal.`,
 	fl.BoolVar(&f.watchFiles, "watch-files", false, "load changed token and certificate files, also those for Vault, within 10 s, once they are stable and valid")
 	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, without authentication")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
-	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "keysets to serve (default: all that the key may use)")
+	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "key names to serve (default: all keysets that the client may use)")
+	fl.StringArrayVar(&f.keys, "key-keysets", nil, "for a key name, the keyset that encrypts and up to 15 that also decrypt, as `NAME=KEYSET[,KEYSET...]`; repeatable")
+	fl.StringSliceVar(&f.moving, "move-on-rewrap", nil, "for these key `NAMES`, rewrap decrypts the values of the other keysets and encrypts them under the first")
 	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`, which its group may read")
 	fl.BoolVar(&f.cfg.VaultEncrypts, "vault-encrypts", false, "first phase of a migration: encrypt, rewrap and datakey return Vault's ciphertexts")
 	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key in Vault (default: that of the keyset)")

@@ -1,0 +1,109 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/protocol"
+)
+
+// A Key says which keysets stand behind a key name, while its values move between them. The
+// names are those of keysets, never of other keys.
+type Key struct {
+	Keyset      string   // encrypts and decrypts
+	AlsoDecrypt []string // only decrypt
+	// MoveOnRewrap makes rewrap re-encrypt the values of AlsoDecrypt under Keyset.
+	MoveOnRewrap bool
+}
+
+func (c *Config) checkKeys() error {
+	for _, name := range slices.Sorted(maps.Keys(c.Keys)) {
+		key := c.Keys[name]
+		for _, each := range append([]string{name, key.Keyset}, key.AlsoDecrypt...) {
+			if err := protocol.CheckName(each); err != nil {
+				return fmt.Errorf("key %q: %w", name, err)
+			}
+		}
+		if len(c.Keysets) > 0 && !slices.Contains(c.Keysets, name) {
+			return fmt.Errorf("key %s is not served; add it to --serve, which takes the names that callers use", name)
+		}
+	}
+	return nil
+}
+
+// handleOf returns the handle behind a key name. It asks no node.
+func (a *Agent) handleOf(name string) *client.Keyset {
+	key, mapped := a.cfg.Keys[name]
+	if !mapped {
+		return a.client().Keyset(name)
+	}
+	return a.client().Keyset(key.Keyset).AlsoDecrypting(key.AlsoDecrypt...)
+}
+
+// encryptingKeysets returns the keysets that encrypt for these key names.
+func (a *Agent) encryptingKeysets(names []string) (keysets []string) {
+	for _, name := range names {
+		keysets = append(keysets, a.handleOf(name).Name())
+	}
+	return slices.Compact(slices.Sorted(slices.Values(keysets)))
+}
+
+func inKeyset(object []byte, info *client.KeysetInfo) bool {
+	return format.ObjectOrigin(object).Keyset.String() == info.ID
+}
+
+// markMoves marks the items of a rewrap that are in another keyset than the one that encrypts.
+// Only these need the caller's context and associated data.
+func (r *request) markMoves(target *client.KeysetInfo) {
+	for i := range r.items {
+		it := &r.items[i]
+		if it.err != nil || it.foreign != nil || inKeyset(it.data, target) {
+			continue
+		}
+		it.moves = true
+		if it.aad, it.err = it.fields.associatedData(decrypting, new(arena)); it.err != nil {
+			it.err = invalid(it.err)
+		}
+	}
+}
+
+// move gives each marked item a new object in the keyset that encrypts, or its error.
+func (r *request) move(ctx context.Context, k *client.Keyset, target *client.KeysetInfo) {
+	var items []*item
+	var objects []client.Item
+	for i := range r.items {
+		if it := &r.items[i]; it.moves && it.err == nil {
+			items, objects = append(items, it), append(objects, client.Item{Data: it.data, AAD: it.aad})
+		}
+	}
+	if len(items) == 0 {
+		return
+	}
+	var results []client.Result
+	err := inner.CanCrossCheck(target.Name, target.Suite, target.T, target.N)
+	if err != nil {
+		err = fmt.Errorf("%w: %v", client.ErrFewNodes, err)
+	} else {
+		results, err = transit.Decrypt(ctx, k, objects)
+	}
+	for i, it := range items {
+		if it.err = err; err == nil {
+			it.result, it.err = results[i].Data, explainMove(results[i].Err)
+		}
+	}
+	convert(ctx, k, items)
+}
+
+func explainMove(err error) error {
+	if errors.Is(err, client.ErrAuthentication) {
+		return fmt.Errorf("%w; to change its keyset, rewrap needs the value's context and associated_data", err)
+	}
+	return err
+}
