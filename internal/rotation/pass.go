@@ -20,6 +20,8 @@ type Options struct {
 	client.RotateOptions // Ignored and Volume are set for each store
 	// Check makes it a dry run that also reads what cannot be rotated, such as old versions.
 	Check bool
+	// NoneLeft makes a check count the objects of the active epoch as left behind too.
+	NoneLeft bool
 
 	// OnResult gets every result. Its error ends the pass.
 	OnResult func(Result) error
@@ -165,6 +167,9 @@ func (p *Pass) Record(ctx context.Context, s *Store, x client.Rotated) error {
 func (p *Pass) record(ctx context.Context, s *Store, x client.Rotated) error {
 	if x.State == client.RotateFailed && ctx.Err() != nil {
 		return nil // only interrupted, which the pass as a whole reports
+	}
+	if x.State == client.RotateCurrent && p.options.NoneLeft {
+		x.State = client.RotateWould
 	}
 	if x.State == client.RotateCurrent && p.first.Epoch == 0 {
 		p.first = KeysetEpoch{x.Keyset, x.Epoch}

@@ -77,10 +77,10 @@ func (t *Target) begin(f *os.File) (err error) {
 func (t *Target) Began() time.Time { return t.began }
 
 // OmittedColumns returns, after Walk, the notes of the encrypted columns that the list leaves out
-// and that may belong to the keyset with this ID.
+// and that may belong to the keyset with this ID, or to any for "".
 func (t *Target) OmittedColumns(keysetID string) (notes []string) {
 	for _, n := range t.list.Notes {
-		if n.Column && (n.Keyset == protocol.KeysetID{} || n.Keyset.String() == keysetID) {
+		if n.Column && (keysetID == "" || n.Keyset == protocol.KeysetID{} || n.Keyset.String() == keysetID) {
 			notes = append(notes, n.Text)
 		}
 	}

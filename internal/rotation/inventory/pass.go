@@ -26,6 +26,8 @@ type Options struct {
 	Delegate func(context.Context, *client.Keyset, rotation.Target, rotation.Options) (rotation.Tally, error)
 	// Progress is told which of the rotations and checks is running, and its objects so far.
 	Progress func(step, steps int, what string, objects int)
+
+	noneLeft bool // see CheckNoneLeft
 }
 
 // A Summary is the result of a complete pass for one keyset.

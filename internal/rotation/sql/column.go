@@ -2,8 +2,10 @@ package sql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/sql/sqlcells"
 	"github.com/tae/tae/internal/sql/sqltable"
@@ -19,6 +21,7 @@ type column struct {
 	copies   []sqltable.Copy   // see findCopies
 	untraced error             // why there may be more
 	omitted  []encryptedColumn // set by nameOmissions
+	listed   bool              // a catalog lists the column; set by nameOmissions
 }
 
 func openColumn(ctx context.Context, conn connection) (c *column, err error) {
@@ -64,7 +67,11 @@ func (c *column) rotateOwn(ctx context.Context, p *rotation.Pass, unseen *unseen
 		return err
 	}
 	severalKeysets := c.values.Table().Name == sqltable.CatalogTable
-	switch err := rotate(ctx, p, c.values, rotation.Store{Terse: true, Mixed: severalKeysets}); {
+	store := rotation.Store{Terse: true, Mixed: severalKeysets}
+	if p.Reencrypting() && c.holdsCells() {
+		store.Revise = explainCell
+	}
+	switch err := rotate(ctx, p, c.values, store); {
 	case err != nil || c.keys == nil:
 		return err
 	case p.Reencrypting():
@@ -76,6 +83,26 @@ func (c *column) rotateOwn(ctx context.Context, p *rotation.Pass, unseen *unseen
 	}
 	return rotate(ctx, p, c.keys, rotation.Store{Prefix: "index key ", Dependent: indexKeys})
 }
+
+// ErrCell marks a failure to re-encrypt what package column has stored.
+var ErrCell = errors.New("it belongs to an encrypted column, and is bound to its row; use `tae-client column move`")
+
+func (c *column) holdsCells() bool {
+	return c.values.Table().Name == sqltable.CatalogTable || c.listed
+}
+
+// explainCell replaces the text of an error that would call a sound cell altered.
+func explainCell(x client.Rotated) client.Rotated {
+	if errors.Is(x.Err, client.ErrAuthentication) {
+		x.Err = cellError{x.Err}
+	}
+	return x
+}
+
+type cellError struct{ cause error }
+
+func (cellError) Error() string     { return ErrCell.Error() }
+func (e cellError) Unwrap() []error { return []error{ErrCell, e.cause} }
 
 func (c *column) Divide(ctx context.Context, p *rotation.Pass, size int, add func(rotation.Range) error) error {
 	if err := c.nameOmissions(ctx, p); err != nil {

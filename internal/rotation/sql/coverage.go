@@ -20,7 +20,7 @@ type encryptedColumn struct {
 }
 
 func (e encryptedColumn) mayBelongTo(keysetID string) bool {
-	return e.keyset == protocol.KeysetID{} || e.keyset.String() == keysetID
+	return keysetID == "" || e.keyset == protocol.KeysetID{} || e.keyset.String() == keysetID
 }
 
 func (e encryptedColumn) String() string {
@@ -50,6 +50,7 @@ func (c *column) nameOmissions(ctx context.Context, p *rotation.Pass) error {
 			p.NotCovered(fmt.Sprintf("the encrypted columns in %s, which cannot be read: %v", r.Label(), err))
 		}
 		for _, e := range listed {
+			c.listed = c.listed || e.String() == c.covered()[0]
 			if !slices.Contains(c.covered(), e.String()) {
 				c.omitted = append(c.omitted, e)
 				p.OmitColumn(e.String(), e.keyset)
@@ -59,6 +60,7 @@ func (c *column) nameOmissions(ctx context.Context, p *rotation.Pass) error {
 	return err
 }
 
+// covered returns the column's own name, followed by those of its copies.
 func (c *column) covered() (names []string) {
 	own, _ := c.values.Table().Column(c.settings.Column) // openColumn has found it
 	for _, part := range append([]sqltable.Copy{{Table: c.values.Table(), Columns: []sqltable.Column{own}}}, c.copies...) {
@@ -118,7 +120,8 @@ func (c connection) identify(ctx context.Context, d sqltable.Dialect) string {
 }
 
 // Gaps returns the encrypted columns that the target knows of and that none of all covers, except
-// those of other keysets than the one with this ID, and those that match a pattern of Source.Exclude.
+// those of other keysets than the one with this ID, if it is not "", and those that match a pattern of
+// Source.Exclude.
 func (c Coverage) Gaps(keyset string, all []Coverage, exclude []string) (names []string, err error) {
 	excluded, err := parseExclusions(exclude)
 	for _, e := range c.omitted {

@@ -159,7 +159,8 @@ func failTable(ctx context.Context, p *rotation.Pass, r sqltable.Relation, err e
 
 func (d *database) Walk(ctx context.Context, p *rotation.Pass) error {
 	if p.Reencrypting() {
-		return usage("--reencrypt uses the same associated data for all cells; give --table and --column")
+		return usage("--reencrypt uses the same associated data for all cells; give --table and --column, " +
+			"or for an encrypted column use `tae-client column move`")
 	}
 	p.NeverCovered("other databases on the server, temporary tables, and constants in defaults, views and functions")
 	unseen, err := d.watchUnseen(ctx, p, d.dialect)

@@ -51,6 +51,7 @@ type rotateRun struct {
 	options client.RotateOptions
 
 	json, check, allowSkipped bool
+	noneLeft                  bool
 	tokenDir                  string
 	tokenVersion              int
 	headers                   string // the file of --headers
@@ -94,6 +95,7 @@ func Command(g *app.Global) *cobra.Command {
 	addRotateStores(addRotateQueue(r, c, worker), c)
 	r.shareExclusions(c)
 	r.addHeaderCheck(c)
+	r.addNoneLeft(c)
 	c.Args = cobra.MatchAll(c.Args, r.checkTokenVersion)
 	cli.GroupFlags(c, rotateFlagGroups...)
 	return c

@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/internal/cli/batch"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
+	sqlsource "github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/protocol"
 )
 
@@ -43,7 +44,7 @@ func newRotateReport(c *cobra.Command, run *rotateRun) *rotateReport {
 // options returns options that print warnings, but no results.
 func (r *rotateReport) options(o client.RotateOptions) rotation.Options {
 	o.Warn = r.warn
-	return rotation.Options{RotateOptions: o, Check: r.run.check, OnUnexamined: r.unexamined}
+	return rotation.Options{RotateOptions: o, Check: r.run.check, NoneLeft: r.run.noneLeft, OnUnexamined: r.unexamined}
 }
 
 // maxWarnings is how many warnings the JSON summary repeats.
@@ -170,6 +171,10 @@ func (r *rotateReport) describe(x client.Rotated) string {
 func (r *rotateRun) withHint(err error) error {
 	var hint string
 	switch {
+	case errors.Is(err, sqlsource.ErrCell): // it names the command
+		return err
+	case r.toKeyset != "" && errors.Is(err, client.ErrAuthentication):
+		hint = "check --aad; a transit value that is bound to a context or its row moves by rewrap, through `tae-client agent --move-on-rewrap`"
 	case r.reencrypt && errors.Is(err, client.ErrAuthentication):
 		hint = "check --aad"
 	case r.reencrypt && errors.Is(err, client.ErrFewNodes):

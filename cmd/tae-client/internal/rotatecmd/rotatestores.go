@@ -42,7 +42,7 @@ The keyset may be a pattern such as "tenant-*". Then each keyset gets its own ta
 own line of JSON.`
 
 // storesFlags are the flags of rotate that apply to a whole inventory.
-var storesFlags = []string{"stores", "watch", "interval", "check", "json", "rate", "min-responses", "no-verify", "queue", "range-size", "job-timeout"}
+var storesFlags = []string{"stores", "watch", "interval", "check", "none-left", "json", "rate", "min-responses", "no-verify", "queue", "range-size", "job-timeout"}
 
 // A storesRotation is the rotate command with --stores.
 type storesRotation struct {
@@ -161,6 +161,9 @@ func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o i
 	o.Warn = func(err error) {
 		progress.Clear()
 		cli.Warnf(s.cmd.ErrOrStderr(), "%v", s.withHint(err))
+	}
+	if s.noneLeft {
+		return s.checkNoneLeft(ctx, cl, inv, o, progress.Clear)
 	}
 	all, leftOut := inv.RunAll(ctx, cl, o)
 	if progress.Clear(); len(all) == 0 {

@@ -29,6 +29,7 @@ func (r *rotateReport) summarize(cl *client.Client) {
 	r.summarizeSkipped()
 	for _, id := range slices.Sorted(maps.Keys(r.Others)) {
 		switch name := r.names[id]; {
+		case r.run.noneLeft: // it expects them
 		case name == "":
 			r.warn(fmt.Errorf("found %d of keyset ID %s, which no node lists for this client", r.Others[id], id))
 		case r.run.issuing && r.run.g.KeysetGiven && r.CurrentData()+r.Moved > 0: // keysets that share a header list take turns
@@ -111,22 +112,24 @@ type epochCount struct {
 // destroy the old epochs as far as this store goes. err is that of the pass.
 func (r *rotateReport) checkVerdict(err error) error {
 	verdict := r.Verdict(rotation.Policy{AllowSkipped: r.run.allowSkipped, KeysetNamed: r.run.g.KeysetGiven})
-	switch verdict {
-	case rotation.Incomplete:
+	switch {
+	case verdict == rotation.Incomplete:
 		if !r.run.json {
 			return err
 		}
-	case rotation.LeftBehind:
+	case r.run.noneLeft:
+		err = r.noneLeftError(verdict)
+	case verdict == rotation.LeftBehind:
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d left behind, %d unreadable or not rotatable; do not destroy old epochs yet", r.Moved, r.Failed))
-	case rotation.NotExamined:
+	case verdict == rotation.NotExamined:
 		if parts := firstPartsError(r.HeldBack); parts != nil {
 			err = fmt.Errorf("check failed: %w", parts)
 			break
 		}
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: %d of the skipped items may hold old objects; resolve the warnings, or pass --allow-skipped", r.AtRisk))
-	case rotation.OtherKeyset:
+	case verdict == rotation.OtherKeyset:
 		err = exit.With(exit.Partial, fmt.Errorf("check failed: found objects of other keysets, but none of %s; name the keyset to check with --keyset", r.run.g.Keyset))
-	case rotation.Empty:
+	case verdict == rotation.Empty:
 		r.warn(fmt.Errorf("found no object of keyset %s", r.run.g.Keyset))
 	}
 	out, counts := r.cmd.OutOrStdout(), r.epochCounts()
