@@ -24,5 +24,7 @@ if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 	if systemctl --quiet is-active tae-node.service; then
 		echo "tae-node runs the previous program until you restart it; see /usr/share/doc/tae-node/docs/operations/upgrade.md"
+	elif systemctl --quiet is-enabled tae-node.service; then
+		echo "tae-node is enabled, but does not run until the next boot or 'systemctl start tae-node'"
 	fi
 fi
