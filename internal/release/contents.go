@@ -25,8 +25,11 @@ const (
 	executable fs.FileMode = 0o755
 )
 
-// shipped are the tracked files in every archive. The programs' messages name pages in docs.
-var shipped = []string{"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md", "configs", "docs"}
+// manual is what archives and packages have in one directory. The programs' messages name pages in docs.
+var manual = []string{"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md", "docs"}
+
+// shipped are the tracked files in every archive.
+var shipped = append([]string{"configs"}, manual...)
 
 // completionPaths has, by shell, where it looks for a program's completions below a prefix.
 var completionPaths = map[string]string{
@@ -76,7 +79,7 @@ func trackedFiles() ([]member, error) {
 	if err != nil {
 		return nil, err
 	}
-	commit, err := output(exec.Command("git", "rev-parse", "HEAD"))
+	commit, err := headCommit()
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +91,7 @@ func trackedFiles() ([]member, error) {
 			return nil, err
 		}
 		if filepath.Ext(name) == ".md" {
-			data = linkToSource(name, data, strings.TrimSpace(string(commit)))
+			data = linkToSource(name, data, shipped, commit)
 		}
 		mode := plain
 		if strings.HasPrefix(line, "100755 ") {
@@ -97,6 +100,11 @@ func trackedFiles() ([]member, error) {
 		files = append(files, member{name, mode, data})
 	}
 	return files, nil
+}
+
+func headCommit() (string, error) {
+	out, err := output(exec.Command("git", "rev-parse", "HEAD"))
+	return strings.TrimSpace(string(out)), err
 }
 
 func manualPages(program string, committed time.Time) ([]member, error) {

@@ -12,7 +12,7 @@ func TestLinkToSource(t *testing.T) {
 	const page = "[a](../agent.md#tokens) [b](../../CONTRIBUTING.md#code) [c](../../client) [d](#here) [e](https://example.org/x)"
 	const want = "[a](../agent.md#tokens) [b](" + repository + "/blob/abc/CONTRIBUTING.md#code) [c](" + repository + "/blob/abc/client) " +
 		"[d](#here) [e](https://example.org/x)"
-	if got := string(linkToSource("docs/design/protocol.md", []byte(page), "abc")); got != want {
+	if got := string(linkToSource("docs/design/protocol.md", []byte(page), shipped, "abc")); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -22,10 +22,27 @@ func TestShippedPagesHaveNoDeadLinks(t *testing.T) {
 	if _, err := os.Stat(".git"); err != nil {
 		t.Skip("the list of shipped files comes from git")
 	}
-	files, err := trackedFiles()
+	archived, err := trackedFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Run("archive", func(t *testing.T) { checkLinks(t, archived) })
+	for _, p := range linuxPackages {
+		t.Run(p.name, func(t *testing.T) {
+			members := slices.Clone(archived)
+			for _, program := range p.programs {
+				members = append(members, member{name: "bin/" + program})
+			}
+			files, err := p.files(members, "abc")
+			if err != nil {
+				t.Fatal(err)
+			}
+			checkLinks(t, files)
+		})
+	}
+}
+
+func checkLinks(t *testing.T, files []member) {
 	links := 0
 	for _, page := range files {
 		if path.Ext(page.name) != ".md" {

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +63,11 @@ func packageVersion(version string) string {
 
 // write writes the package to out, as .deb and .rpm.
 func (p linuxPackage) write(b build, archived []member, out string) error {
-	files, err := p.files(archived)
+	commit, err := headCommit()
+	if err != nil {
+		return err
+	}
+	files, err := p.files(archived, commit)
 	if err != nil {
 		return err
 	}
@@ -81,7 +86,6 @@ func (p linuxPackage) write(b build, archived []member, out string) error {
 	config.RPM.BuildHost = "localhost" // by default that of the builder
 	if p.node {
 		config.Recommends = []string{"rclone"}
-		config.RPM.Requires.Post = []string{"/usr/sbin/useradd"}
 	}
 	if config.Contents, err = p.stageFiles(stage, files, b.committed); err != nil {
 		return err
@@ -94,13 +98,41 @@ func (p linuxPackage) write(b build, archived []member, out string) error {
 	}
 
 	target := filepath.Join(out, fmt.Sprintf("%s-%s-%s-%s", p.name, b.version, b.os, b.arch))
-	if err := runNFPM(config, stage, target+".rpm"); err != nil {
+	if err := runNFPM(p.forRPM(config), stage, target+".rpm"); err != nil {
 		return err
 	}
 	if p.node {
 		config.Depends = []string{"passwd"} // Debian's package of useradd
 	}
 	return runNFPM(config, stage, target+".deb")
+}
+
+// forRPM adds what Debian takes for granted: that there is a shell, and which files are documents.
+func (p linuxPackage) forRPM(config nfpmConfig) nfpmConfig {
+	config.Depends = []string{"/bin/sh"}
+	config.RPM.Requires.Post = []string{"/bin/sh"}
+	if p.node {
+		config.RPM.Requires.Post = append(config.RPM.Requires.Post, "/usr/sbin/useradd")
+	}
+	config.Contents = slices.Clone(config.Contents)
+	for i, file := range config.Contents {
+		if file.Type == "" {
+			config.Contents[i].Type = p.rpmType(strings.TrimPrefix(file.Dst, "/"))
+		}
+	}
+	return config
+}
+
+// rpmType returns nfpm's type of a file. rpm --excludedocs omits documents, but keeps licences.
+func (p linuxPackage) rpmType(name string) string {
+	doc, inDocDir := strings.CutPrefix(name, p.docDir())
+	switch {
+	case inDocDir && (doc == "LICENSE" || doc == "copyright" || strings.HasPrefix(doc, "licenses/")):
+		return "license"
+	case inDocDir, strings.HasPrefix(name, "usr/share/man/"):
+		return "doc"
+	}
+	return ""
 }
 
 // stageFiles writes files to where nfpm reads them. It also lists the package's own directories,

@@ -62,16 +62,18 @@ const (
 func (p linuxPackage) dataDir() string { return "usr/share/" + p.name + "/" }
 func (p linuxPackage) docDir() string  { return "usr/share/doc/" + p.name + "/" }
 
-// files returns the package's files, with names relative to the root directory.
-func (p linuxPackage) files(archived []member) ([]member, error) {
+// files returns the package's files, with names relative to the root directory. Links
+// that leave the manual lead to the repository at commit.
+func (p linuxPackage) files(archived []member, commit string) ([]member, error) {
 	files := []member{
 		{p.docDir() + "copyright", plain, packagingFile("copyright")},
 		{"usr/share/lintian/overrides/" + p.name, plain, packagingFile("lintian-overrides")},
-	}
-	if p.node {
-		files = append(files, member{"etc/needrestart/conf.d/tae-node.conf", plain, packagingFile("needrestart.conf")})
+		{"etc/needrestart/conf.d/" + p.name + ".conf", plain, packagingFile(p.name + ".needrestart")},
 	}
 	for _, m := range archived {
+		if path.Ext(m.name) == ".md" {
+			m.data = linkToSource(m.name, m.data, manual, commit)
+		}
 		placed, err := p.place(m)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m.name, err)

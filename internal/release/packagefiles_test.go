@@ -28,7 +28,7 @@ func packagedFiles(t *testing.T) map[string]map[string]string {
 	}
 	all := map[string]map[string]string{}
 	for _, p := range linuxPackages {
-		files, err := p.files(archived)
+		files, err := p.files(archived, "abc")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +45,8 @@ func TestPackagedFiles(t *testing.T) {
 	for name, files := range map[string][]string{
 		"tae-node": {"usr/bin/tae-node", "usr/bin/tae-backup-ship", "usr/share/man/man1/tae-node-run.1.gz", "usr/share/doc/tae-node/LICENSE",
 			unitDir + "tae-node.service", unitDir + "tae-backup-ship.timer", "usr/share/tae-node/prometheus/alerts.yaml"},
-		"tae-client": {"usr/bin/tae-client", "usr/bin/tae-kms", "usr/share/zsh/vendor-completions/_tae-client", "usr/share/tae-client/systemd/tae-rotate.service"},
+		"tae-client": {"usr/bin/tae-client", "usr/bin/tae-kms", "usr/share/zsh/vendor-completions/_tae-client", "usr/share/tae-client/systemd/tae-rotate.service",
+			"etc/needrestart/conf.d/tae-client.conf"},
 	} {
 		for _, file := range files {
 			if _, found := all[name][file]; !found {
