@@ -11,12 +11,12 @@
 #
 # A second run changes nothing. If a node or keyset differs from the variables, the run fails and
 # shows the difference. An installed version stays unless you add -e tae_upgrade=true. No node is
-# ever restarted: do that one at a time, as docs/operations/upgrade.md describes.
+# ever restarted: do that one at a time, as docs/operations/upgrade.md describes. If a host is
+# down or fails, the others still get the changes of clients and rights, and then the run fails.
 - name: Set up the nodes
   hosts: tae_nodes
   become: true
   gather_facts: false
-  any_errors_fatal: true
   # With few forks, a keyset's first member must propose before the others wait for it.
   order: sorted
 
@@ -43,6 +43,8 @@
       own_unit: "{{ unit_file }}"
       passphrase: "{{ config_dir }}/passphrase"
       credential: "{{ config_dir }}/passphrase.cred"
+      identity: "{{ node_dir }}/node.key"
+      cluster: "{{ node_dir }}/cluster.yaml"
       rclone: /usr/bin/rclone
     installed: "{{ landmarks | dict2items | selectattr('value', 'in', found.stdout_lines) | map(attribute='key') | list }}"
     # A host that has the package keeps using it, unless the node was installed by hand beside it.
@@ -52,6 +54,12 @@
     service: "{{ unit_file | basename }}"
     shipping_triggers: [tae-backup-ship.timer, tae-backup-ship.path]
     common_flags: [--json, --dir, "{{ node_dir }}"]
+    descriptor: "{{ [playbook_dir, public_dir | expanduser, inventory_hostname ~ '.pub'] | path_join }}"
+    failed_hosts: "{{ ansible_play_hosts_all | difference(ansible_play_hosts) | sort }}"
+    lost_identity: >-
+      {{ inventory_hostname }} does not have the identity in {{ descriptor }}. Keep that file: a restore needs it.
+      Restore the node ("One node is lost" in docs/recovery.md), or replace it under a new name
+      ("Replace a lost node" in docs/operations/membership.md). Delete the file only if that identity never held a key.
 
     # Once the passphrase is bound to the TPM and its file is gone, commands get it through a pipe.
     from_credential:
@@ -107,6 +115,11 @@
     - name: Create the node's identity
       tags: identity
       block:
+        - name: Refuse to give a lost node a new identity
+          ansible.builtin.fail:
+            msg: "{{ lost_identity }}"
+          when: descriptor is exists and 'identity' not in installed
+
         - name: Create the backup directory
           ansible.builtin.file:
             path: "{{ backup_dir }}"
@@ -137,31 +150,41 @@
           register: result
           changed_when: &reports_change result.rc == 0 and (result.stdout | from_json).changed
 
+        - name: Refuse to overwrite the descriptor of another identity
+          ansible.builtin.fail:
+            msg: "{{ lost_identity }}"
+          when: descriptor is exists and (result.stdout | from_json).key not in lookup('ansible.builtin.file', descriptor)
+
         - name: Collect the descriptor
           ansible.builtin.fetch:
             src: "{{ config_dir }}/{{ inventory_hostname }}.pub"
             dest: "{{ public_dir }}/"
             flat: true
 
-    - name: Distribute the other nodes' descriptors
-      ansible.builtin.copy:
-        src: "{{ public_dir }}/{{ item }}.pub"
-        dest: "{{ config_dir }}/{{ item }}.pub"
-        mode: "0644"
-      loop: "{{ groups.tae_nodes | reject('eq', inventory_hostname) | list }}"
+    # The descriptor of a failed host may be missing, which must not hold up a revocation.
+    - name: Join the nodes
+      when: failed_hosts | length == 0 or 'cluster' not in installed
+      block:
+        - name: Distribute the other nodes' descriptors
+          ansible.builtin.copy:
+            src: "{{ public_dir }}/{{ item }}.pub"
+            dest: "{{ config_dir }}/{{ item }}.pub"
+            mode: "0644"
+            backup: true # the last copy, if the control machine was lost too
+          loop: "{{ groups.tae_nodes | reject('eq', inventory_hostname) | list }}"
 
-    - name: Build the cluster file
-      ansible.builtin.command:
-        argv: "{{ with_passphrase + [program, 'cluster', 'build', '--ensure'] + common_flags + descriptors }}"
-        chdir: "{{ config_dir }}"
-      vars:
-        descriptors: "{{ groups.tae_nodes | product(['.pub']) | map('join') | list }}"
-      register: cluster
-      changed_when: cluster.rc == 0 and (cluster.stdout | from_json).changed
+        - name: Build the cluster file
+          ansible.builtin.command:
+            argv: "{{ with_passphrase + [program, 'cluster', 'build', '--ensure'] + common_flags + descriptors }}"
+            chdir: "{{ config_dir }}"
+          vars:
+            descriptors: "{{ groups.tae_nodes | product(['.pub']) | map('join') | list }}"
+          register: cluster
+          changed_when: cluster.rc == 0 and (cluster.stdout | from_json).changed
 
-    - name: Show the hash to compare with the other operators and the clients
-      ansible.builtin.debug:
-        msg: nodes hash {{ (cluster.stdout | from_json).nodes_hash }}
+        - name: Show the hash to compare with the other operators and the clients
+          ansible.builtin.debug:
+            msg: nodes hash {{ (cluster.stdout | from_json).nodes_hash }}
 
     - name: Remove clients
       ansible.builtin.command:
@@ -186,6 +209,14 @@
       when: item.value.revoke | default([]) | length > 0 # with no right named, the command revokes all
       register: result
       changed_when: *reports_change
+
+    - &stop_after_failure
+      name: Stop if a host has failed
+      ansible.builtin.fail:
+        msg: >-
+          {{ inventory_hostname }} has the clients and rights of the inventory, but the run ends here because it failed on
+          {{ failed_hosts | join(', ') }}. Run it again once that is repaired, since a node that missed a revocation still grants the right.
+      when: failed_hosts | length > 0
 
     - name: Apply the settings
       when: settings | length > 0
@@ -238,8 +269,11 @@
       delay: 1
       changed_when: false
 
+    - *stop_after_failure # a keyset would wait for that host
+
     # Two passes, so that no host holds a fork while it waits for one that has yet to get its turn.
     - name: Propose or approve the keysets
+      any_errors_fatal: true
       ansible.builtin.command:
         argv: "{{ create + ['--no-wait'] }}"
       vars: &keyset

@@ -129,4 +129,17 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	if out := play("second.log").expect(0, "PLAY RECAP"); strings.Count(out, " changed=0 ") != len(nodes) {
 		t.Errorf("the second run changed something:\n%s", out)
 	}
+
+	t.Log("n3 has lost its identity, and a right is revoked")
+	descriptor := s.read("public/n3.pub")
+	const revocation = `{tae_clients: {shop: {key: %q, revoke: ["orders=decrypt"]}}}`
+	lost := play("lost.log", "-e", fmt.Sprintf(revocation, key), "-e", `{tae_node_dir: "`+dir+`/{{ inventory_hostname | replace('n3', 'rebuilt') }}/node"}`)
+	out := lost.expect(2, "n3 does not have the identity in")
+	if strings.Count(out, "because it failed on n3") != 2 {
+		t.Errorf("want n1 and n2 to fail because of n3:\n%s", out)
+	}
+	if _, err := os.Stat(s.path("rebuilt")); err == nil || s.read("public/n3.pub") != descriptor {
+		t.Error("n3 got a new identity")
+	}
+	s.start("tae-client decrypt secret.tae").expect(11, "denied")
 }
