@@ -15,7 +15,10 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 )
 
-const nodeManifests = "../../../configs/kubernetes/nodes"
+const (
+	nodeManifests     = "../../../configs/kubernetes/nodes"
+	fourNodeManifests = "../../../configs/kubernetes/four-nodes"
+)
 
 // kubectl runs a command in the namespace test. A warning, such as of pod security, fails it.
 func (k *controlPlane) kubectl(args ...string) string {
@@ -89,12 +92,31 @@ func (k *controlPlane) applyNodes() {
 		k.Errorf("the kustomization has created %s, which belongs to the operator", got)
 	}
 	for _, name := range []string{"n1", "n2", "n3"} {
-		k.checkNode(name)
+		if patterns := k.checkNode(name).RequireFullChecks; len(patterns) != 0 {
+			k.Errorf("%s of three nodes requires full checks for %q", name, patterns)
+		}
+	}
+	k.applyFourNodes()
+}
+
+// applyFourNodes applies one node at a time, as the guide does.
+func (k *controlPlane) applyFourNodes() {
+	for _, name := range ordersNodes {
+		for _, step := range []string{"init", "run"} {
+			got := k.kubectl("apply", "-k", fourNodeManifests, "-l", "app=tae-"+name+",step="+step, "--validate=strict", "-o", "name")
+			if len(strings.Fields(got)) != 2 || strings.Count(got, "-"+name+"\n") != 2 {
+				k.Fatalf("step %s of %s applies %q, want two objects of that node", step, name, got)
+			}
+		}
+	}
+	if patterns := k.checkNode("n4").RequireFullChecks; !slices.Equal(patterns, []string{"*"}) {
+		k.Errorf("n4 requires full checks for %q, want all keysets", patterns)
 	}
 }
 
 // checkNode checks that a node's objects refer to each other, and to no other node's.
-func (k *controlPlane) checkNode(name string) {
+// It returns the settings with which the node would run.
+func (k *controlPlane) checkNode(name string) *config.Node {
 	own := "tae-" + name
 	var job, set workload
 	var service struct {
@@ -112,11 +134,11 @@ func (k *controlPlane) checkNode(name string) {
 			k.Errorf("%s mounts %q, want %q", name, got, own)
 		}
 	}
-	k.playKubelet(name, job, set)
+	return k.playKubelet(name, job, set)
 }
 
 // playKubelet runs the Job's command, and loads the result with the StatefulSet's variables.
-func (k *controlPlane) playKubelet(name string, job, set workload) {
+func (k *controlPlane) playKubelet(name string, job, set workload) *config.Node {
 	dir := k.TempDir()
 	mounts := strings.NewReplacer("/data/", dir+"/", "/secret/", dir+"/")
 	k.check(os.WriteFile(filepath.Join(dir, "passphrase"), []byte(kubePassword), 0o440))
@@ -136,4 +158,5 @@ func (k *controlPlane) playKubelet(name string, job, set workload) {
 	if settings.Name != name || !settings.WatchConfig {
 		k.Errorf("got the name %s and watch_config %v, want %s and true", settings.Name, settings.WatchConfig, name)
 	}
+	return settings
 }
