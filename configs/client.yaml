@@ -5,5 +5,5 @@ key_file: client.key # as `tae-client keygen` writes it, readable by you only
 timeout: 30s         # of one operation
 quic: false
 require_post_quantum: false # true: refuse every key exchange but X25519MLKEM768
-# encryption_checks: auto # tae1: spot checks; or spot, full, warn, none (docs/concepts.md#spot-checks)
+encryption_checks: full # tae1: cross-check every encryption; or auto (the default), spot, warn, none (docs/concepts.md#full-checks)
 # min_threshold: 3   # default: more than half of the nodes; of keysets whose members are not all nodes of the cluster

@@ -8,6 +8,7 @@ passphrase: {credential: tae}   # or {file: PATH}, or {fd_env: VARIABLE}
 auto_accept: false              # true: accept every valid proposal of a member
 min_epoch_age: 24h              # auto_accept takes part in no new epoch before the last is as old as this
 # rotation: {period: 90d, keysets: ['tenant-*'], close_after: 1d, destroy_after: 30d, reporters: [rotator]} # see docs/rotation.md
+require_full_checks: ["*"]      # keysets whose tae1 encryptions must be cross-checked; default: none
 watch_config: true              # load a changed policy or cluster file within 10 s; false: only at SIGHUP
 strict_start: false             # true: serve nothing after a start before other members agree that nothing was missed
 quic: false                     # true: also use /udp/.../quic-v1 addresses

@@ -1,5 +1,5 @@
 # What this node allows: client, keyset, operations. What is not listed is denied.
-# Each node decides for itself; a client needs t nodes that allow an operation.
+# Each node decides for itself; a client needs t nodes that allow an operation, or 2t-1 to cross-check it.
 # "*" stands for every keyset that the client has no entry of its own for.
 version: 1
 clients:

@@ -5,24 +5,27 @@ tae_nodes:
     n1: {ansible_host: n1.example.org}
     n2: {ansible_host: n2.example.org}
     n3: {ansible_host: n3.example.org}
+    n4: {ansible_host: n4.example.org}
   vars:
     tae_cluster: prod
     # A .deb or .rpm on this machine. Without it, the program in tae_program_source is installed,
     # by default bin/tae-node.
-    # tae_package: "{{ inventory_dir }}/tae-node-VERSION-linux-amd64.deb"
+    tae_package: "{{ inventory_dir }}/tae-node-VERSION-linux-amd64.deb"
 
     # Ships the backups. This file has a remote called offsite, a different one for each node.
     # It is a secret, which ansible-vault may encrypt.
     # tae_rclone_config: "{{ inventory_dir }}/secret/{{ inventory_hostname }}-rclone.conf"
 
     # Settings of node.yaml. Deleting one here leaves it on the nodes.
-    tae_settings: {}
-    #  Metrics, given a variable private_ip for each host; see docs/operations/monitoring.md.
-    #  ops: "{{ private_ip }}:9770"
-    #  Unattended rotation, which also needs the client rotator and its service; see docs/rotation.md.
-    #  auto_accept: true
-    #  min_epoch_age: 29d
-    #  rotation: {period: 30d, keysets: [orders], destroy_after: 30d, reporters: [rotator]}
+    tae_settings:
+      # With three nodes, leave this out; see docs/concepts.md#three-set-ups.
+      require_full_checks: ["*"]
+      # Metrics, given a variable private_ip for each host; see docs/operations/monitoring.md.
+      # ops: "{{ private_ip }}:9770"
+      # Unattended rotation, which also needs the client rotator and its service; see docs/rotation.md.
+      # auto_accept: true
+      # min_epoch_age: 29d
+      # rotation: {period: 30d, keysets: [orders], destroy_after: 30d, reporters: [rotator]}
 
     # Each keyset has a threshold, and may have a suite, members, and further flags of
     # `tae-node keyset create`, as in {threshold: 2, suite: tae3, members: [n1, n2], flags: [--max-batch=64]}.

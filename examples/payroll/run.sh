@@ -1,5 +1,5 @@
 #!/bin/sh
-# Computes net pay from two encrypted CSV files on a temporary cluster of three nodes.
+# Computes net pay from two encrypted CSV files on a temporary cluster of four nodes.
 # Usage: run.sh [TIME.csv HR.csv]
 set -eu
 case $# in 0 | 2) ;; *) echo "usage: $0 [TIME.csv HR.csv]" >&2; exit 2 ;; esac
@@ -12,7 +12,7 @@ step() { echo "== $*" >&2; }
 
 start_cluster() {
 	: >"$work/log"
-	tae-node dev --dir "$work/cluster" >>"$work/log" 2>&1 &
+	tae-node dev --nodes 4 --threshold 2 --require-full-checks --dir "$work/cluster" >>"$work/log" 2>&1 &
 	cluster=$!
 	until grep -qx ready "$work/log"; do
 		kill -0 "$cluster" 2>/dev/null || { cat "$work/log" >&2; exit 1; }
@@ -42,7 +42,7 @@ if ! command -v tae-node >/dev/null || ! tae-client compute check --help 2>/dev/
 	PATH=$work/bin:$PATH
 fi
 
-step "Creating three nodes, two sources and a reader"
+step "Creating four nodes, two sources and a reader"
 start_cluster
 stop_cluster
 sed "s/TIME_KEY/$(new_client time)/; s/HR_KEY/$(new_client hr)/" "$here/pay.yaml" >"$work/pay.yaml"
@@ -51,7 +51,7 @@ new_client payroll >/dev/null
 step "Each node's operator reviews and approves the formula"
 tae-client compute check "$work/pay.yaml" "$here/pay.formula" >"$work/check"
 cat "$work/check" >&2
-for node in n1 n2 n3; do
+for node in n1 n2 n3 n4; do
 	cat >"$work/cluster/$node/policy.yaml" <<POLICY
 version: 1
 clients:

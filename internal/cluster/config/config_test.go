@@ -17,7 +17,7 @@ func TestExamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(cluster.Members) != 3 || len(cluster.Clients) != 3 {
+	if len(cluster.Members) != 4 || len(cluster.Clients) != 3 {
 		t.Errorf("%+v", cluster)
 	}
 	if _, err := LoadPolicy("../../../configs/policy.yaml", cluster); err != nil {

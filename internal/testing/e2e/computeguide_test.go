@@ -15,7 +15,7 @@ func TestComputeGuide(t *testing.T) {
 	t.Parallel()
 	s := newOrdersSite(t)
 	for _, client := range []string{"supplier", "accounts"} {
-		s.run(client, "tae-client init --name NAME ../n?/n?.pub")
+		s.run(client, "tae-client init --name NAME --encryption-checks full ../n?/n?.pub")
 		for _, node := range ordersNodes {
 			s.run(node, "tae-node client add ../"+client+"/"+client+".pub --dir node")
 		}

@@ -36,29 +36,29 @@ func TestInstallGuide(t *testing.T) {
 	site := newInstallSite(t)
 
 	counts, out := site.play(install)
-	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["app"]
-	if total > 15 {
+	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["n4"] + counts["app"]
+	if total > 19 {
 		t.Errorf("%d commands to the first decryption: %v", total, counts)
 	}
 	hashes := regexp.MustCompile(`cluster hash \w{64}`).FindAllString(out, -1)
-	if len(hashes) != 4 || len(slices.Compact(hashes)) != 1 || !strings.HasSuffix(out, "my secret\n") {
-		t.Fatalf("want four equal hashes and the plaintext:\n%s", out)
+	if len(hashes) != 5 || len(slices.Compact(hashes)) != 1 || !strings.HasSuffix(out, "my secret\n") {
+		t.Fatalf("want five equal hashes and the plaintext:\n%s", out)
 	}
 	site.play(backups)
 	counts, out = site.play(check)
-	if len(counts) != 4 {
+	if len(counts) != 5 {
 		t.Errorf("checked machines: %v", counts)
 	}
-	if strings.Count(out, "warn ") != 3 || strings.Count(out, "on the node's own disk") != 3 {
+	if strings.Count(out, "warn ") != 4 || strings.Count(out, "on the node's own disk") != 4 {
 		t.Errorf("want one warning from each node, about shipping:\n%s", out)
 	}
 	site.notes.Reset()
-	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1}) {
+	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1, "n4": 1}) {
 		t.Errorf("commands to add an application: %v", counts)
 	}
 	for _, pattern := range []string{`nodes hash \w{64}`, `fingerprint \w{32}`} {
-		if found := regexp.MustCompile(pattern).FindAllString(site.notes.String(), -1); len(found) != 4 || len(slices.Compact(found)) != 1 {
-			t.Errorf("want four equal values of %s:\n%s", pattern, site.notes)
+		if found := regexp.MustCompile(pattern).FindAllString(site.notes.String(), -1); len(found) != 5 || len(slices.Compact(found)) != 1 {
+			t.Errorf("want five equal values of %s:\n%s", pattern, site.notes)
 		}
 	}
 	site.run("billing", "tae-client --config client.yaml doctor")
@@ -79,14 +79,14 @@ type installSite struct {
 }
 
 func newInstallSite(t *testing.T) *installSite {
-	ports, release, err := devcluster.FreePorts(3)
+	ports, release, err := devcluster.FreePorts(4)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(release)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2]}, map[string]string{}, new(strings.Builder), nil}
+	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2], "n4": ports[3]}, map[string]string{}, new(strings.Builder), nil}
 }
 
 // play runs the blocks of a text, and returns the number of commands for each machine.

@@ -61,7 +61,7 @@ func TestOperationsGuides(t *testing.T) {
 
 	t.Log("audit logs")
 	s.run("auditor", `cp -R ../shop/receipts ../n1/node/cluster.yaml .
-		for node in n1 n2 n3; do mkdir $node; cp -R ../$node/node/audit $node; done`)
+		for node in n1 n2 n3 n4; do mkdir $node; cp -R ../$node/node/audit $node; done`)
 	search := section("audit.md", "## Search")
 	find(`(shop)`, s.run("auditor", search[0].text))
 	find(`(support)`, s.run("auditor", search[1].text))
@@ -80,17 +80,18 @@ func TestOperationsGuides(t *testing.T) {
 	s.await("n2", "tae-node doctor --dir node > report; grep 'warn  passphrase' report")
 
 	t.Log("a replaced node")
-	s.stopNode("n3")
-	s.run("n4", "cp ../n1/node/cluster.yaml ../n1/node/policy.yaml .; tae-node backup keygen -o backup.key > n4.recipient")
+	s.stopNode("n4")
+	s.run("n5", "cp ../n1/node/cluster.yaml ../n1/node/policy.yaml .; tae-node backup keygen -o backup.key > n5.recipient")
 	s.operate(section("membership.md", "## Prepare a new node")...)
-	s.restart("n4")
-	s.everywhere("cp ../n4/n4.pub .")
+	s.restart("n5")
+	s.everywhere("cp ../n5/n5.pub .")
 	replacement := section("membership.md", "## Replace a lost node")
 	s.begin(replacement[0])()
 	for _, node := range replacement[1].machines {
 		s.awaitProposal(node, 3)
 	}
-	s.operate(replacement[1:]...)
-	s.await("n4", "tae-node keyset list --dir node | grep -E ' n1,n2,n4 +3 .* active'")
+	s.operate(replacement[1])
+	s.await("n5", "tae-node keyset list --dir node | grep -E ' n1,n2,n3,n5 +3 .* active'")
+	s.operate(replacement[2:]...)
 	s.run("shop", "tae-client decrypt order.tae | grep -x may")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 )
 
-// An operatedSite is an ordersSite with the computers op1 to op3 of its operators.
+// An operatedSite is an ordersSite with the computers op1 to op4 of its operators.
 type operatedSite struct{ *ordersSite }
 
 // operatorTools stand for the programs that reach other machines. A remote is a directory in
@@ -22,17 +22,17 @@ ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done
 
 func newOperatedSite(t *testing.T) operatedSite {
 	s := operatedSite{newOrdersSite(t)}
-	spare := []string{"op1.example.org:7701", "op2.example.org:7701", "op1.example.org:7702", "op2.example.org:7702", "n4.example.org:7700"}
+	spare := []string{"op1.example.org:7701", "op2.example.org:7701", "op1.example.org:7702", "op2.example.org:7702", "n5.example.org:7700"}
 	ports, release, err := devcluster.FreePorts(len(spare))
 	orFatal(t, err)
 	t.Cleanup(release)
 	for i, address := range spare {
 		s.replace = append(s.replace, address, fmt.Sprint("127.0.0.1:", ports[i]))
 	}
-	s.replace = append(s.replace, ".example.org", "", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
+	s.replace = append(s.replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
 		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
 		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ")
-	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all "} { // a person confirms on the terminal
+	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all "} { // a person confirms on the terminal
 		s.replace = append(s.replace, asks, asks+"--yes ")
 	}
 	s.prelude = operatorTools
@@ -81,7 +81,7 @@ func (s operatedSite) begin(block pageBlock) (finish func()) {
 	}
 }
 
-// everywhere runs a script on each of the first three nodes.
+// everywhere runs a script on each of the first four nodes.
 func (s operatedSite) everywhere(script string) {
 	s.Helper()
 	for _, node := range ordersNodes {
@@ -92,7 +92,7 @@ func (s operatedSite) everywhere(script string) {
 // addClient creates a client on a machine of its name.
 func (s operatedSite) addClient(name, flags string) {
 	s.Helper()
-	s.run(name, "tae-client init --name NAME --keyset orders ../n[123]/n[123].pub")
+	s.run(name, "tae-client init --name NAME --keyset orders --encryption-checks full ../n[1-4]/n[1-4].pub")
 	s.everywhere(fmt.Sprintf("tae-node client add ../%s/%[1]s.pub %s --dir node", name, flags))
 }
 

@@ -15,28 +15,28 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// An ordersSite is what the guides start from: three installed nodes,
+// An ordersSite is what the guides start from: four installed nodes that require full checks,
 // keyset orders, and client shop on a machine of that name.
 type ordersSite struct {
 	*pageReader
 	nodes map[string]*exec.Cmd
 }
 
-var ordersNodes = []string{"n1", "n2", "n3"}
+var ordersNodes = []string{"n1", "n2", "n3", "n4"}
 
 func newOrdersSite(t *testing.T) *ordersSite {
-	ports, release, err := devcluster.FreePorts(4)
+	ports, release, err := devcluster.FreePorts(len(ordersNodes) + 1)
 	orFatal(t, err)
 	t.Cleanup(release)
 	s := &ordersSite{newPageReader(t), map[string]*exec.Cmd{}}
 	s.env = append(s.env, "TAE_CONFIG=client.yaml")
-	s.replace = []string{"/var/lib/tae", "node", "127.0.0.1:8200", fmt.Sprint("127.0.0.1:", ports[3])}
+	s.replace = []string{"/var/lib/tae", "node", "127.0.0.1:8200", fmt.Sprint("127.0.0.1:", ports[len(ordersNodes)])}
 	for i, node := range ordersNodes {
 		s.run(node, fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
-			tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --destroy-min-wait 7d \
+			tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --require-full-checks --destroy-min-wait 7d \
 				--new-passphrase-file passphrase --backup-dir backups --backup-recipient recipient`, ports[i]))
 	}
-	s.run("shop", "tae-client init --name shop --keyset orders ../n?/n?.pub")
+	s.run("shop", "tae-client init --name shop --keyset orders --encryption-checks full ../n?/n?.pub")
 	t.Cleanup(func() {
 		for node := range s.nodes {
 			s.stopNode(node)

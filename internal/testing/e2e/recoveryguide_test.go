@@ -87,9 +87,10 @@ func TestRecoveryGuide(t *testing.T) {
 	s.operate(diagnosis)
 	restore("op1", "n1")
 	s.awaitEpoch(2)
-	s.await("n1", oneNode[2].text) // until it has heard from both peers
+	s.await("n1", oneNode[2].text) // until it has heard from all peers
 	s.operate(oneNode[2:]...)
 	loseDisk("n3")
+	loseDisk("n4")
 	s.run("shop", "tae-client decrypt order.tae | grep -x may")
 
 	t.Log("all disks")
@@ -98,5 +99,7 @@ func TestRecoveryGuide(t *testing.T) {
 	restore("op1", "n1")
 	restore("op2", "n2")
 	s.operate(section("## All nodes are lost")...)
-	s.run("shop", "tae-client decrypt order.tae | grep -x may")
+	s.run("shop", "tae-client decrypt order.tae | grep -x may; if echo june | tae-client encrypt -o new.tae; then exit 1; fi")
+	restore("op3", "n3")
+	s.await("shop", "echo june | tae-client encrypt -o new.tae")
 }

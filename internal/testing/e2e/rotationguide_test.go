@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,16 +12,14 @@ import (
 )
 
 // The commands of docs/rotation.md run as written. The test plays systemd: it restarts the
-// nodes, and runs the command of the rotator's unit.
+// nodes, and runs the command of the rotator's unit. TestSystemdGuide installs that unit.
 func TestRotationGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	s := newOrdersSite(t)
-	configs, err := filepath.Abs("../../../configs")
-	orFatal(t, err)
 	invoices, home, database := s.home("invoices"), s.home("rotator"), filepath.Join(s.dir, "shop.db")
 	s.env = append(s.env, "SHOP_DB=sqlite:"+database)
-	s.replace = append(s.replace, "/var/invoices", invoices, "/etc/tae-rotate", home, "/etc/systemd/system", home, "cp configs", "cp "+configs, "/usr/local/bin/", "")
+	s.replace = append(s.replace, "/var/invoices", invoices, "/etc/tae-rotate", home, "/usr/local/bin/", "")
 	s.prelude = "systemctl() { :; }"
 
 	s.run("shop", "for month in april may june; do echo $month | tae-client encrypt -o /var/invoices/$month.tae; done")
@@ -49,7 +48,7 @@ func TestRotationGuide(t *testing.T) {
 			s.startNode(machine)
 			s.awaitEpoch(2)
 		case strings.Contains(block.text, "keyset usage"):
-			unit := s.read(filepath.Join(home, "tae-rotate.service"))
+			unit := s.read("../../../configs/tae-rotate.service")
 			s.start("rotator", regexp.MustCompile(`(?m)^ExecStart=(.*)`).FindStringSubmatch(unit)[1])
 			s.await(machine, "tae-node keyset usage orders --dir node > usage; grep 'invoices.*clean' usage") // a restart forgets reports
 		}
@@ -67,6 +66,11 @@ func TestRotationGuide(t *testing.T) {
 	s.run("rotator", "tae-client rotate --stores stores.yaml")
 	s.followOn("rotator", byHand[len(byHand)-2])
 
-	s.followOn("rotator", pageBlocks(t, "rotation.md", "## Unattended rotation")...)
+	s.followOn("rotator", slices.DeleteFunc(pageBlocks(t, "rotation.md", "## Unattended rotation"), installsUnit)...)
 	s.run("shop", "tae-client decrypt /var/invoices/may.tae | grep -x may")
+}
+
+// installsUnit reports whether a block copies a unit of the client's package.
+func installsUnit(block pageBlock) bool {
+	return strings.Contains(block.text, "cp /usr/share/tae-client/systemd/")
 }

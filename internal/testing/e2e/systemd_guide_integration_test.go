@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -66,17 +67,22 @@ func (s *systemdSite) follow(block pageBlock, machines ...string) (printed strin
 func (s *systemdSite) decrypts(withNode string) {
 	s.Helper()
 	s.hosts[withNode].await("tae-node keyset list --dir /var/lib/tae | grep ' active'")
-	s.hosts["n3"].run("systemctl stop tae-node")
+	others := []string{"n3", "n4"}
+	for _, node := range others {
+		s.run(node, "systemctl stop tae-node")
+	}
 	s.hosts["app"].await("tae-client --config client.yaml decrypt --aad demo secret.tae | grep -x 'my secret'")
-	s.hosts["n3"].run("systemctl start tae-node")
-	s.hosts["n3"].await("curl -sf http://10.0.0.3:9770/readyz")
+	for _, node := range others {
+		s.run(node, "systemctl start tae-node")
+		s.hosts[node].await(fmt.Sprintf("curl -sf http://10.0.0.%d:9770/readyz", hostNumbers[node]))
+	}
 }
 
-// Node n2 is installed from the package, and n3 from the archive. n1 starts with the archive and
-// the guide of 0.5.0, and moves to the package.
+// Nodes n2 and n4 are installed from the package, and n3 from the archive. n1 starts with the archive
+// and the guide of 0.5.0, and moves to the package.
 func TestSystemdGuide(t *testing.T) {
 	t.Parallel()
-	s := &systemdSite{newHostNetwork(t, "n1", "n2", "n3", "app", "op"), releaseVersion(t), map[string]string{}}
+	s := &systemdSite{newHostNetwork(t, "n1", "n2", "n3", "n4", "app", "op"), releaseVersion(t), map[string]string{}}
 	for _, h := range s.hosts {
 		h.run("cp /release/* .")
 	}
@@ -85,15 +91,18 @@ func TestSystemdGuide(t *testing.T) {
 	s.moveToPackage()
 	s.check()
 	s.monitor()
+	s.removeAndReinstall()
 	s.upgradeAndPurge()
 	s.recoverNode()
 	s.runAgent()
+	s.runRotator()
+	s.serveVolume()
 }
 
 func (s *systemdSite) install() {
 	guide := func(heading string) []pageBlock { return pageBlocks(s.T, "install.md", heading) }
 	packages := guide("## 1. Install the programs")
-	if out := s.follow(packages[0], "n2") + s.follow(packages[1]); strings.Contains(out, "warning") {
+	if out := s.follow(packages[0], "n2", "n4") + s.follow(packages[1]); strings.Contains(out, "warning") {
 		s.Error("a package warns on a new machine")
 	}
 	s.run("n2", "systemctl list-units --state=active --no-legend 'tae-*'; systemctl list-unit-files --state=enabled --no-legend 'tae-*' || true", `\A\z`)
@@ -106,19 +115,19 @@ func (s *systemdSite) install() {
 	for _, op := range initialize[0].machines {
 		s.run(op, "scp NAME.recipient NAME:")
 	}
-	s.follow(initialize[1], "n2", "n3")
-	s.run("n1", strings.Replace(initialize[1].text, "--ops PRIVATE_IP:9770", "", 1))
-	for _, machine := range []string{"app", "n1", "n2", "n3", "op1", "op2", "op3"} {
-		s.run(machine, "for node in n1 n2 n3; do [ -e $node.pub ] || scp $node:$node.pub .; done")
+	s.follow(initialize[1], "n2", "n3", "n4")
+	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "").Replace(initialize[1].text))
+	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
+		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}
 	s.follow(guide("## 3. Initialize the client")[0])
-	s.run("app", "for node in n1 n2 n3; do scp shop.pub $node:; done")
+	s.run("app", "for node in n1 n2 n3 n4; do scp shop.pub $node:; done")
 	s.follow(guide("## 4. Build the cluster file")[0])
 
 	start := guide("## 5. Start the nodes")[0]
 	s.follow(start, "n2")
 	s.run("n2", "tae-node doctor --dir /var/lib/tae || true", "process: the node is running") // at once, and without a quorum
-	s.follow(start, "n3")
+	s.follow(start, "n3", "n4")
 	s.run("n1", `useradd --system --home-dir /var/lib/tae --shell /usr/sbin/nologin tae
 		mkdir -p -m 700 /var/backups/tae
 		chown -R tae:tae /var/lib/tae /var/backups/tae
@@ -145,7 +154,7 @@ func (s *systemdSite) install() {
 func (s *systemdSite) backUp() {
 	s.serveOffsite()
 	ship := pageBlocks(s.T, "install.md", "## Ship the backups")[0]
-	s.follow(ship, "n2", "n3")
+	s.follow(ship, "n2", "n3", "n4")
 	s.run("n1", strings.Replace(ship.text, " tae-backup-ship.path", "", 1))
 	confirm := pageBlocks(s.T, "install.md", "## Confirm the backups")
 	for _, op := range confirm[0].machines {
@@ -173,7 +182,8 @@ func (s *systemdSite) moveToPackage() {
 		s.run("n1", "apt purge -y tae-node; systemctl is-enabled tae-node") // the unit is not the package's
 		s.run("n1", install)
 	})
-	s.run("n1", "echo 'ops: PRIVATE_IP:9770' >> /var/lib/tae/node.yaml")
+	s.run("n1", "/usr/bin/tae-node doctor --dir /var/lib/tae || true", "warn +installed version: this program is .*, but the node runs")
+	s.run("n1", `printf 'ops: PRIVATE_IP:9770\nrequire_full_checks: ["*"]\n' >> /var/lib/tae/node.yaml`)
 	s.run("n1", rest+"tae-node doctor --dir /var/lib/tae || true", "process: the node is running")
 	s.run("n1", "systemctl show -p Type -p FragmentPath -p UnitFileState tae-node; readlink /proc/$(systemctl show -P MainPID tae-node)/exe",
 		"Type=notify", "lib/systemd/system/tae-node.service", "UnitFileState=enabled", "(?m)^/usr/bin/tae-node$")
@@ -198,10 +208,26 @@ func (s *systemdSite) monitor() {
 		_ = server.Process.Kill()
 		_ = server.Wait()
 	}()
-	s.eventually("the metrics of three nodes", func() bool {
-		out, _ := s.connected("promtool", "query", "instant", "http://127.0.0.1:9090", `count(tae_quorum_margin{job="tae"} == 1)`).Output()
-		return strings.Contains(string(out), "=> 3 ")
+	s.eventually("the metrics of four nodes", func() bool {
+		out, _ := s.connected("promtool", "query", "instant", "http://127.0.0.1:9090", `count(tae_quorum_margin{job="tae"} == 2)`).Output()
+		return strings.Contains(string(out), "=> 4 ")
 	})
+}
+
+// removeAndReinstall removes the package without purging it.
+func (s *systemdSite) removeAndReinstall() {
+	n4 := s.hosts["n4"]
+	const install, enabled = "apt install -y ./tae-node-*.deb", "systemctl is-enabled tae-node tae-backup-ship.timer tae-backup-ship.path"
+	n4.keepsNode("a removal that policy-rc.d restricts", func() {
+		n4.run(`printf '#!/bin/sh\nexit 101\n' > /usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
+			apt remove -y tae-node; rm /usr/sbin/policy-rc.d`)
+		n4.run(install)
+	})
+	n4.run("apt remove -y tae-node")
+	n4.run("systemctl list-units --state=active --no-legend 'tae-*'", `\A\z`)
+	n4.run(install, "tae-node is enabled, but does not run")
+	n4.run(enabled, `\A(enabled\n){3}\z`)
+	n4.run("systemctl start tae-node tae-backup-ship.timer tae-backup-ship.path")
 }
 
 // upgradeAndPurge runs the scripts of both package formats. Installing the same version again runs
@@ -241,13 +267,39 @@ func (s *systemdSite) recoverNode() {
 	s.decrypts("n1")
 }
 
-// runAgent starts the package's example unit.
+// runAgent, runRotator and serveVolume install the units of the client's package as the guides say.
 func (s *systemdSite) runAgent() {
 	s.run("app", `systemctl list-unit-files --no-legend 'tae-*' || true`, `\A\z`)
-	s.run("app", `useradd --system --user-group app
-		install -d -m 700 -o app -g app /etc/tae-agent
-		install -m 600 -o app -g app client.yaml cluster.yaml client.key /etc/tae-agent
-		cp /usr/share/tae-client/systemd/tae-agent.service /etc/systemd/system/
-		systemctl enable --now tae-agent
-		curl -sS --unix-socket /run/tae-agent/transit.sock -d '{"plaintext":"bQ=="}' http://localhost/v1/transit/encrypt/orders`, `"ciphertext"`)
+	s.run("app", "useradd --system --user-group app")
+	s.follow(pageBlocks(s.T, "agent.md", "### Run it as a service")[0], "app")
+	s.run("app", `curl -sS --unix-socket /run/tae-agent/transit.sock -d '{"plaintext":"bQ=="}' http://localhost/v1/transit/encrypt/orders`, `"ciphertext"`)
+}
+
+func (s *systemdSite) runRotator() {
+	prepare := pageBlocks(s.T, "rotation.md", "## Prepare the rotator")
+	s.run("app", `install -d -m 700 -o app -g app /etc/tae-rotate /var/invoices
+		install -o app n?.pub /etc/tae-rotate
+		install -o app secret.tae /var/invoices
+		cd /etc/tae-rotate
+		echo '{version: 1, keyset: orders, stores: [{name: invoices, path: /var/invoices, writers: [shop]}]}' > stores.yaml
+		runuser -u app -- `+prepare[0].text+`
+		for node in n1 n2 n3 n4; do scp rotator.pub $node:; done`)
+	s.follow(prepare[1])
+	unattended := pageBlocks(s.T, "rotation.md", "## Unattended rotation")
+	s.follow(unattended[slices.IndexFunc(unattended, installsUnit)], "app")
+	s.hosts["n2"].await("tae-node keyset usage orders --dir /var/lib/tae | grep 'invoices.*clean'")
+}
+
+func (s *systemdSite) serveVolume() {
+	s.run("app", "tae-client --config client.yaml volume create --size 16MiB disk.vol")
+	s.follow(pageBlocks(s.T, "volumes.md", "## Serve it at boot")[0], "app")
+	const volume, agent = "test -S /run/tae-volume/disk/nbd.sock; systemctl show -P MainPID tae-volume@disk", "systemctl show -P MainPID tae-agent"
+	volumeBefore, agentBefore := s.run("app", volume), s.run("app", agent)
+	s.run("app", "apt reinstall -y ./tae-client-*.deb; needrestart -l -r a", "served volumes run the previous program")
+	if s.run("app", volume) != volumeBefore {
+		s.Error("needrestart has restarted the volume")
+	}
+	if s.run("app", agent) == agentBefore {
+		s.Error("needrestart has not restarted the agent, so it may not have looked at the volume")
+	}
 }

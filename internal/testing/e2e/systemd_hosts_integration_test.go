@@ -35,7 +35,7 @@ type systemdHost struct {
 }
 
 // hostNumbers has the N of each host's addresses.
-var hostNumbers = map[string]int{"n1": 1, "n2": 2, "n3": 3, "app": 4, "op": 5}
+var hostNumbers = map[string]int{"n1": 1, "n2": 2, "n3": 3, "n4": 4, "app": 5, "op": 6}
 
 // systemdInput returns what .ci/test-systemd has prepared.
 func systemdInput(t *testing.T, variable string) string {
@@ -212,7 +212,7 @@ func (h *systemdHost) await(script string) {
 
 // serveOffsite starts the storage for the backups on the host op, which has a directory for each node.
 func (n *hostNetwork) serveOffsite() {
-	n.hosts["op"].run("mkdir -p /srv/offsite/n1 /srv/offsite/n2 /srv/offsite/n3; systemd-run rclone serve webdav --addr :8080 /srv/offsite")
+	n.hosts["op"].run("mkdir -p /srv/offsite/n1 /srv/offsite/n2 /srv/offsite/n3 /srv/offsite/n4; systemd-run rclone serve webdav --addr :8080 /srv/offsite")
 	n.hosts["op"].await("curl -sf http://op:8080/")
 }
 

@@ -19,6 +19,7 @@ tae_nodes:
     n1: {ansible_host: "fd00::1", private_ip: 10.0.0.1, tae_package: %[1]q}
     n2: {ansible_host: "fd00::2", private_ip: 10.0.0.2, tae_program_source: "{{ inventory_dir }}/bin/tae-node"}
     n3: {ansible_host: "fd00::3", private_ip: 10.0.0.3, tae_package: %[1]q}
+    n4: {ansible_host: "fd00::4", private_ip: 10.0.0.4, tae_package: %[1]q}
   vars:
     ansible_user: root
     ansible_become: false
@@ -29,6 +30,7 @@ tae_nodes:
     tae_rclone_config: "{{ inventory_dir }}/{{ inventory_hostname }}-rclone.conf"
     tae_settings:
       ops: "{{ private_ip }}:9770"
+      require_full_checks: ["*"]
       auto_accept: true
       min_epoch_age: 29d
       rotation: {period: 30d, keysets: [orders], destroy_after: 30d, reporters: [rotator]}
@@ -45,7 +47,7 @@ func TestSystemdPlaybook(t *testing.T) {
 
 func testPlaybookOnHosts(t *testing.T, ansible string) {
 	t.Parallel()
-	n := newHostNetwork(t, "n1", "n2", "n3", "op")
+	n := newHostNetwork(t, "n1", "n2", "n3", "n4", "op")
 	n1, n2, op := n.hosts["n1"], n.hosts["n2"], n.hosts["op"]
 	n.serveOffsite()
 	playbook, err := filepath.Abs("../../../configs/ansible/playbook.yaml")
@@ -57,7 +59,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	n.outside(`printf %s "$1" > inventory.yaml
 		tar -xzf "$TEST_TAE_OLD_ARCHIVE" --strip-components 1 --wildcards '*/bin/tae-node'
 		mkdir public
-		for node in n1 n2 n3; do
+		for node in n1 n2 n3 n4; do
 			bin/tae-node backup keygen -o $node.key > public/$node.recipient
 			printf '[offsite]\ntype = webdav\nurl = http://op:8080/%s\n' $node > $node-rclone.conf
 		done`, fmt.Sprintf(hostInventory, deb))
@@ -78,11 +80,11 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 		t.Error("a new node needs a restart")
 	}
 	op.run(`apt install -y /release/tae-client-*.deb
-		for node in n1 n2 n3; do scp $node:/etc/tae/$node.pub .; done
-		tae-client init --name rotator --keyset orders n1.pub n2.pub n3.pub
+		for node in n1 n2 n3 n4; do scp $node:/etc/tae/$node.pub .; done
+		tae-client init --name rotator --keyset orders --encryption-checks full n1.pub n2.pub n3.pub n4.pub
 		cat cluster.yaml`, "/ip6/fd00::2/tcp/7700")
-	clients := fmt.Sprintf(`{tae_clients: {rotator: {key: %q, grant: ["orders=encrypt,decrypt,rotate"]}}}`,
-		strings.TrimSpace(op.run("grep -o 'ed25519:[0-9a-f]*' rotator.pub")))
+	key := strings.TrimSpace(op.run("grep -o 'ed25519:[0-9a-f]*' rotator.pub"))
+	clients := fmt.Sprintf(`{tae_clients: {rotator: {key: %q, grant: ["orders=encrypt,decrypt,rotate"]}}}`, key)
 
 	t.Log("a passphrase that systemd decrypts, by the drop-in and by the edited unit of 0.5.0's guide")
 	for _, h := range []*systemdHost{n1, n2} {
@@ -105,10 +107,10 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	n.outside(`cp "$1/tae-node" bin/`, bin)
 	n2.keepsNode("the playbook", func() {
 		repeated := play(true, "-e", clients)
-		if strings.Count(repeated, " changed=0 ") != 3 {
+		if strings.Count(repeated, " changed=0 ") != 4 {
 			t.Error("a repeated run changed something")
 		}
-		if strings.Count(repeated, "keeps its installed version") != 3 {
+		if strings.Count(repeated, "keeps its installed version") != 4 {
 			t.Error("the playbook does not say that it upgraded nothing")
 		}
 		invalid := "{tae_settings: {min_epoch_age: soon}}"
@@ -117,11 +119,51 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 			t.Error("an invalid setting is not refused")
 		}
 	})
-	n2.run("tae-node config validate --dir /var/lib/tae; tae-node init --help", "--ops")
+	n2.run("tae-node config validate --dir /var/lib/tae; tae-node doctor --dir /var/lib/tae || true", "warn +installed version")
 	n1.keepsNode("the playbook", func() {
 		out := play(true, "-e", clients, "-e", "tae_upgrade=true", "-e", "{tae_settings: {log_level: debug}}", "--limit", "n1")
 		if !strings.Contains(out, asksForRestart) {
 			t.Error("the playbook does not ask for a restart")
 		}
 	})
+
+	t.Log("a revocation beside a dead node, whose descriptor is missing")
+	n.hosts["n4"].await("systemctl start tae-backup-ship")
+	n.hosts["n4"].powerOff()
+	n.outside("mv public/n4.pub .")
+	revoked := fmt.Sprintf(`{tae_clients: {rotator: {key: %q, revoke: ["orders=decrypt"]}}}`, key)
+	if strings.Count(play(false, "-e", revoked), "because it failed on n4") != 3 {
+		t.Error("the other hosts do not name the dead one")
+	}
+	for _, node := range ordersNodes[:3] {
+		n.hosts[node].run("tae-node policy test rotator orders decrypt --running --dir /var/lib/tae || echo exit $?", "exit 11")
+	}
+
+	t.Log("a rebuilt machine")
+	n.outside("cp n4.pub public/")
+	n4 := n.boot("n4")
+	refuses := func() {
+		t.Helper()
+		if !strings.Contains(play(false, "-e", revoked, "--limit", "n4"), "n4 does not have the identity in") {
+			t.Error("the playbook does not say that the identity is lost")
+		}
+		n.outside("cmp n4.pub public/n4.pub")
+	}
+	refuses()
+	n4.run("find /var/lib/tae /etc/tae -mindepth 1", `\A\z`)
+	n4.run("tae-node init --dir /var/lib/tae --name n4 --watch-config --destroy-min-wait 7d --new-passphrase-file /etc/tae/passphrase " +
+		"--backup-dir /var/backups/tae --backup-recipient " + n.outside("cat public/n4.recipient"))
+	refuses()
+	n4.run("find /var/lib/tae /etc/tae /var/backups/tae -mindepth 1 -delete")
+
+	t.Log("its restore")
+	op.run(`apt install -y /release/tae-node-*.deb
+		cp -R /srv/offsite/n4/current n4-backup
+		(umask 077; echo '` + n.outside("cat n4.key") + `' > n4-backup.key)`)
+	for _, block := range pageBlocks(t, "recovery.md", "## One node is lost")[:2] {
+		op.run(strings.NewReplacer("NAME", "n4", "backup restore", "backup restore --yes").Replace(block.text))
+	}
+	play(true, "-e", revoked, "--limit", "n4")
+	n4.await("curl -sf http://10.0.0.4:9770/readyz")
+	n4.run("tae-node policy test rotator orders decrypt --running --dir /var/lib/tae || echo exit $?", "exit 11")
 }

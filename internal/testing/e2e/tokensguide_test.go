@@ -15,7 +15,7 @@ func TestTokenGuide(t *testing.T) {
 	s := newOrdersSite(t)
 	s.replace = append(s.replace, "/data", s.home("objects"))
 	s.prelude = `ssh() { shift; env -u TAE_CONFIG "$@"; }`
-	s.run("owner", "tae-client init --name rotator ../n?/n?.pub")
+	s.run("owner", "tae-client init --name rotator --encryption-checks full ../n?/n?.pub")
 	for _, node := range ordersNodes {
 		s.run(node, "tae-node client add ../owner/rotator.pub --grant orders=rotate --dir node")
 	}

@@ -29,7 +29,7 @@ func TestReadmeTryIt(t *testing.T) {
 	if err := os.Symlink(bin, dir+"/bin"); err != nil {
 		t.Fatal(err)
 	}
-	shell := exec.CommandContext(t.Context(), "sh", "-c", start+commands+"test -e cluster/n3 || exit 1\n"+end)
+	shell := exec.CommandContext(t.Context(), "sh", "-c", start+commands+"test -e cluster/n4 || exit 1\n"+end)
 	shell.Dir = dir
 	out, err := shell.CombinedOutput()
 	if err != nil {

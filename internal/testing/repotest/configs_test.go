@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func read(t *testing.T, file string) string {
 	return string(b)
 }
 
-// The compose file names what exists, and its nodes are five different ones that can reach
+// The compose file names what exists, and its nodes are four different ones that can reach
 // each other at the port that the image, the node's example and the cluster's say.
 func TestComposeFile(t *testing.T) {
 	var compose struct {
@@ -39,7 +40,7 @@ func TestComposeFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	image := read(t, "configs/docker/Dockerfile")
-	if len(compose.Services) != 5 {
+	if len(compose.Services) != 4 {
 		t.Errorf("%d services", len(compose.Services))
 	}
 	for name, s := range compose.Services {
@@ -75,6 +76,18 @@ func TestComposeFile(t *testing.T) {
 	goVersion := regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(read(t, "go.mod"))
 	if goVersion == nil || !strings.Contains(image, "FROM golang:"+goVersion[1]+" ") {
 		t.Errorf("the image is not built with the Go of go.mod, %v", goVersion)
+	}
+}
+
+// The keys that the examples create in a clone enter neither the image's build nor a commit.
+func TestExampleKeysAreIgnored(t *testing.T) {
+	for _, file := range []string{".dockerignore", ".gitignore"} {
+		patterns := strings.Split(read(t, file), "\n")
+		for _, dir := range []string{"/configs/docker/data/", "/configs/ansible/secret/", "/cluster/"} {
+			if !slices.Contains(patterns, dir) {
+				t.Errorf("%s lacks %s", file, dir)
+			}
+		}
 	}
 }
 
