@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/capability"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
@@ -31,7 +33,11 @@ type NodeStatus struct {
 	// Rights lists, by keyset name, which of "encrypt", "decrypt" and "rotate" the node grants this
 	// client now. It is nil if the node did not report them.
 	Rights map[string][]string
+
+	statusDoor
 }
+
+type statusDoor = inner.Door[inner.NodeStatus]
 
 // A KeysetStatus is the state of a keyset at one node.
 type KeysetStatus struct {
@@ -79,8 +85,8 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 	return list, nil
 }
 
-// describe asks a node for its clock and its functions, and then for the client's rights. A node
-// of an earlier version does not know these requests.
+// describe asks a node for its clock and its functions, and then for the client's rights and
+// the checks that it requires. A node of an earlier version does not know these requests.
 func (c *Client) describe(ctx context.Context, n *NodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
@@ -98,5 +104,12 @@ func (c *Client) describe(ctx context.Context, n *NodeStatus) {
 		n.Lacks = append(n.Lacks, "rights in status")
 	} else if answer, err := c.transport.Call(ctx, n.Index, rights.Request()); err == nil {
 		n.Rights, _ = rights.ParseAnswer(answer)
+	}
+	if keysets, err := fullchecks.List(ctx, c.transport, n.Index, node); err == nil && len(keysets) > 0 {
+		required := map[string]bool{}
+		for _, id := range keysets {
+			required[id.String()] = true
+		}
+		inner.Of(n).RequiresFullChecks = required
 	}
 }

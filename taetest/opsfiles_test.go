@@ -19,7 +19,7 @@ import (
 func metricNames(t *testing.T) (names []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2, WithMetrics())
+		c := NewCluster(t, 3, 2, WithMetrics(), withFullChecks("*"))
 		get := opsOf(t, c, 1)
 		time.Sleep(time.Second)
 		_, body := get("/metrics")

@@ -20,6 +20,7 @@ import (
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -59,20 +60,24 @@ type keysetOutput struct {
 	CrossCheckMargin int    `json:"cross_check_margin"`
 	Error            string `json:"error,omitempty"` // why this client cannot use the keyset
 
+	// WriteMargin is Margin for encryption, where this client or a member asks for full checks.
+	WriteMargin *int `json:"write_margin,omitempty"`
+
 	// MissingRights lists, by node, the rights that it denies this client and another member grants.
 	MissingRights map[string][]string `json:"missing_rights,omitempty"`
 
 	attempt    int
 	margin     margin.Margin
-	stalled    bool // a member should serve it and does not
-	disabledAt int  // number of nodes
+	unwritable string // why full checks stop encryption
+	stalled    bool   // a member should serve it and does not
+	disabledAt int    // number of nodes
 }
 
 // disabled reports whether operators have stopped the keyset on purpose.
 func (k *keysetOutput) disabled() bool { return k.disabledAt > k.N-k.T }
 
 func (k *keysetOutput) epoch() client.KeysetStatus {
-	return client.KeysetStatus{Name: k.Name, ID: k.ID, N: k.N, T: k.T, Epoch: k.Epoch, Attempt: k.attempt}
+	return client.KeysetStatus{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Epoch: k.Epoch, Attempt: k.attempt}
 }
 
 // count counts the nodes that serve the epoch, and explains those that have no state to show for it.
@@ -97,7 +102,8 @@ func statusCommand(g *app.Global) *cobra.Command {
 		Long: `Show which nodes are reachable, and how many more may fail before each keyset stops.
 A node that denies this client a right that other members grant is named, and is no spare.
 The second margin is for cross-checked operations, which need 2t-1 nodes under tae1: rewrap,
-SQL and S3 rotation, volume create and column encrypt.
+SQL and S3 rotation, volume create and column encrypt. With full checks, so does every
+encryption: a keyset that "cannot encrypt" still decrypts, and does not change the exit code.
 
 The exit code is 10 if no node is reachable, all keysets are disabled, a keyset has no quorum,
 or this client does not accept its certificate. Certificates are verified; the rest is
@@ -114,6 +120,7 @@ self-reported.`,
 				return err
 			}
 			s := summarise(nodes, faults)
+			s.countWrites(inner.Of(cl).CrossChecksAll)
 			if asJSON {
 				err = cli.PrintJSON(c.OutOrStdout(), s)
 			} else {
@@ -188,6 +195,19 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 	return s
 }
 
+// countWrites adds the margins of encryption. full says that the client is set to full checks.
+func (s *statusOutput) countWrites(full bool) {
+	for i := range s.Keysets {
+		k := &s.Keysets[i]
+		if spare, ok := k.margin.Writes.Spare(full); ok {
+			k.WriteMargin = &spare
+		}
+		if k.Margin >= 0 { // otherwise it has no quorum at all, or only shows members that are behind
+			k.unwritable = k.margin.Writes.Obstacle(full)
+		}
+	}
+}
+
 // dropAttempts removes proposals, aborted attempts and retired epochs.
 func (s *statusOutput) dropAttempts() {
 	active := map[string]bool{}
@@ -249,6 +269,9 @@ func (s *statusOutput) print(out io.Writer) error {
 		}
 		if gaps := k.margin.Gaps(); gaps != "" {
 			fmt.Fprintf(out, "keyset %s: %s\n", k.Name, gaps)
+		}
+		if k.unwritable != "" {
+			fmt.Fprintf(out, "keyset %s: %s\n", k.Name, k.unwritable)
 		}
 	}
 	for _, n := range s.Nodes {

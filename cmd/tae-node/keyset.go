@@ -30,7 +30,7 @@ func keysetCommand() *cobra.Command {
 	cli.AddSection(parent, "Approval", forMany(acceptCommand(), acceptMany),
 		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
 		verbCommand("retry", "Repeat an aborted proposal", admin.RetryKeyset))
-	cli.AddSection(parent, "Rotation", forMany(rotateCommand(), rotateMany), usageCommand(), closeCommand(), destroyCommand(), forgetStoreCommand())
+	cli.AddSection(parent, "Rotation", forMany(rotateCommand(), rotateMany), usageCommand(), checksCommand(), closeCommand(), destroyCommand(), forgetStoreCommand())
 	cli.AddSection(parent, "Membership", refreshCommand(), reshareCommand(), replaceCommand())
 	cli.AddSection(parent, "Recovery", forMany(repairCommand(), repairMany), forMany(serveCommand(), serveMany), resumeCommand(), recallCommand(),
 		acknowledgeCommand())

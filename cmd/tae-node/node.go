@@ -169,6 +169,9 @@ func statusCommand() *cobra.Command {
 			if s.RequirePostQuantum {
 				fmt.Fprintln(w, "a post-quantum key exchange is required")
 			}
+			if len(s.RequireFullChecks) > 0 {
+				fmt.Fprintf(w, "full checks are required for keysets %s\n", strings.Join(s.RequireFullChecks, ", "))
+			}
 			fmt.Fprintf(w, "\nPEER\tCONNECTED\tRTT\tCLOCK\tVERSION\tADDRESS\tKEY EXCHANGE\n")
 			for _, p := range s.Peers {
 				state := "yes"

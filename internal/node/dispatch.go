@@ -80,7 +80,7 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 		answer = n.backups.Amend(refused, answer)
 	}
 	n.noteCorruption(answer)
-	r.noteUse(codeOf(answer) == protocol.CodeOK)
+	r.noteUse(codeOf(answer) == protocol.CodeOK, n.cfg.Metrics)
 	if r.op.Rule != nil && !r.authorized && codeOf(answer) == protocol.CodeOK {
 		return withhold(answer, protocol.CodeInternal, "the request was not authorized")
 	}

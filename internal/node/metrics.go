@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/protocol"
 )
 
@@ -70,7 +72,7 @@ func resultIndex(answer []byte) int {
 	return resultInvalid
 }
 
-// maxZeroedKeysets bounds the keysets whose 44 series exist before their first request.
+// maxZeroedKeysets bounds the keysets whose 47 series exist before their first request.
 // Beyond it, zeros would make up most of a scrape.
 const maxZeroedKeysets = 100
 
@@ -79,6 +81,7 @@ type keysetCounters struct {
 	name     string
 	requests [len(opNames)][len(resultNames)]atomic.Pointer[prometheus.Counter]
 	items    [otherOp]atomic.Pointer[prometheus.Counter] // of requests on objects
+	levels   [len(fullchecks.Levels)]atomic.Pointer[prometheus.Counter]
 }
 
 func (m *Metrics) requestCounter(c *keysetCounters, op, result int) prometheus.Counter {
@@ -95,11 +98,19 @@ func (m *Metrics) itemCounter(c *keysetCounters, op int) prometheus.Counter {
 	return *c.items[op].Load()
 }
 
+func (m *Metrics) levelCounter(c *keysetCounters, level fullchecks.Level) prometheus.Counter {
+	if c.levels[level].Load() == nil {
+		c.levels[level].Store(new(m.levels.WithLabelValues(c.name, level.String())))
+	}
+	return *c.levels[level].Load()
+}
+
 // Metrics count what a node does. Safe for concurrent use. A nil *Metrics counts nothing.
 type Metrics struct {
 	registry *prometheus.Registry
 	requests *prometheus.CounterVec
 	items    *prometheus.CounterVec
+	levels   *prometheus.CounterVec
 	config   *prometheus.GaugeVec
 
 	seconds       [len(opNames)]prometheus.Observer
@@ -119,6 +130,8 @@ func NewMetrics(software string) *Metrics {
 			Help: "Client requests handled, by keyset, operation and result."}, []string{"keyset", "op", "result"}),
 		items: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_items_total",
 			Help: "Items in successful requests."}, []string{"keyset", "op"}),
+		levels: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tae_encrypted_items_total",
+			Help: "Items encrypted under tae1, by the client's checks: unchecked, undetermined or full; `tae-node keyset checks` names the clients."}, []string{"keyset", "checks"}),
 		auditFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "tae_audit_failures_total",
 			Help: "Lines that could not be written to the audit log."}),
 	}
@@ -131,7 +144,7 @@ func NewMetrics(software string) *Metrics {
 		Help: "Always 1; the labels identify the build."}, []string{"version", "go"})
 	build.WithLabelValues(software, runtime.Version()).Set(1)
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		m.requests, m.items, seconds, throttled, m.auditFailures, build)
+		m.requests, m.items, m.levels, seconds, throttled, m.auditFailures, build)
 	m.registry.MustRegister(m.openGauges()...)
 	m.registerConfig()
 	for i, op := range opNames {
@@ -151,6 +164,9 @@ func (m *Metrics) countersOf(name string) *keysetCounters {
 		if op != otherOp {
 			m.itemCounter(c, op)
 		}
+	}
+	for _, level := range fullchecks.Levels {
+		m.levelCounter(c, level)
 	}
 	return c
 }
@@ -192,6 +208,14 @@ func (m *Metrics) note(req, answer []byte, took time.Duration) {
 	case result == resultBusy:
 		m.throttled[op].Inc()
 	}
+}
+
+// noteChecks counts served items of tae1 by their level.
+func (m *Metrics) noteChecks(keyset protocol.KeysetID, level fullchecks.Level, items int) {
+	if m == nil {
+		return
+	}
+	m.levelCounter(cmp.Or((*m.keysets.Load())[keyset], m.unknown), level).Add(float64(items))
 }
 
 // WatchAuditDisk adds a gauge for the disk of the audit log, where the system reports its space.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/peer"
@@ -64,7 +65,7 @@ func (r *Request) authorizeObjects(keyset string) *protocol.Refusal {
 	return nil
 }
 
-func (r *Request) noteUse(served bool) {
+func (r *Request) noteUse(served bool, metrics *Metrics) {
 	if r.op.Code == opKeysets && !served {
 		r.noteRefusedCertificate()
 	}
@@ -99,6 +100,11 @@ func (r *Request) noteUse(served bool) {
 		s.Epoch = usage.NoEpoch // or a client could add 65,535 entries
 	}
 	r.keeper.Usage.Note(s.Keyset, s.Epoch, client, kind, s.Items)
+	if kind == usage.Encrypted && s.Suite == protocol.SuiteTAE1 {
+		level := fullchecks.LevelOf(r.Bytes, s, r.Server.Keyset(s.Keyset).Active.Certificate)
+		r.keeper.Usage.NoteChecks(s.Keyset, s.Epoch, client, level, s.Items)
+		metrics.noteChecks(s.Keyset, level, s.Items)
+	}
 }
 
 // noteRefusedCertificate notes a request for an erased epoch. A client that lacks an epoch's

@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/cli/margin"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 const (
@@ -25,6 +26,7 @@ const (
 
 var (
 	descMargin  = prometheus.NewDesc("tae_client_margin", "Members that can fail before this client loses the keyset or one of its rights; negative if it has.", []string{"keyset"}, nil)
+	descWrites  = prometheus.NewDesc("tae_client_write_margin", "Members that can fail before this client's encryptions stop; only where it or a member asks for full checks, which need 2t-1.", []string{"keyset"}, nil)
 	descMissing = prometheus.NewDesc("tae_client_right_missing", "1 if the node denies this client a right that another member grants.", []string{"keyset", "node", "right"}, nil)
 	descNodeUp  = prometheus.NewDesc("tae_client_node_up", "1 if the node responds to this client.", []string{"node"}, nil)
 )
@@ -41,6 +43,7 @@ type gauges struct {
 
 func (*gauges) Describe(out chan<- *prometheus.Desc) {
 	out <- descMargin
+	out <- descWrites
 	out <- descMissing
 	out <- descNodeUp
 }
@@ -82,6 +85,12 @@ func (g *gauges) measure() (values []prometheus.Metric) {
 			m.Spare = min(m.Spare, -1)
 		}
 		gauge(descMargin, m.Spare, name)
+		if spare, ok := m.Writes.Spare(inner.Of(cl).CrossChecksAll); ok {
+			if fault != nil {
+				spare = min(spare, -1)
+			}
+			gauge(descWrites, spare, name)
+		}
 		for node, missing := range m.Missing {
 			for _, right := range missing {
 				gauge(descMissing, 1, name, node, right)

@@ -79,6 +79,7 @@ func Client(ctx context.Context, file, software string) *Report {
 			r.fail("keyset "+name, "correct what is reported for its members", "this client cannot use it: %v", err)
 		}
 	}
+	r.encryptionChecks(cfg.EncryptionChecks, margins)
 	r.spotChecks(probes)
 	return r.done()
 }

@@ -87,4 +87,5 @@ func (r *Report) quorums(own *admin.NodeStatus, others []admin.NodeAnswer) {
 		r.warn(quorumCheck, "see `tae-node keyset list` on those members",
 			"too few members serve keyset %s; missing: %s", admin.Abridge(keysets[absent], ", "), absent)
 	}
+	r.requiredChecks(own, view)
 }

@@ -30,6 +30,8 @@ type Margin struct {
 	Revoked []string
 	// Missing lists, by node name, the rights that it denies and another member grants.
 	Missing map[string][]string
+	// Writes counts for encryption under full checks, which Spare does not.
+	Writes Writes
 }
 
 // A Cluster holds the statuses of the nodes, parsed.
@@ -85,6 +87,9 @@ func (c Cluster) Of(k client.KeysetStatus) Margin {
 		if granted {
 			m.count(right, k, able, lacking)
 		}
+	}
+	if !slices.Contains(m.Revoked, rights.Encrypt) {
+		m.Writes = writesOf(k, active)
 	}
 	return m
 }

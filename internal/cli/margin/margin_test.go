@@ -7,13 +7,14 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/testing/memberstates"
 )
 
 // cluster returns the members of a 2 of 3 keyset. Each is given by its rights or its condition.
 func cluster(members ...string) (nodes []client.NodeStatus) {
 	for i, member := range members {
-		n := client.NodeStatus{Keysets: []client.KeysetStatus{{Name: "k", ID: "1", N: 3, T: 2, Epoch: 1, State: "active"}}}
+		n := client.NodeStatus{Keysets: []client.KeysetStatus{{Name: "k", ID: "1", Suite: "tae1", N: 3, T: 2, Epoch: 1, State: "active"}}}
 		switch n.Name = fmt.Sprint("n", i+1); member {
 		case "down":
 			n.Keysets = nil
@@ -43,8 +44,39 @@ func TestMargin(t *testing.T) {
 		{both, "old", "old"}:              "{1 [] [] map[]}",
 		{"claims t=1", both, both}:        "{1 [] [] map[]}",
 	} {
-		if got := fmt.Sprint(All(cluster(members[:]...))["k"]); got != want {
+		m := All(cluster(members[:]...))["k"]
+		if got := fmt.Sprintf("{%d %v %v %v}", m.Spare, m.Short, m.Revoked, m.Missing); got != want {
 			t.Errorf("%q: got %s, want %s", members, got, want)
+		}
+	}
+}
+
+func TestWrites(t *testing.T) {
+	const both = "encrypt decrypt"
+	for _, c := range []struct {
+		members   [3]string
+		requiring int // the first members
+		full      bool
+		spare     int
+		applies   bool
+	}{
+		{[3]string{both, both, both}, 0, false, 0, false},
+		{[3]string{both, both, both}, 0, true, 0, true},
+		{[3]string{both, both, "down"}, 0, true, -1, true},
+		{[3]string{both, both, "decrypt"}, 0, true, -1, true},
+		{[3]string{both, both, "old"}, 2, false, 0, true},
+		{[3]string{both, both, "down"}, 1, false, -1, true},
+		{[3]string{"decrypt", "decrypt", "down"}, 2, true, 0, false},
+		{[3]string{both, "decrypt", "decrypt"}, 3, true, 0, false},
+	} {
+		nodes := cluster(c.members[:]...)
+		for i := range c.requiring {
+			inner.Of(&nodes[i]).RequiresFullChecks = map[string]bool{"1": true}
+		}
+		w := All(nodes)["k"].Writes
+		spare, applies := w.Spare(c.full)
+		if stopped := w.Obstacle(c.full) != ""; spare != c.spare || applies != c.applies || stopped != (c.spare < 0) {
+			t.Errorf("%+v: got %d, %v and %q", c, spare, applies, w.Obstacle(c.full))
 		}
 	}
 }

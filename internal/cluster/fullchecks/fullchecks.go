@@ -36,6 +36,12 @@ const (
 	Full
 )
 
+// Levels lists all levels, in ascending order.
+var Levels = [...]Level{Unchecked, Undetermined, Full}
+
+// String returns the level's label in metrics.
+func (l Level) String() string { return [...]string{"unchecked", "undetermined", "full"}[l] }
+
 // The place of the detail flag in a request (docs/spec.md section 8).
 const (
 	flagsOffset = 4

@@ -3,8 +3,11 @@ package admin
 import (
 	"encoding/json"
 
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/protocol"
 )
 
 // A KeysetInfo is the state of one keyset at this node, for people and scripts.
@@ -104,9 +107,16 @@ type NodeStatus struct {
 	AuditLines uint64 `json:"audit_lines,omitempty"`
 	AuditHead  string `json:"audit_head,omitempty"`
 
-	RequirePostQuantum bool `json:"require_post_quantum"` // as the running node enforces it
+	RequirePostQuantum bool     `json:"require_post_quantum"`          // as the running node enforces it
+	RequireFullChecks  []string `json:"require_full_checks,omitempty"` // likewise
 
 	Backup *BackupStatus `json:"backup,omitempty"` // only on the administration socket
+}
+
+// RequiresFullChecks reports whether the node refuses unchecked encryptions under one of its keysets.
+func (s *NodeStatus) RequiresFullChecks(k *KeysetInfo) bool {
+	suite, err := protocol.ParseSuite(k.Suite)
+	return err == nil && fullchecks.Possible(suite, k.N, k.T) && config.AnyCovers(s.RequireFullChecks, k.Name)
 }
 
 // A PeerInfo is the state of this node's connection to another node.

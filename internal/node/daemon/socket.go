@@ -120,7 +120,8 @@ func (a *adminServer) describe() admin.NodeStatus {
 	d := a.process
 	hash := d.control.Gate.Rules().Cluster.Hash()
 	s := admin.NodeStatus{Schema: 1, Node: d.cfg.Cluster.Members[d.cfg.Self-1].Name, Index: d.control.Roster.Node(d.cfg.Self).Index, Cluster: d.cfg.Cluster.Name, ClusterHash: fmt.Sprintf("%x", hash),
-		Software: d.cfg.Software, Addrs: a.host.Addrs(), Keysets: d.node.List(), RequirePostQuantum: a.host.RequiresPostQuantum()}
+		Software: d.cfg.Software, Addrs: a.host.Addrs(), Keysets: d.node.List(), RequirePostQuantum: a.host.RequiresPostQuantum(),
+		RequireFullChecks: d.cfg.RequireFullChecks}
 	if d.cfg.Audit != nil {
 		s.AuditLines, s.AuditHead = d.cfg.Audit.Head()
 	}

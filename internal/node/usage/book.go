@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
@@ -126,6 +127,15 @@ func (b *Book) Note(keyset protocol.KeysetID, epoch uint16, client string, kind 
 	}
 }
 
+// NoteChecks counts the level of items that Note has counted as Encrypted. It waits for Flush.
+func (b *Book) NoteChecks(keyset protocol.KeysetID, epoch uint16, client string, level fullchecks.Level, items int) {
+	p, now := b.page(keyset), b.wall().UTC()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record.entry(epoch, client).Checks.counter(level).add(Counter{Items: uint64(items), Last: now})
+	p.changes++
+}
+
 // BeginEpoch notes that the keys of an epoch are about to be generated.
 func (b *Book) BeginEpoch(keyset protocol.KeysetID, epoch uint16, members string) {
 	p := b.page(keyset)
@@ -174,6 +184,7 @@ func (b *Book) Fold(keyset protocol.KeysetID, destroyed []uint16) {
 		for k := range kinds {
 			p.record.entry(NoEpoch, e.Client).counter(k).add(*e.counter(k))
 		}
+		p.record.entry(NoEpoch, e.Client).Checks.add(e.Checks)
 		p.changes++
 	}
 }

@@ -59,6 +59,7 @@ type Entry struct {
 	RotatedOut Counter `json:"rotated_out,omitzero"`
 	Refused    Counter `json:"refused,omitzero"` // decryptions
 	Other      Counter `json:"other,omitzero"`   // openings, reports and other refusals
+	Checks     Checks  `json:"checks,omitzero"`  // of Encrypted
 }
 
 func (e *Entry) counter(k Kind) *Counter {

@@ -101,12 +101,22 @@ func TestAccess(t *testing.T) {
 	}
 }
 
+func requireFullChecks(o *doctor.Observation) {
+	o.Status.RequireFullChecks = []string{"*"}
+	o.Status.Keysets[0].Suite = "tae1"
+}
+
 func TestHealth(t *testing.T) {
 	for name, c := range map[string]struct {
 		change            func(*doctor.Observation)
 		health, tolerance string
 	}{
-		"all serve":        {func(*doctor.Observation) {}, "Healthy", "tolerates 1 failure"},
+		"all serve":   {func(*doctor.Observation) {}, "Healthy", "tolerates 1 failure"},
+		"full checks": {requireFullChecks, "Healthy", "writes tolerate no failure"},
+		"too few for full checks": {func(o *doctor.Observation) {
+			requireFullChecks(o)
+			o.Others[0].Keysets = nil
+		}, "Cannot encrypt", "cannot encrypt: 2 serving, 3 needed"},
 		"peer behind":      {func(o *doctor.Observation) { o.Others[0].Keysets[0].Epoch = 1 }, "Degraded", "tolerates no failure"},
 		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].Kind = keystate.Disabled }, "Degraded", "not served by n2"},
 		"audit log fails": {func(o *doctor.Observation) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
@@ -26,8 +27,10 @@ func health(now snapshot) badge {
 		return badge{doctor.Fail, "Invalid configuration"}
 	case now.Status == nil:
 		return badge{doctor.Fail, "Node not responding"}
-	case slices.ContainsFunc(now.keysets, func(k keysetRow) bool { return k.Tolerance.Level == doctor.Fail }):
+	case slices.ContainsFunc(now.keysets, func(k keysetRow) bool { return k.Tolerance.Level == doctor.Fail && !k.readOnly }):
 		return badge{doctor.Fail, "Keysets unavailable"}
+	case slices.ContainsFunc(now.keysets, func(k keysetRow) bool { return k.readOnly }):
+		return badge{doctor.Fail, "Cannot encrypt"}
 	case found(doctor.Fail) || slices.ContainsFunc(now.keysets, func(k keysetRow) bool { return len(k.Absent) > 0 }):
 		return badge{doctor.Warn, "Degraded"}
 	case found(doctor.Warn):
@@ -42,6 +45,8 @@ type keysetRow struct {
 	Tolerance badge
 	Absent    []string // members that do not serve the epoch
 	Note      string
+
+	readOnly bool // it has a quorum, but too few members for the full checks that this node requires
 }
 
 func keysetRows(now snapshot) (rows []keysetRow) {
@@ -73,7 +78,7 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 		case k.Disabled:
 			row.Tolerance.Text = "disabled on this node"
 		case k.Kind == keystate.Active:
-			row.assess(view.Members(k))
+			row.assess(view.Members(k), now.Status.RequiresFullChecks(k))
 		case rank(k) > 0, lagging(k, view):
 			row.Tolerance, row.Note = badge{doctor.Fail, "not served by this node"}, k.State
 		default:
@@ -95,12 +100,15 @@ func lagging(k *admin.KeysetInfo, view doctor.View) bool {
 	return k.Kind == keystate.AwaitKeys
 }
 
-func (k *keysetRow) assess(members serving.Members) {
+func (k *keysetRow) assess(members serving.Members, fullChecks bool) {
 	k.Absent = members.Absent()
 	active := members.Count(serving.Serves)
 	switch {
 	case active < k.T:
 		k.Tolerance = badge{doctor.Fail, fmt.Sprintf("no quorum: %d serving, %d needed", active, k.T)}
+		return
+	case fullChecks:
+		k.assessWrites(active)
 		return
 	case active == k.T:
 		k.Tolerance = badge{doctor.Warn, "tolerates no failure"}
@@ -110,6 +118,21 @@ func (k *keysetRow) assess(members serving.Members) {
 	if inner.CanCrossCheck(k.Name, k.Suite, k.T, active) != nil {
 		k.Note = "too few nodes for rewrap and other cross-checked operations"
 	}
+}
+
+// assessWrites shows the margin of encryption, which is the lower one under full checks.
+func (k *keysetRow) assessWrites(active int) {
+	need := fullchecks.Quorum(k.T)
+	switch {
+	case active < need:
+		k.readOnly = true
+		k.Tolerance = badge{doctor.Fail, fmt.Sprintf("cannot encrypt: %d serving, %d needed", active, need)}
+	case active == need:
+		k.Tolerance = badge{doctor.Warn, "writes tolerate no failure"}
+	default:
+		k.Tolerance = badge{doctor.OK, "writes tolerate " + count(active-need, "failure")}
+	}
+	k.Note = fmt.Sprintf("full checks are required; decryption needs %d", k.T)
 }
 
 // stateOf splits the state of an epoch into its name and its reason or note.
