@@ -3,6 +3,8 @@ package taetest
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,8 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/netsim"
 )
@@ -112,6 +116,191 @@ func TestSwapOfTwoLostNodes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// swapOf returns the order that puts n5 in the place of n4, proposed by n1.
+func (c *Cluster) swapOf() admin.SwapOrder {
+	keys := c.config.MemberKeys()
+	return admin.SwapOrder{Swap: admin.Swap{Old: keys[3], New: keys[4], Proposer: keys[0]}, LeaversGone: true}
+}
+
+func (c *Cluster) swapper(i int) *keysets.Swapper { return node.ControlOf(c.Node(i)).Swapper }
+
+// advanceSwap makes one step of the operator of node i, and returns what remains.
+func (c *Cluster) advanceSwap(t *testing.T, i int) string {
+	t.Helper()
+	waiting, err := c.swapper(i).Advance(t.Context(), c.Network.Dial(netsim.Caller{Key: c.config.Members[i-1].Key, Node: i}), c.swapOf())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(waiting, "\n")
+}
+
+// runSwap runs `cluster replace` for swapOf at all nodes that stay.
+func (c *Cluster) runSwap(t *testing.T) {
+	t.Helper()
+	live := []int{1, 2, 3, 5}
+	for _, i := range live {
+		if err := c.swapper(i).Begin(c.swapOf()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for round, waiting := 0, "begin"; waiting != ""; round++ {
+		if round == 100 {
+			t.Fatal(waiting)
+		}
+		waiting = ""
+		for _, i := range live {
+			waiting += c.advanceSwap(t, i)
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// rotateAt proposes a next epoch at a node, and lets the members exchange what they can.
+func (c *Cluster) rotateAt(t *testing.T, i int, name string) {
+	t.Helper()
+	if _, err := c.Node(i).Rotate(name); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Minute)
+}
+
+// The epoch that n2 has proposed waits for the lost n4. With auto_accept the others have joined it;
+// without, it waits for their operators.
+func TestSwapAbortsStuckEpochs(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string][]Option{"tae1": nil, "tae3": {WithTAE3()}} {
+		for _, auto := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, "/auto_accept=", auto), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					logs := t.TempDir()
+					c := NewCluster(t, 5, 2, append(options, WithMembers(1, 2, 3, 4), WithMinThreshold(2), WithAudit(logs))...)
+					object, err := c.Client("app").Keyset("default").Encrypt(t.Context(), []byte("m"), nil)
+					if err != nil {
+						t.Fatal(err)
+					}
+					c.auto = auto
+					for _, i := range []int{1, 3} {
+						c.Stop(i)
+						c.Start(i)
+					}
+					c.Stop(4)
+					c.rotateAt(t, 2, "default")
+					c.runSwap(t)
+
+					for _, i := range []string{"n1", "n2"} {
+						if count := auditLinesWith(t, filepath.Join(logs, i), "cluster replace: attempt 1 needs n4"); count != 1 {
+							t.Errorf("%s has %d audit lines for the abort, want 1", i, count)
+						}
+					}
+					if name == "tae3" { // under tae1 the new node proposes the epoch
+						c.rotateAt(t, 2, "default")
+					}
+					time.Sleep(time.Minute)
+					if !auto {
+						for _, i := range []int{1, 3} {
+							if _, err := c.acceptAny(i, "default", false); err != nil {
+								t.Fatal(err)
+							}
+						}
+					}
+					if err := c.AwaitEpoch(1, "default", 2, time.Minute); err != nil {
+						t.Error(err)
+					}
+					if !c.opens(t, object) {
+						t.Error("the object is lost")
+					}
+				})
+			})
+		}
+	}
+}
+
+func auditLinesWith(t *testing.T, dir, text string) (count int) {
+	t.Helper()
+	files, err := audit.Files(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		count += strings.Count(string(content), text)
+	}
+	return count
+}
+
+// n4 has kept its signature back, and may hold the complete certificate of epoch 2.
+func TestSwapKeepsCertifiedEpochs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t, 5, 2, WithMembers(1, 2, 3, 4))
+		c.withhold(4, 4, 1, 2, 3)
+		c.rotateAt(t, 1, "default")
+		c.stuck(t, 1, 2, 3)
+		if err := c.swapper(1).Begin(c.swapOf()); !strings.Contains(fmt.Sprint(err), "has signed keys for epoch 2") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+		c.stuck(t, 1, 2, 3)
+	})
+}
+
+// Nothing is aborted while another check fails, and nothing ever in a keyset without the leaver.
+func TestSwapAbortsNothingElse(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t, 5, 2, WithMembers(1, 2, 3, 4))
+		c.members = []int{1, 2, 3}
+		c.Create("other")
+		c.Stop(3)
+		c.Stop(4)
+		c.rotateAt(t, 1, "default")
+		c.rotateAt(t, 1, "other")
+		waits := func(name string) bool { return keystate.Parse(c.epochState(1, name, 2)) == keystate.AwaitCommits }
+
+		wrong := c.swapOf()
+		wrong.New = c.config.Members[1].Key
+		if err := c.swapper(1).Begin(wrong); err == nil || !waits("default") {
+			t.Fatalf("got %v and %q, want a refusal that changes nothing", err, c.epochState(1, "default", 2))
+		}
+		if err := c.swapper(1).Begin(c.swapOf()); err != nil {
+			t.Fatal(err)
+		}
+		if notes := c.advanceSwap(t, 1); !strings.Contains(notes, "keyset default: aborted its unfinished epoch") {
+			t.Errorf("the operator is told: %s", notes)
+		}
+		if waits("default") || !waits("other") {
+			t.Errorf("default is %q, and other is %q", c.epochState(1, "default", 2), c.epochState(1, "other", 2))
+		}
+	})
+}
+
+// While its operator runs the command, n1 neither proposes nor joins an epoch by itself.
+func TestSwapPausesRotation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t, 5, 2, WithMembers(1, 2, 3, 4))
+		if err := c.swapper(1).Begin(c.swapOf()); err != nil {
+			t.Fatal(err)
+		}
+		c.advanceSwap(t, 1)
+		if err := node.ControlOf(c.Node(1)).Keysets.RotateAfter("default", 1); !strings.Contains(fmt.Sprint(err), "cluster replace") {
+			t.Errorf("the schedule: got %v, want a pause", err)
+		}
+		if _, err := c.Node(2).Rotate("default"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		if state := c.epochState(1, "default", 2); keystate.Parse(state) != keystate.Proposed {
+			t.Errorf("auto_accept: epoch 2 is %q", state)
+		}
+		if err := c.AwaitEpoch(1, "default", 2, time.Minute); err != nil {
+			t.Errorf("after the command has stopped: %v", err)
+		}
+	})
 }
 
 func TestSecondReplacementNeedsConfirmation(t *testing.T) {

@@ -32,6 +32,9 @@ exchange exactly these two keys and keep the threshold and all other members.
 Every member that stays must be online. If several members of a tae3 keyset are lost, give
 a pair for each. Under tae1, all but one must first be restored from their backups.
 
+Unfinished epochs of OLD's keysets are aborted, unless this node has signed them, and the
+unattended rotation of those keysets pauses until OLD is replaced.
+
 If OLD is still running, first run "tae-node cluster add NEW.pub" there, so that it can
 verify the new certificates and stop serving.` + severalEpochsHelp,
 		Example: "  tae-node cluster replace n3 n4.pub --from n1 --leavers-are-gone --dir /var/lib/tae",

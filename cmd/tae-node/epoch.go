@@ -58,7 +58,7 @@ objects of these modes then follow only by "tae-client rotate --reencrypt".`,
 	return dirFlag(c, &dir)
 }
 
-// namingTheWayOut adds the remedy if an unfinished refresh or reshare blocks a new epoch.
+// namingTheWayOut adds the remedy if an unfinished epoch, refresh or reshare blocks a new epoch.
 func namingTheWayOut(propose keysetVerb) keysetVerb {
 	return func(ctx context.Context, dir, name string) (*admin.KeysetInfo, error) {
 		info, err := propose(ctx, dir, name)
@@ -67,6 +67,9 @@ func namingTheWayOut(propose keysetVerb) keysetVerb {
 		}
 		s, _ := admin.Status(ctx, dir) // without it there is no hint
 		for _, k := range s.Keysets {
+			if k.Name == name && isStuckEpoch(s, &k) {
+				return info, withHint(err, fmt.Sprintf("epoch %d waits for %s; %s", k.Epoch, strings.Join(k.Missing, ", "), replaceAborts))
+			}
 			if k.Name == name && k.Kind == keystate.AwaitCommits && slices.ContainsFunc(s.Keysets, func(o admin.KeysetInfo) bool {
 				return o.ID == k.ID && o.Epoch == k.Epoch && o.Kind == keystate.Active
 			}) {

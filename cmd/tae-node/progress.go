@@ -84,7 +84,7 @@ func repairProgress(k *node.KeysetInfo, self string) string {
 func whyMissing(s *node.AdminStatus, k *node.KeysetInfo, member string) string {
 	switch {
 	case slices.ContainsFunc(s.Peers, func(p node.PeerInfo) bool { return p.Name == member && !p.Connected }):
-		return member + " is unreachable; every member must be online to change keys"
+		return member + " is unreachable; every member must be online to change keys" + lostRemedy(s, k)
 	case k.Problems[member] != "":
 		return member + ": " + k.Problems[member]
 	case k.Kind == keystate.AwaitApproval, k.Kind == keystate.AwaitCommits:
@@ -108,7 +108,26 @@ func unreachableMembers(ctx context.Context, dir string, k *node.KeysetInfo) str
 	if down == "" {
 		return ""
 	}
-	return down + "the proposal waits until every member is online"
+	s, _ := admin.Status(ctx, dir) // without it there is no remedy
+	return down + "the proposal waits until every member is online" + lostRemedy(s, k)
+}
+
+const replaceAborts = "if a member is lost, `tae-node cluster replace` aborts this epoch and replaces it"
+
+// lostRemedy returns a clause that names `cluster replace` if that command would abort the attempt.
+func lostRemedy(s *node.AdminStatus, k *node.KeysetInfo) string {
+	if !isStuckEpoch(s, k) {
+		return ""
+	}
+	return "; " + replaceAborts
+}
+
+// isStuckEpoch reports whether k is a next epoch that waits for members and is not yet certified here.
+func isStuckEpoch(s *node.AdminStatus, k *node.KeysetInfo) bool {
+	uncertified := []keystate.State{keystate.AwaitApproval, keystate.AwaitCommits, keystate.AwaitReveals, keystate.AwaitChecks}
+	return slices.Contains(uncertified, k.Kind) && slices.ContainsFunc(s.Keysets, func(o node.KeysetInfo) bool {
+		return o.ID == k.ID && o.Epoch < k.Epoch && o.Kind == keystate.Active
+	})
 }
 
 // findAttempt returns the current state of an attempt, or nil.

@@ -65,7 +65,7 @@ type ReloadRequest struct {
 func Margins(suite protocol.Suite, p dprf.Params) []string {
 	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt and decrypt, so up to %d may be down; generating keys needs all members", p.T, p.N, p.N-p.T)}
 	if need := 2*p.T - 1; suite == protocol.SuiteTAE1 && p.T > 1 {
-		line := fmt.Sprintf("rewrap, SQL and S3 rotation, `volume create` and `column encrypt` cross-check 2t-1 = %d nodes", need)
+		line := fmt.Sprintf("encryption with full checks, rewrap, SQL and S3 rotation, `volume create` and `column encrypt` cross-check 2t-1 = %d nodes", need)
 		if need < p.N {
 			line += fmt.Sprintf(", so for them up to %d may be down", p.N-need)
 		} else {

@@ -41,9 +41,12 @@ func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t *p2p
 	}
 }
 
-// proposeEpoch waits for all members, because an open attempt would block the replacement
-// of a lost one.
+// proposeEpoch waits for all members, because an attempt that lacks one stays open until an
+// operator ends it.
 func (d *process) proposeEpoch(ctx context.Context, t *p2p.Host, active admin.KeysetInfo) error {
+	if err := d.control.Keysets.CheckUnpaused(active.Name); err != nil { // before the audit line
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
 	defer cancel()
 	for _, answer := range lookAll(ctx, t, d.control.Roster) {

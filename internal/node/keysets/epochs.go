@@ -37,12 +37,15 @@ func (m *Manager) Rotate(name string) (admin.KeysetInfo, error) {
 	return m.rotate(name)
 }
 
-// RotateAfter is Rotate for a decision that holds only while the given epoch is the newest.
+// RotateAfter is Rotate for an unattended decision, which holds only while the given epoch is the newest.
 func (m *Manager) RotateAfter(name string, epoch uint16) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c := m.table.served(name); c != nil && c.attempt.Terms().Epoch != epoch {
 		return fmt.Errorf("epoch %d is no longer the active one", epoch)
+	}
+	if err := m.checkUnpaused(name); err != nil {
+		return err
 	}
 	_, err := m.rotate(name)
 	return err

@@ -60,6 +60,9 @@ func (m *Manager) takeProposal(from int, e *peer.Exchange) error {
 		if m.table.attempts[e.ID] != nil || !m.cfg.AutoAccept || !m.proposals.routine(p) {
 			continue
 		}
+		if p.isNextEpoch() && m.pause.covers(p.terms) {
+			continue
+		}
 		// It may have waited for long: its name may be taken now, or another epoch be on its way.
 		if err := m.table.checkPlace(p.terms, p.base); err != nil {
 			m.proposals.remove(p)

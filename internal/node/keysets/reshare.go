@@ -62,13 +62,11 @@ func (m *Manager) nextSharing(name string, to admin.NewSharing) (*proposal, erro
 	if err := next.CheckReshare(&base.Terms); err != nil {
 		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	return m.prepareReshare(&next, base, to.LeaversGone)
+	return prepareReshare(m.table.view(base.Keyset), &next, base, to.LeaversGone)
 }
 
-// prepareReshare returns the unsigned proposal to reshare all live epochs under the terms
-// next. Callers hold mu.
-func (m *Manager) prepareReshare(next *protocol.Terms, base *protocol.Certificate, leaversGone bool) (*proposal, error) {
-	v := m.table.view(base.Keyset)
+// prepareReshare returns the unsigned proposal to reshare all live epochs under the terms next.
+func prepareReshare(v lifecycle.View, next *protocol.Terms, base *protocol.Certificate, leaversGone bool) (*proposal, error) {
 	joint, err := lifecycle.JointBases(v, next, base)
 	if err = cmp.Or(checkLeavers(next, base, leaversGone), lifecycle.CheckReshare(v, next, base), err); err != nil {
 		return nil, err
@@ -110,7 +108,7 @@ func (m *Manager) retryNext(next *protocol.Terms) (admin.KeysetInfo, error) {
 	}
 	if next.Suite == protocol.SuiteTAE3 && next.Epoch == base.Epoch {
 		next.Attempt = m.proposals.reshareAttempt(base)
-		p, err := m.prepareReshare(next, base, false)
+		p, err := prepareReshare(m.table.view(base.Keyset), next, base, false)
 		if err != nil {
 			return admin.KeysetInfo{}, err
 		}

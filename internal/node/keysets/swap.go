@@ -99,11 +99,14 @@ func (s *Swapper) Begin(order admin.SwapOrder) error {
 	return nil
 }
 
-// prepare returns the unsigned proposal for one keyset, after the checks of its ceremony.
+// prepare returns the unsigned proposal for one keyset, after the checks of its ceremony. They
+// take for granted that abortStuck and dropNextEpochs run before it is proposed.
 func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*proposal, error) {
 	pairs := pairsIn(&base.Terms, order)
-	switch other, _ := s.m.proposals.proposed(base.Name); {
-	case other != nil && order.Proposer == s.m.roster.OwnKey() && !s.m.proposals.refusedBefore(other):
+	v := s.m.table.view(base.Keyset)
+	v = v.AfterAborting(lifecycle.UncertifiedEpochs(v))
+	switch {
+	case order.Proposer == s.m.roster.OwnKey() && s.m.proposals.hasRival(base.Name):
 		return nil, errors.New("another proposal is pending; reject it with `tae-node keyset abort`")
 	case base.T == base.N:
 		return nil, errors.New("t equals n, so no member can be replaced; re-encrypt the objects under a new keyset")
@@ -114,7 +117,7 @@ func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*p
 	case len(pairs) > replaceable(base):
 		return nil, errors.New(restoreRemedy(base))
 	case base.Suite == protocol.SuiteTAE1:
-		return s.prepareReplacement(base, pairs[0], order.AcceptExposure)
+		return s.prepareReplacement(v, base, pairs[0], order.AcceptExposure)
 	}
 	next := base.Terms
 	next.Version++
@@ -122,7 +125,7 @@ func (s *Swapper) prepare(base *protocol.Certificate, order admin.SwapOrder) (*p
 	next.Attempt, next.Members = s.m.proposals.reshareAttempt(base), swapped(base, order)
 	// Advance proposes only when all nodes report the swap, and every version that can do
 	// that supports joint reshares.
-	return s.m.prepareReshare(&next, base, order.LeaversGone)
+	return prepareReshare(v, &next, base, order.LeaversGone)
 }
 
 // replaceable returns how many members of a keyset one ceremony can do without.
@@ -134,18 +137,18 @@ func replaceable(base *protocol.Certificate) int {
 }
 
 func restoreRemedy(base *protocol.Certificate) string {
-	return fmt.Sprintf("%v with %d of %d can replace only %d at a time, so any other lost node must first be restored from its backup with `tae-node share restore`",
+	return fmt.Sprintf("%v with %d of %d can replace only %d at a time, so any other lost node must first be restored from its backup with `tae-node backup restore` or `share restore`",
 		base.Suite, base.T, base.N, replaceable(base))
 }
 
-func (s *Swapper) prepareReplacement(base *protocol.Certificate, pair admin.Pair, acceptExposure bool) (*proposal, error) {
+func (s *Swapper) prepareReplacement(v lifecycle.View, base *protocol.Certificate, pair admin.Pair, acceptExposure bool) (*proposal, error) {
 	p, err := s.m.replacement(base.Keyset, base.Position(pair.Old), pair.New)
 	if err != nil {
 		return nil, err
 	}
 	listed := *p.terms
 	listed.Members = base.Members // the new node may not be in the roster yet
-	return p, cmp.Or(checkExposure(p.replacement, acceptExposure), lifecycle.CheckReplacement(s.m.table.view(base.Keyset), &listed, base))
+	return p, cmp.Or(checkExposure(p.replacement, acceptExposure), lifecycle.CheckReplacement(v, &listed, base))
 }
 
 // Advance proposes and approves what is due, and returns what remains on any node.
@@ -159,7 +162,11 @@ func (s *Swapper) Advance(ctx context.Context, t peer.Transport, order admin.Swa
 		return nil, errors.New("the node has restarted, or has begun another replacement")
 	}
 	s.lastCall = time.Now()
+	s.m.pause = pause{order.Leavers(), s.lastCall.Add(swapLease)}
 	obstacles := byReason{}
+	if err := s.abortStuck(obstacles); err != nil {
+		return nil, err
+	}
 	// A proposal that one operator will not approve could be aborted only by all together.
 	if agreed && order.Proposer == s.m.roster.OwnKey() {
 		err = s.propose()
@@ -241,6 +248,9 @@ func (s *Swapper) propose() error {
 		s.proposed[base.Name] = true
 		p, err := s.prepare(base, s.order)
 		if err == nil {
+			err = s.dropNextEpochs(base)
+		}
+		if err == nil {
 			err = s.act("replace", base.Name)
 		}
 		if err == nil {
@@ -256,7 +266,7 @@ func (s *Swapper) propose() error {
 func (s *Swapper) approve(obstacles byReason) error {
 	// The latest first: an earlier proposal for the same keyset was aborted.
 	for _, p := range slices.SortedFunc(maps.Values(s.m.proposals.pending), func(a, b *proposal) int { return cmp.Compare(b.terms.Attempt, a.terms.Attempt) }) {
-		if p.base == nil || len(pairsIn(&p.base.Terms, s.order)) == 0 {
+		if p.base == nil || p.isNextEpoch() || len(pairsIn(&p.base.Terms, s.order)) == 0 {
 			continue
 		}
 		if sender := offerOf(p).sender; sender != s.order.Proposer || !isSwap(p.terms, p.base, s.order) {

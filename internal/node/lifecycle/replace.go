@@ -165,3 +165,27 @@ func (v View) LacksListed() bool {
 	}
 	return false
 }
+
+// UncertifiedEpochs returns the running attempts at a next epoch whose certificate this node has
+// not signed. So none is complete anywhere, and aborting them loses nothing.
+func UncertifiedEpochs(v View) (ids []keygen.ID) {
+	for _, a := range v.Attempts {
+		if a.Base != nil && a.Epoch > a.Base.Epoch && a.Phase < keygen.Complete && !a.Certified {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
+}
+
+// AfterAborting returns the view as it will be once this node has aborted these UncertifiedEpochs.
+func (v View) AfterAborting(ids []keygen.ID) View {
+	v.Attempts = slices.Clone(v.Attempts)
+	for i, a := range v.Attempts {
+		if slices.Contains(ids, a.ID) {
+			aborted := *a
+			aborted.Phase, aborted.Aborted = keygen.Abandoned, true
+			v.Attempts[i] = &aborted
+		}
+	}
+	return v
+}
