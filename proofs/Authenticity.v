@@ -42,13 +42,6 @@ Fixpoint no_tag_forged (history : list call) : Prop :=
       forall key t, In key (tag_keys ks (node c)) -> shown_tag c key = Some t -> obtainable earlier key t
   end.
 
-(* Whether an object with identity x was ever rotated out of a stolen epoch. *)
-Fixpoint has_stolen_ancestor (x : identity) : bool :=
-  match x with
-  | Moved _ epoch parent | Relayered epoch parent _ => stolen epoch || has_stolen_ancestor parent
-  | _ => false
-  end.
-
 (* Node i served the object's author an encryption of it. *)
 Definition encrypted_at (history : list call) (o : object) (i : nat) : Prop :=
   exists c epoch secret,
@@ -62,20 +55,46 @@ Definition decrypted_at (history : list call) (m : mode) (epoch : nat) (x : iden
     In c history /\ node c = i /\ call_request c = Decrypt m epoch x tags /\
     serve enforced ks c <> Refused.
 
-(* A reader can accept the object, under a header that never lay in a stolen epoch: the
-   header's identity fits the object, and the honest members of a quorum served it. Corrupt
-   members may respond in any way. *)
-Definition opens (history : list call) (o : object) : Prop :=
-  exists epoch x quorum,
-    reader_accepts enforced (object_mode o)
-      (fresh_identity enforced (author o) (object_openings o) (object_commitment o)) x /\
-    stolen epoch = false /\ has_stolen_ancestor x = false /\
-    is_quorum ks quorum /\
+(* Node i served a rotation of this identity out of this epoch. *)
+Definition rotated_at (history : list call) (m : mode) (epoch : nat) (x : identity) (i : nat) : Prop :=
+  exists c new_epoch item tags,
+    In c history /\ node c = i /\ call_request c = Rotate epoch new_epoch item tags /\
+    item_mode item = m /\ old_identity enforced item = x /\
+    serve enforced ks c <> Refused.
+
+(* A reader takes a header with identity x for one of the object's. *)
+Definition is_version (o : object) (x : identity) : Prop :=
+  reader_accepts enforced (object_mode o)
+    (fresh_identity enforced (author o) (object_openings o) (object_commitment o)) x.
+
+(* A reader can accept the object under a header with identity x, in an epoch that is not stolen:
+   the honest members of a quorum served it. Corrupt members may respond in any way. *)
+Definition opens (history : list call) (o : object) (x : identity) : Prop :=
+  exists epoch quorum,
+    is_version o x /\ stolen epoch = false /\ is_quorum ks quorum /\
     forall i, In i quorum -> honest ks corrupt i = true -> decrypted_at history (object_mode o) epoch x i.
 
-(* AUTHENTICITY. Whatever opens was encrypted at an honest node, by its author. *)
+(* The epochs and identities from which x claims to have been rotated. A forger can claim any. *)
+Fixpoint ancestors (x : identity) : list (nat * identity) :=
+  match x with
+  | Moved _ epoch parent | Relayered epoch parent _ => (epoch, parent) :: ancestors parent
+  | _ => []
+  end.
+
+(* An honest node really rotated this object out of a stolen epoch, on its way to identity x. *)
+Definition left_stolen_epoch (history : list call) (o : object) (x : identity) : Prop :=
+  exists epoch ancestor i,
+    In (epoch, ancestor) (ancestors x) /\ is_version o ancestor /\ stolen epoch = true /\
+    honest ks corrupt i = true /\ rotated_at history (object_mode o) epoch ancestor i.
+
+(* AUTHENTICITY. Whatever opens was encrypted at an honest node, by its author, or an honest node
+   rotated it out of a stolen epoch. *)
 Definition authenticity (m : mode) : Prop :=
-  forall history o, object_mode o = m -> no_tag_forged history -> opens history o ->
-  exists i, honest ks corrupt i = true /\ encrypted_at history o i.
+  forall history o x, object_mode o = m -> no_tag_forged history -> opens history o x ->
+  (exists i, honest ks corrupt i = true /\ encrypted_at history o i) \/ left_stolen_epoch history o x.
+
+(* No honest node serves a rotation out of a stolen epoch, as when they have all destroyed it. *)
+Definition stolen_epochs_refused (calls : list call) : Prop :=
+  forall m epoch x i, stolen epoch = true -> honest ks corrupt i = true -> ~ rotated_at calls m epoch x i.
 
 End Game.

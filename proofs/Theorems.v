@@ -21,23 +21,37 @@ Theorem authenticity_theorem : forall (ks : keyset) (corrupt : list nat) (stolen
   authenticity all_rules ks corrupt stolen m.
 Proof. auto using Origin.authenticity_holds. Qed.
 
-(* If honest nodes have served encryptions of q objects, at most q different objects open. *)
-Theorem one_more_theorem : forall ks corrupt stolen history (opened encrypted : list object),
+(* Destroying the stolen epochs ends forgery: whatever opens later without an encryption had
+   left them before. *)
+Theorem destruction_theorem : forall ks corrupt stolen (before after : list call) (o : object) (x : identity),
+  threshold ks <= node_count ks -> length corrupt < threshold ks ->
+  let history := after ++ before in
+  stolen_epochs_refused all_rules ks corrupt stolen after ->
+  no_tag_forged all_rules ks corrupt stolen history -> opens all_rules ks corrupt stolen history o x ->
+  (exists i, honest ks corrupt i = true /\ encrypted_at all_rules ks history o i) \/
+  left_stolen_epoch all_rules ks corrupt stolen before o x.
+Proof. intros. now apply Origin.destruction_ends_forgery. Qed.
+
+(* If honest nodes have encrypted q objects, or rotated them out of stolen epochs, at most q
+   different objects open. *)
+Theorem one_more_theorem : forall ks corrupt stolen history (opened served : list object),
   threshold ks <= node_count ks -> length corrupt < threshold ks ->
   no_tag_forged all_rules ks corrupt stolen history ->
-  (forall o i, honest ks corrupt i = true -> encrypted_at all_rules ks history o i -> In o encrypted) ->
-  NoDup opened -> (forall o, In o opened -> opens all_rules ks corrupt stolen history o) ->
-  length opened <= length encrypted.
-Proof. eauto using Origin.one_more. Qed.
+  (forall o i, honest ks corrupt i = true -> encrypted_at all_rules ks history o i -> In o served) ->
+  (forall o x, In o opened -> left_stolen_epoch all_rules ks corrupt stolen history o x -> In o served) ->
+  NoDup opened -> (forall o, In o opened -> exists x, opens all_rules ks corrupt stolen history o x) ->
+  length opened <= length served.
+Proof. intros. eapply Origin.one_more; eauto. Qed.
 
 (* In TAE1, the corrupt nodes and those that served an object's encryption are at least t,
    however few are corrupt. *)
-Theorem tae1_participation_theorem : forall ks corrupt stolen history (o : object) (participants : list nat),
+Theorem tae1_participation_theorem : forall ks corrupt stolen history (o : object) (x : identity) (participants : list nat),
   keyset_suite ks = TAE1 -> threshold ks <= node_count ks ->
-  no_tag_forged all_rules ks corrupt stolen history -> opens all_rules ks corrupt stolen history o ->
+  no_tag_forged all_rules ks corrupt stolen history -> opens all_rules ks corrupt stolen history o x ->
+  ~ left_stolen_epoch all_rules ks corrupt stolen history o x ->
   (forall i, In i corrupt \/ encrypted_at all_rules ks history o i -> In i participants) ->
   threshold ks <= length participants.
-Proof. eauto using Origin.tae1_participation. Qed.
+Proof. intros. eapply Origin.tae1_participation; eauto. Qed.
 
 (** * Honest objects open *)
 
@@ -59,10 +73,11 @@ Proof. exact Rings.some_ring_fits. Qed.
 (* In the examples below, [1] makes node 1 corrupt, and this makes epoch 1 stolen. *)
 Definition epoch_1 (epoch : nat) : bool := epoch =? 1.
 
-Theorem some_object_opens : forall (s : suite) (m : mode), exists history o,
+Theorem some_object_opens : forall (s : suite) (m : mode), exists history o x,
   object_mode o = m /\
+  stolen_epochs_refused all_rules (two_of_three s) [1] epoch_1 history /\
   no_tag_forged all_rules (two_of_three s) [1] epoch_1 history /\
-  opens all_rules (two_of_three s) [1] epoch_1 history o.
+  opens all_rules (two_of_three s) [1] epoch_1 history o x.
 Proof. exact Attacks.genuine_object_opens. Qed.
 
 (** * Controls: without any one rule, one of the same statements is false *)
@@ -109,3 +124,11 @@ Theorem repeated_rotation_breaks_revocation : forall R : ring, one R <> zero R -
   let x := new_identity all_rules 1 item in
   ~ contents_hidden all_rules R (two_of_three s) [1] (Tag m 2 x) (allowed_to_decrypt x).
 Proof. exact Attacks.repeated_rotation. Qed.
+
+(* While honest nodes rotate out of a stolen epoch, an object opens that no node has encrypted. *)
+Theorem rotation_admits_forgery : forall (s : suite) (m : mode), exists history o x,
+  object_mode o = m /\
+  no_tag_forged all_rules (two_of_three s) [1] epoch_1 history /\
+  opens all_rules (two_of_three s) [1] epoch_1 history o x /\
+  forall i, ~ encrypted_at all_rules (two_of_three s) history o i.
+Proof. exact Attacks.rotated_forgery_opens. Qed.

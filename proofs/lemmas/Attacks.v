@@ -157,11 +157,11 @@ Definition first_epoch epoch := epoch =? 1.
 
 Lemma opened enforced s m epoch x tags earlier client cs w :
   reader_accepts enforced m (fresh_identity enforced client cs w) x ->
-  first_epoch epoch = false -> has_stolen_ancestor first_epoch x = false ->
+  first_epoch epoch = false ->
   serve enforced (two_of_three s) (decrypt m epoch x tags) <> Refused ->
-  opens enforced (two_of_three s) [1] first_epoch (decrypt m epoch x tags :: earlier) (Object m client cs w).
+  opens enforced (two_of_three s) [1] first_epoch (decrypt m epoch x tags :: earlier) (Object m client cs w) x.
 Proof.
-  intros. exists epoch, x, [1; 2]. repeat split; auto.
+  intros. exists epoch, [1; 2]. repeat split; auto.
   - repeat constructor; cbn; lia.
   - intros i. cbn. lia.
   - intros i [<-|[<-|[]]]; [discriminate|]. exists (decrypt m epoch x tags), tags. cbn [In]. auto.
@@ -194,18 +194,38 @@ Lemma authenticity_control s m r :
 Proof.
   intros Listed Authentic. specialize (Authentic (fst (forgery r m)) (snd (forgery r m))). cbn [In] in Listed.
   decompose [or and False] Listed; clear Listed; subst; destruct s; try destruct m;
-    (destruct Authentic as (i & _ & c & epoch & secret & C & _ & Caller & Request & _);
-      [reflexivity|unforged|apply opened; [accepted|reflexivity|reflexivity|discriminate]|]);
-    cbn [forgery fst In] in C; decompose [or False] C; subst c; discriminate.
+    (edestruct Authentic as [(i & _ & c & epoch & secret & C & _ & Caller & Request & _)
+                            |(epoch & y & i & _ & _ & Stolen & _ & c & new_epoch & item & tags & C & _ & Request & _)];
+      [reflexivity|unforged|apply opened; [accepted|reflexivity|discriminate]| |]);
+    cbn [forgery fst In] in C; decompose [or False] C; subst c; try discriminate;
+    injection Request; intros; subst; discriminate.
 Qed.
 
-Lemma genuine_object_opens s m : exists history o,
-  object_mode o = m /\ no_tag_forged all_rules (two_of_three s) [1] first_epoch history /\
-  opens all_rules (two_of_three s) [1] first_epoch history o.
+Lemma genuine_object_opens s m : exists history o x,
+  object_mode o = m /\ stolen_epochs_refused all_rules (two_of_three s) [1] first_epoch history /\
+  no_tag_forged all_rules (two_of_three s) [1] first_epoch history /\
+  opens all_rules (two_of_three s) [1] first_epoch history o x.
 Proof.
   set (item := item_of m (Fresh 7 openings 99)). set (child := new_identity all_rules 2 item).
-  exists [decrypt m 3 child (showing (Tag m 3 child)); rotate all_rules 2 3 item; victims_encryption m], (Object m 7 openings 99).
-  destruct s, m; (split; [reflexivity|split; [unforged|apply opened; [accepted|reflexivity|reflexivity|discriminate]]]).
+  exists [decrypt m 3 child (showing (Tag m 3 child)); rotate all_rules 2 3 item; victims_encryption m], (Object m 7 openings 99), child.
+  split; [reflexivity|split].
+  - intros m' epoch y i Stolen _ (c & new_epoch & item' & tags & [<-|[<-|[<-|[]]]] & _ & Request & _); try discriminate.
+    injection Request; intros; subst; discriminate.
+  - destruct s, m; (split; [unforged|apply opened; [accepted|reflexivity|discriminate]]).
+Qed.
+
+(* The adversary makes the tag of epoch 1 itself. *)
+Lemma rotated_forgery_opens s m : exists history o x,
+  object_mode o = m /\ no_tag_forged all_rules (two_of_three s) [1] first_epoch history /\
+  opens all_rules (two_of_three s) [1] first_epoch history o x /\
+  forall i, ~ encrypted_at all_rules (two_of_three s) history o i.
+Proof.
+  set (item := item_of m (Fresh 7 openings 99)). set (child := new_identity all_rules 1 item).
+  exists [decrypt m 2 child (showing (Tag m 2 child)); rotate all_rules 1 2 item], (Object m 7 openings 99), child.
+  split; [reflexivity|split; [|split]].
+  - destruct s, m; unforged.
+  - destruct s, m; (apply opened; [|reflexivity|discriminate]); first [now exists (Some (1, Fresh 7 openings 99))|now exists [(1, 50)]].
+  - intros i (c & epoch & secret & [<-|[<-|[]]] & _ & _ & Request & _); discriminate.
 Qed.
 
 (** * Correctness *)
