@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/tae/tae/column/internal/sqlschema"
 	"github.com/tae/tae/internal/sql/sqltable"
@@ -23,7 +24,8 @@ const (
 )
 
 // A Finding says what a migration means for one database object, such as a constraint or a
-// trigger. Object and Detail are for people, and their wording may change.
+// trigger, or what is wrong with it. Object and Detail are for people, and their wording may
+// change.
 type Finding struct {
 	Outcome Outcome `json:"outcome"`
 	Object  string  `json:"object"`
@@ -84,8 +86,32 @@ func (m *migrator) preview(ctx context.Context, f *field, change sqlschema.Chang
 		if err != nil {
 			return err
 		}
-		return m.report(f, slices.Concat(found, writes, plan.Findings)...)
+		published, err := m.planReplication(ctx, tx, change, true)
+		if err != nil {
+			return err
+		}
+		return m.report(f, slices.Concat(found, writes, published, plan.Findings)...)
 	})
+}
+
+// planReplication returns what a change means for logical replication. drop says whether the
+// command also drops the old columns.
+func (m *migrator) planReplication(ctx context.Context, tx *sql.Tx, change sqlschema.Change, drop bool) (sqlschema.Findings, error) {
+	var effects []string
+	if !m.schema.has(change.To.Token) {
+		effects = append(effects, "stop until their table has the new columns")
+	}
+	if drop || len(effects) > 0 {
+		old := sqltable.Quote(change.From.Token)
+		if change.From.Value != change.From.Token && change.From.Value != change.To.Value {
+			old = sqltable.Quote(change.From.Value) + " and " + old
+		}
+		effects = append(effects, "keep "+old+" with the old contents; once that is dropped here, drop it there too")
+	}
+	if len(effects) == 0 {
+		return nil, nil
+	}
+	return sqlschema.Publications(ctx, tx, m.schema.Dialect, m.schema.SQL, strings.Join(effects, ", and "))
 }
 
 // planWrites returns what filling the new columns means for triggers and roles.

@@ -2,6 +2,7 @@ package column
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -89,6 +90,12 @@ func (m *migrator) upgradeCatalog(ctx context.Context, f *field) error {
 		return nil
 	}
 	if catalog, column, err := s.hasKeyTypes(ctx, m.config.DB); err != nil || !catalog || column {
+		return err
+	}
+	if err := m.pinned(ctx, func(tx *sql.Tx) error {
+		found, err := sqlschema.Publications(ctx, tx, s.Dialect, s.beside(catalogTable), "stop until their "+catalogTable+" has the column "+keyTypesColumn+", of type text")
+		return cmp.Or(err, m.report(f, found...))
+	}); err != nil {
 		return err
 	}
 	alter := "ALTER TABLE " + s.beside(catalogTable) + " ADD COLUMN IF NOT EXISTS " + keyTypesColumn + " text"

@@ -4,7 +4,9 @@ package column
 
 import (
 	"bytes"
+	"context"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -88,6 +90,33 @@ func TestIntegrationPostgres(t *testing.T) {
 		table := x.encrypt("note", Text, Equal)
 		x.equal(x.selected(table, "note", where("note", Eq, "éTÉ")), "Été")
 		x.fails(table.Insert(t.Context(), Row{"id": 2, "note": "été"}), ErrDuplicate, "")
+	})
+	t.Run("Publications", func(t *testing.T) {
+		x := newFixture(t, server.NewDatabase(t))
+		x.fill(1)
+		x.exec("CREATE TABLE other (); CREATE PUBLICATION unrelated FOR TABLE other; CREATE PUBLICATION everything FOR ALL TABLES")
+		const adds, drops = "stop until their table has the new columns, and keep ", "subscribers keep "
+		expect := func(migrate func(context.Context, Config, Migration) (int64, error), m Migration, want ...string) {
+			t.Helper()
+			var got []string
+			m.Column, m.Type, m.Generation, m.Report = "pay", Int, 1, func(f Finding) {
+				if strings.HasPrefix(f.Object, "publication") && f.Outcome == Warning {
+					got = append(got, f.String())
+				}
+			}
+			x.check(errorOf(migrate(t.Context(), x.config, m)))
+			if !slices.EqualFunc(got, want, strings.Contains) {
+				t.Errorf("got the warnings %q, want %q", got, want)
+			}
+		}
+		expect(Encrypt, Migration{}, adds+`"pay" with`)
+		expect(Encrypt, Migration{})
+		expect(Decrypt, Migration{DryRun: true}, drops+`"pay_enc" and "pay_idx1" with`)
+		expect(Encrypt, Migration{DropPlaintext: true}, drops+`"pay" with`)
+		expect(Encrypt, Migration{DropPlaintext: true, Guard: true})
+		x.exec("ALTER TABLE tae_columns DROP COLUMN key_types")
+		expect(Reindex, Migration{}, adds+`"pay_idx1" with`, "tae_columns has the column key_types")
+		expect(Decrypt, Migration{}, adds+`"pay_enc" and "pay_idx2" with`)
 	})
 	t.Run("ServerCrash", func(t *testing.T) {
 		x := newFixture(t, server.NewDatabase(t))

@@ -31,7 +31,11 @@ func (e *encryption) checkSchema(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return e.report(f, slices.Concat(found, writes, drop)...)
+		published, err := e.planReplication(ctx, tx, e.change(), e.DropPlaintext)
+		if err != nil {
+			return err
+		}
+		return e.report(f, slices.Concat(found, writes, published, drop)...)
 	})
 }
 

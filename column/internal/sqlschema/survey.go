@@ -22,9 +22,7 @@ const postgresHazards = withFamily + `
 SELECT 'blocked', 'table ' || inhparent::regclass, 'is the parent that defines the column; encrypt it there'
 FROM pg_inherits JOIN pg_attribute ON attrelid = inhparent AND attname = $2 WHERE inhrelid = to_regclass($1)
 UNION SELECT 'blocked', 'foreign table ' || label, 'stores its rows elsewhere; detach it first' FROM family JOIN pg_foreign_table ON ftrelid = id
-UNION SELECT 'warning', 'publication ' || quote_ident(pubname), 'its subscribers stop until their table has the new columns, and keep their plaintext'
-FROM pg_publication_tables JOIN pg_namespace n ON nspname = schemaname JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
-WHERE c.oid IN (SELECT id FROM family) ORDER BY 1, 2`
+ORDER BY 1, 2`
 
 // Survey finds what stands in the way of storing, in new columns beside a column, values
 // that are bound to the table's key. added says that these columns exist already.
