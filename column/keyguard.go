@@ -23,8 +23,10 @@ type keyGuard struct {
 }
 
 const (
-	keyChanged = "the key of a row cannot change, because its encrypted column %s is bound to it; " +
-		"insert a new row and delete the old one"
+	keyChanged = "the key of a row cannot change, because its encrypted column %s is bound to it; " + keyChangeRemedy
+	// Guards of 0.6.0 lack this text. Theirs leads to a copy of the cell, which destroys the value.
+	keyChangeRemedy = "a copy of the cell would not decrypt either, so decrypt the value, and replace the row by one with " +
+		"the value encrypted again for the new key; to restore a key that was changed by mistake, drop the guard first"
 	keyMismatched = "the cell for column %s was encrypted for another row's key and would never decrypt; " +
 		"in an upsert, use RETURNING and encrypt again for the key that comes back"
 )
@@ -95,27 +97,53 @@ FROM family JOIN pg_class c ON c.oid = id WHERE NOT relispartition OR id = to_re
 
 const sqliteGuarded = `SELECT $1, count(*) = 2 FROM sqlite_master WHERE type = 'trigger' AND tbl_name = $2 COLLATE NOCASE AND name IN ($3, $4)`
 
-// inspect returns the tables to guard, as SQL, and whether all of them are.
-func (g keyGuard) inspect(ctx context.Context, q sqltable.Querier) (tables []string, complete bool, err error) {
+// These queries return the fields of guardState from installed on. SQLite's table and
+// PostgreSQL's function outlast a table that is dropped with its triggers.
+const (
+	postgresGuardCode = `SELECT count(*) > 0, coalesce(bool_or(strpos(prosrc, $2) = 0), false), coalesce(bool_or(pg_has_role(proowner, 'USAGE')), false)
+FROM pg_proc WHERE oid = to_regprocedure($1)`
+	sqliteGuardCode = `SELECT EXISTS (SELECT 1 FROM sqlite_master WHERE name = $1),
+EXISTS (SELECT 1 FROM sqlite_master WHERE name = $2 AND instr(sql, $3) = 0), 1`
+)
+
+// A guardState is what the database has of a guard.
+type guardState struct {
+	tables    []string // that need the triggers, as SQL
+	complete  bool     // all of them have both
+	installed bool     // at some time, and not removed by DropGuard
+	outdated  bool     // its message lacks keyChangeRemedy
+	owned     bool     // this role may replace it
+}
+
+func (g keyGuard) function() string { return g.schema.beside(g.field.objectName("guard")) + "()" }
+
+func (g keyGuard) inspect(ctx context.Context, q sqltable.Querier) (state guardState, err error) {
 	s, name := g.schema, g.field.objectName
-	query, args := postgresGuarded, []any{s.SQL, name("note"), name("guard")}
+	query, args := postgresGuardCode, []any{g.function(), keyChangeRemedy}
+	if g.sqlite() {
+		query, args = sqliteGuardCode, []any{name("proposed"), name("guard"), keyChangeRemedy}
+	}
+	if err := q.QueryRowContext(ctx, query, args...).Scan(&state.installed, &state.outdated, &state.owned); err != nil {
+		return state, err
+	}
+	query, args = postgresGuarded, []any{s.SQL, name("note"), name("guard")}
 	if g.sqlite() {
 		query, args = sqliteGuarded, []any{s.SQL, s.Name, name("note"), name("guard")}
 	}
-	complete = true
+	state.complete = state.installed
 	err = sqltable.Each(ctx, q, func(rows *sql.Rows) error {
 		var table string
 		var guarded bool
 		err := rows.Scan(&table, &guarded)
-		tables = append(tables, table)
-		complete = complete && guarded
+		state.tables = append(state.tables, table)
+		state.complete = state.complete && guarded
 		return err
 	}, query, args...)
-	return tables, complete, err
+	return state, err
 }
 
 func (g keyGuard) install(ctx context.Context, tx *sql.Tx) error {
-	tables, _, err := g.inspect(ctx, tx)
+	state, err := g.inspect(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -137,11 +165,11 @@ func (g keyGuard) install(ctx context.Context, tx *sql.Tx) error {
 	if err != nil {
 		return err
 	}
-	function := s.beside(name("guard")) + "()"
+	function := g.function()
 	statements = append(statements,
 		"CREATE FUNCTION "+function+" RETURNS trigger LANGUAGE plpgsql AS "+s.literal(g.expand(postgresGuard)),
 		"ALTER FUNCTION "+function+" OWNER TO "+owner)
-	for _, table := range tables {
+	for _, table := range state.tables {
 		triggers(table, "EXECUTE FUNCTION "+function, "EXECUTE FUNCTION "+function)
 	}
 	return execAll(ctx, tx, statements...)
@@ -181,8 +209,11 @@ func (m *migrator) applyGuard(ctx context.Context, f *field) error {
 		return nil
 	}
 	// Applications repeat their migrations at every start, which should lock nothing.
-	if _, complete, err := (keyGuard{m.schema, f}).inspect(ctx, m.config.DB); err != nil || complete {
+	switch state, err := (keyGuard{m.schema, f}).inspect(ctx, m.config.DB); {
+	case err != nil || state.complete && !state.outdated:
 		return err
+	case state.complete && !state.owned:
+		return m.report(f, sqlschema.Finding{Outcome: sqlschema.Warning, Object: "guard", Detail: "has an outdated message; run this again as its owner"})
 	}
 	if err := m.locked(ctx, f, func(tx *sql.Tx) error { return keyGuard{m.schema, f}.install(ctx, tx) }); err != nil {
 		return f.wrap(fmt.Errorf("installing the guard: %w", err))

@@ -73,3 +73,25 @@ func testGuardComparesBytes(x *fixture) {
 	x.check(errorOf(Encrypt(x.Context(), x.config, Migration{Column: name, Type: Int, Guard: true})))
 	x.refused(sqltest.Try(x.config.DB, "UPDATE staff SET team = 'EU'"), name)
 }
+
+// Both ways that the guard's message names keep the value.
+func testGuardAdvice(x *fixture) {
+	ctx := x.Context()
+	x.fill(1)
+	guard, dropGuard := Migration{Column: "pay", Type: Int, DropPlaintext: true, Guard: true}, Migration{Column: "pay", Type: Int, DropGuard: true}
+	x.check(errorOf(Encrypt(ctx, x.config, guard)))
+	x.refused(sqltest.Try(x.config.DB, "UPDATE staff SET id = 2"), "encrypted again for the new key")
+	result, err := x.open().Select(ctx, Query{})
+	x.check(err)
+	x.exec("DELETE FROM staff")
+	x.check(x.open().Insert(ctx, Row{"id": 2, "pay": result.Rows[0]["pay"]}))
+	x.equal(x.selected(x.open(), "pay", Query{}), "10")
+
+	x.exec("INSERT INTO staff (id, pay_enc) SELECT 3, pay_enc FROM staff; DELETE FROM staff WHERE id = 2")
+	x.equal(x.faults(), "pay[3]:cell")
+	x.refused(sqltest.Try(x.config.DB, "UPDATE staff SET id = 2"), "drop the guard first")
+	x.check(errorOf(Encrypt(ctx, x.config, dropGuard)))
+	x.exec("UPDATE staff SET id = 2")
+	x.check(errorOf(Encrypt(ctx, x.config, guard)))
+	x.equal(x.selected(x.open(), "pay", Query{}), "10")
+}

@@ -26,7 +26,8 @@ with the row's key. The table stays in use, and nothing is changed. The exit cod
 there is a fault.
 
 "column reindex" repairs index tokens once all cells decrypt. For a cell that does not,
-restore the key that its row had, or write the value again.`,
+write the value again, or restore the key that its row had. A guard refuses that change of
+key, so run "column encrypt" with --drop-guard before it, and with --guard afterwards.`,
 		Example: "  tae-client column check --db sqlite:app.db --table staff",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
