@@ -29,7 +29,8 @@ func (f Fault) KeyText() string { return sqltable.Key(f.Key).String() }
 //
 // Faults are not errors. An error, such as a missing quorum or one from report, means that the
 // check is incomplete. If an index key is lost or untrusted, that is a fault, and the column's
-// cells are checked without their tokens.
+// cells are checked without their tokens. Lost triggers of a guard or of a POPE index are no
+// fault, and go to Config.Warn.
 func Check(ctx context.Context, config Config, report func(Fault) error, columns ...string) (rows int64, err error) {
 	if err := config.setDefaults(); err != nil {
 		return 0, err
@@ -95,6 +96,9 @@ func (c *checker) add(ctx context.Context, f *field) error {
 			return err
 		}
 	}
+	if err := c.checkTriggers(ctx, f); err != nil {
+		return f.wrap(fmt.Errorf("looking for its triggers: %w", err))
+	}
 	stored, token := f.valueColumn().Ref(), f.tokenColumn().Ref()
 	indexed := "1"
 	if f.index == POPE {
@@ -108,6 +112,26 @@ func (c *checker) add(ctx context.Context, f *field) error {
 		return err
 	}
 	return c.fault(Fault{Column: f.name, Err: fmt.Errorf("%d of its cells are in rows with NULL in the key %s, and cannot be decrypted", keyless, f.rowKey)})
+}
+
+// checkTriggers warns of triggers that a schema tool has dropped with the table that it rebuilt.
+func (c *checker) checkTriggers(ctx context.Context, f *field) error {
+	guard, err := keyGuard{c.schema, f}.inspect(ctx, c.config.DB)
+	if err != nil {
+		return err
+	}
+	if guard.installed && !guard.complete {
+		c.config.warn(f, "guard", "its triggers are missing or disabled, so an upsert or a change of key can destroy values; "+
+			"encrypt the column again with Migration.Guard, or with Migration.DropGuard to do without")
+	}
+	if f.index != POPE {
+		return nil
+	}
+	present, err := c.schema.tree(c.config.DB, f).hasTriggers(ctx)
+	if err == nil && !present {
+		c.config.warn(f, "pope index", "its triggers are missing or disabled, so searches fail; "+treeTriggersRemedy)
+	}
+	return err
 }
 
 func (c *checker) decrypt(ctx context.Context, page []sqltable.Row) error {

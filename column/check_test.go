@@ -3,6 +3,7 @@ package column
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/client"
@@ -70,4 +71,42 @@ func TestOutageIsNoDamage(t *testing.T) {
 	if !damaged(&client.QuorumError{Kind: client.ErrEpoch, Nodes: refusal}) {
 		t.Error("got no damage for a destroyed epoch")
 	}
+}
+
+// watch collects the warnings of queries and checks. Each call of its result takes them.
+func (x *fixture) watch() func() string {
+	var warnings []string
+	x.config.Warn = func(f Finding) { warnings = append(warnings, f.Object) }
+	return func() string {
+		defer func() { warnings = nil }()
+		return strings.Join(warnings, ", ")
+	}
+}
+
+func testLostTriggers(x *fixture) {
+	warnings := x.watch()
+	x.fill(2)
+	x.encrypt("note", Text, Equal) // never guarded
+	m := Migration{Column: "pay", Type: Int, Index: POPE, DropPlaintext: true, Guard: true}
+	x.check(errorOf(Encrypt(x.Context(), x.config, m)))
+	expect := func(want string) {
+		x.Helper()
+		x.equal(x.faults(), "")
+		x.same("the warnings", warnings(), want)
+	}
+	rebuild := func() { // as schema tools do
+		definition := x.pick(x.column("SELECT " + x.pick("sql FROM sqlite_master WHERE name = 'staff'", "''"))[0], "CREATE TABLE staff (LIKE copy INCLUDING ALL); ALTER TABLE staff ADD PRIMARY KEY (id)")
+		x.exec("CREATE TABLE copy AS SELECT * FROM staff; DROP TABLE staff; " + definition + "; INSERT INTO staff SELECT * FROM copy; DROP TABLE copy")
+	}
+	expect("")
+	rebuild()
+	expect(`guard of column "pay", pope index of column "pay"`)
+	x.check(errorOf(Encrypt(x.Context(), x.config, m)))
+	expect(`pope index of column "pay"`)
+	x.check(errorOf(Reindex(x.Context(), x.config, Migration{Column: "pay", Index: Equal})))
+	expect("")
+	rebuild()
+	expect(`guard of column "pay"`)
+	x.check(errorOf(Encrypt(x.Context(), x.config, Migration{Column: "pay", Type: Int, DropGuard: true})))
+	expect("")
 }

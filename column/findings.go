@@ -34,6 +34,16 @@ type Finding struct {
 
 func (f Finding) String() string { return f.Object + ": " + f.Detail }
 
+// warn reports a defect of a column's index or guard.
+func (c *Config) warn(f *field, object, detail string) {
+	finding := Finding{Warning, object + " of column " + sqltable.Quote(f.name), detail}
+	if c.Warn != nil {
+		c.Warn(finding)
+		return
+	}
+	slog.Warn(finding.String(), "table", f.table, "column", f.name)
+}
+
 // report passes on the findings that are new, and fails if any blocks the migration.
 func (m *migrator) report(f *field, findings ...sqlschema.Finding) error {
 	var blockers string

@@ -26,7 +26,7 @@ var scenarios = map[string]func(*fixture){
 	"IndexPredicate": testIndexPredicate, "Notation": testNotation, "WholeRowWarnings": testWholeRowWarnings,
 	"Paging": testPaging, "Upsert": testUpsert, "Check": testCheck, "KeyGuard": testKeyGuard, "GuardComparesBytes": testGuardComparesBytes,
 	"KeyTypes": testKeyTypes, "Generation": testGeneration, "Adoption": testAdoption,
-	"GuardAdvice": testGuardAdvice,
+	"LoadedRows": testLoadedRows, "LostTriggers": testLostTriggers, "GuardAdvice": testGuardAdvice,
 }
 
 func TestSQLite(t *testing.T) {

@@ -55,6 +55,9 @@ type Result struct {
 // encrypted columns are evaluated on the decrypted values. Memory grows with the result,
 // not with the table. A cell that was altered or moved fails the whole query with
 // client.ErrAuthentication and its row.
+//
+// After the first use of an index, Select and Rows decrypt up to four more rows, and call
+// Config.Warn if their tokens do not match.
 func (t *Table) Select(ctx context.Context, query Query) (result *Result, err error) {
 	p, err := newPlan(t.schema, query)
 	if err != nil {
@@ -63,6 +66,7 @@ func (t *Table) Select(ctx context.Context, query Query) (result *Result, err er
 	if err := p.addAfter(false); err != nil {
 		return nil, err
 	}
+	defer t.sampleIndexes(ctx, p)
 	atomic := p.searchesTree()
 	attempt := func() error {
 		return t.run(ctx, atomic, func(q sqltable.Querier) error {

@@ -32,6 +32,7 @@ func (t *Table) Rows(ctx context.Context, query Query) iter.Seq2[Row, error] {
 		}
 		if err == nil {
 			err = t.run(ctx, s.searchesTree(), func(q sqltable.Querier) error { return s.run(ctx, q, t.config.Keyset) })
+			t.sampleIndexes(ctx, s.plan)
 		}
 		if err != nil && !s.stopped {
 			yield(nil, err)

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sql/sqltable"
@@ -39,6 +40,11 @@ type Config struct {
 	// the plaintext column exists. Under tae1 it takes 2t-1 nodes, so at 2 of 3 these fail
 	// while a node restarts. Without it, a misbehaving node can make them undecryptable.
 	NoVerify bool
+
+	// Warn receives what queries and Check notice without failing, such as tokens of another
+	// index key or a lost trigger. Concurrent queries may call it concurrently. If it is nil,
+	// warnings go to the default logger of log/slog.
+	Warn func(Finding)
 }
 
 func (c *Config) setDefaults() error {
@@ -60,9 +66,10 @@ type Row map[string]any
 
 // A Table reads and writes rows. It holds the index keys and is safe for concurrent use.
 type Table struct {
-	config Config
-	schema *schema
-	tx     *sql.Tx
+	config  Config
+	schema  *schema
+	tx      *sql.Tx
+	sampled *sync.Map // has each *field whose index was sampled
 }
 
 // Open reads a table's definition and unwraps its index keys. It fails with ErrUntrusted
@@ -82,7 +89,7 @@ func Open(ctx context.Context, config Config, encrypted ...string) (*Table, erro
 			return nil, err
 		}
 	}
-	return &Table{config: config, schema: s}, nil
+	return &Table{config: config, schema: s, sampled: new(sync.Map)}, nil
 }
 
 // readEncrypted reads the schema of a table that has encrypted columns, among them those named.
@@ -107,7 +114,7 @@ func (c *Config) readEncrypted(ctx context.Context, encrypted []string) (*schema
 
 // WithTx returns a Table that works within tx. Roll tx back after any error. A query on a
 // POPE index blocks other queries on it until tx ends.
-func (t *Table) WithTx(tx *sql.Tx) *Table { return &Table{t.config, t.schema, tx} }
+func (t *Table) WithTx(tx *sql.Tx) *Table { return &Table{t.config, t.schema, tx, t.sampled} }
 
 // Info describes an encrypted column.
 type Info struct {

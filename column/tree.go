@@ -135,20 +135,25 @@ SELECT bool_and(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = r.id AND tgname =
 FROM (SELECT to_regclass($1)::oid UNION ALL SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)) r (id)`
 )
 
-// checkTriggers fails if rows can bypass the tree, where no search would find them. Schema
+// hasTriggers is false if rows can bypass the tree, where no search would find them. Schema
 // migration tools lose the triggers when they rebuild a table.
-func (t *tree) checkTriggers(ctx context.Context) error {
+func (t *tree) hasTriggers(ctx context.Context) (present bool, err error) {
 	name := t.field.objectName
 	query, args := postgresTriggers, []any{t.schema.SQL, name("sync")}
 	if t.sqlite() {
 		query, args = sqliteTriggers, []any{t.schema.Name, name("insert"), name("update"), name("delete")}
 	}
-	var present bool
-	if err := t.tx.QueryRowContext(ctx, query, args...).Scan(&present); err != nil || present {
+	err = t.tx.QueryRowContext(ctx, query, args...).Scan(&present)
+	return present, err
+}
+
+const treeTriggersRemedy = "reindex the column or, if other tables inherit from this one, choose another index"
+
+func (t *tree) checkTriggers(ctx context.Context) error {
+	if present, err := t.hasTriggers(ctx); err != nil || present {
 		return err
 	}
-	return invalid("the triggers of the pope index are missing or disabled, so queries could miss rows; " +
-		"reindex the column or, if other tables inherit from this one, choose another index")
+	return invalid("the triggers of the pope index are missing or disabled, so queries could miss rows; %s", treeTriggersRemedy)
 }
 
 // search returns a condition that holds for all rows in the ranges, and a few more.

@@ -52,6 +52,21 @@ func TestColumnCommands(t *testing.T) {
 	c.run(0, "id\n3\n", "column query --index-keyset default --select id --where untyped>2.5")
 }
 
+func TestColumnWarnings(t *testing.T) {
+	t.Parallel()
+	c := newColumnClient(t, sqltest.SQLite(t))
+	const encrypt = "column encrypt --column pay --type int --index equal --generation 1 --guard --drop-plaintext"
+	c.exec("CREATE TABLE staff (id integer PRIMARY KEY, pay int); INSERT INTO staff VALUES (1, 10)")
+	c.run(0, "", encrypt)
+	c.exec("CREATE TABLE dump AS SELECT * FROM staff; DELETE FROM staff; DELETE FROM tae_columns")
+	c.run(0, "", encrypt)
+	c.exec("DROP TABLE staff; CREATE TABLE staff (id integer PRIMARY KEY, pay_enc blob, pay_idx1 blob); INSERT INTO staff SELECT * FROM dump")
+	c.run(0, `warning: index of column "pay": 1 of 1 sampled rows`, "column query --where pay=10")
+	c.run(0, "", "column reindex --column pay")
+	c.run(0, "1,10", "column query --where pay=10")
+	c.run(0, "again with --guard, or with --drop-guard", "column check")
+}
+
 func (c columnClient) lifecycle() {
 	c.exec(`CREATE TABLE staff (id integer PRIMARY KEY, hired date, pay numeric, name text);
 		INSERT INTO staff VALUES (1, '2024-02-29', -3.5, '=1+1'), (2, NULL, 9, 'Zoë, Jr.'), (3, NULL, NULL, '')`)

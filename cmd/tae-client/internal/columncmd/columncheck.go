@@ -23,7 +23,7 @@ func columnCheckCommand(f *columnFlags) *cobra.Command {
 		Short: "List the cells that do not decrypt or cannot be found",
 		Long: `Read every row, and list each cell that does not decrypt or whose index token is wrong,
 with the row's key. The table stays in use, and nothing is changed. The exit code is 20 if
-there is a fault.
+there is a fault. Lost triggers of a guard or of a pope index get a warning.
 
 "column reindex" repairs index tokens once all cells decrypt. For a cell that does not,
 write the value again, or restore the key that its row had. A guard refuses that change of
@@ -32,6 +32,7 @@ key, so run "column encrypt" with --drop-guard before it, and with --guard after
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return f.connect(c, func(config column.Config) error {
+				config.Warn = printWarning(c)
 				list := faultList{out: bufio.NewWriter(c.OutOrStdout()), json: f.json}
 				rows, err := column.Check(c.Context(), config, list.add, app.TrimNames(columns)...)
 				return list.finish(rows, err)
@@ -40,6 +41,12 @@ key, so run "column encrypt" with --drop-guard before it, and with --guard after
 	}
 	c.Flags().StringSliceVar(&columns, "column", nil, "comma-separated `COLUMNS` to check, by their original names (default: all encrypted ones)")
 	return c
+}
+
+func printWarning(c *cobra.Command) func(column.Finding) {
+	return func(finding column.Finding) {
+		cli.Warnf(c.ErrOrStderr(), "%s", columnFlagNames.Replace(finding.String()))
+	}
 }
 
 // A faultList prints faults as they are found, so that their number does not matter.

@@ -65,6 +65,7 @@ func (q *columnQuery) parse(c *cobra.Command) error {
 }
 
 func (q *columnQuery) run(c *cobra.Command, config column.Config) error {
+	config.Warn = printWarning(c)
 	table, err := column.Open(c.Context(), config, app.TrimNames(q.encrypted)...)
 	if err != nil {
 		return err
