@@ -4,12 +4,15 @@ package agent
 
 import (
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tae/tae/column"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )
 
@@ -50,6 +53,62 @@ found [{'id': 1, 'email': 'sales@example.com', 'born': datetime.date(1990, 2, 28
 	result, err := table.Select(t.Context(), column.Query{Where: []column.Condition{{Column: "email", Op: column.Eq, Value: "Support@example.com"}}})
 	if err != nil || fmt.Sprint(result.Rows) != "[map[born:1990-02-28 00:00:00 +0000 UTC credit:<nil> email:support@example.com id:2]]" {
 		t.Errorf("got %+v, %v", result, err)
+	}
+}
+
+// The module writes keys that databases change, through every kind of connection, in transactions
+// and under autocommit. Go must be able to read whatever it has committed.
+func TestIntegrationPythonModuleKeepsKeys(t *testing.T) {
+	cluster := taetest.NewCluster(t, 4, 2)
+	cluster.Network.SetFaults(netsim.Faults{})
+	a := newAgent(t, cluster, Config{})
+	a.ServeColumns(nil)
+	var encryptions atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/encrypt/") {
+			encryptions.Add(1)
+		}
+		a.mux.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	for _, url := range []string{sqltest.SQLite(t), sqltest.StartPostgres(t).URL} {
+		db := sqltest.Open(t, url)
+		python := func(arguments ...string) string {
+			env := []string{"PYTHONPATH=../../examples/columns", "VAULT_ADDR=" + server.URL, "VAULT_TOKEN=unused"}
+			return runClient(t, env, "/usr/bin/python3", append([]string{"-B", "testdata/columns_client.py", url}, arguments...)...)
+		}
+		config := func(table string) column.Config {
+			return column.Config{DB: db, Client: cluster.Client("app"), Table: table}
+		}
+		tables := map[string]string{
+			"readings": "station integer, at timestamp(3) with time zone, PRIMARY KEY (station, at)",
+			"codes":    "code text PRIMARY KEY",
+			"bulk":     "id integer PRIMARY KEY",
+		}
+		if strings.HasPrefix(url, "sqlite:") {
+			tables["readings"] = "station integer, at datetime, PRIMARY KEY (station, at)" // for which Django has a converter
+		}
+		for table, key := range tables {
+			sqltest.Exec(t, db, "CREATE TABLE "+table+` ("100%" text UNIQUE, note text, `+key+")")
+			m := column.Migration{Column: "100%", Type: column.Text, Index: column.Equal, DropPlaintext: true, Guard: true, Generation: 1}
+			if _, err := column.Encrypt(t.Context(), config(table), m); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		committed := map[string]string{"readings": python("keys"), "codes": "0", "bulk": "1200"}
+		encryptions.Store(0)
+		if python("bulk"); encryptions.Load() != 2 {
+			t.Errorf("got %d requests for 1,200 rows, want 2", encryptions.Load())
+		}
+		for table, want := range committed {
+			rows, err := column.Check(t.Context(), config(table), func(f column.Fault) error { return f.Err })
+			if err != nil || fmt.Sprint(rows) != strings.TrimSpace(want) {
+				t.Errorf("%s: checked %d rows, want %s: %v", table, rows, want, err)
+			}
+		}
+		sqltest.Exec(t, db, `UPDATE bulk SET "100%_idx1" = "100%_enc"`)
+		python("warning")
 	}
 }
 

@@ -1,0 +1,165 @@
+"""Use tae_columns.py on the database in argv[1]. argv[2] names the test, which fails by an exception."""
+
+import itertools
+import sqlite3
+import sys
+import warnings
+from contextlib import contextmanager, nullcontext
+from datetime import datetime, timedelta, timezone
+from urllib.parse import urlsplit
+
+from tae_columns import AgentError, Table
+
+url = sys.argv[1]
+sqlite, path = url.startswith("sqlite:"), url.removeprefix("sqlite:")
+BERLIN = {"options": "-c timezone=Europe/Berlin"}
+VALUE = "100%"
+stations = itertools.count()
+
+
+def driver(autocommit: bool):
+    if sqlite:
+        return sqlite3.connect(path, isolation_level=None if autocommit else "")
+    import psycopg2
+
+    connection = psycopg2.connect(url, **BERLIN)
+    connection.autocommit = autocommit
+    return connection
+
+
+def connections():
+    """Yield a name, a connection, and what makes a transaction on it, or None under autocommit."""
+    import django.conf
+    import django.db.transaction
+    import sqlalchemy.orm
+
+    plain = driver(False)
+    yield "driver", plain, lambda: plain
+    yield "driver, autocommit", driver(True), None
+    if not sqlite:
+        import psycopg
+
+        with psycopg.connect(url, autocommit=True, **BERLIN) as third:
+            yield "psycopg", third, third.transaction
+            yield "psycopg, autocommit", third, None
+
+    parts = urlsplit(url)
+    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": path} if sqlite else {
+        "ENGINE": "django.db.backends.postgresql", "NAME": parts.path[1:], "TIME_ZONE": "Europe/Berlin",
+        "USER": parts.username, "PASSWORD": parts.password, "HOST": parts.hostname, "PORT": parts.port}
+    django.conf.settings.configure(DATABASES={"default": database}, USE_TZ=True)
+    yield "Django", django.db.connection, django.db.transaction.atomic
+    yield "Django, autocommit", django.db.connection, None
+
+    def engine(**options):
+        if sqlite:
+            return sqlalchemy.create_engine("sqlite:///" + path, **options)
+        return sqlalchemy.create_engine("postgresql:" + url.partition(":")[2], connect_args=BERLIN, **options)
+
+    @contextmanager
+    def commit_as_you_go(connection):
+        try:
+            yield
+            connection.commit()
+        finally:
+            connection.rollback()
+
+    with engine(future=True).connect() as connection:
+        yield "SQLAlchemy 2", connection, lambda: commit_as_you_go(connection)
+    with engine(future=True, isolation_level="AUTOCOMMIT").connect() as connection:
+        yield "SQLAlchemy 2, autocommit", connection, None
+    with sqlalchemy.orm.Session(engine()) as session:
+        with raises(TypeError):
+            Table(session, "codes", {"code": "text"}, [VALUE])
+        with session.begin():
+            Table(session.connection(), "codes", {"code": "text"}, [VALUE]).insert({"code": "a", VALUE: "a"})
+            session.rollback()
+    if sqlalchemy.__version__.startswith("1."):
+        with engine().connect() as connection:
+            yield "SQLAlchemy 1", connection, connection.begin
+            yield "SQLAlchemy 1, autocommit", connection, None
+
+
+@contextmanager
+def raises(*kinds):
+    try:
+        yield
+    except kinds:
+        return
+    raise AssertionError(f"got no {kinds}")
+
+
+def write_keys(connection, transaction) -> int:
+    """Return the number of rows committed."""
+    readings = Table(connection, "readings", {"station": "int", "at": "text" if sqlite else "timestamp"}, [VALUE])
+    naive = datetime(2026, 1, 2, 3, 4, 5)
+    aware = naive.replace(tzinfo=timezone(timedelta(hours=-5)))
+    # PostgreSQL takes a naive time for one in Berlin, and rounds to milliseconds.
+    changed = [] if sqlite else [naive, aware.replace(microsecond=1), "2026-01-02 03:04:05"]
+    kept = [aware, "2026-01-02T03:04:05Z"] + ([naive] if sqlite else [])
+
+    def row(at):
+        station = next(stations)
+        return {"station": station, "at": at, VALUE: f"value {station}"}
+
+    # Each failure is caught within the transaction, which then commits.
+    with (transaction or nullcontext)():
+        for given in map(row, kept):
+            readings.insert(given)
+            readings.update(given | {VALUE: given[VALUE] + "!"})
+            [found] = readings.find(VALUE, given[VALUE] + "!")
+            assert found["station"] == given["station"], found
+        proposed = row(naive) | {VALUE: found[VALUE], "note": "again"}
+        assert readings.upsert(proposed, unique=[VALUE])["station"] == found["station"]
+        assert readings.find("station", found["station"], ["note"]) == [found | {"note": "again"}]
+        readings.upsert(row(naive), unique=[VALUE])
+        readings.insert(row(aware) | {"station": str(next(stations))})
+
+        for at in changed:
+            with raises(ValueError):
+                readings.insert_many([row(aware), row(at)])
+        if not sqlite:  # the same moment as a row's key
+            with raises(ValueError):
+                readings.update({"station": found["station"], "at": datetime(2026, 1, 2, 4, 4, 5), VALUE: "lost"})
+        with raises(AgentError):  # the column turns the number into text
+            Table(connection, "codes", {"code": "int"}, [VALUE]).insert({"code": 7, VALUE: "lost"})
+        twice = row(aware)
+        with raises(Exception):
+            readings.insert_many([twice, twice])
+
+    if transaction:
+        with raises(InterruptedError), transaction():
+            readings.insert(row(aware))
+            raise InterruptedError
+    return len(kept) + 2
+
+
+def test_keys():
+    if not sqlite:  # as in a catalog of 0.5.0
+        driver(True).cursor().execute("UPDATE tae_columns SET key_types = NULL WHERE table_name = 'codes'")
+    observer, committed = driver(True).cursor(), 0
+    for name, connection, transaction in connections():
+        print(name, file=sys.stderr)
+        committed += write_keys(connection, transaction)
+        observer.execute("SELECT count(*) FROM readings")
+        assert observer.fetchall() == [(committed,)]
+    print(committed)
+
+
+def test_bulk():
+    bulk = Table(driver(True), "bulk", {"id": "int"}, [VALUE])
+    bulk.insert_many({"id": i, VALUE: str(i)} for i in range(1200))
+    bulk.insert_many([])
+    warnings.simplefilter("error")
+    assert bulk.find(VALUE, "1199") == [{"id": 1199, VALUE: "1199"}]
+    assert bulk.find(VALUE, "1200") == []
+
+
+def test_warning():
+    bulk = Table(driver(True), "bulk", {"id": "int"}, [VALUE])
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        assert bulk.find(VALUE, "1") == bulk.find(VALUE, "2") == []
+    assert len(caught) == 1 and "column reindex" in str(caught[0].message), caught
+
+
+globals()["test_" + sys.argv[2]]()
