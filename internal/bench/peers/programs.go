@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "7dfaa1b"
+const latestRelease = "32cd77f"
 
 type version int
 

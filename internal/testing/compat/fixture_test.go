@@ -63,9 +63,10 @@ const (
 	v030 release = "e318ff5"
 	v040 release = "ccdabc5"
 	v050 release = "7dfaa1b"
+	v060 release = "32cd77f"
 )
 
-var releases = []release{v010, v020, v030, v040, v050}
+var releases = []release{v010, v020, v030, v040, v050, v060}
 
 // eachRelease tests the formats that all releases have. The later ones wait for the long tier.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
@@ -93,18 +94,21 @@ func (r release) unpack(t *testing.T) fixture {
 	for _, entry := range archive.File {
 		f.check(os.Chmod(f.path(entry.Name), entry.Mode().Perm()))
 	}
+	f.replacePorts()
+	return f
+}
 
-	// The frozen ports may belong to another program by now.
+// replacePorts gives the nodes free ports. The frozen ones may belong to another program by now.
+func (f fixture) replacePorts() {
 	ports, free, err := devcluster.FreePorts(len(nodes))
 	f.check(err)
-	t.Cleanup(free)
+	f.Cleanup(free)
 	cluster, err := config.LoadCluster(f.path("cluster/cluster.yaml"))
 	f.check(err)
 	for i, port := range ports {
 		cluster.Members[i].Addrs = []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", port)}
 	}
 	f.check(cluster.Save(f.path("cluster/cluster.yaml")))
-	return f
 }
 
 func (f fixture) check(err error) {
@@ -153,14 +157,19 @@ func (f fixture) run(code int, program string, args ...string) []byte {
 
 // start runs the nodes and waits until each serves the active epoch of every keyset.
 func (f fixture) start() *devcluster.Cluster {
+	c := f.startNodes()
+	for _, keyset := range keysets {
+		f.serve(keyset, 4)
+	}
+	return c
+}
+
+func (f fixture) startNodes() *devcluster.Cluster {
 	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 	defer cancel()
 	c, err := devcluster.Start(ctx, devcluster.Options{Dir: f.path("cluster"), Nodes: len(nodes), Threshold: 2, Program: filepath.Join(bin, "tae-node")})
 	f.check(err)
 	f.Cleanup(c.Stop)
-	for _, keyset := range keysets {
-		f.serve(keyset, 4)
-	}
 	return c
 }
 

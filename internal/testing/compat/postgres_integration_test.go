@@ -35,6 +35,13 @@ func TestIntegrationReleasedColumnsOpen(t *testing.T) {
 	}
 }
 
+func TestIntegrationReleasedGuardHolds(t *testing.T) {
+	v060.onward(t, func(f fixture) {
+		f.start()
+		f.useGuardedColumn(f.restorePostgres())
+	})
+}
+
 func TestIntegrationReleasedQueueFinishes(t *testing.T) {
 	for _, r := range releases[1:] {
 		t.Run(string(r), r.finishQueue)

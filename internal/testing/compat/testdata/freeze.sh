@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evidence,inventory/{dropped,kept},layers3,lists,objects,queued,receipts,tokens,uae,volumes}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evidence,holds/store,inventory/{dropped,kept},layers3,lists,objects,queued,receipts,resized,tokens,uae,volumes}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test"; do
 	read -r name package <<<"$entry"
@@ -59,6 +59,15 @@ databases() {
 	psql -c "$staff" "$FROZEN_DB"
 	columns sqlite:columns.db
 	columns env:FROZEN_DB
+
+	# A guard, and the types of a key. SQLite records those in format 2, which --fold-case selects.
+	local accounts="CREATE TABLE accounts (login text, site integer, email text UNIQUE, PRIMARY KEY (login, site));
+		INSERT INTO accounts VALUES ('ada', 1, 'Ada@shop.test');"
+	sqlite3 columns.db "$accounts"
+	psql -c "$accounts" "$FROZEN_DB"
+	for db in sqlite:columns.db env:FROZEN_DB; do
+		client column encrypt --db $db --table accounts --column email --type text --index equal --fold-case --guard --generation 1 --drop-plaintext
+	done
 }
 
 echo "stored by a release" >short
@@ -86,6 +95,8 @@ for entry in "default sealed layered" "ring lattice recrypt" "verified sealed"; 
 		cp objects/default.short.* queued
 		client volume import image volumes/dense
 		client volume import --sparse --sector-size 512 image volumes/sparse
+		client volume import image resized/volume
+		client volume resize --size 32KiB resized/volume
 	fi
 	next_epoch
 	client rotate --token-only tokens "objects/$keyset".*
@@ -191,5 +202,50 @@ mv cluster/client.yaml.keysets "$work/earlier"
 rm -r cluster
 mv "$work/earlier" cluster
 
-rm cluster/n?/log
+# Holds and needs have a cluster of their own, since they would affect every other test.
+cd holds
+cp ../short .
+keyset=default
+start
+# The writers "dismissed" and "removed" are no longer clients, and only the first was acknowledged.
+for name in dismissed removed; do
+	tae-client init --name $name --dir "$work/$name" --cluster cluster/cluster.yaml --encryption-checks full
+	everywhere client add "$work/$name/$name.pub" --grant default=encrypt
+	tae-client encrypt --config "$work/$name/client.yaml" short >/dev/null
+done
+message >"$work/dump"
+next_epoch
+next_epoch
+remove_client() { # the nodes share one cluster file, in which each must still find the client
+	cp cluster/cluster.yaml "$work/clients"
+	for n in n1 n2 n3; do
+		cp "$work/clients" cluster/cluster.yaml
+		tae-node client remove "$1" --dir cluster/$n
+	done
+}
+remove_client dismissed
+everywhere keyset acknowledge default --yes
+remove_client removed
+# A pass finds an object of the destroyed epoch 1.
+everywhere keyset destroy default --epoch 1 --yes
+everywhere keyset destroy default --epoch 2 --after 30d
+cp "$work/dump" store/default.short.message
+printf 'version: 1\nkeyset: default\nstores:\n- {name: dumps, path: store, writers: [dev]}\n' >stores.yaml
+tae-client rotate --stores stores.yaml --check || [ $? = 20 ]
+# Epoch 2 is held by a recall on n1, a copy on n2 and a restore on n3.
+tae-node backup open cluster/backups/n1 --identity cluster/backup.key --keyset default --epoch 1 |
+	tae-node keyset recall --client dev --for 1h --dir cluster/n1
+tae-node keyset recall default --cancel --dir cluster/n1
+tae-node descriptor --cluster frozen --addr n3.example.org:7700 -o "$work/n3.pub" --dir cluster/n3
+stop
+mv cluster/n2 cluster/n3 "$work"
+cp -a "$work/n2" cluster/n2
+tae-node backup restore cluster/backups/n3 --identity cluster/backup.key --node-key "$work/n3.pub" --yes \
+	--dir cluster/n3 --new-passphrase-file cluster/n3/passphrase --backup-dir cluster/backups/n3
+start
+for n in n1 n2 n3; do tae-node backup list --dir cluster/$n; done # lists the holds in the backup directory
+stop
+cd ..
+
+rm {.,holds}/cluster/n?/log
 zip -qrX "$2" .
