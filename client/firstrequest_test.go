@@ -58,7 +58,7 @@ func TestFirstRequest(t *testing.T) {
 					return travel(ctx, trip)
 				}
 				if test.faulty {
-					s.setFaulty(spoilAll)
+					s.setFaulty(spoilLast) // a key that the last node holds too
 				}
 				c := s.open(silent)
 				if _, err := c.Keyset("default").Info(t.Context()); err != nil {

@@ -12,21 +12,15 @@ import (
 // Grace is how long to wait for the remaining nodes once enough have answered.
 const Grace = time.Second
 
-// AskAll is AskAllFor with the usual grace period.
-func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int, each func(node int, answer []byte) (bool, error)) []Result {
-	return s.AskAllFor(ctx, Grace, places, req, need, each)
-}
-
-// AskAllFor sends one request to the nodes at the given places, and passes each answer to
+// AskAll sends one request to the nodes at the given places, and passes each answer to
 // each, with the node's index among places. It returns when each reports that the answers
 // are enough, when all nodes have answered, or a grace period after the answers of need
-// nodes were good.
-func (s *Sender) AskAllFor(ctx context.Context, grace time.Duration, places []int, req []byte, need int, each func(node int, answer []byte) (bool, error)) []Result {
-	// Requests go on for the grace period after AskAllFor returns. Their answers show the
+// nodes were good. It repeats nothing.
+func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int, each func(node int, answer []byte) (bool, error)) []Result {
+	// Requests go on for the grace period after AskAll returns. Their answers show the
 	// client which nodes are fast, before it sends requests that take longer.
-	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer context.AfterFunc(ctx, cancel)()
-	defer time.AfterFunc(grace, cancel)
+	calls, end := Outlasting(ctx, Grace)
+	defer end()
 	traced := s.client.Sent(ctx, req)
 	n := len(places)
 	events := make(chan event, n)
@@ -67,7 +61,7 @@ func (s *Sender) AskAllFor(ctx context.Context, grace time.Duration, places []in
 			_, conflict := errors.AsType[*knownkeysets.ConflictError](e.err)
 			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || conflict {
 				if need--; need == 0 {
-					timer := time.NewTimer(grace)
+					timer := time.NewTimer(Grace)
 					defer timer.Stop()
 					late = timer.C
 				}
@@ -75,4 +69,14 @@ func (s *Sender) AskAllFor(ctx context.Context, grace time.Duration, places []in
 		}
 	}
 	return results
+}
+
+// Outlasting returns a context that ends with ctx until end is called, and otherwise d after that call.
+func Outlasting(ctx context.Context, d time.Duration) (_ context.Context, end func()) {
+	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, cancel)
+	return calls, func() {
+		detach()
+		time.AfterFunc(d, cancel)
+	}
 }

@@ -64,13 +64,10 @@ func (r *askedRound) Done() bool            { return false }
 func TestLateAnswersBlockNobody(t *testing.T) {
 	for _, c := range []struct{ n, size int }{{5, 3}, {12, 6}, {13, 7}, {16, 8}, {24, 12}} {
 		transport := &oneByOne{size: c.size, wait: map[int][]chan error{}}
-		var all []int
-		for i := range c.n {
-			all = append(all, i+1)
-		}
-		o := &Operation[*askedRound]{s: NewSender(bareClient{transport}), places: all, n: c.n, t: c.size, pace: PaceOf(protocol.SuiteTAE1, protocol.OpEncrypt, 1), size: c.size,
-			start:   func(q dprf.Set) (*askedRound, error) { return &askedRound{q}, nil },
-			request: func(*askedRound, int) []byte { return nil }}
+		cert := &protocol.Certificate{Terms: protocol.Terms{N: c.n, T: c.size}}
+		start := func(q dprf.Set) (*askedRound, error) { return &askedRound{q}, nil }
+		request := func(*askedRound, int) []byte { return nil }
+		o := NewOperation(NewSender(bareClient{transport}), cert, PaceOf(protocol.SuiteTAE1, protocol.OpEncrypt, 1), start, request)
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(140*time.Millisecond, cancel) // before the first hedge
 		_, err := o.Run(ctx)

@@ -14,28 +14,24 @@ import (
 // a quorum. ok is true if a round was completed meanwhile, by answers that were on the way. It
 // returns the operation's error if there are no such nodes, or if time or tries are used up.
 func (o *Operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err error) {
-	_, extends := any(r).(extender)
 	for {
 		wait := o.retryAfter()
 		if begun := o.roundAfter(); begun > 0 && begun <= max(wait, shortWait) {
 			wait = begun
 		}
 		if o.again == 0 || !mayRetry(ctx, try, wait) {
-			return r, false, o.fail(ctx)
+			return r, false, o.NoQuorum(ctx, o.t)
 		}
 		if r, ok = o.rest(ctx, o.backoff.Next(wait)); ok {
 			return r, true, nil
 		}
 		if ctx.Err() != nil {
-			return r, false, o.fail(ctx)
-		}
-		if wait != 0 {
-			o.limitCrossCheck(0)
+			return r, false, o.NoQuorum(ctx, o.t)
 		}
 		ready := o.ready(wait)
 		o.failed &^= ready
 		o.again &^= ready
-		if o.n-o.failed.Size() >= o.size || !extends && o.resumable() >= 0 { // or another node has said meanwhile that it is busy
+		if o.n-o.failed.Size() >= o.t || o.resumable() >= 0 { // or another node has said meanwhile that it is busy
 			return r, false, nil
 		}
 	}
@@ -48,7 +44,7 @@ func (o *Operation[R]) retry(ctx context.Context, try int) (r R, ok bool, err er
 func (o *Operation[R]) roundAfter() (soonest time.Duration) {
 	for _, r := range o.rounds {
 		q := r.Missing()
-		if _, extends := any(r).(extender); extends || q == r.Quorum() || q&^o.again != 0 {
+		if q == r.Quorum() || q&^o.again != 0 {
 			continue
 		}
 		wait := time.Duration(0)
@@ -106,8 +102,7 @@ func (o *Operation[R]) resumable() (best int) {
 	least := o.n + 1
 	for i, r := range o.rounds {
 		q := r.Missing()
-		_, extends := any(r).(extender)
-		if q == r.Quorum() || !extends && q&o.failed != 0 {
+		if q == r.Quorum() || q&o.failed != 0 {
 			continue // nobody has answered, or somebody will not
 		}
 		if down := (q & silent).Size(); down < least {
@@ -126,17 +121,9 @@ func (o *Operation[R]) resume(ctx context.Context) bool {
 		return false
 	}
 	r := o.rounds[best]
-	q := r.Missing()
-	if x, ok := any(r).(extender); ok {
-		x.Forget()
-		if q = o.s.Health.choose(o.places, o.size-r.Quorum().Size(), o.failed|r.Quorum()); q == 0 {
-			return false
-		}
-		x.Extend(q)
-	}
 	o.rounds = append(o.room[:0], r)
 	clear(o.closed)
-	o.ask(ctx, 0, q)
+	o.ask(ctx, 0, r.Missing())
 	return true
 }
 
@@ -179,14 +166,14 @@ func (o *Operation[R]) retryAfter() time.Duration {
 	}
 	// A node that is starting asks for a wait of seconds. If the quorum needs it, wait
 	// for it rather than for a node that is down.
-	if slices.Sort(reached); len(reached) >= o.size && reached[o.size-1] <= shortWait {
-		return reached[o.size-1]
+	if slices.Sort(reached); len(reached) >= o.t && reached[o.t-1] <= shortWait {
+		return reached[o.t-1]
 	}
-	if len(waits) < o.size {
+	if len(waits) < o.t {
 		return 0
 	}
 	slices.Sort(waits)
-	return waits[o.size-1]
+	return waits[o.t-1]
 }
 
 // revive asks nodes again that were busy and can serve now, when others do not answer. A round
@@ -201,13 +188,6 @@ func (o *Operation[R]) revive(ctx context.Context) {
 	if ready == 0 {
 		return
 	}
-	if x, ok := any(o.rounds[0]).(extender); ok {
-		q := o.s.Health.choose(o.places, 1, ^ready)
-		x.Extend(q)
-		o.back(q, 0)
-		o.ask(ctx, 0, q)
-		return
-	}
 	for i, r := range o.rounds {
 		if q := r.Missing(); !o.closed[i] && q&^ready == 0 {
 			o.back(q, i)
@@ -215,7 +195,7 @@ func (o *Operation[R]) revive(ctx context.Context) {
 			return
 		}
 	}
-	q := o.s.Health.choose(o.places, o.size, o.failed&^ready|o.Awaited())
+	q := o.s.Health.Choose(o.places, o.t, o.failed&^ready|o.awaited())
 	if q == 0 {
 		return
 	}
@@ -229,7 +209,6 @@ func (o *Operation[R]) revive(ctx context.Context) {
 // back takes nodes out of those that failed, as they are asked again in one round. The other
 // rounds that lack them will not get their answers.
 func (o *Operation[R]) back(q dprf.Set, round int) {
-	o.limitCrossCheck(0)
 	q &= o.failed
 	o.failed &^= q
 	o.again &^= q

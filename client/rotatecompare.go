@@ -1,0 +1,160 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/internal/sdk/quorum"
+	"github.com/tae/tae/protocol"
+)
+
+// patience is how long a rotation waits for the nodes after the first t: objects that too few
+// have answered for are not checked, and the old ones are kept. It waits so long for a node
+// only once; after that a grace period must do until all answer again.
+const patience = 3 * time.Second
+
+// catchUp is how long it waits for nodes that respond, but are busy or lack the epoch. The time
+// starts again when another request was compared in full: this one only waits for its turn.
+const catchUp = 10 * time.Second
+
+// A comparison is a rotation round in detail. Finish consumes a round, so it keeps the responses for
+// a comparison with further ones.
+type comparison struct {
+	round     *protocol.RotateRound
+	request   []byte
+	responses [][]byte // by node
+}
+
+func (x *comparison) Request(int) []byte { return x.request }
+
+func (x *comparison) Add(node int, response []byte) error {
+	err := x.round.Add(node, response)
+	if err == nil {
+		x.responses[node] = response
+	}
+	return err
+}
+
+// finishAgain compares all responses so far, after the round was finished.
+func (x *comparison) finishAgain(rot *protocol.Rotation) ([]protocol.Rotated, error) {
+	r, err := rot.Round(x.round.Quorum(), true)
+	if err != nil {
+		return nil, err
+	}
+	for node, response := range x.responses {
+		if response == nil {
+			continue
+		}
+		if err := r.Add(node, response); err != nil {
+			return nil, err
+		}
+	}
+	return r.Finish()
+}
+
+// rotateCompared asks all members in detail and compares their responses. It waits for 2t-1 of them or,
+// if fewer come, for some time after t. While they disagree, it waits for the other members too, who may
+// show which node is wrong.
+func (c *Client) rotateCompared(ctx context.Context, cert *protocol.Certificate, rot *protocol.Rotation) ([]protocol.Rotated, error) {
+	all := cert.Params().All()
+	r, err := rot.Round(all, true)
+	if err != nil {
+		return nil, err
+	}
+	x := &comparison{round: r, request: r.Request(), responses: make([][]byte, cert.N+1)}
+	calls, end := quorum.Outlasting(ctx, patience) // a late response shows that a silent member is back
+	defer end()
+	members := quorum.NewCollector(calls, c.sender, cert, quorum.PaceOf(cert.Suite, protocol.OpRotate, rot.Len()), x)
+	defer members.Release()
+	excluded := c.excludedFromComparison(cert)
+	members.LeaveOut(excluded, errExcluded)
+	members.Ask(all &^ excluded)
+	if err := members.Collect(ctx, cert.T); err != nil {
+		return nil, err
+	}
+	if err := c.awaitComparison(ctx, cert, members, rot.Len()); err != nil {
+		return nil, err
+	}
+	out, err := r.Finish()
+	for err == nil && disagree(out, r.Answered()) {
+		members.Ask(all)
+		if !members.More(ctx, c.catchingUp(ctx, nil)) {
+			break
+		}
+		out, err = x.finishAgain(rot)
+	}
+	return out, err
+}
+
+// awaitComparison waits for the members that a full comparison of so many objects needs beyond the
+// first t. Without them the objects stay unchecked. It fails only if smaller requests would help.
+func (c *Client) awaitComparison(ctx context.Context, cert *protocol.Certificate, members *quorum.Collector, objects int) error {
+	p := c.catchingUp(ctx, cert)
+	p.IgnoreSilent = true
+	if c.behind.Load() == cert {
+		p.Silence = min(p.Silence, quorum.Grace)
+	}
+	for members.Responded().Size() < enoughToTell(cert) {
+		if members.More(ctx, p) {
+			continue
+		}
+		if ctx.Err() == nil {
+			c.sender.Health.SetSilent(c.placesOf(cert, members.Pending()), true)
+		}
+		if err := members.NoQuorum(ctx, cert.T); c.splits(cert, objects, err) {
+			return err
+		}
+		c.behind.Store(cert)
+		return nil
+	}
+	c.compared.Add(1)
+	c.behind.CompareAndSwap(cert, nil)
+	return nil
+}
+
+// catchingUp returns how long a rotation waits for members beyond the first t. Unless cert is nil, it
+// asks nobody again once another request under it has waited in vain.
+func (c *Client) catchingUp(ctx context.Context, cert *protocol.Certificate) quorum.Patience {
+	begun := time.Now()
+	compared := c.compared.Load()
+	retry := func(due time.Time) bool {
+		if now := c.compared.Load(); now != compared {
+			begun = time.Now()
+			compared = now
+		}
+		gaveUp := cert != nil && c.behind.Load() == cert
+		// The round has a quorum already, so it must not run into the deadline by waiting for more.
+		return !gaveUp && due.Sub(begun) <= catchUp && !quorum.PastDeadline(ctx, time.Until(due)+retryMargin)
+	}
+	return quorum.Patience{Silence: quorum.LeavingHalf(ctx, patience), Retry: retry}
+}
+
+// retryMargin is the least time that a rotation keeps for the response to a retry.
+const retryMargin = 100 * time.Millisecond
+
+// splits reports whether a node allows fewer objects at once than the others. Smaller requests
+// can then be compared in full. A liar could have all requests split, so nobody is listened to any
+// more once a single object was too many.
+func (c *Client) splits(cert *protocol.Certificate, objects int, err error) bool {
+	if !tooMany(err) || c.unfit.Load() == cert {
+		return false
+	}
+	if objects == 1 {
+		c.unfit.Store(cert)
+	}
+	return objects > 1
+}
+
+// disagree reports whether so many responses differ about any object: in its values, or in whether
+// its proof is valid. A node could otherwise leave an object unchecked by refusing it.
+func disagree(rotated []protocol.Rotated, responses int) bool {
+	return slices.ContainsFunc(rotated, func(r protocol.Rotated) bool {
+		if r.Err == nil {
+			return r.Compared+r.Liars.Size() < responses
+		}
+		_, refused := errors.AsType[*protocol.NodeError](r.Err)
+		return !refused || errors.Is(r.Err, protocol.ErrUndecided)
+	})
+}

@@ -1,0 +1,116 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/protocol"
+)
+
+// members is what an Operation and a Collector both know: what each member of the keyset has said
+// so far. It passes the consequences on to the client and to Health.
+type members struct {
+	s      *Sender
+	cert   *protocol.Certificate
+	places []int // in the keyset's order
+	pace   Pace
+	begun  time.Time
+
+	replied dprf.Set
+	results map[int]error
+	recheck <-chan time.Time // fires once, a moment after a node has shown a newer certificate
+}
+
+func newMembers(s *Sender, cert *protocol.Certificate, p Pace) members {
+	return members{s: s, cert: cert, places: s.client.Places(cert), pace: p, begun: time.Now()}
+}
+
+// An event is the outcome of one request.
+type event struct {
+	round  int
+	node   int
+	answer []byte
+	err    error
+	took   time.Duration
+}
+
+// call sends one request and waits for its outcome.
+func (m *members) call(ctx context.Context, round, node int, req []byte) event {
+	begun := time.Now()
+	answer, err := m.s.client.Call(ctx, m.places[node-1], req)
+	return event{round, node, answer, err, time.Since(begun)}
+}
+
+// Responded returns the nodes whose latest response was accepted.
+func (m *members) Responded() dprf.Set { return m.replied }
+
+// Failures returns the latest error of each node that has one. The caller must not change the map.
+func (m *members) Failures() map[int]error { return m.results }
+
+// accept records a valid response.
+func (m *members) accept(e event) {
+	m.s.Health.note(m.places[e.node-1], e.took, nil)
+	m.replied |= dprf.SetOf(e.node)
+	delete(m.results, e.node)
+}
+
+// reject records that a node failed, refused or gave an invalid response.
+func (m *members) reject(node int, err error) {
+	place := m.places[node-1]
+	m.s.client.Accuse(m.cert, place, err)
+	m.record(node, err)
+	if !errors.Is(err, context.Canceled) && !newer(err) {
+		m.s.Health.note(place, 0, err) // even a quick refusal counts as a failure
+	}
+	m.replied &^= dprf.SetOf(node)
+	m.s.client.Learn(place, err)
+	if m.recheck == nil && newer(err) && Superseded(err) {
+		m.recheck = time.After(Grace)
+	}
+}
+
+func (m *members) record(node int, err error) {
+	if m.results == nil {
+		m.results = map[int]error{}
+	}
+	m.results[node] = err
+}
+
+// giveUp records why as the outcome of those of the nodes that have none.
+func (m *members) giveUp(nodes dprf.Set, why error) {
+	for _, node := range nodes.Nodes() {
+		if m.results[node] == nil {
+			m.record(node, why)
+		}
+	}
+}
+
+// noteAwaited records how long nodes that have not responded take at least.
+func (m *members) noteAwaited(nodes dprf.Set) {
+	for _, node := range nodes.Nodes() {
+		m.s.Health.waited(m.places[node-1], time.Since(m.begun))
+	}
+}
+
+// Results returns the outcome of each member.
+func (m *members) Results() []Result {
+	results := make([]Result, len(m.places))
+	for i, place := range m.places {
+		err, asked := m.results[i+1]
+		if !asked && !m.replied.Has(i+1) {
+			err = ErrNotAsked
+		}
+		results[i] = Result{Place: place, Err: Unnamed(err, i+1)}
+	}
+	return results
+}
+
+// NoQuorum returns the error of an operation that needed so many responses.
+func (m *members) NoQuorum(ctx context.Context, need int) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return context.Canceled
+	}
+	return m.s.client.NoQuorum(need, m.replied.Size(), m.Results())
+}
