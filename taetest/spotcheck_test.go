@@ -67,20 +67,13 @@ func TestCorruptedKeysStopEncryption(t *testing.T) {
 func TestDailyLimitIsNotSpentOnChecks(t *testing.T) {
 	t.Parallel()
 	const limit = 30
-	// Now and then a client tries the stopped node again, and the other node of that quorum is
-	// charged twice. retries counts those requests.
-	written := func(level client.Checks, process bool) (count, retries int) {
+	written := func(level client.Checks, process bool) (count int) {
 		synctest.Test(t, func(t *testing.T) {
 			c := NewCluster(t, 3, 2, withLimits(config.PolicyLimits{Encrypt: config.Limit{PerDay: limit}}))
 			c.Stop(3) // so that each object counts at the same two nodes
 			cl := c.Client("app", client.WithEncryptionChecks(level))
 			for ; count <= limit; count++ {
-				before := c.Network.Counts().Unreachable
-				_, err := cl.Keyset("default").Encrypt(t.Context(), nil, nil)
-				if count > 0 && count < limit && c.Network.Counts().Unreachable > before {
-					retries++
-				}
-				if err != nil {
+				if _, err := cl.Keyset("default").Encrypt(t.Context(), nil, nil); err != nil {
 					return
 				}
 				time.Sleep(11 * time.Second)
@@ -90,15 +83,15 @@ func TestDailyLimitIsNotSpentOnChecks(t *testing.T) {
 				}
 			}
 		})
-		return count, retries
+		return count
 	}
-	if got, retries := written(client.ChecksAuto, false); got > limit || got < limit-retries {
-		t.Errorf("a rare writer: got %d objects, want %d less at most %d retries", got, limit, retries)
+	if got := written(client.ChecksAuto, false); got != limit {
+		t.Errorf("a rare writer: got %d objects, want %d", got, limit)
 	}
-	if got, _ := written(client.ChecksAuto, true); got != limit {
+	if got := written(client.ChecksAuto, true); got != limit {
 		t.Errorf("a process for each object: got %d objects, want %d", got, limit)
 	}
-	if got, _ := written(client.ChecksSpot, false); got > limit*2/3 {
+	if got := written(client.ChecksSpot, false); got > limit*2/3 {
 		t.Errorf("the control: got %d objects, want the checks to take their share", got)
 	}
 }

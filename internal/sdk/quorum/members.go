@@ -51,7 +51,7 @@ func (m *members) Failures() map[int]error { return m.results }
 
 // accept records a valid response.
 func (m *members) accept(e event) {
-	m.s.Health.note(m.places[e.node-1], e.took, nil)
+	m.s.Health.served(m.places[e.node-1], e.took)
 	m.replied |= dprf.SetOf(e.node)
 	delete(m.results, e.node)
 }

@@ -28,17 +28,19 @@ type Operation[R Round] struct {
 	start   func(q dprf.Set) (R, error)
 	request func(r R, node int) []byte
 
-	rounds  []R
-	closed  map[int]bool      // rounds that lack a node which was asked again in another one
-	room    [maxRounds]R      // memory of rounds
-	failed  dprf.Set          // nodes that failed or refused
-	again   dprf.Set          // those of failed that may answer later
-	until   map[int]time.Time // when nodes that were busy will answer, by what they said
-	events  chan event
-	pending int // requests under way
-	unheard int // requests of any try whose outcome was not taken
-	loan    Loan
-	backoff Backoff
+	rounds   []R
+	closed   map[int]bool      // rounds that lack a node which was asked again in another one
+	withheld map[int]dprf.Set  // by round, the nodes that are asked once its suspects have responded
+	asked    dprf.Set          // in any round
+	room     [maxRounds]R      // memory of rounds
+	failed   dprf.Set          // nodes that failed or refused
+	again    dprf.Set          // those of failed that may answer later
+	until    map[int]time.Time // when nodes that were busy will answer, by what they said
+	events   chan event
+	pending  int // requests under way
+	unheard  int // requests of any try whose outcome was not taken
+	loan     Loan
+	backoff  Backoff
 }
 
 // NewOperation returns an operation whose rounds come from start.
@@ -57,6 +59,7 @@ func (o *Operation[R]) Run(ctx context.Context) (r R, err error) {
 		if !o.resume(ctx) {
 			o.rounds = o.room[:0]
 			clear(o.closed)
+			clear(o.withheld)
 			if err = o.launch(ctx, 0); err != nil {
 				return r, err
 			}
@@ -103,8 +106,11 @@ func (o *Operation[R]) collect(ctx context.Context) (r R, ok bool, err error) {
 			o.pending--
 			if o.take(ctx, e) {
 				o.s.Health.Finished(o.pace, time.Since(o.begun))
-				o.noteAwaited(o.awaited())
+				o.noteOvertaken()
 				return o.rounds[e.round], true, nil
+			}
+			if o.askWithheld(ctx, e.round) {
+				hedge.Reset(o.s.Health.hedgeDelay(o.pace))
 			}
 			if o.live() == 0 || o.pending == 0 {
 				_ = o.launch(ctx, 0)
@@ -141,8 +147,47 @@ func (o *Operation[R]) launch(ctx context.Context, avoid dprf.Set) error {
 	return nil
 }
 
-// ask sends a round's request to the nodes of q.
+// ask sends a round's request to the nodes of q, but first only to its suspects. If one of those
+// failed again, the responses of the others would be of no use, and yet count against their limits.
 func (o *Operation[R]) ask(ctx context.Context, index int, q dprf.Set) {
+	delete(o.withheld, index)
+	suspects := o.s.Health.suspects(o.places)
+	later := q &^ suspects
+	if o.n-suspects.Size() < o.t { // every quorum has a suspect, so each node is asked once in any case
+		later &= o.asked
+	}
+	if later != 0 && q&suspects != 0 {
+		if o.withheld == nil {
+			o.withheld = map[int]dprf.Set{}
+		}
+		o.withheld[index] = later
+		q &^= later
+	}
+	o.send(ctx, index, q)
+}
+
+// askWithheld asks the rest of a round if its suspects have responded, and reports whether it did.
+func (o *Operation[R]) askWithheld(ctx context.Context, index int) bool {
+	rest := o.withheld[index]
+	if rest == 0 || o.rounds[index].Missing() != rest || rest&o.failed != 0 {
+		return false
+	}
+	delete(o.withheld, index)
+	o.send(ctx, index, rest)
+	return true
+}
+
+// noteOvertaken records the nodes that have not responded when another quorum has.
+func (o *Operation[R]) noteOvertaken() {
+	awaited := o.awaited()
+	o.noteAwaited(awaited)
+	for _, node := range awaited.Nodes() {
+		o.s.Health.overtaken(o.places[node-1])
+	}
+}
+
+func (o *Operation[R]) send(ctx context.Context, index int, q dprf.Set) {
+	o.asked |= q
 	r, events := o.rounds[index], o.events
 	for i, node := range q.Nodes() {
 		o.pending++
@@ -216,8 +261,8 @@ func (o *Operation[R]) live() (count int) {
 
 // awaited returns the nodes that were asked and have not answered yet.
 func (o *Operation[R]) awaited() (s dprf.Set) {
-	for _, r := range o.rounds {
-		s |= r.Missing()
+	for i, r := range o.rounds {
+		s |= r.Missing() &^ o.withheld[i]
 	}
 	return s &^ (o.replied | o.failed)
 }

@@ -123,6 +123,7 @@ func (o *Operation[R]) resume(ctx context.Context) bool {
 	r := o.rounds[best]
 	o.rounds = append(o.room[:0], r)
 	clear(o.closed)
+	clear(o.withheld)
 	o.ask(ctx, 0, r.Missing())
 	return true
 }
