@@ -79,6 +79,7 @@ func (k *Keyset) decryptReaderAt(ctx context.Context, src io.ReaderAt, size int6
 		return nil, err
 	}
 	r.secret = secret
+	k.offerAlternatives(ctx, cert, h, &r.secret)
 	if r.chunks, err = r.secret.Chunks(commitment, size-r.start); err == nil {
 		err = r.begin(ctx, h.Kind)
 	}
@@ -86,6 +87,7 @@ func (k *Keyset) decryptReaderAt(ctx context.Context, src io.ReaderAt, size int6
 		r.wipe()
 		return nil, err
 	}
+	r.secret.SetAlternatives(nil) // it is verified, and ctx is for the opening only
 	return r, nil
 }
 

@@ -33,6 +33,7 @@ func (c *Client) repairObject(ctx context.Context, keyset string, dst io.Writer,
 	if err != nil {
 		return nil, err
 	}
+	k.offerAlternatives(ctx, cert, h, &secret)
 	body, err := repair.NewBody(&secret, parts)
 	if err != nil {
 		return nil, err

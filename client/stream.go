@@ -295,6 +295,7 @@ func (k *Keyset) openReader(ctx context.Context, src io.Reader, aad []byte, open
 	if err != nil {
 		return nil, err
 	}
+	k.offerAlternatives(ctx, cert, h, &secret)
 	if h.Kind == protocol.KindFile {
 		return openFile(ctx, &secret, commitment, src, aad)
 	}

@@ -24,7 +24,7 @@ func (c *testCluster) rewritePipe(t testing.TB, object, aad []byte) []byte {
 		t.Fatal(err)
 	}
 	secret := refXOR(h.Masked[:], refF(c.rawKeys(), h.Source.X0[:]))
-	r, err := newBodyReader(h, (*[32]byte)(secret), nil, bytes.NewReader(body), aad)
+	r, err := newBodyReader(&Opened{h: h, secret: [32]byte(secret)}, bytes.NewReader(body), aad)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func TestGameOneBodyOneSecret(t *testing.T) {
 	h := &Header{Params: Params{Suite: SuiteTAE1, Mode: ModeSealed, Kind: KindFile}, Epoch: 1}
 	for i, rho := range []*Rho{&rho1, &rho2} {
 		secret := masked(rho, 1)
-		r, err := newBodyReader(h, &secret, nil, bytes.NewReader(body), nil)
+		r, err := newBodyReader(&Opened{h: h, secret: secret}, bytes.NewReader(body), nil)
 		if opened := err == nil; opened != (i == 0) {
 			t.Errorf("secret %d: %v", i+1, err)
 		}

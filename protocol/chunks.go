@@ -4,6 +4,7 @@ import (
 	"crypto/cipher"
 	"crypto/subtle"
 	"errors"
+	"slices"
 
 	"github.com/tae/tae/internal/crypto/ctrsum"
 	"github.com/tae/tae/sig"
@@ -22,6 +23,8 @@ type Chunks struct {
 	aead   cipher.AEAD
 	count  int64
 	last   int // size in bytes of the last chunk
+
+	alternatives func(try func(Opened) bool) error // see Opened.SetAlternatives
 }
 
 // errNoChunk reports a chunk number that the body does not have.
@@ -37,7 +40,7 @@ func (o *Opened) Chunks(commitment []byte, size int64) (*Chunks, error) {
 	if h.Kind == KindMessage {
 		return nil, errors.New("protocol: the object is a message, not a stream")
 	}
-	c := &Chunks{h: h}
+	c := &Chunks{h: h, alternatives: o.alternatives}
 	secret := &o.secret
 	if h.Mode == ModeLayered {
 		var err error
@@ -164,11 +167,12 @@ func (c *Chunks) Begin(chunk, aad []byte) (m []byte, author ClientKey, err error
 	if err != nil {
 		return nil, author, err
 	}
-	b := &BodyReader{h: c.h, secret: c.secret, layers: c.layers, aad: aadHash(&c.h.Params, aad), author: ClientKey(prelude[:32]), r: [32]byte(prelude[32:])}
-	defer clear(b.secret[:])
-	if !b.pipeStart() {
+	b := &BodyReader{h: c.h, secret: c.secret, layers: slices.Clone(c.layers), aad: aadHash(&c.h.Params, aad), author: ClientKey(prelude[:32]), r: [32]byte(prelude[32:]),
+		alternatives: c.alternatives}
+	defer b.wipe()
+	if err := b.pipeStart(); err != nil {
 		clear(chunk)
-		return nil, author, ErrAuthentication
+		return nil, author, err
 	}
 	return m, b.author, nil
 }

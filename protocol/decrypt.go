@@ -310,7 +310,16 @@ type Opened struct {
 	slots   [][32]byte // of a layered object
 	opening []byte     // of an object of a ring mode, after an opening round
 	key     []byte     // of an object of a ring mode, after a decryption: its encoded body key
+
+	alternatives func(try func(Opened) bool) error // see SetAlternatives
 }
+
+// SetAlternatives gives the readers that Stream and Chunks make afterwards a second chance. A stream's key
+// commitment does not cover the birth epochs in its secrets, so an invalid tae1 response can pass
+// FitsStream, open every chunk, and fail only the last check. The reader then calls f, in the goroutine that
+// reads. f must pass the secrets that other responses give to try, and return nil once that returns true.
+// Otherwise its error is the reader's. With a nil f the reader fails with ErrAuthentication.
+func (o *Opened) SetAlternatives(f func(try func(Opened) bool) error) { o.alternatives = f }
 
 // newOpened returns an Opened from which no mask was removed yet.
 func newOpened(h *Header) Opened {
@@ -382,7 +391,7 @@ func (o *Opened) Stream(src io.Reader, aad []byte) (*BodyReader, error) {
 	if o.h.Kind == KindMessage {
 		return nil, fmt.Errorf("protocol: the object is a message, not a stream")
 	}
-	return newBodyReader(o.h, &o.secret, o.slots, src, aad)
+	return newBodyReader(o, src, aad)
 }
 
 // FitsStream reports whether the secret fits a stream's key commitment, the first

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/sig"
@@ -182,16 +183,19 @@ type BodyReader struct {
 	author ClientKey
 	r      [32]byte
 	err    error
+
+	alternatives func(try func(Opened) bool) error // see Opened.SetAlternatives
 }
 
 // newBodyReader reads and checks the key commitment. No chunk is opened before, so that
 // one body cannot open under two secrets.
-func newBodyReader(h *Header, secret *[32]byte, slots [][32]byte, src io.Reader, aad []byte) (*BodyReader, error) {
+func newBodyReader(o *Opened, src io.Reader, aad []byte) (*BodyReader, error) {
+	h, secret := o.h, &o.secret
 	var l layers
 	var unkey func()
 	if h.Mode == ModeLayered {
 		var err error
-		if l, err = readLayers(h, secret, slots); err != nil {
+		if l, err = readLayers(h, secret, o.slots); err != nil {
 			return nil, err
 		}
 		secret = l.base()
@@ -203,7 +207,7 @@ func newBodyReader(h *Header, secret *[32]byte, slots [][32]byte, src io.Reader,
 	if h.Kind == KindPipe {
 		label = labelPipeBody
 	}
-	b := &BodyReader{src: src, h: h, secret: *secret, layers: l, unkey: unkey, aad: aadHash(&h.Params, aad), hash: newStreamHash(label)}
+	b := &BodyReader{src: src, h: h, secret: *secret, layers: l, unkey: unkey, aad: aadHash(&h.Params, aad), hash: newStreamHash(label), alternatives: o.alternatives}
 	commitment := make([]byte, h.CommitmentSize())
 	if _, err := io.ReadFull(src, commitment); err != nil {
 		b.wipe()
@@ -294,7 +298,9 @@ func (b *BodyReader) wipe() {
 	}
 }
 
-func (b *BodyReader) fail() { b.plain, b.err = nil, ErrAuthentication }
+func (b *BodyReader) fail() { b.failWith(ErrAuthentication) }
+
+func (b *BodyReader) failWith(err error) { b.plain, b.err = nil, err }
 
 func (b *BodyReader) accept(plain []byte, final bool) {
 	b.plain = plain
@@ -304,16 +310,18 @@ func (b *BodyReader) accept(plain []byte, final bool) {
 			return
 		}
 		b.author, b.r = ClientKey(plain[:32]), [32]byte(plain[32:64])
-		if b.h.Kind == KindPipe && !b.pipeStart() {
-			b.fail()
-			return
+		if b.h.Kind == KindPipe {
+			if err := b.pipeStart(); err != nil {
+				b.failWith(err)
+				return
+			}
 		}
 	}
 	switch {
 	case !final:
 	case b.h.Kind == KindFile:
-		if !b.verify(b.hash.Sum()) {
-			b.fail()
+		if err := b.verify(b.hash.Sum()); err != nil {
+			b.failWith(err)
 			return
 		}
 		b.err = io.EOF
@@ -335,13 +343,56 @@ func (b *BodyReader) accept(plain []byte, final bool) {
 	}
 }
 
-func (b *BodyReader) pipeStart() bool {
+func (b *BodyReader) pipeStart() error {
 	rho := Rho(b.secret[:RhoSize])
 	defer clear(rho[:])
 	return b.verify(b.h.pipeCommitment(b.h.keyCommitment(&rho)))
 }
 
-func (b *BodyReader) verify(body [32]byte) bool {
+// verify checks the header's identity against the hash of the body. It guesses no birth epoch: the
+// bits of the header that mask one could then be changed unnoticed.
+func (b *BodyReader) verify(body [32]byte) error {
+	if b.fits(body) {
+		return nil
+	}
+	if b.alternatives == nil {
+		return ErrAuthentication
+	}
+	verified := false
+	err := b.alternatives(func(o Opened) bool {
+		verified = verified || b.adopt(&o) && b.fits(body)
+		return verified
+	})
+	if err == nil && !verified {
+		return ErrAuthentication
+	}
+	return err
+}
+
+// adopt takes over another secret of the object, if that has the keys with which the body was opened.
+func (b *BodyReader) adopt(o *Opened) bool {
+	other, present := layers{o.secret}, layers{b.secret}
+	defer other.wipe()
+	defer present.wipe()
+	if b.layers != nil {
+		var err error
+		if other, err = readLayers(b.h, &o.secret, o.slots); err != nil {
+			return false
+		}
+		defer other.wipe()
+		present = b.layers
+	}
+	if !slices.EqualFunc(other, present, sameRho) {
+		return false
+	}
+	copy(present, other)
+	b.secret = *other.base()
+	return true
+}
+
+func sameRho(a, b [32]byte) bool { return subtle.ConstantTimeCompare(a[:RhoSize], b[:RhoSize]) == 1 }
+
+func (b *BodyReader) fits(body [32]byte) bool {
 	rho := Rho(b.secret[:RhoSize])
 	defer clear(rho[:])
 	born := secretBorn(&b.secret)
