@@ -40,7 +40,6 @@ type Collector struct {
 	omitted dprf.Set // see LeaveOut
 	pending dprf.Set // have a request under way
 	slow    int      // how many of pending are presumed not to respond
-	retries map[int]*retry
 
 	requests, responses Loan
 }
@@ -58,11 +57,7 @@ func (c *Collector) LeaveOut(nodes dprf.Set, why error) {
 }
 
 // Ask sends the request to those of the members that were not asked yet, even if they are left out.
-func (c *Collector) Ask(nodes dprf.Set) {
-	for rest := nodes &^ c.asked; rest != 0; rest &= rest - 1 {
-		c.send(rest.First())
-	}
-}
+func (c *Collector) Ask(nodes dprf.Set) { c.send(nodes &^ c.asked) }
 
 // Pending returns the members that have a request under way.
 func (c *Collector) Pending() dprf.Set { return c.pending }
@@ -73,11 +68,7 @@ func (c *Collector) Collect(ctx context.Context, need int) error {
 	if !c.await(ctx, need, Patience{Silence: CrossCheckWait, unreachable: true}) {
 		return c.NoQuorum(ctx, need)
 	}
-	if len(c.retries) == 0 { // a wait that a member asked for says nothing of its speed
-		c.s.Health.Finished(c.pace, time.Since(c.begun))
-	}
-	c.noteAwaited(c.pending)
-	c.s.client.Remember(c.cert)
+	c.succeed(c.pending)
 	return nil
 }
 
@@ -120,15 +111,17 @@ func (c *Collector) await(ctx context.Context, want int, p Patience) bool {
 	hedgeDelay := c.s.Health.hedgeDelay(c.pace)
 	hedge := c.s.pool.timer(hedgeDelay)
 	defer c.s.pool.keepTimer(hedge)
-	alarm := c.s.pool.timer(never)
-	defer c.s.pool.keepTimer(alarm)
+	wake := alarm{pool: &c.s.pool}
+	defer wake.release()
 	var limit silenceLimit
 	hedged := false
 	for c.replied.Size() < want {
 		waiting := c.waiting(ctx, p)
 		awaited := c.pending &^ c.ignored(p)
 		if (c.replied | awaited | waiting | c.spare()).Size() >= want {
-			waiting &^= c.resend(waiting)
+			due := c.due(waiting)
+			waiting &^= due
+			c.send(due)
 			c.addMembers(want)
 		} else if awaited == 0 || hedged {
 			return false
@@ -140,7 +133,6 @@ func (c *Collector) await(ctx context.Context, want int, p Patience) bool {
 			c.giveUp(c.pending, context.DeadlineExceeded)
 			return false
 		}
-		alarm.Reset(min(limit.remaining(), c.untilRetry(waiting)))
 		select {
 		case <-ctx.Done():
 			c.giveUp(c.pending, ctx.Err())
@@ -155,7 +147,7 @@ func (c *Collector) await(ctx context.Context, want int, p Patience) bool {
 			hedged = true
 			c.slow = min(c.slow+1, c.pending.Size())
 			hedge.Reset(2 * hedgeDelay)
-		case <-alarm.C:
+		case <-wake.after(min(limit.remaining(), c.untilRetry(waiting))):
 		case e := <-c.events:
 			if c.take(e) {
 				limit.restart(e.took)
@@ -177,7 +169,14 @@ func (c *Collector) addMembers(want int) {
 	}
 }
 
-func (c *Collector) send(node int) {
+func (c *Collector) send(nodes dprf.Set) {
+	for rest := nodes; rest != 0; rest &= rest - 1 {
+		c.sendTo(rest.First())
+	}
+}
+
+func (c *Collector) sendTo(node int) {
+	c.cancelRetry(node)
 	c.asked |= dprf.SetOf(node)
 	c.pending |= dprf.SetOf(node)
 	req := c.exchange.Request(node)
@@ -217,7 +216,6 @@ func (c *Collector) take(e event) bool {
 	}
 	if err != nil {
 		c.reject(e.node, err)
-		c.scheduleRetry(e.node, err)
 		return false
 	}
 	c.lend(&c.responses, e.answer) // not a refusal, to which its error may refer

@@ -20,6 +20,7 @@ type members struct {
 
 	replied dprf.Set
 	results map[int]error
+	retries map[int]*retry
 	recheck <-chan time.Time // fires once, a moment after a node has shown a newer certificate
 }
 
@@ -56,7 +57,7 @@ func (m *members) accept(e event) {
 	delete(m.results, e.node)
 }
 
-// reject records that a node failed, refused or gave an invalid response.
+// reject records that a node failed, refused or gave an invalid response, and whether to ask it again.
 func (m *members) reject(node int, err error) {
 	place := m.places[node-1]
 	m.s.client.Accuse(m.cert, place, err)
@@ -65,10 +66,20 @@ func (m *members) reject(node int, err error) {
 		m.s.Health.note(place, 0, err) // even a quick refusal counts as a failure
 	}
 	m.replied &^= dprf.SetOf(node)
+	m.scheduleRetry(node, err)
 	m.s.client.Learn(place, err)
 	if m.recheck == nil && newer(err) && Superseded(err) {
 		m.recheck = time.After(Grace)
 	}
+}
+
+// succeed records that the operation has its responses, while others are still awaited.
+func (m *members) succeed(awaited dprf.Set) {
+	if len(m.retries) == 0 { // a wait for a retry says nothing of how long responses take
+		m.s.Health.Finished(m.pace, time.Since(m.begun))
+	}
+	m.noteAwaited(awaited)
+	m.s.client.Remember(m.cert)
 }
 
 func (m *members) record(node int, err error) {

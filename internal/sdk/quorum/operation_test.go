@@ -79,7 +79,7 @@ func TestLateAnswersBlockNobody(t *testing.T) {
 		for end := time.Now().Add(20 * time.Second); left > 0 && time.Now().Before(end); left = blocked() {
 			time.Sleep(10 * time.Millisecond) // one that is about to go on looks the same
 		}
-		t.Logf("(%d,%d): %d rounds, %v, %d late, room for %d", c.n, c.size, len(o.rounds), err != nil, o.pending, cap(o.events))
+		t.Logf("(%d,%d): %d rounds, %v, %d late, room for %d", c.n, c.size, len(o.attempts), err != nil, o.pending().Size(), cap(o.events))
 		if left > 0 {
 			t.Errorf("(%d,%d): %d goroutines wait for ever", c.n, c.size, left)
 		}
