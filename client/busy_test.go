@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"testing"
@@ -226,6 +227,94 @@ func TestSlowNodesBesideBusyOne(t *testing.T) {
 				t.Errorf("%v: %v after %v", suite, err, time.Since(begun))
 			}
 			time.Sleep(time.Minute) // for late answers
+		})
+	}
+}
+
+// countEncryptions has busy answer the encrypt requests, and returns how many each node has served.
+// busy returns how long a node asks the client to wait, or 0.
+func countEncryptions(d *direct, busy func(node int) time.Duration) (served func() [5]int) {
+	var mu sync.Mutex
+	var counts [5]int
+	d.set(func() {
+		d.lieOf = func(node int, req, answer []byte) []byte {
+			if protocol.RequestOp(req) != protocol.OpEncrypt {
+				return answer
+			}
+			if wait := busy(node); wait > 0 {
+				return refusal(protocol.CodeBusy, wait)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			counts[node]++
+			return answer
+		}
+	})
+	return func() [5]int {
+		mu.Lock()
+		defer mu.Unlock()
+		return counts
+	}
+}
+
+// However often a call tries the nodes that are down, it costs each of the others one response.
+func TestOutageChargesOnce(t *testing.T) {
+	for _, c := range []struct {
+		suite protocol.Suite
+		level client.Checks
+		down  []int
+		want  [5]int
+	}{
+		{protocol.SuiteTAE1, client.ChecksFull, []int{3, 4}, [5]int{1: 1, 2: 1}},
+		{protocol.SuiteTAE1, client.ChecksNone, []int{2, 3, 4}, [5]int{1: 1}},
+		{protocol.SuiteTAE3, client.ChecksAuto, []int{2, 3, 4}, [5]int{1: 1}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDirect(t, c.suite, 4, 2)
+			for _, node := range c.down {
+				d.down[node] = true
+			}
+			served := countEncryptions(d, func(int) time.Duration { return 0 })
+			_, err := d.open(client.WithEncryptionChecks(c.level)).Keyset("default").Encrypt(t.Context(), nil, nil)
+			if !errors.Is(err, client.ErrQuorum) || served() != c.want {
+				t.Errorf("%v, %s: got %v and %v responses, want no quorum and %v", c.suite, c.level, err, served(), c.want)
+			}
+		})
+	}
+}
+
+// Nodes 1 and 2 respond at once, and the cross-check needs node 3 or 4.
+func TestCrossCheckWaitsForAnnouncedTimes(t *testing.T) {
+	const hangs = -1
+	for name, c := range map[string]struct {
+		waits [5]time.Duration // by node
+		took  time.Duration    // at least, and at most a second more
+		want  error
+	}{
+		"one busy, one hung":           {waits: [5]time.Duration{3: 8 * time.Second, 4: hangs}, took: 8 * time.Second},
+		"a long wait delays only one":  {waits: [5]time.Duration{3: time.Second, 4: 50 * time.Second}, took: time.Second},
+		"both beyond the limit of 3 s": {waits: [5]time.Duration{3: 20 * time.Second, 4: 8 * time.Second}, took: 8 * time.Second},
+		"a wait beyond the deadline":   {waits: [5]time.Duration{3: time.Hour, 4: hangs}, took: 3 * time.Second, want: client.ErrQuorum},
+		"both hung":                    {waits: [5]time.Duration{3: hangs, 4: hangs}, took: 3 * time.Second, want: client.ErrQuorum},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDirect(t, protocol.SuiteTAE1, 4, 2)
+			d.link = func(ctx context.Context, node int) error {
+				if c.waits[node] == hangs {
+					return travel(ctx, time.Hour)
+				}
+				return travel(ctx, time.Millisecond)
+			}
+			begun := time.Now()
+			served := countEncryptions(d, func(node int) time.Duration { return c.waits[node] - time.Since(begun) })
+			_, err := d.open(client.WithEncryptionChecks(client.ChecksFull)).Keyset("default").Encrypt(t.Context(), nil, nil)
+			if took := time.Since(begun); !errors.Is(err, c.want) || took < c.took || took > c.took+time.Second {
+				t.Errorf("%s: got %v after %v, want %v after %v", name, err, took, c.want, c.took)
+			}
+			if got := served(); got[1] != 1 || got[2] != 1 {
+				t.Errorf("%s: got %v responses, want one each of nodes 1 and 2", name, got)
+			}
+			time.Sleep(time.Minute) // requests that nobody awaits end
 		})
 	}
 }
