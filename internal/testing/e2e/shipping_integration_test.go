@@ -185,6 +185,25 @@ func TestIntegrationShippingFollowsChanges(t *testing.T) {
 	s.shell("cat remote/current/"+firstEpochFile).expect(0, "two")
 }
 
+// The remote refuses to delete two of three old folders, as a bucket with Object Lock does.
+func TestIntegrationShippingToLockedRemote(t *testing.T) {
+	t.Parallel()
+	s := backupSite{&site{T: t, dir: t.TempDir()}}
+	refuse := func(pattern string) string {
+		return `case "$*" in ` + pattern + `) echo AccessDenied >&2; exit 1;; esac; exec rclone "$@"`
+	}
+	s.writeBackups("dir", 1, 1, "kept", "one")
+	s.shell("mkdir -p remote/removed/{1,2,3}; touch remote/removed/{1,2,3}/key.age").expect(0, "")
+	s.shipReplacing("rclone", refuse("purge*/[12]")).expect(0, "warning: purged keys remain in remote/removed, where 2 folders could not be deleted after seven days: AccessDenied")
+	s.shell("rm dir/shipped; ls remote/removed | xargs").expect(0, "1 2\n")
+
+	s.writeBackups("dir", 1, 2, "kept", "two")
+	s.shipReplacing("rclone", refuse(`"copy --ignore-times"*`)).expect(1, "AccessDenied")
+	s.editManifest("dir", "s/ kept .*/ deleted - 0/")
+	s.shipReplacing("rclone", refuse("move*")).expect(1, "AccessDenied")
+	s.shell("test ! -e dir/shipped").expect(0, "")
+}
+
 // B2 moves a file by copying and deleting it, and by default only hides what it deletes.
 func TestIntegrationShippingHidesNothing(t *testing.T) {
 	t.Parallel()
