@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
@@ -32,15 +33,76 @@ func (c *retiring) wantArchivedBy(holders int, problems ...admin.BackupProblemKi
 	}
 }
 
+func (c *retiring) setKeep(keep time.Duration) {
+	for _, i := range c.all {
+		c.Stop(i)
+		c.nodes[i].backup.Node.Backup.Keep = config.Duration(keep)
+		c.Start(i)
+	}
+	time.Sleep(backupPass)
+}
+
+// Three days have passed since the destruction, but n3 has hardly run, and only it has the archive.
+func TestHoldersExpireByDate(t *testing.T) {
+	t.Parallel()
+	const elapsed = 72 * time.Hour
+	down := func(*retiring) {}
+	restored := func(c *retiring) {
+		c.install(3, c.shipped(3), nil)
+		c.Start(3)
+		time.Sleep(time.Minute)
+		c.must(c.writer(3).Confirm(c.shipped(3).Node.FullCode))
+	}
+	for _, test := range []struct {
+		name  string
+		keep  time.Duration
+		late  bool // n3 destroys the epoch only now, and the others have purged it
+		then  func(*retiring)
+		alert bool
+	}{
+		{name: "down", keep: elapsed, then: down},
+		{name: "restored", keep: elapsed, then: restored},
+		{name: "late", keep: elapsed, late: true, then: down},
+		{name: "purged early", keep: 2 * elapsed, late: true, then: down, alert: true},
+		{name: "forever", late: true, then: down, alert: true},
+		{name: "contained", keep: elapsed, then: func(c *retiring) { c.report(withStore(2, foundEpochOne)) }, alert: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			archiveTest(t, func(c *retiring) {
+				c.setKeep(test.keep)
+				for _, i := range c.all {
+					if i != 3 || !test.late {
+						c.SetClock(i, -elapsed)
+					}
+				}
+				c.eraseEverywhere()
+				for _, i := range c.all {
+					c.SetClock(i, 0)
+				}
+				test.then(c)
+				for _, i := range []int{1, 2} {
+					if test.late {
+						c.must(c.backupsOf(i).Purge("default", 1))
+					} else { // so that they give no date
+						c.backupDisk(i).mount(disk.NewSim())
+					}
+				}
+				time.Sleep(backupPass)
+				if test.alert {
+					c.wantProblems(3, admin.BackupFewHolders)
+				} else {
+					c.wantProblems(3)
+				}
+				c.wantFiles(3, "1 archived", "2 live")
+			})
+		})
+	}
+}
+
 func TestOnlyConfirmedKeysCount(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
-		for _, i := range c.all { // an epoch that expires within a day raises no problem
-			c.Stop(i)
-			c.nodes[i].backup.Node.Backup.Keep = 0
-			c.Start(i)
-		}
-		time.Sleep(backupPass)
+		c.setKeep(0) // an epoch that expires within a day raises no problem
 		c.eraseEverywhere()
 		c.wantArchivedBy(3)
 		first := c.changeBackupKey(1)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/rotation/inventory"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -55,9 +56,130 @@ func TestRefusedReadDelaysThePurge(t *testing.T) {
 			c.wantFiles(i, "1 archived", "2 live")
 		}
 		c.must(c.keeper(1).Resume("default"))
-		time.Sleep(2 * time.Minute)
+		time.Sleep(archiveKeep + time.Minute)
 		c.wantFiles(1, "2 live")
 	})
+}
+
+var (
+	foundEpochOne = storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 1, Details: storereport.Details{Epochs: []uint16{1}}}
+	cleanStore    = storereport.Store{Verdict: storereport.Clean, Current: 1}
+)
+
+// After backup.keep, the operators resume before they have rotated the reader's store.
+func TestGameNeedEndsEarly(t *testing.T) {
+	archiveGame(t, func(c *retiring, control bool) bool {
+		c.eraseEverywhere()
+		c.opens(c.t, c.object)
+		time.Sleep(archiveKeep + time.Minute)
+		for _, i := range c.all {
+			c.must(c.keeper(i).Resume("default"))
+			if control {
+				c.must(c.backupsOf(i).Purge("default", 1))
+			}
+		}
+		time.Sleep(time.Minute)
+		return !c.recallable()
+	})
+}
+
+// n1 restarts during the delay, and n2 has no backup disk while it is needed. At n3, a recall is
+// the last need, and a crash ends it.
+func TestPurgeDelayOutlastsRestarts(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.eraseEverywhere()
+		unmounted := c.backupDisk(2).mount(disk.NewSim())
+		c.report(withStore(2, foundEpochOne))
+		time.Sleep(archiveKeep + time.Minute)
+		c.recall(3)
+		c.report(withStore(2, cleanStore))
+		ended := time.Now()
+		time.Sleep(4 * time.Minute)
+		c.backupDisk(2).mount(unmounted)
+		for _, i := range []int{1, 3} {
+			c.crash(i)
+			c.Start(i)
+		}
+		time.Sleep(backupPass)
+		for i, want := range map[int]time.Duration{1: archiveKeep, 2: archiveKeep, 3: archiveKeep + 4*time.Minute} {
+			s := c.backupsOf(i).Status(nil)
+			// A crash loses up to a minute of running time.
+			if len(s.Needed) > 0 || len(s.Delayed) != 1 || (s.Delayed[0].Until.Sub(ended)-want).Abs() > time.Minute+backupPass {
+				c.t.Errorf("n%d: got %+v and %+v, want only a delay of %v", i, s.Needed, s.Delayed, want)
+			}
+		}
+		time.Sleep(time.Until(ended.Add(archiveKeep - time.Minute)))
+		for _, i := range c.all {
+			c.wantFiles(i, "1 archived", "2 live")
+		}
+		time.Sleep(8 * time.Minute)
+		for _, i := range c.all {
+			c.wantFiles(i, "2 live")
+		}
+	})
+}
+
+func TestPurgeDelayIsAtMostSevenDays(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.setKeep(8 * 24 * time.Hour)
+		c.eraseEverywhere()
+		c.report(withStore(2, foundEpochOne))
+		time.Sleep(backupPass)
+		c.report(withStore(2, cleanStore))
+		time.Sleep(backupPass)
+		if f := c.writer(1).Files()[0]; f.Delayed || time.Until(f.Until).Round(time.Hour) != 8*24*time.Hour {
+			c.t.Errorf("got %+v, want the end of backup.keep", f)
+		}
+	})
+}
+
+func TestPurgedEpochInAStore(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		want := func(node, alerts, notes int) {
+			c.t.Helper()
+			_, metrics := opsOf(c.t, c.Cluster, node)("/metrics")
+			purged := c.backupsOf(node).Status(nil).Purged
+			if got := strings.Count(metrics, `tae_purged_epochs_needed{keyset="default"} 1`); got != alerts || len(purged) != notes {
+				c.t.Fatalf("n%d: got %d alerts and %+v, want %d and %d epochs", node, got, purged, alerts, notes)
+			}
+		}
+		restart := func() {
+			c.offline(func(int) {})
+			time.Sleep(backupPass)
+		}
+		c.eraseEverywhere()
+		c.must(c.backupsOf(1).Purge("default", 1))
+		c.must(c.backupsOf(2).Purge("default", 1))
+		want(1, 0, 0)
+		c.report(withStore(2, foundEpochOne))
+		restart()
+		want(1, 1, 1)
+		want(3, 0, 0) // it still has the archive
+
+		c.must(c.keeper(1).Acknowledge(c.t.Context(), "default", admin.Precautions{Losses: c.backupsOf(1).Losses("default")}))
+		restart()
+		c.report(withStore(2, foundEpochOne))
+		want(1, 0, 1)
+		want(2, 1, 1)
+
+		c.report(withStore(2, cleanStore))
+		want(1, 0, 0)
+		c.report(withStore(2, foundEpochOne)) // another dump
+		want(1, 1, 1)
+
+		c.SetClock(1, 7*24*time.Hour-time.Hour)
+		want(1, 1, 1)
+		c.SetClock(1, 7*24*time.Hour)
+		time.Sleep(backupPass)
+		want(1, 0, 1)
+
+		c.must(c.keeper(2).Delete(c.t.Context(), "default", admin.Erasure{Now: true}))
+		want(2, 0, 0)
+	}, WithMetrics())
 }
 
 func TestNeededArchiveIsShown(t *testing.T) {
@@ -81,8 +203,7 @@ func TestNeededArchiveIsShown(t *testing.T) {
 			}
 		}
 		const found = `a pass found its objects in store "disk" of app`
-		left := storereport.Store{Verdict: storereport.LeftBehind, LeftBehind: 1, Details: storereport.Details{Epochs: []uint16{1}}}
-		c.report(withStore(2, left))
+		c.report(withStore(2, foundEpochOne))
 		want(0, 0, "") // the epoch is only retired
 		c.eraseEverywhere()
 		want(1, 0, found)
@@ -97,8 +218,9 @@ func TestNeededArchiveIsShown(t *testing.T) {
 		c.report(withStore(2, storereport.Store{Verdict: storereport.NotExamined, Current: 1, NotExamined: 1}))
 		want(0, 1, `app reports store "disk" as not examined`)
 		c.wantFiles(1, "1 archived", "2 live")
-		c.report(withStore(2, storereport.Store{Verdict: storereport.Clean, Current: 1}))
+		c.report(withStore(2, cleanStore))
 		want(0, 0, "")
+		time.Sleep(archiveKeep + time.Minute)
 		c.wantFiles(1, "2 live")
 	}, WithMetrics())
 }

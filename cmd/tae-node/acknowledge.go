@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -28,7 +29,10 @@ writer. This command shows all that, with what could be lost, and ends it once y
 Check first that the inventory lists every store, and run it on every member.
 
 A wait that was held begins anew, and its epoch is archived at the end. Whatever a read, a
-report or an operator has caused stays, and is listed with its remedies.`,
+report or an operator has caused stays, and is listed with its remedies.
+
+It also shows the stores with objects of an epoch that was purged in the last seven days,
+and ends their alert. Recall the epoch first if you need those objects.`,
 		Example: "  tae-node keyset acknowledge 'tenant-*' --dir /var/lib/tae",
 		Args: func(c *cobra.Command, args []string) error {
 			if all {
@@ -83,7 +87,11 @@ func (s *selection) acknowledge(reviews []*admin.Review, yes bool) error {
 		fmt.Fprintln(cli.Notes(s.c), "nothing to acknowledge on this node")
 		return nil
 	}
-	if err := confirmByTyping(s.c, yes, "Does the inventory list every store of these keysets?", "yes"); err != nil {
+	question := "Does the inventory list every store of these keysets?"
+	if slices.ContainsFunc(reviews, func(r *admin.Review) bool { return len(r.Losses) > 0 }) {
+		question = "Do you give up the objects of those purged epochs, and does the inventory list every store of these keysets?"
+	}
+	if err := confirmByTyping(s.c, yes, question, "yes"); err != nil {
 		return err
 	}
 	var names []string
@@ -172,6 +180,10 @@ func printPrecautions(out io.Writer, r *admin.Review) (risks []string) {
 	}
 	if len(r.RemovedWriters) > 0 {
 		line(riskOfRemoved, "removed clients have written (%s); they will need no store", strings.Join(r.RemovedWriters, ", "))
+	}
+	for _, loss := range r.Losses {
+		fmt.Fprintf(out, "keyset %s: store %q of %s has objects of the purged epoch %d; they are lost for good unless you recall it from the shipped copies before %s, and no alert will remind you\n",
+			r.Keyset, loss.Store.Name, loss.Store.Reporter, loss.Epoch, loss.ShippedUntil.Format(time.RFC3339))
 	}
 	return risks
 }

@@ -321,6 +321,8 @@ func printBackupFiles(c *cobra.Command, s *admin.BackupStatus, files []admin.Bac
 		needed := func(a admin.NeededArchive) bool { return a.ID == f.ID && a.Epoch == f.Epoch }
 		if f.State == admin.FileArchived && slices.ContainsFunc(s.Needed, needed) {
 			state += "; kept while a store may need it"
+		} else if f.Delayed {
+			state += "; kept longer because it was needed"
 		}
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", cmp.Or(f.Keyset, "-"), f.Epoch, f.File, state)
 	}

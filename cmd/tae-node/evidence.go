@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
@@ -22,7 +24,8 @@ func forgetStoreCommand() *cobra.Command {
 	c.Use = "forget-store {NAME | PATTERN} STORE --dir DIR"
 	c.Long = `Forget a store, with all that its reports said against destroying an epoch: that it was not
 clean, left the inventory, looked unmounted, or had hard links that stayed behind.
-Objects that it still has in an old epoch are lost when that epoch is destroyed.
+Objects that it still has in an old epoch are lost when that epoch is destroyed, or
+its archive purged. So first try to mount it, and to recall the epochs that it needs.
 
 "tae-node keyset usage" prints this command for each member that needs it.`
 	c.Example = "  tae-node keyset forget-store orders backups --dir /var/lib/tae"
@@ -50,6 +53,26 @@ Objects that it still has in an old epoch are lost when that epoch is destroyed.
 		}
 		return s.report(s.start(fmt.Sprintf("forgetting store %q", store.Name), names, forget))
 	}
+	return announcingPurges(c)
+}
+
+// announcingPurges makes a command that ends the need for archives say when they will be purged.
+func announcingPurges(c *cobra.Command) *cobra.Command {
+	c.PostRun = func(c *cobra.Command, args []string) {
+		status, err := admin.Status(c.Context(), c.Flag("dir").Value.String())
+		if err != nil || status.Backup == nil {
+			return // the command has succeeded, and doctor shows the same
+		}
+		pattern := "*"
+		if len(args) > 0 {
+			pattern = args[0]
+		}
+		for _, d := range status.Backup.Delayed {
+			if selected, _ := path.Match(pattern, d.Keyset); selected {
+				fmt.Fprintf(cli.Notes(c), "keyset %s: %v\n", d.Keyset, d)
+			}
+		}
+	}
 	return c
 }
 
@@ -58,10 +81,13 @@ func resumeCommand() *cobra.Command {
 	c.Long = `A read that holds a destruction, or a request for a destroyed epoch, shows that the inventory
 lacks a store. So it stops the unattended destruction of the keyset's other epochs.
 
-Add that store to the inventory, then run this command on every member. Further reads of the
-same destroyed epoch, and those of transient clients, are counted but stop nothing. A held
-epoch stays held.`
-	return forMany(c, func(s *selection) error {
+Recall a destroyed epoch, add that store to the inventory and make a pass. Then run this
+command on every member. An archive that the read has kept beyond backup.keep is purged seven
+days later, or after backup.keep if that is shorter.
+
+Further reads of the same destroyed epoch, and those of transient clients, are counted but stop
+nothing. A held epoch stays held.`
+	return forMany(announcingPurges(c), func(s *selection) error {
 		names := admin.Names(s.keysets, admin.Held)
 		if len(names) == 0 {
 			return s.noMatch()

@@ -164,7 +164,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: A client asks for a destroyed epoch of {{ $labels.keyset }}
-          remedy: tae-node doctor names the client, whose reads are failing. Recall the epoch, rotate its store, then run tae-node keyset resume on every member.
+          remedy: tae-node doctor names the client, whose reads are failing, and prints the commands. Recall the epoch, rotate its store, and only then run tae-node keyset resume on every member.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaeDestroyedEpochNeeded
         expr: max by (keyset) (tae_archived_epochs_needed) > 0
@@ -172,7 +172,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: A store has objects in a destroyed epoch of {{ $labels.keyset }}, which cannot be read
-          remedy: tae-node doctor names the store and prints the command. Recall the epoch with tae-node backup open and tae-node keyset recall, then make a pass.
+          remedy: tae-node doctor names the store and prints the commands. Mount the store if it is missing, recall the epoch from your own machine, then make a pass.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
+      - alert: TaePurgedEpochNeeded
+        expr: max by (keyset) (tae_purged_epochs_needed) > 0
+        labels: {severity: page}
+        annotations:
+          summary: A store has objects in a purged epoch of {{ $labels.keyset }}, whose last keys leave the shipped backups within seven days
+          remedy: tae-node doctor names the store and the date, and prints the commands. Recall the epoch from the shipped backups now, then make a pass.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaePurgeDelayed
         expr: max by (keyset) (tae_purges_delayed) > 0
@@ -180,7 +187,7 @@ groups:
         labels: {severity: warn}
         annotations:
           summary: An archived epoch of {{ $labels.keyset }} is kept beyond backup.keep, because a store may need it
-          remedy: tae-node doctor names the store. A clean pass over it, tae-node keyset forget-store or tae-node backup purge ends the delay.
+          remedy: tae-node doctor names the store and prints the commands. Mount it and make a clean pass. Only if it needs no old epoch, tae-node keyset forget-store gives up its objects.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaeRotationOverdue
         expr: max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2

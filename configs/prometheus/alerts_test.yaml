@@ -244,6 +244,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeBackupProblem",severity="warn"}', value: 1}
           - {labels: '{alertname="TaeEpochRecalled",severity="warn"}', value: 1}
+  - name: stores need destroyed epochs
+    interval: 1m
+    input_series:
+      - {series: 'tae_archived_epochs_needed{keyset="archived",instance="n1"}', values: 0x4 1x70}
+      - {series: 'tae_purges_delayed{keyset="unmounted",instance="n1"}', values: 0x4 1x70}
+      - {series: 'tae_purged_epochs_needed{keyset="purged",instance="n1"}', values: 0x4 1x70}
+      - {series: 'tae_purged_epochs_needed{keyset="acknowledged",instance="n1"}', values: 0x4 1x10 0x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity, keyset) (ALERTS{alertstate="firing",keyset!=""})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="TaeDestroyedEpochNeeded",severity="page",keyset="archived"}', value: 1}
+          - {labels: '{alertname="TaePurgeDelayed",severity="warn",keyset="unmounted"}', value: 1}
+          - {labels: '{alertname="TaePurgedEpochNeeded",severity="page",keyset="purged"}', value: 1}
   - name: keys are corrupted in memory
     interval: 1m
     input_series:

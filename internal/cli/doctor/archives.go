@@ -4,61 +4,129 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// destroyedEpochs reports those that a client has asked for or a store needs.
-func (r *Report) destroyedEpochs(dir string, _ *config.Cluster, status *admin.NodeStatus) {
-	for _, k := range status.Keysets {
-		r.erasedReads(dir, &k)
-	}
-	if status.Backup != nil {
-		r.neededArchives(dir, status.Backup)
-	}
-}
+// Each remedy names what saves the objects first, and what gives them up last.
+const (
+	recallFirst = "recall the epoch on every member, each operator from their own machine, since a backup key must never be on a node"
+	forgetLast  = "last, and only if nothing in or from the store needs an old epoch, take it out of the inventory if it is gone or empty, " +
+		"and forget it on every member, which gives up its objects in old epochs"
+)
 
-// neededArchives reports the destroyed epochs that a store contains, and the purges that wait for one.
-func (r *Report) neededArchives(dir string, backup *admin.BackupStatus) {
-	type cause struct{ keyset, doubt string }
-	var causes []cause
-	delayed := map[cause][]string{} // epochs
-	for _, a := range backup.Needed {
-		c := cause{a.Keyset, a.Doubt}
-		switch {
-		case len(a.FoundIn) > 0:
-			r.strandedObjects(dir, backup.Dir, a)
-		case a.PurgeDelayed:
-			if delayed[c] == nil {
-				causes = append(causes, c)
-			}
-			delayed[c] = append(delayed[c], fmt.Sprint(a.Epoch))
+// destroyedEpochs reports those that a client has asked for or a store needs.
+func (r *Report) destroyedEpochs(dir string, cluster *config.Cluster, status *admin.NodeStatus) {
+	if status.Backup == nil {
+		status = &admin.NodeStatus{Keysets: status.Keysets, Backup: new(admin.BackupStatus)}
+	}
+	s := newArchiveScripts(dir, cluster, status)
+	for _, a := range status.Backup.Needed {
+		if len(a.FoundIn) > 0 {
+			r.strandedObjects(s, a)
 		}
 	}
-	for _, c := range causes {
-		r.warn("keyset "+c.keyset, "make a clean pass over that store; if it needs none of these epochs, `tae-node backup purge` deletes them now",
-			"backup.keep has passed, but the purge of epoch %s is delayed: %s", strings.Join(delayed[c], ", "), c.doubt)
+	for _, p := range status.Backup.Purged {
+		if len(p.FoundIn) > 0 {
+			r.purgedObjects(s, p)
+		}
 	}
+	for _, k := range status.Keysets {
+		for _, read := range k.ErasedReads {
+			if read.New > 0 {
+				r.erasedRead(s, &k, read)
+			}
+		}
+	}
+	r.delayedPurges(s)
 }
 
 // strandedObjects names the recall with which the reporters can rotate objects out of an archived epoch.
-func (r *Report) strandedObjects(dir, backupDir string, a admin.NeededArchive) {
+func (r *Report) strandedObjects(s archiveScripts, a admin.NeededArchive) {
 	text := fmt.Sprintf("epoch %d is destroyed, but %v", a.Epoch, a.Need)
 	if a.PurgeDelayed {
 		text += ", so its purge is delayed"
 	}
-	open := []string{"tae-node", "backup", "open", backupDir, "--identity", "BACKUP-KEY", "--keyset", a.Keyset, "--epoch", fmt.Sprint(a.Epoch)}
-	recall := []string{"tae-node", "keyset", "recall"}
-	var reporters []string
-	for _, s := range a.FoundIn {
-		if !slices.Contains(reporters, s.Reporter) {
-			reporters = append(reporters, s.Reporter)
-			recall = append(recall, "--client", s.Reporter)
+	r.warn("keyset "+a.Keyset, "mount the store if it is missing; "+recallFirst+", or delete those objects if nobody needs them; then make a pass; "+forgetLast, "%s", text)
+	r.commands(slices.Concat(s.recallArchived(a), s.passes(a.Need), s.forget(a.Keyset, a.FoundIn))...)
+}
+
+// purgedObjects warns as long as the alert fires. Afterwards nothing is left to do.
+func (r *Report) purgedObjects(s archiveScripts, p admin.PurgedEpoch) {
+	text := fmt.Sprintf("epoch %d is purged here, but %v", p.Epoch, p.Need)
+	if !p.ShippedUntil.IsZero() {
+		text += "; shipped copies keep its keys until " + p.ShippedUntil.Format(time.RFC3339)
+	}
+	if len(p.Unacknowledged) == 0 {
+		r.ok("keyset "+p.Keyset, "%s; without t copies of its keys, those objects are lost", text)
+		return
+	}
+	r.warn("keyset "+p.Keyset, "copy the epoch's file from the shipped backup at once; mount the store if it is missing; "+recallFirst+"; then make a pass; "+
+		"last, and only if nobody needs those objects, acknowledge their loss on every member", "%s", text)
+	acknowledge := []string{"# on this node, only to give those objects up", s.keyset("acknowledge", p.Keyset)}
+	r.commands(slices.Concat(s.recallPurged(p), s.passes(p.Need), acknowledge)...)
+}
+
+// erasedRead prints the recall unless a finding about a store has done so.
+func (r *Report) erasedRead(s archiveScripts, k *admin.KeysetInfo, read admin.ErasedRead) {
+	text := fmt.Sprintf("reads of erased epochs: %v", read)
+	advice := "recall the epoch if t members or their backups still have it"
+	var commands []string
+	for _, a := range s.backup.Needed {
+		if a.ID != k.ID || a.Epoch != read.Epoch {
+			continue
+		}
+		advice = recallFirst
+		if a.PurgeDelayed {
+			text += ", so its purge is delayed"
+		}
+		if len(a.FoundIn) == 0 {
+			commands = slices.Concat(s.recallArchived(a), s.passes(a.Need))
 		}
 	}
-	recall = append(recall, "--for", "7d", "--dir", dir)
-	r.warn("keyset "+a.Keyset, "delete those objects, or recall the epoch on every member, each with its backup key; then make a pass", "%s", text)
-	r.commands(shellwords.Join(open...) + " | " + shellwords.Join(recall...))
+	for _, p := range s.backup.Purged {
+		if p.ID != k.ID || p.Epoch != read.Epoch || p.ShippedUntil.IsZero() {
+			continue
+		}
+		advice = recallFirst
+		text += "; it is purged here, and shipped copies keep its keys until " + p.ShippedUntil.Format(time.RFC3339)
+		if len(p.Unacknowledged) == 0 {
+			commands = slices.Concat(s.recallPurged(p), s.passes(p.Need))
+		}
+	}
+	resume := s.keyset("resume", k.Name)
+	r.warn("keyset "+k.Name, advice+"; add that client's store to the inventory, and make a pass; then let the archive expire, on every member: "+resume, "%s", text)
+	r.command("keyset", "resume", k.Name)
+	if len(commands) > 0 {
+		r.commands(append(commands, "# on this node, once that store is rotated", resume)...)
+	}
+}
+
+// delayedPurges reports the purges that wait for a store that may need their epoch, and those that
+// follow the end of a need.
+func (r *Report) delayedPurges(s archiveScripts) {
+	type cause struct{ keyset, doubt string }
+	var firsts []admin.NeededArchive // of each cause
+	epochs := map[cause][]string{}
+	for _, a := range s.backup.Needed {
+		onlyRead := a.ReadBy != "" && len(a.Doubted) == 0
+		if !a.PurgeDelayed || len(a.FoundIn) > 0 || onlyRead {
+			continue
+		}
+		c := cause{a.Keyset, a.Doubt}
+		if epochs[c] == nil {
+			firsts = append(firsts, a)
+		}
+		epochs[c] = append(epochs[c], fmt.Sprint(a.Epoch))
+	}
+	for _, a := range firsts {
+		r.warn("keyset "+a.Keyset, "mount that store or list it again, make a clean pass, and recall any epoch that the pass finds; "+forgetLast,
+			"backup.keep has passed, but the purge of epoch %s is delayed: %s", strings.Join(epochs[cause{a.Keyset, a.Doubt}], ", "), a.Doubt)
+		r.commands(slices.Concat(s.passes(a.Need), s.forget(a.Keyset, a.Doubted))...)
+	}
+	for _, d := range s.backup.Delayed {
+		r.ok("keyset "+d.Keyset, "%v", d)
+	}
 }

@@ -1,9 +1,12 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -42,12 +45,35 @@ func TestAdviceStandsOnceAboveOwnCommands(t *testing.T) {
 func TestDelayedPurgesOfOneCauseAreOneFinding(t *testing.T) {
 	doubt := admin.Need{Doubt: `app reports store "tape" as failed`}
 	var r Report
-	r.neededArchives("n1", &admin.BackupStatus{Needed: []admin.NeededArchive{
+	r.destroyedEpochs("n1", new(config.Cluster), &admin.NodeStatus{Backup: &admin.BackupStatus{Needed: []admin.NeededArchive{
 		{Keyset: "k", Epoch: 1, Need: doubt, PurgeDelayed: true},
 		{Keyset: "k", Epoch: 2, Need: doubt, PurgeDelayed: true},
 		{Keyset: "k", Epoch: 3, Need: doubt},
-	}})
+	}}})
 	if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Text, "epoch 1, 2 is delayed: "+doubt.Doubt) {
 		t.Errorf("got %+v, want one finding for epochs 1 and 2", r.Findings)
+	}
+}
+
+func TestArchiveCommandsQuoteNamesAndOmitRemovedClients(t *testing.T) {
+	cluster := &config.Cluster{Members: []config.Member{{Name: "n1", Addrs: []string{"/dns/n1.example.org/tcp/7700"}}}, Clients: map[string]config.PublicKey{"rotator": {}}}
+	need := admin.Need{
+		FoundIn:     []admin.StoreName{{Name: "-it's", Reporter: "rotator"}, {Name: "old", Reporter: "removed"}},
+		Inventories: map[string]string{"rotator": "my stores.yaml", "removed": "stores.yaml"},
+	}
+	backup := &admin.BackupStatus{Shipped: time.Unix(1, 0), Needed: []admin.NeededArchive{{Keyset: "k", Epoch: 3, Need: need}}}
+	var r Report
+	r.destroyedEpochs("/a b", cluster, &admin.NodeStatus{Node: "n1", Backup: backup})
+	got := slices.DeleteFunc(r.Findings[0].Commands, func(line string) bool { return strings.HasPrefix(line, "#") })
+	want := []string{
+		"rclone copy offsite:current n1-backup",
+		"tae-node backup open n1-backup --identity n1-backup.key --keyset k --epoch 3 | " +
+			`ssh root@n1.example.org tae-node keyset recall --client rotator --for 7d --dir ''\''/a b'\'''`,
+		"tae-client rotate --stores 'my stores.yaml'",
+		`tae-node keyset forget-store k --reporter rotator --dir '/a b' -- '-it'\''s'`,
+		"tae-node keyset forget-store k old --reporter removed --dir '/a b'",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }

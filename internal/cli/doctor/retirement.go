@@ -52,17 +52,6 @@ func (r *Report) held(dir string, k *admin.KeysetInfo, what string, d *admin.Des
 	r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
 }
 
-func (r *Report) erasedReads(dir string, k *admin.KeysetInfo) {
-	for _, read := range k.ErasedReads {
-		if read.New == 0 {
-			continue
-		}
-		r.warn("keyset "+k.Name, "find that client's store and add it to the inventory, then run on every member: tae-node keyset resume "+k.Name+" --dir "+shellwords.Join(dir),
-			"reads of erased epochs: %v", read)
-		r.command("keyset", "resume", k.Name)
-	}
-}
-
 // rotation judges the outcome, so that it also notices a stall whose cause nobody foresaw.
 func (r *Report) rotation(k *admin.KeysetInfo, all []admin.KeysetInfo) {
 	const check = "rotation"

@@ -16,7 +16,7 @@ type Backup struct {
 	// One to eight public backup keys, as `tae-node backup keygen` prints them.
 	Recipients []string `yaml:"recipients,omitempty"`
 	// How long a destroyed epoch stays archived before it is purged, such as `400d`. It stays longer
-	// while a store may need it.
+	// while a store may need it, and afterwards for the shorter of this time and seven days.
 	Keep Duration `yaml:"keep,omitempty"`
 }
 

@@ -13,11 +13,20 @@ type Precautions struct {
 	Holds          []Hold   `json:"holds,omitempty"`
 	Uncovered      []uint16 `json:"uncovered_epochs,omitempty"` // its usage record may lack writers of them
 	RemovedWriters []string `json:"removed_writers,omitempty"`  // no longer clients, and in no inventory
+	// Losses are no obstacles, but are acknowledged with them, which ends their alert.
+	Losses []Loss `json:"losses,omitempty"`
 }
 
 // Empty reports whether there are none.
 func (p Precautions) Empty() bool {
-	return len(p.Holds) == 0 && len(p.Uncovered) == 0 && len(p.RemovedWriters) == 0
+	return len(p.Holds) == 0 && len(p.Uncovered) == 0 && len(p.RemovedWriters) == 0 && len(p.Losses) == 0
+}
+
+// A Loss is a store's objects in a purged epoch, which only shipped copies can still save.
+type Loss struct {
+	Epoch        uint16    `json:"epoch"`
+	Store        StoreName `json:"store"`
+	ShippedUntil time.Time `json:"shipped_until"`
 }
 
 // A Hold is one that a move, a restore or a recall has set.

@@ -23,12 +23,21 @@ type BackupStatus struct {
 	Problems  []BackupProblem `json:"problems"`
 	// Needed are the archived epochs that a store needs, or may need.
 	Needed []NeededArchive `json:"needed,omitempty"`
+	// Delayed are those that are no longer needed, and outlast backup.keep for a limited time.
+	Delayed []DelayedPurge `json:"delayed,omitempty"`
+	// Purged are the epochs that are needed, although this node has purged them.
+	Purged []PurgedEpoch `json:"purged,omitempty"`
 }
 
 // A Need is what reports on stores and refused reads say against giving up an epoch.
 type Need struct {
 	FoundIn []StoreName `json:"found_in,omitempty"` // passes found objects of the epoch there
 	Doubt   string      `json:"doubt,omitempty"`    // why some store may need it
+
+	Doubted []StoreName `json:"doubted,omitempty"` // the stores that may need it, at most 16
+	ReadBy  string      `json:"read_by,omitempty"` // the client of a refused read that awaits `keyset resume`
+	// Inventories has the files of the reporters whose passes could end the need, by reporter.
+	Inventories map[string]string `json:"inventories,omitempty"`
 }
 
 // Stands reports whether there is a need.
@@ -56,6 +65,30 @@ type NeededArchive struct {
 	Epoch  uint16 `json:"epoch"`
 	Need
 	PurgeDelayed bool `json:"purge_delayed,omitempty"` // backup.keep has passed
+}
+
+// A DelayedPurge is that of an archived epoch whose need has just ended.
+type DelayedPurge struct {
+	Keyset string    `json:"keyset"`
+	ID     string    `json:"id"`
+	Epoch  uint16    `json:"epoch"`
+	Until  time.Time `json:"until"` // at the earliest
+}
+
+func (d DelayedPurge) String() string {
+	return fmt.Sprintf("epoch %d is no longer known to be needed, so its archive will be purged after %s; objects that are not rotated by then are lost", d.Epoch, d.Until.Format(time.RFC3339))
+}
+
+// A PurgedEpoch is one that a store contains or a client has asked for.
+type PurgedEpoch struct {
+	Keyset string `json:"keyset"`
+	ID     string `json:"id"`
+	Epoch  uint16 `json:"epoch"`
+	Need
+	// ShippedUntil is set while the folder "removed" of a shipped copy should have its file.
+	ShippedUntil time.Time `json:"shipped_until,omitzero"`
+	// Unacknowledged are the stores of FoundIn that raise the alert.
+	Unacknowledged []StoreName `json:"unacknowledged,omitempty"`
 }
 
 // A BackupProblemKind is part of the JSON output and a metric label.
@@ -100,6 +133,12 @@ type BackupFile struct {
 	Until   time.Time `json:"until,omitzero"` // the earliest time of its deletion
 	Damaged bool      `json:"damaged,omitempty"`
 	Key     KeyState  `json:"key"`
+
+	// These are set for an archived epoch, if backup.keep is limited.
+
+	Archived   time.Time `json:"archived,omitzero"`
+	KeepPassed bool      `json:"keep_passed,omitempty"`
+	Delayed    bool      `json:"delayed,omitempty"` // Until follows from a need, and not from backup.keep
 }
 
 // A KeyState says whether an operator has shown a backup key that opens a file.

@@ -35,6 +35,7 @@ type keysetArchive struct {
 	Active      uint16              `json:"active,omitempty"`      // its newest epoch, if it has a backup directory
 	Recalled    []uint16            `json:"recalled,omitempty"`
 	Clients     map[uint16][]string `json:"clients,omitempty"` // of each recalled epoch
+	Purged      map[uint16]int64    `json:"purged,omitempty"`  // of each lately purged epoch: when it was archived, in Unix seconds
 }
 
 // recalls reports whether the member serves an erased epoch to a client. 0.4.0 names no clients.
@@ -75,6 +76,10 @@ func (b *Backups) AnswerCensus(from protocol.Caller, server *protocol.Server, re
 			k := keysetArchive{Attempts: map[uint16]uint16{}, Unconfirmed: map[uint16]uint16{}, Clients: map[uint16][]string{}}
 			if b.writer != nil {
 				k.Active = h.Terms.Epoch
+				k.Purged = map[uint16]int64{}
+				for epoch, archived := range b.writer.RecentPurges(h.Terms.Keyset) {
+					k.Purged[epoch] = archived.Unix()
+				}
 			}
 			for _, recall := range recalls[h.Terms.Keyset] {
 				k.Recalled = append(k.Recalled, recall.Epoch)

@@ -21,11 +21,12 @@ var (
 	descArchiveEnd    = prometheus.NewDesc("tae_archive_expiry_timestamp_seconds", "When the next archived epoch is deleted, at the earliest; 0 or absent if none is.", []string{"keyset"}, nil)
 	descNeeded        = prometheus.NewDesc("tae_archived_epochs_needed", "Archived epochs in which a pass has found objects; they cannot be read without a recall.", []string{"keyset"}, nil)
 	descPurgeDelayed  = prometheus.NewDesc("tae_purges_delayed", "Archived epochs that are kept beyond backup.keep, because a store may need them.", []string{"keyset"}, nil)
+	descPurgedNeeded  = prometheus.NewDesc("tae_purged_epochs_needed", "Epochs that this node purged in the last seven days and in which a pass has found objects, unless that was acknowledged.", []string{"keyset"}, nil)
 	descRecalled      = prometheus.NewDesc("tae_epochs_recalled", "Destroyed epochs that this node serves again.", []string{"keyset"}, nil)
 )
 
 func (backupGauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descBackupProblem, descArchived, descArchiveEnd, descNeeded, descPurgeDelayed, descRecalled} {
+	for _, d := range []*prometheus.Desc{descBackupProblem, descArchived, descArchiveEnd, descNeeded, descPurgeDelayed, descPurgedNeeded, descRecalled} {
 		out <- d
 	}
 }
@@ -65,9 +66,15 @@ func (g backupGauges) Collect(out chan<- prometheus.Metric) {
 			delayed[a.Keyset]++
 		}
 	}
+	purged := map[string]int64{g.noKeyset: 0}
+	for _, p := range status.Purged {
+		if len(p.Unacknowledged) > 0 {
+			purged[p.Keyset]++
+		}
+	}
 	metrics := map[*prometheus.Desc]map[string]int64{
 		descBackupProblem: problems, descArchived: archived, descArchiveEnd: expiry,
-		descNeeded: needed, descPurgeDelayed: delayed, descRecalled: recalled,
+		descNeeded: needed, descPurgeDelayed: delayed, descPurgedNeeded: purged, descRecalled: recalled,
 	}
 	for desc, values := range metrics {
 		for label, v := range values {

@@ -1,7 +1,6 @@
 package archives
 
 import (
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
 	"github.com/tae/tae/internal/node/backupdir"
-	"github.com/tae/tae/protocol"
 )
 
 // Status describes the backup directory. list is the result of Node.List.
@@ -20,9 +18,11 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 		return admin.BackupStatus{Problems: []admin.BackupProblem{}}
 	}
 	s := admin.BackupStatus{Problems: []admin.BackupProblem{backupdir.Unset()}}
+	files := b.files()
 	if b.writer != nil {
 		s = b.writer.Status()
-		s.Needed = b.needed()
+		s.Needed, s.Delayed = b.needed(files)
+		s.Purged = b.purged()
 	}
 	add := func(kind admin.BackupProblemKind, text string, names []string, remedy string) {
 		if len(names) > 0 {
@@ -31,15 +31,10 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 		}
 	}
 	var few, lost []string
+	excused := b.excused(files, s.Needed)
 	for _, k := range list {
 		a := k.Archive
-		if a == nil || !a.Here || !k.Erased() {
-			continue
-		}
-		// Members whose keep ends a little earlier are no reason for an alert, unless a store contains the epoch.
-		expiring := !a.Until.IsZero() && a.Until.Sub(b.cfg.Wall()) <= 24*time.Hour
-		found := func(n admin.NeededArchive) bool { return n.ID == k.ID && n.Epoch == k.Epoch && len(n.FoundIn) > 0 }
-		if expiring && !slices.ContainsFunc(s.Needed, found) {
+		if a == nil || !a.Here || !k.Erased() || excused[epochOf{k.ID, k.Epoch}] {
 			continue
 		}
 		switch epoch := fmt.Sprintf("epoch %d of %s", k.Epoch, k.Name); {
@@ -49,30 +44,51 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 			lost = append(lost, fmt.Sprintf("%s (not at %s)", epoch, strings.Join(a.Lost, ", ")))
 		}
 	}
-	const purge = "or, if no object needs these epochs, run `tae-node backup purge`"
+	const purge = "recall an epoch that objects still need, and rotate them; last, once none does, `tae-node backup purge` gives up the epoch here"
 	add(admin.BackupFewHolders, "fewer than t members archive some epochs under a confirmed key", few,
-		"run `tae-node doctor` on the other members, and keep the backups of former ones; "+purge)
-	add(admin.BackupLostHolder, "archived epochs have lost a holder", lost, "run `tae-node doctor` on those members; "+purge)
+		"have the other members mount their backup disks or fetch the files back, as `tae-node doctor` says there, and keep the backups of former ones; "+purge)
+	add(admin.BackupLostHolder, "archived epochs have lost a holder", lost, "have those members mount their backup disks or fetch the files back, as `tae-node doctor` says there; "+purge)
 	add(admin.BackupUnsaved, "the active keys of some keysets are in no backup of this node", b.unsaved(),
 		"make the backup directory work, or run `tae-node share backup`")
 	return s
 }
 
-// needed returns the archived epochs that a store needs, or may need.
-func (b *Backups) needed() (list []admin.NeededArchive) {
-	files := b.files()
-	now := b.cfg.Wall()
-	for _, f := range files {
-		if f.State != admin.FileArchived {
-			continue
-		}
-		id, _ := hex.DecodeString(f.ID) // the Writer has encoded it
-		if need := b.keeper.Need(protocol.KeysetID(id), f.Epoch); need.Stands() {
-			overdue := !f.Until.IsZero() && f.Until.Before(now)
-			list = append(list, admin.NeededArchive{Keyset: f.Keyset, ID: f.ID, Epoch: f.Epoch, Need: need, PurgeDelayed: overdue})
+// expiring reports whether the other members may be purging an archive because backup.keep ends.
+// It goes by dates alone: their running time is not this node's, which may have been down or restored.
+func (b *Backups) expiring(f admin.BackupFile, others map[string]archiveReport) bool {
+	if f.Archived.IsZero() {
+		return false // it is kept forever
+	}
+	archived := f.Archived
+	for _, report := range others { // this node may have followed their destruction late
+		if seconds, ok := report[f.ID].Purged[f.Epoch]; ok && seconds < archived.Unix() {
+			archived = time.Unix(seconds, 0)
 		}
 	}
-	return list
+	end := archived.Add(time.Duration(b.cfg.Backup.Node.Backup.Keep))
+	return end.Sub(b.cfg.Wall()) <= 24*time.Hour // members do not all purge at once
+}
+
+// excused returns the archives whose holders need not be counted: they are expiring, and no store
+// contains their epoch.
+func (b *Backups) excused(files []admin.BackupFile, needed []admin.NeededArchive) map[epochOf]bool {
+	excused, others := map[epochOf]bool{}, b.census.latest()
+	for _, f := range files {
+		if f.State == admin.FileArchived && b.expiring(f, others) {
+			excused[epochOf{f.ID, f.Epoch}] = true
+		}
+	}
+	for _, a := range needed {
+		if len(a.FoundIn) > 0 {
+			delete(excused, epochOf{a.ID, a.Epoch})
+		}
+	}
+	return excused
+}
+
+type epochOf struct {
+	keyset string // its ID
+	epoch  uint16
 }
 
 // unsaved returns the keysets whose active keys are neither in the backup directory nor in a share backup.

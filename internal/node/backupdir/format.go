@@ -206,6 +206,7 @@ type Epoch struct {
 	Signer  config.PublicKey // the member whose share it is
 	Attempt *keygen.Attempt  // complete, and unable to sign
 	Index   store.IndexEntry
+	Written time.Time
 	// Active is set if the epoch's certificate was born retired. Clients accept that only
 	// beside a certificate of an active epoch of the same generation.
 	Active *protocol.Certificate
@@ -226,7 +227,7 @@ func ParseEpoch(plain secret.Bytes) (*Epoch, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, body := &Epoch{Signer: s.signer}, cryptobyte.String(s.body)
+	e, body := &Epoch{Signer: s.signer, Written: s.written}, cryptobyte.String(s.body)
 	if e.Attempt, e.Index, err = backup.ReadEntry(&body, s.signer); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}

@@ -62,6 +62,8 @@ type record struct {
 	Files    []file `json:"files"` // ascending
 	// Deleted has the epoch and attempt of every file that the node has deleted, ascending.
 	Deleted [][2]uint16 `json:"deleted,omitempty"`
+	// Nodes up to 0.6.0 ignore this.
+	Purges []purgedEpoch `json:"purges,omitempty"`
 }
 
 type file struct {
@@ -74,6 +76,11 @@ type file struct {
 	Damaged    bool            `json:"damaged,omitempty"`
 	// Opened is the code with whose confirmation the operator has opened this archived file.
 	Opened string `json:"opened,omitempty"`
+
+	// Nodes up to 0.6.0 ignore these.
+
+	Needed    bool   `json:"needed,omitempty"` // the archive, when the node last looked
+	NeedEnded moment `json:"need_ended,omitzero"`
 }
 
 func (f file) id(keyset protocol.KeysetID) keygen.ID {
@@ -88,12 +95,13 @@ func (f *file) enter(s admin.FileState, now moment) {
 
 func (r record) clone() record {
 	r.Files = slices.Clone(r.Files)
+	r.Purges = slices.Clone(r.Purges)
 	return r
 }
 
 func (r record) equal(o record) bool {
 	return r.Name == o.Name && r.Member == o.Member && r.Sequence == o.Sequence && r.Listed == o.Listed && r.ListSum == o.ListSum &&
-		slices.Equal(r.Files, o.Files) && slices.Equal(r.Deleted, o.Deleted)
+		slices.Equal(r.Files, o.Files) && slices.Equal(r.Deleted, o.Deleted) && slices.Equal(r.Purges, o.Purges)
 }
 
 // file returns the entry of an attempt, which it adds if necessary. The pointer is valid until

@@ -68,7 +68,7 @@ func (c *Copy) Install(s *store.Sealer) error {
 }
 
 // record returns what the restored node knows about the files of a keyset, so that it notices
-// if they do not arrive with it. Their periods begin again.
+// if they do not arrive with it. Their periods begin again, since the running time does.
 func (c *Copy) record(k *Keyset) (record, error) {
 	r, now := record{Version: stateVersion, Name: k.List.Name, Sequence: k.List.Sequence}, moment{Date: time.Now().UTC()}
 	for _, id := range k.files {
@@ -87,6 +87,14 @@ func (c *Copy) record(k *Keyset) (record, error) {
 			state = admin.FileArchived
 		}
 		r.file(k.Attempt(e)).enter(state, now)
+		if e.State == Archived { // the file was written at the destruction; Install handles an unreadable one
+			_ = c.Epoch(k.Attempt(e), func(file *Epoch, _ secret.Bytes) error {
+				if file.Written.Before(now.Date) {
+					r.file(k.Attempt(e)).Since.Date = file.Written.UTC()
+				}
+				return nil
+			})
+		}
 		r.Member = r.Member || e.State == Active
 	}
 	return r, nil

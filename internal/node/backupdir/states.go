@@ -113,7 +113,7 @@ func (w *Writer) remaining(f file, now moment) (due time.Duration, limited bool)
 	case f.State == admin.FileSuperseded:
 		return w.cfg.Overlap - now.since(f.Since), true
 	case f.State == admin.FileArchived && keep > 0:
-		return keep - now.since(f.Since), true
+		return max(keep-now.since(f.Since), w.delay(f, now)), true
 	}
 	return 0, false
 }
@@ -123,6 +123,9 @@ func (w *Writer) remaining(f file, now moment) (due time.Duration, limited bool)
 func (r *record) purge(f file, now moment) {
 	for i, other := range r.Files {
 		if other.Epoch == f.Epoch && (other.Attempt == f.Attempt || f.State == admin.FileArchived) {
+			if other.State == admin.FileArchived {
+				r.Purges = append(r.Purges, purgedEpoch{Epoch: f.Epoch, Archived: other.Since.Date, Purged: now.Date})
+			}
 			r.Files[i].enter(admin.FilePurged, now)
 		}
 	}

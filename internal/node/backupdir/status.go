@@ -152,6 +152,12 @@ func (w *Writer) Files() []admin.BackupFile {
 			if due, limited := w.remaining(f, now); limited {
 				b.Until = now.Date.Add(due).Round(time.Second)
 			}
+			if keep := time.Duration(w.cfg.Settings.Keep); f.State == admin.FileArchived && keep > 0 {
+				left, delay := keep-now.since(f.Since), w.delay(f, now)
+				b.Archived = f.Since.Date
+				b.KeepPassed = left <= 0
+				b.Delayed = delay > max(left, 0)
+			}
 			files = append(files, b)
 		}
 	}

@@ -48,6 +48,8 @@ func (w *Writer) sync(keyset protocol.KeysetID, erasing *keygen.ID) error {
 		}
 	}
 	r.assignStates(v, held, erasing, now)
+	w.noteNeeds(keyset, &r, now)
+	w.forgetOldPurges(&r, now)
 	for _, f := range r.Files {
 		if w.expired(keyset, f, now) {
 			r.purge(f, now)
@@ -57,14 +59,10 @@ func (w *Writer) sync(keyset protocol.KeysetID, erasing *keygen.ID) error {
 	return errors.Join(err, w.deletePurged(keyset, r))
 }
 
-// expired reports whether a file is to be deleted because its time has passed. A destruction
-// can be undone only while its archive exists, so that stays as long as a store may need the epoch.
+// expired reports whether a file is to be deleted because its time has passed.
 func (w *Writer) expired(keyset protocol.KeysetID, f file, now moment) bool {
 	due, limited := w.remaining(f, now)
-	if !limited || due > 0 || w.cfg.Source.Recalled(keyset, f.Epoch) {
-		return false
-	}
-	return f.State != admin.FileArchived || !w.cfg.Source.Needed(keyset, f.Epoch)
+	return limited && due <= 0 && !w.cfg.Source.Recalled(keyset, f.Epoch)
 }
 
 func (w *Writer) writeEpoch(f *file, a *lifecycle.Attempt, v lifecycle.View) error {

@@ -204,6 +204,11 @@ func (w *Writer) pass(ctx context.Context, thorough bool) error {
 	if !errors.Is(err, errUnusable) && !errors.Is(err, errHung) { // what has succeeded can be shipped
 		err = cmp.Or(err, w.inTurn(w.syncManifest))
 	}
+	if err != nil || behind != nil { // a need may come and go before the directory works again
+		for _, keyset := range w.keysets() {
+			err = cmp.Or(err, w.inTurn(func() error { return w.saveNeeds(keyset) }))
+		}
+	}
 	w.note(err, behind)
 	return err
 }

@@ -26,6 +26,7 @@ func (a *adminServer) retirementRoutes(mux *http.ServeMux) {
 	})
 	mux.HandleFunc("GET /keysets/{name}/precautions", func(w http.ResponseWriter, r *http.Request) {
 		review, err := a.control.Keeper.Review(r.Context(), r.PathValue("name"))
+		review.Losses = a.control.Backups.Losses(r.PathValue("name"))
 		admin.Reply(w, review, err)
 	})
 	mux.Handle("POST /keysets/{name}/acknowledge", withBody(a.acknowledge))
@@ -73,7 +74,11 @@ func (a *adminServer) acknowledge(w http.ResponseWriter, r *http.Request, shown 
 	}
 	name := r.PathValue("name")
 	detail := fmt.Sprintf("held epochs %v, uncovered epochs %v, removed writers %v", held, shown.Uncovered, shown.RemovedWriters)
-	a.act(w, "acknowledge", name, 0, fmt.Sprintf("%.512s", detail), func() (admin.KeysetInfo, error) {
+	var lost string // first, since the detail may be cut
+	for _, loss := range shown.Losses {
+		lost += fmt.Sprintf("purged epoch %d in store %q of %s, ", loss.Epoch, loss.Store.Name, loss.Store.Reporter)
+	}
+	a.act(w, "acknowledge", name, 0, fmt.Sprintf("%.512s", lost+detail), func() (admin.KeysetInfo, error) {
 		return a.result(name, 0, a.control.Keeper.Acknowledge(r.Context(), name, shown))
 	})
 }

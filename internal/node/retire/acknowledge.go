@@ -15,7 +15,7 @@ import (
 
 // Some obstacles say only that the node no longer knows enough: after a move, a restore or a
 // recall, and after a writer was removed. An operator acknowledges them all at once. What a read
-// or a report has shown is never among them.
+// or a report has shown is never among them; acknowledging a loss only ends its alert.
 
 // Review returns what Acknowledge would end at this node, and the obstacles that it would leave.
 func (k *Keeper) Review(ctx context.Context, name string) (admin.Review, error) {
@@ -64,6 +64,9 @@ func (k *Keeper) Acknowledge(ctx context.Context, name string, shown admin.Preca
 	}
 	for _, hold := range shown.Holds {
 		errs = append(errs, k.release(ctx, pl, h, hold))
+	}
+	if len(shown.Losses) > 0 {
+		errs = append(errs, k.giveUp(keyset, shown.Losses))
 	}
 	return errors.Join(errs...)
 }

@@ -28,12 +28,15 @@ type alarm struct {
 // stops is true once per epoch: an object that is lost for good may be asked for forever.
 func (a alarm) stops() bool { return a.Acknowledged == 0 }
 
+// unanswered reports whether a destroyed epoch was asked for since the operator last resumed.
+func (a alarm) unanswered() bool { return a.Erased && a.Reads > a.Acknowledged }
+
 func (a alarm) String() string {
-	what := "held"
+	what, first := "held", ""
 	if a.Erased {
-		what = "destroyed"
+		what, first = "destroyed", "recall it, "
 	}
-	return fmt.Sprintf("client %s tried to read the %s epoch %d; add its store to the inventory, then run `tae-node keyset resume`", a.Client, what, a.Epoch)
+	return fmt.Sprintf("client %s tried to read the %s epoch %d; %sadd its store to the inventory, then run `tae-node keyset resume`", a.Client, what, a.Epoch, first)
 }
 
 // raise counts a read, and reports whether it is the first since the operator resumed.

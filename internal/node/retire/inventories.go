@@ -36,6 +36,9 @@ func (inv inventory) after(r *storereport.Report, gate *policy.Gate) inventory {
 	return inventory{File: r.Inventory, Writers: sortedSet(writers), Transient: sortedSet(r.Transient), Workers: sortedSet(workers)}
 }
 
+// file returns the path for the commands that nodes print.
+func (inv inventory) file() string { return cmp.Or(inv.File, "stores.yaml") }
+
 func (inv inventory) valid() bool {
 	return storereport.IsRemark(inv.File) && areNames(slices.Concat(inv.Writers, inv.Transient, inv.Workers))
 }

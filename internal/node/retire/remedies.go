@@ -104,7 +104,7 @@ func (a adviser) remedies(o sharedObstacle) []admin.Remedy {
 		}
 		return []admin.Remedy{pass, a.forget("or, if the store needs no old epoch", o)}
 	case causeStore:
-		return []admin.Remedy{a.forget("if nothing in or from the store needs an old epoch", o)}
+		return []admin.Remedy{a.forget("mount it or list it again; only if nothing in or from the store needs an old epoch, give up what it has there", o)}
 	case causeRead:
 		return []admin.Remedy{{Advice: "once the inventory has that client's store", Commands: a.on(o.members, "resume")}}
 	case causeUncovered:
@@ -141,7 +141,7 @@ func (a adviser) unlisted(m response, retired, overdue []uint16) admin.Obstacle 
 }
 
 func (a adviser) pass(advice, reporter string) admin.Remedy {
-	file := cmp.Or(a.inventories[reporter].File, "stores.yaml")
+	file := a.inventories[reporter].file()
 	return admin.Remedy{Advice: advice, Commands: []admin.Command{{Client: reporter, Line: shellwords.Join("tae-client", "rotate", "--stores", file)}}}
 }
 

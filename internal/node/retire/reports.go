@@ -183,6 +183,6 @@ func (k *Keeper) unaccounted(keyset protocol.KeysetID, writers []string) []strin
 	return without(writers, listed)
 }
 
-func without(names, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
+func without[T comparable](values, others []T) []T {
+	return slices.DeleteFunc(slices.Clone(values), func(v T) bool { return slices.Contains(others, v) })
 }

@@ -44,6 +44,9 @@ type remembered struct {
 	Shared   string   `json:"shared_place,omitempty"`    // a fingerprint that another store had too
 	Contains []uint16 `json:"contains_epochs,omitempty"` // old epochs in which a pass found objects
 
+	// GivenUp is the part of Contains whose loss an operator has acknowledged. 0.6.0 ignores it too.
+	GivenUp []uint16 `json:"given_up_epochs,omitempty"`
+
 	began time.Time // Began on the monotonic clock; zero after a restart
 }
 
@@ -165,6 +168,7 @@ func (p pass) update(known []remembered, found storereport.Store) remembered {
 		needed = needed.union(s.needs)
 	case found.Verdict != storereport.Failed && found.Verdict != storereport.Empty:
 		s.Contains = found.OldEpochs(p.Epoch) // this pass saw all that the earlier ones did
+		s.GivenUp = common(s.GivenUp, s.Contains)
 	}
 	s.Reporter, s.Name, s.Verdict, s.needs = p.Reporter, found.Name, found.Verdict, needed
 	s.Began, s.began = p.passBegan.wall, p.passBegan.running
@@ -185,6 +189,7 @@ func merged(known []remembered) remembered {
 		s.Hidden = max(s.Hidden, other.Hidden)
 		s.Listed = max(s.Listed, other.Listed)
 		s.Contains = sortedSet(slices.Concat(s.Contains, other.Contains))
+		s.GivenUp = without(s.GivenUp, without(other.Contains, other.GivenUp))
 		s.needs = s.union(other.needs)
 	}
 	return s

@@ -66,10 +66,10 @@ func TestOneCommandAfterAMove(t *testing.T) {
 
 	out, _ = s.try("cp dump data/restored.tae; ! pass; tae-node doctor --dir $C/n1")
 	wantAll(out, `keyset tenant-3: epoch 1 is destroyed, but a pass found its objects in store "files" of dev`)
-	var recalls []string
-	for node := 1; node <= 3; node++ {
-		out, _ = s.try(fmt.Sprintf("tae-node doctor --dir $C/n%d | grep '^ *tae-node backup open'", node))
-		recalls = append(recalls, strings.Replace(out, "BACKUP-KEY", "$C/backup.key", 1))
+	recalls := []string{`ssh() { shift; sh -c "$*"; }` + "\n"}
+	for node := 1; node <= 3; node++ { // the backups are not shipped, so the commands fetch them from the node
+		out, _ = s.try(fmt.Sprintf("cp $C/backup.key n%d-backup.key; tae-node doctor --dir $C/n%[1]d | grep -E '^ +(mkdir|ssh|tae-node backup open) '", node))
+		recalls = append(recalls, out)
 	}
 	out, _ = s.try("tae-node backup purge $K --epoch 1 --dir $C/n1")
 	wantAll(out, `can lose data: a pass found its objects in store "files"`, "Pass --yes")
