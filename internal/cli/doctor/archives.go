@@ -98,10 +98,7 @@ func (r *Report) erasedRead(s archiveScripts, k *admin.KeysetInfo, read admin.Er
 	}
 	resume := s.keyset("resume", k.Name)
 	r.warn("keyset "+k.Name, advice+"; add that client's store to the inventory, and make a pass; then let the archive expire, on every member: "+resume, "%s", text)
-	r.command("keyset", "resume", k.Name)
-	if len(commands) > 0 {
-		r.commands(append(commands, "# on this node, once that store is rotated", resume)...)
-	}
+	r.commands(append(commands, "# on this node, once that store is rotated or given up", resume)...)
 }
 
 // delayedPurges reports the purges that wait for a store that may need their epoch, and those that
