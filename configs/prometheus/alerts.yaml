@@ -32,6 +32,29 @@ groups:
           summary: Keyset {{ $labels.keyset }} has no quorum
           remedy: Start the nodes that are down; tae-node status and /readyz name them. Nothing is encrypted or decrypted until then.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
+      - alert: TaeWritesStopped
+        # Only nodes that require full checks have a write margin. The best view may be another node's,
+        # so this takes from them only how many more members a write needs.
+        expr: >-
+          max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) < 0
+          and max by (keyset) (tae_quorum_margin) >= 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: Keyset {{ $labels.keyset }} has too few members for full checks, so encryption and rotation fail; decryption works
+          remedy: Start the nodes that are down; tae-node status names them. Without full checks, one faulty node can spoil new objects unnoticed.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#writes-have-stopped
+      - alert: TaeNoWriteMargin
+        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
+        expr: >-
+          max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) == 0
+          and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: Encryption under keyset {{ $labels.keyset }} stops if one more node does
+          remedy: Restart no other node. tae-node doctor names the missing members.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeQuorumAtLimit
         expr: >-
           max by (keyset) (tae_quorum_margin) == 0

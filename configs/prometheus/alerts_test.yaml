@@ -244,6 +244,44 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeBackupProblem",severity="warn"}', value: 1}
           - {labels: '{alertname="TaeEpochRecalled",severity="warn"}', value: 1}
+  - name: full checks at t = 2
+    interval: 1m
+    input_series:
+      - {series: 'tae_quorum_members{keyset="healthy",instance="n1"}', values: 4x15}
+      - {series: 'tae_quorum_reachable{keyset="healthy",instance="n1"}', values: 4x15}
+      - {series: 'tae_quorum_margin{keyset="healthy",instance="n1"}', values: 2x15}
+      - {series: 'tae_quorum_write_margin{keyset="healthy",instance="n1"}', values: 1x15}
+      - {series: 'tae_quorum_members{keyset="healthy-of-three",instance="n1"}', values: 3x15}
+      - {series: 'tae_quorum_reachable{keyset="healthy-of-three",instance="n1"}', values: 3x15}
+      - {series: 'tae_quorum_margin{keyset="healthy-of-three",instance="n1"}', values: 1x15}
+      - {series: 'tae_quorum_write_margin{keyset="healthy-of-three",instance="n1"}', values: 0x15}
+      - {series: 'tae_quorum_members{keyset="one-down",instance="n1"}', values: 4x15}
+      - {series: 'tae_quorum_reachable{keyset="one-down",instance="n1"}', values: 3x15}
+      - {series: 'tae_quorum_margin{keyset="one-down",instance="n1"}', values: 1x15}
+      - {series: 'tae_quorum_write_margin{keyset="one-down",instance="n1"}', values: 0x15}
+      - {series: 'tae_quorum_members{keyset="two-down",instance="n1"}', values: 4x15}
+      - {series: 'tae_quorum_reachable{keyset="two-down",instance="n1"}', values: 2x15}
+      - {series: 'tae_quorum_margin{keyset="two-down",instance="n1"}', values: 0x15}
+      - {series: 'tae_quorum_write_margin{keyset="two-down",instance="n1"}', values: -1x15}
+      - {series: 'tae_quorum_members{keyset="three-down",instance="n1"}', values: 4x15}
+      - {series: 'tae_quorum_reachable{keyset="three-down",instance="n1"}', values: 1x15}
+      - {series: 'tae_quorum_margin{keyset="three-down",instance="n1"}', values: -1x15}
+      - {series: 'tae_quorum_write_margin{keyset="three-down",instance="n1"}', values: -2x15}
+      # The only node that requires them is cut off.
+      - {series: 'tae_quorum_members{keyset="partitioned",instance="n1"}', values: 4x15}
+      - {series: 'tae_quorum_reachable{keyset="partitioned",instance="n1"}', values: 1x15}
+      - {series: 'tae_quorum_margin{keyset="partitioned",instance="n1"}', values: -1x15}
+      - {series: 'tae_quorum_write_margin{keyset="partitioned",instance="n1"}', values: -2x15}
+      - {series: 'tae_quorum_members{keyset="partitioned",instance="n2"}', values: 4x15}
+      - {series: 'tae_quorum_reachable{keyset="partitioned",instance="n2"}', values: 3x15}
+      - {series: 'tae_quorum_margin{keyset="partitioned",instance="n2"}', values: 1x15}
+    promql_expr_test:
+      - expr: group by (alertname, severity, keyset) (ALERTS{alertstate="firing",alertname=~".*Write.*"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TaeNoWriteMargin",severity="warn",keyset="one-down"}', value: 1}
+          - {labels: '{alertname="TaeNoWriteMargin",severity="warn",keyset="partitioned"}', value: 1}
+          - {labels: '{alertname="TaeWritesStopped",severity="page",keyset="two-down"}', value: 1}
   - name: stores need destroyed epochs
     interval: 1m
     input_series:

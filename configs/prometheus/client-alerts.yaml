@@ -32,6 +32,26 @@ groups:
           summary: "{{ $labels.instance }} loses keyset {{ $labels.keyset }} if one more node stops"
           remedy: Restart no node until tae-client status shows a margin with this client's configuration.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
+      - alert: TaeClientWritesStopped
+        # Only a client that makes full checks has a write margin.
+        expr: tae_client_write_margin < 0 unless tae_client_margin < 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has too few nodes for full checks, and cannot encrypt under keyset {{ $labels.keyset }}"
+          remedy: tae-client doctor with its configuration names the nodes to start. Without full checks, one faulty node can spoil new objects unnoticed.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#writes-have-stopped
+      - alert: TaeClientNoWriteMargin
+        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
+        expr: >-
+          tae_client_write_margin == 0
+          and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0)
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} cannot encrypt under keyset {{ $labels.keyset }} if one more node stops"
+          remedy: Restart no other node. tae-client doctor with this client's configuration names the missing ones.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeClientRightMissing
         expr: group without (keyset) (tae_client_right_missing)
         for: 5m

@@ -48,6 +48,31 @@ tests:
         eval_time: 1h
         exp_samples:
           - {labels: '{alertname="TaeClientNoMargin",severity="warn"}', value: 1}
+  - name: full checks at t = 2
+    interval: 1m
+    input_series:
+      - {series: 'tae_client_margin{job="tae-client",instance="healthy-of-three",keyset="k"}', values: 1x60}
+      - {series: 'tae_client_write_margin{job="tae-client",instance="healthy-of-three",keyset="k"}', values: 0x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="healthy-of-three",node="n1"}', values: 1x60}
+      - {series: 'tae_client_margin{job="tae-client",instance="one-down",keyset="k"}', values: 1x60}
+      - {series: 'tae_client_write_margin{job="tae-client",instance="one-down",keyset="k"}', values: 0x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="one-down",node="n1"}', values: 0x60}
+      - {series: 'tae_client_margin{job="tae-client",instance="lost-a-right",keyset="k"}', values: 2x4 1x55}
+      - {series: 'tae_client_write_margin{job="tae-client",instance="lost-a-right",keyset="k"}', values: 1x4 0x55}
+      - {series: 'tae_client_node_up{job="tae-client",instance="lost-a-right",node="n1"}', values: 1x60}
+      - {series: 'tae_client_margin{job="tae-client",instance="two-down",keyset="k"}', values: 0x60}
+      - {series: 'tae_client_write_margin{job="tae-client",instance="two-down",keyset="k"}', values: -1x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="two-down",node="n1"}', values: 0x60}
+      - {series: 'tae_client_margin{job="tae-client",instance="three-down",keyset="k"}', values: -1x60}
+      - {series: 'tae_client_write_margin{job="tae-client",instance="three-down",keyset="k"}', values: -2x60}
+      - {series: 'tae_client_node_up{job="tae-client",instance="three-down",node="n1"}', values: 0x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity, instance) (ALERTS{alertstate="firing",alertname=~".*Write.*"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeClientNoWriteMargin",severity="warn",instance="one-down"}', value: 1}
+          - {labels: '{alertname="TaeClientNoWriteMargin",severity="warn",instance="lost-a-right"}', value: 1}
+          - {labels: '{alertname="TaeClientWritesStopped",severity="page",instance="two-down"}', value: 1}
   - name: a node loses a right
     interval: 1m
     input_series:

@@ -27,6 +27,8 @@ func TestMetricsAndHealthCountRights(t *testing.T) {
 	rules = bytes.ReplaceAll(rules, []byte("tae_client_keyset_disputed"), nil)
 	// That one exists only with Vault; TestProbeWarnsOnlyOfFaults tests it.
 	rules = bytes.ReplaceAll(rules, []byte("tae_client_vault_values_total"), nil)
+	// That one exists only with full checks; TestIntegrationWriteAlerts tests it.
+	rules = bytes.ReplaceAll(rules, []byte("tae_client_write_margin"), nil)
 	// That one exists only with --watch-files; the command tests it.
 	rules = bytes.ReplaceAll(rules, []byte("tae_client_file_invalid"), nil)
 	for _, served := range [][]string{nil, {"default"}} {
