@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/keysettest"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -208,6 +209,25 @@ func TestKeysetTooSmallToVerify(t *testing.T) {
 		wantState(t, Rewrap(t.Context(), k, path, client.RotateOptions{MinResponses: 4}), client.RotateMoved)
 		must(t, opens(t, k, path, Options{}))
 	})
+}
+
+func TestRekeyIntoAnotherKeyset(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	keysettest.Add(c, 3, []string{"app"}, "next")
+	old, next := c.Client("app").Keyset("default"), c.Client("app").Keyset("next")
+	d, both := simVolume(t, quorum{keyset: old}, 4096, false), quorum{keyset: next.AlsoDecrypting("default")}
+	interruptRekey(t, both, d)
+	for _, k := range []*client.Keyset{old, next} {
+		if result, err := rewrap(t.Context(), k, d, client.RotateOptions{}); err == nil {
+			t.Errorf("with a key in each keyset, it is %q in %s", result.State, k.Name())
+		}
+	}
+	must(t, rekey(t.Context(), both, d, RekeyOptions{}))
+	must(t, holdsSample(t.Context(), quorum{keyset: next}, d))
+	result, err := rewrap(t.Context(), old, d, client.RotateOptions{})
+	if err != nil || result.State != client.RotateOther {
+		t.Errorf("got %q, %v", result.State, err)
+	}
 }
 
 func TestRewrapSurvivesEveryCrash(t *testing.T) {
