@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,15 +45,43 @@ func otherFaults() (faults []fault) {
 	for code := protocol.CodeMalformed; code <= protocol.CodeSpent; code++ {
 		faults = append(faults, fault{name: fmt.Sprint("refuses with code ", int(code)), respond: func([]byte) []byte { return refusal(code, 0) }})
 	}
+	plain := len(faults)
 	for _, wait := range []time.Duration{time.Millisecond, 2500 * time.Millisecond, 25 * time.Second, 59 * time.Second, 24 * time.Hour} {
 		faults = append(faults, fault{name: fmt.Sprint("is busy for ", wait), respond: func([]byte) []byte { return refusal(protocol.CodeBusy, wait) }})
 	}
 	for _, delay := range []time.Duration{2 * time.Second, 5 * time.Second, time.Hour} {
 		faults = append(faults, fault{name: fmt.Sprint("stalls for ", delay), link: func(ctx context.Context) error { return travel(ctx, delay) }})
 	}
-	return append(faults,
+	faults = append(faults,
 		fault{name: "is down", link: func(context.Context) error { return errors.New("connection refused") }},
 		fault{name: "truncates", respond: func(response []byte) []byte { return response[:len(response)/2] }})
+	for _, later := range faults[plain:] {
+		faults = append(faults, afterOneFlip(later))
+	}
+	return faults
+}
+
+// afterOneFlip gives one invalid response, and has the other fault when it is asked about that.
+func afterOneFlip(later fault) fault {
+	var flipped atomic.Bool
+	return fault{
+		name: "flips a bit and then " + later.name,
+		link: func(ctx context.Context) error {
+			if flipped.Load() && later.link != nil {
+				return later.link(ctx)
+			}
+			return nil
+		},
+		respond: func(response []byte) []byte {
+			if !flipped.Swap(true) {
+				return flip(5, 1).respond(response)
+			}
+			if later.respond != nil {
+				return later.respond(response)
+			}
+			return response
+		},
+	}
 }
 
 // An objectForm is a kind and a mode.
@@ -401,6 +430,42 @@ func TestGameInvalidBirthEpoch(t *testing.T) {
 				if _, err := read(t.Context(), altered)(s.client()); !errors.Is(err, client.ErrAuthentication) {
 					t.Errorf("the control, %s: got %v, want %v", form.kind, err, client.ErrAuthentication)
 				}
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
+
+// Node 1 has given an invalid sum. Two honest responses open the object, so nobody waits for a third. With only
+// one, the client must not call the object altered while the others are merely busy.
+func TestDecryptionInDetailBesideBusyNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		busy []int
+		want error
+	}{
+		"one is busy":  {busy: []int{4}},
+		"two are busy": {busy: []int{3, 4}, want: client.ErrQuorum},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFaultStage(t, newDirect(t, protocol.SuiteTAE1, 4, 2), 0, 0)
+			object, err := objectForm{"file", "sealed"}.encrypt(t, s.client())
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := s.newPlayer(1, true)
+			f := flip(5, 1)
+			if c.want == nil {
+				f = afterOneFlip(fault{respond: func([]byte) []byte { return refusal(protocol.CodeBusy, time.Millisecond) }})
+			}
+			s.arrange(1, f, true)
+			s.free = map[int]time.Time{}
+			for _, node := range c.busy {
+				s.free[node] = time.Now().Add(24 * time.Hour)
+			}
+			begun := time.Now()
+			_, err = decryptCall(t.Context(), object)(p.Keyset("default"))
+			if !errors.Is(err, c.want) || errors.Is(err, client.ErrAuthentication) || time.Since(begun) > 10*time.Second {
+				t.Errorf("%s: got %v after %v, want %v once the honest nodes have responded", name, err, time.Since(begun), c.want)
 			}
 			time.Sleep(time.Minute)
 		})

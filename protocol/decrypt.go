@@ -118,7 +118,14 @@ type DecryptRound struct {
 	round
 	d        *Decryption
 	request  []byte
-	combined int // sets of nodes whose answers Recombine has combined
+	combined int                  // sets of nodes whose answers Recombine has combined
+	tried    map[int]triedSecrets // by item, after Recombine has failed
+}
+
+// triedSecrets are the digests of the secrets that the answers of some nodes have given.
+type triedSecrets struct {
+	served  dprf.Set
+	digests map[[32]byte]bool
 }
 
 // Request returns the request, which is the same for all nodes of the quorum. The caller
@@ -198,18 +205,29 @@ func (r *DecryptRound) Compare() *DisputeError { return r.compare() }
 // Each secret is tried once, however many quorums give it. Otherwise liars that agree on
 // one wrong secret could use up all tries. And storage that returns another body each
 // time could learn for many bodies whether they decrypt, while only one decryption is
-// counted (section 8.12).
+// counted (section 8.12). That also holds when it has failed, and is called again after further answers.
 func (r *DecryptRound) Recombine(i int, try func(Opened) bool) bool {
 	served := r.Served(i)
 	if served.Size() < r.layout.T {
 		return false
 	}
+	found := false
+	tried := r.tried[i].digests
+	if tried == nil || r.tried[i].served == served {
+		tried = map[[32]byte]bool{}
+	}
+	tryOnce := func(o Opened) {
+		if d := o.digest(); !tried[d] && len(tried) < maxTries {
+			tried[d] = true
+			found = try(o)
+		}
+	}
+	defer func() { r.keepTried(i, triedSecrets{served, tried}, found) }()
 	common, disputed := r.common(i, served)
 	if len(disputed) == 0 {
-		return try(common)
+		tryOnce(common)
+		return found
 	}
-	found := false
-	tried := map[[32]byte]bool{}
 	against := r.contradictions(i)
 	var alike []dprf.Set // sets of which any t nodes give a secret that was tried
 	agreeing(served, r.layout.T, against, func(s dprf.Set) bool {
@@ -222,14 +240,22 @@ func (r *DecryptRound) Recombine(i int, try func(Opened) bool) bool {
 		r.combined++
 		o := common.clone()
 		r.unmaskKeys(&o, i, disputed, s)
-		if d := o.digest(); !tried[d] {
-			tried[d] = true
-			found = try(o)
-		}
+		tryOnce(o)
 		return !found && len(tried) < maxTries
 	})
-	clear(tried)
 	return found
+}
+
+// keepTried keeps what Recombine has tried for item i, unless the right secret was among it.
+func (r *DecryptRound) keepTried(i int, tried triedSecrets, found bool) {
+	if found {
+		clear(tried.digests)
+		return
+	}
+	if r.tried == nil {
+		r.tried = map[int]triedSecrets{}
+	}
+	r.tried[i] = tried
 }
 
 // common removes the masks of item i on which all nodes of s agree, and returns the keys
