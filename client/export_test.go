@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/tae/tae/internal/sdk/trust"
+	"github.com/tae/tae/protocol"
 )
 
 // UnprovenReaderAt is the control for DecryptReaderAt: it leaves out the checks before
@@ -20,7 +21,8 @@ func (k *Keyset) UnprovenReaderAt(ctx context.Context, object, aad []byte) (*Rea
 	if err != nil {
 		return nil, err
 	}
-	commitment, secret, err := k.streamSecret(ctx, cert, h, src)
+	var secret protocol.Opened
+	commitment, err := k.streamSecret(ctx, ctx, cert, h, src, &secret)
 	if err != nil {
 		return nil, err
 	}

@@ -406,10 +406,12 @@ func (s *faultStage) crossAll(form objectForm, choose *rand.Rand) {
 	time.Sleep(time.Minute) // requests that nobody awaits end
 }
 
+// maskEnd is the last byte of the first mask in a decrypt response, after version, code and the item's code.
+const maskEnd = 2 + 1 + 31
+
 // A key commitment does not cover the birth epoch, which is the end of the secret. An invalid response
 // there must not make a stream seem altered. The control alters those bits in the header.
 func TestGameInvalidBirthEpoch(t *testing.T) {
-	const maskEnd = 2 + 1 + 31 // after version, code and the item's code
 	for _, form := range []objectForm{{"file", "sealed"}, {"pipe", "sealed"}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newFaultStage(t, newDirect(t, protocol.SuiteTAE1, 4, 2), 0, 0)
@@ -466,6 +468,50 @@ func TestDecryptionInDetailBesideBusyNodes(t *testing.T) {
 			_, err = decryptCall(t.Context(), object)(p.Keyset("default"))
 			if !errors.Is(err, c.want) || errors.Is(err, client.ErrAuthentication) || time.Since(begun) > 10*time.Second {
 				t.Errorf("%s: got %v after %v, want %v once the honest nodes have responded", name, err, time.Since(begun), c.want)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
+
+// A node that is nearest, and misbehaves where no comparison can prove it, must not double what the
+// other nodes are charged.
+func TestFaultyNodeDoesNotDoubleCharges(t *testing.T) {
+	const reads = 40
+	withCertificate := (&protocol.Refusal{Code: protocol.CodeInternal, Certificate: []byte("made up")}).Append(nil)
+	for name, respond := range map[string]func([]byte) []byte{
+		"a refusal with a certificate": func([]byte) []byte { return withCertificate },
+		"a wrong birth epoch, only in sums": func(response []byte) []byte {
+			if len(response) == maskEnd+1 {
+				response[maskEnd] ^= 1
+			}
+			return response
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFaultStage(t, newDirect(t, protocol.SuiteTAE1, 4, 2), 0, 0)
+			object, err := objectForm{"file", "sealed"}.encrypt(t, s.client())
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := s.newPlayer(1, true)
+			s.arrange(1, fault{respond: respond}, false)
+			var charged atomic.Int64
+			s.set(func() {
+				s.lieOf = func(node int, req, response []byte) []byte {
+					if node != 1 && protocol.RequestOp(req) == protocol.OpDecrypt {
+						charged.Add(1)
+					}
+					return s.respond(node, req, response)
+				}
+			})
+			for range reads {
+				if _, err := decryptCall(t.Context(), object)(p.Keyset("default")); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got, most := charged.Load(), int64(2*reads+reads/4); got > most {
+				t.Errorf("%s: got %d requests to honest nodes for %d reads, want at most %d", name, got, reads, most)
 			}
 			time.Sleep(time.Minute)
 		})

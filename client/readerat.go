@@ -74,12 +74,10 @@ func (k *Keyset) decryptReaderAt(ctx context.Context, src io.ReaderAt, size int6
 	if h.Mode.Ring() {
 		return nil, fmt.Errorf("%w: an object of mode %v is verified as a whole and read in order; use DecryptReader", ErrVersion, h.Mode)
 	}
-	commitment, secret, err := k.streamSecret(setup, cert, h, section)
+	commitment, err := k.streamSecret(ctx, setup, cert, h, section, &r.secret)
 	if err != nil {
 		return nil, err
 	}
-	r.secret = secret
-	k.offerAlternatives(ctx, cert, h, &r.secret)
 	if r.chunks, err = r.secret.Chunks(commitment, size-r.start); err == nil {
 		err = r.begin(ctx, h.Kind)
 	}

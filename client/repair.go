@@ -3,7 +3,6 @@ package client
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,12 +27,12 @@ func (c *Client) repairObject(ctx context.Context, keyset string, dst io.Writer,
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
-	secret, err := k.repairSecret(setup, cert, h, start)
+	var secret protocol.Opened
+	err = k.repairSecret(ctx, setup, cert, h, start, &secret)
 	defer secret.Wipe()
 	if err != nil {
 		return nil, err
 	}
-	k.offerAlternatives(ctx, cert, h, &secret)
 	body, err := repair.NewBody(&secret, parts)
 	if err != nil {
 		return nil, err
@@ -65,20 +64,19 @@ const repairProbe = 2 * protocol.ChunkSize
 
 // repairSecret gets the secret that fits the slots and restores the first chunk. The key
 // commitment cannot decide, since it may have a seam.
-func (k *Keyset) repairSecret(ctx context.Context, cert *protocol.Certificate, h *protocol.Header, start []byte) (secret protocol.Opened, err error) {
+func (k *Keyset) repairSecret(ctx, setup context.Context, cert *protocol.Certificate, h *protocol.Header, start []byte, secret *protocol.Opened) error {
 	var damage error
-	errs, err := k.open(ctx, cert, []*protocol.Header{h}, protocol.NewDecryption, one(func(_ int, o protocol.Opened) bool {
-		secret = o
-		body, err := repair.NewBody(&o, bytes.NewReader(start))
+	err := k.openStream(ctx, setup, cert, h, secret, func(o *protocol.Opened) bool {
+		body, err := repair.NewBody(o, bytes.NewReader(start))
 		if err != nil {
 			return false
 		}
 		defer body.Close()
 		_, damage = io.CopyN(io.Discard, body, int64(h.CommitmentSize())+1)
 		return damage == nil
-	}))
-	if err == nil && damage != nil && errors.Is(first(errs), ErrAuthentication) {
-		return secret, damage
+	})
+	if damage != nil && errors.Is(err, ErrAuthentication) {
+		return damage
 	}
-	return secret, cmp.Or(err, first(errs))
+	return err
 }

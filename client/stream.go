@@ -291,11 +291,11 @@ func (k *Keyset) openReader(ctx context.Context, src io.Reader, aad []byte, open
 	if h.Mode.Ring() {
 		return k.decryptRing(ctx, setup, cert, h, src, aad)
 	}
-	commitment, secret, err := k.streamSecret(setup, cert, h, src)
+	var secret protocol.Opened
+	commitment, err := k.streamSecret(ctx, setup, cert, h, src, &secret)
 	if err != nil {
 		return nil, err
 	}
-	k.offerAlternatives(ctx, cert, h, &secret)
 	if h.Kind == protocol.KindFile {
 		return openFile(ctx, &secret, commitment, src, aad)
 	}
@@ -348,18 +348,13 @@ func (k *Keyset) certificateOf(ctx context.Context, h *protocol.Header) (*protoc
 	return k.c.objectCertificate(ctx, cert, h)
 }
 
-// streamSecret reads the key commitment of a file or pipe, and gets the secret that fits
-// it.
-func (k *Keyset) streamSecret(ctx context.Context, cert *protocol.Certificate, h *protocol.Header, src io.Reader) (commitment []byte, secret protocol.Opened, err error) {
+// streamSecret reads the key commitment of a file or pipe, and calls openStream for the secret that fits it.
+func (k *Keyset) streamSecret(ctx, setup context.Context, cert *protocol.Certificate, h *protocol.Header, src io.Reader, secret *protocol.Opened) (commitment []byte, err error) {
 	commitment = make([]byte, h.CommitmentSize())
 	if _, err := io.ReadFull(unbroken{src}, commitment); err != nil {
-		return nil, secret, cutOff(err)
+		return nil, cutOff(err)
 	}
-	errs, err := k.open(ctx, cert, []*protocol.Header{h}, protocol.NewDecryption, one(func(_ int, o protocol.Opened) bool {
-		secret = o
-		return o.FitsStream(commitment)
-	}))
-	return commitment, secret, errors.Join(err, first(errs))
+	return commitment, k.openStream(ctx, setup, cert, h, secret, func(o *protocol.Opened) bool { return o.FitsStream(commitment) })
 }
 
 // cutOff turns an unexpected end of the source into ErrAuthentication.

@@ -62,7 +62,10 @@ func (m *members) reject(node int, err error) {
 	place := m.places[node-1]
 	m.s.client.Accuse(m.cert, place, err)
 	m.record(node, err)
-	if !errors.Is(err, context.Canceled) && !newer(err) {
+	switch {
+	case newer(err): // no fault, unless it is made up
+		m.s.Health.suspect(place)
+	case !errors.Is(err, context.Canceled):
 		m.s.Health.note(place, 0, err) // even a quick refusal counts as a failure
 	}
 	m.replied &^= dprf.SetOf(node)

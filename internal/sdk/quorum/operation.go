@@ -240,7 +240,7 @@ func (o *Operation[R]) noteOvertaken() {
 	awaited := o.pending() &^ o.replied
 	o.succeed(awaited)
 	for _, node := range awaited.Nodes() {
-		o.s.Health.overtaken(o.places[node-1])
+		o.s.Health.suspect(o.places[node-1])
 	}
 }
 

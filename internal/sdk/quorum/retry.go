@@ -2,10 +2,12 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/protocol"
 )
 
 // never is a wait that no operation outlasts.
@@ -21,7 +23,8 @@ type retry struct {
 // scheduleRetry decides when a member that has failed with err is asked again, if at all.
 func (m *members) scheduleRetry(node int, err error) {
 	m.cancelRetry(node)
-	if !Transient(err) && !lacksEpoch(err) {
+	_, invalid := errors.AsType[*protocol.LieError](err)
+	if invalid || !Transient(err) && !lacksEpoch(err) {
 		return
 	}
 	if m.retries == nil {
