@@ -114,7 +114,6 @@ func (c *Collector) await(ctx context.Context, want int, p Patience) bool {
 	wake := alarm{pool: &c.s.pool}
 	defer wake.release()
 	var limit silenceLimit
-	hedged := false
 	for c.replied.Size() < want {
 		waiting := c.waiting(ctx, p)
 		awaited := c.pending &^ c.ignored(p)
@@ -123,12 +122,13 @@ func (c *Collector) await(ctx context.Context, want int, p Patience) bool {
 			waiting &^= due
 			c.send(due)
 			c.addMembers(want)
-		} else if awaited == 0 || hedged {
+			limit.run(c.onlySilenceRemains(want, waiting), p.Silence)
+		} else if awaited == 0 || c.recheck != nil { // a newer certificate is explanation enough
 			return false
 		} else {
-			waiting = 0 // it has failed, but the responses under way may say why
+			waiting = 0
+			limit.run(true, Grace) // it has failed, but the responses under way may say why
 		}
-		limit.run(c.onlySilenceRemains(want, waiting), p.Silence)
 		if limit.expired() {
 			c.giveUp(c.pending, context.DeadlineExceeded)
 			return false
@@ -144,7 +144,6 @@ func (c *Collector) await(ctx context.Context, want int, p Patience) bool {
 				return false
 			}
 		case <-hedge.C:
-			hedged = true
 			c.slow = min(c.slow+1, c.pending.Size())
 			hedge.Reset(2 * hedgeDelay)
 		case <-wake.after(min(limit.remaining(), c.untilRetry(waiting))):
