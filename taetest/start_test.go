@@ -378,6 +378,7 @@ func TestStartEarlierEpoch(t *testing.T) {
 			t.Errorf("decryption: %v", err)
 		}
 		c.Start(3)
+		time.Sleep(time.Second) // the others ask once a second, and a call gives up sooner
 		if !c.opens(t, object) {
 			t.Error("does not open after the start")
 		}
