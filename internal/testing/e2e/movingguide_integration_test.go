@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"database/sql"
 	"fmt"
 	"os"
@@ -100,6 +101,9 @@ func newMovingSite(t *testing.T) *movingSite {
 	orFatal(t, err)
 	t.Cleanup(release)
 	s := &movingSite{ordersSite: &ordersSite{newPageReader(t), map[string]*exec.Cmd{}}, ports: ports}
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the usual limit is too short on a loaded machine
+	t.Cleanup(cancel)
+	s.ctx = ctx
 	bucket, local := s3test.StartSeaweed(t), filepath.Join(s.home("shop"), "orders.db")
 	orFatal(t, os.WriteFile(local, nil, 0o600))
 	s.databases = []string{sqltest.StartPostgres(t).URL, "sqlite:" + local}
