@@ -55,7 +55,8 @@ type memberSetting struct {
 	set         bool
 }
 
-// memberSettings returns the settings without which one member stalls rotation, or erases early.
+// memberSettings returns the settings without which one member stalls rotation, erases early, or
+// serves unchecked encryptions.
 func memberSettings(n *config.Node) []memberSetting {
 	duration := func(name string, d config.Duration) memberSetting {
 		return memberSetting{name, units.FormatDuration(time.Duration(d)), d != 0}
@@ -73,6 +74,7 @@ func memberSettings(n *config.Node) []memberSetting {
 		{"rotation.reporters", strings.Join(r.Reporters, ", "), len(r.Reporters) > 0},
 		{"rotation.keysets", strings.Join(r.Keysets, ", "), len(r.Keysets) > 0},
 		{"min_epoch_age", units.FormatDuration(n.EpochAge()), n.MinEpochAge != nil},
+		{"require_full_checks", "['" + strings.Join(n.RequireFullChecks, "', '") + "']", len(n.RequireFullChecks) > 0},
 	} {
 		if refinement.set {
 			all = append(all, refinement)

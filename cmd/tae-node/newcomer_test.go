@@ -4,9 +4,17 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
+
+func TestNewcomerIsToldOfRequiredChecks(t *testing.T) {
+	got := memberSettings(&config.Node{RequireFullChecks: []string{"orders", "tenant-*"}})
+	if want := (memberSetting{"require_full_checks", "['orders', 'tenant-*']", true}); !slices.Contains(got, want) {
+		t.Errorf("%v lacks %v", got, want)
+	}
+}
 
 func TestOrdersToRepeat(t *testing.T) {
 	wait := &admin.Destruction{State: admin.DestructionScheduled, WaitSeconds: 30 * 86400}
