@@ -10,6 +10,7 @@ import (
 // The counters have no label for the keyset: a series that first appears with the value 1 shows no increase.
 var (
 	descChecks   = prometheus.NewDesc("tae_client_spot_checks_total", "Windows and first requests under tae1, by the result of their spot check.", []string{"result"}, nil)
+	descLevel    = prometheus.NewDesc("tae_client_encryption_checks", "Always 1; the label is the setting encryption_checks. Nodes that require full checks override a lower level.", []string{"level"}, nil)
 	descDisputes = prometheus.NewDesc("tae_client_disputes_total", "Disagreements between nodes and invalid responses, in any operation.", nil, nil)
 	descDisputed = prometheus.NewDesc("tae_client_keyset_disputed", "1 if nodes have disagreed in the keyset's active epoch.", []string{"keyset"}, nil)
 )
@@ -19,6 +20,7 @@ type checks struct{ live *liveclient.Holder }
 
 func (checks) Describe(out chan<- *prometheus.Desc) {
 	out <- descChecks
+	out <- descLevel
 	out <- descDisputes
 	out <- descDisputed
 }
@@ -26,6 +28,7 @@ func (checks) Describe(out chan<- *prometheus.Desc) {
 func (c checks) Collect(out chan<- prometheus.Metric) {
 	cl, release := c.live.Acquire()
 	defer release()
+	out <- prometheus.MustNewConstMetric(descLevel, prometheus.GaugeValue, 1, inner.Of(cl).Level)
 	counts := inner.Of(cl).Checks()
 	for _, result := range inner.CheckResults {
 		out <- prometheus.MustNewConstMetric(descChecks, prometheus.CounterValue, float64(counts.Results[result]), string(result))

@@ -60,3 +60,33 @@ func TestDisputeSurvivesReload(t *testing.T) {
 		t.Errorf("closing the new client: got %v, want a dispute", err)
 	}
 }
+
+// Writes have a margin of their own only where the client or the nodes ask for full checks.
+func TestLevelAndWriteMargin(t *testing.T) {
+	for _, c := range []struct {
+		level            client.Checks
+		required, margin bool
+	}{{client.ChecksAuto, false, false}, {client.ChecksAuto, true, true}, {client.ChecksFull, false, true}} {
+		cluster := faultycluster.StartNodes(t, 4)
+		cluster.Requiring.Store(c.required)
+		cluster.Refusing.Store(4)
+		cl, err := client.Open(t.Context(), client.WithConfigFile(cluster.Config), client.WithEncryptionChecks(c.level))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		metrics := New(liveclient.New(cl), func() ([]string, bool) { return []string{"default"}, true })
+		response := httptest.NewRecorder()
+		metrics.Handler().ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+		for line, want := range map[string]bool{
+			`tae_client_encryption_checks{level="` + string(c.level) + `"} 1`: true,
+			`tae_client_margin{keyset="default"} 1`:                           true,
+			`tae_client_write_margin{keyset="default"} 0`:                     c.margin,
+			`tae_client_write_margin{`:                                        c.margin,
+		} {
+			if strings.Contains(response.Body.String(), line) != want {
+				t.Errorf("%+v: %s is shown: %v", c, line, !want)
+			}
+		}
+	}
+}

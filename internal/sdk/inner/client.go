@@ -29,6 +29,8 @@ type Client struct {
 	// is a *client.DisputeError with CheckDisputed, and gives the reason for CheckIncomplete.
 	Probe func(ctx context.Context, keyset string) (CheckResult, error)
 
+	// Level is the client's own level of checks, as encryption_checks names it.
+	Level string
 	// CrossChecksAll says that the level of checks is full.
 	CrossChecksAll bool
 

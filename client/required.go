@@ -1,0 +1,98 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/cluster/fullchecks"
+	"github.com/tae/tae/internal/sdk/quorum"
+	"github.com/tae/tae/protocol"
+)
+
+// Members can require full checks (docs/spec/membership.md). That only ever raises a client's level.
+
+// errTooFewForFirst says that a first request has fewer responses than its nodes may require.
+var errTooFewForFirst = errors.New("too few responses for the first request")
+
+// isRequired reports whether members have made the client cross-check in this epoch.
+func (f *findings) isRequired(cert *protocol.Certificate) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.required[epochOf(cert)]
+}
+
+func (f *findings) require(cert *protocol.Certificate) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.required[epochOf(cert)] = true
+}
+
+// countRequiring returns how many members have refused a request because it was unchecked.
+func countRequiring(cert *protocol.Certificate, err error) (count int) {
+	failure, ok := errors.AsType[*QuorumError](err)
+	if !ok || !fullchecks.Possible(cert.Suite, cert.N, cert.T) {
+		return 0
+	}
+	for _, n := range failure.Nodes {
+		if fullchecks.IsRefusal(n.Err) {
+			count++
+		}
+	}
+	return count
+}
+
+// repeatAsRequired follows an unchecked request that has failed with refused. If members require
+// full checks, it repeats the request with them. The results are those of encrypt1.
+func (c *Client) repeatAsRequired(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption, refused error) (checked bool, err error) {
+	requiring := countRequiring(cert, refused)
+	// Fewer may all be Byzantine, and must not raise the level while too few members are up for it.
+	if requiring >= cert.T {
+		c.findings.require(cert)
+	}
+	if requiring == 0 || ctx.Err() != nil {
+		return false, refused
+	}
+	if err := c.encryptAsRequired(ctx, cert, e); err != nil {
+		return false, err
+	}
+	c.findings.require(cert)
+	return true, nil
+}
+
+// encryptAsRequired is encryptCrossChecked for a client that has not asked for it.
+func (c *Client) encryptAsRequired(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption) error {
+	err := c.encryptCrossChecked(ctx, cert, e)
+	if errors.Is(err, ErrQuorum) {
+		return fmt.Errorf("%w\nhint: members of keyset %s require full checks, so encryption needs %d of them", err, cert.Name, enoughToTell(cert))
+	}
+	return err
+}
+
+// maySettleFor reports whether a first request may make its object from the responses of these
+// members. They cannot refuse it themselves, since it looks like a request that outvotes a node.
+func (c *Client) maySettleFor(ctx context.Context, cert *protocol.Certificate, responded dprf.Set) bool {
+	if exposesFaults(cert, responded.Size()) || !fullchecks.Possible(cert.Suite, cert.N, cert.T) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, checkWait))
+	defer cancel()
+	allows := make(chan bool, responded.Size())
+	for _, place := range c.placesOf(cert, responded) {
+		c.sender.Go(func() {
+			required, err := fullchecks.Required(ctx, c.transport, place, cert.Keyset)
+			allows <- err == nil && !required
+		})
+	}
+	allowing := 0
+	for range responded.Size() {
+		if <-allows {
+			allowing++
+		}
+		if allowing == cert.T {
+			return true
+		}
+	}
+	return false
+}
