@@ -70,29 +70,28 @@ func (c *Client) encryptAsRequired(ctx context.Context, cert *protocol.Certifica
 	return err
 }
 
-// maySettleFor reports whether a first request may make its object from the responses of these
-// members. They cannot refuse it themselves, since it looks like a request that outvotes a node.
-func (c *Client) maySettleFor(ctx context.Context, cert *protocol.Certificate, responded dprf.Set) bool {
-	if exposesFaults(cert, responded.Size()) || !fullchecks.Possible(cert.Suite, cert.N, cert.T) {
-		return true
+// askToSettle asks the first t members that have responded to a first request whether they require
+// full checks. They cannot refuse that request, since it looks like one that outvotes a node.
+// allowed waits for them, and reports whether all have said that they do not. Call it at most once.
+func (c *Client) askToSettle(ctx context.Context, cert *protocol.Certificate, members dprf.Set) (allowed func() bool) {
+	if !fullchecks.Possible(cert.Suite, cert.N, cert.T) {
+		return func() bool { return true }
 	}
-	ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, checkWait))
-	defer cancel()
-	allows := make(chan bool, responded.Size())
-	for _, place := range c.placesOf(cert, responded) {
+	allows := make(chan bool, members.Size())
+	for _, place := range c.placesOf(cert, members) {
 		c.sender.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, checkWait))
+			defer cancel()
 			required, err := fullchecks.Required(ctx, c.transport, place, cert.Keyset)
 			allows <- err == nil && !required
 		})
 	}
-	allowing := 0
-	for range responded.Size() {
-		if <-allows {
-			allowing++
+	return func() bool {
+		for range members.Size() {
+			if !<-allows {
+				return false
+			}
 		}
-		if allowing == cert.T {
-			return true
-		}
+		return true
 	}
-	return false
 }
