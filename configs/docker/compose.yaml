@@ -17,7 +17,7 @@
 x-node: &node
   build: {context: ../.., dockerfile: configs/docker/Dockerfile}
   image: tae
-  environment: {TAE_NODE_LISTEN: /ip4/0.0.0.0/tcp/7700}
+  environment: {TAE_NODE_LISTEN: /ip4/0.0.0.0/tcp/7700, TAE_NODE_PASSPHRASE_FILE: /data/passphrase}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -3,9 +3,12 @@ package e2e
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // The commands under "Try it" in the README work when they are pasted as a whole, and print
@@ -48,4 +51,29 @@ func TestReadmeTryIt(t *testing.T) {
 	if err != nil || len(left) != 1 {
 		t.Errorf("%v is left behind, %v", left, err)
 	}
+}
+
+// The commands at the top of the Compose file make nodes that can be opened under another path,
+// as in their containers.
+func TestComposePreparation(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../../../configs/docker/compose.yaml")
+	orFatal(t, err)
+	var compose struct {
+		Services map[string]struct{ Environment map[string]string }
+	}
+	orFatal(t, yaml.Unmarshal(text, &compose))
+	r := newPageReader(t)
+	preparation, _, _ := strings.Cut(string(text), "#   chown")
+	_, preparation, _ = strings.Cut(preparation, "as root:\n")
+	r.run("host", strings.ReplaceAll(preparation, "#", ""))
+
+	mounted := filepath.Join(r.home("container"), "volume")
+	orFatal(t, os.Rename(filepath.Join(r.home("host"), "data", "n4"), mounted))
+	for name, value := range compose.Services["n4"].Environment {
+		r.env = append(r.env, name+"="+strings.Replace(value, "/data", mounted, 1))
+	}
+	r.run("container", `tae-node config validate --dir volume
+		tae-node descriptor --cluster trial --addr n4:7700 --dir volume
+		cmp n4.pub ../host/data/n4.pub`)
 }
