@@ -12,7 +12,8 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// hostInventory takes the package. Node n2 gets the program beside the inventory instead.
+// hostInventory takes the package. Node n2 gets the program beside the inventory instead, which
+// is too old to require full checks.
 const hostInventory = `
 tae_nodes:
   hosts:
@@ -28,9 +29,9 @@ tae_nodes:
     ansible_ssh_common_args: -F none -i {{ inventory_dir }}/id_ed25519 -o UserKnownHostsFile={{ inventory_dir }}/known_hosts
     tae_cluster: prod
     tae_rclone_config: "{{ inventory_dir }}/{{ inventory_hostname }}-rclone.conf"
-    tae_settings:
+    tae_settings: "{{ common_settings | combine({'require_full_checks': ['*']} if tae_package is defined else {}) }}"
+    common_settings:
       ops: "{{ private_ip }}:9770"
-      require_full_checks: ["*"]
       auto_accept: true
       min_epoch_age: 29d
       rotation: {period: 30d, keysets: [orders], destroy_after: 30d, reporters: [rotator]}
