@@ -64,9 +64,9 @@ func (c *Client) rotateCompared(ctx context.Context, cert *protocol.Certificate,
 		return nil, err
 	}
 	x := &comparison{round: r, request: r.Request(), responses: make([][]byte, cert.N+1)}
-	calls, end := quorum.Outlasting(ctx, patience) // a late response shows that a silent member is back
-	defer end()
-	members := quorum.NewCollector(calls, c.sender, cert, quorum.PaceOf(cert.Suite, protocol.OpRotate, rot.Len()), x)
+	calls := quorum.Outlast(ctx) // a late response shows that a silent member is back
+	defer calls.EndAfter(patience)
+	members := quorum.NewCollector(calls.Context, c.sender, cert, quorum.PaceOf(cert.Suite, protocol.OpRotate, rot.Len()), x)
 	defer members.Release()
 	excluded := c.excludedFromComparison(cert)
 	members.LeaveOut(excluded, errExcluded)

@@ -19,8 +19,9 @@ const Grace = time.Second
 func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int, each func(node int, answer []byte) (bool, error)) []Result {
 	// Requests go on for the grace period after AskAll returns. Their answers show the
 	// client which nodes are fast, before it sends requests that take longer.
-	calls, end := Outlasting(ctx, Grace)
-	defer end()
+	outlasting := Outlast(ctx)
+	defer outlasting.EndAfter(Grace)
+	calls := outlasting.Context
 	traced := s.client.Sent(ctx, req)
 	n := len(places)
 	events := make(chan event, n)
@@ -71,12 +72,21 @@ func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int,
 	return results
 }
 
-// Outlasting returns a context that ends with ctx until end is called, and otherwise d after that call.
-func Outlasting(ctx context.Context, d time.Duration) (_ context.Context, end func()) {
+// Outlasting is the context of requests that may go on for a while after their operation.
+type Outlasting struct {
+	Context context.Context
+	cancel  context.CancelFunc
+	detach  func() bool
+}
+
+// Outlast returns a context that ends with ctx, until EndAfter is called.
+func Outlast(ctx context.Context) Outlasting {
 	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	detach := context.AfterFunc(ctx, cancel)
-	return calls, func() {
-		detach()
-		time.AfterFunc(d, cancel)
-	}
+	return Outlasting{Context: calls, cancel: cancel, detach: context.AfterFunc(ctx, cancel)}
+}
+
+// EndAfter ends the context after d, whatever becomes of the operation's.
+func (o Outlasting) EndAfter(d time.Duration) {
+	o.detach()
+	time.AfterFunc(d, o.cancel)
 }
