@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,5 +67,53 @@ func TestPreviousVersionRecall(t *testing.T) {
 		} else {
 			s.startFrom(old, decrypt).expect(13, strings.TrimSpace(refusal))
 		}
+	}
+}
+
+// After a rollback, a node still knows its archives and stores. It would take a record that it
+// cannot read for a lost one.
+func TestPreviousVersionPurges(t *testing.T) {
+	old := os.Getenv(previousVar)
+	if old == "" {
+		t.Skip("needs the programs of an earlier commit in " + previousVar)
+	}
+	top := &site{T: t, dir: t.TempDir()}
+	help := top.startFrom(old, "tae-node backup purge --help")
+	if help.Wait() != nil || !strings.Contains(help.output(), "may still need the epoch") {
+		t.Skip("that version keeps no archive for a store")
+	}
+	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(bin, "tae-node")})
+	top.check(err)
+	t.Cleanup(c.Stop)
+	s := obstacleSite{top, top.path("c"), "default"}
+	k, err := c.EnsureKeyset(t.Context(), s.keyset)
+	s.check(err)
+	s.check(awaitAll(t.Context(), c, k.ID))
+	s.write("stores.yaml", filesInventory)
+	s.sh("mkdir data")
+	for epoch := range uint16(3) {
+		s.sh(fmt.Sprintf("encrypt data/%d", epoch+1))
+		newEpoch(t, c, s.keyset)
+		destroyEpoch(t, c, s.keyset, epoch+1)
+	}
+	// Epoch 1 is purged and given up, the need for epoch 2 has ended, and epoch 3 is needed.
+	s.sh(`encrypt data/4; pass --check || true; tae-node backup list --dir $C/n1; rm data/2; pass --check || true
+		tae-node backup purge $K --epoch 1 --yes --dir $C/n1; tae-node keyset acknowledge $K --yes --dir $C/n1 | grep 'purged epoch 1'`)
+	describe := func(programs string) []string {
+		files := s.startFrom(programs, "tae-node backup list --dir c/n1").expect(0, "archived; kept while a store may need it")
+		epochs := regexp.MustCompile(`(?m)^(default|\w+-\d+-\d+\.age) .*$`)
+		return epochs.FindAllString(files+s.read("c/backups/n1/manifest"), -1)
+	}
+	want := describe(bin)
+	for _, programs := range []string{old, bin} {
+		c.StopNode(1)
+		c.SetProgram(1, filepath.Join(programs, "tae-node"))
+		s.check(c.StartNode(1))
+		s.check(c.AwaitNode(t.Context(), 1))
+		s.awaitKeysets("c/n1", 1, func(k admin.KeysetInfo) bool { return k.Serving })
+		if got := describe(programs); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", programs, got, want)
+		}
+		s.startFrom(programs, "tae-node backup list --json --dir c/n1").expect(0, `"found_in"`)
 	}
 }
