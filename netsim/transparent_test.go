@@ -2,43 +2,23 @@ package netsim_test
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/transparent"
 )
-
-// transparent are the modules that replace the real groups in a build of the simulator.
-// In them an element is its own discrete logarithm (testdata/transparent/README.md).
-var transparent = map[string]string{
-	"github.com/gtank/ristretto255":     "ristretto255",
-	"github.com/consensys/gnark-crypto": "gnark-crypto",
-}
 
 // runTransparent runs a scenario in a build with transparent groups.
 func runTransparent(t *testing.T, root, scenario string, seeds int, flags ...string) ([]byte, error) {
 	t.Helper()
-	dir := t.TempDir()
-	for _, name := range []string{"go.mod", "go.sum"} {
-		b, err := os.ReadFile(filepath.Join(root, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+	groups, err := transparent.BuildFlags(root, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
-	mod := filepath.Join(dir, "go.mod")
-	for module, where := range transparent {
-		edit := exec.CommandContext(t.Context(), "go", "mod", "edit", "-replace="+module+"=./netsim/testdata/transparent/"+where, mod)
-		if out, err := edit.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
-	return runScenario(t, root, scenario, seeds, append(flags, "-modfile", mod, "-tags", "transparent")...)
+	return runScenario(t, root, scenario, seeds, append(flags, groups...)...)
 }
 
 // runScenario runs a scenario in another build.
