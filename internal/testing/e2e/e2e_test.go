@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,7 +31,12 @@ var bin string
 func TestMain(m *testing.M) {
 	playBaseline()
 	playRotator()
-	// For the clusters that this process initializes. The commands keep the real cost.
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("skipped: -short builds no programs")
+		return
+	}
+	// For the clusters that this process initializes.
 	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
 	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
 		os.Exit(m.Run())
@@ -41,15 +47,31 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	bin = dir
-	build := exec.Command("go", "build", "-ldflags=-s", "-o", dir+string(filepath.Separator), "../../../cmd/tae-node", "../../../cmd/tae-client")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
+	flags := []string{"-overlay", "testdata/cheapseal/overlay.json"}
+	if flag.Lookup("test.bench").Value.String() != "" {
+		flags = nil // benchmarks measure the programs as released
+	}
+	if err := build(dir, flags, "tae-node", "tae-client"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	code := m.Run()
 	os.RemoveAll(dir)
 	os.Exit(code)
+}
+
+// build compiles programs of cmd into dir.
+func build(dir string, flags []string, programs ...string) error {
+	args := append([]string{"build", "-ldflags=-s", "-o", dir + string(filepath.Separator)}, flags...)
+	for _, program := range programs {
+		args = append(args, "../../../cmd/"+program)
+	}
+	cmd := exec.Command("go", args...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build: %w\n%s", err, out)
+	}
+	return nil
 }
 
 func TestScripts(t *testing.T) {

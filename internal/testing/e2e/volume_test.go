@@ -94,7 +94,7 @@ func volumeData(seed, n int) []byte {
 }
 
 func TestVolumeServer(t *testing.T) {
-	if runtime.GOOS != "linux" || testing.Short() {
+	if runtime.GOOS != "linux" {
 		t.Skip("needs /proc and sparse files")
 	}
 	t.Parallel()
