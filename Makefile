@@ -9,9 +9,9 @@ build:
 test:
 	go test ./...
 
-# Sweeps, mutants and repetitions.
+# Every test, at its long size: with sweeps, mutants and repetitions.
 test-long:
-	.ci/test-long $(QUICK_LOG)
+	TEST_TAE_LONG=1 go test -timeout 1h ./...
 
 # Against outside programs; .ci/install installs them.
 test-integration:
@@ -25,7 +25,7 @@ test-systemd:
 compat:
 	.ci/compat
 
-# Every fuzz target. CI runs only those of packages that changed since the latest release.
+# Every fuzz target. .ci/run replays the whole corpus, and fuzzes a sample of the targets.
 FUZZTIME ?= 10s
 fuzz:
 	.ci/fuzz $(FUZZTIME)

@@ -8,10 +8,6 @@ import (
 	"testing"
 )
 
-// marker is logged by every test that does more in the long tier. .ci/test-long
-// collects it from the quick run, so that no list of test names can go stale.
-const marker = "testtier: does more under make test-long"
-
 // FullSize reports whether the run asks for sizes that are too large for CI.
 func FullSize() bool { return os.Getenv("TEST_TAE_FULL_SIZE") != "" }
 
@@ -21,7 +17,6 @@ func Pick[T any](t testing.TB, quick, long T) T {
 	if os.Getenv("TEST_TAE_LONG") != "" || FullSize() {
 		return long
 	}
-	t.Log(marker)
 	return quick
 }
 
@@ -29,7 +24,7 @@ func Pick[T any](t testing.TB, quick, long T) T {
 func Long(t testing.TB) {
 	t.Helper()
 	if !Pick(t, false, true) {
-		t.SkipNow()
+		t.Skip("runs under make test-long")
 	}
 }
 
