@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -25,6 +26,11 @@ import (
 var bin string
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("skipped: -short builds no programs")
+		return
+	}
 	s3test.IsolateEnvironment()
 	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
 		m.Run()
