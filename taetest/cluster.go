@@ -146,7 +146,7 @@ type member struct {
 
 func (m *member) wall() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
 
-var passphrase = []byte("taetest")
+var passphrase = []byte("known passphrase of taetest")
 
 // NewCluster starts n nodes with threshold t and, unless told otherwise, makes the
 // keyset "default". Everything is stopped when the test ends.
