@@ -24,20 +24,20 @@ func (t *Table) sampleIndexes(ctx context.Context, p *plan) {
 		if _, taken := t.sampled.LoadOrStore(f, true); taken {
 			continue
 		}
-		// An error would concern no row that the caller asked for, so the next query tries again.
-		rows, wrong, err := t.sample(ctx, f)
-		if err != nil || rows == 0 {
+		// Errors concern no row that the caller asked for. A failed decryption is not repeated: a
+		// writer would be denied at each search, and an outage would delay each.
+		cells, tokens, err := t.sample(ctx, f)
+		if err != nil || len(cells) == 0 {
 			t.sampled.Delete(f)
-		} else if wrong > 0 {
+		} else if wrong := t.countWrongTokens(ctx, cells, tokens); wrong > 0 {
 			t.config.warn(f, "index", fmt.Sprintf("%d of %d sampled rows have a token that does not match their value, so searches miss rows; "+
-				"rows from another database were indexed under another index key; reindex the column", wrong, rows))
+				"rows from another database were indexed under another index key; reindex the column", wrong, len(cells)))
 		}
 	}
 }
 
-// sample takes the rows with the least tokens, which the database's index finds at once. It
-// leaves cells that do not decrypt to Check.
-func (t *Table) sample(ctx context.Context, f *field) (rows, wrong int, err error) {
+// sample takes the rows with the least tokens, which the database's index finds at once.
+func (t *Table) sample(ctx context.Context, f *field) (cells []cell, tokens [][]byte, err error) {
 	var q sqltable.Querier = t.config.DB
 	if t.tx != nil {
 		q = t.tx
@@ -45,8 +45,6 @@ func (t *Table) sample(ctx context.Context, f *field) (rows, wrong int, err erro
 	s, token := t.schema, f.tokenColumn().Ref()
 	query := fmt.Sprintf("SELECT %s, %s, %s FROM %s WHERE %[3]s IS NOT NULL ORDER BY %[3]s LIMIT %[5]d",
 		s.KeyList(readKey), f.valueColumn().Ref(), token, s.From(), sampleSize)
-	var cells []cell
-	var tokens [][]byte
 	err = sqltable.Each(ctx, q, func(rows *sql.Rows) error {
 		keys := len(s.Key)
 		values, err := scanValues(rows.Scan, keys+2)
@@ -56,20 +54,19 @@ func (t *Table) sample(ctx context.Context, f *field) (rows, wrong int, err erro
 		}
 		return err
 	}, query)
-	if err != nil {
-		return 0, 0, err
-	}
+	return cells, tokens, err
+}
+
+// countWrongTokens leaves cells that do not decrypt to Check.
+func (t *Table) countWrongTokens(ctx context.Context, cells []cell, tokens [][]byte) (wrong int) {
 	failures, err := decryptEach(ctx, t.config.Keyset, cells)
 	if err != nil {
-		return 0, 0, err
+		return 0
 	}
 	for i, c := range cells {
-		if unavailable(failures[i]) {
-			return 0, 0, failures[i]
-		}
-		if failures[i] == nil && c.value != nil && !f.isToken(tokens[i], c.value) {
+		if failures[i] == nil && c.value != nil && !c.field.isToken(tokens[i], c.value) {
 			wrong++
 		}
 	}
-	return len(cells), wrong, nil
+	return wrong
 }

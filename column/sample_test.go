@@ -1,10 +1,13 @@
 package column
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/taetest"
 )
 
 // loadIntoNewTable repeats the migration on an empty table, and then restores only the rows.
@@ -56,4 +59,25 @@ func TestOpeningAndWritingSampleNothing(t *testing.T) {
 	x.loadIntoNewTable(Equal)
 	x.check(x.open().Insert(t.Context(), Row{"id": 10, "pay": 1}))
 	x.same("the warnings", warnings(), "")
+}
+
+// A writer that may not decrypt values can still search for one that is absent. A denied request
+// at each search would raise an alert.
+func TestDeniedSampleIsNotRepeated(t *testing.T) {
+	cluster := taetest.NewCluster(t, 3, 2, taetest.WithClient("app", taetest.Rights{Encrypt: true, Decrypt: true}),
+		taetest.WithClient("writer", taetest.Rights{Encrypt: true}))
+	x := &fixture{T: t, cluster: cluster, config: Config{DB: sqltest.Open(t, sqltest.SQLite(t)), Client: cluster.Client("app"), Table: "staff"}}
+	x.fill(9)
+	x.encrypt("pay", Int, Equal)
+	var cells int
+	count := client.Hook{OnCall: func(_ context.Context, call client.Call) { cells += call.Items }}
+	x.config.IndexKeyset = x.config.Client.Keyset("default")
+	x.config.Keyset = cluster.Client("writer", client.WithHook(count)).Keyset("default")
+	table := x.open()
+	for range 3 {
+		x.equal(x.selected(table, "id", where("pay", Eq, -1)), "")
+	}
+	if cells != sampleSize {
+		t.Errorf("the writer asked for %d cells, want %d", cells, sampleSize)
+	}
 }
