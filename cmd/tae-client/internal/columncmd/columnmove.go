@@ -57,12 +57,14 @@ stay behind. See docs/moving.md.`,
 // move is column.Move with handles that encrypt under the new keysets and also decrypt under the old ones.
 func (m *columnMove) move(ctx context.Context, config column.Config, migration column.Migration) (int64, error) {
 	from, fromIndex := m.global.Keyset, cmp.Or(m.indexKeyset, m.global.Keyset)
-	to, toIndex := cmp.Or(m.toKeyset, from), fromIndex
+	to, toIndex := m.toKeyset, m.toIndexKeyset
 	if fromIndex == from {
-		toIndex = to
+		toIndex = cmp.Or(toIndex, to)
 	}
-	toIndex = cmp.Or(m.toIndexKeyset, toIndex)
 	handle := func(to, from string) *client.Keyset {
+		if to == "" { // this part stays: with --also-decrypt, it would move from there into from
+			return config.Client.Keyset(from)
+		}
 		return config.Client.Keyset(to).AlsoDecrypting(append([]string{from}, m.global.AlsoDecrypt...)...)
 	}
 	config.Keyset, config.IndexKeyset = handle(to, from), handle(toIndex, fromIndex)
