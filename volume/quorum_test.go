@@ -271,3 +271,19 @@ func TestDryRunSeesAHalfFinishedRewrap(t *testing.T) {
 		wantState(t, Rewrap(t.Context(), k, path, client.RotateOptions{DryRun: true}), client.RotateCurrent)
 	})
 }
+
+func TestDryRunSeesAHalfFinishedMove(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	keysettest.Add(c, 3, []string{"app"}, "next")
+	old := c.Client("app").Keyset("default")
+	move := client.RotateOptions{Reencrypt: &client.Reencryption{To: c.Client("app").Keyset("next")}}
+	path := createSample(t, old)
+	before, _ := os.ReadFile(path)
+	wantState(t, Rewrap(t.Context(), old, path, move), client.RotateMoved)
+	after, _ := os.ReadFile(path)
+	must(t, os.WriteFile(path, append(after[:slotSize], before[slotSize:]...), 0o600))
+	wantState(t, Rewrap(t.Context(), old, path, client.RotateOptions{}), client.RotateOther)
+	wantState(t, Rewrap(t.Context(), old, path, client.RotateOptions{DryRun: true}), client.RotateCurrent)
+	must(t, Rewrap(t.Context(), old, path, move).Err)
+	wantState(t, Rewrap(t.Context(), old, path, client.RotateOptions{DryRun: true}), client.RotateOther)
+}
