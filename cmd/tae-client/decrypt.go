@@ -183,7 +183,7 @@ func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) 
 	}
 	r, err := d.g.Handle(d.cl, keyset).DecryptReader(ctx, io.MultiReader(&header, src), aad)
 	if err != nil {
-		return author, d.explain(app.ExplainKeysetBy(err, keyset, ownKeyset), src, info)
+		return author, d.explain(app.ExplainKeysetBy(err, keyset, ownKeyset, d.g.AlsoDecrypt...), src, info)
 	}
 	if src.valueSize > 0 {
 		err = transit.CopyVerified(w, r, src.valueSize)

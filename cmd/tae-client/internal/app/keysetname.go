@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/tae/tae/client"
@@ -57,18 +58,19 @@ func MostReportedName(nodes []client.NodeStatus, id string) (name string) {
 }
 
 // ExplainKeyset names the keyset with this ID if err came of trying another, which may
-// also be missing or forbidden. The exit code stays that of err.
-func ExplainKeyset(ctx context.Context, cl *client.Client, err error, tried, id string) error {
-	return ExplainKeysetBy(err, tried, func() (string, error) { return KeysetName(ctx, cl, id) })
+// also be missing or forbidden. The exit code stays that of err. also has the keysets of
+// --also-decrypt, whose own errors need no explanation.
+func ExplainKeyset(ctx context.Context, cl *client.Client, err error, tried, id string, also ...string) error {
+	return ExplainKeysetBy(err, tried, func() (string, error) { return KeysetName(ctx, cl, id) }, also...)
 }
 
-func ExplainKeysetBy(err error, tried string, lookUp func() (string, error)) error {
+func ExplainKeysetBy(err error, tried string, lookUp func() (string, error), also ...string) error {
 	if !errors.Is(err, client.ErrUnknownKeyset) && !errors.Is(err, client.ErrDenied) {
 		return err
 	}
 	name, lookupErr := lookUp()
 	switch {
-	case lookupErr == nil && name != tried:
+	case lookupErr == nil && name != tried && !slices.Contains(also, name):
 		return exit.With(exit.Code(err), fmt.Errorf("%w: %q, not %q; pass --keyset %[2]s or --any-keyset", protocol.ErrOtherKeyset, name, tried))
 	case lookupErr != nil && errors.Is(err, protocol.ErrOtherKeyset):
 		return exit.With(exit.Code(err), fmt.Errorf("%w, not %q; %w", protocol.ErrOtherKeyset, tried, lookupErr))

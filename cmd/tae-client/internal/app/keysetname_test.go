@@ -20,3 +20,13 @@ func TestMostReportedName(t *testing.T) {
 		t.Errorf("accepted the invalid name %q", got)
 	}
 }
+
+func TestRefusalOfAListedKeysetKeepsItsReason(t *testing.T) {
+	old := func() (string, error) { return "old", nil }
+	if err := ExplainKeysetBy(client.ErrDenied, "new", old, "old"); err != client.ErrDenied {
+		t.Errorf("listed: got %v", err)
+	}
+	if err := ExplainKeysetBy(client.ErrDenied, "new", old, "third"); err == client.ErrDenied {
+		t.Errorf("not listed: got %v", err)
+	}
+}

@@ -120,7 +120,7 @@ func (f *volumeUnlockFlags) unlockWith(c *cobra.Command, g *app.Global, cl *clie
 	case errors.Is(err, volume.ErrAuthor):
 		return exit.With(exit.Authentication, fmt.Errorf("%w; --author allows %s", err, strings.Join(f.authors, ", ")))
 	case info != nil:
-		return app.ExplainKeyset(c.Context(), cl, err, keyset, info.Keys[0].Keyset)
+		return app.ExplainKeyset(c.Context(), cl, err, keyset, info.Keys[0].Keyset, g.AlsoDecrypt...)
 	}
 	return err
 }
