@@ -67,6 +67,18 @@ func TestRequiredChecksBesideFaultyNode(t *testing.T) {
 	}
 }
 
+// n1 and n2 refuse an unchecked request, so the only quorum for it has the silent n3.
+func TestRequiredChecksOfSomeNodesBesideSilentNode(t *testing.T) {
+	t.Parallel()
+	cluster := faultycluster.StartNodes(t, 4)
+	cluster.RequiringUpTo.Store(2)
+	cluster.SetFault(faultycluster.Stalls)
+	cluster.Faulty.Store(3)
+	if lost := countLost(t, cluster, encryptNumbers(t, defaultKeysetOf(t, cluster), 3)); lost > 0 {
+		t.Errorf("%d objects are lost", lost)
+	}
+}
+
 // writesBesideFaultyNode has a client encrypt while only n1, which is faulty, and n3 serve it. They
 // do not share the wrong key. It returns the error, or else whether the object is lost.
 func writesBesideFaultyNode(t *testing.T, required bool, level client.Checks) (lost bool, err error) {

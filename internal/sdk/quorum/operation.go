@@ -33,6 +33,7 @@ type Operation[R Round] struct {
 	members
 	start   func(q dprf.Set) (R, error)
 	request func(r R, node int) []byte
+	yields  func(error) bool // see YieldTo
 
 	attempts []attempt[R]
 	room     [usualRounds]attempt[R] // memory of attempts
@@ -65,6 +66,10 @@ func (o *Operation[R]) LeaveOut(nodes dprf.Set, why error) {
 	o.giveUp(nodes, why)
 }
 
+// YieldTo makes Run fail, rather than wait for slow or failed nodes, once t members have refused with
+// such an error. It is for a caller that has another way to ask those members. Call it before Run.
+func (o *Operation[R]) YieldTo(refusal func(error) bool) { o.yields = refusal }
+
 // Release ends the use of all rounds, and recycles their memory unless a request is still under way.
 func (o *Operation[R]) Release() {
 	if o.pending() == 0 {
@@ -87,6 +92,9 @@ func (o *Operation[R]) Run(ctx context.Context) (none R, _ error) {
 		waiting := o.waiting(ctx, Patience{unreachable: true})
 		if !o.possible(o.failed &^ waiting) {
 			return none, o.NoQuorum(ctx, o.cert.T)
+		}
+		if o.shouldYield() {
+			return none, o.abandon(ctx, context.DeadlineExceeded)
 		}
 		due := o.due(waiting)
 		waiting &^= due
@@ -124,6 +132,20 @@ func (o *Operation[R]) Run(ctx context.Context) (none R, _ error) {
 func (o *Operation[R]) possible(lost dprf.Set) bool {
 	completable := func(a attempt[R]) bool { return a.unsent()&lost == 0 }
 	return o.cert.N-lost.Size() >= o.cert.T || slices.ContainsFunc(o.attempts, completable)
+}
+
+// shouldYield reports whether every quorum has a slow or failed node, and t members have refused as in YieldTo.
+func (o *Operation[R]) shouldYield() bool {
+	if o.yields == nil || o.cert.N-(o.failed|o.slow).Size() >= o.cert.T {
+		return false
+	}
+	refusals := 0
+	for _, err := range o.results {
+		if o.yields(err) {
+			refusals++
+		}
+	}
+	return refusals >= o.cert.T
 }
 
 // advance sends requests, unless a round is under way that needs none of the blocked nodes. It goes on

@@ -51,6 +51,8 @@ type Cluster struct {
 	// Requiring makes all nodes require full checks, and RequiringNode the one with this index.
 	Requiring     atomic.Bool
 	RequiringNode atomic.Int32
+	// RequiringUpTo makes the nodes up to this index require them.
+	RequiringUpTo atomic.Int32
 
 	fault    atomic.Int32
 	requests atomic.Int64 // to the faulty node
@@ -134,7 +136,7 @@ func (c *Cluster) handle(ctx context.Context, node int, caller protocol.Caller, 
 }
 
 func (c *Cluster) requires(node int) bool {
-	return c.Requiring.Load() || int(c.RequiringNode.Load()) == node
+	return c.Requiring.Load() || node <= int(c.RequiringUpTo.Load()) || int(c.RequiringNode.Load()) == node
 }
 
 // unchecked reports whether a request is an unchecked encryption under the active epoch.
