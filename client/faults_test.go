@@ -350,6 +350,9 @@ func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 	t.Parallel()
 	common := []objectForm{{"message", "sealed"}, {"file", "sealed"}, {"pipe", "sealed"}, {"file", "layered"}, {"pipe", "layered"}}
 	ring := []objectForm{{"file", "lattice"}, {"pipe", "lattice"}, {"file", "recrypt"}, {"pipe", "recrypt"}}
+	if testing.Short() {
+		common, ring = common[:2], ring[2:3]
+	}
 	for _, setUp := range []struct {
 		name   string
 		keyset func(*testing.T) *direct
