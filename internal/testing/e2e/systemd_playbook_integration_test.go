@@ -133,10 +133,11 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	n.hosts["n4"].powerOff()
 	n.outside("mv public/n4.pub .")
 	revoked := fmt.Sprintf(`{tae_clients: {rotator: {key: %q, revoke: ["orders=decrypt"]}}}`, key)
-	if strings.Count(play(false, "-e", revoked), "because it failed on n4") != 3 {
-		t.Error("the other hosts do not name the dead one")
-	}
+	failures := play(false, "-e", revoked)
 	for _, node := range ordersNodes[:3] {
+		if !strings.Contains(failures, node+" has the clients and rights of the inventory, but the run ends here because it failed on n4") {
+			t.Errorf("%s does not name the dead host", node)
+		}
 		n.hosts[node].run("tae-node policy test rotator orders decrypt --running --dir /var/lib/tae || echo exit $?", "exit 11")
 	}
 
