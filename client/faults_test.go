@@ -286,6 +286,9 @@ func (s *faultStage) play(p *player, what string, do call, f fault, limited bool
 	time.Sleep(time.Minute) // requests that nobody awaits end, and so does the faulty node's penalty
 	s.arrange(0, fault{}, false)
 	if err == nil && made != nil {
+		if s.modes.Has(protocol.ModeLattice) { // a client may decrypt such an object only so often
+			s.reader = s.client()
+		}
 		if _, lost := decryptCall(s.t.Context(), made)(s.reader); lost != nil {
 			err = fmt.Errorf("the object is lost: %w", lost)
 		}
