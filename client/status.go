@@ -34,6 +34,7 @@ type NodeStatus struct {
 	// client now. It is nil if the node did not report them.
 	Rights map[string][]string
 
+	//lint:ignore U1000 inner.Of calls its promoted method
 	statusDoor
 }
 
