@@ -23,14 +23,23 @@ import (
 // Whoever may encrypt under a named keyset, or holds t of its shares, can make objects that the
 // handle accepts. Remove the name once its objects have moved.
 func (k *Keyset) AlsoDecrypting(names ...string) *Keyset {
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == k.name })
 	wider := *k
-	wider.also = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == k.name })
+	wider.also = &others
 	return &wider
+}
+
+// alsoNames returns the other keysets that k decrypts under.
+func (k *Keyset) alsoNames() []string {
+	if k.also == nil {
+		return nil
+	}
+	return *k.also
 }
 
 // only returns the handle for one of the keysets that k decrypts under.
 func (k *Keyset) only(name string) *Keyset {
-	if name == k.name && len(k.also) == 0 {
+	if name == k.name && len(k.alsoNames()) == 0 {
 		return k
 	}
 	single := *k
@@ -47,8 +56,8 @@ func (k *Keyset) knownName(id protocol.KeysetID) string {
 	if matches(k.name) {
 		return k.name
 	}
-	if i := slices.IndexFunc(k.also, matches); i >= 0 {
-		return k.also[i]
+	if i := slices.IndexFunc(k.alsoNames(), matches); i >= 0 {
+		return k.alsoNames()[i]
 	}
 	return ""
 }
@@ -76,8 +85,8 @@ func (k *Keyset) lookUp(ctx context.Context, ids ...protocol.KeysetID) error {
 	deadline, _ := ctx.Deadline()
 	ctx, stop := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer stop()
-	outcomes := make(chan error, len(k.also))
-	for _, name := range k.also {
+	outcomes := make(chan error, len(k.alsoNames()))
+	for _, name := range k.alsoNames() {
 		go func() {
 			_, err := k.c.view.Certificate(ctx, name)
 			if err != nil {
@@ -86,7 +95,7 @@ func (k *Keyset) lookUp(ctx context.Context, ids ...protocol.KeysetID) error {
 			outcomes <- err
 		}()
 	}
-	for range k.also {
+	for range k.alsoNames() {
 		err := <-outcomes
 		if !missing() {
 			return nil
@@ -101,7 +110,7 @@ func (k *Keyset) lookUp(ctx context.Context, ids ...protocol.KeysetID) error {
 // holderOf returns the handle for the keyset with this ID. For an ID that is not listed it is
 // that of k's own keyset, which refuses the object in the usual way.
 func (k *Keyset) holderOf(ctx context.Context, id protocol.KeysetID) (*Keyset, error) {
-	if len(k.also) == 0 || id == (protocol.KeysetID{}) {
+	if len(k.alsoNames()) == 0 || id == (protocol.KeysetID{}) {
 		return k.only(k.name), nil
 	}
 	err := k.lookUp(ctx, id)
@@ -130,7 +139,7 @@ func keysetOf(object []byte) protocol.KeysetID {
 // byKeyset calls run for the objects of each keyset, and returns the results in the order of the
 // items. The error of one call is that of the batch only if all items were in that call.
 func (k *Keyset) byKeyset(ctx context.Context, items []Item, run func(*Keyset, context.Context, []Item) ([]Result, error)) ([]Result, error) {
-	if len(k.also) == 0 || len(items) == 0 {
+	if len(k.alsoNames()) == 0 || len(items) == 0 {
 		return run(k.only(k.name), ctx, items)
 	}
 	positions := map[protocol.KeysetID][]int{}
