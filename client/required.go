@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/fullchecks"
@@ -73,20 +74,21 @@ func (c *Client) encryptAsRequired(ctx context.Context, cert *protocol.Certifica
 // askToSettle asks the first t members that have responded to a first request whether they require
 // full checks. They cannot refuse that request, since it looks like one that outvotes a node.
 // allowed waits for them, and reports whether all have said that they do not. Call it at most once.
-func (c *Client) askToSettle(ctx context.Context, cert *protocol.Certificate, members dprf.Set) (allowed func() bool) {
+// stop ends the questions that are still open, so that none is sent after the request has returned.
+func (c *Client) askToSettle(ctx context.Context, cert *protocol.Certificate, members dprf.Set) (allowed func() bool, stop func()) {
 	if !fullchecks.Possible(cert.Suite, cert.N, cert.T) {
-		return func() bool { return true }
+		return func() bool { return true }, func() {}
 	}
+	ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, checkWait))
 	allows := make(chan bool, members.Size())
+	var asking sync.WaitGroup
 	for _, place := range c.placesOf(cert, members) {
-		c.sender.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, checkWait))
-			defer cancel()
+		asking.Go(func() {
 			required, err := fullchecks.Required(ctx, c.transport, place, cert.Keyset)
 			allows <- err == nil && !required
 		})
 	}
-	return func() bool {
+	allowed = func() bool {
 		for range members.Size() {
 			if !<-allows {
 				return false
@@ -94,4 +96,9 @@ func (c *Client) askToSettle(ctx context.Context, cert *protocol.Certificate, me
 		}
 		return true
 	}
+	stop = func() {
+		cancel()
+		asking.Wait()
+	}
+	return allowed, stop
 }
