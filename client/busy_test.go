@@ -215,11 +215,16 @@ func TestSlowNodesBesideBusyOne(t *testing.T) {
 			synctest.Wait()
 			begun := time.Now()
 			d.set(func() {
+				d.link = func(ctx context.Context, node int) error {
+					if node == 3 {
+						return nil
+					}
+					return travel(ctx, 5*time.Second)
+				}
 				d.lieOf = func(node int, _, answer []byte) []byte {
 					if node == 3 {
 						return (&protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: 20}).Append(nil)
 					}
-					time.Sleep(5 * time.Second)
 					return answer
 				}
 			})

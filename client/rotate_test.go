@@ -118,7 +118,8 @@ func (d *direct) next() {
 // outdated encrypts a message, and begins the next epoch.
 func (d *direct) outdated() []byte {
 	d.t.Helper()
-	object, err := d.client().Encrypt(d.t.Context(), []byte("m"), nil)
+	c := d.openThrough(func(key protocol.ClientKey) client.Transport { return honestCaller{d, key} })
+	object, err := c.Keyset("default").Encrypt(d.t.Context(), []byte("m"), nil)
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -239,10 +240,27 @@ func (c caller) Call(ctx context.Context, node int, req []byte) ([]byte, error) 
 	return answer, nil
 }
 
+// honestCaller ignores links and faults, so that a test may set them while a late request arrives.
+type honestCaller caller
+
+func (c honestCaller) Call(_ context.Context, node int, req []byte) ([]byte, error) {
+	c.d.mu.RLock()
+	defer c.d.mu.RUnlock()
+	if node > c.d.n {
+		return (&protocol.Refusal{Code: protocol.CodeUnknownKeyset}).Append(nil), nil
+	}
+	return c.d.servers[node].Handle(protocol.Caller{Key: c.key}, req), nil
+}
+
 // client returns the keyset for a new client, which knows no certificates.
 func (d *direct) client() *client.Keyset { return d.open().Keyset("default") }
 
 func (d *direct) open(options ...client.Option) *client.Client {
+	d.t.Helper()
+	return d.openThrough(func(key protocol.ClientKey) client.Transport { return caller{d, key} }, options...)
+}
+
+func (d *direct) openThrough(transport func(protocol.ClientKey) client.Transport, options ...client.Option) *client.Client {
 	d.t.Helper()
 	pub, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -256,7 +274,7 @@ func (d *direct) open(options ...client.Option) *client.Client {
 		key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", i))
 		members = append(members, client.Member{Name: fmt.Sprint("outsider", i+1), Key: [32]byte(key.Public().(ed25519.PublicKey))})
 	}
-	c, err := client.Open(d.t.Context(), append(options, client.WithMembers(members...), client.WithIdentity(key), client.WithTransport(caller{d, protocol.ClientKey(pub)}), client.WithTimeout(time.Minute))...)
+	c, err := client.Open(d.t.Context(), append(options, client.WithMembers(members...), client.WithIdentity(key), client.WithTransport(transport(protocol.ClientKey(pub))), client.WithTimeout(time.Minute))...)
 	if err != nil {
 		d.t.Fatal(err)
 	}
