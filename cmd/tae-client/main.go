@@ -17,7 +17,6 @@ import (
 	"github.com/tae/tae/cmd/tae-client/internal/rotatecmd"
 	"github.com/tae/tae/cmd/tae-client/internal/volumecmd"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
 )
 
@@ -32,9 +31,10 @@ func root() *cobra.Command {
 		Use:   "tae-client",
 		Short: "Encrypt and decrypt through a quorum of nodes",
 		Long: `Encrypt and decrypt through a quorum of nodes. No node sees a plaintext, and no
-node alone can decrypt.
-
-` + exit.Help(),
+node alone can decrypt.`,
+		Example: `  export TAE_CONFIG=client.yaml
+  tae-client encrypt -o report.tae report.pdf
+  tae-client decrypt -o report.pdf report.tae`,
 	}
 	f := c.PersistentFlags()
 	f.StringVar(&g.Config, "config", "", "path of client.yaml (default: $TAE_CONFIG)")

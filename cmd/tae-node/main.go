@@ -20,9 +20,9 @@ func root() *cobra.Command {
 		Long: `Run and administer one node of a threshold encryption cluster.
 
 Every command works on a node's directory (--dir). A running node is administered
-over a Unix socket in that directory, never over the network.
-
-` + exit.Help(),
+over a Unix socket in that directory, never over the network.`,
+		Example: `  tae-node dev --nodes 4 --threshold 2 --require-full-checks --dir cluster
+  tae-node status --dir cluster/n1`,
 	}
 	cli.QuietFlag(c)
 	cli.AddSection(c, "Setup", initCommand(), descriptorCommand(), clusterCommand(), configCommand())

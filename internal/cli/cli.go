@@ -48,6 +48,7 @@ func Main(root *cobra.Command, patience time.Duration) {
 	usageErrors(root)
 	normalizeFlags(root)
 	versionFlag(root)
+	rootHelp(root)
 	err := root.ExecuteContext(ctx)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", root.Name(), err)

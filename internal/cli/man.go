@@ -33,6 +33,7 @@ func ManCommand() *cobra.Command {
 			root := c.Root()
 			root.InitDefaultCompletionCmd()
 			root.DisableAutoGenTag = true // the date and a name of cobra's at the end
+			root.Long += "\n\n" + exit.Help()
 			prepareMan(root)
 			return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "tae", Manual: "Threshold authenticated encryption", Date: builtAt()}, args[0])
 		},
