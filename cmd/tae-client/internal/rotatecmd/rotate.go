@@ -26,20 +26,15 @@ const rotateHelp = `Rotate objects to the active epoch of the keyset without dec
 right to rotate, but neither the right to decrypt nor the associated data. Objects in the
 active epoch are left unchanged, so the command is safe to repeat.
 
-Every file is searched for binary, armored, base64 and vault:vN: objects. Each is rotated
-with the text around it intact, or reported as failed. Files are replaced atomically and
-must not be written meanwhile. Symbolic links are not followed. The summary counts what
-was skipped, by reason.
-
-An object that was cut into parts is rotated only if it is sealed. Others would be damaged,
-and stay as they are, with exit code 20, if their names or lengths suggest parts.
-
-Under tae1 the responses of 2t-1 nodes are compared. If fewer respond, the old file is
-kept as FILE` + client.KeptSuffix + `. For a keyset with fewer nodes, such as 3 of 4, pass
---min-responses with the number of nodes.
+The store is a list of files, a directory, a database (--db), a bucket (s3://BUCKET/PREFIX),
+or every store of an inventory (--stores), whose result is reported to the nodes. Applications
+may go on writing to a database or a bucket, but not to a file that is being rotated.
 
 Run with --check before destroying an epoch. The exit code is 20 if an object failed or
-the check did not pass.`
+the check did not pass.
+
+The guide is docs/rotation.md. Each kind of store has a page in docs/reference: files.md,
+databases.md, s3.md, inventory.md and, for --queue, workers.md.`
 
 // A rotateSelector returns the location that the command line gives for its source, if any.
 // The command's Args reject a command line that selects two.

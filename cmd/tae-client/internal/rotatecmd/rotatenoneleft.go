@@ -19,14 +19,8 @@ import (
 	"github.com/tae/tae/internal/rotation/inventory"
 )
 
-const rotateNoneLeftHelp = `
-
-Run with --check --none-left before deleting a keyset. It fails on any object of the keyset, in
-whatever epoch, and on anything that was not examined. It sends no report to the nodes.`
-
 func (r *rotateRun) addNoneLeft(c *cobra.Command) {
-	c.Long += rotateNoneLeftHelp
-	c.Flags().BoolVar(&r.noneLeft, "none-left", false, "with --check: fail on any object of the keyset, after a move to another one")
+	c.Flags().BoolVar(&r.noneLeft, "none-left", false, "with --check, before deleting a keyset: fail on any object of it, and on anything unexamined; sends no report")
 	c.Args = cobra.MatchAll(c.Args, r.checkNoneLeftUsage)
 }
 

@@ -20,11 +20,6 @@ import (
 	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
-const rotateQueueHelp = `
-
-With --queue, the store is divided into ranges for "rotate worker" processes on any number
-of machines, and the command waits for them. Interrupting it does not stop the run.`
-
 const queueUsage = "`URL` of the PostgreSQL database that holds the work queue, or env:VARIABLE"
 
 // A queuedRotation is the rotate command with --queue.
@@ -38,10 +33,9 @@ type queuedRotation struct {
 func addRotateQueue(r *rotateRun, c, worker *cobra.Command) *queuedRotation {
 	q, f := &queuedRotation{rotateRun: r}, c.Flags()
 	f.StringVar(&q.queue, "queue", "", queueUsage)
-	f.BoolVar(&q.detach, "detach", false, "with --queue: print the run's ID and do not wait")
+	f.BoolVar(&q.detach, "detach", false, "with --queue: print the run's ID and do not wait; an interrupt does not stop the run either")
 	f.IntVar(&q.submission.RangeSize, "range-size", 0, fmt.Sprintf("with --queue: size of a range (default: %d rows or %d objects)", rotation.RangeRows, rotation.RangeObjects))
 	f.DurationVar(&q.submission.Timeout, "job-timeout", queue.DefaultTimeout, "with --queue: time after which an unfinished range is tried again")
-	c.Long += rotateQueueHelp
 	r.delegate = func(c *cobra.Command, args []string) (bool, error) {
 		if !f.Changed("queue") {
 			return false, app.RejectFlags(c, "requires --queue", "detach", "range-size", "job-timeout")

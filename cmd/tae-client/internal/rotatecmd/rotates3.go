@@ -11,13 +11,6 @@ import (
 	"github.com/tae/tae/internal/rotation/s3"
 )
 
-const rotateS3Help = `
-
-With s3://BUCKET/PREFIX, the objects of a bucket are rotated by conditional writes while
-applications use it. They keep metadata, tags, storage class, server-side encryption and
-ACL. Wrapped keys in metadata are rotated too. Credentials come from the AWS variables and
-profiles.`
-
 // s3Flags are the settings of the S3 source.
 type s3Flags struct{ s3.Source }
 
@@ -42,7 +35,6 @@ func (f *s3Flags) checkEndpoint(c *cobra.Command, _ []string) error {
 }
 
 func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
-	c.Long += rotateS3Help
 	c.Example += "\n  tae-client rotate s3://backups/daily/"
 	r.addS3Source(c).add(worker)
 }

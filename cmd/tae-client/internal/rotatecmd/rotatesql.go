@@ -13,17 +13,10 @@ import (
 	sqlsource "github.com/tae/tae/internal/rotation/sql"
 )
 
-const rotateSQLHelp = `
-
-With --db, a PostgreSQL, MySQL, MariaDB or SQLite database is rotated while applications use
-it: all of it, or one --column of a --table. Cells keep their form, and a concurrent write is
-never overwritten. The password comes from PGPASSWORD, ~/.pgpass or MYSQL_PWD.`
-
 // sqlHeap keeps garbage from doubling the drivers' copies of large cells, about 50 MiB.
 const sqlHeap = 80 << 20
 
 func addRotateSQL(r *rotateRun, c *cobra.Command) {
-	c.Long += rotateSQLHelp
 	c.Example += "\n  tae-client rotate --db postgres://rotator@db/app"
 	r.addSQLSource(c)
 }

@@ -25,22 +25,6 @@ import (
 	"github.com/tae/tae/internal/rotation/queue"
 )
 
-const rotateStoresHelp = `
-
-With --stores, every store of an inventory is rotated and then checked, and the result is
-reported to the nodes. The exit code is 20 unless all stores are clean and all writers are
-accounted for. An inventory looks like this:
-
-  version: 1
-  keyset: orders
-  stores:
-    - {name: invoices, path: /var/invoices, writers: [billing]}
-    - {name: shop, db: "env:SHOP_DB", writers: [shop]}
-    - {name: uploads, s3: "s3://uploads/scans/", writers: [scanner]}
-
-The keyset may be a pattern such as "tenant-*". Then each keyset gets its own table, or its
-own line of JSON.`
-
 // storesFlags are the flags of rotate that apply to a whole inventory.
 var storesFlags = []string{"stores", "watch", "interval", "check", "none-left", "json", "rate", "min-responses", "no-verify", "queue", "range-size", "job-timeout"}
 
@@ -58,7 +42,6 @@ func addRotateStores(q *queuedRotation, c *cobra.Command) {
 	f.StringVar(&s.file, "stores", "", "rotate and check all stores in this inventory `FILE`, and report to the nodes")
 	f.BoolVar(&s.watch, "watch", false, "with --stores: repeat after each new epoch and every --interval, until stopped")
 	f.DurationVar(&s.interval, "interval", 24*time.Hour, "with --watch: longest time between passes")
-	c.Long += rotateStoresHelp
 	c.Example = "  tae-client rotate --stores stores.yaml\n" + c.Example
 	c.Args = cobra.MatchAll(s.checkUsage, c.Args)
 	q.delegate = func(c *cobra.Command, args []string) (bool, error) {
