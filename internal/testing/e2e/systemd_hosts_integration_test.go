@@ -111,7 +111,7 @@ echo "$3" > root/etc/hostname
 ip -n "$5" link add "v$$" up master br0 type veth peer name eth0 netns "$2"
 ip -n "$2" address add "10.0.0.$4/24" dev eth0
 ip -n "$2" address add "fd00::$4/64" dev eth0 nodad
-ip -n "$2" link set eth0 up
+ip -n "$2" link set eth0 address "02:00:00:00:00:0$4" up # a rebuilt host must match the others' neighbour caches
 ip -n "$2" link set lo up
 
 for hierarchy in /sys/fs/cgroup /sys/fs/cgroup/unified /sys/fs/cgroup/systemd; do
