@@ -7,6 +7,10 @@ import (
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
+// maxSQLiteSwaps is the most rows in one transaction of SwapBytes in SQLite, where each commit
+// costs several syncs. A column's migration locks the database for as many rows.
+const maxSQLiteSwaps = 1024
+
 // SwapBytes is ReplaceBatch for a caller that has read the rows itself. The store must come from
 // Column, and the cells must be bytes.
 func (s *Store) SwapBytes(ctx context.Context, swaps []sqltable.Swap) []error {
@@ -18,7 +22,11 @@ func (s *Store) SwapBytes(ctx context.Context, swaps []sqltable.Swap) []error {
 			updates = append(updates, update{Swap: swap, size: len(cell), result: &results[i]})
 		}
 	}
-	for batch := range slices.Chunk(updates, maxBatch) {
+	rows := maxBatch
+	if s.table.Dialect == sqltable.SQLite {
+		rows = maxSQLiteSwaps
+	}
+	for batch := range slices.Chunk(updates, rows) {
 		s.apply(ctx, 0, batch)
 	}
 	return results
