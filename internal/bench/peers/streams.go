@@ -46,8 +46,8 @@ func (c *comparison) streams(ctx context.Context) error {
 		return err
 	}
 	for _, to := range []medium{{"tmpfs", memory, false}, {"disk", c.dir, true}} {
-		for range *rounds {
-			if err := c.streamRound(ctx, nodes, to); err != nil {
+		for round := range *rounds {
+			if err := c.streamRound(ctx, nodes, to, round%2 == 0); err != nil {
 				return err
 			}
 		}
@@ -61,16 +61,22 @@ func resetPeakMemory() error {
 	return os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)
 }
 
-func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium) error {
-	age, err := c.roundTrip(ctx, to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
-	if err != nil {
-		return err
+// streamRound measures both programs. The one that runs first may have to wait for the machine to
+// provide memory, so the rounds alternate.
+func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium, ageFirst bool) error {
+	var age, own []streamUsage
+	for _, ageRuns := range []bool{ageFirst, !ageFirst} {
+		var err error
+		if ageRuns {
+			age, err = c.roundTrip(ctx, to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
+		} else {
+			own, err = c.roundTrip(ctx, to.dir, func(op string) []string { return nodes.command(op) })
+		}
+		if err != nil {
+			return err
+		}
 	}
 	c.add(now, "SHA-256 alone, MiB/s", streamMiB/timeSHA256().Seconds())
-	own, err := c.roundTrip(ctx, to.dir, func(op string) []string { return nodes.command(op) })
-	if err != nil {
-		return err
-	}
 	c.add(now, "`encrypt` and `decrypt`, peak memory in MiB", max(own[0].peakMiB, own[1].peakMiB))
 	for i, op := range operations {
 		name, seconds := "`"+op+" -o` to "+to.name, own[i].elapsed.Seconds()
