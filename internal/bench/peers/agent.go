@@ -54,6 +54,12 @@ func (c *comparison) againstVault(ctx context.Context, subject, benchmark string
 			c.add(now, name+", 1000/s", metrics["items/s"]/1000)
 			c.add(now, name+" ÷ Vault", metrics["x-vault"])
 		}
+		if limit, ok := metrics["empty-x-vault"]; ok {
+			c.add(now, "empty net/http handler, "+load+" ÷ Vault", limit)
+		}
+		if ratio, ok := metrics["x-previous"]; ok {
+			c.add(now, name+" ÷ earlier programs", ratio)
+		}
 	}
 	return nil
 }

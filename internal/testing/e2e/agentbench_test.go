@@ -23,29 +23,20 @@ import (
 // Three node processes (2 of 3) and the agent have default settings and so write their logs.
 // Vault is a dev server with a file audit device. Run it with -benchtime 1x.
 func BenchmarkAgentAgainstVault(b *testing.B) {
-	cluster, err := startCluster(b.TempDir(), 3, 2)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer cluster.Stop()
-	agent, pid := startLoopbackAgent(b, cluster.ClientConfig())
-	vault := startAuditedVault(b)
+	c := startContest(b, 3, "")
 	for _, op := range []string{"encrypt", "decrypt"} {
 		best := 0.0
 		for _, load := range []wrkLoad{{op, 1, 1}, {op, 32, 1}, {op, 256, 1}, {op, 2000, 1}, {op, 8, 128}} {
 			b.Run(fmt.Sprintf("%s/callers=%d/batch=%d", op, load.callers, load.batch), func(b *testing.B) {
-				rate := load.run(b, agent)
-				best = max(best, rate)
-				b.ReportMetric(0, "ns/op")
-				b.ReportMetric(rate, "items/s")
-				if load.overload() {
-					b.ReportMetric(rate/best, "of-best")
-					reportAgentMemory(b, pid)
+				if !load.overload() {
+					best = max(best, c.run(b, load))
 					return
 				}
-				vaultRate := load.run(b, vault)
-				b.ReportMetric(vaultRate, "vault-items/s")
-				b.ReportMetric(rate/vaultRate, "x-vault")
+				rate := load.run(b, c.agent)
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(rate, "items/s")
+				b.ReportMetric(rate/max(best, rate), "of-best")
+				reportAgentMemory(b, c.pid)
 			})
 		}
 	}

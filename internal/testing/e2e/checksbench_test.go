@@ -16,24 +16,21 @@ import (
 	"github.com/tae/tae/internal/bench/stats"
 )
 
-// BenchmarkFullChecks measures encryption at 2 of 4 with encryption_checks: full. It compares the
-// agent with Vault as BenchmarkAgentAgainstVault does, and the SDK with the default checks at
-// 2 of 3. Decryption does not depend on the level. Run it with -benchtime 1x.
+const fullChecks = "encryption_checks: full\n"
+
+// BenchmarkFullChecks measures 2 of 4 with encryption_checks: full. It compares the agent with Vault
+// as BenchmarkAgentAgainstVault does, and the SDK's encryption with the default checks at 2 of 3.
+// Run it with -benchtime 1x.
 func BenchmarkFullChecks(b *testing.B) {
-	full := startConfigured(b, 4, "encryption_checks: full\n")
-	agent, _ := startLoopbackAgent(b, full)
-	vault := startAuditedVault(b)
-	for _, load := range []wrkLoad{{"encrypt", 1, 1}, {"encrypt", 32, 1}, {"encrypt", 256, 1}, {"encrypt", 8, 128}} {
-		b.Run(fmt.Sprintf("%s/callers=%d/batch=%d", load.op, load.callers, load.batch), func(b *testing.B) {
-			rate := load.run(b, agent)
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(rate, "items/s")
-			b.ReportMetric(rate/load.run(b, vault), "x-vault")
-		})
+	c := startContest(b, 4, fullChecks)
+	for _, op := range []string{"encrypt", "decrypt"} {
+		for _, load := range []wrkLoad{{op, 1, 1}, {op, 32, 1}, {op, 256, 1}, {op, 8, 128}} {
+			b.Run(fmt.Sprintf("%s/callers=%d/batch=%d", op, load.callers, load.batch), func(b *testing.B) { c.run(b, load) })
+		}
 	}
 	b.Run("SDK/callers=10/batch=128", func(b *testing.B) {
-		byDefault := startConfigured(b, 3, "")
-		rate := batchRate(b, full)
+		byDefault := startConfigured(b, bin, 3, "")
+		rate := batchRate(b, c.config)
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(rate, "items/s")
 		b.ReportMetric(rate/batchRate(b, byDefault), "x-default")
@@ -80,8 +77,8 @@ func timeRequests(b *testing.B, k *client.Keyset, items []client.Item) time.Dura
 }
 
 // startConfigured starts a cluster with threshold 2, and returns its client.yaml with further settings.
-func startConfigured(b *testing.B, nodes int, settings string) string {
-	cluster, err := startCluster(b.TempDir(), nodes, 2)
+func startConfigured(b *testing.B, programs string, nodes int, settings string) string {
+	cluster, err := startClusterFrom(programs, b.TempDir(), nodes, 2)
 	orFatal(b, err)
 	b.Cleanup(cluster.Stop)
 	config, err := os.ReadFile(cluster.ClientConfig())

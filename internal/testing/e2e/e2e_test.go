@@ -149,9 +149,13 @@ func portsCommand(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func startCluster(dir string, n, th int) (*devcluster.Cluster, error) {
+	return startClusterFrom(bin, dir, n, th)
+}
+
+func startClusterFrom(programs, dir string, n, th int) (*devcluster.Cluster, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	c, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: n, Threshold: th, Program: filepath.Join(bin, "tae-node"), Guests: []string{"guest"}})
+	c, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: n, Threshold: th, Program: filepath.Join(programs, "tae-node"), Guests: []string{"guest"}})
 	if err != nil {
 		return nil, err
 	}
