@@ -6,7 +6,8 @@
 // in /dev/shm. With the directory of an earlier release's programs in TEST_TAE_E2E_OLD, the
 // agent is also compared with these.
 //
-// With -release it prints ratios to the latest release instead, and needs no other program.
+// With -release it prints ratios to the latest release instead. It then needs no other program,
+// but 3.5 GiB in /dev/shm.
 package main
 
 import (

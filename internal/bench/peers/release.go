@@ -131,18 +131,28 @@ type layeredRun struct {
 	*comparison
 	clusters [versions]*cluster
 	memory   string
-	points   []bench.RotationsPoint
+	rates    map[int][]float64 // of this tree by rotations, one per round
 }
 
 func (l *layeredRun) object(v version) string { return filepath.Join(l.memory, fmt.Sprint(v, ".tae")) }
 
-// layers times the decryption of a layered file as its rotations add up.
+// snapshot names the copy of a file after some rotations.
+func (l *layeredRun) snapshot(v version, rotations int) string {
+	return fmt.Sprint(l.object(v), ".", rotations)
+}
+
+// measuredAt reports whether a version's file is decrypted after this many rotations.
+func measuredAt(v version, rotations int) bool {
+	return slices.Contains(comparedAt, rotations) || v == now && rotations%rotationStep == 0
+}
+
+// layers times the decryption of a layered file against the number of its rotations.
 func (c *comparison) layers(ctx context.Context) error {
 	err := c.writeFile("plain", func(w io.Writer) { _, _ = io.CopyN(w, rand.NewChaCha8([32]byte{}), layeredMiB<<20) })
 	if err != nil {
 		return err
 	}
-	l := &layeredRun{comparison: c}
+	l := &layeredRun{comparison: c, rates: map[int][]float64{}}
 	if l.memory, err = os.MkdirTemp("/dev/shm", "tae-peers-"); err != nil {
 		return err
 	}
@@ -153,19 +163,21 @@ func (c *comparison) layers(ctx context.Context) error {
 			if err := l.advance(ctx, rotations); err != nil {
 				return err
 			}
-			if rotations%rotationStep == 0 {
-				if err := l.measure(ctx, rotations); err != nil {
-					return err
-				}
+			if err := l.takeSnapshots(rotations); err != nil {
+				return err
 			}
 		}
-		return nil
+		return l.measureAll(ctx)
 	})
 	if err != nil || *plot == "" {
 		return err
 	}
+	var points []bench.RotationsPoint
+	for rotations, rates := range l.rates {
+		points = append(points, bench.RotationsPoint{Curve: "to /dev/null", Rotations: rotations, Rate: stats.Median(rates)})
+	}
 	var svg bytes.Buffer
-	if err := bench.PlotRotations(&svg, l.points); err != nil {
+	if err := bench.PlotRotations(&svg, points); err != nil {
 		return err
 	}
 	return os.WriteFile(*plot, svg.Bytes(), 0o644)
@@ -194,6 +206,18 @@ func (l *layeredRun) advance(ctx context.Context, rotations int) error {
 	return nil
 }
 
+func (l *layeredRun) takeSnapshots(rotations int) error {
+	for v := range versions {
+		if !measuredAt(v, rotations) {
+			continue
+		}
+		if err := overwrite(l.snapshot(v, rotations), l.object(v)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // overwrite copies a file into the pages of another of the same length. Both versions then
 // read the same memory: two files on tmpfs can differ by several percent in the time to read them.
 func overwrite(to, from string) error {
@@ -210,42 +234,54 @@ func overwrite(to, from string) error {
 	return errors.Join(err, dst.Truncate(n), dst.Close())
 }
 
-// measure decrypts the files. Outside comparedAt, it only adds to the plot.
-func (l *layeredRun) measure(ctx context.Context, rotations int) error {
+// measureAll decrypts every snapshot in each round, so that a drift of the machine affects all
+// points of the plot alike. The versions take turns in going first.
+func (l *layeredRun) measureAll(ctx context.Context) error {
 	if err := resetPeakMemory(); err != nil {
 		return err
 	}
-	compared := slices.Contains(comparedAt, rotations)
-	name := fmt.Sprintf("`decrypt` after %d rotations", rotations)
+	for round := range *rounds {
+		for rotations := range maxRotations + 1 {
+			for i := range versions {
+				v := (i + version(round)) % versions
+				if !measuredAt(v, rotations) {
+					continue
+				}
+				if err := l.measure(ctx, v, rotations); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// measure decrypts one snapshot. Outside comparedAt, it only adds to the plot.
+func (l *layeredRun) measure(ctx context.Context, v version, rotations int) error {
 	input, output := filepath.Join(l.memory, "encrypted"), filepath.Join(l.memory, "decrypted")
-	var discarded, written []float64
-	err := inTurn(func(ctx context.Context, v version) error {
-		if v == before && !compared {
-			return nil
-		}
-		defer os.Remove(output)
-		if err := overwrite(input, l.object(v)); err != nil {
-			return err
-		}
-		toNull, nullErr := run(ctx, nil, l.clusters[v].command("decrypt", input)...)
-		toFile, fileErr := run(ctx, nil, l.clusters[v].command("decrypt", "-o", output, input)...)
-		if err := errors.Join(nullErr, fileErr); err != nil {
-			return err
-		}
-		nullRate, fileRate := layeredMiB/toNull.elapsed.Seconds(), layeredMiB/toFile.elapsed.Seconds()
-		if v == now {
-			discarded, written = append(discarded, nullRate), append(written, fileRate)
-		}
-		if compared {
-			l.add(v, name+" to /dev/null, MiB/s", nullRate)
-			l.add(v, name+" to /dev/null, CPU in s", toNull.cpu.Seconds())
-			l.add(v, name+" to tmpfs, MiB/s", fileRate)
-			l.add(v, name+", peak memory in MiB", max(toNull.peakMiB, toFile.peakMiB))
-		}
+	if err := overwrite(input, l.snapshot(v, rotations)); err != nil {
+		return err
+	}
+	toNull, err := run(ctx, nil, l.clusters[v].command("decrypt", input)...)
+	if err != nil {
+		return err
+	}
+	nullRate := layeredMiB / toNull.elapsed.Seconds()
+	if v == now {
+		l.rates[rotations] = append(l.rates[rotations], nullRate)
+	}
+	if !slices.Contains(comparedAt, rotations) {
 		return nil
-	})(ctx)
-	l.points = append(l.points,
-		bench.RotationsPoint{Curve: "to /dev/null", Rotations: rotations, Rate: stats.Median(discarded)},
-		bench.RotationsPoint{Curve: "to tmpfs", Rotations: rotations, Rate: stats.Median(written)})
-	return err
+	}
+	defer os.Remove(output)
+	toFile, err := run(ctx, nil, l.clusters[v].command("decrypt", "-o", output, input)...)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("`decrypt` after %d rotations", rotations)
+	l.add(v, name+" to /dev/null, MiB/s", nullRate)
+	l.add(v, name+" to /dev/null, CPU in s", toNull.cpu.Seconds())
+	l.add(v, name+" to tmpfs, MiB/s", layeredMiB/toFile.elapsed.Seconds())
+	l.add(v, name+", peak memory in MiB", max(toNull.peakMiB, toFile.peakMiB))
+	return nil
 }
