@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,9 +33,10 @@ const (
 )
 
 // measureCurves times the decryption of one message at several ages. Rounds go
-// over all points in turn, so that other load on the machine hits all alike.
+// over all points in turn, so that other load on the machine hits all alike. Load
+// only adds time, so each point is its best round.
 func measureCurves(size, rounds int) []curve {
-	ages := []int{0, 1, 2, 4, 8, 16, 32, 64, 96, plotUpdates}
+	ages := []int{0, 1, 2, 4, 8, 12, 16, 24, 32, 48, 64, 96, plotUpdates}
 	schemes := []struct {
 		name, class string
 		s           uae.Scheme
@@ -65,7 +67,7 @@ func measureCurves(size, rounds int) []curve {
 	i := 0
 	for c := range curves {
 		for range curves[c].updates {
-			curves[c].micros = append(curves[c].micros, median(times[i]))
+			curves[c].micros = append(curves[c].micros, slices.Min(times[i]))
 			i++
 		}
 		if curves[c].class == "r" { // one group operation per block at any age
@@ -76,7 +78,7 @@ func measureCurves(size, rounds int) []curve {
 }
 
 const plotStyle = `<style>
-text { font: 13px sans-serif; fill: #333 }
+text { font: 13px sans-serif; fill: #333 } .title { font-weight: bold }
 .axis, .grid { stroke: #999; fill: none } .grid { stroke: #ddd }
 polyline { fill: none; stroke-width: 2.5 }
 .n { stroke: #1b6fb5 } .l { stroke: #b8580c } .r { stroke: #3a7d34 }
@@ -91,7 +93,7 @@ text.n { fill: #1b6fb5; stroke: none } text.l { fill: #b8580c; stroke: none } te
 
 // drawPlot writes an SVG with a logarithmic time axis.
 func drawPlot(w io.Writer, curves []curve) error {
-	const width, height, left, right, top, bottom = 720, 400, 70, 140, 20, 50
+	const width, height, left, right, top, bottom = 720, 420, 70, 140, 40, 50
 	low, high := 1.0, 6.0 // 10 microseconds to a second
 	x := func(n int) float64 { return left + float64(n)/plotUpdates*(width-left-right) }
 	y := func(us float64) float64 {
@@ -100,6 +102,7 @@ func drawPlot(w io.Writer, curves []curve) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="Decryption time against number of updates">`+"\n", width, height)
 	b.WriteString(plotStyle)
+	fmt.Fprintf(&b, `<text class="title" x="%d" y="20">Time to decrypt a message of 32 KiB on one core</text>`+"\n", left)
 	for i, label := range []string{"10 µs", "100 µs", "1 ms", "10 ms", "100 ms", "1 s"} {
 		at := y(math.Pow(10, low+float64(i)))
 		fmt.Fprintf(&b, `<line class="grid" x1="%d" x2="%d" y1="%.1f" y2="%.1f"/>`, left, width-right, at, at)
@@ -109,7 +112,7 @@ func drawPlot(w io.Writer, curves []curve) error {
 		fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle">%d</text>`+"\n", x(n), height-bottom+18, n)
 	}
 	fmt.Fprintf(&b, `<polyline class="axis" style="stroke-width:1" points="%d,%d %d,%d %d,%d"/>`+"\n", left, top, left, height-bottom, width-right, height-bottom)
-	fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle">updates before decryption (message of 32 KiB, one core)</text>`+"\n", x(plotUpdates/2), height-12)
+	fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle">updates before decryption</text>`+"\n", x(plotUpdates/2), height-12)
 	for _, c := range curves {
 		fmt.Fprintf(&b, `<polyline class="%s" points="`, c.class)
 		for i, us := range c.micros {
