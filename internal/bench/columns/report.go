@@ -84,8 +84,9 @@ func (t Times) cells(count int) string {
 
 // Plot draws the cost of a photo query over the run, as SVG.
 func (r *Report) Plot(w io.Writer) error {
-	times := bench.Chart{Title: "POPE on " + r.Database + ": query time", XLabel: "photos", YLabel: "milliseconds per query"}
-	labels := bench.Chart{Title: "POPE: work of the oracle", XLabel: "photos", YLabel: "labels compared per query"}
+	const rows = "rows in the table"
+	times := bench.Chart{Title: "Range query on a POPE index in " + r.Database + ": time", XLabel: rows, YLabel: "milliseconds per query"}
+	labels := bench.Chart{Title: "The same queries: work of the client", XLabel: rows, YLabel: "encrypted values compared per query"}
 	for _, s := range r.Stages {
 		point := func(a arm, total float64) bench.ChartPoint {
 			return bench.ChartPoint{Curve: a.String(), X: float64(s.Photos), Y: total / float64(s.Queries)}
