@@ -55,8 +55,9 @@ they like. The member that comes first in the cluster file proposes. The others 
 proposal to create exactly this keyset, even with --no-wait, and approve it. If the keyset
 exists with these terms, nothing changes. Anything else fails and shows the difference.
 
-With tae1, rewrap, SQL and S3 rotation, "volume create" and "column encrypt" need 2t-1
-nodes. At 2 of 3 they stop when one node is down; at 2 of 4 or with tae3 they do not.
+With tae1, encryption with full checks, rewrap, SQL and S3 rotation, "volume create" and
+"column encrypt" need 2t-1 nodes. At 2 of 3 they stop when one node is down; at 2 of 4 or
+with tae3 they do not.
 
 With mode layered, the default for files and pipes, the keys can be rotated --layers
 times per era; layered objects enter the next era by re-encryption. A keyset for
@@ -88,7 +89,7 @@ messages and data keys only (--modes sealed) has no such limit.`,
 		},
 	}
 	f := c.Flags()
-	f.IntVar(&k.Threshold, "threshold", 0, "number of nodes needed for every operation (required)")
+	f.IntVar(&k.Threshold, "threshold", 0, "number of nodes needed to decrypt (required)")
 	_ = c.MarkFlagRequired("threshold")
 	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every response verified")
 	cli.Values(c, "suite", "tae1", "tae3")
@@ -221,7 +222,7 @@ auto_accept.` + severalEpochsHelp,
 	}
 	f := c.Flags()
 	f.StringSliceVar(&to.Members, "members", nil, "names of the new members, in the order of their indices (required)")
-	f.IntVar(&to.Threshold, "threshold", 0, "number of nodes needed for every operation (required)")
+	f.IntVar(&to.Threshold, "threshold", 0, "number of nodes needed to decrypt (required)")
 	f.BoolVar(&to.LeaversGone, "leavers-are-gone", false, "confirm that departing members are decommissioned; required if few stay")
 	_ = c.MarkFlagRequired("members")
 	_ = c.MarkFlagRequired("threshold")
