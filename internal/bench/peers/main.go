@@ -108,12 +108,20 @@ func repeated(measure func(context.Context) error) func(context.Context) error {
 func inTurn(measure func(context.Context, version) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for round := range *rounds {
-			for v := range versions {
-				if err := measure(ctx, (v+version(round))%versions); err != nil {
+			for _, v := range turnOrder(round) {
+				if err := measure(ctx, v); err != nil {
 					return err
 				}
 			}
 		}
 		return nil
 	}
+}
+
+// turnOrder returns the versions in the order in which they run in a round.
+func turnOrder(round int) []version {
+	if round%2 == 0 {
+		return []version{before, now}
+	}
+	return []version{now, before}
 }

@@ -185,8 +185,7 @@ func (c *comparison) layers(ctx context.Context) error {
 
 // advance creates the files, or moves them to a new epoch.
 func (l *layeredRun) advance(ctx context.Context, rotations int) error {
-	for i := range versions {
-		v := (i + version(rotations)) % versions
+	for _, v := range turnOrder(rotations) {
 		nodes := l.clusters[v]
 		if rotations == 0 {
 			if _, err := run(ctx, nil, nodes.command("encrypt", "--mode=layered", "-o", l.object(v), l.file("plain"))...); err != nil {
@@ -242,8 +241,7 @@ func (l *layeredRun) measureAll(ctx context.Context) error {
 	}
 	for round := range *rounds {
 		for rotations := range maxRotations + 1 {
-			for i := range versions {
-				v := (i + version(round)) % versions
+			for _, v := range turnOrder(round) {
 				if !measuredAt(v, rotations) {
 					continue
 				}

@@ -65,16 +65,22 @@ func resetPeakMemory() error {
 // provide memory, so the rounds alternate.
 func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium, ageFirst bool) error {
 	var age, own []streamUsage
-	for _, ageRuns := range []bool{ageFirst, !ageFirst} {
-		var err error
-		if ageRuns {
-			age, err = c.roundTrip(ctx, to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
-		} else {
-			own, err = c.roundTrip(ctx, to.dir, func(op string) []string { return nodes.command(op) })
-		}
-		if err != nil {
-			return err
-		}
+	first := func() (err error) {
+		age, err = c.roundTrip(ctx, to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
+		return err
+	}
+	second := func() (err error) {
+		own, err = c.roundTrip(ctx, to.dir, func(op string) []string { return nodes.command(op) })
+		return err
+	}
+	if !ageFirst {
+		first, second = second, first
+	}
+	if err := first(); err != nil {
+		return err
+	}
+	if err := second(); err != nil {
+		return err
 	}
 	c.add(now, "SHA-256 alone, MiB/s", streamMiB/timeSHA256().Seconds())
 	c.add(now, "`encrypt` and `decrypt`, peak memory in MiB", max(own[0].peakMiB, own[1].peakMiB))
