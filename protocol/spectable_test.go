@@ -21,7 +21,7 @@ func TestSpecTable(t *testing.T) {
 	}
 	security, _, _ = strings.Cut(security, "## 16. ")
 	tests := map[string]bool{}
-	for _, dir := range []string{".", "keygen", "dkg", filepath.Join("..", "dprf"), filepath.Join("..", "sig", "bls"), filepath.Join("..", "taetest"), filepath.Join("..", "client"), filepath.Join("..", "internal", "sdk", "*"), filepath.Join("..", "internal", "node"), filepath.Join("..", "internal", "node", "*"), filepath.Join("..", "uae", "lattice")} {
+	for _, dir := range []string{".", "keygen", "dkg", filepath.Join("..", "dprf"), filepath.Join("..", "sig", "bls"), filepath.Join("..", "taetest"), filepath.Join("..", "internal", "testing", "scenarios", "*"), filepath.Join("..", "client"), filepath.Join("..", "internal", "sdk", "*"), filepath.Join("..", "internal", "node"), filepath.Join("..", "internal", "node", "*"), filepath.Join("..", "uae", "lattice")} {
 		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
 		if err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package taetest
+package taetest_test
 
 import (
 	"bytes"
@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/taetest"
 )
 
 // atOnce runs f for 0..n-1 at the same time.
@@ -36,11 +38,11 @@ func TestGrouping(t *testing.T) {
 		for _, grouped := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/%v", suite, grouped), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					var opts []Option
+					var opts []taetest.Option
 					if suite == "tae3" {
-						opts = append(opts, WithTAE3())
+						opts = append(opts, taetest.WithTAE3())
 					}
-					c := NewCluster(t, 3, 2, opts...)
+					c := taetest.NewCluster(t, 3, 2, opts...)
 					c.Network.SetFaults(netsim.Faults{Latency: time.Millisecond})
 					var co []client.Option
 					if !grouped {
@@ -76,7 +78,7 @@ func TestGrouping(t *testing.T) {
 // a message that is too long, or a refusal of the whole request.
 func TestGroupNeighbours(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2)
+		c := taetest.NewCluster(t, 3, 2)
 		c.Network.SetFaults(netsim.Faults{Latency: time.Millisecond})
 		k := c.Client("app").Keyset("default")
 		object, err := k.Encrypt(t.Context(), []byte("good"), nil)
@@ -136,7 +138,7 @@ func TestGroupNeighbours(t *testing.T) {
 func TestGroupOfSeveralRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2, WithTAE3())
+		c := taetest.NewCluster(t, 3, 2, taetest.WithTAE3())
 		c.Network.SetFaults(netsim.Faults{Latency: time.Millisecond})
 		k := c.Client("app").Keyset("default")
 		if _, err := k.Encrypt(t.Context(), nil, nil); err != nil {
@@ -171,7 +173,7 @@ func TestGroupOfSeveralRequests(t *testing.T) {
 // group are served.
 func TestGroupGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2)
+		c := taetest.NewCluster(t, 3, 2)
 		k := c.Client("app").Keyset("default")
 		if _, err := k.Encrypt(t.Context(), nil, nil); err != nil {
 			t.Fatal(err)
@@ -210,7 +212,7 @@ func TestGroupGivesUp(t *testing.T) {
 // Calls do not have to wait for the end of a request that hangs.
 func TestGroupBehindAHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2)
+		c := taetest.NewCluster(t, 3, 2)
 		k := c.Client("app").Keyset("default")
 		for range 10 {
 			if _, err := k.Encrypt(t.Context(), nil, nil); err != nil {
@@ -241,11 +243,11 @@ func TestGroupBehindAHang(t *testing.T) {
 // takes long, but not for the others.
 func TestBadObjectDelaysNobodyElse(t *testing.T) {
 	t.Parallel()
-	suites(t, func(t *testing.T, opts ...Option) {
-		c := NewCluster(t, 3, 2, opts...)
+	scenarios.Suites(t, func(t *testing.T, opts ...taetest.Option) {
+		c := taetest.NewCluster(t, 3, 2, opts...)
 		c.Rotate("default")
 		k := c.Client("app").Keyset("default")
-		object := mustSeal(t, k)
+		object := scenarios.MustSeal(t, k)
 		altered, unknown := bytes.Clone(object), bytes.Clone(object)
 		altered[len(altered)-1] ^= 1
 		unknown[31] = 9 // the epoch

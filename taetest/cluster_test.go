@@ -1,4 +1,4 @@
-package taetest
+package taetest_test
 
 import (
 	"bytes"
@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/netsim"
+	"github.com/tae/tae/taetest"
 )
 
 func TestCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2)
+		c := taetest.NewCluster(t, 3, 2)
 		k := c.Client("app").Keyset("default")
 		object, err := k.Encrypt(t.Context(), []byte("message"), []byte("aad"))
 		if err != nil {
@@ -46,7 +48,7 @@ func TestCluster(t *testing.T) {
 
 func TestRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2, WithClient("writer", Rights{Encrypt: true}), WithClient("reader", Rights{Decrypt: true}), WithClient("nobody", Rights{}))
+		c := taetest.NewCluster(t, 3, 2, taetest.WithClient("writer", taetest.Rights{Encrypt: true}), taetest.WithClient("reader", taetest.Rights{Decrypt: true}), taetest.WithClient("nobody", taetest.Rights{}))
 		w, r := c.Client("writer").Keyset("default"), c.Client("reader").Keyset("default")
 		object, err := w.Encrypt(t.Context(), []byte("m"), nil)
 		if err != nil {
@@ -75,7 +77,7 @@ func TestRights(t *testing.T) {
 
 func TestBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2)
+		c := taetest.NewCluster(t, 3, 2)
 		k := c.Client("app").Keyset("default")
 		var items []client.Item
 		for i := range 1000 {
@@ -119,7 +121,7 @@ func TestBatch(t *testing.T) {
 }
 
 func TestStreams(t *testing.T) {
-	c := NewCluster(t, 3, 2)
+	c := taetest.NewCluster(t, 3, 2)
 	k := c.Client("app").Keyset("default")
 	data := make([]byte, 300_000)
 	rand.Read(data)
@@ -169,7 +171,7 @@ func TestStreams(t *testing.T) {
 // A node that lies while decrypting cannot make a good object fail.
 func TestLyingNodeWhileDecrypting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 4, 2)
+		c := taetest.NewCluster(t, 4, 2)
 		k := c.Client("app").Keyset("default")
 		object, err := k.Encrypt(t.Context(), []byte("message"), nil)
 		if err != nil {
@@ -202,7 +204,7 @@ func TestLyingNodeWhileDecrypting(t *testing.T) {
 // A node that is silent costs a hedge, not the deadline.
 func TestSlowNodeIsHedged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2)
+		c := taetest.NewCluster(t, 3, 2)
 		k := c.Client("app").Keyset("default")
 		c.Network.SetFaults(netsim.Faults{Latency: time.Millisecond})
 		for range 10 {
@@ -231,7 +233,7 @@ func TestManyKeys(t *testing.T) {
 		t.Skip("3,003 keys")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 14, 7)
+		c := taetest.NewCluster(t, 14, 7)
 		k := c.Client("app").Keyset("default")
 		items := make([]client.Item, 20)
 		for i := range items {
@@ -262,9 +264,9 @@ func TestManyKeys(t *testing.T) {
 func TestTAE3Cluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 4, 2, WithTAE3())
+		c := scenarios.NewCluster(t, 4, 2, taetest.WithTAE3())
 		k := c.Client("app").Keyset("default")
-		checkQuorums(t, c)
+		scenarios.CheckQuorums(t, c)
 		items := []client.Item{{Data: []byte("one"), AAD: []byte("x")}, {Data: nil}, {Data: make([]byte, 3000)}}
 		sealed, err := k.EncryptBatch(t.Context(), items)
 		if err != nil {
@@ -307,7 +309,7 @@ func TestTAE3Cluster(t *testing.T) {
 }
 
 func TestTAE3Streams(t *testing.T) {
-	c := NewCluster(t, 3, 2, WithTAE3())
+	c := taetest.NewCluster(t, 3, 2, taetest.WithTAE3())
 	k := c.Client("app").Keyset("default")
 	data := make([]byte, 200_000)
 	rand.Read(data)
@@ -348,13 +350,13 @@ func TestTAE3Streams(t *testing.T) {
 func TestTAE3Restart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, 3, 2, WithTAE3())
+		c := scenarios.NewCluster(t, 3, 2, taetest.WithTAE3())
 		for i := 1; i <= 3; i++ {
 			c.Stop(i)
 		}
 		for i := 1; i <= 3; i++ {
 			c.Start(i)
 		}
-		checkQuorums(t, c)
+		scenarios.CheckQuorums(t, c)
 	})
 }

@@ -12,9 +12,10 @@ import (
 
 // WithLogger logs the messages of the nodes, with the node's name in the attribute
 // "logger".
-func WithLogger(l *slog.Logger) Option { return withZap(zap.New(slogCore{l.Handler()})) }
-
-func withZap(l *zap.Logger) Option { return func(c *Cluster) { c.log = l } }
+func WithLogger(l *slog.Logger) Option {
+	log := zap.New(slogCore{l.Handler()})
+	return func(c *Cluster) { c.state.Log = log }
+}
 
 // A slogCore passes the log messages of zap to slog.
 type slogCore struct{ h slog.Handler }

@@ -610,7 +610,7 @@ func TestReplacedCertificate(t *testing.T) {
 // If members signed a new epoch of one version while they sign a replacement, both could
 // be completed. Nodes that follow the replacement would lose the epoch and all objects in
 // it. An Attempt does not know about other attempts, so this test is the control for the
-// rule that nodes keep (TestReplaceOrRotate in taetest).
+// rule that nodes keep (TestReplaceOrRotate in internal/testing/scenarios/membership).
 func TestGameTwoVersions(t *testing.T) {
 	k := newKeeper(t, 3, 2)
 	x := newKey(t)

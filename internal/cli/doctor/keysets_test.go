@@ -76,7 +76,7 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 	}
 }
 
-// The client's doctor takes the quorum from Client.Check, which package taetest runs through the table.
+// The client's doctor takes the quorum from Client.Check, which scenarios/membership runs through the table.
 func TestMemberStates(t *testing.T) {
 	blamesThird := func(f Finding) bool {
 		return f.Level == Fail && strings.Contains(f.Check+f.Text, "n3") && f.Check != clusterFile

@@ -1,0 +1,142 @@
+package requests
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/testing/bitflip"
+	"github.com/tae/tae/internal/testing/scenarios"
+	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/taetest"
+)
+
+func defaultKeysetID(c *scenarios.Cluster) protocol.KeysetID {
+	return node.ControlOf(c.Node(1)).Keysets.Snapshot()[0].Keyset
+}
+
+// A node with a flipped bit spoils nothing, says so, and keeps decrypting. Only a restart ends that.
+func TestCorruptedKeysStopEncryption(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 3, 2, taetest.WithMetrics())
+		get := scenarios.OpsOf(t, c, 1)
+		cl := c.Client("app")
+		k := cl.Keyset("default")
+		share := node.ControlOf(c.Node(1)).Keysets.Server().Keyset(defaultKeysetID(c)).Active.Share
+		bitflip.Regions(share, 0)[0][100] ^= 1
+		first := scenarios.MustSeal(t, k) // asks all nodes
+		for range 20 {
+			if _, err := k.Decrypt(t.Context(), scenarios.MustSeal(t, k), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if code, body := get("/readyz?local"); code != 503 || !strings.Contains(body, "keys are corrupted") {
+			t.Errorf("readiness: got %d %s, want 503 and the reason", code, body)
+		}
+		if _, body := get("/metrics"); !strings.Contains(body, "tae_keys_corrupted 1") {
+			t.Error("no metric of the corruption")
+		}
+		if nodes, _ := cl.Status(t.Context()); !strings.Contains(nodes[0].Keysets[0].State, "keys are corrupted") {
+			t.Errorf("status: got %q, want the reason", nodes[0].Keysets[0].State)
+		}
+
+		c.Rotate("default") // which expands all keys again
+		c.Stop(3)
+		if _, err := k.Decrypt(t.Context(), first, nil); err != nil {
+			t.Errorf("decrypting with the node: %v", err)
+		}
+		if _, err := k.Encrypt(t.Context(), nil, nil); !errors.Is(err, protocol.ErrCorruptKeys) {
+			t.Errorf("encrypting with the node in a new epoch: got %v, want code 14", err)
+		}
+		c.Start(3)
+		c.Stop(1)
+		c.Start(1)
+		c.Stop(3)
+		scenarios.MustSeal(t, k)
+	})
+}
+
+// A client gets as many objects as its daily limit says. One that is told to check is the control.
+func TestDailyLimitIsNotSpentOnChecks(t *testing.T) {
+	t.Parallel()
+	const limit = 30
+	written := func(level client.Checks, process bool) (count int) {
+		synctest.Test(t, func(t *testing.T) {
+			c := scenarios.NewCluster(t, 3, 2, scenarios.WithLimits(config.PolicyLimits{Encrypt: config.Limit{PerDay: limit}}))
+			c.Stop(3) // so that each object counts at the same two nodes
+			cl := c.Client("app", client.WithEncryptionChecks(level))
+			for ; count <= limit; count++ {
+				if _, err := cl.Keyset("default").Encrypt(t.Context(), nil, nil); err != nil {
+					return
+				}
+				time.Sleep(11 * time.Second)
+				if process {
+					_ = cl.Close()
+					cl = c.Client("app", client.WithEncryptionChecks(level))
+				}
+			}
+		})
+		return count
+	}
+	if got := written(client.ChecksAuto, false); got != limit {
+		t.Errorf("a rare writer: got %d objects, want %d", got, limit)
+	}
+	if got := written(client.ChecksAuto, true); got != limit {
+		t.Errorf("a process for each object: got %d objects, want %d", got, limit)
+	}
+	if got := written(client.ChecksSpot, false); got > limit*2/3 {
+		t.Errorf("the control: got %d objects, want the checks to take their share", got)
+	}
+}
+
+// A probe must not make its client a writer, whose stores would have to be reported before
+// the epoch can be erased.
+func TestProbeMakesNoWriter(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 3, 2)
+		cl := c.Client("app")
+		writers := func() []string {
+			record := node.ControlOf(c.Node(1)).Keeper.Usage.Record(defaultKeysetID(c))
+			return record.Writers(1)
+		}
+		if result, err := inner.Of(cl).Probe(t.Context(), "default"); result != inner.CheckAgreed || len(writers()) != 0 {
+			t.Errorf("got %s, %v and writers %v, want agreement and none", result, err, writers())
+		}
+		scenarios.MustSeal(t, cl.Keyset("default"))
+		if len(writers()) != 1 {
+			t.Errorf("after an encryption: got writers %v, want one", writers())
+		}
+	})
+}
+
+func TestAuditLogMarksProbes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		cl := scenarios.NewCluster(t, 3, 2, taetest.WithAudit(dir)).Client("app")
+		if result, err := inner.Of(cl).Probe(t.Context(), "default"); result != inner.CheckAgreed {
+			t.Fatalf("got %s and %v, want agreement", result, err)
+		}
+		scenarios.MustSeal(t, cl.Keyset("default"))
+		files, _ := filepath.Glob(filepath.Join(dir, "*", "*.jsonl"))
+		var logs strings.Builder
+		for _, file := range files {
+			content, _ := os.ReadFile(file)
+			logs.Write(content)
+		}
+		encryptions, probes := strings.Count(logs.String(), `"op":"encrypt"`), strings.Count(logs.String(), `"detail":"probe"`)
+		if encryptions != 6 || probes != 3 {
+			t.Errorf("got %d encryptions and %d probes in %d logs, want two encryptions in each of three, one of them a probe", encryptions, probes, len(files))
+		}
+	})
+}
