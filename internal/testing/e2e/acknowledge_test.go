@@ -15,29 +15,29 @@ import (
 func TestOneCommandAfterAMove(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	top := &site{T: t, dir: t.TempDir()}
-	cluster, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(bin, "tae-node")})
-	top.check(err)
+	top := &Site{T: t, Dir: t.TempDir()}
+	cluster, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.Path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(Bin, "tae-node")})
+	top.Check(err)
 	t.Cleanup(cluster.Stop)
 	restart := func(node int, change func(dir string)) {
 		dir := fmt.Sprint("c/n", node)
 		cluster.StopNode(node)
 		change(dir)
-		top.check(cluster.StartNode(node))
-		top.check(cluster.AwaitNode(t.Context(), node))
-		top.awaitKeysets(dir, 3, func(k admin.KeysetInfo) bool { return k.Serving })
+		top.Check(cluster.StartNode(node))
+		top.Check(cluster.AwaitNode(t.Context(), node))
+		top.AwaitKeysets(dir, 3, func(k admin.KeysetInfo) bool { return k.Serving })
 	}
-	s := obstacleSite{top, top.path("c"), "tenant-1"}
-	s.write("stores.yaml", strings.Replace(filesInventory, "default", `"tenant-*"`, 1))
-	s.sh("mkdir data; for K in tenant-1 tenant-2 tenant-3; do tae-node keyset create $K --threshold 2 --dir $C/n1; encrypt data/$K.tae; done; cp data/$K.tae dump")
+	s := ObstacleSite{Site: top, Cluster: top.Path("c"), Keyset: "tenant-1"}
+	s.Write("stores.yaml", strings.Replace(FilesInventory, "default", `"tenant-*"`, 1))
+	s.Sh("mkdir data; for K in tenant-1 tenant-2 tenant-3; do tae-node keyset create $K --threshold 2 --dir $C/n1; encrypt data/$K.tae; done; cp data/$K.tae dump")
 	for node := 1; node <= 3; node++ {
 		restart(node, func(dir string) {
-			s.write(dir+"/node.yaml", s.read(dir+"/node.yaml")+"rotation: {destroy_after: 2s, close_after: 0s, reporters: [dev], keysets: [tenant-*]}\n")
+			s.Write(dir+"/node.yaml", s.Read(dir+"/node.yaml")+"rotation: {destroy_after: 2s, close_after: 0s, reporters: [dev], keysets: [tenant-*]}\n")
 		})
 	}
-	s.sh("tae-node keyset rotate 'tenant-*' --dir $C/n1; pass")
-	s.awaitKeysets("c/n3", 3, func(k admin.KeysetInfo) bool { return k.Destruction != nil && k.Destruction.WaitSeconds > 0 })
-	restart(3, func(dir string) { s.sh(fmt.Sprintf("mv %s old; cp -a old %[1]s; pass --check || true", dir)) })
+	s.Sh("tae-node keyset rotate 'tenant-*' --dir $C/n1; pass")
+	s.AwaitKeysets("c/n3", 3, func(k admin.KeysetInfo) bool { return k.Destruction != nil && k.Destruction.WaitSeconds > 0 })
+	restart(3, func(dir string) { s.Sh(fmt.Sprintf("mv %s old; cp -a old %[1]s; pass --check || true", dir)) })
 
 	wantAll := func(out string, texts ...string) {
 		t.Helper()
@@ -47,34 +47,34 @@ func TestOneCommandAfterAMove(t *testing.T) {
 			}
 		}
 	}
-	out, _ := s.try("tae-node doctor --dir $C/n3")
-	wantAll(out, "\n        tae-node keyset acknowledge tenant-2 --dir "+s.path("c/n3")+"\n")
-	if strings.Contains(out, admin.ReadsFail) || strings.Contains(out, s.path("c/n1")) {
+	out, _ := s.Try("tae-node doctor --dir $C/n3")
+	wantAll(out, "\n        tae-node keyset acknowledge tenant-2 --dir "+s.Path("c/n3")+"\n")
+	if strings.Contains(out, admin.ReadsFail) || strings.Contains(out, s.Path("c/n1")) {
 		t.Errorf("doctor speaks of failing reads, or has another node's commands:\n%s", out)
 	}
 	const command = "tae-node keyset acknowledge 'tenant-*' --dir $C/"
-	out, err = s.try(command + "n3")
+	out, err = s.Try(command + "n3")
 	wantAll(out, "keyset tenant-3: epoch 1 is held", "wait of 2s begins anew", "may lack writers of epochs [1 2]", "could be lost", "Pass --yes")
 	if err == nil {
 		t.Error("no confirmation was needed")
 	}
-	wantAll(s.sh(command+"n1 --dry-run"), "Run this command on n3 too")
-	wantAll(s.sh("for n in n1 n2 n3; do "+command+"$n --yes; done"), "nothing to acknowledge", "acknowledged on this node: tenant-1, tenant-2, tenant-3")
-	for _, s.keyset = range []string{"tenant-1", "tenant-2", "tenant-3"} {
-		s.awaitErasure(1)
+	wantAll(s.Sh(command+"n1 --dry-run"), "Run this command on n3 too")
+	wantAll(s.Sh("for n in n1 n2 n3; do "+command+"$n --yes; done"), "nothing to acknowledge", "acknowledged on this node: tenant-1, tenant-2, tenant-3")
+	for _, s.Keyset = range []string{"tenant-1", "tenant-2", "tenant-3"} {
+		s.AwaitErasure(1)
 	}
 
-	out, _ = s.try("cp dump data/restored.tae; ! pass; tae-node doctor --dir $C/n1")
+	out, _ = s.Try("cp dump data/restored.tae; ! pass; tae-node doctor --dir $C/n1")
 	wantAll(out, `keyset tenant-3: epoch 1 is destroyed, but a pass found its objects in store "files" of dev`)
 	recalls := []string{`ssh() { shift; sh -c "$*"; }` + "\n"}
 	for node := 1; node <= 3; node++ { // the backups are not shipped, so the commands fetch them from the node
-		out, _ = s.try(fmt.Sprintf("cp $C/backup.key n%d-backup.key; tae-node doctor --dir $C/n%[1]d | grep -E '^ +(mkdir|ssh|tae-node backup open) '", node))
+		out, _ = s.Try(fmt.Sprintf("cp $C/backup.key n%d-backup.key; tae-node doctor --dir $C/n%[1]d | grep -E '^ +(mkdir|ssh|tae-node backup open) '", node))
 		recalls = append(recalls, out)
 	}
-	out, _ = s.try("tae-node backup purge $K --epoch 1 --dir $C/n1")
+	out, _ = s.Try("tae-node backup purge $K --epoch 1 --dir $C/n1")
 	wantAll(out, `can lose data: a pass found its objects in store "files"`, "Pass --yes")
-	s.sh(strings.Join(recalls, "") + "pass; tae-client decrypt --keyset $K data/restored.tae")
-	if out, _ = s.try("tae-node doctor --dir $C/n1"); strings.Contains(out, "is destroyed, but") {
+	s.Sh(strings.Join(recalls, "") + "pass; tae-client decrypt --keyset $K data/restored.tae")
+	if out, _ = s.Try("tae-node doctor --dir $C/n1"); strings.Contains(out, "is destroyed, but") {
 		t.Errorf("after the recall and a pass:\n%s", out)
 	}
 }

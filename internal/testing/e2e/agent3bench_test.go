@@ -25,9 +25,9 @@ const singleObjects = 6144
 // ratio to their nodes and agent. Run it with -benchtime 1x.
 func BenchmarkAgentTAE3(b *testing.B) {
 	vault := startAuditedVault(b)
-	now := startTAE3Agent(b, bin)
+	now := startTAE3Agent(b, Bin)
 	var previous *tae3Agent
-	if old := os.Getenv(previousVar); old != "" {
+	if old := os.Getenv(PreviousVar); old != "" {
 		previous = startTAE3Agent(b, old)
 	}
 	loads := []wrkLoad{
@@ -57,11 +57,11 @@ type tae3Agent struct {
 func startTAE3Agent(b *testing.B, programs string) *tae3Agent {
 	c, err := devcluster.Start(b.Context(), devcluster.Options{Dir: b.TempDir(), Nodes: 3, Threshold: 2, Suite: protocol.SuiteTAE3,
 		Program: filepath.Join(programs, "tae-node")})
-	orFatal(b, err)
+	OrFatal(b, err)
 	b.Cleanup(c.Stop)
 	k, err := c.EnsureKeyset(b.Context(), "default")
-	orFatal(b, err)
-	orFatal(b, awaitAll(b.Context(), c, k.ID))
+	OrFatal(b, err)
+	OrFatal(b, AwaitAll(b.Context(), c, k.ID))
 	return &tae3Agent{programs: programs, cluster: c}
 }
 
@@ -76,8 +76,8 @@ func (a *tae3Agent) rate(b *testing.B, load wrkLoad) float64 {
 	// Nodes remember the signatures that they have verified.
 	for i := range a.cluster.NodeDirs() {
 		a.cluster.StopNode(i + 1)
-		orFatal(b, a.cluster.StartNode(i+1))
-		orFatal(b, a.cluster.AwaitNode(b.Context(), i+1))
+		OrFatal(b, a.cluster.StartNode(i+1))
+		OrFatal(b, a.cluster.AwaitNode(b.Context(), i+1))
 	}
 	rate := load.runScript(b, a.start(b), "1s", a.script(load.batch))
 	if rate > singleObjects {

@@ -28,7 +28,7 @@ type agentProcess struct {
 
 func startAgent(t *testing.T, config, socket string, args ...string) *agentProcess {
 	t.Helper()
-	a := &agentProcess{cmd: exec.Command(filepath.Join(bin, "tae-client"), append([]string{"agent", "--socket", socket}, args...)...)}
+	a := &agentProcess{cmd: exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"agent", "--socket", socket}, args...)...)}
 	a.cmd.Env = append(os.Environ(), "TAE_CONFIG="+config)
 	a.cmd.Stderr = &a.stderr
 	// With "Expect: 100-continue" a body is sent once the agent reads it, and not before.
@@ -72,7 +72,7 @@ func (a *agentProcess) post(t *testing.T, path, body string) (int, map[string]an
 // commands, and it ends by a signal when requests under way are answered, with code 0 and
 // without its socket.
 func TestAgent(t *testing.T) {
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,13 +100,13 @@ func TestAgent(t *testing.T) {
 		t.Errorf("a keyset that is not served: %d", code)
 	}
 	// The object inside is an ordinary one.
-	decode := exec.Command("sh", "-c", `printf %s "$1" | base64 -d | "$2" decrypt --config "$3"`, "sh", ct[len("vault:v1:"):], filepath.Join(bin, "tae-client"), c.ClientConfig())
+	decode := exec.Command("sh", "-c", `printf %s "$1" | base64 -d | "$2" decrypt --config "$3"`, "sh", ct[len("vault:v1:"):], filepath.Join(Bin, "tae-client"), c.ClientConfig())
 	if out, err := decode.Output(); err != nil || string(out) != "hunter2" {
 		t.Errorf("%q %v", out, err)
 	}
 
 	// A second one does not push the first off its socket.
-	second := exec.Command(filepath.Join(bin, "tae-client"), "agent", "--socket", socket, "--config", c.ClientConfig())
+	second := exec.Command(filepath.Join(Bin, "tae-client"), "agent", "--socket", socket, "--config", c.ClientConfig())
 	out, err := second.CombinedOutput()
 	if exit := new(exec.ExitError); !errors.As(err, &exit) || exit.ExitCode() != 4 || !strings.Contains(string(out), "in use") {
 		t.Errorf("a second agent: %v %s", err, out)

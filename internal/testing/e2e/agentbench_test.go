@@ -53,16 +53,16 @@ func startAuditedVault(b *testing.B) vaulttest.Server {
 func BenchmarkListKeys(b *testing.B) {
 	const keysets = 1000
 	c, err := devcluster.Start(b.Context(), devcluster.Options{Dir: b.TempDir(), Nodes: 3, Threshold: 2, Guests: []string{"lister"},
-		Program: filepath.Join(bin, "tae-node")})
-	orFatal(b, err)
+		Program: filepath.Join(Bin, "tae-node")})
+	OrFatal(b, err)
 	defer c.Stop()
 	policy := config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{"lister": {config.AnyKeyset: {Encrypt: true}}}}
 	for i, dir := range c.NodeDirs() {
-		orFatal(b, policy.Save(filepath.Join(dir, "policy.yaml")))
-		_, err := enableOps(b, c, i+1) // restarts the node
-		orFatal(b, err)
+		OrFatal(b, policy.Save(filepath.Join(dir, "policy.yaml")))
+		_, err := EnableOps(b, c, i+1) // restarts the node
+		OrFatal(b, err)
 	}
-	createManyKeysets(b, c, keysets, 2)
+	CreateManyKeysets(b, c, keysets, 2)
 	for b.Loop() {
 		agent, _ := startLoopbackAgent(b, c.GuestConfig("lister"))
 		if code, body := agent.Do(b, "LIST", "transit/keys", "", nil); code != 200 || bytes.Count(body, []byte(`"k`)) != keysets+1 { // and "keys"
@@ -136,7 +136,7 @@ func reportAgentMemory(b *testing.B, pid int) {
 
 func startLoopbackAgent(t testing.TB, config string) (s vaulttest.Server, pid int) {
 	t.Helper()
-	return startAgentFrom(t, bin, config)
+	return startAgentFrom(t, Bin, config)
 }
 
 func startAgentFrom(t testing.TB, programs, config string, flags ...string) (s vaulttest.Server, pid int) {

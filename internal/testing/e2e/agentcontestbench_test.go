@@ -31,9 +31,9 @@ type contest struct {
 
 // startContest starts an agent with these settings, on a cluster with threshold 2.
 func startContest(b *testing.B, nodes int, settings string) *contest {
-	c := &contest{config: startConfigured(b, bin, nodes, settings), vault: startAuditedVault(b), empty: startEmptyHandler(b)}
+	c := &contest{config: startConfigured(b, Bin, nodes, settings), vault: startAuditedVault(b), empty: startEmptyHandler(b)}
 	c.agent, c.pid = startLoopbackAgent(b, c.config)
-	if old := os.Getenv(previousVar); old != "" {
+	if old := os.Getenv(PreviousVar); old != "" {
 		previous, _ := startAgentFrom(b, old, startConfigured(b, old, nodes, settings))
 		c.previous = &previous
 	}
@@ -130,7 +130,7 @@ func medianLatency(b *testing.B, s vaulttest.Server, perSecond int) float64 {
 			return err
 		})
 	}
-	orFatal(b, requests.Wait())
+	OrFatal(b, requests.Wait())
 	return stats.Median(latencies)
 }
 

@@ -25,11 +25,11 @@ func TestAgentReload(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	check(err)
 	defer c.Stop()
 	addr, file := vaulttest.FreeAddress(t), filepath.Join(t.TempDir(), "token")
-	agent := exec.Command(filepath.Join(bin, "tae-client"), "agent", "--config", c.ClientConfig(), "--listen", addr, "--token-file", file)
+	agent := exec.Command(filepath.Join(Bin, "tae-client"), "agent", "--config", c.ClientConfig(), "--listen", addr, "--token-file", file)
 	log, err := agent.StderrPipe()
 	check(err)
 	check(agent.Start())

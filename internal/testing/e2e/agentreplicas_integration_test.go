@@ -22,16 +22,16 @@ import (
 // Two replicas of an application share a table. Each keeps writing, rewrapping and reading what
 // the other wrote, while they move one at a time.
 func TestIntegrationReplicasLeaveVault(t *testing.T) {
-	cluster, err := startCluster(t.TempDir(), 3, 2)
-	orFatal(t, err)
+	cluster, err := StartCluster(t.TempDir(), 3, 2)
+	OrFatal(t, err)
 	defer cluster.Stop()
 	root, stopVault := vaulttest.StartStoppable(t)
 	vault := transitKey{Server: root, name: "derived"}
 	flags, tokenFile := vaultFlags(t, vaultTokenFor(t, root, "transit/encrypt/derived", "transit/decrypt/derived", "transit/rewrap/derived"))
-	orFatal(t, os.Chmod(tokenFile, 0o640)) // as Vault Agent writes it
+	OrFatal(t, os.Chmod(tokenFile, 0o640)) // as Vault Agent writes it
 	flags = append(flags, "--serve", "default", "--vault-key-name", "derived")
 	agent := func(t *testing.T, phase ...string) transitKey {
-		server, pid := startAgentFrom(t, bin, cluster.ClientConfig(), append(phase, flags...)...)
+		server, pid := startAgentFrom(t, Bin, cluster.ClientConfig(), append(phase, flags...)...)
 		return transitKey{Server: server, name: "default", pid: pid}
 	}
 
@@ -64,11 +64,11 @@ func TestIntegrationReplicasLeaveVault(t *testing.T) {
 	t.Logf("no failure in %d reads of %d rows", app.reads, len(app.rows))
 
 	for i := range app.rows {
-		orFatal(t, app.rewrap(last, i))
+		OrFatal(t, app.rewrap(last, i))
 	}
 	stopVault()
 	for i := range app.rows {
-		orFatal(t, app.read(last, i))
+		OrFatal(t, app.read(last, i))
 	}
 }
 
@@ -158,7 +158,7 @@ func (app *replicatedApp) move(t *testing.T, i int, to transitKey) {
 	r.key = to
 	r.running.Unlock()
 	if previous.pid != 0 {
-		orFatal(t, syscall.Kill(previous.pid, syscall.SIGTERM))
+		OrFatal(t, syscall.Kill(previous.pid, syscall.SIGTERM))
 	}
 	app.awaitCrossReads(t)
 }

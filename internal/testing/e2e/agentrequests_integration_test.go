@@ -22,7 +22,7 @@ import (
 
 // A request is followed from Python, through the agent's log, to the audit logs of two nodes.
 func TestIntegrationFollowRequest(t *testing.T) {
-	cluster, err := startCluster(t.TempDir(), 3, 2)
+	cluster, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestIntegrationFollowRequest(t *testing.T) {
 		callsOf[line[1]]++
 	}
 	find := func(args ...string) string {
-		cmd := exec.Command(filepath.Join(bin, "tae-node"), append([]string{"audit", "find"}, args...)...)
+		cmd := exec.Command(filepath.Join(Bin, "tae-node"), append([]string{"audit", "find"}, args...)...)
 		for _, node := range cluster.NodeDirs() {
 			cmd.Args = append(cmd.Args, filepath.Join(node, "audit"))
 		}

@@ -27,22 +27,22 @@ import (
 // vaultFlags sets the environment for an agent that passes values to vault, and returns its flags.
 func vaultFlags(t testing.TB, vault vaulttest.Server) (flags []string, tokenFile string) {
 	tokenFile = filepath.Join(t.TempDir(), "vault-token")
-	orFatal(t, os.WriteFile(tokenFile, []byte(vault.Token+"\n"), 0o600))
+	OrFatal(t, os.WriteFile(tokenFile, []byte(vault.Token+"\n"), 0o600))
 	t.Setenv("VAULT_ADDR", vault.URL)
 	return []string{"--vault-token-file", tokenFile}, tokenFile
 }
 
 // SeaweedFS keeps its wrapped keys in its own metadata, where no migration reaches them.
 func TestIntegrationSeaweedLeavesVault(t *testing.T) {
-	cluster, err := startCluster(t.TempDir(), 3, 2)
-	orFatal(t, err)
+	cluster, err := StartCluster(t.TempDir(), 3, 2)
+	OrFatal(t, err)
 	defer cluster.Stop()
 	vault, stopVault := vaulttest.StartStoppable(t)
 	flags, _ := vaultFlags(t, vault)
 	metrics := vaulttest.FreeAddress(t)
-	agent, _ := startAgentFrom(t, bin, cluster.ClientConfig(), append(flags, "--metrics-listen", metrics)...)
+	agent, _ := startAgentFrom(t, Bin, cluster.ClientConfig(), append(flags, "--metrics-listen", metrics)...)
 	sse, err := encrypt.NewSSEKMS("default", nil)
-	orFatal(t, err)
+	OrFatal(t, err)
 	options := minio.PutObjectOptions{ServerSideEncryption: sse}
 	s3 := s3test.StartSeaweedWithTransit(t, vault.URL, vault.Token)
 	content := func(key string) []byte { return bytes.Repeat([]byte(key), 1000) }
@@ -56,10 +56,10 @@ func TestIntegrationSeaweedLeavesVault(t *testing.T) {
 	}
 	uses := func() string {
 		resp, err := http.Get("http://" + metrics + "/metrics")
-		orFatal(t, err)
+		OrFatal(t, err)
 		defer resp.Body.Close()
 		page, err := io.ReadAll(resp.Body)
-		orFatal(t, err)
+		OrFatal(t, err)
 		_, rest, _ := strings.Cut(string(page), `tae_client_vault_values_total{keyset="default",result="ok"} `)
 		count, _, _ := strings.Cut(rest, "\n")
 		return cmp.Or(count, "0") // the series appears soon after the start
@@ -87,8 +87,8 @@ func TestIntegrationSeaweedLeavesVault(t *testing.T) {
 }
 
 func TestIntegrationAgentWithVault(t *testing.T) {
-	cluster, err := startCluster(t.TempDir(), 3, 2)
-	orFatal(t, err)
+	cluster, err := StartCluster(t.TempDir(), 3, 2)
+	OrFatal(t, err)
 	defer cluster.Stop()
 	vault, stopVault := vaulttest.StartStoppable(t)
 	const binding = `"context":"YQ==","associated_data":"Yg=="`
@@ -107,16 +107,16 @@ func TestIntegrationAgentWithVault(t *testing.T) {
 	withoutFlag, _ := startLoopbackAgent(t, cluster.ClientConfig())
 	expect(withoutFlag, body(old), 400, "docs/migration.md")
 
-	agent, pid := startAgentFrom(t, bin, cluster.ClientConfig(), flags...)
+	agent, pid := startAgentFrom(t, Bin, cluster.ClientConfig(), flags...)
 	expect(agent, body(old), 503, "the token must be valid")
-	orFatal(t, os.WriteFile(tokenFile, []byte(vault.Token), 0o600))
+	OrFatal(t, os.WriteFile(tokenFile, []byte(vault.Token), 0o600))
 	expect(agent, body(old), 200, `"aGk="`)
 	expect(agent, fmt.Sprintf(`{"ciphertext":%q,"context":"Yw=="}`, old), 400, "rejected by Vault")
 	converted := agent.Post(t, "transit/rewrap/default", body(old)).Ciphertext
 
 	// Vault still accepts the previous token, so only the signal can make the agent drop it.
-	orFatal(t, os.WriteFile(tokenFile, []byte("revoked"), 0o600))
-	orFatal(t, syscall.Kill(pid, syscall.SIGHUP))
+	OrFatal(t, os.WriteFile(tokenFile, []byte("revoked"), 0o600))
+	OrFatal(t, syscall.Kill(pid, syscall.SIGHUP))
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		if code, _ := agent.Do(t, "POST", "transit/decrypt/default", body(old), nil); code == 503 {
 			break
@@ -131,7 +131,7 @@ func TestIntegrationAgentWithVault(t *testing.T) {
 
 	own := vaulttest.FreeAddress(t)
 	t.Setenv("VAULT_ADDR", "http://"+strings.Replace(own, "127.0.0.1", "localhost", 1))
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), append([]string{"agent", "--listen", own, "--token-file", tokenFile + ".own"}, flags...)...)
+	cmd := exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"agent", "--listen", own, "--token-file", tokenFile + ".own"}, flags...)...)
 	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exit.Config || !bytes.Contains(out, []byte("own address")) {
 		t.Errorf("an agent at VAULT_ADDR: %s", out)
 	}
@@ -140,12 +140,12 @@ func TestIntegrationAgentWithVault(t *testing.T) {
 // BenchmarkAgentWithVault loads two agents in turn with their own ciphertexts. One of them has
 // --vault-token-file. Run it with -benchtime 5x.
 func BenchmarkAgentWithVault(b *testing.B) {
-	cluster, err := startCluster(b.TempDir(), 3, 2)
-	orFatal(b, err)
+	cluster, err := StartCluster(b.TempDir(), 3, 2)
+	OrFatal(b, err)
 	defer cluster.Stop()
 	flags, _ := vaultFlags(b, vaulttest.Start(b))
 	without, _ := startLoopbackAgent(b, cluster.ClientConfig())
-	with, _ := startAgentFrom(b, bin, cluster.ClientConfig(), flags...)
+	with, _ := startAgentFrom(b, Bin, cluster.ClientConfig(), flags...)
 	for _, load := range []wrkLoad{{"decrypt", 32, 1}, {"decrypt", 8, 128}} {
 		b.Run(fmt.Sprintf("callers=%d/batch=%d", load.callers, load.batch), func(b *testing.B) {
 			var base, rate float64

@@ -63,83 +63,83 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	t.Parallel()
 	ansible := testtier.Program(t, "ansible-playbook")
 	playbook, err := filepath.Abs("../../../configs/ansible/playbook.yaml")
-	orFatal(t, err)
+	OrFatal(t, err)
 	self, err := user.Current()
-	orFatal(t, err)
+	OrFatal(t, err)
 	group, err := user.LookupGroupId(self.Gid)
-	orFatal(t, err)
+	OrFatal(t, err)
 	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := &site{T: t, dir: dir}
+	s := &Site{T: t, Dir: dir}
 	nodes := []string{"n1", "n2", "n3"}
 	for _, name := range append([]string{"public", "systemd", "app"}, nodes...) {
-		s.check(os.Mkdir(s.path(name), 0o700))
+		s.Check(os.Mkdir(s.Path(name), 0o700))
 	}
-	s.check(os.WriteFile(s.path("systemd/systemctl"), []byte(fakeSystemctl), 0o700))
+	s.Check(os.WriteFile(s.Path("systemd/systemctl"), []byte(fakeSystemctl), 0o700))
 	for _, name := range nodes {
-		printed := s.run("tae-node backup keygen -o " + name + "-backup.key")
-		s.write("public/"+name+".recipient", regexp.MustCompile(`age1pq1\w+`).FindString(printed))
+		printed := s.Exec("tae-node backup keygen -o " + name + "-backup.key")
+		s.Write("public/"+name+".recipient", regexp.MustCompile(`age1pq1\w+`).FindString(printed))
 	}
-	key := regexp.MustCompile(`ed25519:\w+`).FindString(s.run("tae-client keygen -o app/client.key"))
-	s.write("app/client.yaml", "version: 1\ncluster: ../n1/node/cluster.yaml\nkey_file: client.key\nkeyset: orders\n")
-	s.write("inventory.yaml", fmt.Sprintf(playbookInventory, dir, bin, s.freeAddress(), s.freeAddress(), s.freeAddress(), self.Username, group.Name, key))
+	key := regexp.MustCompile(`ed25519:\w+`).FindString(s.Exec("tae-client keygen -o app/client.key"))
+	s.Write("app/client.yaml", "version: 1\ncluster: ../n1/node/cluster.yaml\nkey_file: client.key\nkeyset: orders\n")
+	s.Write("inventory.yaml", fmt.Sprintf(playbookInventory, dir, Bin, s.FreeAddress(), s.FreeAddress(), s.FreeAddress(), self.Username, group.Name, key))
 
-	play := func(log string, flags ...string) *siteProcess {
-		out, err := os.Create(s.path(log))
-		s.check(err)
+	play := func(log string, flags ...string) *SiteProcess {
+		out, err := os.Create(s.Path(log))
+		s.Check(err)
 		defer out.Close()
-		cmd := exec.CommandContext(t.Context(), ansible, append(flags, "-i", s.path("inventory.yaml"), playbook)...)
+		cmd := exec.CommandContext(t.Context(), ansible, append(flags, "-i", s.Path("inventory.yaml"), playbook)...)
 		cmd.Dir = dir
-		cmd.Env = []string{"PATH=" + s.path("systemd") + ":/usr/bin:/bin", "HOME=" + dir, "ANSIBLE_REMOTE_TMP=" + s.path("tmp"), "LC_ALL=C.UTF-8"}
+		cmd.Env = []string{"PATH=" + s.Path("systemd") + ":/usr/bin:/bin", "HOME=" + dir, "ANSIBLE_REMOTE_TMP=" + s.Path("tmp"), "LC_ALL=C.UTF-8"}
 		cmd.Stdout = out
 		cmd.Stderr = out
-		s.check(cmd.Start())
-		return &siteProcess{cmd, s, log}
+		s.Check(cmd.Start())
+		return &SiteProcess{Cmd: cmd, Site: s, Log: log}
 	}
 	const contradictory = `{tae_clients: {old: {key: k}, shop: {key: k, grant: ["a=encrypt,decrypt", "b=encrypt", "c=encrypt"], revoke: ["a=decrypt", b, "c=decrypt"]}}}`
-	play("refused.log", "-e", contradictory).expect(2, `revoked or removed: old shop:a=encrypt,decrypt shop:b=encrypt"`)
+	play("refused.log", "-e", contradictory).Expect(2, `revoked or removed: old shop:a=encrypt,decrypt shop:b=encrypt"`)
 
 	first := play("first.log")
 	for _, name := range nodes {
-		s.await("the start of "+name, func() bool {
-			_, err := os.Stat(s.path("systemd/" + name + ".service.start"))
-			if err != nil && strings.Contains(first.output(), "PLAY RECAP") {
-				t.Fatalf("the playbook did not start %s:\n%s", name, first.output())
+		s.Await("the start of "+name, func() bool {
+			_, err := os.Stat(s.Path("systemd/" + name + ".service.start"))
+			if err != nil && strings.Contains(first.Printed(), "PLAY RECAP") {
+				t.Fatalf("the playbook did not start %s:\n%s", name, first.Printed())
 			}
 			return err == nil
 		})
-		command := regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindStringSubmatch(s.read("systemd/" + name + ".service"))[1]
-		if !strings.HasPrefix(command, s.path(name)) || !strings.HasSuffix(command, s.path(name+"/node")) {
+		command := regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindStringSubmatch(s.Read("systemd/" + name + ".service"))[1]
+		if !strings.HasPrefix(command, s.Path(name)) || !strings.HasSuffix(command, s.Path(name+"/node")) {
 			t.Fatalf("the unit of %s starts %s", name, command)
 		}
-		s.startFrom("", command)
+		s.StartFrom("", command)
 	}
-	first.expect(0, "PLAY RECAP")
+	first.Expect(0, "PLAY RECAP")
 
 	for _, name := range nodes {
-		if text := s.read(name + "/node/node.yaml"); !strings.Contains(text, "auto_accept: false") || !strings.Contains(text, "watch_config: true") {
+		if text := s.Read(name + "/node/node.yaml"); !strings.Contains(text, "auto_accept: false") || !strings.Contains(text, "watch_config: true") {
 			t.Errorf("want watch_config and no auto_accept on %s:\n%s", name, text)
 		}
 	}
-	s.write("plain", "my secret")
-	s.run("tae-client encrypt -o secret.tae plain")
-	s.start("tae-client decrypt secret.tae").expect(0, "my secret")
+	s.Write("plain", "my secret")
+	s.Exec("tae-client encrypt -o secret.tae plain")
+	s.Start("tae-client decrypt secret.tae").Expect(0, "my secret")
 
-	if out := play("second.log").expect(0, "PLAY RECAP"); strings.Count(out, " changed=0 ") != len(nodes) {
+	if out := play("second.log").Expect(0, "PLAY RECAP"); strings.Count(out, " changed=0 ") != len(nodes) {
 		t.Errorf("the second run changed something:\n%s", out)
 	}
 
 	t.Log("n3 has lost its identity, and a right is revoked")
-	descriptor := s.read("public/n3.pub")
+	descriptor := s.Read("public/n3.pub")
 	const revocation = `{tae_clients: {shop: {key: %q, revoke: ["orders=decrypt"]}}}`
 	lost := play("lost.log", "-e", fmt.Sprintf(revocation, key), "-e", `{tae_node_dir: "`+dir+`/{{ inventory_hostname | replace('n3', 'rebuilt') }}/node"}`)
-	out := lost.expect(2, "n3 does not have the identity in")
+	out := lost.Expect(2, "n3 does not have the identity in")
 	if strings.Count(out, "because it failed on n3") != 2 {
 		t.Errorf("want n1 and n2 to fail because of n3:\n%s", out)
 	}
-	if _, err := os.Stat(s.path("rebuilt")); err == nil || s.read("public/n3.pub") != descriptor {
+	if _, err := os.Stat(s.Path("rebuilt")); err == nil || s.Read("public/n3.pub") != descriptor {
 		t.Error("n3 got a new identity")
 	}
-	s.start("tae-client decrypt secret.tae").expect(11, "denied")
+	s.Start("tae-client decrypt secret.tae").Expect(11, "denied")
 }

@@ -21,8 +21,8 @@ import (
 // An advisedSite is a 2-of-4 cluster with backups. Node nI is operated from the
 // machine opI, and each keyset has a machine of its name, with the store "invoices" in data.
 type advisedSite struct {
-	*pageReader
-	site    *site
+	*PageReader
+	site    *Site
 	cluster *devcluster.Cluster
 	ops     []string // the nodes' operations ports
 }
@@ -34,29 +34,29 @@ const (
 
 func newAdvisedSite(t *testing.T, keysets ...string) *advisedSite {
 	testtier.Program(t, "rclone")
-	r := newPageReader(t)
-	s := &advisedSite{pageReader: r, site: &site{T: t, dir: r.dir}}
+	r := NewPageReader(t)
+	s := &advisedSite{PageReader: r, site: &Site{T: t, Dir: r.Dir}}
 	var err error
-	s.cluster, err = devcluster.Start(t.Context(), devcluster.Options{Dir: s.site.path("c"), Nodes: advisedNodes, Threshold: 2, Backups: true, Program: filepath.Join(bin, "tae-node")})
-	orFatal(t, err)
+	s.cluster, err = devcluster.Start(t.Context(), devcluster.Options{Dir: s.site.Path("c"), Nodes: advisedNodes, Threshold: 2, Backups: true, Program: filepath.Join(Bin, "tae-node")})
+	OrFatal(t, err)
 	t.Cleanup(s.cluster.Stop)
-	s.env = append(s.env, "C="+s.site.path("c"), "TAE_CONFIG="+s.cluster.ClientConfig(), "TAE_CLIENT_ENCRYPTION_CHECKS=full", "RCLONE_CONFIG=rclone.conf")
-	s.prelude = `ssh() { shift; sh -c "$*"; }
+	s.Env = append(s.Env, "C="+s.site.Path("c"), "TAE_CONFIG="+s.cluster.ClientConfig(), "TAE_CLIENT_ENCRYPTION_CHECKS=full", "RCLONE_CONFIG=rclone.conf")
+	s.Prelude = `ssh() { shift; sh -c "$*"; }
 		all() { for n in 1 2 3 4; do tae-node "$@" --dir $C/n$n; done; }
 		pass() { tae-client rotate --stores stores.yaml "$@"; }`
 	for i := 1; i <= advisedNodes; i++ {
-		s.ops = append(s.ops, s.site.freeAddress())
-		s.save(operator(i), "rclone.conf", fmt.Sprintf("[offsite]\ntype = alias\nremote = %s\n", s.home(fmt.Sprint("offsite", i))))
-		s.run(operator(i), fmt.Sprintf("cp $C/backup.key n%d-backup.key", i))
+		s.ops = append(s.ops, s.site.FreeAddress())
+		s.Save(operator(i), "rclone.conf", fmt.Sprintf("[offsite]\ntype = alias\nremote = %s\n", s.Home(fmt.Sprint("offsite", i))))
+		s.Shell(operator(i), fmt.Sprintf("cp $C/backup.key n%d-backup.key", i))
 	}
 	for _, keyset := range keysets {
-		s.save(keyset, "stores.yaml", "version: 1\nkeyset: "+keyset+"\nstores:\n- {name: files, path: files, writers: [dev]}\n- {name: invoices, path: data, writers: [dev]}\n")
-		_, err := s.cluster.EnsureKeyset(s.ctx, keyset)
-		orFatal(t, err)
-		s.await(keyset, "echo precious | tae-client encrypt --keyset NAME -o dump")
-		newEpoch(t, s.cluster, keyset)
-		s.await(keyset, "mkdir -p data files; cp dump data/a; cp dump files/a; pass")
-		destroyEpoch(t, s.cluster, keyset, 1)
+		s.Save(keyset, "stores.yaml", "version: 1\nkeyset: "+keyset+"\nstores:\n- {name: files, path: files, writers: [dev]}\n- {name: invoices, path: data, writers: [dev]}\n")
+		_, err := s.cluster.EnsureKeyset(s.Ctx, keyset)
+		OrFatal(t, err)
+		s.Await(keyset, "echo precious | tae-client encrypt --keyset NAME -o dump")
+		NewEpoch(t, s.cluster, keyset)
+		s.Await(keyset, "mkdir -p data files; cp dump data/a; cp dump files/a; pass")
+		DestroyEpoch(t, s.cluster, keyset, 1)
 	}
 	s.ship()
 	return s
@@ -66,9 +66,9 @@ func operator(node int) string { return fmt.Sprint("op", node) }
 
 func (s *advisedSite) ship() {
 	script, err := filepath.Abs("../../../configs/tae-backup-ship")
-	orFatal(s.T, err)
+	OrFatal(s.T, err)
 	for i := 1; i <= shippingNodes; i++ {
-		s.run(operator(i), fmt.Sprintf("tae-node backup list --dir $C/n%d; %q $C/backups/n%[1]d offsite:; tae-node backup list --dir $C/n%[1]d", i, script))
+		s.Shell(operator(i), fmt.Sprintf("tae-node backup list --dir $C/n%d; %q $C/backups/n%[1]d offsite:; tae-node backup list --dir $C/n%[1]d", i, script))
 	}
 }
 
@@ -77,24 +77,24 @@ func (s *advisedSite) restart(keysets int, change func(node int, settings string
 	for i := 1; i <= advisedNodes; i++ {
 		file := fmt.Sprintf("c/n%d/node.yaml", i)
 		s.cluster.StopNode(i)
-		s.site.write(file, change(i, s.site.read(file)))
-		orFatal(s.T, s.cluster.StartNode(i))
-		orFatal(s.T, s.cluster.AwaitNode(s.ctx, i))
-		s.site.awaitKeysets(filepath.Dir(file), keysets, func(k admin.KeysetInfo) bool { return k.Serving })
+		s.site.Write(file, change(i, s.site.Read(file)))
+		OrFatal(s.T, s.cluster.StartNode(i))
+		OrFatal(s.T, s.cluster.AwaitNode(s.Ctx, i))
+		s.site.AwaitKeysets(filepath.Dir(file), keysets, func(k admin.KeysetInfo) bool { return k.Serving })
 	}
 }
 
 // awaitAlert waits until a series, on which an alert rule fires, is above zero at so many nodes.
 func (s *advisedSite) awaitAlert(series string, nodes int) {
 	s.Helper()
-	s.site.await(fmt.Sprintf("%s at %d nodes", series, nodes), func() bool {
+	s.site.Await(fmt.Sprintf("%s at %d nodes", series, nodes), func() bool {
 		count := 0
 		for _, addr := range s.ops {
 			response, err := http.Get("http://" + addr + "/metrics")
-			orFatal(s.T, err)
+			OrFatal(s.T, err)
 			body, err := io.ReadAll(response.Body)
 			response.Body.Close()
-			orFatal(s.T, err)
+			OrFatal(s.T, err)
 			if _, value, found := strings.Cut(string(body), "\n"+series+" "); found && !strings.HasPrefix(value, "0") {
 				count++
 			}
@@ -108,7 +108,7 @@ func (s *advisedSite) awaitAlert(series string, nodes int) {
 func (s *advisedSite) findings(keyset, words string, nodes int) (list []doctor.Finding) {
 	s.Helper()
 	for _, dir := range s.cluster.NodeDirs()[:nodes] {
-		for _, f := range doctor.Observe(s.ctx, dir, "", time.Second).Findings {
+		for _, f := range doctor.Observe(s.Ctx, dir, "", time.Second).Findings {
 			if f.Check == "keyset "+keyset && strings.Contains(f.Text, words) {
 				list = append(list, f)
 			}
@@ -135,7 +135,7 @@ func (s *advisedSite) obey(keyset string, findings []doctor.Finding, comments ..
 			if comment == ownMachine {
 				machine = operator(i + 1)
 			}
-			printed += s.run(machine, step)
+			printed += s.Shell(machine, step)
 		}
 	}
 	return printed
@@ -144,23 +144,23 @@ func (s *advisedSite) obey(keyset string, findings []doctor.Finding, comments ..
 // followRunbook runs the first block of a section for a keyset, on the first so many nodes.
 func (s *advisedSite) followRunbook(keyset, page, heading string, nodes int) {
 	s.Helper()
-	block := pageBlocks(s.T, "operations/"+page, heading)[0]
+	block := PageBlocks(s.T, "operations/"+page, heading)[0]
 	for i := 1; i <= nodes; i++ {
 		words := strings.NewReplacer("NAME", fmt.Sprint("n", i), ".example.org", "", "/var/lib/tae", fmt.Sprint("$C/n", i), "orders", keyset,
 			"--client shop --client rotator", "--client dev", "backup purge", "backup purge --yes") // a person confirms on the terminal
-		s.run(operator(i), words.Replace(block.text))
+		s.Shell(operator(i), words.Replace(block.Text))
 	}
 }
 
 // wantSaved ends the recalls as doctor advises, and decrypts the restored dump without them.
 func (s *advisedSite) wantSaved(keyset string, recalls int) {
 	s.Helper()
-	command := s.run(keyset, `tae-node doctor --dir $C/n1 | sed -n 's/^warn  keyset NAME: epoch 1 is recalled.*then run: //p' | grep .`)
+	command := s.Shell(keyset, `tae-node doctor --dir $C/n1 | sed -n 's/^warn  keyset NAME: epoch 1 is recalled.*then run: //p' | grep .`)
 	for _, dir := range s.cluster.NodeDirs()[:recalls] {
-		s.run(keyset, strings.Replace(command, s.cluster.NodeDirs()[0], dir, 1))
+		s.Shell(keyset, strings.Replace(command, s.cluster.NodeDirs()[0], dir, 1))
 	}
 	s.awaitAlert(`tae_epochs_recalled{keyset="`+keyset+`"}`, 0)
-	s.run(keyset, "tae-client decrypt --keyset NAME data/restored | grep -x precious")
+	s.Shell(keyset, "tae-client decrypt --keyset NAME data/restored | grep -x precious")
 }
 
 // The comments of doctor's steps.
@@ -191,27 +191,27 @@ func TestIntegrationArchiveAdvice(t *testing.T) {
 	const restore = "cp dump data/restored; ! pass"
 
 	t.Log("a lost holder")
-	s.run("abandoned", "tae-node backup purge NAME --epoch 1 --yes --dir $C/n4; all backup list")
+	s.Shell("abandoned", "tae-node backup purge NAME --epoch 1 --yes --dir $C/n4; all backup list")
 	s.awaitAlert(`tae_backup_problem{problem="lost_holder"}`, 3)
 	s.followRunbook("abandoned", "backups.md", "## Purge an epoch", 3)
 	s.awaitAlert(`tae_backup_problem{problem="lost_holder"}`, 0)
 
 	t.Log("purged epochs")
-	s.run("purged", "all backup purge NAME --epoch 1 --yes")
-	s.run("runbook", "all backup purge NAME --epoch 1 --yes")
+	s.Shell("purged", "all backup purge NAME --epoch 1 --yes")
+	s.Shell("runbook", "all backup purge NAME --epoch 1 --yes")
 	for _, keyset := range []string{"purged", "runbook", "abandoned"} {
-		s.run(keyset, restore)
+		s.Shell(keyset, restore)
 		alert("tae_purged_epochs_needed", keyset, advisedNodes)
 	}
 	s.ship()
 	s.obey("purged", s.findings("purged", "is purged here, but", shippingNodes), ownMachine, asReporter)
 	s.followRunbook("runbook", "backups.md", "## Recall a purged epoch", shippingNodes)
-	s.run("runbook", "pass")
+	s.Shell("runbook", "pass")
 	for _, keyset := range []string{"purged", "runbook"} {
 		alert("tae_purged_epochs_needed", keyset, 0)
 		s.wantSaved(keyset, shippingNodes)
 	}
-	s.replace = []string{"keyset acknowledge", "keyset acknowledge --yes"}
+	s.Replace = []string{"keyset acknowledge", "keyset acknowledge --yes"}
 	wantText(s.obey("abandoned", s.findings("abandoned", "is purged here, but", advisedNodes), givingUp), "they are lost for good unless", advisedNodes)
 	alert("tae_purged_epochs_needed", "abandoned", 0)
 	if f := s.findings("abandoned", "is purged here, but", advisedNodes)[0]; f.Level != "ok" {
@@ -219,11 +219,11 @@ func TestIntegrationArchiveAdvice(t *testing.T) {
 	}
 
 	t.Log("archives that outlast backup.keep")
-	s.run("found", restore)
-	s.run("read", "mkdir unlisted; cp dump unlisted/restored; ! tae-client decrypt --keyset NAME unlisted/restored")
-	s.run("emptied", restore+"; rm data/*; ! pass")
+	s.Shell("found", restore)
+	s.Shell("read", "mkdir unlisted; cp dump unlisted/restored; ! tae-client decrypt --keyset NAME unlisted/restored")
+	s.Shell("emptied", restore+"; rm data/*; ! pass")
 	for _, keyset := range []string{"unmounted", "dropped"} {
-		s.run(keyset, "echo '- {name: tape, path: tape}' >>stores.yaml; ! pass")
+		s.Shell(keyset, "echo '- {name: tape, path: tape}' >>stores.yaml; ! pass")
 	}
 	s.restart(len(keysets), func(_ int, settings string) string {
 		return regexp.MustCompile(`(?m)^backup:\n( +)`).ReplaceAllString(settings, "${0}keep: 15s\n$1")
@@ -237,24 +237,24 @@ func TestIntegrationArchiveAdvice(t *testing.T) {
 	alert("tae_archived_epochs_needed", "found", 0)
 	s.wantSaved("found", advisedNodes)
 
-	s.run("read", "mv unlisted/restored data")
+	s.Shell("read", "mv unlisted/restored data")
 	s.obey("read", s.findings("read", "reads of erased epochs", advisedNodes), ownMachine, asReporter, afterwards)
 	alert("tae_erased_epoch_reads", "read", 0)
 	alert("tae_purges_delayed", "read", 0)
 	s.wantSaved("read", advisedNodes)
 
-	s.run("unmounted", "mkdir tape; cp data/a tape")
+	s.Shell("unmounted", "mkdir tape; cp data/a tape")
 	s.obey("unmounted", s.findings("unmounted", "is delayed", advisedNodes), asReporter)
 	alert("tae_purges_delayed", "unmounted", 0)
 
-	s.run("dropped", "sed -i '$d' stores.yaml")
+	s.Shell("dropped", "sed -i '$d' stores.yaml")
 	wantText(s.obey("dropped", s.findings("dropped", "is delayed", advisedNodes), givingUp), "its archive will be purged after", advisedNodes)
-	s.run("dropped", "pass")
+	s.Shell("dropped", "pass")
 	alert("tae_purges_delayed", "dropped", 0)
 
-	s.run("emptied", "sed -i '$d' stores.yaml")
+	s.Shell("emptied", "sed -i '$d' stores.yaml")
 	s.followRunbook("emptied", "alerts.md", "## A destroyed epoch is requested", advisedNodes)
-	s.run("emptied", "pass")
+	s.Shell("emptied", "pass")
 	alert("tae_archived_epochs_needed", "emptied", 0)
 	s.obey("emptied", s.findings("emptied", "reads of erased epochs", advisedNodes), afterwards) // those of the first pass
 	alert("tae_purges_delayed", "emptied", 0)

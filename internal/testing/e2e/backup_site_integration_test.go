@@ -23,7 +23,7 @@ import (
 
 // A backupSite is a 2-of-3 cluster with confirmed backups, the keyset k0, and the clients app
 // and vault. Node NAME writes to NAME.backups, and only its operator's NAME.key opens that.
-type backupSite struct{ *site }
+type backupSite struct{ *Site }
 
 var firstNodes = []string{"n1", "n2", "n3"}
 
@@ -44,18 +44,18 @@ func newBackupSite(t *testing.T, suite string) backupSite {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := backupSite{&site{t, dir, map[string]*siteProcess{}}}
+	s := backupSite{&Site{T: t, Dir: dir, Nodes: map[string]*SiteProcess{}}}
 	for _, name := range firstNodes {
 		s.initNode(name)
 	}
-	s.run("tae-client init --name app --keyset k0 --dir app n1.pub n2.pub n3.pub")
-	s.run("tae-client init --name vault --keyset k0 --dir vault n1.pub n2.pub n3.pub")
+	s.Exec("tae-client init --name app --keyset k0 --dir app n1.pub n2.pub n3.pub")
+	s.Exec("tae-client init --name vault --keyset k0 --dir vault n1.pub n2.pub n3.pub")
 	for _, name := range firstNodes {
-		s.run("tae-node cluster build n1.pub n2.pub n3.pub --client app/app.pub --grant k0=encrypt,decrypt,rotate --dir " + name)
-		s.run("tae-node client add vault/vault.pub --grant k0=encrypt,decrypt --dir " + name)
-		s.startNode(name)
+		s.Exec("tae-node cluster build n1.pub n2.pub n3.pub --client app/app.pub --grant k0=encrypt,decrypt,rotate --dir " + name)
+		s.Exec("tae-node client add vault/vault.pub --grant k0=encrypt,decrypt --dir " + name)
+		s.StartNode(name)
 	}
-	s.run("tae-node keyset create k0 --threshold 2 --suite " + suite + " --dir n1")
+	s.Exec("tae-node keyset create k0 --threshold 2 --suite " + suite + " --dir n1")
 	for _, name := range firstNodes {
 		s.awaitState(name, 1, keystate.Active)
 		s.confirm(name)
@@ -63,45 +63,45 @@ func newBackupSite(t *testing.T, suite string) backupSite {
 	return s
 }
 
-// initNode does not run tae-node init, whose passphrase hash would slow every later command.
+// InitNode does not run tae-node init, whose passphrase hash would slow every later command.
 func (s backupSite) initNode(name string) {
-	recipient := strings.TrimSpace(s.run("tae-node backup keygen -o " + name + ".key"))
-	s.write(name+".recipient", recipient)
-	pass, err := setup.NewPassphrase(s.path(name), s.path(name+".pass"))
-	s.check(err)
-	_, err = daemon.InitWith(s.path(name), name, pass, store.DefaultSealCost, config.Node{Backup: config.Backup{Dir: s.path(name + ".backups"), Recipients: []string{recipient}}})
-	s.check(err)
-	s.run("tae-node descriptor --cluster prod --dir " + name + " --addr " + s.freeAddress())
+	recipient := strings.TrimSpace(s.Exec("tae-node backup keygen -o " + name + ".key"))
+	s.Write(name+".recipient", recipient)
+	pass, err := setup.NewPassphrase(s.Path(name), s.Path(name+".pass"))
+	s.Check(err)
+	_, err = daemon.InitWith(s.Path(name), name, pass, store.DefaultSealCost, config.Node{Backup: config.Backup{Dir: s.Path(name + ".backups"), Recipients: []string{recipient}}})
+	s.Check(err)
+	s.Exec("tae-node descriptor --cluster prod --dir " + name + " --addr " + s.FreeAddress())
 	s.edit(name+"/node.yaml", "auto_accept: false", "auto_accept: true\nmin_epoch_age: 0s")
 }
 
 func (s backupSite) edit(file, old, next string) {
 	s.Helper()
-	text := s.read(file)
+	text := s.Read(file)
 	if !strings.Contains(text, old) {
 		s.Fatalf("%s has no %q", file, old)
 	}
-	s.write(file, strings.Replace(text, old, next, 1))
+	s.Write(file, strings.Replace(text, old, next, 1))
 }
 
 func (s backupSite) confirm(name string) {
-	s.run("tae-node backup list --dir " + name)
-	out := s.run(fmt.Sprintf("tae-node backup verify %s.backups --identity %[1]s.key", name))
-	s.run(regexp.MustCompile(`tae-node backup confirm \w+`).FindString(out) + " --dir " + name)
+	s.Exec("tae-node backup list --dir " + name)
+	out := s.Exec(fmt.Sprintf("tae-node backup verify %s.backups --identity %[1]s.key", name))
+	s.Exec(regexp.MustCompile(`tae-node backup confirm \w+`).FindString(out) + " --dir " + name)
 }
 
-func (s backupSite) shell(line string) *siteProcess {
-	script, err := os.CreateTemp(s.dir, "script")
-	s.check(err)
-	_, err = fmt.Fprintf(script, "set -eo pipefail\nPATH=%q:$PATH\n%s\n", bin, line)
-	s.check(err)
-	s.check(script.Close())
-	return s.startFrom(filepath.Dir(testtier.Program(s, "bash")), "bash "+filepath.Base(script.Name()))
+func (s backupSite) shell(line string) *SiteProcess {
+	script, err := os.CreateTemp(s.Dir, "script")
+	s.Check(err)
+	_, err = fmt.Fprintf(script, "set -eo pipefail\nPATH=%q:$PATH\n%s\n", Bin, line)
+	s.Check(err)
+	s.Check(script.Close())
+	return s.StartFrom(filepath.Dir(testtier.Program(s, "bash")), "bash "+filepath.Base(script.Name()))
 }
 
 func (s backupSite) epochs(node string) []admin.KeysetInfo {
-	status, err := admin.Status(s.Context(), s.path(node))
-	s.check(err)
+	status, err := admin.Status(s.Context(), s.Path(node))
+	s.Check(err)
 	return status.Keysets
 }
 
@@ -113,7 +113,7 @@ func (s backupSite) awaitState(node string, epoch uint16, state keystate.State) 
 			s.Logf("%s: %+v", node, last)
 		}
 	}()
-	s.await(fmt.Sprintf("epoch %d on %s to be %v", epoch, node, state), func() bool {
+	s.Await(fmt.Sprintf("epoch %d on %s to be %v", epoch, node, state), func() bool {
 		last = s.epochs(node)
 		return slices.ContainsFunc(last, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Kind == state })
 	})
@@ -121,8 +121,8 @@ func (s backupSite) awaitState(node string, epoch uint16, state keystate.State) 
 
 // nextEpoch makes an epoch, and waits until all nodes have it.
 func (s backupSite) nextEpoch(epoch uint16) {
-	s.run("tae-node keyset rotate k0 --dir n1")
-	for name := range s.nodes {
+	s.Exec("tae-node keyset rotate k0 --dir n1")
+	for name := range s.Nodes {
 		s.awaitState(name, epoch, keystate.Active)
 	}
 }
@@ -130,16 +130,16 @@ func (s backupSite) nextEpoch(epoch uint16) {
 // erase destroys an epoch on two nodes, and waits until the third has followed.
 func (s backupSite) erase(epoch uint16) {
 	for _, name := range firstNodes[:2] {
-		s.run(fmt.Sprintf("tae-node keyset destroy k0 --yes --epoch %d --dir %s", epoch, name))
+		s.Exec(fmt.Sprintf("tae-node keyset destroy k0 --yes --epoch %d --dir %s", epoch, name))
 	}
-	for name := range s.nodes {
+	for name := range s.Nodes {
 		s.awaitState(name, epoch, keystate.Destroyed)
 	}
 }
 
 func (s backupSite) stopAll(signal syscall.Signal) {
-	for name := range s.nodes {
-		s.stopNode(name, signal)
+	for name := range s.Nodes {
+		s.StopNode(name, signal)
 	}
 }
 
@@ -147,38 +147,38 @@ func (s backupSite) stopAll(signal syscall.Signal) {
 func (s backupSite) recall(node, owner, backups string, flags ...string) string {
 	s.Helper()
 	return s.shell(fmt.Sprintf("tae-node backup open %s --identity %s.key --keyset k0 --epoch 1 | "+
-		"tae-node keyset recall --client app --client vault --for 1h --dir %s %s", backups, owner, node, strings.Join(flags, " "))).expect(0, "is recalled")
+		"tae-node keyset recall --client app --client vault --for 1h --dir %s %s", backups, owner, node, strings.Join(flags, " "))).Expect(0, "is recalled")
 }
 
 // ship runs the command of the systemd unit on a directory. The remote is the directory remote.
-func (s backupSite) ship(backups, remote string) *siteProcess {
+func (s backupSite) ship(backups, remote string) *SiteProcess {
 	testtier.Program(s, "rclone")
 	configs, err := filepath.Abs("../../../configs")
-	s.check(err)
+	s.Check(err)
 	unit, err := os.ReadFile(filepath.Join(configs, "tae-backup-ship.service"))
-	s.check(err)
+	s.Check(err)
 	command := regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/(\S+) /var/backups/tae (\w+):$`).FindSubmatch(unit)
 	if command == nil {
 		s.Fatal("the unit has another command than this test expects")
 	}
-	s.write(remote+".conf", fmt.Sprintf("[%s]\ntype = alias\nremote = %s\n", command[2], s.path(remote)))
+	s.Write(remote+".conf", fmt.Sprintf("[%s]\ntype = alias\nremote = %s\n", command[2], s.Path(remote)))
 	return s.shell(fmt.Sprintf("RCLONE_CONFIG=%s.conf '%s/%s' %s %s:", remote, configs, command[1], backups, command[2]))
 }
 
 // shipAll ships the backup directory of each running node NAME to NAME.remote.
 func (s backupSite) shipAll() {
-	s.everywhere("tae-node backup list", "")
-	var started []*siteProcess
-	for name := range s.nodes {
+	s.Everywhere("tae-node backup list", "")
+	var started []*SiteProcess
+	for name := range s.Nodes {
 		started = append(started, s.ship(name+".backups", name+".remote"))
 	}
 	for _, p := range started {
-		p.expect(0, "")
+		p.Expect(0, "")
 	}
 }
 
 func (s backupSite) glob(pattern string) []string {
-	paths, err := filepath.Glob(s.path(pattern))
-	s.check(err)
+	paths, err := filepath.Glob(s.Path(pattern))
+	s.Check(err)
 	return paths
 }

@@ -19,7 +19,7 @@ import (
 func benchCluster(b *testing.B) (*client.Client, string) {
 	b.Helper()
 	dir := b.TempDir()
-	c, err := startCluster(dir, 3, 2)
+	c, err := StartCluster(dir, 3, 2)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func benchCluster(b *testing.B) (*client.Client, string) {
 	b.Cleanup(func() { cl.Close() })
 	k, err := admin.CreateKeyset(b.Context(), c.NodeDirs()[0], node.NewKeyset{Name: "verified", Suite: protocol.SuiteTAE3, Threshold: 2, Modes: []string{"sealed"}})
 	if err == nil {
-		err = awaitAll(b.Context(), c, k.ID)
+		err = AwaitAll(b.Context(), c, k.ID)
 	}
 	if err != nil {
 		b.Fatal(err)

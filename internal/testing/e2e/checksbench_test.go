@@ -29,7 +29,7 @@ func BenchmarkFullChecks(b *testing.B) {
 		}
 	}
 	b.Run("SDK/callers=10/batch=128", func(b *testing.B) {
-		byDefault := startConfigured(b, bin, 3, "")
+		byDefault := startConfigured(b, Bin, 3, "")
 		rate := batchRate(b, c.config)
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(rate, "items/s")
@@ -42,8 +42,8 @@ func BenchmarkFullChecks(b *testing.B) {
 // their times. Run it with -benchtime 1x.
 func BenchmarkRequiredChecks(b *testing.B) {
 	open := func(require bool) *client.Keyset {
-		c, err := client.Open(b.Context(), client.WithConfigFile(startRequiring(b, require).ClientConfig()), client.WithEncryptionChecks(client.ChecksFull))
-		orFatal(b, err)
+		c, err := client.Open(b.Context(), client.WithConfigFile(StartRequiring(b, require).ClientConfig()), client.WithEncryptionChecks(client.ChecksFull))
+		OrFatal(b, err)
 		b.Cleanup(func() { c.Close() })
 		return c.Keyset("default")
 	}
@@ -70,31 +70,31 @@ func timeRequests(b *testing.B, k *client.Keyset, items []client.Item) time.Dura
 	begun := time.Now()
 	for range 20 {
 		results, err := k.EncryptBatch(b.Context(), items)
-		orFatal(b, err)
-		orFatal(b, results[0].Err) // they share one request
+		OrFatal(b, err)
+		OrFatal(b, results[0].Err) // they share one request
 	}
 	return time.Since(begun)
 }
 
 // startConfigured starts a cluster with threshold 2, and returns its client.yaml with further settings.
 func startConfigured(b *testing.B, programs string, nodes int, settings string) string {
-	cluster, err := startClusterFrom(programs, b.TempDir(), nodes, 2)
-	orFatal(b, err)
+	cluster, err := StartClusterFrom(programs, b.TempDir(), nodes, 2)
+	OrFatal(b, err)
 	b.Cleanup(cluster.Stop)
 	config, err := os.ReadFile(cluster.ClientConfig())
-	orFatal(b, err)
-	orFatal(b, os.WriteFile(cluster.ClientConfig(), append(config, settings...), 0o600))
+	OrFatal(b, err)
+	OrFatal(b, os.WriteFile(cluster.ClientConfig(), append(config, settings...), 0o600))
 	return cluster.ClientConfig()
 }
 
 // batchRate returns how many 32-byte messages a second ten callers encrypt in batches of 128.
 func batchRate(b *testing.B, config string) float64 {
 	c, err := client.Open(b.Context(), client.WithConfigFile(config))
-	orFatal(b, err)
+	OrFatal(b, err)
 	defer c.Close()
 	k := c.Keyset("default")
 	_, err = k.Info(b.Context())
-	orFatal(b, err)
+	OrFatal(b, err)
 	items := make([]client.Item, 128)
 	for i := range items {
 		items[i].Data = make([]byte, 32)
@@ -117,6 +117,6 @@ func batchRate(b *testing.B, config string) float64 {
 			return nil
 		})
 	}
-	orFatal(b, callers.Wait())
+	OrFatal(b, callers.Wait())
 	return float64(encrypted.Load()) / time.Since(begun).Seconds()
 }

@@ -18,7 +18,7 @@ func TestIntegrationColumnCommands(t *testing.T) {
 		holder := sqltest.Open(t, c.url)
 		sqltest.Exec(t, holder, "SELECT pg_advisory_lock(1)")
 		c.exec("CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN IF " + condition + " THEN PERFORM pg_advisory_xact_lock(1); END IF; RETURN NEW; END'")
-		c.exec("CREATE TRIGGER " + stallTrigger + " BEFORE UPDATE ON " + table + " FOR EACH ROW EXECUTE FUNCTION stall()")
+		c.exec("CREATE TRIGGER " + StallTrigger + " BEFORE UPDATE ON " + table + " FOR EACH ROW EXECUTE FUNCTION stall()")
 		reached := func() bool {
 			return sqltest.Value[bool](t, c.db, "SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted")
 		}

@@ -26,7 +26,7 @@ type columnClient struct {
 }
 
 func newColumnClient(t *testing.T, url string) columnClient {
-	cluster, _ := rotateCluster(t, 3)
+	cluster, _ := RotateCluster(t, 3)
 	return columnClient{t, cluster, url, sqltest.Open(t, url)}
 }
 
@@ -36,7 +36,7 @@ func (c columnClient) args(words string, more ...string) []string {
 
 func (c columnClient) run(code int, want, words string, more ...string) string {
 	c.Helper()
-	return string(filesClient{c.T, c.cluster.ClientConfig()}.run(code, want, nil, c.args(words, more...)...))
+	return string(FilesClient{T: c.T, Config: c.cluster.ClientConfig()}.Run(code, want, nil, c.args(words, more...)...))
 }
 
 func (c columnClient) exec(statement string) {
@@ -82,12 +82,12 @@ func (c columnClient) lifecycle() {
 	c.run(0, `"rows":[{"id":1}]`, "column query --json --select id --where id<1.5 --where pay=-3.5")
 	c.run(2, `no encrypted column "hired"`, "column query --require-encrypted hired")
 
-	newEpoch(c.T, c.cluster, "files")
+	NewEpoch(c.T, c.cluster, "files")
 	c.run(20, `index key "staff","name": left behind`, "rotate --column pay_enc --check")
 	c.run(0, "", "rotate --column pay_enc")
 	c.run(0, "not covered: encrypted column", "rotate --column pay_enc --check")
 	c.run(0, "", "rotate --column name_enc")
-	destroyEpoch(c.T, c.cluster, "files", 1)
+	DestroyEpoch(c.T, c.cluster, "files", 1)
 	c.run(0, "id,hired,pay,name\n2,,9.00,\"Zoë, Jr.\"\n1,2024-02-29,-3.50,'=1+1\n", "column query --order-by pay --desc --where", "pay between -4 and 9")
 	c.run(0, `"rows":[{"name":"=1+1"}]`, "column query --json --select name --limit 1 --where", "name < 'Z' and hired > 2020-01-01")
 
@@ -127,16 +127,13 @@ func TestColumnPlan(t *testing.T) {
 	if err := sqltest.Try(c.db, "UPDATE staff SET id = 2 WHERE email_idx1 IS NOT NULL"); err == nil || !strings.Contains(err.Error(), "cannot change") {
 		t.Errorf("got %v, want the guard's refusal", err)
 	}
-	newEpoch(t, c.cluster, "files")
-	filesClient{t, c.cluster.ClientConfig()}.run(0, "", nil, "rotate", "--db", c.url)
-	destroyEpoch(t, c.cluster, "files", 1)
+	NewEpoch(t, c.cluster, "files")
+	FilesClient{T: t, Config: c.cluster.ClientConfig()}.Run(0, "", nil, "rotate", "--db", c.url)
+	DestroyEpoch(t, c.cluster, "files", 1)
 	c.run(0, "1,A@b", "column query --where", "email in ('a@B', 'c') and id <> 2")
 	c.run(0, "", "column reindex --column email --index equal --index-keyset default")
 	c.run(0, "rows decrypted: 1", "column decrypt --column email")
 }
-
-// stallTrigger has the kind of name that migrations do not suppress.
-const stallTrigger = "tae_0000000000000000_stall"
 
 // A stall makes the update of a row that meets a condition hang.
 type stall func(table, condition string) (reached func() bool, release func())
@@ -145,12 +142,12 @@ func TestColumnKill9(t *testing.T) {
 	testtier.Long(t)
 	c := newColumnClient(t, sqltest.SQLite(t))
 	c.survivesKills(func(table, condition string) (func() bool, func()) {
-		c.exec("CREATE TRIGGER " + stallTrigger + " AFTER UPDATE ON " + table + " WHEN " + condition + ` BEGIN
+		c.exec("CREATE TRIGGER " + StallTrigger + " AFTER UPDATE ON " + table + " WHEN " + condition + ` BEGIN
 			SELECT (WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n); END`)
 		return func() bool {
 			journal, err := os.Stat(strings.TrimPrefix(c.url, "sqlite:") + "-journal")
 			return err == nil && journal.Size() > 64<<10 && sqltest.Value[int](c, c.db, "SELECT count(pay_enc) FROM staff") > 0
-		}, func() { c.exec("DROP TRIGGER " + stallTrigger) }
+		}, func() { c.exec("DROP TRIGGER " + StallTrigger) }
 	})
 }
 
@@ -173,7 +170,7 @@ func (c columnClient) survivesKills(stall stall) {
 func (c columnClient) kill(words string, stall stall, table, condition string) {
 	reached, release := stall(table, condition)
 	defer release()
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), c.args(words, "--config", c.cluster.ClientConfig(), "--keyset", "files")...)
+	cmd := exec.Command(filepath.Join(Bin, "tae-client"), c.args(words, "--config", c.cluster.ClientConfig(), "--keyset", "files")...)
 	if err := cmd.Start(); err != nil {
 		c.Fatal(err)
 	}
@@ -193,7 +190,7 @@ func TestBenchColumns(t *testing.T) {
 
 func benchColumns(t *testing.T, args ...string) {
 	plot := filepath.Join(t.TempDir(), "pope.svg")
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), append(args, "bench", "columns", "--scale", "0.003", "--rows", "200", "--json", "--plot", plot)...)
+	cmd := exec.Command(filepath.Join(Bin, "tae-client"), append(args, "bench", "columns", "--scale", "0.003", "--rows", "200", "--json", "--plot", plot)...)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
 	var report struct{ Measurements []struct{ Count int } }

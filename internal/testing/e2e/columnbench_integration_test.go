@@ -40,7 +40,7 @@ func reportMedian(b *testing.B, ratios []float64, unit string) {
 }
 
 func columnBenchConfig(b *testing.B) string {
-	cluster, err := startCluster(b.TempDir(), 3, 2)
+	cluster, err := StartCluster(b.TempDir(), 3, 2)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -51,9 +51,9 @@ func columnBenchConfig(b *testing.B) string {
 // BenchmarkColumnsAgainstPrevious reports the speed of each workload of "bench columns" relative to
 // the programs of an earlier commit.
 func BenchmarkColumnsAgainstPrevious(b *testing.B) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		b.Skip("needs the programs of an earlier commit in " + previousVar)
+		b.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
 	config := columnBenchConfig(b)
 	onBothDatabases(b, func(b *testing.B, url string) {
@@ -70,7 +70,7 @@ func BenchmarkColumnsAgainstPrevious(b *testing.B) {
 				}
 			}
 			inTurns(round, func(side int) {
-				out, err := exec.Command(filepath.Join([]string{old, bin}[side], "tae-client"), args...).Output()
+				out, err := exec.Command(filepath.Join([]string{old, Bin}[side], "tae-client"), args...).Output()
 				if err != nil || json.Unmarshal(out, &reports[side]) != nil {
 					b.Fatalf("%v: %s", err, out)
 				}
@@ -137,7 +137,7 @@ func BenchmarkColumnCheck(b *testing.B) {
 			table := fmt.Sprint(c.index, c.rows)
 			run := func(b *testing.B, words string) (seconds, mebibytes float64) {
 				args := append(strings.Fields(words), "--config", config, "--db", url, "--table", table)
-				cmd, begun := exec.Command(filepath.Join(bin, "tae-client"), args...), time.Now()
+				cmd, begun := exec.Command(filepath.Join(Bin, "tae-client"), args...), time.Now()
 				if err := cmd.Run(); err != nil {
 					b.Fatalf("%s: %v", words, err)
 				}

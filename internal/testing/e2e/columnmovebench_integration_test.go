@@ -18,14 +18,14 @@ import (
 // drop, at 2 of 4, and the peak memory of a move of ten times the rows relative to that one.
 // Run it with -benchtime 1x.
 func BenchmarkColumnMove(b *testing.B) {
-	cluster, err := startCluster(b.TempDir(), 4, 2)
+	cluster, err := StartCluster(b.TempDir(), 4, 2)
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(cluster.Stop)
 	next, err := cluster.EnsureKeyset(b.Context(), "files")
 	if err == nil {
-		err = awaitAll(b.Context(), cluster, next.ID)
+		err = AwaitAll(b.Context(), cluster, next.ID)
 	}
 	if err != nil {
 		b.Fatal(err)
@@ -34,7 +34,7 @@ func BenchmarkColumnMove(b *testing.B) {
 		db := sqltest.Open(b, url)
 		run := func(table, words string) (seconds, peak float64) {
 			args := append(strings.Fields(words), "--config", cluster.ClientConfig(), "--db", url, "--table", table, "--column", "email")
-			cmd, begun := exec.Command(filepath.Join(bin, "tae-client"), args...), time.Now()
+			cmd, begun := exec.Command(filepath.Join(Bin, "tae-client"), args...), time.Now()
 			if out, err := cmd.CombinedOutput(); err != nil {
 				b.Fatalf("%v: %s", err, out)
 			}

@@ -38,21 +38,21 @@ func TestIntegrationUpsertsThroughDestructions(t *testing.T) {
 }
 
 func upsertThroughDestructions(t *testing.T, url string) {
-	s, db := newRetireSite(t, 3, 2), sqltest.Open(t, url)
-	s.configure("rotation: {period: 4s, destroy_after: 2s, reporters: [dev]}")
+	s, db := NewRetireSite(t, 3, 2), sqltest.Open(t, url)
+	s.Configure("rotation: {period: 4s, destroy_after: 2s, reporters: [dev]}")
 	table := " --table staff --db " + url
 	sqltest.Exec(t, db, "CREATE TABLE staff (id uuid PRIMARY KEY, email text NOT NULL UNIQUE, pay numeric, born date)")
 	for _, flags := range []string{"email --type text --index equal", "pay --type decimal --index pope", "born --type date"} {
-		s.client("column encrypt --guard --drop-plaintext --column "+flags+table).expect(0, "")
+		s.Client("column encrypt --guard --drop-plaintext --column "+flags+table).Expect(0, "")
 	}
-	cl, err := client.Open(t.Context(), client.WithConfigFile(s.c.ClientConfig()))
-	s.check(err)
+	cl, err := client.Open(t.Context(), client.WithConfigFile(s.C.ClientConfig()))
+	s.Check(err)
 	defer cl.Close()
 	staff, err := column.Open(t.Context(), column.Config{DB: db, Client: cl, Table: "staff"}, "email", "pay", "born")
-	s.check(err)
-	addr := s.freeAddress()
-	agent := s.client("agent --token-file token --listen " + addr)
-	agent.awaitOutput("msg=serving")
+	s.Check(err)
+	addr := s.FreeAddress()
+	agent := s.Client("agent --token-file token --listen " + addr)
+	agent.AwaitOutput("msg=serving")
 
 	running, stop := context.WithCancel(t.Context())
 	applications, running := errgroup.WithContext(running)
@@ -62,7 +62,7 @@ func upsertThroughDestructions(t *testing.T, url string) {
 		goUpserts, err = upsertFromGo(running, staff)
 		return err
 	})
-	python := s.pythonUpserts(url, addr)
+	python := pythonUpserts(s, url, addr)
 	applications.Go(func() (err error) {
 		pythonOutput, err = runUntil(running, python)
 		return err
@@ -74,23 +74,23 @@ func upsertThroughDestructions(t *testing.T, url string) {
 		}
 	}()
 
-	s.write("stores.yaml", fmt.Sprintf("version: 1\nkeyset: default\nstores:\n- {name: shop, db: %q, writers: [dev]}\n", url))
+	s.Write("stores.yaml", fmt.Sprintf("version: 1\nkeyset: default\nstores:\n- {name: shop, db: %q, writers: [dev]}\n", url))
 	first, err := cl.Keyset("default").Info(t.Context())
-	s.check(err)
-	rotator := s.client("rotate --stores stores.yaml --watch --interval 1s")
-	defer func() { t.Log(rotator.output()) }()
+	s.Check(err)
+	rotator := s.Client("rotate --stores stores.yaml --watch --interval 1s")
+	defer func() { t.Log(rotator.Printed()) }()
 	for epoch := first.Epoch; epoch < first.Epoch+3 && running.Err() == nil; epoch++ {
 		for _, node := range []string{"c/n1", "c/n2", "c/n3"} {
-			s.awaitKeysets(node, 1, func(k admin.KeysetInfo) bool { return int(k.Epoch) == epoch && k.Kind == keystate.Destroyed })
+			s.AwaitKeysets(node, 1, func(k admin.KeysetInfo) bool { return int(k.Epoch) == epoch && k.Kind == keystate.Destroyed })
 		}
 	}
 	if finish() != nil {
 		t.FailNow()
 	}
 
-	s.client("column check"+table).expect(0, "rows checked: 5, faults: 0")
+	s.Client("column check"+table).Expect(0, "rows checked: 5, faults: 0")
 	lines := strings.Split(strings.TrimSpace(pythonOutput), "\n")
-	rows := s.client("column query --select email,born"+table).expect(0, "")
+	rows := s.Client("column query --select email,born"+table).Expect(0, "")
 	for _, line := range lines[max(0, len(lines)-5):] { // only Python writes the date
 		if !strings.Contains(rows, strings.Replace(line, " ", ",", 1)) {
 			t.Errorf("got\n%swant the last upsert %s", rows, line)
@@ -115,12 +115,12 @@ func upsertFromGo(running context.Context, staff *column.Table) (count int, err 
 	return count, nil
 }
 
-func (s retireSite) pythonUpserts(url, agent string) *exec.Cmd {
+func pythonUpserts(s RetireSite, url, agent string) *exec.Cmd {
 	module, err := filepath.Abs("../../../examples/columns")
-	s.check(err)
+	s.Check(err)
 	// Debian installs psycopg2 for its own Python only.
 	cmd := exec.CommandContext(s.Context(), testtier.Program(s, "/usr/bin/python3"), "-B", "testdata/upserts.py", url)
-	cmd.Env = append(os.Environ(), "PYTHONPATH="+module, "VAULT_ADDR=http://"+agent, "VAULT_TOKEN="+strings.TrimSpace(s.read("token")))
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+module, "VAULT_ADDR=http://"+agent, "VAULT_TOKEN="+strings.TrimSpace(s.Read("token")))
 	return cmd
 }
 

@@ -42,7 +42,7 @@ source "$1"
 COMP_WORDS=(tae-client datakey --bits 5) COMP_CWORD=3 COMP_LINE="tae-client datakey --bits 5" COMP_POINT=${#COMP_LINE}
 __start_tae-client
 echo "${COMPREPLY[@]}"`, "bash", completionScript(t, "tae-client", "bash"))
-	cmd.Env = append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "PATH="+Bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != "512" {
 		t.Errorf("bash completes to %q: %v", out, err)
 	}

@@ -10,7 +10,7 @@ import (
 // completionScript writes a program's completion script to a file and returns its path.
 func completionScript(t *testing.T, program, shell string) string {
 	t.Helper()
-	script, err := exec.Command(filepath.Join(bin, program), "completion", shell).Output()
+	script, err := exec.Command(filepath.Join(Bin, program), "completion", shell).Output()
 	if err != nil || len(script) < 1000 {
 		t.Fatalf("%s for %s: %d bytes, %v", program, shell, len(script), err)
 	}

@@ -16,7 +16,7 @@ func TestPayrollExample(t *testing.T) {
 	testtier.Long(t)
 	var log strings.Builder
 	cmd := exec.Command("../../../examples/payroll/run.sh")
-	cmd.Env, cmd.Stderr = append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH")), &log
+	cmd.Env, cmd.Stderr = append(os.Environ(), "PATH="+Bin+string(os.PathListSeparator)+os.Getenv("PATH")), &log
 	out, err := cmd.Output()
 	readme, _ := os.ReadFile("../../../examples/payroll/README.md")
 	if err != nil || !strings.Contains(strings.ReplaceAll(string(readme), "    ", ""), "\n\n"+string(out)+"\n") {
@@ -26,7 +26,7 @@ func TestPayrollExample(t *testing.T) {
 
 func TestEncryptionIsServedDuringLargestJob(t *testing.T) {
 	testtier.Long(t)
-	out, err := exec.Command(filepath.Join(bin, "tae-client"), "bench", "compute", "--only", "payroll|largest", "--reps", "1", "--json").CombinedOutput()
+	out, err := exec.Command(filepath.Join(Bin, "tae-client"), "bench", "compute", "--only", "payroll|largest", "--reps", "1", "--json").CombinedOutput()
 	var r bench.ComputeReport
 	if err != nil || json.Unmarshal(out, &r) != nil || r.Payroll == nil || r.Largest.Encryptions < 10 || r.Largest.NodePeak > 512<<20 {
 		t.Fatalf("%v\n%s", err, out)

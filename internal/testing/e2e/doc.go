@@ -1,3 +1,2 @@
-// Package e2e tests the commands as users run them: real processes, sockets and
-// files. It has no code of its own.
+// Package e2e tests the commands as users run them: real processes, sockets and files.
 package e2e

@@ -96,7 +96,7 @@ func TestNoCoreDumps(t *testing.T) {
 // can start.
 func world(t *testing.T) (dir, programs string) {
 	if os.Getuid() != 0 {
-		return t.TempDir(), bin
+		return t.TempDir(), Bin
 	}
 	top, err := os.MkdirTemp("", "tae-dump-")
 	if err != nil {
@@ -113,7 +113,7 @@ func world(t *testing.T) (dir, programs string) {
 		t.Fatal(err)
 	}
 	for _, p := range []string{"tae-node", "tae-client"} {
-		b, err := os.ReadFile(filepath.Join(bin, p))
+		b, err := os.ReadFile(filepath.Join(Bin, p))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -108,7 +108,7 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 		}
 		printed += s.awaitWaiting()
 		for line := range strings.Lines(block[2]) {
-			if !shownLine(line).MatchString(printed + s.notes.String()[earlier:]) {
+			if !ShownLine(line).MatchString(printed + s.notes.String()[earlier:]) {
 				s.Errorf("%s\ndoes not print\n%sbut\n%s", block[1], line, printed)
 			}
 		}
@@ -175,7 +175,7 @@ func (s *installSite) command(machine, line string) *exec.Cmd {
 		s.Fatalf("the command would leave its machine: %s", line)
 	}
 	cmd := exec.CommandContext(s.ctx, "sh", "-c", line)
-	cmd.Dir, cmd.Env = filepath.Join(s.dir, machine), []string{"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+	cmd.Dir, cmd.Env = filepath.Join(s.dir, machine), []string{"PATH=" + Bin + string(os.PathListSeparator) + os.Getenv("PATH")}
 	if err := os.MkdirAll(cmd.Dir, 0o700); err != nil {
 		s.Fatal(err)
 	}

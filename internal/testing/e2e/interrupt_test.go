@@ -15,7 +15,7 @@ import (
 // all, and must not be sealed as if it were.
 func TestInterruptedPipeline(t *testing.T) {
 	t.Parallel()
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

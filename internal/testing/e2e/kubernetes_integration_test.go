@@ -188,7 +188,7 @@ func TestIntegrationKubernetes(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", k.dir, "../../../cmd/tae-kms").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c, err := startCluster(filepath.Join(k.dir, "c"), 3, 2)
+	c, err := StartCluster(filepath.Join(k.dir, "c"), 3, 2)
 	k.check(err)
 	defer c.Stop()
 	k.spawn("./tae-kms", "run", "--config", c.ClientConfig(), "--socket", "kms.sock")
@@ -208,10 +208,10 @@ func TestIntegrationKubernetes(t *testing.T) {
 
 	k.check(c.StartNode(3))
 	k.check(c.AwaitNode(t.Context(), 3))
-	newEpoch(t, c, "default")
+	NewEpoch(t, c, "default")
 	k.restart() // sooner than the next poll of the key ID
 	k.call("PUT", kubeNamespace+"secrets/db", k.call("GET", kubeNamespace+"secrets/db", ""))
-	destroyEpoch(t, c, "default", 1)
+	DestroyEpoch(t, c, "default", 1)
 	k.restart()
 	k.requireEncrypted("secrets", `tae:v1:\w+:2`)
 }

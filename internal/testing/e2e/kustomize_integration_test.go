@@ -101,7 +101,7 @@ func (k *controlPlane) applyNodes() {
 
 // applyFourNodes applies one node at a time, as the guide does.
 func (k *controlPlane) applyFourNodes() {
-	for _, name := range ordersNodes {
+	for _, name := range OrdersNodes {
 		for _, step := range []string{"init", "run"} {
 			got := k.kubectl("apply", "-k", fourNodeManifests, "-l", "app=tae-"+name+",step="+step, "--validate=strict", "-o", "name")
 			if len(strings.Fields(got)) != 2 || strings.Count(got, "-"+name+"\n") != 2 {
@@ -146,7 +146,7 @@ func (k *controlPlane) playKubelet(name string, job, set workload) *config.Node 
 	for _, arg := range job.Spec.Template.Spec.Containers[0].Args {
 		args = append(args, mounts.Replace(arg))
 	}
-	out, err := exec.Command(filepath.Join(bin, "tae-node"), args...).CombinedOutput()
+	out, err := exec.Command(filepath.Join(Bin, "tae-node"), args...).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), name+".example.org") {
 		k.Fatalf("%s: got %v, want its descriptor:\n%s", name, err, out)
 	}

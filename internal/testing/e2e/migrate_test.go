@@ -18,7 +18,7 @@ import (
 
 // What a real Vault encrypted opens through the agent after the migration.
 func TestIntegrationMigrateTransit(t *testing.T) {
-	cluster, err := startCluster(t.TempDir(), 3, 2)
+	cluster, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ type transitMigration struct {
 
 func (m transitMigration) run(t *testing.T, code int, want string, args ...string) {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), append([]string{"migrate", "transit", "--config", m.config}, args...)...)
+	cmd := exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"migrate", "transit", "--config", m.config}, args...)...)
 	cmd.Env = m.vault.Env(t)
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
 		t.Fatalf("%v, want exit code %d and %q:\n%.2000s", err, code, want, out)
@@ -102,7 +102,7 @@ func (m transitMigration) probe(t *testing.T) {
 		{narrow, "elsewhere", "default", "--vault-mount"},
 		{vaulttest.Server{URL: m.vault.URL, Token: "expired"}, "transit", "default", "the token must be valid"},
 	} {
-		cmd := exec.Command(filepath.Join(bin, "tae-client"), "migrate", "transit", "--config", m.config, "--dry-run",
+		cmd := exec.Command(filepath.Join(Bin, "tae-client"), "migrate", "transit", "--config", m.config, "--dry-run",
 			"--vault-mount", c.mount, "--vault-key-name", c.key)
 		cmd.Env = c.vault.Env(t)
 		cmd.Stdin = strings.NewReader(line)

@@ -180,7 +180,7 @@ func rotateShelfRun(t *testing.T, config string, s *shelf, cursor string, killAt
 	}
 	ended := false
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if peak := peakMemory(cmd.Process.Pid); peak > 0 {
+		if peak := PeakMemory(cmd.Process.Pid); peak > 0 {
 			r.peak = peak
 		}
 		if n, _ := fmt.Sscanf(lines.Text(), "end %d %d %d", &r.moved, &r.current, &r.unchecked); n == 3 {
@@ -276,7 +276,7 @@ func each(t *testing.T, count, batch, workers int, f func(from, to int) error) {
 func TestRotateManyKilled(t *testing.T) {
 	t.Parallel()
 	count := scale(t, 5_000, 100_000, 1_000_000)
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +290,7 @@ func TestRotateManyKilled(t *testing.T) {
 	begun := time.Now()
 	s := fillShelf(t, k, count)
 	t.Logf("%d objects of %d bytes encrypted in %v", count, s.size, time.Since(begun).Round(time.Millisecond))
-	newEpoch(t, c, "default")
+	NewEpoch(t, c, "default")
 
 	cursor := filepath.Join(t.TempDir(), "cursor")
 	killAt := count/3 + rand.IntN(count/3)
@@ -322,7 +322,7 @@ func TestRotateManyKilled(t *testing.T) {
 	if entries, err := os.ReadDir(filepath.Dir(cursor)); err != nil || len(entries) != 0 {
 		t.Errorf("left beside the cursor: %v %v", entries, err)
 	}
-	destroyEpoch(t, c, "default", 1)
+	DestroyEpoch(t, c, "default", 1)
 	each(t, count, 512, 8, func(from, to int) error { return decryptShelf(t.Context(), k, s, from, to) })
 }
 

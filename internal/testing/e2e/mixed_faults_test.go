@@ -283,7 +283,7 @@ func (m *mixed) flood(ctx context.Context, length time.Duration) {
 
 // stopReading freezes a client in the middle of a batch, so that its answers wait.
 func (m *mixed) stopReading(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, filepath.Join(bin, "tae-client"), "batch", "encrypt", "--config", m.c.ClientConfig(), "--keyset", orders)
+	cmd := exec.CommandContext(ctx, filepath.Join(Bin, "tae-client"), "batch", "encrypt", "--config", m.c.ClientConfig(), "--keyset", orders)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return err

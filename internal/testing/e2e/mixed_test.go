@@ -138,7 +138,7 @@ func patience(limit time.Duration) time.Duration {
 }
 
 func newMixed(t *testing.T) *mixed {
-	c, err := startCluster(t.TempDir(), mixedNodes, mixedThreshold)
+	c, err := StartCluster(t.TempDir(), mixedNodes, mixedThreshold)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,13 +147,13 @@ func newMixed(t *testing.T) *mixed {
 	for name, suite := range map[string]protocol.Suite{orders: protocol.SuiteTAE1, "verified": protocol.SuiteTAE3} {
 		k, err := admin.CreateKeyset(t.Context(), c.NodeDirs()[0], node.NewKeyset{Name: name, Suite: suite, Threshold: mixedThreshold, Modes: []string{"sealed"}})
 		if err == nil {
-			err = awaitAll(t.Context(), c, k.ID)
+			err = AwaitAll(t.Context(), c, k.ID)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	ops, err := enableOps(t, c, steadyNode)
+	ops, err := EnableOps(t, c, steadyNode)
 	if err != nil {
 		t.Fatal(err)
 	}

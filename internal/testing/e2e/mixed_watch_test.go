@@ -39,7 +39,7 @@ func (w *watch) run(ctx context.Context) {
 		}
 		for i := 1; i <= mixedNodes; i++ {
 			if pid, err := w.m.pid(i); err == nil {
-				w.peak = max(w.peak, peakMemory(pid))
+				w.peak = max(w.peak, PeakMemory(pid))
 			}
 		}
 		rest(ctx, max(200*time.Millisecond, *soak/200)) // often: the node may be frozen for most of a short run

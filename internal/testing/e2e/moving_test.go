@@ -16,54 +16,54 @@ import (
 
 func TestCheckNoneLeft(t *testing.T) {
 	t.Parallel()
-	cluster, _ := rotateCluster(t, 3)
-	c, dir, data := filesClient{t, cluster.ClientConfig()}, t.TempDir(), t.TempDir()
-	write := func(path string, content []byte) { orFatal(t, os.WriteFile(path, content, 0o600)) }
+	cluster, _ := RotateCluster(t, 3)
+	c, dir, data := FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir(), t.TempDir()
+	write := func(path string, content []byte) { OrFatal(t, os.WriteFile(path, content, 0o600)) }
 	inventory := filepath.Join(dir, "stores.yaml")
 	write(inventory, fmt.Appendf(nil, "version: 1\nkeyset: files\nstores: [{name: invoices, path: %q, writers: [dev], allow_skipped: true}]\n", data))
 	check := func(code int, ofPath, ofInventory string) {
 		t.Helper()
-		c.run(code, ofPath, nil, "rotate", "--check", "--none-left", data)
-		c.run(code, ofInventory, nil, "rotate", "--check", "--none-left", "--stores", inventory)
+		c.Run(code, ofPath, nil, "rotate", "--check", "--none-left", data)
+		c.Run(code, ofInventory, nil, "rotate", "--check", "--none-left", "--stores", inventory)
 	}
-	c.run(2, "requires --check", nil, "rotate", "--none-left", data)
-	c.run(2, "--allow-skipped cannot be combined", nil, "rotate", "--check", "--none-left", "--allow-skipped", data)
-	c.run(20, "no object of any keyset", nil, "rotate", "--check", "--none-left", "--stores", inventory)
+	c.Run(2, "requires --check", nil, "rotate", "--none-left", data)
+	c.Run(2, "--allow-skipped cannot be combined", nil, "rotate", "--check", "--none-left", "--allow-skipped", data)
+	c.Run(20, "no object of any keyset", nil, "rotate", "--check", "--none-left", "--stores", inventory)
 
-	object := c.run(0, "", []byte("secret"), "encrypt", "--aad", "row 1")
+	object := c.Run(0, "", []byte("secret"), "encrypt", "--aad", "row 1")
 	write(filepath.Join(data, "a"), object)
-	c.run(0, "", nil, "rotate", "--check", data)
+	c.Run(0, "", nil, "rotate", "--check", data)
 	check(20, "do not delete keyset files yet", `store "invoices": 1 left behind`)
-	c.run(20, "--move-on-rewrap", nil, "rotate", "--reencrypt", "--to-keyset", "default", data)
-	c.run(0, "", nil, "rotate", "--reencrypt", "--to-keyset", "default", "--aad", "row 1", data)
+	c.Run(20, "--move-on-rewrap", nil, "rotate", "--reencrypt", "--to-keyset", "default", data)
+	c.Run(0, "", nil, "rotate", "--reencrypt", "--to-keyset", "default", "--aad", "row 1", data)
 	check(0, "0 of 0 objects left behind", "keyset files: none left")
-	c.run(0, "secret", nil, "decrypt", "--also-decrypt", "default", "--aad", "row 1", filepath.Join(data, "a"))
+	c.Run(0, "secret", nil, "decrypt", "--also-decrypt", "default", "--aad", "row 1", filepath.Join(data, "a"))
 
 	var archive bytes.Buffer
 	w := gzip.NewWriter(&archive)
 	_, err := w.Write([]byte("notes"))
-	orFatal(t, err)
-	orFatal(t, w.Close())
+	OrFatal(t, err)
+	OrFatal(t, w.Close())
 	write(filepath.Join(data, "old.gz"), archive.Bytes())
 	check(20, "1 of the skipped items", "allow_skipped does not apply")
 	var summary struct {
 		OK     bool
 		Stores []struct{ Verdict string }
 	}
-	out := c.run(20, "", nil, "rotate", "--check", "--none-left", "--json", "--stores", inventory)
+	out := c.Run(20, "", nil, "rotate", "--check", "--none-left", "--json", "--stores", inventory)
 	if err := json.Unmarshal(out, &summary); err != nil || fmt.Sprint(summary) != "{false [{not_examined}]}" {
 		t.Errorf("got %s, %v", out, err)
 	}
 
 	reported := func() bool {
-		out, err := exec.Command(filepath.Join(bin, "tae-node"), "keyset", "usage", "files", "--dir", cluster.NodeDirs()[0]).Output()
-		orFatal(t, err)
+		out, err := exec.Command(filepath.Join(Bin, "tae-node"), "keyset", "usage", "files", "--dir", cluster.NodeDirs()[0]).Output()
+		OrFatal(t, err)
 		return strings.Contains(string(out), "invoices")
 	}
 	if reported() {
 		t.Error("the check has sent a report")
 	}
-	if c.run(20, "", nil, "rotate", "--check", "--stores", inventory); !reported() {
+	if c.Run(20, "", nil, "rotate", "--check", "--stores", inventory); !reported() {
 		t.Error("an ordinary check has sent none")
 	}
 }
@@ -91,7 +91,7 @@ func TestColumnMoveCommand(t *testing.T) {
 
 func TestAgentKeyKeysetsUsage(t *testing.T) {
 	t.Parallel()
-	c := filesClient{t, filepath.Join(t.TempDir(), "client.yaml")}
+	c := FilesClient{T: t, Config: filepath.Join(t.TempDir(), "client.yaml")}
 	for flags, want := range map[string]string{
 		"--key-keysets orders":                                 "write NAME=KEYSET",
 		"--key-keysets orders=":                                "--key-keysets",
@@ -99,6 +99,6 @@ func TestAgentKeyKeysetsUsage(t *testing.T) {
 		"--key-keysets orders=a --move-on-rewrap orders":       "needs --key-keysets orders=NEW,OLD",
 		"--key-keysets orders=a" + strings.Repeat(",more", 16): "at most 16",
 	} {
-		c.run(2, want, nil, append([]string{"agent", "--socket", filepath.Join(t.TempDir(), "s")}, strings.Fields(flags)...)...)
+		c.Run(2, want, nil, append([]string{"agent", "--socket", filepath.Join(t.TempDir(), "s")}, strings.Fields(flags)...)...)
 	}
 }

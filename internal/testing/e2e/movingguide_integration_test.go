@@ -27,7 +27,7 @@ import (
 
 // A movingSite is what docs/moving.md starts from: keyset orders at 2 of 3, and data of every kind.
 type movingSite struct {
-	*ordersSite
+	*OrdersSite
 	ports     []int
 	shop      *shopData
 	databases []string // the URLs of shop.databases
@@ -39,124 +39,124 @@ func TestIntegrationMovingGuide(t *testing.T) {
 	testtier.Program(t, "python3")
 	t.Parallel()
 	s := newMovingSite(t)
-	s.run("rotator", "tae-client rotate --stores stores.yaml")
+	s.Shell("rotator", "tae-client rotate --stores stores.yaml")
 	stopOldRotator := s.background("rotator", "tae-client rotate --stores stores.yaml --watch")
 	app := startShopReplicas(s, "tae-client agent --socket transit.sock --serve orders")
 
 	s.addFourthNode()
-	s.before = func(machine string, block pageBlock) {
-		switch text := block.text; {
+	s.Before = func(machine string, block PageBlock) {
+		switch text := block.Text; {
 		case strings.Contains(text, "keyset accept"):
-			s.awaitKeyset(machine, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" })
+			s.AwaitKeyset(machine, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" })
 		case strings.Contains(text, "tae-client init"):
-			s.run(machine, "cp ../n?/n?.pub .")
+			s.Shell(machine, "cp ../n?/n?.pub .")
 		case strings.Contains(text, "client add"):
-			s.awaitKeyset(machine, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" && k.Serving })
-			s.run(machine, "cp ../mover/mover.pub .")
+			s.AwaitKeyset(machine, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" && k.Serving })
+			s.Shell(machine, "cp ../mover/mover.pub .")
 		case strings.Contains(text, "python3"):
-			s.await(machine, `python3 -c 'import socket; socket.create_connection("127.0.0.1:8200".split(":"))'`)
+			s.Await(machine, `python3 -c 'import socket; socket.create_connection("127.0.0.1:8200".split(":"))'`)
 		}
 	}
-	s.followOn("rotator", pageBlocks(t, "moving.md", "## Prepare")...)
-	s.run("n1", "for client in mover shop replica1 replica2; do cp node/cluster.yaml ../$client; done")
+	s.FollowOn("rotator", PageBlocks(t, "moving.md", "## Prepare")...)
+	s.Shell("n1", "for client in mover shop replica1 replica2; do cp node/cluster.yaml ../$client; done")
 
-	switches := pageBlocks(t, "moving.md", "## Switch the applications")
-	app.restart(switches[0].text, "")
-	app.restart(switches[1].text, "encryption_checks: full\n")
+	switches := PageBlocks(t, "moving.md", "## Switch the applications")
+	app.restart(switches[0].Text, "")
+	app.restart(switches[1].Text, "encryption_checks: full\n")
 
-	s.run("rotator", `tae-client rotate --stores stores.yaml --check --none-left > left && exit 1; test $? = 20
+	s.Shell("rotator", `tae-client rotate --stores stores.yaml --check --none-left > left && exit 1; test $? = 20
 		test $(grep -c left_behind left) = 5`)
-	for _, block := range pageBlocks(t, "moving.md", "## Move the data") {
+	for _, block := range PageBlocks(t, "moving.md", "## Move the data") {
 		s.moveWithKill(block, app)
 		app.awaitRounds()
 	}
 
-	retirement := pageBlocks(t, "moving.md", "## Retire the old keyset")
-	s.follow(retirement[0])
+	retirement := PageBlocks(t, "moving.md", "## Retire the old keyset")
+	s.Follow(retirement[0])
 	stopOldRotator()
-	s.follow(retirement[1])
+	s.Follow(retirement[1])
 	app.awaitRounds() // the disabled keyset is still listed
-	app.restart(retirement[2].text, "")
-	s.follow(retirement[3:]...)
+	app.restart(retirement[2].Text, "")
+	s.Follow(retirement[3:]...)
 	app.awaitRounds()
 	for _, node := range []string{"n1", "n2", "n3"} {
-		s.run(node, "tae-node keyset list --dir node > list; cat list; ! grep -i held list && tae-node keyset delete orders --now --yes --dir node")
+		s.Shell(node, "tae-node keyset list --dir node > list; cat list; ! grep -i held list && tae-node keyset delete orders --now --yes --dir node")
 	}
-	app.restart(switches[1].text, "") // a forgotten name of a deleted keyset does no harm
-	app.restart(retirement[2].text, "")
+	app.restart(switches[1].Text, "") // a forgotten name of a deleted keyset does no harm
+	app.restart(retirement[2].Text, "")
 	app.stop()
 
-	s.run("mover", "if tae-client encrypt --keyset orders < /dev/null > /dev/null; then exit 1; fi")
-	s.run("shop", "tae-client volume export --keyset orders-2 --author mover /var/volumes/disk.vol - | cmp - disk.raw")
-	s.run("rotator", "tae-client rotate --stores stores-2.yaml")
+	s.Shell("mover", "if tae-client encrypt --keyset orders < /dev/null > /dev/null; then exit 1; fi")
+	s.Shell("shop", "tae-client volume export --keyset orders-2 --author mover /var/volumes/disk.vol - | cmp - disk.raw")
+	s.Shell("rotator", "tae-client rotate --stores stores-2.yaml")
 	for _, url := range s.databases {
-		s.run("shop", fmt.Sprintf("tae-client column check --db '%s' --table customers --keyset orders-2 --author mover", url))
+		s.Shell("shop", fmt.Sprintf("tae-client column check --db '%s' --table customers --keyset orders-2 --author mover", url))
 	}
-	orFatal(t, app.replicas[0].readAll())
+	OrFatal(t, app.replicas[0].readAll())
 	t.Logf("%d rounds of reads and writes, %d rows", app.rounds(), len(s.shop.allRows()))
 }
 
 func newMovingSite(t *testing.T) *movingSite {
 	ports, release, err := devcluster.FreePorts(5)
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(release)
-	s := &movingSite{ordersSite: &ordersSite{newPageReader(t), map[string]*exec.Cmd{}}, ports: ports}
+	s := &movingSite{OrdersSite: &OrdersSite{PageReader: NewPageReader(t), Nodes: map[string]*exec.Cmd{}}, ports: ports}
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the usual limit is too short on a loaded machine
 	t.Cleanup(cancel)
-	s.ctx = ctx
-	bucket, local := s3test.StartSeaweed(t), filepath.Join(s.home("shop"), "orders.db")
-	orFatal(t, os.WriteFile(local, nil, 0o600))
+	s.Ctx = ctx
+	bucket, local := s3test.StartSeaweed(t), filepath.Join(s.Home("shop"), "orders.db")
+	OrFatal(t, os.WriteFile(local, nil, 0o600))
 	s.databases = []string{sqltest.StartPostgres(t).URL, "sqlite:" + local}
-	s.env = append(s.env, "TAE_CONFIG=client.yaml", "SHOP_DB="+s.databases[0])
-	s.env = append(s.env, slices.DeleteFunc(os.Environ(), func(entry string) bool { return !strings.HasPrefix(entry, "AWS_") })...)
-	s.env = append(s.env, "AWS_ENDPOINT_URL="+bucket.Endpoint)
-	s.replace = []string{"/var/lib/tae", "node", "127.0.0.1:8200", fmt.Sprint("127.0.0.1:", ports[4]), "/var/invoices", s.home("invoices"),
-		"/var/volumes", s.home("volumes"), "/var/shop/orders.db", local, "s3://uploads/", testBucket + "/"}
+	s.Env = append(s.Env, "TAE_CONFIG=client.yaml", "SHOP_DB="+s.databases[0])
+	s.Env = append(s.Env, slices.DeleteFunc(os.Environ(), func(entry string) bool { return !strings.HasPrefix(entry, "AWS_") })...)
+	s.Env = append(s.Env, "AWS_ENDPOINT_URL="+bucket.Endpoint)
+	s.Replace = []string{"/var/lib/tae", "node", "127.0.0.1:8200", fmt.Sprint("127.0.0.1:", ports[4]), "/var/invoices", s.Home("invoices"),
+		"/var/volumes", s.Home("volumes"), "/var/shop/orders.db", local, "s3://uploads/", TestBucket + "/"}
 
 	first := []string{"n1", "n2", "n3"}
 	for i := range first {
 		s.initNode(i)
 	}
-	s.run("shop", "tae-client init --name shop --keyset orders ../n?/n?.pub")
-	s.run("rotator", "tae-client init --name rotator --keyset orders ../n?/n?.pub")
+	s.Shell("shop", "tae-client init --name shop --keyset orders ../n?/n?.pub")
+	s.Shell("rotator", "tae-client init --name rotator --keyset orders ../n?/n?.pub")
 	t.Cleanup(func() {
-		for node := range s.nodes {
-			s.stopNode(node)
+		for node := range s.Nodes {
+			s.StopNode(node)
 		}
 	})
 	for _, node := range first {
-		s.run(node, `tae-node cluster build ../n?/n?.pub --client ../shop/shop.pub --grant orders=encrypt,decrypt --dir node
+		s.Shell(node, `tae-node cluster build ../n?/n?.pub --client ../shop/shop.pub --grant orders=encrypt,decrypt --dir node
 			tae-node client add ../rotator/rotator.pub --grant orders=rotate --dir node`)
-		s.startNode(node)
+		s.StartNode(node)
 	}
 	for _, node := range first {
-		s.await(node, "test -S node/admin.sock")
+		s.Await(node, "test -S node/admin.sock")
 	}
 	// The second epoch makes the versions of transit values fall.
 	for i, command := range []string{"create orders --threshold 2", "rotate orders"} {
 		epoch := uint16(i + 1)
-		s.run("n1", "tae-node keyset "+command+" --no-wait --dir node")
+		s.Shell("n1", "tae-node keyset "+command+" --no-wait --dir node")
 		for _, node := range first[1:] {
-			s.awaitProposal(node, epoch)
-			s.run(node, "tae-node keyset accept orders --from n1 --dir node")
+			s.AwaitProposal(node, epoch)
+			s.Shell(node, "tae-node keyset accept orders --from n1 --dir node")
 		}
 		for _, node := range first {
-			s.awaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Serving })
+			s.AwaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Serving })
 		}
 	}
 
 	s.shop = newShopData(s, bucket.Server)
-	s.run("shop", "head -c 1048576 /dev/urandom > disk.raw; tae-client volume import disk.raw /var/volumes/disk.vol")
-	for _, block := range pageBlocks(t, "moving.md", "## Prepare") {
-		if block.file != "" {
-			s.save("rotator", "stores.yaml", strings.NewReplacer("orders-2", "orders", ", mover", "").Replace(block.text))
+	s.Shell("shop", "head -c 1048576 /dev/urandom > disk.raw; tae-client volume import disk.raw /var/volumes/disk.vol")
+	for _, block := range PageBlocks(t, "moving.md", "## Prepare") {
+		if block.File != "" {
+			s.Save("rotator", "stores.yaml", strings.NewReplacer("orders-2", "orders", ", mover", "").Replace(block.Text))
 		}
 	}
 	return s
 }
 
 func (s *movingSite) initNode(i int) {
-	s.run(fmt.Sprint("n", i+1), fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
+	s.Shell(fmt.Sprint("n", i+1), fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
 		tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --destroy-min-wait 7d \
 			--new-passphrase-file passphrase --backup-dir backups --backup-recipient recipient`, s.ports[i]))
 }
@@ -165,21 +165,21 @@ func (s *movingSite) initNode(i int) {
 func (s *movingSite) addFourthNode() {
 	const require = "echo 'require_full_checks: [orders-2]' >> node/node.yaml"
 	s.initNode(3)
-	s.run("n4", "tae-node cluster join ../n1/node/cluster.yaml n4.pub --policy ../n1/node/policy.yaml --dir node; "+require)
-	s.startNode("n4")
+	s.Shell("n4", "tae-node cluster join ../n1/node/cluster.yaml n4.pub --policy ../n1/node/policy.yaml --dir node; "+require)
+	s.StartNode("n4")
 	for _, node := range []string{"n1", "n2", "n3"} {
-		s.run(node, "tae-node cluster add ../n4/n4.pub --dir node; "+require)
-		s.stopNode(node)
-		s.startNode(node)
-		s.awaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Serving })
+		s.Shell(node, "tae-node cluster add ../n4/n4.pub --dir node; "+require)
+		s.StopNode(node)
+		s.StartNode(node)
+		s.AwaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Serving })
 	}
-	s.await("n4", "test -S node/admin.sock")
+	s.Await("n4", "test -S node/admin.sock")
 }
 
 // background runs a command until the returned function has stopped it.
 func (s *movingSite) background(machine, command string) (stop func()) {
-	cmd := s.command(machine, "exec "+command+" 2>>log")
-	orFatal(s.T, cmd.Start())
+	cmd := s.Command(machine, "exec "+command+" 2>>log")
+	OrFatal(s.T, cmd.Start())
 	stop = func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
@@ -189,8 +189,8 @@ func (s *movingSite) background(machine, command string) (stop func()) {
 }
 
 // moveWithKill follows a block of the guide, after a first run of it that is killed.
-func (s *movingSite) moveWithKill(block pageBlock, app *shopReplicas) {
-	text, data := strings.TrimSpace(block.text), s.shop
+func (s *movingSite) moveWithKill(block PageBlock, app *shopReplicas) {
+	text, data := strings.TrimSpace(block.Text), s.shop
 	switch {
 	case strings.HasSuffix(text, "/var/invoices"):
 		s.killMidway(text+" --rate 2", shopFiles, data.file)
@@ -200,15 +200,15 @@ func (s *movingSite) moveWithKill(block pageBlock, app *shopReplicas) {
 		s.killAtRequest(text[strings.Index(text, "tae-client rotate"):], app)
 	case strings.Contains(text, "column move"):
 		for i, db := range data.databases {
-			block.text = strings.Replace(text, "env:SHOP_DB", "'"+s.databases[i]+"'", i)
+			block.Text = strings.Replace(text, "env:SHOP_DB", "'"+s.databases[i]+"'", i)
 			release := s.stallLastRow(db, "customers")
-			s.killMidway(block.text, shopRows, func(id int) ([]byte, error) { return cellOf(db, "email_enc", "customers", id) })
+			s.killMidway(block.Text, shopRows, func(id int) ([]byte, error) { return cellOf(db, "email_enc", "customers", id) })
 			release()
-			s.follow(block)
+			s.Follow(block)
 		}
 		return
 	case strings.HasPrefix(text, "python3"):
-		s.before("mover", block)
+		s.Before("mover", block)
 		db := data.databases[1]
 		release := s.stallLastRow(db, "orders")
 		s.killMidway(text, shopRows, func(id int) ([]byte, error) {
@@ -220,7 +220,7 @@ func (s *movingSite) moveWithKill(block pageBlock, app *shopReplicas) {
 		})
 		release()
 	}
-	s.followOn("mover", block)
+	s.FollowOn("mover", block)
 }
 
 func cellOf(db *sql.DB, column, table string, id int) (cell []byte, err error) {
@@ -232,14 +232,14 @@ func cellOf(db *sql.DB, column, table string, id int) (cell []byte, err error) {
 func (s *movingSite) stallLastRow(db *sql.DB, table string) (release func()) {
 	if db == s.shop.databases[0] {
 		tx, err := db.Begin()
-		orFatal(s.T, err)
+		OrFatal(s.T, err)
 		_, err = tx.Exec("SELECT FROM "+table+" WHERE id = $1 FOR UPDATE", shopRows)
-		orFatal(s.T, err)
-		return func() { orFatal(s.T, tx.Rollback()) }
+		OrFatal(s.T, err)
+		return func() { OrFatal(s.T, tx.Rollback()) }
 	}
 	sqltest.Exec(s, db, fmt.Sprintf(`CREATE TRIGGER %s AFTER UPDATE ON %s WHEN NEW.id = %d BEGIN
-		SELECT (WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n); END`, stallTrigger, table, shopRows))
-	return func() { sqltest.Exec(s, db, "DROP TRIGGER "+stallTrigger) }
+		SELECT (WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n); END`, StallTrigger, table, shopRows))
+	return func() { sqltest.Exec(s, db, "DROP TRIGGER "+StallTrigger) }
 }
 
 // killMidway kills a command of the mover once it has moved the first of some objects, which are
@@ -248,9 +248,9 @@ func (s *movingSite) killMidway(command string, last int, object func(int) ([]by
 	s.Helper()
 	keysetOf := func(i int) string {
 		data, err := object(i)
-		orFatal(s.T, err)
+		OrFatal(s.T, err)
 		info, err := client.Inspect(bytes.NewReader(data))
-		orFatal(s.T, err)
+		OrFatal(s.T, err)
 		return info.Keyset
 	}
 	old := keysetOf(1)
@@ -264,10 +264,10 @@ func (s *movingSite) killMidway(command string, last int, object func(int) ([]by
 // meanwhile, so that it can decrypt, but not encrypt. Nor could the replicas, which therefore wait.
 func (s *movingSite) killAtRequest(command string, app *shopReplicas) {
 	requests := func() (count int) {
-		logs, err := filepath.Glob(filepath.Join(s.dir, "n[12]", "node", "audit", "*"))
-		orFatal(s.T, err)
+		logs, err := filepath.Glob(filepath.Join(s.Dir, "n[12]", "node", "audit", "*"))
+		OrFatal(s.T, err)
 		for _, log := range logs {
-			count += strings.Count(s.read(log), `"mover"`)
+			count += strings.Count(s.Read(log), `"mover"`)
 		}
 		return count
 	}
@@ -276,8 +276,8 @@ func (s *movingSite) killAtRequest(command string, app *shopReplicas) {
 		defer r.mu.Unlock()
 	}
 	for _, node := range []string{"n3", "n4"} {
-		orFatal(s.T, s.nodes[node].Process.Signal(syscall.SIGSTOP))
-		defer s.nodes[node].Process.Signal(syscall.SIGCONT)
+		OrFatal(s.T, s.Nodes[node].Process.Signal(syscall.SIGSTOP))
+		defer s.Nodes[node].Process.Signal(syscall.SIGCONT)
 	}
 	before := requests()
 	s.killWhen(command, func() bool { return requests() > before })
@@ -285,13 +285,13 @@ func (s *movingSite) killAtRequest(command string, app *shopReplicas) {
 
 func (s *movingSite) killWhen(command string, reached func() bool) {
 	s.Helper()
-	cmd := s.command("mover", "exec "+command)
+	cmd := s.Command("mover", "exec "+command)
 	cmd.Stderr = s.Output()
-	orFatal(s.T, cmd.Start())
+	OrFatal(s.T, cmd.Start())
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
 	for !reached() {
-		orFatal(s.T, s.ctx.Err())
+		OrFatal(s.T, s.Ctx.Err())
 		time.Sleep(2 * time.Millisecond)
 	}
 }

@@ -54,27 +54,27 @@ func shopText(id int) string { return fmt.Sprint(id, "@shop.test") }
 func orderBinding(id int) []byte { return fmt.Appendf(nil, "orders/%d/address", id) }
 
 func newShopData(s *movingSite, bucket s3test.Server) *shopData {
-	d := &shopData{ctx: s.ctx, invoices: s.home("invoices"), bucket: bucket}
+	d := &shopData{ctx: s.Ctx, invoices: s.Home("invoices"), bucket: bucket}
 	d.lastID.Store(shopRows)
 	for _, url := range s.databases {
 		db := sqltest.Open(s, url)
 		d.databases = append(d.databases, db)
 		sqltest.Exec(s, db, fmt.Sprintf(`CREATE TABLE customers (id integer PRIMARY KEY, email text UNIQUE);
 			WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < %d) INSERT INTO customers SELECT i, i || '@shop.test' FROM n`, shopRows))
-		s.run("shop", "tae-client column encrypt --db '"+url+"' --table customers --column email --type text --index equal --generation 1 --guard --drop-plaintext")
+		s.Shell("shop", "tae-client column encrypt --db '"+url+"' --table customers --column email --type text --index equal --generation 1 --guard --drop-plaintext")
 	}
 	sqltest.Exec(s, d.databases[1], "PRAGMA journal_mode = WAL")
 	sqltest.Exec(s, d.databases[1], "CREATE TABLE orders (id integer PRIMARY KEY, address text)")
-	cl, err := client.Open(s.ctx, client.WithConfigFile(filepath.Join(s.home("shop"), "client.yaml")))
-	orFatal(s.T, err)
+	cl, err := client.Open(s.Ctx, client.WithConfigFile(filepath.Join(s.Home("shop"), "client.yaml")))
+	OrFatal(s.T, err)
 	defer cl.Close()
 	var tuples []string
 	for id := 1; id <= shopRows; id++ {
-		value, err := transit.Encrypt(s.ctx, cl.Keyset("orders"), []byte(shopText(id)), transit.Binding{AssociatedData: orderBinding(id)})
-		orFatal(s.T, err)
+		value, err := transit.Encrypt(s.Ctx, cl.Keyset("orders"), []byte(shopText(id)), transit.Binding{AssociatedData: orderBinding(id)})
+		OrFatal(s.T, err)
 		tuples = append(tuples, fmt.Sprintf("(%d, '%s')", id, value))
 		if id <= shopFiles {
-			orFatal(s.T, d.storeFile(cl.Keyset("orders"), id))
+			OrFatal(s.T, d.storeFile(cl.Keyset("orders"), id))
 		}
 	}
 	sqltest.Exec(s, d.databases[1], "INSERT INTO orders VALUES "+strings.Join(tuples, ", "))
@@ -140,17 +140,17 @@ type shopReplicas struct {
 }
 
 func startShopReplicas(s *movingSite, command string) *shopReplicas {
-	ctx, cancel := context.WithCancel(s.ctx)
+	ctx, cancel := context.WithCancel(s.Ctx)
 	var group sync.WaitGroup
 	app := &shopReplicas{site: s, stop: func() { cancel(); group.Wait() }}
 	for i := range 2 {
 		r := &shopReplica{shopData: s.shop, machine: fmt.Sprint("replica", i+1), close: func() {}}
-		s.run(r.machine, "cp ../shop/client.* ../shop/cluster.yaml .")
+		s.Shell(r.machine, "cp ../shop/client.* ../shop/cluster.yaml .")
 		app.launch(r, command)
 		app.replicas = append(app.replicas, r)
 		group.Go(func() {
 			for random := rand.New(rand.NewPCG(1, uint64(i))); ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-				if err := r.round(random); err != nil && s.ctx.Err() == nil {
+				if err := r.round(random); err != nil && s.Ctx.Err() == nil {
 					s.Errorf("%s: %v", r.machine, err)
 					cancel()
 				}
@@ -175,14 +175,14 @@ func (app *shopReplicas) launch(r *shopReplica, command string) {
 	defer r.mu.Unlock()
 	r.close()
 	stopAgent := s.background(r.machine, strings.TrimSuffix(command, " &\n"))
-	s.await(r.machine, "test -S transit.sock")
-	cl, err := client.Open(s.ctx, client.WithConfigFile(filepath.Join(s.home(r.machine), "client.yaml")))
-	orFatal(s.T, err)
+	s.Await(r.machine, "test -S transit.sock")
+	cl, err := client.Open(s.Ctx, client.WithConfigFile(filepath.Join(s.Home(r.machine), "client.yaml")))
+	OrFatal(s.T, err)
 	names := []string{"orders"}
 	if match := keyKeysets.FindStringSubmatch(command); match != nil {
 		names = strings.Split(match[1], ",")
 	}
-	socket := filepath.Join(s.home(r.machine), "transit.sock")
+	socket := filepath.Join(s.Home(r.machine), "transit.sock")
 	r.keyset = cl.Keyset(names[0]).AlsoDecrypting(names[1:]...)
 	r.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
@@ -198,7 +198,7 @@ func (app *shopReplicas) launch(r *shopReplica, command string) {
 // restart switches the replicas one at a time, and adds settings to their client.yaml.
 func (app *shopReplicas) restart(command, settings string) {
 	for _, r := range app.replicas {
-		app.site.save(r.machine, "client.yaml", app.site.read(filepath.Join(app.site.home(r.machine), "client.yaml"))+"\n"+settings)
+		app.site.Save(r.machine, "client.yaml", app.site.Read(filepath.Join(app.site.Home(r.machine), "client.yaml"))+"\n"+settings)
 		app.launch(r, command)
 		app.awaitRounds()
 	}
@@ -209,7 +209,7 @@ func (app *shopReplicas) awaitRounds() {
 	for _, more := range []int64{2, 1} { // a round may be under way
 		goals := []int64{app.replicas[0].rounds.Load() + more, app.replicas[1].rounds.Load() + more}
 		for app.replicas[0].rounds.Load() < goals[0] || app.replicas[1].rounds.Load() < goals[1] {
-			if app.site.Failed() || app.site.ctx.Err() != nil {
+			if app.site.Failed() || app.site.Ctx.Err() != nil {
 				app.site.Fatal("the replicas have stopped")
 			}
 			time.Sleep(5 * time.Millisecond)

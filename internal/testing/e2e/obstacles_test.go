@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,94 +14,14 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// An obstacleSite is the directory of one keyset, whose epoch 1 something keeps.
-type obstacleSite struct {
-	*site
-	cluster, keyset string
-}
-
-// try runs a script, in which $K is the keyset and $C the cluster's directory.
-func (s obstacleSite) try(script string) (string, error) {
-	const functions = `all() { for n in 1 2 3; do tae-node keyset "$@" --dir $C/n$n; done; }
-		encrypt() { echo secret | tae-client encrypt --keyset $K -o "$1"; }
-		pass() { tae-client rotate --stores stores.yaml "$@"; }
-		epoch() { tae-node keyset rotate $K --dir $C/n1; }
-		`
-	cmd := exec.CommandContext(s.Context(), "sh", "-ec", functions+script)
-	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "K="+s.keyset, "C="+s.cluster, "TAE_CONFIG="+filepath.Join(s.cluster, "client.yaml"))
-	out, err := cmd.CombinedOutput()
-	return string(out), err
-}
-
-func (s obstacleSite) sh(script string) string {
-	s.Helper()
-	out, err := s.try(script)
-	if err != nil {
-		s.Fatalf("%s: %v\n%s", script, err, out)
-	}
-	return out
-}
-
-var printedCommand = regexp.MustCompile(`(?m)^    (?:on|as client) \S+: (.*)$`)
-
 var dirFlag = regexp.MustCompile(`--dir ('[^']*'|\S+)`)
-
-// printed returns the commands of a remedy of the obstacles whose first line has a text.
-func printed(usage, reason string, remedy int) (commands []string) {
-	for obstacle := range strings.SplitSeq(usage, "\n\n") {
-		remedies := regexp.MustCompile(`\n  \S`).Split(obstacle, -1)
-		if strings.HasPrefix(obstacle, "epoch") && strings.Contains(remedies[0], reason) && remedy+1 < len(remedies) {
-			for _, match := range printedCommand.FindAllStringSubmatch(remedies[remedy+1], -1) {
-				commands = append(commands, match[1])
-			}
-		}
-	}
-	return commands
-}
-
-// awaitCommands waits until `keyset usage` prints at least so many commands for an obstacle.
-func (s obstacleSite) awaitCommands(reason string, remedy, count int) (commands []string) {
-	s.Helper()
-	s.awaitUsage("commands for "+reason, func(usage string) bool {
-		commands = printed(usage, reason, remedy)
-		return len(commands) >= count
-	})
-	return commands
-}
-
-func (s obstacleSite) awaitUsage(what string, done func(usage string) bool) {
-	s.Helper()
-	var usage string
-	defer func() {
-		if s.Failed() {
-			s.Log(usage)
-		}
-	}()
-	s.await(what, func() bool {
-		usage, _ = s.try("sleep 0.3; tae-node keyset usage $K --dir $C/n1 2>/dev/null")
-		return done(usage)
-	})
-}
-
-// awaitErasure does nothing but the passes that `keyset usage` asks for.
-func (s obstacleSite) awaitErasure(epoch int) {
-	s.Helper()
-	s.awaitUsage("the erasure", func(usage string) bool {
-		if commands := printed(usage, "waiting for a report", 0); len(commands) > 0 {
-			_, _ = s.try(commands[0]) // it may name other obstacles
-		}
-		erased := fmt.Sprintf(`(?m)^%s +(\S+ +){5}%d +.*destroyed by all`, s.keyset, epoch)
-		return regexp.MustCompile(erased).MatchString(s.sh("tae-node keyset list --dir $C/n1"))
-	})
-}
 
 func TestPrintedCommandsEndObstacles(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	top := &site{T: t, dir: t.TempDir()}
-	cluster, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(bin, "tae-node")})
-	top.check(err)
+	top := &Site{T: t, Dir: t.TempDir()}
+	cluster, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.Path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(Bin, "tae-node")})
+	top.Check(err)
 	t.Cleanup(cluster.Stop)
 	const second = `printf '%s\n' "- {name: \"-it's odd\", path: two}" >>stores.yaml; mkdir two; encrypt two/a; `
 	cases := []struct {
@@ -126,18 +45,18 @@ func TestPrintedCommandsEndObstacles(t *testing.T) {
 			setup: "epoch; tae-client rotate --keyset $K data; all destroy $K --epoch 1 --yes; epoch; " +
 				"tae-node backup open $C/backups/n1 --identity $C/backup.key --keyset $K --epoch 1 | tae-node keyset recall --client dev --for 1h --dir $C/n1; pass"},
 	}
-	open := func(t *testing.T, keyset string) obstacleSite {
-		return obstacleSite{&site{T: t, dir: top.path(keyset)}, top.path("c"), keyset}
+	open := func(t *testing.T, keyset string) ObstacleSite {
+		return ObstacleSite{Site: &Site{T: t, Dir: top.Path(keyset)}, Cluster: top.Path("c"), Keyset: keyset}
 	}
-	create := func(keyset string) obstacleSite {
+	create := func(keyset string) ObstacleSite {
 		s := open(t, keyset)
-		s.check(os.Mkdir(s.dir, 0o700))
-		s.write("stores.yaml", strings.Replace(filesInventory, "default", keyset, 1))
-		s.sh("tae-node keyset create $K --threshold 2 --dir $C/n1; mkdir data; encrypt data/a")
+		s.Check(os.Mkdir(s.Dir, 0o700))
+		s.Write("stores.yaml", strings.Replace(FilesInventory, "default", keyset, 1))
+		s.Sh("tae-node keyset create $K --threshold 2 --dir $C/n1; mkdir data; encrypt data/a")
 		return s
 	}
 	idOf := func(keyset string) string {
-		return regexp.MustCompile(`"keyset_id":"(\w+)"`).FindStringSubmatch(open(t, keyset).sh("pass --json"))[1]
+		return regexp.MustCompile(`"keyset_id":"(\w+)"`).FindStringSubmatch(open(t, keyset).Sh("pass --json"))[1]
 	}
 	for _, c := range cases {
 		create(c.keyset)
@@ -146,14 +65,14 @@ func TestPrintedCommandsEndObstacles(t *testing.T) {
 	for node := 1; node <= 3; node++ {
 		dir := fmt.Sprint("c/n", node)
 		cluster.StopNode(node)
-		top.write(dir+"/node.yaml", top.read(dir+"/node.yaml")+"rotation: {destroy_after: 2s, close_after: 0s, reporters: [dev], keysets: [auto-*]}\n")
+		top.Write(dir+"/node.yaml", top.Read(dir+"/node.yaml")+"rotation: {destroy_after: 2s, close_after: 0s, reporters: [dev], keysets: [auto-*]}\n")
 		if node == 3 {
-			top.write(dir+"/evidence/"+damaged, "damaged")
-			top.write(dir+"/usage/"+uncovered, "damaged")
+			top.Write(dir+"/evidence/"+damaged, "damaged")
+			top.Write(dir+"/usage/"+uncovered, "damaged")
 		}
-		top.check(cluster.StartNode(node))
-		top.check(cluster.AwaitNode(t.Context(), node))
-		top.awaitKeysets(dir, len(cases), func(k admin.KeysetInfo) bool { return k.Serving })
+		top.Check(cluster.StartNode(node))
+		top.Check(cluster.AwaitNode(t.Context(), node))
+		top.AwaitKeysets(dir, len(cases), func(k admin.KeysetInfo) bool { return k.Serving })
 	}
 	create("held")
 
@@ -162,29 +81,29 @@ func TestPrintedCommandsEndObstacles(t *testing.T) {
 		group.Go(func() {
 			t.Run(c.keyset, func(t *testing.T) {
 				s := open(t, c.keyset)
-				s.sh(c.setup)
-				commands := s.awaitCommands(c.reason, c.remedy, c.commands)
+				s.Sh(c.setup)
+				commands := s.AwaitCommands(c.reason, c.remedy, c.commands)
 				if c.doctor {
-					s.await("doctor to print "+commands[0], func() bool {
-						out, _ := s.try("tae-node doctor " + dirFlag.FindString(commands[0]))
+					s.Await("doctor to print "+commands[0], func() bool {
+						out, _ := s.Try("tae-node doctor " + dirFlag.FindString(commands[0]))
 						return strings.Contains(out, "\n        "+commands[0]+"\n")
 					})
 				}
-				s.sh(strings.Join(commands, "\n"))
-				s.awaitErasure(max(c.epoch, 1))
+				s.Sh(strings.Join(commands, "\n"))
+				s.AwaitErasure(max(c.epoch, 1))
 			})
 		})
 	}
 	t.Run("held", func(t *testing.T) {
 		s := open(t, "held")
-		s.sh("epoch; all destroy $K --epoch 1 --after 1h; tae-client decrypt --keyset $K data/a || true; pass --check || true")
-		reopen := s.awaitCommands("reads of it are failing now", 0, 3)
-		if out, _ := s.try("tae-node doctor --dir $C/n1"); !strings.Contains(out, "are failing now") || !strings.Contains(out, reopen[0]) {
+		s.Sh("epoch; all destroy $K --epoch 1 --after 1h; tae-client decrypt --keyset $K data/a || true; pass --check || true")
+		reopen := s.AwaitCommands("reads of it are failing now", 0, 3)
+		if out, _ := s.Try("tae-node doctor --dir $C/n1"); !strings.Contains(out, "are failing now") || !strings.Contains(out, reopen[0]) {
 			t.Errorf("doctor does not say how to reopen the epoch:\n%s", out)
 		}
-		s.sh(strings.Join(reopen, "\n") + "\ntae-client decrypt --keyset $K data/a; pass")
-		s.sh(strings.Join(s.awaitCommands("held", 0, 3), "\n"))
-		s.awaitErasure(1)
+		s.Sh(strings.Join(reopen, "\n") + "\ntae-client decrypt --keyset $K data/a; pass")
+		s.Sh(strings.Join(s.AwaitCommands("held", 0, 3), "\n"))
+		s.AwaitErasure(1)
 	})
 	group.Wait()
 
@@ -192,19 +111,19 @@ func TestPrintedCommandsEndObstacles(t *testing.T) {
 	create("deserted")
 	t.Run("unarchived", func(t *testing.T) {
 		s := open(t, "unarchived")
-		s.sh("mv $C/backups/n3 $C/backups/away; touch $C/backups/n3; epoch; all destroy $K --epoch 1 --after 1s")
-		s.sh(strings.Join(s.awaitCommands("cannot archive", 0, 1), "\n"))
-		s.awaitErasure(1)
+		s.Sh("mv $C/backups/n3 $C/backups/away; touch $C/backups/n3; epoch; all destroy $K --epoch 1 --after 1s")
+		s.Sh(strings.Join(s.AwaitCommands("cannot archive", 0, 1), "\n"))
+		s.AwaitErasure(1)
 	})
 	t.Run("deserted", func(t *testing.T) {
 		s := open(t, "deserted")
-		s.sh("epoch")
+		s.Sh("epoch")
 		cluster.StopNode(3)
-		s.sh("for n in 1 2; do tae-node keyset destroy $K --epoch 1 --after 1s --dir $C/n$n; done")
-		for _, command := range s.awaitCommands("n3 does not respond", 1, 2) {
-			s.sh(command + " --yes") // in place of the confirmation at a terminal
+		s.Sh("for n in 1 2; do tae-node keyset destroy $K --epoch 1 --after 1s --dir $C/n$n; done")
+		for _, command := range s.AwaitCommands("n3 does not respond", 1, 2) {
+			s.Sh(command + " --yes") // in place of the confirmation at a terminal
 		}
-		if list := s.sh("tae-node keyset list --dir $C/n2"); !regexp.MustCompile(`deserted .*destroyed here`).MatchString(list) {
+		if list := s.Sh("tae-node keyset list --dir $C/n2"); !regexp.MustCompile(`deserted .*destroyed here`).MatchString(list) {
 			t.Errorf("the epoch is still there:\n%s", list)
 		}
 	})

@@ -2,27 +2,22 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/tae/tae/internal/cli/devcluster"
 )
 
 // The operations port of a real node: off unless configured, and then it answers questions
 // and takes no orders.
 func TestOpsPort(t *testing.T) {
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Stop()
-	addr, err := enableOps(t, c, 1)
+	addr, err := EnableOps(t, c, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,31 +60,4 @@ func TestOpsPort(t *testing.T) {
 			t.Errorf("POST %s: %d", order, code)
 		}
 	}
-}
-
-// enableOps gives a node an operations port and starts it again.
-func enableOps(t testing.TB, c *devcluster.Cluster, i int) (addr string, err error) {
-	t.Helper()
-	ports, release, err := devcluster.FreePorts(1)
-	if err != nil {
-		return "", err
-	}
-	t.Cleanup(release)
-	addr = fmt.Sprintf("127.0.0.1:%d", ports[0])
-	c.StopNode(i)
-	file := filepath.Join(c.NodeDirs()[i-1], "node.yaml")
-	before, err := os.ReadFile(file)
-	if err != nil {
-		return "", err
-	}
-	if strings.Contains(string(before), "ops:") {
-		return "", fmt.Errorf("%s: the operations port is on by default", file)
-	}
-	if err := os.WriteFile(file, fmt.Appendf(before, "ops: %s\n", addr), 0o600); err != nil {
-		return "", err
-	}
-	if err := c.StartNode(i); err != nil {
-		return "", err
-	}
-	return addr, c.AwaitNode(t.Context(), i)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 )
 
-// An operatedSite is an ordersSite with the computers op1 to op4 of its operators.
-type operatedSite struct{ *ordersSite }
+// An operatedSite is an OrdersSite with the computers op1 to op4 of its operators.
+type operatedSite struct{ *OrdersSite }
 
 // operatorTools stand for the programs that reach other machines. A remote is a directory in
 // offsite, and the test itself starts and stops the nodes.
@@ -21,57 +21,57 @@ scp() { cp "../$(echo "${1#root@}" | tr : /)" "$2"; }
 ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done; "$@")`
 
 func newOperatedSite(t *testing.T) operatedSite {
-	s := operatedSite{newOrdersSite(t)}
+	s := operatedSite{NewOrdersSite(t)}
 	spare := []string{"op1.example.org:7701", "op2.example.org:7701", "op1.example.org:7702", "op2.example.org:7702", "n5.example.org:7700"}
 	ports, release, err := devcluster.FreePorts(len(spare))
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(release)
 	for i, address := range spare {
-		s.replace = append(s.replace, address, fmt.Sprint("127.0.0.1:", ports[i]))
+		s.Replace = append(s.Replace, address, fmt.Sprint("127.0.0.1:", ports[i]))
 	}
-	s.replace = append(s.replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
+	s.Replace = append(s.Replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
 		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
 		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ")
 	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all "} { // a person confirms on the terminal
-		s.replace = append(s.replace, asks, asks+"--yes ")
+		s.Replace = append(s.Replace, asks, asks+"--yes ")
 	}
-	s.prelude = operatorTools
-	for i, node := range ordersNodes {
-		s.run(fmt.Sprint("op", i+1), fmt.Sprintf("mv ../%s/backup.key %[1]s-backup.key; cp ../%[1]s/%[1]s.pub .", node))
+	s.Prelude = operatorTools
+	for i, node := range OrdersNodes {
+		s.Shell(fmt.Sprint("op", i+1), fmt.Sprintf("mv ../%s/backup.key %[1]s-backup.key; cp ../%[1]s/%[1]s.pub .", node))
 	}
 	return s
 }
 
 // operate follows blocks. On an operator's computer, NAME stands for that operator's node.
-func (s operatedSite) operate(blocks ...pageBlock) {
+func (s operatedSite) operate(blocks ...PageBlock) {
 	s.Helper()
 	for _, block := range blocks {
-		if !strings.HasPrefix(block.machines[0], "op") {
-			s.follow(block)
+		if !strings.HasPrefix(block.Machines[0], "op") {
+			s.Follow(block)
 			continue
 		}
-		for _, machine := range block.machines {
+		for _, machine := range block.Machines {
 			own := block
-			own.machines = []string{machine}
-			own.text = strings.ReplaceAll(block.text, "NAME", "n"+strings.TrimPrefix(machine, "op"))
-			s.follow(own)
+			own.Machines = []string{machine}
+			own.Text = strings.ReplaceAll(block.Text, "NAME", "n"+strings.TrimPrefix(machine, "op"))
+			s.Follow(own)
 		}
 	}
 }
 
 // begin starts a block whose commands wait for others. The result waits for their success.
-func (s operatedSite) begin(block pageBlock) (finish func()) {
+func (s operatedSite) begin(block PageBlock) (finish func()) {
 	s.Helper()
 	var waits []func()
-	for _, machine := range block.machines {
+	for _, machine := range block.Machines {
 		var out bytes.Buffer
-		cmd := s.command(machine, "exec "+block.text)
+		cmd := s.Command(machine, "exec "+block.Text)
 		cmd.Stdout, cmd.Stderr = &out, &out
-		orFatal(s.T, cmd.Start())
+		OrFatal(s.T, cmd.Start())
 		waits = append(waits, func() {
 			err := cmd.Wait()
-			s.Logf("%s$ %s%s", machine, block.text, &out)
-			orFatal(s.T, err)
+			s.Logf("%s$ %s%s", machine, block.Text, &out)
+			OrFatal(s.T, err)
 		})
 	}
 	return func() {
@@ -84,31 +84,31 @@ func (s operatedSite) begin(block pageBlock) (finish func()) {
 // everywhere runs a script on each of the first four nodes.
 func (s operatedSite) everywhere(script string) {
 	s.Helper()
-	for _, node := range ordersNodes {
-		s.run(node, script)
+	for _, node := range OrdersNodes {
+		s.Shell(node, script)
 	}
 }
 
 // addClient creates a client on a machine of its name.
 func (s operatedSite) addClient(name, flags string) {
 	s.Helper()
-	s.run(name, "tae-client init --name NAME --keyset orders --encryption-checks full ../n[1-4]/n[1-4].pub")
+	s.Shell(name, "tae-client init --name NAME --keyset orders --encryption-checks full ../n[1-4]/n[1-4].pub")
 	s.everywhere(fmt.Sprintf("tae-node client add ../%s/%[1]s.pub %s --dir node", name, flags))
 }
 
 // secondEpoch leaves shop with old.tae in the retired epoch 1, and order.tae in epoch 2.
 func (s operatedSite) secondEpoch() {
 	s.Helper()
-	s.run("shop", "echo april | tae-client encrypt -o old.tae")
-	s.run("n1", "tae-node keyset rotate orders --no-wait --dir node")
-	for _, node := range ordersNodes[1:] {
-		s.awaitProposal(node, 2)
-		s.run(node, "tae-node keyset accept orders --dir node")
+	s.Shell("shop", "echo april | tae-client encrypt -o old.tae")
+	s.Shell("n1", "tae-node keyset rotate orders --no-wait --dir node")
+	for _, node := range OrdersNodes[1:] {
+		s.AwaitProposal(node, 2)
+		s.Shell(node, "tae-node keyset accept orders --dir node")
 	}
-	s.awaitEpoch(2)
-	s.run("shop", "echo may | tae-client encrypt -o order.tae")
-	for i, node := range ordersNodes {
-		s.await(node, fmt.Sprintf(`tae-node backup confirm --dir node "$(tae-node backup verify backups --identity ../op%d/NAME-backup.key |
+	s.AwaitEpoch(2)
+	s.Shell("shop", "echo may | tae-client encrypt -o order.tae")
+	for i, node := range OrdersNodes {
+		s.Await(node, fmt.Sprintf(`tae-node backup confirm --dir node "$(tae-node backup verify backups --identity ../op%d/NAME-backup.key |
 			sed -n 's/.*backup confirm //p')"`, i+1))
 	}
 }
@@ -117,19 +117,19 @@ func (s operatedSite) secondEpoch() {
 func (s operatedSite) destroyFirstEpoch() {
 	s.Helper()
 	s.everywhere("tae-node keyset destroy orders --epoch 1 --now --yes --dir node")
-	for _, node := range ordersNodes {
-		s.await(node, "tae-node backup list --dir node | grep archived")
+	for _, node := range OrdersNodes {
+		s.Await(node, "tae-node backup list --dir node | grep archived")
 	}
 }
 
 // restart starts a node that is stopped, and waits until it takes commands.
 func (s operatedSite) restart(node string) {
 	s.Helper()
-	s.startNode(node)
-	s.await(node, "tae-node keyset list --dir node")
+	s.StartNode(node)
+	s.Await(node, "tae-node keyset list --dir node")
 }
 
 // substitute makes a word of the page stand for a value, in preference to earlier ones.
 func (s operatedSite) substitute(word, value string) {
-	s.replace = slices.Insert(s.replace, 0, word, value)
+	s.Replace = slices.Insert(s.Replace, 0, word, value)
 }

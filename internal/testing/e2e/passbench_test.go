@@ -23,15 +23,15 @@ func newPassBench(b *testing.B, programs string, files int) *passBench {
 	p := &passBench{programs: programs, dir: b.TempDir()}
 	var err error
 	p.cluster, err = devcluster.Start(b.Context(), devcluster.Options{Dir: filepath.Join(p.dir, "c"), Nodes: 3, Threshold: 2, Program: filepath.Join(programs, "tae-node")})
-	orFatal(b, err)
+	OrFatal(b, err)
 	b.Cleanup(p.cluster.Stop)
 	k, err := p.cluster.EnsureKeyset(b.Context(), "default")
-	orFatal(b, err)
-	orFatal(b, awaitAll(b.Context(), p.cluster, k.ID))
-	orFatal(b, os.WriteFile(filepath.Join(p.dir, "stores.yaml"), []byte(filesInventory), 0o600))
-	orFatal(b, os.Mkdir(filepath.Join(p.dir, "plain"), 0o700))
+	OrFatal(b, err)
+	OrFatal(b, AwaitAll(b.Context(), p.cluster, k.ID))
+	OrFatal(b, os.WriteFile(filepath.Join(p.dir, "stores.yaml"), []byte(FilesInventory), 0o600))
+	OrFatal(b, os.Mkdir(filepath.Join(p.dir, "plain"), 0o700))
 	for i := range files {
-		orFatal(b, os.WriteFile(filepath.Join(p.dir, "plain", fmt.Sprint(i, "x")), make([]byte, 100), 0o600))
+		OrFatal(b, os.WriteFile(filepath.Join(p.dir, "plain", fmt.Sprint(i, "x")), make([]byte, 100), 0o600))
 	}
 	p.client(b, "encrypt --output-dir data plain")
 	return p
@@ -52,13 +52,13 @@ func (p *passBench) client(b *testing.B, line string) time.Duration {
 // that rotates and one that finds nothing to do. Above 1, this version is faster.
 func BenchmarkPassAgainstPrevious(b *testing.B) {
 	const files = 5000
-	if os.Getenv(previousVar) == "" {
-		b.Skip("needs the programs of an earlier commit in " + previousVar)
+	if os.Getenv(PreviousVar) == "" {
+		b.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
-	before, now := newPassBench(b, os.Getenv(previousVar), files), newPassBench(b, bin, files)
+	before, now := newPassBench(b, os.Getenv(PreviousVar), files), newPassBench(b, Bin, files)
 	for b.Loop() {
 		for _, p := range []*passBench{before, now, now, before} {
-			newEpoch(b, p.cluster, "default")
+			NewEpoch(b, p.cluster, "default")
 			start := time.Now()
 			for range 2 {
 				p.cpu += p.client(b, "rotate --stores stores.yaml")

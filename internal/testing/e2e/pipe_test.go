@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/testtier"
@@ -72,29 +71,6 @@ func baseline(seal, hashed bool) {
 	}
 }
 
-// source is n pseudorandom bytes, cheap enough not to count.
-type source struct {
-	left  int64
-	block []byte
-}
-
-func newSource(n int64) *source {
-	b := make([]byte, 1<<20)
-	c, _ := aes.NewCipher(make([]byte, 32))
-	cipher.NewCTR(c, make([]byte, 16)).XORKeyStream(b, b)
-	return &source{n, b}
-}
-
-func (s *source) Read(p []byte) (int, error) {
-	if s.left == 0 {
-		return 0, io.EOF
-	}
-	off := int(s.left % int64(len(s.block)))
-	n := copy(p[:min(int64(len(p)), s.left)], s.block[off:])
-	s.left -= int64(n)
-	return n, nil
-}
-
 // pipeline runs first | second over n bytes and returns both processes' largest
 // resident memory in KiB, where the system shows it. The output goes to sink.
 func pipeline(n int64, sink io.Writer, first, second *exec.Cmd) (rss [2]int64, err error) {
@@ -121,7 +97,7 @@ func pipeline(n int64, sink io.Writer, first, second *exec.Cmd) (rss [2]int64, e
 	r.Close()
 	w.Close()
 	go func() {
-		io.Copy(in, bufio.NewReaderSize(newSource(n), 256<<10))
+		io.Copy(in, bufio.NewReaderSize(NewSource(n), 256<<10))
 		in.Close()
 	}()
 	buf := make([]byte, 256<<10)
@@ -129,7 +105,7 @@ func pipeline(n int64, sink io.Writer, first, second *exec.Cmd) (rss [2]int64, e
 		m, err := out.Read(buf)
 		sink.Write(buf[:m])
 		for i, cmd := range []*exec.Cmd{first, second} {
-			rss[i] = max(rss[i], peakMemory(cmd.Process.Pid))
+			rss[i] = max(rss[i], PeakMemory(cmd.Process.Pid))
 		}
 		if err == io.EOF {
 			break
@@ -145,21 +121,8 @@ func pipeline(n int64, sink io.Writer, first, second *exec.Cmd) (rss [2]int64, e
 	return rss, nil
 }
 
-// peakMemory reads a process's largest resident memory so far, in KiB. What wait
-// reports instead would include this process's memory at the time of the fork.
-func peakMemory(pid int) (kib int64) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
-	if _, rest, ok := strings.Cut(string(b), "VmHWM:"); ok {
-		fmt.Sscan(rest, &kib)
-	}
-	return kib
-}
-
 func taeCommand(config, verb string) *exec.Cmd {
-	return exec.Command(filepath.Join(bin, "tae-client"), verb, "--config", config)
+	return exec.Command(filepath.Join(Bin, "tae-client"), verb, "--config", config)
 }
 
 func baselineCommand(mode string) *exec.Cmd {
@@ -172,7 +135,7 @@ func baselineCommand(mode string) *exec.Cmd {
 func TestPipeInConstantMemory(t *testing.T) {
 	t.Parallel()
 	size := testtier.Pick(t, 128<<20, int64(1<<30))
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +145,7 @@ func TestPipeInConstantMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	io.Copy(want, newSource(size))
+	io.Copy(want, NewSource(size))
 	if sum(got) != sum(want) {
 		t.Error("the data came back changed")
 	}
@@ -203,7 +166,7 @@ func sum(h hash.Hash) [32]byte { return [32]byte(h.Sum(nil)) }
 // amount of data, in turn, start of the processes included.
 func BenchmarkPipe(b *testing.B) {
 	const size = 256 << 20
-	c, err := startCluster(b.TempDir(), 3, 2)
+	c, err := StartCluster(b.TempDir(), 3, 2)
 	if err != nil {
 		b.Fatal(err)
 	}

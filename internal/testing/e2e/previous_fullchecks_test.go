@@ -12,36 +12,17 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/testing/faultycluster"
 )
 
 // previousClient returns the tae-client of an earlier release, or skips the test. These tests need
 // 0.6.0 or later, whose full checks outvote a node.
 func previousClient(t *testing.T) string {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + previousVar)
+		t.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
 	return filepath.Join(old, "tae-client")
-}
-
-// startRequiring starts 2 of 4 with the keyset "default". With require, the nodes require full checks.
-func startRequiring(t testing.TB, require bool) *devcluster.Cluster {
-	t.Helper()
-	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: t.TempDir(), Nodes: 4, Threshold: 2, RequireFullChecks: require, Program: filepath.Join(bin, "tae-node")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Stop)
-	k, err := c.EnsureKeyset(t.Context(), "default")
-	if err == nil {
-		err = awaitAll(t.Context(), c, k.ID)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }
 
 // A batchProcess is a running `tae-client batch encrypt`.
@@ -130,7 +111,7 @@ func TestPreviousClientWithFullChecks(t *testing.T) {
 func TestPreviousClientIsToldToCheck(t *testing.T) {
 	program := previousClient(t)
 	const remedy = "set `encryption_checks: full` in client.yaml"
-	config := startRequiring(t, true).ClientConfig()
+	config := StartRequiring(t, true).ClientConfig()
 	run := func(input string, args ...string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), program, append([]string{"--config", config}, args...)...)
 		cmd.Env = []string{"TAE_CLIENT_ENCRYPTION_CHECKS=auto"}

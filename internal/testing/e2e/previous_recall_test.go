@@ -20,52 +20,52 @@ import (
 // A released client reads a recalled epoch. After a refresh, a client up to 0.3.0 fails as it does
 // without a recall.
 func TestPreviousVersionRecall(t *testing.T) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + previousVar)
+		t.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
 	for _, suite := range []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3} {
-		s := &site{T: t, dir: t.TempDir()}
-		c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: s.path("c"), Nodes: 3, Threshold: 2, Suite: suite, Backups: true, Program: filepath.Join(bin, "tae-node")})
-		s.check(err)
+		s := &Site{T: t, Dir: t.TempDir()}
+		c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: s.Path("c"), Nodes: 3, Threshold: 2, Suite: suite, Backups: true, Program: filepath.Join(Bin, "tae-node")})
+		s.Check(err)
 		t.Cleanup(c.Stop)
 		k, err := c.EnsureKeyset(t.Context(), "default")
-		s.check(err)
-		s.check(awaitAll(t.Context(), c, k.ID))
+		s.Check(err)
+		s.Check(AwaitAll(t.Context(), c, k.ID))
 		const decrypt = "tae-client --config c/client.yaml decrypt 1.tae"
 		awaitNodes := func(match func(admin.KeysetInfo) bool) {
 			for i := range 3 {
-				s.awaitKeysets(fmt.Sprint("c/n", i+1), 1, match)
+				s.AwaitKeysets(fmt.Sprint("c/n", i+1), 1, match)
 			}
 		}
 		recall := func() {
 			for i, dir := range c.NodeDirs()[:2] {
-				file := s.run(fmt.Sprintf("tae-node backup open c/backups/n%d --identity c/backup.key --keyset default --epoch 1", i+1))
+				file := s.Exec(fmt.Sprintf("tae-node backup open c/backups/n%d --identity c/backup.key --keyset default --epoch 1", i+1))
 				_, err := admin.RecallEpoch(t.Context(), dir, admin.RecallOrder{File: secret.New([]byte(file)), Clients: []string{"dev"}, For: time.Hour})
-				s.check(err)
+				s.Check(err)
 			}
 		}
 
-		s.write("plain", "the plaintext")
-		s.startFrom(old, "tae-client --config c/client.yaml encrypt -o 1.tae plain").expect(0, "")
-		newEpoch(t, c, "default")
-		destroyEpoch(t, c, "default", 1)
+		s.Write("plain", "the plaintext")
+		s.StartFrom(old, "tae-client --config c/client.yaml encrypt -o 1.tae plain").Expect(0, "")
+		NewEpoch(t, c, "default")
+		DestroyEpoch(t, c, "default", 1)
 		awaitNodes(func(k admin.KeysetInfo) bool { return k.Kind == keystate.Destroyed })
-		refusal := s.startFrom(old, decrypt).expect(13, "")
+		refusal := s.StartFrom(old, decrypt).Expect(13, "")
 		recall()
-		s.startFrom(old, decrypt).expect(0, "the plaintext")
+		s.StartFrom(old, decrypt).Expect(0, "the plaintext")
 		if suite == protocol.SuiteTAE1 {
 			continue
 		}
 
-		s.run("tae-node keyset refresh default --dir c/n1")
+		s.Exec("tae-node keyset refresh default --dir c/n1")
 		awaitNodes(func(k admin.KeysetInfo) bool { return k.Serving && k.Generation == 2 })
 		recall()
-		s.start(decrypt).expect(0, "the plaintext")
-		if help := s.startFrom(old, "tae-node keyset --help").expect(0, ""); strings.Contains(help, "\n  recall ") {
-			s.startFrom(old, decrypt).expect(0, "the plaintext")
+		s.Start(decrypt).Expect(0, "the plaintext")
+		if help := s.StartFrom(old, "tae-node keyset --help").Expect(0, ""); strings.Contains(help, "\n  recall ") {
+			s.StartFrom(old, decrypt).Expect(0, "the plaintext")
 		} else {
-			s.startFrom(old, decrypt).expect(13, strings.TrimSpace(refusal))
+			s.StartFrom(old, decrypt).Expect(13, strings.TrimSpace(refusal))
 		}
 	}
 }
@@ -73,47 +73,47 @@ func TestPreviousVersionRecall(t *testing.T) {
 // After a rollback, a node still knows its archives and stores. It would take a record that it
 // cannot read for a lost one.
 func TestPreviousVersionPurges(t *testing.T) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + previousVar)
+		t.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
-	top := &site{T: t, dir: t.TempDir()}
-	help := top.startFrom(old, "tae-node backup purge --help")
-	if help.Wait() != nil || !strings.Contains(help.output(), "may still need the epoch") {
+	top := &Site{T: t, Dir: t.TempDir()}
+	help := top.StartFrom(old, "tae-node backup purge --help")
+	if help.Wait() != nil || !strings.Contains(help.Printed(), "may still need the epoch") {
 		t.Skip("that version keeps no archive for a store")
 	}
-	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(bin, "tae-node")})
-	top.check(err)
+	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: top.Path("c"), Nodes: 3, Threshold: 2, Backups: true, Program: filepath.Join(Bin, "tae-node")})
+	top.Check(err)
 	t.Cleanup(c.Stop)
-	s := obstacleSite{top, top.path("c"), "default"}
-	k, err := c.EnsureKeyset(t.Context(), s.keyset)
-	s.check(err)
-	s.check(awaitAll(t.Context(), c, k.ID))
-	s.write("stores.yaml", filesInventory)
-	s.sh("mkdir data")
+	s := ObstacleSite{Site: top, Cluster: top.Path("c"), Keyset: "default"}
+	k, err := c.EnsureKeyset(t.Context(), s.Keyset)
+	s.Check(err)
+	s.Check(AwaitAll(t.Context(), c, k.ID))
+	s.Write("stores.yaml", FilesInventory)
+	s.Sh("mkdir data")
 	for epoch := range uint16(3) {
-		s.sh(fmt.Sprintf("encrypt data/%d", epoch+1))
-		newEpoch(t, c, s.keyset)
-		destroyEpoch(t, c, s.keyset, epoch+1)
+		s.Sh(fmt.Sprintf("encrypt data/%d", epoch+1))
+		NewEpoch(t, c, s.Keyset)
+		DestroyEpoch(t, c, s.Keyset, epoch+1)
 	}
 	// Epoch 1 is purged and given up, the need for epoch 2 has ended, and epoch 3 is needed.
-	s.sh(`encrypt data/4; pass --check || true; tae-node backup list --dir $C/n1; rm data/2; pass --check || true
+	s.Sh(`encrypt data/4; pass --check || true; tae-node backup list --dir $C/n1; rm data/2; pass --check || true
 		tae-node backup purge $K --epoch 1 --yes --dir $C/n1; tae-node keyset acknowledge $K --yes --dir $C/n1 | grep 'purged epoch 1'`)
 	describe := func(programs string) []string {
-		files := s.startFrom(programs, "tae-node backup list --dir c/n1").expect(0, "archived; kept while a store may need it")
+		files := s.StartFrom(programs, "tae-node backup list --dir c/n1").Expect(0, "archived; kept while a store may need it")
 		epochs := regexp.MustCompile(`(?m)^(default|\w+-\d+-\d+\.age) .*$`)
-		return epochs.FindAllString(files+s.read("c/backups/n1/manifest"), -1)
+		return epochs.FindAllString(files+s.Read("c/backups/n1/manifest"), -1)
 	}
-	want := describe(bin)
-	for _, programs := range []string{old, bin} {
+	want := describe(Bin)
+	for _, programs := range []string{old, Bin} {
 		c.StopNode(1)
 		c.SetProgram(1, filepath.Join(programs, "tae-node"))
-		s.check(c.StartNode(1))
-		s.check(c.AwaitNode(t.Context(), 1))
-		s.awaitKeysets("c/n1", 1, func(k admin.KeysetInfo) bool { return k.Serving })
+		s.Check(c.StartNode(1))
+		s.Check(c.AwaitNode(t.Context(), 1))
+		s.AwaitKeysets("c/n1", 1, func(k admin.KeysetInfo) bool { return k.Serving })
 		if got := describe(programs); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", programs, got, want)
 		}
-		s.startFrom(programs, "tae-node backup list --json --dir c/n1").expect(0, `"found_in"`)
+		s.StartFrom(programs, "tae-node backup list --json --dir c/n1").Expect(0, `"found_in"`)
 	}
 }

@@ -15,69 +15,103 @@ import (
 
 // A tae3 keyset of the release has three live epochs, one closed, and loses a node.
 func TestPreviousVersionReshare(t *testing.T) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + previousVar)
+		t.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
-	s, first := newSite(t), []string{"n1", "n2", "n3"}
+	s, first := NewSite(t), []string{"n1", "n2", "n3"}
 	restart := func(name, programs string) {
-		s.stopNode(name, syscall.SIGTERM)
-		s.nodes[name] = s.startFrom(programs, "tae-node run --dir "+name)
-		s.nodes[name].awaitOutput(`"ready"`)
+		s.StopNode(name, syscall.SIGTERM)
+		s.Nodes[name] = s.StartFrom(programs, "tae-node run --dir "+name)
+		s.Nodes[name].AwaitOutput(`"ready"`)
 	}
 	await := func(name string, epoch uint16, state keystate.State) {
-		s.awaitKeysets(name, 1, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Kind == state })
+		s.AwaitKeysets(name, 1, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Kind == state })
 	}
 	for _, name := range first {
-		s.write(name+"/policy.yaml", strings.ReplaceAll(s.read(name+"/policy.yaml"), "k*", "k0")) // the release has no prefixes
+		s.Write(name+"/policy.yaml", strings.ReplaceAll(s.Read(name+"/policy.yaml"), "k*", "k0")) // the release has no prefixes
 		restart(name, old)
 	}
-	s.write("plain", "the plaintext")
+	s.Write("plain", "the plaintext")
 	for i, verb := range []string{"create --suite tae3 --threshold 2", "rotate", "rotate"} {
 		epoch := uint16(i + 1)
-		s.startFrom(old, "tae-node keyset "+verb+" k0 --no-wait --dir n1").expect(0, "")
+		s.StartFrom(old, "tae-node keyset "+verb+" k0 --no-wait --dir n1").Expect(0, "")
 		for _, name := range first[1:] {
 			await(name, epoch, keystate.Proposed)
-			s.startFrom(old, "tae-node keyset accept k0 --dir "+name).expect(0, "")
+			s.StartFrom(old, "tae-node keyset accept k0 --dir "+name).Expect(0, "")
 		}
 		for _, name := range first {
 			await(name, epoch, keystate.Active)
 		}
-		s.startFrom(old, fmt.Sprintf("tae-client encrypt -o %d.tae plain", epoch)).expect(0, "")
+		s.StartFrom(old, fmt.Sprintf("tae-client encrypt -o %d.tae plain", epoch)).Expect(0, "")
 	}
 	for _, name := range first {
-		s.startFrom(old, "tae-node keyset close k0 --epoch 1 --dir "+name).expect(0, "")
+		s.StartFrom(old, "tae-node keyset close k0 --epoch 1 --dir "+name).Expect(0, "")
 	}
 	for _, name := range first[:2] {
-		restart(name, bin)
+		restart(name, Bin)
 		await(name, 3, keystate.Active)
 	}
-	s.start("tae-node keyset refresh k0 --dir n1").expect(2, "n3 runs a version without")
+	s.Start("tae-node keyset refresh k0 --dir n1").Expect(2, "n3 runs a version without")
 	if protocol.ServedModes(protocol.SuiteTAE3).Has(protocol.ModeLayered) {
-		s.start("tae-node keyset create k1 --suite tae3 --modes sealed,layered --threshold 2 --no-wait --dir n1").expect(2, "n3 runs a version without layered")
+		s.Start("tae-node keyset create k1 --suite tae3 --modes sealed,layered --threshold 2 --no-wait --dir n1").Expect(2, "n3 runs a version without layered")
 	}
 
-	s.stopNode("n3", syscall.SIGKILL)
-	s.newMachine("n4")
-	s.everywhere(replaceLine("n3", "n4"), "")
-	for name := range s.nodes {
+	s.StopNode("n3", syscall.SIGKILL)
+	s.NewMachine("n4")
+	s.Everywhere(ReplaceLine("n3", "n4"), "")
+	for name := range s.Nodes {
 		await(name, 1, keystate.Closed)
-		if files, _ := filepath.Glob(s.path(name + "/keysets/*")); len(files) != 3 {
+		if files, _ := filepath.Glob(s.Path(name + "/keysets/*")); len(files) != 3 {
 			t.Errorf("%s has %v, want one file per epoch", name, files)
 		}
 	}
-	s.start("tae-client decrypt 1.tae").expect(13, "closed")
+	s.Start("tae-client decrypt 1.tae").Expect(13, "closed")
 
 	// The new node's shares survive a backup, and are needed from here on.
-	s.run("tae-node share backup --without-identity -o n4.backup --backup-passphrase-file n3.pass --dir n4")
-	s.stopNode("n4", syscall.SIGTERM)
-	s.check(os.RemoveAll(s.path("n4/keysets")))
-	s.run("tae-node share restore n4.backup --backup-passphrase-file n3.pass --dir n4")
-	s.startNode("n4")
+	s.Exec("tae-node share backup --without-identity -o n4.backup --backup-passphrase-file n3.pass --dir n4")
+	s.StopNode("n4", syscall.SIGTERM)
+	s.Check(os.RemoveAll(s.Path("n4/keysets")))
+	s.Exec("tae-node share restore n4.backup --backup-passphrase-file n3.pass --dir n4")
+	s.StartNode("n4")
 	await("n4", 3, keystate.Active)
-	s.stopNode("n1", syscall.SIGTERM)
-	s.start("tae-client decrypt 2.tae").expect(0, "the plaintext")
-	s.start("tae-client decrypt 3.tae").expect(0, "the plaintext")
-	s.everywhere("tae-node keyset close k0 --epoch 1 --undo", "")
-	s.start("tae-client decrypt 1.tae").expect(0, "the plaintext")
+	s.StopNode("n1", syscall.SIGTERM)
+	s.Start("tae-client decrypt 2.tae").Expect(0, "the plaintext")
+	s.Start("tae-client decrypt 3.tae").Expect(0, "the plaintext")
+	s.Everywhere("tae-node keyset close k0 --epoch 1 --undo", "")
+	s.Start("tae-client decrypt 1.tae").Expect(0, "the plaintext")
+}
+
+// A released client works with the files that the commands write, or they warned and gave a
+// remedy that works.
+func TestPreviousVersionClusterFile(t *testing.T) {
+	old := os.Getenv(PreviousVar)
+	if old == "" {
+		t.Skip("needs the programs of an earlier commit in " + PreviousVar)
+	}
+	s := NewSite(t)
+	s.CreateKeysets(2)
+	s.Write("plain", "secret")
+	s.StartFrom(old, "tae-client encrypt --keyset k0 -o k0.tae plain").Expect(0, "")
+	s.StartFrom(old, "tae-client encrypt --keyset k1 -o k1.tae plain").Expect(0, "")
+	decrypt := func(cluster string, code int, want string) {
+		t.Helper()
+		s.Write("app/cluster.yaml", cluster)
+		s.StartFrom(old, "tae-client decrypt --keyset k0 k0.tae").Expect(code, want)
+		s.StartFrom(old, "tae-client decrypt --keyset k1 k1.tae").Expect(code, want)
+	}
+	s.NewMachine("n4")
+	n1, n2 := s.Start(ReplaceLine("n3", "n4")+" --dir n1"), s.Start(ReplaceLine("n3", "n4")+" --dir n2")
+	s.Exec(ReplaceLine("n3", "n4") + " --dir n4")
+	n1.Expect(0, "until they get the final cluster file")
+	n2.Expect(0, "n3 still serves its old shares")
+	s.StopNode("n3", os.Kill)
+	decrypt(s.Read("n1/cluster.yaml"), 0, "secret")
+
+	s.InitNode("n5")
+	s.Everywhere("tae-node cluster add n5.pub", "move that line to its client.yaml")
+	decrypt(s.Read("n1/cluster.yaml"), 4, "min_threshold")
+	const line = "min_threshold: 2\n"
+	s.Write("app/client.yaml", s.Read("app/client.yaml")+line)
+	decrypt(strings.Replace(s.Read("n1/cluster.yaml"), line, "", 1), 0, "secret")
 }

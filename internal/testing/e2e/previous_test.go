@@ -20,10 +20,6 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// previousVar names a directory with tae-node and tae-client of an earlier commit, with which
-// this one must get along (docs/design/testing.md).
-const previousVar = "TEST_TAE_E2E_OLD"
-
 // briefVar shortens TestPreviousVersion. Each step then decrypts one object of every class and
 // epoch, and the others wait for the last one.
 const briefVar = "TEST_TAE_E2E_BRIEF"
@@ -55,9 +51,9 @@ const (
 
 // startPrevious runs a cluster of the earlier version until the test ends, or skips the test.
 func startPrevious(t *testing.T, nodes, threshold int) *previous {
-	p := &previous{t: t, dir: t.TempDir(), old: os.Getenv(previousVar)}
+	p := &previous{t: t, dir: t.TempDir(), old: os.Getenv(PreviousVar)}
 	if p.old == "" {
-		t.Skip("needs the programs of an earlier commit in " + previousVar)
+		t.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
 	var err error
 	p.c, err = devcluster.Start(t.Context(), devcluster.Options{Dir: filepath.Join(p.dir, "c"), Nodes: nodes, Threshold: threshold, Program: filepath.Join(p.old, "tae-node")})
@@ -83,11 +79,11 @@ func TestPreviousVersion(t *testing.T) {
 	p.spotCheck("all nodes old")
 
 	for i := previousNodes; i > previousOld; i-- {
-		p.restart(ctx, i, bin)
+		p.restart(ctx, i, Bin)
 		p.check(fmt.Sprintf("node %d is new", i))
 	}
 	p.encryptWith(old, "mixed")
-	p.encryptWith(bin, "mixed")
+	p.encryptWith(Bin, "mixed")
 	p.check("mixed")
 	p.spotCheck("mixed")
 	p.status()
@@ -102,10 +98,10 @@ func TestPreviousVersion(t *testing.T) {
 		p.encryptWith(old, "epoch 2 of "+keyset)
 		p.check("epoch 2 of " + keyset)
 		p.move(old, keyset)
-		p.must(bin, "tae-node", "keyset", "rotate", keyset, "--dir", p.c.NodeDirs()[4-i])
-		p.encryptWith(bin, "epoch 3 of "+keyset)
+		p.must(Bin, "tae-node", "keyset", "rotate", keyset, "--dir", p.c.NodeDirs()[4-i])
+		p.encryptWith(Bin, "epoch 3 of "+keyset)
 		p.check("epoch 3 of " + keyset)
-		p.move(bin, keyset)
+		p.move(Bin, keyset)
 	}
 	p.check("objects moved")
 
@@ -119,9 +115,9 @@ func TestPreviousVersion(t *testing.T) {
 
 	p.restart(ctx, 5, old)
 	p.check("node 5 is old again")
-	p.encryptWith(bin, "node 5 is old again")
+	p.encryptWith(Bin, "node 5 is old again")
 	for _, i := range []int{5, 2, 1} {
-		p.restart(ctx, i, bin)
+		p.restart(ctx, i, Bin)
 	}
 	p.check("all nodes are new")
 	p.encryptWith(old, "all nodes are new")
@@ -137,9 +133,9 @@ func TestPreviousVersionVolume(t *testing.T) {
 	p := startPrevious(t, 3, 2)
 	keyset, err := p.c.EnsureKeyset(t.Context(), "default")
 	if err == nil {
-		err = awaitAll(t.Context(), p.c, keyset.ID)
+		err = AwaitAll(t.Context(), p.c, keyset.ID)
 	}
-	image := volumeData(1, 5000)
+	image := VolumeData(1, 5000)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(p.dir, "image"), image, 0o600)
 	}
@@ -149,7 +145,7 @@ func TestPreviousVersionVolume(t *testing.T) {
 	want := string(image) + strings.Repeat("\x00", 3<<20-len(image))
 	for _, sparse := range []string{"false", "true"} {
 		p.must(p.old, "tae-client", "volume", "import", "--sparse="+sparse, "image", sparse+".vol")
-		p.must(bin, "tae-client", "volume", "resize", "--size", "3MiB", sparse+".vol")
+		p.must(Bin, "tae-client", "volume", "resize", "--size", "3MiB", sparse+".vol")
 		p.must(p.old, "tae-client", "volume", "rekey", sparse+".vol")
 		if got := p.must(p.old, "tae-client", "volume", "export", sparse+".vol", "-"); got != want {
 			t.Errorf("sparse %s: the old client exports %d bytes, which are not the image and zeros up to 3 MiB", sparse, len(got))
@@ -167,7 +163,7 @@ func TestPreviousVersionKeyExchange(t *testing.T) {
 			t.Errorf("want %q %d times: %v\n%s", text, count, err, out)
 		}
 	}
-	expect("Noise-X25519", 3, bin, "tae-client", "status")
+	expect("Noise-X25519", 3, Bin, "tae-client", "status")
 	p.c.StopNode(1)
 	cfg, err := config.LoadNode(filepath.Join(dir, "node.yaml"), nil)
 	if err != nil {
@@ -177,16 +173,16 @@ func TestPreviousVersionKeyExchange(t *testing.T) {
 	if err := cfg.Save(filepath.Join(dir, "node.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	p.c.SetProgram(1, filepath.Join(bin, "tae-node"))
+	p.c.SetProgram(1, filepath.Join(Bin, "tae-node"))
 	if err := p.c.StartNode(1); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.c.AwaitNode(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
-	expect("the connection uses Noise-X25519; upgrade the peer", 2, bin, "tae-node", "doctor", "--dir", dir)
+	expect("the connection uses Noise-X25519; upgrade the peer", 2, Bin, "tae-node", "doctor", "--dir", dir)
 	expect("refused the connection", 1, p.old, "tae-client", "status")
-	expect("X25519MLKEM768", 1, bin, "tae-client", "status")
+	expect("X25519MLKEM768", 1, Bin, "tae-client", "status")
 }
 
 // A table takes 9 MiB a column, too much for a frozen fixture, so the release writes one here.
@@ -195,7 +191,7 @@ func TestPreviousVersionComputeTable(t *testing.T) {
 	p := startPrevious(t, 3, 2)
 	keyset, err := p.c.EnsureKeyset(t.Context(), "default")
 	if err == nil {
-		err = awaitAll(t.Context(), p.c, keyset.ID)
+		err = AwaitAll(t.Context(), p.c, keyset.ID)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -219,10 +215,10 @@ func TestPreviousVersionComputeTable(t *testing.T) {
 	}
 	p.must(p.old, "tae-client", "compute", "encrypt", "--batch", "may", "--table", "hr", "-o", "hr.tab", "pay.yaml", "hr.csv")
 	for _, i := range []int{1, 2} {
-		p.restart(t.Context(), i, bin)
+		p.restart(t.Context(), i, Bin)
 		p.serve(t.Context(), i, "default")
 	}
-	for _, version := range []string{p.old, bin} {
+	for _, version := range []string{p.old, Bin} {
 		if got := p.must(version, "tae-client", "compute", "run", "pay.yaml", "pay.formula", "hr.tab"); got != "id,twice\na,25.00\nb,6.00\n" {
 			t.Errorf("the %s client computed %q", p.name(version), got)
 		}
@@ -234,7 +230,7 @@ func (p *previous) run(version, program string, args ...string) (string, error) 
 	cmd := exec.CommandContext(p.t.Context(), filepath.Join(version, program), args...)
 	cmd.Env = append(os.Environ(), "TAE_CONFIG="+p.c.ClientConfig())
 	if version == p.old { // it may not know the variable that names it
-		cmd.Env = slices.DeleteFunc(cmd.Env, func(e string) bool { return strings.HasPrefix(e, previousVar+"=") })
+		cmd.Env = slices.DeleteFunc(cmd.Env, func(e string) bool { return strings.HasPrefix(e, PreviousVar+"=") })
 	}
 	cmd.Dir = p.dir
 	var out, errs bytes.Buffer
@@ -299,7 +295,7 @@ func (p *previous) serve(ctx context.Context, i int, keyset string) {
 		switch {
 		case waits("not served: ") && time.Since(begun) > agreement:
 			p.t.Logf("node %d: keyset serve %s", i, keyset)
-			p.must(bin, "tae-node", "keyset", "serve", keyset, "--dir", dir)
+			p.must(Bin, "tae-node", "keyset", "serve", keyset, "--dir", dir)
 			begun = time.Now()
 		case !waits("starting: ") && !waits("not served: "):
 			return
@@ -351,7 +347,7 @@ func (p *previous) due() (objects []kept) {
 func (p *previous) check(when string) {
 	p.t.Helper()
 	objects := p.due()
-	for _, version := range []string{p.old, bin} {
+	for _, version := range []string{p.old, Bin} {
 		for _, o := range objects {
 			out := filepath.Join(p.dir, "out")
 			p.must(version, "tae-client", "decrypt", "--keyset", o.keyset, "--aad", o.keyset, "-o", out, o.file)
@@ -371,7 +367,7 @@ func (p *previous) check(when string) {
 // status asks both programs of both versions, and wants the new ones to say what is mixed.
 func (p *previous) status() {
 	p.t.Helper()
-	for _, version := range []string{p.old, bin} {
+	for _, version := range []string{p.old, Bin} {
 		for i, dir := range p.c.NodeDirs() {
 			if (version == p.old) != (i < previousOld) {
 				continue // an operator has the program that the node runs
@@ -395,7 +391,7 @@ func (p *previous) quorumOf(ctx context.Context, which string, down ...int) {
 		p.c.StopNode(i)
 	}
 	p.encryptWith(p.old, which)
-	p.encryptWith(bin, which)
+	p.encryptWith(Bin, which)
 	p.check(which)
 	for _, i := range down {
 		p.start(ctx, i)

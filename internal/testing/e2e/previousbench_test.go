@@ -18,11 +18,11 @@ import (
 // of the agent under 32 callers, relative to the programs of an earlier commit. Both take turns on
 // one cluster with default settings (2 of 3), and the median ratio counts. Run it with -benchtime 1x.
 func BenchmarkClientAgainstPrevious(b *testing.B) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		b.Skip("needs the programs of an earlier commit in " + previousVar)
+		b.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
-	cluster, err := startCluster(b.TempDir(), 3, 2)
+	cluster, err := StartCluster(b.TempDir(), 3, 2)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -31,11 +31,11 @@ func BenchmarkClientAgainstPrevious(b *testing.B) {
 	compare := func(b *testing.B, rounds int, rate func(programs string) float64) {
 		ratios := make([]float64, rounds)
 		for i := range ratios {
-			order, rates := []string{old, bin, old}[i%2:][:2], map[string]float64{}
+			order, rates := []string{old, Bin, old}[i%2:][:2], map[string]float64{}
 			for _, programs := range order {
 				rates[programs] = rate(programs)
 			}
-			ratios[i] = rates[bin] / rates[old]
+			ratios[i] = rates[Bin] / rates[old]
 		}
 		slices.Sort(ratios)
 		b.ReportMetric(0, "ns/op")
@@ -46,8 +46,8 @@ func BenchmarkClientAgainstPrevious(b *testing.B) {
 			if use == "node-down" {
 				cluster.StopNode(3)
 				defer func() {
-					orFatal(b, cluster.StartNode(3))
-					orFatal(b, cluster.AwaitNode(b.Context(), 3))
+					OrFatal(b, cluster.StartNode(3))
+					OrFatal(b, cluster.AwaitNode(b.Context(), 3))
 				}()
 			}
 			compare(b, 101, func(programs string) float64 {
@@ -67,14 +67,14 @@ func BenchmarkClientAgainstPrevious(b *testing.B) {
 		b.Run("agent/metrics="+metrics, func(b *testing.B) {
 			agents, flags := map[string]vaulttest.Server{}, map[string][]string{"on": {"--metrics-listen", "127.0.0.1:0"}}
 			agents[old], _ = startAgentFrom(b, old, config)
-			agents[bin], _ = startAgentFrom(b, bin, config, flags[metrics]...)
+			agents[Bin], _ = startAgentFrom(b, Bin, config, flags[metrics]...)
 			compare(b, 7, func(programs string) float64 { return wrkLoad{"encrypt", 32, 1}.run(b, agents[programs]) })
 		})
 	}
 	b.Run("agent/watch-files", func(b *testing.B) {
 		agents := map[string]vaulttest.Server{}
 		agents[old], _ = startAgentFrom(b, old, config)
-		agents[bin], _ = startAgentFrom(b, bin, config, "--watch-files")
+		agents[Bin], _ = startAgentFrom(b, Bin, config, "--watch-files")
 		compare(b, 7, func(programs string) float64 { return wrkLoad{"encrypt", 32, 1}.run(b, agents[programs]) })
 	})
 }

@@ -15,7 +15,7 @@ import (
 func packRelease(t *testing.T, environment ...string) string {
 	t.Helper()
 	dir := t.TempDir()
-	pack := exec.CommandContext(t.Context(), "go", "run", "./internal/release", "-host", bin, "-o", dir, bin)
+	pack := exec.CommandContext(t.Context(), "go", "run", "./internal/release", "-host", Bin, "-o", dir, Bin)
 	pack.Dir = "../../.."
 	pack.Env = append(os.Environ(), environment...)
 	if out, err := pack.CombinedOutput(); err != nil {

@@ -15,20 +15,20 @@ func BenchmarkRepair(b *testing.B) {
 	const size = 256 << 20
 	for _, rotations := range []int{1, 62} {
 		b.Run(fmt.Sprint("rotations=", rotations), func(b *testing.B) {
-			cluster, _ := rotateCluster(b, 62)
+			cluster, _ := RotateCluster(b, 62)
 			dir := b.TempDir()
 			command := func(args ...string) *exec.Cmd {
-				return exec.Command(filepath.Join(bin, "tae-client"), append([]string{"--config", cluster.ClientConfig(), "--keyset", "files"}, args...)...)
+				return exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"--config", cluster.ClientConfig(), "--keyset", "files"}, args...)...)
 			}
 			encrypt := command("encrypt", "--mode", "layered")
-			encrypt.Stdin = newSource(size)
+			encrypt.Stdin = NewSource(size)
 			object, err := encrypt.Output()
 			if err != nil {
 				b.Fatal(err)
 			}
 			parts := writeParts(b, filepath.Join(dir, "x"), object, 10<<20)
 			for range rotations {
-				newEpoch(b, cluster, "files")
+				NewEpoch(b, cluster, "files")
 				runMeasured(b, command("rotate", "--complete", "*", parts[0]))
 			}
 			repaired, plain := filepath.Join(dir, "repaired"), filepath.Join(dir, "plain")
@@ -66,7 +66,7 @@ func runMeasured(b *testing.B, cmd *exec.Cmd) (took time.Duration, kib int64) {
 			}
 			return time.Since(start), kib
 		case <-time.After(10 * time.Millisecond):
-			kib = max(kib, peakMemory(cmd.Process.Pid))
+			kib = max(kib, PeakMemory(cmd.Process.Pid))
 		}
 	}
 }

@@ -23,7 +23,7 @@ import (
 
 // threeStores is an application that writes each value to a directory, a table and a bucket.
 type threeStores struct {
-	retireSite
+	RetireSite
 	keyset *client.Keyset
 	db     *sql.DB
 	bucket s3test.Server
@@ -33,9 +33,9 @@ type threeStores struct {
 func (a *threeStores) put() {
 	id := len(a.copies)
 	object, err := a.keyset.Encrypt(a.Context(), fmt.Append(nil, id), nil)
-	a.check(err)
-	a.write("new", string(object))
-	a.check(os.Rename(a.path("new"), a.path(fmt.Sprint("data/", id))))
+	a.Check(err)
+	a.Write("new", string(object))
+	a.Check(os.Rename(a.Path("new"), a.Path(fmt.Sprint("data/", id))))
 	sqltest.Exec(a.T, a.db, "INSERT INTO orders VALUES ($1, $2)", id, object)
 	a.bucket.Put(a.T, fmt.Sprint("daily/", id), object, minio.PutObjectOptions{})
 	a.copies = append(a.copies, object)
@@ -43,11 +43,11 @@ func (a *threeStores) put() {
 
 // writeUntil keeps writing until n1 has an epoch that matches.
 func (a *threeStores) writeUntil(what string, match func(admin.KeysetInfo) bool) {
-	a.await(what, func() bool {
+	a.Await(what, func() bool {
 		a.put()
 		time.Sleep(time.Duration(len(a.copies)) * 40 * time.Millisecond) // so that a pass stays shorter than an epoch
-		status, err := admin.Status(a.Context(), a.path("c/n1"))
-		a.check(err)
+		status, err := admin.Status(a.Context(), a.Path("c/n1"))
+		a.Check(err)
 		return len(admin.Names(status.Keysets, match)) > 0
 	})
 }
@@ -56,49 +56,49 @@ func TestIntegrationUnattendedCycles(t *testing.T) {
 	t.Parallel()
 	const first, last = 2, 6 // the epochs that end without any command
 	postgres, weed := sqltest.StartPostgres(t), s3test.StartSeaweed(t)
-	s, queue := newRetireSite(t, 3, 2), postgres.NewDatabase(t)
-	cl, err := client.Open(t.Context(), client.WithConfigFile(s.c.ClientConfig()))
-	s.check(err)
+	s, queue := NewRetireSite(t, 3, 2), postgres.NewDatabase(t)
+	cl, err := client.Open(t.Context(), client.WithConfigFile(s.C.ClientConfig()))
+	s.Check(err)
 	defer cl.Close()
-	app := &threeStores{retireSite: s, keyset: cl.Keyset("default"), db: sqltest.Open(t, postgres.URL), bucket: weed.Server}
+	app := &threeStores{RetireSite: s, keyset: cl.Keyset("default"), db: sqltest.Open(t, postgres.URL), bucket: weed.Server}
 	sqltest.Exec(t, app.db, "CREATE TABLE orders (id int PRIMARY KEY, card bytea)")
 	app.put()
-	s.write("stores.yaml", filesInventory+fmt.Sprintf(`- {name: shop, db: %q}
+	s.Write("stores.yaml", FilesInventory+fmt.Sprintf(`- {name: shop, db: %q}
 - {name: backups, s3: "s3://%s/daily/", endpoint: %q}
 - {name: later, s3: "s3://%[2]s/weekly/", endpoint: %[3]q, may_be_empty: true}
 `, postgres.URL, s3test.Bucket, weed.Endpoint))
 
 	// The first rotation is manual and goes through the queue.
-	newEpoch(t, s.c, "default")
-	worker := s.client("rotate worker --allow-store data --endpoint " + weed.Endpoint + " --queue " + queue)
-	if out := s.client("rotate --stores stores.yaml --json --queue "+queue).expect(0, ""); strings.Count(out, `"rotated":1`) != 3 {
-		t.Fatal(out, worker.output())
+	NewEpoch(t, s.C, "default")
+	worker := s.Client("rotate worker --allow-store data --endpoint " + weed.Endpoint + " --queue " + queue)
+	if out := s.Client("rotate --stores stores.yaml --json --queue "+queue).Expect(0, ""); strings.Count(out, `"rotated":1`) != 3 {
+		t.Fatal(out, worker.Printed())
 	}
-	s.configure("rotation: {period: 4s, destroy_after: 2s, reporters: [dev]}")
+	s.Configure("rotation: {period: 4s, destroy_after: 2s, reporters: [dev]}")
 
 	const watch = "rotate --stores stores.yaml --watch --interval 1s"
-	rotator := s.client(watch)
-	defer func() { t.Log(rotator.output()) }()
+	rotator := s.Client(watch)
+	defer func() { t.Log(rotator.Printed()) }()
 	for epoch := uint16(first); epoch <= last; epoch++ {
 		app.writeUntil(fmt.Sprint("epoch ", epoch+1), func(k admin.KeysetInfo) bool { return k.Epoch > epoch && k.Serving })
 		switch epoch {
 		case 3:
-			s.check(rotator.Process.Kill())
-			rotator = s.client(watch)
+			s.Check(rotator.Process.Kill())
+			rotator = s.Client(watch)
 		case 4:
-			s.c.KillNode(3)
-			s.resume(3)
+			s.C.KillNode(3)
+			s.Resume(3)
 		}
 		app.writeUntil(fmt.Sprint("the end of epoch ", epoch), func(k admin.KeysetInfo) bool {
 			return k.Epoch == epoch && k.Kind == keystate.Destroyed
 		})
 	}
-	s.check(rotator.Process.Kill())
+	s.Check(rotator.Process.Kill())
 
 	lost := 0
 	for id, old := range app.copies {
 		for _, object := range [][]byte{
-			[]byte(s.read(fmt.Sprint("data/", id))),
+			[]byte(s.Read(fmt.Sprint("data/", id))),
 			sqltest.Value[[]byte](t, app.db, "SELECT card FROM orders WHERE id = $1", id),
 			weed.Get(t, fmt.Sprint("daily/", id)),
 		} {
@@ -107,7 +107,7 @@ func TestIntegrationUnattendedCycles(t *testing.T) {
 			}
 		}
 		info, err := client.Inspect(bytes.NewReader(old))
-		if s.check(err); info.Epoch <= last {
+		if s.Check(err); info.Epoch <= last {
 			lost++
 			if _, err := app.keyset.Decrypt(t.Context(), old, nil); !errors.Is(err, client.ErrEpoch) {
 				t.Fatalf("a copy from epoch %d: %v", info.Epoch, err)
@@ -115,7 +115,7 @@ func TestIntegrationUnattendedCycles(t *testing.T) {
 		}
 	}
 	t.Logf("%d values in three stores decrypt, and %d old copies do not", len(app.copies), lost)
-	log := s.read("c/n1/audit/audit-00000001.jsonl")
+	log := s.Read("c/n1/audit/audit-00000001.jsonl")
 	if scheduled, retired := strings.Count(log, `"schedule-destroy"`), strings.Count(log, `"complete"`)-1; scheduled == 0 || scheduled > retired {
 		t.Errorf("the audit log has %d schedules for %d retired epochs", scheduled, retired)
 	}

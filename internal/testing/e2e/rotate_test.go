@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,13 +10,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/devcluster"
-	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
@@ -29,61 +26,6 @@ func scale(t *testing.T, quick, long, full int) int {
 		return full
 	}
 	return testtier.Pick(t, quick, long)
-}
-
-// newEpoch makes the next epoch of a keyset and waits until all nodes serve it.
-func newEpoch(t testing.TB, c *devcluster.Cluster, keyset string) uint16 {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	k, err := admin.RotateKeyset(ctx, c.NodeDirs()[0], keyset)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, dir := range c.NodeDirs() {
-		for serving := false; !serving; {
-			s, err := admin.Status(ctx, dir)
-			if err != nil {
-				t.Fatal(err)
-			}
-			serving = slices.ContainsFunc(s.Keysets, func(o node.KeysetInfo) bool { return o.ID == k.ID && o.Epoch == k.Epoch && o.Serving })
-			time.Sleep(5 * time.Millisecond)
-		}
-	}
-	return k.Epoch
-}
-
-// destroyEpoch erases an epoch's keys on all nodes.
-func destroyEpoch(t *testing.T, c *devcluster.Cluster, keyset string, epoch uint16) {
-	t.Helper()
-	for _, dir := range c.NodeDirs() {
-		if _, err := admin.DestroyEpoch(t.Context(), dir, keyset, epoch); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-// rotateCluster starts a cluster of three with keyset files of so many layers.
-func rotateCluster(t testing.TB, layers int) (*devcluster.Cluster, *client.Keyset) {
-	t.Helper()
-	c, err := startCluster(t.TempDir(), 3, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Stop)
-	k, err := admin.CreateKeyset(t.Context(), c.NodeDirs()[0], node.NewKeyset{Name: "files", Suite: protocol.SuiteTAE1, Threshold: 2, Modes: []string{"sealed", "layered"}, Layers: layers})
-	if err == nil {
-		err = awaitAll(t.Context(), c, k.ID)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	cl, err := client.Open(t.Context(), client.WithConfigFile(c.ClientConfig()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cl.Close() })
-	return c, cl.Keyset("files")
 }
 
 func encryptTo(t *testing.T, k *client.Keyset, path string, plain io.Reader) {
@@ -137,7 +79,7 @@ func objectEpoch(t *testing.T, path string) uint16 {
 func TestRotateTwentyTimes(t *testing.T) {
 	t.Parallel()
 	layers, size := scale(t, 3, 20, 20), scale(t, 1, 16, 100)<<20
-	c, k := rotateCluster(t, layers)
+	c, k := RotateCluster(t, layers)
 	path := filepath.Join(t.TempDir(), "file.tae")
 	plain := io.LimitReader(rand.NewChaCha8([32]byte{1}), int64(size))
 	h := sha256.New()
@@ -148,13 +90,13 @@ func TestRotateTwentyTimes(t *testing.T) {
 	}
 	var moving time.Duration
 	for i := range layers {
-		epoch := newEpoch(t, c, "files")
+		epoch := NewEpoch(t, c, "files")
 		begun := time.Now()
 		if out, err := rotateRun(c, path).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 		moving += time.Since(begun)
-		destroyEpoch(t, c, "files", epoch-1)
+		DestroyEpoch(t, c, "files", epoch-1)
 		if now, err := os.Stat(path); err != nil || now.Size() != info.Size() {
 			t.Fatalf("after %d moves: %d bytes, had %d", i+1, now.Size(), info.Size())
 		}
@@ -170,7 +112,7 @@ func TestRotateTwentyTimes(t *testing.T) {
 
 // rotateRun is the command that rotates files or a directory.
 func rotateRun(c *devcluster.Cluster, args ...string) *exec.Cmd {
-	return exec.Command(filepath.Join(bin, "tae-client"), append([]string{"rotate", "--config", c.ClientConfig(), "--keyset", "files"}, args...)...)
+	return exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"rotate", "--config", c.ClientConfig(), "--keyset", "files"}, args...)...)
 }
 
 // tree is a directory of objects of both modes that tae-client rotates.
@@ -185,7 +127,7 @@ type tree struct {
 }
 
 func newTree(t *testing.T, files int, sizes []int) *tree {
-	c, k := rotateCluster(t, protocol.MaxLayers)
+	c, k := RotateCluster(t, protocol.MaxLayers)
 	tr := &tree{t: t, c: c, k: k, dir: t.TempDir(), cursor: filepath.Join(t.TempDir(), "cursor"), sums: map[string][32]byte{}, epoch: 1}
 	for i := range files {
 		plain := make([]byte, sizes[i%len(sizes)])
@@ -253,7 +195,7 @@ func (tr *tree) finish() time.Duration {
 	if left := tr.left(); left != 0 {
 		tr.t.Fatalf("%d files are left behind", left)
 	}
-	destroyEpoch(tr.t, tr.c, "files", tr.epoch-1)
+	DestroyEpoch(tr.t, tr.c, "files", tr.epoch-1)
 	tr.check("after the epoch before was destroyed")
 	return took
 }
@@ -274,7 +216,7 @@ func TestKill9DuringRotationOfSmallFiles(t *testing.T) {
 
 func killRotations(t *testing.T, kills, files int, sizes []int) {
 	tr := newTree(t, files, sizes)
-	tr.epoch = newEpoch(t, tr.c, "files")
+	tr.epoch = NewEpoch(t, tr.c, "files")
 	took := tr.finish()
 	within, temporary := 0, 0
 	for i, moved := 0, len(tr.sums); i < kills || within == 0 && i < 20*kills; i++ {
@@ -282,7 +224,7 @@ func killRotations(t *testing.T, kills, files int, sizes []int) {
 			if tr.finish(); tr.epoch > protocol.MaxLayers {
 				tr = newTree(t, files, sizes) // of this one all epochs are used up
 			}
-			tr.epoch = newEpoch(t, tr.c, "files")
+			tr.epoch = NewEpoch(t, tr.c, "files")
 		}
 		cmd := tr.command()
 		if err := cmd.Start(); err != nil {

@@ -21,14 +21,14 @@ func BenchmarkRotateAll(b *testing.B) {
 }
 
 func rotateAllCost(b *testing.B, keysets int) time.Duration {
-	program := filepath.Join(bin, "tae-node")
+	program := filepath.Join(Bin, "tae-node")
 	c, err := devcluster.Start(b.Context(), devcluster.Options{Dir: b.TempDir(), Nodes: 3, Threshold: 2, Program: program})
-	orFatal(b, err)
+	OrFatal(b, err)
 	defer c.Stop()
-	createManyKeysets(b, c, keysets, 2)
+	CreateManyKeysets(b, c, keysets, 2)
 	spent := func() (total time.Duration) {
 		for _, dir := range c.NodeDirs() {
-			total += cpuTime(b, dir)
+			total += CPUTime(b, dir)
 		}
 		return total
 	}

@@ -32,33 +32,33 @@ func addFiles(ctx context.Context, k *client.Keyset, dir, staging string) error 
 // epoch. An encryption that was running all the while fails instead.
 func TestRotateDirectoryInUse(t *testing.T) {
 	t.Parallel()
-	cluster, k := rotateCluster(t, 3)
-	c, dir, old := filesClient{t, cluster.ClientConfig()}, t.TempDir(), scale(t, 40, 500, 10_000)
+	cluster, k := RotateCluster(t, 3)
+	c, dir, old := FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir(), scale(t, 40, 500, 10_000)
 	for i := range old {
 		name := fmt.Sprintf("%d-old.tae", i)
 		encryptTo(t, k, filepath.Join(dir, name), strings.NewReader(name))
 	}
 	disk := filepath.Join(dir, "disk.vol")
-	c.run(0, "", []byte("boot sector"), "volume", "import", "--size", "4KiB", "-", disk)
-	finishRetired, finishDestroyed := c.startEncryption(), c.startEncryption()
-	newEpoch(t, cluster, "files")
-	c.run(20, fmt.Sprintf(`"left_behind":%d,`, old+1), nil, "rotate", "--check", "--json", dir)
+	c.Run(0, "", []byte("boot sector"), "volume", "import", "--size", "4KiB", "-", disk)
+	finishRetired, finishDestroyed := startEncryption(c), startEncryption(c)
+	NewEpoch(t, cluster, "files")
+	c.Run(20, fmt.Sprintf(`"left_behind":%d,`, old+1), nil, "rotate", "--check", "--json", dir)
 
 	writing, stop := context.WithCancel(t.Context())
 	defer stop()
 	written, staging := make(chan error, 1), filepath.Join(t.TempDir(), "next")
 	go func() { written <- addFiles(writing, k, dir, staging) }()
-	c.run(0, fmt.Sprint(old+1, " of "), nil, "rotate", "--rate", fmt.Sprint(4*old), dir)
-	c.run(0, `"verdict":"clean"`, nil, "rotate", "--check", "--json", dir)
+	c.Run(0, fmt.Sprint(old+1, " of "), nil, "rotate", "--rate", fmt.Sprint(4*old), dir)
+	c.Run(0, `"verdict":"clean"`, nil, "rotate", "--check", "--json", dir)
 	stop()
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
 	finishRetired(0, "warning: the new object's epoch is no longer active")
-	destroyEpoch(t, cluster, "files", 1)
+	DestroyEpoch(t, cluster, "files", 1)
 	finishDestroyed(13, "destroyed during the encryption")
 
-	c.run(0, "boot sector", nil, "volume", "export", disk, "-")
+	c.Run(0, "boot sector", nil, "volume", "export", disk, "-")
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.tae"))
 	if len(paths) <= old {
 		t.Errorf("%d files, want more than %d", len(paths), old)
@@ -71,20 +71,20 @@ func TestRotateDirectoryInUse(t *testing.T) {
 }
 
 // startEncryption returns once a pipe has its header. finish ends the input and checks the outcome.
-func (c filesClient) startEncryption() (finish func(code int, want string)) {
+func startEncryption(c FilesClient) (finish func(code int, want string)) {
 	var stderr strings.Builder
-	cmd := exec.CommandContext(c.t.Context(), filepath.Join(bin, "tae-client"), "--config", c.config, "--keyset", "files", "encrypt")
+	cmd := exec.CommandContext(c.T.Context(), filepath.Join(Bin, "tae-client"), "--config", c.Config, "--keyset", "files", "encrypt")
 	cmd.Stderr = &stderr
 	in, err := cmd.StdinPipe()
 	if err = errors.Join(err, cmd.Start()); err == nil {
 		_, err = in.Write(make([]byte, 2<<20)) // more than a pipe holds
 	}
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return func(code int, want string) {
 		if err := errors.Join(in.Close(), cmd.Wait()); cmd.ProcessState.ExitCode() != code || !strings.Contains(stderr.String(), want) {
-			c.t.Errorf("encrypt: %v, want exit code %d and %q: %s", err, code, want, &stderr)
+			c.T.Errorf("encrypt: %v, want exit code %d and %q: %s", err, code, want, &stderr)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestRotateWithFewFileDescriptors(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	tr := newTree(t, 150, []int{1000})
-	tr.epoch = newEpoch(t, tr.c, "files")
+	tr.epoch = NewEpoch(t, tr.c, "files")
 	limited := exec.Command("sh", append([]string{"-c", `ulimit -n 24 && exec "$@"`, "sh"}, tr.command().Args...)...)
 	if out, err := limited.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -4,33 +4,12 @@ import (
 	"bytes"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/testing/armortest"
 )
-
-// A filesClient runs tae-client with keyset "files".
-type filesClient struct {
-	t      *testing.T
-	config string
-}
-
-// run checks the exit code, and that the output contains want. It returns standard output.
-func (c filesClient) run(code int, want string, stdin []byte, args ...string) []byte {
-	c.t.Helper()
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), append([]string{"--config", c.config, "--keyset", "files"}, args...)...)
-	var stderr strings.Builder
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(stdin), &stderr
-	out, err := cmd.Output()
-	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out)+stderr.String(), want) {
-		c.t.Fatalf("%v: %v, want exit code %d and %q:\n%.4000s%s", args, err, code, want, out, &stderr)
-	}
-	return out
-}
 
 func writeForms(t *testing.T, forms []armortest.Form, object []byte) (dir string) {
 	dir = t.TempDir()
@@ -63,26 +42,26 @@ func extractObjects(t *testing.T, doc []byte) (objects [][]byte) {
 func TestRotateEveryForm(t *testing.T) {
 	t.Parallel()
 	const plain = "what must not be lost"
-	cluster, k := rotateCluster(t, 3)
-	c := filesClient{t, cluster.ClientConfig()}
-	object := c.run(0, "", []byte(plain), "encrypt")
+	cluster, k := RotateCluster(t, 3)
+	c := FilesClient{T: t, Config: cluster.ClientConfig()}
+	object := c.Run(0, "", []byte(plain), "encrypt")
 	good, bad := writeForms(t, armortest.Rotatable, object), writeForms(t, armortest.Unrotatable, object)
-	oneLine := armortest.Block(c.run(0, "", make([]byte, 70_000), "encrypt"), 1<<20, "\n")
-	c.run(3, "malformed armor: line 1", []byte(oneLine), "decrypt")
+	oneLine := armortest.Block(c.Run(0, "", make([]byte, 70_000), "encrypt"), 1<<20, "\n")
+	c.Run(3, "malformed armor: line 1", []byte(oneLine), "decrypt")
 
-	newEpoch(t, cluster, "files")
-	c.run(0, "found 36 of keyset files", nil, "rotate", "--keyset", "default", good)
-	c.run(20, "36 left behind", nil, "rotate", "--check", good)
-	c.run(0, "36 of 36 objects moved", nil, "rotate", good)
-	c.run(0, "files   2      36", nil, "rotate", "--check", good)
-	c.run(20, "11 of 11 objects failed", nil, "rotate", bad)
-	c.run(20, "11 unreadable", nil, "rotate", "--check", bad)
-	destroyEpoch(t, cluster, "files", 1)
-	c.run(13, "", object, "decrypt")
+	NewEpoch(t, cluster, "files")
+	c.Run(0, "found 36 of keyset files", nil, "rotate", "--keyset", "default", good)
+	c.Run(20, "36 left behind", nil, "rotate", "--check", good)
+	c.Run(0, "36 of 36 objects moved", nil, "rotate", good)
+	c.Run(0, "files   2      36", nil, "rotate", "--check", good)
+	c.Run(20, "11 of 11 objects failed", nil, "rotate", bad)
+	c.Run(20, "11 unreadable", nil, "rotate", "--check", bad)
+	DestroyEpoch(t, cluster, "files", 1)
+	c.Run(13, "", object, "decrypt")
 
 	for _, form := range armortest.Armored {
-		c.run(0, `"epoch": 2`, nil, "inspect", "--json", filepath.Join(good, form.Name))
-		c.run(0, plain, nil, "decrypt", filepath.Join(good, form.Name))
+		c.Run(0, `"epoch": 2`, nil, "inspect", "--json", filepath.Join(good, form.Name))
+		c.Run(0, plain, nil, "decrypt", filepath.Join(good, form.Name))
 	}
 	for _, form := range armortest.Rotatable {
 		doc, err := os.ReadFile(filepath.Join(good, form.Name))

@@ -25,28 +25,28 @@ func writeParts(t testing.TB, prefix string, data []byte, size int) (names []str
 
 func TestRotateAndRepairParts(t *testing.T) {
 	t.Parallel()
-	cluster, _ := rotateCluster(t, 3)
-	c, dir, out := filesClient{t, cluster.ClientConfig()}, t.TempDir(), filepath.Join(t.TempDir(), "out")
+	cluster, _ := RotateCluster(t, 3)
+	c, dir, out := FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir(), filepath.Join(t.TempDir(), "out")
 	plain := bytes.Repeat([]byte("backup "), 40_000)
-	object := c.run(0, "", plain, "encrypt", "--mode", "layered", "--aad", "monday")
+	object := c.Run(0, "", plain, "encrypt", "--mode", "layered", "--aad", "monday")
 	binary := writeParts(t, filepath.Join(dir, "db.tae."), object, 100_000)
 	text := writeParts(t, filepath.Join(dir, "db.b64."), []byte(base64.StdEncoding.EncodeToString(object)), 150_000)
-	chunks := writeParts(t, filepath.Join(t.TempDir(), "db.rclone_chunk."), c.run(0, "", plain, "encrypt", "--mode", "sealed"), 200_000)
-	newEpoch(t, cluster, "files")
+	chunks := writeParts(t, filepath.Join(t.TempDir(), "db.rclone_chunk."), c.Run(0, "", plain, "encrypt", "--mode", "sealed"), 200_000)
+	NewEpoch(t, cluster, "files")
 
-	c.run(0, "rclone's record of its checksum", nil, "rotate", chunks[0])
-	c.run(20, "db.tae.00: may be the first part", nil, "rotate", dir)
-	c.run(20, "not examined: may be the first part", nil, "rotate", binary[0])
-	c.run(20, `"verdict":"not_examined"`, nil, "rotate", "--check", "--json", dir)
-	c.run(20, "2 objects in an old epoch may continue", nil, "rotate", "--check", "--allow-skipped", dir)
-	c.run(0, `"not_covered":["excluded file db.b64.00"`, nil, "rotate", "--check", "--json", "--exclude", "*.b64.*,db.tae.00", dir)
-	c.run(2, "only with local files and --db", nil, "rotate", "--exclude", "x", "s3://bucket")
-	c.run(2, "--complete: a pattern is empty", nil, "rotate", "--complete", "", dir)
-	c.run(0, "Database Flags:\n      --column", nil, "rotate", "--help")
+	c.Run(0, "rclone's record of its checksum", nil, "rotate", chunks[0])
+	c.Run(20, "db.tae.00: may be the first part", nil, "rotate", dir)
+	c.Run(20, "not examined: may be the first part", nil, "rotate", binary[0])
+	c.Run(20, `"verdict":"not_examined"`, nil, "rotate", "--check", "--json", dir)
+	c.Run(20, "2 objects in an old epoch may continue", nil, "rotate", "--check", "--allow-skipped", dir)
+	c.Run(0, `"not_covered":["excluded file db.b64.00"`, nil, "rotate", "--check", "--json", "--exclude", "*.b64.*,db.tae.00", dir)
+	c.Run(2, "only with local files and --db", nil, "rotate", "--exclude", "x", "s3://bucket")
+	c.Run(2, "--complete: a pattern is empty", nil, "rotate", "--complete", "", dir)
+	c.Run(0, "Database Flags:\n      --column", nil, "rotate", "--help")
 	repair := func(code int, want string, args ...string) {
 		t.Helper()
-		c.run(code, want, nil, append([]string{"repair", "-o", out}, args...)...)
-		if code == 0 && !bytes.Equal(c.run(0, "", nil, "decrypt", "--aad", "monday", out), plain) {
+		c.Run(code, want, nil, append([]string{"repair", "-o", out}, args...)...)
+		if code == 0 && !bytes.Equal(c.Run(0, "", nil, "decrypt", "--aad", "monday", out), plain) {
 			t.Error("the repaired object has another plaintext")
 		}
 		if err := os.Remove(out); (err == nil) != (code == 0) {
@@ -56,14 +56,14 @@ func TestRotateAndRepairParts(t *testing.T) {
 	repair(0, "no layer was missing", append([]string{"--aad", "monday"}, binary...)...)
 
 	alone := writeParts(t, filepath.Join(t.TempDir(), "alone"), object[:65_536], 65_536)[0]
-	c.run(20, "still being uploaded", nil, "rotate", filepath.Dir(alone))
+	c.Run(20, "still being uploaded", nil, "rotate", filepath.Dir(alone))
 	if err := os.Chtimes(alone, time.Time{}, time.Now().Add(-48*time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	c.run(0, "round length", nil, "rotate", "--exclude", "nothing", alone)
-	c.run(0, "2 of 2 objects moved", nil, "rotate", "--complete", "*.00", dir) // a false declaration
-	destroyEpoch(t, cluster, "files", 1)
-	c.run(12, "`tae-client repair` restores it", nil, "decrypt", "--aad", "monday", binary[0])
+	c.Run(0, "round length", nil, "rotate", "--exclude", "nothing", alone)
+	c.Run(0, "2 of 2 objects moved", nil, "rotate", "--complete", "*.00", dir) // a false declaration
+	DestroyEpoch(t, cluster, "files", 1)
+	c.Run(12, "`tae-client repair` restores it", nil, "decrypt", "--aad", "monday", binary[0])
 	repair(0, "missing layers added from about byte 1000", append([]string{"--aad", "monday"}, binary...)...)
 	repair(0, "missing layers added", append([]string{"--aad", "monday"}, text...)...)
 	var singly []string // each is padded
@@ -79,6 +79,6 @@ func TestRotateAndRepairParts(t *testing.T) {
 	repair(12, "a part is missing", "--aad", "monday", binary[0], binary[2])
 	repair(3, "must be the first part", binary[1:]...)
 	repair(3, "no such file", binary[0], filepath.Join(dir, "absent"))
-	c.run(2, "give a regular file with -o", nil, "repair", binary[0])
-	c.run(2, "input", nil, "repair", "-o", binary[1], binary[0], binary[1])
+	c.Run(2, "give a regular file with -o", nil, "repair", binary[0])
+	c.Run(2, "input", nil, "repair", "-o", binary[1], binary[0], binary[1])
 }

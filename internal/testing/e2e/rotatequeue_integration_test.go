@@ -36,7 +36,7 @@ func startQueueProcess(t testing.TB, config string, args ...string) *queueProces
 		t.Fatal(err)
 	}
 	defer log.Close()
-	p := &queueProcess{exec.Command(filepath.Join(bin, "tae-client"), append([]string{"--config", config, "rotate"}, args...)...), log.Name()}
+	p := &queueProcess{exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"--config", config, "rotate"}, args...)...), log.Name()}
 	p.Stdout, p.Stderr = log, log
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
@@ -158,17 +158,17 @@ func TestIntegrationRotateTableWithFaults(t *testing.T) {
 	if testtier.FullSize() {
 		rows = 1_000_000
 	}
-	cluster, k := rotateCluster(t, 3)
-	server, c := sqltest.StartPostgres(t), filesClient{t, cluster.ClientConfig()}
+	cluster, k := RotateCluster(t, 3)
+	server, c := sqltest.StartPostgres(t), FilesClient{T: t, Config: cluster.ClientConfig()}
 	db, column := sqltest.Open(t, server.URL), []string{"--keyset", "files", "--db", server.URL, "--table", "accounts", "--key", "id", "--column", "secret"}
 	fillAccounts(t, db, k, "accounts", rows)
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 
-	survivors := []*queueProcess{startQueueWorker(t, c.config, server.URL), startQueueWorker(t, c.config, server.URL)}
-	victim := startQueueWorker(t, c.config, server.URL, "--rate", "20") // too slow to finish a range
+	survivors := []*queueProcess{startQueueWorker(t, c.Config, server.URL), startQueueWorker(t, c.Config, server.URL)}
+	victim := startQueueWorker(t, c.Config, server.URL, "--rate", "20") // too slow to finish a range
 	versions, stop, written := make([]int, rows), make(chan struct{}), make(chan error, 1)
 	go func() { written <- writeAccounts(t.Context(), db, k, versions, stop) }()
-	run := startQueueProcess(t, c.config, append(column, "--queue", server.URL, "--job-timeout", "10s", "--range-size", fmt.Sprint(rows/50))...)
+	run := startQueueProcess(t, c.Config, append(column, "--queue", server.URL, "--job-timeout", "10s", "--range-size", fmt.Sprint(rows/50))...)
 	victim.await(t, "range started")
 	survivors[0].await(t, "range done")
 	victim.kill()
@@ -180,66 +180,66 @@ func TestIntegrationRotateTableWithFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	t.Logf("worker's peak memory: %d KiB\n%s", peakMemory(survivors[0].Process.Pid), run.output())
+	t.Logf("worker's peak memory: %d KiB\n%s", PeakMemory(survivors[0].Process.Pid), run.output())
 	db = sqltest.Open(t, server.URL)
 	if sqltest.Value[int](t, db, "SELECT count(*) FROM tae_rotate.river_job WHERE errors::text LIKE '%rescued%'") == 0 {
 		t.Error("no range was rescued")
 	}
-	c.run(0, fmt.Sprint("files   2      ", rows), nil, append([]string{"rotate", "--check"}, column...)...)
-	destroyEpoch(t, cluster, "files", 1)
+	c.Run(0, fmt.Sprint("files   2      ", rows), nil, append([]string{"rotate", "--check"}, column...)...)
+	DestroyEpoch(t, cluster, "files", 1)
 	checkAccounts(t, db, k, versions)
 }
 
 func TestIntegrationStoppedWorkerReturnsItsRange(t *testing.T) {
 	t.Parallel()
-	cluster, k := rotateCluster(t, 3)
-	url, c := sqltest.StartPostgres(t).URL, filesClient{t, cluster.ClientConfig()}
+	cluster, k := RotateCluster(t, 3)
+	url, c := sqltest.StartPostgres(t).URL, FilesClient{T: t, Config: cluster.ClientConfig()}
 	fillAccounts(t, sqltest.Open(t, url), k, "accounts", 300)
-	newEpoch(t, cluster, "files")
-	c.run(0, "", nil, "rotate", "--queue", url, "--detach", "--db", url, "--table", "accounts", "--column", "secret")
-	worker := startQueueWorker(t, c.config, url, "--rate", "1")
+	NewEpoch(t, cluster, "files")
+	c.Run(0, "", nil, "rotate", "--queue", url, "--detach", "--db", url, "--table", "accounts", "--column", "secret")
+	worker := startQueueWorker(t, c.Config, url, "--rate", "1")
 	worker.await(t, "range started")
 	worker.Process.Signal(syscall.SIGTERM)
 	worker.succeed(t)
 	for _, want := range []string{"0 running, 1 waiting", ", 0 failed"} {
-		c.run(0, want, nil, "rotate", "status", "--queue", url)
+		c.Run(0, want, nil, "rotate", "status", "--queue", url)
 	}
 }
 
 func TestIntegrationWorkerOpensOnlyAllowedStores(t *testing.T) {
 	t.Parallel()
-	cluster, k := rotateCluster(t, 3)
+	cluster, k := RotateCluster(t, 3)
 	queue, other := sqltest.StartPostgres(t).URL, sqltest.StartPostgres(t).URL
-	c, dir := filesClient{t, cluster.ClientConfig()}, t.TempDir()
+	c, dir := FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir()
 	fillAccounts(t, sqltest.Open(t, other), k, "accounts", 1)
 	encryptTo(t, k, filepath.Join(dir, "a"), strings.NewReader("a"))
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 	stores := map[string][]string{
 		"may not connect": {"--db", other, "--table", "accounts", "--column", "secret"},
 		"may not open":    {dir},
 	}
 
-	worker := startQueueWorker(t, c.config, queue)
+	worker := startQueueWorker(t, c.Config, queue)
 	for refusal, store := range stores {
-		c.run(0, "", nil, append([]string{"rotate", "--queue", queue, "--detach"}, store...)...)
+		c.Run(0, "", nil, append([]string{"rotate", "--queue", queue, "--detach"}, store...)...)
 		worker.await(t, refusal)
-		c.run(20, "1 left behind", nil, append([]string{"rotate", "--check"}, store...)...)
+		c.Run(20, "1 left behind", nil, append([]string{"rotate", "--check"}, store...)...)
 	}
 	worker.kill()
 
-	startQueueWorker(t, c.config, queue, "--allow-store", other, "--allow-store", dir)
+	startQueueWorker(t, c.Config, queue, "--allow-store", other, "--allow-store", dir)
 	for _, store := range stores {
-		c.run(0, "0 failed", nil, append([]string{"rotate", "--queue", queue}, store...)...)
-		c.run(0, "files   2      1", nil, append([]string{"rotate", "--check"}, store...)...)
+		c.Run(0, "0 failed", nil, append([]string{"rotate", "--queue", queue}, store...)...)
+		c.Run(0, "files   2      1", nil, append([]string{"rotate", "--check"}, store...)...)
 	}
 }
 
 func TestIntegrationRotateQueueCommands(t *testing.T) {
-	cluster, k := rotateCluster(t, 3)
-	server, c := sqltest.StartPostgres(t), filesClient{t, cluster.ClientConfig()}
+	cluster, k := RotateCluster(t, 3)
+	server, c := sqltest.StartPostgres(t), FilesClient{T: t, Config: cluster.ClientConfig()}
 	rotate := func(code int, want string, args ...string) {
 		t.Helper()
-		c.run(code, want, nil, append(append([]string{"rotate"}, args...), "--queue", server.URL)...)
+		c.Run(code, want, nil, append(append([]string{"rotate"}, args...), "--queue", server.URL)...)
 	}
 	db, dir := sqltest.Open(t, server.URL), t.TempDir()
 	fillAccounts(t, db, k, "accounts", 5)
@@ -254,7 +254,7 @@ func TestIntegrationRotateQueueCommands(t *testing.T) {
 	if err := os.Symlink("a", filepath.Join(dir, "link")); err != nil {
 		t.Fatal(err)
 	}
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 
 	rotate(1, "no such run", "status")
 	rotate(0, "1\n", dir, "--detach", "--range-size", "2")
@@ -262,16 +262,16 @@ func TestIntegrationRotateQueueCommands(t *testing.T) {
 	rotate(0, "ranges aborted: 2", "cancel", "1")
 	rotate(20, `"aborted":2`, "status", "1", "--json")
 	rotate(0, "2\n", dir, "--detach")
-	newEpoch(t, cluster, "files")
-	worker := startQueueWorker(t, c.config, server.URL, "--allow-store", dir)
+	NewEpoch(t, cluster, "files")
+	worker := startQueueWorker(t, c.Config, server.URL, "--allow-store", dir)
 	rotate(20, "epoch 3 is active now", "status", "--wait")
 
 	rotate(0, "3 moved, 0 in the active epoch already, 0 failed\nskipped  1: symbolic link", dir, "--range-size", "2")
-	c.run(0, "files   3      3", nil, "rotate", "--check", dir)
+	c.Run(0, "files   3      3", nil, "rotate", "--check", dir)
 	rotate(0, "0 of 0 done", dir)
 	parts := t.TempDir()
-	writeParts(t, filepath.Join(parts, "dump."), c.run(0, "", make([]byte, 2000), "encrypt", "--mode", "layered"), 1500)
-	newEpoch(t, cluster, "files")
+	writeParts(t, filepath.Join(parts, "dump."), c.Run(0, "", make([]byte, 2000), "encrypt", "--mode", "layered"), 1500)
+	NewEpoch(t, cluster, "files")
 	rotate(20, "1 objects in an old epoch may continue in other parts", parts)
 	rotate(20, "may continue in other parts", "status")
 	rotate(20, "6 moved, 0 in the active epoch already, 1 failed\nskipped  1: NULL\nfailed   6: not an object",
@@ -289,14 +289,14 @@ func TestIntegrationRotateQueueCommands(t *testing.T) {
 
 func TestIntegrationWorkerReloads(t *testing.T) {
 	t.Parallel()
-	cluster, k := rotateCluster(t, 3)
+	cluster, k := RotateCluster(t, 3)
 	dir, url := t.TempDir(), sqltest.StartPostgres(t).URL
 	encryptTo(t, k, filepath.Join(dir, "o"), strings.NewReader("m"))
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 	worker := startQueueWorker(t, cluster.ClientConfig(), url, "--allow-store", dir)
 	worker.Process.Signal(syscall.SIGHUP)
 	worker.await(t, "reloaded")
-	filesClient{t, cluster.ClientConfig()}.run(0, "1 moved", nil, "rotate", "--queue", url, dir)
+	FilesClient{T: t, Config: cluster.ClientConfig()}.Run(0, "1 moved", nil, "rotate", "--queue", url, dir)
 	worker.Process.Signal(syscall.SIGTERM)
 	worker.succeed(t)
 }

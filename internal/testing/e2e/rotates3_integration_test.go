@@ -94,21 +94,21 @@ func TestIntegrationRotateBucketWithFaults(t *testing.T) {
 	if testtier.FullSize() {
 		objects, largeSize = 5000, 200<<20
 	}
-	cluster, k := rotateCluster(t, 3)
-	queue, c := sqltest.StartPostgres(t).URL, filesClient{t, cluster.ClientConfig()}
+	cluster, k := RotateCluster(t, 3)
+	queue, c := sqltest.StartPostgres(t).URL, FilesClient{T: t, Config: cluster.ClientConfig()}
 	weed := s3test.StartSeaweed(t)
 	endpoint := "--endpoint=" + weed.Endpoint
-	survivors := []*queueProcess{startQueueWorker(t, c.config, queue, endpoint), startQueueWorker(t, c.config, queue, endpoint)}
-	victim := startQueueWorker(t, c.config, queue, endpoint, "--concurrency", "1")
-	bucket := []string{"--keyset", "files", endpoint, testBucket}
+	survivors := []*queueProcess{startQueueWorker(t, c.Config, queue, endpoint), startQueueWorker(t, c.Config, queue, endpoint)}
+	victim := startQueueWorker(t, c.Config, queue, endpoint, "--concurrency", "1")
+	bucket := []string{"--keyset", "files", endpoint, TestBucket}
 	checkLarge := putLargeObject(t, weed.Server, k, largeSize)
 	each(t, objects, 1, 16, func(id, _ int) error { putAccount(t, weed.Server, k, id, 0); return nil })
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 
 	versions := make([]int, objects)
 	stopWriter := startBucketWriter(t, weed.Server, k, versions)
 	defer stopWriter()
-	run := startQueueProcess(t, c.config, append(bucket, "--queue", queue, "--job-timeout", "10s", "--range-size", fmt.Sprint(objects/10))...)
+	run := startQueueProcess(t, c.Config, append(bucket, "--queue", queue, "--job-timeout", "10s", "--range-size", fmt.Sprint(objects/10))...)
 	victim.await(t, "range started")
 	victim.kill()
 	survivors[0].await(t, "range done")
@@ -124,15 +124,15 @@ func TestIntegrationRotateBucketWithFaults(t *testing.T) {
 			t.Errorf("%q in the queue or the logs: %v", text, !want)
 		}
 	}
-	peak := max(peakMemory(survivors[0].Process.Pid), peakMemory(survivors[1].Process.Pid)) >> 10
+	peak := max(PeakMemory(survivors[0].Process.Pid), PeakMemory(survivors[1].Process.Pid)) >> 10
 	if t.Logf("workers' peak memory: %d MiB\n%s", peak, run.output()); peak >= 128 {
 		t.Error("a worker took 128 MiB or more")
 	}
 	for upload := range weed.API.ListIncompleteUploads(t.Context(), s3test.Bucket, "", true) { // left by the faults
 		abortUpload(t, weed.Server, upload.Key, upload.UploadID)
 	}
-	c.run(0, fmt.Sprint("files   2      ", objects+objects/wrappedKeyEvery+1), nil, append([]string{"rotate", "--check"}, bucket...)...)
-	destroyEpoch(t, cluster, "files", 1)
+	c.Run(0, fmt.Sprint("files   2      ", objects+objects/wrappedKeyEvery+1), nil, append([]string{"rotate", "--check"}, bucket...)...)
+	DestroyEpoch(t, cluster, "files", 1)
 	checkLarge()
 	checkBucketAccounts(t, weed.Server, k, versions)
 }
@@ -179,15 +179,15 @@ func copyTools(t *testing.T, server s3test.Server, dir string) (rclone, s3cmd fu
 // An application writes during the rotation, the check and the destruction of the old epoch.
 func TestIntegrationRotateBucketInUse(t *testing.T) {
 	t.Parallel()
-	cluster, k := rotateCluster(t, 3)
-	weed, c, dir := s3test.StartSeaweed(t), filesClient{t, cluster.ClientConfig()}, t.TempDir()
+	cluster, k := RotateCluster(t, 3)
+	weed, c, dir := s3test.StartSeaweed(t), FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir()
 	rotate := func(code int, want string, args ...string) {
 		t.Helper()
-		c.run(code, want, nil, append([]string{"rotate", "--endpoint", weed.Endpoint, testBucket}, args...)...)
+		c.Run(code, want, nil, append([]string{"rotate", "--endpoint", weed.Endpoint, TestBucket}, args...)...)
 	}
 	putVolume := func(name string) {
 		path := filepath.Join(dir, name)
-		c.run(0, "", nil, "volume", "create", "--size", "1MiB", path)
+		c.Run(0, "", nil, "volume", "create", "--size", "1MiB", path)
 		if _, err := weed.API.FPutObject(t.Context(), s3test.Bucket, "volume", path, minio.PutObjectOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -197,10 +197,10 @@ func TestIntegrationRotateBucketInUse(t *testing.T) {
 	encryptTo(t, k, filepath.Join(dir, "backup"), bytes.NewReader(backup))
 	rclone, s3cmd := copyTools(t, weed.Server, dir)
 	rclone("copyto", "backup", ":s3:bucket/rclone")
-	s3cmd("put", "backup", testBucket+"/s3cmd")
+	s3cmd("put", "backup", TestBucket+"/s3cmd")
 	putVolume("old")
 	upload := beginUpload(t, weed.Server, "late")
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 
 	stopWriter := startBucketWriter(t, weed.Server, k, versions)
 	defer stopWriter()
@@ -210,14 +210,14 @@ func TestIntegrationRotateBucketInUse(t *testing.T) {
 	rotate(20, "multipart upload still open", "--check", "--wait-uploads=0")
 	abortUpload(t, weed.Server, "late", upload)
 	rotate(0, fmt.Sprint("files   2      ", len(versions)+len(versions)/wrappedKeyEvery+3), "--check")
-	destroyEpoch(t, cluster, "files", 1)
+	DestroyEpoch(t, cluster, "files", 1)
 	stopWriter()
 
 	if checkBucketAccounts(t, weed.Server, k, versions); slices.Max(versions) == 0 {
 		t.Error("nothing was written meanwhile")
 	}
 	rclone("copyto", ":s3:bucket/rclone", "rclone")
-	s3cmd("get", testBucket+"/s3cmd", "s3cmd")
+	s3cmd("get", TestBucket+"/s3cmd", "s3cmd")
 	for _, name := range []string{"rclone", "s3cmd"} {
 		if sum, err := plainSum(t, k, filepath.Join(dir, name)); err != nil || sum != sha256.Sum256(backup) {
 			t.Errorf("the backup restored by %s does not decrypt: %v", name, err)
@@ -227,23 +227,23 @@ func TestIntegrationRotateBucketInUse(t *testing.T) {
 
 func TestIntegrationRotateBucketAtAnotherEndpoint(t *testing.T) {
 	t.Parallel()
-	cluster, _ := rotateCluster(t, 3)
-	queue, c := sqltest.StartPostgres(t).URL, filesClient{t, cluster.ClientConfig()}
+	cluster, _ := RotateCluster(t, 3)
+	queue, c := sqltest.StartPostgres(t).URL, FilesClient{T: t, Config: cluster.ClientConfig()}
 	own, other := s3test.StartFake(t), s3test.StartFake(t)
-	c.run(0, "", nil, "rotate", "--queue", queue, "--detach", "--endpoint", other.Endpoint, testBucket)
+	c.Run(0, "", nil, "rotate", "--queue", queue, "--detach", "--endpoint", other.Endpoint, TestBucket)
 	other.Intercept(func(_ http.ResponseWriter, r *http.Request, _ http.HandlerFunc) {
 		t.Error("the worker requested", r.URL)
 	})
-	startQueueWorker(t, c.config, queue, "--endpoint", own.Endpoint).await(t, "a worker's S3 endpoint is not")
+	startQueueWorker(t, c.Config, queue, "--endpoint", own.Endpoint).await(t, "a worker's S3 endpoint is not")
 }
 
 func TestIntegrationRotateVersionedBucket(t *testing.T) {
 	t.Parallel()
-	cluster, k := rotateCluster(t, 3)
-	weed, c := s3test.StartSeaweed(t), filesClient{t, cluster.ClientConfig()}
+	cluster, k := RotateCluster(t, 3)
+	weed, c := s3test.StartSeaweed(t), FilesClient{T: t, Config: cluster.ClientConfig()}
 	rotate := func(code int, want string, args ...string) {
 		t.Helper()
-		c.run(code, want, nil, append([]string{"rotate", "--endpoint", weed.Endpoint, testBucket}, args...)...)
+		c.Run(code, want, nil, append([]string{"rotate", "--endpoint", weed.Endpoint, TestBucket}, args...)...)
 	}
 	if err := weed.API.EnableVersioning(t.Context(), s3test.Bucket); err != nil {
 		t.Fatal(err)
@@ -253,7 +253,7 @@ func TestIntegrationRotateVersionedBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	newEpoch(t, cluster, "files")
+	NewEpoch(t, cluster, "files")
 	rotate(0, "1 skipped: old version, which stays in its epoch")
 	weed.Put(t, first.Key, weed.Get(t, first.Key), minio.PutObjectOptions{})
 	rotate(20, first.VersionID+": old version in an old epoch", "--check")
@@ -262,7 +262,7 @@ func TestIntegrationRotateVersionedBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotate(0, "1 skipped: old version that needs no old epoch", "--check")
-	weed.Put(t, "other", c.run(0, "", nil, "encrypt", "--keyset", "default"), minio.PutObjectOptions{})
+	weed.Put(t, "other", c.Run(0, "", nil, "encrypt", "--keyset", "default"), minio.PutObjectOptions{})
 	weed.Put(t, "other", []byte("text"), minio.PutObjectOptions{})
 	rotate(0, "of keyset default", "--check")
 }

@@ -48,7 +48,7 @@ func fillBucket(b *testing.B, server s3test.Server, k *client.Keyset, prefix str
 
 // The whole command, against a GET and a PUT of each object with minio-go.
 func BenchmarkRotateBucket(b *testing.B) {
-	cluster, k := rotateCluster(b, 62)
+	cluster, k := RotateCluster(b, 62)
 	weed := s3test.StartSeaweed(b)
 	for _, c := range []struct {
 		name        string
@@ -61,12 +61,12 @@ func BenchmarkRotateBucket(b *testing.B) {
 			var plain, rotated time.Duration
 			var peak int64
 			for b.Loop() {
-				newEpoch(b, cluster, "files")
+				NewEpoch(b, cluster, "files")
 				begun := time.Now()
 				forKeys(prefix, c.count, func(key string) { weed.Put(b, key, weed.Get(b, key), minio.PutObjectOptions{}) })
 				plain, begun = plain+time.Since(begun), time.Now()
-				p := startQueueProcess(b, cluster.ClientConfig(), append(c.flags, "--keyset", "files", "--endpoint", weed.Endpoint, testBucket+"/"+prefix)...)
-				for now := int64(1); now > 0; now = peakMemory(p.Process.Pid) {
+				p := startQueueProcess(b, cluster.ClientConfig(), append(c.flags, "--keyset", "files", "--endpoint", weed.Endpoint, TestBucket+"/"+prefix)...)
+				for now := int64(1); now > 0; now = PeakMemory(p.Process.Pid) {
 					peak = max(peak, now)
 					time.Sleep(10 * time.Millisecond)
 				}
@@ -85,17 +85,17 @@ func BenchmarkRotateBucket(b *testing.B) {
 // One worker and four, with 20 ms added to each round trip to the bucket.
 func BenchmarkRotateBucketWorkers(b *testing.B) {
 	const count = 4000
-	cluster, k := rotateCluster(b, 62)
+	cluster, k := RotateCluster(b, 62)
 	weed, queue := s3test.StartSeaweed(b), sqltest.StartPostgres(b).URL
 	distant := "http://" + startDelayRelay(b, weed.API.EndpointURL().Host, 20*time.Millisecond)
 	fillBucket(b, weed.Server, k, "", count, 4<<10)
 	rate := func(workers int) float64 {
-		newEpoch(b, cluster, "files")
+		NewEpoch(b, cluster, "files")
 		for range workers {
 			defer startQueueWorker(b, cluster.ClientConfig(), queue, "--endpoint", distant).kill()
 		}
 		begun := time.Now()
-		p := startQueueProcess(b, cluster.ClientConfig(), "--keyset", "files", "--endpoint", distant, "--queue", queue, testBucket)
+		p := startQueueProcess(b, cluster.ClientConfig(), "--keyset", "files", "--endpoint", distant, "--queue", queue, TestBucket)
 		p.succeed(b)
 		p.await(b, fmt.Sprint(count, " moved"))
 		return count / time.Since(begun).Seconds()

@@ -108,8 +108,8 @@ func (c *customerTable) verify(t *testing.T, k *client.Keyset) {
 // No write is lost, and everything decrypts without the old epochs.
 func TestIntegrationRotateDatabases(t *testing.T) {
 	const rows = 1200
-	cluster, k := rotateCluster(t, 3)
-	cli, postgres := filesClient{t, cluster.ClientConfig()}, sqltest.StartPostgres(t)
+	cluster, k := RotateCluster(t, 3)
+	cli, postgres := FilesClient{T: t, Config: cluster.ClientConfig()}, sqltest.StartPostgres(t)
 	pooled := postgres.StartPgBouncer(t, postgres.NewDatabase(t)) // holds the queue too
 	var tables []*customerTable
 	for _, url := range []string{pooled, sqltest.SQLite(t), sqltest.StartMySQL(t).NewDatabase(t), sqltest.StartOracleMySQL(t).NewDatabase(t)} {
@@ -117,28 +117,28 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 	}
 	sqltest.Exec(t, tables[0].db, "CREATE SCHEMA archive; CREATE TABLE archive.keyless AS SELECT secret FROM customers LIMIT 3")
 	sqltest.Exec(t, tables[1].db, "CREATE TABLE people (id integer PRIMARY KEY, name text); INSERT INTO people VALUES (1, 'findable')")
-	cli.run(0, "", nil, "column", "encrypt", "--db", tables[1].url, "--table", "people", "--column", "name", "--type", "text", "--index", "equal", "--drop-plaintext")
+	cli.Run(0, "", nil, "column", "encrypt", "--db", tables[1].url, "--table", "people", "--column", "name", "--type", "text", "--index", "equal", "--drop-plaintext")
 	sqltest.Exec(t, tables[0].db, `CREATE TABLE archive.log (id serial PRIMARY KEY, was jsonb);
 		CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO archive.log (was) VALUES (to_jsonb(old)); RETURN NULL; END';
 		CREATE TRIGGER log AFTER UPDATE ON customers FOR EACH ROW WHEN (old.id = 1) EXECUTE FUNCTION log();
 		UPDATE customers SET note = 'audited' WHERE id = 1`)
-	startQueueWorker(t, cli.config, pooled, "--allow-store", tables[1].url, "--allow-store", tables[2].url, "--allow-store", tables[3].url)
+	startQueueWorker(t, cli.Config, pooled, "--allow-store", tables[1].url, "--allow-store", tables[2].url, "--allow-store", tables[3].url)
 
 	for round, how := range [][]string{nil, {"--queue", pooled, "--range-size", "700"}} {
-		newEpoch(t, cluster, "files")
+		NewEpoch(t, cluster, "files")
 		for _, c := range tables {
-			cli.run(20, "customers.profile[1]: left behind", nil, "rotate", "--db", c.url, "--check")
+			cli.Run(20, "customers.profile[1]: left behind", nil, "rotate", "--db", c.url, "--check")
 			ctx, stop := context.WithCancel(t.Context())
 			written := make(chan error, 1)
 			go func() { written <- c.write(ctx, k) }()
-			cli.run(0, "0 failed", nil, append([]string{"rotate", "--db", c.url}, how...)...)
-			cli.run(0, `"excluded column `, nil, "rotate", "--db", c.url, "--check", "--json", "--exclude", "customers.note")
+			cli.Run(0, "0 failed", nil, append([]string{"rotate", "--db", c.url}, how...)...)
+			cli.Run(0, `"excluded column `, nil, "rotate", "--db", c.url, "--check", "--json", "--exclude", "customers.note")
 			stop()
 			if err := <-written; err != nil {
 				t.Fatal(err)
 			}
 		}
-		destroyEpoch(t, cluster, "files", uint16(round+1))
+		DestroyEpoch(t, cluster, "files", uint16(round+1))
 		for _, c := range tables {
 			c.verify(t, k)
 		}
@@ -147,5 +147,5 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 	if plain, err := k.Decrypt(t.Context(), logged, item.AAD); !bytes.Equal(plain, item.Data) {
 		t.Errorf("the audit log holds %q, %v", plain, err)
 	}
-	cli.run(0, "findable", nil, "column", "query", "--db", tables[1].url, "--table", "people", "--where", "name = 'findable'")
+	cli.Run(0, "findable", nil, "column", "query", "--db", tables[1].url, "--table", "people", "--where", "name = 'findable'")
 }

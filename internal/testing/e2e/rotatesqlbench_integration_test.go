@@ -28,12 +28,12 @@ type tableBench struct {
 }
 
 func newTableBench(b *testing.B, rows int) *tableBench {
-	cluster, k := rotateCluster(b, 3)
+	cluster, k := RotateCluster(b, 3)
 	server := sqltest.StartPostgres(b)
 	db := sqltest.Open(b, server.URL)
 	fillAccounts(b, db, k, "original", rows)
 	sqltest.Exec(b, db, "VACUUM ANALYZE original")
-	newEpoch(b, cluster, "files")
+	NewEpoch(b, cluster, "files")
 	return &tableBench{server, db, cluster.ClientConfig()}
 }
 
@@ -53,7 +53,7 @@ func (tb *tableBench) rotate(b *testing.B, want string, args ...string) (peak in
 
 func rotatePeak(b *testing.B, config, want string, args ...string) (peak int64) {
 	p := startQueueProcess(b, config, append(args, "--keyset", "files")...)
-	for now := int64(1); now > 0; now = peakMemory(p.Process.Pid) {
+	for now := int64(1); now > 0; now = PeakMemory(p.Process.Pid) {
 		peak = now
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -138,10 +138,10 @@ func manyCustomers(b *testing.B, url string, k *client.Keyset, rows int) *sql.DB
 func BenchmarkRotateMySQL(b *testing.B) {
 	for _, rows := range []int{100_000, 1_000_000} {
 		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
-			cluster, k := rotateCluster(b, 3)
+			cluster, k := RotateCluster(b, 3)
 			url := sqltest.StartMySQL(b).NewDatabase(b)
 			tb := &tableBench{db: manyCustomers(b, url, k, rows), config: cluster.ClientConfig()}
-			newEpoch(b, cluster, "files")
+			NewEpoch(b, cluster, "files")
 			rate := func(work func()) float64 {
 				sqltest.Exec(b, tb.db, "DROP TABLE IF EXISTS accounts;\nCREATE TABLE accounts (PRIMARY KEY (id)) AS SELECT id, secret FROM customers")
 				return rowRate(rows, work)
@@ -175,7 +175,7 @@ func BenchmarkCheckDatabase(b *testing.B) {
 }
 
 func benchmarkCheck(b *testing.B, url string, rows int) {
-	cluster, k := rotateCluster(b, 3)
+	cluster, k := RotateCluster(b, 3)
 	db := manyCustomers(b, url, k, rows)
 	for i, clear := range []string{"", `profile = '{"language": "en", "newsletter": false}'`, "secret = NULL"} {
 		if clear != "" {

@@ -26,9 +26,9 @@ import (
 // is done per file, log line, keyset or epoch. x-previous is how many times as fast they are.
 // TEST_TAE_FULL_SIZE selects the larger sizes. Run it with -benchtime 1x.
 func BenchmarkScaleAgainstPrevious(b *testing.B) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		b.Skip("needs the programs of an earlier commit in " + previousVar)
+		b.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
 	files, megabytes, keysets := 500, 128, 1000
 	if testtier.FullSize() {
@@ -58,13 +58,13 @@ func benchmarkSlowSyncs(b *testing.B, old string, files int) {
 	}
 	p, dir := newParties(b), b.TempDir()
 	results, err := p.client.Keyset("default").EncryptBatch(b.Context(), slices.Repeat([]client.Item{{Data: make([]byte, 1024)}}, files))
-	orFatal(b, err)
+	OrFatal(b, err)
 	for i, r := range results {
-		orFatal(b, r.Err)
-		orFatal(b, os.WriteFile(filepath.Join(dir, fmt.Sprintf("file%06d.tae", i)), r.Data, 0o600))
+		OrFatal(b, r.Err)
+		OrFatal(b, os.WriteFile(filepath.Join(dir, fmt.Sprintf("file%06d.tae", i)), r.Data, 0o600))
 	}
 	rotate := func(programs string, byTokens bool) time.Duration {
-		newEpoch(b, p.cluster, "default")
+		NewEpoch(b, p.cluster, "default")
 		args, input := []string{"rotate", "--config", p.cluster.ClientConfig(), dir}, []byte(nil)
 		if byTokens {
 			headers, _ := filter(p.storage("headers", dir), nil)
@@ -84,8 +84,8 @@ func benchmarkSlowSyncs(b *testing.B, old string, files int) {
 		return took
 	}
 	previous := rotate(old, false)
-	reportCosts(b, "rotate", previous, rotate(bin, false))
-	reportCosts(b, "token-apply", previous, rotate(bin, true))
+	reportCosts(b, "rotate", previous, rotate(Bin, false))
+	reportCosts(b, "token-apply", previous, rotate(Bin, true))
 }
 
 // benchmarkAuditLog searches and verifies a log in which all objects are rotated six times, 128 in
@@ -97,39 +97,39 @@ func benchmarkAuditLog(b *testing.B, old string, megabytes int) {
 	}
 	dir := b.TempDir()
 	log, err := audit.Open(dir, "n1", int64(megabytes)*audit.DefaultMaxBytes/1000) // as many files at every size
-	orFatal(b, err)
+	OrFatal(b, err)
 	for epoch := 1; epoch <= rotations; epoch++ {
 		for first := 0; first < megabytes*1e6/bytesPerBatch/rotations*batch; first += batch {
 			line := audit.Line{Kind: "request", Op: "decrypt", Client: "app", Keyset: "orders", Epoch: epoch, Quorum: []int{1, 2}, Items: 1, Result: "ok"}
 			for i := range decryptionsPerBatch {
 				line.BinaryObjects = id(epoch, first+i)
 				line.Request = fmt.Sprintf("%032x", line.BinaryObjects)
-				orFatal(b, log.Append(line, false))
+				OrFatal(b, log.Append(line, false))
 			}
 			line.Op, line.ToEpoch, line.Items, line.BinaryObjects = "rotate", epoch+1, batch, nil
 			for i := range batch {
 				line.BinaryObjects = append(line.BinaryObjects, id(epoch, first+i)...)
 				line.BinaryRotatedTo = append(line.BinaryRotatedTo, id(epoch+1, first+i)...)
 			}
-			orFatal(b, log.Append(line, false))
+			OrFatal(b, log.Append(line, false))
 		}
 	}
-	orFatal(b, log.Close())
+	OrFatal(b, log.Close())
 	run := func(programs string, args ...string) ([]byte, time.Duration) {
 		cmd := exec.Command(filepath.Join(programs, "tae-node"), slices.Concat([]string{"audit"}, args, []string{dir})...)
 		out, err := cmd.Output()
-		orFatal(b, err)
+		OrFatal(b, err)
 		return out, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
 	find := []string{"find", "--json", "--object", fmt.Sprintf("%x", id(rotations+1, 0))}
 	want, previous := run(old, find...)
-	got, present := run(bin, find...)
+	got, present := run(Bin, find...)
 	if !bytes.Equal(got, want) || bytes.Count(got, []byte("\n")) != 2*rotations {
 		b.Errorf("got\n%swant %d lines:\n%s", got, 2*rotations, want)
 	}
 	reportCosts(b, "find-cpu", previous, present)
 	_, previous = run(old, "verify")
-	_, present = run(bin, "verify")
+	_, present = run(Bin, "verify")
 	reportCosts(b, "verify-cpu", previous, present)
 }
 
@@ -139,7 +139,7 @@ func benchmarkManyKeysets(b *testing.B, old string, keysets int) {
 	c := newTenants(b, 3, keysets, 1)
 	nodeCPU := func() (sum time.Duration) {
 		for _, dir := range c.NodeDirs() {
-			sum += cpuTime(b, dir)
+			sum += CPUTime(b, dir)
 		}
 		return sum
 	}
@@ -160,7 +160,7 @@ func benchmarkManyKeysets(b *testing.B, old string, keysets int) {
 		return slices.Min(costs), len(failures)
 	}
 	previous, previousAlarms := measure(old)
-	present, alarms := measure(bin)
+	present, alarms := measure(Bin)
 	reportCosts(b, "node-cpu", previous, present)
 	b.ReportMetric(float64(previousAlarms), "doctor-failures-previous")
 	b.ReportMetric(float64(alarms), "doctor-failures")
@@ -172,9 +172,9 @@ func (c tenants) throttle() (end func()) {
 	var pids []int
 	for _, dir := range c.NodeDirs() {
 		text, err := os.ReadFile(filepath.Join(dir, "pid"))
-		orFatal(c.t, err)
+		OrFatal(c.t, err)
 		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		orFatal(c.t, err)
+		OrFatal(c.t, err)
 		pids = append(pids, pid)
 	}
 	signal := func(s syscall.Signal, then time.Duration) {
@@ -208,11 +208,11 @@ func (c tenants) throttle() (end func()) {
 // epochs, for both versions of client and node. With more nodes, the ceremonies would take minutes.
 func benchmarkManyEpochs(b *testing.B, old string) {
 	c := newTenants(b, 1, 1100, 60)
-	c.start(bin)
+	c.start(Bin)
 	c.awaitReady()
 	c.mustBeRight()
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(c.healthy(bin)), "keysets")
+	b.ReportMetric(float64(c.healthy(Bin)), "keysets")
 	b.ReportMetric(float64(c.healthy(old)), "keysets-previous-client")
 	c.stopNodes()
 	c.start(old)

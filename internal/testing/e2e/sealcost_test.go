@@ -13,7 +13,7 @@ import (
 func TestSealCostOfRelease(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := build(dir, nil, "tae-node"); err != nil {
+	if err := Build(dir, nil, "tae-node"); err != nil {
 		t.Fatal(err)
 	}
 	nodeDir := filepath.Join(dir, "n1")

@@ -15,38 +15,38 @@ import (
 
 // newLoneSite has the files of node n1 and client app, in a cluster whose node n2 never runs.
 // prepare may create n1's directory.
-func newLoneSite(t *testing.T, prepare func(*site)) *site {
+func newLoneSite(t *testing.T, prepare func(*Site)) *Site {
 	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := &site{T: t, dir: dir}
+	s := &Site{T: t, Dir: dir}
 	prepare(s)
-	s.write("recipient", strings.Fields(s.run("tae-node --quiet backup keygen -o backup.key"))[0])
-	s.run("tae-node init --cluster prod --name n1 --dir n1 --new-passphrase-file n1.pass --backup-dir backups/n1 --backup-recipient recipient --addr " + s.freeAddress())
-	s.initNode("n2")
-	s.run("tae-client init --name app --keyset k0 --dir app n1.pub n2.pub")
-	s.run("tae-node cluster build n1.pub n2.pub --client app/app.pub --grant k0=decrypt --dir n1")
+	s.Write("recipient", strings.Fields(s.Exec("tae-node --quiet backup keygen -o backup.key"))[0])
+	s.Exec("tae-node init --cluster prod --name n1 --dir n1 --new-passphrase-file n1.pass --backup-dir backups/n1 --backup-recipient recipient --addr " + s.FreeAddress())
+	s.InitNode("n2")
+	s.Exec("tae-client init --name app --keyset k0 --dir app n1.pub n2.pub")
+	s.Exec("tae-node cluster build n1.pub n2.pub --client app/app.pub --grant k0=decrypt --dir n1")
 	return s
 }
 
 // startService starts a command as systemd does with Type=notify, and returns once it is ready.
 // A nil user is that of the test.
-func (s *site) startService(user *syscall.Credential, program string, args ...string) *exec.Cmd {
+func startService(s *Site, user *syscall.Credential, program string, args ...string) *exec.Cmd {
 	s.Helper()
-	socket := s.path("notify")
+	socket := s.Path("notify")
 	manager, err := net.ListenPacket("unixgram", socket)
-	s.check(err)
+	s.Check(err)
 	defer os.Remove(socket)
 	defer manager.Close()
-	s.check(os.Chmod(socket, 0o666))
+	s.Check(os.Chmod(socket, 0o666))
 
 	cmd := exec.CommandContext(s.Context(), program, args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, []string{"NOTIFY_SOCKET=" + socket}, s.Output()
+	cmd.Dir, cmd.Env, cmd.Stderr = s.Dir, []string{"NOTIFY_SOCKET=" + socket}, s.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user}
-	s.check(cmd.Start())
+	s.Check(cmd.Start())
 	s.Cleanup(func() { _ = cmd.Wait() })
 
-	s.check(manager.SetDeadline(time.Now().Add(time.Minute)))
+	s.Check(manager.SetDeadline(time.Now().Add(time.Minute)))
 	message := make([]byte, 64)
 	n, _, err := manager.ReadFrom(message)
 	if err != nil || string(message[:n]) != "READY=1" {
@@ -57,11 +57,11 @@ func (s *site) startService(user *syscall.Credential, program string, args ...st
 
 func TestServicesAreReadyWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	s := newLoneSite(t, func(*site) {})
-	s.startService(nil, filepath.Join(bin, "tae-client"), "agent", "--config", "app/client.yaml", "--socket", "agent.sock")
-	conn, err := net.Dial("unix", s.path("agent.sock"))
-	s.check(err)
+	s := newLoneSite(t, func(*Site) {})
+	startService(s, nil, filepath.Join(Bin, "tae-client"), "agent", "--config", "app/client.yaml", "--socket", "agent.sock")
+	conn, err := net.Dial("unix", s.Path("agent.sock"))
+	s.Check(err)
 	conn.Close()
-	s.startService(nil, filepath.Join(bin, "tae-node"), "run", "--dir", "n1")
-	s.run("tae-node keyset list --dir n1")
+	startService(s, nil, filepath.Join(Bin, "tae-node"), "run", "--dir", "n1")
+	s.Exec("tae-node keyset list --dir n1")
 }

@@ -25,14 +25,14 @@ import (
 func TestKillsUnderLoad(t *testing.T) {
 	t.Parallel()
 	length := testtier.Pick(t, time.Second, 12*time.Second)
-	c, err := startCluster(t.TempDir(), 3, 2)
+	c, err := StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Stop()
 	k, err := admin.CreateKeyset(t.Context(), c.NodeDirs()[0], node.NewKeyset{Name: "verified", Suite: protocol.SuiteTAE3, Threshold: 2, Modes: []string{"sealed"}})
 	if err == nil {
-		err = awaitAll(t.Context(), c, k.ID)
+		err = AwaitAll(t.Context(), c, k.ID)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestKillsUnderLoad(t *testing.T) {
 		}
 		for _, id := range []string{first.ID, k.ID} { // or the next kill would leave no quorum
 			limit, cancel := context.WithTimeout(t.Context(), time.Minute)
-			err := awaitAll(limit, c, id)
+			err := AwaitAll(limit, c, id)
 			cancel()
 			if err != nil {
 				t.Fatal(err)

@@ -47,17 +47,17 @@ func (s *systemdSite) run(machine, text string, patterns ...string) string {
 }
 
 // follow runs a block on the given machines, or else on those that it names.
-func (s *systemdSite) follow(block pageBlock, machines ...string) (printed string) {
+func (s *systemdSite) follow(block PageBlock, machines ...string) (printed string) {
 	s.Helper()
 	if len(machines) == 0 {
-		machines = block.machines
+		machines = block.Machines
 	}
 	for _, machine := range machines {
-		printed += s.run(machine, block.text)
+		printed += s.run(machine, block.Text)
 	}
-	for line := range strings.Lines(block.output) {
-		if !shownLine(line).MatchString(printed) {
-			s.Errorf("%sdoes not print\n%s", block.text, line)
+	for line := range strings.Lines(block.Output) {
+		if !ShownLine(line).MatchString(printed) {
+			s.Errorf("%sdoes not print\n%s", block.Text, line)
 		}
 	}
 	return printed
@@ -100,7 +100,7 @@ func TestSystemdGuide(t *testing.T) {
 }
 
 func (s *systemdSite) install() {
-	guide := func(heading string) []pageBlock { return pageBlocks(s.T, "install.md", heading) }
+	guide := func(heading string) []PageBlock { return PageBlocks(s.T, "install.md", heading) }
 	packages := guide("## 1. Install the programs")
 	if out := s.follow(packages[0], "n2", "n4") + s.follow(packages[1]); strings.Contains(out, "warning") {
 		s.Error("a package warns on a new machine")
@@ -112,11 +112,11 @@ func (s *systemdSite) install() {
 
 	initialize := guide("## 2. Initialize each node")
 	s.follow(initialize[0])
-	for _, op := range initialize[0].machines {
+	for _, op := range initialize[0].Machines {
 		s.run(op, "scp NAME.recipient NAME:")
 	}
 	s.follow(initialize[1], "n2", "n3", "n4")
-	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "").Replace(initialize[1].text))
+	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "").Replace(initialize[1].Text))
 	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
 		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}
@@ -137,12 +137,12 @@ func (s *systemdSite) install() {
 
 	var operators sync.WaitGroup
 	create := guide("## 6. Create a keyset")[0]
-	for _, node := range create.machines {
+	for _, node := range create.Machines {
 		s.hosts[node].await("tae-node keyset list --dir /var/lib/tae")
 	}
-	for _, node := range create.machines {
+	for _, node := range create.Machines {
 		operators.Go(func() {
-			if out, err := s.hosts[node].command(create.text).CombinedOutput(); err != nil {
+			if out, err := s.hosts[node].command(create.Text).CombinedOutput(); err != nil {
 				s.Errorf("%s: %v\n%s", node, err, out)
 			}
 		})
@@ -153,11 +153,11 @@ func (s *systemdSite) install() {
 
 func (s *systemdSite) backUp() {
 	s.serveOffsite()
-	ship := pageBlocks(s.T, "install.md", "## Ship the backups")[0]
+	ship := PageBlocks(s.T, "install.md", "## Ship the backups")[0]
 	s.follow(ship, "n2", "n3", "n4")
-	s.run("n1", strings.Replace(ship.text, " tae-backup-ship.path", "", 1))
-	confirm := pageBlocks(s.T, "install.md", "## Confirm the backups")
-	for _, op := range confirm[0].machines {
+	s.run("n1", strings.Replace(ship.Text, " tae-backup-ship.path", "", 1))
+	confirm := PageBlocks(s.T, "install.md", "## Confirm the backups")
+	for _, op := range confirm[0].Machines {
 		_, code, _ := strings.Cut(s.follow(confirm[0], op), "tae-node backup confirm ")
 		s.codes[nodeOf(op)], _, _ = strings.Cut(code, "\n")
 		s.follow(confirm[1], nodeOf(op))
@@ -165,10 +165,10 @@ func (s *systemdSite) backUp() {
 }
 
 func (s *systemdSite) check() {
-	for _, node := range ordersNodes {
+	for _, node := range OrdersNodes {
 		s.hosts[node].await("tae-node doctor --dir /var/lib/tae | grep '^ok *backup'") // it has noticed the shipment
 	}
-	for _, check := range pageBlocks(s.T, "install.md", "## Check the installation") {
+	for _, check := range PageBlocks(s.T, "install.md", "## Check the installation") {
 		if out := s.follow(check); regexp.MustCompile(`(?m)^warn`).MatchString(out) {
 			s.Error("the installation has warnings")
 		}
@@ -176,7 +176,7 @@ func (s *systemdSite) check() {
 }
 
 func (s *systemdSite) moveToPackage() {
-	install, rest, _ := strings.Cut(pageBlocks(s.T, "operations/upgrade.md", "## Move from an archive to the package")[0].text, "\n")
+	install, rest, _ := strings.Cut(PageBlocks(s.T, "operations/upgrade.md", "## Move from an archive to the package")[0].Text, "\n")
 	s.hosts["n1"].keepsNode("the package", func() {
 		s.run("n1", install, "/usr/local/bin/tae-node shadows", "/etc/systemd/system/tae-node.service shadows .* drop-in")
 		s.run("n1", "apt purge -y tae-node; systemctl is-enabled tae-node") // the unit is not the package's
@@ -193,17 +193,17 @@ func (s *systemdSite) moveToPackage() {
 
 // monitor runs Prometheus with the manual's configuration and the package's rules.
 func (s *systemdSite) monitor() {
-	for _, block := range pageBlocks(s.T, "operations/monitoring.md", "## Metrics and alerts") {
-		orFatal(s.T, os.WriteFile(filepath.Join(s.dir, block.file), []byte(block.text), 0o600))
+	for _, block := range PageBlocks(s.T, "operations/monitoring.md", "## Metrics and alerts") {
+		OrFatal(s.T, os.WriteFile(filepath.Join(s.dir, block.File), []byte(block.Text), 0o600))
 	}
 	for _, rules := range []string{"alerts.yaml", "client-alerts.yaml"} {
 		text, err := s.hosts["n2"].command("cat /usr/share/tae-node/prometheus/" + rules).Output()
-		orFatal(s.T, err)
-		orFatal(s.T, os.WriteFile(filepath.Join(s.dir, rules), text, 0o600))
+		OrFatal(s.T, err)
+		OrFatal(s.T, os.WriteFile(filepath.Join(s.dir, rules), text, 0o600))
 	}
 	server := s.connected("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=metrics", "--web.listen-address=127.0.0.1:9090", "--log.level=warn")
 	server.Stderr = s.Output()
-	orFatal(s.T, server.Start())
+	OrFatal(s.T, server.Start())
 	defer func() {
 		_ = server.Process.Kill()
 		_ = server.Wait()
@@ -256,10 +256,10 @@ func (s *systemdSite) upgradeAndPurge() {
 // recoverNode restores n1 on a new machine from its shipped backup.
 func (s *systemdSite) recoverNode() {
 	s.boot("n1").run("cp /release/*.deb .")
-	s.follow(pageBlocks(s.T, "install.md", "## 1. Install the programs")[0], "n1")
+	s.follow(PageBlocks(s.T, "install.md", "## 1. Install the programs")[0], "n1")
 	s.run("op1", "rm -r NAME-backup")
-	s.follow(pageBlocks(s.T, "recovery.md", "## Fetch a backup")[0], "op1")
-	restore := pageBlocks(s.T, "recovery.md", "## One node is lost")
+	s.follow(PageBlocks(s.T, "recovery.md", "## Fetch a backup")[0], "op1")
+	restore := PageBlocks(s.T, "recovery.md", "## One node is lost")
 	s.follow(restore[0])
 	s.follow(restore[1])
 	s.run("n1", "chown -R tae:tae /var/lib/tae /var/backups/tae; systemctl enable --now tae-node")
@@ -271,28 +271,28 @@ func (s *systemdSite) recoverNode() {
 func (s *systemdSite) runAgent() {
 	s.run("app", `systemctl list-unit-files --no-legend 'tae-*' || true`, `\A\z`)
 	s.run("app", "useradd --system --user-group app")
-	s.follow(pageBlocks(s.T, "agent.md", "### Run it as a service")[0], "app")
+	s.follow(PageBlocks(s.T, "agent.md", "### Run it as a service")[0], "app")
 	s.run("app", `curl -sS --unix-socket /run/tae-agent/transit.sock -d '{"plaintext":"bQ=="}' http://localhost/v1/transit/encrypt/orders`, `"ciphertext"`)
 }
 
 func (s *systemdSite) runRotator() {
-	prepare := pageBlocks(s.T, "rotation.md", "## Prepare the rotator")
+	prepare := PageBlocks(s.T, "rotation.md", "## Prepare the rotator")
 	s.run("app", `install -d -m 700 -o app -g app /etc/tae-rotate /var/invoices
 		install -o app n?.pub /etc/tae-rotate
 		install -o app secret.tae /var/invoices
 		cd /etc/tae-rotate
 		echo '{version: 1, keyset: orders, stores: [{name: invoices, path: /var/invoices, writers: [shop]}]}' > stores.yaml
-		runuser -u app -- `+prepare[0].text+`
+		runuser -u app -- `+prepare[0].Text+`
 		for node in n1 n2 n3 n4; do scp rotator.pub $node:; done`)
 	s.follow(prepare[1])
-	unattended := pageBlocks(s.T, "rotation.md", "## Unattended rotation")
-	s.follow(unattended[slices.IndexFunc(unattended, installsUnit)], "app")
+	unattended := PageBlocks(s.T, "rotation.md", "## Unattended rotation")
+	s.follow(unattended[slices.IndexFunc(unattended, InstallsUnit)], "app")
 	s.hosts["n2"].await("tae-node keyset usage orders --dir /var/lib/tae | grep 'invoices.*clean'")
 }
 
 func (s *systemdSite) serveVolume() {
 	s.run("app", "tae-client --config client.yaml volume create --size 16MiB disk.vol")
-	s.follow(pageBlocks(s.T, "volumes.md", "## Serve it at boot")[0], "app")
+	s.follow(PageBlocks(s.T, "volumes.md", "## Serve it at boot")[0], "app")
 	const volume, agent = "test -S /run/tae-volume/disk/nbd.sock; systemctl show -P MainPID tae-volume@disk", "systemctl show -P MainPID tae-agent"
 	volumeBefore, agentBefore := s.run("app", volume), s.run("app", agent)
 	s.run("app", "apt reinstall -y ./tae-client-*.deb; needrestart -l -r a", "served volumes run the previous program")

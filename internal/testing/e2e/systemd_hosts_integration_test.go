@@ -128,7 +128,7 @@ func (n *hostNetwork) boot(name string) *systemdHost {
 		old.powerOff()
 	}
 	dir, err := os.MkdirTemp(n.dir, name+"-")
-	orFatal(n.T, err)
+	OrFatal(n.T, err)
 	namespace := fmt.Sprintf("tae-%d-%s", os.Getpid(), filepath.Base(dir))
 	n.outside(`ip netns add "$1"`, namespace)
 	// The mounts end with the process.
@@ -148,7 +148,7 @@ func (n *hostNetwork) boot(name string) *systemdHost {
 				[ ! -d "$group" ] || find "$group" -type d -delete
 			done`, namespace)
 	}
-	orFatal(n.T, container.Start())
+	OrFatal(n.T, container.Start())
 	n.Cleanup(func() { h.powerOff() })
 	n.hosts[name] = h
 

@@ -52,9 +52,9 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	n1, n2, op := n.hosts["n1"], n.hosts["n2"], n.hosts["op"]
 	n.serveOffsite()
 	playbook, err := filepath.Abs("../../../configs/ansible/playbook.yaml")
-	orFatal(t, err)
+	OrFatal(t, err)
 	sockets, err := os.MkdirTemp("", "tae") // short enough for sockets
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(func() { os.RemoveAll(sockets) })
 	deb := fmt.Sprintf("%s/tae-node-%s-linux-amd64.deb", os.Getenv("TEST_TAE_RELEASE"), releaseVersion(t))
 	n.outside(`printf %s "$1" > inventory.yaml
@@ -105,7 +105,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	op.run("echo 'my secret' | tae-client --config client.yaml encrypt | tae-client --config client.yaml decrypt; ls /srv/offsite/n[12]/current/manifest", "my secret")
 
 	t.Log("a newer program")
-	n.outside(`cp "$1/tae-node" bin/`, bin)
+	n.outside(`cp "$1/tae-node" bin/`, Bin)
 	n2.keepsNode("the playbook", func() {
 		repeated := play(true, "-e", clients)
 		if strings.Count(repeated, " changed=0 ") != 4 {
@@ -134,7 +134,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	n.outside("mv public/n4.pub .")
 	revoked := fmt.Sprintf(`{tae_clients: {rotator: {key: %q, revoke: ["orders=decrypt"]}}}`, key)
 	failures := play(false, "-e", revoked)
-	for _, node := range ordersNodes[:3] {
+	for _, node := range OrdersNodes[:3] {
 		if !strings.Contains(failures, node+" has the clients and rights of the inventory, but the run ends here because it failed on n4") {
 			t.Errorf("%s does not name the dead host", node)
 		}
@@ -162,8 +162,8 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	op.run(`apt install -y /release/tae-node-*.deb
 		cp -R /srv/offsite/n4/current n4-backup
 		(umask 077; echo '` + n.outside("cat n4.key") + `' > n4-backup.key)`)
-	for _, block := range pageBlocks(t, "recovery.md", "## One node is lost")[:2] {
-		op.run(strings.NewReplacer("NAME", "n4", "backup restore", "backup restore --yes").Replace(block.text))
+	for _, block := range PageBlocks(t, "recovery.md", "## One node is lost")[:2] {
+		op.run(strings.NewReplacer("NAME", "n4", "backup restore", "backup restore --yes").Replace(block.Text))
 	}
 	play(true, "-e", revoked, "--limit", "n4")
 	n4.await("curl -sf http://10.0.0.4:9770/readyz")

@@ -41,14 +41,14 @@ type tenants struct {
 // newTenants returns a stopped cluster. The ceremonies run in this process, which writes the
 // nodes' files without syncs: the nodes themselves would take many times as long.
 func newTenants(t testing.TB, nodes, keysets, epochs int) tenants {
-	options := devcluster.Options{Dir: t.TempDir(), Nodes: nodes, Threshold: min(2, nodes), AllowOne: nodes == 1, Program: filepath.Join(bin, "tae-node")}
+	options := devcluster.Options{Dir: t.TempDir(), Nodes: nodes, Threshold: min(2, nodes), AllowOne: nodes == 1, Program: filepath.Join(Bin, "tae-node")}
 	cluster, err := devcluster.Start(t.Context(), options)
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(cluster.Stop)
 	c := tenants{cluster, t, keysets, epochs}
 	for i := range nodes { // only then do nodes watch each other
-		_, err := enableOps(t, cluster, i+1)
-		orFatal(t, err)
+		_, err := EnableOps(t, cluster, i+1)
+		OrFatal(t, err)
 	}
 	c.stopNodes()
 	var members []*offlineMember
@@ -60,9 +60,9 @@ func newTenants(t testing.TB, nodes, keysets, epochs int) tenants {
 	for i := range keysets {
 		group.Go(func() error { return generateOffline(members, fmt.Sprintf("tenant-%05d", i), epochs) })
 	}
-	orFatal(t, group.Wait())
+	OrFatal(t, group.Wait())
 	for _, m := range members {
-		orFatal(t, m.index.Save(m.sealer))
+		OrFatal(t, m.index.Save(m.sealer))
 	}
 	return c
 }
@@ -83,14 +83,14 @@ func (u unsyncedFS) WriteFileAtomic(name string, data []byte, perm fs.FileMode) 
 
 func openOffline(t testing.TB, dir string) *offlineMember {
 	root, err := disk.OS(dir)
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(func() { _ = root.Close() })
 	passphrase, err := config.Passphrase{File: filepath.Join(dir, "passphrase")}.Read()
-	orFatal(t, err)
+	OrFatal(t, err)
 	sealer, err := store.OpenSealer(unsyncedFS{root}, passphrase)
-	orFatal(t, err)
+	OrFatal(t, err)
 	key, err := store.LoadIdentity(sealer)
-	orFatal(t, err)
+	OrFatal(t, err)
 	return &offlineMember{sealer: sealer, key: key, index: store.Index{}}
 }
 
@@ -195,7 +195,7 @@ func (c tenants) stopNodes() {
 func (c tenants) start(programs string) {
 	for i := range c.NodeDirs() {
 		c.SetProgram(i+1, filepath.Join(programs, "tae-node"))
-		orFatal(c.t, c.StartNode(i+1))
+		OrFatal(c.t, c.StartNode(i+1))
 	}
 }
 
@@ -226,7 +226,7 @@ func output[T any](t testing.TB, programs, program string, args ...string) (resu
 		t.Logf("%s %s: %v: %.300s", cmd.Path, args[0], err, &stderr)
 	}
 	if len(out) > 0 {
-		orFatal(t, json.Unmarshal(out, &result))
+		OrFatal(t, json.Unmarshal(out, &result))
 	}
 	return result, cmd.ProcessState.ExitCode()
 }
@@ -263,7 +263,7 @@ func (c tenants) findings(programs, program string, args ...string) (counts map[
 // mustBeRight checks `status` and both doctors of the healthy cluster.
 func (c tenants) mustBeRight() {
 	begun := time.Now()
-	if got := c.healthy(bin); got != c.keysets {
+	if got := c.healthy(Bin); got != c.keysets {
 		c.t.Errorf("status shows %d healthy keysets, want %d", got, c.keysets)
 	}
 	c.t.Logf("status took %v", time.Since(begun))
@@ -280,7 +280,7 @@ func (c tenants) mustBeRight() {
 		{"tae-node", "--dir", c.NodeDirs()[0], fmt.Sprintf("all %d are intact", c.keysets*c.epochs), 1},
 	} {
 		begun = time.Now()
-		counts, failures := c.findings(bin, d.program, d.flag, d.value)
+		counts, failures := c.findings(Bin, d.program, d.flag, d.value)
 		if counts[spotCheck] > 0 && !testtier.FullSize() { // on a loaded machine, a member may be a second behind
 			counts[spotCheck] += counts["not completed: no spare member responded"]
 		}
@@ -300,7 +300,7 @@ func TestManyKeysets(t *testing.T) {
 	}
 	c := newTenants(t, 3, scale(t, 0, 200, 10_000), epochs)
 	begun := time.Now()
-	c.start(bin)
+	c.start(Bin)
 	c.awaitReady()
 	t.Logf("%d keysets were ready after %v", c.keysets, time.Since(begun))
 	c.mustBeRight()

@@ -19,7 +19,7 @@ func TestIntegrationTokensRotateBucket(t *testing.T) {
 	weed := s3test.StartSeaweed(t)
 	put := func(name string, object []byte) { weed.Put(t, name, object, minio.PutObjectOptions{}) }
 	get := func(name string) []byte { return weed.Get(t, name) }
-	throughTwoEpochs(t, []string{"--endpoint", weed.Endpoint, testBucket}, put, get)
+	throughTwoEpochs(t, []string{"--endpoint", weed.Endpoint, TestBucket}, put, get)
 }
 
 func TestIntegrationTokensRotateTable(t *testing.T) {
@@ -40,13 +40,13 @@ func TestIntegrationTokensRotateTable(t *testing.T) {
 func TestIntegrationHeaderListOfVersionedBucket(t *testing.T) {
 	t.Parallel()
 	weed, p := s3test.StartSeaweed(t), newParties(t, tokenKeysets[0])
-	orFatal(t, weed.API.EnableVersioning(t.Context(), s3test.Bucket))
+	OrFatal(t, weed.API.EnableVersioning(t.Context(), s3test.Bucket))
 	for _, o := range p.objects(tokenKeysets[0], 1) {
 		weed.Put(t, o.name, o.object, minio.PutObjectOptions{})
 	}
 	beginUpload(t, weed.Server, "unfinished")
-	location := []string{"--endpoint", weed.Endpoint, "--wait-uploads=0s", testBucket}
-	newEpoch(t, p.cluster, "nested")
+	location := []string{"--endpoint", weed.Endpoint, "--wait-uploads=0s", TestBucket}
+	NewEpoch(t, p.cluster, "nested")
 	for range 2 { // the second time, the old headers are only in old versions
 		p.pipeline(0, p.rotation("nested", location...)...)
 	}
@@ -57,7 +57,7 @@ func TestIntegrationHeaderListOfVersionedBucket(t *testing.T) {
 		Skipped map[string]int
 	}) {
 		lines := bytes.Split(bytes.TrimSpace(out), []byte("\n"))
-		orFatal(t, json.Unmarshal(lines[len(lines)-1], &summary))
+		OrFatal(t, json.Unmarshal(lines[len(lines)-1], &summary))
 		return summary
 	}
 	headers, _ := filter(p.storage("headers", location...), nil)

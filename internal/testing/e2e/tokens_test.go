@@ -37,28 +37,28 @@ type parties struct {
 }
 
 func newParties(t testing.TB, keysets ...node.NewKeyset) parties {
-	cluster, err := startCluster(t.TempDir(), 3, 2)
-	orFatal(t, err)
+	cluster, err := StartCluster(t.TempDir(), 3, 2)
+	OrFatal(t, err)
 	t.Cleanup(cluster.Stop)
 	for _, terms := range keysets {
 		k, err := admin.CreateKeyset(t.Context(), cluster.NodeDirs()[0], terms)
-		orFatal(t, err)
-		orFatal(t, awaitAll(t.Context(), cluster, k.ID))
+		OrFatal(t, err)
+		OrFatal(t, AwaitAll(t.Context(), cluster, k.ID))
 	}
 	c, err := client.Open(t.Context(), client.WithConfigFile(cluster.ClientConfig()))
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return parties{t, cluster, c}
 }
 
 func (p parties) storage(verb string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(bin, "tae-client"), append([]string{"token", verb}, args...)...)
+	cmd := exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"token", verb}, args...)...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TAE_") || strings.HasPrefix(v, "HOME=") })
 	return cmd
 }
 
 func (p parties) owner(keyset string, args ...string) *exec.Cmd {
-	return exec.Command(filepath.Join(bin, "tae-client"), append(args, "--config", p.cluster.ClientConfig(), "--keyset", keyset)...)
+	return exec.Command(filepath.Join(Bin, "tae-client"), append(args, "--config", p.cluster.ClientConfig(), "--keyset", keyset)...)
 }
 
 func (p parties) check(keyset string) *exec.Cmd {
@@ -76,15 +76,15 @@ func (p parties) startPipeline(commands ...*exec.Cmd) (wait func(code int)) {
 	for i, cmd := range commands {
 		cmd.Stderr = &logs[i]
 		if i == len(commands)-1 {
-			orFatal(p.t, cmd.Start())
+			OrFatal(p.t, cmd.Start())
 			break
 		}
 		r, w, err := os.Pipe()
-		orFatal(p.t, err)
+		OrFatal(p.t, err)
 		defer r.Close()
 		cmd.Stdout, commands[i+1].Stdin = w, r
-		orFatal(p.t, cmd.Start())
-		orFatal(p.t, w.Close())
+		OrFatal(p.t, cmd.Start())
+		OrFatal(p.t, w.Close())
 	}
 	return func(code int) {
 		p.t.Helper()
@@ -112,16 +112,16 @@ type storedObject struct {
 func (p parties) objects(terms node.NewKeyset, count int) (all []storedObject) {
 	for _, mode := range terms.Modes {
 		k, err := p.client.Keyset(terms.Name).WithMode(mode)
-		orFatal(p.t, err)
+		OrFatal(p.t, err)
 		for i := range count {
 			o := storedObject{name: fmt.Sprintf("%s-%d%s", terms.Name, i, mode), keyset: terms.Name}
 			o.plain = []byte(strings.Repeat(o.name, 100*i))
 			f, err := os.Create(filepath.Join(p.t.TempDir(), "object"))
-			orFatal(p.t, err)
-			orFatal(p.t, k.EncryptFile(p.t.Context(), f, bytes.NewReader(o.plain), nil))
-			orFatal(p.t, f.Close())
+			OrFatal(p.t, err)
+			OrFatal(p.t, k.EncryptFile(p.t.Context(), f, bytes.NewReader(o.plain), nil))
+			OrFatal(p.t, f.Close())
 			o.object, err = os.ReadFile(f.Name())
-			orFatal(p.t, err)
+			OrFatal(p.t, err)
 			all = append(all, o)
 		}
 	}
@@ -140,7 +140,7 @@ func (p parties) open(o storedObject, stored []byte) int {
 		p.t.Fatalf("%s is lost: %v", o.name, err)
 	}
 	info, err := client.Inspect(bytes.NewReader(stored))
-	orFatal(p.t, err)
+	OrFatal(p.t, err)
 	return info.Epoch
 }
 
@@ -157,11 +157,11 @@ func throughTwoEpochs(t *testing.T, location []string, put func(name string, obj
 	}
 	for _, terms := range tokenKeysets {
 		for range 2 {
-			epoch := newEpoch(t, p.cluster, terms.Name)
+			epoch := NewEpoch(t, p.cluster, terms.Name)
 			p.pipeline(20, p.storage("headers", location...), p.check(terms.Name))
 			p.pipeline(0, p.rotation(terms.Name, location...)...)
 			p.pipeline(0, p.storage("headers", location...), p.check(terms.Name))
-			destroyEpoch(t, p.cluster, terms.Name, epoch-1)
+			DestroyEpoch(t, p.cluster, terms.Name, epoch-1)
 		}
 	}
 	for _, o := range all {
@@ -182,13 +182,13 @@ func (s storedTree) path(name string) string {
 }
 
 func (s storedTree) put(name string, object []byte) {
-	orFatal(s.t, os.MkdirAll(filepath.Dir(s.path(name)), 0o700))
-	orFatal(s.t, os.WriteFile(s.path(name), object, 0o600))
+	OrFatal(s.t, os.MkdirAll(filepath.Dir(s.path(name)), 0o700))
+	OrFatal(s.t, os.WriteFile(s.path(name), object, 0o600))
 }
 
 func (s storedTree) get(name string) []byte {
 	object, err := os.ReadFile(s.path(name))
-	orFatal(s.t, err)
+	OrFatal(s.t, err)
 	return object
 }
 
@@ -230,11 +230,11 @@ func (p parties) applyUntil(results int, dir string, tokens []byte) (done []stri
 	cmd := p.storage("apply", "--json", dir)
 	cmd.Stdin = bytes.NewReader(tokens)
 	out, err := cmd.StdoutPipe()
-	orFatal(p.t, err)
-	orFatal(p.t, cmd.Start())
+	OrFatal(p.t, err)
+	OrFatal(p.t, cmd.Start())
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		var line struct{ Name, State string }
-		orFatal(p.t, json.Unmarshal(lines.Bytes(), &line))
+		OrFatal(p.t, json.Unmarshal(lines.Bytes(), &line))
 		if line.State == "moved" || line.State == "current" {
 			done = append(done, strings.Replace(line.Name, "/", "-", 1))
 		}
@@ -255,7 +255,7 @@ func TestTokensSurviveDamageAndKills(t *testing.T) {
 	for seed, terms := range tokenKeysets {
 		rng, tree := rand.New(rand.NewPCG(uint64(seed), 2)), storedTree{t, t.TempDir()}
 		objects := p.objects(terms, 4)
-		newEpoch(t, p.cluster, terms.Name)
+		NewEpoch(t, p.cluster, terms.Name)
 		partial := 0
 		for round := range scale(t, 8, 8, 200) {
 			for _, o := range objects {
@@ -272,7 +272,7 @@ func TestTokensSurviveDamageAndKills(t *testing.T) {
 			t.Errorf("%s: no fault has stopped a rotation", terms.Name)
 		}
 		p.pipeline(0, p.rotation(terms.Name, tree.dir)...)
-		destroyEpoch(t, p.cluster, terms.Name, 1)
+		DestroyEpoch(t, p.cluster, terms.Name, 1)
 		for _, o := range objects {
 			p.open(o, tree.get(o.name))
 		}

@@ -18,9 +18,9 @@ import (
 func BenchmarkTokenPipeline(b *testing.B) {
 	p, tree, files := newBenchmarkTree(b)
 	for b.Loop() {
-		newEpoch(b, p.cluster, "default")
+		NewEpoch(b, p.cluster, "default")
 		direct, _ := runMeasured(b, p.owner("default", "rotate", tree.dir))
-		newEpoch(b, p.cluster, "default")
+		NewEpoch(b, p.cluster, "default")
 		commands, start := p.rotation("default", tree.dir), time.Now()
 		wait, ended := p.startPipeline(commands...), make(chan time.Duration)
 		go func() {
@@ -34,7 +34,7 @@ func BenchmarkTokenPipeline(b *testing.B) {
 			case piped = <-ended:
 			case <-time.After(10 * time.Millisecond):
 				for i, cmd := range commands {
-					peaks[i] = max(peaks[i], peakMemory(cmd.Process.Pid))
+					peaks[i] = max(peaks[i], PeakMemory(cmd.Process.Pid))
 				}
 			}
 		}
@@ -51,9 +51,9 @@ func BenchmarkTokenPipeline(b *testing.B) {
 // BenchmarkTokensAgainstPrevious compares rotate and the pipeline with those of the tae-client in
 // TEST_TAE_E2E_OLD, by the CPU time of the commands and by the clock. Above 1, this one is faster.
 func BenchmarkTokensAgainstPrevious(b *testing.B) {
-	old := os.Getenv(previousVar)
+	old := os.Getenv(PreviousVar)
 	if old == "" {
-		b.Skip("needs the programs of an earlier commit in " + previousVar)
+		b.Skip("needs the programs of an earlier commit in " + PreviousVar)
 	}
 	p, tree, _ := newBenchmarkTree(b)
 	type cost struct{ cpu, wall time.Duration }
@@ -61,7 +61,7 @@ func BenchmarkTokensAgainstPrevious(b *testing.B) {
 		for _, cmd := range commands {
 			cmd.Path = filepath.Join(programs, "tae-client")
 		}
-		newEpoch(b, p.cluster, "default")
+		NewEpoch(b, p.cluster, "default")
 		start := time.Now()
 		p.pipeline(0, commands...)
 		total.wall += time.Since(start)
@@ -69,17 +69,17 @@ func BenchmarkTokensAgainstPrevious(b *testing.B) {
 			total.cpu += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 		}
 	}
-	direct := map[string]*cost{old: {}, bin: {}}
-	piped := map[string]*cost{old: {}, bin: {}}
+	direct := map[string]*cost{old: {}, Bin: {}}
+	piped := map[string]*cost{old: {}, Bin: {}}
 	for b.Loop() {
-		for _, programs := range []string{old, bin, bin, old} {
+		for _, programs := range []string{old, Bin, Bin, old} {
 			measure(direct[programs], programs, p.owner("default", "rotate", tree.dir))
 			measure(piped[programs], programs, p.rotation("default", tree.dir)...)
 		}
 	}
 	for name, costs := range map[string]map[string]*cost{"rotate": direct, "pipeline": piped} {
-		b.ReportMetric(float64(costs[old].cpu)/float64(costs[bin].cpu), name+"-x-cpu")
-		b.ReportMetric(float64(costs[old].wall)/float64(costs[bin].wall), name+"-x-wall")
+		b.ReportMetric(float64(costs[old].cpu)/float64(costs[Bin].cpu), name+"-x-cpu")
+		b.ReportMetric(float64(costs[old].wall)/float64(costs[Bin].wall), name+"-x-wall")
 	}
 }
 
@@ -87,7 +87,7 @@ func BenchmarkTokensAgainstPrevious(b *testing.B) {
 func newBenchmarkTree(b *testing.B) (_ parties, _ storedTree, files int) {
 	const perDirectory = 100
 	files, err := strconv.Atoi(cmp.Or(os.Getenv("TEST_TAE_FILES"), "2000"))
-	orFatal(b, err)
+	OrFatal(b, err)
 	p, tree := newParties(b), storedTree{b, b.TempDir()}
 	for from := 0; from < files; from += perDirectory {
 		items := make([]client.Item, min(perDirectory, files-from))
@@ -95,9 +95,9 @@ func newBenchmarkTree(b *testing.B) (_ parties, _ storedTree, files int) {
 			items[i].Data = make([]byte, 100)
 		}
 		results, err := p.client.Keyset("default").EncryptBatch(b.Context(), items)
-		orFatal(b, err)
+		OrFatal(b, err)
 		for i, r := range results {
-			orFatal(b, r.Err)
+			OrFatal(b, r.Err)
 			tree.put(fmt.Sprint(from, "-", i), r.Data)
 		}
 	}

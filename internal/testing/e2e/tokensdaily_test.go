@@ -22,29 +22,29 @@ var dailyKeysets = []string{"orders", "orders-eu"}
 // A dailySite has the script and the inventory of the guide, and an application that uses the
 // storage party's directory.
 type dailySite struct {
-	retireSite
+	RetireSite
 	app     *client.Client
 	written int
 	stored  []int // the numbers of the objects that were not deleted
 }
 
 func newDailySite(t *testing.T) *dailySite {
-	s := &dailySite{retireSite: newRetireSite(t, 3, 2)}
-	s.configure("rotation: {period: 5s, keysets: [orders*], destroy_after: 2s, reporters: [dev]}")
+	s := &dailySite{RetireSite: NewRetireSite(t, 3, 2)}
+	s.Configure("rotation: {period: 5s, keysets: [orders*], destroy_after: 2s, reporters: [dev]}")
 	for _, name := range dailyKeysets {
 		terms := node.NewKeyset{Name: name, Suite: protocol.SuiteTAE1, Threshold: 2, Modes: []string{"sealed"}}
-		k, err := admin.CreateKeyset(t.Context(), s.c.NodeDirs()[0], terms)
-		s.check(err)
-		s.check(awaitAll(t.Context(), s.c, k.ID))
+		k, err := admin.CreateKeyset(t.Context(), s.C.NodeDirs()[0], terms)
+		s.Check(err)
+		s.Check(AwaitAll(t.Context(), s.C, k.ID))
 	}
-	localize := strings.NewReplacer("/data", s.path("data"), "[shop]", "[dev]")
-	for _, block := range pageBlocks(t, "uae.md", "### Every day") {
-		s.write(block.file, localize.Replace(block.text))
+	localize := strings.NewReplacer("/data", s.Path("data"), "[shop]", "[dev]")
+	for _, block := range PageBlocks(t, "uae.md", "### Every day") {
+		s.Write(block.File, localize.Replace(block.Text))
 	}
-	s.write("ssh.sh", `shift; exec env -u TAE_CONFIG "$@"`)
+	s.Write("ssh.sh", `shift; exec env -u TAE_CONFIG "$@"`)
 	var err error
-	s.app, err = client.Open(t.Context(), client.WithConfigFile(s.c.ClientConfig()))
-	s.check(err)
+	s.app, err = client.Open(t.Context(), client.WithConfigFile(s.C.ClientConfig()))
+	s.Check(err)
 	t.Cleanup(func() { _ = s.app.Close() })
 	return s
 }
@@ -55,9 +55,9 @@ func (s *dailySite) keysetOf(number int) *client.Keyset {
 
 func (s *dailySite) put() {
 	object, err := s.keysetOf(s.written).Encrypt(s.Context(), fmt.Append(nil, s.written), nil)
-	s.check(err)
-	s.write("new", string(object))
-	s.check(os.Rename(s.path("new"), s.path(fmt.Sprint("data/", s.written, ".tae"))))
+	s.Check(err)
+	s.Write("new", string(object))
+	s.Check(os.Rename(s.Path("new"), s.Path(fmt.Sprint("data/", s.written, ".tae"))))
 	s.stored = append(s.stored, s.written)
 	s.written++
 }
@@ -65,7 +65,7 @@ func (s *dailySite) put() {
 // replaceOne deletes an object from the middle, so that the first ones go through every epoch.
 func (s *dailySite) replaceOne() {
 	middle := len(s.stored) / 2
-	s.check(os.Remove(s.path(fmt.Sprint("data/", s.stored[middle], ".tae"))))
+	s.Check(os.Remove(s.Path(fmt.Sprint("data/", s.stored[middle], ".tae"))))
 	s.stored = slices.Delete(s.stored, middle, middle+1)
 	s.put()
 }
@@ -73,10 +73,10 @@ func (s *dailySite) replaceOne() {
 // day runs the script and returns its exit code. It keeps calling work meanwhile. A shell function
 // stands for ssh.
 func (s *dailySite) day(work func()) int {
-	cmd := exec.CommandContext(s.Context(), "sh", "-c", `ssh() { sh ssh.sh "$@"; }; . "$0"`, s.path("rotate-archive.sh"))
-	cmd.Env = []string{"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH"), "HOME=" + s.dir, "TAE_CONFIG=" + s.c.ClientConfig()}
+	cmd := exec.CommandContext(s.Context(), "sh", "-c", `ssh() { sh ssh.sh "$@"; }; . "$0"`, s.Path("rotate-archive.sh"))
+	cmd.Env = []string{"PATH=" + Bin + string(os.PathListSeparator) + os.Getenv("PATH"), "HOME=" + s.Dir, "TAE_CONFIG=" + s.C.ClientConfig()}
 	cmd.Stderr = s.Output()
-	s.check(cmd.Start())
+	s.Check(cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	for {
@@ -91,8 +91,8 @@ func (s *dailySite) day(work func()) int {
 
 // destroyed reports whether all members have destroyed this many epochs of each keyset.
 func (s *dailySite) destroyed(epochs int) bool {
-	status, err := admin.Status(s.Context(), s.c.NodeDirs()[0])
-	s.check(err)
+	status, err := admin.Status(s.Context(), s.C.NodeDirs()[0])
+	s.Check(err)
 	count := 0
 	for _, k := range status.Keysets {
 		if int(k.Epoch) <= epochs && keystate.Parse(k.State) == keystate.Destroyed {
@@ -113,14 +113,14 @@ func TestDailyTokenScript(t *testing.T) {
 	}
 	idle := func() {}
 	s.day(idle)
-	watcher := s.client("rotate --stores stores.yaml --watch")
+	watcher := s.Client("rotate --stores stores.yaml --watch")
 	defer func() {
 		if t.Failed() {
-			t.Log(watcher.output())
+			t.Log(watcher.Printed())
 		}
 	}()
 	days := map[int]int{} // by exit code; a day fails if an epoch begins during it
-	s.await("the destruction of three epochs", func() bool {
+	s.Await("the destruction of three epochs", func() bool {
 		days[s.day(s.replaceOne)]++
 		return s.destroyed(epochs)
 	})
@@ -128,19 +128,19 @@ func TestDailyTokenScript(t *testing.T) {
 	if days[0] == 0 {
 		t.Error("the script never succeeded")
 	}
-	if strings.Contains(watcher.output(), "header list is") {
+	if strings.Contains(watcher.Printed(), "header list is") {
 		t.Error("a pass has read an unfinished list")
 	}
 
 	s.day(idle) // an object that was written during the last listing may be in a closed epoch
-	list := s.read("archive.headers")
-	s.write("ssh.sh", "exit 255")
-	if code := s.day(idle); code != 1 || s.read("archive.headers") != list {
+	list := s.Read("archive.headers")
+	s.Write("ssh.sh", "exit 255")
+	if code := s.day(idle); code != 1 || s.Read("archive.headers") != list {
 		t.Errorf("got exit code %d without a connection, want 1 and the previous list", code)
 	}
 
 	for _, number := range s.stored {
-		object := []byte(s.read(fmt.Sprint("data/", number, ".tae")))
+		object := []byte(s.Read(fmt.Sprint("data/", number, ".tae")))
 		if plain, err := s.keysetOf(number).Decrypt(t.Context(), object, nil); err != nil || string(plain) != fmt.Sprint(number) {
 			t.Errorf("object %d: got %q, %v", number, plain, err)
 		}

@@ -29,7 +29,7 @@ func TestReadmeTryIt(t *testing.T) {
 		t.Fatalf("the README builds nothing:\n%s", blocks[0])
 	}
 	dir := t.TempDir()
-	if err := os.Symlink(bin, dir+"/bin"); err != nil {
+	if err := os.Symlink(Bin, dir+"/bin"); err != nil {
 		t.Fatal(err)
 	}
 	shell := exec.CommandContext(t.Context(), "sh", "-c", start+commands+"test -e cluster/n4 || exit 1\n"+end)
@@ -58,22 +58,22 @@ func TestReadmeTryIt(t *testing.T) {
 func TestComposePreparation(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../configs/docker/compose.yaml")
-	orFatal(t, err)
+	OrFatal(t, err)
 	var compose struct {
 		Services map[string]struct{ Environment map[string]string }
 	}
-	orFatal(t, yaml.Unmarshal(text, &compose))
-	r := newPageReader(t)
+	OrFatal(t, yaml.Unmarshal(text, &compose))
+	r := NewPageReader(t)
 	preparation, _, _ := strings.Cut(string(text), "#   chown")
 	_, preparation, _ = strings.Cut(preparation, "as root:\n")
-	r.run("host", strings.ReplaceAll(preparation, "#", ""))
+	r.Shell("host", strings.ReplaceAll(preparation, "#", ""))
 
-	mounted := filepath.Join(r.home("container"), "volume")
-	orFatal(t, os.Rename(filepath.Join(r.home("host"), "data", "n4"), mounted))
+	mounted := filepath.Join(r.Home("container"), "volume")
+	OrFatal(t, os.Rename(filepath.Join(r.Home("host"), "data", "n4"), mounted))
 	for name, value := range compose.Services["n4"].Environment {
-		r.env = append(r.env, name+"="+strings.Replace(value, "/data", mounted, 1))
+		r.Env = append(r.Env, name+"="+strings.Replace(value, "/data", mounted, 1))
 	}
-	r.run("container", `tae-node config validate --dir volume
+	r.Shell("container", `tae-node config validate --dir volume
 		tae-node descriptor --cluster trial --addr n4:7700 --dir volume
 		cmp n4.pub ../host/data/n4.pub`)
 }

@@ -35,9 +35,9 @@ func TestIntegrationVolumeKeepsAFileSystem(t *testing.T) {
 	h.check(server.Process.Kill())
 	_ = server.Wait()
 
-	newEpoch(t, h.cluster, "default")
+	NewEpoch(t, h.cluster, "default")
 	h.run("tae-client", "rotate", "disk.vol")
-	destroyEpoch(t, h.cluster, "default", 1)
+	DestroyEpoch(t, h.cluster, "default", 1)
 	h.run("tae-client", "volume", "rekey", "disk.vol")
 
 	uri = h.serve(h.serveCommand("--read-only"))
@@ -142,7 +142,7 @@ type nbdLoad struct {
 // rate returns megabytes per second.
 func (l nbdLoad) rate(c *nbdtest.Client) float64 {
 	blocks := benchVolumeSize / l.size
-	data, order, count := volumeData(1, l.size), rand.New(rand.NewPCG(1, 1)), min(blocks, 8192)
+	data, order, count := VolumeData(1, l.size), rand.New(rand.NewPCG(1, 1)), min(blocks, 8192)
 	c.Do(nbdtest.Request{Command: nbdtest.Flush})
 	begun := time.Now()
 	for i := range count + l.depth {

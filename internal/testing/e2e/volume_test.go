@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -32,7 +31,7 @@ func newVolumeHost(t testing.TB) *volumeHost {
 	h := &volumeHost{TB: t, dir: dir, socket: filepath.Join(dir, "a disk+1&.sock")}
 	h.check(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	h.cluster, err = startCluster(filepath.Join(dir, "c"), 3, 2)
+	h.cluster, err = StartCluster(filepath.Join(dir, "c"), 3, 2)
 	h.check(err)
 	t.Cleanup(h.cluster.Stop)
 	return h
@@ -46,7 +45,7 @@ func (h *volumeHost) check(err error) {
 
 func (h *volumeHost) command(program string, args ...string) *exec.Cmd {
 	if program == "tae-client" {
-		program = filepath.Join(bin, program)
+		program = filepath.Join(Bin, program)
 	}
 	cmd := exec.Command(testtier.Program(h, program), args...)
 	cmd.Dir, cmd.Env = h.dir, append(os.Environ(), "TAE_CONFIG="+h.cluster.ClientConfig())
@@ -85,12 +84,6 @@ func (h *volumeHost) serve(server *exec.Cmd) string {
 func (h *volumeHost) stop(server *exec.Cmd) {
 	h.check(server.Process.Signal(syscall.SIGTERM))
 	h.check(server.Wait())
-}
-
-func volumeData(seed, n int) []byte {
-	b := make([]byte, n)
-	rand.NewChaCha8([32]byte{byte(seed)}).Read(b)
-	return b
 }
 
 func TestVolumeServer(t *testing.T) {
@@ -165,14 +158,14 @@ func (h *volumeHost) testKill() {
 		h.serve(server)
 		c := nbdtest.Dial(h, h.socket, true)
 		for earlier := range round {
-			if !bytes.Equal(c.Do(nbdtest.Request{Offset: uint64(earlier * stride), Data: make([]byte, n)}), volumeData(earlier, n)) {
+			if !bytes.Equal(c.Do(nbdtest.Request{Offset: uint64(earlier * stride), Data: make([]byte, n)}), VolumeData(earlier, n)) {
 				h.Fatalf("the write of round %d is lost", earlier)
 			}
 		}
-		c.Do(nbdtest.Request{Command: nbdtest.Write, Offset: uint64(round * stride), Data: volumeData(round, n)})
+		c.Do(nbdtest.Request{Command: nbdtest.Write, Offset: uint64(round * stride), Data: VolumeData(round, n)})
 		nbdtest.Dial(h, h.socket, false).Do(nbdtest.Request{Command: nbdtest.Flush})
 		for i := range 20 {
-			c.Send(nbdtest.Request{Command: nbdtest.Write, Offset: uint64(round*stride + n), Data: volumeData(i, 10*n)})
+			c.Send(nbdtest.Request{Command: nbdtest.Write, Offset: uint64(round*stride + n), Data: VolumeData(i, 10*n)})
 		}
 		h.check(server.Process.Kill())
 		_ = server.Wait()
@@ -202,7 +195,7 @@ func (h *volumeHost) testSecondServer() {
 // A limit on file offsets stands in for a full disk, which takes privileges to set up.
 func (h *volumeHost) testFullDisk() {
 	h.serve(h.command("sh", append([]string{"-c", `ulimit -f 65536 && exec "$@"`, "sh"}, h.serveCommand().Args...)...))
-	c, data := nbdtest.Dial(h, h.socket, true), volumeData(1, 5000)
+	c, data := nbdtest.Dial(h, h.socket, true), VolumeData(1, 5000)
 	c.Do(nbdtest.Request{Command: nbdtest.Write, Data: data})
 	c.Send(nbdtest.Request{Command: nbdtest.Write, Offset: 1 << 30, Data: data})
 	c.Await(28)
@@ -227,7 +220,7 @@ func (h *volumeHost) testMemory() {
 			c.Await(0)
 		}
 	}
-	peak := peakMemory(server.Process.Pid) >> 10
+	peak := PeakMemory(server.Process.Pid) >> 10
 	if h.Logf("peak memory: %d MiB", peak); peak == 0 || peak >= 128 {
 		h.Fail()
 	}

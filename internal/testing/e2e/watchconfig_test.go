@@ -26,8 +26,8 @@ import (
 func setWatchConfig(t testing.TB, dir string) {
 	file := filepath.Join(dir, daemon.ConfigFile)
 	text, err := os.ReadFile(file)
-	orFatal(t, err)
-	orFatal(t, os.WriteFile(file, append(text, "watch_config: true\n"...), 0o600))
+	OrFatal(t, err)
+	OrFatal(t, os.WriteFile(file, append(text, "watch_config: true\n"...), 0o600))
 }
 
 // projectPolicy updates a directory as the kubelet updates the volume of a ConfigMap.
@@ -35,16 +35,16 @@ func projectPolicy(t testing.TB, dir, text string) {
 	data, link := filepath.Join(dir, "..data"), filepath.Join(dir, "..data_tmp")
 	old, _ := os.Readlink(data)
 	version, err := os.MkdirTemp(dir, "..version")
-	orFatal(t, err)
-	orFatal(t, os.WriteFile(filepath.Join(version, "policy.yaml"), []byte(text), 0o600))
-	orFatal(t, os.Symlink(version, link))
-	orFatal(t, os.Rename(link, data))
+	OrFatal(t, err)
+	OrFatal(t, os.WriteFile(filepath.Join(version, "policy.yaml"), []byte(text), 0o600))
+	OrFatal(t, os.Symlink(version, link))
+	OrFatal(t, os.Rename(link, data))
 	if old != "" {
-		orFatal(t, os.RemoveAll(old))
+		OrFatal(t, os.RemoveAll(old))
 		return
 	}
-	orFatal(t, os.Remove(filepath.Join(dir, "policy.yaml")))
-	orFatal(t, os.Symlink("..data/policy.yaml", filepath.Join(dir, "policy.yaml")))
+	OrFatal(t, os.Remove(filepath.Join(dir, "policy.yaml")))
+	OrFatal(t, os.Symlink("..data/policy.yaml", filepath.Join(dir, "policy.yaml")))
 }
 
 // awaitSeries waits until the metrics at an address have a line.
@@ -68,8 +68,8 @@ func awaitSeries(t testing.TB, addr, series string) {
 func TestWatchedPolicyRevokesWithoutSignal(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	c, err := startCluster(t.TempDir(), 3, 2)
-	orFatal(t, err)
+	c, err := StartCluster(t.TempDir(), 3, 2)
+	OrFatal(t, err)
 	defer c.Stop()
 	var ops []string
 	for i, dir := range c.NodeDirs() {
@@ -77,12 +77,12 @@ func TestWatchedPolicyRevokesWithoutSignal(t *testing.T) {
 		if i < 2 {
 			setWatchConfig(t, dir)
 		}
-		addr, err := enableOps(t, c, i+1)
-		orFatal(t, err)
+		addr, err := EnableOps(t, c, i+1)
+		OrFatal(t, err)
 		ops = append(ops, addr)
 	}
 	run := func(args ...string) int {
-		cmd := exec.Command(filepath.Join(bin, "tae-client"), append(args, "--config", c.ClientConfig())...)
+		cmd := exec.Command(filepath.Join(Bin, "tae-client"), append(args, "--config", c.ClientConfig())...)
 		_ = cmd.Run()
 		return cmd.ProcessState.ExitCode()
 	}
@@ -98,14 +98,14 @@ func TestWatchedPolicyRevokesWithoutSignal(t *testing.T) {
 	await(0, "encrypt", "-o", object)
 	await(0, "decrypt", object)
 	agentMetrics := vaulttest.FreeAddress(t)
-	agent := exec.Command(filepath.Join(bin, "tae-client"), "agent", "--config", c.ClientConfig(),
+	agent := exec.Command(filepath.Join(Bin, "tae-client"), "agent", "--config", c.ClientConfig(),
 		"--listen", "127.0.0.1:0", "--token-file", token, "--watch-files", "--metrics-listen", agentMetrics)
-	orFatal(t, agent.Start())
+	OrFatal(t, agent.Start())
 	defer agent.Wait()
 	defer agent.Process.Kill()
 	awaitSeries(t, agentMetrics, `tae_client_file_invalid{file="token"} 0`)
 
-	orFatal(t, os.WriteFile(token, []byte("short"), 0o600))
+	OrFatal(t, os.WriteFile(token, []byte("short"), 0o600))
 	for _, dir := range c.NodeDirs() {
 		projectPolicy(t, dir, "version: 1\nclients: {dev: {'*': {encrypt: true}}}\n")
 	}
@@ -120,42 +120,42 @@ func TestWatchedPolicyRevokesWithoutSignal(t *testing.T) {
 // is read again once a minute. With TEST_TAE_E2E_OLD, n3 is an earlier release. Run it with -benchtime 1x.
 func BenchmarkWatchedPolicy(b *testing.B) {
 	const clients, period = 1000, time.Minute
-	c, err := devcluster.Start(b.Context(), devcluster.Options{Dir: b.TempDir(), Nodes: 3, Threshold: 2, Program: filepath.Join(bin, "tae-node")})
-	orFatal(b, err)
+	c, err := devcluster.Start(b.Context(), devcluster.Options{Dir: b.TempDir(), Nodes: 3, Threshold: 2, Program: filepath.Join(Bin, "tae-node")})
+	OrFatal(b, err)
 	defer c.Stop()
 	dirs := c.NodeDirs()
 	files, cluster, rights, err := daemon.Check(dirs[0])
-	orFatal(b, err)
+	OrFatal(b, err)
 	for i := range clients {
 		name := fmt.Sprint("app", i)
 		cluster.Clients[name] = config.PublicKey(ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", i))[ed25519.SeedSize:])
 		rights.Clients[name] = map[string]config.PolicyRights{"orders": {Encrypt: true, Decrypt: true}}
 	}
-	orFatal(b, cluster.Save(files.Cluster)) // all nodes share it
+	OrFatal(b, cluster.Save(files.Cluster)) // all nodes share it
 	setWatchConfig(b, dirs[0])
 	setWatchConfig(b, dirs[1])
 	third := "unwatched"
-	if old := os.Getenv(previousVar); old != "" {
+	if old := os.Getenv(PreviousVar); old != "" {
 		c.SetProgram(3, filepath.Join(old, "tae-node"))
 		third = "previous"
 	}
 	for i, dir := range dirs {
 		c.StopNode(i + 1)
-		orFatal(b, rights.Save(filepath.Join(dir, "policy.yaml")))
-		orFatal(b, c.StartNode(i+1))
-		orFatal(b, c.AwaitNode(b.Context(), i+1))
+		OrFatal(b, rights.Save(filepath.Join(dir, "policy.yaml")))
+		OrFatal(b, c.StartNode(i+1))
+		OrFatal(b, c.AwaitNode(b.Context(), i+1))
 	}
 	rights.Clients["unlisted"] = nil
-	orFatal(b, rights.Save(filepath.Join(dirs[1], "policy.yaml")))
+	OrFatal(b, rights.Save(filepath.Join(dirs[1], "policy.yaml")))
 	time.Sleep(10 * time.Second) // until the first comparison is over
 
 	var before []time.Duration
 	for _, dir := range dirs {
-		before = append(before, cpuTime(b, dir))
+		before = append(before, CPUTime(b, dir))
 	}
 	time.Sleep(period)
 	b.ReportMetric(0, "ns/op")
 	for i, name := range []string{"watched", "invalid", third} {
-		b.ReportMetric(100*float64(cpuTime(b, dirs[i])-before[i])/float64(period), "%core-"+name)
+		b.ReportMetric(100*float64(CPUTime(b, dirs[i])-before[i])/float64(period), "%core-"+name)
 	}
 }

@@ -37,11 +37,11 @@ func TestIntegrationWriteAlerts(t *testing.T) {
 		s.awaitAlerts()
 		s.cluster.StopNode(4)
 		s.awaitAlerts(slices.Concat(oneDown, []string{"TaeNoWriteMargin warn", "TaeClientNoWriteMargin warn"})...)
-		s.run("tae-client --config c/client.yaml encrypt -o object plain")
+		s.Exec("tae-client --config c/client.yaml encrypt -o object plain")
 		s.cluster.StopNode(3)
 		s.awaitAlerts(slices.Concat(twoDown, []string{"TaeWritesStopped page", "TaeClientWritesStopped page"})...)
-		s.start("tae-client --config c/client.yaml decrypt object").expect(0, "the plaintext")
-		s.start("tae-client --config c/client.yaml encrypt -o refused plain").expect(10, "")
+		s.Start("tae-client --config c/client.yaml decrypt object").Expect(0, "the plaintext")
+		s.Start("tae-client --config c/client.yaml encrypt -o refused plain").Expect(10, "")
 
 		// The runbook's way to lower the level.
 		for i := 1; i <= 2; i++ {
@@ -49,7 +49,7 @@ func TestIntegrationWriteAlerts(t *testing.T) {
 				return regexp.MustCompile(`(?m)^require_full_checks:.*\n`).ReplaceAllString(settings, "")
 			})
 		}
-		s.write("c/client.yaml", strings.Replace(s.read("c/client.yaml"), "encryption_checks: full", "encryption_checks: auto", 1))
+		s.Write("c/client.yaml", strings.Replace(s.Read("c/client.yaml"), "encryption_checks: full", "encryption_checks: auto", 1))
 		s.awaitWrite()
 	})
 	t.Run("default checks", func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestIntegrationWriteAlerts(t *testing.T) {
 }
 
 type monitoredSite struct {
-	*site
+	*Site
 	cluster    *devcluster.Cluster
 	prometheus string // its address
 }
@@ -73,51 +73,51 @@ type monitoredSite struct {
 func newMonitoredSite(t *testing.T, fullChecks bool) monitoredSite {
 	program := testtier.Program(t, "prometheus")
 	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	orFatal(t, err)
+	OrFatal(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := monitoredSite{site: &site{T: t, dir: dir}}
-	s.cluster, err = devcluster.Start(t.Context(), devcluster.Options{Dir: s.path("c"), Nodes: 4, Threshold: 2, RequireFullChecks: fullChecks, Program: filepath.Join(bin, "tae-node")})
-	s.check(err)
+	s := monitoredSite{Site: &Site{T: t, Dir: dir}}
+	s.cluster, err = devcluster.Start(t.Context(), devcluster.Options{Dir: s.Path("c"), Nodes: 4, Threshold: 2, RequireFullChecks: fullChecks, Program: filepath.Join(Bin, "tae-node")})
+	s.Check(err)
 	t.Cleanup(s.cluster.Stop)
 	var nodes []string
 	for i := 1; i <= 4; i++ {
-		addr := s.freeAddress()
+		addr := s.FreeAddress()
 		nodes = append(nodes, fmt.Sprintf("%q", addr))
 		s.restart(i, func(settings string) string { return settings + "ops: " + addr + "\n" })
 	}
 	_, err = s.cluster.EnsureKeyset(t.Context(), "default")
-	s.check(err)
+	s.Check(err)
 	for i := range 4 {
-		s.awaitKeysets(fmt.Sprint("c/n", i+1), 1, func(k admin.KeysetInfo) bool { return k.Serving })
+		s.AwaitKeysets(fmt.Sprint("c/n", i+1), 1, func(k admin.KeysetInfo) bool { return k.Serving })
 	}
-	s.write("plain", "the plaintext")
+	s.Write("plain", "the plaintext")
 
-	agent := s.freeAddress()
-	startAgent(t, s.cluster.ClientConfig(), s.path("agent.sock"), "--serve", "default", "--metrics-listen", agent)
+	agent := s.FreeAddress()
+	startAgent(t, s.cluster.ClientConfig(), s.Path("agent.sock"), "--serve", "default", "--metrics-listen", agent)
 	for _, name := range []string{"alerts.yaml", "client-alerts.yaml"} {
 		rules, err := os.ReadFile("../../../configs/prometheus/" + name)
-		s.check(err)
-		s.write(name, regexp.MustCompile(`(?m)^ +for: .*\n`).ReplaceAllString(string(rules), ""))
+		s.Check(err)
+		s.Write(name, regexp.MustCompile(`(?m)^ +for: .*\n`).ReplaceAllString(string(rules), ""))
 	}
-	s.write("prometheus.yaml", fmt.Sprintf(monitoredCluster, strings.Join(nodes, ", "), fmt.Sprintf("%q", agent)))
-	s.prometheus = s.freeAddress()
-	s.startFrom(filepath.Dir(program), "prometheus --config.file prometheus.yaml --storage.tsdb.path data --web.listen-address "+s.prometheus)
-	s.await("the first scrapes", func() bool { return len(s.query("tae_client_margin")) > 0 && len(s.query("up==1")) == 5 })
+	s.Write("prometheus.yaml", fmt.Sprintf(monitoredCluster, strings.Join(nodes, ", "), fmt.Sprintf("%q", agent)))
+	s.prometheus = s.FreeAddress()
+	s.StartFrom(filepath.Dir(program), "prometheus --config.file prometheus.yaml --storage.tsdb.path data --web.listen-address "+s.prometheus)
+	s.Await("the first scrapes", func() bool { return len(s.query("tae_client_margin")) > 0 && len(s.query("up==1")) == 5 })
 	return s
 }
 
 func (s monitoredSite) restart(node int, change func(settings string) string) {
 	file := fmt.Sprintf("c/n%d/node.yaml", node)
 	s.cluster.StopNode(node)
-	s.write(file, change(s.read(file)))
-	s.check(s.cluster.StartNode(node))
-	s.check(s.cluster.AwaitNode(s.Context(), node))
+	s.Write(file, change(s.Read(file)))
+	s.Check(s.cluster.StartNode(node))
+	s.Check(s.cluster.AwaitNode(s.Context(), node))
 }
 
 func (s monitoredSite) awaitWrite() {
 	s.Helper()
-	s.await("an encryption", func() bool {
-		return s.start("tae-client --config c/client.yaml encrypt -o unchecked plain").Wait() == nil
+	s.Await("an encryption", func() bool {
+		return s.Start("tae-client --config c/client.yaml encrypt -o unchecked plain").Wait() == nil
 	})
 }
 
@@ -150,7 +150,7 @@ func (s monitoredSite) awaitAlerts(want ...string) {
 	s.Helper()
 	var got []string
 	defer func() { s.Logf("firing: %q", got) }()
-	s.await(fmt.Sprint(want), func() bool {
+	s.Await(fmt.Sprint(want), func() bool {
 		got = nil
 		series := s.query("ALERTS")
 		for _, labels := range series {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,63 +15,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
 
-	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/devcluster"
-	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/node/store"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
-
-// bin is the directory with the two programs, built once.
-var bin string
-
-func TestMain(m *testing.M) {
-	playBaseline()
-	playRotator()
-	flag.Parse()
-	if testing.Short() {
-		fmt.Println("skipped: -short builds no programs")
-		return
-	}
-	// For the clusters that this process initializes.
-	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
-	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
-		os.Exit(m.Run())
-	}
-	dir, err := os.MkdirTemp("", "tae-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	bin = dir
-	flags := []string{"-overlay", "testdata/cheapseal/overlay.json"}
-	if flag.Lookup("test.bench").Value.String() != "" {
-		flags = nil // benchmarks measure the programs as released
-	}
-	if err := build(dir, flags, "tae-node", "tae-client"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(code)
-}
-
-// build compiles programs of cmd into dir.
-func build(dir string, flags []string, programs ...string) error {
-	args := append([]string{"build", "-ldflags=-s", "-o", dir + string(filepath.Separator)}, flags...)
-	for _, program := range programs {
-		args = append(args, "../../../cmd/"+program)
-	}
-	cmd := exec.Command("go", args...)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return nil
-}
 
 func TestScripts(t *testing.T) {
 	t.Parallel()
@@ -84,7 +30,7 @@ func scriptParams() testscript.Params {
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
 		Setup: func(e *testscript.Env) error {
-			e.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+			e.Setenv("PATH", Bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 			e.Setenv("HOME", e.WorkDir)
 			return nil
 		},
@@ -131,7 +77,7 @@ func clusterCommand(ts *testscript.TestScript, neg bool, args []string) {
 	fmt.Sscan(args[1], &n)
 	fmt.Sscan(args[2], &th)
 	dir := ts.MkAbs(args[0])
-	c, err := startCluster(dir, n, th)
+	c, err := StartCluster(dir, n, th)
 	ts.Check(err)
 	clusters.Store(dir, c)
 	ts.Defer(c.Stop)
@@ -146,58 +92,6 @@ func portsCommand(ts *testscript.TestScript, _ bool, args []string) {
 	for i, name := range args {
 		ts.Setenv(name, fmt.Sprint(ports[i]))
 	}
-}
-
-func startCluster(dir string, n, th int) (*devcluster.Cluster, error) {
-	return startClusterFrom(bin, dir, n, th)
-}
-
-func startClusterFrom(programs, dir string, n, th int) (*devcluster.Cluster, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	c, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: n, Threshold: th, Program: filepath.Join(programs, "tae-node"), Guests: []string{"guest"}})
-	if err != nil {
-		return nil, err
-	}
-	k, err := c.EnsureKeyset(ctx, "default")
-	if err == nil {
-		err = awaitAll(ctx, c, k.ID)
-	}
-	if err != nil {
-		c.Stop()
-		return nil, err
-	}
-	return c, nil
-}
-
-// awaitAll waits until all nodes serve the keyset.
-func awaitAll(ctx context.Context, c *devcluster.Cluster, id string) error {
-	for _, dir := range c.NodeDirs() {
-		for {
-			k, err := keysetState(ctx, dir, id)
-			if err == nil && k.Serving {
-				break
-			}
-			if err := ctx.Err(); err != nil {
-				return fmt.Errorf("%s: keyset %s is %q: %w", dir, id, k.State, err)
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
-	}
-	return nil
-}
-
-func keysetState(ctx context.Context, dir, id string) (node.KeysetInfo, error) {
-	s, err := admin.Status(ctx, dir)
-	if err != nil {
-		return node.KeysetInfo{}, err
-	}
-	for _, k := range s.Keysets {
-		if k.ID == id {
-			return k, nil
-		}
-	}
-	return node.KeysetInfo{State: "without"}, nil
 }
 
 // servingCommand waits until nodes serve the same epoch and shares of a keyset: serving KEYSET DIR...
@@ -368,92 +262,5 @@ func hangupCommand(ts *testscript.TestScript, _ bool, args []string) {
 		if time.Now().After(deadline) {
 			ts.Fatalf("node %s does not read its policy", args[1])
 		}
-	}
-}
-
-// A node that is killed at a random moment of key generation is left with the
-// complete keyset or without it, and the keyset is complete when it is back.
-func TestKill9DuringKeyGeneration(t *testing.T) {
-	t.Parallel()
-	kills := testtier.Pick(t, 5, 50)
-	c, err := startCluster(t.TempDir(), 3, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Stop()
-	outcomes := map[string]int{}
-	for i := range kills {
-		outcomes[killOnce(t, c, i, time.Duration(i)*120*time.Millisecond/time.Duration(kills))]++
-	}
-	t.Logf("%d kills: %v", kills, outcomes)
-	cl, err := client.Open(t.Context(), client.WithConfigFile(c.ClientConfig()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	c.StopNode(1) // so that the node that was killed takes part
-	for i := range kills {
-		k := cl.Keyset(fmt.Sprintf("k%d", i))
-		object, err := k.Encrypt(t.Context(), []byte("m"), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := k.Decrypt(t.Context(), object, nil); err != nil || string(got) != "m" {
-			t.Fatal(err)
-		}
-	}
-}
-
-func killOnce(t *testing.T, c *devcluster.Cluster, i int, after time.Duration) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	// By turns at two nodes: each may have 32 new keysets accepted in an hour.
-	k, err := admin.CreateKeyset(ctx, c.NodeDirs()[i%2*2], node.NewKeyset{Name: fmt.Sprintf("k%d", i), Suite: protocol.SuiteTAE1, Threshold: 2, Modes: []string{"sealed"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(after)
-	c.KillNode(2)
-	if err := c.StartNode(2); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.AwaitNode(ctx, 2); err != nil {
-		t.Fatal(err)
-	}
-	state, err := keysetState(ctx, c.NodeDirs()[1], k.ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if strings.HasPrefix(state.State, "damaged") {
-		t.Fatalf("kill %d after %v: %s", i, after, state.State)
-	}
-	if err := awaitAll(ctx, c, k.ID); err != nil {
-		t.Fatalf("kill %d after %v: %v", i, after, err)
-	}
-	if state.Serving {
-		return "complete"
-	}
-	return "without"
-}
-
-// Two demos at once do not get in each other's way, and leave nothing behind.
-func TestDemoTwiceAtOnce(t *testing.T) {
-	t.Parallel()
-	temp := t.TempDir()
-	var group sync.WaitGroup
-	for i := range 2 {
-		group.Go(func() {
-			cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "tae-node"), "demo")
-			cmd.Env = append(os.Environ(), "TMPDIR="+temp)
-			out, err := cmd.CombinedOutput()
-			if err != nil || !strings.Contains(string(out), "all checks passed") {
-				t.Errorf("demo %d: %v\n%s", i, err, out)
-			}
-		})
-	}
-	group.Wait()
-	if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v %v", left, err)
 	}
 }

@@ -1,0 +1,230 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/protocol"
+)
+
+func StartCluster(dir string, n, th int) (*devcluster.Cluster, error) {
+	return StartClusterFrom(Bin, dir, n, th)
+}
+
+func StartClusterFrom(programs, dir string, n, th int) (*devcluster.Cluster, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	c, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: n, Threshold: th, Program: filepath.Join(programs, "tae-node"), Guests: []string{"guest"}})
+	if err != nil {
+		return nil, err
+	}
+	k, err := c.EnsureKeyset(ctx, "default")
+	if err == nil {
+		err = AwaitAll(ctx, c, k.ID)
+	}
+	if err != nil {
+		c.Stop()
+		return nil, err
+	}
+	return c, nil
+}
+
+// AwaitAll waits until all nodes serve the keyset.
+func AwaitAll(ctx context.Context, c *devcluster.Cluster, id string) error {
+	for _, dir := range c.NodeDirs() {
+		for {
+			k, err := KeysetState(ctx, dir, id)
+			if err == nil && k.Serving {
+				break
+			}
+			if err := ctx.Err(); err != nil {
+				return fmt.Errorf("%s: keyset %s is %q: %w", dir, id, k.State, err)
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+	return nil
+}
+
+func KeysetState(ctx context.Context, dir, id string) (node.KeysetInfo, error) {
+	s, err := admin.Status(ctx, dir)
+	if err != nil {
+		return node.KeysetInfo{}, err
+	}
+	for _, k := range s.Keysets {
+		if k.ID == id {
+			return k, nil
+		}
+	}
+	return node.KeysetInfo{State: "without"}, nil
+}
+
+// CreateManyKeysets creates k0, k1 and so on with the default modes, in a cluster without
+// keysets. It uses the admin sockets, and runs many ceremonies at once.
+func CreateManyKeysets(t testing.TB, c *devcluster.Cluster, count, threshold int) {
+	const batch = 25
+	dirs := c.NodeDirs()
+	for made := 0; made < count; {
+		for end := min(made+batch, count); made < end; made++ {
+			_, err := admin.CreateKeyset(t.Context(), dirs[0], admin.NewKeyset{Name: fmt.Sprint("k", made), Suite: protocol.SuiteTAE1,
+				Threshold: threshold, Modes: []string{"sealed", "layered"}, Layers: protocol.MaxLayers})
+			OrFatal(t, err)
+		}
+		AwaitKeysetCount(t, dirs, made)
+	}
+}
+
+func AwaitKeysetCount(t testing.TB, dirs []string, count int) {
+	for deadline := time.Now().Add(time.Minute); acceptPending(t, dirs) < count*len(dirs); time.Sleep(250 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for %d keysets", count)
+		}
+	}
+}
+
+func acceptPending(t testing.TB, dirs []string) (served int) {
+	for _, dir := range dirs {
+		s, err := admin.Status(t.Context(), dir)
+		OrFatal(t, err)
+		for _, k := range s.Keysets {
+			if k.Serving {
+				served++
+			} else if admin.Pending(k) {
+				_, err := admin.AcceptKeyset(t.Context(), dir, k.Name, "", false)
+				OrFatal(t, err)
+			}
+		}
+	}
+	return served
+}
+
+// EnableOps gives a node an operations port and starts it again.
+func EnableOps(t testing.TB, c *devcluster.Cluster, i int) (addr string, err error) {
+	t.Helper()
+	ports, release, err := devcluster.FreePorts(1)
+	if err != nil {
+		return "", err
+	}
+	t.Cleanup(release)
+	addr = fmt.Sprintf("127.0.0.1:%d", ports[0])
+	c.StopNode(i)
+	file := filepath.Join(c.NodeDirs()[i-1], "node.yaml")
+	before, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	if strings.Contains(string(before), "ops:") {
+		return "", fmt.Errorf("%s: the operations port is on by default", file)
+	}
+	if err := os.WriteFile(file, fmt.Appendf(before, "ops: %s\n", addr), 0o600); err != nil {
+		return "", err
+	}
+	if err := c.StartNode(i); err != nil {
+		return "", err
+	}
+	return addr, c.AwaitNode(t.Context(), i)
+}
+
+// StartRequiring starts 2 of 4 with the keyset "default". With require, the nodes require full checks.
+func StartRequiring(t testing.TB, require bool) *devcluster.Cluster {
+	t.Helper()
+	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: t.TempDir(), Nodes: 4, Threshold: 2, RequireFullChecks: require, Program: filepath.Join(Bin, "tae-node")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Stop)
+	k, err := c.EnsureKeyset(t.Context(), "default")
+	if err == nil {
+		err = AwaitAll(t.Context(), c, k.ID)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// NewEpoch makes the next epoch of a keyset and waits until all nodes serve it.
+func NewEpoch(t testing.TB, c *devcluster.Cluster, keyset string) uint16 {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	k, err := admin.RotateKeyset(ctx, c.NodeDirs()[0], keyset)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range c.NodeDirs() {
+		for serving := false; !serving; {
+			s, err := admin.Status(ctx, dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			serving = slices.ContainsFunc(s.Keysets, func(o node.KeysetInfo) bool { return o.ID == k.ID && o.Epoch == k.Epoch && o.Serving })
+			time.Sleep(5 * time.Millisecond)
+		}
+	}
+	return k.Epoch
+}
+
+// DestroyEpoch erases an epoch's keys on all nodes.
+func DestroyEpoch(t *testing.T, c *devcluster.Cluster, keyset string, epoch uint16) {
+	t.Helper()
+	for _, dir := range c.NodeDirs() {
+		if _, err := admin.DestroyEpoch(t.Context(), dir, keyset, epoch); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// RotateCluster starts a cluster of three with keyset files of so many layers.
+func RotateCluster(t testing.TB, layers int) (*devcluster.Cluster, *client.Keyset) {
+	t.Helper()
+	c, err := StartCluster(t.TempDir(), 3, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Stop)
+	k, err := admin.CreateKeyset(t.Context(), c.NodeDirs()[0], node.NewKeyset{Name: "files", Suite: protocol.SuiteTAE1, Threshold: 2, Modes: []string{"sealed", "layered"}, Layers: layers})
+	if err == nil {
+		err = AwaitAll(t.Context(), c, k.ID)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	cl, err := client.Open(t.Context(), client.WithConfigFile(c.ClientConfig()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cl.Close() })
+	return c, cl.Keyset("files")
+}
+
+// A FilesClient runs tae-client with keyset "files".
+type FilesClient struct {
+	T      *testing.T
+	Config string
+}
+
+// Run checks the exit code, and that the output contains want. It returns standard output.
+func (c FilesClient) Run(code int, want string, stdin []byte, args ...string) []byte {
+	c.T.Helper()
+	cmd := exec.Command(filepath.Join(Bin, "tae-client"), append([]string{"--config", c.Config, "--keyset", "files"}, args...)...)
+	var stderr strings.Builder
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(stdin), &stderr
+	out, err := cmd.Output()
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out)+stderr.String(), want) {
+		c.T.Fatalf("%v: %v, want exit code %d and %q:\n%.4000s%s", args, err, code, want, out, &stderr)
+	}
+	return out
+}

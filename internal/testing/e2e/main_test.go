@@ -1,0 +1,9 @@
+package e2e
+
+import "testing"
+
+func TestMain(m *testing.M) {
+	playBaseline()
+	playRotator()
+	Main(m)
+}

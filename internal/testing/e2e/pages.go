@@ -1,0 +1,193 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A PageBlock is a fenced block of the manual that a reader acts on.
+//
+// An sh block is run. Its first line may name machines, as in "# on n1, n2", and NAME then
+// stands for each of them. If it ends with "&", it is one command, which runs until the test ends.
+// A block in another language is saved if its first line names a file, as in "# stores.yaml".
+type PageBlock struct {
+	Machines []string // one empty name if the block names none
+	File     string   // empty for commands
+	Text     string
+	Output   string // the text block that follows, with or without prose in between
+}
+
+var (
+	fence       = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```$")
+	fileComment = regexp.MustCompile(`^# (\S+\.\w+)\n`)
+)
+
+// PageBlocks returns the blocks under a heading of a page in docs, such as "## Steps", up to
+// the next heading of that level. It fails if there are none.
+func PageBlocks(t *testing.T, page, heading string) []PageBlock {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../../docs", page))
+	OrFatal(t, err)
+	_, section, _ := strings.Cut(string(text), "\n"+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	section, _, _ = strings.Cut(section, "\n"+strings.Fields(heading)[0]+" ")
+
+	var blocks []PageBlock
+	for _, match := range fence.FindAllStringSubmatch(section, -1) {
+		indent, language := match[1], match[2]
+		body := strings.ReplaceAll("\n"+match[3], "\n"+indent, "\n")[1:]
+		block := PageBlock{Machines: []string{""}, Text: body}
+		switch file := fileComment.FindStringSubmatch(body); {
+		case language == "text" && len(blocks) > 0:
+			blocks[len(blocks)-1].Output += body
+		case language == "sh":
+			if rest, ok := strings.CutPrefix(body, "# on "); ok {
+				machines, commands, _ := strings.Cut(rest, "\n")
+				block.Machines, block.Text = strings.Split(machines, ", "), commands
+			}
+			blocks = append(blocks, block)
+		case file != nil:
+			block.File = file[1]
+			blocks = append(blocks, block)
+		}
+	}
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no blocks under %q", page, heading)
+	}
+	return blocks
+}
+
+// A PageReader follows a page with real processes. Each machine is a directory.
+type PageReader struct {
+	*testing.T
+	Ctx context.Context
+	Dir string
+	Env []string
+	// Replace has pairs of a text on the page and what stands for it here, such as a path.
+	Replace []string
+	// Prelude is run before each block, to define what stands for ssh or systemctl.
+	Prelude string
+	// Before, if set, does what the prose asks for before a block, such as waiting.
+	Before func(machine string, block PageBlock)
+}
+
+func NewPageReader(t *testing.T) *PageReader {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	dir := t.TempDir()
+	path := Bin + string(os.PathListSeparator) + os.Getenv("PATH")
+	return &PageReader{T: t, Ctx: ctx, Dir: dir, Env: []string{"PATH=" + path, "HOME=" + dir}}
+}
+
+// Follow acts on each block, and checks that its machines together print what the page shows.
+func (r *PageReader) Follow(blocks ...PageBlock) {
+	r.Helper()
+	for _, block := range blocks {
+		var printed string
+		for _, machine := range block.Machines {
+			if r.Before != nil {
+				r.Before(machine, block)
+			}
+			command, background := strings.CutSuffix(block.Text, " &\n")
+			switch {
+			case block.File != "":
+				r.Save(machine, block.File, block.Text)
+			case background:
+				r.Start(machine, command)
+			default:
+				printed += r.Shell(machine, command)
+			}
+		}
+		for line := range strings.Lines(r.Localize("NAME", block.Output)) {
+			if !ShownLine(line).MatchString(printed) {
+				r.Errorf("%sdoes not print\n%sbut\n%s", block.Text, line, printed)
+			}
+		}
+	}
+}
+
+// ShownLine matches a whole line of output. "..." stands for what differs from run to run, and
+// the width of a gap does not matter.
+func ShownLine(line string) *regexp.Regexp {
+	pattern := regexp.QuoteMeta(strings.Join(strings.Fields(line), " "))
+	pattern = strings.NewReplacer(`\.\.\.`, `.*`, " ", `[ \t]+`).Replace(pattern)
+	return regexp.MustCompile(`(?m)^[ \t]*` + pattern + `[ \t]*$`)
+}
+
+func (r *PageReader) Localize(machine, text string) string {
+	text = strings.NewReplacer(r.Replace...).Replace(text)
+	return strings.ReplaceAll(text, "NAME", machine)
+}
+
+// Home returns the directory of a machine.
+func (r *PageReader) Home(machine string) string {
+	dir := filepath.Join(r.Dir, machine)
+	OrFatal(r.T, os.MkdirAll(dir, 0o700))
+	return dir
+}
+
+// outsidePlace matches the hosts and system paths of the manual's examples.
+var outsidePlace = regexp.MustCompile(`\bexample\.(org|com)|[\s"'=:]/(etc|var/(lib|backups|log)|run|srv|mnt|data)\b`)
+
+// confine localizes a text, and fails if it still names a place outside the test's directories.
+func (r *PageReader) confine(machine, text string) string {
+	r.Helper()
+	text = r.Localize(machine, text)
+	if place := outsidePlace.FindString(strings.ReplaceAll(text, os.TempDir()+"/", "")); place != "" {
+		r.Fatalf("nothing stands for %q in:\n%s", place, text)
+	}
+	return text
+}
+
+func (r *PageReader) Save(machine, file, text string) {
+	r.Helper()
+	OrFatal(r.T, os.WriteFile(filepath.Join(r.Home(machine), filepath.Base(file)), []byte(r.confine(machine, text)), 0o600))
+}
+
+func (r *PageReader) Command(machine, script string) *exec.Cmd {
+	r.Helper()
+	cmd := exec.CommandContext(r.Ctx, "sh", "-ec", r.Prelude+"\n"+r.confine(machine, script))
+	cmd.Dir, cmd.Env = r.Home(machine), r.Env
+	cmd.WaitDelay = time.Second
+	return cmd
+}
+
+// Shell returns both outputs of a script, which must succeed.
+func (r *PageReader) Shell(machine, script string) string {
+	r.Helper()
+	out, err := r.Command(machine, script).CombinedOutput()
+	r.Logf("%s$ %s\n%s", machine, strings.TrimSpace(script), out)
+	OrFatal(r.T, err)
+	return string(out)
+}
+
+// Start runs one command until the test ends.
+func (r *PageReader) Start(machine, command string) {
+	r.Helper()
+	cmd := r.Command(machine, "exec "+command)
+	cmd.Stdout = r.Output()
+	cmd.Stderr = cmd.Stdout
+	OrFatal(r.T, cmd.Start())
+	r.Cleanup(func() { _ = cmd.Wait() })
+}
+
+// Await repeats a script until it succeeds, wherever a person would wait.
+func (r *PageReader) Await(machine, script string) {
+	r.Helper()
+	for {
+		out, err := r.Command(machine, script).CombinedOutput()
+		if err == nil {
+			return
+		}
+		if r.Ctx.Err() != nil {
+			r.Fatalf("timed out waiting for %s\n%s", script, out)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}

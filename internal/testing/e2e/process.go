@@ -1,0 +1,43 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// OrFatal ends the test if err is not nil.
+func OrFatal(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// CPUTime returns the processor time that a node has used, in steps of 10 ms. It needs Linux.
+func CPUTime(t testing.TB, nodeDir string) time.Duration {
+	pid, err := os.ReadFile(filepath.Join(nodeDir, "pid"))
+	OrFatal(t, err)
+	stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat")
+	OrFatal(t, err)
+	var user, system time.Duration // in ticks of 10 ms
+	_, err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[13:], " "), &user, &system)
+	OrFatal(t, err)
+	return (user + system) * 10 * time.Millisecond
+}
+
+// PeakMemory reads a process's largest resident memory so far, in KiB. What wait
+// reports instead would include this process's memory at the time of the fork.
+func PeakMemory(pid int) (kib int64) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0
+	}
+	if _, rest, ok := strings.Cut(string(b), "VmHWM:"); ok {
+		fmt.Sscan(rest, &kib)
+	}
+	return kib
+}

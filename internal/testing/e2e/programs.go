@@ -1,0 +1,65 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/testing/s3test"
+)
+
+// Bin is the directory with tae-node and tae-client. Main sets it.
+var Bin string
+
+// PreviousVar names a directory with tae-node and tae-client of an earlier commit, with which
+// this one must get along (docs/design/testing.md).
+const PreviousVar = "TEST_TAE_E2E_OLD"
+
+// Main builds the programs and runs the tests.
+func Main(m *testing.M) {
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("skipped: -short builds no programs")
+		return
+	}
+	s3test.IsolateEnvironment()
+	// For the clusters that this process initializes.
+	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
+	if Bin = os.Getenv("TEST_TAE_E2E_BIN"); Bin != "" { // several runs share one build
+		os.Exit(m.Run())
+	}
+	dir, err := os.MkdirTemp("", "tae-e2e-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	Bin = dir
+	flags := []string{"-overlay", "testdata/cheapseal/overlay.json"}
+	if flag.Lookup("test.bench").Value.String() != "" {
+		flags = nil // benchmarks measure the programs as released
+	}
+	if err := Build(dir, flags, "tae-node", "tae-client"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	code := m.Run()
+	os.RemoveAll(dir)
+	os.Exit(code)
+}
+
+// Build compiles programs of cmd into dir, which must exist. Unlike go build, go run keeps a linked
+// program in the build cache, so the packages share one link; -exec copies it instead of running it.
+func Build(dir string, flags []string, programs ...string) error {
+	for _, program := range programs {
+		args := append([]string{"run", "-ldflags=-s", "-exec=cp"}, flags...)
+		cmd := exec.Command("go", append(args, "../../../cmd/"+program, dir)...)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("build %s: %w\n%s", program, err, out)
+		}
+	}
+	return nil
+}
