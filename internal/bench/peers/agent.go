@@ -28,7 +28,7 @@ func (c *comparison) fullChecks(ctx context.Context) error {
 // againstVault runs a benchmark, which fails if any request is refused.
 func (c *comparison) againstVault(ctx context.Context, subject, benchmark string) error {
 	var out strings.Builder
-	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench="+benchmark, "-benchtime=1x", "./internal/testing/e2e"); err != nil {
+	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench="+benchmark, "-benchtime=1x", "./internal/testing/e2e/agent"); err != nil {
 		return fmt.Errorf("%w%s", err, &out)
 	}
 	matches := agentResult.FindAllStringSubmatch(out.String(), -1)

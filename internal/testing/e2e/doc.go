@@ -1,2 +1,4 @@
-// Package e2e tests the commands as users run them: real processes, sockets and files.
+// Package e2e is the harness of the end-to-end tests, which run the commands as users do: with real
+// processes, sockets and files. The tests are in the packages below it, one for each subject, and
+// relative paths start from there.
 package e2e

@@ -32,7 +32,7 @@ var (
 // the next heading of that level. It fails if there are none.
 func PageBlocks(t *testing.T, page, heading string) []PageBlock {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../../docs", page))
+	text, err := os.ReadFile(filepath.Join("../../../../docs", page))
 	OrFatal(t, err)
 	_, section, _ := strings.Cut(string(text), "\n"+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -18,7 +18,7 @@ var Bin string
 // this one must get along (docs/design/testing.md).
 const PreviousVar = "TEST_TAE_E2E_OLD"
 
-// Main builds the programs and runs the tests.
+// Main is the TestMain of the packages below this one.
 func Main(m *testing.M) {
 	flag.Parse()
 	if testing.Short() {
@@ -37,7 +37,7 @@ func Main(m *testing.M) {
 		os.Exit(1)
 	}
 	Bin = dir
-	flags := []string{"-overlay", "testdata/cheapseal/overlay.json"}
+	flags := []string{"-overlay", "../testdata/cheapseal/overlay.json"}
 	if flag.Lookup("test.bench").Value.String() != "" {
 		flags = nil // benchmarks measure the programs as released
 	}
@@ -55,7 +55,7 @@ func Main(m *testing.M) {
 func Build(dir string, flags []string, programs ...string) error {
 	for _, program := range programs {
 		args := append([]string{"run", "-ldflags=-s", "-exec=cp"}, flags...)
-		cmd := exec.Command("go", append(args, "../../../cmd/"+program, dir)...)
+		cmd := exec.Command("go", append(args, "../../../../cmd/"+program, dir)...)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", program, err, out)

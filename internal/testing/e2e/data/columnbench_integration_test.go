@@ -1,0 +1,163 @@
+//go:build integration && linux
+
+package data
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/sqltest"
+)
+
+// The benchmarks of this file use default settings (2 of 3), and report the median ratio of two
+// sides that take turns. Run them with -benchtime 1x.
+
+func onBothDatabases(b *testing.B, run func(b *testing.B, url string)) {
+	b.Run("SQLite", func(b *testing.B) { run(b, sqltest.SQLite(b)) })
+	b.Run("PostgreSQL", func(b *testing.B) { run(b, sqltest.StartPostgres(b).URL) })
+}
+
+// inTurns runs both sides of a round, and alternates which is first.
+func inTurns(round int, run func(side int)) {
+	run(round % 2)
+	run(1 - round%2)
+}
+
+func reportMedian(b *testing.B, ratios []float64, unit string) {
+	slices.Sort(ratios)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(ratios[len(ratios)/2], unit)
+}
+
+func columnBenchConfig(b *testing.B) string {
+	cluster, err := e2e.StartCluster(b.TempDir(), 3, 2)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(cluster.Stop)
+	return cluster.ClientConfig()
+}
+
+// BenchmarkColumnsAgainstPrevious reports the speed of each workload of "bench columns" relative to
+// the programs of an earlier commit.
+func BenchmarkColumnsAgainstPrevious(b *testing.B) {
+	old := os.Getenv(e2e.PreviousVar)
+	if old == "" {
+		b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
+	}
+	config := columnBenchConfig(b)
+	onBothDatabases(b, func(b *testing.B, url string) {
+		args := []string{"bench", "columns", "--config", config, "--json", "--scale", "0.02", "--rows", "5000"}
+		if strings.HasPrefix(url, "postgres") {
+			args = append(args, "--db", url)
+		}
+		ratios := map[string][]float64{}
+		for round := range 7 {
+			var reports [2]struct {
+				Measurements []struct {
+					Name    string
+					Seconds struct{ Ours float64 }
+				}
+			}
+			inTurns(round, func(side int) {
+				out, err := exec.Command(filepath.Join([]string{old, e2e.Bin}[side], "tae-client"), args...).Output()
+				if err != nil || json.Unmarshal(out, &reports[side]) != nil {
+					b.Fatalf("%v: %s", err, out)
+				}
+			})
+			for i, m := range reports[0].Measurements {
+				ratios[m.Name] = append(ratios[m.Name], m.Seconds.Ours/reports[1].Measurements[i].Seconds.Ours)
+			}
+		}
+		for name, all := range ratios {
+			reportMedian(b, all, strings.Join(strings.Fields(name), "-"))
+		}
+	})
+}
+
+// BenchmarkColumnGuard reports the speed of single inserts with the guard, relative to none.
+func BenchmarkColumnGuard(b *testing.B) {
+	cl, err := client.Open(b.Context(), client.WithConfigFile(columnBenchConfig(b)))
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer cl.Close()
+	onBothDatabases(b, func(b *testing.B, url string) {
+		var tables [2]*column.Table
+		for side, name := range []string{"unguarded", "guarded"} {
+			config := column.Config{DB: sqltest.Open(b, url), Client: cl, Table: name}
+			sqltest.Exec(b, config.DB, "CREATE TABLE "+name+" (id integer PRIMARY KEY, email text UNIQUE)")
+			migration := column.Migration{Column: "email", Type: column.Text, Index: column.Equal, DropPlaintext: true, Guard: side == 1}
+			if _, err := column.Encrypt(b.Context(), config, migration); err != nil {
+				b.Fatal(err)
+			}
+			if tables[side], err = column.Open(b.Context(), config, "email"); err != nil {
+				b.Fatal(err)
+			}
+		}
+		const rounds, inserts = 101, 10
+		ratios := make([]float64, rounds)
+		for round := range ratios {
+			var seconds [2]float64
+			inTurns(round, func(side int) {
+				begun := time.Now()
+				for id := round * inserts; id < (round+1)*inserts; id++ {
+					if err := tables[side].Insert(b.Context(), column.Row{"id": id, "email": fmt.Sprint(id, "@shop.test")}); err != nil {
+						b.Fatal(err)
+					}
+				}
+				seconds[side] = time.Since(begun).Seconds()
+			})
+			ratios[round] = seconds[0] / seconds[1]
+		}
+		reportMedian(b, ratios, "x-unguarded")
+	})
+}
+
+// BenchmarkColumnCheck reports the speed of "column check" relative to a full "column query", and
+// its peak memory.
+func BenchmarkColumnCheck(b *testing.B) {
+	config := columnBenchConfig(b)
+	onBothDatabases(b, func(b *testing.B, url string) {
+		db := sqltest.Open(b, url)
+		for _, c := range []struct {
+			index string
+			rows  int
+		}{{"equal", 20000}, {"equal", 100000}, {"pope", 20000}, {"order", 20000}} {
+			table := fmt.Sprint(c.index, c.rows)
+			run := func(b *testing.B, words string) (seconds, mebibytes float64) {
+				args := append(strings.Fields(words), "--config", config, "--db", url, "--table", table)
+				cmd, begun := exec.Command(filepath.Join(e2e.Bin, "tae-client"), args...), time.Now()
+				if err := cmd.Run(); err != nil {
+					b.Fatalf("%s: %v", words, err)
+				}
+				return time.Since(begun).Seconds(), float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024
+			}
+			b.Run(table, func(b *testing.B) {
+				sqltest.Exec(b, db, fmt.Sprintf(`CREATE TABLE %s (id integer PRIMARY KEY, pay bigint);
+					WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < %d) INSERT INTO %[1]s SELECT i, i * 7919 %% 100003 FROM n`, table, c.rows))
+				run(b, "column encrypt --column pay --type int --accept-leakage --drop-plaintext --index "+c.index)
+				ratios, peak := make([]float64, 5), 0.0
+				for round := range ratios {
+					var seconds, memory [2]float64
+					inTurns(round, func(side int) { seconds[side], memory[side] = run(b, []string{"column query", "column check"}[side]) })
+					ratios[round] = seconds[0] / seconds[1]
+					peak = max(peak, memory[1])
+				}
+				reportMedian(b, ratios, "x-query")
+				b.ReportMetric(peak, "peak-MiB")
+			})
+		}
+	})
+}

@@ -1,0 +1,50 @@
+package data
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// The commands of docs/compute.md run as written.
+func TestComputeGuide(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	s := e2e.NewOrdersSite(t)
+	for _, client := range []string{"supplier", "accounts"} {
+		s.Shell(client, "tae-client init --name NAME --encryption-checks full ../n?/n?.pub")
+		for _, node := range e2e.OrdersNodes {
+			s.Shell(node, "tae-node client add ../"+client+"/"+client+".pub --dir node")
+		}
+	}
+	key := func(client string) string {
+		return regexp.MustCompile(`ed25519:\w+`).FindString(s.Read(filepath.Join(s.Home(client), client+".pub")))
+	}
+	s.Replace = append(s.Replace, "SHOP_KEY", key("shop"), "SUPPLIER_KEY", key("supplier"))
+	blocks := e2e.PageBlocks(t, "compute.md", "## Usage")
+	s.FollowOn("author", blocks[:2]...)
+	hashes := regexp.MustCompile(`\w{64}`).FindAllString(s.Shell("author", "tae-client compute check cost.yaml cost.formula"), -1)
+	if len(hashes) != 2 {
+		t.Fatalf("got the hashes %q, want two", hashes)
+	}
+	s.Replace = append(s.Replace, "DATASET_HASH", hashes[0], "FORMULA_HASH", hashes[1])
+	s.Before = func(machine string, block e2e.PageBlock) {
+		s.Shell(machine, "cp ../author/cost.* .")
+		if strings.Contains(block.Text, "compute run") {
+			s.Shell(machine, "cp ../shop/*.tab ../supplier/*.tab .")
+		}
+	}
+	s.Follow(blocks[2:]...)
+}
+
+// The commands of docs/scalar-product.md run as written.
+func TestScalarProductGuide(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	e2e.NewPageReader(t).Follow(e2e.PageBlocks(t, "scalar-product.md", "## Use")...)
+	e2e.NewPageReader(t).Follow(e2e.PageBlocks(t, "scalar-product.md", "## Count an intersection")...)
+}

@@ -1,0 +1,75 @@
+//go:build integration
+
+package data
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// newAgentSite waits for the agent before a block that calls it.
+func newAgentSite(t *testing.T) *e2e.OrdersSite {
+	testtier.Program(t, "python3")
+	s := e2e.NewOrdersSite(t)
+	s.Before = func(machine string, block e2e.PageBlock) {
+		if strings.Contains(block.Text, "export VAULT_ADDR") {
+			s.Await(machine, `python3 -c 'import urllib.request; urllib.request.urlopen("http://127.0.0.1:8200/v1/sys/health")'`)
+		}
+	}
+	return s
+}
+
+// The Python service of docs/agent.md, and its recipes for sops and age, run as written.
+func TestIntegrationAgentGuide(t *testing.T) {
+	t.Parallel()
+	testtier.Program(t, "sops")
+	testtier.Program(t, "age-keygen")
+	s := newAgentSite(t)
+	s.FollowOn("shop", e2e.PageBlocks(t, "agent.md", "## Encrypt a field from Python")...)
+
+	s.Save("shop", "secrets.yaml", "password: swordfish\n")
+	s.Prelude = s.Localize("", "export VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=$(cat token)")
+	s.FollowOn("shop", e2e.PageBlocks(t, "agent.md", "### sops")...)
+	s.Prelude = ""
+	s.FollowOn("shop", e2e.PageBlocks(t, "agent.md", "### Offline encryption with age")...)
+	s.Shell("shop", "if grep -r -e swordfish -e AGE-SECRET-KEY --exclude secrets.yaml .; then exit 1; fi")
+}
+
+// The commands and the Python program of docs/columns.md run as written.
+func TestIntegrationColumnsGuide(t *testing.T) {
+	t.Parallel()
+	s := newAgentSite(t)
+	s.FollowOn("shop", e2e.PageBlocks(t, "columns.md", "## Encrypt a column")...)
+	s.Save("shop", "tae_columns.py", s.Read("../../../../examples/columns/tae_columns.py"))
+	s.FollowOn("shop", e2e.PageBlocks(t, "columns.md", "## In Python")...)
+	s.Shell("shop", `tae-client column query --db sqlite:shop.db --table customers --where "email = 'cy@shop.test'" | grep -x 3,Cy@shop.test`)
+}
+
+// The commands of docs/volumes.md run as written, up to the virtual machine.
+func TestIntegrationVolumesGuide(t *testing.T) {
+	t.Parallel()
+	testtier.Program(t, "nbdcopy")
+	testtier.Program(t, "mkfs.ext4")
+	s := e2e.NewOrdersSite(t)
+	s.Replace = append(s.Replace, "1GiB", "16MiB", "1 GiB", "16 MiB", "raw 1G", "raw 16M", "2GiB", "32MiB")
+	s.Before = func(machine string, block e2e.PageBlock) {
+		if strings.Contains(block.Text, "nbdcopy") {
+			s.Await(machine, "nbdinfo 'nbd+unix:///?socket=disk.sock'")
+		}
+	}
+	s.FollowOn("shop", e2e.PageBlocks(t, "volumes.md", "## From an empty file to a virtual machine")...)
+
+	// A copy has no server to stop.
+	s.Shell("copy", "cp ../shop/disk.vol .")
+	recovery := e2e.PageBlocks(t, "volumes.md", "## Recovery")
+	s.FollowOn("copy", recovery[0])
+	s.Shell("copy", "dd if=/dev/zero of=disk.vol bs=2097152 count=1 conv=notrunc")
+	s.FollowOn("copy", recovery[1:]...)
+	s.Shell("shop", "tae-client volume export ../copy/disk.vol - | cmp - empty.raw")
+	s.Shell("copy", "cp ../shop/client.* ../shop/cluster.yaml .")
+	s.FollowOn("copy", e2e.PageBlocks(t, "volumes.md", "## Grow a volume")...)
+	s.Shell("shop", "truncate -s 32M empty.raw && tae-client volume export ../copy/disk.vol - | cmp - empty.raw")
+}

@@ -1,0 +1,105 @@
+package data
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/sqltest"
+)
+
+func TestCheckNoneLeft(t *testing.T) {
+	t.Parallel()
+	cluster, _ := e2e.RotateCluster(t, 3)
+	c, dir, data := e2e.FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir(), t.TempDir()
+	write := func(path string, content []byte) { e2e.OrFatal(t, os.WriteFile(path, content, 0o600)) }
+	inventory := filepath.Join(dir, "stores.yaml")
+	write(inventory, fmt.Appendf(nil, "version: 1\nkeyset: files\nstores: [{name: invoices, path: %q, writers: [dev], allow_skipped: true}]\n", data))
+	check := func(code int, ofPath, ofInventory string) {
+		t.Helper()
+		c.Run(code, ofPath, nil, "rotate", "--check", "--none-left", data)
+		c.Run(code, ofInventory, nil, "rotate", "--check", "--none-left", "--stores", inventory)
+	}
+	c.Run(2, "requires --check", nil, "rotate", "--none-left", data)
+	c.Run(2, "--allow-skipped cannot be combined", nil, "rotate", "--check", "--none-left", "--allow-skipped", data)
+	c.Run(20, "no object of any keyset", nil, "rotate", "--check", "--none-left", "--stores", inventory)
+
+	object := c.Run(0, "", []byte("secret"), "encrypt", "--aad", "row 1")
+	write(filepath.Join(data, "a"), object)
+	c.Run(0, "", nil, "rotate", "--check", data)
+	check(20, "do not delete keyset files yet", `store "invoices": 1 left behind`)
+	c.Run(20, "--move-on-rewrap", nil, "rotate", "--reencrypt", "--to-keyset", "default", data)
+	c.Run(0, "", nil, "rotate", "--reencrypt", "--to-keyset", "default", "--aad", "row 1", data)
+	check(0, "0 of 0 objects left behind", "keyset files: none left")
+	c.Run(0, "secret", nil, "decrypt", "--also-decrypt", "default", "--aad", "row 1", filepath.Join(data, "a"))
+
+	var archive bytes.Buffer
+	w := gzip.NewWriter(&archive)
+	_, err := w.Write([]byte("notes"))
+	e2e.OrFatal(t, err)
+	e2e.OrFatal(t, w.Close())
+	write(filepath.Join(data, "old.gz"), archive.Bytes())
+	check(20, "1 of the skipped items", "allow_skipped does not apply")
+	var summary struct {
+		OK     bool
+		Stores []struct{ Verdict string }
+	}
+	out := c.Run(20, "", nil, "rotate", "--check", "--none-left", "--json", "--stores", inventory)
+	if err := json.Unmarshal(out, &summary); err != nil || fmt.Sprint(summary) != "{false [{not_examined}]}" {
+		t.Errorf("got %s, %v", out, err)
+	}
+
+	reported := func() bool {
+		out, err := exec.Command(filepath.Join(e2e.Bin, "tae-node"), "keyset", "usage", "files", "--dir", cluster.NodeDirs()[0]).Output()
+		e2e.OrFatal(t, err)
+		return strings.Contains(string(out), "invoices")
+	}
+	if reported() {
+		t.Error("the check has sent a report")
+	}
+	if c.Run(20, "", nil, "rotate", "--check", "--stores", inventory); !reported() {
+		t.Error("an ordinary check has sent none")
+	}
+}
+
+func TestColumnMoveCommand(t *testing.T) {
+	t.Parallel()
+	c := newColumnClient(t, sqltest.SQLite(t))
+	c.exec("CREATE TABLE staff (id integer PRIMARY KEY, pay integer); INSERT INTO staff VALUES (1, 5), (2, 7)")
+	c.run(0, "", "column encrypt --column pay --type int --index equal --drop-plaintext")
+	c.run(20, "use `tae-client column move`", "rotate --reencrypt --to-keyset default --column pay_enc")
+	c.run(2, "give --to-keyset", "column move --column pay")
+	c.run(2, "--also-decrypt", "column query --also-decrypt a,,b")
+
+	c.run(0, "rows moved: 0", "column move --column pay --to-index-keyset default")
+	c.run(13, "name the keysets that the column leaves", "column move --column pay --to-index-keyset files")
+	c.run(0, "2,7", "column query --also-decrypt default --where pay=7")
+	c.run(0, `"moved": 2`, "column move --column pay --keyset files --index-keyset default --to-keyset default --json")
+	c.run(0, "", "rotate --check --none-left --column pay_enc")
+
+	c.run(0, "index key: stays in keyset default", "column move --column pay --keyset default --index-keyset default --to-keyset files --to-index-keyset default --dry-run")
+	c.run(0, "rows moved: 2", "column move --column pay --keyset default --to-keyset files")
+	c.run(0, "2,7", "column query --where pay=7")
+	c.run(20, "3 left behind", "rotate --check --none-left --column pay_enc")
+}
+
+func TestAgentKeyKeysetsUsage(t *testing.T) {
+	t.Parallel()
+	c := e2e.FilesClient{T: t, Config: filepath.Join(t.TempDir(), "client.yaml")}
+	for flags, want := range map[string]string{
+		"--key-keysets orders":                                 "write NAME=KEYSET",
+		"--key-keysets orders=":                                "--key-keysets",
+		"--key-keysets orders=a --key-keysets orders=b":        "twice",
+		"--key-keysets orders=a --move-on-rewrap orders":       "needs --key-keysets orders=NEW,OLD",
+		"--key-keysets orders=a" + strings.Repeat(",more", 16): "at most 16",
+	} {
+		c.Run(2, want, nil, append([]string{"agent", "--socket", filepath.Join(t.TempDir(), "s")}, strings.Fields(flags)...)...)
+	}
+}

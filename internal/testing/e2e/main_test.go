@@ -1,9 +1,0 @@
-package e2e
-
-import "testing"
-
-func TestMain(m *testing.M) {
-	playBaseline()
-	playRotator()
-	Main(m)
-}

@@ -1,0 +1,98 @@
+package operations
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// The commands of the pages in docs/operations run as written.
+func TestOperationsGuides(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	s := newOperatedSite(t)
+	section := func(page, heading string) []e2e.PageBlock { return e2e.PageBlocks(t, "operations/"+page, heading) }
+	find := func(pattern, text string) string {
+		t.Helper()
+		match := regexp.MustCompile(pattern).FindStringSubmatch(text)
+		if match == nil {
+			t.Fatalf("no %s in\n%s", pattern, text)
+		}
+		return match[1]
+	}
+	s.secondEpoch()
+
+	t.Log("a held destruction")
+	held := section("alerts.md", "## A destruction is held")
+	s.operate(held[2])
+	s.Shell("shop", "if tae-client decrypt old.tae; then exit 1; fi")
+	// Resuming makes the node ask the others at once, and not after 20 s.
+	s.Await("n1", "tae-node keyset resume orders --dir node; tae-node doctor --dir node | grep held")
+	s.operate(held[:2]...)
+	s.Shell("shop", "tae-client decrypt old.tae | grep -x april")
+	s.operate(held[2:]...)
+	s.everywhere("tae-node keyset list --dir node | grep 'destruction scheduled'")
+
+	t.Log("clients")
+	s.operate(section("clients.md", "## Grant and revoke rights")...)
+	s.addClient("support", "")
+	grant := section("clients.md", "## Approve one decryption")
+	s.Shell("shop", "cp order.tae record.tae; cp record.tae ../support")
+	s.substitute("OBJECT_ID", find(`identity\W+([0-9a-f]{64})`, s.Shell("shop", grant[0].Text)))
+	s.Shell("support", "if tae-client decrypt record.tae; then exit 1; fi")
+	s.operate(grant[1:]...)
+	newKey := section("clients.md", "## Change a client's key")
+	oldKey := find(`(ed25519:\w+)`, s.Shell("shop", "cat shop.pub"))
+	for round := range 2 {
+		s.Shell("shop", "cp client.key old.key")
+		key := find(`(ed25519:\S+)`, s.Shell("shop", newKey[0].Text))
+		s.substitute("PUBLIC_KEY", key)
+		s.substitute("OLD_KEY", oldKey)
+		s.operate(newKey[1:3]...)
+		if round == 1 {
+			s.Shell("n1", "tae-node client retire-key shop ../shop/shop.pub --dir node 2>&1 | grep 'already retired, and shop still has 2'")
+		}
+		s.operate(newKey[3:]...)
+		s.Shell("shop", "if TAE_CLIENT_KEY_FILE=$PWD/old.key tae-client decrypt order.tae; then exit 1; fi")
+		oldKey = key
+	}
+	s.Shell("shop", "mkdir receipts; tae-client --receipts receipts decrypt order.tae | grep -x may")
+
+	t.Log("audit logs")
+	s.Shell("auditor", `cp -R ../shop/receipts ../n1/node/cluster.yaml .
+		for node in n1 n2 n3 n4; do mkdir $node; cp -R ../$node/node/audit $node; done`)
+	search := section("audit.md", "## Search")
+	find(`(shop)`, s.Shell("auditor", search[0].Text))
+	find(`(support)`, s.Shell("auditor", search[1].Text))
+	s.operate(section("audit.md", "## Verify")...)
+
+	t.Log("backups")
+	s.destroyFirstEpoch()
+	s.operate(section("backups.md", "## Purge an epoch")...)
+	s.Shell("n2", "umask 077; echo 'a passphrase for the share backup' > backup-passphrase")
+	s.operate(section("backups.md", "## Share backups")...)
+	s.StopNode("n2")
+	s.operate(section("backups.md", "### Change it")...)
+	s.restart("n2")
+	s.AwaitEpoch(2)
+	s.Shell("n2", "mv passphrase offline") // as when it is bound to the TPM
+	s.Await("n2", "tae-node doctor --dir node > report; grep 'warn  passphrase' report")
+
+	t.Log("a replaced node")
+	s.StopNode("n4")
+	s.Shell("n5", "cp ../n1/node/cluster.yaml ../n1/node/policy.yaml .; tae-node backup keygen -o backup.key > n5.recipient")
+	s.operate(section("membership.md", "## Prepare a new node")...)
+	s.restart("n5")
+	s.everywhere("cp ../n5/n5.pub .")
+	replacement := section("membership.md", "## Replace a lost node")
+	s.begin(replacement[0])()
+	for _, node := range replacement[1].Machines {
+		s.AwaitProposal(node, 3)
+	}
+	s.operate(replacement[1])
+	s.Await("n5", "tae-node keyset list --dir node | grep -E ' n1,n2,n3,n5 +3 .* active'")
+	s.operate(replacement[2:]...)
+	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
+}

@@ -1,0 +1,136 @@
+package operations
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/testing/e2e"
+)
+
+// An operatedSite is an OrdersSite with the computers op1 to op4 of its operators.
+type operatedSite struct{ *e2e.OrdersSite }
+
+// operatorTools stand for the programs that reach other machines. A remote is a directory in
+// offsite, and the test itself starts and stops the nodes.
+const operatorTools = `systemctl() { :; }
+rclone() { rm -rf "$3"; cp -R "../offsite/${3%-backup}" "$3"; }
+scp() { cp "../$(echo "${1#root@}" | tr : /)" "$2"; }
+ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done; "$@")`
+
+func newOperatedSite(t *testing.T) operatedSite {
+	s := operatedSite{e2e.NewOrdersSite(t)}
+	spare := []string{"op1.example.org:7701", "op2.example.org:7701", "op1.example.org:7702", "op2.example.org:7702", "n5.example.org:7700"}
+	ports, release, err := devcluster.FreePorts(len(spare))
+	e2e.OrFatal(t, err)
+	t.Cleanup(release)
+	for i, address := range spare {
+		s.Replace = append(s.Replace, address, fmt.Sprint("127.0.0.1:", ports[i]))
+	}
+	s.Replace = append(s.Replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
+		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
+		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ")
+	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all "} { // a person confirms on the terminal
+		s.Replace = append(s.Replace, asks, asks+"--yes ")
+	}
+	s.Prelude = operatorTools
+	for i, node := range e2e.OrdersNodes {
+		s.Shell(fmt.Sprint("op", i+1), fmt.Sprintf("mv ../%s/backup.key %[1]s-backup.key; cp ../%[1]s/%[1]s.pub .", node))
+	}
+	return s
+}
+
+// operate follows blocks. On an operator's computer, NAME stands for that operator's node.
+func (s operatedSite) operate(blocks ...e2e.PageBlock) {
+	s.Helper()
+	for _, block := range blocks {
+		if !strings.HasPrefix(block.Machines[0], "op") {
+			s.Follow(block)
+			continue
+		}
+		for _, machine := range block.Machines {
+			own := block
+			own.Machines = []string{machine}
+			own.Text = strings.ReplaceAll(block.Text, "NAME", "n"+strings.TrimPrefix(machine, "op"))
+			s.Follow(own)
+		}
+	}
+}
+
+// begin starts a block whose commands wait for others. The result waits for their success.
+func (s operatedSite) begin(block e2e.PageBlock) (finish func()) {
+	s.Helper()
+	var waits []func()
+	for _, machine := range block.Machines {
+		var out bytes.Buffer
+		cmd := s.Command(machine, "exec "+block.Text)
+		cmd.Stdout, cmd.Stderr = &out, &out
+		e2e.OrFatal(s.T, cmd.Start())
+		waits = append(waits, func() {
+			err := cmd.Wait()
+			s.Logf("%s$ %s%s", machine, block.Text, &out)
+			e2e.OrFatal(s.T, err)
+		})
+	}
+	return func() {
+		for _, wait := range waits {
+			wait()
+		}
+	}
+}
+
+// everywhere runs a script on each of the first four nodes.
+func (s operatedSite) everywhere(script string) {
+	s.Helper()
+	for _, node := range e2e.OrdersNodes {
+		s.Shell(node, script)
+	}
+}
+
+// addClient creates a client on a machine of its name.
+func (s operatedSite) addClient(name, flags string) {
+	s.Helper()
+	s.Shell(name, "tae-client init --name NAME --keyset orders --encryption-checks full ../n[1-4]/n[1-4].pub")
+	s.everywhere(fmt.Sprintf("tae-node client add ../%s/%[1]s.pub %s --dir node", name, flags))
+}
+
+// secondEpoch leaves shop with old.tae in the retired epoch 1, and order.tae in epoch 2.
+func (s operatedSite) secondEpoch() {
+	s.Helper()
+	s.Shell("shop", "echo april | tae-client encrypt -o old.tae")
+	s.Shell("n1", "tae-node keyset rotate orders --no-wait --dir node")
+	for _, node := range e2e.OrdersNodes[1:] {
+		s.AwaitProposal(node, 2)
+		s.Shell(node, "tae-node keyset accept orders --dir node")
+	}
+	s.AwaitEpoch(2)
+	s.Shell("shop", "echo may | tae-client encrypt -o order.tae")
+	for i, node := range e2e.OrdersNodes {
+		s.Await(node, fmt.Sprintf(`tae-node backup confirm --dir node "$(tae-node backup verify backups --identity ../op%d/NAME-backup.key |
+			sed -n 's/.*backup confirm //p')"`, i+1))
+	}
+}
+
+// destroyFirstEpoch returns once every node has archived that epoch.
+func (s operatedSite) destroyFirstEpoch() {
+	s.Helper()
+	s.everywhere("tae-node keyset destroy orders --epoch 1 --now --yes --dir node")
+	for _, node := range e2e.OrdersNodes {
+		s.Await(node, "tae-node backup list --dir node | grep archived")
+	}
+}
+
+// restart starts a node that is stopped, and waits until it takes commands.
+func (s operatedSite) restart(node string) {
+	s.Helper()
+	s.StartNode(node)
+	s.Await(node, "tae-node keyset list --dir node")
+}
+
+// substitute makes a word of the page stand for a value, in preference to earlier ones.
+func (s operatedSite) substitute(word, value string) {
+	s.Replace = slices.Insert(s.Replace, 0, word, value)
+}

@@ -1,0 +1,111 @@
+//go:build integration && unix
+
+package rotation
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/s3test"
+	"github.com/tae/tae/internal/testing/sqltest"
+)
+
+// forKeys works on as many keys at once as a rotation does.
+func forKeys(prefix string, count int, work func(key string)) {
+	const concurrency = 16
+	var group sync.WaitGroup
+	for first := range concurrency {
+		group.Go(func() {
+			for i := first; i < count; i += concurrency {
+				work(fmt.Sprint(prefix, i))
+			}
+		})
+	}
+	group.Wait()
+}
+
+func fillBucket(b *testing.B, server s3test.Server, k *client.Keyset, prefix string, count, size int) {
+	forKeys(prefix, count, func(key string) {
+		var object bytes.Buffer
+		w := k.EncryptWriter(b.Context(), &object, nil)
+		_, err := w.Write(make([]byte, size))
+		if err = errors.Join(err, w.Close()); err != nil {
+			b.Error(err)
+		}
+		server.Put(b, key, object.Bytes(), minio.PutObjectOptions{})
+	})
+	if b.Failed() {
+		b.FailNow()
+	}
+}
+
+// The whole command, against a GET and a PUT of each object with minio-go.
+func BenchmarkRotateBucket(b *testing.B) {
+	cluster, k := e2e.RotateCluster(b, 62)
+	weed := s3test.StartSeaweed(b)
+	for _, c := range []struct {
+		name        string
+		count, size int
+		flags       []string
+	}{{"4KiB", 2000, 4 << 10, nil}, {"4KiB-no-acl", 2000, 4 << 10, []string{"--no-acl"}}, {"1MiB", 150, 1 << 20, nil}, {"16MiB", 10, 16 << 20, nil}} {
+		b.Run(c.name, func(b *testing.B) {
+			prefix := c.name + "/"
+			fillBucket(b, weed.Server, k, prefix, c.count, c.size)
+			var plain, rotated time.Duration
+			var peak int64
+			for b.Loop() {
+				e2e.NewEpoch(b, cluster, "files")
+				begun := time.Now()
+				forKeys(prefix, c.count, func(key string) { weed.Put(b, key, weed.Get(b, key), minio.PutObjectOptions{}) })
+				plain, begun = plain+time.Since(begun), time.Now()
+				p := startQueueProcess(b, cluster.ClientConfig(), append(c.flags, "--keyset", "files", "--endpoint", weed.Endpoint, e2e.TestBucket+"/"+prefix)...)
+				for now := int64(1); now > 0; now = e2e.PeakMemory(p.Process.Pid) {
+					peak = max(peak, now)
+					time.Sleep(10 * time.Millisecond)
+				}
+				p.succeed(b)
+				rotated += time.Since(begun)
+				p.await(b, fmt.Sprintf("%d of %[1]d objects moved", c.count))
+			}
+			b.ReportMetric(float64(b.N*c.count)/plain.Seconds(), "plain-objects/s")
+			b.ReportMetric(float64(b.N*c.count)/rotated.Seconds(), "objects/s")
+			b.ReportMetric(plain.Seconds()/rotated.Seconds(), "ratio")
+			b.ReportMetric(float64(peak)/1024, "peak-MiB")
+		})
+	}
+}
+
+// One worker and four, with 20 ms added to each round trip to the bucket.
+func BenchmarkRotateBucketWorkers(b *testing.B) {
+	const count = 4000
+	cluster, k := e2e.RotateCluster(b, 62)
+	weed, queue := s3test.StartSeaweed(b), sqltest.StartPostgres(b).URL
+	distant := "http://" + startDelayRelay(b, weed.API.EndpointURL().Host, 20*time.Millisecond)
+	fillBucket(b, weed.Server, k, "", count, 4<<10)
+	rate := func(workers int) float64 {
+		e2e.NewEpoch(b, cluster, "files")
+		for range workers {
+			defer startQueueWorker(b, cluster.ClientConfig(), queue, "--endpoint", distant).kill()
+		}
+		begun := time.Now()
+		p := startQueueProcess(b, cluster.ClientConfig(), "--keyset", "files", "--endpoint", distant, "--queue", queue, e2e.TestBucket)
+		p.succeed(b)
+		p.await(b, fmt.Sprint(count, " moved"))
+		return count / time.Since(begun).Seconds()
+	}
+	var one, four float64
+	for b.Loop() {
+		one, four = one+rate(1), four+rate(4)
+	}
+	b.ReportMetric(one/float64(b.N), "one-objects/s")
+	b.ReportMetric(four/float64(b.N), "four-objects/s")
+	b.ReportMetric(four/one, "speedup")
+}

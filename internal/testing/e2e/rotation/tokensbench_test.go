@@ -1,0 +1,106 @@
+package rotation
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/e2e"
+)
+
+// BenchmarkTokenPipeline rotates TEST_TAE_FILES small files once with rotate, and once with the three
+// token commands in a pipeline. The files are in TMPDIR.
+func BenchmarkTokenPipeline(b *testing.B) {
+	p, tree, files := newBenchmarkTree(b)
+	for b.Loop() {
+		e2e.NewEpoch(b, p.cluster, "default")
+		direct, _ := runMeasured(b, p.owner("default", "rotate", tree.dir))
+		e2e.NewEpoch(b, p.cluster, "default")
+		commands, start := p.rotation("default", tree.dir), time.Now()
+		wait, ended := p.startPipeline(commands...), make(chan time.Duration)
+		go func() {
+			wait(0)
+			ended <- time.Since(start)
+		}()
+		var piped time.Duration
+		peaks := make([]int64, len(commands))
+		for piped == 0 {
+			select {
+			case piped = <-ended:
+			case <-time.After(10 * time.Millisecond):
+				for i, cmd := range commands {
+					peaks[i] = max(peaks[i], e2e.PeakMemory(cmd.Process.Pid))
+				}
+			}
+		}
+		p.pipeline(0, p.storage("headers", tree.dir), p.check("default"))
+		b.ReportMetric(float64(files)/direct.Seconds(), "rotate-files/s")
+		b.ReportMetric(float64(files)/piped.Seconds(), "pipeline-files/s")
+		b.ReportMetric(direct.Seconds()/piped.Seconds(), "ratio")
+		for i, name := range []string{"headers", "issue", "apply"} {
+			b.ReportMetric(float64(peaks[i])/1024, name+"-MiB")
+		}
+	}
+}
+
+// BenchmarkTokensAgainstPrevious compares rotate and the pipeline with those of the tae-client in
+// TEST_TAE_E2E_OLD, by the CPU time of the commands and by the clock. Above 1, this one is faster.
+func BenchmarkTokensAgainstPrevious(b *testing.B) {
+	old := os.Getenv(e2e.PreviousVar)
+	if old == "" {
+		b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
+	}
+	p, tree, _ := newBenchmarkTree(b)
+	type cost struct{ cpu, wall time.Duration }
+	measure := func(total *cost, programs string, commands ...*exec.Cmd) {
+		for _, cmd := range commands {
+			cmd.Path = filepath.Join(programs, "tae-client")
+		}
+		e2e.NewEpoch(b, p.cluster, "default")
+		start := time.Now()
+		p.pipeline(0, commands...)
+		total.wall += time.Since(start)
+		for _, cmd := range commands {
+			total.cpu += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+		}
+	}
+	direct := map[string]*cost{old: {}, e2e.Bin: {}}
+	piped := map[string]*cost{old: {}, e2e.Bin: {}}
+	for b.Loop() {
+		for _, programs := range []string{old, e2e.Bin, e2e.Bin, old} {
+			measure(direct[programs], programs, p.owner("default", "rotate", tree.dir))
+			measure(piped[programs], programs, p.rotation("default", tree.dir)...)
+		}
+	}
+	for name, costs := range map[string]map[string]*cost{"rotate": direct, "pipeline": piped} {
+		b.ReportMetric(float64(costs[old].cpu)/float64(costs[e2e.Bin].cpu), name+"-x-cpu")
+		b.ReportMetric(float64(costs[old].wall)/float64(costs[e2e.Bin].wall), name+"-x-wall")
+	}
+}
+
+// newBenchmarkTree stores TEST_TAE_FILES small files.
+func newBenchmarkTree(b *testing.B) (_ parties, _ storedTree, files int) {
+	const perDirectory = 100
+	files, err := strconv.Atoi(cmp.Or(os.Getenv("TEST_TAE_FILES"), "2000"))
+	e2e.OrFatal(b, err)
+	p, tree := newParties(b), storedTree{b, b.TempDir()}
+	for from := 0; from < files; from += perDirectory {
+		items := make([]client.Item, min(perDirectory, files-from))
+		for i := range items {
+			items[i].Data = make([]byte, 100)
+		}
+		results, err := p.client.Keyset("default").EncryptBatch(b.Context(), items)
+		e2e.OrFatal(b, err)
+		for i, r := range results {
+			e2e.OrFatal(b, r.Err)
+			tree.put(fmt.Sprint(from, "-", i), r.Data)
+		}
+	}
+	return p, tree, files
+}
