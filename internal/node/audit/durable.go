@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 )
 
 // mendEvery is the time between two attempts to make the record durable again after a
 // failure.
 const mendEvery = time.Second
+
+// minEarlySync is the least number of bytes that is worth a sync before its time.
+const minEarlySync = 64 << 10
 
 var errSuspect = errors.New("audit: cannot sync the log to disk; retrying")
 
@@ -25,15 +29,31 @@ func (l *Log) durable(seq uint64) error {
 		l.mu.Unlock()
 		return err
 	}
-	f, last, sync := l.file, l.seq, l.sync
+	f, last, syncFile := l.file, l.seq, l.sync
+	running := sync.OnceValue(func() error { return syncFile(f) })
+	l.running = running
 	l.mu.Unlock()
-	err := sync(f)
+	err := running()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.running = nil
 	if l.synced >= seq { // the file was full meanwhile; next has made it durable
 		return nil
 	}
 	return l.noteSync(last, err)
+}
+
+// syncEarly wakes the syncer when more bytes wait for it than the file has room left. A full file
+// must be durable before the next one begins, or a power cut could leave a gap in the chain. That
+// last sync blocks every request, so little must be left for it. The caller holds mu.
+func (l *Log) syncEarly() {
+	if l.size-l.flushed < max(l.maxBytes-l.size, minEarlySync) {
+		return
+	}
+	select {
+	case l.hurry <- struct{}{}:
+	default:
+	}
 }
 
 // noteSync records the result of a sync that covered all lines up to last. The caller

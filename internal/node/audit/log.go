@@ -49,15 +49,18 @@ type Log struct {
 	seq     uint64
 	prev    string
 	synced  uint64 // number of the last durable line
+	flushed int64  // size of the file at the last flush
 	sync    func(*os.File) error
-	suspect bool      // a sync has failed; see mend
-	mended  time.Time // when mend last tried
-	broken  error     // why nothing can be appended until the record is opened again
+	running func() error // waits for the sync that runs without mu, if any, and returns its result
+	suspect bool         // a sync has failed; see mend
+	mended  time.Time    // when mend last tried
+	broken  error        // why nothing can be appended until the record is opened again
 	recent  recent
 	encoded []byte // reused for each line
 
-	stop chan struct{}
-	done chan struct{}
+	hurry chan struct{} // asks the syncer for a sync before its time
+	stop  chan struct{}
+	done  chan struct{}
 }
 
 // Open opens the record of a node, or begins one. It removes a line that a crash cut off,
@@ -92,6 +95,7 @@ func OpenWith(dir, node string, o Options) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{dir: dir, node: node, maxBytes: maxBytes, now: time.Now, sync: (*os.File).Sync, prev: first, recent: recent{}, stop: make(chan struct{}), done: make(chan struct{})}
+	l.hurry = make(chan struct{}, 1)
 	l.retainAge, l.retainBytes, l.warn = o.RetainAge, o.RetainBytes, o.Warn
 	files, err := Files(dir)
 	if err != nil {
@@ -148,6 +152,7 @@ func (l *Log) begin(number int) error {
 		return errors.Join(err, os.Remove(f.Name())) // or this could not be tried again
 	}
 	l.file, l.info, l.number, l.size = f, info, number, 0
+	l.flushed = 0
 	return nil
 }
 
@@ -302,12 +307,19 @@ func (l *Log) append(line Line) (seq uint64, err error) {
 			return 0, err
 		}
 	}
+	l.syncEarly()
 	return l.seq + 1, l.write(line)
 }
 
 // next begins the next file. Its first line has the hash of the last line of the present
 // one.
 func (l *Log) next(op, reason string) error {
+	// Of two overlapping syncs, only one is told that the disk lost a page.
+	if l.running != nil {
+		if err := l.running(); err != nil {
+			return l.noteSync(l.seq, err)
+		}
+	}
 	if err := l.noteSync(l.seq, l.sync(l.file)); err != nil {
 		return err
 	}
@@ -358,6 +370,8 @@ func (l *Log) syncer() {
 		select {
 		case <-l.stop:
 			return
+		case <-l.hurry:
+			_, _ = l.flush() // the next Append reports the error
 		case <-t.C:
 			number, err := l.flush() // the next Append reports the error
 			if err == nil && (number != retainedAt || time.Since(retained) >= retainEvery) {
@@ -376,6 +390,7 @@ func (l *Log) flush() (number int, err error) {
 	l.mu.Lock()
 	err = l.prepare()
 	seq, number := l.seq, l.number
+	l.flushed = l.size
 	l.mu.Unlock()
 	return number, errors.Join(err, l.durable(seq))
 }
