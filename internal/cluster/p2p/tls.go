@@ -56,7 +56,8 @@ func (t *tlsTransport) handshake(ctx context.Context, role func(net.Conn, *tls.C
 	config, verified := t.identity.ConfigForPeer(remote)
 	config.NextProtos = append([]string{yamux.ID}, config.NextProtos...) // saves a round trip
 	config.DynamicRecordSizingDisabled = true                            // a frame is of no use until it is complete
-	c := &tlsConn{Conn: role(conn, config), self: t.self}
+	raw := &corkedConn{Conn: conn}
+	c := &tlsConn{Conn: role(raw, config), raw: raw, self: t.self}
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
@@ -75,6 +76,7 @@ func (t *tlsTransport) handshake(ctx context.Context, role func(net.Conn, *tls.C
 
 type tlsConn struct {
 	*tls.Conn
+	raw          *corkedConn
 	self, remote peer.ID
 	remoteKey    crypto.PubKey
 }
