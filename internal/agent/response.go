@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/base/bufpool"
 )
 
 // reply is the envelope of Vault's responses.
@@ -41,7 +42,7 @@ const (
 // encodeItems returns the reply to a processed request. It avoids encoding/json, which is
 // slower and would leave plaintext in strings and pooled buffers that cannot be wiped.
 func encodeItems(v verb, r *request) []byte {
-	b := append(make([]byte, 0, maxReplySize(r)), replyStart...)
+	b := append(bufpool.Get(maxReplySize(r))[:0], replyStart...)
 	b = append(b, r.id...)
 	b = append(b, replyHead...)
 	if r.batch {
@@ -121,5 +122,5 @@ func writeEncoded(w http.ResponseWriter, code int, body []byte) {
 	w.Header()["Content-Length"] = []string{strconv.Itoa(len(body))}
 	w.WriteHeader(code)
 	_, _ = w.Write(body)
-	clear(body)
+	bufpool.Put(body)
 }

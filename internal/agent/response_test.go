@@ -12,8 +12,8 @@ func TestReplyWithPlaintextFitsItsFirstBuffer(t *testing.T) {
 		"escaped reference": {reference: []byte(strings.Repeat("\x01<", 200))},
 	} {
 		r := &request{batch: true, items: []item{{result: []byte("secret")}, last}}
-		if got, want := cap(encodeItems(decrypting, r)), maxReplySize(r); got != want {
-			t.Errorf("%s: the buffer grew from %d to %d bytes", name, want, got)
+		if got, want := len(encodeItems(decrypting, r)), maxReplySize(r); got > want {
+			t.Errorf("%s: room for %d bytes, but the reply has %d", name, want, got)
 		}
 	}
 }
