@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -61,6 +62,9 @@ type Config struct {
 	Grace     time.Duration
 	Version   string
 	Logger    *slog.Logger
+	// LogText, if set, is where Logger writes with a slog.TextHandler. The usual line of a
+	// request then goes there directly. It must be safe for concurrent use.
+	LogText io.Writer
 	// LogDropped returns the number of lost log lines, for the health response. It may be nil.
 	LogDropped func() uint64
 	// VaultEncrypts has Vault make the results of encrypt and datakey, and rewrap its own values,

@@ -95,15 +95,19 @@ func (rt *route) log(c *call, ans *answer) {
 	if !h.Enabled(c.Context(), slog.LevelInfo) {
 		return
 	}
-	record := slog.NewRecord(time.Now(), slog.LevelInfo, "request", 0)
+	now := time.Now()
 	attrs := make([]slog.Attr, 0, 12) // room for all, on the stack
 	attrs = append(attrs, slog.String("op", rt.op), slog.String("keyset", ans.keyset), slog.Int("status", ans.code), slog.Int("items", ans.items),
-		slog.Int("failed", ans.failed), slog.Float64("ms", float64(record.Time.Sub(c.arrived).Microseconds())/1000), slog.String("request_id", c.id))
+		slog.Int("failed", ans.failed), slog.Float64("ms", float64(now.Sub(c.arrived).Microseconds())/1000), slog.String("request_id", c.id))
 	attrs = append(attrs, callerAttrs(c.Header)...)
 	attrs = c.hashes.appendAttrs(attrs)
 	if ans.vault > 0 {
 		attrs = append(attrs, slog.Int("vault", ans.vault))
 	}
+	if w := rt.agent.cfg.LogText; w != nil && writeRequestLine(w, now, attrs) {
+		return
+	}
+	record := slog.NewRecord(now, slog.LevelInfo, "request", 0)
 	record.AddAttrs(attrs...)
 	_ = h.Handle(c.Context(), record)
 }

@@ -164,6 +164,7 @@ func (f *agentFlags) run(c *cobra.Command, g *app.Global) error {
 	log := &zapcore.BufferedWriteSyncer{WS: zapcore.AddSync(stderr), FlushInterval: agentLogDelay}
 	defer log.Stop()
 	f.cfg.Logger, f.cfg.LogDropped = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})), stderr.Dropped
+	f.cfg.LogText = log
 	opts := []client.Option{client.WithLogger(f.cfg.Logger), client.WithHook(agent.Hook()), app.KeepEvidence(g.Evidence, stderr)}
 	if g.Receipts != "" {
 		opts = append(opts, app.KeepReceipts(g.Receipts, stderr))
