@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/tabular"
 	"github.com/tae/tae/internal/compute/plan"
 	"github.com/tae/tae/internal/compute/wire"
@@ -132,12 +132,12 @@ func (s *sheet) readRow() {
 	}
 }
 
-var totalsLabel = regexp.MustCompile(`^(?i:(grand |sub)?totals?|sum):?$`)
+var totalsLabel = lazyregexp.New(`^(?i:(grand |sub)?totals?|sum):?$`)
 
 const totalsRemedy = "a row of totals would be counted twice: pass --skip-row with its label, or --no-totals if it is an ordinary row"
 
 func (s *sheet) readID() string {
-	if label := max(0, s.id); !s.o.NoTotals && totalsLabel.MatchString(s.Cells()[label]) {
+	if label := max(0, s.id); !s.o.NoTotals && totalsLabel().MatchString(s.Cells()[label]) {
 		s.problems.Add(s.Errorf(label, totalsRemedy))
 	}
 	if s.id < 0 {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/sdk/storemeta"
 )
 
@@ -23,8 +23,8 @@ const (
 )
 
 var (
-	s3cmdChecksum = regexp.MustCompile(`\bmd5:[[:xdigit:]]{32}\b`)
-	checksumName  = regexp.MustCompile(`(?i)md5|sha-?\d|crc|checksum|digest|hash`)
+	s3cmdChecksum = lazyregexp.New(`\bmd5:[[:xdigit:]]{32}\b`)
+	checksumName  = lazyregexp.New(`(?i)md5|sha-?\d|crc|checksum|digest|hash`)
 )
 
 // plainEncodings leave the content searchable. Uploaders often put a charset there.
@@ -60,8 +60,8 @@ func (a attributes) checksums(md5 []byte) attributes {
 	if a[rcloneChecksum] != "" {
 		renewed[rcloneChecksum] = base64.StdEncoding.EncodeToString(md5)
 	}
-	if s3cmdChecksum.MatchString(a[s3cmdAttrs]) && a[s3cmdEncrypted] == "" {
-		renewed[s3cmdAttrs] = s3cmdChecksum.ReplaceAllString(a[s3cmdAttrs], "md5:"+hex.EncodeToString(md5))
+	if s3cmdChecksum().MatchString(a[s3cmdAttrs]) && a[s3cmdEncrypted] == "" {
+		renewed[s3cmdAttrs] = s3cmdChecksum().ReplaceAllString(a[s3cmdAttrs], "md5:"+hex.EncodeToString(md5))
 	}
 	return renewed
 }
@@ -69,7 +69,7 @@ func (a attributes) checksums(md5 []byte) attributes {
 // warnOfOtherChecksums cannot renew them, because they may describe the plaintext.
 func (s *Store) warnOfOtherChecksums(a attributes) {
 	for name := range a {
-		if strings.HasPrefix(name, metadataHeader) && name != rcloneChecksum && checksumName.MatchString(name) {
+		if strings.HasPrefix(name, metadataHeader) && name != rcloneChecksum && checksumName().MatchString(name) {
 			s.warnOnce(fmt.Errorf("the metadata %s is kept unchanged; if it is a checksum of the ciphertext, renew it", name))
 		}
 	}

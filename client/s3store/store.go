@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 )
 
 // regionName is strict because a region can become part of a host name.
-var regionName = regexp.MustCompile(`^[\w-]*$`)
+var regionName = lazyregexp.New(`^[\w-]*$`)
 
 // ErrConfig is matched by the error of New for an invalid Config.
 var ErrConfig = errors.New("invalid S3 settings")
@@ -140,7 +140,7 @@ func (c *Config) validate() error {
 		return errors.New("credentials are required")
 	case c.Concurrency < 0 || c.Concurrency > maxConcurrency:
 		return fmt.Errorf("the concurrency must be 1 to %d", maxConcurrency)
-	case !regionName.MatchString(c.Region):
+	case !regionName().MatchString(c.Region):
 		return fmt.Errorf("%q is not the name of a region", c.Region)
 	case s3utils.IsS3ExpressBucket(c.Bucket):
 		return errors.New("directory buckets are not supported, because they list keys in no fixed order")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 const (
@@ -28,7 +28,7 @@ func init() { uuid.EnableRandPool() }
 
 // traceparent is the header of W3C Trace Context: version, trace ID, parent ID and flags. Later
 // versions may append fields.
-var traceparent = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-[0-9a-f]{16}-[0-9a-f]{2}(?:-|$)`)
+var traceparent = lazyregexp.New(`^[0-9a-f]{2}-([0-9a-f]{32})-[0-9a-f]{16}-[0-9a-f]{2}(?:-|$)`)
 
 // callerAttrs returns the log fields for the identifiers that a caller has sent. The log's
 // handler quotes them.
@@ -39,7 +39,7 @@ func callerAttrs(header http.Header) (attrs []slog.Attr) {
 		}
 		attrs = append(attrs, slog.String("caller_request_id", id))
 	}
-	match := traceparent.FindStringSubmatch(header.Get("Traceparent"))
+	match := traceparent().FindStringSubmatch(header.Get("Traceparent"))
 	if match != nil && strings.Trim(match[1], "0") != "" { // zeros mean no trace
 		attrs = append(attrs, slog.String("trace_id", match[1]))
 	}

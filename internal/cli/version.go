@@ -2,10 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // lastRelease is the latest release in the history of this source. It is a constant because
@@ -14,7 +15,7 @@ const lastRelease = "0.6.0"
 
 // releaseTag matches the version that Go records for an unmodified, tagged release. Any other
 // build has a pseudo-version, a suffix such as +dirty, or "(devel)".
-var releaseTag = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
+var releaseTag = lazyregexp.New(`^v\d+\.\d+\.\d+$`)
 
 // Software is the program's version and commit as the build records them. Unless the build is
 // a release, the release that it follows comes last.
@@ -33,7 +34,7 @@ func describeBuild(info *debug.BuildInfo) string {
 			text += " " + s.Value[:12]
 		}
 	}
-	if releaseTag.MatchString(info.Main.Version) {
+	if releaseTag().MatchString(info.Main.Version) {
 		return text
 	}
 	return text + " (after " + lastRelease + ")"

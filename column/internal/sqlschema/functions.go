@@ -38,7 +38,7 @@ func readFunctions(ctx context.Context, tx *sql.Tx, t *sqltable.Table) ([]functi
 	all, err := collect(ctx, tx, func(f *function) []any {
 		return []any{&f.signature, &f.name, &f.parameters, &f.body, &f.trigger, &f.arguments, &f.onTable, &f.transitionTable, &f.beforeWrite, &f.onUpdate, &f.caller}
 	}, postgresFunctions, t.SQL)
-	return slices.DeleteFunc(all, func(f function) bool { return supporting.MatchString(f.trigger) }), err
+	return slices.DeleteFunc(all, func(f function) bool { return supporting().MatchString(f.trigger) }), err
 }
 
 func (f function) String() string {

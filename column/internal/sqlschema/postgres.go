@@ -143,7 +143,7 @@ func (p *postgresPlan) inspectDependents(ctx context.Context, tx *sql.Tx) error 
 			return err
 		}
 		for _, o := range all {
-			if seen[o] || supporting.MatchString(o.Name) {
+			if seen[o] || supporting().MatchString(o.Name) {
 				continue
 			}
 			switch seen[o] = true; {

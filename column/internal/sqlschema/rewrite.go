@@ -3,10 +3,10 @@ package sqlschema
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
@@ -31,7 +31,7 @@ func (p *Plan) moveNullTests(s tokens) bool {
 }
 
 // movableTerm matches the index terms that a token can replace, as written by shape.
-var movableTerm = regexp.MustCompile(`^( lower| upper)? @( :: text)?( collate (nocase|binary|c))?( \w+_ops)?( asc| desc)?( nulls \w+)?$`)
+var movableTerm = lazyregexp.New(`^( lower| upper)? @( :: text)?( collate (nocase|binary|c))?( \w+_ops)?( asc| desc)?( nulls \w+)?$`)
 
 // shape writes a term in lowercase, without quotes or parentheses, and with @ for the column.
 func shape(term tokens, column int) (text string) {
@@ -55,7 +55,7 @@ func (p *Plan) moveIndex(o Object, index list) (caseless, movable bool) {
 		if len(mentions) == 0 {
 			continue
 		}
-		parts := movableTerm.FindStringSubmatch(shape(term, mentions[0]))
+		parts := movableTerm().FindStringSubmatch(shape(term, mentions[0]))
 		if parts == nil {
 			return false, false
 		}

@@ -7,14 +7,14 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
 // supporting matches the names of the indexes and triggers that package column manages.
-var supporting = regexp.MustCompile(`^tae_[0-9a-f]{16}_`)
+var supporting = lazyregexp.New(`^tae_[0-9a-f]{16}_`)
 
 // Pin makes the text form of every value exact and the same on all servers, until tx ends.
 func Pin(ctx context.Context, tx *sql.Tx, t *sqltable.Table) error {

@@ -70,7 +70,7 @@ func (p *sqlitePlan) inspect(ctx context.Context, tx *sql.Tx) (err error) {
 	for i, o := range all {
 		if o.Kind == "table" && o.Name == p.Table.Name {
 			p.inspectTable(p.tokenize(marked[i].SQL).list())
-		} else if !supporting.MatchString(o.Name) {
+		} else if !supporting().MatchString(o.Name) {
 			hasTriggers := slices.ContainsFunc(all, func(t Object) bool { return t.Kind == "trigger" && strings.EqualFold(t.On, o.Name) })
 			p.inspectObject(Object{Kind: o.Kind, Name: o.Name, SQL: o.SQL}, strings.Contains(marked[i].SQL, marker), hasTriggers)
 		}

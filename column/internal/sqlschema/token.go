@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
@@ -14,8 +15,8 @@ const (
 )
 
 var (
-	postgresToken = regexp.MustCompile(spacePattern + tokenPattern)
-	sqliteToken   = regexp.MustCompile(spacePattern + "`(?:[^`]|``)*`|" + `\[[^\]]*\]|` + tokenPattern)
+	postgresToken = lazyregexp.New(spacePattern + tokenPattern)
+	sqliteToken   = lazyregexp.New(spacePattern + "`(?:[^`]|``)*`|" + `\[[^\]]*\]|` + tokenPattern)
 )
 
 // A token is a word, a quoted name, a string or a punctuation mark.
@@ -46,7 +47,7 @@ func tokenize(dialect sqltable.Dialect, text string) (all tokens) {
 	if dialect == sqltable.SQLite {
 		pattern = sqliteToken
 	}
-	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
+	for _, match := range pattern().FindAllStringSubmatchIndex(text, -1) {
 		if match[2] >= 0 {
 			continue
 		}

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/protocol"
 )
@@ -20,7 +20,7 @@ const (
 	detectBytes = 256
 )
 
-var storedStart = regexp.MustCompile(`^\s*["']?` + prefix + `\d+:`)
+var storedStart = lazyregexp.New(`^\s*["']?` + prefix + `\d+:`)
 
 // Detect returns the object in r if r holds a ciphertext as people and programs save one: in
 // UTF-8 or UTF-16, with a byte order mark, in quotes or as a JSON string, and within white
@@ -33,7 +33,7 @@ func Detect(r *bufio.Reader) ([]byte, error) {
 	if len(start) < 4 || string(start) == protocol.Magic[:4] {
 		return nil, nil
 	}
-	if head, err := peekText(r, detectBytes); err != nil || !storedStart.Match(head) {
+	if head, err := peekText(r, detectBytes); err != nil || !storedStart().Match(head) {
 		return nil, err
 	}
 	if head, err := peekText(r, r.Size()); err != nil || bytes.Contains(head, []byte("-----BEGIN TAE")) {

@@ -2,12 +2,13 @@
 package shellwords
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
-var plainWord = regexp.MustCompile(`^[\w./-][\w./:,=-]*$`)
+var plainWord = lazyregexp.New(`^[\w./-][\w./:,=-]*$`)
 
 // Join quotes arguments for a POSIX shell. It replaces control characters, on which a
 // terminal acts even within quotes.
@@ -20,7 +21,7 @@ func Join(args ...string) string {
 	}
 	var words []string
 	for _, arg := range args {
-		if !plainWord.MatchString(arg) {
+		if !plainWord().MatchString(arg) {
 			arg = "'" + strings.ReplaceAll(strings.Map(printable, arg), "'", `'\''`) + "'"
 		}
 		words = append(words, arg)

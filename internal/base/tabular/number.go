@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 var (
@@ -22,13 +23,13 @@ const (
 
 var (
 	typography = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "\u2019", " ", "'", " ")
-	numeric    = regexp.MustCompile(`^([-+]?)([.,]?\d[\d., ]*)(?:[eE]([-+]?\d{1,3}))?$`)
-	twoWays    = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
-	grouped    = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d{3})+|(?:,\d\d)+,\d{3}|(?:\.\d{3})+|(?: \d{3})+)$`)
+	numeric    = lazyregexp.New(`^([-+]?)([.,]?\d[\d., ]*)(?:[eE]([-+]?\d{1,3}))?$`)
+	twoWays    = lazyregexp.New(`^[1-9]\d{0,2}[.,]\d{3}$`)
+	grouped    = lazyregexp.New(`^[1-9]\d{0,2}(?:(?:,\d{3})+|(?:,\d\d)+,\d{3}|(?:\.\d{3})+|(?: \d{3})+)$`)
 	separators = strings.NewReplacer(",", "", ".", "", " ", "")
 )
 
-func looksNumeric(cell string) bool { return numeric.MatchString(typography.Replace(cell)) }
+func looksNumeric(cell string) bool { return numeric().MatchString(typography.Replace(cell)) }
 
 // parse returns text times 10^decimals, of at most 18 digits, and whether it had to round:
 // halves go away from zero. mark is the decimal mark, or 0 if unknown.
@@ -36,11 +37,11 @@ func (r *Reader) parse(text string, decimals int, mark byte) (v int64, rounded b
 	if text == "" {
 		return 0, false, errEmpty
 	}
-	match := numeric.FindStringSubmatch(typography.Replace(text))
+	match := numeric().FindStringSubmatch(typography.Replace(text))
 	if match == nil || len(text) > maxNumber {
 		return 0, false, errNotNumber
 	}
-	if mark == 0 && match[3] == "" && twoWays.MatchString(match[2]) {
+	if mark == 0 && match[3] == "" && twoWays().MatchString(match[2]) {
 		return 0, false, errAmbiguous
 	}
 	whole, fraction, err := r.split(match[2], mark)
@@ -95,7 +96,7 @@ func (r *Reader) split(mantissa string, known byte) (whole, fraction string, err
 			whole, fraction = mantissa[:i], mantissa[i+1:]
 		}
 	}
-	if strings.ContainsAny(whole, "., ") && !grouped.MatchString(whole) || strings.Contains(fraction, " ") || strings.IndexByte(whole, known) >= 0 {
+	if strings.ContainsAny(whole, "., ") && !grouped().MatchString(whole) || strings.Contains(fraction, " ") || strings.IndexByte(whole, known) >= 0 {
 		return "", "", errors.New("misplaced decimal mark or thousands separator")
 	}
 	return separators.Replace(whole), fraction, nil

@@ -1,17 +1,18 @@
 package tabular
 
 import (
-	"regexp"
 	"strings"
 
 	"golang.org/x/text/currency"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 var (
 	// sign, unit, sign and digits, unit; accounting formats have a dash for zero
-	withUnit      = regexp.MustCompile(`^([-+]?) *(\pL+\.|[\pL\p{Sc}%]*) *([-+]?[.,]?\d(?:[\d., ]*\d)?|-) *([\pL\p{Sc}%]*|\pL+\.)$`)
-	inParentheses = regexp.MustCompile(`^([^\d()]*)\(([^()]+)\)([^\d()]*)$`)
-	symbol        = regexp.MustCompile(`^(?:%|(?:US|CA?|AU?|NZ|HK|MX|NT|R|S)\$|\p{Sc}|(?:[Kk]r|Fr|Rs|Rp|zł|Kč|Ft|lei|руб|грн)\.?|円|元)$`)
+	withUnit      = lazyregexp.New(`^([-+]?) *(\pL+\.|[\pL\p{Sc}%]*) *([-+]?[.,]?\d(?:[\d., ]*\d)?|-) *([\pL\p{Sc}%]*|\pL+\.)$`)
+	inParentheses = lazyregexp.New(`^([^\d()]*)\(([^()]+)\)([^\d()]*)$`)
+	symbol        = lazyregexp.New(`^(?:%|(?:US|CA?|AU?|NZ|HK|MX|NT|R|S)\$|\p{Sc}|(?:[Kk]r|Fr|Rs|Rp|zł|Kč|Ft|lei|руб|грн)\.?|円|元)$`)
 )
 
 // cutUnit separates a currency or percent sign from a number, and turns (5) into -5 and
@@ -21,7 +22,7 @@ func cutUnit(text string) (number, unit string) {
 	if text != "-" && strings.Trim(text, "0123456789.,-") == "" {
 		return text, ""
 	}
-	m := withUnit.FindStringSubmatch(inParentheses.ReplaceAllString(typography.Replace(text), "-$1$2$3"))
+	m := withUnit().FindStringSubmatch(inParentheses().ReplaceAllString(typography.Replace(text), "-$1$2$3"))
 	if m == nil || m[2] != "" && m[4] != "" {
 		return text, ""
 	}
@@ -35,7 +36,7 @@ func cutUnit(text string) (number, unit string) {
 }
 
 func isUnit(text string) bool {
-	if symbol.MatchString(text) {
+	if symbol().MatchString(text) {
 		return text != "¢"
 	}
 	_, err := currency.ParseISO(text)

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // VectorOptions describe a file of vectors.
@@ -33,7 +34,7 @@ type Vectors struct {
 	first  []uint16 // not yet returned
 }
 
-var missingValue = regexp.MustCompile(`^(?i:|na|nan|#?n/a|<na>|null|none|-)$`)
+var missingValue = lazyregexp.New(`^(?i:|na|nan|#?n/a|<na>|null|none|-)$`)
 
 const missingRow = "a row of missing values would shift the later ones; write 0 for zero, or remove the row"
 
@@ -96,7 +97,7 @@ func (v *Vectors) readHeader(start int) error {
 			blank = cmp.Or(blank, r.line)
 			continue
 		}
-		if !slices.ContainsFunc(r.cells, func(cell string) bool { return !missingValue.MatchString(cell) }) {
+		if !slices.ContainsFunc(r.cells, func(cell string) bool { return !missingValue().MatchString(cell) }) {
 			missing = cmp.Or(missing, r.line)
 			continue
 		}

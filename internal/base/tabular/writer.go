@@ -3,8 +3,9 @@ package tabular
 import (
 	"bufio"
 	"io"
-	"regexp"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // A Writer writes comma-separated rows. It is not safe for concurrent use.
@@ -21,22 +22,22 @@ func NewWriter(w io.Writer) *Writer { return &Writer{out: bufio.NewWriter(w)} }
 
 var (
 	// Spreadsheets keep words, and integers too short for scientific notation...
-	kept = regexp.MustCompile(`^(?:\pL|(?:0|[1-9]\d{0,10})?$)`)
+	kept = lazyregexp.New(`^(?:\pL|(?:0|[1-9]\d{0,10})?$)`)
 	// ...except for the words that they take for a truth value or a date.
-	converted = regexp.MustCompile(`^(?i:true|false|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)(?:r?uary|ch|il|e|y|ust|t|t?ember|ober)?[-\d ./,]+)$`)
+	converted = lazyregexp.New(`^(?i:true|false|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)(?:r?uary|ch|il|e|y|ust|t|t?ember|ober)?[-\d ./,]+)$`)
 	// A spreadsheet set to another delimiter may begin a cell in the middle of the text.
-	innerFormula = regexp.MustCompile(`([;\t\r\n])([ "]*[-=+@])`)
+	innerFormula = lazyregexp.New(`([;\t\r\n])([ "]*[-=+@])`)
 )
 
 // Text appends a cell of text. What a spreadsheet would run as a formula or alter, such as
 // =A1, 007 or 1-2, gets a leading apostrophe.
 func (w *Writer) Text(s string) {
-	if !w.Verbatim && (!kept.MatchString(s) || converted.MatchString(s)) {
+	if !w.Verbatim && (!kept().MatchString(s) || converted().MatchString(s)) {
 		s = "'" + s
 	}
 	if strings.ContainsAny(s, ",;\t\r\n\"") {
 		if !w.Verbatim {
-			s = innerFormula.ReplaceAllString(s, "$1'$2")
+			s = innerFormula().ReplaceAllString(s, "$1'$2")
 		}
 		s = `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
 	}

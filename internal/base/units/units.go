@@ -6,10 +6,11 @@ import (
 	"errors"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // The errors of ParseSize and ParseDuration.
@@ -19,8 +20,8 @@ var (
 )
 
 var (
-	sizePattern = regexp.MustCompile(`^([0-9]{1,19}(?:\.[0-9]{1,19})?) *([a-z]+)$`)
-	daysPattern = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)d([0-9].*)?$`)
+	sizePattern = lazyregexp.New(`^([0-9]{1,19}(?:\.[0-9]{1,19})?) *([a-z]+)$`)
+	daysPattern = lazyregexp.New(`^([0-9]+(?:\.[0-9]+)?)d([0-9].*)?$`)
 
 	sizeUnits = map[string]int64{
 		"b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
@@ -37,7 +38,7 @@ func ParseSize(text string) (int64, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n, nil
 	}
-	m := sizePattern.FindStringSubmatch(text)
+	m := sizePattern().FindStringSubmatch(text)
 	if m == nil || sizeUnits[m[2]] == 0 {
 		return 0, ErrSize
 	}
@@ -62,7 +63,7 @@ func FormatSize(n int64) string {
 func ParseDuration(text string) (time.Duration, error) {
 	text = strings.TrimSpace(text)
 	var days time.Duration
-	if m := daysPattern.FindStringSubmatch(text); m != nil {
+	if m := daysPattern().FindStringSubmatch(text); m != nil {
 		hours, err := time.ParseDuration(m[1] + "h")
 		if err != nil || hours > math.MaxInt64/24 {
 			return 0, ErrDuration

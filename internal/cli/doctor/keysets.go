@@ -4,10 +4,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node"
@@ -76,7 +76,7 @@ func nameInCommand(name string) string {
 	return name
 }
 
-var keysetIDPattern = regexp.MustCompile(`^[0-9a-f]{32}`)
+var keysetIDPattern = lazyregexp.New(`^[0-9a-f]{32}`)
 
 // ownHoldings returns this node's entry for holdings, from its status if it runs and else
 // from its stored files.
@@ -85,7 +85,7 @@ func ownHoldings(name, dir string, status *node.AdminStatus) admin.NodeAnswer {
 	if status == nil {
 		files, _ := os.ReadDir(filepath.Join(dir, "keysets")) // another check reports errors
 		for _, f := range files {
-			id := keysetIDPattern.FindString(f.Name())
+			id := keysetIDPattern().FindString(f.Name())
 			own.Keysets = append(own.Keysets, admin.KeysetState{ID: id})
 		}
 		return own

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"sort"
 
 	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
@@ -35,7 +35,7 @@ type Member struct {
 	Addrs []string  `yaml:"addrs,flow"` // multiaddrs such as /dns4/n1.example/tcp/7700
 }
 
-var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+var namePattern = lazyregexp.New(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
 const nameRule = "a name has 1 to 64 characters of a-z, 0-9, '-', '_' and '.', the first a letter or digit"
 
@@ -55,7 +55,7 @@ func (c *Cluster) check(file string) error {
 	if err := checkVersion(file, c.Version); err != nil {
 		return err
 	}
-	if !namePattern.MatchString(c.Name) {
+	if !namePattern().MatchString(c.Name) {
 		return fail(file, "cluster: %q: %s", shorten(c.Name), nameRule)
 	}
 	if len(c.Members) == 0 || len(c.Members) > 64 {
@@ -67,7 +67,7 @@ func (c *Cluster) check(file string) error {
 		switch {
 		case m.Index != i+1:
 			return fail(file, "%s.index: is %d, must be %d: members are numbered from 1 in the order of the list, without gaps", where, m.Index, i+1)
-		case !namePattern.MatchString(m.Name):
+		case !namePattern().MatchString(m.Name):
 			return fail(file, "%s.name: %q: %s", where, shorten(m.Name), nameRule)
 		case names[m.Name]:
 			return fail(file, "%s.name: %s is listed twice", where, m.Name)
@@ -84,7 +84,7 @@ func (c *Cluster) check(file string) error {
 	}
 	for name, key := range c.Clients {
 		switch {
-		case !namePattern.MatchString(name):
+		case !namePattern().MatchString(name):
 			return fail(file, "clients.%s: %s", shorten(name), nameRule)
 		case key == PublicKey{}:
 			return fail(file, "clients.%s: key missing; `tae-client keygen` prints it", name)

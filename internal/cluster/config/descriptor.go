@@ -29,7 +29,7 @@ type Descriptor struct {
 
 // CheckName checks the name of a cluster, node, client or keyset.
 func CheckName(name string) error {
-	if !namePattern.MatchString(name) {
+	if !namePattern().MatchString(name) {
 		return errors.New(nameRule)
 	}
 	return nil

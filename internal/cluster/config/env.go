@@ -3,9 +3,10 @@ package config
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // Environment variables take precedence over a configuration file. A variable's name is
@@ -22,12 +23,12 @@ const (
 // Kubernetes sets variables with the addresses of services in every container. For a
 // service named tae or tae-node, these begin with TAE_ too.
 var (
-	serviceVariable = regexp.MustCompile(`_SERVICE_(HOST|PORT(_[A-Z0-9_]+)?)$|_PORT_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$`)
-	serviceAddress  = regexp.MustCompile(`^(tcp|udp|sctp)://`) // the value of a variable that ends in _PORT alone
+	serviceVariable = lazyregexp.New(`_SERVICE_(HOST|PORT(_[A-Z0-9_]+)?)$|_PORT_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$`)
+	serviceAddress  = lazyregexp.New(`^(tcp|udp|sctp)://`) // the value of a variable that ends in _PORT alone
 )
 
 func ofKubernetes(name, text string) bool {
-	return serviceVariable.MatchString(name) || strings.HasSuffix(name, "_PORT") && serviceAddress.MatchString(text)
+	return serviceVariable().MatchString(name) || strings.HasSuffix(name, "_PORT") && serviceAddress().MatchString(text)
 }
 
 func variable(prefix, setting string) string {

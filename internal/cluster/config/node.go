@@ -200,7 +200,7 @@ func (n *Node) check(file string) error {
 	if err := checkVersion(file, n.Version); err != nil {
 		return err
 	}
-	if !namePattern.MatchString(n.Name) {
+	if !namePattern().MatchString(n.Name) {
 		return fail(file, "name: %s", nameRule) // without the value: a variable may hold a secret that belongs in another one
 	}
 	if n.Cluster == "" || n.Policy == "" {
@@ -399,7 +399,7 @@ func (c *Client) check(file string) error {
 	if strings.Contains(c.KeyFile, clientKeyPrefix) { // errors and lists of settings show the path
 		return fail(file, "key_file: give the path of the key's file, and not the key")
 	}
-	if c.Keyset != "" && !namePattern.MatchString(c.Keyset) {
+	if c.Keyset != "" && !namePattern().MatchString(c.Keyset) {
 		return fail(file, "keyset: %s", nameRule)
 	}
 	if c.MinThreshold < 0 {

@@ -80,7 +80,7 @@ func (e *Expiry) UnmarshalText(text []byte) error {
 func parseObjectGrant(client, key string, expiry Expiry) (g ObjectGrant, err error) {
 	keyset, digits, _ := strings.Cut(key, "/")
 	g = ObjectGrant{Client: client, Keyset: keyset}
-	if !namePattern.MatchString(keyset) || digits == "" {
+	if !namePattern().MatchString(keyset) || digits == "" {
 		return g, errors.New("expected KEYSET/IDENTITY, with one keyset and no pattern")
 	}
 	if g.Object, err = parseIdentity(digits); err == nil && expiry == 0 {

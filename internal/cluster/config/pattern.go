@@ -8,7 +8,7 @@ import (
 // IsKeysetPattern reports whether a policy may have an entry of this name: a keyset, a
 // prefix followed by *, or * alone.
 func IsKeysetPattern(pattern string) bool {
-	return pattern == AnyKeyset || namePattern.MatchString(strings.TrimSuffix(pattern, AnyKeyset))
+	return pattern == AnyKeyset || namePattern().MatchString(strings.TrimSuffix(pattern, AnyKeyset))
 }
 
 // Covers reports whether a pattern matches a keyset, or all that a narrower pattern matches.

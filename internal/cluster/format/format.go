@@ -5,8 +5,8 @@ package format
 import (
 	"bytes"
 	"encoding/binary"
-	"regexp"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/protocol"
 )
 
@@ -32,7 +32,7 @@ const (
 	lastTableVersion = 2
 )
 
-var mangledMagic = regexp.MustCompile("^.{0,6}T\x00?A\x00?E[\x00\r\n]+\x1a")
+var mangledMagic = lazyregexp.New("^.{0,6}T\x00?A\x00?E[\x00\r\n]+\x1a")
 
 // Identify returns the kind of the data that begins with head.
 func Identify(head []byte) Kind {
@@ -43,7 +43,7 @@ func Identify(head []byte) Kind {
 		return Volume
 	case hasAt(head, 2, TableMagic) && len(head) > tableVersionAt && head[tableVersionAt] < '\t':
 		return Table
-	case bytes.IndexByte(head, 0x1a) >= 0 && !bytes.Contains(head, []byte(protocol.Magic)) && mangledMagic.Match(head):
+	case bytes.IndexByte(head, 0x1a) >= 0 && !bytes.Contains(head, []byte(protocol.Magic)) && mangledMagic().Match(head):
 		return MangledObject
 	}
 	return Unknown

@@ -9,11 +9,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/protocol"
@@ -72,8 +72,8 @@ type Column struct {
 }
 
 var (
-	namePattern  = regexp.MustCompile(`^[a-z][a-z0-9_]{0,63}$`)
-	boundPattern = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+	namePattern  = lazyregexp.New(`^[a-z][a-z0-9_]{0,63}$`)
+	boundPattern = lazyregexp.New(`^-?\d+(\.\d+)?$`)
 )
 
 // names are the names in use in one scope.
@@ -81,7 +81,7 @@ type names map[string]bool
 
 func (n names) add(name string) error {
 	switch {
-	case !namePattern.MatchString(name):
+	case !namePattern().MatchString(name):
 		return fmt.Errorf("name %.70q must be a lowercase letter and up to 63 lowercase letters, digits or underscores", name)
 	case n[name]:
 		return fmt.Errorf("name %q is taken", name)
@@ -93,7 +93,7 @@ func (n names) add(name string) error {
 // ParseColumn reads "name min max". The column has the decimals of max.
 func ParseColumn(text string) (c Column, err error) {
 	fields := strings.Fields(text)
-	if len(fields) != 3 || !boundPattern.MatchString(fields[1]) || !boundPattern.MatchString(fields[2]) {
+	if len(fields) != 3 || !boundPattern().MatchString(fields[1]) || !boundPattern().MatchString(fields[2]) {
 		return c, fmt.Errorf("column %.70q: expected name, minimum and maximum, such as \"wage 0 300.00\"", text)
 	}
 	_, fraction, _ := strings.Cut(fields[2], ".")

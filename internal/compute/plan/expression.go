@@ -8,29 +8,30 @@ import (
 	"go/scanner"
 	"go/token"
 	"math/big"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 var (
-	tokenPattern    = regexp.MustCompile(`[\w.]+|[^\s\p{Zs}]`)
-	constantPattern = regexp.MustCompile(`^(\d+|\d*\.\d+)$`)
+	tokenPattern    = lazyregexp.New(`[\w.]+|[^\s\p{Zs}]`)
+	constantPattern = lazyregexp.New(`^(\d+|\d*\.\d+)$`)
 )
 
-func tokenize(expression string) []string { return tokenPattern.FindAllString(expression, -1) }
+func tokenize(expression string) []string { return tokenPattern().FindAllString(expression, -1) }
 
 // parseExpression returns the tree of an expression. Operands go to Go's parser as string
 // literals, so that a column may be named "type" and 010 is ten.
 func (c *compiler) parseExpression(tokens []string) (ast.Expr, error) {
 	quoted := slices.Clone(tokens)
 	for i, t := range tokens {
-		called := i+1 < len(tokens) && tokens[i+1] == "(" && namePattern.MatchString(strings.ToLower(t))
+		called := i+1 < len(tokens) && tokens[i+1] == "(" && namePattern().MatchString(strings.ToLower(t))
 		switch {
 		case called && t != "sum" && t != "round" && !c.taken[t]:
 			return nil, unknownFunction(t)
-		case namePattern.MatchString(t), constantPattern.MatchString(t):
+		case namePattern().MatchString(t), constantPattern().MatchString(t):
 			quoted[i] = `"` + t + `"`
 		case t == "/", t == "," && slices.Contains(tokens[:i], "round"):
 			c.Extended = true
@@ -179,7 +180,7 @@ func (c *compiler) operand(text string) (value, error) {
 		c.Extended = true
 	case index >= 0:
 		v.polynomial = polynomial{monomial(text): new(big.Rat).Inv(powerOfTen(c.Dataset.Columns[index].Decimals))}
-	case constantPattern.MatchString(text):
+	case constantPattern().MatchString(text):
 		constant, _ := new(big.Rat).SetString(text)
 		v.polynomial = polynomial{}.add("", constant)
 	default:

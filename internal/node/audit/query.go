@@ -3,21 +3,21 @@ package audit
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/units"
 )
 
 // auditIDPattern also matches an identity, which begins with the audit ID.
-var auditIDPattern = regexp.MustCompile(`^([0-9a-f]{16})(?:[0-9a-f]{48})?$`)
+var auditIDPattern = lazyregexp.New(`^([0-9a-f]{16})(?:[0-9a-f]{48})?$`)
 
 // Complete validates what a user has entered and sets Since and Until. Its errors name the
 // flags of `tae-node audit find`.
 func (q *Query) Complete(since, until string) (err error) {
 	for i, id := range q.Objects {
-		match := auditIDPattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(id)))
+		match := auditIDPattern().FindStringSubmatch(strings.ToLower(strings.TrimSpace(id)))
 		if match == nil {
 			return fmt.Errorf("--object: %.64q is not 16 hexadecimal digits; `tae-client inspect FILE` prints the audit ID", id)
 		}

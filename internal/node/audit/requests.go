@@ -3,12 +3,13 @@ package audit
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
-var requestHashPattern = regexp.MustCompile(`^[0-9a-f]{32}$`)
+var requestHashPattern = lazyregexp.New(`^[0-9a-f]{32}$`)
 
 // parseRequests returns the hashes in lists as a user pastes them: from the agent's log, or as the
 // array that a viewer of traces shows. Its errors name the flag of `tae-node audit find`.
@@ -20,7 +21,7 @@ func parseRequests(lists []string) ([]string, error) {
 		return nil, errors.New("--request: the hash is missing; " + source)
 	}
 	for _, hash := range hashes {
-		if !requestHashPattern.MatchString(hash) {
+		if !requestHashPattern().MatchString(hash) {
 			return nil, fmt.Errorf("--request: %.64q is not 32 hexadecimal digits; %s", hash, source)
 		}
 	}

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // The manifest tells whoever ships the directory which files are right, and which were deleted
@@ -54,8 +55,8 @@ func (m manifest) encode() []byte {
 
 // Numbers have at most 15 digits, which awk compares exactly.
 var (
-	sequenceLine = regexp.MustCompile(`^sequence ([0-9]{1,15})$`)
-	entryLine    = regexp.MustCompile(`^([0-9a-z-]{1,64}\.age) (needed|kept|adopted|deleted) (-|[0-9a-f]{64}) ([0-9]{1,15})$`)
+	sequenceLine = lazyregexp.New(`^sequence ([0-9]{1,15})$`)
+	entryLine    = lazyregexp.New(`^([0-9a-z-]{1,64}\.age) (needed|kept|adopted|deleted) (-|[0-9a-f]{64}) ([0-9]{1,15})$`)
 
 	errManifest = fmt.Errorf("%w: malformed manifest, or one of another version", ErrInvalid)
 )
@@ -67,14 +68,14 @@ func parseManifest(text []byte) (manifest, error) {
 		return manifest{}, errManifest
 	}
 	var m manifest
-	fields := sequenceLine.FindStringSubmatch(lines[1])
+	fields := sequenceLine().FindStringSubmatch(lines[1])
 	if fields == nil {
 		return manifest{}, errManifest
 	}
 	m.sequence, _ = strconv.ParseUint(fields[1], 10, 64) // the pattern admits only numbers
 	previous := ""
 	for _, line := range lines[2 : len(lines)-2] {
-		fields := entryLine.FindStringSubmatch(line)
+		fields := entryLine().FindStringSubmatch(line)
 		if fields == nil || fields[1] <= previous {
 			return manifest{}, errManifest
 		}

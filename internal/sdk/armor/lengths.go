@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
-	"regexp"
 	"slices"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 const (
@@ -88,7 +89,7 @@ func (w *output) measure(c byte) error {
 	return nil
 }
 
-var phpClass = regexp.MustCompile(`C:\d+:(\\*)"[^"]*":$`)
+var phpClass = lazyregexp.New(`C:\d+:(\\*)"[^"]*":$`)
 
 // open begins a string if the held text ends with a prefix: s:N:" or C:n:"class":N:{ of
 // PHP, or $N of Redis.
@@ -114,8 +115,8 @@ func (w *output) open() {
 		k.terminator = '"'
 	case opener == '\n' && hasSuffix(before, "\r\n$"):
 		k.terminator = '\r'
-	case opener == '{' && hasSuffix(before, `":`) && phpClass.Match(before):
-		k.terminator, backslashes = '}', len(phpClass.FindSubmatch(before)[1])
+	case opener == '{' && hasSuffix(before, `":`) && phpClass().Match(before):
+		k.terminator, backslashes = '}', len(phpClass().FindSubmatch(before)[1])
 	default:
 		return
 	}

@@ -5,9 +5,9 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/cluster/format"
 )
 
@@ -33,7 +33,7 @@ var opaqueMarkers = []marker{
 
 // escapedMagic matches the magic and version in a string literal of SQL, JSON or a program,
 // and as an array of numbers.
-var escapedMagic = regexp.MustCompile(`^(?i:TAE\\+(r|015|u000d)\\+(n|012|u000a)(\x1a|\\+(Z|032|x1a|u001a))\\+(n|012|u000a)(\x01|\\+[xu]?0+1)` +
+var escapedMagic = lazyregexp.New(`^(?i:TAE\\+(r|015|u000d)\\+(n|012|u000a)(\x1a|\\+(Z|032|x1a|u001a))\\+(n|012|u000a)(\x01|\\+[xu]?0+1)` +
 	`|137,\s*84,\s*65,\s*69,\s*13,\s*10,\s*26,)`)
 
 // opaque returns ErrCompressed or ErrEscaped if text, which begins with a marker, is such data.
@@ -41,7 +41,7 @@ func opaque(text []byte, f form) error {
 	const tarData = 255 // bytes from "ustar" to the content of the member
 	switch f {
 	case escaped:
-		if escapedMagic.Match(text) {
+		if escapedMagic().Match(text) {
 			return ErrEscaped
 		}
 		return nil

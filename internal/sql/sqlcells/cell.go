@@ -5,11 +5,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
@@ -132,10 +132,10 @@ func (s *Store) swapOf(e client.Entry) (swap sqltable.Swap, err error) {
 
 // The text of a bytea[], such as {"\\x00ff",NULL}, has its elements in hexadecimal, where
 // objects cannot be rotated. The store presents them in base64, and keeps the array's shape.
-var quotedElement = regexp.MustCompile(`"[^"]*"`)
+var quotedElement = lazyregexp.New(`"[^"]*"`)
 
 func recodeElements(array []byte, recode func(string) (string, error)) (_ []byte, err error) {
-	array = quotedElement.ReplaceAllFunc(array, func(quoted []byte) []byte {
+	array = quotedElement().ReplaceAllFunc(array, func(quoted []byte) []byte {
 		element, invalid := recode(string(quoted[1 : len(quoted)-1]))
 		if invalid != nil {
 			err = fmt.Errorf("element of an array: %w", invalid)

@@ -11,12 +11,12 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
@@ -55,7 +55,7 @@ var mysqlParameters = []string{"ssl-mode", "ssl-ca", "ssl-cert", "ssl-key", "soc
 const sqlMode = "concat_ws(',', 'ALLOW_INVALID_DATES', regexp_replace(@@sql_mode, " +
 	"'ORACLE|EMPTY_STRING_IS_NULL|PAD_CHAR_TO_FULL_LENGTH|NO_ZERO_DATE|NO_ZERO_IN_DATE|TRADITIONAL', 'ALLOW_INVALID_DATES'))"
 
-var utcOffset = regexp.MustCompile(`^[+-]\d\d:\d\d$`)
+var utcOffset = lazyregexp.New(`^[+-]\d\d:\d\d$`)
 
 func mysqlConfig(address string) (*mysql.Config, error) {
 	const invalid = "invalid MySQL URL; write mysql://USER@HOST:PORT/DATABASE, and percent-encode special characters in the password"
@@ -82,7 +82,7 @@ func mysqlConfig(address string) (*mysql.Config, error) {
 	c.Timeout, c.Logger, c.MaxAllowedPacket = connectTimeout, new(mysql.NopLogger), 0 // 0 asks the server
 	// A server's defaults could hide rows, or keep showing an old snapshot.
 	c.Params = map[string]string{"sql_select_limit": "18446744073709551615", "autocommit": "1", "innodb_lock_wait_timeout": "5", "sql_mode": sqlMode}
-	if zone := parameters.Get("time_zone"); utcOffset.MatchString(zone) {
+	if zone := parameters.Get("time_zone"); utcOffset().MatchString(zone) {
 		c.Params["time_zone"] = "'" + zone + "'"
 	} else if zone != "" {
 		return nil, usage("time_zone must be an offset such as +00:00")

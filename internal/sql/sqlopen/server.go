@@ -1,14 +1,15 @@
 package sqlopen
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // plainURL captures the hosts and the parameters of a server's URL. It does not match
 // where parsers disagree about the host, as with a second @.
-var plainURL = regexp.MustCompile(`^[a-z]+://(?:[^@/?#]*@)?([^@/?#]*)(?:/[^@?#]*)?(?:\?([^@#]*))?$`)
+var plainURL = lazyregexp.New(`^[a-z]+://(?:[^@/?#]*@)?([^@/?#]*)(?:/[^@?#]*)?(?:\?([^@#]*))?$`)
 
 // sessionParameters affect neither where a connection goes nor how it is protected.
 var sessionParameters = []string{"", "user", "password", "dbname", "application_name", "connect_timeout"}
@@ -26,7 +27,7 @@ func serverOf(location string) string {
 	if err != nil || !isPostgres(address) && !isMySQL(address) {
 		return ""
 	}
-	parts := plainURL.FindStringSubmatch(address)
+	parts := plainURL().FindStringSubmatch(address)
 	if parts == nil || strings.Contains(address, "%00") { // NUL separates startup parameters
 		return address // equal only to itself
 	}

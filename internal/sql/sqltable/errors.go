@@ -5,10 +5,11 @@ import (
 	"errors"
 	"io"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // Errors of MySQL and MariaDB that their SQLSTATE does not tell apart.
@@ -27,11 +28,11 @@ const (
 )
 
 // mysqlError matches the text of the driver's error, which has no methods for its codes.
-var mysqlError = regexp.MustCompile(`^Error (\d+) \((\w{5})\): `)
+var mysqlError = lazyregexp.New(`^Error (\d+) \((\w{5})\): `)
 
 func mysqlCodes(err error) (number int, state string) {
 	for ; err != nil; err = errors.Unwrap(err) {
-		if codes := mysqlError.FindStringSubmatch(err.Error()); codes != nil {
+		if codes := mysqlError().FindStringSubmatch(err.Error()); codes != nil {
 			number, _ = strconv.Atoi(codes[1])
 			return number, codes[2]
 		}

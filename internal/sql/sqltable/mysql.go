@@ -7,8 +7,9 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 type mysql struct{ standard }
@@ -53,7 +54,7 @@ func (mysql) readUpTo(c Column, bytes int) string {
 	return fmt.Sprintf("LEFT(%s, %d)", c.Ref(), bytes+1)
 }
 
-var decimalType = regexp.MustCompile(`^decimal\(\d+,\d+\)`)
+var decimalType = lazyregexp.New(`^decimal\(\d+,\d+\)`)
 
 // A number and a string would be compared as floats.
 func (mysql) param(c Column, _ int) string {
@@ -62,8 +63,8 @@ func (mysql) param(c Column, _ int) string {
 		return "CAST(? AS BINARY)"
 	case c.Kind == Integer && (c.ordinal || strings.Contains(c.Type, "unsigned")):
 		return "CAST(CAST(? AS DECIMAL(20)) AS UNSIGNED)" // MySQL would read the parameter as signed
-	case c.Kind == Other && decimalType.MatchString(c.Type):
-		return "CAST(? AS " + decimalType.FindString(c.Type) + ")"
+	case c.Kind == Other && decimalType().MatchString(c.Type):
+		return "CAST(? AS " + decimalType().FindString(c.Type) + ")"
 	}
 	return "?"
 }

@@ -3,21 +3,22 @@ package sqltable
 import (
 	"encoding/base64"
 	"encoding/json"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // MySQL's JSON holds decimals, times and bytes, which become floats and strings if the text of
 // a document is stored back. So a document is edited in place. In MariaDB, JSON is just text.
 
 // jsonBytes begins the string as which MySQL prints bytes. The number is their column type.
-var jsonBytes = regexp.MustCompile(`base64:type\d+:`)
+var jsonBytes = lazyregexp.New(`base64:type\d+:`)
 
 // sameDocument is holds, except for the column type of bytes, which an edit cannot choose.
 func sameDocument(cell []byte, value any) bool {
 	text, _ := value.(string)
-	return jsonBytes.ReplaceAllString(string(cell), "base64:") == jsonBytes.ReplaceAllString(text, "base64:")
+	return jsonBytes().ReplaceAllString(string(cell), "base64:") == jsonBytes().ReplaceAllString(text, "base64:")
 }
 
 // newValue returns an expression for the New of a swap, and its parameters.
@@ -112,7 +113,7 @@ func (e *jsonEdit) compareMember(from, to string) bool {
 
 func (e *jsonEdit) replaceString(from, to, old, text string) {
 	const asText = "CONVERT(? USING utf8mb4)"
-	prefix := jsonBytes.FindString(old)
+	prefix := jsonBytes().FindString(old)
 	if encoded, ok := strings.CutPrefix(text, prefix); ok && prefix != "" {
 		// A string can look the same. Within arrays, both alternatives keep their types.
 		if b, err := base64.StdEncoding.DecodeString(encoded); err == nil {

@@ -5,9 +5,10 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 type postgres struct{ standard }
@@ -60,12 +61,12 @@ SELECT n.nspname, c.relname, c.relkind IN ('r', 'p')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.oid = coalesce(to_regclass($1), to_regclass($2), to_regclass($3))`
 
-var quotedName = regexp.MustCompile(`^("[^"]*")+\.("[^"]*")+$`)
+var quotedName = lazyregexp.New(`^("[^"]*")+\.("[^"]*")+$`)
 
 func (postgres) find(ctx context.Context, q Querier, name string) (r Relation, err error) {
 	qualified := strings.Replace(Quote(strings.ReplaceAll(name, `"`, "")), ".", `"."`, 1)
 	folded := strings.ToLower(qualified)
-	if quotedName.MatchString(name) {
+	if quotedName().MatchString(name) {
 		qualified, folded = name, name
 	}
 	var isTable bool

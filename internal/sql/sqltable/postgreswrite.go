@@ -135,7 +135,7 @@ func (postgres) triggers(ctx context.Context, q Querier, t *Table, how Suppressi
 		err := rows.Scan(&g.kind, &g.name, &g.mode, &g.table, &g.owned)
 		if g.kind == "CONSTRAINT" || g.mode == "R" { // a replica would skip the one and fire the other
 			asReplica = false
-		} else if !ownTrigger.MatchString(g.name) {
+		} else if !ownTrigger().MatchString(g.name) {
 			found = append(found, g)
 		}
 		return err

@@ -3,9 +3,10 @@ package sqltable
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // A Suppression says how far a Rewrite goes to keep triggers and rules from firing. MySQL
@@ -24,7 +25,7 @@ const (
 )
 
 // ownTrigger matches the triggers of package column, which maintain only its own tables.
-var ownTrigger = regexp.MustCompile(`^tae_[0-9a-f]{16}_`)
+var ownTrigger = lazyregexp.New(`^tae_[0-9a-f]{16}_`)
 
 type triggers struct {
 	Suppressed, Fired []string // such as: trigger "touch"

@@ -4,9 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // swap reads each cell back, since RETURNING does not show what a trigger did.
@@ -64,7 +65,7 @@ func (sqlite) triggers(ctx context.Context, q Querier, t *Table, how Suppression
 		if err := rows.Scan(&name, &create, &needed); err != nil {
 			return err
 		}
-		fires := firesOnUpdate(create, columns) && !ownTrigger.MatchString(name)
+		fires := firesOnUpdate(create, columns) && !ownTrigger().MatchString(name)
 		suppress := fires && !needed && how != Fire
 		if fires {
 			ts.add(fmt.Sprintf("trigger %q", name), suppress)
@@ -81,11 +82,11 @@ func (sqlite) triggers(ctx context.Context, q Querier, t *Table, how Suppression
 }
 
 // sqliteToken matches a comment, a quoted name or a word.
-var sqliteToken = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?\*/|(?:"[^"]*")+|(?:'[^']*')+|(?:\x60[^\x60]*\x60)+|\[[^\]]*\]|[\w$[:^ascii:]]+`)
+var sqliteToken = lazyregexp.New(`(?s)--[^\n]*|/\*.*?\*/|(?:"[^"]*")+|(?:'[^']*')+|(?:\x60[^\x60]*\x60)+|\[[^\]]*\]|[\w$[:^ascii:]]+`)
 
 // firesOnUpdate reads the event of a CREATE TRIGGER statement, which no pragma reports.
 func firesOnUpdate(create string, columns []string) bool {
-	words := sqliteToken.FindAllString(strings.ToLower(create), -1)
+	words := sqliteToken().FindAllString(strings.ToLower(create), -1)
 	words = words[:max(slices.Index(words, "on"), 0)]
 	update := slices.Index(words, "update")
 	if update < 0 {

@@ -1,9 +1,10 @@
 package sqltable
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 // sqlWords is code that the database has accepted, as words and punctuation, in lower case and
@@ -11,13 +12,13 @@ import (
 type sqlWords []string
 
 var (
-	codeWord    = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?\*/|(?:'[^']*')+|(?:"[^"]*")+|(?:\x60[^\x60]*\x60)+|\[[\w ]+\]|[\w[:^ascii:]][\w$[:^ascii:]]*|\S`)
-	runsStrings = regexp.MustCompile(`\b(execute|dblink\w*|spi_\w+|plpy|plv8)\b`)
+	codeWord    = lazyregexp.New(`(?s)--[^\n]*|/\*.*?\*/|(?:'[^']*')+|(?:"[^"]*")+|(?:\x60[^\x60]*\x60)+|\[[\w ]+\]|[\w[:^ascii:]][\w$[:^ascii:]]*|\S`)
+	runsStrings = lazyregexp.New(`\b(execute|dblink\w*|spi_\w+|plpy|plv8)\b`)
 )
 
 // splitCode reads strings as code too if the code may run them.
 func splitCode(code string) (words sqlWords) {
-	if code = strings.ToLower(code); runsStrings.MatchString(code) {
+	if code = strings.ToLower(code); runsStrings().MatchString(code) {
 		if code = strings.ReplaceAll(code, "'", " "); strings.Contains(code, "plpy") || strings.Contains(code, "plv8") || strings.Contains(code, "spi_") {
 			code = strings.ReplaceAll(code, `"`, " ")
 		}
@@ -25,7 +26,7 @@ func splitCode(code string) (words sqlWords) {
 	// The search would read to the end for each comment that is not closed.
 	unclosed := strings.LastIndex(code, "*/") + 1
 	code = code[:unclosed] + strings.ReplaceAll(code[unclosed:], "/*", "/ *")
-	for _, word := range codeWord.FindAllString(code, -1) {
+	for _, word := range codeWord().FindAllString(code, -1) {
 		switch quote := word[:1]; {
 		case strings.HasPrefix(word, "--"), strings.HasPrefix(word, "/*"):
 		case len(word) > 2 && strings.Contains("\"`[", quote):

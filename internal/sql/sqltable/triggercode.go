@@ -33,7 +33,7 @@ func (sqlite) triggerCode(ctx context.Context, q Querier, t *Table, column strin
 		words := splitCode(create)
 		on := max(slices.Index(words, "on"), 0)
 		if column == "" && !slices.Contains(words[:on], "delete") || column != "" && firesOnUpdate(create, []string{column}) && !fires {
-			if !ownTrigger.MatchString(name) {
+			if !ownTrigger().MatchString(name) {
 				all = append(all, triggerCode{name: fmt.Sprintf("trigger %q", name), body: words[on+max(slices.Index(words[on:], "begin"), 0):]})
 			}
 		}
@@ -75,7 +75,7 @@ func (postgres) triggerCode(ctx context.Context, q Querier, t *Table, column str
 		var arguments []byte
 		err := rows.Scan(&kind, &name, &body, &arguments, &g.wholeRows, &g.compiled)
 		g.name, g.body, g.arguments = fmt.Sprintf("%s %q", kind, name), splitCode(body), strings.Split(string(arguments), "\x00")
-		if !ownTrigger.MatchString(name) {
+		if !ownTrigger().MatchString(name) {
 			all = append(all, g)
 		}
 		return err

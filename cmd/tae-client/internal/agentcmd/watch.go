@@ -6,12 +6,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/agent/clientmetrics"
 	"github.com/tae/tae/internal/agent/migrate"
 	"github.com/tae/tae/internal/base/filewatch"
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/secret"
 )
@@ -93,7 +93,7 @@ func (f *agentFlags) load(c credential, s filewatch.Snapshot) error {
 	return nil
 }
 
-var pemEnd = regexp.MustCompile(`-----END [^-]+-----`)
+var pemEnd = lazyregexp.New(`-----END [^-]+-----`)
 
 // checkWholePEM refuses a chain that ends within a certificate, which crypto/tls would omit in silence.
 func checkWholePEM(files []string) error {
@@ -102,7 +102,7 @@ func checkWholePEM(files []string) error {
 		if err != nil {
 			return err
 		}
-		cut := bytes.Count(text, []byte("-----BEGIN ")) > len(pemEnd.FindAllIndex(text, -1))
+		cut := bytes.Count(text, []byte("-----BEGIN ")) > len(pemEnd().FindAllIndex(text, -1))
 		clear(text)
 		if cut {
 			return fmt.Errorf("%s %w: its last PEM block has no end", file, filewatch.ErrUnfinished)

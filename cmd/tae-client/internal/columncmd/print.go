@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"time"
 
 	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/tabular"
 )
 
 // inert matches decimals, dates and times, in which form plain columns of those types arrive.
-var inert = regexp.MustCompile(`^(-?(0|[1-9]\d*)(\.\d+)?|\d{4}-\d\d-\d\d([ T][\d:.]+(Z|[-+][\d:]+)?)?)$`)
+var inert = lazyregexp.New(`^(-?(0|[1-9]\d*)(\.\d+)?|\d{4}-\d\d-\d\d([ T][\d:.]+(Z|[-+][\d:]+)?)?)$`)
 
 // writeCSV prints a header and the rows. NULL is an empty cell.
 func writeCSV(out io.Writer, table *column.Table, result *column.Result) error {
@@ -26,7 +26,7 @@ func writeCSV(out io.Writer, table *column.Table, result *column.Result) error {
 	for _, row := range result.Rows {
 		for i, name := range result.Columns {
 			text := format(row[name], types[i])
-			w.Verbatim = types[i] == column.Bool || types[i] != column.Text && inert.MatchString(text)
+			w.Verbatim = types[i] == column.Bool || types[i] != column.Text && inert().MatchString(text)
 			w.Text(text)
 		}
 		w.EndRow()

@@ -5,12 +5,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 const maxConditions = 100
@@ -18,10 +18,10 @@ const maxConditions = 100
 // A token is quoted text, a quoted name, an operator or a word. Anything else, such as an
 // unclosed or typographic quote, is a token of one character that no rule accepts.
 var (
-	token   = regexp.MustCompile(`[xX]'[[:xdigit:]]*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|[<>=!]+|[\pL\pM\pN_$.:+-]+|[^\s\pZ]`)
-	name    = regexp.MustCompile(`^[\pL_][\pL\pM\pN_$]*$`)
-	literal = regexp.MustCompile(`^[-+.]*\d[\d.:TZ+-]*$`)
-	decimal = regexp.MustCompile(`^[-+]?\d*\.?\d*$`)
+	token   = lazyregexp.New(`[xX]'[[:xdigit:]]*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|[<>=!]+|[\pL\pM\pN_$.:+-]+|[^\s\pZ]`)
+	name    = lazyregexp.New(`^[\pL_][\pL\pM\pN_$]*$`)
+	literal = lazyregexp.New(`^[-+.]*\d[\d.:TZ+-]*$`)
+	decimal = lazyregexp.New(`^[-+]?\d*\.?\d*$`)
 )
 
 type parser struct {
@@ -33,11 +33,11 @@ type parser struct {
 // C IN (V, ...), C BETWEEN V AND W, and C IS [NOT] NULL. Integers become int64, other
 // numbers json.Number, dates strings, and x'00ff' bytes.
 func parseWhere(text string) ([]column.Condition, error) {
-	p := parser{tokens: token.FindAllString(text, -1)}
+	p := parser{tokens: token().FindAllString(text, -1)}
 	for range maxConditions {
 		subject, ok := p.quoted(`"`)
 		if !ok {
-			if !name.MatchString(p.peek()) {
+			if !name().MatchString(p.peek()) {
 				return nil, p.expected("a column name")
 			}
 			subject = p.next()
@@ -124,14 +124,14 @@ func (p *parser) value() (driver.Value, error) {
 			return nil, p.expected("an even number of hexadecimal digits")
 		}
 		return hex.DecodeString(strings.Trim(p.next(), "xX'"))
-	case !literal.MatchString(p.peek()):
+	case !literal().MatchString(p.peek()):
 		return nil, p.expected("a number, a date or text in 'single quotes'")
 	}
 	text := p.next()
 	if number, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return number, nil
 	}
-	if decimal.MatchString(text) {
+	if decimal().MatchString(text) {
 		return json.Number(text), nil
 	}
 	return text, nil

@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"gopkg.in/ini.v1"
 
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/textfile"
 )
 
@@ -116,15 +116,15 @@ func loadFile(variable, base string) (*sharedFile, error) {
 	if err != nil { // its text quotes the line, which may hold a secret
 		return nil, fmt.Errorf("%s: a line is neither [PROFILE], NAME = VALUE nor a comment", path)
 	}
-	return &sharedFile{file, path, string(raw), quotedProcess.ReplaceAllStringFunc(string(text), protectQuotes)}, nil
+	return &sharedFile{file, path, string(raw), quotedProcess().ReplaceAllStringFunc(string(text), protectQuotes)}, nil
 }
 
-var quotedProcess = regexp.MustCompile(`(?mi)^([ \t]*credential_process[ \t]*=[ \t]*)(["'](.*)["'])[ \t]*$`)
+var quotedProcess = lazyregexp.New(`(?mi)^([ \t]*credential_process[ \t]*=[ \t]*)(["'](.*)["'])[ \t]*$`)
 
 // protectQuotes adds a pair for the SDK to strip, which would otherwise break the commands
 // "/a b/program" and "program" "argument".
 func protectQuotes(line string) string {
-	match := quotedProcess.FindStringSubmatch(line)
+	match := quotedProcess().FindStringSubmatch(line)
 	name, command, inner := match[1], match[2], match[3]
 	if _, err := os.Stat(inner); err != nil && !strings.Contains(inner, command[:1]) {
 		return line // the quotes enclose a whole command line

@@ -3,11 +3,12 @@ package yamledit
 import (
 	"bytes"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
 func isBlock(n *yaml.Node) bool { return len(n.Content) > 0 && n.Style&yaml.FlowStyle == 0 }
@@ -75,7 +76,7 @@ func prepareMapping(n *yaml.Node) {
 	}
 }
 
-var blankLines = regexp.MustCompile(`\n( *\n)+`)
+var blankLines = lazyregexp.New(`\n( *\n)+`)
 
 func render(root *yaml.Node, indent int) ([]byte, error) {
 	walk(root, prepareMapping)
@@ -83,5 +84,5 @@ func render(root *yaml.Node, indent int) ([]byte, error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(indent)
 	err := errors.Join(encoder.Encode(root), encoder.Close())
-	return blankLines.ReplaceAll(out.Bytes(), []byte("\n\n")), err
+	return blankLines().ReplaceAll(out.Bytes(), []byte("\n\n")), err
 }
