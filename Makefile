@@ -11,7 +11,7 @@ test:
 
 # Every test, at its long size: with sweeps, mutants and repetitions.
 test-long:
-	TEST_TAE_LONG=1 go test -timeout 1h ./...
+	TEST_TAE_LONG=1 go test -count=1 -timeout 1h ./...
 
 # Against outside programs; .ci/install installs them.
 test-integration:
