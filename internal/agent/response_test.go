@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/base/bufpool"
 )
 
 func TestReplyWithPlaintextFitsItsFirstBuffer(t *testing.T) {
@@ -12,7 +14,11 @@ func TestReplyWithPlaintextFitsItsFirstBuffer(t *testing.T) {
 		"escaped reference": {reference: []byte(strings.Repeat("\x01<", 200))},
 	} {
 		r := &request{batch: true, items: []item{{result: []byte("secret")}, last}}
-		if got, want := len(encodeItems(decrypting, r)), maxReplySize(r); got > want {
+		encoded := encodeItems(decrypting, r)
+		if got, want := cap(encoded), cap(bufpool.Get(maxReplySize(r))); got != want {
+			t.Errorf("%s: the buffer grew from %d to %d bytes", name, want, got)
+		}
+		if got, want := len(encoded), maxReplySize(r); got > want {
 			t.Errorf("%s: room for %d bytes, but the reply has %d", name, want, got)
 		}
 	}
