@@ -63,7 +63,7 @@ type ReloadRequest struct {
 
 // Margins describes how many nodes may be down under a suite and threshold.
 func Margins(suite protocol.Suite, p dprf.Params) []string {
-	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt and decrypt, so up to %d may be down; generating keys needs all members", p.T, p.N, p.N-p.T)}
+	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt and decrypt, so data stays readable with up to %d down; generating keys needs all members", p.T, p.N, p.N-p.T)}
 	if need := 2*p.T - 1; suite == protocol.SuiteTAE1 && p.T > 1 {
 		line := fmt.Sprintf("encryption with full checks, rewrap, SQL and S3 rotation, `volume create` and `column encrypt` cross-check 2t-1 = %d nodes", need)
 		if need < p.N {
