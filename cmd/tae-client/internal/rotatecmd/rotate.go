@@ -70,7 +70,7 @@ func newRotateRun(g *app.Global) *rotateRun {
 func Command(g *app.Global) *cobra.Command {
 	r := newRotateRun(g)
 	c := &cobra.Command{
-		Use:     "rotate FILE... | DIRECTORY | --stores FILE",
+		Use:     "rotate FILE... | DIRECTORY | s3://BUCKET/PREFIX | --db URL | --stores FILE",
 		Aliases: []string{"rewrap"},
 		Short:   "Rotate objects to the keyset's active epoch",
 		Long:    rotateHelp,
@@ -109,7 +109,7 @@ var rotateFlagGroups = []cli.FlagGroup{
 var (
 	fileFlagGroup     = cli.FlagGroup{Title: "File", Flags: []string{"exclude", "token-only", "token-version"}}
 	databaseFlagGroup = cli.FlagGroup{Title: "Database", Flags: []string{"db", "table", "column", "key", "exclude", "fire-triggers", "db-timeout"}}
-	s3FlagGroup       = cli.FlagGroup{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads"}}
+	s3FlagGroup       = cli.FlagGroup{Title: "S3", Flags: []string{"endpoint", "region", "instance-role", "concurrency", "unconditional", "no-acl", "wait-uploads", "allow-unlisted-uploads"}}
 )
 
 // shareExclusions extends the database's --exclude to local files.
