@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/protocol"
 )
@@ -15,7 +16,7 @@ var errConcatenated = fmt.Errorf("%w: %w", ErrNotObject, storemeta.ErrConcatenat
 // reads only the first header, so rotating that would hide the others. Ciphertext contains the
 // magic once in 2^64 bytes.
 type soleBody struct {
-	src  unbroken // otherwise a truncated object could take the place of the whole one
+	src  ctxio.Unbroken // otherwise a truncated object could take the place of the whole one
 	dst  io.Writer
 	size int64                         // so far
 	tail [len(protocol.Magic) - 1]byte // the last bytes so far
@@ -34,7 +35,7 @@ func (b *soleBody) hasMagic(p []byte) bool {
 func (b *soleBody) Read(p []byte) (int, error) {
 	n, err := b.src.Read(p)
 	if b.hasMagic(p[:n]) {
-		b.src = unbroken{failingReader{errConcatenated}}
+		b.src = ctxio.Unbroken{Src: ctxio.Failing{Err: errConcatenated}}
 		return 0, errConcatenated
 	}
 	return n, err

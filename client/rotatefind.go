@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/sdk/storemeta"
@@ -70,7 +71,7 @@ func unexamined(text *armor.Object) moving {
 // needs no allocation. Its results are valid until its next use.
 type finder struct {
 	peeked peeked
-	header headerRoom
+	header format.HeaderBuffer
 	body   [minBody]byte
 	object [1]moving
 	extent extent
@@ -80,8 +81,8 @@ type finder struct {
 // object it reads only the header and minBody bytes.
 func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, error) {
 	p := &f.peeked
-	p.rest, f.extent = unbroken{src}, extent{}
-	defer func() { p.rest.src = nil }() // the source may hold much memory
+	p.rest, f.extent = ctxio.Unbroken{Src: src}, extent{}
+	defer func() { p.rest.Src = nil }() // the source may hold much memory
 	n, err := io.ReadFull(&p.rest, p.buf[:])
 	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
 		return nil, err
@@ -106,7 +107,7 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 		}
 		objects[0].noBody = n < minBody
 		if objects[0].needsWhole() {
-			f.extent.size = sizeOf(p.rest.src)
+			f.extent.size = sizeOf(p.rest.Src)
 		}
 		return objects, nil
 	case format.Volume:
@@ -117,7 +118,7 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 	case format.MangledObject:
 		return nil, errMangled
 	}
-	objects, err := embeddedObjects(&volumeProbe{src: contextReader{ctx, src}, read: &f.extent})
+	objects, err := embeddedObjects(&volumeProbe{src: ctxio.Reader{Ctx: ctx, Src: src}, read: &f.extent})
 	switch {
 	case err != nil:
 		return nil, err
@@ -131,7 +132,7 @@ func (f *finder) findObjects(ctx context.Context, src io.Reader) ([]moving, erro
 type peeked struct {
 	buf  [format.HeadSize]byte
 	head []byte
-	rest unbroken
+	rest ctxio.Unbroken
 }
 
 func (p *peeked) Read(b []byte) (int, error) {
@@ -164,7 +165,7 @@ func (v *volumeProbe) Read(p []byte) (int, error) {
 }
 
 func (f *finder) binaryObject(src io.Reader) ([]moving, error) {
-	h, err := f.header.read(src)
+	h, err := f.header.Read(src)
 	if err != nil {
 		return nil, err
 	}
