@@ -1,6 +1,11 @@
 package client
 
-import "github.com/tae/tae/internal/sdk/tokenlist"
+import (
+	"github.com/tae/tae/internal/sdk/filestore"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/sdk/tokenlist"
+)
 
 // A runStore is a store with all that one run may use of it. A field is zero if the store lacks
 // that ability, or if the options rule it out. Only examineStore tests the type of a store.
@@ -13,7 +18,7 @@ type runStore struct {
 	concurrency int
 	shared      bool // applications write to it meanwhile
 
-	files  *fileRun                // it is a FileStore
+	files  *filestore.Run          // it is a FileStore
 	listed *tokenlist.HeaderReader // it is a storage party's header list
 	rows   bool                    // it holds the arguments of Rewrap, whose caller awaits a result for each
 }
@@ -28,7 +33,11 @@ func examineStore(store Store, o RotateOptions) runStore {
 	}
 	switch store := store.(type) {
 	case *FileStore:
-		s.files = newFileRun(store, o.Ignored, o.Warn)
+		var ignored func(string, *storemeta.SkipError)
+		if o.Ignored != nil {
+			ignored = func(name string, why *storemeta.SkipError) { o.Ignored(name, (*SkipError)(why)) }
+		}
+		s.files = filestore.NewRun(inner.Of(store), ignored, o.Warn)
 		s.Store = s.files
 	case *tokenlist.HeaderReader:
 		s.listed = store
