@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,10 +12,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
@@ -179,19 +178,10 @@ func printRestoration(out io.Writer, r *setup.Restoration) {
 
 // confirmByTyping asks the operator to type a word, unless yes is set.
 func confirmByTyping(c *cobra.Command, yes bool, question, word string) error {
-	if yes {
-		return nil
-	}
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return exit.With(exit.Usage, errors.New(question+" Pass --yes to confirm"))
-	}
-	fmt.Fprintf(c.ErrOrStderr(), "%s Type %q to confirm: ", question, word)
-	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if strings.TrimSpace(answer) != word {
-		return exit.With(exit.Usage, errors.New("not confirmed; nothing was changed"))
-	}
-	return nil
+	return operator.StandardTerminal(c.ErrOrStderr()).Confirm(operator.Question{
+		Prompt:     fmt.Sprintf("%s Type %q to confirm: ", question, word),
+		Word:       word,
+		Unattended: question + " Pass --yes to confirm",
+		Declined:   "not confirmed; nothing was changed",
+	}, yes)
 }

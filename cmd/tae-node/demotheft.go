@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -159,13 +159,10 @@ func (b *breakIn) rotateMessages(ctx context.Context) error {
 }
 
 func (b *breakIn) awaitArchived(ctx context.Context) error {
-	for {
+	return operator.Poll(ctx, operator.PollInterval, func() (bool, error) {
 		e, err := admin.AskExposure(ctx, b.cluster.NodeDirs()[0], "n4")
-		if err != nil || e.Step == admin.StepFinished {
-			return err
-		}
-		time.Sleep(pollInterval)
-	}
+		return err == nil && e.Step == admin.StepFinished, err
+	})
 }
 
 func (b *breakIn) readMessages(ctx context.Context) error {

@@ -1,19 +1,16 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -45,21 +42,13 @@ func (e *erasureFlags) check(c *cobra.Command) error {
 
 // confirm asks before an erasure that cannot be cancelled.
 func (e *erasureFlags) confirm(c *cobra.Command, which, name, consequence string) error {
-	if e.yes || e.After != 0 || e.Cancel {
-		return nil
+	question := operator.Question{
+		Prompt:     fmt.Sprintf("Destroy %s of keyset %s on this node? %s Type the keyset's name to confirm: ", which, name, consequence),
+		Word:       name,
+		Unattended: fmt.Sprintf("this would destroy %s of keyset %s on this node. %s Schedule it with --after 30d, or pass --yes to confirm", which, name, consequence),
+		Declined:   "not destroyed",
 	}
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return exit.With(exit.Usage, fmt.Errorf("this would destroy %s of keyset %s on this node. %s Schedule it with --after 30d, or pass --yes to confirm", which, name, consequence))
-	}
-	fmt.Fprintf(c.ErrOrStderr(), "Destroy %s of keyset %s on this node? %s Type the keyset's name to confirm: ", which, name, consequence)
-	answer, err := bufio.NewReader(os.Stdin).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if strings.TrimSpace(answer) != name {
-		return exit.With(exit.Usage, errors.New("not destroyed"))
-	}
-	return nil
+	return operator.StandardTerminal(c.ErrOrStderr()).Confirm(question, e.yes || e.After != 0 || e.Cancel)
 }
 
 func destroyCommand() *cobra.Command {
@@ -139,7 +128,7 @@ func destroyMany(c *cobra.Command, args []string, selected *epochRange, order *e
 	if len(names) == 0 {
 		return s.noMatch()
 	}
-	var outcomes []outcome
+	var outcomes []operator.Outcome
 	for _, name := range names {
 		epochs := selected.retired(s.keysets, name)
 		if len(epochs) == 0 {
@@ -155,7 +144,7 @@ func destroyMany(c *cobra.Command, args []string, selected *epochRange, order *e
 }
 
 // destroy gives an order for some epochs of one of the selected keysets.
-func (s *selection) destroy(name string, epochs []uint16, order *erasureFlags) (outcomes []outcome, err error) {
+func (s *selection) destroy(name string, epochs []uint16, order *erasureFlags) (outcomes []operator.Outcome, err error) {
 	if len(epochs) > 0 && !order.Cancel {
 		fmt.Fprintf(cli.Notes(s.c), "keyset %s\n", name)
 		if err := confirmDestroy(s.c, s.dir, name, epochs, order); err != nil {
@@ -164,7 +153,7 @@ func (s *selection) destroy(name string, epochs []uint16, order *erasureFlags) (
 	}
 	for _, epoch := range epochs {
 		info, err := admin.EraseEpoch(s.c.Context(), s.dir, name, epoch, order.Erasure)
-		outcomes = append(outcomes, outcome{name, info, err})
+		outcomes = append(outcomes, operator.Outcome{Name: name, Info: info, Err: err})
 	}
 	return outcomes, nil
 }

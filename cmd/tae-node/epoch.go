@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
@@ -67,8 +68,8 @@ func namingTheWayOut(propose keysetVerb) keysetVerb {
 		}
 		s, _ := admin.Status(ctx, dir) // without it there is no hint
 		for _, k := range s.Keysets {
-			if k.Name == name && isStuckEpoch(s, &k) {
-				return info, withHint(err, fmt.Sprintf("epoch %d waits for %s; %s", k.Epoch, strings.Join(k.Missing, ", "), replaceAborts))
+			if k.Name == name && operator.IsStuckEpoch(s, &k) {
+				return info, withHint(err, fmt.Sprintf("epoch %d waits for %s; %s", k.Epoch, strings.Join(k.Missing, ", "), operator.ReplaceAborts))
 			}
 			if k.Name == name && k.Kind == keystate.AwaitCommits && slices.ContainsFunc(s.Keysets, func(o admin.KeysetInfo) bool {
 				return o.ID == k.ID && o.Epoch == k.Epoch && o.Kind == keystate.Active

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -69,7 +70,7 @@ func printExposure(out io.Writer, e *admin.Exposure) error {
 		fmt.Fprintln(w, "\nit never was a member of this node's keysets")
 	}
 	for _, k := range e.Keysets {
-		fmt.Fprintf(w, "%s\t%s\t%s: %s\n", k.Name, sharesText(k), k.Stage, stageText(k))
+		fmt.Fprintf(w, "%s\t%s\t%s: %s\n", k.Name, sharesText(k), k.Stage, operator.StageText(k))
 	}
 	fmt.Fprintf(w, "\nnodes cannot see: %s\nnext step: %s\n", strings.Join(e.Unseen, ", "), e.Advice)
 	return w.Flush()
@@ -80,23 +81,4 @@ func sharesText(k admin.KeysetExposure) string {
 		return "-"
 	}
 	return fmt.Sprint("epochs up to ", k.LastEpoch)
-}
-
-func stageText(k admin.KeysetExposure) string {
-	switch k.Stage {
-	case admin.StageMember:
-		return "it is still a member"
-	case admin.StageNoNewEpoch:
-		return "it had the active epoch"
-	case admin.StageHeld:
-		return "one is still on " + strings.Join(k.Holders, ", ")
-	case admin.StageArchived:
-		return "only the backup directories of " + strings.Join(k.Archives, ", ") + " have one"
-	case admin.StageNone:
-		return "no member has one"
-	}
-	if len(k.Silent) > 0 {
-		return "no report from " + strings.Join(k.Silent, ", ")
-	}
-	return "this node has not recorded every change of members"
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -31,14 +32,6 @@ func (s *selection) exposure() (*admin.Exposure, error) {
 	return e, nil
 }
 
-// checkRenewed returns why a keyset's active epoch may be known to the node, or nil.
-func checkRenewed(node string, k admin.KeysetExposure) error {
-	if k.Stage != admin.StageMember && k.Stage != admin.StageNoNewEpoch && k.LastEpoch > 0 {
-		return nil
-	}
-	return &admin.Error{Kind: admin.ErrUsage, Text: fmt.Sprintf("%s: %s; see `tae-node cluster exposure %[1]s`", node, stageText(k))}
-}
-
 // destroyExposed schedules the destruction of the retired epochs that a former member had.
 func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error {
 	if c.Flags().Changed("epoch") || c.Flags().Changed("before") {
@@ -56,7 +49,7 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if err != nil {
 		return err
 	}
-	var outcomes []outcome
+	var outcomes []operator.Outcome
 	for _, k := range e.Keysets {
 		scheduled, err := s.destroy(k.Name, k.Retired, order)
 		if err != nil && len(outcomes) > 0 { // those are scheduled already
@@ -66,8 +59,8 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 			return err
 		}
 		outcomes = append(outcomes, scheduled...)
-		if err := checkRenewed(e.Node, k); err != nil && !order.Cancel {
-			outcomes = append(outcomes, outcome{name: k.Name, err: err})
+		if err := operator.CheckRenewed(e.Node, k); err != nil && !order.Cancel {
+			outcomes = append(outcomes, operator.Outcome{Name: k.Name, Err: err})
 		}
 	}
 	if len(outcomes) == 0 {

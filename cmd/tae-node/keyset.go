@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
@@ -151,14 +152,14 @@ func (w *waiting) await(c *cobra.Command, dir string, info *node.KeysetInfo) (*n
 			"`tae-node keyset accept %s --from NODE`, naming this node; no new epoch is possible until then, or until `tae-node keyset abort %[1]s`", info.Name)
 	}
 	if w.noWait {
-		printWarning(c, unreachableMembers(c.Context(), dir, info))
+		printWarning(c, operator.UnreachableMembers(c.Context(), dir, info, statusWait))
 		return info, nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), w.timeout)
 	defer cancel()
 	served, err := waitServing(ctx, cli.Notes(c), dir, info)
 	if exit.Code(err) == exit.Quorum {
-		return nil, withHint(err, unreachableMembers(c.Context(), dir, info))
+		return nil, withHint(err, operator.UnreachableMembers(c.Context(), dir, info, statusWait))
 	}
 	return served, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -98,44 +99,36 @@ func forMany(c *cobra.Command, many func(*selection) error) *cobra.Command {
 	return c
 }
 
-// An outcome is the state of one keyset after a step, or the step's error.
-type outcome struct {
-	name string
-	info *admin.KeysetInfo
-	err  error
-}
-
-func (s *selection) start(doing string, names []string, verb keysetVerb) (outcomes []outcome) {
+func (s *selection) start(doing string, names []string, verb keysetVerb) (outcomes []operator.Outcome) {
 	fmt.Fprintf(cli.Notes(s.c), "%s: %s\n", doing, strings.Join(names, ", "))
 	for _, name := range names {
 		info, err := verb(s.c.Context(), s.dir, name)
-		outcomes = append(outcomes, outcome{name, info, err})
+		outcomes = append(outcomes, operator.Outcome{Name: name, Info: info, Err: err})
 	}
 	return outcomes
 }
 
 // await waits for all started keysets within one --timeout.
-func (s *selection) await(outcomes []outcome, wait func(context.Context, outcome) (*admin.KeysetInfo, error)) {
+func (s *selection) await(outcomes []operator.Outcome, wait func(context.Context, operator.Outcome) (*admin.KeysetInfo, error)) {
 	timeout, _ := s.c.Flags().GetDuration("timeout")
 	deadline := time.Now().Add(timeout)
 	for i, o := range outcomes {
-		if o.err == nil {
-			// Past the deadline, a keyset that has finished must still be reported as such.
-			ctx, cancel := context.WithTimeout(s.c.Context(), max(time.Until(deadline), 2*pollInterval))
-			outcomes[i].info, outcomes[i].err = wait(ctx, o)
+		if o.Err == nil {
+			ctx, cancel := context.WithTimeout(s.c.Context(), operator.TimeLeft(deadline))
+			outcomes[i].Info, outcomes[i].Err = wait(ctx, o)
 			cancel()
 		}
 	}
 }
 
-func (s *selection) report(outcomes []outcome) (err error) {
+func (s *selection) report(outcomes []operator.Outcome) (err error) {
 	done := []admin.KeysetInfo{}
 	var failures []error
 	for _, o := range outcomes {
-		if o.err != nil {
-			failures = append(failures, fmt.Errorf("keyset %s: %w", o.name, o.err))
+		if o.Err != nil {
+			failures = append(failures, fmt.Errorf("keyset %s: %w", o.Name, o.Err))
 		} else {
-			done = append(done, *o.info)
+			done = append(done, *o.Info)
 		}
 	}
 	if s.flag("json") {
@@ -163,9 +156,9 @@ func rotateMany(s *selection) error {
 	}
 	outcomes := s.start("proposing a new epoch", names, namingTheWayOut(admin.RotateKeyset))
 	if !s.flag("no-wait") {
-		status := &statusCache{dir: s.dir}
-		s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
-			return status.waitServing(ctx, cli.Notes(s.c), o.info)
+		status := operator.NewStatusCache(s.dir)
+		s.await(outcomes, func(ctx context.Context, o operator.Outcome) (*admin.KeysetInfo, error) {
+			return status.WaitServing(ctx, cli.Notes(s.c), o.Info)
 		})
 	}
 	return s.report(outcomes)
@@ -212,10 +205,10 @@ func repairMany(s *selection) error {
 		return s.noMatch()
 	}
 	outcomes := s.start("repairing", names, admin.RepairKeyset)
-	s.await(outcomes, func(ctx context.Context, o outcome) (*admin.KeysetInfo, error) {
-		info, err := waitRepaired(ctx, cli.Notes(s.c), s.dir, o.name)
-		if exit.Code(err) == exit.Epoch && !slices.Contains(own, o.name) {
-			return &admin.KeysetInfo{Name: o.name, State: err.Error(), Kind: keystate.NothingToRepair}, nil // this node is not a member
+	s.await(outcomes, func(ctx context.Context, o operator.Outcome) (*admin.KeysetInfo, error) {
+		info, err := operator.WaitRepaired(ctx, cli.Notes(s.c), s.dir, o.Name)
+		if exit.Code(err) == exit.Epoch && !slices.Contains(own, o.Name) {
+			return &admin.KeysetInfo{Name: o.Name, State: err.Error(), Kind: keystate.NothingToRepair}, nil // this node is not a member
 		}
 		return info, err
 	})

@@ -2,16 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/cli/exit"
-	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -41,7 +37,7 @@ replace" (tae1) or "tae-node keyset reshare" (tae3).`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			info, err := waitRepaired(ctx, cli.Notes(c), dir, args[0])
+			info, err := operator.WaitRepaired(ctx, cli.Notes(c), dir, args[0])
 			if err != nil {
 				return err
 			}
@@ -84,44 +80,4 @@ raise it. Re-encrypting the object in mode layered is safer.`
 	_ = c.MarkFlagRequired("object")
 	_ = c.MarkFlagRequired("more")
 	return c
-}
-
-// waitRepaired waits until the node serves the keyset again. It prints what is missing
-// whenever that changes.
-func waitRepaired(ctx context.Context, w io.Writer, dir, name string) (*node.KeysetInfo, error) {
-	said := ""
-	for {
-		s, err := admin.Status(ctx, dir)
-		if err != nil && ctx.Err() == nil {
-			return nil, err
-		}
-		var serving *node.KeysetInfo
-		line := ""
-		for _, k := range s.Keysets {
-			switch {
-			case k.Name != name:
-			case k.Kind == keystate.NothingToRepair:
-				return nil, exit.With(exit.Epoch, errors.New(k.State))
-			case k.Kind == keystate.Repairing:
-				line = repairProgress(&k, s.Node)
-			case k.Serving:
-				serving = &k
-			}
-		}
-		if line == "" && serving != nil {
-			return serving, nil
-		}
-		if line != keystate.Repairing.String() && line != said {
-			said = line
-			fmt.Fprintln(w, line)
-		}
-		select {
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return nil, exit.With(exit.Quorum, errors.New("timed out; the repair continues in the background: see `tae-node keyset list`, or cancel with `tae-node keyset abort`"))
-			}
-			return nil, exit.With(exit.Interrupted, errors.New("interrupted; the repair continues in the background: see `tae-node keyset list`, or cancel with `tae-node keyset abort`"))
-		case <-time.After(pollInterval):
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
-	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
 )
 
 func TestWithMissing(t *testing.T) {
@@ -17,7 +17,7 @@ func TestWithMissing(t *testing.T) {
 		"waiting for approval":              "waiting for approval of n2, n3",
 		"abandoning":                        "abandoning; waiting for n2, n3",
 	} {
-		if got := withMissing(&node.KeysetInfo{State: state, Kind: keystate.Parse(state), Missing: []string{"n2", "n3"}}); got != want {
+		if got := WithMissing(&admin.KeysetInfo{State: state, Kind: keystate.Parse(state), Missing: []string{"n2", "n3"}}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -26,14 +26,14 @@ func TestWithMissing(t *testing.T) {
 func TestDestructionDoesNotAwaitRemovedNode(t *testing.T) {
 	const removed = "member 3, which the cluster file here does not have"
 	for want, missing := range map[string][]string{"destroyed by the remaining": {removed}, "not yet confirmed by n2": {"n2", removed}} {
-		if got := withMissing(&node.KeysetInfo{State: "destroyed here; not yet by others", Kind: keystate.DestroyedHere, Missing: missing}); !strings.Contains(got, want) {
+		if got := WithMissing(&admin.KeysetInfo{State: "destroyed here; not yet by others", Kind: keystate.DestroyedHere, Missing: missing}); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
 func TestRepairAwaitingApproval(t *testing.T) {
-	k := &node.KeysetInfo{Name: "orders", State: "repairing: epoch 1: no member that answers holds the key of nodes [1 2]", Kind: keystate.Repairing, Missing: []string{"n2", "n3"},
+	k := &admin.KeysetInfo{Name: "orders", State: "repairing: epoch 1: no member that answers holds the key of nodes [1 2]", Kind: keystate.Repairing, Missing: []string{"n2", "n3"},
 		Problems: map[string]string{"n2": "denied by policy: waits for `tae-node keyset accept orders --from n1`", "n3": "connection refused"}}
 	want := "repairing: waiting for approval of n2\n  n2: run `tae-node keyset accept orders --from n1` there\n  n3: connection refused"
 	if got := repairProgress(k, "n1"); got != want {
@@ -43,19 +43,19 @@ func TestRepairAwaitingApproval(t *testing.T) {
 
 // One status tells about all keysets that have finished, however many they are.
 func TestKeysetsShareOneStatus(t *testing.T) {
-	var status node.AdminStatus
+	var status admin.NodeStatus
 	for i := range 1000 {
-		status.Keysets = append(status.Keysets, node.KeysetInfo{ID: fmt.Sprint(i), Serving: true})
+		status.Keysets = append(status.Keysets, admin.KeysetInfo{ID: fmt.Sprint(i), Serving: true})
 	}
 	// No node runs in this directory, so any further request would fail.
-	cache := &statusCache{dir: t.TempDir(), last: &status, expires: time.Now().Add(time.Hour)}
+	cache := &StatusCache{dir: t.TempDir(), last: &status, expires: time.Now().Add(time.Hour)}
 	for _, k := range status.Keysets {
-		if got, err := cache.waitServing(t.Context(), nil, &k); err != nil || got.ID != k.ID {
+		if got, err := cache.WaitServing(t.Context(), nil, &k); err != nil || got.ID != k.ID {
 			t.Fatal(got, err)
 		}
 	}
 	cache.expires = time.Now()
-	if _, err := cache.waitServing(t.Context(), nil, &status.Keysets[0]); err == nil {
+	if _, err := cache.WaitServing(t.Context(), nil, &status.Keysets[0]); err == nil {
 		t.Error("an expired status was used")
 	}
 }
