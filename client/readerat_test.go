@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	mathrand "math/rand/v2"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,42 +19,6 @@ import (
 )
 
 const chunk = protocol.ChunkSize
-
-// sealed makes an object of a kind: message, pipe or file.
-func sealed(t testing.TB, k *client.Keyset, kind string, data, aad []byte) []byte {
-	t.Helper()
-	switch kind {
-	case "message":
-		object, err := k.Encrypt(t.Context(), data, aad)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return object
-	case "pipe":
-		var out bytes.Buffer
-		w := k.EncryptWriter(t.Context(), &out, aad)
-		if _, err := w.Write(data); err != nil {
-			t.Fatal(err)
-		}
-		if err := w.Close(); err != nil {
-			t.Fatal(err)
-		}
-		return out.Bytes()
-	}
-	f, err := os.Create(filepath.Join(t.TempDir(), "object"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if err := k.EncryptFile(t.Context(), f, bytes.NewReader(data), aad); err != nil {
-		t.Fatal(err)
-	}
-	object, err := os.ReadFile(f.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return object
-}
 
 func random(n int) []byte {
 	b := make([]byte, n)

@@ -25,15 +25,6 @@ func rotateStart(t testing.TB, k *client.Keyset, object []byte, n int) []byte {
 	return append(store.Get("head"), store.Get("tail")...)
 }
 
-func headerSize(t testing.TB, object []byte) int {
-	t.Helper()
-	size, err := protocol.HeaderSize(object)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return size
-}
-
 // Layered objects are rotated whole, then in parts, and some again after they were joined or cut
 // elsewhere. All are repaired once the old epochs are destroyed.
 func TestRepairRestoresRotatedParts(t *testing.T) {

@@ -53,38 +53,6 @@ func newRing(t testing.TB, n, th int) *direct {
 	return d
 }
 
-func withMode(t testing.TB, k *client.Keyset, mode string) *client.Keyset {
-	t.Helper()
-	k, err := k.WithMode(mode)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return k
-}
-
-// encryptRing writes an object of a ring mode.
-func encryptRing(t testing.TB, k *client.Keyset, mode string, m, aad []byte) []byte {
-	t.Helper()
-	var out bytes.Buffer
-	w := withMode(t, k, mode).EncryptWriter(t.Context(), &out, aad)
-	if _, err := w.Write(m); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes()
-}
-
-func decryptRing(t testing.TB, k *client.Keyset, object, aad []byte) ([]byte, error) {
-	t.Helper()
-	r, err := k.DecryptReader(t.Context(), bytes.NewReader(object), aad)
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(r)
-}
-
 // Files and data from pipes are encrypted in both ring modes. They move with their
 // directory, and decrypt from files and pipes.
 func TestRingDirectory(t *testing.T) {

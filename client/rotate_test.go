@@ -282,25 +282,6 @@ func (d *direct) openThrough(transport func(protocol.ClientKey) client.Transport
 	return c
 }
 
-func rotateAll(t testing.TB, k *client.Keyset, s client.Store, o client.RotateOptions) (list []client.Rotated, err error) {
-	t.Helper()
-	for r, e := range k.Rotate(t.Context(), s, o) {
-		if e != nil {
-			err = e
-			continue
-		}
-		list = append(list, r)
-	}
-	return list, err
-}
-
-func states(list []client.Rotated) (out []string) {
-	for _, r := range list {
-		out = append(out, fmt.Sprintf("%s %s %d>%d", r.Name, r.State, r.From, r.To))
-	}
-	return out
-}
-
 // A rotation moves the messages of two epochs in a store, which also has other objects. A
 // second run finds nothing to do.
 func TestRotateStore(t *testing.T) {

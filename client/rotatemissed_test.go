@@ -20,22 +20,6 @@ import (
 // A rotation that ends without an error and passes over objects loses them, since the old
 // epoch is destroyed afterwards. These tests are about what it could pass over.
 
-func mustRotate(t *testing.T, k *client.Keyset, s client.Store, o client.RotateOptions, want ...string) {
-	t.Helper()
-	list, err := rotateAll(t, k, s, o)
-	if err != nil || strings.Join(states(list), ", ") != strings.Join(want, ", ") {
-		t.Errorf("%q, %v, want %q", states(list), err, want)
-	}
-}
-
-func write(t *testing.T, object []byte, path ...string) {
-	t.Helper()
-	name := filepath.Join(path...)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, object, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestRotateLinkToDirectory(t *testing.T) {
 	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")

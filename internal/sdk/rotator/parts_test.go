@@ -1,4 +1,4 @@
-package client_test
+package rotator_test
 
 import (
 	"bytes"
@@ -18,14 +18,9 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/internal/testing/armortest"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
-
-func seededBytes(rng *rand.Rand, size int) []byte {
-	b := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{byte(rng.Uint32())}).Read(b)
-	return b
-}
 
 // cutAtRandom returns two to four parts, none of them empty.
 func cutAtRandom(rng *rand.Rand, data []byte) (parts [][]byte) {
@@ -56,14 +51,14 @@ var partNamings = []func(i int) string{
 // directory, of their first part alone, or of another store, the joined parts decrypt.
 func TestRotateNeverDamagesNumberedParts(t *testing.T) {
 	for seed, c := range []struct {
-		d     *direct
+		d     *rotatetest.Cluster
 		modes []string
 	}{
-		{newLayered(t, protocol.SuiteTAE1, 4), []string{"sealed", "layered"}},
-		{newLayered(t, protocol.SuiteTAE3, 4), []string{"sealed", "layered"}},
-		{newRing(t, 3, 2), []string{"lattice", "recrypt"}},
+		{rotatetest.New(t, protocol.SuiteTAE1), []string{"sealed", "layered"}},
+		{rotatetest.New(t, protocol.SuiteTAE3), []string{"sealed", "layered"}},
+		{rotatetest.NewRing(t), []string{"lattice", "recrypt"}},
 	} {
-		rng, k := rand.New(rand.NewPCG(uint64(seed), 37)), c.d.client()
+		rng, k := rand.New(rand.NewPCG(uint64(seed), 37)), c.d.Keyset()
 		type sample struct {
 			mode          string
 			text          bool
@@ -78,8 +73,8 @@ func TestRotateNeverDamagesNumberedParts(t *testing.T) {
 			s.object = sealed(t, withMode(t, k, s.mode), []string{"file", "pipe"}[i/2%2], s.plain, nil)
 			samples = append(samples, s)
 		}
-		c.d.next()
-		k = c.d.client()
+		c.d.NextEpoch()
+		k = c.d.Keyset()
 		outcomes := map[string]int{}
 		for i, s := range samples {
 			parts, name := cutAtRandom(rng, s.object), partNamings[rng.IntN(len(partNamings))]
@@ -137,13 +132,13 @@ func (s strictStore) Open(ctx context.Context, name string) (io.ReadCloser, stri
 }
 
 func TestRotateTellsWholeObjectsFromParts(t *testing.T) {
-	d := newLayered(t, protocol.SuiteTAE1, 4)
-	object := sealed(t, withMode(t, d.client(), "layered"), "pipe", nil, nil)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := sealed(t, withMode(t, d.Keyset(), "layered"), "pipe", nil, nil)
 	for len(object)%3 != 0 { // base64 without padding
-		object = sealed(t, withMode(t, d.client(), "layered"), "pipe", make([]byte, 3-len(object)%3), nil)
+		object = sealed(t, withMode(t, d.Keyset(), "layered"), "pipe", make([]byte, 3-len(object)%3), nil)
 	}
-	d.next()
-	k, binary, text := d.client(), string(object), base64.StdEncoding.EncodeToString(object)
+	d.NextEpoch()
+	k, binary, text := d.Keyset(), string(object), base64.StdEncoding.EncodeToString(object)
 	for _, c := range []struct {
 		name, first, second string
 		complete            bool
@@ -185,10 +180,10 @@ func (s namingStore) List(ctx context.Context, after string, yield func(string) 
 
 // A store's Naming reaches the guard of every method, also through a store that wraps it.
 func TestDeclaredNamingReachesEveryMethod(t *testing.T) {
-	d := newLayered(t, protocol.SuiteTAE1, 4)
-	object := sealed(t, withMode(t, d.client(), "layered"), "file", make([]byte, 3000), nil)
-	d.next()
-	k, parts := d.client(), new(client.MemoryStore)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := sealed(t, withMode(t, d.Keyset(), "layered"), "file", make([]byte, 3000), nil)
+	d.NextEpoch()
+	k, parts := d.Keyset(), new(client.MemoryStore)
 	parts.Put("head", object[:2000])
 	parts.Put("tail", object[2000:])
 	wrapped := struct{ client.Store }{namingStore{parts}}
@@ -206,19 +201,19 @@ func TestDeclaredNamingReachesEveryMethod(t *testing.T) {
 
 func TestRotateDistrustsRoundLengths(t *testing.T) {
 	for _, mode := range []string{"sealed", "layered", "lattice", "recrypt"} {
-		d := newLayered(t, protocol.SuiteTAE1, 4)
+		d := rotatetest.New(t, protocol.SuiteTAE1)
 		if mode == "lattice" || mode == "recrypt" {
-			d = newRing(t, 3, 2)
+			d = rotatetest.NewRing(t)
 		}
-		object := sealed(t, withMode(t, d.client(), mode), "file", make([]byte, 100_000), nil)
-		d.next()
+		object := sealed(t, withMode(t, d.Keyset(), mode), "file", make([]byte, 100_000), nil)
+		d.NextEpoch()
 		for _, size := range []int{65_536, 100_000} {
 			dir, memory := t.TempDir(), new(client.MemoryStore)
 			write(t, object[:size], dir, "head")
 			memory.Put("head", object[:size])
 			for _, store := range []client.Store{client.NewDirectory(dir), memory} {
 				var warnings []string
-				results, err := rotateAll(t, d.client(), store, client.RotateOptions{Warn: func(err error) { warnings = append(warnings, err.Error()) }})
+				results, err := rotateAll(t, d.Keyset(), store, client.RotateOptions{Warn: func(err error) { warnings = append(warnings, err.Error()) }})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -233,9 +228,9 @@ func TestRotateDistrustsRoundLengths(t *testing.T) {
 }
 
 func TestRotateAwaitsTheSecondPart(t *testing.T) {
-	d := newLayered(t, protocol.SuiteTAE1, 4)
-	object := sealed(t, withMode(t, d.client(), "layered"), "file", make([]byte, 100_000), nil)
-	d.next()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := sealed(t, withMode(t, d.Keyset(), "layered"), "file", make([]byte, 100_000), nil)
+	d.NextEpoch()
 	for _, c := range []struct {
 		name     string
 		size     int
@@ -255,7 +250,7 @@ func TestRotateAwaitsTheSecondPart(t *testing.T) {
 		if err := os.Chtimes(filepath.Join(dir, c.name), modified, modified); err != nil {
 			t.Fatal(err)
 		}
-		results, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Complete: func(string) bool { return c.complete }})
+		results, err := rotateAll(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{Complete: func(string) bool { return c.complete }})
 		if err != nil || reasonOf(results[0]) != c.want || (results[0].State == client.RotateMoved) != (c.want == "") {
 			t.Errorf("%+v: got %+v, %v", c, results, err)
 		}
@@ -264,10 +259,10 @@ func TestRotateAwaitsTheSecondPart(t *testing.T) {
 
 // Chunks that were encoded singly, and documents that were cut within an object, stay as they are.
 func TestRotateLeavesEncodedChunks(t *testing.T) {
-	d := newLayered(t, protocol.SuiteTAE1, 4)
-	object := sealed(t, withMode(t, d.client(), "layered"), "file", make([]byte, 20_000), nil)
-	d.next()
-	k, encode := d.client(), base64.StdEncoding.EncodeToString
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := sealed(t, withMode(t, d.Keyset(), "layered"), "file", make([]byte, 20_000), nil)
+	d.NextEpoch()
+	k, encode := d.Keyset(), base64.StdEncoding.EncodeToString
 	text := encode(object)
 	for _, c := range []struct {
 		name, first, second string
@@ -299,26 +294,11 @@ func TestRotateLeavesEncodedChunks(t *testing.T) {
 	}
 }
 
-// tokenFor returns the token of an object, made from a copy of its header.
-func tokenFor(t *testing.T, k *client.Keyset, object []byte) (token []byte) {
-	t.Helper()
-	headers := new(client.MemoryStore)
-	headers.Put("header", object[:headerSize(t, object)])
-	results, err := rotateAll(t, k, headers, client.RotateOptions{Tokens: func(_ string, made []byte) error {
-		token = made
-		return nil
-	}})
-	if err != nil || token == nil {
-		t.Fatalf("got %v, %v; want a token", results, err)
-	}
-	return token
-}
-
 func TestApplyTokenLeavesFirstParts(t *testing.T) {
-	d := newRing(t, 3, 2)
-	object := encryptRing(t, d.client(), "lattice", make([]byte, 60_000), nil)
-	d.next()
-	token := tokenFor(t, d.client(), object)
+	d := rotatetest.NewRing(t)
+	object := encryptRing(t, d.Keyset(), "lattice", make([]byte, 60_000), nil)
+	d.NextEpoch()
+	token := tokenFor(t, d.Keyset(), object)
 	for _, c := range []struct {
 		first, second string
 		cut           int
@@ -343,10 +323,10 @@ func TestApplyTokenLeavesFirstParts(t *testing.T) {
 
 // A copy of a header gets a token, but is neither rotated nor current.
 func TestRotateRefusesHeaderWithoutBody(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
-	old := sealed(t, d.client(), "message", nil, nil)
-	d.next()
-	k := d.client()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	old := sealed(t, d.Keyset(), "message", nil, nil)
+	d.NextEpoch()
+	k := d.Keyset()
 	current := sealed(t, k, "message", nil, nil)
 	for _, object := range [][]byte{old, current} {
 		for _, size := range []int{headerSize(t, object), len(object) - 1, len(object)} {
@@ -389,16 +369,16 @@ func TestCompleteAdmitsDetachedSealedHeader(t *testing.T) {
 	}
 	for _, suite := range []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3} {
 		for method, rotate := range methods {
-			d, s := newLayered(t, suite, 4), new(client.MemoryStore)
-			object := sealed(t, withMode(t, d.client(), "sealed"), "file", []byte("plain"), nil)
-			layered := sealed(t, withMode(t, d.client(), "layered"), "file", nil, nil)
+			d, s := rotatetest.New(t, suite), new(client.MemoryStore)
+			object := sealed(t, withMode(t, d.Keyset(), "sealed"), "file", []byte("plain"), nil)
+			layered := sealed(t, withMode(t, d.Keyset(), "layered"), "file", nil, nil)
 			size := headerSize(t, object)
 			s.Put("layered", layered[:headerSize(t, layered)])
 			s.Put("sealed", object[:size])
 			s.Put("undeclared", object[:size])
-			d.next()
+			d.NextEpoch()
 			for _, state := range []string{"moved 1>2", "current 2>2"} {
-				results, err := rotate(d.client(), s)
+				results, err := rotate(d.Keyset(), s)
 				want := []string{"layered failed 1>2", "sealed " + state, "undeclared failed 1>2"}
 				if err != nil || !slices.Equal(states(results), want) {
 					t.Fatalf("%v, %s: got %q, %v; want %q", suite, method, states(results), err, want)
@@ -407,8 +387,8 @@ func TestCompleteAdmitsDetachedSealedHeader(t *testing.T) {
 					t.Errorf("got %v and %v, want their remedies", results[0].Err, results[2].Err)
 				}
 			}
-			d.destroy(1)
-			if got, err := decryptRing(t, d.client(), append(s.Get("sealed"), object[size:]...), nil); err != nil || string(got) != "plain" {
+			d.DestroyRetired()
+			if got, err := decryptRing(t, d.Keyset(), append(s.Get("sealed"), object[size:]...), nil); err != nil || string(got) != "plain" {
 				t.Errorf("%v, %s: got %q, %v", suite, method, got, err)
 			}
 		}

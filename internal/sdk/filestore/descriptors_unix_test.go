@@ -1,6 +1,6 @@
 //go:build unix
 
-package client_test
+package filestore_test
 
 import (
 	"path/filepath"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
@@ -21,10 +22,10 @@ func TestSmallFilesLeaveDescriptorsToSpare(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before) })
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
 	dir, names := smallFiles(t, d)
 	peak := 0
-	list, err := rotateAll(t, d.client(), client.NewDirectory(dir), duringWrites(func() {
+	list, err := rotateAll(t, d.Keyset(), client.NewDirectory(dir), duringWrites(func() {
 		temporary, _ := filepath.Glob(filepath.Join(dir, ".file*"))
 		peak = max(peak, len(temporary))
 	}))

@@ -1,4 +1,4 @@
-package client_test
+package rotator_test
 
 import (
 	"bytes"
@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/internal/testing/armortest"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
@@ -71,10 +72,10 @@ func expectApplied(t *testing.T, s client.Store, tokens []byte, want ...string) 
 // The owner makes of a header list what a dry run makes of the store, and the token list then
 // rotates what a rotation would.
 func TestListsAgreeWithRotate(t *testing.T) {
-	d, other := newLayered(t, protocol.SuiteTAE1, 4), newDirect(t, protocol.SuiteTAE1, 3, 2)
+	d, other := rotatetest.New(t, protocol.SuiteTAE1), rotatetest.New(t, protocol.SuiteTAE1)
 	s := new(client.MemoryStore)
 	for _, age := range []string{"old", "current"} {
-		k := d.client()
+		k := d.Keyset()
 		message := sealed(t, k, "message", []byte("m"), nil)
 		file := sealed(t, withMode(t, k, "layered"), "file", make([]byte, 3000), nil)
 		for _, form := range slices.Concat(armortest.Rotatable, armortest.Unrotatable) {
@@ -86,13 +87,13 @@ func TestListsAgreeWithRotate(t *testing.T) {
 		s.Put(age+" part.00", file[:2000])
 		s.Put(age+" part.01", file[2000:])
 		if age == "old" {
-			d.next()
+			d.NextEpoch()
 		}
 	}
-	s.Put("foreign", other.outdated())
+	s.Put("foreign", other.Outdated())
 	s.Put("empty", nil)
 	s.Put("archive.gz", []byte("\x1f\x8b\x08 something"))
-	k := d.client()
+	k := d.Keyset()
 	describe := func(results []client.Rotated, err error) (lines []string) {
 		if err != nil {
 			t.Fatal(err)
@@ -132,13 +133,13 @@ func TestListsAgreeWithRotate(t *testing.T) {
 
 // Tokens follow their objects, and lists can be applied again in any order.
 func TestApplyTokensToRenamedAndCopiedObjects(t *testing.T) {
-	for mode, d := range map[string]*direct{"sealed": newLayered(t, protocol.SuiteTAE3, 4), "layered": newLayered(t, protocol.SuiteTAE1, 4), "lattice": newRing(t, 3, 2)} {
+	for mode, d := range map[string]*rotatetest.Cluster{"sealed": rotatetest.New(t, protocol.SuiteTAE3), "layered": rotatetest.New(t, protocol.SuiteTAE1), "lattice": rotatetest.NewRing(t)} {
 		dir := t.TempDir()
-		object := sealed(t, withMode(t, d.client(), mode), "file", []byte("plain"), nil)
+		object := sealed(t, withMode(t, d.Keyset(), mode), "file", []byte("plain"), nil)
 		write(t, object, dir, "copy")
 		write(t, object, dir, "listed")
-		d.next()
-		k, s := d.client(), client.NewDirectory(dir)
+		d.NextEpoch()
+		k, s := d.Keyset(), client.NewDirectory(dir)
 		headers := headerListOf(t, s)
 		first, second := tokenListOf(t, k, headers), tokenListOf(t, k, headers)
 		write(t, object, dir, "later")
@@ -149,10 +150,10 @@ func TestApplyTokensToRenamedAndCopiedObjects(t *testing.T) {
 		for _, list := range [][]byte{first, second} {
 			expectApplied(t, s, list, "copy current 2>2", "later current 2>2", "renamed current 2>2")
 		}
-		d.destroy(1)
+		d.DestroyRetired()
 		for _, name := range []string{"copy", "later", "renamed"} {
 			rotated, _ := os.ReadFile(filepath.Join(dir, name))
-			if got, err := decryptRing(t, d.client(), rotated, nil); err != nil || string(got) != "plain" {
+			if got, err := decryptRing(t, d.Keyset(), rotated, nil); err != nil || string(got) != "plain" {
 				t.Errorf("%s, %s: got %q, %v", mode, name, got, err)
 			}
 		}
@@ -160,14 +161,14 @@ func TestApplyTokensToRenamedAndCopiedObjects(t *testing.T) {
 }
 
 func TestApplyTokensReportsMismatches(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
 	listed, s := new(client.MemoryStore), new(client.MemoryStore)
-	listed.Put("deleted", sealed(t, d.client(), "message", nil, nil))
-	listed.Put("overwritten", sealed(t, d.client(), "message", nil, nil))
-	s.Put("unlisted", d.outdated())
-	tokens := tokenListOf(t, d.client(), headerListOf(t, listed))
-	s.Put("overwritten", d.outdated())
-	s.Put("newer", sealed(t, d.client(), "message", nil, nil))
+	listed.Put("deleted", sealed(t, d.Keyset(), "message", nil, nil))
+	listed.Put("overwritten", sealed(t, d.Keyset(), "message", nil, nil))
+	s.Put("unlisted", d.Outdated())
+	tokens := tokenListOf(t, d.Keyset(), headerListOf(t, listed))
+	s.Put("overwritten", d.Outdated())
+	s.Put("newer", sealed(t, d.Keyset(), "message", nil, nil))
 	results := expectApplied(t, s, tokens, "newer failed 0>0", "overwritten current 2>2", "unlisted failed 1>2", "deleted not an object 0>0")
 	for i, want := range map[int]string{0: "list is outdated", 2: "no token for it", 3: "since it was listed"} {
 		if !strings.Contains(results[i].Err.Error(), want) {
@@ -178,13 +179,13 @@ func TestApplyTokensReportsMismatches(t *testing.T) {
 
 // One file is deleted before the run, and one after the run has read it.
 func TestApplyTokensCountsDeletedObjects(t *testing.T) {
-	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
+	d, dir := rotatetest.New(t, protocol.SuiteTAE1), t.TempDir()
 	for _, name := range []string{"a", "before", "during"} {
-		write(t, sealed(t, d.client(), "message", nil, nil), dir, name)
+		write(t, sealed(t, d.Keyset(), "message", nil, nil), dir, name)
 	}
-	d.next()
+	d.NextEpoch()
 	s := client.NewDirectory(dir)
-	tokens := tokenListOf(t, d.client(), headerListOf(t, s))
+	tokens := tokenListOf(t, d.Keyset(), headerListOf(t, s))
 	expectApplied(t, client.NewDirectory(t.TempDir()), tokens, "a failed 0>0", "before failed 0>0", "during failed 0>0")
 
 	remove := func(name string) {
@@ -212,11 +213,11 @@ func TestApplyTokensCountsDeletedObjects(t *testing.T) {
 
 // The guard does not rely on the header list, which may predate the cut.
 func TestApplyTokensLeavesFirstParts(t *testing.T) {
-	d, s := newRing(t, 3, 2), new(client.MemoryStore)
-	object := encryptRing(t, d.client(), "lattice", make([]byte, 3000), nil)
+	d, s := rotatetest.NewRing(t), new(client.MemoryStore)
+	object := encryptRing(t, d.Keyset(), "lattice", make([]byte, 3000), nil)
 	s.Put("db.00", object)
-	d.next()
-	tokens := tokenListOf(t, d.client(), headerListOf(t, s))
+	d.NextEpoch()
+	tokens := tokenListOf(t, d.Keyset(), headerListOf(t, s))
 	s.Put("db.00", object[:2000])
 	s.Put("db.01", object[2000:])
 	results := expectApplied(t, s, tokens, "db.00 failed 1>0", "db.01 not an object 0>0")
@@ -227,11 +228,11 @@ func TestApplyTokensLeavesFirstParts(t *testing.T) {
 
 // Nobody keeps a copy for a token, so too few responses yield none. The control accepts them.
 func TestIssueTokensCrossChecks(t *testing.T) {
-	d, s := newDirect(t, protocol.SuiteTAE1, 3, 2), new(client.MemoryStore)
-	s.Put("o", d.outdated())
-	d.set(func() { d.down[3] = true })
+	d, s := rotatetest.New(t, protocol.SuiteTAE1), new(client.MemoryStore)
+	s.Put("o", d.Outdated())
+	d.Stop(3)
 	for minimum, want := range map[int]error{0: client.ErrFewAnswers, 2: nil} {
-		_, results, _ := issueTokens(t, d.client(), headerListOf(t, s), client.RotateOptions{MinResponses: minimum})
+		_, results, _ := issueTokens(t, d.Keyset(), headerListOf(t, s), client.RotateOptions{MinResponses: minimum})
 		if len(results) != 1 || !errors.Is(results[0].Err, want) {
 			t.Errorf("with a minimum of %d: got %v, want %v", minimum, results, want)
 		}
@@ -240,11 +241,11 @@ func TestIssueTokensCrossChecks(t *testing.T) {
 
 // What arrived is processed, and each later step fails too.
 func TestIncompleteLists(t *testing.T) {
-	d, s := newDirect(t, protocol.SuiteTAE1, 3, 2), new(client.MemoryStore)
-	s.Put("first", sealed(t, d.client(), "message", nil, nil))
-	s.Put("second", d.outdated())
+	d, s := rotatetest.New(t, protocol.SuiteTAE1), new(client.MemoryStore)
+	s.Put("first", sealed(t, d.Keyset(), "message", nil, nil))
+	s.Put("second", d.Outdated())
 	headers := headerListOf(t, s)
-	tokens, _, err := issueTokens(t, d.client(), headers[:len(headers)-60], client.RotateOptions{})
+	tokens, _, err := issueTokens(t, d.Keyset(), headers[:len(headers)-60], client.RotateOptions{})
 	if !errors.Is(err, client.ErrList) {
 		t.Errorf("got %v, want ErrList", err)
 	}
@@ -256,17 +257,18 @@ func TestIncompleteLists(t *testing.T) {
 	for range client.ListHeaders(t.Context(), &abandoned, s, client.RotateOptions{}) {
 		break
 	}
-	if _, _, err := issueTokens(t, d.client(), abandoned.Bytes(), client.RotateOptions{DryRun: true}); !errors.Is(err, client.ErrList) {
+	if _, _, err := issueTokens(t, d.Keyset(), abandoned.Bytes(), client.RotateOptions{DryRun: true}); !errors.Is(err, client.ErrList) {
 		t.Errorf("got %v for an abandoned list, want ErrList", err)
 	}
 }
 
 func TestTokenListExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, s := newDirect(t, protocol.SuiteTAE1, 3, 2), new(client.MemoryStore)
-		s.Put("first", sealed(t, d.client(), "message", nil, nil))
-		s.Put("second", d.outdated())
-		tokens := tokenListOf(t, d.client(), headerListOf(t, s))
+		d, s := rotatetest.New(t, protocol.SuiteTAE1), new(client.MemoryStore)
+		s.Put("first", sealed(t, d.Keyset(), "message", nil, nil))
+		s.Put("second", d.Outdated())
+		tokens := tokenListOf(t, d.Keyset(), headerListOf(t, s))
+		d.Stop(1, 2, 3) // or their timers would fire throughout the two days
 		var errs []error
 		for r := range client.ApplyTokens(t.Context(), s, bytes.NewReader(tokens), client.RotateOptions{}) {
 			errs = append(errs, r.Err)
@@ -285,14 +287,14 @@ func TestListSizesAreConstant(t *testing.T) {
 	for _, mode := range []string{"sealed", "layered", "lattice", "recrypt"} {
 		var traffic []int
 		for _, size := range []int{0, 30_000} {
-			d, s := newRing(t, 3, 2), new(client.MemoryStore)
+			d, s := rotatetest.NewRing(t), new(client.MemoryStore)
 			if mode == "layered" {
-				d = newLayered(t, protocol.SuiteTAE1, 4)
+				d = rotatetest.New(t, protocol.SuiteTAE1)
 			}
-			s.Put("o", sealed(t, withMode(t, d.client(), mode), "file", seededBytes(rand.New(rand.NewPCG(1, 1)), size), nil))
-			d.next()
+			s.Put("o", sealed(t, withMode(t, d.Keyset(), mode), "file", seededBytes(rand.New(rand.NewPCG(1, 1)), size), nil))
+			d.NextEpoch()
 			headers := headerListOf(t, s)
-			tokens := tokenListOf(t, d.client(), headers)
+			tokens := tokenListOf(t, d.Keyset(), headers)
 			expectApplied(t, s, tokens, "o moved 1>2")
 			traffic = append(traffic, len(headers)+len(tokens))
 		}

@@ -1,4 +1,4 @@
-package client_test
+package rotator_test
 
 import (
 	"os"
@@ -6,14 +6,15 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
 // The same names in another working directory are other files, and their rotation does not go
 // on where that of the first ones stopped.
 func TestCursorOfFilesElsewhere(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
-	object := d.outdated()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := d.Outdated()
 	o := client.RotateOptions{Cursor: filepath.Join(t.TempDir(), "cursor")}
 	bad := append([]byte(nil), object...)
 	bad[50] ^= 1
@@ -24,7 +25,7 @@ func TestCursorOfFilesElsewhere(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if list, err := rotateAll(t, d.client(), client.NewFiles("1", "2", "3"), o); err != nil || len(list) != 3 {
+		if list, err := rotateAll(t, d.Keyset(), client.NewFiles("1", "2", "3"), o); err != nil || len(list) != 3 {
 			t.Errorf("%v: %+v", err, list)
 		}
 	}
@@ -39,8 +40,8 @@ func (s namedStore) StoreID() string { return s.id }
 
 // Two tables have the same keys. Each resumes from its own cursor only, with or without an ID.
 func TestCursorOfAnotherStore(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
-	object := d.outdated()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := d.Outdated()
 	for _, identified := range []bool{false, true} {
 		o := client.RotateOptions{Cursor: filepath.Join(t.TempDir(), "cursor")}
 		for _, id := range []string{"users", "orders"} {
@@ -51,16 +52,16 @@ func TestCursorOfAnotherStore(t *testing.T) {
 			if identified {
 				s = namedStore{table, id}
 			}
-			mustRotate(t, d.client(), s, o, "1 moved 1>2", "2 failed 0>0")
-			mustRotate(t, d.client(), s, o, "2 failed 0>0")
+			mustRotate(t, d.Keyset(), s, o, "1 moved 1>2", "2 failed 0>0")
+			mustRotate(t, d.Keyset(), s, o, "2 failed 0>0")
 		}
 	}
 }
 
 // The cursor names the last file as it was given. Given otherwise, all files may come before it.
 func TestCursorOfFilesByOtherNames(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
-	object := d.outdated()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := d.Outdated()
 	dir := t.TempDir()
 	t.Chdir(dir)
 	o := client.RotateOptions{Cursor: filepath.Join(t.TempDir(), "cursor")}
@@ -72,7 +73,7 @@ func TestCursorOfFilesByOtherNames(t *testing.T) {
 		}
 	}
 	for _, prefix := range []string{"", dir + "/"} {
-		if list, err := rotateAll(t, d.client(), client.NewFiles(prefix+"a", prefix+"b"), o); err != nil || len(list) != 2 {
+		if list, err := rotateAll(t, d.Keyset(), client.NewFiles(prefix+"a", prefix+"b"), o); err != nil || len(list) != 2 {
 			t.Errorf("%v: %+v", err, list)
 		}
 	}

@@ -1,4 +1,4 @@
-package client_test
+package filestore_test
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
@@ -21,21 +22,21 @@ func TestRotateLeavesFileToItsWriter(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reveals writers")
 	}
-	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
-	object, path := d.outdated(), filepath.Join(dir, "a")
+	d, dir := rotatetest.New(t, protocol.SuiteTAE1), t.TempDir()
+	object, path := d.Outdated(), filepath.Join(dir, "a")
 	write(t, object[:len(object)-1], path)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{}, "a failed 1>2")
+	mustRotate(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{}, "a failed 1>2")
 	if _, err := f.Write(object[len(object)-1:]); errors.Join(err, f.Close()) != nil {
 		t.Fatal("cannot finish the file")
 	}
-	mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{}, "a moved 1>2")
-	d.destroy(1)
+	mustRotate(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{}, "a moved 1>2")
+	d.DestroyRetired()
 	if object, err = os.ReadFile(path); err == nil {
-		_, err = d.client().Decrypt(t.Context(), object, nil)
+		_, err = d.Keyset().Decrypt(t.Context(), object, nil)
 	}
 	if err != nil {
 		t.Error(err)
@@ -43,13 +44,13 @@ func TestRotateLeavesFileToItsWriter(t *testing.T) {
 }
 
 func TestLinkToMissingDiskIsNotExamined(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
 	for target, want := range map[string]bool{filepath.Join(t.TempDir(), "2024"): true, "../disk/2024": true, "user@host.42": false} {
 		dir, got := t.TempDir(), !want
 		if err := os.Symlink(target, filepath.Join(dir, "link")); err != nil {
 			t.Fatal(err)
 		}
-		mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Ignored: func(_ string, why *client.SkipError) { got = why.AtRisk }})
+		mustRotate(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{Ignored: func(_ string, why *client.SkipError) { got = why.AtRisk }})
 		if got != want {
 			t.Errorf("%s: at risk is %v", target, got)
 		}
@@ -57,8 +58,8 @@ func TestLinkToMissingDiskIsNotExamined(t *testing.T) {
 }
 
 func TestCheckOfChangingDirectory(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
-	object := d.outdated()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := d.Outdated()
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"b" + client.KeptSuffix, "c", "deleted", "file", "folder/x"} {
 		write(t, object, "dir", name)
@@ -72,20 +73,20 @@ func TestCheckOfChangingDirectory(t *testing.T) {
 			}
 		}}
 	}
-	mustRotate(t, d.client(), client.NewDirectory("dir"), during(func() error {
+	mustRotate(t, d.Keyset(), client.NewDirectory("dir"), during(func() error {
 		return errors.Join(os.Remove("dir/deleted"), os.Rename("dir/file", "dir/a"), os.Rename("dir/folder", "dir/z"))
 	}), "c would move 1>2", "a would move 1>2", "z/x would move 1>2")
 
 	unmount := func() error { return errors.Join(os.Rename("dir", "disk"), os.Mkdir("dir", 0o700)) }
-	if list, err := rotateAll(t, d.client(), client.NewDirectory("dir"), during(unmount)); err == nil {
+	if list, err := rotateAll(t, d.Keyset(), client.NewDirectory("dir"), during(unmount)); err == nil {
 		t.Errorf("%q and no error, although the directory was replaced", states(list))
 	}
 }
 
 // The other files have been read when the first is replaced.
 func TestRotateFileVanishesBeforeItsWrite(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
-	object := d.outdated()
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	object := d.Outdated()
 	deleteAndRename := func() error { return errors.Join(os.Remove("dir/deleted"), os.Rename("dir/renamed", "dir/a")) }
 	unmount := func() error { return errors.Join(os.Rename("dir", "disk"), os.Mkdir("dir", 0o700)) }
 	const skipped = "b moved 1>2, deleted not an object 0>0, renamed not an object 0>0"
@@ -109,7 +110,7 @@ func TestRotateFileVanishesBeforeItsWrite(t *testing.T) {
 		var results []client.Rotated
 		var runErr error
 		change := sync.OnceValue(test.change)
-		for result, err := range d.client().Rotate(t.Context(), test.store, client.RotateOptions{Cursor: "cursor"}) {
+		for result, err := range d.Keyset().Rotate(t.Context(), test.store, client.RotateOptions{Cursor: "cursor"}) {
 			if runErr = err; err == nil {
 				results = append(results, result)
 			}
@@ -124,9 +125,9 @@ func TestRotateFileVanishesBeforeItsWrite(t *testing.T) {
 }
 
 // smallFiles fills a directory with outdated objects, more than two windows of them.
-func smallFiles(t *testing.T, d *direct) (dir string, names []string) {
+func smallFiles(t *testing.T, d *rotatetest.Cluster) (dir string, names []string) {
 	dir = t.TempDir()
-	object := d.outdated()
+	object := d.Outdated()
 	for i := range 300 {
 		names = append(names, fmt.Sprintf("file%03d.tae", i))
 		write(t, object, filepath.Join(dir, names[i]))
@@ -135,15 +136,15 @@ func smallFiles(t *testing.T, d *direct) (dir string, names []string) {
 }
 
 func TestSmallFilesAreReplacedTogether(t *testing.T) {
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
 	dir, names := smallFiles(t, d)
 	reported := 0
-	for range d.client().Rotate(t.Context(), client.NewDirectory(dir), client.RotateOptions{}) {
+	for range d.Keyset().Rotate(t.Context(), client.NewDirectory(dir), client.RotateOptions{}) {
 		if reported++; reported == 2 { // the first goes alone
 			break
 		}
 	}
-	list, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{})
+	list, err := rotateAll(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{})
 	if err != nil || len(list) != len(names) {
 		t.Fatalf("got %d results and %v, want %d", len(list), err, len(names))
 	}
@@ -161,8 +162,8 @@ func TestSmallFilesAreReplacedTogether(t *testing.T) {
 
 // With a node down, each name gets a kept copy, which is a further link.
 func TestHardLinksAmongSmallFilesRaiseNoAlarm(t *testing.T) {
-	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
-	object := d.outdated()
+	d, dir := rotatetest.New(t, protocol.SuiteTAE1), t.TempDir()
+	object := d.Outdated()
 	for i := range 20 {
 		path := filepath.Join(dir, fmt.Sprintf("file%02d.tae", i))
 		write(t, object, path)
@@ -170,13 +171,13 @@ func TestHardLinksAmongSmallFilesRaiseNoAlarm(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.set(func() { d.down[3] = true })
+	d.Stop(3)
 	ignored := func(name string, why *client.SkipError) {
 		if why.AtRisk {
 			t.Errorf("%s: %v", name, why)
 		}
 	}
-	list, err := rotateAll(t, d.client(), client.NewDirectory(dir), client.RotateOptions{Ignored: ignored})
+	list, err := rotateAll(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{Ignored: ignored})
 	notKept := func(r client.Rotated) bool { return r.State != client.RotateMoved || r.Kept == "" }
 	if err != nil || len(list) != 40 || slices.ContainsFunc(list, notKept) {
 		t.Errorf("got %v and %v, want 40 moved and kept", states(list), err)
@@ -194,8 +195,8 @@ func duringWrites(f func()) client.RotateOptions {
 
 func TestFileWithTwoNamesIsWrittenOnce(t *testing.T) {
 	const files = 10
-	d, dir := newDirect(t, protocol.SuiteTAE1, 3, 2), t.TempDir()
-	object := d.outdated()
+	d, dir := rotatetest.New(t, protocol.SuiteTAE1), t.TempDir()
+	object := d.Outdated()
 	var paths []string
 	for i := range files {
 		name := fmt.Sprintf("file%d.tae", i)
@@ -203,7 +204,7 @@ func TestFileWithTwoNamesIsWrittenOnce(t *testing.T) {
 		paths = append(paths, dir+"/"+name, dir+"/./"+name)
 	}
 	writes := 0
-	_, err := rotateAll(t, d.client(), client.NewFiles(paths...), duringWrites(func() { writes++ }))
+	_, err := rotateAll(t, d.Keyset(), client.NewFiles(paths...), duringWrites(func() { writes++ }))
 	if err != nil || writes != files {
 		t.Errorf("got %d writes and %v, want %d", writes, err, files)
 	}

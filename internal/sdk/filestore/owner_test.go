@@ -1,6 +1,6 @@
 //go:build unix
 
-package client_test
+package filestore_test
 
 import (
 	"os"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
@@ -17,14 +18,14 @@ func TestRotateKeepsOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")
 	}
-	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	d := rotatetest.New(t, protocol.SuiteTAE1)
 	dir := t.TempDir()
-	write(t, d.outdated(), dir, "a")
+	write(t, d.Outdated(), dir, "a")
 	name := filepath.Join(dir, "a")
 	if err := os.Chown(name, 1234, 5678); err != nil {
 		t.Fatal(err)
 	}
-	mustRotate(t, d.client(), client.NewDirectory(dir), client.RotateOptions{}, "a moved 1>2")
+	mustRotate(t, d.Keyset(), client.NewDirectory(dir), client.RotateOptions{}, "a moved 1>2")
 	info, err := os.Stat(name)
 	if err != nil {
 		t.Fatal(err)
