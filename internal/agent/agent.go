@@ -86,6 +86,7 @@ type Agent struct {
 
 	vault       atomic.Pointer[migrate.Forwarder] // nil until SetVault
 	vaultFaults rate.Sometimes                    // thins out their log lines
+	otherMounts mountSet
 
 	mu        sync.Mutex
 	known     map[string]*client.KeysetInfo // keysets that exist; nothing else gets in

@@ -45,7 +45,7 @@ func (g *guard) refuses(r *http.Request) string {
 			c.prove()
 		}
 	case !isPublic(r.URL.Path):
-		return "missing or wrong token"
+		return "missing or wrong token; " + remedyForToken(r.URL.Path)
 	}
 	return ""
 }

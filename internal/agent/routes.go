@@ -62,9 +62,7 @@ func (a *Agent) routes() {
 	a.mux.Handle(sealStatusPath, public(a.sealStatus))
 	a.mux.Handle(initPath, public(initStatus))
 	a.mux.Handle(leaderPath, public(leaderStatus))
-	a.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		fail(w, http.StatusNotFound, "no handler for this path; the agent serves encrypt, decrypt, rewrap, datakey and keys under "+mount)
-	})
+	a.mux.HandleFunc("/", a.unserved)
 }
 
 func (rt *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -1,0 +1,80 @@
+package agent
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/vaulttest"
+	"github.com/tae/tae/taetest"
+)
+
+func TestRefusalsNameTheRemedy(t *testing.T) {
+	s := start(t, taetest.NewCluster(t, 3, 2), Config{})
+	agent := vaulttest.Server{URL: s.url, Token: s.token}
+	check := func(request, token string, status int, remedy string) {
+		t.Helper()
+		method, path, _ := strings.Cut(request, " ")
+		code, body := agent.Do(t, method, path, "{}", map[string]string{"X-Vault-Token": token})
+		if code != status || !strings.Contains(string(body), remedy) || strings.Contains(string(body), s.token) {
+			t.Errorf("%s: got %d %s, want %d and %q", request, code, body, status, remedy)
+		}
+	}
+	logins := []string{"POST auth/userpass/login/shop", "POST auth/ldap/login/shop", "POST auth/okta/login/shop", "POST auth/radius/login/shop",
+		"POST auth/oci/login/role", "POST auth/oidc/oidc/auth_url", "GET auth/oidc/oidc/callback", "POST auth/saml/sso_service_url",
+		"GET auth/approle/role/shop/role-id", "POST sys/mfa/validate"}
+	for _, mount := range strings.Fields("approle alicloud aws azure cert cf gcp github jwt kerberos kubernetes clusters/eu token-review") {
+		logins = append(logins, "PUT auth/"+mount+"/login")
+	}
+	for _, request := range logins {
+		check(request, "", 403, "switch the client to token authentication")
+		check(request, s.token, 404, "switch the client to token authentication")
+	}
+	check("POST sys/wrapping/unwrap", "wrapping-token", 403, "unwraps nothing")
+	check("GET auth/token/lookup-self", "vaults-token", 403, "--token-file")
+	for request, remedy := range map[string]string{
+		"POST auth/token/create":        "skip_child_token",
+		"POST auth/token/create-orphan": "creates no tokens",
+		"POST auth/token/create/role":   "creates no tokens",
+		"POST auth/token/revoke-self":   "stays valid",
+		"POST auth/token/lookup":        "lookup-self",
+		"POST sys/capabilities-self":    "tae-client doctor",
+		"PUT sys/policies/acl/shop":     "no policies",
+		"POST sys/mounts/kv":            "second client",
+		"GET secret/data/shop":          "second client",
+		"POST crypto/encrypt/default":   "--mount",
+		"POST transit/sign/default":     "serves encrypt",
+	} {
+		check(request, s.token, 404, remedy)
+	}
+}
+
+func TestOtherMountsAreLoggedOnce(t *testing.T) {
+	s := start(t, taetest.NewCluster(t, 3, 2), Config{})
+	agent := vaulttest.Server{URL: s.url, Token: s.token}
+	warnings := func() int { return strings.Count(s.log.String(), "a caller uses another engine") }
+	agent.Do(t, "GET", "stranger/x", "", map[string]string{"X-Vault-Token": ""})
+	for _, path := range []string{"secret/data/hidden", "secret/data/b", "database/creds/a", "sys/internal/ui/mounts/x", "transit/export/x/y", "auth/x"} {
+		agent.Do(t, "GET", path, "", nil)
+	}
+	if log := s.log.String(); warnings() != 2 || !strings.Contains(log, "mount=secret ") || strings.Contains(log, "hidden") {
+		t.Errorf("want two warnings that name only the mounts, got:\n%s", log)
+	}
+	for i := range 2 * maxMounts {
+		agent.Do(t, "GET", fmt.Sprint("kv", i, "/a"), "", nil)
+	}
+	if got := warnings(); got != maxMounts+1 {
+		t.Errorf("got %d warnings, want %d", got, maxMounts+1)
+	}
+}
+
+func TestOtherMount(t *testing.T) {
+	for path, want := range map[string]string{
+		"/v1/secret/data/a": "secret", "/v1/team/kv/data/a": "team/kv", "/v1/team/transit2/keys/a": "team/transit2",
+		"/v1/team/transit/sign/a": "", "/v1/team": "", "/v1/": "", "/v1/sys/host-info": "", "/favicon.ico": "",
+	} {
+		if got := otherMount(path, "team/transit"); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+}
