@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -21,7 +22,6 @@ import (
 	"github.com/tae/tae/internal/agent/migrate"
 	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/secret"
-	"github.com/tae/tae/protocol"
 )
 
 // Defaults of a Config.
@@ -60,7 +60,8 @@ type Config struct {
 	Queue     int            // requests that may wait for their turn
 	Timeout   time.Duration  // of asking the nodes for one request; default: the client's
 	Grace     time.Duration
-	Version   string
+	Version   string // of the sys responses; clients parse it as a semantic version
+	KeyType   string // one of KeyTypes, to report as the type of every key; default: its suite
 	Logger    *slog.Logger
 	// LogText, if set, is where Logger writes with a slog.TextHandler. The usual line of a
 	// request then goes there directly. It must be safe for concurrent use.
@@ -104,9 +105,12 @@ func New(c Config) (*Agent, error) {
 			return nil, errors.New("agent: the mount path has letters, digits, - _ and / only")
 		}
 	}
+	if c.KeyType != "" && !slices.Contains(KeyTypes, c.KeyType) {
+		return nil, fmt.Errorf("--key-type %q: choose one of %s", c.KeyType, strings.Join(KeyTypes, ", "))
+	}
 	for _, name := range c.Keysets {
-		if err := protocol.CheckName(name); err != nil {
-			return nil, err
+		if err := c.checkKeyName(name); err != nil {
+			return nil, fmt.Errorf("--serve %q: %w", name, err)
 		}
 	}
 	if err := c.checkKeys(); err != nil {
@@ -143,7 +147,7 @@ func defaults(c *Config) {
 
 // keyset finds the handle behind a key name, and the keyset that encrypts. Names that no keyset has leave nothing behind.
 func (a *Agent) keyset(ctx context.Context, name string) (*client.Keyset, *client.KeysetInfo, error) {
-	if err := protocol.CheckName(name); err != nil {
+	if err := a.cfg.checkKeyName(name); err != nil {
 		return nil, nil, err
 	}
 	if len(a.cfg.Keysets) > 0 && !slices.Contains(a.cfg.Keysets, name) {

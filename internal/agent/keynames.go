@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
@@ -23,10 +24,31 @@ type Key struct {
 	MoveOnRewrap bool
 }
 
+// maxKeyName is in bytes. Vault states no limit, and the name must fit in maxHeader.
+const maxKeyName = 4096
+
+// vaultKeyName matches the names that transit's routes accept.
+var vaultKeyName = lazyregexp.New(`^\w([\w.-]*\w)?$`)
+
+// checkKeyName accepts the names that callers may use: those of Keys, and those that a keyset can have.
+func (c *Config) checkKeyName(name string) error {
+	if _, mapped := c.Keys[name]; mapped {
+		return nil
+	}
+	if err := protocol.CheckName(name); err != nil {
+		return fmt.Errorf("%w; map any other name with the agent's --key-keysets NAME=KEYSET", err)
+	}
+	return nil
+}
+
 func (c *Config) checkKeys() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Keys)) {
 		key := c.Keys[name]
-		for _, each := range append([]string{name, key.Keyset}, key.AlsoDecrypt...) {
+		fitsVault := len(name) <= maxKeyName && vaultKeyName().MatchString(name)
+		if !fitsVault && protocol.CheckName(name) != nil {
+			return fmt.Errorf("key %q: a key name has 1 to %d letters, digits and '_', with '-' and '.' between them", name, maxKeyName)
+		}
+		for _, each := range append([]string{key.Keyset}, key.AlsoDecrypt...) {
 			if err := protocol.CheckName(each); err != nil {
 				return fmt.Errorf("key %q: %w", name, err)
 			}

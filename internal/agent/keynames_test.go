@@ -85,10 +85,39 @@ func TestKeyNames(t *testing.T) {
 	if err := a.check(t.Context(), false); err != nil {
 		t.Error("health depends on a keyset that only decrypts:", err)
 	}
-	for _, bad := range []Config{{Keys: keys, Keysets: []string{"third"}}, {Keys: map[string]Key{"NO": {Keyset: "next"}}}} {
+	for _, bad := range []Config{{Keys: keys, Keysets: []string{"third"}}, {Keys: map[string]Key{"no!": {Keyset: "next"}}}} {
 		bad.Client = a.client()
 		if _, err := New(bad); err == nil {
 			t.Errorf("accepted %v", bad.Keys)
+		}
+	}
+}
+
+func TestVaultsKeyNames(t *testing.T) {
+	c := taetest.NewCluster(t, 4, 2)
+	c.Stop(4)
+	for _, name := range []string{"myShop_Users", "_x", "A", "a.b-C", "keyset-", strings.Repeat("x", maxKeyName)} {
+		a := newAgent(t, c, Config{Keys: map[string]Key{name: {Keyset: "default"}}, Keysets: []string{name}})
+		_, sealed := ask(a, "POST", "/v1/transit/encrypt/"+name, `{"plaintext":"bQ=="}`)
+		_, opened := ask(a, "POST", "/v1/transit/decrypt/"+name, fmt.Sprintf(`{"ciphertext":%q}`, dataField(sealed, "ciphertext")))
+		_, key := ask(a, "GET", "/v1/transit/keys/"+name, "")
+		_, list := ask(a, "LIST", "/v1/transit/keys", "")
+		if dataField(opened, "plaintext") != "bQ==" || dataField(key, "name") != name || fmt.Sprint(list["data"]) != "map[keys:["+name+"]]" {
+			t.Errorf("%.20s: got %v, %.50v and %.50v", name, opened, key, list)
+		}
+		if err := a.check(t.Context(), false); err != nil {
+			t.Errorf("%.20s: unhealthy: %v", name, err)
+		}
+	}
+	a := newAgent(t, c, Config{Keys: map[string]Key{"Shop": {Keyset: "default"}}})
+	for path, want := range map[string]int{"encrypt/SHOP": 400, "keys/SHOP": 405} {
+		if code, v := ask(a, "POST", "/v1/transit/"+path, `{"plaintext":"bQ=="}`); code != want || !strings.Contains(fmt.Sprint(v), "--key-keysets") {
+			t.Errorf("%s: got %d %v, want %d and the flag", path, code, v, want)
+		}
+	}
+	for _, name := range []string{"", "-a", "A.", "a/b", "a b", "A\n", "é", "..", strings.Repeat("x", maxKeyName+1)} {
+		if _, err := New(Config{Client: a.client(), Keys: map[string]Key{name: {Keyset: "default"}}}); err == nil {
+			t.Errorf("accepted %.20q", name)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -82,6 +83,7 @@ type key struct {
 	Imported    bool             `json:"imported_key"`
 	AutoRotate  int              `json:"auto_rotate_period"` // seconds
 	KeysetID    string           `json:"tae_keyset"`
+	Suite       string           `json:"tae_suite"`
 	Members     int              `json:"tae_nodes"`
 	Threshold   int              `json:"tae_threshold"`
 	WrappedSize int              `json:"tae_wrapped_key_bytes"`
@@ -105,30 +107,41 @@ func (a *Agent) key(ctx context.Context, c *call) answer {
 	if ans := a.readKey(ctx, c); ans.code != http.StatusNotFound {
 		return ans
 	}
+	if err := a.cfg.checkKeyName(c.PathValue("name")); err != nil {
+		return answer{err: fmt.Errorf("%w; %v", errOperatorsOnly, err)}
+	}
 	return answer{err: errOperatorsOnly}
 }
 
 func (a *Agent) readKey(ctx context.Context, c *call) answer {
-	name := c.PathValue("name")
-	k, info, err := a.keyset(ctx, name)
-	if err == nil {
-		info, err = a.look(ctx, k) // the version may have changed
-	}
+	described, err := a.describeKey(ctx, c.PathValue("name"))
 	if err != nil && statusOf(err) == http.StatusBadRequest {
 		return notFound
 	}
 	if err != nil {
 		return answer{err: err}
 	}
+	return ok(described.Name, described)
+}
+
+func (a *Agent) describeKey(ctx context.Context, name string) (key, error) {
+	k, info, err := a.keyset(ctx, name)
+	if err == nil {
+		info, err = a.look(ctx, k) // the version may have changed
+	}
+	if err != nil {
+		return key{}, err
+	}
 	described := describe(info)
 	described.Name = name
+	described.Type = cmp.Or(a.cfg.KeyType, described.Type)
 	described.AutoRotate = int(a.period(ctx, k.Name()).Seconds())
-	return ok(name, described)
+	return described, nil
 }
 
 func describe(info *client.KeysetInfo) key {
 	k := key{Name: info.Name, Type: info.Suite, Keys: map[string]int64{}, Latest: info.Epoch, MinDecrypt: info.Epoch, Encrypts: true, Decrypts: true,
-		KeysetID: info.ID, Members: info.N, Threshold: info.T, WrappedSize: info.WrappedKeySize}
+		KeysetID: info.ID, Suite: info.Suite, Members: info.N, Threshold: info.T, WrappedSize: info.WrappedKeySize}
 	for _, epoch := range info.Epochs {
 		k.Keys[strconv.Itoa(epoch)] = 0
 		k.MinDecrypt = min(k.MinDecrypt, epoch)

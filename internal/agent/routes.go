@@ -50,7 +50,8 @@ func (a *Agent) routes() {
 	}
 	add(mount+"datakey/{type}/{name}", "datakey", post, a.dataKey)
 	add(mount+"keys/{name}", "key", slices.Concat(get, post), a.key)
-	add(mount+"keys/{name}/{change...}", "key", nil, nil) // rotate, config, trim: always 405
+	add(mount+"keys/{name}/config", "key", post, a.configureKey)
+	add(mount+"keys/{name}/{change...}", "key", nil, nil) // rotate, trim: always 405
 	for _, slash := range []string{"", "/{$}"} {
 		add(mount+"keys"+slash, "list", []string{methodList}, a.listKeys)
 		add("/v1/sys/mounts"+slash, "mounts", get, systemData(document{a.cfg.Mount + "/": transitMount}))

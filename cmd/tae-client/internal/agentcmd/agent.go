@@ -63,7 +63,8 @@ encrypt, decrypt, rewrap, datakey, batches, key metadata and health. Key names a
 names. Plaintext never leaves this machine. docs/reference/http-api.md lists the differences.
 
 With --key-keysets, a key name stands for other keysets, so that its values can move to a new one
-while callers stay as they are. See docs/moving.md.
+while callers stay as they are. See docs/moving.md. It also serves a name that Vault allows but no
+keyset can have, such as one with capitals, of up to 4,096 characters.
 
 Every caller gets the permissions of the agent's client key. Only its owner can use the
 Unix socket (mode 0600), and the members of --socket-group. On loopback, callers must
@@ -123,6 +124,7 @@ With --watch-files, the tokens and certificates need no signal.`,
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
 	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "key names to serve (default: all keysets that the client may use)")
 	fl.StringArrayVar(&f.keys, "key-keysets", nil, "for a key name, the keyset that encrypts and up to 15 that also decrypt, as `NAME=KEYSET[,KEYSET...]`; repeatable")
+	fl.StringVar(&f.cfg.KeyType, "key-type", "", "report this `TYPE` for every key, to clients that know only Vault's: "+strings.Join(agent.KeyTypes, ", ")+"; encryption is unaffected (default: the suite)")
 	fl.StringSliceVar(&f.moving, "move-on-rewrap", nil, "for these key `NAMES`, rewrap decrypts the values of the other keysets and encrypts them under the first")
 	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`, which its group may read")
 	fl.BoolVar(&f.cfg.VaultEncrypts, "vault-encrypts", false, "first phase of a migration: encrypt, rewrap and datakey return Vault's ciphertexts")
