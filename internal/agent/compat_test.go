@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/testing/vaulttest"
 	"github.com/tae/tae/taetest"
 )
@@ -115,7 +116,7 @@ func agentStatus(e exchange) int { return cmp.Or(e.AgentStatus, e.Status) }
 
 func startLikeVault(t *testing.T) vaulttest.Server {
 	c := taetest.NewCluster(t, 3, 2)
-	s := start(t, c, Config{Version: "test"})
+	s := start(t, c, Config{Version: cli.SemanticVersion()})
 	return vaulttest.Server{URL: s.url, Token: s.token}
 }
 

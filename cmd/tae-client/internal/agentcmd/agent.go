@@ -176,7 +176,7 @@ func (f *agentFlags) run(c *cobra.Command, g *app.Global) error {
 		return err
 	}
 	defer cl.Close()
-	f.cfg.Client, f.cfg.Timeout, f.cfg.Version = cl, g.Timeout, strings.TrimSpace(cli.Software())
+	f.cfg.Client, f.cfg.Timeout, f.cfg.Version = cl, g.Timeout, cli.SemanticVersion()
 	a, err := agent.New(f.cfg)
 	if err != nil {
 		return exit.With(exit.Usage, err)
