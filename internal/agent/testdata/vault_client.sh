@@ -9,3 +9,17 @@ vault list transit/keys | grep -x default
 vault write -f -field=name transit/keys/default
 sealed=$(echo pallets | base64 | vault write -field=ciphertext transit/encrypt/"$derived" plaintext=- context=YQ==)
 echo "$sealed" | vault write -field=plaintext transit/decrypt/"$derived" ciphertext=- context=YQ==
+
+# Vault Agent takes its token from a file, and renders a decrypted value.
+printf %s "$VAULT_TOKEN" >"$HOME/token"
+cat >"$HOME/agent.hcl" <<END
+auto_auth {
+  method "token_file" { config = { token_file_path = "$HOME/token" } }
+}
+template {
+  destination = "$HOME/rendered"
+  contents    = "{{ with secret \"transit/decrypt/$derived\" \"ciphertext=$sealed\" \"context=YQ==\" }}{{ .Data.plaintext }}{{ end }}"
+}
+END
+timeout 60 vault agent -config "$HOME/agent.hcl" -exit-after-auth >&2
+cat "$HOME/rendered"
