@@ -20,6 +20,8 @@ type Column struct {
 	Store client.BatchStore
 	// Context and AAD, if set, take the place of Config.Binding.
 	Context, AAD Lookup
+	// Fits, if set, tells a dry run why a row could not take its new value.
+	Fits func(row string, cell []byte) error
 }
 
 // A Lookup returns a value for the named row, or fs.ErrNotExist.
@@ -70,6 +72,8 @@ func (m *Migration) updateRows(ctx context.Context, c Column, rows []client.Entr
 	}
 	if !m.cfg.DryRun {
 		c.write(ctx, rows, values)
+	} else if c.Fits != nil {
+		c.measure(rows, values)
 	}
 	for i, v := range values {
 		switch {
@@ -117,6 +121,18 @@ func (c Column) write(ctx context.Context, rows []client.Entry, values []*value)
 	for i, err := range c.Store.ReplaceBatch(ctx, updates) {
 		if err != nil {
 			written[i].fail(err)
+		}
+	}
+}
+
+// measure fails the converted values that write could not store for their length.
+func (c Column) measure(rows []client.Entry, values []*value) {
+	for i, v := range values {
+		if v.state != converted {
+			continue
+		}
+		if err := c.Fits(rows[i].Name, v.replacement); err != nil {
+			v.fail(err)
 		}
 	}
 }

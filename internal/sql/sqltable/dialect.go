@@ -74,6 +74,8 @@ type Dialect interface {
 	triggers(ctx context.Context, q Querier, t *Table, how Suppression, columns []string) (triggers, error)
 	// referencesQuery selects the fields of each Reference to a schema, a table and a column.
 	referencesQuery() string
+	width(ctx context.Context, q Querier, t *Table, c Column) (Width, error)
+	widening(ctx context.Context, q Querier, t *Table, c Column, length int64) string
 	swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap) error
 }
 

@@ -72,7 +72,7 @@ its own in the base64 fields context and associated_data. See docs/migration.md.
 	fl.StringVar(&f.contextColumn, "context-column", "", "with --db: `COLUMN` with each row's context, not in base64")
 	fl.StringVar(&f.aadColumn, "associated-data-column", "", "with --db: `COLUMN` with each row's associated data, not in base64")
 	fl.BoolVar(&f.cfg.NoVerify, "no-verify", false, "do not cross-check 2t-1 nodes; one Byzantine node can then destroy values")
-	fl.BoolVar(&f.cfg.DryRun, "dry-run", false, "decrypt and encrypt, but write nothing")
+	fl.BoolVar(&f.cfg.DryRun, "dry-run", false, "decrypt, encrypt and check the column's width, but write nothing")
 	fl.BoolVar(&f.json, "json", false, "print the summary as JSON")
 	f.sql.Add(c)
 	return c
@@ -156,7 +156,16 @@ func (f *migrateFlags) column(c *cobra.Command, m *migrate.Migration) error {
 	if err := store.Announce(ctx, ""); err != nil {
 		return err
 	}
-	return m.Column(ctx, migrate.Column{Store: store, Context: contexts, AAD: aads})
+	column := migrate.Column{Store: store, Context: contexts, AAD: aads}
+	if f.cfg.DryRun {
+		widths, err := store.NewWidthCheck(ctx)
+		if err != nil {
+			return err
+		}
+		defer widths.Advise(ctx)
+		column.Fits = widths.Check
+	}
+	return m.Column(ctx, column)
 }
 
 func (f *migrateFlags) lines(c *cobra.Command, g *app.Global, m *migrate.Migration, args []string) (err error) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,9 +31,9 @@ func TestIntegrationMigrateTransit(t *testing.T) {
 	t.Run("probe", m.probe)
 	t.Run("PgBouncer", func(t *testing.T) {
 		server := sqltest.StartPostgres(t)
-		m.column(t, server.StartPgBouncer(t, server.URL), "ALTER card TYPE text")
+		m.column(t, server.StartPgBouncer(t, server.URL))
 	})
-	t.Run("MySQL", func(t *testing.T) { m.column(t, sqltest.StartMySQL(t).NewDatabase(t), "MODIFY card text") })
+	t.Run("MySQL", func(t *testing.T) { m.column(t, sqltest.StartMySQL(t).NewDatabase(t)) })
 }
 
 type transitMigration struct {
@@ -40,13 +41,15 @@ type transitMigration struct {
 	config       string
 }
 
-func (m transitMigration) run(t *testing.T, code int, want string, args ...string) {
+func (m transitMigration) run(t *testing.T, code int, want string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(e2e.Bin, "tae-client"), append([]string{"migrate", "transit", "--config", m.config}, args...)...)
 	cmd.Env = m.vault.Env(t)
-	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
 		t.Fatalf("%v, want exit code %d and %q:\n%.2000s", err, code, want, out)
 	}
+	return string(out)
 }
 
 func (m transitMigration) seal(t *testing.T, key, plaintext, fields string) string {
@@ -126,7 +129,7 @@ func vaultTokenFor(t *testing.T, vault vaulttest.Server, paths ...string) vaultt
 	return vaulttest.Server{URL: vault.URL, Token: "narrow"}
 }
 
-func (m transitMigration) column(t *testing.T, url, widen string) {
+func (m transitMigration) column(t *testing.T, url string) {
 	const rows = 300
 	db := sqltest.Open(t, url)
 	sqltest.Exec(t, db, `CREATE TABLE orders (id int PRIMARY KEY, card varchar(400))`)
@@ -143,9 +146,10 @@ func (m transitMigration) column(t *testing.T, url, widen string) {
 	args := []string{"--vault-key-name", "derived", "--db", url, "--table", "orders", "--column", "card"}
 	m.run(t, exit.Partial, "300 failed", args...)
 	args = append(args, "--context-column", "id")
-	m.run(t, exit.OK, "300 migrated", append(args, "--dry-run")...)
+	prediction := m.run(t, exit.Partial, "299 migrated, 0 already migrated, 0 empty, 1 failed", append(args, "--dry-run")...)
 	m.run(t, exit.Partial, `row 7: column "card" is too narrow`, args...)
-	sqltest.Exec(t, db, "ALTER TABLE orders "+widen)
+	sqltest.Exec(t, db, regexp.MustCompile("ALTER TABLE .*;").FindString(prediction))
+	m.run(t, exit.OK, "1 migrated, 299 already migrated", append(args, "--dry-run")...)
 	m.run(t, exit.OK, "1 migrated, 299 already migrated", args...)
 	for id := range rows {
 		want, context := row(id)
