@@ -10,8 +10,9 @@ VAULT_ADDR and VAULT_TOKEN name the agent. A write takes effect entirely or not 
 the connection's transaction, and commits only under autocommit. It reads the row's key back, which
 takes SELECT on those columns, and raises ValueError if the database has changed it.
 
-On Django's connections to SQLite, UUIDs and the times in a key are spelled as Django does. A row that
-an earlier version of this module wrote keeps its spelling, to which its cells are bound.
+On Django's connections, unencrypted values are spelled as Django's fields do. Text stays as it is, and
+a time without a time zone is in that of the connection. A row that an earlier version of this module
+wrote is still found, and its key keeps the spelling to which its cells are bound.
 """
 
 import json
@@ -23,10 +24,12 @@ import warnings
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, nullcontext
-from datetime import date, datetime, timezone
+from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 # Plaintext must not pass through a proxy that the environment names.
 _agent = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -116,7 +119,7 @@ class Table:
             raise ValueError("no value equals NULL")
         catalog, names = self._read_catalog(), list(dict.fromkeys([*self.key, *self.encrypted, *select]))
         if column not in self.encrypted:
-            return self._select(catalog, names, f"WHERE {self._quote(column)} IN ({self.mark}, {self.mark})", [value, self._as_django(column, value)])
+            return self._select(catalog, names, f"WHERE {self._quote(column)} IN ({self.mark}, {self.mark})", self._spellings(column, value))
         entry = self._entry(catalog, column)
         if entry["index_kind"] == "order" and entry["value_type"] in ("text", "bytes"):
             raise ValueError(f"different values of {column} share a token; reindex it as equal")
@@ -211,7 +214,9 @@ class Table:
                 columns[name + "_enc"] = _from_base64(result["cell"])
                 columns[_token_column(entry)] = _from_base64(result["token"])
                 if entry["state"] != "encrypted" and self.options.get("write_plaintext"):
-                    columns[name] = row[name]
+                    # The plaintext must still equal the cell, and tae takes a time without a zone for UTC.
+                    in_utc = self._db.django and self.connection.timezone_name == "UTC"
+                    columns[name] = self._as_django(name, row[name]) if in_utc and entry["value_type"] == "timestamp" else row[name]
         return stored
 
     def _select(self, catalog: dict, names: list[str], clauses: str, operands: list) -> list[dict]:
@@ -272,27 +277,60 @@ class Table:
         return _token_column(entry) if entry["state"] == "encrypted" else name
 
     def _spell(self, row: dict, unique: list[str] = ()) -> dict:
-        """Return the row in Django's spelling, except where the other spelling identifies a stored row."""
-        spelled = row | {name: self._as_django(name, value) for name, value in row.items() if name in self.key or isinstance(value, UUID)}
+        """Return the row in Django's spelling, except where the driver's identifies a stored row."""
+        spelled = {name: value if name in self.encrypted else self._as_django(name, value) for name, value in row.items()}
         for columns in (self.key, unique):
-            given = {name: row[name] for name in columns if name in row and name not in self.encrypted}
-            if all(spelled[name] is value for name, value in given.items()):
+            choices = {name: self._spellings(name, row[name]) for name in columns if name in row and name not in self.encrypted}
+            if all(earlier is django for earlier, django in choices.values()):
                 continue
-            _, found = self._db.query(f"SELECT 1 FROM {self._quote(self.name)} WHERE {self._equal(given, ' AND ')} LIMIT 1", list(given.values()))
+            # Earlier versions spelled some columns of a row as Django does, or none.
+            is_earlier = self._equal(choices, ", ")
+            either = " AND ".join(f"{self._quote(name)} IN ({self.mark}, {self.mark})" for name in choices)
+            operands = [earlier for earlier, _ in choices.values()] + [value for pair in choices.values() for value in pair]
+            _, found = self._db.query(f"SELECT {is_earlier} FROM {self._quote(self.name)} WHERE {either}", operands)
             if found:
-                spelled |= given
+                spelled |= {name: earlier for (name, (earlier, _)), stored in zip(choices.items(), max(found)) if stored}
         return spelled
 
+    def _spellings(self, column: str, value) -> list:
+        """Return a value as an earlier version may have stored it, and as Django does."""
+        spelled = self._as_django(column, value)
+        return [value if isinstance(value, (UUID, date)) else spelled, spelled]  # no other type had two spellings
+
     def _as_django(self, column: str, value):
-        """Spell a value as a UUIDField or a DateTimeField does in SQLite, which has neither type."""
-        if not (self.sqlite and isinstance(value, (UUID, datetime)) and self._db.django) or column in self.encrypted:
+        """Spell a value as the field does that Django declares with the column's type."""
+        if not self._db.django:
             return value
-        _, declared = self._db.query("SELECT lower(type) FROM pragma_table_info(%s) WHERE name = %s COLLATE NOCASE", [self.name, column])
-        if isinstance(value, UUID):
-            return value.hex if declared == [("char(32)",)] else value
-        if declared == [("datetime",)] and self.connection.timezone is not None:
-            return self.connection.ops.adapt_datetimefield_value(value)
+        if isinstance(value, (IPv4Address, IPv6Address)):
+            mapped = getattr(value, "ipv4_mapped", None)
+            return f"::ffff:{mapped}" if mapped else str(value)
+        if isinstance(value, (dict, list)) and self._declared_type(column) in ("text", "jsonb"):
+            return json.dumps(value)
+        if not (self.sqlite and isinstance(value, (UUID, date, time, timedelta))):  # PostgreSQL has these types
+            return value
+        match value, self._declared_type(column):
+            case UUID(), "char(32)":
+                return value.hex
+            case datetime(), "datetime" if self.connection.timezone is not None:
+                return self.connection.ops.adapt_datetimefield_value(value)
+            case datetime(), "date":
+                return str((value.astimezone(_django_time_zone()) if value.tzinfo else value).date())
+            case date(), "datetime" if not isinstance(value, datetime):
+                zone = None if self.connection.timezone is None else _django_time_zone()
+                return self.connection.ops.adapt_datetimefield_value(datetime.combine(value, time(), zone))
+            case time(), _:
+                return self.connection.ops.adapt_timefield_value(value)
+            case timedelta(), _:
+                return value // timedelta(microseconds=1)
         return value
+
+    def _declared_type(self, column: str) -> str | None:
+        if self.sqlite:
+            statement = "SELECT lower(type) FROM pragma_table_info(%s) WHERE name = %s COLLATE NOCASE"
+        else:
+            statement = "SELECT atttypid::regtype::text FROM pg_attribute WHERE attrelid = quote_ident(%s)::regclass AND attname = %s"
+        _, declared = self._db.query(statement, [self.name, column])
+        return declared[0][0] if declared else None
 
     def _key_of(self, row: dict) -> list:
         key = [row[name] for name in self.key]
@@ -390,6 +428,12 @@ def _batches(items: list[dict]) -> Iterator[list[dict]]:
         total += size
     if batch:
         yield batch
+
+
+def _django_time_zone():
+    from django.conf import settings  # only Django's connections get here
+
+    return ZoneInfo(settings.TIME_ZONE)
 
 
 def _token_column(entry: dict) -> str:

@@ -84,6 +84,7 @@ func TestIntegrationPythonModuleKeepsKeys(t *testing.T) {
 			"readings": "station integer, at timestamp(3) with time zone, PRIMARY KEY (station, at)",
 			"codes":    "code text PRIMARY KEY",
 			"bulk":     "id integer PRIMARY KEY",
+			"events":   "id integer PRIMARY KEY",
 		}
 		if strings.HasPrefix(url, "sqlite:") {
 			tables["readings"] = "station integer, at datetime, PRIMARY KEY (station, at)" // for which Django has a converter
@@ -97,7 +98,7 @@ func TestIntegrationPythonModuleKeepsKeys(t *testing.T) {
 			}
 		}
 
-		committed := map[string]string{"readings": python("keys"), "codes": "0", "bulk": "1200"}
+		committed := map[string]string{"readings": python("keys"), "codes": "0", "bulk": "1200", "events": python("django_values")}
 		if tables["visits"] != "" {
 			committed["visits"] = python("django")
 		}

@@ -5,7 +5,9 @@ import sqlite3
 import sys
 import warnings
 from contextlib import contextmanager, nullcontext
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from ipaddress import ip_address
 from urllib.parse import urlsplit
 from uuid import UUID
 
@@ -28,6 +30,13 @@ def driver(autocommit: bool):
     return connection
 
 
+def django_database() -> dict:
+    parts = urlsplit(url)
+    return {"ENGINE": "django.db.backends.sqlite3", "NAME": path} if sqlite else {
+        "ENGINE": "django.db.backends.postgresql", "NAME": parts.path[1:], "TIME_ZONE": "Europe/Berlin",
+        "USER": parts.username, "PASSWORD": parts.password, "HOST": parts.hostname, "PORT": parts.port}
+
+
 def connections():
     """Yield a name, a connection, and what makes a transaction on it, or None under autocommit."""
     import django.conf
@@ -44,11 +53,7 @@ def connections():
             yield "psycopg", third, third.transaction
             yield "psycopg, autocommit", third, None
 
-    parts = urlsplit(url)
-    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": path} if sqlite else {
-        "ENGINE": "django.db.backends.postgresql", "NAME": parts.path[1:], "TIME_ZONE": "Europe/Berlin",
-        "USER": parts.username, "PASSWORD": parts.password, "HOST": parts.hostname, "PORT": parts.port}
-    django.conf.settings.configure(DATABASES={"default": database}, USE_TZ=True)
+    django.conf.settings.configure(DATABASES={"default": django_database()}, USE_TZ=True)
     yield "Django", django.db.connection, django.db.transaction.atomic
     yield "Django, autocommit", django.db.connection, None
 
@@ -190,6 +195,53 @@ def test_django():
     large = "x" * 30_000  # together, more than the agent accepts at once
     visits.insert_many(new | {"id": UUID(int=i), VALUE: large + str(i), "note": "large"} for i in range(3, 303))
     print(2 + len(visits.find("note", "large")))
+
+
+def test_django_values():
+    """The module stores what Django stores, and still finds the values in the driver's spelling."""
+    import django.conf
+    from django.db import connection, models
+
+    django.conf.settings.configure(DATABASES={"default": django_database()}, USE_TZ=True, TIME_ZONE="Asia/Tokyo")
+    django.setup()
+    at = datetime(2026, 1, 2, 20, tzinfo=timezone(timedelta(hours=-5)))
+    samples = {
+        "at": (models.DateTimeField, at), "token": (models.UUIDField, UUID(int=7)), "day": (models.DateField, date(2026, 1, 2)),
+        "opens": (models.TimeField, time(9, 30)), "lasts": (models.DurationField, timedelta(days=-1, microseconds=5)),
+        "tags": (models.JSONField, ["é", {"a": None}]), "settings": (models.JSONField, {"a": 1}), "paid": (models.BooleanField, True),
+        "price": (lambda **options: models.DecimalField(max_digits=6, decimal_places=2, **options), Decimal("1.5")),
+        "host": (models.GenericIPAddressField, ip_address("::ffff:127.0.0.1")),
+    }
+    if sqlite:
+        samples |= {"midnight": (models.DateTimeField, date(2026, 1, 2)), "local_day": (models.DateField, at)}
+    fields = {name: field(null=True) for name, (field, _) in samples.items()}
+    values = {name: value for name, (_, value) in samples.items()}
+    meta = type("Meta", (), {"app_label": "shop", "db_table": "events"})
+    Event = type("Event", (models.Model,), fields | {"id": models.IntegerField(primary_key=True), "Meta": meta, "__module__": __name__})
+    with connection.cursor() as cursor:
+        for name, field in fields.items():
+            cursor.execute(f"ALTER TABLE events ADD {name} {field.db_type(connection)}")
+    events = Table(connection, "events", {"id": "int"}, [VALUE])
+    events.insert_many([values | {"id": 1, VALUE: "inserted"}, {"id": 2, VALUE: "updated"}, {"id": 3, VALUE: "by Django"}])
+    events.update(values | {"id": 2})
+    with warnings.catch_warnings(action="ignore"):  # of the date in a DateTimeField
+        Event.objects.filter(id=3).update(**values | {"host": "::ffff:127.0.0.1"})
+    with connection.cursor() as cursor:
+        cursor.execute(f"SELECT {', '.join(f'CAST({name} AS text)' for name in values)} FROM events")
+        stored = set(cursor.fetchall())
+    assert len(stored) == 1, stored
+    for name, value in values.items():
+        assert len(events.find(name, value)) == 3, name
+
+    # An earlier version spelled the UUID as Django does, but not the time.
+    earlier = {"at": at, "token": UUID(int=8)}
+    Table(driver(True), "events", {"id": "int"}, [VALUE]).insert({"id": 4, "at": at, "token": UUID(int=8).hex, VALUE: "earlier"})
+    assert len(events.find("at", at)) == 4
+    with connection.cursor() as cursor:
+        cursor.execute("UPDATE events SET token = NULL WHERE id < 4")
+        cursor.execute("CREATE UNIQUE INDEX visit ON events (at, token)")
+    assert events.upsert(earlier | {"id": 5, VALUE: "upserted"}, unique=list(earlier)) == {"id": 4}
+    print(Event.objects.count())
 
 
 def test_warning():
