@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sort"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/crypto/labelhash"
@@ -104,6 +106,12 @@ func (c *Cluster) Save(file string) error {
 	return save(file, "Public, and identical on every node and client of the cluster.", c, atomicfile.Options{Perm: 0o644})
 }
 
+// Text returns the content of a cluster file.
+func (c *Cluster) Text() (string, error) {
+	text, err := yaml.Marshal(c)
+	return string(text), err
+}
+
 // Hash returns a hash of the configuration that does not depend on the layout of the
 // file. Nodes compare it to see whether they have the same configuration.
 func (c *Cluster) Hash() [32]byte {
@@ -163,6 +171,9 @@ type Policy struct {
 	// Objects has each client's object grants, by KEYSET/IDENTITY. They are apart from Clients,
 	// where an entry for a keyset would override the patterns.
 	Objects map[string]map[string]Expiry `yaml:"objects,omitempty"`
+	// DeniedKeys cannot connect to this node, whichever file lists them. Releases up to 0.8.0
+	// reject the field.
+	DeniedKeys []PublicKey `yaml:"denied_keys,omitempty"`
 }
 
 // AnyKeyset stands for all keysets for which a client has no more specific entry.
@@ -217,6 +228,12 @@ func (l *PolicyLimits) check() error {
 
 // LoadPolicy reads policy.yaml and checks it against the clients of the cluster file.
 func LoadPolicy(file string, cluster *Cluster) (*Policy, error) {
+	return new(Node).LoadPolicy(file, cluster)
+}
+
+// LoadPolicy reads a policy file for a node with these settings. With access_approvals, object
+// grants may name clients that only an approved file lists.
+func (n *Node) LoadPolicy(file string, cluster *Cluster) (*Policy, error) {
 	p := new(Policy)
 	if err := load(file, p); err != nil {
 		return nil, err
@@ -227,25 +244,40 @@ func LoadPolicy(file string, cluster *Cluster) (*Policy, error) {
 	if err := p.checkObjects(); err != nil {
 		return nil, fail(file, "%v", err)
 	}
-	for client := range p.Objects {
-		if _, ok := cluster.Clients[client]; !ok {
-			return nil, fail(file, "objects.%s: the cluster file lists no client of this name", shorten(client))
-		}
+	if err := p.checkObjectClients(cluster); err != nil && n.AccessApprovals == 0 {
+		return nil, fail(file, "%v", err)
 	}
 	for client, keysets := range p.Clients {
 		if _, ok := cluster.Clients[client]; !ok {
 			return nil, fail(file, "clients.%s: the cluster file lists no client of this name", shorten(client))
 		}
-		for keyset, rights := range keysets {
-			if err := cmp.Or(rights.Limits.check(), rights.checkExpires()); err != nil {
-				return nil, fail(file, "clients.%s.%s.%v", client, shorten(keyset), err)
-			}
-			if !IsKeysetPattern(keyset) {
-				return nil, fail(file, "clients.%s.%s: %s; a final * matches any suffix", client, shorten(keyset), nameRule)
-			}
+		if err := checkEntries(keysets); err != nil {
+			return nil, fail(file, "clients.%s.%v", client, err)
 		}
 	}
 	return p, nil
+}
+
+func (p *Policy) checkObjectClients(cluster *Cluster) error {
+	for client := range p.Objects {
+		if _, ok := cluster.Clients[client]; !ok {
+			return fmt.Errorf("objects.%s: the cluster file lists no client of this name", shorten(client))
+		}
+	}
+	return nil
+}
+
+// checkEntries checks one client's rights, by keyset or pattern.
+func checkEntries(keysets map[string]PolicyRights) error {
+	for keyset, rights := range keysets {
+		if err := cmp.Or(rights.Limits.check(), rights.checkExpires()); err != nil {
+			return fmt.Errorf("%s.%w", shorten(keyset), err)
+		}
+		if !IsKeysetPattern(keyset) {
+			return fmt.Errorf("%s: %s; a final * matches any suffix", shorten(keyset), nameRule)
+		}
+	}
+	return nil
 }
 
 // Save writes the policy file.

@@ -44,7 +44,9 @@ func (p *Policy) EditClients(file string) (*Edit, error) {
 	if err := p.checkObjects(); err != nil {
 		return nil, fail(file, "%v", err)
 	}
-	return prepareEdit(file, func(stored *Policy) { stored.Clients, stored.Objects = p.Clients, p.Objects })
+	return prepareEdit(file, func(stored *Policy) {
+		stored.Clients, stored.Objects, stored.DeniedKeys = p.Clients, p.Objects, p.DeniedKeys
+	})
 }
 
 func prepareEdit[T Cluster | Policy](file string, change func(*T)) (*Edit, error) {

@@ -45,6 +45,9 @@ type Node struct {
 	// Loads a changed policy or cluster file within 10 s, once both are stable and valid. Otherwise the
 	// node does so at SIGHUP.
 	WatchConfig bool `yaml:"watch_config,omitempty"`
+	// How many operators must approve a file of clients and rights, which then applies on this node in place
+	// of those in its own files. It must be at least the threshold of every keyset, and the same on all nodes.
+	AccessApprovals int `yaml:"access_approvals,omitempty"`
 	// After every start, serves nothing until enough members have confirmed that this node's state is
 	// current. Use it on machines that may be restored from snapshots.
 	StrictStart bool `yaml:"strict_start,omitempty"`
@@ -236,6 +239,9 @@ func (n *Node) check(file string) error {
 			return fail(file, "require_full_checks: must list keysets or patterns, such as [orders, 'tenant-*'], or ['*'] for all")
 		}
 	}
+	if err := CheckApprovals(n.AccessApprovals, n.InsecureThresholdOne); err != nil {
+		return fail(file, "access_approvals: %v", err)
+	}
 	if err := n.Backup.Check(); err != nil {
 		return fail(file, "%v", err)
 	}
@@ -256,13 +262,21 @@ func (n *Node) check(file string) error {
 // Settings returns all settings and their origins. defaults has the defaults that other
 // packages define, by the name of the setting.
 func (n *Node) Settings(defaults map[string]string) []Setting {
-	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "require_full_checks": "none", "rotation.period": "none", "rotation.keysets": "all",
+	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "access_approvals": "none", "require_full_checks": "none", "rotation.period": "none", "rotation.keysets": "all",
 		"rotation.destroy_after": "none", "rotation.reporters": "none", "rotation.close_after": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
 	if n.Rotation.DestroyAfter != 0 {
 		all["rotation.close_after"] = n.Rotation.OpenFor().String()
 	}
 	maps.Copy(all, defaults)
 	return settings(n, n.from, NodeVariables, all)
+}
+
+// CheckApprovals checks the setting access_approvals, which is 0 if it is off.
+func CheckApprovals(count int, allowOne bool) error {
+	if count < 0 || count > 64 || count == 1 && !allowOne {
+		return errors.New("must be 2 to 64, and at least the threshold of every keyset")
+	}
+	return nil
 }
 
 // CheckOps checks the setting ops, which may be empty.

@@ -18,20 +18,46 @@ import (
 type Gate struct {
 	rules atomic.Pointer[Rules]
 	used  *limits
+
+	// Threshold returns the t of a keyset that the node serves, or 0. It must be set before the
+	// first request if an approved file can be in force.
+	Threshold func(keyset string) int
 }
 
-// Rules are the clients of the cluster file and their rights in the policy file. They are
-// immutable.
+// Rules are the clients that a node admits, and their rights. They are immutable.
 type Rules struct {
-	Cluster *config.Cluster
-	Policy  *config.Policy
+	// Cluster and Policy are what is in force. They are made of Files and Approved.
+	Cluster  *config.Cluster
+	Policy   *config.Policy
+	Files    Files
+	Approved Approved
+
 	names   map[protocol.ClientKey]string
 	objects map[holder]objectGrants
 }
 
-// NewRules indexes the clients of a cluster.
+// Files are a node's own cluster file and policy.
+type Files struct {
+	Cluster *config.Cluster
+	Policy  *config.Policy
+}
+
+// Approved is a version of the access file. The zero value stands for none.
+type Approved struct {
+	File      *config.Access
+	Approvals int // how many members it took
+}
+
+// NewRules returns the rules of a node that has only its own files.
 func NewRules(cluster *config.Cluster, policy *config.Policy) *Rules {
-	r := &Rules{Cluster: cluster, Policy: policy, names: make(map[protocol.ClientKey]string, len(cluster.Clients)), objects: indexObjects(policy)}
+	return Files{cluster, policy}.Under(Approved{})
+}
+
+// Under returns the rules of a node that has these files and a version in force.
+func (f Files) Under(approved Approved) *Rules {
+	cluster, policy := config.Effective(f.Cluster, f.Policy, approved.File)
+	r := &Rules{Cluster: cluster, Policy: policy, Files: f, Approved: approved,
+		names: make(map[protocol.ClientKey]string, len(cluster.Clients)), objects: indexObjects(policy)}
 	for name := range cluster.Clients {
 		for _, key := range cluster.ActiveKeys(name) {
 			r.names[protocol.ClientKey(key)] = name
@@ -82,7 +108,7 @@ func (g *Gate) Rights(caller protocol.Caller, keyset string) (names []string) {
 	rules := g.rules.Load()
 	r := config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now)
 	for _, rule := range []*Rule{Encrypt, Decrypt, Rotate} {
-		if rule.Right(r, "") {
+		if rule.Right(r, "") && g.checkThreshold(rules, keyset) == nil {
 			names = append(names, rule.Name)
 		}
 	}
@@ -110,6 +136,9 @@ func (g *Gate) Decide(caller protocol.Caller, keyset, resource string, rule *Rul
 	if rule == nil {
 		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "no right allows this operation"}
 	}
+	if refusal := g.checkThreshold(rules, keyset); refusal != nil {
+		return refusal
+	}
 	if current := r.At(g.used.now); rule.Right(current, resource) {
 		return g.used.take(limitKey{name, keyset, rule.Name}, rule.Limit(current), items)
 	}
@@ -117,6 +146,21 @@ func (g *Gate) Decide(caller protocol.Caller, keyset, resource string, rule *Rul
 		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "the right of client " + name + " to " + rule.Name + " under keyset " + keyset + " has expired"}
 	}
 	return &protocol.Refusal{Code: protocol.CodeDenied, Text: "client " + name + " may not " + rule.Name + " under keyset " + keyset}
+}
+
+// checkThreshold denies a keyset that the approvers of the version in force could not decrypt
+// themselves. That includes object grants, since the version says whose keys they are for.
+//
+// Rule THRESHOLD.
+func (g *Gate) checkThreshold(rules *Rules, keyset string) *protocol.Refusal {
+	if rules.Approved.File == nil {
+		return nil
+	}
+	if t := g.Threshold(keyset); t > rules.Approved.Approvals {
+		return &protocol.Refusal{Code: protocol.CodeDenied, Text: fmt.Sprintf(
+			"keyset %s has threshold %d, but the clients and rights in force have only %d approvals", keyset, t, rules.Approved.Approvals)}
+	}
+	return nil
 }
 
 // Try decides about one item as a node with this policy would. It returns why the
@@ -167,6 +211,9 @@ func Digest(p *config.Policy) string {
 	}
 	if len(p.Objects) > 0 {
 		_ = json.NewEncoder(h).Encode([]map[string]map[string]config.Expiry{p.Objects}) // in a list, unlike the clients
+	}
+	if len(p.DeniedKeys) > 0 {
+		_ = json.NewEncoder(h).Encode(p.DeniedKeys) // a list of strings, unlike the others
 	}
 	return fmt.Sprintf("%x", h.Sum())
 }

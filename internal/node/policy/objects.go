@@ -48,6 +48,9 @@ func (g *Gate) DecideObjects(caller protocol.Caller, keyset string, ids []protoc
 	if caller.Node != 0 || len(ids) == 0 || rule != Decrypt && rule != Open {
 		return &protocol.Refusal{Code: protocol.CodeDenied, Text: "no object grant allows this request"}
 	}
+	if refusal := g.checkThreshold(rules, keyset); refusal != nil {
+		return refusal
+	}
 	ends := rules.objects[holder{name, keyset}].ends
 	for _, id := range ids {
 		switch end, ok := ends[id]; {

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -40,13 +41,21 @@ func (t Terms) addEntry(keyset string, rights config.PolicyRights) {
 	for _, right := range rights.List() {
 		t.addRight(keyset, right, rights.Expires[string(right)])
 	}
+	for op, l := range limitsByOperation(rights) {
+		t["limit "+keyset+"="+op] = describeLimit(l)
+	}
+}
+
+// limitsByOperation returns the limits that are set.
+func limitsByOperation(rights config.PolicyRights) map[string]config.Limit {
 	limits := limitsOf(rights)
 	byOp := map[string]config.Limit{"encrypt": limits.Encrypt, "decrypt": limits.Decrypt, "rotate": limits.Rotate, "compute": limits.Compute}
-	for op, l := range byOp {
-		if l != (config.Limit{}) {
-			t["limit "+keyset+"="+op] = fmt.Sprintf("per_second %d, burst %d, per_day %d", l.PerSecond, l.Burst, l.PerDay)
-		}
-	}
+	maps.DeleteFunc(byOp, func(_ string, l config.Limit) bool { return l == config.Limit{} })
+	return byOp
+}
+
+func describeLimit(l config.Limit) string {
+	return fmt.Sprintf("per_second %d, burst %d, per_day %d", l.PerSecond, l.Burst, l.PerDay)
 }
 
 func (t Terms) addRight(keyset string, right config.Right, expires config.Time) {
