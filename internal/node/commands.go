@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
@@ -80,9 +81,19 @@ func (n *Node) Repair(name string) (admin.KeysetInfo, error) {
 	return n.keysets.Repair(name)
 }
 
-// Serve serves a keyset without the confirmation of other members.
+// Serve serves a keyset without the confirmation of other members, and ends the wait for their
+// confirmation of the clients and rights.
 func (n *Node) Serve(name string) (admin.KeysetInfo, error) {
-	return n.keysets.Serve(name)
+	info, err := n.keysets.Serve(name)
+	if errors.Is(err, admin.ErrUnknownKeyset) || !n.access.Confirm() || err == nil {
+		return info, err
+	}
+	for _, k := range n.List() { // only the clients and rights were waiting
+		if k.Name == name && k.Serving {
+			info = k
+		}
+	}
+	return info, nil
 }
 
 // AllowDecryptions raises the decryption budget of a lattice object.

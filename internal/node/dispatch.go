@@ -80,6 +80,9 @@ func (n *Node) perform(ctx context.Context, r *Request) []byte {
 			return peer.Refusal(protocol.CodeDenied, "only members of the cluster may ask this")
 		}
 	}
+	if hold := n.access.Hold(); hold != nil && r.op.Rule != nil {
+		return hold.Append(nil)
+	}
 	answer := r.op.Handle(ctx, r)
 	if codeOf(answer) == protocol.CodeUnknownEpoch && r.op.Callers == Anyone {
 		refused := archives.Request{From: r.From, Bytes: r.Bytes, Server: r.Server, Certificates: r.op.Code == opKeysets}

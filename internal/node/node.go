@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/archives"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/keysets"
@@ -28,6 +29,7 @@ import (
 
 // A Config describes a node. It must not be modified after New.
 type Config struct {
+	// Cluster and Policy are the node's own files.
 	Cluster    *config.Cluster
 	Policy     *config.Policy
 	Self       int // member index
@@ -48,6 +50,10 @@ type Config struct {
 	Backup   *archives.Settings // nil: erasure is final
 	// RequireFullChecks has the patterns of the keysets under which unchecked encryptions are refused.
 	RequireFullChecks []string
+	// AccessApprovals is how many members must approve a version of the access file; with 0 the node
+	// takes none. EnforceAccess, if set, puts each version in force in the node's place.
+	AccessApprovals int
+	EnforceAccess   func(policy.Approved)
 	// With StrictStart the node serves nothing after a start until other members agree
 	// with its stored state.
 	StrictStart bool
@@ -76,6 +82,8 @@ type Node struct {
 	keeper  *retire.Keeper
 	swapper *keysets.Swapper
 	backups *archives.Backups
+	access  *access.Keeper
+	byName  keysetsByName
 
 	operations operations
 }
@@ -105,10 +113,13 @@ func New(cfg Config) (*Node, error) {
 		n.log.Error("decryption ledger unavailable", zap.Error(n.ledger.Err()))
 	}
 	n.ledger.OtherKeys = n.gate.OtherKeys
-	var err error
+	err := n.openAccess()
+	if err != nil {
+		return nil, err
+	}
 	n.backups, err = archives.New(archives.Config{
 		Backup: cfg.Backup, Roster: n.roster, Key: cfg.Key, Sealer: cfg.Sealer, Wall: n.cfg.Wall, Logger: n.log,
-		MinWait: cfg.MinWait, Gate: n.gate, Decide: n.decide, Spend: n.ledger.Spend, Audit: n.auditor.recordAct, OnEvent: n.auditor.recordEvent,
+		MinWait: cfg.MinWait, Gate: n.gate, Access: n.access.Stored, Decide: n.decide, Spend: n.ledger.Spend, Audit: n.auditor.recordAct, OnEvent: n.auditor.recordEvent,
 	})
 	if err != nil {
 		return nil, err
@@ -123,7 +134,7 @@ func New(cfg Config) (*Node, error) {
 	n.keysets, err = keysets.New(keysets.Config{
 		Roster: n.roster, Key: cfg.Key, Sealer: cfg.Sealer, Gate: n.decide, Ledger: n.ledger, Logger: n.log, Wall: n.cfg.Wall,
 		AutoAccept: cfg.AutoAccept, AllowOne: cfg.AllowOne, StrictStart: cfg.StrictStart, MinEpochAge: cfg.MinEpochAge,
-		OnEvent: n.auditor.recordEvent, OnKeysets: cfg.Metrics.resolve, Retirement: n.keeper, Backups: n.backups.ForKeysets(),
+		OnEvent: n.auditor.recordEvent, OnKeysets: n.onKeysets, CheckTerms: n.checkThreshold, Retirement: n.keeper, Backups: n.backups.ForKeysets(),
 	})
 	if err == nil {
 		err = n.keeper.Attach(n.keysets)
@@ -133,14 +144,14 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.backups.Attach(n.keysets, n.keeper)
 	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
-	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), n.fullChecksOperations(), cfg.Operations)); err != nil {
+	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), n.fullChecksOperations(), n.accessOperations(), cfg.Operations)); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {
 		if err := cfg.Metrics.registry.Register(gauges{n}); err != nil {
 			return nil, fmt.Errorf("node: metrics: %w", err)
 		}
-		cfg.Metrics.registry.MustRegister(n.backups.Collector(noKeyset))
+		cfg.Metrics.registry.MustRegister(n.backups.Collector(noKeyset), n.access.Collector())
 	}
 	return n, nil
 }
@@ -166,6 +177,7 @@ func (n *Node) Run(ctx context.Context, t peer.Transport) {
 	group.Go(func() { n.keeper.Run(ctx) })
 	group.Go(func() { n.backups.Run(ctx) })
 	group.Go(func() { n.backups.WatchMembers(ctx) })
+	group.Go(func() { n.access.Run(ctx, t) })
 	n.keysets.Run(ctx, t)
 }
 
@@ -184,9 +196,10 @@ type Control struct {
 	Roster        peer.Roster
 	Swapper       *keysets.Swapper
 	Backups       *archives.Backups
+	Access        *access.Keeper
 }
 
 // ControlOf returns the Control of a node.
 func ControlOf(n *Node) Control {
-	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper, Backups: n.backups}
+	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper, Backups: n.backups, Access: n.access}
 }

@@ -33,6 +33,9 @@ func (n *Node) Problems() []admin.Problem {
 			problems = append(problems, admin.Problem{About: about, Reason: n.tooFew(k), Local: false})
 		}
 	}
+	if hold := n.access.Hold(); hold != nil && len(n.servedTerms()) > 0 {
+		problems = append(problems, admin.Problem{About: "clients and rights", Reason: hold.Text, Local: false})
+	}
 	if n.keysets.Corrupted() {
 		problems = append(problems, admin.Problem{About: "key memory", Reason: protocol.ErrCorruptKeys.Text + "; " + corruptionRemedy, Local: true})
 	}
@@ -72,7 +75,7 @@ func (n *Node) tooFew(k keysets.Status) string {
 func (n *Node) reachable(k keysets.Status) int {
 	_, members := n.otherMembers(k)
 	count := members.Count(serving.Serves)
-	if k.Serving && k.Loaded && n.auditor.records() && !n.keysets.Corrupted() {
+	if k.Serving && k.Loaded && n.auditor.records() && !n.keysets.Corrupted() && n.access.Hold() == nil {
 		count++
 	}
 	return count

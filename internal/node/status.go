@@ -24,13 +24,16 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 
 func (n *Node) statusOf(list []keysets.Status) *protocol.NodeStatus {
 	s := &protocol.NodeStatus{Node: n.roster.Name(n.cfg.Self), Software: n.cfg.Software, ClusterHash: n.gate.Rules().Cluster.Hash()}
-	records := n.auditor.records()
+	records, hold := n.auditor.records(), n.access.Hold()
 	for _, k := range list {
 		if !records && k.Kind == keystate.Active {
 			k.State = keystate.NotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
 		}
 		if n.keysets.Corrupted() && k.Kind == keystate.Active {
 			k.State = keystate.NotServed.Because(protocol.ErrCorruptKeys.Text)
+		}
+		if hold != nil && k.Kind == keystate.Active {
+			k.State = keystate.Starting.Because(hold.Text)
 		}
 		if k.Disabled && k.Kind == keystate.Active {
 			k.State = keystate.Disabled.String()

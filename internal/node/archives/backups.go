@@ -46,6 +46,7 @@ type Config struct {
 	MinWait time.Duration // of destructions, for advice
 
 	Gate   *policy.Gate
+	Access func() string   // returns the stored version of the access file
 	Decide protocol.Gate   // authorizes requests on recalled epochs
 	Spend  protocol.Ledger // counts their decryptions
 
@@ -142,8 +143,8 @@ func (s *backupSource) Needed(keyset protocol.KeysetID, epoch uint16) bool {
 func (s *backupSource) Configuration() (backupdir.Configuration, error) {
 	if rules := s.b.cfg.Gate.Rules(); rules != s.rules {
 		settings, err1 := yaml.Marshal(s.b.cfg.Backup.Node)
-		cluster, err2 := yaml.Marshal(rules.Cluster)
-		rights, err3 := yaml.Marshal(rules.Policy)
+		cluster, err2 := yaml.Marshal(rules.Files.Cluster)
+		rights, err3 := yaml.Marshal(rules.Files.Policy)
 		if err := cmp.Or(err1, err2, err3); err != nil {
 			return backupdir.Configuration{}, err
 		}
@@ -151,6 +152,7 @@ func (s *backupSource) Configuration() (backupdir.Configuration, error) {
 	}
 	s.encoded.Blocked = backupdir.JoinKeys(s.Blocked())
 	s.encoded.Former = s.Former().Text()
+	s.encoded.Access = s.b.cfg.Access()
 	return s.encoded, nil
 }
 

@@ -108,6 +108,9 @@ type Configuration struct {
 
 	Blocked string `json:"blocked,omitempty"` // see JoinKeys
 	Former  string `json:"former,omitempty"`  // the record of package former
+
+	// Access is the state of package access. Nodes up to 0.8.0 ignore it.
+	Access string `json:"access,omitempty"`
 }
 
 // JoinKeys returns the value of Configuration.Blocked.

@@ -35,6 +35,7 @@ type accessCause string
 const (
 	byCommand    accessCause = "by command"
 	byFile       accessCause = "by edited file"
+	byVersion    accessCause = "by approved file"
 	whileStopped accessCause = "found at start"
 	initially    accessCause = "initial state"
 	delayed      accessCause = "logged late"

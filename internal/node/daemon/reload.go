@@ -59,9 +59,9 @@ func (d *process) readRules(files *config.Node, host admission) error {
 		return fmt.Errorf("%w: %s is that of cluster %s, not of %s", config.ErrConfig, files.Cluster, cluster.Name, running.Name)
 	}
 	cluster, wrong := d.admitMembers(files, host, cluster)
-	rights, err := config.LoadPolicy(files.Policy, cluster)
+	rights, err := files.LoadPolicy(files.Policy, cluster)
 	if err != nil { // a client that was taken out of the cluster file is still to lose its access
-		rights, wrong = d.control.Gate.Rules().Policy, errors.Join(wrong, err)
+		rights, wrong = d.control.Gate.Rules().Files.Policy, errors.Join(wrong, err)
 	}
 	return d.enforce(host, cluster, rights, wrong)
 }
@@ -85,15 +85,16 @@ func (d *process) admitMembers(files *config.Node, host admission, cluster *conf
 // enforce puts clients and rights in force, and records that. wrong says what else of the files
 // could not be applied, and is part of the result. Callers hold reloading.
 func (d *process) enforce(host admission, cluster *config.Cluster, rights *config.Policy, wrong error) error {
-	running := d.control.Gate.Rules().Cluster
-	if err := host.SetClients(clientKeys(cluster)); err != nil {
+	running, rules := d.control.Gate.Rules().Cluster, d.rulesOf(cluster, rights)
+	if err := host.SetClients(clientKeys(rules.Cluster)); err != nil {
 		return errors.Join(wrong, err)
 	}
-	d.setRules(policy.NewRules(cluster, rights), byFile)
+	d.setRules(rules, byFile)
+	clients, withRights := len(rules.Cluster.Clients), len(rules.Policy.Clients)
 	if wrong == nil {
-		d.log.Info("clients and policy read again", zap.Int("clients", len(cluster.Clients)), zap.Int("with_rights", len(rights.Clients)))
+		d.log.Info("clients and policy read again", zap.Int("clients", clients), zap.Int("with_rights", withRights))
 	}
-	summary := fmt.Sprintf("clients: %d, with rights: %d", len(cluster.Clients), len(rights.Clients))
+	summary := fmt.Sprintf("clients: %d, with rights: %d", clients, withRights)
 	if !cluster.SameMembers(running) {
 		summary += fmt.Sprintf("; nodes changed, cluster hash %x", cluster.Hash())
 	}
@@ -112,7 +113,7 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 	if err != nil {
 		return err
 	}
-	rights, err := config.LoadPolicy(files.Policy, cluster)
+	rights, err := files.LoadPolicy(files.Policy, cluster)
 	switch {
 	case err != nil:
 		return err
@@ -122,16 +123,22 @@ func (d *process) readExpectedRules(files *config.Node, host admission, want adm
 	if err := d.setMembers(files, host, cluster); err != nil {
 		return fmt.Errorf("%s: %w", files.Cluster, err)
 	}
-	if err := host.SetClients(clientKeys(cluster)); err != nil {
+	rules := d.rulesOf(cluster, rights)
+	if err := host.SetClients(clientKeys(rules.Cluster)); err != nil {
 		return err
 	}
-	d.setRules(policy.NewRules(cluster, rights), byCommand)
+	d.setRules(rules, byCommand)
 	d.exportRuleFiles(ruleFiles{cluster: cluster, policy: rights})
 	d.log.Info("configuration changed", zap.String("change", want.Summary))
 	if err := d.control.RecordCommand("policy", "", 0, want.Summary); err != nil {
 		d.log.Error("the new policy is in force, but not in the audit log", zap.Error(err))
 	}
 	return nil
+}
+
+// rulesOf lays the version of the access file that is in force over the node's files. Callers hold reloading.
+func (d *process) rulesOf(cluster *config.Cluster, rights *config.Policy) *policy.Rules {
+	return policy.Files{Cluster: cluster, Policy: rights}.Under(d.control.Gate.Rules().Approved)
 }
 
 // grantsPerLine of the longest kind fit the detail of an audit entry.

@@ -19,9 +19,11 @@ import (
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/recall"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
@@ -49,35 +51,63 @@ type Options struct {
 }
 
 // Check reads and checks everything that Run needs from the directory and the
-// environment, except the passphrase.
+// environment, except the passphrase. It returns the clients and rights that the node enforces.
 func Check(dir string) (*config.Node, *config.Cluster, *config.Policy, error) {
-	cfg, err := config.LoadNode(filepath.Join(dir, ConfigFile), os.Environ())
+	c, err := Load(dir)
 	if err != nil {
 		return nil, nil, nil, err
+	}
+	rules := c.Rules()
+	return c.Settings, rules.Cluster, rules.Policy, nil
+}
+
+// A Configuration is what a node's directory says about the node and its clients.
+type Configuration struct {
+	Settings *config.Node
+	Files    policy.Files
+	Access   access.State
+}
+
+// Rules returns the clients and rights that a node with this configuration enforces.
+func (c *Configuration) Rules() *policy.Rules { return c.Files.Under(c.Access.InForce.Approved()) }
+
+// Load is Check, but keeps the node's own files apart from the version of the access file.
+func Load(dir string) (*Configuration, error) {
+	settingsFile := filepath.Join(dir, ConfigFile)
+	cfg, err := config.LoadNode(settingsFile, os.Environ())
+	if err != nil {
+		return nil, err
+	}
+	state, err := access.Load(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := state.CheckSetting(cfg.AccessApprovals); err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, settingsFile, err)
 	}
 	cluster, err := config.LoadCluster(cfg.Cluster)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
-	policy, err := config.LoadPolicy(cfg.Policy, cluster)
+	rights, err := cfg.LoadPolicy(cfg.Policy, cluster)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := checkAddrs(cfg, cluster); err != nil {
-		return nil, nil, nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, cfg.Cluster, err)
+		return nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, cfg.Cluster, err)
 	}
 	if len(cfg.Listen) > 0 {
 		if err := p2p.CheckAddrs(cfg.Listen, cfg.QUIC); err != nil {
-			return nil, nil, nil, fmt.Errorf("%w: %s: listen: %w", config.ErrConfig, filepath.Join(dir, ConfigFile), err)
+			return nil, fmt.Errorf("%w: %s: listen: %w", config.ErrConfig, settingsFile, err)
 		}
 	}
 	if err := cmp.Or(backupdir.CheckSettings(cfg.Backup), cfg.Backup.CheckApart(dir, cfg.Passphrase.File)); err != nil {
-		return nil, nil, nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, filepath.Join(dir, ConfigFile), err)
+		return nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, settingsFile, err)
 	}
 	if peer.PlaceByName(cluster, cfg.Name) == 0 {
-		return nil, nil, nil, fmt.Errorf("%w: %s: name: the cluster file lists no member %s", config.ErrConfig, filepath.Join(dir, ConfigFile), cfg.Name)
+		return nil, fmt.Errorf("%w: %s: name: the cluster file lists no member %s", config.ErrConfig, settingsFile, cfg.Name)
 	}
-	return cfg, cluster, policy, nil
+	return &Configuration{cfg, policy.Files{Cluster: cluster, Policy: rights}, state}, nil
 }
 
 // Settings returns the settings of a node and their origins.
@@ -103,6 +133,8 @@ type process struct {
 	cfg     node.Config
 	log     *zap.Logger
 
+	admission admission // set before the node runs
+
 	started   config.Time
 	rehearsal bool // see rehearsal.go
 
@@ -116,10 +148,11 @@ const heapFloor = 16 << 20
 
 // Run runs the node of a directory until ctx ends.
 func Run(ctx context.Context, o Options) error {
-	cfg, cluster, policy, err := Check(o.Dir)
+	loaded, err := Load(o.Dir)
 	if err != nil {
 		return err
 	}
+	cfg, cluster := loaded.Settings, loaded.Files.Cluster
 	root, err := disk.OS(o.Dir)
 	if err != nil {
 		return err
@@ -161,14 +194,15 @@ func Run(ctx context.Context, o Options) error {
 	if record != nil {
 		defer record.Close()
 	}
-	settings := node.Config{Metrics: metrics, Cluster: cluster, Policy: policy, Self: self, Key: key, Sealer: sealer, AutoAccept: cfg.AutoAccept, MinEpochAge: cfg.EpochAge(),
+	d := &process{log: cmp.Or(o.Logger, zap.NewNop()), rehearsal: recall.IsRehearsal(root)}
+	d.cfg = node.Config{Metrics: metrics, Cluster: cluster, Policy: loaded.Files.Policy, Self: self, Key: key, Sealer: sealer, AutoAccept: cfg.AutoAccept, MinEpochAge: cfg.EpochAge(),
 		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation, Backup: backupConfig(o.Dir, cfg), RequireFullChecks: cfg.RequireFullChecks,
-		Audit: record, EncryptWithoutAudit: cfg.Audit.EncryptWithout, AllowOne: cfg.InsecureThresholdOne, StrictStart: cfg.StrictStart, Software: o.Software, Logger: o.Logger, Operations: o.Operations}
-	n, err := node.New(settings)
-	if err != nil {
+		Audit: record, EncryptWithoutAudit: cfg.Audit.EncryptWithout, AllowOne: cfg.InsecureThresholdOne, StrictStart: cfg.StrictStart, Software: o.Software, Logger: o.Logger, Operations: o.Operations,
+		AccessApprovals: cfg.AccessApprovals, EnforceAccess: d.enforceVersion}
+	if d.node, err = node.New(d.cfg); err != nil {
 		return err
 	}
-	d := &process{node: n, control: node.ControlOf(n), cfg: settings, log: cmp.Or(o.Logger, zap.NewNop()), rehearsal: recall.IsRehearsal(root)}
+	d.control = node.ControlOf(d.node)
 	d.started = config.Time(time.Now().Unix())
 	d.noteSite(cluster)
 	d.startAccessLog(root)
@@ -207,7 +241,7 @@ func openAudit(cfg *config.Node, log *zap.Logger, metrics *node.Metrics) (*audit
 
 // serve connects the node to the network and to its administration socket.
 func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error {
-	hash := d.cfg.Cluster.Hash()
+	hash := d.control.Gate.Rules().Cluster.Hash()
 	d.log.Info("starting", zap.String("dir", o.Dir), zap.String("node", cfg.Name), zap.String("cluster", d.cfg.Cluster.Name),
 		zap.String("cluster_hash", fmt.Sprintf("%x", hash[:8])), zap.Int("keyset_files", d.control.Keysets.FileCount()))
 	host, err := p2p.New(d.transportConfig(cfg))
@@ -215,6 +249,7 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 		return err
 	}
 	defer host.Close()
+	d.admission = host
 	socket, err := d.listenAdmin(o.Dir, cfg, host)
 	if err != nil {
 		return err
@@ -264,7 +299,7 @@ func (d *process) transportConfig(cfg *config.Node) p2p.Config {
 		MaxConns: cfg.Limits.Connections, MaxInFlight: cfg.Limits.InFlight, Workers: cfg.Limits.Workers, Logger: d.log.Named("transport")}
 	c.Transient = node.Transient
 	c.Nodes = d.peers()
-	c.Clients = clientKeys(d.cfg.Cluster)
+	c.Clients = clientKeys(d.control.Gate.Rules().Cluster)
 	c.Handler = func(ctx context.Context, from p2p.Caller, req []byte) []byte {
 		return d.node.Handle(ctx, protocol.Caller{Key: from.Key, Node: from.Node}, req)
 	}

@@ -113,10 +113,10 @@ func (d *process) readRuleFiles(s filewatch.Snapshot, files *config.Node) (ruleF
 	}
 	clients := found.cluster
 	if found.clusterErr != nil {
-		clients = running.Cluster
+		clients = running.Files.Cluster
 	}
 	found.policyErr = s.Of(files.Policy).Read(func() (err error) {
-		found.policy, err = config.LoadPolicy(files.Policy, clients)
+		found.policy, err = files.LoadPolicy(files.Policy, clients)
 		return err
 	})
 	if errors.Is(found.policyErr, filewatch.ErrUnfinished) && samePolicy(found.policy, running) {
@@ -163,11 +163,11 @@ func (f ruleFiles) policyState(running *policy.Rules) node.ConfigState {
 }
 
 func sameCluster(c *config.Cluster, running *policy.Rules) bool {
-	return c != nil && c.Hash() == running.Cluster.Hash()
+	return c != nil && c.Hash() == running.Files.Cluster.Hash()
 }
 
 func samePolicy(p *config.Policy, running *policy.Rules) bool {
-	return p != nil && policy.Digest(p) == policy.Digest(running.Policy)
+	return p != nil && policy.Digest(p) == policy.Digest(running.Files.Policy)
 }
 
 func stateOf(err error, same bool) node.ConfigState {

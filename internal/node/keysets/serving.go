@@ -20,8 +20,8 @@ func (m *Manager) rebuild() {
 		}
 	}
 	m.names = m.table.ownNames()
+	m.cfg.OnKeysets(m.names) // first, so that no request meets a keyset that the node has not been told of
 	m.serve(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
-	m.cfg.OnKeysets(m.names)
 }
 
 // rebuildKeyset is rebuild after a change of one keyset. Callers hold mu.

@@ -39,10 +39,11 @@ func edit(ctx context.Context, dir string, change func(*Access) (summary string,
 		return nil, false, err
 	}
 	defer release()
-	cfg, cluster, rights, err := daemon.Check(dir)
+	loaded, err := daemon.Load(dir)
 	if err != nil {
 		return nil, false, err
 	}
+	cfg, cluster, rights := loaded.Settings, loaded.Files.Cluster, loaded.Files.Policy
 	access, clientsBefore := &Access{cluster, rights}, len(cluster.Clients)
 	summary, err := change(access)
 	if err != nil {
@@ -76,12 +77,12 @@ func revert(ctx context.Context, dir string, edits []*config.Edit, summary strin
 		return err
 	}
 	defer release()
-	var restored Access
+	var restored *daemon.Configuration
 	if err = restore(edits); err == nil {
-		_, restored.Cluster, restored.Policy, err = daemon.Check(dir)
+		restored, err = daemon.Load(dir)
 	}
 	if err == nil {
-		_, err = reload(ctx, dir, &restored, summary)
+		_, err = reload(ctx, dir, &Access{restored.Files.Cluster, restored.Files.Policy}, summary)
 	}
 	if err != nil {
 		return errors.Join(err, apply(edits))

@@ -51,6 +51,9 @@ func CheckSettings(dir string, want config.Node) error {
 	if want.Ops != "" {
 		d.Compare("ops", found.Ops, want.Ops)
 	}
+	if want.AccessApprovals != 0 {
+		d.Compare("access_approvals", fmt.Sprint(found.AccessApprovals), fmt.Sprint(want.AccessApprovals))
+	}
 	if want.WatchConfig {
 		d.Compare("watch_config", fmt.Sprint(found.WatchConfig), "true")
 	}
@@ -121,10 +124,11 @@ func BuiltCluster(dir string, nodes, clients []string, grants []Grant, warn func
 	if _, err := os.Lstat(cfg.Cluster); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	_, cluster, rights, err := daemon.Check(dir)
+	loaded, err := daemon.Load(dir)
 	if err != nil {
 		return nil, err
 	}
+	cluster, rights := loaded.Files.Cluster, loaded.Files.Policy
 	want, err := config.BuildCluster(nodes, func(addrs []string) error { return p2p.CheckAddrs(addrs, cfg.QUIC) })
 	if err != nil {
 		return nil, err

@@ -245,7 +245,7 @@ func Join(dir, clusterFile, descriptor, policyFile string) (*Access, error) {
 		return nil, fmt.Errorf("%w: %s: describes %s, but this node is %s", config.ErrConfig, descriptor, m.Name, cfg.Name)
 	}
 	cluster = Joined(*cluster, m)
-	rights, err := config.LoadPolicy(cmp.Or(policyFile, cfg.Policy), cluster)
+	rights, err := cfg.LoadPolicy(cmp.Or(policyFile, cfg.Policy), cluster)
 	if err != nil {
 		return nil, err
 	}

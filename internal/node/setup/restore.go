@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/former"
@@ -35,9 +36,10 @@ type Restoration struct {
 
 	from      *backupdir.Copy
 	saved     config.Node // the settings in the backup
-	original  store.Site  // the addresses in the backup
-	separate  *keygen.ID  // the only epoch, in a separate cluster
-	rehearsal *Rehearsal  // nil unless it is one
+	access    access.State
+	original  store.Site // the addresses in the backup
+	separate  *keygen.ID // the only epoch, in a separate cluster
+	rehearsal *Rehearsal // nil unless it is one
 	aliases   map[string]string
 }
 
@@ -48,10 +50,23 @@ func NewRestoration(from *backupdir.Copy) (*Restoration, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: the configuration in the node file: %w", backupdir.ErrInvalid, err)
 	}
+	if r.access, err = savedAccess(saved); err != nil {
+		return nil, err
+	}
 	r.saved = r.Settings
 	r.Settings.Cluster, r.Settings.Policy, r.Settings.Audit.Dir = "cluster.yaml", "policy.yaml", ""
 	r.original = store.SiteOf(&r.Cluster)
 	return r, nil
+}
+
+// Rights returns the policy that the restored node enforces, until it learns of a later version
+// of the access file.
+func (r *Restoration) Rights() *config.Policy {
+	if !r.whole() {
+		return &r.Policy
+	}
+	_, rights := config.Effective(&r.Cluster, &r.Policy, r.access.InForce.Parsed)
+	return rights
 }
 
 // whole reports whether the plan is that of a member of the live cluster.
@@ -291,12 +306,32 @@ func InstallKeys(s *store.Sealer, from *backupdir.Copy, separate *keygen.ID) (er
 	if separate != nil {
 		err = from.Epoch(*separate, func(_ *backupdir.Epoch, plain secret.Bytes) error { return s.Write(recall.SeparateFile, plain) })
 	} else if err = from.Install(s); err == nil {
-		err = errors.Join(retire.Disable(s.FS(), from.Disabled()), retire.RestoreHolds(s, from.Holds()), restoreEvictions(s, from.Node.Configuration))
+		err = errors.Join(retire.Disable(s.FS(), from.Disabled()), retire.RestoreHolds(s, from.Holds()), restoreEvictions(s, from.Node.Configuration),
+			restoreAccess(s, from.Node.Configuration))
 	}
 	if err != nil {
 		return err
 	}
 	return s.Write(store.KeyFile, from.Node.Seed)
+}
+
+// restoreAccess writes the version of the access file. The node has the others confirm it.
+func restoreAccess(s *store.Sealer, saved backupdir.Configuration) error {
+	state, err := savedAccess(saved)
+	if err != nil || saved.Access == "" {
+		return err
+	}
+	return state.Save(s.FS())
+}
+
+func savedAccess(saved backupdir.Configuration) (state access.State, err error) {
+	if saved.Access == "" {
+		return state, nil
+	}
+	if state, err = access.ParseState([]byte(saved.Access)); err != nil {
+		return state, fmt.Errorf("%w: the access file in the node file: %w", backupdir.ErrInvalid, err)
+	}
+	return state, nil
 }
 
 // restoreEvictions writes the blocks, and the record of former members.

@@ -37,6 +37,7 @@ type State struct {
 	Members             []int // of keysets
 	MinThreshold        int
 	StrictStart         bool
+	AccessApprovals     func(i int) int      // a node's access_approvals
 	FullChecks          func(i int) []string // a node's require_full_checks
 	MinEpochAge         time.Duration
 	MinWait             time.Duration

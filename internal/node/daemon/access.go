@@ -1,0 +1,79 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/access"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/policy"
+)
+
+// enforceVersion puts a version of the access file in force, and ends the connections of the keys
+// that it removes.
+func (d *process) enforceVersion(approved policy.Approved) {
+	d.reloading.Lock()
+	defer d.reloading.Unlock()
+	rules := d.control.Gate.Rules().Files.Under(approved)
+	if err := d.admission.SetClients(clientKeys(rules.Cluster)); err != nil {
+		d.log.Error("the rights of the new version apply, but its new keys cannot connect", zap.Error(err))
+	}
+	d.setRules(rules, byVersion)
+}
+
+func (a *adminServer) accessRoutes(mux *http.ServeMux) {
+	keeper := a.control.Access
+	mux.HandleFunc("GET /access", func(w http.ResponseWriter, r *http.Request) {
+		within, err := time.ParseDuration(r.URL.Query().Get("within"))
+		if err != nil || within <= 0 {
+			within = peer.ProbeTimeout
+		}
+		keeper.AwaitStart(r.Context())
+		ctx, cancel := context.WithTimeout(r.Context(), within)
+		defer cancel()
+		admin.Reply(w, keeper.Status(ctx, a.host), nil)
+	})
+	mux.HandleFunc("POST /access/approve", func(w http.ResponseWriter, r *http.Request) {
+		var order admin.AccessApproval
+		if err := json.NewDecoder(io.LimitReader(r.Body, admin.MaxAccessApproval)).Decode(&order); err != nil {
+			admin.Reply(w, nil, err)
+			return
+		}
+		changed, err := keeper.Approve(order)
+		admin.Reply(w, changed, err)
+	})
+	mux.Handle("POST /access/leave", withBody(func(w http.ResponseWriter, _ *http.Request, written config.Hash) {
+		admin.Reply(w, struct{}{}, keeper.Leave(written))
+	}))
+}
+
+// LeaveStopped is admin.LeaveAccess for a node that is not running.
+func LeaveStopped(dir string, written config.Hash) error {
+	root, err := disk.OS(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	release, err := root.Lock(lockFile)
+	if err != nil {
+		return fmt.Errorf("%s: %w; try again when the node has started", dir, err)
+	}
+	defer release()
+	state, err := access.Load(dir)
+	if err != nil {
+		return err
+	}
+	if written != state.InForce.File {
+		return access.ErrOvertaken
+	}
+	return state.Left().Save(root)
+}

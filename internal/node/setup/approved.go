@@ -1,0 +1,116 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/access"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/policy"
+)
+
+// ChangeClients is Change for clients and rights. While a version of the access file is in force,
+// change gets what the node enforces. It may then only remove keys, which the policy denies from
+// then on, and change object grants.
+func ChangeClients(ctx context.Context, dir string, change func(*Access) (summary string, err error)) (reloaded bool, err error) {
+	return Change(ctx, dir, func(files *Access) (string, error) {
+		state, err := access.Load(dir)
+		if err != nil {
+			return "", err
+		}
+		if !state.InForce.HasFile() {
+			return change(files)
+		}
+		return files.changeUnder(state.InForce.Parsed, change)
+	})
+}
+
+func (a *Access) under(approved *config.Access) *Access {
+	cluster, rights := config.Effective(a.Cluster, a.Policy, approved)
+	return &Access{cluster, rights}
+}
+
+func (a *Access) asFile() *config.Access { return config.AccessOf(a.Cluster, a.Policy) }
+
+// changeUnder applies a change to the clients of an approved file, and writes into a what a node's
+// own files can say of it. It fails if that is not all.
+//
+// Rule DENY.
+func (a *Access) changeUnder(approved *config.Access, change func(*Access) (string, error)) (summary string, err error) {
+	before, wanted := a.under(approved), a.under(approved)
+	if summary, err = change(wanted); err != nil {
+		return "", err
+	}
+	kept := wanted.Cluster.ClientNames()
+	for _, key := range slices.SortedFunc(maps.Keys(before.Cluster.ClientNames()), func(x, y [32]byte) int { return bytes.Compare(x[:], y[:]) }) {
+		if kept[key] == "" {
+			a.Policy.DeniedKeys = append(a.Policy.DeniedKeys, key)
+		}
+	}
+	a.Policy.RemoveObjectGrants(func(g config.ObjectGrant) bool { return before.CheckClient(g.Client) == nil })
+	for _, g := range wanted.Policy.AllObjectGrants() {
+		a.Policy.GrantObject(g)
+	}
+	if len(policy.Difference(a.under(approved).asFile(), wanted.asFile(), a.Policy)) > 0 {
+		return "", usageError("version %d of the access file decides this, so nothing was changed; edit the file, and run `tae-node access approve`. "+
+			"To shut a key out of this node at once, run `tae-node client remove-key` or `tae-node client remove`", approved.Serial)
+	}
+	return summary, nil
+}
+
+// Leave writes the clients and rights in force into the files of the node in dir, and makes it go
+// by those. It returns the serial of the version that it has left, or 0 if there was none.
+func Leave(ctx context.Context, dir string) (serial uint64, err error) {
+	loaded, err := daemon.Load(dir)
+	if err != nil || !loaded.Access.InForce.HasFile() {
+		return 0, err
+	}
+	version := loaded.Access.InForce
+	_, err = Change(ctx, dir, func(files *Access) (string, error) {
+		effective := files.under(version.Parsed)
+		*files.Cluster, *files.Policy = *effective.Cluster, *effective.Policy
+		return fmt.Sprintf("access leave: the clients and rights of version %d", version.Serial), nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	if err = admin.LeaveAccess(ctx, dir, version.File); errors.Is(err, admin.ErrNotRunning) {
+		err = daemon.LeaveStopped(dir, version.File)
+	}
+	return version.Serial, err
+}
+
+// An Export is the access file of a node.
+type Export struct {
+	Serial  uint64 `json:"serial"`
+	InForce bool   `json:"in_force"` // otherwise it has the clients and rights of the node's own files
+	File    string `json:"file"`
+}
+
+// ExportFile returns the version in force on the node in dir. If there is none, it returns the node's
+// own clients and rights as the next one. With asCluster, the text is instead that of a cluster
+// file with the clients in force.
+func ExportFile(dir string, asCluster bool) (e Export, err error) {
+	loaded, err := daemon.Load(dir)
+	if err != nil {
+		return e, err
+	}
+	version, effective := loaded.Access.InForce, loaded.Rules()
+	e = Export{Serial: version.Serial, InForce: version.HasFile(), File: version.Text}
+	switch {
+	case asCluster:
+		e.File, err = effective.Cluster.Text()
+	case !e.InForce:
+		e.Serial++
+		file := config.AccessOf(effective.Cluster, effective.Policy)
+		file.Serial = int64(e.Serial)
+		e.File, err = file.Text()
+	}
+	return e, err
+}
