@@ -27,9 +27,10 @@ func initCommand(g *app.Global) *cobra.Command {
 		Short: "Set up a client: key, configuration and public descriptor",
 		Long: `Generate a client key and write client.key, client.yaml, cluster.yaml and the public
 descriptor NAME.pub. No existing file is replaced. --keyset, --timeout and --encryption-checks
-are saved as the client's defaults. Each operator then runs "tae-node client add NAME.pub".
+are saved as the client's defaults. The operators then approve the printed entry for their
+access.yaml, or each runs "tae-node client add NAME.pub".
 
-Compare the printed nodes hash and key fingerprint with what that command prints, out of band.
+Compare the printed nodes hash and key fingerprint with what the operators see, out of band.
 With --ensure, an existing client is compared with the arguments instead, and a missing
 descriptor is written again.`,
 		Example: "  tae-client init --name app --keyset orders --encryption-checks full n1.pub n2.pub n3.pub n4.pub",
@@ -80,6 +81,7 @@ descriptor is written again.`,
 			cli.NoteFingerprints(c, name, key)
 			if changed {
 				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", descriptor, filepath.Join(dir, "client.yaml"))
+				fmt.Fprintf(cli.Notes(c), "if they keep an access.yaml, this is the entry under clients:\n%s", config.AccessEntry(name, key, cmp.Or(g.Keyset, config.DefaultKeyset)))
 			}
 			return err
 		},

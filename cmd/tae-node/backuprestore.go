@@ -164,12 +164,13 @@ func printRestoration(out io.Writer, r *setup.Restoration) {
 	for _, recipient := range r.Settings.Backup.Recipients {
 		fmt.Fprintf(out, "recipient: ...%s\n", recipient[max(0, len(recipient)-32):]) // the checksum is at the end
 	}
-	for _, client := range slices.Sorted(maps.Keys(r.Policy.Clients)) {
-		for _, keyset := range slices.Sorted(maps.Keys(r.Policy.Clients[client])) {
-			fmt.Fprintf(out, "client %s on %s: %v\n", client, keyset, r.Policy.Clients[client][keyset].At(time.Now).List())
+	rights := r.Rights()
+	for _, client := range slices.Sorted(maps.Keys(rights.Clients)) {
+		for _, keyset := range slices.Sorted(maps.Keys(rights.Clients[client])) {
+			fmt.Fprintf(out, "client %s on %s: %v\n", client, keyset, rights.Clients[client][keyset].At(time.Now).List())
 		}
 	}
-	for _, g := range r.Policy.AllObjectGrants() {
+	for _, g := range rights.AllObjectGrants() {
 		if !g.Expired(time.Now()) {
 			fmt.Fprintf(out, "client %s on %s: [%s]\n", g.Client, g.Keyset, g.Right())
 		}

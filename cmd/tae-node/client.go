@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,11 @@ func clientCommand() *cobra.Command {
 if it is running. If a step fails, the files stay as they were.
 
 Each operator decides for one node. A right is usable once t nodes grant it, and revoked
-once n-t+1 deny it.`,
+once n-t+1 deny it.
+
+While a file that "tae-node access approve" has signed is in force, only object grants stay
+local. remove and remove-key then add keys to denied_keys in policy.yaml, which shuts them out
+of this node whatever any file says, and other changes are refused.`,
 	})
 	parent.AddCommand(clientAddCommand(), clientGrantCommand(), clientRevokeCommand(), clientRemoveCommand(), clientListCommand())
 	parent.AddCommand(clientKeyCommands()...)
@@ -57,7 +62,7 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var result clientChange
 		var text, before string
-		files, err := editFiles(c, dir, func(a *setup.Access) (string, error) {
+		files, err := editClients(c, dir, func(a *setup.Access) (string, error) {
 			before = a.Digest()
 			result.Changed = staleWarning(c.Context(), dir, a) != "" // then the reload changes what the node enforces
 			clients := len(a.Cluster.Clients)
@@ -66,6 +71,7 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 			case a.CheckClient(client) == nil:
 				result.Client = new(a.Describe(client, time.Now()))
 				text = formatClient(*result.Client, objectsShown)
+				warnDenied(c, a, client)
 			case len(a.Cluster.Clients) < clients:
 				text = client + " removed\n"
 			default:
@@ -92,6 +98,15 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 		return err
 	}
 	return dirFlag(c, &dir)
+}
+
+// warnDenied names the keys of a client that are listed in vain.
+func warnDenied(c *cobra.Command, a *setup.Access, client string) {
+	for _, key := range a.Cluster.ActiveKeys(client) {
+		if slices.Contains(a.Policy.DeniedKeys, key) {
+			printWarning(c, fmt.Sprintf("%v cannot connect until you delete it from denied_keys in the policy file", key))
+		}
+	}
 }
 
 // ensures reports whether the command has --ensure, and it is set.

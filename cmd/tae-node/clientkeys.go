@@ -26,8 +26,9 @@ func clientKeyCommand(verb, short string, change func(*config.Cluster, string, c
 		Short: short,
 		Long: short + `.
 
-Clients take the names of authors from their own cluster file, never from the nodes. Copy
-the changed file to those that read this client's volumes and columns, including itself.
+Clients take the names of authors from their own cluster file, never from the nodes. Give
+the output of "tae-node access export --cluster" to those that read this client's volumes and
+columns, including itself.
 For a stolen key, follow the order of docs/incidents.md.`,
 		Args: argsBetween(2, 2, "a client's name, and a descriptor or public key"),
 	}

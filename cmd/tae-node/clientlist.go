@@ -51,7 +51,7 @@ only some nodes, so ask all before you retire a key.`,
 				text.WriteString(formatClient(client.ClientInfo, config.MaxObjectGrants))
 				text.WriteString(client.formatKeyUse())
 			}
-			_, err = fmt.Fprint(c.OutOrStdout(), cmp.Or(text.String(), "no clients; `tae-node client add` adds one\n"))
+			_, err = fmt.Fprint(c.OutOrStdout(), cmp.Or(text.String(), "no clients; `tae-node client add` or `tae-node access approve` adds one\n"))
 			return err
 		},
 	}
@@ -111,11 +111,12 @@ func (c listedClient) formatKeyUse() (text string) {
 func staleWarning(ctx context.Context, dir string, files *setup.Access) string {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+	cluster, rights := config.Effective(files.Cluster, files.Policy, nil)
 	switch live, err := admin.AskPolicy(ctx, dir, "", "", ""); {
 	case errors.Is(err, admin.ErrNotRunning):
 	case err != nil:
 		return "cannot compare with the running node: " + err.Error()
-	case live.Digest != policy.Digest(files.Policy) || live.ClusterHash != fmt.Sprintf("%x", files.Cluster.Hash()):
+	case live.Digest != policy.Digest(rights) || live.ClusterHash != fmt.Sprintf("%x", cluster.Hash()):
 		return "the running node has not loaded the current policy or cluster file; send it SIGHUP"
 	}
 	return ""

@@ -52,6 +52,7 @@ unless it has one.`,
 	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every response verified")
 	f.BoolVar(&o.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
 	f.BoolVar(&o.RequireFullChecks, "require-full-checks", false, "make the nodes require full checks for all keysets, and give the client encryption_checks: full")
+	f.IntVar(&o.AccessApprovals, "access-approvals", 0, "put the clients and rights into DIR/access.yaml, whose changes need this many approvals")
 	f.BoolVar(&withConsole, "console", false, "serve the console of the first node, and print its URL after \"ready\"")
 	return dirFlag(c, &o.Dir)
 }

@@ -65,6 +65,7 @@ type initOptions struct {
 	backup                   config.Backup
 	ops                      string
 	auditBytes               int64
+	accessApprovals          int
 	watchConfig              bool
 	requireFullChecks        bool
 	ensure, json             bool
@@ -101,6 +102,7 @@ written again. A difference fails and is shown; settings without a flag are not 
 		return err
 	})
 	f.StringVar(&o.ops, "ops", "", "set ops, the `HOST:PORT` that serves metrics and health checks without authentication")
+	f.IntVar(&o.accessApprovals, "access-approvals", 0, "set access_approvals, the number of operators who must approve a file of clients and rights for all nodes")
 	f.BoolVar(&o.watchConfig, "watch-config", false, "set watch_config, so that the node loads a changed policy or cluster file without SIGHUP")
 	f.BoolVar(&o.requireFullChecks, "require-full-checks", false, "set require_full_checks for all keysets, so that the node refuses to encrypt for clients without full checks")
 	f.BoolVar(&o.ensure, "ensure", false, "succeed if the node already exists with these settings, and say whether anything changed")
@@ -173,6 +175,9 @@ func (o *initOptions) check() error {
 	if err := config.CheckOps(o.ops); err != nil {
 		return fmt.Errorf("--ops: %w", err)
 	}
+	if err := config.CheckApprovals(o.accessApprovals, false); err != nil {
+		return fmt.Errorf("--access-approvals: %w", err)
+	}
 	return o.checkBackup()
 }
 
@@ -194,6 +199,8 @@ func (o *initOptions) settings() config.Node {
 		Audit:       config.Audit{RetainBytes: o.auditBytes},
 		Ops:         o.ops,
 		WatchConfig: o.watchConfig,
+
+		AccessApprovals: o.accessApprovals,
 	}
 	if o.requireFullChecks {
 		settings.RequireFullChecks = []string{config.AnyKeyset}
@@ -246,6 +253,8 @@ func (o *initOptions) checkKeptConfig() error {
 		return exit.With(exit.Usage, errors.New("--watch-config applies only to a new node.yaml; in an existing one, set watch_config: true"))
 	case o.requireFullChecks:
 		return exit.With(exit.Usage, errors.New("--require-full-checks applies only to a new node.yaml; in an existing one, set require_full_checks: ['*']"))
+	case o.accessApprovals > 0:
+		return exit.With(exit.Usage, errors.New("--access-approvals applies only to a new node.yaml; in an existing one, set access_approvals"))
 	case o.auditBytes > 0:
 		return exit.With(exit.Usage, errors.New("--audit-retain-bytes applies only to a new node.yaml; in an existing one, set audit.retain_bytes"))
 	case o.ops != "":

@@ -26,7 +26,7 @@ over a Unix socket in that directory, never over the network.`,
 	}
 	cli.QuietFlag(c)
 	cli.AddSection(c, "Setup", initCommand(), descriptorCommand(), clusterCommand(), configCommand())
-	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), backupCommand(), shareCommand(), passphraseCommand(), clientCommand(), policyCommand())
+	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), backupCommand(), shareCommand(), passphraseCommand(), accessCommand(), clientCommand(), policyCommand())
 	cli.AddSection(c, "Diagnostic", statusCommand(), consoleCommand(), doctorCommand(), auditCommand())
 	cli.AddSection(c, "Development", devCommand(), demoCommand())
 	c.AddCommand(cli.VersionCommand(), cli.ManCommand())

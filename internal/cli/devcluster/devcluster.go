@@ -46,6 +46,8 @@ type Options struct {
 	Quiet     bool      // Log gets no notes on what the threshold allows
 	// RequireFullChecks makes new nodes require full checks for all keysets, and new clients make them.
 	RequireFullChecks bool
+	// AccessApprovals gives new nodes that setting, and puts an access file with the clients in force.
+	AccessApprovals int
 	// Guests are further clients, without any right.
 	Guests []string
 	// Program is the tae-node to run; default: this program. Args come before its own
@@ -131,6 +133,10 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 			c.Stop()
 			return nil, err
 		}
+	}
+	if err := c.approveFirstVersion(ctx); err != nil {
+		c.Stop()
+		return nil, err
 	}
 	if exists {
 		err := c.adoptKeyset(ctx)

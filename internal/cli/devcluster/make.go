@@ -1,6 +1,7 @@
 package devcluster
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/hex"
@@ -32,7 +33,7 @@ func (c *Cluster) prepare() error {
 			return fmt.Errorf("%w: %s is a cluster of %d nodes, not %d; use --nodes %d or another directory",
 				ErrUsage, c.o.Dir, len(cluster.Members), c.o.Nodes, len(cluster.Members))
 		}
-		if err := c.checkRequirement(); err != nil {
+		if err := cmp.Or(c.checkRequirement(), c.checkApprovals()); err != nil {
 			return err
 		}
 		if err := c.writeGitIgnore(); err != nil {
@@ -75,6 +76,11 @@ func (c *Cluster) prepare() error {
 			return err
 		}
 	}
+	if c.o.AccessApprovals > 0 {
+		if err := c.splitClients(cluster); err != nil {
+			return err
+		}
+	}
 	// Last: its presence says that the rest is complete.
 	if err := cluster.Save(file); err != nil {
 		return err
@@ -92,6 +98,9 @@ func (c *Cluster) writeGitIgnore() error {
 	text := "# The keys and settings of `tae-node dev`.\n"
 	for _, name := range []string{"n[0-9]/", "n[0-9][0-9]/", backupsDir + "/n[0-9]*/", "backup.key", "client.key", clientFile + "*", clusterFile + "*", lockFile, unfinishedFile} {
 		text += "/" + name + "\n"
+	}
+	if c.o.AccessApprovals > 0 {
+		text += "/" + accessFile + "\n/" + clientClusterFile + "\n"
 	}
 	return os.WriteFile(file, []byte(text), 0o600)
 }
@@ -144,19 +153,28 @@ func (c *Cluster) makeNode(i int, backup config.Backup) (config.PublicKey, error
 		return config.PublicKey{}, err
 	}
 	cfg := &config.Node{Version: 1, Name: "n" + strconv.Itoa(i), Cluster: "../" + clusterFile, Policy: "policy.yaml",
-		Passphrase: config.Passphrase{File: "passphrase"}, AutoAccept: true, MinEpochAge: new(config.Duration), InsecureThresholdOne: c.o.AllowOne, Audit: config.Audit{Off: c.o.NoAudit}, Backup: backup}
+		Passphrase: config.Passphrase{File: "passphrase"}, AutoAccept: true, MinEpochAge: new(config.Duration), InsecureThresholdOne: c.o.AllowOne, Audit: config.Audit{Off: c.o.NoAudit}, Backup: backup,
+		AccessApprovals: c.o.AccessApprovals}
 	if c.o.RequireFullChecks {
 		cfg.RequireFullChecks = []string{config.AnyKeyset}
 	}
 	if err := cfg.Save(filepath.Join(dir, daemon.ConfigFile)); err != nil {
 		return config.PublicKey{}, err
 	}
-	all := config.PolicyRights{Encrypt: true, Decrypt: true, Rotate: true}
-	policy := &config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{ClientName: {config.AnyKeyset: all}}}
+	policy := devPolicy()
+	if c.o.AccessApprovals > 0 {
+		clear(policy.Clients)
+	}
 	if err := policy.Save(filepath.Join(dir, "policy.yaml")); err != nil {
 		return config.PublicKey{}, err
 	}
 	return daemon.Init(dir, cfg.Name, cfg.Passphrase, store.DefaultSealCost)
+}
+
+// devPolicy gives the first client all rights.
+func devPolicy() *config.Policy {
+	all := config.PolicyRights{Encrypt: true, Decrypt: true, Rotate: true}
+	return &config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{ClientName: {config.AnyKeyset: all}}}
 }
 
 func (c *Cluster) makeClient(name string) (config.PublicKey, error) {
@@ -178,6 +196,9 @@ func (c *Cluster) makeClient(name string) (config.PublicKey, error) {
 	cfg := &config.Client{Version: 1, Cluster: clusterFile, KeyFile: base + ".key", Timeout: config.Duration(config.DefaultTimeout)}
 	if c.o.RequireFullChecks {
 		cfg.EncryptionChecks = "full"
+	}
+	if c.o.AccessApprovals > 0 {
+		cfg.Cluster = clientClusterFile
 	}
 	return config.PublicKey(pub), cfg.Save(file)
 }

@@ -65,6 +65,9 @@ func (o *Options) checkTerms() error {
 	if need := fullchecks.Quorum(o.Threshold); o.RequireFullChecks && o.Suite == protocol.SuiteTAE1 && o.Nodes < need {
 		return fmt.Errorf("%w: full checks need 2t-1 = %d nodes; use --nodes %d, so that one may fail", ErrUsage, need, need+1)
 	}
+	if a := o.AccessApprovals; a != 0 && (a < o.Threshold || a > o.Nodes) {
+		return fmt.Errorf("%w: --access-approvals must be at least the threshold, %d, and at most the number of nodes, %d", ErrUsage, o.Threshold, o.Nodes)
+	}
 	if o.Log == nil {
 		return nil
 	}

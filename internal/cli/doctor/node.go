@@ -24,11 +24,13 @@ import (
 // run or not.
 func Node(ctx context.Context, dir, software string) *Report {
 	r := new(Report)
-	cfg, cluster, policy, err := daemon.Check(dir)
+	loaded, err := daemon.Load(dir)
 	if err != nil {
 		r.fail("configuration", "correct the file, then run `tae-node config validate`", "%v", err)
 		return r.done()
 	}
+	cfg, rules := loaded.Settings, loaded.Rules()
+	cluster, policy := rules.Cluster, rules.Policy
 	self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
 	r.ok("configuration", "node %s of cluster %s, %d nodes", cfg.Name, cluster.Name, len(cluster.Members))
 	r.loadable(ctx, dir, cfg)
@@ -45,7 +47,11 @@ func Node(ctx context.Context, dir, software string) *Report {
 	}
 	r.obstacles(ctx, dir, cfg.Name)
 	r.backups(dir, cfg, status)
-	r.grants(policy, status == nil || r.enforced(ctx, dir, policy))
+	r.grants(cfg, policy, status == nil || r.enforced(ctx, dir, policy))
+	r.accessFiles(loaded)
+	if status != nil {
+		r.askVersions(ctx, dir)
+	}
 	x, err := store.Examine(dir, cfg.Passphrase)
 	if err != nil {
 		if hint := cfg.Passphrase.Hint(); hint != "" && errors.Is(err, store.ErrPassphrase) {
@@ -206,7 +212,7 @@ func (r *Report) enforced(ctx context.Context, dir string, rights *config.Policy
 }
 
 // grants finds a policy that allows nothing, such as the one that init writes.
-func (r *Report) grants(policy *config.Policy, current bool) {
+func (r *Report) grants(cfg *config.Node, policy *config.Policy, current bool) {
 	entitled := map[string]bool{}
 	for client, keysets := range policy.Clients {
 		for _, rights := range keysets {
@@ -223,7 +229,11 @@ func (r *Report) grants(policy *config.Policy, current bool) {
 	}
 	clients := len(entitled)
 	if clients == 0 {
-		r.warn("policy", "give clients rights with `tae-node client grant`", "no client has any rights")
+		remedy := "give clients rights with `tae-node client grant`"
+		if cfg.AccessApprovals > 0 {
+			remedy = "give clients rights in an access file, and run `tae-node access approve`"
+		}
+		r.warn("policy", remedy, "no client has any rights")
 		return
 	}
 	if current {

@@ -18,6 +18,9 @@ type Observation struct {
 	Policy  *config.Policy
 	Status  *admin.NodeStatus
 	Others  []admin.NodeAnswer
+
+	Approved bool                // Cluster and Policy have the clients of an approved access file
+	Access   *admin.AccessStatus // also nil without access_approvals
 }
 
 // Observe runs the checks of Node that can be repeated every few seconds: it opens no key
@@ -25,13 +28,16 @@ type Observation struct {
 func Observe(ctx context.Context, dir, software string, peerWait time.Duration) *Observation {
 	o := new(Observation)
 	defer o.done()
-	cfg, cluster, policy, err := daemon.Check(dir)
+	loaded, err := daemon.Load(dir)
 	if err != nil {
 		o.fail("configuration", "correct the file, then validate it", "%v", err)
 		o.command("config", "validate")
 		return o
 	}
-	o.Config, o.Cluster, o.Policy = cfg, cluster, policy
+	cfg, rules := loaded.Settings, loaded.Rules()
+	cluster, policy := rules.Cluster, rules.Policy
+	o.Config, o.Cluster, o.Policy, o.Approved = cfg, cluster, policy, rules.Approved.File != nil
+	o.accessFiles(loaded)
 	o.permissions(dir, cfg)
 	o.space(dir)
 	o.space(cfg.Audit.Dir)
@@ -43,7 +49,10 @@ func Observe(ctx context.Context, dir, software string, peerWait time.Duration) 
 	if status == nil {
 		return o
 	}
-	o.grants(policy, o.enforced(ctx, dir, policy))
+	o.grants(cfg, policy, o.enforced(ctx, dir, policy))
+	if cfg.AccessApprovals > 0 {
+		o.Access = o.askVersions(ctx, dir)
+	}
 	others, err := admin.Look(ctx, dir, peerWait)
 	if err != nil {
 		o.fail("process", "check the node's log", "%v", err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/setup"
 )
 
@@ -65,7 +66,9 @@ func (s *Server) clients(r *http.Request, now snapshot) clientsPage {
 	return clientsPage{
 		first(slices.DeleteFunc(grants(now), func(g grant) bool { return !strings.Contains(g.Client.Name, strings.ToLower(filter)) })),
 		first(objectGrants(now, strings.ToLower(filter))),
-		slices.DeleteFunc(s.findings(now), func(t task) bool { return t.Subject != "policy" && t.Subject != "process" }),
+		slices.DeleteFunc(s.findings(now), func(t task) bool {
+			return t.Subject != "policy" && t.Subject != "process" && t.Subject != doctor.AccessCheck
+		}),
 		filter,
 	}
 }

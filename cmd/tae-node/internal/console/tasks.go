@@ -84,9 +84,13 @@ func (s *Server) expiries(now snapshot) (tasks []task) {
 		for _, r := range g.Rights {
 			if r.Expires != 0 && !r.Expired && r.Expires.Reached(now.At.Add(expiryNotice)) {
 				left := time.Unix(int64(r.Expires), 0).Sub(now.At)
-				tasks = append(tasks, task{badge{notice, "expiring grant"}, "client " + g.Client.Name,
+				t := task{badge{notice, "expiring grant"}, "client " + g.Client.Name,
 					fmt.Sprintf("%s on %s expires in %s", r.Right, g.Keyset, span(left)), "if it is still needed, renew it on each node:",
-					s.command("client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")})
+					s.command("client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")}
+				if now.Approved {
+					t.Remedy, t.Command = "if it is still needed, change its expiry in the access file:", s.command("access", "approve", "access.yaml")
+				}
+				tasks = append(tasks, t)
 			}
 		}
 	}

@@ -1,0 +1,101 @@
+package operations
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
+)
+
+// An accessSite is a cluster whose clients are in access.yaml.
+type accessSite struct{ *e2e.Site }
+
+// A node that has missed a change catches up with no command: one that was down, one that is
+// restored from an older backup, and a replacement. Meanwhile no request of the application fails.
+func TestAccessFileSurvivesAbsence(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	s := accessSite{e2e.NewRecommendedSite(t, e2e.Bin)}
+	s.Write("plain", "secret")
+	s.Exec("tae-client encrypt -o object.tae plain")
+	s.StartApplication()
+	for _, name := range e2e.FourNodes {
+		s.StopNode(name, syscall.SIGTERM)
+		s.Write(name+"/node.yaml", s.Read(name+"/node.yaml")+"access_approvals: 2\n")
+		s.StartNodeFrom(e2e.Bin, name)
+	}
+	first := s.Exec("tae-node access export --dir n1")
+	s.approve(first, "version 1: in force on n1, n2, n3, n4\n")
+	s.Exec("tae-node client grant old orders=decrypt:" + strings.Repeat("ab", 32) + " --dir n1")
+
+	t.Log("n4 is down")
+	s.StopNode("n4", syscall.SIGTERM)
+	s.Check(exec.Command("cp", "-Rp", s.Path("n4.backup"), s.Path("older.backup")).Run())
+	_, entry, _ := strings.Cut(s.InitClient("billing"), "under clients:\n")
+	withoutOld := regexp.MustCompile(`(?s)  old:.*`).ReplaceAllString(first, "")
+	s.approve(strings.Replace(withoutOld, "serial: 1", "serial: 2", 1)+entry, "version 2: in force on n1, n2, n3; n4 is down\n")
+	s.StartNodeFrom(e2e.Bin, "n4")
+	s.expectCaughtUp("n4")
+
+	t.Log("n4 is restored from a backup of version 1")
+	s.StopNode("n4", syscall.SIGTERM)
+	s.Check(os.RemoveAll(s.Path("n4")))
+	s.Start("tae-node backup restore older.backup --identity backup.key --node-key n4.pub --yes --dir n4 --passphrase-file n4.pass --backup-dir older.backup").
+		Expect(0, "client old on orders")
+	s.Start("tae-node access export --dir n4").Expect(0, "serial: 1")
+	s.StartNodeFrom(e2e.Bin, "n4")
+	s.expectCaughtUp("n4")
+
+	t.Log("n5 replaces n4, with files that still list the removed client")
+	s.StopNode("n4", syscall.SIGKILL)
+	s.Exec(s.InitLine("n5") + " --access-approvals 2")
+	s.Exec("tae-node cluster join n1/cluster.yaml n5.pub --policy n1/policy.yaml --dir n5")
+	s.StartNodeFrom(e2e.Bin, "n5")
+	s.Everywhere(e2e.ReplaceLine("n4", "n5"), "")
+	for _, client := range []string{"old", "billing"} {
+		s.Write(client+"/cluster.yaml", s.Exec("tae-node access export --cluster --dir n1"))
+	}
+	s.AwaitService("n5")
+	s.expectCaughtUp("n5")
+	s.approve(strings.Replace(s.Read("access.yaml"), "serial: 2", "serial: 3", 1), "version 3: in force on n1, n2, n3, n5\n")
+}
+
+func (s accessSite) approve(file, want string) {
+	s.Helper()
+	s.Write("access.yaml", file)
+	s.Start("tae-node access approve access.yaml --yes --dir n1").Expect(0, "approved by n1; needs 1 more approval")
+	s.Start("tae-node access approve access.yaml --yes --dir n2").Expect(0, want)
+}
+
+// expectCaughtUp checks what a node does for clients that can reach only it and n1.
+func (s accessSite) expectCaughtUp(node string) {
+	s.Helper()
+	var status admin.AccessStatus
+	s.Check(json.Unmarshal([]byte(s.Exec("tae-node access status --json --dir "+node)), &status))
+	if own := status.Own(); own.InForce == nil || own.InForce.Serial != 2 || len(status.Differing()) > 0 {
+		s.Fatalf("%s: got %+v, want version 2 everywhere", node, status)
+	}
+	for _, client := range []string{"old", "billing"} {
+		cluster, err := config.LoadCluster(s.Path(client + "/cluster.yaml"))
+		s.Check(err)
+		for _, name := range []string{"n2", "n3"} {
+			cluster.Member(name).Addrs = config.Multiaddrs([]string{s.FreeAddress()})
+		}
+		s.Check(cluster.Save(s.Path(client + "/two.yaml")))
+		s.Write(client+"/pinned.yaml", "version: 1\ncluster: two.yaml\nkey_file: client.key\nkeyset: orders\nfollow: false\ntimeout: 10s\n")
+	}
+	s.Start("tae-client decrypt --config billing/pinned.yaml object.tae").Expect(0, "secret")
+	refusal := s.Start("tae-client decrypt --config old/pinned.yaml object.tae")
+	if refusal.Wait() == nil || !regexp.MustCompile(fmt.Sprintf(`%s.*refused`, node)).MatchString(refusal.Printed()) {
+		s.Errorf("%s does not refuse the removed key:\n%s", node, refusal.Printed())
+	}
+}
