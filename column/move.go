@@ -64,7 +64,13 @@ type mover struct {
 	mu      sync.Mutex // a pass converts one page while it stores another
 	failed  int        // cells, in this pass
 	failure error      // of the first of them
+	faulty  bool       // one of them does not open
 }
+
+// faultyCells adds sqlcells.ErrFaultyCells to an error, and keeps its text.
+type faultyCells struct{ error }
+
+func (e faultyCells) Unwrap() []error { return []error{e.error, sqlcells.ErrFaultyCells} }
 
 // keysetID returns the ID in an object's header.
 func keysetID(object []byte) string { return format.ObjectOrigin(object).Keyset.String() }
@@ -134,7 +140,11 @@ func (v *mover) moveCells(ctx context.Context) error {
 		case err != nil || left == 0:
 			return err
 		case v.failure != nil:
-			return fmt.Errorf("%d cells remain outside keyset %s, of which %d failed; the first is %w", left, v.keyset.Name(), v.failed, v.failure)
+			err = fmt.Errorf("%d cells remain outside keyset %s, of which %d failed; the first is %w", left, v.keyset.Name(), v.failed, v.failure)
+			if v.faulty {
+				return faultyCells{err}
+			}
+			return err
 		case passes == movePasses:
 			return f.wrap(fmt.Errorf("%d cells remain outside keyset %s, because others keep writing them; "+
 				"make every application encrypt under it, and move the column again", left, v.keyset.Name()))
@@ -156,6 +166,7 @@ func (v *mover) fail(row sqltable.Key, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.failed++
+	v.faulty = v.faulty || damaged(err)
 	v.failure = cmp.Or(v.failure, v.wrapRow(row, err))
 }
 

@@ -32,7 +32,7 @@ func moveCopies(ctx context.Context, config Config, migration Migration) (int64,
 		return 0, nil
 	}
 	err := v.moveCells(ctx)
-	if v.failure != nil {
+	if err != nil && v.faulty {
 		err = fmt.Errorf("%w; a copy opens only with the key of its original row, in the columns of Copies.Key", err)
 	}
 	return v.moved, err

@@ -2,10 +2,15 @@ package sqlcells
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/tae/tae/internal/sql/sqltable"
 )
+
+// ErrFaultyCells marks the error of a move that went through the whole table, and left cells
+// behind that do not open.
+var ErrFaultyCells = errors.New("faulty cells remain")
 
 // maxSQLiteSwaps is the most rows in one transaction of SwapBytes in SQLite, where each commit
 // costs several syncs. A column's migration locks the database for as many rows.

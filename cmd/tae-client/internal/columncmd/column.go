@@ -77,6 +77,8 @@ func (f *columnFlags) connect(c *cobra.Command, run func(column.Config) error) (
 		err = fmt.Errorf("%w; \"tae-client column check\" lists everything that does not decrypt", err)
 	}
 	switch err = (columnError{err}); {
+	case exit.Code(err) == exit.Partial: // whatever the first fault was
+		return err
 	case errors.Is(err, column.ErrInvalid):
 		return exit.With(exit.Usage, err)
 	case errors.Is(err, column.ErrUntrusted):

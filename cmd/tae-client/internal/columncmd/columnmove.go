@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/column"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sql/sqlcells"
 	"github.com/tae/tae/protocol"
 )
 
@@ -85,7 +86,7 @@ func (m *columnMove) move(ctx context.Context, config column.Config, migration c
 	if errors.Is(err, protocol.ErrOtherKeyset) {
 		err = fmt.Errorf("%w; name the keysets that the column leaves with --keyset and --index-keyset, unless that keyset is another tenant's", err)
 	}
-	cellFaults := []error{client.ErrAuthentication, client.ErrNotObject, client.ErrEpoch, protocol.ErrOtherKeyset, column.ErrValue}
+	cellFaults := []error{sqlcells.ErrFaultyCells, client.ErrEpoch, protocol.ErrOtherKeyset} // the last two can also fail a whole page
 	if migration.Copies != nil && slices.ContainsFunc(cellFaults, func(fault error) bool { return errors.Is(err, fault) }) {
 		err = exit.With(exit.Partial, err) // as in a rotation; the other copies have moved
 	}

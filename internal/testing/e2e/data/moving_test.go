@@ -99,6 +99,12 @@ func TestColumnMoveCommand(t *testing.T) {
 	moveCopies(2, "require --copy-of", "--copy-key-columns n")
 	moveCopies(20, "--copy-key-columns", "--copy-of staff")
 	moveCopies(0, "rows moved: 1", "--copy-of staff --copy-key-columns n")
+
+	// A key of NULL, a cell that is no object, a truncated one, and one of another row.
+	for _, first := range []string{"NULL, pay_enc", "1, x'00'", "1, 'text'", "1, substr(pay_enc, 1, 60)", "2, pay_enc"} {
+		c.exec("DELETE FROM history; INSERT INTO history SELECT 1, " + first + " FROM staff WHERE id = 1; INSERT INTO history SELECT 2, NULL, pay_enc FROM staff WHERE id = 2")
+		moveCopies(20, "of which 2 failed", "--copy-of staff")
+	}
 }
 
 func TestMoveWithContext(t *testing.T) {
