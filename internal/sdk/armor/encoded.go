@@ -15,7 +15,7 @@ const maxEncodings = 4
 
 // An encoding is how the magic looks under some layers of base64 and hexadecimal, whatever
 // surrounds it in each. Such objects are not rewritten, because an inner document may be
-// signed, as a JWT is.
+// signed, as a JWT is. The form wrapped is the exception: it has no such document.
 type encoding struct {
 	start  string              // the characters that the magic alone determines
 	marker string              // their beginning: a longer marker could be split by a line break

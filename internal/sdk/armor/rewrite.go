@@ -71,7 +71,13 @@ func (r *Rewriter) convertText(dst io.Writer, old io.Reader, o *Object, version 
 	defer src.release()
 	src.zeros = o.zeros
 	encoder := base64.NewEncoder(base64.StdEncoding, lines)
-	if err := convert(encoder, newDecoder(src, untilEOF)); err != nil {
+	var err error
+	if decoder := newDecoder(src, untilEOF); o.wrappedPrefix > 0 {
+		err = convertWrapped(encoder, decoder, o.wrappedPrefix, epoch, convert)
+	} else {
+		err = convert(encoder, decoder)
+	}
+	if err != nil {
 		return err
 	}
 	if len(src.peek(1)) > 0 {

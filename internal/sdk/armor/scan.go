@@ -26,6 +26,7 @@ const (
 	armored form = iota
 	bare         // base64
 	transit      // vault:vN: and base64
+	wrapped      // a word that is the base64 of such a value
 	bytea        // \x and the hexadecimal of an object or of its text
 	// The remaining forms are recognized, so that they can be reported, but not rewritten.
 	binary
@@ -42,7 +43,7 @@ const (
 var (
 	allMarkers = lazyMarkers(func() []marker {
 		return slices.Concat(textMarkers(begin, armored), textMarkers(magic64, bare), textMarkers(transitPrefix, transit),
-			byteaMarkers(), []marker{{form: binary, bytes: []byte(protocol.Magic)}}, opaqueMarkers, encodedMarkers())
+			textMarkers(transit64, wrapped), byteaMarkers(), []marker{{form: binary, bytes: []byte(protocol.Magic)}}, opaqueMarkers, encodedMarkers())
 	})
 	beginMarkers = lazyMarkers(func() []marker { return textMarkers(begin, armored) })
 	noMarkers    = lazyMarkers(func() []marker { return nil })
@@ -79,6 +80,8 @@ type Object struct {
 	layout
 	versionAt int64 // offset of N in vault:vN:, or 0
 	hex       hexLayer
+	// wrappedPrefix is the length of vault:vN: in the form wrapped, whose layout is that of the outer base64.
+	wrappedPrefix int
 }
 
 // Offset returns the object's position in the document, in bytes.
@@ -111,6 +114,10 @@ func scan(r io.Reader, outer bool) ([]Object, error) {
 				inner, hidden = inner[:last], inner[last].Err
 			}
 			objects = append(objects, inner...)
+		case m.form == wrapped:
+			if o, ok := readWrapped(src, content.lastChar); ok {
+				objects = append(objects, o)
+			}
 		default:
 			if o, ok := readObject(src, m); ok {
 				// The document was cut if it ends within a string.
@@ -144,6 +151,8 @@ type textCheck struct {
 	zeros  int
 	binary bool
 	last   byte // of the text so far, apart from objects
+	// lastChar is last, but never the zero byte of a wide character.
+	lastChar byte
 }
 
 func newTextCheck(head []byte) *textCheck {
@@ -159,6 +168,9 @@ func newTextCheck(head []byte) *textCheck {
 func (c *textCheck) add(b []byte) bool {
 	if len(b) > 0 {
 		c.last = b[len(b)-1]
+	}
+	if text := bytes.TrimRight(b[max(len(b)-4, 0):], "\x00"); len(text) > 0 {
+		c.lastChar = text[len(text)-1]
 	}
 	switch {
 	case c.binary:

@@ -60,7 +60,7 @@ func rewriteAll(t *testing.T, doc string, objects []Object, with func(old []byte
 // A rewritten document equals the same document made from the new object, for every
 // padding and length of the last line.
 func TestRewriteKeepsSurroundings(t *testing.T) {
-	for _, form := range armortest.Rotatable {
+	for _, form := range slices.Concat(armortest.Rotatable, armortest.Wrapped) {
 		t.Run(form.Name, func(t *testing.T) {
 			for size := 200; size < 257; size++ {
 				old, next := sample(9, size), sample(10, size+32)
@@ -194,7 +194,7 @@ func TestScanFailsRatherThanStopsEarly(t *testing.T) {
 
 // Whatever Scan accepts can be rewritten unless its length is stated, and the second pass decodes the same object.
 func FuzzScan(f *testing.F) {
-	for _, form := range append(armortest.Unrotatable, armortest.Rotatable...) {
+	for _, form := range slices.Concat(armortest.Unrotatable, armortest.Rotatable, armortest.Wrapped) {
 		if doc := form.Of(sample(1, 5)); len(doc) < 4096 {
 			f.Add(doc)
 			f.Add(strings.NewReplacer("/", `\/`, "=", `\u003d`).Replace(doc))

@@ -39,6 +39,8 @@ func transit(object []byte) string {
 	return fmt.Sprintf("vault:v%d:%s", binary.BigEndian.Uint16(object[30:]), encode(object))
 }
 
+func wrapped(object []byte) string { return encode([]byte(transit(object))) }
+
 func littleEndian(text string) string {
 	return string(textfile.UTF16LE.Encode([]byte("\ufeff" + text)))
 }
@@ -82,6 +84,18 @@ var Rotatable = slices.Concat(Armored, []Form{
 	{"audit-row", func(o []byte) string { return fmt.Sprintf(`{"a": ["\\x%x", "\\x%[1]x"], "b": "\\x%x"}`, o, transit(o)) }},
 	{"php", func(o []byte) string { return `a:1:{i:0;` + PHPString(transit(o)) + `}` }},
 })
+
+// Wrapped are files with the base64 of a transit value, whose object a rotation replaces too.
+var Wrapped = []Form{
+	{"pulumi", func(o []byte) string {
+		return "secretsprovider: hashivault://k\nencryptedkey: " + wrapped(o) + "\nconfig:\n  app:name: shop\n"
+	}},
+	{"pulumi-state", func(o []byte) string { return `{"state":{"url":"hashivault://k","encryptedkey":"` + wrapped(o) + `"}}` }},
+	{"pulumi-utf16", func(o []byte) string { return littleEndian("encryptedkey: " + wrapped(o) + "\r\n") }},
+	{"wrapped-alone", wrapped},
+	{"wrapped-lines", func(o []byte) string { return strings.Repeat(wrapped(o)+"\n", 2) + "KEY=" + wrapped(o) }},
+	{"wrapped-php", func(o []byte) string { return `a:1:{i:0;` + PHPString(wrapped(o)) + `}` }},
+}
 
 // PHPString serializes a string as PHP does.
 func PHPString(s string) string { return fmt.Sprintf(`s:%d:"%s";`, len(s), s) }
