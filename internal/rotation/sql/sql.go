@@ -162,11 +162,23 @@ func (c connection) relations(ctx context.Context, d sqltable.Dialect) (all []sq
 
 const indexKeys = "index keys"
 
+// measuredCells lets the engine fail, in a dry run, the cells that would outgrow their columns.
+type measuredCells struct {
+	*sqlcells.Store
+	*sqlcells.WidthCheck
+}
+
 // rotate is Pass.Rotate, which also fails if the database was lost after the last row was
 // read. A dry run gives the warnings about side effects that a real one would.
 func rotate(ctx context.Context, p *rotation.Pass, cells *sqlcells.Store, s rotation.Store) error {
 	var announceErr error
 	if s.Items = cells; p.DryRun() && !p.Checking() {
+		widths, err := cells.NewWidthCheck(ctx)
+		if err != nil {
+			return err
+		}
+		defer widths.Advise(ctx)
+		s.Items = measuredCells{cells, widths}
 		s.Revise = func(x client.Rotated) client.Rotated {
 			if x.State == client.RotateWould && announceErr == nil {
 				announceErr = cells.Announce(ctx, x.Name)

@@ -33,14 +33,14 @@ func (s *Store) NewWidthCheck(ctx context.Context) (*WidthCheck, error) {
 	return w, nil
 }
 
-// Limited reports whether the column of the named cell has a limit.
-func (w *WidthCheck) Limited(name string) bool {
+// LimitsLength reports whether the column of the named cell has a limit.
+func (w *WidthCheck) LimitsLength(name string) bool {
 	column, _ := w.store.columnOf(name)
 	return column >= 0 && w.widths[column].Limit > 0
 }
 
-// Check returns an error if the named cell cannot take this value.
-func (w *WidthCheck) Check(name string, cell []byte) error {
+// CheckLength returns an error if the named cell cannot take this value.
+func (w *WidthCheck) CheckLength(name string, cell []byte) error {
 	column, _ := w.store.columnOf(name)
 	if column < 0 {
 		return fs.ErrNotExist

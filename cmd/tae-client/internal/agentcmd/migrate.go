@@ -163,7 +163,7 @@ func (f *migrateFlags) column(c *cobra.Command, m *migrate.Migration) error {
 			return err
 		}
 		defer widths.Advise(ctx)
-		column.Fits = widths.Check
+		column.Fits = widths.CheckLength
 	}
 	return m.Column(ctx, column)
 }
