@@ -2,6 +2,7 @@ package selection
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -15,4 +16,16 @@ func TestSelection(t *testing.T) {
 			t.Errorf("%d names select another: %v", count, got)
 		}
 	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add([]byte("orders,tenant-1"), "orders")
+	f.Add([]byte(strings.Repeat(",", maxNames)), "other")
+	f.Fuzz(func(t *testing.T, body []byte, keyset string) {
+		names := strings.Split(string(body), ",")
+		want := len(body) == 0 || len(names) > maxNames || slices.Contains(names, keyset)
+		if got, again := Parse(body)(keyset), Parse(Append(nil, names))(keyset); got != want || again != want {
+			t.Errorf("got %v, and %v after encoding; want %v", got, again, want)
+		}
+	})
 }

@@ -23,6 +23,8 @@ const (
 	// for that, since its files expire or are moved away.
 	accessFile    = "logged-access.json"
 	accessVersion = 1
+	// maxAccessBytes is above the terms of the largest policy, which has a million values.
+	maxAccessBytes = 1 << 30
 
 	// changesPerLine of the longest kind fit the detail of an audit entry.
 	changesPerLine = 16
@@ -57,6 +59,9 @@ type accessLog struct {
 
 // load reads what was logged before the start. Without that, record logs everything.
 func (a *accessLog) load() error {
+	if err := disk.CheckSize(a.dir, accessFile, maxAccessBytes); err != nil {
+		return err
+	}
 	text, err := a.dir.ReadFile(accessFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -2,7 +2,10 @@ package daemon
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -71,6 +74,17 @@ func TestAccessChangesAreLoggedOnce(t *testing.T) {
 			t.Errorf("%q: got no error", damaged)
 		}
 	}
+
+	if err := os.Truncate(filepath.Join(dir.Path(), accessFile), maxAccessBytes+1); err != nil {
+		t.Fatal(err)
+	}
+	if err := (&accessLog{dir: dir}).load(); err == nil || !strings.Contains(err.Error(), "the limit is") {
+		t.Errorf("a file above the limit: %v", err)
+	}
+	if err := os.Truncate(filepath.Join(dir.Path(), accessFile), 0); err != nil {
+		t.Fatal(err)
+	}
+	restart("shop, initial state: " + named(first) + " active")
 
 	cluster.Clients["shop"] = second
 	cluster.ClientKeys = map[string]config.ClientKeys{"shop": {Retired: []config.PublicKey{first}}}

@@ -21,6 +21,8 @@ const (
 	// File is the name of the sealed record in a node's directory.
 	File          = "members.tae"
 	formatVersion = 1
+	// maxBytes holds 10,000 keysets with 400 former members each.
+	maxBytes = 1 << 30
 )
 
 // A Node is a present or former node of the cluster.
@@ -53,7 +55,7 @@ type Record struct {
 
 // Load reads a node's record. With an error it returns an empty one, which gives no all-clear.
 func Load(s *store.Sealer) (Record, error) {
-	text, err := s.Read(File)
+	text, err := s.ReadAtMost(File, maxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Record{}, nil
 	}
