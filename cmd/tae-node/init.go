@@ -169,6 +169,9 @@ func (o *initOptions) check() error {
 	if o.minWait < 0 {
 		return errMinWait
 	}
+	if o.auditBytes < 0 {
+		return errors.New("--audit-retain-bytes must not be negative; leave it out to keep all entries")
+	}
 	if o.json && o.descriptor.output == "-" {
 		return errors.New("--json and -o - both write to standard output; name a file for the descriptor")
 	}
@@ -208,6 +211,8 @@ func (o *initOptions) settings() config.Node {
 	return settings
 }
 
+var defaultPassphrase = config.Passphrase{File: "passphrase"}
+
 // create makes a new node and returns its key.
 func (o *initOptions) create(withDescriptor bool) (key config.PublicKey, err error) {
 	if o.ensure && o.has(store.KeysetDir) { // a new identity would hide the loss
@@ -222,12 +227,16 @@ func (o *initOptions) create(withDescriptor bool) (key config.PublicKey, err err
 			return key, err
 		}
 	}
+	settings := o.settings()
+	if err := daemon.CheckInit(o.dir, o.name, cmp.Or(settings.Passphrase, defaultPassphrase), settings); err != nil {
+		return key, exit.With(exit.Usage, fmt.Errorf("the node would refuse the settings of these flags, so nothing was created: %w", err))
+	}
 	if o.newPassphrase != "" {
 		if o.passphrase, err = setup.NewPassphrase(o.dir, o.newPassphrase); err != nil {
 			return key, adminExit(err)
 		}
 	}
-	return daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, config.Passphrase{File: "passphrase"}), store.DefaultSealCost, o.settings())
+	return daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, defaultPassphrase), store.DefaultSealCost, o.settings())
 }
 
 // createBackupDir does not fail, because the node tries again and reports what is wrong.

@@ -58,13 +58,8 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 	if err != nil {
 		return config.PublicKey{}, err
 	}
-	settings.Version = 1
-	settings.Name = name
-	settings.Cluster = "cluster.yaml"
-	settings.Policy = "policy.yaml"
-	settings.Passphrase = passphrase
 	if file := filepath.Join(dir, ConfigFile); !exists(file) {
-		if err := settings.Save(file); err != nil {
+		if err := newSettings(name, passphrase, settings).Save(file); err != nil {
 			return config.PublicKey{}, err
 		}
 	}
@@ -75,6 +70,24 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 		}
 	}
 	return config.PublicKey(pub), nil
+}
+
+func newSettings(name string, passphrase config.Passphrase, settings config.Node) *config.Node {
+	settings.Version = 1
+	settings.Name = name
+	settings.Cluster = "cluster.yaml"
+	settings.Policy = "policy.yaml"
+	settings.Passphrase = passphrase
+	return &settings
+}
+
+// CheckInit fails if InitWith would write a node.yaml that the node refuses.
+func CheckInit(dir, name string, passphrase config.Passphrase, settings config.Node) error {
+	file := filepath.Join(dir, ConfigFile)
+	if exists(file) {
+		return nil
+	}
+	return newSettings(name, passphrase, settings).CheckSave(file)
 }
 
 func exists(file string) bool {
