@@ -8,8 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -22,8 +24,8 @@ import (
 )
 
 func auditCommand() *cobra.Command {
-	parent := cli.Group(&cobra.Command{Use: "audit", Short: "Verify and search audit logs"})
-	parent.AddCommand(auditVerifyCommand(), auditFindCommand())
+	parent := cli.Group(&cobra.Command{Use: "audit", Short: "Verify, search and ship audit logs"})
+	parent.AddCommand(auditVerifyCommand(), auditFindCommand(), auditShipCommand())
 	return parent
 }
 
@@ -34,7 +36,10 @@ func auditVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify FILE|DIR...",
 		Short: "Verify the hash chain of audit logs and compare the logs of several nodes",
-		Long: `Verify the audit logs of one or more nodes. A directory stands for its audit files.
+		Long: `Verify the audit logs of one or more nodes. A directory stands for its audit files, or
+if it has none, for those below it. Files may be gzipped, and copies may overlap. A warning
+says what the logs lack. Verify the logs from before and after a restore separately.
+
 Each line contains the hash of the previous one, so an altered, deleted or reordered line
 is reported, with exit code 12. The chain alone cannot show that the log was truncated:
 compare it with audit_head from an earlier ` + "`tae-node status --json`" + `, or use receipts.
@@ -48,31 +53,32 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 			"  tae-node audit verify --cluster cluster.yaml --receipts receipts/ n1/audit",
 		Args: needAuditFiles,
 		RunE: func(c *cobra.Command, args []string) error {
-			files, err := auditFiles(args)
+			in, err := audit.ListInputs(args)
 			if err != nil {
 				return exit.With(exit.Input, err)
 			}
-			names := map[int]string{}
-			cluster := new(config.Cluster)
-			if clusterFile != "" {
-				if cluster, err = config.LoadCluster(clusterFile); err != nil {
-					return err
-				}
-				for _, m := range cluster.Members {
-					names[m.Index] = m.Name
-				}
-			} else if len(receiptFiles) > 0 {
+			cluster, names, err := loadNodeNames(clusterFile)
+			if err != nil {
+				return err
+			}
+			if clusterFile == "" && len(receiptFiles) > 0 {
 				return exit.With(exit.Usage, errors.New("--receipts needs --cluster"))
 			}
 			receipts, err := loadReceipts(receiptFiles, cluster)
 			if err != nil {
 				return err
 			}
-			report, err := verifyLogs(files, names, receipts, len(receipts) > 0 || len(args) > 1)
+			report, err := verifyLogs(in.Files, names, receipts, len(receipts) > 0 || len(args) > 1)
+			lacks := in.Warnings()
+			if report != nil {
+				lacks = append(lacks, report.Lacks...)
+			}
+			warnAboutLogs(c, lacks)
 			if err != nil {
 				return verifyError(err)
 			}
 			if jsonOut {
+				report.Notes = append(report.Notes, lacks...)
 				return cli.PrintJSON(c.OutOrStdout(), report)
 			}
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
@@ -93,7 +99,7 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 				}
 			}
 			for _, r := range report.Records {
-				if r.Expired > 0 {
+				if r.Expired > 0 && r.First > 1 {
 					fmt.Fprintf(cli.Notes(c), "note: retention on %s removed the lines up to %d\n", r.Node, r.Expired)
 				}
 			}
@@ -119,7 +125,11 @@ func needAuditFiles(_ *cobra.Command, args []string) error {
 // verifyLogs needs a temporary file only if there may be something to compare.
 func verifyLogs(files []string, names map[int]string, receipts []audit.Receipt, compare bool) (*audit.Report, error) {
 	if !compare {
-		if report, err := audit.VerifyChains(files); err != nil || len(report.Records) == 1 {
+		report, err := audit.Survey(files, audit.Query{}, names)
+		if err != nil {
+			return nil, err
+		}
+		if err := report.Err(); err != nil || len(report.Records) == 1 {
 			return report, err
 		}
 	}
@@ -134,28 +144,31 @@ func verifyError(err error) error {
 	return exit.With(exit.Authentication, err)
 }
 
-// auditFiles returns the files, with the audit files of a directory in place of the
-// directory.
-func auditFiles(args []string) (files []string, err error) {
-	for _, name := range args {
-		info, err := os.Stat(name)
-		if err != nil {
-			return nil, err
-		}
-		if !info.IsDir() {
-			files = append(files, name)
-			continue
-		}
-		in, err := audit.Files(name)
-		if err != nil {
-			return nil, err
-		}
-		if len(in) == 0 {
-			return nil, fmt.Errorf("%s: contains no audit files", name)
-		}
-		files = append(files, in...)
+// loadNodeNames returns a cluster file, and its nodes' names by index. Without a file both are empty.
+func loadNodeNames(file string) (cluster *config.Cluster, names map[int]string, err error) {
+	if file == "" {
+		return new(config.Cluster), nil, nil
 	}
-	return files, nil
+	if cluster, err = config.LoadCluster(file); err != nil {
+		return nil, nil, err
+	}
+	names = map[int]string{}
+	for _, m := range cluster.Members {
+		names[m.Index] = m.Name
+	}
+	return cluster, names, nil
+}
+
+// warnAboutLogs replaces control characters, since a log may come from a compromised node.
+func warnAboutLogs(c *cobra.Command, texts []string) {
+	for _, text := range texts {
+		printWarning(c, strings.Map(func(r rune) rune {
+			if unicode.IsControl(r) {
+				return unicode.ReplacementChar
+			}
+			return r
+		}, text))
+	}
 }
 
 // loadReceipts reads receipts and verifies their signatures. In a directory it reads the

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,13 +19,17 @@ import (
 
 func auditFindCommand() *cobra.Command {
 	var q audit.Query
-	var since, until, key string
+	var since, until, key, clusterFile string
 	var jsonOut bool
 	c := &cobra.Command{
 		Use:   "find FILE|DIR...",
 		Short: "List who decrypted or rotated which objects, or the entries of a request",
 		Long: `List decryptions and rotations, one row for each object and node. A request reaches
-only some of the nodes, so pass the logs of all of them.
+only some of the nodes, so pass the logs of all of them. A directory stands for its audit
+files, or if it has none, for those below it. Files may be gzipped, and copies may overlap.
+
+A warning says what the logs lack: an expired period, the absent or stale log of a node, or a
+skipped file. Only --cluster reveals the absence of a node that no entry names.
 
 Objects are named by the audit ID that ` + "`tae-client inspect`" + ` prints. Rotation changes
 the ID; --object follows the logged rotations in both directions. With --json, a match
@@ -52,11 +57,15 @@ printed and the exit code is 12.`,
 				}
 				q.Key = id
 			}
-			files, err := auditFiles(args)
+			in, err := audit.ListInputs(args)
 			if err != nil {
 				return exit.With(exit.Input, err)
 			}
-			return findInLogs(c, files, q, jsonOut)
+			_, names, err := loadNodeNames(clusterFile)
+			if err != nil {
+				return err
+			}
+			return findInLogs(c, in, names, q, jsonOut)
 		},
 	}
 	c.Flags().StringSliceVar(&q.Objects, "object", nil, "only the object with this audit `ID` or identity (repeatable)")
@@ -67,16 +76,23 @@ printed and the exit code is 12.`,
 	c.Flags().StringVar(&q.Op, "op", "", "only this operation: decrypt or rotate")
 	c.Flags().StringVar(&since, "since", "", "only from this `TIME` on: RFC 3339, a date (UTC), or an age such as 7d")
 	c.Flags().StringVar(&until, "until", "", "only before this `TIME`")
+	c.Flags().StringVar(&clusterFile, "cluster", "", "cluster.yaml, to warn of nodes whose logs are absent")
 	c.Flags().BoolVar(&jsonOut, "json", false, "print one JSON object per line")
 	return c
 }
 
-func findInLogs(c *cobra.Command, files []string, q audit.Query, jsonOut bool) error {
+func findInLogs(c *cobra.Command, in audit.Inputs, names map[int]string, q audit.Query, jsonOut bool) error {
+	files := in.Files
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 			return exit.With(exit.Input, fmt.Errorf("%s: not a regular file; the search reads its input more than once", name))
 		}
 	}
+	report, err := audit.Survey(files, q, names)
+	if err != nil {
+		return verifyError(err)
+	}
+	q.Repeated = report.Repeated
 	out := &findOutput{w: bufio.NewWriter(c.OutOrStdout()), json: jsonOut}
 	list := listAccesses
 	if q.Requests != nil {
@@ -100,12 +116,9 @@ func findInLogs(c *cobra.Command, files []string, q audit.Query, jsonOut bool) e
 	if q.Key != "" && out.matches == 0 {
 		cli.Warnf(c.ErrOrStderr(), "no matching entry has this key; check it against a search with --client and --json")
 	}
-	report, err := audit.VerifyChainsSince(files, q.Since)
-	if err != nil {
+	warnAboutLogs(c, slices.Concat(in.Warnings(), report.Lacks, report.Restarts(q), report.Notes))
+	if err := report.SearchErr(); err != nil {
 		return verifyError(fmt.Errorf("the result may be incomplete: %w", err))
-	}
-	for _, note := range report.Notes {
-		cli.Warnf(c.ErrOrStderr(), "%s", note)
 	}
 	for _, r := range report.Records {
 		fmt.Fprintf(cli.Notes(c), "searched %s from %s to %s\n", r.Node, r.Begin.Format(time.RFC3339), r.End.Format(time.RFC3339))

@@ -39,6 +39,8 @@ type comparison struct {
 	byIndex   map[int]*Record
 	differing notes
 	absent    map[absence]*notes
+	leftOut   map[absence]int // refused requests that have no line
+	report    *Report
 }
 
 // An absence stands for the requests of a client that one log lacks.
@@ -48,7 +50,7 @@ type absence struct {
 }
 
 func (r *Report) compare(entries *spool, names map[int]string) error {
-	c := comparison{byIndex: map[int]*Record{}, absent: map[absence]*notes{}}
+	c := comparison{byIndex: map[int]*Record{}, absent: map[absence]*notes{}, leftOut: map[absence]int{}, report: r}
 	for index, name := range names {
 		c.byIndex[index] = r.record(name)
 	}
@@ -60,7 +62,7 @@ func (r *Report) compare(entries *spool, names map[int]string) error {
 	count := len(r.Notes) + c.differing.count
 	r.Notes = append(r.Notes, c.differing.kept...)
 	for of, missing := range c.absent {
-		if left := of.record.leftOut[of.client]; missing.count <= left {
+		if left := c.leftOut[of]; missing.count <= left {
 			summary := fmt.Sprintf("%d requests by %s that other nodes logged are missing from the log of %s, which reports %d unlogged refusals", missing.count, of.client, of.record.Node, left)
 			missing = &notes{kept: []string{summary}, count: 1}
 		}
@@ -81,6 +83,11 @@ func (c *comparison) read(lines *bufio.Reader) error {
 	loggedBy := map[string][]string{} // by client and request
 	var firsts []*Line                // of each client and request
 	seen := map[string]bool{}
+	type place struct {
+		node string
+		seq  uint64
+	}
+	read := map[place]bool{} // overlapping copies repeat lines
 	for {
 		b, err := lines.ReadBytes('\n')
 		if err == io.EOF {
@@ -92,6 +99,16 @@ func (c *comparison) read(lines *bufio.Reader) error {
 		l, err := parse(b[:len(b)-1])
 		if err != nil {
 			return err
+		}
+		if read[place{l.Node, l.Seq}] {
+			continue
+		}
+		read[place{l.Node, l.Seq}] = true
+		if count := l.leftOut(); count > 0 {
+			c.leftOut[absence{c.report.record(l.Node), l.Client}] += count
+		}
+		if l.Request == "" {
+			continue
 		}
 		id := l.asking()
 		if !slices.Contains(loggedBy[id], l.Node) {

@@ -83,7 +83,7 @@ func TestEarlierEntriesAreHashedButNotParsed(t *testing.T) {
 		if err := os.WriteFile(files[0], altered, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := VerifyChainsSince(files, since); err == nil {
+		if _, err := verifyFiles(files, newCutoff(since), nil); err == nil {
 			t.Errorf("a change of byte %d passes", at)
 		}
 	}

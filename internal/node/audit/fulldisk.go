@@ -1,16 +1,22 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 )
 
 // A removal is normally logged first, for which a full disk has no room. There an expired file
 // becomes a tombstone: it is renamed, so that its name holds what the entry will say, and then
 // emptied. A crash at any point leaves the file, the tombstone or the entry.
+//
+// A full disk may have no room for the longer name either. Then that name is first written over
+// the start of the file, which takes no new block, and the rest is cut off.
 //
 // The name has the file's number, and the number and hash of its last line, or zeros if that is damaged.
 const tombstoneFormat = "expired-v1-%08d-%d-%s"
@@ -44,14 +50,30 @@ func (l *Log) emptyExpired() error {
 		return err
 	}
 	for _, r := range expired {
-		if err := os.Rename(fileName(l.dir, r.number), r.tombstone(l.dir)); err != nil {
-			return err
-		}
-		if err := l.empty(r); err != nil {
+		if err := l.bury(r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// bury turns an expired file into a tombstone. If there is no room for its name and another link
+// shares the file, it stays as it is: removing it would free nothing.
+func (l *Log) bury(r removal) error {
+	name := fileName(l.dir, r.number)
+	err := l.rename(name, r.tombstone(l.dir))
+	if diskIsFull(err) {
+		if err := l.overwrite(name, r.mark()); err != nil {
+			return err
+		}
+		if err = l.rename(name, r.tombstone(l.dir)); diskIsFull(err) {
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return l.empty(r)
 }
 
 // emptyTombstones finishes what a crash interrupted.
@@ -64,30 +86,93 @@ func (l *Log) emptyTombstones() error {
 }
 
 func (l *Log) empty(r removal) error {
+	if r.marked {
+		return l.overwrite(r.tombstone(l.dir), r.mark())
+	}
 	if err := l.syncDir(); err != nil { // or a crash could leave an empty file in the chain
 		return err
 	}
-	f, err := os.OpenFile(r.tombstone(l.dir), os.O_WRONLY|os.O_TRUNC, 0)
+	return l.overwrite(r.tombstone(l.dir), nil)
+}
+
+// overwrite durably replaces a file's content in place. It leaves alone a symbolic link and a file
+// with another name, since that content is also somebody's archive.
+func (l *Log) overwrite(name string, content []byte) error {
+	named, err := os.Lstat(name)
+	if err != nil || !named.Mode().IsRegular() || !hasOneName(named) {
+		return err
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	return errors.Join(l.sync(f), f.Close())
+	defer f.Close()
+	if opened, err := f.Stat(); err != nil || !os.SameFile(named, opened) {
+		return err
+	}
+	if len(content) > 0 {
+		if _, err := f.Write(content); err != nil {
+			return err
+		}
+		if err := l.sync(f); err != nil { // or a crash could cut the file without marking it
+			return err
+		}
+	}
+	if err := f.Truncate(int64(len(content))); err != nil {
+		return err
+	}
+	return l.sync(f)
 }
 
+// tombstone returns the path of the tombstone.
 func (r removal) tombstone(dir string) string {
-	return filepath.Join(dir, fmt.Sprintf(tombstoneFormat, r.number, r.seq, r.hash))
+	if r.marked {
+		return fileName(dir, r.number)
+	}
+	return filepath.Join(dir, r.tombstoneName())
+}
+
+func (r removal) tombstoneName() string { return fmt.Sprintf(tombstoneFormat, r.number, r.seq, r.hash) }
+
+// mark is the first line of a tombstone that could not be renamed.
+func (r removal) mark() []byte { return []byte(r.tombstoneName() + "\n") }
+
+func parseTombstone(name string) (r removal, ok bool) {
+	_, err := fmt.Sscanf(name, tombstoneFormat, &r.number, &r.seq, &r.hash)
+	return r, err == nil && len(r.hash) == len(first) && r.tombstoneName() == name
+}
+
+// markedRemoval recognizes a tombstone that still has the name of its file.
+func markedRemoval(name string) (r removal, ok bool) {
+	if ownNumber(name) == 0 || !isRegular(name) {
+		return r, false
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return r, false
+	}
+	defer f.Close()
+	start := make([]byte, 128) // holds the longest mark
+	n, _ := f.Read(start)
+	mark, _, whole := strings.Cut(string(start[:n]), "\n")
+	r, ok = parseTombstone(mark)
+	r.marked = true
+	return r, ok && whole && r.number == ownNumber(name)
 }
 
 // tombstones returns the removals that have yet to be logged, the oldest first.
 func (l *Log) tombstones() (pending []removal, err error) {
 	entries, err := os.ReadDir(l.dir)
 	for _, e := range entries {
-		var r removal
-		_, err := fmt.Sscanf(e.Name(), tombstoneFormat, &r.number, &r.seq, &r.hash)
-		if err == nil && len(r.hash) == len(first) && r.tombstone("") == e.Name() {
+		r, ok := parseTombstone(e.Name())
+		if !ok {
+			r, ok = markedRemoval(filepath.Join(l.dir, e.Name()))
+		}
+		if ok {
 			pending = append(pending, r)
 		}
 	}
+	slices.SortFunc(pending, func(a, b removal) int { return cmp.Compare(a.number, b.number) })
 	return pending, err
 }
 

@@ -82,3 +82,62 @@ func TestTombstoneVector(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestMarkVector(t *testing.T) {
+	hash := strings.Repeat("ab", 32)
+	name := fileName(t.TempDir(), 12)
+	if err := os.WriteFile(name, []byte("expired-v1-00000012-3456-"+hash+"\nthe rest"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if r, ok := markedRemoval(name); !ok || r != (removal{12, 3456, hash, true}) {
+		t.Error(r, ok)
+	}
+}
+
+func noRoomForName(string, string) error { return syscall.ENOSPC }
+
+func TestFreeingFullDirectorySurvivesCrashes(t *testing.T) {
+	crash := errors.New("crash")
+	for syncs, crashed := 0, true; crashed; syncs++ {
+		l := stoppedLog(t)
+		left := syncs
+		l.retainBytes, l.rename = 1, noRoomForName
+		l.sync = func(*os.File) error {
+			if left--; left < 0 {
+				return crash
+			}
+			return nil
+		}
+		crashed = errors.Is(l.withRoom(noRoom), crash)
+		if info, err := os.Stat(fileName(l.dir, l.number-1)); !crashed && (err != nil || info.Size() > 128) {
+			t.Errorf("the last expired file still takes room: %v", err)
+		}
+		open(t, l.dir, "n1", 0).Close()
+		report, err := verify(t, l.dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := report.Records[0]; len(report.Notes) > 0 || r.Expired == 0 || r.First != r.Expired+1 {
+			t.Errorf("after %d syncs: %+v, %q", syncs, r, report.Notes)
+		}
+	}
+}
+
+func TestFreeingFullDiskSparesLinkedFiles(t *testing.T) {
+	for _, rename := range []func(string, string) error{os.Rename, noRoomForName} {
+		l, archive := stoppedLog(t), t.TempDir()
+		l.retainBytes, l.rename = 1, rename
+		kept := []string{fileName(archive, 1), fileName(archive, 2)}
+		err := errors.Join(os.Link(fileName(l.dir, 1), kept[0]), os.Rename(fileName(l.dir, 2), kept[1]), os.Symlink(kept[1], fileName(l.dir, 2)))
+		if err := errors.Join(err, l.emptyExpired(), l.emptyExpired()); err != nil {
+			t.Fatal(err)
+		}
+		if pending, _ := l.tombstones(); len(pending) == 0 {
+			t.Error("nothing was freed")
+		}
+		open(t, l.dir, "n1", 0).Close()
+		if r, err := VerifyChains(kept); err != nil || r.Records[0].First != 1 || len(r.Records[0].Files) != 2 {
+			t.Errorf("%+v, %v", r, err)
+		}
+	}
+}

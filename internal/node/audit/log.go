@@ -34,6 +34,7 @@ type Log struct {
 	node     string
 	maxBytes int64
 	now      func() time.Time
+	rename   func(from, to string) error
 	isNew    bool
 
 	retainAge   time.Duration
@@ -95,7 +96,7 @@ func OpenWith(dir, node string, o Options) (*Log, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	l := &Log{dir: dir, node: node, maxBytes: maxBytes, now: time.Now, sync: (*os.File).Sync, prev: first, recent: recent{}, stop: make(chan struct{}), done: make(chan struct{})}
+	l := &Log{dir: dir, node: node, maxBytes: maxBytes, now: time.Now, rename: os.Rename, sync: (*os.File).Sync, prev: first, recent: recent{}, stop: make(chan struct{}), done: make(chan struct{})}
 	l.hurry = make(chan struct{}, 1)
 	l.retainAge, l.retainBytes, l.warn = o.RetainAge, o.RetainBytes, o.Warn
 	files, err := Files(dir)

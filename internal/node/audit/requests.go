@@ -36,7 +36,7 @@ func SearchRequests(files []string, q Query, found func(*Line) error) (missing [
 	for _, hash := range q.Requests {
 		matched[hash] = false
 	}
-	err = eachLineWith(files, `"request":"`, newCutoff(q.Since), func(l *Line) error {
+	err = q.eachLineWith(files, `"request":"`, newCutoff(q.Since), func(l *Line) error {
 		if _, wanted := matched[l.Request]; !wanted || !q.admits(l) {
 			return nil
 		}

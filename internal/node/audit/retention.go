@@ -2,10 +2,13 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -23,6 +26,16 @@ type removal struct {
 	number int
 	seq    uint64
 	hash   string
+	marked bool // its tombstone has the file's own name
+}
+
+// Bound returns the size that the log does not exceed, or 0 if it has no limit. Retention acts
+// only after a file is full.
+func (l *Log) Bound() int64 {
+	if l.retainBytes <= 0 {
+		return 0
+	}
+	return min(l.retainBytes, math.MaxInt64-l.maxBytes) + l.maxBytes
 }
 
 func (l *Log) applyRetention() {
@@ -81,8 +94,8 @@ func (l *Log) expired() (expired []removal, err error) {
 	var files []os.FileInfo
 	var total int64
 	for _, name := range names {
-		if ownNumber(name) == 0 {
-			continue // such as an operator's copy
+		if _, marked := markedRemoval(name); marked || ownNumber(name) == 0 {
+			continue // a tombstone, or a file such as an operator's copy
 		}
 		info, err := os.Stat(name)
 		if err != nil {
@@ -168,22 +181,15 @@ func describeRemoval(name string, info os.FileInfo) (r removal, written time.Tim
 }
 
 // checkRetention compares the start of a log with the last removal that it announces.
-func (r *Report) checkRetention(record *Record, files []*parsed) error {
-	var removal *Line
-	for _, p := range files {
-		if p.removal != nil {
-			removal = p.removal
-		}
+func (r *Report) checkRetention(c *chain) {
+	if c.Expired == 0 {
+		return
 	}
-	if removal == nil {
-		return nil
+	removal := slices.MaxFunc(c.segments, func(a, b *segment) int { return cmp.Compare(a.expired, b.expired) })
+	switch next := c.Expired + 1; {
+	case c.First == next && c.segments[0].prev != removal.expiredHash:
+		r.damage = append(r.damage, fmt.Errorf("%s: line 1: does not continue the file that retention removed", c.Files[0]))
+	case c.First > next && r.record(c.Node) == c.Record: // a later record has its break
+		r.Notes = append(r.Notes, fmt.Sprintf("lines %d to %d of %.64s are not in these files, and retention did not remove them", next, c.First-1, c.Node))
 	}
-	record.Expired = removal.Expired
-	switch next := removal.Expired + 1; {
-	case record.First == next && files[0].first.Prev != removal.ExpiredHash:
-		return fmt.Errorf("%s: line 1: does not continue the file that retention removed", files[0].name)
-	case record.First > next:
-		r.Notes = append(r.Notes, fmt.Sprintf("lines %d to %d of %.64s are not in these files, and retention did not remove them", next, record.First-1, record.Node))
-	}
-	return nil
 }

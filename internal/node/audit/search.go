@@ -2,7 +2,6 @@ package audit
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"time"
 )
@@ -17,6 +16,8 @@ type Query struct {
 	Key string // a KeyID
 	// WithoutKey, if set, is called for each entry that is left out only because it names no key.
 	WithoutKey func()
+
+	Repeated map[string]int // from a Report: these lines are left out
 }
 
 // An Access is one node's part in the decryption or rotation of one object.
@@ -38,14 +39,14 @@ type Access struct {
 // version that wrote no audit IDs.
 //
 // Search ignores damaged lines, because the rest of a damaged log is still evidence. Only
-// VerifyChains tells whether the result is complete.
+// Survey tells whether the result is complete.
 func Search(files []string, q Query, found func(Access) error) (unidentified int, err error) {
 	// The passes alternate in direction: one follows all links to earlier files, and the next all
 	// links to later ones. The first goes backward, since users have an object's present ID.
-	order := slices.Clone(files)
+	order := distinct(files)
 	wanted, err := lineage(q.Objects, func(visit func(*Line) error) error {
 		slices.Reverse(order)
-		return eachLineWith(order, `"rotated_to"`, "", visit)
+		return q.eachLineWith(order, `"rotated_to"`, "", visit)
 	})
 	if err != nil {
 		return 0, err
@@ -54,7 +55,7 @@ func Search(files []string, q Query, found func(Access) error) (unidentified int
 	if len(wanted) > 0 {
 		since = "" // earlier rotations matter
 	}
-	err = eachLineWith(files, `"result":"ok"`, since, func(l *Line) error {
+	err = q.eachLineWith(files, `"result":"ok"`, since, func(l *Line) error {
 		matches := q.matches(l)
 		// Anybody's rotation may be the missing link to an earlier ID.
 		if len(l.Objects)+l.Rejected == 0 && (matches || l.Op == "rotate" && len(wanted) > 0) {
@@ -128,18 +129,25 @@ func lineage(ids []string, eachRotation func(visit func(*Line) error) error) (ma
 	return linked, nil
 }
 
+// overlaps reports whether the period of q has a time between from and to.
+func (q *Query) overlaps(from, to time.Time) bool {
+	return !to.Before(q.Since) && (q.Until.IsZero() || from.Before(q.Until))
+}
+
 // eachLineWith visits the well-formed lines from since on that contain text, and parses no others.
-func eachLineWith(files []string, text string, since cutoff, visit func(*Line) error) error {
-	for _, name := range files {
-		err := scan(name, func(_ int, b []byte) error {
-			if _, earlier := since.earlier(b); !earlier && bytes.Contains(b, []byte(text)) {
+func (q *Query) eachLineWith(files []string, text string, since cutoff, visit func(*Line) error) error {
+	for _, name := range distinct(files) {
+		var stopped error
+		repeated := q.Repeated[name]
+		err := scan(name, func(number int, b []byte) error {
+			if _, earlier := since.earlier(b); number > repeated && !earlier && bytes.Contains(b, []byte(text)) {
 				if line, err := parse(b); err == nil {
-					return visit(line)
+					stopped = visit(line)
 				}
 			}
-			return nil
+			return stopped
 		})
-		if err != nil && !errors.Is(err, errIncomplete) {
+		if stopped != nil || unreadable(err) {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"strings"
 )
 
 const (
@@ -34,7 +35,7 @@ func newSpool(files []string) *spool {
 	var size int64
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil { // reading reports the error
-			size += info.Size()
+			size += unpackedSize(name, info.Size())
 		}
 	}
 	s := &spool{partitions: make([]partition, max(minPartitions, size/bytesPerPartition))}
@@ -44,6 +45,15 @@ func newSpool(files []string) *spool {
 	}
 	s.unwritable = err != nil
 	return s
+}
+
+// unpackedSize estimates the bytes of a file's lines. Their hashes do not compress.
+func unpackedSize(name string, size int64) int64 {
+	const ratio = 6
+	if strings.HasSuffix(name, gzipSuffix) {
+		return ratio * size
+	}
+	return size
 }
 
 func (s *spool) close() {
@@ -56,6 +66,9 @@ func (s *spool) close() {
 func (s *spool) add(l *Line) {
 	kept := Line{Seq: l.Seq, Time: l.Time, Node: l.Node, Op: l.Op, Client: l.Client, Keyset: l.Keyset,
 		Epoch: l.Epoch, Quorum: l.Quorum, Items: l.Items, Request: l.Request}
+	if l.leftOut() > 0 {
+		kept.Kind, kept.Detail = l.Kind, l.Detail
+	}
 	p := &s.partitions[crc32.ChecksumIEEE([]byte(l.Request))%uint32(len(s.partitions))]
 	p.rest = append(kept.appendJSON(p.rest), '\n')
 	for len(p.rest) >= pageSize && !s.unwritable {

@@ -3,12 +3,12 @@ package audit
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sort"
 	"time"
 )
 
-// A Record is the result of reading the files of one node.
+// A Record is an unbroken log of one node.
 type Record struct {
 	Node       string
 	Files      []string
@@ -20,8 +20,7 @@ type Record struct {
 	Expired    uint64 `json:",omitempty"` // number of the last line that retention removed
 	Displaced  string `json:",omitempty"` // the last time that a file was removed or changed while in use
 
-	leftOut map[string]int   // by client: refused requests that have no line
-	cited   map[uint64]*Line // by number: the lines that receipts are compared with
+	cited map[uint64]*Line // by number: the lines that receipts are compared with
 }
 
 // A Report is the result of Verify.
@@ -33,31 +32,58 @@ type Report struct {
 	// differently: one of them recorded something else than it was asked.
 	Notes    []string
 	Receipts Receipts
+
+	// Lacks say what the logs do not cover, although no chain is broken.
+	Lacks []string `json:"-"`
+	// Repeated has, by file, the number of leading lines that another file has too.
+	Repeated map[string]int `json:"-"`
+
+	segments []*segment
+	damage   []error // at most one for each file
+	breaks   []Break
 }
 
 // LeftOut is the format of the detail of a request's line that says how many refused requests
 // of its client before it have no lines.
 const LeftOut = "%d refused requests before this one are not recorded"
 
-// Verify reads the files of one or more nodes once, and verifies the chain of hashes of every
-// record. For a line that was altered, deleted or moved it returns an error that names
-// file and line, and an *fs.PathError for a file that cannot be read. Then it compares the records
-// with each other and with the receipts. names has the names of the nodes by their indices.
-// It uses a temporary file of up to two thirds of the logs' size.
+// leftOut returns how many refused requests before this line have none.
+func (l *Line) leftOut() (count int) {
+	if l.Detail == "" || l.Kind != "request" {
+		return 0
+	}
+	if _, err := fmt.Sscanf(l.Detail, LeftOut, &count); err != nil {
+		return 0
+	}
+	return count
+}
+
+// maxProblems bounds the damaged files and the breaks that an error names.
+const maxProblems = 20
+
+// Verify reads the files of one or more nodes, and verifies the chain of hashes of every record.
+// Files may be gzipped, and may overlap. For a line that was altered, deleted or moved it returns
+// an error that names file and line, beside a report of what it could read. For a file that cannot be
+// read it returns only an *fs.PathError. Then it compares the records with each other and with the
+// receipts. names has the names of the nodes by their indices.
+// It uses a temporary file of up to two thirds of the logs' unpacked size.
 func Verify(files []string, names map[int]string, receipts ...Receipt) (*Report, error) {
 	entries := newSpool(files)
 	defer entries.close()
 	cited := citedLines(receipts)
-	r, err := verifyFiles(files, "", func(l *Line) {
+	r, err := survey(files, Query{}, names, func(l *Line) {
 		if _, ok := cited[l.Node][l.Seq]; ok {
 			cited[l.Node][l.Seq] = l
 		}
-		if l.Request != "" {
+		if l.Request != "" || l.leftOut() > 0 {
 			entries.add(l)
 		}
 	})
 	if err != nil {
 		return nil, err
+	}
+	if err := r.Err(); err != nil {
+		return r, err
 	}
 	if len(r.Records) > 1 {
 		if err := r.compare(entries, names); err != nil {
@@ -71,143 +97,135 @@ func Verify(files []string, names map[int]string, receipts ...Receipt) (*Report,
 	return r, err
 }
 
-// VerifyChains is Verify without the comparisons.
+// VerifyChains verifies the chains alone.
 func VerifyChains(files []string) (*Report, error) { return verifyFiles(files, "", nil) }
 
-// VerifyChainsSince is VerifyChains, but only hashes the requests before since and does not parse them.
-func VerifyChainsSince(files []string, since time.Time) (*Report, error) {
-	return verifyFiles(files, newCutoff(since), nil)
+func verifyFiles(files []string, since cutoff, visit func(*Line)) (*Report, error) {
+	r, err := readFiles(files, since, visit)
+	if err != nil {
+		return nil, err
+	}
+	return r, r.Err()
 }
 
-func verifyFiles(files []string, since cutoff, visit func(*Line)) (*Report, error) {
-	byNode := map[string][]*parsed{}
-	for _, name := range files {
-		p, err := readFile(name, since, visit)
+// Survey verifies the chains, and finds what the logs lack of the period of q. It only hashes the
+// requests before that period, and does not parse them. names may be nil. Its error is about a file
+// that cannot be read; the report's Err and SearchErr are about their content.
+func Survey(files []string, q Query, names map[int]string) (*Report, error) {
+	return survey(files, q, names, func(*Line) {})
+}
+
+func survey(files []string, q Query, names map[int]string, visit func(*Line)) (*Report, error) {
+	served := newWitnesses(q)
+	r, err := readFiles(files, newCutoff(q.Since), func(l *Line) {
+		served.add(l)
+		visit(l)
+	})
+	if err != nil {
+		return nil, err
+	}
+	unmatched, err := served.unmatched(r)
+	if err != nil {
+		return nil, err
+	}
+	r.Lacks = slices.Concat(r.absentMembers(names), r.lateBeginnings(q), served.explain(unmatched, r))
+	return r, nil
+}
+
+func readFiles(files []string, since cutoff, visit func(*Line)) (*Report, error) {
+	r := &Report{Repeated: map[string]int{}}
+	byNode := map[string][]*segment{}
+	for _, name := range distinct(files) {
+		s, err := readFile(name, since, visit)
+		if unreadable(err) {
+			return nil, err
+		}
+		if err != nil {
+			r.damage = append(r.damage, err)
+		}
+		if s.count > 0 {
+			byNode[s.node] = append(byNode[s.node], s)
+			r.segments = append(r.segments, s)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		chains, err := assemble(byNode[node])
 		if err != nil {
 			return nil, err
 		}
-		byNode[p.first.Node] = append(byNode[p.first.Node], p)
+		if !slices.ContainsFunc(byNode[node], func(s *segment) bool { return s.damaged }) { // which would explain them
+			r.breaks = append(r.breaks, breaks(chains)...)
+		}
+		for _, c := range chains {
+			r.addRecord(c)
+		}
 	}
-	r := new(Report)
-	for node, list := range byNode {
-		record, err := chain(node, list)
-		if err != nil {
-			return nil, err
+	for _, s := range r.segments {
+		if s.repeated > 0 {
+			r.Repeated[s.name] = s.repeated
 		}
-		if err := r.checkRetention(record, list); err != nil {
-			return nil, err
-		}
-		if record.Displaced != "" {
-			r.Notes = append(r.Notes, record.Displaced)
-		}
-		r.Records = append(r.Records, record)
 	}
-	sort.Slice(r.Records, func(i, j int) bool { return r.Records[i].Node < r.Records[j].Node })
 	slices.Sort(r.Notes)
 	return r, nil
 }
 
-// parsed is one file whose own chain has been verified.
-type parsed struct {
-	name        string
-	first, last Line  // of last, only the number, time and node are certain to be set
-	removal     *Line // the last line about retention
-	leftOut     map[string]int
-	count       int
-	head        string
-}
-
-// readFile verifies one file, and passes the lines that it parses to visit, which may be nil.
-func readFile(name string, since cutoff, visit func(*Line)) (*parsed, error) {
-	p := &parsed{name: name, leftOut: map[string]int{}}
-	err := scan(name, func(number int, b []byte) error {
-		if e, ok := since.earlier(b); ok && p.continuedBy(e) {
-			p.last = Line{Seq: e.seq, Time: string(e.time), Node: p.last.Node}
-		} else if err := p.add(b, visit); err != nil {
-			return fmt.Errorf("%s: line %d: %w", name, number, err)
-		}
-		p.head = hashLine(b)
-		p.count++
-		return nil
-	})
-	if err == nil && p.count == 0 {
-		err = fmt.Errorf("%s: is empty", name)
-	}
-	return p, err
-}
-
-func (p *parsed) continuedBy(e envelope) bool {
-	return p.count > 0 && string(e.prev) == p.head && e.seq == p.last.Seq+1 && string(e.node) == p.last.Node
-}
-
-// add checks that a line continues the file.
-func (p *parsed) add(b []byte, visit func(*Line)) error {
-	line, err := parse(b)
-	switch {
-	case err != nil:
-		return err
-	case p.count == 0:
-		p.first = *line
-	case line.Prev != p.head:
-		return errors.New("breaks the hash chain: a line was altered, deleted or moved")
-	case line.Seq != p.last.Seq+1 || line.Node != p.last.Node:
-		return fmt.Errorf("has number %d of node %.64s after number %d of node %.64s", line.Seq, line.Node, p.last.Seq, p.last.Node)
-	}
-	if line.Expired > 0 {
-		p.removal = line
-	}
-	if line.Detail != "" && line.Kind == "request" {
-		var count int
-		if _, err := fmt.Sscanf(line.Detail, LeftOut, &count); err == nil {
-			p.leftOut[line.Client] += count
+// distinct returns each name once, in the same order.
+func distinct(names []string) (list []string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		if !seen[name] {
+			seen[name] = true
+			list = append(list, name)
 		}
 	}
-	line.Objects, line.RotatedTo = nil, nil // most of the memory, and covered by the hash
-	p.last = *line
-	if visit != nil {
-		visit(line)
-	}
-	return nil
+	return list
 }
 
-// chain sorts the files of a node and checks that each continues the one before.
-func chain(node string, list []*parsed) (*Record, error) {
-	sort.Slice(list, func(i, j int) bool { return list[i].first.Seq < list[j].first.Seq })
-	list = slices.CompactFunc(slices.Clone(list), func(a, b *parsed) bool { return a.head == b.head && a.count == b.count }) // copies
-	r := &Record{Node: node, First: list[0].first.Seq, leftOut: map[string]int{}}
-	if r.First == 1 && list[0].first.Prev != first {
-		return nil, fmt.Errorf("%s: line 1: starts the log but refers to a previous line", list[0].name)
+func (r *Report) addRecord(c *chain) {
+	r.Records = append(r.Records, c.Record)
+	if c.Begin.IsZero() {
+		r.damage = append(r.damage, fmt.Errorf("%s: line 1: invalid timestamp", c.Files[0]))
+	} else if c.End.IsZero() {
+		r.damage = append(r.damage, fmt.Errorf("%s: last line: invalid timestamp", c.tip().name))
 	}
-	for i, p := range list {
-		if i > 0 {
-			before := list[i-1]
-			if last := before.last; p.first.Seq != last.Seq+1 || p.first.Prev != before.head {
-				return nil, fmt.Errorf("%s: does not continue %s: a file between them is missing, or one was truncated", p.name, before.name)
-			}
-		}
-		if p.first.Op == opDisplaced {
-			r.Displaced = fmt.Sprintf("%.64s reported at %.40s: %.100s", node, p.first.Time, p.first.Detail)
-		}
-		r.Files = append(r.Files, p.name)
-		r.Lines += p.count
-		last := p.last
-		r.Last, r.Head = last.Seq, p.head
-		for client, count := range p.leftOut {
-			r.leftOut[client] += count
-		}
+	if c.Displaced != "" {
+		r.Notes = append(r.Notes, c.Displaced)
 	}
-	var err error
-	if r.Begin, err = time.Parse(time.RFC3339Nano, list[0].first.Time); err != nil {
-		return nil, fmt.Errorf("%s: line 1: invalid timestamp", list[0].name)
+	if c.fork == nil {
+		r.checkRetention(c)
 	}
-	last := list[len(list)-1]
-	if r.End, err = time.Parse(time.RFC3339Nano, last.last.Time); err != nil {
-		return nil, fmt.Errorf("%s: last line: invalid timestamp", last.name)
-	}
-	return r, nil
 }
 
-// record returns the record of a node, or nil.
+// Err returns why the files of each node are not one intact chain, or nil.
+func (r *Report) Err() error { return r.problems(func(Break) bool { return true }) }
+
+// SearchErr is Err, but accepts a log that starts again.
+func (r *Report) SearchErr() error { return r.problems(func(b Break) bool { return !b.Restart }) }
+
+func (r *Report) problems(counts func(Break) bool) error {
+	list := slices.Clone(r.damage)
+	for _, b := range r.breaks {
+		if counts(b) {
+			list = append(list, errors.New(b.Text))
+		}
+	}
+	if more := len(list) - maxProblems; more > 0 {
+		list = append(list[:maxProblems], fmt.Errorf("and %d more", more))
+	}
+	return errors.Join(list...)
+}
+
+// Restarts describes where a log starts again within the period of q.
+func (r *Report) Restarts(q Query) (texts []string) {
+	for _, b := range r.breaks {
+		if b.Restart && q.overlaps(b.From, b.To) {
+			texts = append(texts, b.Text)
+		}
+	}
+	return texts
+}
+
+// record returns the first record of a node, or nil.
 func (r *Report) record(node string) *Record {
 	for _, record := range r.Records {
 		if record.Node == node {

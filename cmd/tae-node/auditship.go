@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/node/audit/shipping"
+)
+
+func auditShipCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "ship DIR REMOTE:PATH",
+		Short: "Copy the new entries of an audit log to other storage, with rclone",
+		Long: `Copy the entries that the log in DIR has gained since the last shipment. They become new
+gzipped objects; none is ever replaced or deleted. The service tae-audit-ship runs this.
+
+DIR/shipped records how far shipping has got. Once it exists, the node reports what is
+unshipped; delete it when you stop shipping, or to ship the whole log to another remote.
+
+If entries were deleted before they were shipped, or the log was cut or rewritten, shipping
+goes on in a new folder, and the exit code is 1. A restored node gets a new folder too.`,
+		Example: "  tae-node audit ship /var/lib/tae/audit audit:",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 || args[0] == "" || args[1] == "" {
+				return exit.With(exit.Usage, errors.New("give the directory of the audit log, and rclone's REMOTE:PATH"))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			upload, err := shipping.Rclone(args[1], c.ErrOrStderr())
+			if err != nil {
+				return exit.With(exit.Generic, err)
+			}
+			result, err := shipping.Ship(c.Context(), args[0], upload)
+			if err == nil || result.Objects > 0 {
+				fmt.Fprintf(cli.Notes(c), "shipped %d entries in %d objects\n", result.Lines, result.Objects)
+			}
+			if err := errors.Join(result.Err(), err); err != nil {
+				return exit.With(exit.Generic, err)
+			}
+			return nil
+		},
+	}
+}

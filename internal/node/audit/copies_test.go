@@ -1,0 +1,288 @@
+package audit
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A madeLog is the lines of a log, with their line ends.
+type madeLog [][]byte
+
+// with returns the log with one more line, so many milliseconds after logsStart.
+func (m madeLog) with(node string, millis int, l Line) madeLog {
+	l.Seq, l.Node, l.Prev = uint64(len(m)+1), node, first
+	if len(m) > 0 {
+		l.Prev = hashLine(bytes.TrimSpace(m[len(m)-1]))
+	}
+	l.Time = timeText(at(millis))
+	return append(slices.Clip(m), append(l.appendJSON(nil), '\n'))
+}
+
+func at(millis int) time.Time { return logsStart.Add(time.Duration(millis) * time.Millisecond) }
+
+func read(object int, quorum ...int) Line {
+	l := request(object)
+	l.Quorum, l.Objects = quorum, []string{fmt.Sprintf("%016x", object)}
+	return l
+}
+
+// withReads adds a read of each object from one number up to another, at that second.
+func (m madeLog) withReads(from, to int) madeLog {
+	for i := from; i < to; i++ {
+		m = m.with("n1", 1000*i, read(i, 1))
+	}
+	return m
+}
+
+func packed(text []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	w.Write(text)
+	w.Close()
+	return b.Bytes()
+}
+
+// saved writes each log to a file. Every second one is gzipped.
+func saved(t *testing.T, logs ...madeLog) (files []string) {
+	dir := t.TempDir()
+	for i, m := range logs {
+		name, text := fileName(dir, i+1), bytes.Join(m, nil)
+		if i%2 == 1 {
+			name, text = name+gzipSuffix, packed(text)
+		}
+		if err := os.WriteFile(name, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, name)
+	}
+	return files
+}
+
+// find does what the command does, and returns the number of matches.
+func find(t *testing.T, files []string, q Query) (r *Report, matches int) {
+	t.Helper()
+	r, err := Survey(files, q, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q.Repeated = r.Repeated
+	if _, err := Search(files, q, func(Access) error { matches++; return nil }); err != nil {
+		t.Fatal(err)
+	}
+	return r, matches
+}
+
+func TestOverlappingCopies(t *testing.T) {
+	const lines = 40
+	log := madeLog{}.withReads(0, lines)
+	random := rand.New(rand.NewPCG(1, 2))
+	for round := range 100 {
+		var pieces []madeLog
+		for range 1 + random.IntN(3) {
+			for from := 0; from < lines; {
+				to := min(lines, from+1+random.IntN(25))
+				pieces, from = append(pieces, log[max(0, from-random.IntN(3)):to]), to
+			}
+		}
+		random.Shuffle(len(pieces), func(i, j int) { pieces[i], pieces[j] = pieces[j], pieces[i] })
+		files := saved(t, pieces...)
+		r, matches := find(t, append(files, files[0]), Query{})
+		if r.Err() != nil || matches != lines || len(r.Records) != 1 || r.Records[0].Lines != lines || len(r.Lacks) > 0 {
+			t.Fatalf("round %d: %d matches, %+v, %v", round, matches, r, r.Err())
+		}
+	}
+}
+
+func TestComparisonCountsCopiesOnce(t *testing.T) {
+	files := skewedLogs(t, 10, logsStart)
+	for _, name := range files[:2] {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, saved(t, bytes.SplitAfter(text, []byte("\n"))[:5])...)
+	}
+	r, err := Verify(files, map[int]string{1: "n1", 2: "n2"})
+	if err != nil || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "of 4 items") {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestBreaks(t *testing.T) {
+	old := madeLog{}.withReads(0, 10)
+	cut, restored := old[:6].withReads(20, 30), madeLog{}.withReads(20, 24)
+	expired := restored.with("n1", 24000, Line{Kind: "retention", Expired: 2, ExpiredHash: hashLine(bytes.TrimSpace(restored[1]))})
+	period := func(from, to int) string {
+		return fmt.Sprintf("from %s to %s are not", timeText(at(1000*from)), timeText(at(1000*to)))
+	}
+	for name, c := range map[string]struct {
+		logs    []madeLog
+		matches int
+		restart bool
+		want    string
+	}{
+		"a restore":                        {[]madeLog{restored, old}, 14, true, period(9, 20)},
+		"a restore, with copies":           {[]madeLog{old[:4], restored[:2], old, restored[1:]}, 14, true, period(9, 20)},
+		"a restore after retention":        {[]madeLog{old[7:], restored}, 7, true, period(9, 20)},
+		"retention after a restore":        {[]madeLog{old, expired[2:]}, 12, true, period(9, 22)},
+		"a later log without its start":    {[]madeLog{old, restored[2:]}, 12, false, "different logs"},
+		"a log rewritten from line 1":      {[]madeLog{old, madeLog{}.withReads(1, 10)}, 19, false, "different logs"},
+		"a gap":                            {[]madeLog{old[:3], old[5:]}, 8, false, period(2, 5)},
+		"a cut, and a longer continuation": {[]madeLog{old, cut}, 20, false, period(9, 20)},
+		"a cut, and a shorter one":         {[]madeLog{old, cut[:7]}, 11, false, period(9, 20)},
+		"a cut between files":              {[]madeLog{old[:6], old[6:], cut[6:]}, 20, false, "from line 7 of n1"},
+		"a cut, and a copy of the rest":    {[]madeLog{old, cut[6:]}, 20, false, "from line 7 of n1"},
+		"a replaced last line":             {[]madeLog{old[:4].withReads(6, 7), old[5:]}, 10, false, "does not continue"},
+	} {
+		files := saved(t, c.logs...)
+		r, matches := find(t, files, Query{})
+		if _, err := Verify(files, nil); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: verifying gives %v, want %q", name, err, c.want)
+		}
+		if matches != c.matches || (r.SearchErr() == nil) != c.restart || (len(r.Restarts(Query{})) == 1) != c.restart {
+			t.Errorf("%s: %d matches, %v, %q", name, matches, r.SearchErr(), r.Restarts(Query{}))
+		}
+		if texts := r.Restarts(Query{Since: at(23000)}); len(texts) > 0 {
+			t.Errorf("%s: a later period gets %q", name, texts)
+		}
+	}
+}
+
+func TestDamagedGzipIsSearchedAndReported(t *testing.T) {
+	whole := packed(bytes.Join(madeLog{}.withReads(0, 10), nil))
+	name := filepath.Join(t.TempDir(), "log.gz")
+	for size := range len(whole) {
+		if err := os.WriteFile(name, whole[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if r, matches := find(t, []string{name}, Query{}); r.SearchErr() == nil || size == len(whole)-1 && matches != 10 {
+			t.Fatalf("%d of %d bytes: %d matches, %v", size, len(whole), matches, r.SearchErr())
+		}
+	}
+}
+
+// clusterLogs returns the logs of four nodes, which serve a request each 100 ms with the quorums in
+// turn, ten times each. A negative index stands for a node that the request does not reach.
+func clusterLogs(tae3, sameObject bool, quorums ...[]int) []madeLog {
+	logs := make([]madeLog, 4)
+	for i := range logs {
+		logs[i] = logs[i].with(fmt.Sprint("n", i+1), 0, Line{Kind: "open"})
+	}
+	for step := range 10 * len(quorums) {
+		quorum := quorums[step/10]
+		l := read(step)
+		if sameObject {
+			l = read(0)
+		}
+		for _, index := range quorum {
+			if !tae3 {
+				l.Quorum = append(l.Quorum, max(index, -index))
+			}
+		}
+		for _, index := range quorum {
+			if index > 0 {
+				logs[index-1] = logs[index-1].with(fmt.Sprint("n", index), 1000+100*step+3*index, l)
+			}
+		}
+	}
+	return logs
+}
+
+func TestLacks(t *testing.T) {
+	for _, tae3 := range []bool{false, true} {
+		for _, sameObject := range []bool{false, true} {
+			logs := clusterLogs(tae3, sameObject, []int{1, 2}, []int{2, 3}, []int{1, 2})
+			n1, n2, n3, n4 := logs[0], logs[1], logs[2], logs[3]
+			restored := madeLog{}.with("n1", 2500, Line{Kind: "open"})
+			for _, b := range n1[11:] {
+				l, _ := parse(bytes.TrimSpace(b))
+				restored = restored.with("n1", int(parseTime(l.Time).Sub(logsStart).Milliseconds()), *l)
+			}
+			for name, c := range map[string]struct {
+				logs []madeLog
+				q    Query
+				want string
+			}{
+				"all":                      {logs: logs},
+				"all that were asked":      {logs: logs[:3]},
+				"all, twice":               {logs: append(logs, n1[:5], n2[3:])},
+				"one":                      {logs: logs[:1], want: "is absent"},
+				"an idle one for another":  {logs: []madeLog{n1, n2, n4}, want: "is absent"},
+				"without the busiest":      {logs: []madeLog{n1, n3, n4}, want: "is absent"},
+				"one entry short":          {logs: []madeLog{n1[:20], n2, n3}, want: "the log of n1 ends at"},
+				"without a start":          {logs: []madeLog{n1[5:], n2, n3}, want: "n1 lacks the time before " + timeText(at(1403))},
+				"without an earlier log":   {logs: []madeLog{restored, n2, n3}, want: "the log of n1 begins at"},
+				"stale after the period":   {logs: []madeLog{n1[:15], n2, n3}, q: Query{Until: at(2500)}},
+				"expired before the start": {logs: []madeLog{n1[5:], n2, n3}, q: Query{Since: at(1950)}},
+			} {
+				r, _ := find(t, saved(t, c.logs...), c.q)
+				if got := strings.Join(r.Lacks, "\n"); r.Err() != nil || (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+					t.Errorf("tae3 %v, same object %v, %s: got %q, %v; want %q", tae3, sameObject, name, got, r.Err(), c.want)
+				}
+			}
+		}
+	}
+}
+
+func TestNodeThatWasDownLacksNothing(t *testing.T) {
+	logs := clusterLogs(false, false, []int{1, 2}, []int{-1, 2}, []int{2, 3}, []int{1, 3})
+	if r, _ := find(t, saved(t, logs...), Query{}); len(r.Lacks) > 0 {
+		t.Error(r.Lacks)
+	}
+	r, err := Survey(saved(t, logs[:3]...), Query{}, map[int]string{1: "n1", 2: "n2", 3: "n3", 4: "n4"})
+	if err != nil || !slices.Equal(r.Lacks, []string{"no log of n4 was given"}) {
+		t.Error(r.Lacks, err)
+	}
+}
+
+func TestListInputs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"live/audit-1.jsonl", "live/audit-2.jsonl.gz", "live/audit-3.jsonl.zst", "live/probe-1", "live/shipped/position.json",
+		"live/old/audit-1.jsonl", "remote/n1/a/audit-1.jsonl.gz", "remote/n2/a/audit-1.jsonl.gz"} {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for args, want := range map[string][2]int{"live": {2, 2}, "live live/old/ ./live/audit-3.jsonl.zst": {4, 0}, "remote": {2, 0}} {
+		in, err := ListInputs(strings.Fields(args))
+		if got := [2]int{len(in.Files), len(in.Warnings())}; err != nil || got != want {
+			t.Errorf("%s: %q, %q, %v", args, in.Files, in.Warnings(), err)
+		}
+	}
+	if _, err := ListInputs([]string{"live/shipped"}); err == nil {
+		t.Error("a directory without audit files passes")
+	}
+}
+
+// FuzzCopies cuts files from two logs that share their start. Each line counts once.
+func FuzzCopies(f *testing.F) {
+	f.Add([]byte{0, 0, 9, 1, 3, 12, 0, 8, 12})
+	old := madeLog{}.withReads(0, 12)
+	logs := []madeLog{old, old[:5].withReads(20, 27), madeLog{}.withReads(40, 52)}
+	f.Fuzz(func(t *testing.T, cuts []byte) {
+		var pieces []madeLog
+		lines := map[string]bool{}
+		for c := range slices.Chunk(cuts[:min(len(cuts)/3, 8)*3], 3) {
+			from := int(c[1]) % 12
+			piece := logs[c[0]%3][from : from+1+int(c[2])%(12-from)]
+			pieces = append(pieces, piece)
+			for _, b := range piece {
+				lines[string(b)] = true
+			}
+		}
+		if _, matches := find(t, saved(t, pieces...), Query{}); matches != len(lines) {
+			t.Errorf("%d matches for %d lines", matches, len(lines))
+		}
+	})
+}

@@ -1,0 +1,146 @@
+package audit
+
+import (
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+)
+
+// absentMembers names the nodes of the cluster file that have no log here.
+func (r *Report) absentMembers(names map[int]string) []string {
+	absent := slices.DeleteFunc(slices.Sorted(maps.Values(names)), func(node string) bool { return r.record(node) != nil })
+	if len(absent) == 0 {
+		return nil
+	}
+	return []string{"no log of " + strings.Join(absent, ", ") + " was given"}
+}
+
+// lateBeginnings names the logs that have lost lines of the period of q at their start.
+func (r *Report) lateBeginnings(q Query) (texts []string) {
+	for _, record := range r.Records {
+		if record != r.record(record.Node) || record.First <= 1 || !q.Since.Before(record.Begin) {
+			continue
+		}
+		cause := "are not in these files"
+		if record.First <= record.Expired+1 {
+			cause = "were removed by retention"
+		}
+		texts = append(texts, fmt.Sprintf("the log of %.64s lacks the time before %s: lines 1 to %d %s", record.Node, timeText(record.Begin), record.First-1, cause))
+	}
+	return texts
+}
+
+// span returns the times of a node's first and last lines.
+func (r *Report) span(node string) (begin, end time.Time) {
+	for _, record := range r.Records {
+		if record.Node != node {
+			continue
+		}
+		if begin.IsZero() {
+			begin = record.Begin
+		}
+		if record.End.After(end) {
+			end = record.End
+		}
+	}
+	return begin, end
+}
+
+// explain says which logs are absent or too short to have the unmatched witnesses. A witness that
+// has no such explanation did not reach a node, which is no fault of the logs.
+func (w *witnesses) explain(unmatched []*witness, r *Report) (texts []string) {
+	places := w.places()
+	if named := w.named(); !fillable(named, places) && (len(unmatched) > 0 || !r.rereadable()) {
+		texts = append(texts, fmt.Sprintf("entries name the nodes with the indices %v, but only the logs of %s have such requests; the log of another node is absent, or does not cover the period",
+			named.indices(), strings.Join(slices.Sorted(maps.Keys(places)), ", ")))
+	}
+	if i := slices.IndexFunc(unmatched, func(x *witness) bool { return x.quorum == 0 }); i >= 0 {
+		texts = append(texts, fmt.Sprintf("%s; the log of another node is absent, or does not cover that time", unmatched[i]))
+	}
+	for _, record := range r.Records {
+		node := record.Node
+		if record != r.record(node) {
+			continue
+		}
+		begin, end := r.span(node)
+		concerns := func(x *witness) bool { return x.quorum == 0 || x.quorum&places[node] != 0 }
+		if i := slices.IndexFunc(unmatched, func(x *witness) bool { return concerns(x) && x.at.Before(begin) }); i >= 0 && record.First == 1 {
+			texts = append(texts, fmt.Sprintf("the log of %.64s begins at %s, but %s; look for an earlier log", node, timeText(begin), unmatched[i]))
+		}
+		for _, x := range slices.Backward(unmatched) {
+			if concerns(x) && x.at.After(end) {
+				texts = append(texts, fmt.Sprintf("the log of %.64s ends at %s, but %s; this copy may be stale", node, timeText(end), x))
+				break
+			}
+		}
+	}
+	return texts
+}
+
+// An indexSet has bit i-1 for the node with index i in the cluster file.
+type indexSet uint64
+
+func (s indexSet) indices() (list []int) {
+	for ; s != 0; s &= s - 1 {
+		list = append(list, bits.TrailingZeros64(uint64(s))+1)
+	}
+	return list
+}
+
+// places returns the indices that each node may have. A log does not say, but every request that
+// its node has served names it. After the removal of a node, later ones have had two.
+func (w *witnesses) places() map[string]indexSet {
+	all, some := map[string]indexSet{}, map[string]indexSet{}
+	for g := range w.groups {
+		if g.quorum == 0 {
+			continue
+		}
+		if _, known := all[g.node]; !known {
+			all[g.node] = g.quorum
+		}
+		all[g.node] &= g.quorum
+		some[g.node] |= g.quorum
+	}
+	for node, common := range all {
+		if common == 0 {
+			all[node] = some[node]
+		}
+	}
+	return all
+}
+
+// named returns the indices of all nodes that were asked.
+func (w *witnesses) named() (s indexSet) {
+	for g := range w.groups {
+		s |= g.quorum
+	}
+	return s
+}
+
+// fillable reports whether each index can be given to a different node that may have it.
+func fillable(indices indexSet, places map[string]indexSet) bool {
+	given := map[string]int{}
+	var give func(index int, tried map[string]bool) bool
+	give = func(index int, tried map[string]bool) bool {
+		for node, possible := range places {
+			if tried[node] || possible&(1<<(index-1)) == 0 {
+				continue
+			}
+			tried[node] = true
+			if held, taken := given[node]; !taken || give(held, tried) {
+				given[node] = index
+				return true
+			}
+		}
+		return false
+	}
+	for _, index := range indices.indices() {
+		if !give(index, map[string]bool{}) {
+			return false
+		}
+	}
+	return true
+}

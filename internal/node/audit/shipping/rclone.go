@@ -1,0 +1,31 @@
+package shipping
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+)
+
+// Rclone returns the Upload to a path in rclone's notation. Its messages go to log.
+func Rclone(remote string, log io.Writer) (Upload, error) {
+	program, err := exec.LookPath("rclone")
+	if err != nil {
+		return nil, fmt.Errorf("shipping needs rclone: %w", err)
+	}
+	if !strings.HasSuffix(remote, ":") && !strings.HasSuffix(remote, "/") {
+		remote += "/" // or SeaweedFS answers for the folder as if it were an object
+	}
+	return func(ctx context.Context, dir string) error {
+		cmd := exec.CommandContext(ctx, program, "copy", "--immutable", "--checksum", "--no-traverse", "--", dir, remote)
+		// A key that may only add objects cannot create the bucket, which rclone would try first.
+		cmd.Env = append(os.Environ(), "RCLONE_S3_NO_CHECK_BUCKET=true", "RCLONE_GCS_NO_CHECK_BUCKET=true")
+		cmd.Stdout, cmd.Stderr = log, log
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("rclone: %w; the next shipment tries again", err)
+		}
+		return nil
+	}, nil
+}
