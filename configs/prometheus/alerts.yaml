@@ -80,6 +80,22 @@ groups:
           summary: "{{ $labels.instance }} cannot write its audit log, or its current audit file was removed or changed"
           remedy: The node's log has the cause. If the disk is full, archive the oldest audit files; the node resumes by itself.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-cannot-be-written
+      - alert: TaeAuditUnshipped
+        expr: tae_audit_unshipped_seconds > 3600
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} has audit entries that are over an hour old and not shipped"
+          remedy: Read journalctl -u tae-audit-ship there. Retention does not wait for shipping.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-is-not-shipped
+      - alert: TaeAuditShippingGap
+        expr: tae_audit_shipping_gap > 0
+        for: 2m
+        labels: {severity: warn}
+        annotations:
+          summary: Audit entries of {{ $labels.instance }} were deleted or changed before they were shipped
+          remedy: journalctl -u tae-audit-ship names the lines. Unless retention removed them, find out who did.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-is-not-shipped
       - alert: TaeNodeDown
         expr: up{job="tae"} == 0
         for: 2m

@@ -368,3 +368,32 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{instance="n1"}', value: 1}
+  - name: the first shipment of an old audit log
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_unshipped_seconds{instance="n1"}', values: 0x54 900000x5}
+      - {series: 'tae_audit_shipping_gap{instance="n1"}', values: 0x59 1}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing",alertname=~"TaeAudit.*"})
+        eval_time: 1h
+        exp_samples: []
+  - name: audit shipping has stopped
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_unshipped_seconds{instance="n1"}', values: 3000+60x60}
+      - {series: 'tae_audit_shipping_gap{instance="n1"}', values: 0x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing",alertname=~"TaeAudit.*"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditUnshipped",severity="warn"}', value: 1}
+  - name: retention has overtaken audit shipping
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_unshipped_seconds{instance="n1"}', values: 200x60}
+      - {series: 'tae_audit_shipping_gap{instance="n1"}', values: 0x50 1x9}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing",alertname=~"TaeAudit.*"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditShippingGap",severity="warn"}', value: 1}

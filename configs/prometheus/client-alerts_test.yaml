@@ -136,6 +136,36 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeAuditDiskFilling",severity="warn"}', value: 1}
           - {labels: '{alertname="TaeAuditDiskAlmostFull",severity="page"}', value: 1}
+  - name: 16 GB a day, 2 GB left, and a bound that fits
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 2e9-11e6x60}
+      - {series: 'tae_audit_growth_left_bytes{instance="n1"}', values: 1e9-11e6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: []
+  - name: 16 GB a day, 2 GB left, and a bound that does not fit
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 2e9-11e6x60}
+      - {series: 'tae_audit_growth_left_bytes{instance="n1"}', values: 3e9-11e6x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditDiskFilling",severity="warn"}', value: 1}
+          - {labels: '{alertname="TaeAuditDiskAlmostFull",severity="page"}', value: 1}
+  - name: at its bound, 100 MB left
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 100e6x60}
+      - {series: 'tae_audit_growth_left_bytes{instance="n1"}', values: 0x60}
+    promql_expr_test:
+      - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="TaeAuditDiskAlmostFull",severity="page"}', value: 1}
   - name: idle, 100 MB left
     interval: 1m
     input_series:

@@ -38,6 +38,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.space(dir)
 	r.space(cfg.Audit.Dir)
 	r.record(cfg)
+	r.auditTrail(cfg)
 	r.reporters(cfg, cluster)
 	status := r.running(ctx, dir, cluster)
 	if status != nil {

@@ -236,6 +236,7 @@ func openAudit(cfg *config.Node, log *zap.Logger, metrics *node.Metrics) (*audit
 		return nil, fmt.Errorf("audit log: %w", err)
 	}
 	metrics.WatchAuditDisk(cfg.Audit.Dir)
+	metrics.WatchAuditLog(cfg.Audit.Dir, l.Bound())
 	return l, nil
 }
 

@@ -38,7 +38,8 @@ func metricNames(t *testing.T) (names []string) {
 			}
 		}
 	})
-	return names
+	// Only a node with its log in a directory has these; TestAuditGauges reads them there.
+	return append(names, "tae_audit_oldest_entry_timestamp_seconds", "tae_audit_unshipped_seconds", "tae_audit_shipping_gap")
 }
 
 var metricName = regexp.MustCompile(`\btae_[a-z0-9_]+`)
