@@ -28,6 +28,11 @@ import tae localhost/tae:dev '{"User": "65532:65532", "Env": ["PATH=/usr/local/b
   "ExposedPorts": {"7700/tcp": {}}, "StopSignal": "SIGTERM",
   "Entrypoint": ["/usr/local/bin/tae-node"], "Cmd": ["run", "--dir", "/data"]}'
 
+# Like configs/docker/Dockerfile.audit-ship, but with Debian's rclone, which needs its libraries.
+install -D -t "$tmp/ship/usr/local/bin" "$bin"/tae-node /usr/bin/rclone
+for library in $(ldd /usr/bin/rclone | grep -o '/[^ ]*'); do install -D "$library" "$tmp/ship$library"; done
+import ship localhost/tae-audit-ship:dev '{"User": "65532:65532", "Env": ["PATH=/usr/local/bin"], "Entrypoint": ["/usr/local/bin/tae-node"]}'
+
 # The maintenance pod's tools, and an application that logs the outcome of each round trip.
 install -D /bin/busybox "$tmp/tools/bin/busybox"
 for tool in sed sh sleep tar wget; do ln -s busybox "$tmp/tools/bin/$tool"; done

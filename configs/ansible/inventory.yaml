@@ -15,6 +15,12 @@ tae_nodes:
     # Ships the backups. This file has a remote called offsite, a different one for each node.
     # It is a secret, which ansible-vault may encrypt.
     # tae_rclone_config: "{{ inventory_dir }}/secret/{{ inventory_hostname }}-rclone.conf"
+    # Ships the audit logs, likewise, to a remote called audit. It needs a tae-node after 0.8.0.
+    # tae_audit_rclone_config: "{{ inventory_dir }}/secret/{{ inventory_hostname }}-audit-rclone.conf"
+
+    # A new node deletes its oldest audit entries above this size, which must fit its disk. A node
+    # that exists keeps what it has; change that with audit: {retain_bytes: ...} in tae_settings.
+    tae_audit_retain_bytes: 8GiB
 
     # Settings of node.yaml. Deleting one here leaves it on the nodes.
     tae_settings:

@@ -44,6 +44,7 @@
       passphrase: "{{ config_dir }}/passphrase"
       credential: "{{ config_dir }}/passphrase.cred"
       identity: "{{ node_dir }}/node.key"
+      settings: "{{ node_dir }}/node.yaml"
       cluster: "{{ node_dir }}/cluster.yaml"
       rclone: /usr/bin/rclone
     installed: "{{ landmarks | dict2items | selectattr('value', 'in', found.stdout_lines) | map(attribute='key') | list }}"
@@ -130,8 +131,11 @@
 
         - name: Initialize the node
           ansible.builtin.command:
-            argv: "{{ with_passphrase + init }}"
+            argv: "{{ with_passphrase + init + (bound if is_new | bool and tae_audit_retain_bytes is defined else []) }}"
           vars:
+            # A bound would delete the entries that an existing node has kept.
+            is_new: "{{ 'identity' not in installed and 'settings' not in installed }}"
+            bound: ["--audit-retain-bytes={{ tae_audit_retain_bytes | default(0) }}"]
             init:
               - "{{ program }}"
               - init
@@ -317,6 +321,10 @@
             enabled: true
             state: started
           loop: "{{ shipping_triggers }}"
+
+    - name: Ship the audit log
+      ansible.builtin.import_tasks: audit.yaml
+      when: tae_audit_rclone_config is defined
 
   handlers:
     - name: Ask for a restart

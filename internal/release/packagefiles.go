@@ -39,7 +39,8 @@ var linuxPackages = []linuxPackage{
 		name: "tae-node",
 		description: "Node of a threshold encryption cluster\n" +
 			"Any t of a cluster's n nodes jointly encrypt, decrypt and rotate keys, and no\n" +
-			"fewer can. This package has the node, its service and the shipping of backups.",
+			"fewer can. This package has the node, its service and the shipping of backups\n" +
+			"and audit logs.",
 		programs:   []string{"tae-node"},
 		monitoring: []string{"prometheus/alerts.yaml", "prometheus/client-alerts.yaml", "grafana/tae.json"},
 		node:       true,
@@ -54,10 +55,10 @@ var linuxPackages = []linuxPackage{
 	},
 }
 
-const (
-	unitDir        = "usr/lib/systemd/system/"
-	shippingScript = "tae-backup-ship"
-)
+const unitDir = "usr/lib/systemd/system/"
+
+// shippingScripts belong to the node, with the units of the same names.
+var shippingScripts = []string{"tae-backup-ship", "tae-audit-ship"}
 
 func (p linuxPackage) dataDir() string { return "usr/share/" + p.name + "/" }
 func (p linuxPackage) docDir() string  { return "usr/share/doc/" + p.name + "/" }
@@ -96,7 +97,7 @@ func (p linuxPackage) place(m member) ([]member, error) {
 	switch {
 	case top == "configs" && unitName.MatchString(rest):
 		return p.placeUnit(rest, m.data)
-	case top == "configs" && rest == shippingScript && p.node:
+	case top == "configs" && slices.Contains(shippingScripts, rest) && p.node:
 		return as("usr/bin/" + rest), nil
 	case top == "configs" && slices.Contains(p.monitoring, rest):
 		return as(p.dataDir() + rest), nil
@@ -131,7 +132,7 @@ var (
 var notifyingUnits = []string{"tae-node.service", "tae-agent.service"}
 
 func (p linuxPackage) placeUnit(name string, data []byte) ([]member, error) {
-	if ofNode := name == "tae-node.service" || strings.HasPrefix(name, shippingScript+"."); ofNode != p.node {
+	if ofNode := name == "tae-node.service" || slices.Contains(shippingScripts, strings.TrimSuffix(name, path.Ext(name))); ofNode != p.node {
 		return nil, nil
 	}
 	text := strings.ReplaceAll(string(data), "/usr/local/bin", "/usr/bin")

@@ -44,7 +44,8 @@ func TestPackagedFiles(t *testing.T) {
 	all := packagedFiles(t)
 	for name, files := range map[string][]string{
 		"tae-node": {"usr/bin/tae-node", "usr/bin/tae-backup-ship", "usr/share/man/man1/tae-node-run.1.gz", "usr/share/doc/tae-node/LICENSE",
-			unitDir + "tae-node.service", unitDir + "tae-backup-ship.timer", "usr/share/tae-node/prometheus/alerts.yaml"},
+			unitDir + "tae-node.service", unitDir + "tae-backup-ship.timer", "usr/bin/tae-audit-ship", unitDir + "tae-audit-ship.service",
+			unitDir + "tae-audit-ship.timer", "usr/share/tae-node/prometheus/alerts.yaml"},
 		"tae-client": {"usr/bin/tae-client", "usr/bin/tae-kms", "usr/share/zsh/vendor-completions/_tae-client", "usr/share/tae-client/systemd/tae-rotate.service",
 			"etc/needrestart/conf.d/tae-client.conf"},
 	} {

@@ -10,8 +10,11 @@ getent passwd tae >/dev/null ||
 create_directory root /etc/tae
 create_directory tae /var/lib/tae
 create_directory tae /var/backups/tae
+# These get copies of rclone's credentials. The node's unit can hide only what exists when it starts.
+create_directory tae /var/lib/tae-backup-ship
+create_directory tae /var/lib/tae-audit-ship
 
-warn_of_programs tae-node tae-backup-ship
+warn_of_programs tae-node tae-backup-ship tae-audit-ship
 for unit in @UNITS@; do
 	if [ -f "/etc/systemd/system/$unit" ]; then
 		echo "warning: /etc/systemd/system/$unit shadows the package's unit; move local edits into a drop-in with" \

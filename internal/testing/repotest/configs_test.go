@@ -94,7 +94,7 @@ func TestExampleKeysAreIgnored(t *testing.T) {
 func systemdUnits(t *testing.T) []string {
 	t.Helper()
 	units, err := filepath.Glob("configs/*.service")
-	if err != nil || len(units) != 5 {
+	if err != nil || len(units) != 6 {
 		t.Fatal(units, err)
 	}
 	return units
@@ -104,7 +104,7 @@ func systemdUnits(t *testing.T) []string {
 func TestUnits(t *testing.T) {
 	for _, unit := range systemdUnits(t) {
 		text := read(t, unit)
-		start := regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/((tae-node|tae-client) (run|agent|rotate|volume)|tae-backup-ship) `)
+		start := regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/((tae-node|tae-client) (run|agent|rotate|volume)|tae-(backup|audit)-ship) `)
 		if !start.MatchString(text) {
 			t.Errorf("%s starts something else", unit)
 		}

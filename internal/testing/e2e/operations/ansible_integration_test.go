@@ -53,6 +53,7 @@ tae_nodes:
     tae_user: "%[6]s"
     tae_group: "%[7]s"
     tae_cluster: prod
+    tae_audit_retain_bytes: 8GiB
     tae_keysets:
       orders: {threshold: 2}
     tae_clients:
@@ -121,13 +122,16 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	for _, name := range nodes {
 		if text := s.Read(name + "/node/node.yaml"); !strings.Contains(text, "auto_accept: false") || !strings.Contains(text, "watch_config: true") {
 			t.Errorf("want watch_config and no auto_accept on %s:\n%s", name, text)
+		} else if !strings.Contains(text, "retain_bytes: 8589934592") {
+			t.Errorf("want a bound on the audit log of %s:\n%s", name, text)
 		}
 	}
 	s.Write("plain", "my secret")
 	s.Exec("tae-client encrypt -o secret.tae plain")
 	s.Start("tae-client decrypt secret.tae").Expect(0, "my secret")
 
-	if out := play("second.log").Expect(0, "PLAY RECAP"); strings.Count(out, " changed=0 ") != len(nodes) {
+	// The bound is only for new nodes.
+	if out := play("second.log", "-e", "tae_audit_retain_bytes=1GiB").Expect(0, "PLAY RECAP"); strings.Count(out, " changed=0 ") != len(nodes) {
 		t.Errorf("the second run changed something:\n%s", out)
 	}
 

@@ -52,6 +52,12 @@ func TestKubeletGuide(t *testing.T) {
 		kubectl exec tae-n1-0 -- tae-node config show --effective --dir /data/node > settings
 		grep 'retain_bytes.*8589934592' settings; grep 'min_wait.*\(7d\|168h\)' settings`)
 
+	t.Log("the audit log")
+	s.serveAuditRemote()
+	s.Follow(section("### Ship the audit log")...)
+	s.Shell("n1", `tae-node audit verify ../remote | grep '^n1 '
+		kubectl exec tae-n1-0 -- tae-node doctor --dir /data/node > report; grep '^ok  *audit shipping' report`)
+
 	t.Log("a rolling restart")
 	for _, node := range e2e.OrdersNodes {
 		s.Shell(node, "kubectl rollout restart statefulset/tae-NAME; kubectl rollout status statefulset/tae-NAME")
@@ -67,6 +73,8 @@ func TestKubeletGuide(t *testing.T) {
 	t.Log("a restore")
 	s.Follow(restore[0], copyOut[0], restore[1])
 	s.Shell("n1", start.Text)
+	s.Shell("n1", `kubectl create job after-restore --from cronjob/tae-audit-ship-n1; kubectl wait --for=condition=complete --timeout=3m job/after-restore
+		tae-node audit find ../remote 2>&1 >/dev/null | grep 'the log of n1 starts again'`)
 
 	t.Log("a replacement")
 	for _, node := range e2e.OrdersNodes[:3] {
@@ -128,6 +136,14 @@ func newKubeletSite(t *testing.T, kubeconfig string) kubeletSite {
 	}))
 	s.Shell("app", "kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
 	return s
+}
+
+// serveAuditRemote serves the directory remote on the pods' bridge, and writes the rclone.conf of n1.
+func (s kubeletSite) serveAuditRemote() {
+	const address = "10.244.0.1:8080" // see .ci/kubelet/up.sh
+	s.Start("remote", "rclone serve webdav --config /dev/null --addr "+address+" .")
+	s.Save("n1", "rclone.conf", "[audit]\ntype = webdav\nurl = http://"+address+"/\n")
+	s.Await("n1", "rclone --config rclone.conf lsf audit:")
 }
 
 // together runs a block on all its machines at once, and expects an exit code from each.

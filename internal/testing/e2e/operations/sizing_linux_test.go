@@ -3,7 +3,6 @@ package operations
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -81,7 +80,7 @@ func usageOf(b *testing.B, dirs []string) (u nodeUsage) {
 // BenchmarkAuditVerifyMemory compares the peak memory of `audit verify` on the logs of three nodes,
 // with 600,000 entries in all and with ten times as many. It needs 3 GB of disk.
 func BenchmarkAuditVerifyMemory(b *testing.B) {
-	peakMiB := func(requests int) float64 {
+	peak := func(requests int) float64 {
 		args := []string{"audit", "verify"}
 		for _, node := range []string{"n1", "n2", "n3"} {
 			dir := b.TempDir()
@@ -95,21 +94,9 @@ func BenchmarkAuditVerifyMemory(b *testing.B) {
 			e2e.OrFatal(b, log.Close())
 			args = append(args, dir)
 		}
-		cmd := exec.Command(filepath.Join(e2e.Bin, "tae-node"), args...)
-		e2e.OrFatal(b, cmd.Start())
-		done := make(chan error)
-		go func() { done <- cmd.Wait() }()
-		// The child's rusage would include the memory of this process.
-		for peak := int64(0); ; peak = max(peak, e2e.PeakMemory(cmd.Process.Pid)) {
-			select {
-			case err := <-done:
-				e2e.OrFatal(b, err)
-				return float64(peak) / 1024
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
+		return peakMiB(b, args)
 	}
-	short, long := peakMiB(200_000), peakMiB(2_000_000)
+	short, long := peak(200_000), peak(2_000_000)
 	b.ReportMetric(long, "MiB")
 	b.ReportMetric(long/short, "x-tenth")
 }

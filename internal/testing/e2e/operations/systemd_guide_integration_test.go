@@ -35,6 +35,7 @@ func (s *systemdSite) script(machine, text string) (*systemdHost, string) {
 	node := nodeOf(machine)
 	text = strings.NewReplacer("NAME", node, "VERSION", s.version, "CODE", s.codes[node], "PRIVATE_IP", fmt.Sprint("10.0.0.", hostNumbers[node]),
 		"apt install", "apt install -y", "backup restore", "backup restore --yes",
+		"audit-rclone.conf config", "audit-rclone.conf config create audit webdav url=http://op:8080/audit/"+node,
 		"rclone.conf config", "rclone.conf config create offsite webdav url=http://op:8080/"+node).Replace(text)
 	if strings.HasPrefix(machine, "op") {
 		return s.hosts["op"], fmt.Sprintf("mkdir -p %s; cd %[1]s; export RCLONE_CONFIG_OFFSITE_TYPE=webdav RCLONE_CONFIG_OFFSITE_URL=http://op:8080/%s\n%s", machine, node, text)
@@ -91,6 +92,7 @@ func TestSystemdGuide(t *testing.T) {
 	s.install()
 	s.backUp()
 	s.moveToPackage()
+	s.shipAuditLogs()
 	s.check()
 	s.monitor()
 	s.removeAndReinstall()
@@ -166,6 +168,24 @@ func (s *systemdSite) backUp() {
 	}
 }
 
+func (s *systemdSite) shipAuditLogs() {
+	s.follow(e2e.PageBlocks(s.T, "install.md", "## Ship the audit logs")[0])
+	s.run("op", "tae-node audit verify /srv/offsite/audit", "n1 ", "n2 ", "n3 ", "n4 ")
+
+	// These commands run in the sandboxes of the two units, with the package and without.
+	for _, node := range []string{"n2", "n3"} {
+		s.run(node, `mkdir /run/systemd/system/tae-audit-ship.service.d
+			cat > /run/systemd/system/tae-audit-ship.service.d/look.conf <<'END'
+[Service]
+ExecStartPost=sh -c 'test "$$(ls -A /var/lib/tae)" = audit && ! touch /var/lib/tae/audit/new && ! ls /var/backups/tae'
+END
+			systemctl daemon-reload; systemctl start tae-audit-ship; rm -r /run/systemd/system/tae-audit-ship.service.d; systemctl daemon-reload
+			test -s /var/lib/tae-audit-ship/rclone.conf
+			nsenter -m -t $(systemctl show -P MainPID tae-node) sh -c 'test -e /var/lib/tae/node.key && test ! -e /var/lib/tae-audit-ship/rclone.conf'
+			tae-node doctor --dir /var/lib/tae || true`, "ok +audit shipping")
+	}
+}
+
 func (s *systemdSite) check() {
 	for _, node := range e2e.OrdersNodes {
 		s.hosts[node].await("tae-node doctor --dir /var/lib/tae | grep '^ok *backup'") // it has noticed the shipment
@@ -229,7 +249,7 @@ func (s *systemdSite) removeAndReinstall() {
 	n4.run("systemctl list-units --state=active --no-legend 'tae-*'", `\A\z`)
 	n4.run(install, "tae-node is enabled, but does not run")
 	n4.run(enabled, `\A(enabled\n){3}\z`)
-	n4.run("systemctl start tae-node tae-backup-ship.timer tae-backup-ship.path")
+	n4.run("systemctl start tae-node tae-audit-ship.timer tae-backup-ship.timer tae-backup-ship.path")
 }
 
 // upgradeAndPurge runs the scripts of both package formats. Installing the same version again runs
@@ -267,6 +287,8 @@ func (s *systemdSite) recoverNode() {
 	s.run("n1", "chown -R tae:tae /var/lib/tae /var/backups/tae; systemctl enable --now tae-node")
 	s.hosts["n1"].await("curl -sf http://10.0.0.1:9770/readyz")
 	s.decrypts("n1")
+	s.follow(e2e.PageBlocks(s.T, "install.md", "## Ship the audit logs")[0], "n1")
+	s.run("op", "tae-node audit find /srv/offsite/audit/n1", "the log of n1 starts again", "shop +decrypt")
 }
 
 // runAgent, runRotator and serveVolume install the units of the client's package as the guides say.

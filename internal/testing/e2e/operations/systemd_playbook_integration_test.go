@@ -18,7 +18,8 @@ import (
 const hostInventory = `
 tae_nodes:
   hosts:
-    n1: {ansible_host: "fd00::1", private_ip: 10.0.0.1, tae_package: %[1]q}
+    n1: {ansible_host: "fd00::1", private_ip: 10.0.0.1, tae_package: %[1]q, tae_audit_retain_bytes: 8GiB,
+      tae_audit_rclone_config: "{{ inventory_dir }}/n1-audit.conf"}
     n2: {ansible_host: "fd00::2", private_ip: 10.0.0.2, tae_program_source: "{{ inventory_dir }}/bin/tae-node"}
     n3: {ansible_host: "fd00::3", private_ip: 10.0.0.3, tae_package: %[1]q}
     n4: {ansible_host: "fd00::4", private_ip: 10.0.0.4, tae_package: %[1]q}
@@ -64,6 +65,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 		for node in n1 n2 n3 n4; do
 			bin/tae-node backup keygen -o $node.key > public/$node.recipient
 			printf '[offsite]\ntype = webdav\nurl = http://op:8080/%s\n' $node > $node-rclone.conf
+			printf '[audit]\ntype = webdav\nurl = http://op:8080/audit/%s\n' $node > $node-audit.conf
 		done`, fmt.Sprintf(hostInventory, deb))
 	play := func(succeeds bool, flags ...string) string {
 		t.Helper()
@@ -105,6 +107,8 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	}
 	op.run("echo 'my secret' | tae-client --config client.yaml encrypt | tae-client --config client.yaml decrypt; ls /srv/offsite/n[12]/current/manifest", "my secret")
 
+	n1.run("systemctl is-active tae-audit-ship.timer; systemctl start tae-audit-ship; cat /var/lib/tae/node.yaml", "retain_bytes: 8589934592")
+
 	t.Log("a newer program")
 	n.outside(`cp "$1/tae-node" bin/`, e2e.Bin)
 	n2.keepsNode("the playbook", func() {
@@ -122,6 +126,11 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 		}
 	})
 	n2.run("tae-node config validate --dir /var/lib/tae; tae-node doctor --dir /var/lib/tae || true", "warn +installed version")
+	n2.keepsNode("the playbook", func() {
+		play(true, "-e", clients, "-e", "{tae_audit_rclone_config: "+n.dir+"/n2-audit.conf, tae_audit_retain_bytes: 8GiB}", "--limit", "n2")
+	})
+	n2.run("systemctl is-active tae-audit-ship.timer; systemctl start tae-audit-ship; ! grep retain_bytes /var/lib/tae/node.yaml")
+	op.run("ls /srv/offsite/audit/n1/*/audit-* /srv/offsite/audit/n2/*/audit-*")
 	n1.keepsNode("the playbook", func() {
 		out := play(true, "-e", clients, "-e", "tae_upgrade=true", "-e", "{tae_settings: {log_level: debug}}", "--limit", "n1")
 		if !strings.Contains(out, asksForRestart) {
