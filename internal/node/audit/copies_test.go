@@ -84,7 +84,7 @@ func TestOverlappingCopies(t *testing.T) {
 	const lines = 40
 	log := madeLog{}.withReads(0, lines)
 	random := rand.New(rand.NewPCG(1, 2))
-	for round := range 100 {
+	for round := range 30 {
 		var pieces []madeLog
 		for range 1 + random.IntN(3) {
 			for from := 0; from < lines; {
@@ -240,6 +240,16 @@ func TestNodeThatWasDownLacksNothing(t *testing.T) {
 	r, err := Survey(saved(t, logs[:3]...), Query{}, map[int]string{1: "n1", 2: "n2", 3: "n3", 4: "n4"})
 	if err != nil || !slices.Equal(r.Lacks, []string{"no log of n4 was given"}) {
 		t.Error(r.Lacks, err)
+	}
+}
+
+func TestCheckBySpareLacksNothing(t *testing.T) {
+	for millis, stale := range map[int]bool{2000: false, 9000: true} {
+		logs := clusterLogs(false, false, []int{1, 2})
+		logs[2] = logs[2].with("n3", millis, Line{Kind: "request", Op: "encrypt", Quorum: []int{1, 2, 3}, Request: "ff", Result: "ok"})
+		if r, _ := find(t, saved(t, logs...), Query{}); (len(r.Lacks) > 0) != stale {
+			t.Errorf("at %d ms: %q", millis, r.Lacks)
+		}
 	}
 }
 

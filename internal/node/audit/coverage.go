@@ -71,7 +71,7 @@ func (w *witnesses) explain(unmatched []*witness, r *Report) (texts []string) {
 			texts = append(texts, fmt.Sprintf("the log of %.64s begins at %s, but %s; look for an earlier log", node, timeText(begin), unmatched[i]))
 		}
 		for _, x := range slices.Backward(unmatched) {
-			if concerns(x) && x.at.After(end) {
+			if concerns(x) && x.follows(end) {
 				texts = append(texts, fmt.Sprintf("the log of %.64s ends at %s, but %s; this copy may be stale", node, timeText(end), x))
 				break
 			}

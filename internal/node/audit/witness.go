@@ -15,6 +15,8 @@ const (
 	witnessWindow = time.Minute
 	// clockSlack widens that window on other nodes. Their clocks raise an alert beyond it.
 	clockSlack = 2 * time.Second
+	// spareDelay is the longest time between a request and its check by a spare node, with clockSlack.
+	spareDelay = 5 * time.Second
 	// maxGroups bounds the memory for a log that names very many different quorums.
 	maxGroups = 4096
 	samples   = 16
@@ -32,12 +34,22 @@ func (x *witness) String() string {
 	return fmt.Sprintf("%.64s served a request at %s that the other logs lack", x.node, timeText(x.at))
 }
 
+// follows reports whether the request would be missing from a log that ends at a time.
+func (x *witness) follows(end time.Time) bool {
+	if x.maybeSpare {
+		end = end.Add(spareDelay)
+	}
+	return x.at.After(end)
+}
+
 // A group is the requests that one node has served with the same others. Under tae3 the entries
 // name none, so further groups draw a sample from the whole period, by the requests' hashes.
 type group struct {
 	node   string
 	quorum indexSet
 	sample byte // from 1
+	// maybeSpare is set for operations whose check may go to one spare node alone, and name the others too.
+	maybeSpare bool
 }
 
 // witnesses keeps the first and the last request of each group within a period. Another log that
@@ -66,6 +78,7 @@ func (w *witnesses) add(l *Line) {
 			x.quorum |= 1 << (index - 1)
 		}
 	}
+	x.maybeSpare = x.quorum != 0 && l.Op != "decrypt"
 	w.keep(x, func(a, b witness) int { return a.at.Compare(b.at) })
 	if x.quorum == 0 {
 		x.sample = 1 + x.request[len(x.request)-1]%samples

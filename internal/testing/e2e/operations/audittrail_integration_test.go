@@ -126,14 +126,17 @@ func (s *trailSite) search(code int) (messages string, lacking int) {
 	if messages = stderr.String(); cmd.ProcessState.ExitCode() != code {
 		s.Fatalf("got %v, want exit code %d\n%s", err, code, messages)
 	}
-	nodes := map[string][]string{}
+	nodes, listed := map[string][]string{}, map[audit.Access]bool{}
 	for line := range bytes.Lines(out) {
 		var a audit.Access
 		e2e.OrFatal(s.T, json.Unmarshal(line, &a))
-		if slices.Contains(nodes[a.Object], a.Node) {
+		if listed[a] {
 			s.Errorf("listed twice: %s", line)
 		}
-		nodes[a.Object] = append(nodes[a.Object], a.Node)
+		listed[a] = true
+		if !slices.Contains(nodes[a.Object], a.Node) { // the client asks again if a node is slow
+			nodes[a.Object] = append(nodes[a.Object], a.Node)
+		}
 	}
 	for _, read := range s.reads {
 		named := slices.ContainsFunc(lackingPeriod.FindAllStringSubmatch(messages, -1), func(m []string) bool {
@@ -162,10 +165,12 @@ func TestIntegrationAuditTrail(t *testing.T) {
 	all := e2e.OrdersNodes
 	s.ship(all...)
 	for range 4 {
-		s.serveAndShip(all...)
+		s.load(200, func() {})
+		s.ship(all...)
 	}
+	s.serveAndShip(all...)
 	s.Await("auditor", `grep -q '"kind":"retention"' ../n?/node/audit/audit-*`)
-	s.Shell("auditor", "tae-node audit find --quiet ../n?/node/audit 2>&1 >/dev/null | grep 'removed by retention'")
+	s.Await("auditor", "tae-node audit find --quiet ../n?/node/audit 2>&1 >/dev/null | grep 'removed by retention'")
 	if messages, lacking := s.search(0); messages != "" || lacking > 0 {
 		t.Error("the copies are not complete")
 	}
@@ -201,8 +206,9 @@ func TestIntegrationAuditTrail(t *testing.T) {
 	}
 
 	t.Log("retention overtakes shipping")
-	for range 6 {
-		s.serveAndShip("n1", "n2")
+	for range 7 {
+		s.load(200, func() {})
+		s.ship("n1", "n2")
 	}
 	s.Await("n3", "tae-node doctor --dir node | grep '^warn  audit shipping: lines .* were deleted before'")
 	s.Shell("n3", "if "+s.script+" node/audit audit:; then exit 1; fi")
