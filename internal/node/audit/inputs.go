@@ -25,7 +25,7 @@ func ListInputs(args []string) (in Inputs, err error) {
 			return in, err
 		}
 		if !info.IsDir() {
-			in.Files = append(in.Files, filepath.Clean(name))
+			in.Files = append(in.Files, name)
 			continue
 		}
 		before := len(in.Files)
@@ -88,7 +88,7 @@ func isLinkToDir(name string, e fs.DirEntry) bool {
 func (in Inputs) Warnings() (texts []string) {
 	given := map[string]bool{}
 	for _, name := range in.Files {
-		for ; !given[name]; name = filepath.Dir(name) {
+		for name = filepath.Clean(name); !given[name]; name = filepath.Dir(name) {
 			given[name] = true
 		}
 	}

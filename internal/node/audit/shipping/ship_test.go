@@ -199,6 +199,22 @@ func TestShippingPastBreaks(t *testing.T) {
 	}
 }
 
+// After a power cut, the node's start removes the zeros and all after them. Shipping those lines
+// first would leave copies that disagree.
+func TestShippingWaitsAtZeros(t *testing.T) {
+	s := newSite(t)
+	s.serve(5)
+	s.edit(1, func(b []byte) []byte { return bytes.Replace(b, []byte(`{"seq":4,`), make([]byte, 9), 1) })
+	if r := s.ship("has a damaged line"); r.Lines != 3 || s.status().Break == nil {
+		t.Errorf("%+v, %+v", r, s.status())
+	}
+	s.serve(1)
+	s.ship("")
+	if reads, folders := s.shipped(); reads != 3 || folders != 1 {
+		t.Errorf("%d reads in %d folders", reads, folders)
+	}
+}
+
 func TestShippingFollowsNoLinks(t *testing.T) {
 	s, other := newSite(t), newSite(t)
 	s.serve(5)

@@ -112,7 +112,8 @@ type entry struct {
 }
 
 // eachEntry visits the lines from a start on. It passes skip what it cannot read as lines, except
-// for the end of the newest file, which the node is writing or removes at its next start.
+// for a last one that the node is writing. It ends at damage in the newest file, where the node's next
+// start cuts the log.
 // With durable, the lines are synced first, or a power cut could take back what was shipped.
 func eachEntry(log *os.Root, from start, durable bool, visit func(entry) error, skip func(error)) error {
 	for i, number := range from.files {
@@ -158,7 +159,10 @@ func (f logFile) each(offset int64, visit func(entry) error, skip func(error)) e
 		switch damaged := err != nil || midLine || bytes.IndexByte(b, 0) >= 0; {
 		case err != nil && err != io.EOF && err != bufio.ErrBufferFull:
 			return err
+		case f.newest && err == io.EOF:
+			return nil
 		case damaged && f.newest:
+			skip(fmt.Errorf("%s has a damaged line; shipping goes on when the node restarts or begins another file", f.Name()))
 			return nil
 		case damaged:
 			skipped, midLine = skipped+len(b), err != nil

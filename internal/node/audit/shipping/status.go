@@ -1,6 +1,7 @@
 package shipping
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -59,7 +60,7 @@ func ReadStatus(dir string) (s Status, err error) {
 			s.Bytes += info.Size()
 		}
 	}
-	oldest, err := firstEntry(log, start{files: numbers})
+	oldest, err := firstEntry(log, start{files: numbers}, func(error) {})
 	if err != nil {
 		return s, err
 	}
@@ -76,11 +77,12 @@ func ReadStatus(dir string) (s Status, err error) {
 	if err != nil {
 		return s, err
 	}
-	next, err := firstEntry(log, from)
+	var skipped error
+	next, err := firstEntry(log, from, func(err error) { skipped = err })
 	if err != nil {
 		return s, err
 	}
-	s.Shipped, s.Unshipped, s.Broken, s.Break = at.Seq, next.Time, at.Broken, breakBefore(next, at, from.replaced)
+	s.Shipped, s.Unshipped, s.Broken, s.Break = at.Seq, next.Time, at.Broken, cmp.Or(breakBefore(next, at, from.replaced), skipped)
 	if at.Folder == "" && next.Seq > 1 {
 		s.Break = errors.New("nothing was shipped yet, and the first lines are already deleted")
 	}
@@ -88,14 +90,14 @@ func ReadStatus(dir string) (s Status, err error) {
 }
 
 // firstEntry returns the first well-formed line from a start on, or the zero Link.
-func firstEntry(log *os.Root, from start) (first audit.Link, err error) {
+func firstEntry(log *os.Root, from start, skip func(error)) (first audit.Link, err error) {
 	err = eachEntry(log, from, false, func(e entry) error {
 		if e.Seq == 0 {
 			return nil
 		}
 		first = e.Link
 		return io.EOF
-	}, func(error) {})
+	}, skip)
 	if err == io.EOF {
 		err = nil
 	}
