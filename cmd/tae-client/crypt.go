@@ -44,7 +44,10 @@ A regular file encrypted to a regular file with -o becomes a "file" object, whos
 commits to all of it. Anything else becomes a "pipe" object, which is signed at its end.
 
 A producer that fails closes its pipe like one that succeeds, and the partial input is
-encrypted. In scripts, use "set -o pipefail" and discard the output on any failure.
+encrypted. The command warns if an empty input replaces a larger file. To keep the previous
+file after any failure, write to another name in scripts:
+  set -o pipefail
+  pg_dump shop | tae-client encrypt -o shop.tae.new && mv shop.tae.new shop.tae
 
 With --output-dir, each PATH is a file or a directory, and NAME becomes DIR/NAME.tae.
 ` + treeHelp + `
@@ -100,10 +103,15 @@ func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error
 	}
 	defer cl.Close()
 	defer showProgress(c, in, f.output)()
-	if err := encrypt(c.Context(), k, app.WholeInput(c.Context(), in), out, f.armored, aad); err != nil {
+	replaced, _ := os.Stat(f.output) // nil if there is no such file
+	plaintext, wasEmpty := watchForEmpty(app.WholeInput(c.Context(), in))
+	if err := encrypt(c.Context(), k, plaintext, out, f.armored, aad); err != nil {
 		return err
 	}
 	if out.Atomic() {
+		if wasEmpty() {
+			warnOfEmptyReplacement(c, f.output, replaced)
+		}
 		filetree.RemoveStamp(f.output)
 	} else if stdout, ok := c.OutOrStdout().(*os.File); ok {
 		filetree.RemoveStampOf(stdout)
