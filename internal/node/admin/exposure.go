@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -89,6 +90,26 @@ type KeysetExposure struct {
 	Holders    []string `json:"holders,omitempty"`  // the members that have one
 	Archives   []string `json:"archives,omitempty"` // those that have one only in their backup directory
 	Silent     []string `json:"silent,omitempty"`
+	// InUse has the stores that may still need some of Retired. Only AskExposure sets it.
+	InUse []StoreUse `json:"in_use,omitempty"`
+	// DecryptsWith names the other blocked former members if t of them, with this one, had the same
+	// epoch. Their disks then decrypt without any member, whatever the stage.
+	DecryptsWith []string `json:"decrypts_with,omitempty"`
+}
+
+// A StoreUse says that a store which some member remembers may have objects in retired epochs.
+type StoreUse struct {
+	StoreName
+	Epochs []uint16 `json:"epochs"`
+	// Certain is set if it last had objects in the first of them, and nothing shows that they have left.
+	Certain bool   `json:"certain"`
+	Reason  string `json:"reason"`
+	Command string `json:"command"` // the reporter's pass, for a POSIX shell
+}
+
+// Remedy says how to end the use.
+func (u StoreUse) Remedy() string {
+	return fmt.Sprintf("as client %s, run `%s` with an inventory that covers this keyset and store", u.Reporter, u.Command)
 }
 
 // Names returns the keysets that match.
@@ -121,7 +142,47 @@ func (e *Exposure) Advise(minWait time.Duration) {
 		minWait = suggestedWait
 	}
 	e.Advice = e.advice(minWait)
+	if e.Step == StepDestroy || e.Step == StepWait {
+		e.Advice = cmp.Or(e.adviceOnUse(), e.Advice)
+	}
+	if e.JointExposure() != "" {
+		e.Advice = e.withReencryption(e.Advice)
+	}
 	e.Unseen = []string{"shipped copies of backup directories", "share backups", "disk snapshots", "disks of other former members"}
+}
+
+// adviceOnUse names a store that is certainly still in an exposed epoch, or returns "".
+func (e *Exposure) adviceOnUse() string {
+	for _, k := range e.Keysets {
+		for _, use := range k.InUse {
+			if use.Certain {
+				return fmt.Sprintf("keyset %s: %s; %s", k.Name, use.Reason, use.Remedy())
+			}
+		}
+	}
+	return ""
+}
+
+// JointExposure says which former members' disks decrypt by themselves, or returns "".
+func (e *Exposure) JointExposure() string {
+	keysets := e.Names(func(k KeysetExposure) bool { return len(k.DecryptsWith) > 0 })
+	if len(keysets) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s and %s had the same epoch of %s, so their disks decrypt by themselves; rotation and destruction do not change that, only re-encryption helps",
+		e.Node, e.members(func(k KeysetExposure) []string { return k.DecryptsWith }), Abridge(keysets, ", "))
+}
+
+// withReencryption adds the step that no node can see taken. It is of use only in a new epoch.
+func (e *Exposure) withReencryption(advice string) string {
+	const reencrypt = "re-encrypt every object unless you have, as \"As many as t nodes are stolen\" in docs/incidents.md shows"
+	switch e.Step {
+	case StepFinished:
+		return reencrypt + "; the nodes have nothing left to do"
+	case StepBlock, StepReplace, StepAccept:
+		return advice + "; then " + reencrypt
+	}
+	return reencrypt + "; then: " + advice
 }
 
 // advice never names a purge, which would lose old dumps.
@@ -146,7 +207,8 @@ func (e *Exposure) advice(wait time.Duration) string {
 		return fmt.Sprintf("the operator of %s must destroy these epochs, or end their recall; `tae-node keyset list` there shows them", e.members(func(k KeysetExposure) []string { return k.Holders }))
 	case StepAskElsewhere:
 		return fmt.Sprintf("this node has no record of what %s had; check the name, and ask on another member; "+
-			"if none knows, assume that it had every epoch from before it left", e.Node)
+			"if none knows, assume that it had every epoch from before it left; "+
+			"here, give those epochs to `tae-node keyset destroy` with --before in place of --exposed-to", e.Node)
 	}
 	return "none"
 }
@@ -186,6 +248,13 @@ func (s *NodeStatus) ExposureWarnings() (warnings []ExposureWarning) {
 	unrecorded := Names(s.Keysets, func(k KeysetInfo) bool { return k.Exposed && !slices.Contains(recorded, k.Name) })
 	warn("a replaced node", unrecorded, ExposureRemedy)
 	return warnings
+}
+
+// HasExposedKeys reports whether a member still has keys that a blocked node or a former member
+// has too. No further copy of those should be made. The status must come from ArchiveStatus.
+func (s *NodeStatus) HasExposedKeys() bool {
+	blockedMember := func(e Exposure) bool { return e.Blocked && e.Step == StepReplace }
+	return len(s.ExposureWarnings()) > 0 || slices.ContainsFunc(s.Exposures, blockedMember)
 }
 
 // AskExposure makes the node in dir ask all members what they have of the epochs that a node had.

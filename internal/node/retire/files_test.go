@@ -3,6 +3,7 @@ package retire
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/node/usage"
@@ -131,8 +133,14 @@ func TestFrozenListing(t *testing.T) {
 func FuzzObservation(f *testing.F) {
 	f.Add(fixture(f, "observation.json"))
 	f.Add(fixture(f, "observation-listing.json"))
+	f.Add(fmt.Appendf(nil, `{"id":"a","listing":%s}`, fixture(f, "listing-stores.json")))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		o, err := parseObservation(body)
+		for _, use := range storesInUse(poll{responses: []response{{"aa", "n2", err, o}}}, 2, []uint16{1, 2}) {
+			if !storereport.IsRemark(use.Reason) {
+				t.Errorf("the reason %q is not safe to print", use.Reason)
+			}
+		}
 		now := instant{time.Unix(1e9, 0), time.Unix(0, 0)}
 		s := newSchedule(time.Hour, poll{}, now).advance(poll{responses: []response{{"aa", "n2", err, o}}}, now)
 		if _, err := json.Marshal(s); err != nil || s.remaining(now) != time.Hour {

@@ -82,6 +82,8 @@ func (s *remembered) recount(found storereport.Store, place string) {
 	if s.Lost > 0 && s.LostAt == "" { // the loss was counted for this keyset alone
 		rise = own.rise()
 	}
+	stayed := placed && place == s.Place
+	s.noteVanished(own, place, stayed)
 	intact := s.lost() == 0
 	// Only the former place or a sudden rise shows the objects' return, since a writer that goes
 	// on filling a bare mount point reaches the old count too.
@@ -89,7 +91,6 @@ func (s *remembered) recount(found storereport.Store, place string) {
 	if returned || !found.Steady {
 		s.Lost, s.LostOwn = 0, 0
 	} else {
-		stayed := placed && place == s.Place
 		s.Lost = lossAfter(s.Lost, rise, sum, stayed)
 		s.LostOwn = lossAfter(s.LostOwn, own.rise(), own, stayed)
 	}
@@ -106,6 +107,20 @@ func (s *remembered) recount(found storereport.Store, place string) {
 		s.Shared = ""
 	}
 	s.Objects, s.Place, s.Total = objects, place, found.Total
+}
+
+// noteVanished remembers a loss even if the inventory excuses it. A store that may be empty looks
+// the same when it is unmounted, which must not hold up every destruction, but matters to a deletion.
+func (s *remembered) noteVanished(own change, place string, stayed bool) {
+	before := s.Vanished
+	s.Vanished = lossAfter(before, own.rise(), own, stayed)
+	returned := place != "" && place == s.VanishedAt
+	switch {
+	case returned, s.Vanished == 0:
+		s.Vanished, s.VanishedAt = 0, ""
+	case before == 0:
+		s.VanishedAt = s.Place
+	}
 }
 
 // A change is a count in two successive passes.

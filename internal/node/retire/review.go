@@ -60,6 +60,9 @@ func reviewStores(stores []remembered, p pass, epochs []uint16) (doubts, warning
 			}
 			if why != "" {
 				doubts = append(doubts, why)
+			} else if s.Vanished > 0 {
+				warnings = append(warnings, fmt.Sprintf("store %q of %s lost %d objects, and the nodes cannot tell whether it was emptied or is not mounted; "+
+					"check that before you delete the keyset", s.Name, reporter, s.Vanished))
 			}
 		}
 	}

@@ -47,6 +47,16 @@ type remembered struct {
 	// GivenUp is the part of Contains whose loss an operator has acknowledged. 0.6.0 ignores it too.
 	GivenUp []uint16 `json:"given_up_epochs,omitempty"`
 
+	// Nodes up to 0.8.0 ignore these. They raise no doubt.
+
+	// LastFound counts by epoch what the last pass found that saw the store whole. Several old
+	// epochs each have the sum of them all. The map is replaced, never modified.
+	LastFound map[uint16]uint64 `json:"last_found,omitempty"`
+	Reported  time.Time         `json:"reported,omitzero"` // when the report of the last pass first arrived
+	// Vanished is LostOwn as if the store were steady, and VanishedAt the place that has those objects.
+	Vanished   uint64 `json:"vanished,omitempty"`
+	VanishedAt string `json:"vanished_at,omitempty"`
+
 	began time.Time // Began on the monotonic clock; zero after a restart
 }
 
@@ -78,6 +88,9 @@ func remember(before []remembered, p pass) (stores []remembered, ignored []strin
 	for _, s := range before {
 		if s.Began.After(p.now) { // or a clock that was wrong once would outdate every report
 			s.Began = p.now
+		}
+		if s.Reported.After(p.now) {
+			s.Reported = p.now
 		}
 		s.Listed = min(s.Listed, p.now.UnixMilli())
 		if i := p.find(s, taken); i >= 0 {
@@ -156,6 +169,7 @@ func (p pass) addDoubts(known []remembered, found storereport.Store) []remembere
 func (p pass) update(known []remembered, found storereport.Store) remembered {
 	s := merged(known)
 	s.note(found, p)
+	objectsBefore := s.Objects
 	if found.Verdict != storereport.Failed {
 		s.recount(found, p.placeOf(found))
 		s.Listed = found.Listed
@@ -169,6 +183,12 @@ func (p pass) update(known []remembered, found storereport.Store) remembered {
 	case found.Verdict != storereport.Failed && found.Verdict != storereport.Empty:
 		s.Contains = found.OldEpochs(p.Epoch) // this pass saw all that the earlier ones did
 		s.GivenUp = common(s.GivenUp, s.Contains)
+		if found.Verdict != storereport.NotExamined || s.Objects >= objectsBefore { // or the rest may be where it could not look
+			s.LastFound = countByEpoch(found, p.Epoch)
+		}
+	}
+	if !p.passBegan.wall.Before(s.Reported) { // a rotator repeats its last report
+		s.Reported = p.now
 	}
 	s.Reporter, s.Name, s.Verdict, s.needs = p.Reporter, found.Name, found.Verdict, needed
 	s.Began, s.began = p.passBegan.wall, p.passBegan.running
@@ -191,6 +211,9 @@ func merged(known []remembered) remembered {
 		s.Contains = sortedSet(slices.Concat(s.Contains, other.Contains))
 		s.GivenUp = without(s.GivenUp, without(other.Contains, other.GivenUp))
 		s.needs = s.union(other.needs)
+		if other.Vanished > s.Vanished {
+			s.Vanished, s.VanishedAt = other.Vanished, other.VanishedAt
+		}
 	}
 	return s
 }

@@ -1,0 +1,161 @@
+package retire
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/usage"
+)
+
+// keysetsAtOnce bounds the concurrent polls of StoresInUse.
+const keysetsAtOnce = 8
+
+// StoresInUse asks all members which stores may still have objects in some retired epochs. The
+// epochs are ascending, and both maps are by keyset ID.
+func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) map[string][]admin.StoreUse {
+	var mu sync.Mutex
+	uses := map[string][]admin.StoreUse{}
+	var group errgroup.Group
+	group.SetLimit(keysetsAtOnce)
+	poller := k.poller()
+	for _, h := range k.keys.Holdings() {
+		id := h.Terms.Keyset.String()
+		if len(epochs[id]) == 0 {
+			continue
+		}
+		group.Go(func() error {
+			p := poller.poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
+			list := storesInUse(p, h.Terms.T, epochs[id])
+			for i, use := range list {
+				file := k.evidence.of(h.Terms.Keyset).Inventories[use.Reporter].file()
+				list[i].Command = shellwords.Join("tae-client", "rotate", "--stores", file)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			uses[id] = list
+			return nil
+		})
+	}
+	_ = group.Wait()
+	return uses
+}
+
+// storesInUse judges a poll for display of a keyset with threshold t. A store has at most two
+// entries: one for the epochs that it may need, and one for those that it certainly does.
+func storesInUse(p poll, t int, epochs []uint16) (uses []admin.StoreUse) {
+	views := map[admin.StoreName][]listedStore{} // one for each member that remembers the store
+	for _, m := range p.responses {
+		if m.Listing == nil {
+			continue
+		}
+		own := map[admin.StoreName]bool{}
+		for _, s := range m.Listing.Stores {
+			if name := (admin.StoreName{Name: s.Name, Reporter: s.Reporter}); !own[name] {
+				own[name] = true
+				views[name] = append(views[name], s)
+			}
+		}
+	}
+	byName := func(a, b admin.StoreName) int {
+		return cmp.Or(cmp.Compare(a.Reporter, b.Reporter), cmp.Compare(a.Name, b.Name))
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(views), byName) {
+		possible, certain := admin.StoreUse{StoreName: name}, admin.StoreUse{StoreName: name, Certain: true}
+		for _, epoch := range epochs {
+			needing := stillNeeding(views[name], epoch, t)
+			if len(needing) == 0 {
+				continue
+			}
+			reason, isCertain := judgeUse(p, t, needing, epoch)
+			// A store that no pass has taken out of one epoch was not taken out of the later ones either.
+			use := &possible
+			if isCertain || len(certain.Epochs) > 0 {
+				use = &certain
+			}
+			use.Epochs = append(use.Epochs, epoch)
+			use.Reason = cmp.Or(use.Reason, fmt.Sprintf("store %q of %s %s", name.Name, name.Reporter, reason))
+		}
+		for _, use := range []admin.StoreUse{possible, certain} {
+			if len(use.Epochs) > 0 {
+				uses = append(uses, use)
+			}
+		}
+	}
+	return uses
+}
+
+// stillNeeding returns the views by which a store may need an epoch. It leaves out that of a member
+// which has missed a later report, if t others have it: one of those is honest.
+func stillNeeding(views []listedStore, epoch uint16, t int) (needing []listedStore) {
+	for _, s := range views {
+		later := 0
+		for _, other := range views {
+			if !other.includes(epoch) && other.Began.After(s.Began) {
+				later++
+			}
+		}
+		outdated := later >= t && !s.Lost
+		if s.includes(epoch) && !outdated {
+			needing = append(needing, s)
+		}
+	}
+	return needing
+}
+
+// judgeUse says, as a predicate of the store, what is known of its objects in an epoch that it may need.
+func judgeUse(p poll, t int, views []listedStore, epoch uint16) (reason string, certain bool) {
+	var objects uint64
+	rotated := false // a member sees only the rotations of its own quorums
+	for _, s := range views {
+		for _, c := range s.Contents {
+			if c.Epoch == epoch {
+				objects = max(objects, c.Objects)
+				rotated = rotated || c.Rotated
+			}
+		}
+	}
+	if objects == 0 {
+		return fmt.Sprintf("may have objects in epoch %d, since no later report shows it clean", epoch), false
+	}
+	had := fmt.Sprintf("last had objects in epoch %d", epoch)
+	if rotated {
+		return had + "; some were rotated since, but no report shows that all have left", false
+	}
+	if client := reencrypter(p, t, epoch, objects); client != "" {
+		return had + "; " + client + " may have re-encrypted them, but no report shows that they have left", false
+	}
+	return had + ", and nothing shows that they have left", true
+}
+
+// reencrypter returns a client that may have decrypted so many objects under an epoch, and encrypted
+// as many under later ones, or "".
+func reencrypter(p poll, t int, epoch uint16, objects uint64) string {
+	decrypted, encrypted := map[string]uint64{}, map[string]uint64{}
+	counters := t // so many of the responding members have counted each item, at least
+	for _, m := range p.responses {
+		if m.err != nil {
+			counters = max(counters-1, 1)
+		}
+		for _, e := range m.Entries {
+			if e.Epoch == epoch {
+				decrypted[e.Client] += e.Decrypted.Items
+			} else if e.Epoch > epoch {
+				encrypted[e.Client] += e.Encrypted.Items
+			}
+		}
+	}
+	for _, client := range slices.Sorted(maps.Keys(decrypted)) {
+		if min(decrypted[client], encrypted[client])/uint64(counters) >= objects {
+			return client
+		}
+	}
+	return ""
+}
