@@ -68,7 +68,8 @@ epochs that each keyset has.
 
 --exposed-to selects the retired epochs that a former member had, by default in all keysets.
 It requires --after or --cancel, and ends no hold. A wait that is under way gets the new
-length, counted from its beginning.
+length, counted from its beginning. It skips an epoch, and exits with 20, if a store last
+had objects in it and nothing shows that they have left; --ignore-stores overrides that.
 
 Without --after, the keys are destroyed at once. Objects still in the epoch are unrecoverable
 once fewer than t nodes hold or archive its keys.
@@ -91,6 +92,9 @@ destruction if it cannot. Share backups still contain the keys too.`,
 			if c.Flags().Changed(exposedTo) {
 				return destroyExposed(c, args, &order)
 			}
+			if c.Flags().Changed(ignoreStores) {
+				return exit.With(exit.Usage, errors.New("--ignore-stores requires --exposed-to"))
+			}
 			if isPattern(args[0]) {
 				return destroyMany(c, args, &selected, &order)
 			}
@@ -108,6 +112,7 @@ destruction if it cannot. Share backups still contain the keys too.`,
 	}
 	selected.flags(c)
 	c.Flags().String(exposedTo, "", "the epochs that this former member had, instead of --epoch")
+	c.Flags().Bool(ignoreStores, false, "with --exposed-to: also close epochs that a store is known to use, which stops its reads")
 	order.add(c)
 	c.Flags().BoolVar(&order.WithoutBackup, "without-backup", false, "destroy the keys even if this node cannot archive them")
 	return dirFlag(c, &dir)

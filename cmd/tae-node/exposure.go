@@ -31,7 +31,11 @@ or a public key. Each keyset passes through these stages:
   none          the nodes know of none
 
 The stage is "unknown" while a member is silent, or if this node has not recorded the
-replacement. Exits with 20 unless every keyset is "archived" or "none".`,
+replacement. Exits with 20 unless every keyset is "archived" or "none".
+
+The command also names the stores that may still need those epochs, and says if t blocked
+former members had the same epoch. No node can tell whether you have re-encrypted since, so
+that does not change the exit code.`,
 		Example: "  tae-node cluster exposure n4 --dir /var/lib/tae",
 		Args:    cli.OneArg("node name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -71,6 +75,17 @@ func printExposure(out io.Writer, e *admin.Exposure) error {
 	}
 	for _, k := range e.Keysets {
 		fmt.Fprintf(w, "%s\t%s\t%s: %s\n", k.Name, sharesText(k), k.Stage, operator.StageText(k))
+	}
+	if joint := e.JointExposure(); joint != "" {
+		fmt.Fprintf(w, "\n%s\n", joint)
+	}
+	if len(e.Names(func(k admin.KeysetExposure) bool { return len(k.InUse) > 0 })) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, k := range e.Keysets {
+		for _, use := range k.InUse {
+			fmt.Fprintf(w, "keyset %s: %s\n", k.Name, use.Reason)
+		}
 	}
 	fmt.Fprintf(w, "\nnodes cannot see: %s\nnext step: %s\n", strings.Join(e.Unseen, ", "), e.Advice)
 	return w.Flush()

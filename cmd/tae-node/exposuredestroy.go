@@ -16,6 +16,9 @@ import (
 // exposedTo is the flag that selects keysets and epochs by a former member.
 const exposedTo = "exposed-to"
 
+// ignoreStores is the flag that closes exposed epochs which are known to be in use.
+const ignoreStores = "ignore-stores"
+
 // exposure returns the selected keysets of which the node of --exposed-to may have shares.
 func (s *selection) exposure() (*admin.Exposure, error) {
 	e, err := admin.AskExposure(s.c.Context(), s.dir, s.c.Flag(exposedTo).Value.String())
@@ -49,9 +52,20 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if err != nil {
 		return err
 	}
+	if !order.Cancel {
+		printWarning(c, e.JointExposure())
+	}
 	var outcomes []operator.Outcome
+	skipped := false
 	for _, k := range e.Keysets {
-		scheduled, err := s.destroy(k.Name, k.Retired, order)
+		plan := operator.ExposedDestruction{Epochs: k.Retired}
+		if !order.Cancel {
+			plan = operator.PlanDestruction(k, s.flag(ignoreStores))
+		}
+		for _, warning := range plan.Warnings {
+			printWarning(c, "keyset "+k.Name+": "+warning)
+		}
+		scheduled, err := s.destroy(k.Name, plan.Epochs, order)
 		if err != nil && len(outcomes) > 0 { // those are scheduled already
 			return errors.Join(err, s.report(outcomes))
 		}
@@ -59,9 +73,16 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 			return err
 		}
 		outcomes = append(outcomes, scheduled...)
+		for _, err := range plan.Skipped {
+			skipped = true
+			outcomes = append(outcomes, operator.Outcome{Name: k.Name, Err: err})
+		}
 		if err := operator.CheckRenewed(e.Node, k); err != nil && !order.Cancel {
 			outcomes = append(outcomes, operator.Outcome{Name: k.Name, Err: err})
 		}
+	}
+	if skipped && c.Context().Err() == nil {
+		return exit.With(exit.Partial, s.report(outcomes)) // also if nothing was scheduled
 	}
 	if len(outcomes) == 0 {
 		fmt.Fprintf(cli.Notes(c), "this node has no retired epoch left that %s had\n", e.Node)

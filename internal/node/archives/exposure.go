@@ -28,7 +28,22 @@ func (b *Backups) Exposure(ctx context.Context, name string) (admin.Exposure, er
 	} else {
 		node.Name = fmt.Sprintf("%.80s", name)
 	}
-	return b.assess([]former.Node{node})[0], nil
+	e := b.assess([]former.Node{node})[0]
+	b.addUses(ctx, &e)
+	return e, nil
+}
+
+// addUses asks the members which stores may still need the exposed epochs, and advises anew.
+func (b *Backups) addUses(ctx context.Context, e *admin.Exposure) {
+	retired := map[string][]uint16{}
+	for _, k := range e.Keysets {
+		retired[k.ID] = k.Retired
+	}
+	uses := b.keeper.StoresInUse(ctx, retired)
+	for i, k := range e.Keysets {
+		e.Keysets[i].InUse = uses[k.ID]
+	}
+	e.Advise(b.cfg.MinWait)
 }
 
 // Exposures returns those of all blocked nodes and former members, by the members' last responses.
@@ -73,7 +88,7 @@ func (b *Backups) facts() (list []former.Facts, unusable []admin.KeysetExposure)
 			entries[k.Keyset] = append(entries[k.Keyset], k.KeysetInfo)
 		}
 	}
-	own := b.oldest()
+	own, blocked := b.oldest(), b.keysets.Blocked()
 	for keyset, epochs := range entries {
 		v, confirmed := b.keysets.View(keyset)
 		last := v.NewestOrTombstone()
@@ -85,7 +100,7 @@ func (b *Backups) facts() (list []former.Facts, unusable []admin.KeysetExposure)
 			unusable = append(unusable, admin.KeysetExposure{Name: epochs[0].Name, ID: keyset.String(), Stage: admin.StageUnknown, Step: admin.StepReach, Silent: []string{self}})
 			continue
 		}
-		f := former.Facts{Terms: last.Terms, Deleted: v.Deleted(), Reports: b.reports(v, own[keyset.String()]), Retired: map[uint16]*admin.Destruction{}}
+		f := former.Facts{Terms: last.Terms, Deleted: v.Deleted(), Blocked: blocked, Reports: b.reports(v, own[keyset.String()]), Retired: map[uint16]*admin.Destruction{}}
 		retired := lifecycle.Retired(v)
 		for _, k := range epochs {
 			f.Deletion = cmp.Or(f.Deletion, k.Deletion)

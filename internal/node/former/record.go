@@ -37,6 +37,13 @@ type Member struct {
 	Version    uint32 `json:"version"` // the last under which it was a member
 	Epoch      uint16 `json:"epoch"`
 	Generation uint32 `json:"generation,omitempty"` // 0 under tae1
+
+	// Nodes up to 0.8.0 do not record the rest, which then counts as the worst case.
+
+	// Earliest is the first epoch that it had not destroyed when it left.
+	Earliest uint16 `json:"earliest,omitempty"`
+	// Index is its place under tae1, where a successor receives the very same keys.
+	Index int `json:"index,omitempty"`
 }
 
 // A history has the former members of one keyset. This node has seen every change between the
@@ -92,8 +99,9 @@ func Save(s *store.Sealer, text string) error {
 	return s.Write(File, secret.New([]byte(text)))
 }
 
-// With returns the record after a complete replacement or reshare from base to next.
-func (r Record) With(base, next *protocol.Terms, nameOf func(key [32]byte) string) Record {
+// With returns the record after a complete replacement or reshare from base to next. attempts are
+// the keyset's at this node, which show what the leavers have destroyed.
+func (r Record) With(base, next *protocol.Terms, nameOf func(key [32]byte) string, attempts ...*lifecycle.Attempt) Record {
 	h := r.historyOf(base)
 	if base.Version < h.From || base.Version > h.Through {
 		h.From = base.Version
@@ -102,7 +110,11 @@ func (r Record) With(base, next *protocol.Terms, nameOf func(key [32]byte) strin
 	h.Former = slices.Clone(h.Former)
 	for _, key := range lifecycle.Leavers(base, next) {
 		h.Former = slices.DeleteFunc(h.Former, func(m Member) bool { return m.Key == key })
-		h.Former = append(h.Former, Member{Node{key, nameOf(key)}, base.Version, base.Epoch, base.Generation})
+		m := Member{Node: Node{key, nameOf(key)}, Version: base.Version, Epoch: base.Epoch, Generation: base.Generation, Earliest: earliestKept(attempts, key)}
+		if base.Suite == protocol.SuiteTAE1 {
+			m.Index = base.Position(key)
+		}
+		h.Former = append(h.Former, m)
 	}
 	keysets := map[string]history{}
 	maps.Copy(keysets, r.Keysets)
@@ -121,7 +133,7 @@ func (r Record) historyOf(t *protocol.Terms) history {
 // if it never was a member. known is false if the record does not tell.
 func (r Record) Had(t *protocol.Terms, n Node) (m Member, known bool) {
 	if t.Position(n.Key) > 0 {
-		return Member{n, t.Version, t.Epoch, t.Generation}, true
+		return Member{Node: n, Version: t.Version, Epoch: t.Epoch, Generation: t.Generation}, true
 	}
 	h := r.historyOf(t)
 	if h.Through != t.Version {

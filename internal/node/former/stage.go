@@ -26,7 +26,8 @@ type Report struct {
 type Facts struct {
 	Terms   *protocol.Terms // the newest
 	Deleted bool
-	Reports []Report // this node's too
+	Blocked [][32]byte // by this node's operator
+	Reports []Report   // this node's too
 	// Retired has the epochs that this node can destroy, each with its destruction or nil.
 	Retired  map[uint16]*admin.Destruction
 	Deletion *admin.Destruction
@@ -39,6 +40,7 @@ func (r Record) Assess(f Facts, n Node) (k admin.KeysetExposure, ok bool) {
 		return k, false
 	}
 	k = admin.KeysetExposure{Name: f.Terms.Name, ID: f.Terms.Keyset.String(), Suite: f.Terms.Suite.String(), LastEpoch: had.Epoch, LastGeneration: had.Generation}
+	k.DecryptsWith = r.decryptsWith(f, n)
 	if !known {
 		k.Stage, k.Step = admin.StageUnknown, admin.StepAskElsewhere
 		return k, true

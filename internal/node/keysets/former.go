@@ -19,7 +19,7 @@ func (m *Manager) noteChange(c *ceremony) {
 	if !complete || c.seen == a.Phase() || a.Base() == nil || a.Base().Version == a.Terms().Version {
 		return
 	}
-	m.former = m.former.With(&a.Base().Terms, a.Terms(), m.nameOrKey)
+	m.former = m.former.With(&a.Base().Terms, a.Terms(), m.nameOrKey, m.table.view(a.Terms().Keyset).Attempts...)
 	if err := former.Save(m.cfg.Sealer, m.former.Text()); err != nil {
 		m.log.Error("cannot store the record of former members", zap.Error(err))
 	}
