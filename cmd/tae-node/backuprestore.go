@@ -109,7 +109,11 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 		fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; then add the client that will decrypt with `tae-node client add`\n", o.to.Dir)
 	} else {
 		fmt.Fprintf(cli.Notes(c), "restored; %s is the member itself, so start it only on the node's machine, with `tae-node run`; "+
-			"if the other members cannot confirm it, run `tae-node keyset serve --all`\n", o.to.Dir)
+			"repeat any `tae-node cluster block` that came after the backup, and run `tae-node doctor`, which shows what else it has missed; "+
+			"only if too few members are left to confirm it, run `tae-node keyset serve --all`\n", o.to.Dir)
+		if len(o.addresses) > 0 {
+			printWarning(c, movedNodeWarning)
+		}
 	}
 	if invalid > 0 && o.rehearsal {
 		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d", invalid))

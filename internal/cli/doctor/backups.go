@@ -18,6 +18,7 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	const check = "backup"
 	var keysets []admin.KeysetInfo
 	healthy := false
+	exposed := status != nil && status.HasExposedKeys()
 	switch {
 	case status == nil && cfg.Backup.Dir == "":
 		r.warn(check, backupdir.Unset().Remedy, "%s", backupdir.Unset().Text)
@@ -27,6 +28,9 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 		r.warn(check, "restart the node; SIGHUP does not reload node.yaml", "the running node does not use the backup settings of the file")
 	default:
 		for _, p := range joinUnset(status.Backup.Problems) {
+			if p.Kind == admin.BackupUnsaved && exposed {
+				p.Remedy = "make the backup directory work"
+			}
 			if p.Kind == admin.BackupFailing {
 				r.fail(check, p.Remedy, "%s", p.Text)
 			} else {
@@ -41,7 +45,7 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 		keysets = status.Keysets
 	}
 	r.archives(dir, keysets)
-	r.shareBackups(dir, keysets, healthy)
+	r.shareBackups(dir, keysets, healthy, exposed)
 }
 
 // joinUnset makes one finding of a missing backup directory and its consequence.
@@ -75,8 +79,9 @@ func (r *Report) archives(dir string, keysets []admin.KeysetInfo) {
 	}
 }
 
-// shareBackups finds a stale share backup, which matters unless the backup directory is healthy.
-func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced bool) {
+// shareBackups finds a stale share backup, which matters unless the backup directory is healthy. A new
+// one would keep exposed keys beyond their destruction.
+func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced, exposed bool) {
 	const check = "share backup"
 	root, err := disk.OS(dir)
 	if err != nil {
@@ -88,7 +93,10 @@ func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced b
 			"this node was restored from a share backup, which does not say which keysets were disabled")
 		r.command("share", "confirm")
 	}
-	const remedy = "take a new one with `tae-node share backup`, or set up a backup directory on another disk, which stays current"
+	remedy := "take a new one with `tae-node share backup`, or set up a backup directory on another disk, which stays current"
+	if exposed {
+		remedy = "take a new one only after the exposed epochs are destroyed, since it would keep their keys"
+	}
 	switch taken, err := backup.LoadTaken(root); {
 	case replaced:
 	case err != nil:

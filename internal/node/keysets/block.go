@@ -64,7 +64,7 @@ func (m *Manager) storeBlock(key [32]byte, blocked bool) error {
 func (tb *table) checkUnblocked(t *protocol.Terms) error {
 	for _, key := range tb.blocked {
 		if t.Position(key) > 0 {
-			return refusal("%s has blocked %s; replace it with `tae-node cluster replace`, or run `tae-node cluster block %[2]s --undo` on %[1]s",
+			return refusal("%s has blocked %s; replace it with `tae-node cluster replace`; `tae-node cluster exposure %[2]s` on %[1]s shows the steps",
 				tb.roster.Name(tb.roster.Self), tb.roster.KeyName(key))
 		}
 	}

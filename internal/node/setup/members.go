@@ -87,17 +87,18 @@ func unknownNode(name string) error {
 	return usageError("the cluster file lists no node %.64q; see `tae-node status`", name)
 }
 
-// SetAddress replaces the addresses of a node.
-func (a *Access) SetAddress(dir, name string, addrs []string) error {
+// SetAddress replaces the addresses of a node. moved reports that it keeps none of the earlier ones.
+func (a *Access) SetAddress(dir, name string, addrs []string) (moved bool, err error) {
 	m := a.Cluster.Member(name)
 	if m == nil {
-		return unknownNode(name)
+		return false, unknownNode(name)
 	}
+	before := m.Addrs
 	m.Addrs = config.Multiaddrs(addrs)
 	if err := a.checkAddrs(dir, *m, ""); err != nil {
-		return usageError("%v", err)
+		return false, usageError("%v", err)
 	}
-	return nil
+	return !slices.ContainsFunc(before, func(addr string) bool { return slices.Contains(m.Addrs, addr) }), nil
 }
 
 // SetMinThreshold sets the clients' default min_threshold, unless they would lose a keyset.

@@ -1,0 +1,36 @@
+package doctor
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func TestCompareEpochs(t *testing.T) {
+	peer := func(name string, epoch, attempt uint16, kind keystate.State) admin.NodeAnswer {
+		return admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "01", Epoch: epoch, Attempt: attempt, Kind: kind}}}
+	}
+	type peers = []admin.NodeAnswer
+	const active, waiting = keystate.Active, keystate.NotServed
+	for name, c := range map[string]struct {
+		own    keystate.State // of epoch 2, attempt 1
+		others peers
+		want   string // ahead, behind
+	}{
+		"all agree":             {active, peers{peer("n1", 2, 1, active), peer("n2", 2, 1, active)}, "[] []"},
+		"a missed epoch":        {waiting, peers{peer("n1", 3, 1, active), peer("n2", 3, 1, active)}, "[n1 n2] []"},
+		"a missed replacement":  {waiting, peers{peer("n1", 2, 2, active), peer("n2", 2, 2, active)}, "[n1 n2] []"},
+		"one member's claim":    {active, peers{peer("n1", 3, 1, active), peer("n2", 2, 1, active)}, "[] []"},
+		"an unfinished epoch":   {active, peers{peer("n1", 3, 1, keystate.AwaitCommits), peer("n2", 3, 1, keystate.AwaitCommits)}, "[] []"},
+		"another is restored":   {active, peers{peer("n1", 1, 1, waiting), peer("n2", 2, 1, active)}, "[] [n1]"},
+		"both are unconfirmed":  {waiting, peers{peer("n1", 1, 1, waiting)}, "[] []"},
+		"another has no keyset": {active, peers{{Name: "n5"}}, "[] []"},
+	} {
+		ahead, behind := compareEpochs([]admin.KeysetInfo{{ID: "01", Epoch: 2, Attempt: 1, T: 2, Kind: c.own}}, c.others)
+		if got := fmt.Sprint(ahead, behind); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
