@@ -41,3 +41,6 @@ func (c *Client) SeedSpotChecks(pick func(n int) int) { c.spot.pick = pick }
 
 // Certificates returns the certificates that c follows.
 func (c *Client) Certificates() *trust.Cache { return c.view.Certs }
+
+// RefreshNodes asks for the node list now, as the client does every few seconds.
+func (c *Client) RefreshNodes(ctx context.Context) { c.view.RefreshNodes(ctx, c.view.Roster()) }

@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/protocol"
@@ -53,6 +54,8 @@ type Cluster struct {
 	RequiringNode atomic.Int32
 	// RequiringUpTo makes the nodes up to this index require them.
 	RequiringUpTo atomic.Int32
+	// Reported is the node list that all nodes report. While it is nil, they do not know that request.
+	Reported atomic.Pointer[nodelist.List]
 
 	fault    atomic.Int32
 	requests atomic.Int64 // to the faulty node
@@ -161,6 +164,10 @@ func (c *Cluster) describe(cert *protocol.Certificate, node int, req []byte) []b
 			return capabilities(fullchecks.Op)
 		}
 		return Capabilities()
+	case nodelist.Op:
+		if list := c.Reported.Load(); list != nil {
+			return nodelist.Answer(list)
+		}
 	case fullchecks.Op:
 		return fullchecks.Response([]protocol.KeysetID{cert.Keyset})
 	case rights.Op:
