@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "cb76d83"
+const latestRelease = "6da3b6e"
 
 type version int
 

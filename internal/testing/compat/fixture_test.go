@@ -71,9 +71,10 @@ const (
 	v050 release = "7dfaa1b"
 	v060 release = "32cd77f"
 	v070 release = "cb76d83"
+	v080 release = "6da3b6e"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080}
 
 // eachRelease tests the formats that all releases have. The later ones wait for the long tier.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }

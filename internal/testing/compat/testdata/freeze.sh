@@ -5,15 +5,16 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evidence,holds/store,inventory/{dropped,kept},layers3,lists,objects,purges/store,queued,receipts,resized,tokens,uae,volumes}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,holds/store,inventory/{dropped,kept},layers3,lists,objects,purges/store,queued,receipts,resized,tokens,uae,volumes}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
-for entry in "evidence protocol" "bucket internal/testing/s3test"; do
+for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
 	echo "{\"Replace\": {\"$1/$package/freeze_test.go\": \"$here/freeze_$name.go\"}}" >"$work/overlay"
 	(cd "$1" && go test -c -vet=off -overlay "$work/overlay" -o "$work/$name" "./$package")
 done
 cd "$work/fixture"
 "$work/evidence" -test.run '^TestFreeze$'
+"$work/audit" -test.run '^TestFreeze$'
 export PATH=$1/bin:$PATH TAE_CONFIG=cluster/client.yaml
 start() {
 	: >"$work/log"
@@ -129,6 +130,9 @@ rm -r stamps
 
 echo 1,2,3 >dot/vector
 tae-client dot request --max 9 --state dot/state -o dot/request dot/vector
+echo 0.5,-0.25,1 >dot/signed-vector
+tae-client dot request --scale 4 --state dot/signed-state -o dot/signed-request dot/signed-vector
+tae-client dot respond -o dot/signed-response dot/signed-request dot/signed-vector
 tae-client dot respond -o dot/response dot/request dot/vector
 
 # Layered objects of tae3, rotated once and one epoch behind.
@@ -278,5 +282,32 @@ stop
 for n in n1 n2 n3; do echo "require_full_checks: ['*']" >>cluster/$n/node.yaml; done
 cd ..
 
-rm {.,holds,purges}/cluster/n?/log
+# So have former members and blocks, the logged access, and the keys that Django spells.
+cd evictions
+start
+sqlite3 django.db 'CREATE TABLE visits (id char(32), at datetime, email text, PRIMARY KEY (id, at))'
+client column encrypt --db sqlite:django.db --table visits --column email --type text --index equal --drop-plaintext
+port=$(/usr/bin/python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+tae-client agent --listen "127.0.0.1:$port" --token-file token &
+agent=$!
+sleep 5
+PYTHONPATH=$1/examples/columns VAULT_ADDR=http://127.0.0.1:$port VAULT_TOKEN=$(cat token) \
+	/usr/bin/python3 -B "$here/django_visits.py" write || { kill $agent; exit 1; }
+kill $agent
+wait $agent || true
+# n3 leaves the keyset "left", and n1 blocks it.
+tae-node keyset create left --threshold 2 --suite tae3 --dir cluster/n1
+sleep 2
+tae-node keyset reshare left --members n1,n2 --threshold 2 --leavers-are-gone --no-wait --dir cluster/n1
+sleep 5
+tae-node keyset accept left --from n1 --leavers-are-gone --dir cluster/n2
+sleep 5
+tae-node cluster block n3 --dir cluster/n1
+tae-node cluster exposure n3 --json --dir cluster/n1 >exposure.json || [ $? = 20 ]
+tae-node descriptor --cluster frozen --addr n1.example.org:7700 -o n1.pub --dir cluster/n1
+tae-node backup list --dir cluster/n1
+stop
+cd ..
+
+rm {.,holds,purges,evictions}/cluster/n?/log
 zip -qrX "$2" .
