@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/tae/tae/internal/cluster/drift"
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/node/archives"
 	"github.com/tae/tae/internal/node/audit"
@@ -66,6 +67,8 @@ func (n *Node) builtin() []Operation {
 
 		query(protocol.OpStatus, Anyone, n.serveStatus),
 		query(nodelist.Op, Clients, func(*Request) []byte { return nodelist.Answer(nodelist.FromCluster(n.gate.Rules().Cluster)) }),
+		query(drift.OpKeys, Clients, n.serveKeys),
+		query(drift.OpAccess, Members, n.serveAccess),
 		query(protocol.OpShow, Anyone, func(r *Request) []byte { return n.keysets.HandleShow(r.From, r.Bytes) }),
 		query(protocol.OpReceipt, Clients, func(r *Request) []byte { return n.auditor.handleReceipt(r.From, r.Body()) }),
 		query(protocol.OpCapabilities, Anyone, func(*Request) []byte { return n.capabilities().Append(nil) }),
