@@ -57,9 +57,19 @@ type clientChange struct {
 
 // changeCommand makes c apply a change and print the resulting rights of the client.
 func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string) (client string, err error)) *cobra.Command {
+	return mendingCommand(c, func(string, []string) (bool, error) { return false, nil }, change)
+}
+
+// mendingCommand is changeCommand for files that may be invalid until mend has removed the client from the policy.
+func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (removed bool, err error),
+	change func(a *setup.Access, args []string) (client string, err error)) *cobra.Command {
 	var dir string
 	asJSON := c.Flags().Bool("json", false, "print one JSON object, with \"changed\"")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		mended, err := mend(dir, args)
+		if err != nil {
+			return editExit(c, err)
+		}
 		var result clientChange
 		var text, before string
 		files, err := editClients(c, dir, func(a *setup.Access) (string, error) {
@@ -72,7 +82,7 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 				result.Client = new(a.Describe(client, time.Now()))
 				text = formatClient(*result.Client, objectsShown)
 				warnDenied(c, a, client)
-			case len(a.Cluster.Clients) < clients:
+			case mended || len(a.Cluster.Clients) < clients:
 				text = client + " removed\n"
 			default:
 				text = fmt.Sprintf("no client %.64q\n", client)
@@ -82,7 +92,7 @@ func changeCommand(c *cobra.Command, change func(a *setup.Access, args []string)
 		if err != nil {
 			return err
 		}
-		result.Changed = result.Changed || files.Digest() != before
+		result.Changed = result.Changed || mended || files.Digest() != before
 		result.NodesHash = fmt.Sprintf("%x", files.Cluster.NodesHash())
 		if *asJSON {
 			return cli.PrintJSON(c.OutOrStdout(), result)
@@ -206,13 +216,18 @@ func clientRevokeCommand() *cobra.Command {
 		Short: "Revoke some or all of a client's rights",
 		Long: `Revoke the named rights on this node, all rights under the named keysets, or all rights of
 the client. 'tenant-*' or '*' covers every matching entry, and decrypt covers every
-decrypt:ID. The client's keys and limits stay.`,
+decrypt:ID. The client's keys and limits stay. It prints the commands that would give the
+rights back, with the exceptions to each pattern.`,
 		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "a client"),
 	}
 	c.Flags().Bool("ensure", false, "succeed if the client or a right is already gone, and say whether anything changed")
 	var grants []setup.Grant
-	c.PostRun = func(*cobra.Command, []string) { noteRevocation(c, grants) }
+	var undo []setup.Step
+	c.PostRun = func(*cobra.Command, []string) {
+		noteRevocation(c, grants)
+		noteUndo(c, undo)
+	}
 	return changeCommand(c, func(a *setup.Access, args []string) (_ string, err error) {
 		grants, err = setup.ParseGrants(args[1:], 0)
 		if err != nil {
@@ -221,6 +236,7 @@ decrypt:ID. The client's keys and limits stay.`,
 		if alreadyGone(c, a, args[0]) {
 			return args[0], nil
 		}
+		before := a.RightsOf(args[0])
 		if ensures(c) {
 			for _, g := range a.RevokeHeld(args[0], grants) {
 				fmt.Fprintf(cli.Notes(c), "client %s has no such right under keyset %s\n", args[0], g.Keyset)
@@ -228,6 +244,7 @@ decrypt:ID. The client's keys and limits stay.`,
 		} else if err := a.Revoke(args[0], grants); err != nil {
 			return "", err
 		}
+		undo = a.StepsToRestore(before, time.Now())
 		warnUnrestricted(c, a, args[0], grants)
 		return args[0], nil
 	})
@@ -237,12 +254,21 @@ func clientRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove CLIENT --dir DIR",
 		Short: "Remove a client's keys and rights",
-		Args:  cli.OneArg("client name"),
+		Long: `Remove a client's keys and rights on this node. If the cluster file already lacks the client,
+as after it was copied from another node, remove what the policy still says of it.`,
+		Args: cli.OneArg("client name"),
 	}
 	c.PostRun = func(*cobra.Command, []string) { noteRevocation(c, nil) }
 	c.Flags().Bool("ensure", false, "succeed if the client is already gone, and say whether anything changed")
-	return changeCommand(c, func(a *setup.Access, args []string) (string, error) {
-		if alreadyGone(c, a, args[0]) {
+	var mended bool
+	mend := func(dir string, args []string) (_ bool, err error) {
+		mended, err = setup.RemoveUnlisted(c.Context(), dir, args[0])
+		return mended, err
+	}
+	return mendingCommand(c, mend, func(a *setup.Access, args []string) (string, error) {
+		// An approved access file may still list a client that the node's own files have lost.
+		gone := mended && a.CheckClient(args[0]) != nil
+		if gone || alreadyGone(c, a, args[0]) {
 			return args[0], nil
 		}
 		return args[0], a.Remove(args[0])
