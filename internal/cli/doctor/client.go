@@ -51,16 +51,25 @@ func Client(ctx context.Context, file, software string) *Report {
 		r.fail("keyset records", "do what the error says", "%v", err)
 		return r.done()
 	}
-	list, faults, margins, probes, err := r.ask(ctx, file)
+	c, err := client.Open(ctx, client.WithConfigFile(file), client.WithEnvironment(), client.WithTimeout(askLimit))
+	var statuses []client.NodeStatus
+	var faults map[string]error
+	if err == nil {
+		defer c.Close()
+		statuses, faults, err = r.ask(ctx, c)
+	}
+	list := answersOf(statuses)
 	r.clientName(cluster, key, list)
 	if err != nil {
 		r.fail("transport", "see the error", "%v", err)
 		return r.done()
 	}
+	margins, probes := margin.All(statuses), probeAll(ctx, c, statuses, faults)
 	if cfg.Follows() {
 		r.adopted(file, cluster)
 	}
 	r.nodes(cluster, list, software)
+	r.clientFile(cluster, list, askFileViews(ctx, c, cluster, statuses))
 	r.holdings(list)
 	r.disabled(list, faults)
 	r.rights(margins)
@@ -140,21 +149,16 @@ func (r *Report) adopted(file string, cluster *config.Cluster) {
 const askLimit = 10 * time.Second
 
 // ask asks all nodes for their status, and checks their keysets.
-func (r *Report) ask(ctx context.Context, file string) (answers []admin.NodeAnswer, faults map[string]error, margins map[string]margin.Margin, probes []probe, err error) {
-	c, err := client.Open(ctx, client.WithConfigFile(file), client.WithEnvironment(), client.WithTimeout(askLimit))
+func (r *Report) ask(ctx context.Context, c *client.Client) (list []client.NodeStatus, faults map[string]error, err error) {
+	list, faults, err = c.Check(ctx)
 	if err != nil {
-		return nil, nil, nil, nil, err
-	}
-	defer c.Close()
-	list, faults, err := c.Check(ctx)
-	if err != nil {
-		return nil, nil, nil, nil, err
+		return nil, nil, err
 	}
 	list, claims := margin.SplitClaims(list)
 	for _, claim := range claims {
 		r.warn("node "+claim.Node, "compare `tae-node keyset list` there with the other nodes", "%v", claim)
 	}
-	return answersOf(list), faults, margin.All(list), probeAll(ctx, c, list, faults), nil
+	return list, faults, nil
 }
 
 // answersOf converts what a client has learned to the form in which a node passes it on.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/crypto/repair"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
@@ -31,6 +32,9 @@ type Client struct {
 	// Probe compares all members of a tae1 keyset on an encryption that yields no object. The error
 	// is a *client.DisputeError with CheckDisputed, and gives the reason for CheckIncomplete.
 	Probe func(ctx context.Context, keyset string) (CheckResult, error)
+
+	// Transport returns the connections, in which a node has the Index of its status.
+	Transport func() capability.Transport
 
 	// Level is the client's own level of checks, as encryption_checks names it.
 	Level string
