@@ -103,6 +103,7 @@ func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster
 		return
 	}
 	r.answers(dir, cluster, cfg, status, list, software)
+	r.drift(ctx, dir, key, status, list, askLimit)
 	if status != nil { // otherwise this process has just dialed them
 		r.addresses(ctx, cluster, list)
 	}

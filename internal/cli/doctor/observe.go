@@ -60,5 +60,6 @@ func Observe(ctx context.Context, dir, software string, peerWait time.Duration) 
 	}
 	o.Status, o.Others = status, others
 	o.answers(dir, cluster, cfg, status, others, software)
+	o.drift(ctx, dir, nil, status, others, peerWait)
 	return o
 }
