@@ -222,16 +222,19 @@ func accessLeaveCommand() *cobra.Command {
 		Use:   "leave --dir DIR",
 		Short: "Make this node go by its own cluster.yaml and policy.yaml again",
 		Long: `Write the clients and rights in force, without denied keys, into this node's cluster.yaml and
-policy.yaml, and drop the approved version. If those files are read-only, the command prints a
-patch; apply it, and run the command again.
+policy.yaml, and drop the approved version. The node must be running, so that it has the latest.
+If those files are read-only, the command prints a patch; apply it, and run the command again.
 
 Then remove access_approvals from node.yaml and restart the node, or it takes the next version
 that other operators approve.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			serial, err := setup.Leave(c.Context(), dir)
+			files, serial, err := setup.Leave(c.Context(), dir)
 			if err != nil {
 				return editExit(c, err)
+			}
+			if len(files.Policy.DeniedKeys) > 0 {
+				printWarning(c, "the policy file keeps denied_keys, which programs of 0.8.0 or older reject; delete it before a downgrade")
 			}
 			if asJSON {
 				return cli.PrintJSON(c.OutOrStdout(), leaveResult{serial > 0, serial})

@@ -36,7 +36,7 @@ func TestAccessVersions(t *testing.T) {
 		"a rival":                {func(s *admin.AccessStatus) { s.Members[3].InForce = version(8, 2) }, "n4 has version 8 (02000000)"},
 		"a waiting approval":     {func(s *admin.AccessStatus) { s.Members[1].Waiting = version(9, 3, "n2") }, "approved by n2; needs 1 more approval"},
 		"another number":         {func(s *admin.AccessStatus) { s.Members[2].Approvals = 3 }, "n3 has 3"},
-		"unconfirmed":            {func(s *admin.AccessStatus) { s.Members[0].State = admin.AccessNotServing }, "serves no client"},
+		"unconfirmed":            {func(s *admin.AccessStatus) { s.Members[0].State, s.Unconfirmed = admin.AccessNotServing, true }, "serves no client"},
 		"full disk":              {func(s *admin.AccessStatus) { s.Members[0].State, s.Unsaved = admin.AccessNotServing, "no space" }, "cannot be stored"},
 		"an unreadable version":  {func(s *admin.AccessStatus) { s.Members[0].Refused = 9 }, "upgrade the node"},
 		"a higher threshold":     {func(s *admin.AccessStatus) { s.HighestThreshold = 3 }, "set access_approvals to 3"},

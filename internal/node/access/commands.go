@@ -71,34 +71,42 @@ func (k *Keeper) checkApproval(next rules.Version, base config.Hash) error {
 				"set access_approvals to %[2]d on all nodes, and restart them", t.Name, t.T, next.Approvals)
 		}
 	}
-	if voters := k.view(keysets, nil).Voters; len(voters) < next.Approvals {
+	w := k.view(keysets, k.peers.latest())
+	if len(keysets) == 0 && w.IsSpare() {
+		return refusal("this node has no share, so its approval would not count; run the command on a member")
+	}
+	if len(w.Voters) < next.Approvals {
 		return refusal("a version needs %d approvals, but only those of %s count here, since the other nodes are blocked or lack one of this node's keysets",
-			next.Approvals, k.listNames(voters))
+			next.Approvals, k.listNames(w.Voters))
 	}
 	return nil
 }
 
 // Confirm ends the wait for other members at the operator's word, and reports whether the node waited.
+// A version that only non-members vouch for stays provisional: with this node's report, one faulty
+// member could put it in force everywhere.
 func (k *Keeper) Confirm() (waited bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.state.Unconfirmed || len(k.cfg.Keysets()) == 0 {
+	keysets := k.cfg.Keysets()
+	if !k.state.Unconfirmed || len(keysets) == 0 {
 		return false
 	}
 	k.cfg.Logger.Warn("serving by operator override, without confirmation of the clients and rights from other members")
 	next := k.state
-	next.Unconfirmed, next.Provisional = false, false
+	next.Unconfirmed = false
+	next.Provisional = !k.view(keysets, k.peers.latest()).TrustsOwn()
 	k.change(next)
 	k.Wake()
 	return true
 }
 
 // Leave makes the node go by its own files again, into which the caller has written the version
-// with this hash.
+// with this hash. The caller has checked AccessStatus.Outdated.
 func (k *Keeper) Leave(written config.Hash) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if written != k.state.InForce.File {
+	if written != k.state.InForce.File || k.starting() || k.state.Unconfirmed && len(k.cfg.Keysets()) > 0 {
 		return ErrOvertaken
 	}
 	if err := k.cfg.Audit("access-leave", "", 0, describe(k.state.InForce.Version)); err != nil {

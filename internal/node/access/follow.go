@@ -99,7 +99,7 @@ func (k *Keeper) choose(responses map[rules.Key]response) (rules.View, []rules.S
 func (k *Keeper) candidates(responses map[rules.Key]response) (w rules.View, candidates []rules.Signed, spare bool) {
 	keysets := k.cfg.Keysets()
 	w, spare = k.view(keysets, responses), len(keysets) == 0
-	if spare || !k.state.Unconfirmed {
+	if spare || !k.state.Unconfirmed && !k.state.Provisional {
 		candidates = w.Newer()
 	} else if confirmed, ok := w.Confirm(); ok {
 		candidates = append(candidates, confirmed)
@@ -176,15 +176,19 @@ func (k *Keeper) refuse(v rules.Version, why error) {
 }
 
 // endStart lets a node serve that has started from its own directory, once it has acted on the
-// reports of all other nodes or has waited for them.
+// reports of all voters or has waited for them.
 func (k *Keeper) endStart(responses map[rules.Key]response, waited bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	silent := func(place int) bool {
-		r, asked := responses[k.cfg.Roster.Node(place).Key]
-		return !asked || r.err != nil
+	if !k.starting() {
+		return
 	}
-	if k.starting() && (waited || !slices.ContainsFunc(k.cfg.Roster.Others(), silent)) {
+	w := k.view(k.cfg.Keysets(), responses)
+	silent := func(voter rules.Key) bool {
+		_, responded := w.Reports[voter]
+		return voter != w.Self && !responded
+	}
+	if waited || !slices.ContainsFunc(w.Voters, silent) {
 		close(k.started)
 		k.publish()
 	}

@@ -75,7 +75,6 @@ func TestReportVector(t *testing.T) {
 func TestDamagedState(t *testing.T) {
 	intact := string(frozen(t, File))
 	for name, text := range map[string]string{
-		"empty":         "",
 		"truncated":     intact[:len(intact)/2],
 		"edited rights": strings.Replace(intact, "decrypt: true", "rotate: true", 1),
 		"edited serial": strings.Replace(intact, `"serial":1`, `"serial":5`, 1),
@@ -90,6 +89,12 @@ func TestDamagedState(t *testing.T) {
 		if _, err := Load(dir); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), File) {
 			t.Errorf("%s: got %v, want an error that names the file", name, err)
 		}
+	}
+}
+
+func TestEmptiedStateWaitsForOthers(t *testing.T) {
+	if got, err := load(File, func() ([]byte, error) { return nil, nil }); err != nil || !got.Unconfirmed {
+		t.Errorf("got %+v and %v, want an unconfirmed state", got, err)
 	}
 }
 

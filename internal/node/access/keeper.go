@@ -161,7 +161,7 @@ func (k *Keeper) view(keysets []*protocol.Terms, responses map[rules.Key]respons
 
 // reportOf returns the report of a node in this state. Callers hold mu.
 func (k *Keeper) reportOf(s State) rules.Report {
-	r := rules.Report{InForce: s.InForce.Signed, Serving: !s.Unconfirmed && k.unsaved == nil, Waiting: s.Waiting.Signed, Required: k.cfg.Required}
+	r := rules.Report{InForce: s.InForce.Signed, Serving: !s.Unconfirmed && !s.Provisional && k.unsaved == nil, Waiting: s.Waiting.Signed, Required: k.cfg.Required}
 	for v := range k.refused {
 		r.Refused = max(r.Refused, v.Serial)
 	}

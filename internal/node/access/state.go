@@ -147,9 +147,12 @@ func load(name string, read func() ([]byte, error)) (State, error) {
 	if err != nil {
 		return State{}, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
+	if len(text) == 0 { // the version is lost; a missing file would pass for a node that has never had one
+		return State{Unconfirmed: true}, nil
+	}
 	s, err := ParseState(text)
 	if err != nil {
-		return State{}, fmt.Errorf("%w: %s: %v; if it is damaged, move it away and start the node, which fetches the version from the other members", config.ErrConfig, name, err)
+		return State{}, fmt.Errorf("%w: %s: %v; if it is damaged, make it an empty file and start the node, which then waits for the other members' version; do not delete it", config.ErrConfig, name, err)
 	}
 	return s, nil
 }

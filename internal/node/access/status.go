@@ -35,7 +35,8 @@ func (k *Keeper) status(responses map[rules.Key]response) admin.AccessStatus {
 	defer k.mu.Unlock()
 	keysets := k.cfg.Keysets()
 	w, blocked := k.view(keysets, responses), k.cfg.Blocked()
-	s := admin.AccessStatus{Node: k.cfg.Roster.Name(k.cfg.Roster.Self), Approvals: k.cfg.Required, Keysets: len(keysets)}
+	s := admin.AccessStatus{Node: k.cfg.Roster.Name(k.cfg.Roster.Self), Approvals: k.cfg.Required, Keysets: len(keysets),
+		Unconfirmed: k.state.Unconfirmed && len(keysets) > 0}
 	for _, t := range keysets {
 		s.HighestThreshold = max(s.HighestThreshold, t.T)
 	}

@@ -80,5 +80,10 @@ func wellFormed(v rules.Signed) bool {
 	if !v.HasFile() {
 		return v.Version == rules.Version{Serial: v.Serial} && len(v.Signatures) == 0
 	}
-	return v.Approvals <= maxMembers && len(v.Signatures) <= maxMembers
+	// A repeated signer would let one report cost many verifications.
+	distinct := map[rules.Key]bool{}
+	for _, s := range v.Signatures {
+		distinct[s.Signer] = true
+	}
+	return v.Approvals <= maxMembers && len(v.Signatures) <= maxMembers && len(distinct) == len(v.Signatures)
 }

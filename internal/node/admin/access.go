@@ -20,7 +20,8 @@ type AccessStatus struct {
 
 	Keysets          int    `json:"keysets"` // that it serves
 	HighestThreshold int    `json:"highest_threshold"`
-	Unsaved          string `json:"unsaved,omitempty"` // why its version is not on its disk
+	Unconfirmed      bool   `json:"unconfirmed,omitempty"` // it serves no client until others confirm its version
+	Unsaved          string `json:"unsaved,omitempty"`     // why its version is not on its disk
 }
 
 // An AccessMember is what one node reports. Only the signers in it are verified.
@@ -119,6 +120,19 @@ func (m AccessMember) Lacks(v *AccessVersion) string {
 // Own returns the entry of the node that has made the status.
 func (s *AccessStatus) Own() AccessMember {
 	return s.Members[slices.IndexFunc(s.Members, func(m AccessMember) bool { return m.Name == s.Node })]
+}
+
+// Outdated returns why this node's version may not be the latest, or "".
+func (s *AccessStatus) Outdated() string {
+	switch own := s.Own(); {
+	case s.Unconfirmed:
+		return "the other members have not yet confirmed this node's version"
+	case s.Unsaved != "":
+		return "this node cannot store its version: " + s.Unsaved
+	case own.Refused > 0:
+		return "this node " + own.Lacks(own.InForce)
+	}
+	return ""
 }
 
 // Differing returns the responding nodes that have another version than this one, or none.

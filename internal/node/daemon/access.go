@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -11,8 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/disk"
-	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/policy"
@@ -54,26 +51,4 @@ func (a *adminServer) accessRoutes(mux *http.ServeMux) {
 	mux.Handle("POST /access/leave", withBody(func(w http.ResponseWriter, _ *http.Request, written config.Hash) {
 		admin.Reply(w, struct{}{}, keeper.Leave(written))
 	}))
-}
-
-// LeaveStopped is admin.LeaveAccess for a node that is not running.
-func LeaveStopped(dir string, written config.Hash) error {
-	root, err := disk.OS(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	release, err := root.Lock(lockFile)
-	if err != nil {
-		return fmt.Errorf("%s: %w; try again when the node has started", dir, err)
-	}
-	defer release()
-	state, err := access.Load(dir)
-	if err != nil {
-		return err
-	}
-	if written != state.InForce.File {
-		return access.ErrOvertaken
-	}
-	return state.Left().Save(root)
 }

@@ -3,10 +3,10 @@ package setup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/access"
@@ -64,26 +64,35 @@ func (a *Access) changeUnder(approved *config.Access, change func(*Access) (stri
 	return summary, nil
 }
 
-// Leave writes the clients and rights in force into the files of the node in dir, and makes it go
-// by those. It returns the serial of the version that it has left, or 0 if there was none.
-func Leave(ctx context.Context, dir string) (serial uint64, err error) {
+// Leave writes the clients and rights in force into the files of the node that runs in dir, and makes
+// it go by those. It returns the files, and the serial of the version that it has left or 0.
+//
+// The node must be running and up to date, or a revocation that it has missed would be lost for good.
+func Leave(ctx context.Context, dir string) (_ *Access, serial uint64, _ error) {
+	status, askErr := admin.AskAccess(ctx, dir, time.Second)
 	loaded, err := daemon.Load(dir)
-	if err != nil || !loaded.Access.InForce.HasFile() {
-		return 0, err
+	if err != nil {
+		return nil, 0, err
 	}
-	version := loaded.Access.InForce
-	_, err = Change(ctx, dir, func(files *Access) (string, error) {
-		effective := files.under(version.Parsed)
-		*files.Cluster, *files.Policy = *effective.Cluster, *effective.Policy
+	version, files := loaded.Access.InForce, &Access{loaded.Files.Cluster, loaded.Files.Policy}
+	if askErr != nil && (version.HasFile() || loaded.Settings.AccessApprovals > 0) {
+		return nil, 0, askErr
+	}
+	if askErr == nil && status.Outdated() != "" {
+		return nil, 0, fmt.Errorf("%s, so nothing was changed; see `tae-node doctor`", status.Outdated())
+	}
+	if !version.HasFile() {
+		return files, 0, nil
+	}
+	_, err = Change(ctx, dir, func(a *Access) (string, error) {
+		files = a.under(version.Parsed)
+		*a.Cluster, *a.Policy = *files.Cluster, *files.Policy
 		return fmt.Sprintf("access leave: the clients and rights of version %d", version.Serial), nil
 	})
 	if err != nil {
-		return 0, err
+		return nil, 0, err
 	}
-	if err = admin.LeaveAccess(ctx, dir, version.File); errors.Is(err, admin.ErrNotRunning) {
-		err = daemon.LeaveStopped(dir, version.File)
-	}
-	return version.Serial, err
+	return files, version.Serial, admin.LeaveAccess(ctx, dir, version.File)
 }
 
 // An Export is the access file of a node.

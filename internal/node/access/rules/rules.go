@@ -55,15 +55,21 @@ func (w View) Newer() (versions []Signed) {
 //
 // Rules WAIT and SAME.
 func (w View) Confirm() (_ Signed, ok bool) {
-	own := w.Own.InForce
-	trusted := !w.Provisional || w.proven(own.Version)
+	own, trusted := w.Own.InForce, w.TrustsOwn()
 	for _, v := range w.mentioned() {
 		switch {
 		case len(w.Holders(v)) < max(v.Approvals, w.Own.Required):
 		case v == own.Version, trusted && own.Serial > v.Serial:
 			return own, true
-		case w.acceptable(v), !v.HasFile():
+		case w.acceptable(v):
 			return w.Signed(v), true
+		case v.HasFile():
+		// The others have left. Only this node's operator may do so here, since its own files may
+		// list clients that the version has removed.
+		case !trusted || !own.HasFile():
+			return w.Signed(v), true
+		case own.Serial == v.Serial:
+			return own, true
 		}
 	}
 
@@ -88,6 +94,21 @@ func (w View) Confirm() (_ Signed, ok bool) {
 		return own, true
 	}
 	return w.Signed(reported[0]), w.proven(reported[0])
+}
+
+// TrustsOwn reports whether the node's own version is known to have an honest approval.
+func (w View) TrustsOwn() bool { return !w.Provisional || w.proven(w.Own.InForce.Version) }
+
+// IsSpare reports whether a node without keysets lacks those that others have. Its approval would
+// count nowhere but on itself.
+func (w View) IsSpare() bool {
+	serving := 0
+	for _, report := range w.Reports {
+		if report.Serving && report.Required > 0 {
+			serving++
+		}
+	}
+	return serving >= w.Own.Required
 }
 
 // acceptable reports whether a version has a file, and took as many approvals as this node requires.

@@ -120,6 +120,7 @@ func TestNewer(t *testing.T) {
 
 func TestConfirm(t *testing.T) {
 	none, forged := signed(Version{}), signed(version(99, "forged"), 4, 5)
+	left := func(serial uint64) Signed { return signed(Version{Serial: serial}) }
 	all := func(r Report) reports { return reports{2: r, 3: r, 4: r} }
 	for name, c := range map[string]struct {
 		own         Signed
@@ -127,27 +128,30 @@ func TestConfirm(t *testing.T) {
 		others      reports
 		want        *Version // nil: it waits
 	}{
-		"nobody responds":                {own: signed(v7)},
-		"one serving member":             {own: signed(v7), others: reports{2: serving(signed(v7))}},
-		"a member and a spare":           {own: signed(v7), others: reports{4: serving(signed(v7)), 5: serving(signed(v7))}},
-		"two confirm its version":        {own: signed(v7), others: reports{2: serving(signed(v7)), 3: serving(signed(v7))}, want: &v7},
-		"two have a later one":           {own: signed(v7), others: reports{2: serving(signed(v9)), 3: serving(signed(v9))}, want: &v9},
-		"two have a rival":               {own: signed(v7), others: reports{2: serving(signed(rival7)), 3: serving(signed(rival7))}, want: &rival7},
-		"two are behind":                 {own: signed(v7), others: reports{2: serving(signed(v6)), 3: serving(signed(v6))}, want: &v7},
-		"two have none":                  {own: none, others: reports{2: serving(none), 3: serving(none)}, want: &Version{}},
-		"signatures alone":               {own: signed(v7), others: reports{4: serving(signed(rival8, 2, 4))}},
-		"two differ":                     {own: signed(v7), others: reports{2: serving(signed(v8, 2, 3)), 4: serving(signed(rival8, 2, 4))}},
-		"two that wait themselves":       {own: signed(v7), others: reports{2: waiting(signed(v7)), 3: waiting(signed(v7))}},
-		"all wait":                       {own: signed(v7), others: all(waiting(signed(v7))), want: &v7},
-		"all wait without a version":     {own: none, provisional: true, others: all(waiting(none)), want: &Version{}},
-		"all wait, and are behind":       {own: signed(v7), others: all(waiting(signed(v6))), want: &v7},
-		"all wait, and one is ahead":     {own: signed(v7), others: reports{2: waiting(signed(v8, 2, 3)), 3: waiting(none), 4: waiting(none)}, want: &v8},
-		"all wait, and one has no proof": {own: signed(v7), others: reports{2: waiting(signed(v7)), 3: waiting(signed(v7)), 4: waiting(forged)}},
-		"all wait, and one says it left": {own: signed(v7), others: reports{2: waiting(none), 3: waiting(none), 4: waiting(signed(Version{Serial: 99}))}},
-		"all respond with rivals":        {own: signed(v7), others: reports{2: serving(signed(v8, 2, 3)), 3: waiting(none), 4: serving(signed(rival8, 2, 4))}},
-		"it was misled as a spare":       {own: forged, provisional: true, others: reports{2: serving(signed(v7)), 3: serving(signed(v7))}, want: &v7},
-		"it was misled, and none exists": {own: forged, provisional: true, others: all(waiting(none)), want: &Version{}},
-		"it was ahead as a spare":        {own: signed(v8, 2, 3), provisional: true, others: reports{2: serving(signed(v7)), 4: serving(signed(v7))}, want: &v8},
+		"nobody responds":                   {own: signed(v7)},
+		"one serving member":                {own: signed(v7), others: reports{2: serving(signed(v7))}},
+		"a member and a spare":              {own: signed(v7), others: reports{4: serving(signed(v7)), 5: serving(signed(v7))}},
+		"two confirm its version":           {own: signed(v7), others: reports{2: serving(signed(v7)), 3: serving(signed(v7))}, want: &v7},
+		"two have a later one":              {own: signed(v7), others: reports{2: serving(signed(v9)), 3: serving(signed(v9))}, want: &v9},
+		"two have a rival":                  {own: signed(v7), others: reports{2: serving(signed(rival7)), 3: serving(signed(rival7))}, want: &rival7},
+		"two are behind":                    {own: signed(v7), others: reports{2: serving(signed(v6)), 3: serving(signed(v6))}, want: &v7},
+		"two have none":                     {own: none, others: reports{2: serving(none), 3: serving(none)}, want: &Version{}},
+		"two have left its version":         {own: signed(v7), others: reports{2: serving(left(7)), 3: serving(left(7))}, want: &v7},
+		"two have left a later one":         {own: signed(v7), others: all(serving(left(8)))},
+		"it has no file, and two have left": {own: none, others: reports{2: serving(left(8)), 3: serving(left(8))}, want: &Version{Serial: 8}},
+		"signatures alone":                  {own: signed(v7), others: reports{4: serving(signed(rival8, 2, 4))}},
+		"two differ":                        {own: signed(v7), others: reports{2: serving(signed(v8, 2, 3)), 4: serving(signed(rival8, 2, 4))}},
+		"two that wait themselves":          {own: signed(v7), others: reports{2: waiting(signed(v7)), 3: waiting(signed(v7))}},
+		"all wait":                          {own: signed(v7), others: all(waiting(signed(v7))), want: &v7},
+		"all wait without a version":        {own: none, provisional: true, others: all(waiting(none)), want: &Version{}},
+		"all wait, and are behind":          {own: signed(v7), others: all(waiting(signed(v6))), want: &v7},
+		"all wait, and one is ahead":        {own: signed(v7), others: reports{2: waiting(signed(v8, 2, 3)), 3: waiting(none), 4: waiting(none)}, want: &v8},
+		"all wait, and one has no proof":    {own: signed(v7), others: reports{2: waiting(signed(v7)), 3: waiting(signed(v7)), 4: waiting(forged)}},
+		"all wait, and one says it left":    {own: signed(v7), others: reports{2: waiting(none), 3: waiting(none), 4: waiting(left(99))}},
+		"all respond with rivals":           {own: signed(v7), others: reports{2: serving(signed(v8, 2, 3)), 3: waiting(none), 4: serving(signed(rival8, 2, 4))}},
+		"it was misled as a spare":          {own: forged, provisional: true, others: reports{2: serving(signed(v7)), 3: serving(signed(v7))}, want: &v7},
+		"it was misled, and none exists":    {own: forged, provisional: true, others: all(waiting(none)), want: &Version{}},
+		"it was ahead as a spare":           {own: signed(v8, 2, 3), provisional: true, others: reports{2: serving(signed(v7)), 4: serving(signed(v7))}, want: &v8},
 	} {
 		w := viewOf(waiting(c.own), c.others)
 		w.Provisional = c.provisional
@@ -172,6 +176,23 @@ func TestConfirmAfterRaisingApprovals(t *testing.T) {
 	for own, want := range map[Version]bool{v7: true, v6: false} {
 		if _, ok := viewOf(Report{InForce: signed(own), Required: 3}, others).Confirm(); ok != want {
 			t.Errorf("with version %d: got %v, want %v", own.Serial, ok, want)
+		}
+	}
+}
+
+func TestIsSpare(t *testing.T) {
+	off := Report{Serving: true}
+	for name, c := range map[string]struct {
+		others reports
+		want   bool
+	}{
+		"a new cluster":            {reports{2: waiting(signed(v7)), 3: waiting(signed(v7))}, false},
+		"one node claims to serve": {reports{2: waiting(signed(v7)), 4: serving(signed(v7))}, false},
+		"two lack the setting":     {reports{2: off, 3: off}, false},
+		"two serve":                {reports{2: serving(signed(v7)), 3: serving(signed(v7))}, true},
+	} {
+		if got := viewOf(waiting(signed(v7)), c.others).IsSpare(); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cli/devcluster"
-	"github.com/tae/tae/internal/cli/operator"
+	commands "github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/testing/e2e"
 )
@@ -34,7 +34,7 @@ func BenchmarkAccessFile(b *testing.B) {
 			file += config.AccessEntry(fmt.Sprint("client", i), config.PublicKey(ed25519.NewKeyFromSeed(seed)[ed25519.SeedSize:]), "default")
 		}
 		for i, dir := range c.NodeDirs()[:2] {
-			review, err := operator.ReviewAccess(b.Context(), dir, "access.yaml", []byte(file), false)
+			review, err := commands.ReviewAccess(b.Context(), dir, "access.yaml", []byte(file), false)
 			e2e.OrFatal(b, err)
 			begun := time.Now()
 			_, status, err := review.Approve(b.Context(), dir)

@@ -52,7 +52,7 @@ func TestPreviousMembersAdoptAccessFile(t *testing.T) {
 	t.Log("and back")
 	s.StartFrom(old, "tae-node config validate --dir n1").Expect(4, "access_approvals")
 	for _, name := range e2e.FourNodes {
-		s.Start("tae-node access leave --dir "+name).Expect(0, "version 1")
+		s.Start("tae-node access leave --dir "+name).Expect(0, "keeps denied_keys")
 		s.Write(name+"/policy.yaml", regexp.MustCompile(`(?m)^denied_keys:.*\n( +- .*\n)*`).ReplaceAllString(s.Read(name+"/policy.yaml"), ""))
 		restart(name, old, func(settings string) string { return strings.Replace(settings, setting, "", 1) })
 		if clients := s.StartFrom(old, "tae-node client list --dir "+name).Expect(0, "orders: encrypt, decrypt\n"); strings.Contains(clients, "old ed25519") {

@@ -177,18 +177,18 @@ func TestAccessFileReachesAllNodes(t *testing.T) {
 }
 
 // The thief wins if n4, which was down during the revocation, admits it at any time after its
-// start. In the control, n4 lacks the setting.
+// start. In the control, the others respond only after its wait at start.
 func TestGameReturningNodeAdmitsRemovedKey(t *testing.T) {
 	game(t, func(t *testing.T, control bool) (wins bool) {
-		c := newAccessCluster(t, 4, 2, withApprovals(func(i int) int { return map[bool]int{false: 2}[control && i == 4] }))
+		c := newAccessCluster(t, 4, 2)
 		c.Stop(4)
 		c.approve(c.file(1, "app", "thief"), 1, 2)
 		c.approve(c.file(2, "app"), 2, 3)
-		c.Network.SetFaults(netsim.Faults{Latency: 200 * time.Millisecond})
+		c.Network.SetFaults(netsim.Faults{Latency: map[bool]time.Duration{false: 200 * time.Millisecond, true: 2 * time.Second}[control]})
 		if err := c.TryStart(4); err != nil {
 			t.Fatal(err)
 		}
-		for range 100 {
+		for range 300 {
 			wins = wins || c.admits(4, "thief")
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -226,6 +226,9 @@ func TestGameMisledSpareJoins(t *testing.T) {
 		c.corrupt(4).claim(c.sign(99, forged, 4, 6), forged)
 		time.Sleep(settled)
 		c.wantSerial(99, 5)
+		if err := c.tryApprove(6, c.file(100, "app")); err == nil || !strings.Contains(err.Error(), "no share") {
+			t.Errorf("got %v, want a refusal of the spare's approval", err)
+		}
 		c.Stop(3)
 		if control {
 			c.corrupt(2) // so that n5 keeps waiting
@@ -237,9 +240,11 @@ func TestGameMisledSpareJoins(t *testing.T) {
 			if _, err := c.Node(5).Serve("default"); err != nil {
 				t.Fatal(err)
 			}
+			time.Sleep(settled)
 		} else if c.wantSerial(1, 5); !c.admits(5, "app") {
 			t.Error("n5 does not serve")
 		}
+		c.wantSerial(1, 1) // even then, n5 does not vouch for the version
 		return c.admits(5, "thief")
 	})
 }

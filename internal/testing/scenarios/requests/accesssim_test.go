@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/access/rules"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
@@ -18,7 +19,7 @@ import (
 var accessSeeds = flag.Int("access-seeds", 0, "the number of seeds of TestAccessScenario")
 
 // An accessRun is one seeded run. The operators of n1 to n3 approve files, abandon some, and their
-// nodes crash, also while they write. n4 replays, withholds and forges versions.
+// nodes crash, also while they write. n3 is also restored from backups. n4 replays, withholds and forges versions.
 type accessRun struct {
 	accessCluster
 	rng      *rand.Rand
@@ -27,6 +28,7 @@ type accessRun struct {
 	approved map[[32]byte]bool // the files that an honest operator has approved
 	latest   map[uint64]string // by serial, the last of them
 	claims   []rules.Signed    // what n4 may show; guarded by liar.mu
+	backup   *disk.Sim
 	up       map[int]bool
 	highest  map[int]uint64 // the serial that each node has had
 	versions map[rules.Version]bool
@@ -85,6 +87,8 @@ func (r *accessRun) play() error {
 		case !r.up[i]:
 			r.ReplaceDisk(i, r.Disk(i).Restart(r.rng.Uint64()))
 			r.up[i] = r.TryStart(i) == nil
+		case action < 2 && i == 3:
+			r.restore(i)
 		case action < 2:
 			r.crash(i)
 		case action < 4:
@@ -113,6 +117,17 @@ func (r *accessRun) crash(i int) {
 	r.up[i] = false
 }
 
+// restore starts a node from its previous backup, and takes the next one.
+func (r *accessRun) restore(i int) {
+	r.Stop(i)
+	older := r.backup
+	if r.backup = r.Disk(i).Copy(); older != nil {
+		r.ReplaceDisk(i, older)
+		r.highest[i] = 0
+	}
+	r.up[i] = r.TryStart(i) == nil
+}
+
 // operate approves the file that another operator has made for the next serial, or makes a new one.
 // n4 learns the signature, and may complete it.
 func (r *accessRun) operate(i, step int) {
@@ -127,13 +142,17 @@ func (r *accessRun) operate(i, step int) {
 	}
 }
 
-// forge makes a version that no honest operator has seen. It has n4's signature twice, and that of
-// an honest version under the name of its signer.
+// forge makes a version that no honest operator has seen. Besides n4's signature, it has those of
+// an honest version.
 func (r *accessRun) forge(step int) {
 	serial := r.highest[1] + uint64(r.rng.IntN(3))
 	file := r.file(max(1, serial), "app", "thief") + fmt.Sprintf("# step %d\n", step)
-	forged := r.sign(max(1, serial), file, slices.Concat(r.stolen, r.stolen)...)
-	forged.Signatures = append(forged.Signatures, r.keeper(1).InForce().Signatures...)
+	forged := r.sign(max(1, serial), file, r.stolen...)
+	for _, s := range r.keeper(1).InForce().Signatures {
+		if !slices.ContainsFunc(forged.Signatures, func(own rules.Signature) bool { return own.Signer == s.Signer }) {
+			forged.Signatures = append(forged.Signatures, s)
+		}
+	}
 	r.offer(forged, file)
 }
 
