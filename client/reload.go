@@ -77,7 +77,7 @@ func (c *Client) canReplace(ctx context.Context, old *Client) error {
 		}
 	}
 	if lost || len(failed) == len(now) {
-		return fmt.Errorf("client: nodes do not respond to key %v; if it is new, run `tae-node client add-key` on each, then reload again: %w",
+		return fmt.Errorf("client: nodes do not respond to key %v; if it is new, have the operators approve it or run `tae-node client add-key` on each, then reload again: %w",
 			config.PublicKey(c.self), errors.Join(failed...))
 	}
 	return nil

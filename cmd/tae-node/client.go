@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/setup"
 )
 
@@ -72,10 +73,12 @@ func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (remo
 		}
 		var result clientChange
 		var text, before string
+		var denied int
 		files, err := editClients(c, dir, func(a *setup.Access) (string, error) {
 			before = a.Digest()
 			result.Changed = staleWarning(c.Context(), dir, a) != "" // then the reload changes what the node enforces
 			clients := len(a.Cluster.Clients)
+			denied = len(a.Policy.DeniedKeys)
 			client, err := change(a, args)
 			switch {
 			case a.CheckClient(client) == nil:
@@ -93,6 +96,7 @@ func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (remo
 			return err
 		}
 		result.Changed = result.Changed || mended || files.Digest() != before
+		noteDenied(c, dir, denied)
 		result.NodesHash = fmt.Sprintf("%x", files.Cluster.NodesHash())
 		if *asJSON {
 			return cli.PrintJSON(c.OutOrStdout(), result)
@@ -108,6 +112,14 @@ func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (remo
 		return err
 	}
 	return dirFlag(c, &dir)
+}
+
+// noteDenied says so if the policy denies more keys than before a change.
+func noteDenied(c *cobra.Command, dir string, before int) {
+	if _, _, rights, err := daemon.Check(dir); err == nil && len(rights.DeniedKeys) > before {
+		fmt.Fprintln(cli.Notes(c), "this node now refuses those keys, until you delete them from denied_keys in its policy; "+
+			"to remove them from all nodes, delete them from the access file and approve it")
+	}
 }
 
 // warnDenied names the keys of a client that are listed in vain.

@@ -102,7 +102,10 @@ func testPolicyFile(c *cobra.Command, dir, client, keyset, op string) (denied, s
 		cli.Warnf(c.ErrOrStderr(), "the running node still %s this and has not loaded the current policy or cluster file; send it SIGHUP", decision)
 	}
 	if _, ok := cluster.Clients[client]; !ok {
-		return "", "", fmt.Errorf("%w: %s lists no client %s", config.ErrConfig, cfg.Cluster, client)
+		if source = cfg.Cluster; cfg.AccessApprovals > 0 {
+			source = "`tae-node client list`"
+		}
+		return "", "", fmt.Errorf("%w: %s lists no client %s", config.ErrConfig, source, client)
 	}
 	return denied, "node " + cfg.Name, nil
 }

@@ -31,7 +31,7 @@ func Client(ctx context.Context, file, software string) *Report {
 	}
 	cluster, err := config.LoadCluster(cfg.Cluster)
 	if err != nil {
-		r.fail("configuration", "copy the cluster file of the nodes to that place", "%v", err)
+		r.fail("configuration", currentClusterFile, "%v", err)
 		return r.done()
 	}
 	r.ok("configuration", "%s, cluster %s of %d nodes", file, cluster.Name, len(cluster.Members))
@@ -83,7 +83,7 @@ func Client(ctx context.Context, file, software string) *Report {
 		case errors.As(err, &low):
 			r.fail("keyset "+name, low.Remedy(), "%s", low.Problem())
 		case errors.Is(err, nodelist.ErrOutdated):
-			r.fail("keyset "+name, "copy the current cluster.yaml from a node; if that lacks the member too, its operators must list it again with `tae-node cluster add`", "has a member that this client does not list")
+			r.fail("keyset "+name, currentClusterFile+"; if that lacks the member too, its operators must list it again with `tae-node cluster add`", "has a member that this client does not list")
 		case err != nil:
 			r.fail("keyset "+name, "correct what is reported for its members", "this client cannot use it: %v", err)
 		}
@@ -138,7 +138,7 @@ func (r *Report) adopted(file string, cluster *config.Cluster) {
 	if err != nil || list.Digest() == configured.Digest() { // opening the client has reported errors
 		return
 	}
-	r.warn("node list", "copy the current cluster.yaml from a node", "the cluster file is outdated; the client uses the %d nodes in %s", len(list.Nodes), nodelist.File(file))
+	r.warn("node list", currentClusterFile, "the cluster file is outdated; the client uses the %d nodes in %s", len(list.Nodes), nodelist.File(file))
 	cluster.Members = nil
 	for i, n := range list.Nodes {
 		cluster.Members = append(cluster.Members, config.Member{Index: i + 1, Name: n.Name, Key: n.Key, Addrs: n.Addrs})
@@ -193,8 +193,8 @@ func (r *Report) clientName(cluster *config.Cluster, key ed25519.PrivateKey, nod
 	case cluster.ClientNames()[public] != "":
 		r.fail("key", "use the client's current key", "the key %v is retired", public)
 	case slices.ContainsFunc(nodes, func(n admin.NodeAnswer) bool { return n.Error == "" }):
-		r.warn("key", "copy the current cluster.yaml from a node", "nodes accept the key %v, but the cluster file lists no client with it", public)
+		r.warn("key", currentClusterFile, "nodes accept the key %v, but the cluster file lists no client with it", public)
 	default:
-		r.fail("key", "run `tae-node client add` or `add-key` on every node", "the cluster file lists no client with the key %v", public)
+		r.fail("key", "have the operators add it to their access file, or run `tae-node client add` or `add-key` on every node", "the cluster file lists no client with the key %v", public)
 	}
 }

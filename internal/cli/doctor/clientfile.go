@@ -13,6 +13,9 @@ import (
 	"github.com/tae/tae/internal/sdk/inner"
 )
 
+// currentClusterFile does not name a node's cluster.yaml, which lists no client beside an access file.
+const currentClusterFile = "replace cluster.yaml with the output of `tae-node access export --cluster` on a node"
+
 // fileViews is what a client has learned from the nodes whose cluster file has another hash than its own.
 type fileViews struct {
 	byNode    map[string]drift.ClientView // without the nodes that could not tell
@@ -69,10 +72,10 @@ func (r *Report) clientFile(cluster *config.Cluster, list []admin.NodeAnswer, vi
 	case len(differing) == 0:
 		r.ok(clusterFile, "has the same nodes as all reachable nodes")
 	case usableByClient(cluster, list):
-		r.warn(clusterFile, "copy the current cluster.yaml from a node",
+		r.warn(clusterFile, currentClusterFile,
 			"differs from that of the nodes; all %d members respond with the listed keys and agree with each other", len(list))
 	default:
-		r.fail(clusterFile, "if this file is outdated, copy the current cluster.yaml from a node; otherwise run `tae-node doctor` on the nodes",
+		r.fail(clusterFile, "if this file is outdated, "+currentClusterFile+"; otherwise run `tae-node doctor` on the nodes",
 			"%s", differsText(cluster, differing))
 	}
 
@@ -89,7 +92,7 @@ func (r *Report) clientFile(cluster *config.Cluster, list []admin.NodeAnswer, vi
 		}
 	}
 	if len(removed) > 0 {
-		r.warn(clusterFile, "if the key was removed, copy the current cluster.yaml from a node that has removed it",
+		r.warn(clusterFile, "if the key was removed, "+currentClusterFile+" that has removed it",
 			"trusts a key of %s as an author, which %d or more nodes do not list", admin.Abridge(slices.Sorted(maps.Keys(removed)), ", "), views.threshold)
 	}
 }

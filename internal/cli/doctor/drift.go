@@ -46,12 +46,16 @@ func (r *Report) drift(ctx context.Context, dir string, key ed25519.PrivateKey, 
 		r.ok(clientsCheck, "not compared with the other nodes: %v", err)
 		return
 	}
-	if approved { // the client commands refuse, and the findings on the access file have the advice
-		r.explainClusterFile(cluster, list, result, "run `tae-node access status`, and compare denied_keys in the policy files")
+	if approved {
+		// Clients then differ by a version, which has its own finding, or by a key that an operator denies on purpose.
+		for node, peer := range result.Peers {
+			peer.Keys = nil
+			result.Peers[node] = peer
+		}
+		r.explainClusterFile(cluster, list, result)
 		return
 	}
-	r.explainClusterFile(cluster, list, result, "`tae-node doctor` on a node that most others contradict prints the `tae-node client` commands for it; "+
-		"without a majority, compare `tae-node client list`")
+	r.explainClusterFile(cluster, list, result)
 	r.differingRights(list, result)
 	r.adviseOnClients(dir, &setup.Access{Cluster: cluster, Policy: policy}, result.Outvoted)
 }
@@ -59,7 +63,7 @@ func (r *Report) drift(ctx context.Context, dir string, key ed25519.PrivateKey, 
 const clientsCheck = "clients"
 
 // explainClusterFile replaces the verdict on the hashes with one that says what differs.
-func (r *Report) explainClusterFile(cluster *config.Cluster, list []admin.NodeAnswer, result drift.Result, clientsRemedy string) {
+func (r *Report) explainClusterFile(cluster *config.Cluster, list []admin.NodeAnswer, result drift.Result) {
 	others := otherHashes(cluster, list)
 	if len(others) == 0 {
 		return
@@ -83,7 +87,7 @@ func (r *Report) explainClusterFile(cluster *config.Cluster, list []admin.NodeAn
 	}
 	r.dropClusterFile()
 	if len(differing) == 0 {
-		r.ok(clusterFile, "the same nodes and client keys on all reachable nodes")
+		r.ok(clusterFile, "has the same nodes as all reachable nodes")
 		return
 	}
 	text, remedies := differsText(cluster, differing), []string{}
@@ -93,7 +97,8 @@ func (r *Report) explainClusterFile(cluster *config.Cluster, list []admin.NodeAn
 	}
 	if len(clients) > 0 {
 		text += "; these clients differ: " + admin.Abridge(slices.Sorted(maps.Keys(clients)), ", ")
-		remedies = append(remedies, clientsRemedy)
+		remedies = append(remedies, "`tae-node doctor` on a node that most others contradict prints the `tae-node client` commands for it; "+
+			"without a majority, compare `tae-node client list`")
 	}
 	if len(unknown) > 0 {
 		text += "; there are no details from " + strings.Join(unknown, ", ")

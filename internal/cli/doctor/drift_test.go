@@ -52,12 +52,12 @@ func TestNodeIsNeverToldToCopyAFile(t *testing.T) {
 		"a client":           {map[string]drift.Peer{"n2": {Keys: []string{"shop"}}}, Fail, "these clients differ: shop"},
 		"a node":             {map[string]drift.Peer{"n2": {Nodes: true}}, Fail, "min_threshold differ on n2"},
 		"an earlier release": {nil, Fail, "no details from n2"},
-		"only rights":        {map[string]drift.Peer{"n2": {Rights: []string{"shop"}}}, OK, "the same nodes and client keys"},
+		"only rights":        {map[string]drift.Peer{"n2": {Rights: []string{"shop"}}}, OK, "has the same nodes"},
 	} {
 		var r Report
 		list := []admin.NodeAnswer{{Name: "n2", ClusterHash: "another"}}
 		r.nodes(clusterWithShop(), list, "")
-		r.explainClusterFile(clusterWithShop(), list, drift.Result{Peers: test.peers}, "")
+		r.explainClusterFile(clusterWithShop(), list, drift.Result{Peers: test.peers})
 		f := r.done().Findings[0]
 		if f.Level != test.level || !strings.Contains(f.Text, test.text) || strings.Contains(f.Remedy, "copy") || r.Findings[1].Check == clusterFile {
 			t.Errorf("%s: got %+v, want only %s with %q", name, r.Findings, test.level, test.text)

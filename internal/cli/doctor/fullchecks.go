@@ -20,7 +20,7 @@ import (
 const (
 	levelCheck    = "encryption checks"
 	requiredCheck = "full checks"
-	writesRemedy  = "bring the other members back; decryption needs only t"
+	writesRemedy  = "bring the other members back, or replace those that are blocked; decryption needs only t"
 )
 
 // keysetsBy groups the names of keysets by a finding's text.

@@ -93,7 +93,7 @@ func (r *Report) rotation(k *admin.KeysetInfo, all []admin.KeysetInfo) {
 func (r *Report) reporters(cfg *config.Node, cluster *config.Cluster) {
 	for _, name := range cfg.Rotation.Reporters {
 		if _, ok := cluster.Clients[name]; !ok {
-			r.fail("rotation.reporters", "correct the name in node.yaml, or run `tae-node client add`", "%s is not a client, so no epoch is destroyed", name)
+			r.fail("rotation.reporters", "correct the name in node.yaml, or add the client", "%s is not a client, so no epoch is destroyed", name)
 		}
 	}
 }

@@ -23,6 +23,6 @@ func (r *Report) rights(margins map[string]margin.Margin) {
 		if stopped[gaps] {
 			report = r.fail
 		}
-		report("rights", "run `tae-node client grant` there, or `tae-node client revoke` on the other members", "keyset %s: %s", admin.Abridge(keysets[gaps], ", "), gaps)
+		report("rights", "run `tae-node client grant` there, or `tae-node client revoke` on the other members; with an access file, see `tae-node access status`", "keyset %s: %s", admin.Abridge(keysets[gaps], ", "), gaps)
 	}
 }

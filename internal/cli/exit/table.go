@@ -18,7 +18,7 @@ var Table = []Entry{
 	{Config, "invalid configuration, key file or passphrase; or a failed check of doctor", "Correct the file and field that the message names."},
 	{Quorum, "no quorum, or members are unavailable", "Run `tae-client doctor` or `tae-node doctor`, and retry when the nodes are back."},
 	{Denied, "denied by the policy, or a lattice object's decryption budget is exhausted",
-		"Ask the operators to run `tae-node client grant`, or `tae-node keyset allow-decryptions` for a budget."},
+		"Ask the operators to grant the right, or to run `tae-node keyset allow-decryptions` for a budget."},
 	{Authentication, "authentication or verification failed",
 		"Check `--aad`. If it is correct, the object, backup or audit log was modified, and a retry will not help."},
 	{Epoch, "unknown keyset, or closed or destroyed epoch", "Check `--keyset`, and the epoch's state in `tae-node keyset list`."},

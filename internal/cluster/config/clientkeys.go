@@ -103,7 +103,7 @@ func (c *Cluster) RemoveClientKey(name string, key PublicKey) error {
 	case c.ClientNames()[key] != name:
 		return fail("client "+name, "has no key %v; see `tae-node client list`", key)
 	case len(active) == 0:
-		return fail("client "+name, "this is its only active key; run `tae-node client add-key` first, or `tae-node client remove %s`", name)
+		return fail("client "+name, "this is its only active key; give it another first, in the access file or with `tae-node client add-key`, or run `tae-node client remove %s`", name)
 	}
 	c.setClientKeys(name, active, withoutKey(c.ClientKeys[name].Retired, key))
 	return nil

@@ -137,7 +137,7 @@ func ThresholdAdvice(cluster *config.Cluster, t int) string {
 		return ""
 	}
 	return fmt.Sprintf("a new client takes the word of %d nodes, fewer than t; to raise that, run `tae-node cluster set-min-threshold %d` on every node "+
-		"when the keyset is active, and give new clients that cluster.yaml", cluster.LeastThreshold(), t)
+		"when the keyset is active, and give new clients the output of `tae-node access export --cluster`", cluster.LeastThreshold(), t)
 }
 
 // A Removal is what the operator must know about a removed node.
