@@ -73,6 +73,10 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 			if report != nil {
 				lacks = append(lacks, report.Lacks...)
 			}
+			if slices.ContainsFunc(receipts, func(r audit.Receipt) bool { return r.Client == "" }) {
+				lacks = append(lacks, clusterFile+" lacks the client of some receipts, so the names in those entries are not checked; "+
+					"`tae-node access export --cluster` prints a file with all present clients")
+			}
 			warnAboutLogs(c, lacks)
 			if err != nil {
 				return verifyError(err)
