@@ -26,6 +26,8 @@ tae_nodes:
     tae_settings:
       # With three nodes, leave this out; see docs/concepts.md#three-set-ups.
       require_full_checks: ["*"]
+      # So many operators approve tae_access_file. Nodes that exist need a restart before it is approved.
+      # access_approvals: 2
       # Metrics, given a variable private_ip for each host; see docs/operations/monitoring.md.
       # ops: "{{ private_ip }}:9770"
       # Unattended rotation, which also needs the client rotator and its service; see docs/rotation.md.
@@ -37,9 +39,12 @@ tae_nodes:
     # `tae-node keyset create`, as in {threshold: 2, suite: tae3, members: [n1, n2], flags: [--max-batch=64]}.
     tae_keysets:
       orders: {threshold: 2}
-    # `tae-client init` needs the nodes' descriptors, so add clients after the first run. It prints
-    # the key. Deleting a line here takes nothing away: move the right to `revoke`, or the name to
-    # tae_removed_clients.
+    # The clients and rights of all nodes; see docs/operations/clients.md. `tae-client init` needs the
+    # nodes' descriptors, so write the file after the first run. A line that you delete there is revoked.
+    # tae_access_file: "{{ inventory_dir }}/access.yaml"
+
+    # Without that file, each run grants these rights again. Deleting a line here takes nothing away:
+    # move the right to `revoke`, or the name to tae_removed_clients.
     tae_clients: {}
     #  shop:
     #    key: ed25519:...

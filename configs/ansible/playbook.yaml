@@ -87,6 +87,13 @@
           {% endfor %}
       when: both | default("", true) | trim != ""
 
+    - name: Refuse two sources of clients
+      ansible.builtin.fail:
+        msg: with tae_access_file, set access_approvals in tae_settings, and leave tae_clients and tae_removed_clients empty
+      when:
+        - tae_access_file is defined
+        - "'access_approvals' not in settings or tae_clients | default({}, true) | length > 0 or tae_removed_clients | default([], true) | length > 0"
+
     - name: Look at what is installed
       tags: identity
       ansible.builtin.command:
@@ -214,12 +221,23 @@
       register: result
       changed_when: *reports_change
 
+    # The run ends with the next task, and a host that is down must not hold up a revocation.
+    - &approve
+      name: Approve the access file
+      ansible.builtin.command:
+        argv: "{{ [program, 'access', 'approve', '-', '--yes'] + common_flags }}"
+        stdin: "{{ lookup('ansible.builtin.file', tae_access_file, rstrip=false) }}"
+      when: tae_access_file is defined and failed_hosts | length > 0
+      register: result
+      changed_when: *reports_change
+
     - &stop_after_failure
       name: Stop if a host has failed
       ansible.builtin.fail:
         msg: >-
           {{ inventory_hostname }} has the clients and rights of the inventory, but the run ends here because it failed on
-          {{ failed_hosts | join(', ') }}. Run it again once that is repaired, since a node that missed a revocation still grants the right.
+          {{ failed_hosts | join(', ') }}. Run it again once that is repaired{{ '' if tae_access_file is defined else
+          ', since a node that missed a revocation still grants the right' }}.
       when: failed_hosts | length > 0
 
     - name: Apply the settings
@@ -272,6 +290,9 @@
       retries: 60
       delay: 1
       changed_when: false
+
+    - <<: *approve
+      when: tae_access_file is defined
 
     - *stop_after_failure # a keyset would wait for that host
 

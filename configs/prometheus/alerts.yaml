@@ -307,6 +307,14 @@ groups:
           summary: The {{ $labels.file }} file of {{ $labels.instance }} is invalid or not loaded, so a change in it has no effect
           remedy: The node's log has the reason. Correct the file; without watch_config, then send the node SIGHUP.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-changed-file-is-not-in-force
+      - alert: TaeAccessDiffers
+        expr: tae_access_differing_nodes > 0
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: A node has other clients and rights in force than {{ $labels.instance }}
+          remedy: tae-node access status names it and says why. If two files share a serial, approve the right one with the next serial.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-changed-file-is-not-in-force
       - alert: TaeRestartPending
         expr: tae_config_problem{file="node",problem="not_loaded"} > 0
         for: 24h

@@ -331,6 +331,16 @@ tests:
         eval_time: 65m
         exp_samples:
           - {labels: '{alertname="TaeEvictionUnfinished",instance="n1"}', value: 1}
+  - name: n1 sees another version of the access file for long, and n2 while one spreads
+    interval: 1m
+    input_series:
+      - {series: 'tae_access_differing_nodes{instance="n1"}', values: 0x2 1x15}
+      - {series: 'tae_access_differing_nodes{instance="n2"}', values: 0x13 3x4}
+    promql_expr_test:
+      - expr: group by (alertname, instance) (ALERTS{alertstate="firing",alertname="TaeAccessDiffers"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TaeAccessDiffers",instance="n1"}', value: 1}
   - name: files that are not in force
     interval: 1m
     input_series:

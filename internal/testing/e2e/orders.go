@@ -15,7 +15,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// An OrdersSite is what the guides start from: four installed nodes that require full checks,
+// An OrdersSite is what the guides start from: four installed nodes that require full checks and two approvals,
 // keyset orders, and client shop on a machine of that name.
 type OrdersSite struct {
 	*PageReader
@@ -33,7 +33,7 @@ func NewOrdersSite(t *testing.T) *OrdersSite {
 	s.Replace = []string{"/var/lib/tae", "node", "127.0.0.1:8200", fmt.Sprint("127.0.0.1:", ports[len(OrdersNodes)])}
 	for i, node := range OrdersNodes {
 		s.Shell(node, fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
-			tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --require-full-checks --destroy-min-wait 7d \
+			tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --require-full-checks --access-approvals 2 --destroy-min-wait 7d \
 				--new-passphrase-file passphrase --backup-dir backups --backup-recipient recipient`, ports[i]))
 	}
 	s.Shell("shop", "tae-client init --name shop --keyset orders --encryption-checks full ../n?/n?.pub")
@@ -43,12 +43,13 @@ func NewOrdersSite(t *testing.T) *OrdersSite {
 		}
 	})
 	for _, node := range OrdersNodes {
-		s.Shell(node, "tae-node cluster build ../n?/n?.pub --client ../shop/shop.pub --grant orders=encrypt,decrypt --dir node")
+		s.Shell(node, "tae-node cluster build ../n?/n?.pub --dir node")
 		s.StartNode(node)
 	}
 	for _, node := range OrdersNodes {
 		s.Await(node, "test -S node/admin.sock")
 	}
+	s.AddClient("shop", "orders: {encrypt: true, decrypt: true}")
 	s.Shell("n1", "tae-node keyset create orders --threshold 2 --no-wait --dir node")
 	for _, node := range OrdersNodes[1:] {
 		s.AwaitKeyset(node, func(admin.KeysetInfo) bool { return true })

@@ -16,9 +16,11 @@ import (
 // An sh block is run. Its first line may name machines, as in "# on n1, n2", and NAME then
 // stands for each of them. If it ends with "&", it is one command, which runs until the test ends.
 // A block in another language is saved if its first line names a file, as in "# stores.yaml".
+// One that begins with "# in access.yaml" changes that file; see PageReader.EditAccess.
 type PageBlock struct {
 	Machines []string // one empty name if the block names none
 	File     string   // empty for commands
+	Access   bool     // it is a change to the access file
 	Text     string
 	Output   string // the text block that follows, with or without prose in between
 }
@@ -51,6 +53,9 @@ func PageBlocks(t *testing.T, page, heading string) []PageBlock {
 				machines, commands, _ := strings.Cut(rest, "\n")
 				block.Machines, block.Text = strings.Split(machines, ", "), commands
 			}
+			blocks = append(blocks, block)
+		case strings.HasPrefix(body, "# in access.yaml\n"):
+			block.Access = true
 			blocks = append(blocks, block)
 		case file != nil:
 			block.File = file[1]
@@ -96,6 +101,8 @@ func (r *PageReader) Follow(blocks ...PageBlock) {
 			}
 			command, background := strings.CutSuffix(block.Text, " &\n")
 			switch {
+			case block.Access:
+				r.Approve(block.Text)
 			case block.File != "":
 				r.Save(machine, block.File, block.Text)
 			case background:

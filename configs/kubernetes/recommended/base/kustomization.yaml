@@ -3,6 +3,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../../nodes/base, backups.yaml]
+# components: [../../access-approvals] # the guide uses it; nodes that exist must move over first
 images:
   - {name: registry.example.org/tae, newName: registry.example.org/tae, newTag: VERSION} # set your own
 patches:

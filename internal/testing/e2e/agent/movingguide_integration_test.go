@@ -51,15 +51,16 @@ func TestIntegrationMovingGuide(t *testing.T) {
 			s.AwaitKeyset(machine, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" })
 		case strings.Contains(text, "tae-client init"):
 			s.Shell(machine, "cp ../n?/n?.pub .")
-		case strings.Contains(text, "client add"):
-			s.AwaitKeyset(machine, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" && k.Serving })
-			s.Shell(machine, "cp ../mover/mover.pub .")
+		case block.Access:
+			for _, node := range e2e.OrdersNodes {
+				s.AwaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Name == "orders-2" && k.Serving })
+			}
 		case strings.Contains(text, "python3"):
 			s.Await(machine, `python3 -c 'import socket; socket.create_connection("127.0.0.1:8200".split(":"))'`)
 		}
 	}
 	s.FollowOn("rotator", e2e.PageBlocks(t, "moving.md", "## Prepare")...)
-	s.Shell("n1", "for client in mover shop replica1 replica2; do cp node/cluster.yaml ../$client; done")
+	s.Shell("n1", "for client in mover shop replica1 replica2; do tae-node access export --cluster --dir node > ../$client/cluster.yaml; done")
 
 	switches := e2e.PageBlocks(t, "moving.md", "## Switch the applications")
 	app.restart(switches[0].Text, "")
@@ -129,13 +130,14 @@ func newMovingSite(t *testing.T) *movingSite {
 		}
 	})
 	for _, node := range first {
-		s.Shell(node, `tae-node cluster build ../n?/n?.pub --client ../shop/shop.pub --grant orders=encrypt,decrypt --dir node
-			tae-node client add ../rotator/rotator.pub --grant orders=rotate --dir node`)
+		s.Shell(node, "tae-node cluster build ../n?/n?.pub --dir node")
 		s.StartNode(node)
 	}
 	for _, node := range first {
 		s.Await(node, "test -S node/admin.sock")
 	}
+	s.AddClient("shop", "orders: {encrypt: true, decrypt: true}")
+	s.AddClient("rotator", "orders: {rotate: true}")
 	// The second epoch makes the versions of transit values fall.
 	for i, command := range []string{"create orders --threshold 2", "rotate orders"} {
 		epoch := uint16(i + 1)
@@ -161,7 +163,7 @@ func newMovingSite(t *testing.T) *movingSite {
 
 func (s *movingSite) initNode(i int) {
 	s.Shell(fmt.Sprint("n", i+1), fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
-		tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --destroy-min-wait 7d \
+		tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --access-approvals 2 --destroy-min-wait 7d \
 			--new-passphrase-file passphrase --backup-dir backups --backup-recipient recipient`, s.ports[i]))
 }
 

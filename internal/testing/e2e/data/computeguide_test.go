@@ -17,9 +17,7 @@ func TestComputeGuide(t *testing.T) {
 	s := e2e.NewOrdersSite(t)
 	for _, client := range []string{"supplier", "accounts"} {
 		s.Shell(client, "tae-client init --name NAME --encryption-checks full ../n?/n?.pub")
-		for _, node := range e2e.OrdersNodes {
-			s.Shell(node, "tae-node client add ../"+client+"/"+client+".pub --dir node")
-		}
+		s.AddClient(client, "")
 	}
 	key := func(client string) string {
 		return regexp.MustCompile(`ed25519:\w+`).FindString(s.Read(filepath.Join(s.Home(client), client+".pub")))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
@@ -102,7 +103,7 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	const contradictory = `{tae_clients: {old: {key: k}, shop: {key: k, grant: ["a=encrypt,decrypt", "b=encrypt", "c=encrypt"], revoke: ["a=decrypt", b, "c=decrypt"]}}}`
 	play("refused.log", "-e", contradictory).Expect(2, `revoked or removed: old shop:a=encrypt,decrypt shop:b=encrypt"`)
 
-	first := play("first.log")
+	first, running := play("first.log"), map[string]*e2e.SiteProcess{}
 	for _, name := range nodes {
 		s.Await("the start of "+name, func() bool {
 			_, err := os.Stat(s.Path("systemd/" + name + ".service.start"))
@@ -115,7 +116,7 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 		if !strings.HasPrefix(command, s.Path(name)) || !strings.HasSuffix(command, s.Path(name+"/node")) {
 			t.Fatalf("the unit of %s starts %s", name, command)
 		}
-		s.StartFrom("", command)
+		running[name] = s.StartFrom("", command)
 	}
 	first.Expect(0, "PLAY RECAP")
 
@@ -138,7 +139,8 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	t.Log("n3 has lost its identity, and a right is revoked")
 	descriptor := s.Read("public/n3.pub")
 	const revocation = `{tae_clients: {shop: {key: %q, revoke: ["orders=decrypt"]}}}`
-	lost := play("lost.log", "-e", fmt.Sprintf(revocation, key), "-e", `{tae_node_dir: "`+dir+`/{{ inventory_hostname | replace('n3', 'rebuilt') }}/node"}`)
+	withoutN3 := `{tae_node_dir: "` + dir + `/{{ inventory_hostname | replace('n3', 'rebuilt') }}/node"}`
+	lost := play("lost.log", "-e", fmt.Sprintf(revocation, key), "-e", withoutN3)
 	out := lost.Expect(2, "n3 does not have the identity in")
 	if strings.Count(out, "because it failed on n3") != 2 {
 		t.Errorf("want n1 and n2 to fail because of n3:\n%s", out)
@@ -146,5 +148,23 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	if _, err := os.Stat(s.Path("rebuilt")); err == nil || s.Read("public/n3.pub") != descriptor {
 		t.Error("n3 got a new identity")
 	}
+	s.Start("tae-client decrypt secret.tae").Expect(11, "denied")
+
+	t.Log("an access file grants it again, and a deleted line revokes it although the run fails on n3")
+	s.Nodes = running
+	for _, name := range nodes {
+		s.StopNode(name, syscall.SIGTERM)
+		s.Write(name+"/node/node.yaml", s.Read(name+"/node/node.yaml")+"access_approvals: 2\n")
+		s.Nodes[name] = s.Start("tae-node run --dir " + name + "/node")
+		s.Nodes[name].AwaitOutput(`"ready"`)
+	}
+	withFile := fmt.Sprintf("{tae_access_file: %s, tae_settings: {access_approvals: 2}, tae_clients: {}, tae_removed_clients: []}", s.Path("access.yaml"))
+	file := "version: 1\nserial: 1\nclients:\n  shop:\n    keys: [" + key + "]\n    rights:\n      orders:\n        encrypt: true\n"
+	s.Write("access.yaml", file+"        decrypt: true\n")
+	play("granted.log", "-e", withFile).Expect(0, "PLAY RECAP")
+	s.Start("tae-client decrypt secret.tae").Expect(0, "my secret")
+	s.Write("access.yaml", strings.Replace(file, "serial: 1", "serial: 2", 1))
+	play("revoked.log", "-e", withFile, "-e", withoutN3).Expect(2, "because it failed on n3")
+	s.Start("tae-node access status --dir n3/node").Expect(0, "version 2: in force on n1, n2, n3")
 	s.Start("tae-client decrypt secret.tae").Expect(11, "denied")
 }

@@ -53,7 +53,7 @@ func newTrailSite(t *testing.T) *trailSite {
 		s.StopNode(node)
 		s.restart(node)
 	}
-	s.Shell("auditor", "cp ../n1/node/cluster.yaml .")
+	s.Shell("auditor", "tae-node access export --cluster --dir ../n1/node > cluster.yaml")
 	return s
 }
 

@@ -44,7 +44,7 @@ func newIncidentSite(t *testing.T) *incident {
 	s.substitute("n6.example.org:7700", fmt.Sprint("127.0.0.1:", ports[1]))
 	s.substitute("/var/invoices", "invoices")
 	s.substitute("--after 1d", "--after 1s")
-	s.addClient("rotator", "--grant orders=rotate")
+	s.addClient("rotator", "orders: {rotate: true}")
 	s.Save("rotator", "stores.yaml", "version: 1\nkeyset: orders\nstores:\n  - {name: invoices, path: ../shop/invoices, writers: [shop]}\n")
 	return s
 }

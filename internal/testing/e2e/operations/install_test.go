@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,18 +31,21 @@ func TestInstallGuide(t *testing.T) {
 	rest, _, _ = strings.Cut(rest, "\n## What the packages contain\n")
 	install, rest, _ := strings.Cut(rest, "\n## Ship the backups\n")
 	_, rest, _ = strings.Cut(rest, "\n## Confirm the backups\n")
-	backups, rest, _ := strings.Cut(rest, "\n## Check the installation\n")
-	check, application, _ := strings.Cut(rest, "\n## Add another application\n")
+	backups, check, _ := strings.Cut(rest, "\n## Check the installation\n")
 	site := newInstallSite(t)
 
 	counts, out := site.play(install)
 	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["n4"] + counts["app"]
-	if total > 19 {
+	if total > 21 {
 		t.Errorf("%d commands to the first decryption: %v", total, counts)
 	}
-	hashes := regexp.MustCompile(`cluster hash \w{64}`).FindAllString(out, -1)
-	if len(hashes) != 5 || len(slices.Compact(hashes)) != 1 || !strings.HasSuffix(out, "my secret\n") {
-		t.Fatalf("want five equal hashes and the plaintext:\n%s", out)
+	if !strings.HasSuffix(out, "my secret\n") {
+		t.Fatalf("want the plaintext:\n%s", out)
+	}
+	for pattern, want := range map[string]int{`nodes hash \w{64}`: 5, `fingerprint \w{32}`: 3} {
+		if found := regexp.MustCompile(pattern).FindAllString(out+site.notes.String(), -1); len(found) != want || len(slices.Compact(found)) != 1 {
+			t.Errorf("want %d equal values of %s:\n%s%s", want, pattern, out, site.notes)
+		}
 	}
 	site.play(backups)
 	counts, out = site.play(check)
@@ -53,19 +55,12 @@ func TestInstallGuide(t *testing.T) {
 	if strings.Count(out, "warn ") != 4 || strings.Count(out, "on the node's own disk") != 4 {
 		t.Errorf("want one warning from each node, about shipping:\n%s", out)
 	}
-	site.notes.Reset()
-	if counts, _ = site.play(application); !maps.Equal(counts, map[string]int{"billing": 1, "n1": 1, "n2": 1, "n3": 1, "n4": 1}) {
-		t.Errorf("commands to add an application: %v", counts)
-	}
-	for _, pattern := range []string{`nodes hash \w{64}`, `fingerprint \w{32}`} {
-		if found := regexp.MustCompile(pattern).FindAllString(site.notes.String(), -1); len(found) != 5 || len(slices.Compact(found)) != 1 {
-			t.Errorf("want five equal values of %s:\n%s", pattern, site.notes)
-		}
-	}
-	site.run("billing", "tae-client --config client.yaml doctor")
-	if out := site.run("billing", "tae-client --config client.yaml decrypt --aad demo ../app/secret.tae"); out != "my secret\n" {
-		t.Errorf("the new application decrypts %q", out)
-	}
+}
+
+// firstAccessFile returns the installation guide's access.yaml for a client's descriptor.
+func firstAccessFile(t *testing.T, descriptor string) string {
+	page := e2e.PageBlocks(t, "install.md", "## 6. Add an application")[1].Text
+	return strings.Replace(page, "ed25519:...", regexp.MustCompile(`ed25519:\w+`).FindString(descriptor), 1)
 }
 
 type installSite struct {
@@ -139,6 +134,10 @@ func (s *installSite) step(machine, line string) string {
 		}
 		s.waiting = append(s.waiting, cmd)
 		return ""
+	case strings.Contains(line, "access approve"):
+		file := firstAccessFile(s.T, s.run("app", "cat shop.pub"))
+		e2e.OrFatal(s.T, os.WriteFile(filepath.Join(s.dir, machine, "access.yaml"), []byte(file), 0o600))
+		line += " --yes" // a person confirms on the terminal
 	case strings.HasPrefix(line, "scp "):
 		s.run(nodeOf(machine), "tae-node backup list --dir /var/lib/tae") // the node writes in the background
 		line = strings.NewReplacer("scp", "cp", "root@NAME.example.org:", "../NAME/").Replace(line)

@@ -28,17 +28,22 @@ func TestKubeletGuide(t *testing.T) {
 	s := newKubeletSite(t, kubeconfig)
 	section := func(heading string) []e2e.PageBlock { return e2e.PageBlocks(t, "kubernetes.md", heading) }
 	install, copyOut, restore, replace := section("## Run a node"), section("### Copy logs and backups out"), section("### Restore a node"), section("### Replace a node")
-	initialize, store, start, create := install[0], install[1], install[2], install[3]
+	initialize, store, start, create, approve := install[0], install[1], install[2], install[3], install[4]
 
 	s.together(initialize, 0)
 	s.Shell("app", `tae-client init --name shop --keyset orders --encryption-checks full ../n?/n?.pub
 		for n in n1 n2 n3 n4; do
-			cp cluster.yaml ../$n
-			printf 'version: 1\nclients:\n  shop:\n    orders: {encrypt: true, decrypt: true}\n' > ../$n/policy.yaml
+			sed '/^clients:/,$d' cluster.yaml > ../$n/cluster.yaml
+			echo 'version: 1' > ../$n/policy.yaml
 		done`)
 	s.together(store, 0)
 	s.together(start, 0)
 	s.together(create, 0)
+	for _, node := range approve.Machines {
+		s.Save(node, "access.yaml", firstAccessFile(t, s.Shell("app", "cat shop.pub")))
+	}
+	approve.Output = "version 1: in force on n1, n2, n3, n4\n"
+	s.Follow(approve)
 	s.Follow(section("## Run the agent as a sidecar")...)
 	s.Shell("app", "kubectl get pods -l app=orders -o name > pods")
 
@@ -123,7 +128,7 @@ func newKubeletSite(t *testing.T, kubeconfig string) kubeletSite {
 	manifests := s.Home("manifests")
 	e2e.OrFatal(t, os.CopyFS(manifests, os.DirFS("../../../../configs/kubernetes")))
 	local := strings.NewReplacer("registry.example.org", "localhost", "VERSION", "dev", "busybox:1.37", "localhost/tools:dev",
-		"--addr=", "--addr=tae-", ".example.org:7700", ".default.svc.cluster.local:7700", "[agent,", "[agent, --serve, orders,")
+		"--addr=", "--addr=tae-", ".example.org:7700", ".default.svc.cluster.local:7700", "[agent,", "[agent, --serve, orders,", "# components:", "components:")
 	e2e.OrFatal(t, filepath.WalkDir(manifests, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

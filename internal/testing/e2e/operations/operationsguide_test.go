@@ -36,7 +36,10 @@ func TestOperationsGuides(t *testing.T) {
 	s.everywhere("tae-node keyset list --dir node | grep 'destruction scheduled'")
 
 	t.Log("clients")
-	s.operate(section("clients.md", "## Grant and revoke rights")...)
+	rights := section("clients.md", "## Grant and revoke rights")
+	s.EditAccess(rights[0].Text)
+	rights[1].Output = "+ shop may rotate until 2030-01-31T18:00:00Z under orders\nversion 2: in force on n1, n2, n3, n4\n"
+	s.operate(rights[1])
 	s.addClient("support", "")
 	grant := section("clients.md", "## Approve one decryption")
 	s.Shell("shop", "cp order.tae record.tae; cp record.tae ../support")
@@ -45,15 +48,12 @@ func TestOperationsGuides(t *testing.T) {
 	s.operate(grant[1:]...)
 	newKey := section("clients.md", "## Change a client's key")
 	oldKey := find(`(ed25519:\w+)`, s.Shell("shop", "cat shop.pub"))
-	for round := range 2 {
+	for range 2 {
 		s.Shell("shop", "cp client.key old.key")
 		key := find(`(ed25519:\S+)`, s.Shell("shop", newKey[0].Text))
 		s.substitute("PUBLIC_KEY", key)
 		s.substitute("OLD_KEY", oldKey)
 		s.operate(newKey[1:3]...)
-		if round == 1 {
-			s.Shell("n1", "tae-node client retire-key shop ../shop/shop.pub --dir node 2>&1 | grep 'already retired, and shop still has 2'")
-		}
 		s.operate(newKey[3:]...)
 		s.Shell("shop", "if TAE_CLIENT_KEY_FILE=$PWD/old.key tae-client decrypt order.tae; then exit 1; fi")
 		oldKey = key
@@ -61,12 +61,13 @@ func TestOperationsGuides(t *testing.T) {
 	s.Shell("shop", "mkdir receipts; tae-client --receipts receipts decrypt order.tae | grep -x may")
 
 	t.Log("audit logs")
-	s.Shell("auditor", `cp -R ../shop/receipts ../n1/node/cluster.yaml .
+	s.Shell("auditor", `cp -R ../shop/receipts .; tae-node access export --cluster --dir ../n1/node > cluster.yaml
 		for node in n1 n2 n3 n4; do mkdir $node; cp -R ../$node/node/audit $node; done`)
 	search := section("audit.md", "## Search")
 	find(`(shop)`, s.Shell("auditor", search[0].Text))
 	find(`(support)`, s.Shell("auditor", search[1].Text))
 	s.operate(section("audit.md", "## Verify")...)
+	s.Shell("auditor", "tae-node audit verify --cluster ../n1/node/cluster.yaml --receipts receipts n?/audit 2>&1 | grep 'lacks the client'")
 
 	t.Log("backups")
 	s.destroyFirstEpoch()

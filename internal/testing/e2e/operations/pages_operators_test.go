@@ -33,7 +33,7 @@ func newOperatedSite(t *testing.T) operatedSite {
 	s.Replace = append(s.Replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
 		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
 		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ")
-	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all "} { // a person confirms on the terminal
+	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all ", "access approve access.yaml "} { // a person confirms on the terminal
 		s.Replace = append(s.Replace, asks, asks+"--yes ")
 	}
 	s.Prelude = operatorTools
@@ -91,10 +91,10 @@ func (s operatedSite) everywhere(script string) {
 }
 
 // addClient creates a client on a machine of its name.
-func (s operatedSite) addClient(name, flags string) {
+func (s operatedSite) addClient(name, rights string) {
 	s.Helper()
 	s.Shell(name, "tae-client init --name NAME --keyset orders --encryption-checks full ../n[1-4]/n[1-4].pub")
-	s.everywhere(fmt.Sprintf("tae-node client add ../%s/%[1]s.pub %s --dir node", name, flags))
+	s.AddClient(name, rights)
 }
 
 // secondEpoch leaves shop with old.tae in the retired epoch 1, and order.tae in epoch 2.

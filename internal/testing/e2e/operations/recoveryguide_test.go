@@ -15,7 +15,7 @@ func TestRecoveryGuide(t *testing.T) {
 	t.Parallel()
 	s := newOperatedSite(t)
 	section := func(heading string) []e2e.PageBlock { return e2e.PageBlocks(t, "recovery.md", heading) }
-	s.addClient("rotator", "--grant orders=rotate")
+	s.addClient("rotator", "orders: {rotate: true}")
 	s.secondEpoch()
 	s.destroyFirstEpoch()
 	s.Home("offsite")

@@ -20,7 +20,7 @@ func TestStolenClientKeyGuide(t *testing.T) {
 	t.Parallel()
 	s := newOperatedSite(t)
 	steps := e2e.PageBlocks(t, "incidents.md", "## A client's key is stolen")
-	remove, search, authors, repair, distribute := steps[0], steps[1], steps[2], steps[3], steps[4]
+	edit, remove, search, authors, repair, distribute := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5]
 	distinct := func(pattern, text string) []string {
 		return slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(pattern).FindAllString(text, -1))))
 	}
@@ -56,10 +56,11 @@ func TestStolenClientKeyGuide(t *testing.T) {
 		tae-client inspect invoices/read.tae
 		tae-client inspect disk.vol`)
 
-	remove.Output = "access ends once this is done on 3 of the 4 nodes ...\n... reindex --index ... volume rekey...\n"
+	s.EditAccess(edit.Text)
+	remove.Output = "- client shop, fingerprint ...\nversion 3: in force on n1, n2, n3, n4\n"
 	s.operate(remove)
 	s.Shell("thief", "if tae-client --timeout 2s decrypt invoices/unread.tae; then exit 1; fi")
-	s.everywhere(`grep '"client":"shop","detail":"by command: key OLD_KEY .* removed"' node/audit/*.jsonl`)
+	s.everywhere(`grep '"client":"shop","detail":"by approved file: key OLD_KEY .* removed"' node/audit/*.jsonl`)
 
 	s.Shell("auditor", collect)
 	got, want := distinct(auditID, s.Shell("auditor", search.Text)), distinct(auditID, readBefore+readByThief)
@@ -72,7 +73,7 @@ func TestStolenClientKeyGuide(t *testing.T) {
 	}
 
 	// A reader that gets the cluster file too early is told what is missing.
-	s.Shell("early", "cp -R ../shop/. .; cp ../n1/node/cluster.yaml .")
+	s.Shell("early", "cp -R ../shop/. .; tae-node access export --cluster --dir ../n1/node > cluster.yaml")
 	s.Shell("early", "if "+query+" 2> error; then exit 1; fi; grep 'column reindex --index' error")
 	s.Shell("early", "if "+export+" > image 2> error; then exit 1; fi; grep 'volume rekey' error")
 	s.operate(repair, distribute)
@@ -80,7 +81,7 @@ func TestStolenClientKeyGuide(t *testing.T) {
 	s.Shell("shop", export+" | cmp - ../thief/image")
 
 	s.StopNode("n1")
-	s.Shell("n1", "tae-node client grant shop orders=rotate --dir node")
+	s.Shell("n1", "tae-node client grant shop orders=decrypt:"+strings.Repeat("ab", 32)+" --dir node")
 	s.restart("n1")
-	s.Shell("n1", `grep '"found at start: right orders=rotate granted"' node/audit/*.jsonl`)
+	s.Shell("n1", `grep '"found at start: right orders=decrypt:abab.* granted"' node/audit/*.jsonl`)
 }

@@ -101,8 +101,8 @@ func TestStolenNodeGuide(t *testing.T) {
 
 func newTheft(t *testing.T) *theft {
 	s := &theft{operatedSite: newOperatedSite(t), copied: map[string][][]byte{}}
-	s.addClient("rotator", "--grant 'orders*=rotate'")
-	s.everywhere("tae-node client grant shop 'orders-*=encrypt,decrypt' --dir node")
+	s.addClient("rotator", "orders*: {rotate: true}")
+	s.Approve("shop: {rights: {orders-*: {encrypt: true, decrypt: true}}}")
 	s.Save("rotator", "stores.yaml", "version: 1\nkeyset: 'orders*'\nstores:\n  - {name: invoices, path: ../shop/invoices, writers: [shop]}\n")
 	for _, terms := range []string{"orders-eu", "orders-us --suite tae3"} {
 		s.begin(e2e.PageBlock{Machines: e2e.OrdersNodes, Text: "tae-node keyset create " + terms + " --threshold 2 --ensure --dir node"})()

@@ -120,15 +120,13 @@ func (s *systemdSite) install() {
 		s.run(op, "scp NAME.recipient NAME:")
 	}
 	s.follow(initialize[1], "n2", "n3", "n4")
-	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "").Replace(initialize[1].Text))
+	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "", "--access-approvals 2", "").Replace(initialize[1].Text))
 	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
 		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}
-	s.follow(guide("## 3. Initialize the client")[0])
-	s.run("app", "for node in n1 n2 n3 n4; do scp shop.pub $node:; done")
-	s.follow(guide("## 4. Build the cluster file")[0])
+	s.follow(guide("## 3. Build the cluster file")[0])
 
-	start := guide("## 5. Start the nodes")[0]
+	start := guide("## 4. Start the nodes")[0]
 	s.follow(start, "n2")
 	s.run("n2", "tae-node doctor --dir /var/lib/tae || true", "process: the node is running") // at once, and without a quorum
 	s.follow(start, "n3", "n4")
@@ -140,7 +138,7 @@ func (s *systemdSite) install() {
 		systemctl enable --now tae-node`)
 
 	var operators sync.WaitGroup
-	create := guide("## 6. Create a keyset")[0]
+	create := guide("## 5. Create a keyset")[0]
 	for _, node := range create.Machines {
 		s.hosts[node].await("tae-node keyset list --dir /var/lib/tae")
 	}
@@ -152,7 +150,19 @@ func (s *systemdSite) install() {
 		})
 	}
 	operators.Wait()
+	application := guide("## 6. Add an application")
+	s.follow(application[0])
+	s.approve(firstAccessFile(s.T, s.run("app", "cat shop.pub")), "in force on n2, n3, n4; n1 runs an earlier release")
 	s.follow(guide("## 7. Encrypt and decrypt")[0])
+}
+
+// approve puts an access file in force by the guide's command, on two nodes of this release.
+func (s *systemdSite) approve(file, want string) {
+	s.Helper()
+	command := e2e.PageBlocks(s.T, "install.md", "## 6. Add an application")[2].Text
+	script := "cat > access.yaml <<'END'\n" + file + "END\n" + strings.TrimSpace(command) + " --yes"
+	s.run("n2", script, "needs 1 more approval")
+	s.run("n3", script, want)
 }
 
 func (s *systemdSite) backUp() {
@@ -205,7 +215,7 @@ func (s *systemdSite) moveToPackage() {
 		s.run("n1", install)
 	})
 	s.run("n1", "/usr/bin/tae-node doctor --dir /var/lib/tae || true", "warn +installed version: this program is .*, but the node runs")
-	s.run("n1", `printf 'ops: PRIVATE_IP:9770\nrequire_full_checks: ["*"]\n' >> /var/lib/tae/node.yaml`)
+	s.run("n1", `printf 'ops: PRIVATE_IP:9770\nrequire_full_checks: ["*"]\naccess_approvals: 2\n' >> /var/lib/tae/node.yaml`)
 	s.run("n1", rest+"tae-node doctor --dir /var/lib/tae || true", "process: the node is running")
 	s.run("n1", "systemctl show -p Type -p FragmentPath -p UnitFileState tae-node; readlink /proc/$(systemctl show -P MainPID tae-node)/exe",
 		"Type=notify", "lib/systemd/system/tae-node.service", "UnitFileState=enabled", "(?m)^/usr/bin/tae-node$")
@@ -306,9 +316,10 @@ func (s *systemdSite) runRotator() {
 		install -o app secret.tae /var/invoices
 		cd /etc/tae-rotate
 		echo '{version: 1, keyset: orders, stores: [{name: invoices, path: /var/invoices, writers: [shop]}]}' > stores.yaml
-		runuser -u app -- `+prepare[0].Text+`
-		for node in n1 n2 n3 n4; do scp rotator.pub $node:; done`)
-	s.follow(prepare[1])
+		runuser -u app -- `+prepare[0].Text)
+	key := regexp.MustCompile(`ed25519:\w+`).FindString(s.run("app", "cat /etc/tae-rotate/rotator.pub"))
+	entry := regexp.MustCompile(`(?m)^(.)`).ReplaceAllString(strings.Replace(prepare[1].Text, "ed25519:...", key, 1), "  $1")
+	s.approve(strings.Replace(firstAccessFile(s.T, s.run("app", "cat shop.pub")), "serial: 1", "serial: 2", 1)+entry, "in force on n1, n2, n3, n4")
 	unattended := e2e.PageBlocks(s.T, "rotation.md", "## Unattended rotation")
 	s.follow(unattended[slices.IndexFunc(unattended, e2e.InstallsUnit)], "app")
 	s.hosts["n2"].await("tae-node keyset usage orders --dir /var/lib/tae | grep 'invoices.*clean'")

@@ -37,8 +37,6 @@ func TestRotationGuide(t *testing.T) {
 
 	s.Before = func(machine string, block e2e.PageBlock) {
 		switch {
-		case strings.Contains(block.Text, "client add"):
-			s.Shell(machine, "cp ../rotator/rotator.pub .")
 		case strings.Contains(block.Text, "keyset accept"):
 			s.AwaitProposal(machine, 2)
 		case strings.HasSuffix(block.Text, "--stores stores.yaml\n"):

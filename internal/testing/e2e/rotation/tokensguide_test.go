@@ -17,9 +17,7 @@ func TestTokenGuide(t *testing.T) {
 	s.Replace = append(s.Replace, "/data", s.Home("objects"))
 	s.Prelude = `ssh() { shift; env -u TAE_CONFIG "$@"; }`
 	s.Shell("owner", "tae-client init --name rotator --encryption-checks full ../n?/n?.pub")
-	for _, node := range e2e.OrdersNodes {
-		s.Shell(node, "tae-node client add ../owner/rotator.pub --grant orders=rotate --dir node")
-	}
+	s.AddClient("rotator", "orders: {rotate: true}")
 	s.Shell("shop", `for month in april may june; do echo $month | tae-client encrypt -o /data/$month.tae; done
 		echo july | tae-client encrypt -o ../owner/july.tae`)
 	rotate := func(epoch uint16) {
