@@ -17,6 +17,9 @@ func noteUndo(c *cobra.Command, steps []setup.Step) {
 	}
 	fmt.Fprintln(cli.Notes(c), "to give the revoked rights back on this node, run in this order:")
 	for _, step := range steps {
+		if !step.Adds() {
+			step = append(step, "--quiet") // or it would advise to undo the exception that it restores
+		}
 		fmt.Fprintln(cli.Notes(c), "  "+step.Command(c.Flag("dir").Value.String()))
 	}
 }

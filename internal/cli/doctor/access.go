@@ -71,7 +71,7 @@ func (r *Report) accessVersions(s *admin.AccessStatus) {
 		r.ok(AccessCheck, "%s", s.Summary()[0])
 	}
 	for _, v := range s.Waiting() {
-		r.warn(AccessCheck, "get the file from its approver, and run `tae-node access approve`; or let a corrected file with that serial take its place", "%s", s.Describe(v))
+		r.warn(AccessCheck, "another operator runs `tae-node access approve` with the same file; or let a corrected file with that serial take its place", "%s", s.Describe(v))
 	}
 	r.approvers(s)
 }

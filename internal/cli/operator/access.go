@@ -50,7 +50,7 @@ func ReviewAccess(ctx context.Context, dir, name string, raw []byte, dryRun bool
 	if err != nil {
 		return nil, err
 	}
-	r, err := compareAccess(loaded, next, status)
+	r, err := compareAccess(loaded, next, status, keysetNames(ctx, dir))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, name, err)
 	}
@@ -75,8 +75,18 @@ func describeSetting(running int) string {
 	return fmt.Sprintf("the running node has access_approvals: %d, unlike node.yaml", running)
 }
 
-// compareAccess compares next with what is in force. status may be nil.
-func compareAccess(loaded *daemon.Configuration, next access.Document, status *admin.AccessStatus) (*AccessReview, error) {
+// keysetNames returns the keysets of the node in dir, or nil if it is stopped or has none.
+func keysetNames(ctx context.Context, dir string) (names []string) {
+	if status, err := admin.Status(ctx, dir); err == nil {
+		for _, k := range status.Keysets {
+			names = append(names, k.Name)
+		}
+	}
+	return names
+}
+
+// compareAccess compares next with what is in force. status and keysets may be nil.
+func compareAccess(loaded *daemon.Configuration, next access.Document, status *admin.AccessStatus, keysets []string) (*AccessReview, error) {
 	inForce, waiting, files := loaded.Access.InForce, loaded.Access.Waiting, loaded.Files
 	r := &AccessReview{
 		Version: &admin.AccessVersion{Serial: next.Serial, Hash: next.File, Approvals: next.Approvals},
@@ -99,6 +109,7 @@ func compareAccess(loaded *daemon.Configuration, next access.Document, status *a
 		before = config.AccessOf(files.Cluster, files.Policy)
 	}
 	r.Changes = policy.Difference(before, next.Parsed, files.Policy)
+	r.Warnings = policy.Caveats(before, next.Parsed, files.Policy, keysets, time.Now())
 	for _, denial := range policy.Denials(next.Parsed, files.Policy) {
 		r.Warnings = append(r.Warnings, denial+"; that stays so here, but other nodes may admit it")
 	}

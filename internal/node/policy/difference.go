@@ -23,7 +23,7 @@ func (c Change) String() string {
 	return "- " + c.Text
 }
 
-// exceptionsShown bounds the keysets that one change names as unaffected.
+// exceptionsShown bounds the keysets that one change names as exceptions.
 const exceptionsShown = 5
 
 // Difference returns what each client gains and loses if after replaces before. local is this
@@ -43,7 +43,7 @@ func Difference(before, after *config.Access, local *config.Policy) (changes []C
 		for _, keyset := range keysets {
 			eachChange(aboutKeyset(was, keyset), aboutKeyset(is, keyset), func(added bool, statement string) {
 				except := exceptions(keysets, keyset, func(narrower string) bool {
-					return aboutKeyset(was, narrower)[statement] == added || aboutKeyset(is, narrower)[statement] != added
+					return aboutKeyset(is, narrower)[statement] != added
 				})
 				add(added, fmt.Sprintf("%s %s under %s%s", name, statement, keyset, except))
 			})
@@ -94,7 +94,8 @@ func aboutKeyset(c config.AccessClient, keyset string) statements {
 		s[text] = true
 	}
 	for op, limit := range limitsByOperation(rights) {
-		s[fmt.Sprintf("has the %s limit {%s}", op, describeLimit(limit))] = true
+		set := slices.DeleteFunc(strings.Split(describeLimit(limit), ", "), func(field string) bool { return strings.HasSuffix(field, " 0") })
+		s[fmt.Sprintf("has the %s limit {%s}", op, strings.Join(set, ", "))] = true
 	}
 	return s
 }
@@ -121,7 +122,7 @@ func exceptions(keysets []string, pattern string, unaffected func(keyset string)
 	if len(names) == 0 {
 		return ""
 	}
-	return " (not a change under " + strings.Join(names, ", ") + ")"
+	return " (except under " + strings.Join(names, ", ") + ")"
 }
 
 func sortedUnion[V config.AccessClient | config.PolicyRights](a, b map[string]V) []string {

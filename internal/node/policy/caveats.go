@@ -1,0 +1,40 @@
+package policy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/config"
+)
+
+// Caveats describes where a change from before to after does less than its difference suggests.
+// It says nothing of entries that stay as they are. keysets are those of this node, or nil if
+// they are not known.
+func Caveats(before, after *config.Access, local *config.Policy, keysets []string, now time.Time) (texts []string) {
+	for _, name := range slices.Sorted(maps.Keys(after.Clients)) {
+		was, is := before.Clients[name].Rights, after.Clients[name].Rights
+		for _, keyset := range slices.Sorted(maps.Keys(is)) {
+			_, listed := was[keyset]
+			if !listed && keysets != nil && !strings.HasSuffix(keyset, config.AnyKeyset) && !slices.Contains(keysets, keyset) {
+				texts = append(texts, fmt.Sprintf("clients.%s.rights.%s: this node has no keyset of that name; check its spelling", name, keyset))
+			}
+			for _, right := range is[keyset].List() {
+				end := is[keyset].Expires[string(right)]
+				if end != 0 && end != was[keyset].Expires[string(right)] && int64(end) <= now.Unix() {
+					texts = append(texts, fmt.Sprintf("clients.%s.rights.%s: %s has already expired, at %v", name, keyset, right, end))
+				}
+			}
+		}
+	}
+	for _, g := range local.AllObjectGrants() {
+		was, is := before.Clients[g.Client], after.Clients[g.Client]
+		loses := config.RightsFor(was.Rights, g.Keyset).Decrypt && !config.RightsFor(is.Rights, g.Keyset).Decrypt
+		if loses && len(is.Keys) > 0 && (g.Expires == 0 || int64(g.Expires) > now.Unix()) {
+			texts = append(texts, fmt.Sprintf("%s keeps its object grants under %s on this node; `tae-node client list` shows them, and `client revoke` ends them", g.Client, g.Keyset))
+		}
+	}
+	return slices.Compact(texts)
+}

@@ -1,0 +1,41 @@
+package policy
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/config"
+)
+
+func TestCaveats(t *testing.T) {
+	type entries = map[string]config.PolicyRights
+	shop := func(rights entries) *config.Access {
+		return &config.Access{Clients: map[string]config.AccessClient{"shop": {Keys: []config.PublicKey{{1}}, Rights: rights}}}
+	}
+	read, known := config.PolicyRights{Decrypt: true}, []string{"orders", "cards"}
+	local := &config.Policy{}
+	local.GrantObject(config.ObjectGrant{Client: "shop", Keyset: "cards", Object: config.Hash{1}})
+	local.GrantObject(config.ObjectGrant{Client: "shop", Keyset: "cards", Object: config.Hash{2}})
+	local.GrantObject(config.ObjectGrant{Client: "shop", Keyset: "orders", Object: config.Hash{3}, Expires: 50})
+	for name, c := range map[string]struct {
+		before, after *config.Access
+		keysets       []string
+		want          string
+	}{
+		"a known keyset":          {shop(nil), shop(entries{"orders": read, "tenant-*": read}), known, ""},
+		"a mistyped keyset":       {shop(nil), shop(entries{"order": {}}), known, "rights.order: this node has no keyset"},
+		"one that was there":      {shop(entries{"order": read}), shop(entries{"order": {}}), known, ""},
+		"a stopped node":          {shop(nil), shop(entries{"order": read}), nil, ""},
+		"a past expiry":           {shop(nil), shop(entries{"orders": read.With("decrypt", 99)}), known, "decrypt has already expired"},
+		"one that has passed":     {shop(entries{"orders": read.With("decrypt", 99)}), shop(entries{"orders": read.With("decrypt", 99)}), known, ""},
+		"a future expiry":         {shop(nil), shop(entries{"orders": read.With("decrypt", 101)}), known, ""},
+		"object grants that stay": {shop(entries{"*": read}), shop(nil), known, "keeps its object grants under cards"},
+		"a removed client":        {shop(entries{"*": read}), &config.Access{}, known, ""},
+	} {
+		got := Caveats(c.before, c.after, local, c.keysets, time.Unix(100, 0))
+		if len(got) > 1 || (len(got) == 0) != (c.want == "") || !strings.Contains(strings.Join(got, ""), c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
