@@ -38,17 +38,19 @@ func (s *site) check(err error) {
 func (s *site) file(number int) string { return filepath.Join(s.dir, audit.FileName(number)) }
 
 // serve runs the node for so many reads. Each file holds about 15.
-func (s *site) serve(reads int) { s.serveWith(reads, 4096) }
-
-func (s *site) serveWith(reads int, fileBytes int64) {
-	l, err := audit.Open(s.dir, "n1", fileBytes)
+func (s *site) serve(reads int) {
+	l, err := audit.Open(s.dir, "n1", 4096)
 	s.check(err)
+	s.read(l, reads)
+	s.check(l.Close())
+}
+
+func (s *site) read(l *audit.Log, reads int) {
 	for range reads {
 		s.reads++
 		s.check(l.Append(audit.Line{Kind: "request", Op: "decrypt", Client: "app", Keyset: "orders", Quorum: []int{1}, Result: "ok",
 			Request: fmt.Sprintf("%032x", s.reads), Objects: []string{fmt.Sprintf("%016x", s.reads)}}, false))
 	}
-	s.check(l.Close())
 }
 
 func (s *site) edit(number int, change func([]byte) []byte) {
@@ -304,7 +306,7 @@ func FuzzPosition(f *testing.F) {
 	})
 }
 
-// BenchmarkShipment compares a shipment of 1,000 new entries after 30,000 shipped ones, and after
+// BenchmarkShipment compares a shipment of 1,000 new entries after 10,000 shipped ones, and after
 // ten times as many. The upload only unpacks the object, so that rclone's start does not hide the difference.
 func BenchmarkShipment(b *testing.B) {
 	unpack := func(_ context.Context, dir string) error {
@@ -319,19 +321,25 @@ func BenchmarkShipment(b *testing.B) {
 		}
 		return err
 	}
-	fastest := func(held int) time.Duration {
-		s, best := newSite(b), time.Hour
-		s.serveWith(held, 0)
-		for range 6 {
+	sites := []*site{newSite(b), newSite(b)}
+	logs, fastest := make([]*audit.Log, len(sites)), []time.Duration{time.Hour, time.Hour}
+	for i, s := range sites {
+		var err error
+		logs[i], err = audit.Open(s.dir, "n1", 0)
+		s.check(err)
+		defer logs[i].Close()
+	}
+	sites[0].read(logs[0], 10_000)
+	sites[1].read(logs[1], 100_000)
+	for range 20 { // in turns, so that other work on the machine hits both alike
+		for i, s := range sites {
 			began := time.Now()
 			_, err := Ship(b.Context(), s.dir, unpack)
 			s.check(err)
-			best = min(best, time.Since(began))
-			s.serveWith(1000, 0)
+			fastest[i] = min(fastest[i], time.Since(began))
+			s.read(logs[i], 1000)
 		}
-		return best
 	}
-	short, long := fastest(30_000), fastest(300_000)
-	b.ReportMetric(long.Seconds()*1000, "ms")
-	b.ReportMetric(float64(long)/float64(short), "x-tenth")
+	b.ReportMetric(fastest[1].Seconds()*1000, "ms")
+	b.ReportMetric(float64(fastest[1])/float64(fastest[0]), "x-tenth")
 }

@@ -44,6 +44,9 @@ func newTrailSite(t *testing.T) *trailSite {
 	script, err := filepath.Abs("../../../../configs/tae-audit-ship")
 	e2e.OrFatal(t, err)
 	s := &trailSite{OrdersSite: e2e.NewOrdersSite(t), script: script}
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // rclone starts some 60 times
+	t.Cleanup(cancel)
+	s.Ctx = ctx
 	s.Env = append(s.Env, "RCLONE_CONFIG=rclone.conf", "TAE_NODE_AUDIT_RETAIN_BYTES=256KiB")
 	for _, machine := range append([]string{"auditor"}, e2e.OrdersNodes...) {
 		s.Save(machine, "rclone.conf", fmt.Sprintf("[s3]\ntype = s3\nprovider = Other\nendpoint = %s\naccess_key_id = %s\nsecret_access_key = %s\n"+
