@@ -120,7 +120,7 @@ func (s *systemdSite) install() {
 		s.run(op, "scp NAME.recipient NAME:")
 	}
 	s.follow(initialize[1], "n2", "n3", "n4")
-	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "", "--access-approvals 2", "").Replace(initialize[1].Text))
+	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "", "--access-approvals 2", "", "--audit-retain-bytes 8GiB", "").Replace(initialize[1].Text))
 	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
 		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}
