@@ -214,7 +214,7 @@ func (h *systemdHost) await(script string) {
 
 // serveOffsite starts the storage for the backups on the host op, which has a directory for each node.
 func (n *hostNetwork) serveOffsite() {
-	n.hosts["op"].run("mkdir -p /srv/offsite/n1 /srv/offsite/n2 /srv/offsite/n3 /srv/offsite/n4; systemd-run rclone serve webdav --addr :8080 /srv/offsite")
+	n.hosts["op"].run("for node in n1 n2 n3 n4; do mkdir -p /srv/offsite/$node /srv/offsite/audit/$node; done; systemd-run rclone serve webdav --addr :8080 /srv/offsite")
 	n.hosts["op"].await("curl -sf http://op:8080/")
 }
 
