@@ -33,9 +33,9 @@ func (w Width) Unit() string {
 	return "characters"
 }
 
-// Width looks up the width of a column.
+// Width looks up the width of a column. No width would help a read-only table, so it has none.
 func (t *Table) Width(ctx context.Context, q Querier, c Column) (Width, error) {
-	if c.Kind != Text && c.Kind != Bytes {
+	if c.Kind != Text && c.Kind != Bytes || t.ReadOnly != "" {
 		return Width{}, nil
 	}
 	return t.Dialect.width(ctx, q, t, c)
@@ -48,23 +48,51 @@ func (t *Table) Widening(ctx context.Context, q Querier, c Column, length int64)
 
 func (standard) width(context.Context, Querier, *Table, Column) (Width, error) { return Width{}, nil }
 
-func (standard) widening(_ context.Context, _ Querier, t *Table, c Column, _ int64) string {
-	return fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s TYPE text;", t.SQL, Quote(c.Name))
-}
+func (standard) widening(context.Context, Querier, *Table, Column, int64) string { return "" }
 
 // The modifier of varchar(n) and char(n) is n + 4. It may be that of a domain, or of a domain's domain.
+// A database in SQL_ASCII takes each byte for a character.
 const postgresWidth = `
 WITH RECURSIVE types (id, modifier) AS (
 	SELECT atttypid, atttypmod FROM pg_attribute WHERE attrelid = $1::text::regclass AND attname = $2
 	UNION ALL SELECT typbasetype, typtypmod FROM pg_type JOIN types ON oid = id WHERE typtype = 'd')
-SELECT coalesce(max(modifier - 4), 0) FROM types WHERE id IN ('varchar'::regtype, 'bpchar'::regtype) AND modifier > 4`
+SELECT coalesce(max(modifier - 4), 0), getdatabaseencoding() = 'SQL_ASCII'
+FROM types WHERE id IN ('varchar'::regtype, 'bpchar'::regtype) AND modifier > 4`
 
 func (postgres) width(ctx context.Context, q Querier, t *Table, c Column) (w Width, err error) {
 	if c.Kind == Text {
-		err = q.QueryRowContext(ctx, postgresWidth, t.SQL, c.Name).Scan(&w.Limit)
+		err = q.QueryRowContext(ctx, postgresWidth, t.SQL, c.Name).Scan(&w.Limit, &w.Bytes)
 	}
 	return w, err
 }
+
+// Only the topmost table that has a column can alter it, for all that inherit it or are its partitions.
+const postgresDeclaration = `
+WITH RECURSIVE tables (id, height) AS (
+	SELECT $1::text::regclass::oid, 0
+	UNION ALL SELECT inhparent, height + 1 FROM tables JOIN pg_inherits ON inhrelid = id)
+SELECT n.nspname, r.relname, y.typtype = 'd',
+	coalesce((SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname) FROM pg_collation
+		WHERE oid = a.attcollation AND collname <> 'default'), '')
+FROM tables JOIN pg_class r ON r.oid = id JOIN pg_namespace n ON n.oid = r.relnamespace
+JOIN pg_attribute a ON a.attrelid = id AND a.attname = $2 JOIN pg_type y ON y.oid = a.atttypid
+ORDER BY height DESC LIMIT 1`
+
+// widening repeats the collation, which a new type resets. The type of a domain cannot be altered.
+func (postgres) widening(ctx context.Context, q Querier, t *Table, c Column, _ int64) string {
+	schema, table := t.Schema, t.Name
+	var domain bool
+	var attributes string
+	switch err := q.QueryRowContext(ctx, postgresDeclaration, t.SQL, c.Name).Scan(&schema, &table, &domain, &attributes); {
+	case err != nil:
+		attributes = unknownAttributes
+	case domain:
+		attributes += " /* this drops the domain; give the column its constraints and its default */"
+	}
+	return fmt.Sprintf("ALTER TABLE %s.%s ALTER COLUMN %s TYPE text%s;", Quote(schema), Quote(table), Quote(c.Name), attributes)
+}
+
+const unknownAttributes = " /* repeat the column's other attributes here */"
 
 // The limit of the TEXT types is in bytes of the column's character set. Outside of UTF-8, each
 // character is taken to have the size of a letter.
@@ -108,12 +136,13 @@ func (mysql) widerType(c Column, length int64) string {
 
 // attributes returns what follows a column's type in the result of SHOW CREATE TABLE.
 func (d mysql) attributes(definition string, c Column) string {
+	bareType, _, _ := strings.Cut(c.Type, " ") // MariaDB counts COMPRESSED as part of the type
 	for line := range strings.Lines(definition) {
 		for _, name := range []string{d.quote(c.Name), Quote(c.Name), c.Name} { // by the session's settings
-			if rest, found := strings.CutPrefix(line, "  "+name+" "+c.Type); found {
+			if rest, found := strings.CutPrefix(line, "  "+name+" "+bareType); found {
 				return strings.TrimRight(rest, ",\n")
 			}
 		}
 	}
-	return " /* repeat the column's other attributes here */"
+	return unknownAttributes
 }
