@@ -1,6 +1,7 @@
 package rotator_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -65,14 +66,19 @@ func TestDryRunPredictsLengths(t *testing.T) {
 		c.Rotate("default")
 		keysettest.Add(c, 4, []string{"app"}, "next")
 		cl := c.Client("app")
-		for method, o := range map[string]client.RotateOptions{"token": {}, "re-encryption": {Reencrypt: &client.Reencryption{To: cl.Keyset("next")}}} {
+		tokens := tokenListOf(t, cl.Keyset("default"), headerListOf(t, &s.MemoryStore))
+		for method, o := range map[string]client.RotateOptions{"token": {}, "token list": {}, "re-encryption": {Reencrypt: &client.Reencryption{To: cl.Keyset("next")}}} {
 			s.predicted, s.written = map[string]int{}, map[string]int{}
 			for _, o.DryRun = range []bool{true, false} {
-				if _, err := rotatetest.RotateAll(t, cl.Keyset("default"), s, o); err != nil {
+				results := cl.Keyset("default").Rotate(t.Context(), s, o)
+				if method == "token list" {
+					results = client.ApplyTokens(t.Context(), s, bytes.NewReader(tokens), o)
+				}
+				if _, err := collectResults(results); err != nil {
 					t.Fatal(err)
 				}
 			}
-			exact := suite == "tae1" || method == "token" // otherwise, timing decides which encryptions share a request
+			exact := suite == "tae1" || o.Reencrypt == nil // otherwise, timing decides which encryptions share a request
 			for name, got := range s.predicted {
 				if want := s.written[name]; got < want || exact && got != want {
 					t.Errorf("%s, %s, %s: predicted %d bytes, wrote %d", suite, method, name, got, want)
