@@ -128,7 +128,7 @@ With --watch-files, the tokens and certificates need no signal.`,
 	fl.StringSliceVar(&f.moving, "move-on-rewrap", nil, "for these key `NAMES`, rewrap decrypts the values of the other keysets and encrypts them under the first")
 	fl.StringVar(&f.vault.TokenFile, "vault-token-file", "", "pass Vault's own ciphertexts to $VAULT_ADDR, with the token in `FILE`, which its group may read")
 	fl.BoolVar(&f.cfg.VaultEncrypts, "vault-encrypts", false, "first phase of a migration: encrypt, rewrap and datakey return Vault's ciphertexts")
-	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key in Vault (default: that of the keyset)")
+	fl.StringVar(&f.vault.Key, "vault-key-name", "", "`NAME` of the transit key in Vault (default: the name that callers use)")
 	fl.StringVar(&f.vault.Mount, "vault-mount", "", "mount `PATH` of the transit engine in Vault (default: that of --mount)")
 	fl.BoolVar(&f.vault.AllowHTTP, "allow-http", false, "accept a VAULT_ADDR without TLS beyond loopback")
 	fl.StringSliceVar(&f.authors, "column-author", nil, "also trust the index keys of encrypted columns made by these `CLIENTS`, by name or public key")
