@@ -93,7 +93,8 @@ func mayResume(after []byte) bool {
 	}
 	line := after[gapLen(after):]
 	n := wordLen(line)
-	lastLine := n > 0 && n%4 == 0 && (n == len(line) || strings.IndexByte("\r\n\"'<", line[n]) >= 0)
+	nextField := gapLen(after) == 1 && after[0] == '\t' // as in a dump; nothing wraps base64 with a tab
+	lastLine := !nextField && n > 0 && n%4 == 0 && (n == len(line) || strings.IndexByte("\r\n\"'<", line[n]) >= 0)
 	return lastLine || mayContinue(after)
 }
 

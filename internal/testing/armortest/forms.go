@@ -94,6 +94,7 @@ var Wrapped = []Form{
 	{"pulumi-utf16", func(o []byte) string { return littleEndian("encryptedkey: " + wrapped(o) + "\r\n") }},
 	{"wrapped-alone", wrapped},
 	{"wrapped-lines", func(o []byte) string { return strings.Repeat(wrapped(o)+"\n", 2) + "KEY=" + wrapped(o) }},
+	{"wrapped-dump", func(o []byte) string { return "1\t" + wrapped(o) + "\tshop\n" }},
 	{"wrapped-php", func(o []byte) string { return `a:1:{i:0;` + PHPString(wrapped(o)) + `}` }},
 }
 
