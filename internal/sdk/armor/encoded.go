@@ -68,6 +68,18 @@ func encodedMarkers() (list []marker) {
 	return list
 }
 
+// wideEncodedMarkers returns encodedMarkers in UTF-16 and UTF-32.
+func wideEncodedMarkers() (list []marker) {
+	for _, narrow := range encodedMarkers() {
+		for _, m := range textMarkers(string(narrow.bytes), encoded) {
+			if m.encodings = narrow.encodings; m.zeros > 0 {
+				list = append(list, m)
+			}
+		}
+	}
+	return list
+}
+
 // reveal returns the start of the object that text, which begins with m, encodes, and why it
 // cannot be rewritten. Both are nil if there is none.
 func (m *marker) reveal(text []byte) ([]byte, error) {

@@ -7,7 +7,7 @@ import (
 // MayHoldObject is a fast filter for small values. It is false only if value is in none of
 // this project's formats and Scan finds nothing in it.
 func MayHoldObject(value []byte) bool {
-	if len(value) > format.VolumeSlot || format.Identify(value) != format.Unknown {
+	if len(value) > format.VolumeSlot || format.Identify(value) != format.Unknown || newTextCheck(value).zeros > 0 {
 		return true
 	}
 	markers := allMarkers()

@@ -41,13 +41,17 @@ const (
 )
 
 var (
-	allMarkers = lazyMarkers(func() []marker {
-		return slices.Concat(textMarkers(begin, armored), textMarkers(magic64, bare), textMarkers(transitPrefix, transit),
-			textMarkers(transit64, wrapped), byteaMarkers(), []marker{{form: binary, bytes: []byte(protocol.Magic)}}, opaqueMarkers, encodedMarkers())
-	})
+	allMarkers = lazyMarkers(commonMarkers)
+	// Only wide text is searched for the many wide encodings, which would slow the scan of binary data.
+	wideMarkers  = lazyMarkers(func() []marker { return append(commonMarkers(), wideEncodedMarkers()...) })
 	beginMarkers = lazyMarkers(func() []marker { return textMarkers(begin, armored) })
 	noMarkers    = lazyMarkers(func() []marker { return nil })
 )
+
+func commonMarkers() []marker {
+	return slices.Concat(textMarkers(begin, armored), textMarkers(magic64, bare), textMarkers(transitPrefix, transit),
+		textMarkers(transit64, wrapped), byteaMarkers(), []marker{{form: binary, bytes: []byte(protocol.Magic)}}, opaqueMarkers, encodedMarkers())
+}
 
 // ErrEmbedded reports an object in a form that cannot be rewritten safely.
 var ErrEmbedded = errors.New("the object cannot be replaced where it is")
@@ -96,6 +100,9 @@ func scan(r io.Reader, outer bool) ([]Object, error) {
 	src := newSource(r)
 	defer src.release()
 	content, markers := newTextCheck(src.peek(4)), allMarkers()
+	if content.zeros > 0 {
+		markers = wideMarkers()
+	}
 	var objects []Object
 	size, hidden := 0, opaqueStart(src.peek(lookahead))
 	for m := src.find(markers, content.add); m != nil; m = src.find(markers, content.add) {
@@ -205,6 +212,7 @@ func readObject(src *source, m *marker) (o Object, ok bool) {
 		o.Head, o.Err = bytes.Clone(text[:min(len(text), protocol.MinHeader)]), errBinary
 	case encoded:
 		o.Head, o.Err = m.reveal(text)
+		o.zeros = m.zeros
 	}
 	return o, isObject(o.Head)
 }

@@ -5,8 +5,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/base/textfile"
 )
 
 func base64Of(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
@@ -29,18 +32,26 @@ func TestScanRefusesOtherNesting(t *testing.T) {
 			"three layers":    base64Of(word),
 			"JWT":             "e30." + word + "." + strings.Repeat("s", 43),
 			"URL alphabet":    word + "_AAA",
+			"hexadecimal":     fmt.Sprintf("%x", value),
 			"beyond the size": base64Of(transitOf(9, bufferSize)),
 		}
 		for _, width := range []int{76, 108, 300, 316, 332} {
 			documents[fmt.Sprint("lines of ", width)] = word[:width] + "\n" + word[width:] + "\n"
 		}
+		for name, doc := range maps.Clone(documents) {
+			documents[name+" in UTF-16LE"] = string(textfile.UTF16LE.Encode([]byte("\ufeff" + doc)))
+			documents[name+" in UTF-16BE"] = string(textfile.UTF16BE.Encode([]byte("\ufeff" + doc)))
+		}
 		for name, doc := range documents {
+			if !MayHoldObject([]byte(doc)) {
+				t.Errorf("%s, %d bytes: the filter drops it", name, size)
+			}
 			objects, err := Scan(strings.NewReader(doc))
 			if want := 1 + strings.Count(name, "two"); err != nil || len(objects) != want {
 				t.Fatalf("%s, %d bytes: got %d objects and %v, want %d", name, size, len(objects), err, want)
 			}
 			for _, o := range objects {
-				if !errors.Is(o.Err, ErrEmbedded) || !bytes.HasPrefix(o.Head, sample(9, 0)[:30]) {
+				if !errors.Is(o.Err, ErrEmbedded) || o.Err == errBinary || !bytes.HasPrefix(o.Head, sample(9, 0)[:30]) {
 					t.Errorf("%s, %d bytes: got %+v", name, size, o)
 				}
 			}
