@@ -6,11 +6,16 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
 // Rclone returns the Upload to a path in rclone's notation. Its messages go to log.
 func Rclone(remote string, log io.Writer) (Upload, error) {
+	// rclone would fill a local directory of that name, and those lines would count as shipped.
+	if !strings.Contains(remote, ":") && !filepath.IsAbs(remote) {
+		return nil, fmt.Errorf("%q is not a remote; write %q, or an absolute path for a mounted disk", remote, remote+":")
+	}
 	program, err := exec.LookPath("rclone")
 	if err != nil {
 		return nil, fmt.Errorf("shipping needs rclone: %w", err)

@@ -240,6 +240,15 @@ func TestShippingFollowsNoLinks(t *testing.T) {
 	}
 }
 
+func TestRemoteNeedsItsColon(t *testing.T) {
+	t.Setenv("PATH", "")
+	for remote, want := range map[string]string{"audit": "is not a remote", "audit/n1": "is not a remote", "audit:": "needs rclone", t.TempDir(): "needs rclone"} {
+		if _, err := Rclone(remote, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", remote, err, want)
+		}
+	}
+}
+
 func TestOneShipmentAtATime(t *testing.T) {
 	s := newSite(t)
 	s.serve(1)
