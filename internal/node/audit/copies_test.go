@@ -243,6 +243,67 @@ func TestNodeThatWasDownLacksNothing(t *testing.T) {
 	}
 }
 
+func TestAbsentLogsThatThePeriodDoesNotName(t *testing.T) {
+	for _, tae3 := range []bool{false, true} {
+		logs := clusterLogs(tae3, false, []int{1, 2}, []int{3, 4})
+		for _, c := range []struct {
+			logs   []madeLog
+			q      Query
+			absent bool
+		}{
+			{logs, Query{Since: at(2000)}, false},
+			{logs, Query{Until: at(2000)}, false},
+			{logs[:1], Query{Since: at(2000)}, true},
+			{logs[3:], Query{Until: at(2000)}, true},
+			{logs[2:], Query{}, !tae3}, // its entries name no nodes
+		} {
+			if r, _ := find(t, saved(t, c.logs...), c.q); (len(r.Lacks) > 0) != c.absent {
+				t.Errorf("tae3 %v, %d logs from %v until %v: %q", tae3, len(c.logs), c.q.Since, c.q.Until, r.Lacks)
+			}
+		}
+	}
+}
+
+func TestNodeThatWasDownForThePeriodLacksNothing(t *testing.T) {
+	logs := clusterLogs(false, false, []int{1, 2}, []int{-1, 2}, []int{2, 3})
+	q := Query{Since: at(2000)}
+	if r, _ := find(t, saved(t, logs...), q); len(r.Lacks) != 1 || !strings.Contains(r.Lacks[0], "the log of n1 ends at") {
+		t.Errorf("before its next start: %q", r.Lacks)
+	}
+	logs[0] = logs[0].with("n1", 5000, Line{Kind: "open"})
+	if r, _ := find(t, saved(t, logs...), q); len(r.Lacks) > 0 {
+		t.Error(r.Lacks)
+	}
+}
+
+func TestCopyFromWindows(t *testing.T) {
+	log := madeLog{}.withReads(0, 10)
+	converted := madeLog{[]byte("\ufeff"), bytes.ReplaceAll(bytes.Join(log[:8], nil), []byte("\n"), []byte("\r\n"))}
+	if r, matches := find(t, saved(t, converted, log[4:]), Query{}); r.Err() != nil || matches != 10 {
+		t.Errorf("%d matches, %v", matches, r.Err())
+	}
+}
+
+func TestRenamedLogIsNotSkippedInSilence(t *testing.T) {
+	text := bytes.Join(madeLog{}.withReads(0, 2), nil)
+	for name, c := range map[string]struct {
+		text     []byte
+		warnings int
+	}{
+		"n2.jsonl":                   {text, 1},
+		"n2-audit-00000001.jsonl.gz": {packed(text), 1},
+		"matches.jsonl":              {[]byte(`{"node":"n1","seq":7}` + "\n"), 0},
+	} {
+		dir := filepath.Dir(saved(t, madeLog{text})[0])
+		if err := os.WriteFile(filepath.Join(dir, name), c.text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if in, err := ListInputs([]string{dir}); err != nil || len(in.Warnings()) != c.warnings {
+			t.Errorf("%s: %q, %v", name, in.Warnings(), err)
+		}
+	}
+}
+
 func TestCheckBySpareLacksNothing(t *testing.T) {
 	for millis, stale := range map[int]bool{2000: false, 9000: true} {
 		logs := clusterLogs(false, false, []int{1, 2})

@@ -18,6 +18,33 @@ func (r *Report) absentMembers(names map[int]string) []string {
 	return []string{"no log of " + strings.Join(absent, ", ") + " was given"}
 }
 
+// tooFewLogs stands in for absentMembers without a cluster file. Indices have no gaps, so the
+// highest one also reveals nodes that no entry names.
+func (w *witnesses) tooFewLogs(r *Report) []string {
+	nodes := bits.Len64(uint64(w.fromSince))
+	for _, x := range w.idle() {
+		nodes = max(nodes, bits.Len64(uint64(x.quorum)), minQuorum)
+	}
+	given := map[string]bool{}
+	for _, record := range r.Records {
+		given[record.Node] = true
+	}
+	if len(given) >= nodes {
+		return nil
+	}
+	return []string{fmt.Sprintf("entries show that the cluster had at least %d nodes, but only the logs of %.200s were given; the log of another node is absent, and --cluster names it",
+		nodes, strings.Join(slices.Sorted(maps.Keys(given)), ", "))}
+}
+
+// idle returns a request from outside the period for each node that has served none in it.
+func (w *witnesses) idle() map[string]witness {
+	idle := maps.Clone(w.outside)
+	for g := range w.groups {
+		delete(idle, g.node)
+	}
+	return idle
+}
+
 // lateBeginnings names the logs that have lost lines of the period of q at their start.
 func (r *Report) lateBeginnings(q Query) (texts []string) {
 	for _, record := range r.Records {
@@ -107,6 +134,11 @@ func (w *witnesses) places() map[string]indexSet {
 	for node, common := range all {
 		if common == 0 {
 			all[node] = some[node]
+		}
+	}
+	for node, x := range w.idle() { // such as one that was down, which requests may still name
+		if x.quorum != 0 {
+			all[node] = x.quorum
 		}
 	}
 	return all

@@ -52,7 +52,7 @@ func (in *Inputs) addDir(dir string) error {
 			below = append(below, name)
 		case isAuditFile(e):
 			in.Files = append(in.Files, name)
-		case strings.HasPrefix(e.Name(), prefix), isLinkToDir(name, e): // following links could go in circles
+		case strings.HasPrefix(e.Name(), prefix), isRenamedLog(name), isLinkToDir(name, e): // following links could go in circles
 			in.skipped = append(in.skipped, name)
 		}
 	}
@@ -74,6 +74,22 @@ func (in *Inputs) addDir(dir string) error {
 
 func isAuditFile(e fs.DirEntry) bool {
 	return strings.HasPrefix(e.Name(), prefix) && strings.HasSuffix(strings.TrimSuffix(e.Name(), gzipSuffix), suffix)
+}
+
+// isRenamedLog recognizes a file such as n1.jsonl by its first line, since receipts and the results
+// of a search may have that suffix too.
+func isRenamedLog(name string) bool {
+	if !strings.Contains(filepath.Base(name), suffix) || !isRegular(name) {
+		return false
+	}
+	r, err := openLines(name)
+	if err != nil {
+		return true // it may be one
+	}
+	defer r.close()
+	b, _ := r.next()
+	link := linkOf(b)
+	return link.Seq > 0 && link.Prev != ""
 }
 
 func isLinkToDir(name string, e fs.DirEntry) bool {

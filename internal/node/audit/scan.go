@@ -48,8 +48,11 @@ func (r *lineReader) next() ([]byte, error) {
 	b, err := r.text.ReadSlice('\n')
 	switch {
 	case err == nil:
-		r.number++
-		return b[:len(b)-1], nil
+		// A copy may have passed through a Windows program. No node writes these bytes there.
+		if r.number++; r.number == 1 {
+			b = bytes.TrimPrefix(b, []byte("\ufeff"))
+		}
+		return bytes.TrimSuffix(b[:len(b)-1], []byte("\r")), nil
 	case err == io.EOF && len(b) == 0, unreadable(err):
 		return nil, err
 	case err == io.EOF || err == bufio.ErrBufferFull:

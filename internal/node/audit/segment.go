@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -24,13 +25,17 @@ type segment struct {
 }
 
 // readFile verifies one file, and passes the lines that it parses to visit, which may be nil.
+// Of the requests before since, it parses the last decryption, which names some of the nodes.
 // With an error, the segment has the lines before the damage.
 func readFile(name string, since cutoff, visit func(*Line)) (*segment, error) {
 	s := &segment{name: name}
-	var end []byte
+	var end, lastRead []byte
 	err := scan(name, func(number int, b []byte) error {
 		if e, ok := since.earlier(b); ok && s.continuedBy(e) {
 			s.last, end = e.seq, append(end[:0], e.time...)
+			if bytes.Contains(b, []byte(`"op":"decrypt"`)) && bytes.Contains(b, []byte(`"result":"ok"`)) {
+				lastRead = append(lastRead[:0], b...)
+			}
 		} else {
 			line, err := s.add(b)
 			if err != nil {
@@ -45,6 +50,9 @@ func readFile(name string, since cutoff, visit func(*Line)) (*segment, error) {
 		s.count++
 		return nil
 	})
+	if line, err := parse(lastRead); err == nil && visit != nil {
+		visit(line)
+	}
 	s.end = parseTime(string(end))
 	if err == nil && s.count == 0 {
 		err = fmt.Errorf("%s: is empty", name)

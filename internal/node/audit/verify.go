@@ -128,7 +128,11 @@ func survey(files []string, q Query, names map[int]string, visit func(*Line)) (*
 	if err != nil {
 		return nil, err
 	}
-	r.Lacks = slices.Concat(r.absentMembers(names), r.lateBeginnings(q), served.explain(unmatched, r))
+	explained := served.explain(unmatched, r)
+	if len(explained) == 0 && len(names) == 0 {
+		explained = served.tooFewLogs(r)
+	}
+	r.Lacks = slices.Concat(r.absentMembers(names), r.lateBeginnings(q), explained)
 	return r, nil
 }
 

@@ -20,6 +20,7 @@ const (
 	// maxGroups bounds the memory for a log that names very many different quorums.
 	maxGroups = 4096
 	samples   = 16
+	minQuorum = 2 // the lowest threshold
 )
 
 // A witness is a request that one node has served, and that others should therefore have logged.
@@ -58,25 +59,38 @@ type group struct {
 type witnesses struct {
 	period Query
 	groups map[group]*[2]witness
+
+	// A short period may have too few requests to show the nodes' indices, so others help.
+	outside   map[string]witness // by node, its latest request that is not in the period
+	fromSince indexSet           // named in the period or after it
 }
 
 func newWitnesses(period Query) *witnesses {
-	return &witnesses{period: period, groups: map[group]*[2]witness{}}
+	return &witnesses{period: period, groups: map[group]*[2]witness{}, outside: map[string]witness{}}
 }
 
 func (w *witnesses) add(l *Line) {
 	onObjects := l.Op == "encrypt" || l.Op == "decrypt" || l.Op == "rotate"
-	if !onObjects || l.Result != "ok" || l.Request == "" || l.Detail == "probe" {
+	if !onObjects || l.Result != "ok" || l.Request == "" {
 		return
 	}
 	x := witness{group: group{node: l.Node}, request: l.Request, at: parseTime(l.Time)}
-	if !w.period.overlaps(x.at, x.at) {
-		return
-	}
 	for _, index := range l.Quorum {
 		if index > 0 {
 			x.quorum |= 1 << (index - 1)
 		}
+	}
+	if !x.at.Before(w.period.Since) {
+		w.fromSince |= x.quorum
+	}
+	if !w.period.overlaps(x.at, x.at) {
+		if x.at.After(w.outside[x.node].at) {
+			w.outside[x.node] = x
+		}
+		return
+	}
+	if l.Detail == "probe" {
+		return
 	}
 	x.maybeSpare = x.quorum != 0 && l.Op != "decrypt"
 	w.keep(x, func(a, b witness) int { return a.at.Compare(b.at) })
