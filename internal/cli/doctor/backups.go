@@ -27,10 +27,7 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	case status.Backup == nil, status.Backup.Settings != backupdir.SettingsID(cfg.Backup):
 		r.warn(check, "restart the node; SIGHUP does not reload node.yaml", "the running node does not use the backup settings of the file")
 	default:
-		for _, p := range joinUnset(status.Backup.Problems) {
-			if p.Kind == admin.BackupUnsaved && exposed {
-				p.Remedy = "make the backup directory work"
-			}
+		for _, p := range joinUnset(status.BackupProblems()) {
 			if p.Kind == admin.BackupFailing {
 				r.fail(check, p.Remedy, "%s", p.Text)
 			} else {

@@ -257,6 +257,18 @@ func (s *NodeStatus) HasExposedKeys() bool {
 	return len(s.ExposureWarnings()) > 0 || slices.ContainsFunc(s.Exposures, blockedMember)
 }
 
+// BackupProblems returns those of the backup directory, with no remedy that would copy exposed keys.
+// The status must come from ArchiveStatus.
+func (s *NodeStatus) BackupProblems() []BackupProblem {
+	problems := slices.Clone(s.Backup.Problems)
+	for i, p := range problems {
+		if p.Kind == BackupUnsaved && s.HasExposedKeys() {
+			problems[i].Remedy = "make the backup directory work"
+		}
+	}
+	return problems
+}
+
 // AskExposure makes the node in dir ask all members what they have of the epochs that a node had.
 // node is a name or a public key.
 func AskExposure(ctx context.Context, dir, node string) (*Exposure, error) {
