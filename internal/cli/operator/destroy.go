@@ -26,7 +26,7 @@ func PlanDestruction(k admin.KeysetExposure, ignoreStores bool) ExposedDestructi
 			continue
 		}
 		plan.Epochs = slices.DeleteFunc(plan.Epochs, func(epoch uint16) bool { return slices.Contains(use.Epochs, epoch) })
-		plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s, and repeat this command; --ignore-stores overrides this, and stops the reads of those objects",
+		plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; then repeat this command; --ignore-stores overrides this, and stops the reads of those objects",
 			epochList(use.Epochs), use.Reason, use.Remedy()))
 	}
 	if len(k.Retired) > 0 && len(k.Silent) > 0 {

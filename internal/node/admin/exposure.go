@@ -100,7 +100,8 @@ type KeysetExposure struct {
 // A StoreUse says that a store which some member remembers may have objects in retired epochs.
 type StoreUse struct {
 	StoreName
-	Epochs []uint16 `json:"epochs"`
+	Epochs  []uint16 `json:"epochs"`
+	Members []string `json:"members"` // those that say so
 	// Certain is set if it last had objects in the first of them, and nothing shows that they have left.
 	Certain bool   `json:"certain"`
 	Reason  string `json:"reason"`
@@ -109,7 +110,8 @@ type StoreUse struct {
 
 // Remedy says how to end the use.
 func (u StoreUse) Remedy() string {
-	return fmt.Sprintf("as client %s, run `%s` with an inventory that covers this keyset and store", u.Reporter, u.Command)
+	return fmt.Sprintf("as client %s, run `%s` with an inventory that covers this keyset and store; "+
+		"only if the store is gone for good, run `tae-node keyset forget-store` on %s", u.Reporter, u.Command, strings.Join(u.Members, ", "))
 }
 
 // Names returns the keysets that match.
@@ -156,7 +158,8 @@ func (e *Exposure) adviceOnUse() string {
 	for _, k := range e.Keysets {
 		for _, use := range k.InUse {
 			if use.Certain {
-				return fmt.Sprintf("keyset %s: %s; %s", k.Name, use.Reason, use.Remedy())
+				return fmt.Sprintf("keyset %s: %s; %s; if they are wrong, schedule the destruction with `--exposed-to %s --ignore-stores`",
+					k.Name, use.Reason, use.Remedy(), e.Node)
 			}
 		}
 	}

@@ -22,7 +22,9 @@ type listedStore struct {
 	Began    time.Time `json:"began"`
 	needs
 	// Lost is set while it looks unmounted, which a member that has seen only the last pass cannot know.
-	Lost     bool      `json:"lost,omitempty"`
+	Lost bool `json:"lost,omitempty"`
+	// Vanished is set if it lost objects, even if it may be empty.
+	Vanished bool      `json:"vanished,omitempty"`
 	Contents []content `json:"contents,omitempty"`
 }
 
@@ -30,7 +32,7 @@ type listedStore struct {
 type content struct {
 	Epoch   uint16 `json:"epoch"`
 	Objects uint64 `json:"objects"`
-	// Rotated is set if objects have left the epoch since, in a rotation that no report describes.
+	// Rotated is set if objects have left the epoch since, in a rotation that its reporter has not described.
 	Rotated bool `json:"rotated,omitempty"`
 }
 
@@ -80,7 +82,7 @@ func (s *remembered) reported() time.Time {
 }
 
 // listStores describes the stores with regard to some old epochs. If there are too many, it
-// prefers those that had objects in them.
+// prefers those that had objects in them, and one entry that may need every epoch stands for the rest.
 func (e evidence) listStores(epochs []uint16, entries []usage.Entry) (list []listedStore) {
 	if len(epochs) == 0 {
 		return nil
@@ -90,16 +92,33 @@ func (e evidence) listStores(epochs []uint16, entries []usage.Entry) (list []lis
 		if s.Reporter == "" || s.abandoned() {
 			continue // nothing is known of its objects
 		}
-		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: s.needs, Lost: s.lost() > 0}
+		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: s.needs, Lost: s.lost() > 0, Vanished: s.Vanished > 0}
 		for _, epoch := range epochs {
 			if objects := s.objectsIn(epoch); objects > 0 {
-				listed.Contents = append(listed.Contents, content{Epoch: epoch, Objects: objects, Rotated: rotations[epoch].After(s.reported())})
+				rotated := rotations[epoch].After(s.reported()) || e.clearedByAnother(s, epoch)
+				listed.Contents = append(listed.Contents, content{Epoch: epoch, Objects: objects, Rotated: rotated})
 			}
 		}
 		list = append(list, listed)
 	}
 	slices.SortStableFunc(list, func(a, b listedStore) int { return cmp.Compare(len(b.Contents), len(a.Contents)) })
-	return list[:min(len(list), maxListedStores)]
+	if len(list) > maxListedStores {
+		last := maxListedStores - 1
+		list = append(list[:last], listedStore{Reporter: list[last].Reporter, Name: overflowStore})
+	}
+	return list
+}
+
+// clearedByAnother reports whether a later pass of another reporter found no object of an epoch in the
+// store's place. That is no proof, since a clone has the same place.
+func (e evidence) clearedByAnother(s remembered, epoch uint16) bool {
+	if s.Place == "" || s.lost() > 0 {
+		return false
+	}
+	return slices.ContainsFunc(e.Stores, func(other remembered) bool {
+		samePlace := other.Place == s.Place && other.Reporter != s.Reporter
+		return samePlace && other.Began.After(s.Began) && !other.includes(epoch)
+	})
 }
 
 // unreportedRotations returns, by epoch, when objects were last rotated out of it other than in a

@@ -48,10 +48,16 @@ func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) ma
 	return uses
 }
 
+// A view is a store as one member remembers it.
+type view struct {
+	member string
+	listedStore
+}
+
 // storesInUse judges a poll for display of a keyset with threshold t. A store has at most two
 // entries: one for the epochs that it may need, and one for those that it certainly does.
 func storesInUse(p poll, t int, epochs []uint16) (uses []admin.StoreUse) {
-	views := map[admin.StoreName][]listedStore{} // one for each member that remembers the store
+	views := map[admin.StoreName][]view{}
 	for _, m := range p.responses {
 		if m.Listing == nil {
 			continue
@@ -60,7 +66,7 @@ func storesInUse(p poll, t int, epochs []uint16) (uses []admin.StoreUse) {
 		for _, s := range m.Listing.Stores {
 			if name := (admin.StoreName{Name: s.Name, Reporter: s.Reporter}); !own[name] {
 				own[name] = true
-				views[name] = append(views[name], s)
+				views[name] = append(views[name], view{m.name, s})
 			}
 		}
 	}
@@ -81,6 +87,9 @@ func storesInUse(p poll, t int, epochs []uint16) (uses []admin.StoreUse) {
 				use = &certain
 			}
 			use.Epochs = append(use.Epochs, epoch)
+			for _, v := range needing {
+				use.Members = sortedSet(append(use.Members, v.member))
+			}
 			use.Reason = cmp.Or(use.Reason, fmt.Sprintf("store %q of %s %s", name.Name, name.Reporter, reason))
 		}
 		for _, use := range []admin.StoreUse{possible, certain} {
@@ -93,8 +102,9 @@ func storesInUse(p poll, t int, epochs []uint16) (uses []admin.StoreUse) {
 }
 
 // stillNeeding returns the views by which a store may need an epoch. It leaves out that of a member
-// which has missed a later report, if t others have it: one of those is honest.
-func stillNeeding(views []listedStore, epoch uint16, t int) (needing []listedStore) {
+// which has missed a later report, if t others have it: one of those is honest. Objects that have
+// vanished may be in any epoch.
+func stillNeeding(views []view, epoch uint16, t int) (needing []view) {
 	for _, s := range views {
 		later := 0
 		for _, other := range views {
@@ -103,7 +113,11 @@ func stillNeeding(views []listedStore, epoch uint16, t int) (needing []listedSto
 			}
 		}
 		outdated := later >= t && !s.Lost
-		if s.includes(epoch) && !outdated {
+		switch {
+		case s.includes(epoch) && !outdated:
+			needing = append(needing, s)
+		case s.Vanished:
+			s.Contents = nil // a later pass has counted anew
 			needing = append(needing, s)
 		}
 	}
@@ -111,7 +125,7 @@ func stillNeeding(views []listedStore, epoch uint16, t int) (needing []listedSto
 }
 
 // judgeUse says, as a predicate of the store, what is known of its objects in an epoch that it may need.
-func judgeUse(p poll, t int, views []listedStore, epoch uint16) (reason string, certain bool) {
+func judgeUse(p poll, t int, views []view, epoch uint16) (reason string, certain bool) {
 	var objects uint64
 	rotated := false // a member sees only the rotations of its own quorums
 	for _, s := range views {
@@ -121,6 +135,9 @@ func judgeUse(p poll, t int, views []listedStore, epoch uint16) (reason string, 
 				rotated = rotated || c.Rotated
 			}
 		}
+	}
+	if objects == 0 && slices.ContainsFunc(views, func(v view) bool { return v.Vanished }) {
+		return "lost objects, and the nodes cannot tell whether it was emptied or is not mounted", false
 	}
 	if objects == 0 {
 		return fmt.Sprintf("may have objects in epoch %d, since no later report shows it clean", epoch), false

@@ -38,6 +38,13 @@ func TestStoresInUse(t *testing.T) {
 	odd := storereport.Store{Name: "invoices", Verdict: storereport.NotExamined, Current: 10, NotExamined: 1}
 	other := storereport.Store{Name: "other", Verdict: storereport.Clean, Current: 1}
 	first, clean := shortPass(0, 1, full), shortPass(10, 3, full)
+	spool, bareSpool, drainedSpool := full, storeWith(0, "b"), storeWith(0, "a")
+	spool.Steady, bareSpool.Steady, drainedSpool.Steady = false, false, false
+	byAnother := func(found storereport.Store) pass {
+		p := shortPass(10, 3, found)
+		p.Reporter = "shop"
+		return p
+	}
 	repeated := first
 	repeated.now = minuteOfTest(15)
 	rotation := func(client string, minute int) []usage.Entry {
@@ -66,6 +73,10 @@ func TestStoresInUse(t *testing.T) {
 		"failed beside another store":   {passes: passes{first, shortPass(10, 3, failed, other)}, entries: rotation("app", 10), want: "skip [1 2]"},
 		"dropped from the inventory":    {passes: passes{first, shortPass(10, 3, other)}, entries: rotation("app", 10), want: "skip [1 2]"},
 		"unmounted":                     {passes: passes{first, shortPass(10, 3, bare)}, at: map[int]passes{1: {shortPass(11, 3, bare)}, 2: {shortPass(11, 3, bare)}}, want: "skip [1 2]"},
+		"unmounted, may be empty":       {passes: passes{shortPass(0, 1, spool), shortPass(10, 3, bareSpool)}, want: "warn [1 2]"},
+		"drained, may be empty":         {passes: passes{shortPass(0, 1, spool), shortPass(10, 3, drainedSpool)}},
+		"another reporter's pass":       {passes: passes{first, byAnother(full)}, entries: rotation("shop", 10), want: "warn [1 2]"},
+		"over another place":            {passes: passes{first, byAnother(storeWith(10, "b"))}, entries: rotation("shop", 10), want: "skip [1 2]"},
 		"unreadable":                    {passes: passes{first, shortPass(10, 3, unreadable)}, want: "skip [1 2]"},
 		"rotated but for an odd item":   {passes: passes{first, shortPass(10, 3, odd)}, want: "warn [1 2]"},
 		"one member missed the pass":    {passes: passes{first, clean}, at: map[int]passes{2: {first}}},
@@ -100,6 +111,36 @@ func TestStoresInUse(t *testing.T) {
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestUseNamesTheMembersThatClaimIt(t *testing.T) {
+	first, clean := shortPass(0, 1, storeWith(10, "a")), shortPass(10, 3, storeWith(10, "a"))
+	listed := func(passes ...pass) []listedStore {
+		return evidence{Stores: rememberAll(nil, passes...)}.listStores([]uint16{1}, nil)
+	}
+	honest, faulty := listed(first, clean), listed(first)
+	faulty[0].Lost = true
+	p := poll{responses: []response{
+		{name: "n1", observation: observation{Listing: &listing{Stores: honest}}},
+		{name: "n2", observation: observation{Listing: &listing{Stores: faulty}}},
+		{name: "n3", observation: observation{Listing: &listing{Stores: honest}}},
+	}}
+	uses := storesInUse(p, 2, []uint16{1})
+	if len(uses) != 1 || !strings.HasSuffix(uses[0].Remedy(), "forget-store` on n2") {
+		t.Errorf("got %+v, want a remedy that names n2 alone", uses)
+	}
+}
+
+func TestStoresBeyondTheListingAreAWarning(t *testing.T) {
+	var e evidence
+	for i := range maxListedStores + 1 {
+		e.Stores = append(e.Stores, remembered{Reporter: "app", Name: fmt.Sprint("store ", i), needs: needs{From: 3}})
+	}
+	l := &listing{Stores: e.listStores([]uint16{1}, nil)}
+	uses := storesInUse(poll{responses: []response{{observation: observation{Listing: l}}}}, 2, []uint16{1})
+	if !l.valid() || len(uses) != 1 || uses[0].Name != overflowStore || uses[0].Certain {
+		t.Errorf("got %+v, want one warning for the stores that were left out", uses)
 	}
 }
 
