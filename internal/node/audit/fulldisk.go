@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -152,12 +153,22 @@ func markedRemoval(name string) (r removal, ok bool) {
 		return r, false
 	}
 	defer f.Close()
+	return readMark(f, ownNumber(name))
+}
+
+// IsTombstone reports whether the audit file with this number has expired, but keeps its name.
+func IsTombstone(f io.ReaderAt, number int) bool {
+	_, marked := readMark(f, number)
+	return marked
+}
+
+func readMark(f io.ReaderAt, number int) (r removal, ok bool) {
 	start := make([]byte, 128) // holds the longest mark
-	n, _ := f.Read(start)
+	n, _ := f.ReadAt(start, 0)
 	mark, _, whole := strings.Cut(string(start[:n]), "\n")
 	r, ok = parseTombstone(mark)
 	r.marked = true
-	return r, ok && whole && r.number == ownNumber(name)
+	return r, ok && whole && r.number == number
 }
 
 // tombstones returns the removals that have yet to be logged, the oldest first.

@@ -201,6 +201,26 @@ func TestShippingPastBreaks(t *testing.T) {
 	}
 }
 
+func TestShippingPassesTombstones(t *testing.T) {
+	s := newSite(t)
+	s.serve(20)
+	s.ship("")
+	files, _ := audit.Files(s.dir)
+	last := audit.FileNumber(files[len(files)-1])
+	text, err := os.ReadFile(s.file(last))
+	s.check(err)
+	s.serve(1)
+	// The shipped lines fill their file, which then expires in place.
+	s.edit(last, func(b []byte) []byte {
+		s.check(os.WriteFile(s.file(last+1), b[len(text):], 0o600))
+		return fmt.Appendf(nil, "expired-v1-%08d-1-%064d\n", last, 0)
+	})
+	s.ship("")
+	if reads, folders := s.shipped(); reads != s.reads || folders != 1 {
+		t.Errorf("%d of %d reads in %d folders", reads, s.reads, folders)
+	}
+}
+
 // After a power cut, the node's start removes the zeros and all after them. Shipping those lines
 // first would leave copies that disagree.
 func TestShippingWaitsAtZeros(t *testing.T) {

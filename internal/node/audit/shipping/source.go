@@ -39,6 +39,16 @@ func openRegular(log *os.Root, name string) (*os.File, error) {
 	return f, nil
 }
 
+// openNumbered opens a file of the log. One that has expired on a full disk counts as deleted.
+func openNumbered(log *os.Root, number int) (*os.File, error) {
+	f, err := openRegular(log, audit.FileName(number))
+	if err == nil && audit.IsTombstone(f, number) {
+		f.Close()
+		return nil, fs.ErrNotExist
+	}
+	return f, err
+}
+
 // fileNumbers returns the numbers of the log's files, the oldest first.
 func fileNumbers(log *os.Root) (numbers []int, err error) {
 	entries, err := fs.ReadDir(log.FS(), ".")
@@ -88,7 +98,7 @@ func locate(log *os.Root, p position) (start, error) {
 
 // lineBefore returns the line that ends at an offset, or nil if the file is shorter.
 func lineBefore(log *os.Root, number int, offset int64) ([]byte, error) {
-	f, err := openRegular(log, audit.FileName(number))
+	f, err := openNumbered(log, number)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +127,7 @@ type entry struct {
 // With durable, the lines are synced first, or a power cut could take back what was shipped.
 func eachEntry(log *os.Root, from start, durable bool, visit func(entry) error, skip func(error)) error {
 	for i, number := range from.files {
-		f, err := openRegular(log, audit.FileName(number))
+		f, err := openNumbered(log, number)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // it has just expired, which the next line shows
 		case errors.Is(err, errNotRegular):
