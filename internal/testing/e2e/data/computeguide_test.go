@@ -31,7 +31,9 @@ func TestComputeGuide(t *testing.T) {
 	}
 	s.Replace = append(s.Replace, "DATASET_HASH", hashes[0], "FORMULA_HASH", hashes[1])
 	s.Before = func(machine string, block e2e.PageBlock) {
-		s.Shell(machine, "cp ../author/cost.* .")
+		if !block.Access {
+			s.Shell(machine, "cp ../author/cost.* .")
+		}
 		if strings.Contains(block.Text, "compute run") {
 			s.Shell(machine, "cp ../shop/*.tab ../supplier/*.tab .")
 		}
