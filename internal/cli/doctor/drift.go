@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"fmt"
@@ -93,7 +94,7 @@ func (r *Report) explainClusterFile(cluster *config.Cluster, list []admin.NodeAn
 	text, remedies := differsText(cluster, differing), []string{}
 	if len(inNodes) > 0 {
 		text += "; the nodes, their addresses or min_threshold differ on " + strings.Join(inNodes, ", ")
-		remedies = append(remedies, "compare the members in the files, and run the missed `tae-node cluster` command on the node that is behind")
+		remedies = append(remedies, cmp.Or(r.missedChange, "compare the members in the files, and run the missed `tae-node cluster` command on the node that is behind"))
 	}
 	if len(clients) > 0 {
 		text += "; these clients differ: " + admin.Abridge(slices.Sorted(maps.Keys(clients)), ", ")

@@ -71,14 +71,17 @@ func (r *Report) adviseOnMissedChange(cluster *config.Cluster, others []admin.No
 	}
 	const catchUp = "start it again, and run `tae-node keyset repair --all` there"
 	if sources := withOtherFile(ahead); len(sources) > 0 {
-		r.amend(clusterFile, "this node has missed a change: stop it, give it the cluster file of "+strings.Join(sources, " and ")+" if their operators confirm that, "+catchUp)
+		r.missedChange = "this node has missed a change: stop it, give it the cluster file of " + strings.Join(sources, " and ") + " if their operators confirm that, " + catchUp
 		for _, n := range others {
 			if n.Error != "" && n.Kind != admin.KindBlocked {
 				r.amend("node "+n.Name, "correct this node's cluster file first, since the other members may have replaced "+n.Name)
 			}
 		}
 	} else if stale := withOtherFile(behind); len(stale) > 0 {
-		r.amend(clusterFile, strings.Join(stale, " and ")+" has missed a change: stop that node, give it this cluster file, "+catchUp)
+		r.missedChange = strings.Join(stale, " and ") + " has missed a change: stop that node, give it this cluster file, " + catchUp
+	}
+	if r.missedChange != "" {
+		r.amend(clusterFile, r.missedChange)
 	}
 }
 

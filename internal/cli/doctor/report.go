@@ -43,6 +43,8 @@ type Report struct {
 	AuditFails bool `json:"-"`
 
 	stalls []stall
+
+	missedChange string // the remedy for differing members, if the epochs show which node is behind
 }
 
 // clusterFile is the check that comes first: what follows means little when the nodes do
