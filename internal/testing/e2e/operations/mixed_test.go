@@ -5,6 +5,7 @@ package operations
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -355,6 +356,9 @@ func (m *mixed) sweep(_ context.Context, name string) error {
 	defer cancel()
 	for r, err := range m.cl.Keyset(name).Rotate(ctx, m.shelf[name].store, client.RotateOptions{}) {
 		switch {
+		case errors.Is(err, client.ErrEpoch) && strings.Contains(err.Error(), "rotate again"):
+			m.note("sweeps overtaken by an epoch", 1)
+			return nil
 		case err != nil:
 			return fmt.Errorf("rotate: %w", err)
 		case r.State == client.RotateMoved:
