@@ -22,7 +22,7 @@ import (
 func metricNames(t *testing.T) (names []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := scenarios.NewCluster(t, 3, 2, taetest.WithMetrics(), withFullChecks("*"))
+		c := scenarios.NewCluster(t, 3, 2, taetest.WithMetrics(), withFullChecks("*"), withApprovals(func(int) int { return 2 }))
 		get := scenarios.OpsOf(t, c, 1)
 		time.Sleep(time.Second)
 		_, body := get("/metrics")
