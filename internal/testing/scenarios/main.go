@@ -57,8 +57,13 @@ func instrumented() bool {
 	}
 	for _, setting := range info.Settings {
 		switch setting.Key {
-		case "-race", "-msan", "-asan", "-tags", "-gcflags":
+		case "-race", "-msan", "-asan", "-tags":
 			return true
+		case "-gcflags":
+			// The second build inherits GOFLAGS.
+			if !strings.Contains(os.Getenv("GOFLAGS"), "-gcflags="+setting.Value) {
+				return true
+			}
 		}
 	}
 	return false
