@@ -234,13 +234,12 @@ func (k *PublicKey) VerifyBatch(messages [][]byte, signatures []*Signature) ([]b
 	if len(messages) != len(signatures) {
 		return nil, fmt.Errorf("bls: %d messages, %d signatures", len(messages), len(signatures))
 	}
-	hashes := make([]bls12381.G1Affine, len(messages))
+	hashes, err := hashUncleared(messages, DST)
+	if err != nil {
+		return nil, err
+	}
 	points := make([]bls12381.G1Affine, len(messages))
 	for i := range messages {
-		var err error
-		if hashes[i], err = hashToG1(messages[i]); err != nil {
-			return nil, err
-		}
 		points[i] = signatures[i].p
 	}
 	good := make([]bool, len(messages))
@@ -281,6 +280,7 @@ func bisect(good []bool, from int, check func(from, to int) (bool, error)) error
 	return bisect(good[half:], from+half, check)
 }
 
+// verifySum takes the results of hashUncleared.
 func (k *PublicKey) verifySum(hashes, points []bls12381.G1Affine) (bool, error) {
 	w, err := randomWeights(len(points))
 	if err != nil {
@@ -294,7 +294,7 @@ func (k *PublicKey) verifySum(hashes, points []bls12381.G1Affine) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	return k.pairing(s, h)
+	return k.pairing(s, *h.ClearCofactor(&h))
 }
 
 // randomWeights draws 128-bit weights. A single signature has weight 1.

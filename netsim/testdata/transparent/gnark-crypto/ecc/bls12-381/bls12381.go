@@ -53,6 +53,9 @@ func (p *G1Affine) SetBytes(b []byte) (int, error) {
 // IsInSubGroup is true: there is nothing outside.
 func (p *G1Affine) IsInSubGroup() bool { return true }
 
+// ClearCofactor copies, for the same reason.
+func (p *G1Affine) ClearCofactor(a *G1Affine) *G1Affine { p.log = a.log; return p }
+
 func (p *G1Affine) Neg(a *G1Affine) *G1Affine       { p.log.Neg(&a.log); return p }
 func (p *G1Affine) FromJacobian(a *G1Jac) *G1Affine { p.log = a.log; return p }
 
