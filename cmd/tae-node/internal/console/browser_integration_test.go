@@ -165,6 +165,10 @@ func TestIntegrationConsole(t *testing.T) {
 		b.checkLayout(t, "overview")
 		b.runCopied(t, "keyset accept orders")
 		b.runCopied(t, "client grant support")
+		b.sees(t, "#tasks", "n2, n3, n4 give it other rights")
+		for node := 2; node <= 4; node++ {
+			c.run(t, node, "client grant billing orders=encrypt,decrypt payments=encrypt")
+		}
 		b.sees(t, "#tasks", "No approvals, holds, expiring grants")
 		b.open(t, "keyset?name=orders")
 		b.sees(t, "#epochs", "Epoch 2 active")
