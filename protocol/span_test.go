@@ -351,13 +351,16 @@ func (s *span) row(sum spanSum) *big.Int {
 	return s.reduce(row)
 }
 
+// reduce cancels highest bits until none is left, or one that no row has. The known rows have
+// different highest bits, so no sum of them has that one.
 func (s *span) reduce(row *big.Int) *big.Int {
-	for i := row.BitLen() - 1; i >= 0; i-- {
-		if known := s.rows[i]; row.Bit(i) == 1 && known != nil {
-			row.Xor(row, known)
+	for {
+		known := s.rows[row.BitLen()-1]
+		if known == nil {
+			return row
 		}
+		row.Xor(row, known)
 	}
-	return row
 }
 
 // add reports whether the sum was new.
