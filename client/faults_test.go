@@ -8,6 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"os/exec"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/transparent"
 	"github.com/tae/tae/protocol"
 )
 
@@ -350,9 +353,15 @@ func (s *faultStage) cross(what string, do call, choose *rand.Rand) {
 }
 
 // At 2 of 4 with full checks, and under tae3 at 2 of 3, no fault of one node fails a call, loses an object
-// or has an honest node blamed.
+// or has an honest node blamed. Below full size, each call gets a sample of the faults.
 func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 	t.Parallel()
+	sample := func(quick int) int {
+		if testtier.FullSize() {
+			return 0
+		}
+		return testtier.Pick(t, quick, 4)
+	}
 	common := []objectForm{{"message", "sealed"}, {"file", "sealed"}, {"pipe", "sealed"}, {"file", "layered"}, {"pipe", "layered"}}
 	ring := []objectForm{{"file", "lattice"}, {"pipe", "lattice"}, {"file", "recrypt"}, {"pipe", "recrypt"}}
 	if testing.Short() {
@@ -364,9 +373,9 @@ func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 		forms  []objectForm
 		sample int
 	}{
-		{"tae1", func(t *testing.T) *direct { return newDirect(t, protocol.SuiteTAE1, 4, 2) }, common, testtier.Pick(t, 4, 0)},
-		{"tae1", func(t *testing.T) *direct { return newRing(t, 4, 2) }, ring, testtier.Pick(t, 1, 0)},
-		{"tae3", newLayered3, common, testtier.Pick(t, 1, 0)},
+		{"tae1", func(t *testing.T) *direct { return newDirect(t, protocol.SuiteTAE1, 4, 2) }, common, sample(4)},
+		{"tae1", func(t *testing.T) *direct { return newRing(t, 4, 2) }, ring, sample(1)},
+		{"tae3", newLayered3, common, sample(1)},
 	} {
 		for seed, form := range setUp.forms {
 			t.Run(fmt.Sprintf("%s/%s/%s", setUp.name, form.mode, form.kind), func(t *testing.T) {
@@ -377,6 +386,23 @@ func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// The long tier tries every fault too, in a build with transparent groups, which takes a third of the time.
+func TestEveryFaultWithTransparentGroups(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	const sweep = "TestOneFaultyNodeFailsNoCall"
+	groups, err := transparent.BuildFlags("..", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := append([]string{"test", "-vet=off", "-count=1", "-timeout=1h", "-v", "-run=^" + sweep + "$"}, groups...)
+	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd.Env = append(os.Environ(), "TEST_TAE_FULL_SIZE=1", "GOGC=400")
+	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: "+sweep+" ")) {
+		t.Errorf("%v: %s", err, out)
 	}
 }
 
