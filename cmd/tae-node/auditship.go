@@ -19,7 +19,8 @@ func auditShipCommand() *cobra.Command {
 gzipped objects; none is ever replaced or deleted. The service tae-audit-ship runs this.
 
 DIR/shipped records how far shipping has got. Once it exists, the node reports what is
-unshipped; delete it when you stop shipping, or to ship the whole log to another remote.
+unshipped, so delete it when you stop shipping. Another REMOTE:PATH than the last one gets
+the whole log. So does the same one after you delete DIR/shipped.
 
 If entries were deleted before they were shipped, or the log was cut or rewritten, shipping
 goes on in a new folder, and the exit code is 1. A restored node gets a new folder too.`,
@@ -35,7 +36,7 @@ goes on in a new folder, and the exit code is 1. A restored node gets a new fold
 			if err != nil {
 				return exit.With(exit.Generic, err)
 			}
-			result, err := shipping.Ship(c.Context(), args[0], upload)
+			result, err := shipping.Ship(c.Context(), args[0], args[1], upload)
 			if err == nil || result.Objects > 0 {
 				fmt.Fprintf(cli.Notes(c), "shipped %d entries in %d objects\n", result.Lines, result.Objects)
 			}

@@ -3,6 +3,7 @@
 package shipping
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,10 +11,12 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/base/lazyregexp"
 	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
 const (
@@ -30,6 +33,7 @@ var folderPattern = lazyregexp.New(`^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{8}$`)
 // A position says where the next shipment begins.
 type position struct {
 	Version int    `json:"version"`
+	Remote  string `json:"remote"` // see remoteID
 	Folder  string `json:"folder"` // on the remote
 	File    int    `json:"file"`   // number of the file with the last shipped line
 	Offset  int64  `json:"offset"` // where that line ends; 0 if the folder is still empty
@@ -37,6 +41,14 @@ type position struct {
 	Head    string `json:"head"`
 	// Broken is when a shipment last found that the log does not continue what was shipped.
 	Broken time.Time `json:"broken,omitzero"`
+}
+
+const labelRemote = "tae/v1/audit/remote"
+
+// remoteID is a hash, because rclone's notation can hold credentials, and the node reads the position.
+func remoteID(remote string) string {
+	sum := labelhash.New(labelRemote).Var([]byte(strings.TrimRight(remote, "/"))).Sum()
+	return hex.EncodeToString(sum[:8])
 }
 
 var errDamagedPosition = errors.New("is damaged")

@@ -30,7 +30,8 @@ type Result struct {
 
 // Ship uploads the whole lines that the log in dir has gained since the last shipment. The node may
 // be running. After an error or a crash, the next call goes on, and may repeat the lines of one object.
-func Ship(ctx context.Context, dir string, upload Upload) (Result, error) {
+// If the last shipment went to another remote, this one gets the whole log.
+func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error) {
 	log, err := os.OpenRoot(dir)
 	if err != nil {
 		return Result{}, err
@@ -45,6 +46,9 @@ func Ship(ctx context.Context, dir string, upload Upload) (Result, error) {
 	defer s.discard()
 	if s.at, err = loadPosition(log); err != nil {
 		return Result{}, err
+	}
+	if id := remoteID(remote); s.at.Remote != id {
+		s.at = position{Remote: id, Broken: s.at.Broken}
 	}
 	from, err := locate(log, s.at)
 	if err != nil {
@@ -121,7 +125,8 @@ func (s *shipment) beginFolder(first entry, broken error) error {
 	var unique [4]byte
 	rand.Read(unique[:])
 	s.replaced = false
-	s.at = position{Folder: fmt.Sprintf("%s-%x", now.Format("20060102T150405Z"), unique), File: first.file, Seq: max(first.Seq, 1) - 1, Head: first.Prev, Broken: s.at.Broken}
+	folder := fmt.Sprintf("%s-%x", now.Format("20060102T150405Z"), unique)
+	s.at = position{Remote: s.at.Remote, Folder: folder, File: first.file, Seq: max(first.Seq, 1) - 1, Head: first.Prev, Broken: s.at.Broken}
 	if broken != nil {
 		s.at.Broken = now.Truncate(time.Second)
 		s.fault(fmt.Errorf("%s: %w; shipping goes on in the folder %s", s.dir, broken, s.at.Folder))

@@ -23,10 +23,13 @@ import (
 type site struct {
 	testing.TB
 	dir, remote string
+	name        string // of the remote
 	reads       int
 }
 
-func newSite(t testing.TB) *site { return &site{TB: t, dir: t.TempDir(), remote: t.TempDir()} }
+func newSite(t testing.TB) *site {
+	return &site{TB: t, dir: t.TempDir(), remote: t.TempDir(), name: "audit:"}
+}
 
 func (s *site) check(err error) {
 	s.Helper()
@@ -75,7 +78,7 @@ func (s *site) upload(_ context.Context, dir string) error {
 // ship expects a fault that contains a text, or none.
 func (s *site) ship(fault string) Result {
 	s.Helper()
-	r, err := Ship(s.Context(), s.dir, s.upload)
+	r, err := Ship(s.Context(), s.dir, s.name, s.upload)
 	s.check(err)
 	if got := r.Err(); (got == nil) != (fault == "") || got != nil && !strings.Contains(got.Error(), fault) {
 		s.Errorf("got the faults %v, want %q", got, fault)
@@ -136,13 +139,31 @@ func TestShipsWhatIsNew(t *testing.T) {
 	}
 }
 
+// A shipment by hand to another place must not leave a gap where the timer ships to.
+func TestEachRemoteGetsEveryLine(t *testing.T) {
+	s := newSite(t)
+	elsewhere := *s
+	elsewhere.remote, elsewhere.name = t.TempDir(), "trial:"
+	for _, target := range []*site{s, &elsewhere, s} {
+		s.serve(20)
+		target.ship("")
+		if reads, _ := target.shipped(); reads != s.reads {
+			t.Errorf("%s has %d of %d reads", target.name, reads, s.reads)
+		}
+	}
+	s.name += "/"
+	if r := s.ship(""); r.Lines != 0 {
+		t.Errorf("a final slash makes another remote: %+v", r)
+	}
+}
+
 func TestFailedShipmentsLoseNothing(t *testing.T) {
 	s := newSite(t)
 	failure := errors.New("no answer")
 	for _, arrives := range []bool{false, true, true, false} {
 		s.serve(10)
 		for range 2 {
-			_, err := Ship(t.Context(), s.dir, func(ctx context.Context, dir string) error {
+			_, err := Ship(t.Context(), s.dir, s.name, func(ctx context.Context, dir string) error {
 				if arrives {
 					s.check(s.upload(ctx, dir))
 				}
@@ -248,7 +269,7 @@ func TestShippingFollowsNoLinks(t *testing.T) {
 	}
 	state := filepath.Join(s.dir, stateDir)
 	s.check(errors.Join(os.RemoveAll(state), os.Symlink(other.dir, state)))
-	if _, err := Ship(t.Context(), s.dir, s.upload); err == nil {
+	if _, err := Ship(t.Context(), s.dir, s.name, s.upload); err == nil {
 		t.Error("the position is written through a link")
 	}
 
@@ -272,8 +293,8 @@ func TestRemoteNeedsItsColon(t *testing.T) {
 func TestOneShipmentAtATime(t *testing.T) {
 	s := newSite(t)
 	s.serve(1)
-	_, err := Ship(t.Context(), s.dir, func(ctx context.Context, _ string) error {
-		_, err := Ship(ctx, s.dir, s.upload)
+	_, err := Ship(t.Context(), s.dir, s.name, func(ctx context.Context, _ string) error {
+		_, err := Ship(ctx, s.dir, s.name, s.upload)
 		return err
 	})
 	if !errors.Is(err, osutil.ErrLocked) {
@@ -363,7 +384,7 @@ func BenchmarkShipment(b *testing.B) {
 	for range 20 { // in turns, so that other work on the machine hits both alike
 		for i, s := range sites {
 			began := time.Now()
-			_, err := Ship(b.Context(), s.dir, unpack)
+			_, err := Ship(b.Context(), s.dir, s.name, unpack)
 			s.check(err)
 			fastest[i] = min(fastest[i], time.Since(began))
 			s.read(logs[i], 1000)
