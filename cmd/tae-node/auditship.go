@@ -19,8 +19,8 @@ func auditShipCommand() *cobra.Command {
 gzipped objects; none is ever replaced or deleted. The service tae-audit-ship runs this.
 
 DIR/shipped records how far shipping has got. Once it exists, the node reports what is
-unshipped, so delete it when you stop shipping. Another REMOTE:PATH than the last one gets
-the whole log. So does the same one after you delete DIR/shipped.
+unshipped, so delete it when you stop shipping. To move to other storage, also under the
+same REMOTE:PATH, delete DIR/shipped/position.json; the next shipment has the whole log.
 
 If entries were deleted before they were shipped, or the log was cut or rewritten, shipping
 goes on in a new folder, and the exit code is 1. A restored node gets a new folder too.`,

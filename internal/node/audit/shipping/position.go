@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/base/lazyregexp"
@@ -33,7 +32,7 @@ var folderPattern = lazyregexp.New(`^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{8}$`)
 // A position says where the next shipment begins.
 type position struct {
 	Version int    `json:"version"`
-	Remote  string `json:"remote"` // see remoteID
+	Remote  string `json:"remote"` // from remoteID; empty until an upload has succeeded
 	Folder  string `json:"folder"` // on the remote
 	File    int    `json:"file"`   // number of the file with the last shipped line
 	Offset  int64  `json:"offset"` // where that line ends; 0 if the folder is still empty
@@ -47,7 +46,7 @@ const labelRemote = "tae/v1/audit/remote"
 
 // remoteID is a hash, because rclone's notation can hold credentials, and the node reads the position.
 func remoteID(remote string) string {
-	sum := labelhash.New(labelRemote).Var([]byte(strings.TrimRight(remote, "/"))).Sum()
+	sum := labelhash.New(labelRemote).Var([]byte(remote)).Sum()
 	return hex.EncodeToString(sum[:8])
 }
 

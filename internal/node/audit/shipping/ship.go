@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/tae/tae/internal/node/audit"
@@ -30,7 +31,7 @@ type Result struct {
 
 // Ship uploads the whole lines that the log in dir has gained since the last shipment. The node may
 // be running. After an error or a crash, the next call goes on, and may repeat the lines of one object.
-// If the last shipment went to another remote, this one gets the whole log.
+// It refuses another remote than the last one, since each of the two would lack lines.
 func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error) {
 	log, err := os.OpenRoot(dir)
 	if err != nil {
@@ -42,13 +43,13 @@ func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error
 		return Result{}, err
 	}
 	defer state.close()
-	s := &shipment{dir: dir, state: state, upload: func(dir string) error { return upload(ctx, dir) }}
+	s := &shipment{dir: dir, remote: remoteID(remote), state: state, upload: func(dir string) error { return upload(ctx, dir) }}
 	defer s.discard()
 	if s.at, err = loadPosition(log); err != nil {
 		return Result{}, err
 	}
-	if id := remoteID(remote); s.at.Remote != id {
-		s.at = position{Remote: id, Broken: s.at.Broken}
+	if s.at.Remote != "" && s.at.Remote != s.remote {
+		return Result{}, fmt.Errorf("this log is shipped to another remote; use that one, or delete %s to ship the whole log here", filepath.Join(dir, stateDir, positionFile))
 	}
 	from, err := locate(log, s.at)
 	if err != nil {
@@ -67,6 +68,7 @@ func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error
 // A shipment cuts the new lines into pieces.
 type shipment struct {
 	dir      string
+	remote   string // its ID
 	state    *state
 	upload   func(dir string) error
 	at       position // after the last line that was added
@@ -153,6 +155,7 @@ func (s *shipment) flush() error {
 	}
 	s.result.Lines += s.piece.lines
 	s.result.Objects++
+	s.at.Remote = s.remote
 	return s.state.save(s.at)
 }
 

@@ -140,20 +140,28 @@ func TestShipsWhatIsNew(t *testing.T) {
 }
 
 // A shipment by hand to another place must not leave a gap where the timer ships to.
-func TestEachRemoteGetsEveryLine(t *testing.T) {
+func TestAnotherRemoteIsRefused(t *testing.T) {
 	s := newSite(t)
-	elsewhere := *s
-	elsewhere.remote, elsewhere.name = t.TempDir(), "trial:"
-	for _, target := range []*site{s, &elsewhere, s} {
-		s.serve(20)
-		target.ship("")
-		if reads, _ := target.shipped(); reads != s.reads {
-			t.Errorf("%s has %d of %d reads", target.name, reads, s.reads)
-		}
+	s.serve(20)
+	unknown := errors.New("no such remote")
+	if _, err := Ship(t.Context(), s.dir, "mistyped:", func(context.Context, string) error { return unknown }); !errors.Is(err, unknown) {
+		t.Fatal(err)
 	}
-	s.name += "/"
-	if r := s.ship(""); r.Lines != 0 {
-		t.Errorf("a final slash makes another remote: %+v", r)
+	s.ship("") // a remote that got nothing does not count
+	s.serve(20)
+
+	other := *s
+	other.remote, other.name = t.TempDir(), "other:"
+	if r, err := Ship(t.Context(), s.dir, other.name, other.upload); err == nil || !strings.Contains(err.Error(), "another remote") || r.Objects > 0 {
+		t.Errorf("got %+v, %v, want a refusal", r, err)
+	}
+	s.ship("")
+	s.check(os.Remove(filepath.Join(s.dir, stateDir, positionFile)))
+	other.ship("")
+	for _, target := range []*site{s, &other} {
+		if reads, folders := target.shipped(); reads != s.reads || folders != 1 {
+			t.Errorf("%s has %d of %d reads in %d folders", target.name, reads, s.reads, folders)
+		}
 	}
 }
 
