@@ -94,6 +94,11 @@
         - tae_access_file is defined
         - "'access_approvals' not in settings or tae_clients | default({}, true) | length > 0 or tae_removed_clients | default([], true) | length > 0"
 
+    - name: Refuse to drop the bound of the audit log
+      ansible.builtin.fail:
+        msg: audit in tae_settings replaces that whole setting, so give retain_bytes there, or remove tae_audit_retain_bytes
+      when: tae_audit_retain_bytes is defined and 'audit' in settings and 'retain_bytes' not in settings.audit | default({}, true)
+
     - name: Look at what is installed
       tags: identity
       ansible.builtin.command:
