@@ -72,19 +72,23 @@ func (a *tae3Agent) rate(b *testing.B, load wrkLoad) float64 {
 		return load.run(b, a.start(b))
 	}
 	if a.items == nil {
-		a.encryptSingly(b)
+		a.encryptSingly(b, singleObjects)
 	}
-	// Nodes remember the signatures that they have verified.
-	for i := range a.cluster.NodeDirs() {
-		a.cluster.StopNode(i + 1)
-		e2e.OrFatal(b, a.cluster.StartNode(i+1))
-		e2e.OrFatal(b, a.cluster.AwaitNode(b.Context(), i+1))
-	}
+	a.forgetSignatures(b)
 	rate := load.runScript(b, a.start(b), "1s", a.script(load.batch))
 	if rate > singleObjects {
 		b.Fatalf("at %.0f a second, objects were decrypted twice; raise singleObjects", rate)
 	}
 	return rate
+}
+
+// forgetSignatures restarts the nodes, which remember the signatures that they have verified.
+func (a *tae3Agent) forgetSignatures(b *testing.B) {
+	for i := range a.cluster.NodeDirs() {
+		a.cluster.StopNode(i + 1)
+		e2e.OrFatal(b, a.cluster.StartNode(i+1))
+		e2e.OrFatal(b, a.cluster.AwaitNode(b.Context(), i+1))
+	}
 }
 
 // start returns an agent that has its connections and the certificate.
@@ -95,11 +99,11 @@ func (a *tae3Agent) start(b *testing.B) vaulttest.Server {
 }
 
 // encryptSingly fills items. Each caller has an agent of its own, so that no request is shared.
-func (a *tae3Agent) encryptSingly(b *testing.B) {
+func (a *tae3Agent) encryptSingly(b *testing.B, objects int) {
 	const callers = 4
-	a.items = make([]string, singleObjects)
+	a.items = make([]string, objects)
 	var all sync.WaitGroup
-	for part := range slices.Chunk(a.items, singleObjects/callers) {
+	for part := range slices.Chunk(a.items, objects/callers) {
 		agent := a.start(b)
 		all.Go(func() {
 			for i := range part {
