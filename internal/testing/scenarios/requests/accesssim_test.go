@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,14 +55,17 @@ func TestAccessScenario(t *testing.T) {
 	}
 }
 
-// With a second member's key, n4 can forge a version, and the scenario must notice.
+// With a second member's key, n4 can forge a version, and the scenario must notice. A seed does
+// not fix the order of goroutines, and in some runs no node fetches a forgery in time.
 func TestAccessScenarioControl(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		if err := newAccessRun(t, 0, 3, 4).play(); err == nil {
-			t.Error("no forged version came into force")
-		}
-	})
+	var err error
+	for seed := uint64(0); seed < 20 && err == nil; seed++ {
+		synctest.Test(t, func(t *testing.T) { err = newAccessRun(t, seed, 3, 4).play() })
+	}
+	if err == nil || !strings.Contains(err.Error(), "no honest operator has approved") {
+		t.Errorf("got %v, want a forged version in force", err)
+	}
 }
 
 func newAccessRun(t *testing.T, seed uint64, stolen ...int) *accessRun {
