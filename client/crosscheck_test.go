@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -40,6 +41,13 @@ func (a *accusations) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	return nil
+}
+
+// all returns a copy, because late responses are compared in the background.
+func (a *accusations) all() map[string]bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return maps.Clone(a.named)
 }
 
 // withByzantineNodes lets the first t-1 nodes change their responses to one operation, as lie does.
@@ -100,12 +108,12 @@ func TestGameCrossCheckOutvotes(t *testing.T) {
 						t.Errorf("got %d lost objects, want none", lost)
 					}
 					for node := p.T; node <= p.N; node++ {
-						if log.named[fmt.Sprint("n", node)] {
+						if log.all()[fmt.Sprint("n", node)] {
 							t.Errorf("honest node %d was excluded", node)
 						}
 					}
-					if !control && !log.named["n1"] {
-						t.Errorf("got %v named, want n1 among them", log.named)
+					if !control && !log.all()["n1"] {
+						t.Errorf("got %v named, want n1 among them", log.all())
 					}
 				})
 				return failed

@@ -102,7 +102,7 @@ func (d modelDecision) play(t *testing.T, s *spotStage, do call) (made []byte, b
 	made, err = do(c.Keyset("default"))
 	c.Close()
 	for node := 1; node <= s.n; node++ {
-		if log.named[fmt.Sprint("n", node)] {
+		if log.all()[fmt.Sprint("n", node)] {
 			blamed |= dprf.SetOf(node)
 		}
 	}

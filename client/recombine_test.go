@@ -52,8 +52,8 @@ func TestDecryptionComparesLateResponses(t *testing.T) {
 				if err := c.Close(); err != nil || time.Since(begun) > 1100*time.Millisecond {
 					t.Errorf("Close: got %v after %v, want no error within about a second", err, time.Since(begun))
 				}
-				if alarms := inner.Of(c).Checks().Disputes; alarms != 1 || log.named["n1"] != test.named {
-					t.Errorf("got %d alarms that name %v, want one (naming n1: %v)", alarms, log.named, test.named)
+				if alarms := inner.Of(c).Checks().Disputes; alarms != 1 || log.all()["n1"] != test.named {
+					t.Errorf("got %d alarms that name %v, want one (naming n1: %v)", alarms, log.all(), test.named)
 				}
 			})
 		})

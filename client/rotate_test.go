@@ -214,8 +214,11 @@ type caller struct {
 }
 
 func (c caller) Call(ctx context.Context, node int, req []byte) ([]byte, error) {
-	if c.d.link != nil {
-		if err := c.d.link(ctx, node); err != nil {
+	c.d.mu.RLock()
+	link := c.d.link
+	c.d.mu.RUnlock()
+	if link != nil {
+		if err := link(ctx, node); err != nil {
 			return nil, err
 		}
 	}
