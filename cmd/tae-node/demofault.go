@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
@@ -16,7 +17,13 @@ import (
 // daemon needs no way to misbehave.
 type faultyLink struct{ *p2p.Host }
 
+// A client asks the three nearest nodes, so n1 is made distant. Otherwise n4 might not be among them.
+const distanceOfN1 = 50 * time.Millisecond
+
 func (l faultyLink) Call(ctx context.Context, node int, req []byte) ([]byte, error) {
+	if node == 1 {
+		time.Sleep(distanceOfN1)
+	}
 	answer, err := l.Host.Call(ctx, node, req)
 	if err == nil && node == 4 && protocol.RequestOp(req) == protocol.OpEncrypt {
 		answer[len(answer)-1] ^= 1
