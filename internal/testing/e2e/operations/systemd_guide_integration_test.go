@@ -307,6 +307,9 @@ func (s *systemdSite) runAgent() {
 	s.run("app", "useradd --system --user-group app")
 	s.follow(e2e.PageBlocks(s.T, "agent.md", "### Run it as a service")[0], "app")
 	s.run("app", `curl -sS --unix-socket /run/tae-agent/transit.sock -d '{"plaintext":"bQ=="}' http://localhost/v1/transit/encrypt/orders`, `"ciphertext"`)
+	for host, unit := range map[string]string{"app": "tae-agent", "n2": "tae-node"} {
+		s.run(host, "cat /proc/$(systemctl show -P MainPID "+unit+")/timerslack_ns", `\A1000000\s*\z`)
+	}
 }
 
 func (s *systemdSite) runRotator() {
