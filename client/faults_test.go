@@ -389,7 +389,7 @@ func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 	}
 }
 
-// The long tier tries every fault too, in a build with transparent groups, which takes a third of the time.
+// The long tier tries every fault too, in a build with transparent groups, which takes about half the time.
 func TestEveryFaultWithTransparentGroups(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
