@@ -51,6 +51,7 @@ objects of these modes then follow only by "tae-client rotate --reencrypt".`,
 			if newEra {
 				fmt.Fprintf(c.ErrOrStderr(), "epoch %d begins a new era: upgrade all clients first, since versions without eras cannot use the keyset once every operator has accepted\n", info.Epoch)
 			}
+			printWarning(c, operator.EraWarning(info))
 			return w.finish(c, dir, info)
 		},
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,7 +47,7 @@ func createCommand() *cobra.Command {
 		Long: `Propose a keyset shared by all nodes of the cluster, or by those named in --members.
 Each member's operator approves it with "tae-node keyset accept NAME", unless
 auto_accept in node.yaml covers it. The keyset becomes active once every member has
-stored its key shares.
+stored its key shares. Any T members can then decrypt, but a new epoch needs them all.
 
 With --ensure, every member's operator runs the same command, in any order and as often as
 they like. The member that comes first in the cluster file proposes. The others wait for a
@@ -86,6 +84,7 @@ messages and data keys only (--modes sealed) has no such limit.`,
 			if err != nil {
 				return adminExit(err)
 			}
+			adviseOnTerms(c, dir, info)
 			return w.finish(c, dir, info)
 		},
 	}
@@ -126,25 +125,21 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 	return printKeyset(c, info, w.json)
 }
 
-// await prints what the operator should know and waits for the members.
+// adviseOnTerms is for the commands that choose a keyset's threshold and members.
+func adviseOnTerms(c *cobra.Command, dir string, info *node.KeysetInfo) {
+	_, cluster, _, _ := daemon.Check(dir) // the advice can do without
+	notes, warnings := operator.TermsAdvice(info, cluster)
+	for _, note := range notes {
+		fmt.Fprintln(cli.Notes(c), note)
+	}
+	for _, warning := range warnings {
+		printWarning(c, warning)
+	}
+}
+
+// await prints what the operator must do for a proposal, and waits for the members.
 func (w *waiting) await(c *cobra.Command, dir string, info *node.KeysetInfo) (*node.KeysetInfo, error) {
-	suite, err := protocol.ParseSuite(info.Suite)
-	if err != nil {
-		return nil, err
-	}
-	params := dprf.Params{N: info.N, T: info.T}
-	fmt.Fprintln(cli.Notes(c), strings.Join(admin.Margins(suite, params), "\n"))
-	for _, line := range admin.Warnings(suite, params) {
-		printWarning(c, line)
-	}
-	if info.LastEpoch < math.MaxUint16 {
-		fmt.Fprintf(cli.Notes(c), "its keys can be rotated %d more times in this era, which ends with epoch %d; layered and lattice objects enter the next era by re-encryption\n",
-			info.LastEpoch-info.Epoch, info.LastEpoch)
-	}
 	if _, cluster, _, err := daemon.Check(dir); err == nil {
-		if info.N < len(cluster.Members) && info.T < cluster.LeastThreshold() {
-			fmt.Fprintf(c.ErrOrStderr(), "the keyset omits some nodes of the cluster, so clients need min_threshold: %d in client.yaml\n", info.T)
-		}
 		printWarning(c, setup.ThresholdAdvice(cluster, info.T))
 	}
 	if info.UpgradeClients {
@@ -218,6 +213,7 @@ auto_accept.` + severalEpochsHelp,
 			if err != nil {
 				return adminExit(err)
 			}
+			adviseOnTerms(c, dir, info)
 			return w.finish(c, dir, info)
 		},
 	}

@@ -24,6 +24,7 @@ func ensureKeyset(c *cobra.Command, dir string, k admin.NewKeyset, w waiting) er
 		printApproved(c, info)
 	}
 	if created.Step != admin.StepNone {
+		adviseOnTerms(c, dir, info)
 		w.timeout = operator.TimeLeft(creation.Deadline)
 		if info, err = w.await(c, dir, info); err != nil {
 			return err

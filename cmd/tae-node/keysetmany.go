@@ -155,6 +155,11 @@ func rotateMany(s *selection) error {
 		return s.noMatch()
 	}
 	outcomes := s.start("proposing a new epoch", names, namingTheWayOut(admin.RotateKeyset))
+	for _, o := range outcomes {
+		if o.Err == nil {
+			printWarning(s.c, operator.EraWarning(o.Info))
+		}
+	}
 	if !s.flag("no-wait") {
 		status := operator.NewStatusCache(s.dir)
 		s.await(outcomes, func(ctx context.Context, o operator.Outcome) (*admin.KeysetInfo, error) {

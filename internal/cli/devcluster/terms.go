@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cli"
@@ -52,7 +51,7 @@ func (c *Cluster) adoptKeyset(ctx context.Context) error {
 	return err
 }
 
-// checkTerms refuses terms that make no keyset, and logs what the others allow.
+// checkTerms refuses terms that make no keyset, and logs the risks of the others.
 func (o *Options) checkTerms() error {
 	params := dprf.Params{N: o.Nodes, T: o.Threshold}
 	validate := params.Validate
@@ -71,8 +70,8 @@ func (o *Options) checkTerms() error {
 	if o.Log == nil {
 		return nil
 	}
-	if !o.Quiet {
-		fmt.Fprintln(o.Log, strings.Join(admin.Margins(o.Suite, params), "\n"))
+	if note := admin.CrossCheckNote(o.Suite, params); note != "" && !o.Quiet {
+		fmt.Fprintln(o.Log, note)
 	}
 	for _, line := range admin.Warnings(o.Suite, params) {
 		cli.Warnf(o.Log, "%s", line)

@@ -12,7 +12,7 @@ type Rotation struct {
 	DestroyAfterSeconds float64 `json:"destroy_after_seconds,omitempty"`
 }
 
-// EraNotice is how many epochs before the end of an era a scheduled rotation causes a warning.
+// EraNotice is how many epochs before the end of an era a rotation causes a warning.
 const EraNotice = 3
 
 // A Lifetime compares the time since an epoch was retired with the time that it should last.

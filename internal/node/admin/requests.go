@@ -61,19 +61,18 @@ type ReloadRequest struct {
 	Summary     string `json:"summary"` // for the audit log
 }
 
-// Margins describes how many nodes may be down under a suite and threshold.
-func Margins(suite protocol.Suite, p dprf.Params) []string {
-	w := []string{fmt.Sprintf("any %d of %d nodes acting together can encrypt and decrypt, so data stays readable with up to %d down; generating keys needs all members", p.T, p.N, p.N-p.T)}
-	if need := 2*p.T - 1; suite == protocol.SuiteTAE1 && p.T > 1 {
-		line := fmt.Sprintf("encryption with full checks, rewrap, SQL and S3 rotation, `volume create` and `column encrypt` cross-check 2t-1 = %d nodes", need)
-		if need < p.N {
-			line += fmt.Sprintf(", so for them up to %d may be down", p.N-need)
-		} else {
-			line += fmt.Sprintf(", so they stop when one is down; with %d of %d or --suite tae3 they do not", p.T, need+1)
-		}
-		w = append(w, line)
+// CrossCheckNote says what a keyset lacks for cross-checks with one member down, or returns "".
+func CrossCheckNote(suite protocol.Suite, p dprf.Params) string {
+	need := 2*p.T - 1
+	if suite != protocol.SuiteTAE1 || p.T == 1 || p.N > need {
+		return ""
 	}
-	return w
+	effect := "so they stop when one is down"
+	if p.N < need {
+		effect = fmt.Sprintf("but the keyset has only %d", p.N)
+	}
+	return fmt.Sprintf("encryption with full checks, rewrap, SQL and S3 rotation, `volume create` and `column encrypt` need %d nodes, %s; "+
+		"%d of %d or --suite tae3 avoids that", need, effect, p.T, need+1)
 }
 
 // Warnings returns the risks of a suite and threshold.
