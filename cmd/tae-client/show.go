@@ -237,17 +237,16 @@ func (k *keysetOutput) outvoted(epochs []keysetOutput) bool {
 }
 
 func (s *statusOutput) print(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tANSWERS\tRTT\tCLOCK\tCLUSTER\tVERSION\tKEY EXCHANGE")
+	var rows []cli.NodeRow
 	for _, n := range s.Nodes {
-		if n.Reachable {
-			fmt.Fprintf(w, "%s\tyes\t%.2f ms\t%s\t%.16s\t%s\t%s\n", n.Name, n.RTTMillis, cli.Skew(n.SkewMillis), n.ClusterHash, n.Software, n.KeyExchange)
-		} else {
-			fmt.Fprintf(w, "%s\tno: %s\t\t\t\t\t\n", n.Name, n.Error)
-		}
+		cells := []string{fmt.Sprintf("%.2f ms", n.RTTMillis), cli.Skew(n.SkewMillis), fmt.Sprintf("%.16s", n.ClusterHash), n.Software, n.KeyExchange}
+		rows = append(rows, cli.NodeRow{Name: n.Name, Up: n.Reachable, Cells: cells, Error: n.Error})
 	}
-	w.Flush()
+	if err := cli.PrintNodes(out, []string{"NODE", "ANSWERS", "RTT", "CLOCK", "CLUSTER", "VERSION", "KEY EXCHANGE"}, rows); err != nil {
+		return err
+	}
 	fmt.Fprintln(out)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "KEYSET\tSUITE\tT OF N\tEPOCH\tSERVING\tMAY FAIL\tMAY FAIL (CROSS-CHECK)")
 	for _, k := range s.Keysets {
 		margin, checked := fmt.Sprint(k.Margin), fmt.Sprint(k.CrossCheckMargin)

@@ -160,10 +160,6 @@ func statusCommand() *cobra.Command {
 					Others []admin.NodeAnswer `json:"others"`
 				}{s, others})
 			}
-			said := map[int]admin.NodeAnswer{}
-			for _, o := range others {
-				said[o.Index] = o
-			}
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintf(w, "node %s (%d) of cluster %s, hash %.16s, %s\n", s.Node, s.Index, s.Cluster, s.ClusterHash, s.Software)
 			if s.RequirePostQuantum {
@@ -175,13 +171,10 @@ func statusCommand() *cobra.Command {
 			if len(s.RequireFullChecks) > 0 {
 				fmt.Fprintf(w, "full checks are required for keysets %s\n", strings.Join(s.RequireFullChecks, ", "))
 			}
-			fmt.Fprintf(w, "\nPEER\tCONNECTED\tRTT\tCLOCK\tVERSION\tADDRESS\tKEY EXCHANGE\n")
-			for _, p := range s.Peers {
-				state := "yes"
-				if !p.Connected {
-					state = "no: " + p.Error
-				}
-				fmt.Fprintf(w, "%s\t%s\t%.1f ms\t%s\t%s\t%s\t%s\n", p.Name, state, p.RTTMillis, cli.Skew(said[p.Index].SkewMillis), said[p.Index].Software, p.Addr, p.KeyExchange)
+			fmt.Fprintln(w)
+			w.Flush()
+			if err := printPeers(c.OutOrStdout(), s.Peers, others); err != nil {
+				return err
 			}
 			if len(s.Clients) > 0 {
 				fmt.Fprintln(w, "\nCLIENT\tCONNECTIONS\tKEY EXCHANGE")
@@ -201,6 +194,19 @@ func statusCommand() *cobra.Command {
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return dirFlag(c, &dir)
+}
+
+func printPeers(out io.Writer, peers []admin.PeerInfo, answers []admin.NodeAnswer) error {
+	said := map[int]admin.NodeAnswer{}
+	for _, a := range answers {
+		said[a.Index] = a
+	}
+	var rows []cli.NodeRow
+	for _, p := range peers {
+		cells := []string{fmt.Sprintf("%.1f ms", p.RTTMillis), cli.Skew(said[p.Index].SkewMillis), said[p.Index].Software, p.Addr, p.KeyExchange}
+		rows = append(rows, cli.NodeRow{Name: p.Name, Up: p.Connected, Cells: cells, Error: p.Error})
+	}
+	return cli.PrintNodes(out, []string{"PEER", "CONNECTED", "RTT", "CLOCK", "VERSION", "ADDRESS", "KEY EXCHANGE"}, rows)
 }
 
 func printKeysets(out io.Writer, list []node.KeysetInfo) error {
