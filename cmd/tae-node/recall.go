@@ -44,7 +44,11 @@ a new epoch first.`,
 			case cancel != (len(args) == 1), !cancel && c.Flags().Changed("epoch"):
 				return exit.With(exit.Usage, errors.New("a keyset name and --epoch go with --cancel; a recall takes both from its input"))
 			case cancel:
-				return adminExit(admin.CancelRecall(c.Context(), dir, args[0], epoch))
+				if err := admin.CancelRecall(c.Context(), dir, args[0], epoch); err != nil {
+					return adminExit(err)
+				}
+				fmt.Fprintln(cli.Notes(c), "the recall has ended on this node")
+				return nil
 			case term.IsTerminal(int(os.Stdin.Fd())):
 				return exit.With(exit.Usage, errors.New("pipe the output of `tae-node backup open` to this command"))
 			}
