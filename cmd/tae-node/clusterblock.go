@@ -32,8 +32,7 @@ still use it, until "tae-node cluster replace" has replaced it.`,
 				fmt.Fprintf(cli.Notes(c), "%s is not blocked on this node\n", args[0])
 				return nil
 			}
-			fmt.Fprintf(cli.Notes(c), "%s is blocked on this node, which signs no further ceremony with it\n"+
-				"ceremonies that are signed already may complete, and clients still use %[1]s until it is replaced\n"+
+			fmt.Fprintf(cli.Notes(c), "%s is blocked on this node, but clients use it until it is replaced\n"+
 				"`tae-node cluster exposure %[1]s` shows the next step\n", args[0])
 			return nil
 		},

@@ -17,26 +17,13 @@ type Access struct {
 	Policy  *config.Policy
 }
 
-// Incompatibilities describes what earlier releases reject in the files.
-func (a *Access) Incompatibilities() (warnings []string) {
-	const rejected = ", which programs of 0.2.0 or older reject; "
-	if t := a.Cluster.MinThreshold; t != 0 {
-		warnings = append(warnings, fmt.Sprintf("the cluster file now has min_threshold: %d%sfor such a client, move that line to its client.yaml", t, rejected))
+// MinThresholdWarning is for a change that has given the cluster file another min_threshold. Commands
+// set that by themselves, so the operator may not expect it. It returns "" after any other change.
+func MinThresholdWarning(before, after int) string {
+	if after == 0 || after == before {
+		return ""
 	}
-	if len(a.Cluster.ClientKeys) > 0 {
-		warnings = append(warnings, "the cluster file now has client_keys"+rejected+"give such a client a copy without that section")
-	}
-	if len(a.Policy.Objects) > 0 {
-		warnings = append(warnings, "the policy file now has object grants, which programs of 0.3.0 or older reject; revoke them before a downgrade")
-	}
-	for _, keysets := range a.Policy.Clients {
-		for pattern := range keysets {
-			if pattern != config.AnyKeyset && strings.HasSuffix(pattern, "*") {
-				return append(warnings, "the policy file now has a keyset prefix"+rejected+"remove it before a downgrade")
-			}
-		}
-	}
-	return warnings
+	return fmt.Sprintf("the cluster file now has min_threshold: %d, which programs of 0.2.0 or older reject; for such a client, move that line to its client.yaml", after)
 }
 
 // A Grant is a set of rights under a keyset.

@@ -100,3 +100,14 @@ func TestRefusedChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestMinThresholdWarning(t *testing.T) {
+	for _, c := range []struct {
+		before, after int
+		warns         bool
+	}{{0, 0, false}, {0, 2, true}, {2, 2, false}, {2, 3, true}, {2, 0, false}} {
+		if got := MinThresholdWarning(c.before, c.after); (got != "") != c.warns {
+			t.Errorf("from %d to %d: got %q", c.before, c.after, got)
+		}
+	}
+}

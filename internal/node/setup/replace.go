@@ -24,8 +24,8 @@ type Replacement struct {
 	LeaversGone, AcceptExposure bool // see admin.SwapOrder
 
 	// OnAdded is called when the checks have passed and the new node is listed, and OnWait
-	// repeatedly with what remains.
-	OnAdded func(*Access)
+	// repeatedly with what remains. isNew says that the node in Dir is itself a new one.
+	OnAdded func(files *Access, isNew bool)
 	OnWait  func(waiting []string)
 }
 
@@ -45,7 +45,7 @@ func (r *Replacement) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.OnAdded(files)
+	r.OnAdded(files, r.isNew(files.Cluster, order))
 	if err = r.wait(ctx, order); err == nil {
 		return nil
 	}
@@ -56,6 +56,16 @@ func (r *Replacement) Run(ctx context.Context) error {
 		return fmt.Errorf("%w\nthe files are unchanged", err)
 	}
 	return fmt.Errorf("%w\nthe old and new nodes stay listed; run the command again to finish", err)
+}
+
+// isNew reports whether the order brings in the node in r.Dir.
+func (r *Replacement) isNew(cluster *config.Cluster, order admin.SwapOrder) bool {
+	cfg, err := loadNode(r.Dir)
+	if err != nil {
+		return false
+	}
+	self := cluster.Member(cfg.Name)
+	return self != nil && slices.ContainsFunc(order.Pairs(), func(p admin.Pair) bool { return p.New == self.Key })
 }
 
 // addNodes lists the new nodes, and returns the order and its summary for the audit log.

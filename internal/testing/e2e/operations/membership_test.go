@@ -160,7 +160,7 @@ func changeClientKey(s *e2e.Site, agent *e2e.SiteProcess) {
 	s.Exec("tae-client volume create --size 1MiB disk.vol")
 	output := s.Exec("tae-client keygen -o next.key")
 	key := strings.Fields(output[strings.Index(output, "ed25519:"):])[0]
-	s.Everywhere("tae-node client add-key app "+key, "0.2.0 or older reject")
+	s.Everywhere("tae-node client add-key app "+key, "has reloaded")
 	s.Check(os.Rename(s.Path("app/client.key"), s.Path("old.key")))
 	s.Check(os.Rename(s.Path("next.key"), s.Path("app/client.key")))
 	s.Check(agent.Process.Signal(syscall.SIGHUP))
@@ -207,7 +207,13 @@ func TestMembershipReplaceResumes(t *testing.T) {
 	n2.Expect(1, "run the command again")
 	s.StartNode("n2")
 	for _, p := range []*e2e.SiteProcess{n1, s.Start(e2e.ReplaceLine("n3", "n4") + " --dir n2"), s.Start(e2e.ReplaceLine("n3", "n4") + " --dir n4")} {
-		p.Expect(0, "3 members")
+		printed := p.Expect(0, "3 members")
+		if !strings.Contains(printed, "until they get the final cluster file") || strings.Count(printed, "0.2.0") > 1 {
+			t.Errorf("want one warning that names the clients that need the cluster file:\n%s", printed)
+		}
+		if newcomer := p.Args[len(p.Args)-1] == "n4"; newcomer && strings.Contains(printed, "does not inherit") {
+			t.Errorf("the new node is told to compare its settings with its own:\n%s", printed)
+		}
 	}
 	s.AwaitKeysets("n4", 2, func(k admin.KeysetInfo) bool { return k.Serving })
 	s.AwaitKeysets("n3", 2, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left })
