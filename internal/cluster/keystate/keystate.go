@@ -40,6 +40,7 @@ const (
 	RepairAborted
 	Disabled // in a status for clients and peers only, in place of Active
 	Denied   // set by a client for a member that hides the keyset from it
+	Deleted  // of the whole keyset, at a node that has only its name
 )
 
 var names = [...]string{
@@ -71,6 +72,7 @@ var names = [...]string{
 	RepairAborted:   "repair given up",
 	Disabled:        "disabled",
 	Denied:          "denied by policy",
+	Deleted:         "deleted",
 }
 
 // String returns the name of the state.
@@ -85,6 +87,11 @@ func (s State) Serving() bool { return s == Active || s == Retired || s == Close
 // Aborted reports whether the node has aborted the attempt.
 func (s State) Aborted() bool {
 	return s == Abandoning || s == Abandoned || s == AbortedHere || s == Aborted
+}
+
+// Generating reports whether the node has joined a key generation that is under way.
+func (s State) Generating() bool {
+	return s == AwaitCommits || s == AwaitReveals || s == AwaitChecks || s == AwaitSignatures
 }
 
 // Parse returns the state in a status text.

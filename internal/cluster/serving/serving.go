@@ -1,5 +1,5 @@
-// Package serving decides which members serve an epoch, from what the nodes report about
-// themselves. Reports are not signed: the result is for health checks, never for trust.
+// Package serving decides which members serve an epoch, and the state of a keyset, from what the nodes
+// report about themselves. Reports are not signed: the result is for health checks, never for trust.
 package serving
 
 import (
@@ -24,6 +24,7 @@ type Entry struct {
 	Epoch Epoch
 	State keystate.State
 	Text  string // the state in the node's words
+	T     int    // the threshold that the node states, or 0; only Judge uses it
 }
 
 // A Report is the status of one node.
@@ -56,6 +57,10 @@ const (
 	Stalled           // its files are damaged, or it refuses to serve them
 	Waiting           // it is starting, or has yet to complete an epoch
 	Missing           // it does not know the keyset
+
+	// Only Judge tells these from Waiting.
+	Generating // it takes part in the keyset's first key generation
+	Deleted    // it has deleted the keyset
 )
 
 // A Member is the verdict on one node.
@@ -171,7 +176,7 @@ func Decisive(n, t int) int { return max(t, n-t+1) }
 // CountEnded returns the number of nodes that have deleted a keyset, or aborted its creation.
 func CountEnded(keyset string, reports []Report) (count int) {
 	remains := func(e Entry) bool {
-		erased := e.State == keystate.Destroyed || e.State == keystate.DestroyedHere || e.State == keystate.Superseded
+		erased := e.State == keystate.Destroyed || e.State == keystate.DestroyedHere || e.State == keystate.Superseded || e.State == keystate.Deleted
 		return !erased && !e.State.Aborted()
 	}
 	for _, r := range reports {
