@@ -206,9 +206,10 @@ func clientGrantCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "grant CLIENT KEYSET=RIGHT,... [--for DURATION] --dir DIR",
 		Short: "Give a client rights, permanently or for a time",
-		Long: `Add to a client's rights on this node. The rights are encrypt, decrypt, rotate, and for
-computation write:HASH and run:HASH. KEYSET may be a prefix such as 'tenant-*', or '*'; the
-most specific entry applies. With --for, the rights end by themselves, without a reload.
+		Long: `Add to a client's rights on this node. The rights are encrypt, decrypt, rotate, create
+(docs/tenants.md), and for computation write:HASH and run:HASH. KEYSET may be a prefix such as
+'tenant-*', or '*'; the most specific entry applies. With --for, the rights end by
+themselves, without a reload.
 
 decrypt:ID allows one object, by the identity that "tae-client inspect" prints. Inspect the
 object in the store of record yourself: a requester's file or ID may be that of any object.

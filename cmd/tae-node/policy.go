@@ -17,14 +17,14 @@ import (
 	"github.com/tae/tae/internal/node/policy"
 )
 
-var operations = []string{"encrypt", "decrypt", "rotate"}
+var operations = []string{"encrypt", "decrypt", "rotate", "create"}
 
 func policyCommand() *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "policy", Short: "Test the node's policy"})
 	var dir string
 	var running bool
 	test := &cobra.Command{
-		Use:   "test CLIENT KEYSET {encrypt|decrypt|rotate|decrypt:ID|write:HASH|run:HASH} --dir DIR",
+		Use:   "test CLIENT KEYSET {encrypt|decrypt|rotate|create|decrypt:ID|write:HASH|run:HASH} --dir DIR",
 		Short: "Check whether the policy allows an operation",
 		Long: `Check whether policy.yaml allows a client an operation on a keyset. The exit code is 0
 if it does and 11 if it does not. HASH is that of a dataset or formula, as printed by

@@ -174,6 +174,14 @@ groups:
           summary: A proposal, key generation or repair of keyset {{ $labels.keyset }} is not done
           remedy: tae-node keyset list says for whom it waits; keyset accept or keyset abort ends it.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
+      - alert: TaeKeysetQuotaFilling
+        expr: max by (pattern) (tae_keyset_quota_used_ratio) >= 0.8
+        for: 15m
+        labels: {severity: warn}
+        annotations:
+          summary: The keysets under {{ $labels.pattern }} have used {{ $value | humanizePercentage }} of their quota
+          remedy: If the clients that created them had reason to, each operator raises max in policy.yaml.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeDestructionHeld
         expr: max by (keyset) (tae_destructions{state="held"} unless ignoring (state) (tae_destructions{state="held"} == ignoring (state) tae_precautionary_holds)) > 0
         for: 1m

@@ -231,6 +231,18 @@ tests:
           - {labels: '{alertname="TaeEpochDatedAhead",keyset="clock"}', value: 1}
           - {labels: '{alertname="TaeEpochOutlived",keyset="restarting"}', value: 1}
           - {labels: '{alertname="TaeErasedEpochRead",keyset="lost"}', value: 1}
+  - name: one operator's quota of keysets runs low
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tae",instance="n1"}', values: 1x20}
+      - {series: 'tae_keyset_quota_used_ratio{pattern="tenant-*",instance="n1"}', values: 0.4x20}
+      - {series: 'tae_keyset_quota_used_ratio{pattern="tenant-*",instance="n2"}', values: 0.8x20}
+      - {series: 'tae_keyset_quota_used_ratio{pattern="trial-*",instance="n1"}', values: 0.79x20}
+    promql_expr_test:
+      - expr: group by (alertname, pattern) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TaeKeysetQuotaFilling",pattern="tenant-*"}', value: 1}
   - name: a backup disk is unmounted during a recall
     interval: 1m
     input_series:

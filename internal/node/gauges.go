@@ -29,6 +29,7 @@ var (
 	descPeerUp    = prometheus.NewDesc("tae_peer_up", "1 if the peer responded to the last status probe.", []string{"peer"}, nil)
 	descPeerRTT   = prometheus.NewDesc("tae_peer_rtt_seconds", "Round-trip time of the last status probe.", []string{"peer"}, nil)
 	descPeerSkew  = prometheus.NewDesc("tae_peer_clock_skew_seconds", "Peer clock minus local clock, accurate to half the round-trip time; absent if the peer does not report it.", []string{"peer"}, nil)
+	descQuota     = prometheus.NewDesc("tae_keyset_quota_used_ratio", "Keysets under a pattern of the policy's keysets, deleted ones included, divided by its max.", []string{"pattern"}, nil)
 
 	descDestructions = prometheus.NewDesc("tae_destructions", "Planned destructions of epochs, and deletions of the keyset, by state.", []string{"keyset", "state"}, nil)
 	descPrecautions  = prometheus.NewDesc("tae_precautionary_holds", "The held destructions that a move, a restore or a recall has caused, and of whose epochs no read was refused since.", []string{"keyset"}, nil)
@@ -43,7 +44,7 @@ var (
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descPrecautions, descDisabled,
-		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew} {
+		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew, descQuota} {
 		out <- d
 	}
 }
@@ -94,6 +95,7 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 	gauge(descCorrupted, corrupted)
 	collectRetirement(list, gauge)
 	collectAges(list, out)
+	g.collectQuotas(out)
 	for _, p := range g.n.monitor.watched() {
 		up := 0
 		if p.Status != nil {
@@ -104,6 +106,18 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(descPeerSkew, prometheus.GaugeValue, *p.SkewMillis/1000, p.Name)
 		}
 		gauge(descPeerUp, up, p.Name)
+	}
+}
+
+func (g gauges) collectQuotas(out chan<- prometheus.Metric) {
+	rules := g.n.gate.Rules().Policy
+	if len(rules.Keysets) == 0 { // so that the metric exists
+		out <- prometheus.MustNewConstMetric(descQuota, prometheus.GaugeValue, 0, noKeyset)
+		return
+	}
+	uses := g.n.keysets.QuotaUse(rules)
+	for pattern, terms := range rules.Keysets {
+		out <- prometheus.MustNewConstMetric(descQuota, prometheus.GaugeValue, float64(uses[pattern].Total)/float64(terms.Max), pattern)
 	}
 }
 

@@ -135,6 +135,7 @@ func New(cfg Config) (*Node, error) {
 		Roster: n.roster, Key: cfg.Key, Sealer: cfg.Sealer, Gate: n.decide, Ledger: n.ledger, Logger: n.log, Wall: n.cfg.Wall,
 		AutoAccept: cfg.AutoAccept, AllowOne: cfg.AllowOne, StrictStart: cfg.StrictStart, MinEpochAge: cfg.MinEpochAge,
 		OnEvent: n.auditor.recordEvent, OnKeysets: n.onKeysets, CheckTerms: n.checkThreshold, Retirement: n.keeper, Backups: n.backups.ForKeysets(),
+		Policy: func() *config.Policy { return n.gate.Rules().Policy },
 	})
 	if err == nil {
 		err = n.keeper.Attach(n.keysets)
@@ -144,7 +145,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.backups.Attach(n.keysets, n.keeper)
 	n.swapper = keysets.NewSwapper(n.keysets, n.auditor.recordAct)
-	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), n.fullChecksOperations(), n.accessOperations(), cfg.Operations)); err != nil {
+	if n.operations, err = newOperations(slices.Concat(n.builtin(), n.retirementOperations(), n.rightsOperations(), n.fullChecksOperations(), n.accessOperations(), n.creationOperations(), cfg.Operations)); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {
@@ -182,7 +183,18 @@ func (n *Node) Run(ctx context.Context, t peer.Transport) {
 }
 
 // Watch asks the other nodes for their status until ctx ends.
-func (n *Node) Watch(ctx context.Context, t peer.Transport) { n.monitor.run(ctx, t) }
+func (n *Node) Watch(ctx context.Context, t peer.Transport) { n.monitor.run(ctx, t, n.adoptTombstones) }
+
+// adoptTombstones takes over the names of the keysets that the other nodes have deleted.
+func (n *Node) adoptTombstones() {
+	var statuses []*protocol.NodeStatus
+	for _, report := range n.monitor.watched() {
+		if report.Status != nil {
+			statuses = append(statuses, report.Status)
+		}
+	}
+	n.keysets.AdoptTombstones(statuses, n.gate.Rules().Cluster.LeastThreshold())
+}
 
 // A Control is what the process that hosts a node needs beyond the node's methods, which
 // are public through package taetest.

@@ -63,7 +63,7 @@ func (n *Node) builtin() []Operation {
 		objects(protocol.OpDecrypt, policy.Decrypt),
 		objects(protocol.OpRotate, policy.Rotate),
 		objects(protocol.OpOpen, policy.Open),
-		{Code: opKeysets, Callers: Anyone, Handle: serve, Unaudited: "returns certificates only"},
+		{Code: opKeysets, Callers: Anyone, Handle: n.serveCertificates, Unaudited: "returns certificates only"},
 
 		query(protocol.OpStatus, Anyone, n.serveStatus),
 		query(nodelist.Op, Clients, func(*Request) []byte { return nodelist.Answer(nodelist.FromCluster(n.gate.Rules().Cluster)) }),

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
@@ -13,7 +14,16 @@ func (n *Node) rightsOperations() []Operation {
 	return []Operation{
 		{Code: rights.Op, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.serveRights},
 		{Code: rights.OpDailyLimit, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.serveDailyLimit},
+		{Code: rights.OpPattern, Callers: Clients, Unaudited: "uses no key share", quiet: true, Handle: n.servePattern},
 	}
+}
+
+func (n *Node) servePattern(_ context.Context, r *Request) []byte {
+	pattern := string(r.Body())
+	if !config.IsKeysetPattern(pattern) {
+		return peer.Refusal(protocol.CodeMalformed, "malformed pattern")
+	}
+	return rights.PatternResponse(n.gate.GrantsUnder(r.From, pattern))
 }
 
 // serveDailyLimit refuses where an encryption would be denied, so that no spot check is sent:

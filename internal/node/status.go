@@ -13,8 +13,14 @@ import (
 
 // visible describes the keysets that a caller may see, and that the body of its request selects.
 func (n *Node) visible(caller protocol.Caller, body []byte) []keysets.Status {
-	selected := selection.Parse(body)
-	return n.keysets.Select(func(name string) bool { return selected(name) && n.gate.Visible(caller, name) })
+	named := selection.Parse(body)
+	if _, isClient := n.gate.Client(caller); named == nil || !isClient {
+		return n.keysets.Select(func(name string) bool { return (named == nil || named[name]) && n.gate.Visible(caller, name) })
+	}
+	// A client that names a deleted keyset needs no right. One that was revoked before the deletion
+	// would otherwise take the keyset for lost.
+	list := n.keysets.Select(func(name string) bool { return named[name] })
+	return slices.DeleteFunc(list, func(k keysets.Status) bool { return !k.Deleted && !n.gate.Visible(caller, k.Name) })
 }
 
 // status returns what this node reports about itself to a caller.
@@ -75,8 +81,8 @@ func encodeWithin(s *protocol.NodeStatus, limit int) (b []byte, fits bool) {
 	return b, len(b) <= limit
 }
 
-// newestOfEachState keeps one row for each keyset and state, where all states of the past count as
-// one. That changes no verdict of package serving, nor of a released client.
+// newestOfEachState keeps one row for each keyset and state, where all states of past epochs count as
+// one, and so do those of aborted attempts. That changes no keyset's state for any client.
 func newestOfEachState(rows []protocol.KeysetStatus) (kept []protocol.KeysetStatus) {
 	type class struct {
 		keyset protocol.KeysetID
@@ -86,8 +92,10 @@ func newestOfEachState(rows []protocol.KeysetStatus) (kept []protocol.KeysetStat
 	for _, k := range slices.Backward(rows) {
 		c := class{k.ID, keystate.Parse(k.State)}
 		switch c.state {
-		case keystate.Closed, keystate.DestroyedHere, keystate.Destroyed, keystate.Superseded, keystate.Abandoned, keystate.Aborted:
+		case keystate.Closed, keystate.DestroyedHere, keystate.Destroyed, keystate.Superseded:
 			c.state = keystate.Retired
+		case keystate.Abandoned:
+			c.state = keystate.Aborted
 		}
 		if !seen[c] {
 			seen[c] = true

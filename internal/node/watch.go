@@ -11,7 +11,7 @@ import (
 
 // Every node asks the others for their status. Whether there is a quorum cannot be
 // learned from the node itself, and its operator wants to know. The answers are for
-// people; nothing is decided by them.
+// people, except that the node takes over the names of deleted keysets from them.
 
 // watchEvery is the time between two questions to the same node.
 const watchEvery = 5 * time.Second
@@ -26,8 +26,8 @@ type monitor struct {
 	last map[int]peer.Report // by place
 }
 
-// run asks the other nodes for their status until ctx ends.
-func (m *monitor) run(ctx context.Context, t peer.Transport) {
+// run asks the other nodes for their status until ctx ends. It calls review as often as it asks.
+func (m *monitor) run(ctx context.Context, t peer.Transport, review func()) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	started := map[int]bool{}
@@ -42,6 +42,7 @@ func (m *monitor) run(ctx context.Context, t peer.Transport) {
 		case <-ctx.Done():
 			return
 		case <-time.After(watchEvery): // for nodes that were added
+			review()
 		}
 	}
 }

@@ -174,6 +174,9 @@ type Policy struct {
 	// DeniedKeys cannot connect to this node, whichever file lists them. Releases up to 0.8.0
 	// reject the field.
 	DeniedKeys []PublicKey `yaml:"denied_keys,omitempty"`
+	// Keysets has the terms of the keysets that clients may create, by name or pattern. Releases up
+	// to 0.8.0 reject the field.
+	Keysets map[string]KeysetTerms `yaml:"keysets,omitempty"`
 }
 
 // AnyKeyset stands for all keysets for which a client has no more specific entry.
@@ -185,7 +188,8 @@ type PolicyRights struct {
 	Decrypt bool `yaml:"decrypt,omitempty"`
 	Rotate  bool `yaml:"rotate,omitempty"`
 
-	// JSON omits unset compute fields, so that they do not change the digest of a policy.
+	// JSON omits the later rights if they are unset, so that they do not change the digest of a policy.
+	Create  bool           `yaml:"create,omitempty" json:",omitzero"`
 	Compute *ComputeRights `yaml:"compute,flow,omitempty" json:",omitzero"`
 
 	// Expires has the time at which a right ends, by its name; see Right.
@@ -241,7 +245,7 @@ func (n *Node) LoadPolicy(file string, cluster *Cluster) (*Policy, error) {
 	if err := checkVersion(file, p.Version); err != nil {
 		return nil, err
 	}
-	if err := p.checkObjects(); err != nil {
+	if err := cmp.Or(p.checkObjects(), p.checkKeysets()); err != nil {
 		return nil, fail(file, "%v", err)
 	}
 	if err := p.checkObjectClients(cluster); err != nil && n.AccessApprovals == 0 {

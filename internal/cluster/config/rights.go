@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A Right is encrypt, decrypt, rotate, decrypt:ID, write:HASH or run:HASH.
+// A Right is encrypt, decrypt, rotate, create, decrypt:ID, write:HASH or run:HASH.
 type Right string
 
 // ParseRight returns the canonical form of a right.
@@ -22,7 +22,7 @@ func ParseRight(text string) (Right, error) {
 		return right, nil
 	}
 	if list, _ := new(ComputeRights).list(right); list == nil && new(PolicyRights).flag(right) == nil {
-		return "", fmt.Errorf("right %q is not encrypt, decrypt, rotate, decrypt:ID, write:HASH or run:HASH", shorten(text))
+		return "", fmt.Errorf("right %q is not encrypt, decrypt, rotate, create, decrypt:ID, write:HASH or run:HASH", shorten(text))
 	}
 	return right, nil
 }
@@ -35,6 +35,8 @@ func (r *PolicyRights) flag(right Right) *bool {
 		return &r.Decrypt
 	case "rotate":
 		return &r.Rotate
+	case "create":
+		return &r.Create
 	}
 	return nil
 }
@@ -49,7 +51,7 @@ func (c *ComputeRights) list(right Right) (list *[]Hash, hash Hash) {
 
 // List returns the rights, including expired ones.
 func (r PolicyRights) List() (list []Right) {
-	for _, right := range []Right{"encrypt", "decrypt", "rotate"} {
+	for _, right := range []Right{"encrypt", "decrypt", "rotate", "create"} {
 		if *r.flag(right) {
 			list = append(list, right)
 		}

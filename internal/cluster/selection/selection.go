@@ -4,26 +4,26 @@ package selection
 
 import "strings"
 
-// maxNames bounds a selection. A longer one selects everything.
-const maxNames = 256
+// MaxNames bounds a selection. A longer one selects everything.
+const MaxNames = 256
 
 // Append appends valid keyset names to a request. No names select everything.
 func Append(req []byte, names []string) []byte {
-	if len(names) > maxNames {
+	if len(names) > MaxNames {
 		return req
 	}
 	return append(req, strings.Join(names, ",")...)
 }
 
-// Parse returns whether the body of a request selects a keyset.
-func Parse(body []byte) func(keyset string) bool {
-	names := strings.SplitN(string(body), ",", maxNames+1)
-	if len(body) == 0 || len(names) > maxNames {
-		return func(string) bool { return true }
+// Parse returns the names in the body of a request, or nil if it selects everything.
+func Parse(body []byte) map[string]bool {
+	names := strings.SplitN(string(body), ",", MaxNames+1)
+	if len(body) == 0 || len(names) > MaxNames {
+		return nil
 	}
 	selected := map[string]bool{}
 	for _, name := range names {
 		selected[name] = true
 	}
-	return func(keyset string) bool { return selected[keyset] }
+	return selected
 }

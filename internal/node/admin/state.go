@@ -28,3 +28,6 @@ func IsAwaitingApproval(problem string) bool { return strings.Contains(problem, 
 // ProposalRefused precedes the reason in a member's refusal of a proposal. Nodes of other
 // versions send it too, so it never changes.
 const ProposalRefused = "proposal refused: "
+
+// NotAutomatic precedes KeysetInfo.NotAutomatic in a member's response to a proposal that stays pending.
+const NotAutomatic = "its operator must approve: "

@@ -152,6 +152,7 @@ func (s *backupSource) Configuration() (backupdir.Configuration, error) {
 	}
 	s.encoded.Blocked = backupdir.JoinKeys(s.Blocked())
 	s.encoded.Former = s.Former().Text()
+	s.encoded.Tombstones = s.Tombstones().Text()
 	s.encoded.Access = s.b.cfg.Access()
 	return s.encoded, nil
 }

@@ -109,8 +109,10 @@ type Configuration struct {
 	Blocked string `json:"blocked,omitempty"` // see JoinKeys
 	Former  string `json:"former,omitempty"`  // the record of package former
 
-	// Access is the state of package access. Nodes up to 0.8.0 ignore it.
-	Access string `json:"access,omitempty"`
+	// Nodes up to 0.8.0 ignore these.
+
+	Access     string `json:"access,omitempty"`     // the state of package access
+	Tombstones string `json:"tombstones,omitempty"` // the record of package tombstones
 }
 
 // JoinKeys returns the value of Configuration.Blocked.

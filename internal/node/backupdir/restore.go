@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/node/tombstones"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -28,6 +29,13 @@ func (c *Copy) Install(s *store.Sealer) error {
 	defer clear(key)
 	if err := errors.Join(s.FS().MkdirAll(store.KeysetDir, 0o700), s.FS().MkdirAll(recordDir, 0o700), store.MarkRestored(s.FS(), store.HoldRetired),
 		save(s, stateFile, state{Version: stateVersion, Used: true})); err != nil {
+		return err
+	}
+	deleted, err := c.deletedNames()
+	if err == nil {
+		err = deleted.Save(s)
+	}
+	if err != nil {
 		return err
 	}
 	index := store.Index{}
@@ -166,6 +174,21 @@ func (c *Copy) Disabled() (keysets []protocol.KeysetID) {
 		}
 	}
 	return keysets
+}
+
+// deletedNames returns the names of the keysets that the node knew to be deleted.
+func (c *Copy) deletedNames() (tombstones.Record, error) {
+	record, err := tombstones.Parse(c.Node.Tombstones)
+	if err != nil {
+		return record, fmt.Errorf("%w: the node file: %w", ErrInvalid, err)
+	}
+	listed := tombstones.Names{}
+	for _, k := range c.Keysets {
+		if k.List != nil && k.List.Deleted {
+			listed[k.List.Name] = k.ID
+		}
+	}
+	return record.With(listed), nil
 }
 
 // Holds returns why the node had held the destruction of retired epochs.

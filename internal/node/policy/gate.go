@@ -103,6 +103,20 @@ func (g *Gate) Visible(caller protocol.Caller, keyset string) bool {
 	return caller.Node != 0 || len(config.RightsFor(rules.Policy.Clients[rules.names[caller.Key]], keyset).At(g.used.now).List()) > 0 || g.HasObjects(caller, keyset)
 }
 
+// GrantsUnder reports whether a client now has some right on a keyset that a pattern may match,
+// whether that keyset exists or not.
+func (g *Gate) GrantsUnder(caller protocol.Caller, pattern string) bool {
+	rules := g.rules.Load()
+	entries := rules.Policy.Clients[rules.names[caller.Key]]
+	grants := func(r config.PolicyRights) bool { return len(r.At(g.used.now).List()) > 0 }
+	for entry, rights := range entries {
+		if config.Covers(pattern, entry) && grants(rights) {
+			return true
+		}
+	}
+	return grants(config.RightsFor(entries, pattern))
+}
+
 // Rights returns the names of a client's present rights on the objects of a keyset.
 func (g *Gate) Rights(caller protocol.Caller, keyset string) (names []string) {
 	rules := g.rules.Load()
@@ -177,7 +191,7 @@ func Try(cluster *config.Cluster, policy *config.Policy, client, keyset, operati
 	}
 	rule, resource := parseOperation(operation)
 	if rule == nil {
-		return "", fmt.Errorf("%w: operation %q is not encrypt, decrypt or rotate, nor decrypt:ID, write:HASH or run:HASH", admin.ErrUsage, operation)
+		return "", fmt.Errorf("%w: operation %q is not encrypt, decrypt, rotate or create, nor decrypt:ID, write:HASH or run:HASH", admin.ErrUsage, operation)
 	}
 	caller := protocol.Caller{Key: protocol.ClientKey(cluster.Clients[client])}
 	gate := NewGate(NewRules(cluster, policy), time.Now)
@@ -197,7 +211,7 @@ func parseOperation(operation string) (rule *Rule, resource string) {
 	if list, entry, _ := strings.Cut(operation, ":"); hash.UnmarshalText([]byte(entry)) == nil {
 		return map[string]*Rule{"write": ComputeWrite, "run": ComputeRun}[list], hash.String()
 	}
-	return map[string]*Rule{Encrypt.Name: Encrypt, Decrypt.Name: Decrypt, Rotate.Name: Rotate}[operation], ""
+	return map[string]*Rule{Encrypt.Name: Encrypt, Decrypt.Name: Decrypt, Rotate.Name: Rotate, Create.Name: Create}[operation], ""
 }
 
 const labelPolicy = "tae/v1/policy"
@@ -214,6 +228,9 @@ func Digest(p *config.Policy) string {
 	}
 	if len(p.DeniedKeys) > 0 {
 		_ = json.NewEncoder(h).Encode(p.DeniedKeys) // a list of strings, unlike the others
+	}
+	if len(p.Keysets) > 0 {
+		_ = json.NewEncoder(h).Encode([][]map[string]config.KeysetTerms{{p.Keysets}}) // in two lists
 	}
 	return fmt.Sprintf("%x", h.Sum())
 }

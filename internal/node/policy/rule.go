@@ -38,6 +38,13 @@ var (
 	}
 )
 
+// Create is the rule for new keysets. Their quotas belong to the keysets' terms, not to a client.
+var Create = &Rule{
+	Name:  "create",
+	Right: func(r config.PolicyRights, _ string) bool { return r.Create },
+	Limit: func(config.PolicyRights) config.Limit { return config.Limit{} },
+}
+
 func limitsOf(r config.PolicyRights) config.PolicyLimits {
 	if r.Limits == nil {
 		return config.PolicyLimits{}

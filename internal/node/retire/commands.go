@@ -112,6 +112,10 @@ func (k *Keeper) startUnlessHeld(h keysets.Holding, t target, p poll, e admin.Er
 	s := *cmp.Or(k.schedules.get(t), newSchedule(e.After, p, k.now()))
 	if s.Hold != "" || slices.ContainsFunc(p.responses, func(m response) bool { return m.Held }) {
 		text := fmt.Sprintf("epoch %d stays held (%s); `tae-node keyset usage %s` says what to do", t.epoch, cmp.Or(s.Hold, "on another member"), h.Terms.Name)
+		if t.whole() {
+			text = fmt.Sprintf("its deletion stays held (%s); if nothing needs the keyset, each operator schedules it again with `tae-node keyset delete %s --after %s`",
+				cmp.Or(s.Hold, "on another member"), h.Terms.Name, units.FormatDuration(e.After))
+		}
 		return &admin.Error{Kind: admin.ErrUsage, Text: text}
 	}
 	s.After = e.After

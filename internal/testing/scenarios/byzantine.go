@@ -3,11 +3,13 @@ package scenarios
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -72,7 +74,8 @@ func (c *Cluster) SendProposal(t *testing.T, from int, terms *protocol.Terms, ba
 	return c.SendStatement(t, from, keygen.ProposeNext(terms, base, terms.Position(c.Config.Members[from-1].Key), c.Nodes[from].Key), to...)
 }
 
-// SendStatement shows nodes a statement, and returns what refuses it.
+// SendStatement shows nodes a statement, and returns what refuses it. A proposal that a node keeps
+// for its operator is not refused.
 func (c *Cluster) SendStatement(t *testing.T, from int, s *keygen.Statement, to ...int) (refused []error) {
 	t.Helper()
 	b := cryptobyte.NewBuilder([]byte{1, OpExchange})
@@ -85,7 +88,7 @@ func (c *Cluster) SendStatement(t *testing.T, from int, s *keygen.Statement, to 
 	request := keygen.AppendStatements(b.BytesOrPanic(), []*keygen.Statement{s})
 	for _, i := range to {
 		answer := c.Node(i).Handle(t.Context(), protocol.Caller{Key: [32]byte(c.Config.Members[from-1].Key), Node: from}, request)
-		if _, err := protocol.OpenAnswer(answer); err != nil {
+		if _, err := protocol.OpenAnswer(answer); err != nil && !strings.Contains(err.Error(), admin.NotAutomatic) {
 			refused = append(refused, err)
 		}
 	}

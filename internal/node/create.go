@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+
+	"github.com/tae/tae/internal/cluster/creation"
+	"github.com/tae/tae/internal/node/audit"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/protocol"
+)
+
+func (n *Node) creationOperations() []Operation {
+	return []Operation{{Code: creation.Op, Callers: Clients, Rule: policy.Create, Handle: n.serveCreation, Audit: describeCreation}}
+}
+
+func (n *Node) serveCreation(_ context.Context, r *Request) []byte {
+	step, name, ok := creation.ParseRequest(r.Body())
+	if !ok {
+		return peer.Refusal(protocol.CodeMalformed, "malformed request for a new keyset")
+	}
+	if refusal := r.Authorize(name, "", 0); refusal != nil {
+		return refusal.Append(nil)
+	}
+	if !n.auditor.records() { // withholding the response afterwards would not undo the step
+		return peer.Refusal(protocol.CodeNotServing, "this node cannot write its audit log")
+	}
+	terms, refusal := n.keysets.Request(step, name)
+	if refusal != nil {
+		return refusal.Append(nil)
+	}
+	return terms.Response()
+}
+
+func describeCreation(r *Request, _ []byte) (audit.Line, bool) {
+	step, name, ok := creation.ParseRequest(r.Body())
+	return audit.Line{Op: "create", Keyset: name, Detail: step.String()}, ok
+}
+
+// serveCertificates also serves a client whose only right is create, which must see that its keyset
+// is ready. The gate is widened for this operation alone, which uses no key share.
+func (n *Node) serveCertificates(_ context.Context, r *Request) []byte {
+	return r.Server.WithGate(func(caller protocol.Caller, keyset string, op protocol.Op, items int) *protocol.Refusal {
+		if n.decide(caller, keyset, op, items) == nil {
+			return nil
+		}
+		return n.decide(caller, keyset, creation.Op, items)
+	}).Handle(r.From, r.Bytes)
+}
