@@ -290,22 +290,27 @@ func listCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			waits := operator.Waits(s.status, s.keysets)
 			list := slices.DeleteFunc(s.keysets, func(k admin.KeysetInfo) bool { return pending && !admin.Pending(k) })
 			switch {
 			case jsonOut:
 				return cli.PrintJSON(c.OutOrStdout(), list)
 			case len(list) == 0 && pending:
 				_, err = fmt.Fprintln(c.OutOrStdout(), "nothing awaits approval")
-				return err
 			case len(list) == 0 && len(args) > 0:
 				return s.noMatch()
+			default:
+				err = printKeysets(c.OutOrStdout(), list)
 			}
-			return printKeysets(c.OutOrStdout(), list)
+			for _, line := range waits {
+				fmt.Fprintln(cli.Notes(c), line)
+			}
+			return err
 		},
 	}
 	c.Flags().BoolVar(&jsonOut, "json", false, "print a JSON array")
 	c.Flags().BoolVar(&all, "all", false, "all keysets (the default)")
-	c.Flags().BoolVar(&pending, "pending", false, "only proposals and repairs that await this operator")
+	c.Flags().BoolVar(&pending, "pending", false, "list only proposals and repairs that await this operator; notes say what waits for others")
 	return dirFlag(c, &dir)
 }
 

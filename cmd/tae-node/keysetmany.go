@@ -24,6 +24,7 @@ type selection struct {
 	dir     string
 	pattern string
 	keysets []admin.KeysetInfo
+	status  *admin.NodeStatus // with all keysets
 }
 
 func isPattern(arg string) bool { return strings.ContainsAny(arg, "*?[") }
@@ -56,7 +57,8 @@ func selectKeysets(c *cobra.Command, args []string, all bool) (*selection, error
 		ask = admin.ArchiveStatus
 	}
 	status, err := ask(c.Context(), s.dir)
-	s.keysets = slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return !s.matches(k.Name) })
+	s.status = status
+	s.keysets = slices.DeleteFunc(slices.Clone(status.Keysets), func(k admin.KeysetInfo) bool { return !s.matches(k.Name) })
 	return s, err
 }
 

@@ -16,7 +16,7 @@ type Creation struct {
 	Keyset   admin.NewKeyset
 	Deadline time.Time // for another member's proposal
 
-	// OnWait is called once if another member has yet to propose.
+	// OnWait is called with each new reason while another member has yet to propose.
 	OnWait func(reason string)
 }
 
@@ -53,18 +53,18 @@ func (c *Creation) Run(ctx context.Context) (Created, error) {
 
 // awaitProposal returns the node's plan once that is not to wait for another member's proposal.
 func (c *Creation) awaitProposal(ctx context.Context) (plan *admin.Plan, err error) {
-	announced := false
+	announced, status := "", NewStatusCache(c.Dir)
 	err = Poll(ctx, PollInterval, func() (done bool, err error) {
 		plan, err = admin.PlanKeyset(ctx, c.Dir, c.Keyset)
 		if err != nil || plan.Step != admin.StepAwaitProposal {
 			return true, err
 		}
-		waiting := fmt.Sprintf("waiting for %s to propose keyset %s; its operator must run the same command", plan.Proposer, c.Keyset.Name)
+		waiting := fmt.Sprintf("waiting for %s to propose keyset %s; %s", plan.Proposer, c.Keyset.Name, whyNotProposed(ctx, status, plan.Proposer))
 		if time.Now().After(c.Deadline) {
 			return false, exit.With(exit.Quorum, errors.New("timed out "+waiting))
 		}
-		if !announced {
-			announced = true
+		if waiting != announced {
+			announced = waiting
 			c.OnWait(waiting)
 		}
 		return false, nil
@@ -73,6 +73,13 @@ func (c *Creation) awaitProposal(ctx context.Context) (plan *admin.Plan, err err
 		return nil, fmt.Errorf("%w; nothing was approved", err)
 	}
 	return plan, err
+}
+
+func whyNotProposed(ctx context.Context, status *StatusCache, proposer string) string {
+	if s, err := status.get(ctx); err == nil && whyAway(s, proposer) != "" {
+		return proposer + " " + whyAway(s, proposer)
+	}
+	return "its operator must run the same command"
 }
 
 // takenMeanwhile excuses a refused step if auto_accept or a second command has just taken it.

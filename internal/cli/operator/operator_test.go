@@ -236,7 +236,7 @@ func TestAttemptWatch(t *testing.T) {
 	waiting := epochIn(2, keystate.AwaitCommits)
 	waiting.Missing = []string{"n2"}
 	var out strings.Builder
-	watch := attemptWatch{out: &out, want: &waiting, reasons: map[string]string{}}
+	watch := attemptWatch{out: &out, want: &waiting, said: map[string]bool{}}
 	type list = []admin.KeysetInfo
 	for _, step := range []struct {
 		name             string
@@ -246,8 +246,7 @@ func TestAttemptWatch(t *testing.T) {
 		served           bool
 	}{
 		{name: "not listed yet"},
-		{name: "first sight", entries: list{waiting}, printed: WithMissing(&waiting) + "\n"},
-		{name: "no change", entries: list{waiting}},
+		{name: "first sight", entries: list{waiting}},
 		{name: "overdue", entries: list{waiting}, explain: true, printed: "n2 is " + admin.BlockedText + "\n"},
 		{name: "explained once", entries: list{waiting}, explain: true},
 		{name: "aborted", entries: list{epochIn(2, keystate.AbortedHere)}, wantErr: "was aborted"},

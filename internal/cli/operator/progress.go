@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -53,19 +54,68 @@ func repairProgress(k *admin.KeysetInfo, self string) string {
 	return text
 }
 
-// whyMissing says why a member has not joined a proposal, or returns "" if it is just slow.
+// whyMissing says, as a predicate of a member, why it has not joined a proposal. It returns "" if
+// the member is just slow.
 func whyMissing(s *admin.NodeStatus, k *admin.KeysetInfo, member string) string {
+	if why := whyAway(s, member); why != "" {
+		return why
+	}
+	if _, why, found := strings.Cut(k.Problems[member], admin.NotAutomatic); found {
+		return "needs its operator's approval, since " + why
+	}
 	switch {
-	case slices.ContainsFunc(s.Peers, func(p admin.PeerInfo) bool { return p.Name == member && p.Blocked }):
-		return member + " is " + admin.BlockedText
-	case slices.ContainsFunc(s.Peers, func(p admin.PeerInfo) bool { return p.Name == member && !p.Connected }):
-		return member + " is unreachable; every member must be online to change keys" + lostRemedy(s, k)
 	case k.Problems[member] != "":
-		return member + ": " + k.Problems[member]
+		return "responds: " + k.Problems[member]
 	case k.Kind == keystate.AwaitApproval, k.Kind == keystate.AwaitCommits:
-		return member + " has not accepted the proposal; `tae-node keyset list` there shows how to accept it"
+		return "needs its operator's approval; `tae-node keyset list --pending` there shows how to give it"
 	}
 	return ""
+}
+
+// whyAway is whyMissing for the reasons that do not depend on a proposal.
+func whyAway(s *admin.NodeStatus, member string) string {
+	switch {
+	case slices.ContainsFunc(s.Peers, func(p admin.PeerInfo) bool { return p.Name == member && p.Blocked }):
+		return "is " + admin.BlockedText
+	case slices.ContainsFunc(s.Peers, func(p admin.PeerInfo) bool { return p.Name == member && !p.Connected }):
+		return "is unreachable, and every member must be online to change keys"
+	}
+	return ""
+}
+
+// waitsOf says for whom an attempt waits and why, with one line for each member.
+func waitsOf(s *admin.NodeStatus, k *admin.KeysetInfo) (lines []string) {
+	for _, member := range k.Missing {
+		if why := whyMissing(s, k, member); why != "" {
+			lines = append(lines, member+" "+why)
+		}
+	}
+	if len(lines) == 0 && len(k.Missing) > 0 {
+		return []string{WithMissing(k)}
+	}
+	return lines
+}
+
+// Waits explains the proposals and key generations among some of a node's keysets. Keysets that
+// wait for the same reason share a line.
+func Waits(s *admin.NodeStatus, keysets []admin.KeysetInfo) (lines []string) {
+	names := map[string][]string{} // by reason
+	for _, k := range keysets {
+		var reasons []string
+		switch {
+		case k.Kind == keystate.Proposed && k.NotAutomatic != "":
+			reasons = []string{"this node needs your approval, since " + k.NotAutomatic}
+		case k.Kind.Generating(), k.Kind == keystate.AwaitApproval:
+			reasons = waitsOf(s, &k)
+		}
+		for _, reason := range reasons {
+			names[reason] = append(names[reason], k.Name)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(names)) {
+		lines = append(lines, fmt.Sprintf("keyset %s: %s", admin.Abridge(slices.Compact(names[reason]), ", "), reason))
+	}
+	return lines
 }
 
 // UnreachableMembers names the members of a keyset that do not respond to the node in dir within

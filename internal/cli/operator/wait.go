@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cli/exit"
@@ -40,13 +41,13 @@ func (c *StatusCache) get(ctx context.Context) (*admin.NodeStatus, error) {
 	return s, err
 }
 
-// WaitServing waits until the node serves the keyset, or ctx ends. It prints for whom the node waits
-// whenever that changes, unless w is nil.
+// WaitServing waits until the node serves the keyset, or ctx ends. After explainAfter it prints for
+// whom the node waits and why, unless w is nil.
 func (c *StatusCache) WaitServing(ctx context.Context, w io.Writer, want *admin.KeysetInfo) (served *admin.KeysetInfo, err error) {
 	if w == nil {
 		w = io.Discard
 	}
-	watch := attemptWatch{out: w, want: want, reasons: map[string]string{}}
+	watch := attemptWatch{out: w, want: want, said: map[string]bool{}}
 	explainAt := time.Now().Add(explainAfter)
 	err = Poll(ctx, PollInterval, func() (bool, error) {
 		s, err := c.get(ctx)
@@ -59,7 +60,7 @@ func (c *StatusCache) WaitServing(ctx context.Context, w io.Writer, want *admin.
 	const remains = "the proposal remains pending, see `tae-node keyset list`"
 	switch {
 	case errors.Is(err, ErrTimedOut):
-		return nil, fmt.Errorf("%w waiting for members (%s); %s", err, watch.progress, remains)
+		return nil, fmt.Errorf("%w waiting for members (%s); %s", err, strings.Join(watch.waits, "; "), remains)
 	case errors.Is(err, ErrInterrupted):
 		return nil, fmt.Errorf("%w; %s", err, remains)
 	}
@@ -68,14 +69,14 @@ func (c *StatusCache) WaitServing(ctx context.Context, w io.Writer, want *admin.
 
 // An attemptWatch follows an attempt through a node's statuses, and prints what is new.
 type attemptWatch struct {
-	out      io.Writer
-	want     *admin.KeysetInfo
-	progress string            // printed last
-	reasons  map[string]string // by member, printed last
+	out   io.Writer
+	want  *admin.KeysetInfo
+	waits []string        // see waitsOf; as of the last status
+	said  map[string]bool // the lines that were printed
 }
 
 // observe returns the attempt once it is served, and an error once it is aborted. With explain, it
-// also prints why members are missing.
+// prints why members are missing.
 func (w *attemptWatch) observe(s *admin.NodeStatus, explain bool) (*admin.KeysetInfo, error) {
 	if later := laterEpoch(s, w.want); later != nil {
 		fmt.Fprintf(w.out, "epoch %d takes the place of epoch %d\n", later.Epoch, w.want.Epoch)
@@ -92,14 +93,11 @@ func (w *attemptWatch) observe(s *admin.NodeStatus, explain bool) (*admin.Keyset
 	case len(k.Missing) == 0:
 		return nil, nil
 	}
-	if line := WithMissing(k); line != w.progress {
-		w.progress = line
-		fmt.Fprintln(w.out, line)
-	}
-	for _, member := range k.Missing {
-		if why := whyMissing(s, k, member); explain && why != "" && why != w.reasons[member] {
-			w.reasons[member] = why
-			fmt.Fprintln(w.out, why)
+	w.waits = waitsOf(s, k)
+	for _, line := range w.waits {
+		if explain && !w.said[line] {
+			w.said[line] = true
+			fmt.Fprintln(w.out, line)
 		}
 	}
 	return nil, nil
