@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -173,7 +175,9 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 		if k.Name != name || !slices.Contains(epochs, k.Epoch) || !k.Serving {
 			continue
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "epoch %d: %s\n", k.Epoch, usage(&k))
+		if order.After == 0 { // otherwise nothing is asked, and the result shows it
+			fmt.Fprintf(c.ErrOrStderr(), "epoch %d: %s\n", k.Epoch, usage(&k))
+		}
 		showArchive(c, &k)
 		if d := k.Destruction; d != nil && d.State != admin.DestructionScheduled {
 			cli.Warnf(c.ErrOrStderr(), "the destruction of epoch %d was %v", k.Epoch, d)
@@ -201,21 +205,39 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 }
 
 func deleteCommand() *cobra.Command {
-	var dir string
+	var dir, list string
 	var asJSON bool
+	var unusedFor time.Duration
 	var order erasureFlags
 	c := &cobra.Command{
-		Use:   "delete NAME --after DURATION --dir DIR",
+		Use:   "delete {NAME | --names FILE} --after DURATION --dir DIR",
 		Short: "Destroy this node's keys of a whole keyset after a wait",
 		Long: `Disable a keyset on this node, and destroy all its epochs if no member receives a permitted
 request for it during the wait. Any such request holds the deletion until you schedule it
 again. Run this command on every member. The name cannot be used again, and the
-keyset's files are deleted from the backup directory.`,
-		Example: "  tae-node keyset delete tenant-17 --after 30d --dir /var/lib/tae",
-		Args:    cli.OneArg("keyset name"),
+keyset's files are deleted from the backup directory.
+
+--names requires --after or --cancel. It skips a keyset, and exits with 20, if any member saw
+it used within --unused-for, or holds its deletion. It can be repeated: a deleted keyset
+counts as done, and a wait that is under way gets the new length, counted from its beginning.`,
+		Example: "  tae-node keyset delete tenant-17 --after 30d --dir /var/lib/tae\n  tae-node keyset delete --names week-12.txt --after 30d --dir /var/lib/tae",
+		Args: func(c *cobra.Command, args []string) error {
+			switch listed := c.Flags().Changed("names"); {
+			case listed && len(args) > 0:
+				return exit.With(exit.Usage, errors.New("give either a keyset name or --names FILE"))
+			case listed:
+				return nil
+			case c.Flags().Changed("unused-for"):
+				return exit.With(exit.Usage, errors.New("--unused-for requires --names"))
+			}
+			return cli.OneArg("keyset name")(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := order.check(c); err != nil {
 				return err
+			}
+			if len(args) == 0 {
+				return deleteListed(c, list, operator.Deletion{Dir: dir, Order: order.Erasure, UnusedFor: unusedFor})
 			}
 			if order.Erasure == (admin.Erasure{}) {
 				return exit.With(exit.Usage, errors.New("give a wait such as --after 30d, or --cancel"))
@@ -230,7 +252,9 @@ keyset's files are deleted from the backup directory.`,
 			return printKeyset(c, info, asJSON)
 		},
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
+	c.Flags().StringVar(&list, "names", "", "delete the keysets in this `FILE`, one on each line, or with - in standard input")
+	c.Flags().DurationVar(&unusedFor, "unused-for", 24*time.Hour, "with --names: skip keysets that a client has used more recently")
+	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object, or with --names an array")
 	order.add(c)
 	return dirFlag(c, &dir)
 }
@@ -241,6 +265,7 @@ func retirementNote(k *admin.KeysetInfo) (note string) {
 		note = "; keyset disabled"
 	}
 	switch {
+	case k.Kind == keystate.Deleted: // the state says it
 	case k.Deleted:
 		note += "; keyset deleted"
 	case k.Destruction != nil:

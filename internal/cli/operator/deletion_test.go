@@ -1,0 +1,44 @@
+package operator
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/usage"
+)
+
+func TestListNeedsWait(t *testing.T) {
+	for order, valid := range map[admin.Erasure]bool{{}: false, {Now: true}: false, {After: time.Hour, Now: true}: true, {Cancel: true}: true} {
+		if err := (Deletion{Order: order}).Check(); (err == nil) != valid {
+			t.Errorf("%+v: got %v", order, err)
+		}
+	}
+}
+
+func TestCheckUnused(t *testing.T) {
+	since := time.Unix(1e9, 0)
+	recent, old := usage.Counter{Items: 1, Last: since.Add(time.Second)}, usage.Counter{Items: 1, Last: since}
+	saw := func(e usage.Entry) admin.MemberUsage {
+		e.Client = "shop"
+		return admin.MemberUsage{Name: "n2", Entries: []usage.Entry{e}}
+	}
+	silent := admin.MemberUsage{Name: "n3", Error: "does not respond"}
+	for _, c := range []struct {
+		members []admin.MemberUsage
+		want    string
+	}{
+		{[]admin.MemberUsage{saw(usage.Entry{Encrypted: old, Decrypted: old}), silent}, "<nil>"},
+		{[]admin.MemberUsage{saw(usage.Entry{RotatedIn: recent, RotatedOut: recent, Other: recent})}, "<nil>"},
+		{[]admin.MemberUsage{{}, saw(usage.Entry{Encrypted: recent})}, "client shop used it"},
+		{[]admin.MemberUsage{{}, saw(usage.Entry{Decrypted: recent})}, "as n2 reports"},
+		{[]admin.MemberUsage{{}, saw(usage.Entry{Refused: recent})}, "client shop used it"},
+		{[]admin.MemberUsage{{}, {}, silent, silent}, "too few members"},
+	} {
+		if got := fmt.Sprint(checkUnused(&admin.Usage{Members: c.members}, &admin.KeysetInfo{T: 2}, since)); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s, want %s", c.members, got, c.want)
+		}
+	}
+}
