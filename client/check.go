@@ -27,9 +27,13 @@ import (
 // Unless ctx has a deadline, the client's timeout applies to each keyset; after 64 have timed out,
 // the rest fail at once. It is safe for concurrent use.
 func (c *Client) Check(ctx context.Context, names ...string) (nodes []NodeStatus, keysets map[string]error, err error) {
+	return c.check(ctx, inner.StatusScope{}, names)
+}
+
+func (c *Client) check(ctx context.Context, scope inner.StatusScope, names []string) (nodes []NodeStatus, keysets map[string]error, err error) {
 	for again := true; ; again = false {
 		r := c.view.Roster()
-		if nodes, err = c.Status(ctx); err != nil {
+		if nodes, err = c.status(ctx, scope); err != nil {
 			return nil, nil, err
 		}
 		keysets = c.checkKeysets(ctx, nodes, names)
@@ -50,8 +54,8 @@ func (c *Client) checkKeysets(ctx context.Context, nodes []NodeStatus, names []s
 	listed := listedNames(nodes)
 	fanout.Each(ctx, len(names), c.opts.timeout, func(ctx context.Context, i int) {
 		errs[i] = c.checkServed(ctx, reports, names[i])
-		if all {
-			denials[i] = c.denials(ctx, listed, names[i])
+		if cert := c.view.Certs.Known(names[i]); all && cert != nil {
+			denials[i] = c.denials(ctx, listed, c.view.Places(cert), names[i])
 		}
 	})
 	keysets := map[string]error{}
@@ -85,13 +89,9 @@ func listedNames(nodes []NodeStatus) map[int]map[string]bool {
 
 // denials returns the members whose status omits a keyset because this client has no right
 // there. They would otherwise appear to have lost it.
-func (c *Client) denials(ctx context.Context, listed map[int]map[string]bool, name string) []NodeResult {
-	cert := c.view.Certs.Known(name)
-	if cert == nil {
-		return nil
-	}
+func (c *Client) denials(ctx context.Context, listed map[int]map[string]bool, members []int, name string) []NodeResult {
 	var omitting []int
-	for _, place := range c.view.Places(cert) {
+	for _, place := range members {
 		if names, responded := listed[place]; responded && !names[name] {
 			omitting = append(omitting, place)
 		}
@@ -151,12 +151,17 @@ func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report
 
 // reportsOf parses the nodes' statuses, and returns them by place.
 func reportsOf(nodes []NodeStatus) map[int]serving.Report {
+	return reportsBy(nodes, func(k KeysetStatus) string { return k.ID })
+}
+
+// reportsBy is reportsOf with another way to identify an entry's keyset.
+func reportsBy(nodes []NodeStatus, identify func(KeysetStatus) string) map[int]serving.Report {
 	reports := map[int]serving.Report{}
 	for _, n := range nodes {
 		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
 		for _, k := range n.Keysets {
-			epoch := serving.Epoch{Keyset: k.ID, Number: k.Epoch, Attempt: k.Attempt}
-			r.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State})
+			epoch := serving.Epoch{Keyset: identify(k), Number: k.Epoch, Attempt: k.Attempt}
+			r.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State, T: k.T})
 		}
 		reports[n.Index] = r
 	}

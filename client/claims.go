@@ -122,7 +122,7 @@ func (c *Client) fetchCertificates(ctx context.Context, wanted map[string]bool) 
 const listWait = 5 * quorum.Grace
 
 // list implements inner.Client.List.
-func (c *Client) list(ctx context.Context) (inner.Listing, error) {
+func (c *Client) list(ctx context.Context, scope inner.StatusScope) (inner.Listing, error) {
 	ctx, cancel, err := c.bound(ctx)
 	if err != nil {
 		return inner.Listing{}, err
@@ -130,7 +130,7 @@ func (c *Client) list(ctx context.Context) (inner.Listing, error) {
 	defer cancel()
 	asking, stop := context.WithTimeout(ctx, listWait)
 	defer stop()
-	nodes := c.statuses(asking)
+	nodes := c.statuses(asking, scope)
 	var silent []string
 	for _, n := range nodes {
 		if n.Err != nil {
@@ -142,7 +142,7 @@ func (c *Client) list(ctx context.Context) (inner.Listing, error) {
 	}
 	c.markClaims(ctx, nodes)
 	l := inner.Listing{Keysets: map[string]inner.Listed{}}
-	wanted, described := map[string]bool{}, map[string]KeysetStatus{}
+	wanted := map[string]bool{}
 	for _, n := range nodes {
 		for i, k := range n.Keysets {
 			switch state := keystate.Parse(k.State); {
@@ -160,29 +160,25 @@ func (c *Client) list(ctx context.Context) (inner.Listing, error) {
 				if state == keystate.Disabled && !vouches(c.view.Certs.Known(k.Name), k) {
 					wanted[k.Name] = true
 				}
-				if k.T >= described[k.Name].T {
-					described[k.Name] = k
-				}
 				l.Keysets[k.Name] = listed
 			}
 		}
 	}
 	c.fetchCertificates(ctx, wanted)
-	reports := reportsOf(nodes)
-	for name, k := range described {
-		listed := l.Keysets[name]
-		// Once t members have deleted a keyset, the others stop serving it, and none shows a certificate.
-		if listed.Epoch == 0 && serving.CountEnded(k.ID, slices.Collect(maps.Values(reports))) >= max(k.T, 2) && len(listed.DisabledAt) == 0 {
-			delete(l.Keysets, name)
-		}
-		if len(listed.DisabledAt) == 0 {
+	s := c.newSurvey(nodes)
+	for name, listed := range l.Keysets {
+		if listed.Epoch > 0 && len(listed.DisabledAt) == 0 {
 			continue
 		}
-		listed.DisabledAt = append(listed.DisabledAt, silent...)
-		if cert := c.view.Certs.Known(name); cert != nil {
-			listed.Disabled = serving.CountWithdrawn(cert.Keyset.String(), c.ofMembers(reports, cert)) >= serving.Decisive(cert.N, cert.T)
+		state := s.judge(name, nil).State
+		switch {
+		case len(listed.DisabledAt) > 0:
+			listed.DisabledAt = append(listed.DisabledAt, silent...)
+			listed.Disabled = state == serving.StateDisabled || state == serving.StateDeleted
+			l.Keysets[name] = listed
+		case state == serving.StateDeleted || state == serving.StateUnknown:
+			delete(l.Keysets, name)
 		}
-		l.Keysets[name] = listed
 	}
 	return l, ctx.Err()
 }

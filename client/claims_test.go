@@ -69,7 +69,7 @@ func TestOneFalseStatusDecidesNothing(t *testing.T) {
 			if _, claims := margin.SplitClaims(nodes); len(claims) != lie.claims || len(nodes[0].Keysets) != 1 {
 				t.Errorf("n1 %s: got the claims %v of %v, want %d", name, claims, nodes[0].Keysets, lie.claims)
 			}
-			l, err := inner.Of(withStatuses(t, 1, lie.change)).List(t.Context())
+			l, err := inner.Of(withStatuses(t, 1, lie.change)).List(t.Context(), inner.StatusScope{})
 			if k := l.Keysets["default"]; err != nil || len(l.Keysets) != 1 || k.Epoch != 1 || k.Disabled {
 				t.Errorf("n1 %s: got %+v, %v", name, l, err)
 			}
@@ -93,7 +93,7 @@ func TestEnoughStatusesDecide(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Minute)
 			cl := withStatuses(t, c.liars, falseStatuses[c.lie].change)
-			l, err := inner.Of(cl).List(t.Context())
+			l, err := inner.Of(cl).List(t.Context(), inner.StatusScope{})
 			if k, listed := l.Keysets["default"]; err != nil || listed != c.listed || k.Disabled != c.disabled {
 				t.Errorf("%+v: got %+v, %v", c, l, err)
 			}
@@ -115,7 +115,7 @@ func TestKeysetThatNobodyServesIsListedUnlessDeleted(t *testing.T) {
 					k.State = "destroyed here; not yet by others"
 				}
 			})
-			if l, err := inner.Of(cl).List(t.Context()); err != nil || len(l.Keysets) != want {
+			if l, err := inner.Of(cl).List(t.Context(), inner.StatusScope{}); err != nil || len(l.Keysets) != want {
 				t.Errorf("deleted by %d: got %+v, %v", deleted, l, err)
 			}
 		})

@@ -54,19 +54,26 @@ type KeysetStatus struct {
 
 // Status asks every node for its status. Where a node does not answer, Err is set.
 func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
+	return c.status(ctx, inner.StatusScope{})
+}
+
+func (c *Client) status(ctx context.Context, scope inner.StatusScope) ([]NodeStatus, error) {
 	ctx, cancel, err := c.bound(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer cancel()
-	list := c.statuses(ctx)
+	list := c.statuses(ctx, scope)
+	if scope.WithoutDetails {
+		return list, nil
+	}
 	var group sync.WaitGroup
 	for i := range list {
 		if list[i].Err == nil {
 			if c.host != nil {
 				list[i].KeyExchange = string(c.host.Exchange(list[i].Index))
 			}
-			group.Go(func() { c.describe(ctx, &list[i]) })
+			group.Go(func() { c.describe(ctx, scope, &list[i]) })
 		}
 	}
 	group.Wait()
@@ -77,10 +84,10 @@ func (c *Client) Status(ctx context.Context) ([]NodeStatus, error) {
 const hurriedGrace = 50 * time.Millisecond
 
 // statuses is the first round of Status.
-func (c *Client) statuses(ctx context.Context) []NodeStatus {
+func (c *Client) statuses(ctx context.Context, scope inner.StatusScope) []NodeStatus {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	scope, places := inner.StatusScopeOf(ctx), c.view.Listed()
+	places := c.view.Listed()
 	list := make([]NodeStatus, len(places))
 	begun := time.Now()
 	responded, need := 0, c.view.Witnesses()
@@ -107,7 +114,7 @@ func (c *Client) statuses(ctx context.Context) []NodeStatus {
 
 // describe asks a node for its clock and its functions, and then for the client's rights and
 // the checks that it requires. A node of an earlier version does not know these requests.
-func (c *Client) describe(ctx context.Context, n *NodeStatus) {
+func (c *Client) describe(ctx context.Context, scope inner.StatusScope, n *NodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
 	node, err := capability.Ask(ctx, c.transport, n.Index)
@@ -120,7 +127,6 @@ func (c *Client) describe(ctx context.Context, n *NodeStatus) {
 		return
 	}
 	n.Skew = &skew
-	scope := inner.StatusScopeOf(ctx)
 	if !node.Supports(capability.Operation(rights.Op)) {
 		n.Lacks = append(n.Lacks, "rights in status")
 	} else if answer, err := c.transport.Call(ctx, n.Index, selection.Append(rights.Request(), scope.Keysets)); err == nil {

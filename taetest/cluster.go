@@ -41,13 +41,13 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// Rights are a client's rights under every keyset.
+// Rights are what a client may do under a keyset.
 type Rights struct{ Encrypt, Decrypt, Rotate bool }
 
 // An Option changes a cluster before it starts.
 type Option func(*Cluster)
 
-// WithClient adds a client. Without it there is one, "app", with all rights.
+// WithClient adds a client with the same rights under every keyset. Without any client there is one, "app", with all rights.
 func WithClient(name string, r Rights) Option {
 	return func(c *Cluster) { c.state.Rights[name] = clusterstate.Rights(r) }
 }
@@ -134,6 +134,11 @@ func NewCluster(t testing.TB, n, threshold int, opts ...Option) *Cluster {
 	}
 	if len(c.state.Rights) == 0 {
 		c.state.Rights["app"] = clusterstate.Rights{Encrypt: true, Decrypt: true, Rotate: true}
+	}
+	for _, creator := range c.state.Creators {
+		if _, known := c.state.Rights[creator.Client]; !known {
+			t.Fatalf("taetest: WithCreate names the client %s, which no other option adds", creator.Client)
+		}
 	}
 	c.Network = netsim.New(c.state.Seed)
 	// Without any delay, messages would race with what the test does at the same instant.
@@ -324,13 +329,8 @@ func (c *Cluster) Node(i int) *node.Node {
 
 // Propose proposes a keyset at node 1, or at the first member.
 func (c *Cluster) Propose(name string) error {
-	k := node.NewKeyset{Name: name, Suite: c.state.Suite, Threshold: c.state.Threshold, Members: clusterstate.Names(c.state.Members), Modes: []string{"sealed"}}
-	switch {
-	case c.state.Suite == protocol.SuiteTAE1 && c.state.Modes != nil:
-		k.Modes = c.state.Modes
-	case c.state.Suite == protocol.SuiteTAE1, slices.Contains(c.state.Modes, "layered"):
-		k.Modes, k.Layers = append(k.Modes, "layered"), c.state.Layers
-	}
+	k := node.NewKeyset{Name: name, Suite: c.state.Suite, Threshold: c.state.Threshold, Members: clusterstate.Names(c.state.Members)}
+	k.Modes, k.Layers = c.state.ModesAndLayers()
 	at := 1
 	if len(c.state.Members) > 0 {
 		at = c.state.Members[0]
@@ -407,7 +407,13 @@ func (c *Cluster) Create(name string) {
 	if err := c.Propose(name); err != nil {
 		c.t.Fatal(err)
 	}
-	for _, i := range c.state.Members { // auto_accept accepts only keysets of all nodes
+	accepting := c.state.Members                                           // auto_accept accepts only keysets of all nodes
+	if len(accepting) == 0 && c.state.Policy().KeysetPattern(name) != "" { // and none under WithCreate's patterns
+		for i := 1; i <= c.state.N; i++ {
+			accepting = append(accepting, i)
+		}
+	}
+	for _, i := range accepting {
 		for deadline := time.Now().Add(time.Minute); !c.state.Accept(i, name, 1) && time.Now().Before(deadline); {
 			time.Sleep(5 * time.Millisecond)
 		}

@@ -21,6 +21,8 @@ import (
 	"github.com/tae/tae/internal/agent/clientmetrics"
 	"github.com/tae/tae/internal/agent/migrate"
 	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/secret"
 )
 
@@ -51,7 +53,7 @@ const (
 type Config struct {
 	Client    *client.Client // the first one; see ReloadClient
 	Mount     string         // path of the transit engine
-	Keysets   []string       // the key names that are served; default: all
+	Keysets   []string       // the key names and patterns that are served; default: all
 	Keys      map[string]Key // by key name; any other name is that of its keyset
 	MaxBody   int64          // bytes of a request
 	MaxBatch  int            // items of a request; default: as many as fit
@@ -80,6 +82,7 @@ type Agent struct {
 	mux       *http.ServeMux
 	admission *admission
 	health    health
+	states    stateCache
 	live      *liveclient.Holder
 	metrics   *clientmetrics.Metrics       // nil until EnableMetrics
 	token     atomic.Pointer[secret.Bytes] // nil until SetToken
@@ -109,8 +112,8 @@ func New(c Config) (*Agent, error) {
 		return nil, fmt.Errorf("--key-type %q: choose one of %s", c.KeyType, strings.Join(KeyTypes, ", "))
 	}
 	for _, name := range c.Keysets {
-		if err := c.checkKeyName(name); err != nil {
-			return nil, fmt.Errorf("--serve %q: %w", name, err)
+		if err := c.checkKeyName(name); err != nil && !config.IsKeysetPattern(name) {
+			return nil, fmt.Errorf("--serve %q: %w; a pattern such as 'tenant-*' has one *, at its end", name, err)
 		}
 	}
 	if err := c.checkKeys(); err != nil {
@@ -118,6 +121,8 @@ func New(c Config) (*Agent, error) {
 	}
 	a := &Agent{cfg: c, live: liveclient.New(c.Client), log: c.Logger, admission: newAdmission(c), known: map[string]*client.KeysetInfo{},
 		vaultUses: map[string]*vaultUse{}, vaultFaults: rate.Sometimes{Interval: time.Minute}}
+	a.health.examples = map[string]string{}
+	a.states.recent = map[string]func() inner.KeysetState{}
 	a.routes()
 	return a, nil
 }
@@ -147,11 +152,8 @@ func defaults(c *Config) {
 
 // keyset finds the handle behind a key name, and the keyset that encrypts. Names that no keyset has leave nothing behind.
 func (a *Agent) keyset(ctx context.Context, name string) (*client.Keyset, *client.KeysetInfo, error) {
-	if err := a.cfg.checkKeyName(name); err != nil {
+	if err := a.cfg.checkServed(name); err != nil {
 		return nil, nil, err
-	}
-	if len(a.cfg.Keysets) > 0 && !slices.Contains(a.cfg.Keysets, name) {
-		return nil, nil, client.ErrUnknownKeyset
 	}
 	k := a.handleOf(name)
 	a.mu.Lock()

@@ -71,6 +71,7 @@ func statusOf(err error) int {
 		{client.ErrUnknownKeyset, http.StatusBadRequest},
 		{protocol.ErrName, http.StatusBadRequest},
 		{client.ErrDenied, http.StatusForbidden},
+		{client.ErrQuota, http.StatusForbidden},
 		{client.ErrBusy, http.StatusTooManyRequests},
 		{client.ErrQuorum, http.StatusServiceUnavailable},
 		{client.ErrFewAnswers, http.StatusServiceUnavailable},

@@ -2,20 +2,10 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
-
-	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli/margin"
-	"github.com/tae/tae/internal/cluster/keystate"
-	"github.com/tae/tae/internal/cluster/rights"
-	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // healthAge is how long an answer about health is given again: it needs no token, and must
@@ -29,10 +19,11 @@ const healthWait = 4 * time.Second
 const quickWait = 800 * time.Millisecond
 
 type health struct {
-	mu     sync.Mutex
-	until  time.Time
-	sealed bool
-	gaps   map[string]string // by keyset, as last logged
+	mu       sync.Mutex
+	until    time.Time
+	sealed   bool
+	gaps     map[string]string // by keyset, as last logged
+	examples map[string]string // by pattern, the keyset that was last found usable
 }
 
 // healthStatus answers 200 or, without a quorum, 503 as a sealed server does. The query may
@@ -87,87 +78,4 @@ func (a *Agent) passesQuickly(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, quickWait)
 	defer cancel()
 	return a.check(ctx, true) == nil && ctx.Err() == nil
-}
-
-// check requires every keyset of Config.Keysets to be usable, or else every one that was used
-// and has not been revoked, disabled or deleted.
-// If there is none, any usable keyset is enough.
-func (a *Agent) check(ctx context.Context, hurried bool) error {
-	cl, release := a.live.Acquire()
-	defer release()
-	names, configured := a.neededKeysets()
-	if len(names) > 0 {
-		_, keysets, err := a.checkWithRights(ctx, cl, inner.StatusScope{Keysets: names, Hurried: hurried})
-		for name, fault := range keysets {
-			if fault != nil && (configured || statusOf(fault) >= http.StatusInternalServerError) {
-				return fmt.Errorf("keyset %s: %w", name, fault)
-			}
-		}
-		if err != nil || anyUsable(keysets) == nil {
-			return err
-		}
-	}
-	nodes, keysets, err := a.checkWithRights(ctx, cl, inner.StatusScope{Hurried: hurried})
-	if err != nil || len(names)+len(keysets) == 0 && awaitsFirstKeyset(nodes) {
-		return err
-	}
-	return anyUsable(keysets)
-}
-
-// neededKeysets returns the keysets that encrypt for Config.Keysets, or else those that were used.
-func (a *Agent) neededKeysets() (names []string, configured bool) {
-	if len(a.cfg.Keysets) > 0 {
-		return a.encryptingKeysets(a.cfg.Keysets), true
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.Collect(maps.Keys(a.known)), false
-}
-
-// checkWithRights is Client.Check that also faults a keyset without a quorum to encrypt or
-// decrypt, and logs which nodes lack a right. The caller holds health.mu.
-func (a *Agent) checkWithRights(ctx context.Context, cl *client.Client, scope inner.StatusScope) ([]client.NodeStatus, map[string]error, error) {
-	nodes, keysets, err := cl.Check(inner.WithStatusScope(ctx, scope), scope.Keysets...)
-	nodes, _ = margin.SplitClaims(nodes)
-	margins, logged := margin.All(nodes), map[string]string{}
-	for name, fault := range keysets {
-		m := margins[name]
-		gaps := m.Gaps()
-		if fault != nil || gaps == "" {
-			continue
-		}
-		if logged[name] = gaps; gaps != a.health.gaps[name] {
-			a.log.Warn("members disagree about this client's rights", "keyset", name, "margin", m.Spare, "detail", gaps)
-		}
-		// Rewrapping can wait, and a failed readiness probe would stop all other requests.
-		if slices.ContainsFunc(m.Short, func(right string) bool { return right != rights.Rotate }) {
-			keysets[name] = fmt.Errorf("%w: %s", client.ErrQuorum, gaps)
-		}
-	}
-	a.health.gaps = logged
-	return nodes, keysets, err
-}
-
-// anyUsable returns nil if some keyset is usable, and otherwise one of the faults.
-func anyUsable(keysets map[string]error) error {
-	err := errors.New("no node reports a keyset that this client may use")
-	for name, fault := range keysets {
-		if fault == nil {
-			return nil
-		}
-		err = fmt.Errorf("keyset %s: %w", name, fault)
-	}
-	return err
-}
-
-// awaitsFirstKeyset reports whether a majority of the nodes respond and have no disabled keyset.
-func awaitsFirstKeyset(nodes []client.NodeStatus) bool {
-	disabled := func(k client.KeysetStatus) bool { return keystate.Parse(k.State) == keystate.Disabled }
-	count := 0
-	for _, n := range nodes {
-		if n.Err == nil && !slices.ContainsFunc(n.Keysets, disabled) {
-			count++
-		}
-	}
-	return 2*count > len(nodes)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/base/lazyregexp"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
@@ -41,6 +42,17 @@ func (c *Config) checkKeyName(name string) error {
 	return nil
 }
 
+// checkServed is checkKeyName for the names that Keysets covers.
+func (c *Config) checkServed(name string) error {
+	if err := c.checkKeyName(name); err != nil {
+		return err
+	}
+	if len(c.Keysets) > 0 && !config.AnyCovers(c.Keysets, name) {
+		return fmt.Errorf("%w: the agent's --serve does not cover this name", client.ErrUnknownKeyset)
+	}
+	return nil
+}
+
 func (c *Config) checkKeys() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Keys)) {
 		key := c.Keys[name]
@@ -53,7 +65,7 @@ func (c *Config) checkKeys() error {
 				return fmt.Errorf("key %q: %w", name, err)
 			}
 		}
-		if len(c.Keysets) > 0 && !slices.Contains(c.Keysets, name) {
+		if c.checkServed(name) != nil {
 			return fmt.Errorf("key %s is not served; add it to --serve, which takes the names that callers use", name)
 		}
 	}

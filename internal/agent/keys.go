@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/sdk/inner"
 )
 
@@ -87,12 +88,13 @@ type key struct {
 	Members     int              `json:"tae_nodes"`
 	Threshold   int              `json:"tae_threshold"`
 	WrappedSize int              `json:"tae_wrapped_key_bytes"`
+	State       serving.State    `json:"tae_state"`
 }
 
 // notFound is transit's response to reading an unknown key or an empty list.
 var notFound = answer{code: http.StatusNotFound, data: document{"errors": []string{}}}
 
-// key reads a key. As in transit, so does a request to create one that exists.
+// key reads or creates a key. As in transit, a request to create one that exists only reads it.
 func (a *Agent) key(ctx context.Context, c *call) answer {
 	if c.Method == http.MethodGet {
 		return a.readKey(ctx, c)
@@ -107,10 +109,7 @@ func (a *Agent) key(ctx context.Context, c *call) answer {
 	if ans := a.readKey(ctx, c); ans.code != http.StatusNotFound {
 		return ans
 	}
-	if err := a.cfg.checkKeyName(c.PathValue("name")); err != nil {
-		return answer{err: fmt.Errorf("%w; %v", errOperatorsOnly, err)}
-	}
-	return answer{err: errOperatorsOnly}
+	return a.createKey(ctx, c)
 }
 
 func (a *Agent) readKey(ctx context.Context, c *call) answer {
@@ -130,23 +129,33 @@ func (a *Agent) describeKey(ctx context.Context, name string) (key, error) {
 		info, err = a.look(ctx, k) // the version may have changed
 	}
 	if err != nil {
-		return key{}, err
+		return key{}, a.explain(name, nil, err)
 	}
-	described := describe(info)
+	// The client keeps a certificate whatever has become of its keyset or epoch.
+	state := a.state(k.Name())
+	if state.State == serving.StateDeleted || state.State == serving.StateDenied {
+		return key{}, errorOf(k.Name(), state)
+	}
+	described := describe(info, state.Verdict)
 	described.Name = name
 	described.Type = cmp.Or(a.cfg.KeyType, described.Type)
 	described.AutoRotate = int(a.period(ctx, k.Name()).Seconds())
 	return described, nil
 }
 
-func describe(info *client.KeysetInfo) key {
+func describe(info *client.KeysetInfo, state serving.Verdict) key {
 	k := key{Name: info.Name, Type: info.Suite, Keys: map[string]int64{}, Latest: info.Epoch, MinDecrypt: info.Epoch, Encrypts: true, Decrypts: true,
-		KeysetID: info.ID, Suite: info.Suite, Members: info.N, Threshold: info.T, WrappedSize: info.WrappedKeySize}
+		KeysetID: info.ID, Suite: info.Suite, Members: info.N, Threshold: info.T, WrappedSize: info.WrappedKeySize, MinStored: info.Epoch, State: state.State}
 	for _, epoch := range info.Epochs {
+		if slices.Contains(state.Destroyed, epoch) {
+			continue
+		}
 		k.Keys[strconv.Itoa(epoch)] = 0
-		k.MinDecrypt = min(k.MinDecrypt, epoch)
+		k.MinStored = min(k.MinStored, epoch)
+		if !slices.Contains(state.Closed, epoch) {
+			k.MinDecrypt = min(k.MinDecrypt, epoch)
+		}
 	}
-	k.MinStored = k.MinDecrypt
 	return k
 }
 
@@ -198,7 +207,7 @@ func (a *Agent) certifiedKeysets(ctx context.Context) ([]string, error) {
 
 // reportedKeysets returns the sorted names of the keysets that are active.
 func (a *Agent) reportedKeysets(ctx context.Context) ([]string, error) {
-	listing, err := inner.Of(a.client()).List(ctx)
+	listing, err := inner.Of(a.client()).List(ctx, inner.StatusScope{})
 	if err != nil {
 		return nil, err
 	}

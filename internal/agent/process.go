@@ -37,9 +37,22 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 	}
 	r.move(ctx, k, info)
 	forwarded := a.forward(ctx, v, c, k, r)
+	a.explainItems(v, name, r)
 	ans := respond(v, name, r)
 	ans.vault = forwarded
 	return ans
+}
+
+// explainItems is explain for each item, since the ciphertexts of a batch may be of several keysets.
+func (a *Agent) explainItems(v verb, name string, r *request) {
+	for i := range r.items {
+		it := &r.items[i]
+		if v == encrypting {
+			it.err = a.explain(name, nil, it.err)
+		} else {
+			it.err = a.explain(name, it.data, it.err)
+		}
+	}
 }
 
 // newObjects counts the items that are to be encrypted. Only their results can be much larger

@@ -59,7 +59,7 @@ func (a *Agent) readFaults(ctx context.Context) map[string]error {
 	defer cancel()
 	cl, release := a.live.Acquire()
 	defer release()
-	nodes, faults, _ := cl.Check(inner.WithStatusScope(ctx, inner.StatusScope{Keysets: names}), names...) // it fails only when the client is closed
+	nodes, faults, _ := inner.Of(cl).Check(ctx, inner.StatusScope{Keysets: names}) // it fails only when the client is closed
 	for name, fault := range faults {
 		if fault == nil {
 			faults[name] = checkDecryptRight(ctx, cl.Keyset(name), nodes)

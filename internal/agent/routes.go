@@ -137,7 +137,11 @@ func (rt *route) serve(w http.ResponseWriter, c *call) answer {
 	defer cancel()
 	_, release := rt.agent.live.Acquire()
 	defer release()
-	return rt.handle(context.WithValue(ctx, hashesKey{}, &c.hashes), c)
+	ans := rt.handle(context.WithValue(ctx, hashesKey{}, &c.hashes), c)
+	if rt.op != "key" { // the state "unknown" is no reason why a key cannot be created
+		ans.err = rt.agent.explain(c.PathValue("name"), nil, ans.err)
+	}
+	return ans
 }
 
 func (rt *route) allows(r *http.Request) bool {

@@ -42,7 +42,7 @@ func (a *Agent) probeVault(ctx context.Context) {
 	}
 	// A keyset that never was in Vault looks like one whose key is out of reach. That is a fault
 	// only if it holds for all of them, or if the keyset was named to have Vault encrypt for it.
-	allNeeded := a.cfg.VaultEncrypts && len(a.cfg.Keysets) > 0
+	allNeeded := a.cfg.VaultEncrypts && a.cfg.servesNamesOnly()
 	fault := allNeeded || len(unusable) == len(keysets)
 	for name, err := range unusable {
 		if fault {
@@ -53,9 +53,9 @@ func (a *Agent) probeVault(ctx context.Context) {
 	}
 }
 
-// servedKeysets returns the distinct configured keysets or, without any, those that have a certificate.
+// servedKeysets returns the distinct configured keysets or, without any or with a pattern, those that have a certificate.
 func (a *Agent) servedKeysets(ctx context.Context) ([]string, error) {
-	if len(a.cfg.Keysets) > 0 {
+	if a.cfg.servesNamesOnly() {
 		return slices.Compact(slices.Sorted(slices.Values(a.cfg.Keysets))), nil
 	}
 	_, release := a.live.Acquire()
@@ -63,4 +63,9 @@ func (a *Agent) servedKeysets(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 	defer cancel()
 	return a.certifiedKeysets(ctx)
+}
+
+func (c *Config) servesNamesOnly() bool {
+	names, patterns := c.served()
+	return len(names) > 0 && len(patterns) == 0
 }

@@ -2,7 +2,6 @@ package clientmetrics
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +12,8 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/cli/margin"
+	"github.com/tae/tae/internal/cluster/selection"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/sdk/inner"
 )
 
@@ -111,17 +112,25 @@ func check(ctx context.Context, cl *client.Client, needed []string, exclusive bo
 		maps.DeleteFunc(faults, func(_ string, fault error) bool { return fault != nil })
 		needed = slices.DeleteFunc(slices.Clone(needed), func(name string) bool { _, usable := faults[name]; return usable })
 	}
+	if len(needed) == 0 && exclusive { // no keyset exists yet under a pattern
+		nodes, _ = cl.Status(ctx)
+	}
 	if len(needed) == 0 {
 		return nodes, faults
 	}
 	if exclusive {
-		ctx = inner.WithStatusScope(ctx, inner.StatusScope{Keysets: needed})
+		nodes, faults, _ = inner.Of(cl).Check(ctx, inner.StatusScope{Keysets: needed})
+		return nodes, faults
 	}
-	nodes, own, _ := cl.Check(ctx, needed...)
-	for name, fault := range own {
-		withdrawn := !errors.Is(fault, client.ErrQuorum) && (errors.Is(fault, client.ErrDenied) || errors.Is(fault, client.ErrUnknownKeyset))
-		if exclusive || !withdrawn {
-			faults[name] = fault
+	for names := range slices.Chunk(needed, selection.MaxNames) {
+		_, states, _ := inner.Of(cl).States(ctx, inner.StatusScope{Keysets: names, WithoutDetails: true})
+		for name, state := range states {
+			switch state.State {
+			case serving.StateActive:
+				faults[name] = nil
+			case serving.StateNoQuorum:
+				faults[name] = state.Reason()
+			}
 		}
 	}
 	return nodes, faults

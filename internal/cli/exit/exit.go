@@ -71,6 +71,7 @@ func Code(err error) int {
 		{syscall.EADDRINUSE, Input},
 		{client.ErrDispute, Dispute},
 		{client.ErrSpent, Denied},
+		{client.ErrQuota, Denied},
 		{client.ErrAuthentication, Authentication},
 		{client.ErrVersion, Version},
 		{client.ErrDenied, Denied},

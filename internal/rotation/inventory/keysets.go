@@ -29,7 +29,7 @@ func (inv *Inventory) keysets(ctx context.Context, c *client.Client, o Options) 
 		}
 		return map[string]inner.Listed{inv.Keyset: {Epoch: info.Epoch}}, nil
 	}
-	listing, err := inner.Of(c).List(ctx)
+	listing, err := inner.Of(c).List(ctx, inner.StatusScope{})
 	if err != nil {
 		return nil, err
 	}

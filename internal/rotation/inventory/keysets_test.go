@@ -179,11 +179,11 @@ func TestNoReportToSilentMemberOfPartlyDisabledKeyset(t *testing.T) {
 func TestStatusDescribesOnlySelectedKeysets(t *testing.T) {
 	c := tenantCluster(t)
 	newTenants(t, c, "tenant", 3, 3)
-	ctx := inner.WithStatusScope(t.Context(), inner.StatusScope{Keysets: []string{"tenant-0", "tenant-2", "missing"}})
+	scope := inner.StatusScope{Keysets: []string{"tenant-0", "tenant-2", "missing"}}
 	app := c.Client("app")
 	expect := func(want int) {
 		t.Helper()
-		nodes, err := app.Status(ctx)
+		nodes, _, err := inner.Of(app).Check(t.Context(), scope)
 		check(t, err)
 		if n := nodes[0]; len(n.Keysets) != want || len(n.Rights) != want {
 			t.Errorf("got %+v and %v, want %d keysets", n.Keysets, n.Rights, want)

@@ -11,14 +11,24 @@ import (
 )
 
 // A Client lies behind the Door of a client.Client, which sets every field when it is opened.
-// The functions are safe for concurrent use.
-type Client struct {
+// The functions are safe for concurrent use. Status is client.NodeStatus, which this package cannot import.
+type Client[Status any] struct {
 	// WithMembers calls f with the members of an epoch; 0 is the active one. If f fails by
 	// NoQuorum because the certificate is outdated, it is called again with the newer one.
 	WithMembers func(ctx context.Context, keyset string, epoch uint16, f func(Group) error) error
 
 	// List asks the nodes for their keysets. It fails if so few respond that they could hide one.
-	List func(ctx context.Context) (Listing, error)
+	List func(ctx context.Context, scope StatusScope) (Listing, error)
+
+	// Check is client.Client.Check for the keysets of a scope, about which alone it asks the nodes.
+	Check func(ctx context.Context, scope StatusScope) ([]Status, map[string]error, error)
+
+	// States returns the states of a scope's keysets, of which there are 1 to selection.MaxNames, and the
+	// statuses that they derive from. Its errors are those of client.Keyset.State.
+	States func(ctx context.Context, scope StatusScope) ([]Status, map[string]KeysetState, error)
+
+	// GrantedUnder reports whether t nodes give the client some right under a pattern.
+	GrantedUnder func(ctx context.Context, pattern string) bool
 
 	// Denied reports whether a node has the keyset with this ID and denies the client decryption
 	// under it. A node's status does not tell, because it omits such keysets.

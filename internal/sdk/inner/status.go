@@ -1,8 +1,11 @@
 package inner
 
 import (
-	"context"
+	"cmp"
 	"fmt"
+	"strings"
+
+	"github.com/tae/tae/internal/cluster/serving"
 )
 
 // A NodeStatus lies behind the Door of a client.NodeStatus.
@@ -38,24 +41,65 @@ type Listed struct {
 	Disabled   bool     // a decisive number say so
 }
 
-// A StatusScope makes Status and Check cheaper.
+// A StatusScope makes a request for the nodes' statuses cheaper.
 type StatusScope struct {
 	// Keysets are all that nodes need to describe. Nil means every keyset.
 	Keysets []string
 	// Hurried takes the nodes for silent that are much slower than the first t, and does not ask
 	// for required checks. A fault that is found in this way needs confirmation.
 	Hurried bool
+	// WithoutDetails asks for the keysets only, and not for clocks, capabilities and rights.
+	WithoutDetails bool
 }
 
-type statusScopeKey struct{}
-
-// WithStatusScope returns a context that carries the scope.
-func WithStatusScope(ctx context.Context, s StatusScope) context.Context {
-	return context.WithValue(ctx, statusScopeKey{}, s)
+// A KeysetState is the state of one keyset, as this client sees it.
+type KeysetState struct {
+	serving.Verdict
+	ID     string // empty unless the client has accepted a certificate
+	Erased bool   // every node has deleted it
+	// Untrusted is why the client has accepted no certificate of a keyset that nodes have, or nil.
+	Untrusted error
 }
 
-// StatusScopeOf returns the scope of a context, or the zero one.
-func StatusScopeOf(ctx context.Context) StatusScope {
-	s, _ := ctx.Value(statusScopeKey{}).(StatusScope)
-	return s
+// Name returns the value of client.KeysetState.
+func (k KeysetState) Name() string {
+	if k.Erased {
+		return "erased"
+	}
+	return string(k.State)
+}
+
+// Details says, for people, what each member has said, unless the state says it all.
+func (k KeysetState) Details() string {
+	if k.Untrusted != nil && k.Members.Count(serving.Serves) >= k.T {
+		return strings.Join(strings.Fields(k.Untrusted.Error()), " ") // on one line
+	}
+	var texts []string
+	nodes := map[string][]string{}
+	for _, m := range k.Members {
+		text := cmp.Or(memberTexts[m.Reason], m.Text)
+		if nodes[text] == nil {
+			texts = append(texts, text)
+		}
+		nodes[text] = append(nodes[text], m.Node)
+	}
+	if len(texts) == 1 && k.State != serving.StateNoQuorum {
+		return ""
+	}
+	for i, text := range texts {
+		texts[i] = strings.Join(nodes[text], ", ") + ": " + text
+	}
+	return strings.Join(texts, "; ")
+}
+
+// memberTexts describes the reasons that no single entry of a status does.
+var memberTexts = map[serving.Reason]string{serving.Serves: "active", serving.Silent: "no response", serving.OtherEpoch: "in another epoch",
+	serving.Missing: "unknown", serving.Generating: "generating keys", serving.Deleted: "deleted"}
+
+// Reason describes a state other than active. It matches no other error.
+func (k KeysetState) Reason() error {
+	if details := k.Details(); details != "" {
+		return fmt.Errorf("its state is %q (%s)", k.Name(), details)
+	}
+	return fmt.Errorf("its state is %q", k.Name())
 }

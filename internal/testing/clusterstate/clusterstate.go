@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,18 @@ var Passphrase = []byte("known passphrase of taetest")
 
 // Rights are a client's rights under every keyset.
 type Rights struct{ Encrypt, Decrypt, Rotate bool }
+
+// An Entry replaces a client's Rights under one keyset or pattern.
+type Entry struct {
+	Client, Keyset string
+	Rights         Rights
+}
+
+// A Creator is a client that may create keysets under a pattern.
+type Creator struct {
+	Client, Pattern string
+	Max, PerDay     int
+}
 
 // A State is the settings, keys and nodes of a cluster. A node reads the settings when it starts.
 type State struct {
@@ -52,6 +65,8 @@ type State struct {
 	KeysOf              *State // the cluster whose node and client keys this one uses
 	Log                 *zap.Logger
 	Rights              map[string]Rights
+	Entries             []Entry
+	Creators            []Creator
 	Keys                map[string]ed25519.PrivateKey
 	Config              *config.Cluster
 
@@ -95,13 +110,41 @@ func (s *State) Running(i int) *node.Node {
 // Policy returns the policy of every node.
 func (s *State) Policy() *config.Policy {
 	p := &config.Policy{Version: 1, Clients: map[string]map[string]config.PolicyRights{}}
+	entry := func(r Rights) config.PolicyRights {
+		return config.PolicyRights{Encrypt: r.Encrypt, Decrypt: r.Decrypt, Rotate: r.Rotate, Limits: s.Limits}
+	}
 	for name, r := range s.Rights {
-		p.Clients[name] = map[string]config.PolicyRights{}
-		for _, keyset := range []string{"default", s.Keyset, config.AnyKeyset} {
-			p.Clients[name][keyset] = config.PolicyRights{Encrypt: r.Encrypt, Decrypt: r.Decrypt, Rotate: r.Rotate, Limits: s.Limits}
+		p.Clients[name] = map[string]config.PolicyRights{config.AnyKeyset: entry(r)}
+	}
+	for _, e := range s.Entries {
+		p.Clients[e.Client][e.Keyset] = entry(e.Rights)
+	}
+	for _, c := range s.Creators {
+		entries := p.Clients[c.Client]
+		entries[c.Pattern] = config.RightsFor(entries, c.Pattern).With("create", 0)
+		if p.Keysets == nil {
+			p.Keysets = map[string]config.KeysetTerms{}
+		}
+		modes, layers := s.ModesAndLayers()
+		p.Keysets[c.Pattern] = config.KeysetTerms{Suite: s.Suite.String(), Threshold: s.Threshold, Modes: modes, Layers: layers, Max: c.Max, PerDay: c.PerDay}
+	}
+	for _, entries := range p.Clients { // entries of their own, which tests edit
+		for _, keyset := range []string{"default", s.Keyset} {
+			entries[keyset] = config.RightsFor(entries, keyset)
 		}
 	}
 	return p
+}
+
+// ModesAndLayers returns those terms of the cluster's keysets.
+func (s *State) ModesAndLayers() (modes []string, layers int) {
+	switch {
+	case s.Suite == protocol.SuiteTAE1 && s.Modes != nil:
+		return s.Modes, 0
+	case s.Suite == protocol.SuiteTAE1, slices.Contains(s.Modes, "layered"):
+		return []string{"sealed", "layered"}, s.Layers
+	}
+	return []string{"sealed"}, 0
 }
 
 // Names returns the names of the nodes with these numbers.

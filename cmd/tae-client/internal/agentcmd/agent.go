@@ -102,7 +102,7 @@ With --watch-files, the tokens and certificates need no signal.`,
 				return exit.With(exit.Usage, errors.New("--watch-files needs --token-file or --vault-token-file"))
 			}
 			// Otherwise the right to decrypt under any keyset would open that key's values.
-			if f.vault.Key != "" && len(f.cfg.Keysets) != 1 {
+			if f.vault.Key != "" && (len(f.cfg.Keysets) != 1 || strings.HasSuffix(f.cfg.Keysets[0], "*")) {
 				return exit.With(exit.Usage, errors.New("--vault-key-name needs --serve with the one keyset that replaces the key"))
 			}
 			var err error
@@ -122,7 +122,7 @@ With --watch-files, the tokens and certificates need no signal.`,
 	fl.BoolVar(&f.watchFiles, "watch-files", false, "load changed token and certificate files, also those for Vault, within 10 s, once they are stable and valid")
 	fl.StringVar(&f.metrics, "metrics-listen", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics, and readiness at /readyz, without authentication")
 	fl.StringVar(&f.cfg.Mount, "mount", agent.DefaultMount, "mount path of the transit engine")
-	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "key names to serve (default: all keysets that the client may use)")
+	fl.StringSliceVar(&f.cfg.Keysets, "serve", nil, "key names to serve, or patterns such as 'tenant-*' (default: all keysets that the client may use)")
 	fl.StringArrayVar(&f.keys, "key-keysets", nil, "for a key name, the keyset that encrypts and up to 15 that also decrypt, as `NAME=KEYSET[,KEYSET...]`; repeatable")
 	fl.StringVar(&f.cfg.KeyType, "key-type", "", "report this `TYPE` for every key, to clients that know only Vault's: "+strings.Join(agent.KeyTypes, ", ")+"; encryption is unaffected (default: the suite)")
 	fl.StringSliceVar(&f.moving, "move-on-rewrap", nil, "for these key `NAMES`, rewrap decrypts the values of the other keysets and encrypts them under the first")

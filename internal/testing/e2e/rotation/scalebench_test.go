@@ -235,12 +235,12 @@ func BenchmarkHealthAmongKeysets(b *testing.B) {
 		app, err := client.Open(b.Context(), client.WithConfigFile(c.ClientConfig()))
 		e2e.OrFatal(b, err)
 		defer app.Close()
-		ctx := inner.WithStatusScope(b.Context(), inner.StatusScope{Keysets: []string{served}, Hurried: true})
+		scope := inner.StatusScope{Keysets: []string{served}, Hurried: true}
 		for _, dir := range c.NodeDirs() {
 			cpu -= e2e.CPUTime(b, dir)
 		}
 		for range checks {
-			_, faults, err := app.Check(ctx, served)
+			_, faults, err := inner.Of(app).Check(b.Context(), scope)
 			e2e.OrFatal(b, errors.Join(err, faults[served]))
 		}
 		for _, dir := range c.NodeDirs() {

@@ -1,0 +1,49 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/textfile"
+)
+
+// createKey has the nodes create the keyset behind a key name. The operators fix its terms, so the
+// request's type, derived and auto_rotate_period are ignored; the response shows what applies.
+func (a *Agent) createKey(ctx context.Context, c *call) answer {
+	name := c.PathValue("name")
+	if err := a.cfg.checkServed(name); err != nil {
+		return answer{err: fmt.Errorf("%w; %v", errOperatorsOnly, err)}
+	}
+	if err := checkNotExportable(c.body); err != nil {
+		return answer{err: err}
+	}
+	keyset := a.handleOf(name).Name()
+	_, err := a.client().CreateKeyset(ctx, keyset)
+	if errors.Is(kindOf(err), client.ErrDenied) || errors.Is(err, client.ErrFeature) {
+		err = fmt.Errorf("%w, unless this client has the right create (docs/tenants.md): %v", errOperatorsOnly, err)
+	}
+	if err != nil {
+		return answer{keyset: name, err: err}
+	}
+	a.states.forget(keyset)
+	return a.readKey(ctx, c)
+}
+
+// checkNotExportable refuses a key whose creator counts on a copy that no node will ever hand out.
+func checkNotExportable(body []byte) error {
+	var requested struct {
+		Exportable flag `json:"exportable"`
+		Backup     flag `json:"allow_plaintext_backup"`
+	}
+	text, err := textfile.Decode(body)
+	if err == nil && json.Valid(text) { // the caller has refused any other body that is not empty
+		err = json.Unmarshal(text, &requested)
+	}
+	if err != nil || bool(requested.Exportable) || bool(requested.Backup) {
+		return fmt.Errorf("%w; exportable and allow_plaintext_backup must be false, since no node has the whole key", errMethod)
+	}
+	return nil
+}

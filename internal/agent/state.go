@@ -1,0 +1,101 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/sdk/inner"
+)
+
+// The state of a keyset never stops a request, because the requests that the nodes refuse are what
+// holds a mistaken deletion. The agent asks for it only for metadata, for health and after a failure.
+
+const (
+	// stateAge is how long callers share a keyset's state.
+	stateAge = 2 * time.Second
+	// stateWait bounds the question. Each of its rounds may wait a second for a hung node.
+	stateWait = 3 * time.Second
+)
+
+// stateCache has the states that were asked for lately, by keyset. Safe for concurrent use.
+type stateCache struct {
+	mu     sync.Mutex
+	recent map[string]func() inner.KeysetState
+}
+
+// get returns the result of ask, or of an earlier call that is under way or has just ended.
+func (c *stateCache) get(keyset string, ask func() inner.KeysetState) inner.KeysetState {
+	c.mu.Lock()
+	shared := c.recent[keyset]
+	if shared == nil {
+		shared = sync.OnceValue(func() inner.KeysetState {
+			defer time.AfterFunc(stateAge, func() { c.forget(keyset) })
+			return ask()
+		})
+		c.recent[keyset] = shared
+	}
+	c.mu.Unlock()
+	return shared()
+}
+
+func (c *stateCache) forget(keyset string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.recent, keyset)
+}
+
+// state returns the state of a keyset, which is at most stateAge old.
+func (a *Agent) state(keyset string) inner.KeysetState {
+	return a.states.get(keyset, func() inner.KeysetState {
+		// The result is for other callers too, and this one's time may be up.
+		ctx, cancel := context.WithTimeout(context.Background(), stateWait)
+		defer cancel()
+		cl, release := a.live.Acquire()
+		defer release()
+		_, states, err := inner.Of(cl).States(ctx, inner.StatusScope{Keysets: []string{keyset}, WithoutDetails: true})
+		if err != nil {
+			return inner.KeysetState{Verdict: serving.Verdict{State: serving.StateNoQuorum}}
+		}
+		return states[keyset]
+	})
+}
+
+// errorOf returns why requests under a keyset in this state fail, or nil if it is active.
+func errorOf(keyset string, state inner.KeysetState) error {
+	var kind error
+	switch state.State {
+	case serving.StateActive:
+		return nil
+	case serving.StateDeleted, serving.StateUnknown:
+		kind = client.ErrUnknownKeyset
+	case serving.StateDisabled, serving.StateDenied:
+		kind = client.ErrDenied
+	default:
+		kind = client.ErrQuorum
+	}
+	return fmt.Errorf("%w: keyset %s: %v", kind, keyset, state.Reason())
+}
+
+// explain replaces what looks like an outage, if the nodes have in fact withdrawn the keyset. object
+// is the ciphertext that was to be opened, or nil. Any other error stands.
+func (a *Agent) explain(name string, object []byte, err error) error {
+	if err == nil || statusOf(err) != http.StatusServiceUnavailable || a.cfg.checkServed(name) != nil {
+		return err
+	}
+	keyset := a.handleOf(name).Name()
+	for _, other := range a.cfg.Keys[name].AlsoDecrypt {
+		if object != nil && a.state(other).ID == format.ObjectOrigin(object).Keyset.String() {
+			keyset = other
+		}
+	}
+	if state := a.state(keyset); state.State.Withdrawn() {
+		return errorOf(keyset, state)
+	}
+	return err
+}
