@@ -183,18 +183,7 @@ func (n *Node) Run(ctx context.Context, t peer.Transport) {
 }
 
 // Watch asks the other nodes for their status until ctx ends.
-func (n *Node) Watch(ctx context.Context, t peer.Transport) { n.monitor.run(ctx, t, n.adoptTombstones) }
-
-// adoptTombstones takes over the names of the keysets that the other nodes have deleted.
-func (n *Node) adoptTombstones() {
-	var statuses []*protocol.NodeStatus
-	for _, report := range n.monitor.watched() {
-		if report.Status != nil {
-			statuses = append(statuses, report.Status)
-		}
-	}
-	n.keysets.AdoptTombstones(statuses, n.gate.Rules().Cluster.LeastThreshold())
-}
+func (n *Node) Watch(ctx context.Context, t peer.Transport) { n.monitor.run(ctx, t) }
 
 // A Control is what the process that hosts a node needs beyond the node's methods, which
 // are public through package taetest.
@@ -209,9 +198,12 @@ type Control struct {
 	Swapper       *keysets.Swapper
 	Backups       *archives.Backups
 	Access        *access.Keeper
+	// FollowDeletions takes over the names of the keysets that other nodes have deleted, until ctx ends.
+	FollowDeletions func(ctx context.Context, t peer.Transport)
 }
 
 // ControlOf returns the Control of a node.
 func ControlOf(n *Node) Control {
-	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper, Backups: n.backups, Access: n.access}
+	return Control{Gate: n.gate, RecordCommand: n.auditor.recordAct, Keysets: n.keysets, Keeper: n.keeper, Roster: n.roster, Swapper: n.swapper, Backups: n.backups, Access: n.access,
+		FollowDeletions: n.followDeletions}
 }

@@ -11,7 +11,7 @@ import (
 
 // Every node asks the others for their status. Whether there is a quorum cannot be
 // learned from the node itself, and its operator wants to know. The answers are for
-// people, except that the node takes over the names of deleted keysets from them.
+// people; nothing is decided by them.
 
 // watchEvery is the time between two questions to the same node.
 const watchEvery = 5 * time.Second
@@ -26,8 +26,8 @@ type monitor struct {
 	last map[int]peer.Report // by place
 }
 
-// run asks the other nodes for their status until ctx ends. It calls review as often as it asks.
-func (m *monitor) run(ctx context.Context, t peer.Transport, review func()) {
+// run asks the other nodes for their status until ctx ends.
+func (m *monitor) run(ctx context.Context, t peer.Transport) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	started := map[int]bool{}
@@ -42,7 +42,6 @@ func (m *monitor) run(ctx context.Context, t peer.Transport, review func()) {
 		case <-ctx.Done():
 			return
 		case <-time.After(watchEvery): // for nodes that were added
-			review()
 		}
 	}
 }

@@ -274,6 +274,7 @@ func (d *process) serve(ctx context.Context, o Options, cfg *config.Node) error 
 		group.Go(func() { d.node.Watch(ctx, host) })
 	}
 	group.Go(func() { d.node.Run(ctx, host) })
+	group.Go(func() { node.ControlOf(d.node).FollowDeletions(ctx, host) })
 	group.Go(func() { socket.run(ctx) })
 	group.Go(func() { d.reload(ctx, o.Reload, cfg, host) })
 	group.Go(func() { d.retryAccessLog(ctx) })

@@ -355,10 +355,15 @@ func TestGameUnfinishedCreationsAreBounded(t *testing.T) {
 	})
 }
 
+// followDeletions does for a node what its process would.
+func (s shop) followDeletions(i int) {
+	go node.ControlOf(s.Node(i)).FollowDeletions(s.t.Context(), s.Network.Dial(netsim.Caller{Key: s.Config.Members[i-1].Key, Node: i}))
+}
+
 // Each node in turn starts without any file, as a new member does.
 func TestGameDeletedNameOutlivesMembers(t *testing.T) {
 	t.Parallel()
-	for watching, want := range map[bool]error{true: client.ErrUnknownKeyset, false: nil} {
+	for following, want := range map[bool]error{true: client.ErrUnknownKeyset, false: nil} {
 		shopTest(t, 10, func(s shop) {
 			s.expect("tenant-a", nil)
 			s.delete("tenant-a", allFour...)
@@ -366,13 +371,13 @@ func TestGameDeletedNameOutlivesMembers(t *testing.T) {
 				s.Stop(i)
 				s.NewDisk(s.t, i, true)
 				s.Start(i)
-				if watching {
-					scenarios.OpsOf(s.t, s.Cluster, i)
+				if following {
+					s.followDeletions(i)
 				}
 				time.Sleep(settle)
 			}
 			s.app = s.Client("app")
-			if watching {
+			if following {
 				s.restart(allFour...)
 				if state, _ := s.app.Keyset("tenant-a").State(s.t.Context()); state != client.StateErased {
 					s.t.Errorf("the state is %q", state)
@@ -400,7 +405,7 @@ func TestGameOneMemberBuriesNoName(t *testing.T) {
 					return (&protocol.NodeStatus{Keysets: []protocol.KeysetStatus{buried, buried}}).Append(nil)
 				})
 			}
-			scenarios.OpsOf(s.t, s.Cluster, 4)
+			s.followDeletions(4)
 			time.Sleep(settle)
 			s.expect("tenant-b", want)
 		})

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/protocol"
+)
+
+// deletedNamesEvery is the time between two comparisons. Until then, the other members refuse a
+// deleted name for this one.
+const deletedNamesEvery = 10 * time.Second
+
+// followDeletions takes over the names of the keysets that the other nodes have deleted, until ctx ends.
+func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(deletedNamesEvery):
+		}
+		places := n.roster.Others()
+		statuses := make([]*protocol.NodeStatus, len(places))
+		var group sync.WaitGroup
+		for i, place := range places {
+			group.Go(func() { statuses[i] = peer.Probe(ctx, t, place, n.roster.Name(place)).Status })
+		}
+		group.Wait()
+		statuses = slices.DeleteFunc(statuses, func(s *protocol.NodeStatus) bool { return s == nil })
+		n.keysets.AdoptTombstones(statuses, n.gate.Rules().Cluster.LeastThreshold())
+	}
+}
