@@ -39,13 +39,13 @@ func (c *Cluster) Edit(file string) (*Edit, error) {
 	})
 }
 
-// EditClients prepares giving a policy file the rights of p.
+// EditClients prepares giving a policy file the rights of p, and its terms for new keysets.
 func (p *Policy) EditClients(file string) (*Edit, error) {
 	if err := p.checkObjects(); err != nil {
 		return nil, fail(file, "%v", err)
 	}
 	return prepareEdit(file, func(stored *Policy) {
-		stored.Clients, stored.Objects, stored.DeniedKeys = p.Clients, p.Objects, p.DeniedKeys
+		stored.Clients, stored.Objects, stored.DeniedKeys, stored.Keysets = p.Clients, p.Objects, p.DeniedKeys, p.Keysets
 	})
 }
 
