@@ -202,7 +202,7 @@ func TestRenewalDecides(t *testing.T) {
 		{name: "the proposer is no member", self: "n1", entries: list{foreign}, want: "invalid keyset parameters: --from n5"},
 	} {
 		r := Renewal{Proposer: "n5", proposed: map[string]int{"orders": c.proposed}}
-		action, err := r.decide(c.self, admin.KeysetExposure{Name: "orders", LastEpoch: 2}, c.entries)
+		action, err := r.decide(&admin.NodeStatus{Node: c.self}, admin.KeysetExposure{Name: "orders", LastEpoch: 2}, c.entries)
 		got := action.waitFor + errorText(err)
 		if action.propose {
 			got += "propose"

@@ -88,7 +88,7 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 			outcomes = append(outcomes, Outcome{Name: k.Name, Info: info})
 			continue
 		}
-		reason, err := r.advance(ctx, status.Node, k, entries[k.ID])
+		reason, err := r.advance(ctx, status, k, entries[k.ID])
 		if err != nil {
 			r.failed[k.Name] = err
 			reason = err.Error()
@@ -113,9 +113,9 @@ func renewed(k admin.KeysetExposure, entries []admin.KeysetInfo) *admin.KeysetIn
 	return nil
 }
 
-// advance does what is due for one keyset at the node self, and says what it waits for.
-func (r *Renewal) advance(ctx context.Context, self string, k admin.KeysetExposure, entries []admin.KeysetInfo) (string, error) {
-	action, err := r.decide(self, k, entries)
+// advance does what is due for one keyset at the node with this status, and says what it waits for.
+func (r *Renewal) advance(ctx context.Context, status *admin.NodeStatus, k admin.KeysetExposure, entries []admin.KeysetInfo) (string, error) {
+	action, err := r.decide(status, k, entries)
 	switch {
 	case err != nil:
 		return "", err
@@ -142,7 +142,7 @@ type renewalAction struct {
 }
 
 // decide returns what is due for a keyset that is not yet renewed. entries are ascending.
-func (r *Renewal) decide(self string, k admin.KeysetExposure, entries []admin.KeysetInfo) (renewalAction, error) {
+func (r *Renewal) decide(status *admin.NodeStatus, k admin.KeysetExposure, entries []admin.KeysetInfo) (renewalAction, error) {
 	var latest *admin.Request
 	for _, o := range entries {
 		switch {
@@ -150,7 +150,7 @@ func (r *Renewal) decide(self string, k admin.KeysetExposure, entries []admin.Ke
 			return renewalAction{}, fmt.Errorf("%w: --from %.64s is not a member", admin.ErrUsage, r.Proposer)
 		case o.Epoch <= k.LastEpoch, o.Kind.Aborted():
 		case o.Kind != keystate.Proposed:
-			return renewalAction{waitFor: fmt.Sprintf("epoch %d is %s", o.Epoch, WithMissing(&o))}, nil
+			return renewalAction{waitFor: renewalProgress(status, &o)}, nil
 		case o.Proposer == r.Proposer && !o.NewEra:
 			latest = &admin.Requests(o)[0]
 		}
@@ -158,12 +158,26 @@ func (r *Renewal) decide(self string, k admin.KeysetExposure, entries []admin.Ke
 	switch {
 	case latest != nil:
 		return renewalAction{approve: latest}, nil
-	case self != r.Proposer:
+	case status.Node != r.Proposer:
 		return renewalAction{waitFor: "waiting for the proposal of " + r.Proposer + ", whose operator runs this command too"}, nil
 	case r.proposed[k.Name] == maxProposals:
 		return renewalAction{}, errors.New("the members have aborted its new epoch repeatedly; see `tae-node keyset list`")
 	}
 	return renewalAction{propose: true}, nil
+}
+
+// renewalProgress says for whom a new epoch waits, and why.
+func renewalProgress(status *admin.NodeStatus, k *admin.KeysetInfo) string {
+	text := fmt.Sprintf("epoch %d is %s", k.Epoch, WithMissing(k))
+	for _, member := range k.Missing {
+		if why := whyAway(status, member); why != "" {
+			return text + "; " + member + " " + why
+		}
+	}
+	if k.Kind == keystate.AwaitCommits {
+		return text + "; each operator runs this command too"
+	}
+	return text
 }
 
 // CheckRenewed returns why a keyset's active epoch may be known to the node, or nil.
