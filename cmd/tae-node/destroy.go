@@ -219,7 +219,7 @@ keyset's files are deleted from the backup directory.
 
 --names requires --after or --cancel. It skips a keyset, and exits with 20, if any member saw
 it used within --unused-for, or holds its deletion. It can be repeated: a deleted keyset
-counts as done, and a wait that is under way gets the new length, counted from its beginning.`,
+counts as done, and a wait that is under way is neither restarted nor shortened.`,
 		Example: "  tae-node keyset delete tenant-17 --after 30d --dir /var/lib/tae\n  tae-node keyset delete --names week-12.txt --after 30d --dir /var/lib/tae",
 		Args: func(c *cobra.Command, args []string) error {
 			switch listed := c.Flags().Changed("names"); {

@@ -89,7 +89,7 @@ func checkUnused(u *admin.Usage, k *admin.KeysetInfo, since time.Time) error {
 	const remedy = "check the list, or shorten --unused-for"
 	var silent []string
 	for _, m := range u.Members {
-		if m.Error != "" {
+		if m.Error != "" || len(m.UnknownEpochs) > 0 && m.Since.After(since) { // as after a restore
 			silent = append(silent, m.Name)
 		}
 		for _, e := range m.Entries {
@@ -101,7 +101,7 @@ func checkUnused(u *admin.Usage, k *admin.KeysetInfo, since time.Time) error {
 		}
 	}
 	if k == nil || len(silent) >= k.T {
-		return fmt.Errorf("skipped, since too few members can tell whether it is in use; no report from %s", strings.Join(silent, ", "))
+		return fmt.Errorf("skipped, since too few members can tell whether it is in use; no complete record from %s; shorten --unused-for if you are sure", strings.Join(silent, ", "))
 	}
 	return nil
 }

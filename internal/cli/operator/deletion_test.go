@@ -36,6 +36,8 @@ func TestCheckUnused(t *testing.T) {
 		{[]admin.MemberUsage{{}, saw(usage.Entry{Decrypted: recent})}, "as n2 reports"},
 		{[]admin.MemberUsage{{}, saw(usage.Entry{Refused: recent})}, "client shop used it"},
 		{[]admin.MemberUsage{{}, {}, silent, silent}, "too few members"},
+		{[]admin.MemberUsage{{}, {}, silent, {Since: recent.Last, UnknownEpochs: []uint16{1}}}, "too few members"},
+		{[]admin.MemberUsage{{}, {Since: recent.Last}, silent, {Since: since, UnknownEpochs: []uint16{1}}}, "<nil>"},
 	} {
 		if got := fmt.Sprint(checkUnused(&admin.Usage{Members: c.members}, &admin.KeysetInfo{T: 2}, since)); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s, want %s", c.members, got, c.want)

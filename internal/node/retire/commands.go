@@ -118,6 +118,9 @@ func (k *Keeper) startUnlessHeld(h keysets.Holding, t target, p poll, e admin.Er
 		}
 		return &admin.Error{Kind: admin.ErrUsage, Text: text}
 	}
+	if t.whole() { // a shorter wait could be over already, and delete a whole list at once
+		e.After = max(e.After, s.After)
+	}
 	s.After = e.After
 	s.WithoutBackup = e.WithoutBackup
 	s.ended = time.Time{}
