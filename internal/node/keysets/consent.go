@@ -132,30 +132,31 @@ func (m *Manager) QuotaUse(rules *config.Policy) map[string]policy.QuotaUse {
 // quotaUse goes by the index, so that a restart resets no count. Callers hold mu.
 func (m *Manager) quotaUse(rules *config.Policy) map[string]policy.QuotaUse {
 	uses := map[string]policy.QuotaUse{}
-	count := func(name string, total, today int) {
+	count := func(name string, more policy.QuotaUse) {
 		pattern := rules.KeysetPattern(name)
-		uses[pattern] = policy.QuotaUse{Total: uses[pattern].Total + total, Today: uses[pattern].Today + today}
+		use := uses[pattern]
+		uses[pattern] = policy.QuotaUse{Total: use.Total + more.Total, Today: use.Today + more.Today, Consents: use.Consents + more.Consents}
 	}
 	midnight := policy.StartOfDay(m.cfg.Wall()).Unix()
 	counted := make(map[protocol.KeysetID]bool, len(m.table.index))
 	for id, entry := range m.table.index {
 		if !counted[id.Keyset] {
 			counted[id.Keyset] = true
-			count(entry.Name, 1, 0)
+			count(entry.Name, policy.QuotaUse{Total: 1})
 		}
 		// A new member dates all its files to the day on which it joins, but none is of a first attempt.
 		if id.Epoch == 1 && id.Attempt == 1 && entry.Since >= midnight {
-			count(entry.Name, 0, 1)
+			count(entry.Name, policy.QuotaUse{Today: 1})
 		}
 	}
 	for name, id := range m.table.tombstones.Names() {
 		if !counted[id] {
-			count(name, 1, 0)
+			count(name, policy.QuotaUse{Total: 1})
 		}
 	}
 	m.consents.dropExpired()
 	for name := range m.consents {
-		count(name, 1, 1)
+		count(name, policy.QuotaUse{Consents: 1})
 	}
 	delete(uses, "")
 	return uses

@@ -12,10 +12,13 @@ import (
 func TestCheckQuota(t *testing.T) {
 	now := time.Date(2030, 1, 31, 18, 0, 0, 0, time.FixedZone("", -5*3600)) // an hour before midnight in UTC
 	for use, want := range map[QuotaUse]protocol.Refusal{
-		{Total: 9, Today: 2}:  {},
-		{Total: 9, Today: 3}:  {Code: protocol.CodeBusy, RetryAfter: 3_600_000},
-		{Total: 10, Today: 0}: {Code: creation.CodeMax},
-		{Total: 10, Today: 3}: {Code: creation.CodeMax}, // waiting would not help
+		{Total: 9, Today: 2}:              {},
+		{Total: 9, Today: 3}:              {Code: protocol.CodeBusy, RetryAfter: 3_600_000},
+		{Total: 10, Today: 0}:             {Code: creation.CodeMax},
+		{Total: 10, Today: 3}:             {Code: creation.CodeMax}, // waiting would not help
+		{Total: 8, Today: 1, Consents: 1}: {},
+		{Total: 8, Today: 0, Consents: 2}: {Code: protocol.CodeBusy, RetryAfter: 10_000},
+		{Total: 1, Today: 1, Consents: 2}: {Code: protocol.CodeBusy, RetryAfter: 10_000},
 	} {
 		var got protocol.Refusal
 		if refusal := CheckQuota("t-*", config.KeysetTerms{Max: 10, PerDay: 3}, use, now); refusal != nil {
