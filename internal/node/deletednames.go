@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +28,6 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 			group.Go(func() { statuses[i] = peer.Probe(ctx, t, place, n.roster.Name(place)).Status })
 		}
 		group.Wait()
-		statuses = slices.DeleteFunc(statuses, func(s *protocol.NodeStatus) bool { return s == nil })
 		n.keysets.AdoptTombstones(statuses, n.gate.Rules().Cluster.LeastThreshold())
 	}
 }

@@ -60,13 +60,14 @@ func (m *Manager) Tombstones() tombstones.Record {
 }
 
 // AdoptTombstones records the keysets that enough of the other nodes' statuses show as deleted, unless
-// this node has their files. Enough is the highest threshold of its own keysets, or else fallback.
+// this node has their files. Enough is the highest threshold of its own keysets, or else fallback,
+// and at most all the others. A status is nil if its node did not respond.
 func (m *Manager) AdoptTombstones(statuses []*protocol.NodeStatus, fallback int) {
 	need := locked(&m.mu, m.table.highestThreshold)
 	if need == 0 {
 		need = fallback
 	}
-	reported := tombstones.Reported(statuses, need)
+	reported := tombstones.Reported(statuses, min(need, len(statuses)))
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 )
 
 // Reported returns the keysets that at least need of these statuses show as deleted. Each status
-// must be of another node. With need at the threshold, one of those nodes is honest.
+// must be of another node, or nil. With need at the threshold, one of those nodes is honest.
 func Reported(statuses []*protocol.NodeStatus, need int) Names {
 	type keyset struct {
 		name string
@@ -15,6 +15,9 @@ func Reported(statuses []*protocol.NodeStatus, need int) Names {
 	}
 	votes, names := map[keyset]int{}, Names{}
 	for _, status := range statuses {
+		if status == nil {
+			continue
+		}
 		states := map[keyset][]keystate.State{}
 		for _, row := range status.Keysets {
 			k := keyset{row.Name, row.ID}
