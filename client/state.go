@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/quorum"
+	"github.com/tae/tae/internal/sdk/trust"
 	"github.com/tae/tae/protocol"
 )
 
@@ -102,19 +103,22 @@ func (c *Client) newSurvey(nodes []NodeStatus) *survey {
 // nodes that omit the keyset deny it. It asks nothing about a keyset that is served as it was before.
 func (s *survey) complete(ctx context.Context, name string) inner.KeysetState {
 	state := s.judge(name, nil)
-	if state.State == serving.StateActive && s.servesKnownEpoch(name) || state.State == serving.StateDeleted {
+	if state.State == serving.StateActive && s.servesKnownEpoch(name) || state.Erased {
 		return state
 	}
 	var untrusted error
 	if s.inUse[name] {
 		asking, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
-		_, untrusted = s.c.view.AskCertificate(asking, name)
+		const several = 2 // any value above 1 requires t nodes to show a certificate
+		_, untrusted = s.c.view.AskCertificates(asking, name, several, trust.Threshold)
 		cancel()
 	}
 	if state = s.judge(name, nil); state.State != serving.StateActive {
 		state = s.judge(name, s.c.denials(ctx, s.listed, s.members(s.c.view.Certs.Known(name)), name))
-		state.Untrusted = untrusted
+	} else if untrusted != nil && !s.servesKnownEpoch(name) { // the members have moved on, and the client cannot follow
+		state.State = serving.StateNoQuorum
 	}
+	state.Untrusted = untrusted
 	return state
 }
 

@@ -129,7 +129,7 @@ func (a *Agent) describeKey(ctx context.Context, name string) (key, error) {
 		info, err = a.look(ctx, k) // the version may have changed
 	}
 	if err != nil {
-		return key{}, a.explain(name, nil, err)
+		return key{}, a.explain(name, err)
 	}
 	// The client keeps a certificate whatever has become of its keyset or epoch.
 	state := a.state(k.Name())

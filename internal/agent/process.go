@@ -45,12 +45,13 @@ func (a *Agent) process(ctx context.Context, v verb, c *call) answer {
 
 // explainItems is explain for each item, since the ciphertexts of a batch may be of several keysets.
 func (a *Agent) explainItems(v verb, name string, r *request) {
+	e := explainer{a: a, name: name}
 	for i := range r.items {
 		it := &r.items[i]
 		if v == encrypting {
-			it.err = a.explain(name, nil, it.err)
+			it.err = e.explain(nil, it.err)
 		} else {
-			it.err = a.explain(name, it.data, it.err)
+			it.err = e.explain(it.data, it.err)
 		}
 	}
 }

@@ -139,7 +139,7 @@ func (rt *route) serve(w http.ResponseWriter, c *call) answer {
 	defer release()
 	ans := rt.handle(context.WithValue(ctx, hashesKey{}, &c.hashes), c)
 	if rt.op != "key" { // the state "unknown" is no reason why a key cannot be created
-		ans.err = rt.agent.explain(c.PathValue("name"), nil, ans.err)
+		ans.err = rt.agent.explain(c.PathValue("name"), ans.err)
 	}
 	return ans
 }

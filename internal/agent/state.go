@@ -82,20 +82,43 @@ func errorOf(keyset string, state inner.KeysetState) error {
 	return fmt.Errorf("%w: keyset %s: %v", kind, keyset, state.Reason())
 }
 
+// An explainer explains the errors of one request. It asks once for each keyset, since with hung
+// nodes, asking for each item of a batch would take hours.
+type explainer struct {
+	a      *Agent
+	name   string // the key's
+	states map[string]inner.KeysetState
+}
+
+func (e *explainer) state(keyset string) inner.KeysetState {
+	if e.states == nil {
+		e.states = map[string]inner.KeysetState{}
+	}
+	if _, asked := e.states[keyset]; !asked {
+		e.states[keyset] = e.a.state(keyset)
+	}
+	return e.states[keyset]
+}
+
 // explain replaces what looks like an outage, if the nodes have in fact withdrawn the keyset. object
 // is the ciphertext that was to be opened, or nil. Any other error stands.
-func (a *Agent) explain(name string, object []byte, err error) error {
-	if err == nil || statusOf(err) != http.StatusServiceUnavailable || a.cfg.checkServed(name) != nil {
+func (e *explainer) explain(object []byte, err error) error {
+	if err == nil || statusOf(err) != http.StatusServiceUnavailable || e.a.cfg.checkServed(e.name) != nil {
 		return err
 	}
-	keyset := a.handleOf(name).Name()
-	for _, other := range a.cfg.Keys[name].AlsoDecrypt {
-		if object != nil && a.state(other).ID == format.ObjectOrigin(object).Keyset.String() {
+	keyset := e.a.handleOf(e.name).Name()
+	for _, other := range e.a.cfg.Keys[e.name].AlsoDecrypt {
+		if object != nil && e.state(other).ID == format.ObjectOrigin(object).Keyset.String() {
 			keyset = other
 		}
 	}
-	if state := a.state(keyset); state.State.Withdrawn() {
+	if state := e.state(keyset); state.State.Withdrawn() {
 		return errorOf(keyset, state)
 	}
 	return err
+}
+
+// explain is explainer.explain for the error of a whole request.
+func (a *Agent) explain(name string, err error) error {
+	return (&explainer{a: a, name: name}).explain(nil, err)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -252,6 +253,46 @@ func TestDeletedKeysetOfKeyNameIsNoOutage(t *testing.T) {
 		s.expect(a, 200, "POST", "transit/decrypt/orders", value)
 		s.everywhere('X', "before")
 		s.expect(a, 400, "POST", "transit/decrypt/orders", value)
+	})
+}
+
+func TestFailedBatchAsksOnceForEachState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("before")
+		s.Create("after")
+		a := newAgent(t, s.Cluster, Config{Keys: map[string]Key{"orders": {Keyset: "after", AlsoDecrypt: []string{"before"}}}})
+		value := fmt.Sprintf(`{"ciphertext":%q}`, s.expect(a, 200, "POST", "transit/encrypt/orders", smallItem)["ciphertext"])
+		for i := 1; i <= 3; i++ {
+			s.Network.Slow(i, time.Hour)
+		}
+		begun := time.Now() // simulated
+		s.expect(a, 503, "POST", "transit/decrypt/orders", `{"batch_input":[`+strings.Repeat(value+",", 99)+value+`]}`)
+		if took := time.Since(begun); took > time.Minute {
+			t.Errorf("took %v", took)
+		}
+	})
+}
+
+func TestEpochWithoutCertificateIsNotActive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		a := newAgent(t, s.Cluster, Config{Keysets: []string{"orders"}})
+		s.expectHealth(a, 200)
+		s.Rotate("orders")
+		const opKeysets = 16
+		for _, damaged := range []bool{true, false} {
+			for i := 1; i <= 4; i++ {
+				s.Network.Lie(i, func(req, response []byte) []byte {
+					if damaged && protocol.RequestOp(req) == opKeysets {
+						return response[:len(response)-1]
+					}
+					return response
+				})
+			}
+			s.expectHealth(a, map[bool]int{true: 503, false: 200}[damaged])
+		}
 	})
 }
 

@@ -57,7 +57,7 @@ type KeysetState struct {
 	serving.Verdict
 	ID     string // empty unless the client has accepted a certificate
 	Erased bool   // every node has deleted it
-	// Untrusted is why the client has accepted no certificate of a keyset that nodes have, or nil.
+	// Untrusted is why the client has not accepted the certificate of a keyset that nodes have, or nil.
 	Untrusted error
 }
 
@@ -71,7 +71,7 @@ func (k KeysetState) Name() string {
 
 // Details says, for people, what each member has said, unless the state says it all.
 func (k KeysetState) Details() string {
-	if k.Untrusted != nil && k.Members.Count(serving.Serves) >= k.T {
+	if k.Untrusted != nil && k.State == serving.StateNoQuorum && k.Members.Count(serving.Serves) >= k.T {
 		return strings.Join(strings.Fields(k.Untrusted.Error()), " ") // on one line
 	}
 	var texts []string
