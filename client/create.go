@@ -40,7 +40,7 @@ const (
 //   - ErrDenied, if a node lacks the terms or the right, or the keyset exists but is disabled or denied;
 //   - ErrUnknownKeyset, if a deleted keyset had the name, which cannot be used again;
 //   - ErrQuota at the quota max, and ErrBusy at per_day, with RetryAfter;
-//   - ErrDispute, if the nodes have different terms, and ErrFeature if one must be upgraded;
+//   - ErrDispute, if the nodes have different terms or only some call the name deleted, and ErrFeature if one must be upgraded;
 //   - ErrQuorum, if a node is down or the time runs out. The nodes may still finish; repeat the call.
 func (c *Client) CreateKeyset(ctx context.Context, name string) (*Keyset, error) {
 	ctx, cancel, err := c.bound(ctx)
@@ -180,7 +180,12 @@ func (cr *creator) ask(ctx context.Context, step creation.Step, places []int) ([
 	if agreed == len(places) {
 		return terms, nil
 	}
-	kind := creationKind(results)
+	kind := creationKind(results, cr.c.view.Witnesses())
+	for i, r := range results {
+		if refusal, ok := errors.AsType[*protocol.Refusal](r.Err); ok && refusal.Code == creation.CodeMax {
+			results[i].Err = &protocol.Refusal{Code: protocol.CodeDenied, Text: refusal.Text} // the code's own text is about decryptions
+		}
+	}
 	if kind == ErrQuorum || kind == ErrBusy {
 		return nil, &QuorumError{Kind: kind, Need: len(places), Have: agreed, Nodes: results}
 	}
@@ -194,17 +199,21 @@ func (cr *creator) ask(ctx context.Context, step creation.Step, places []int) ([
 	return nil, fmt.Errorf("%w: every node must agree%s", kind, reasons)
 }
 
-// creationKind returns the kind of a failed round. A lasting refusal comes first. A node that is down
-// comes before the quotas, which the consents of failed rounds use up for a while.
-func creationKind(results []NodeResult) error {
-	byPrecedence := []error{ErrDenied, ErrFeature, ErrUnknownKeyset, ErrQuorum, ErrQuota, ErrBusy}
-	first := len(byPrecedence) - 1
+// creationKind returns the kind of a failed round. A lasting refusal comes first, but only witnesses
+// nodes can declare a name deleted. A node that is down comes before the quotas.
+func creationKind(results []NodeResult, witnesses int) error {
+	votes := map[error]int{}
 	for _, r := range results {
 		if r.Err != nil {
-			first = min(first, slices.Index(byPrecedence, creationKindOf(r.Err)))
+			votes[creationKindOf(r.Err)]++
 		}
 	}
-	return byPrecedence[first]
+	for _, kind := range []error{ErrDenied, ErrFeature, ErrUnknownKeyset, ErrQuorum, ErrQuota, ErrBusy} {
+		if votes[kind] >= witnesses || votes[kind] > 0 && kind != ErrUnknownKeyset {
+			return kind
+		}
+	}
+	return ErrDispute
 }
 
 func creationKindOf(err error) error {

@@ -162,6 +162,15 @@ func TestFailedFirstRoundLeavesNothing(t *testing.T) {
 		s.expect("tenant-a", client.ErrDenied)
 		s.editPolicy(func(p *config.Policy) { delete(p.Clients["app"], "tenant-*") }, 3)
 		s.expect("tenant-a", client.ErrDenied)
+		s.editPolicy(func(*config.Policy) {}, 3)
+		s.Network.Lie(3, func(req, response []byte) []byte {
+			if protocol.RequestOp(req) == creation.Op {
+				return (&protocol.Refusal{Code: creation.CodeDeleted}).Append(nil)
+			}
+			return response
+		})
+		s.expect("tenant-a", client.ErrDispute) // one node cannot declare a name deleted
+		s.Network.Lie(3, nil)
 		s.Stop(3)
 		if err := s.expect("tenant-a", client.ErrQuorum); !client.Retryable(err) || !strings.Contains(fmt.Sprint(err), "n3") {
 			s.t.Errorf("got %v", err)
@@ -320,8 +329,10 @@ func TestGameQuotas(t *testing.T) {
 		if err := s.step(creation.Consent, "tenant-b", allFour...); err != nil {
 			s.t.Errorf("on the next day: %v", err)
 		}
-		s.expect("tenant-c", client.ErrQuota)
+		s.expect("tenant-c", client.ErrBusy) // the consent may end unused
 		s.wantFiles(3, 3, 3, 3)
+		s.expect("tenant-b", nil)
+		s.expect("tenant-c", client.ErrQuota)
 		s.editTerms(func(terms *config.KeysetTerms) { terms.Max++ }, allFour...)
 		s.expect("tenant-c", nil) // the control
 	})
@@ -393,7 +404,7 @@ func TestGameDeletedNameOutlivesMembers(t *testing.T) {
 
 func TestGameOneMemberBuriesNoName(t *testing.T) {
 	t.Parallel()
-	for faulty, want := range map[int]error{1: nil, 2: client.ErrUnknownKeyset} {
+	for faulty, want := range map[int]error{1: nil, 2: client.ErrDispute} {
 		shopTest(t, 10, func(s shop) {
 			s.expect("tenant-a", nil)
 			buried := protocol.KeysetStatus{ID: protocol.KeysetID{1}, Name: "tenant-b", N: 1, T: 1, State: keystate.Deleted.String()}
