@@ -9,3 +9,5 @@ clients:
     orders: {decrypt: true, limits: {decrypt: {per_second: 1000, per_day: 1000000}}} # items, at this node
   orders-rotator: # moves objects to new keys, and can read none
     orders: {rotate: true}
+# keysets: # the terms on which clients with the right create may create keysets; see docs/tenants.md
+#   tenant-*: {threshold: 2, modes: [sealed], max: 5000, per_day: 200}
