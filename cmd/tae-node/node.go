@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/compute/jobs"
@@ -111,6 +112,9 @@ func configCommand() *cobra.Command {
 			}
 			for _, warning := range cluster.Warnings() {
 				printWarning(c, cfg.Cluster+": "+warning)
+			}
+			for _, warning := range operator.PolicyWarnings(policy, len(cluster.Members)) {
+				printWarning(c, cfg.Policy+": "+warning)
 			}
 			fmt.Fprintf(c.OutOrStdout(), "ok: node %s of cluster %s, %d members, %d clients, %d of them with rights here, cluster hash %x\n",
 				cfg.Name, cluster.Name, len(cluster.Members), len(cluster.Clients), len(policy.Clients), hashStart(cluster))

@@ -2,7 +2,9 @@ package operator
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/config"
@@ -27,6 +29,23 @@ func TermsAdvice(k *admin.KeysetInfo, cluster *config.Cluster) (notes, warnings 
 		warnings = append(warnings, fmt.Sprintf("the keyset omits some nodes of the cluster, so clients need min_threshold: %d in client.yaml", k.T))
 	}
 	return notes, warnings
+}
+
+// PolicyWarnings returns what speaks against a policy's terms for new keysets, in a cluster of so many
+// nodes. No command sees those keysets being created.
+func PolicyWarnings(policy *config.Policy, nodes int) (warnings []string) {
+	for _, pattern := range slices.Sorted(maps.Keys(policy.Keysets)) {
+		terms := policy.Keysets[pattern].Complete()
+		found := []string{fmt.Sprintf("the threshold exceeds the cluster's %d nodes, so no keyset can be created", nodes)}
+		if terms.Threshold <= nodes {
+			notes, risks := TermsAdvice(&admin.KeysetInfo{Suite: terms.Suite, N: nodes, T: terms.Threshold}, nil)
+			found = append(risks, notes...)
+		}
+		for _, text := range found {
+			warnings = append(warnings, fmt.Sprintf("keysets.%s: %s", pattern, text))
+		}
+	}
+	return warnings
 }
 
 // EraWarning returns the warning for a new epoch that is among the last of its era, or "".
