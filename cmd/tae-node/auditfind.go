@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/audit"
 )
 
@@ -72,7 +73,7 @@ printed and the exit code is 12.`,
 	c.Flags().StringArrayVar(&q.Requests, "request", nil, "list the entries of the requests with these `HASHES`, separated by commas (repeatable)")
 	c.Flags().StringVar(&q.Client, "client", "", "only requests of this client")
 	c.Flags().StringVar(&key, "fingerprint", "", "only requests made with this `KEY`, given as its fingerprint or its public half, also a removed one")
-	c.Flags().StringVar(&q.Keyset, "keyset", "", "only objects of this keyset")
+	c.Flags().StringVar(&q.Keyset, "keyset", "", "only objects of this keyset, or of a pattern such as 'tenant-*'")
 	c.Flags().StringVar(&q.Op, "op", "", "only this operation: decrypt or rotate")
 	c.Flags().StringVar(&since, "since", "", "only from this `TIME` on: RFC 3339, a date (UTC), or an age such as 7d")
 	c.Flags().StringVar(&until, "until", "", "only before this `TIME`")
@@ -112,6 +113,9 @@ func findInLogs(c *cobra.Command, in audit.Inputs, names map[int]string, q audit
 	}
 	if withoutKey > 0 {
 		cli.Warnf(c.ErrOrStderr(), "%d entries name no key, because 0.7.0 or older wrote them, and are not listed; search for them with --client in place of --fingerprint", withoutKey)
+	}
+	if q.Keyset != "" && !config.IsKeysetPattern(q.Keyset) {
+		cli.Warnf(c.ErrOrStderr(), "--keyset %.80q is neither a keyset's name nor a prefix with a final *, so it matches nothing", q.Keyset)
 	}
 	if q.Key != "" && out.matches == 0 {
 		cli.Warnf(c.ErrOrStderr(), "no matching entry has this key; check it against a search with --client and --json")

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // A Query selects decryptions and rotations of objects, or the entries of requests. Zero fields match everything.
@@ -94,7 +96,7 @@ func (q *Query) admits(l *Line) bool {
 		return false
 	}
 	is := func(want, got string) bool { return want == "" || want == got }
-	return is(q.Op, l.Op) && is(q.Client, l.Client) && is(q.Keyset, l.Keyset)
+	return is(q.Op, l.Op) && is(q.Client, l.Client) && (q.Keyset == "" || config.Covers(q.Keyset, l.Keyset))
 }
 
 // selectKey applies the filter by key to an entry that passes all others.
