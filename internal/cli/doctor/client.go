@@ -127,7 +127,7 @@ func (r *Report) disabled(nodes []admin.NodeAnswer, checked map[string]error) {
 		report = r.fail
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		report("keyset "+name, "if that is not intended, run `tae-node keyset enable "+nameInCommand(name)+"` on its members", "disabled")
+		report("keyset "+name, "unless it is being deleted or meant to stay so, run `tae-node keyset enable "+nameInCommand(name)+"` on its members", "disabled")
 	}
 }
 

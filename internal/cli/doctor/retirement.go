@@ -49,7 +49,9 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 func (r *Report) held(dir string, k *admin.KeysetInfo, what string, d *admin.Destruction) {
 	text := fmt.Sprintf("%s %v", what, d)
 	remedy := fmt.Sprintf("see `tae-node keyset usage %s`, rotate what was missed, then run: %s --dir %s", k.Name, d.Command, shellwords.Join(dir))
-	if k.Kind == keystate.Closed {
+	if k.Deletion != nil {
+		remedy = fmt.Sprintf("to keep the keyset, run `tae-node keyset delete %s --cancel` on every member; otherwise stop its use, then run: %s --dir %s", k.Name, d.Command, shellwords.Join(dir))
+	} else if k.Kind == keystate.Closed {
 		text += "; " + admin.ReadsFail
 		remedy = fmt.Sprintf("reopen it on every member with `tae-node keyset close %s --epoch %d --undo --dir %s`; %s", k.Name, k.Epoch, shellwords.Join(dir), remedy)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -20,16 +21,18 @@ type probe struct {
 	full   bool // the client cross-checks every encryption
 	result inner.CheckResult
 	err    error
+	// disabledAt is a node that has disabled the keyset. The test would hold a deletion that it has scheduled.
+	disabledAt string
 }
 
 func (p *probe) hasSpare() bool { return p.size.N > p.size.T }
 
 // probeAll checks the usable tae1 keysets under which some node lets the client encrypt.
 func probeAll(ctx context.Context, c *client.Client, nodes []client.NodeStatus, faults map[string]error) (probes []probe) {
-	keysets := encryptable(nodes)
+	keysets, disabledAt := encryptable(nodes), disablers(nodes)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		if size, ok := keysets[name]; ok && faults[name] == nil {
-			probes = append(probes, probe{keyset: name, size: size, full: inner.Of(c).CrossChecksAll})
+			probes = append(probes, probe{keyset: name, size: size, full: inner.Of(c).CrossChecksAll, disabledAt: disabledAt[name]})
 		}
 	}
 	// Every probe would wait for a silent node, which has a finding of its own.
@@ -39,7 +42,7 @@ func probeAll(ctx context.Context, c *client.Client, nodes []client.NodeStatus, 
 		defer cancel()
 	}
 	fanout.Each(ctx, len(probes), askLimit, func(ctx context.Context, i int) {
-		if p := &probes[i]; p.hasSpare() {
+		if p := &probes[i]; p.hasSpare() && p.disabledAt == "" {
 			p.result, p.err = inner.Of(c).Probe(ctx, p.keyset)
 		}
 	})
@@ -63,6 +66,19 @@ func encryptable(nodes []client.NodeStatus) map[string]dprf.Params {
 	return sizes
 }
 
+// disablers returns, by keyset, one of the nodes that have disabled it.
+func disablers(nodes []client.NodeStatus) map[string]string {
+	found := map[string]string{}
+	for _, n := range nodes {
+		for _, k := range n.Keysets {
+			if keystate.Parse(k.State) == keystate.Disabled {
+				found[k.Name] = n.Name
+			}
+		}
+	}
+	return found
+}
+
 // spotChecks fails only for a disagreement, and warns of a check that should have been possible.
 func (r *Report) spotChecks(probes []probe) {
 	for _, p := range probes {
@@ -73,6 +89,8 @@ func (r *Report) spotChecks(probes []probe) {
 			r.warn(check, "lower encryption_checks, or use a keyset with more nodes", "this client cannot encrypt: %v", tooFewNodes)
 		case !p.hasSpare():
 			r.ok(check, "none is possible, since the keyset needs all its members")
+		case p.disabledAt != "":
+			r.warn(check, "if its operator is not deleting the keyset, ask why", "skipped, since %s has disabled the keyset, and a test encryption would hold its deletion", p.disabledAt)
 		case p.result == inner.CheckAgreed:
 			r.ok(check, "the members agree on a test encryption")
 		case p.result == inner.CheckDisputed:
