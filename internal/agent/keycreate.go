@@ -23,7 +23,7 @@ func (a *Agent) createKey(ctx context.Context, c *call) answer {
 	keyset := a.handleOf(name).Name()
 	_, err := a.client().CreateKeyset(ctx, keyset)
 	if errors.Is(kindOf(err), client.ErrDenied) || errors.Is(err, client.ErrFeature) {
-		err = fmt.Errorf("%w, unless this client has the right create (docs/tenants.md): %v", errOperatorsOnly, err)
+		err = fmt.Errorf("%w: %v\nan operator can create it with tae-node keyset, or let this client do so (docs/tenants.md)", errMethod, err)
 	}
 	if err != nil {
 		return answer{keyset: name, err: err}
