@@ -26,11 +26,12 @@ func TestTenantsGuide(t *testing.T) {
 	refill, claim := outage[0], outage[1]
 	s.operate(refill)
 	s.StopNode("n1")
-	s.operate(claim, refill)
+	s.operate(claim)
+	s.Shell("shop", "if (\n"+refill.Text+"); then exit 1; fi")
 	s.Shell("shop", "test $(ls ready | wc -l) = 2; test $(ls pending | wc -l) = 1; tae-client decrypt claimed/*.tae --keyset $(ls claimed | head -n 1) | grep -x welcome")
 	s.restart("n1")
-	s.Await("shop", refill.Text+"test $(ls ready | wc -l) = 3")
-	s.Shell("shop", "test -z \"$(ls pending)\"")
+	s.Await("shop", refill.Text)
+	s.Shell("shop", "test $(ls ready | wc -l) = 3; test $(ls pending | wc -l) = 0")
 
 	erasure := section("## Erase tenants")
 	s.Shell("shop", "ls ready > week-12.txt")
