@@ -125,14 +125,10 @@ func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report
 	if err := protocol.CheckName(name); err != nil {
 		return err
 	}
-	if held := c.view.Certs.Known(name); held != nil {
-		epoch := serving.Epoch{Keyset: held.Keyset.String(), Number: int(held.Epoch), Attempt: int(held.Attempt)}
-		if serving.Of(epoch, c.ofMembers(reports, held)).Count(serving.Serves) >= held.T {
-			return nil
-		}
+	if c.servesKnownEpoch(reports, name) {
+		return nil
 	}
-	const several = 2 // any value above 1 requires t nodes to show a certificate
-	cert, err := c.view.AskCertificates(ctx, name, several, trust.Threshold)
+	cert, err := c.askQuorumForCertificate(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -147,6 +143,21 @@ func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report
 		return fmt.Errorf("%w: keyset %s is disabled", ErrDenied, name)
 	}
 	return fmt.Errorf("%w: %d members serve keyset %s, %d are needed", ErrQuorum, count, name, cert.T)
+}
+
+// servesKnownEpoch reports whether t members serve the epoch of the certificate that the client has.
+func (c *Client) servesKnownEpoch(reports map[int]serving.Report, name string) bool {
+	held := c.view.Certs.Known(name)
+	if held == nil {
+		return false
+	}
+	epoch := serving.Epoch{Keyset: held.Keyset.String(), Number: int(held.Epoch), Attempt: int(held.Attempt)}
+	return serving.Of(epoch, c.ofMembers(reports, held)).Count(serving.Serves) >= held.T
+}
+
+func (c *Client) askQuorumForCertificate(ctx context.Context, name string) (*protocol.Certificate, error) {
+	const several = 2 // any value above 1 requires t nodes to show a certificate
+	return c.view.AskCertificates(ctx, name, several, trust.Threshold)
 }
 
 // reportsOf parses the nodes' statuses, and returns them by place.

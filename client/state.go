@@ -13,7 +13,6 @@ import (
 	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/quorum"
-	"github.com/tae/tae/internal/sdk/trust"
 	"github.com/tae/tae/protocol"
 )
 
@@ -103,29 +102,22 @@ func (c *Client) newSurvey(nodes []NodeStatus) *survey {
 // nodes that omit the keyset deny it. It asks nothing about a keyset that is served as it was before.
 func (s *survey) complete(ctx context.Context, name string) inner.KeysetState {
 	state := s.judge(name, nil)
-	if state.State == serving.StateActive && s.servesKnownEpoch(name) || state.Erased {
+	if state.State == serving.StateActive && s.c.servesKnownEpoch(s.byID, name) || state.Erased {
 		return state
 	}
 	var untrusted error
 	if s.inUse[name] {
 		asking, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
-		const several = 2 // any value above 1 requires t nodes to show a certificate
-		_, untrusted = s.c.view.AskCertificates(asking, name, several, trust.Threshold)
+		_, untrusted = s.c.askQuorumForCertificate(asking, name)
 		cancel()
 	}
 	if state = s.judge(name, nil); state.State != serving.StateActive {
 		state = s.judge(name, s.c.denials(ctx, s.listed, s.members(s.c.view.Certs.Known(name)), name))
-	} else if untrusted != nil && !s.servesKnownEpoch(name) { // the members have moved on, and the client cannot follow
+	} else if untrusted != nil && !s.c.servesKnownEpoch(s.byID, name) { // the members have moved on, and the client cannot follow
 		state.State = serving.StateNoQuorum
 	}
 	state.Untrusted = untrusted
 	return state
-}
-
-func (s *survey) servesKnownEpoch(name string) bool {
-	cert := s.c.view.Certs.Known(name)
-	epoch := serving.Epoch{Keyset: cert.Keyset.String(), Number: int(cert.Epoch), Attempt: int(cert.Attempt)}
-	return serving.Of(epoch, s.c.ofMembers(s.byID, cert)).Count(serving.Serves) >= cert.T
 }
 
 // members returns the places of a certificate's members, or without one those of all nodes.
