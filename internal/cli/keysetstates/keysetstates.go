@@ -6,20 +6,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/selection"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // Expectable has the states that a user can ask for.
 var Expectable = []string{string(client.StateActive), string(client.StateDisabled), string(client.StateDenied),
 	string(client.StateDeleted), string(client.StateErased), string(client.StateUnknown)}
-
-// namesShown bounds the keysets that an error names.
-const namesShown = 5
 
 // A Row is the state of one keyset.
 type Row struct {
@@ -54,10 +51,7 @@ func Check(rows []Row, expected client.KeysetState) error {
 	if len(others) == 0 {
 		return nil
 	}
-	list := strings.Join(others[:min(len(others), namesShown)], ", ")
-	if len(others) > namesShown {
-		list += ", ..."
-	}
+	list := admin.Abridge(others, ", ")
 	if expected == "" {
 		return exit.With(exit.Quorum, fmt.Errorf("no quorum for %d of %d keysets: %s; see `tae-client doctor`", len(others), len(rows), list))
 	}
