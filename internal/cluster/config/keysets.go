@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tae/tae/protocol"
 )
@@ -86,7 +85,7 @@ func (p *Policy) KeysetPattern(name string) (found string) {
 		switch {
 		case pattern == name:
 			return pattern
-		case strings.HasSuffix(pattern, AnyKeyset) && Covers(pattern, name) && len(pattern) > len(found):
+		case Covers(pattern, name) && len(pattern) > len(found):
 			found = pattern
 		}
 	}
