@@ -366,6 +366,39 @@ func TestGameUnfinishedCreationsAreBounded(t *testing.T) {
 	})
 }
 
+// A thief with every right names a keyset in every operation. The control is a node that offers
+// clients its operator's command.
+func TestGameClientWithdrawsNoKeyset(t *testing.T) {
+	t.Parallel()
+	const addedOp = 15
+	for weakened, want := range map[bool]client.KeysetState{false: client.StateActive, true: client.StateDisabled} {
+		shopTest(t, 1, func(s shop) {
+			const name = "tenant-a"
+			s.expect(name, nil)
+			id := s.CertificateAt(s.t, 1, name).Keyset
+			bodies := [][]byte{[]byte(name), append([]byte{byte(len(name))}, name...), id[:], slices.Concat(id[:], []byte{0, 1})}
+			for _, i := range allFour {
+				handle := func(req []byte) {
+					if weakened && req[1] == addedOp {
+						_ = node.ControlOf(s.Node(i)).Keeper.SetDisabled(string(req[2:]), true) // fails for the other bodies
+						return
+					}
+					s.Node(i).Handle(s.t.Context(), protocol.Caller{Key: s.app.PublicKey()}, req)
+				}
+				for op := range 256 {
+					for _, body := range bodies {
+						handle(append([]byte{1, byte(op)}, body...))
+					}
+				}
+			}
+			time.Sleep(settle)
+			if state, _ := s.app.Keyset(name).State(s.t.Context()); state != want {
+				s.t.Errorf("weakened %v: the state is %q", weakened, state)
+			}
+		})
+	}
+}
+
 // followDeletions does for a node what its process would.
 func (s shop) followDeletions(i int) {
 	go node.ControlOf(s.Node(i)).FollowDeletions(s.t.Context(), s.Network.Dial(netsim.Caller{Key: s.Config.Members[i-1].Key, Node: i}))
