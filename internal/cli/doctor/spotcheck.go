@@ -56,7 +56,7 @@ func encryptable(nodes []client.NodeStatus) map[string]dprf.Params {
 	for _, n := range nodes {
 		for _, k := range n.Keysets {
 			if k.Suite == protocol.SuiteTAE1.String() && slices.Contains(n.Rights[k.Name], rights.Encrypt) {
-				// The most spare members that any node reports: one node's word must not prevent the check.
+				// The most spare members that any node reports: one node's word must not prevent the check in silence.
 				if known, ok := sizes[k.Name]; !ok || k.N-k.T > known.N-known.T {
 					sizes[k.Name] = dprf.Params{N: k.N, T: k.T}
 				}
@@ -90,7 +90,7 @@ func (r *Report) spotChecks(probes []probe) {
 		case !p.hasSpare():
 			r.ok(check, "none is possible, since the keyset needs all its members")
 		case p.disabledAt != "":
-			r.warn(check, "if its operator is not deleting the keyset, ask why", "skipped, since %s has disabled the keyset, and a test encryption would hold its deletion", p.disabledAt)
+			r.warn(check, "if its operator is not deleting the keyset, ask why; without this check, a faulty node can go unnoticed", "skipped, since %s has disabled the keyset, and a test encryption would hold its deletion", p.disabledAt)
 		case p.result == inner.CheckAgreed:
 			r.ok(check, "the members agree on a test encryption")
 		case p.result == inner.CheckDisputed:
