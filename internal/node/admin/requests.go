@@ -72,7 +72,7 @@ func CrossCheckNote(suite protocol.Suite, p dprf.Params) string {
 		effect = fmt.Sprintf("but the keyset has only %d", p.N)
 	}
 	return fmt.Sprintf("encryption with full checks, rewrap, SQL and S3 rotation, `volume create` and `column encrypt` need %d nodes, %s; "+
-		"%d of %d or --suite tae3 avoids that", need, effect, p.T, need+1)
+		"%d of %d or suite tae3 avoids that", need, effect, p.T, need+1)
 }
 
 // Warnings returns the risks of a suite and threshold.
