@@ -54,7 +54,8 @@ type scenario struct {
 	sure  bool          // operations must succeed all the same
 	spare bool          // there is one node more, no member at first
 
-	checks client.Checks // "": the default
+	checks  client.Checks // "": the default
+	patient bool          // no caller goes away in the middle
 
 	epochs uint16 // live before the faults begin, if more than one
 }
@@ -316,7 +317,7 @@ func (w *world) handle() *client.Keyset {
 func (w *world) work(sure bool) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 30*time.Second)
 	defer cancel()
-	if w.chance(8) == 0 { // a caller that goes away in the middle
+	if !w.s.patient && w.chance(8) == 0 { // a caller that goes away in the middle
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, time.Duration(w.chance(20))*time.Millisecond)
 		defer stop()

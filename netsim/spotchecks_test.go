@@ -26,7 +26,8 @@ func (w *world) judgeChecks() {
 }
 
 // Under restarts, hedges, replacements and new epochs, no more encryptions fail with spot checks
-// than without. The runs share seeds, but not the order of goroutines, hence the margin.
+// than without. The runs share seeds, but not the order of goroutines, hence the margin. No caller
+// gives up, because the number of those who do would vary by more than that.
 func TestScenariosFailNoMoreWithChecks(t *testing.T) {
 	testtier.Long(t)
 	const margin = 0.01
@@ -36,7 +37,7 @@ func TestScenariosFailNoMoreWithChecks(t *testing.T) {
 			if !slices.Contains([]string{"crashes", "network", "epochs", "rotations", "disks"}, s.name) {
 				continue
 			}
-			s.checks = level
+			s.checks, s.patient = level, true
 			for seed := range uint64(max(*seeds, 2)) {
 				synctest.Test(t, func(t *testing.T) { total.add(play(t, &s, *firstSeed+seed)) })
 			}
