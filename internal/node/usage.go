@@ -70,7 +70,8 @@ func (r *Request) noteUse(served bool, metrics *Metrics) {
 		r.noteRefusedCertificate()
 	}
 	s := r.use
-	if s.Op == 0 {
+	// A probe neither makes nor reads an object, so it must not hold back an erasure.
+	if s.Op == 0 || s.Op == protocol.OpEncrypt && protocol.IsProbe(r.Bytes) {
 		return
 	}
 	client, ok := r.Gate.Client(r.From)
@@ -83,8 +84,6 @@ func (r *Request) noteUse(served bool, metrics *Metrics) {
 		kind = usage.Decrypted
 	case s.Op == protocol.OpDecrypt:
 		kind = usage.Refused
-	case s.Op == protocol.OpEncrypt && served && protocol.IsProbe(r.Bytes):
-		// It yields no object, so the client must not become a writer, which would hold back erasure.
 	case s.Op == protocol.OpEncrypt && served:
 		kind = usage.Encrypted
 	case s.Op == protocol.OpEncrypt: // an outdated certificate is no sign of an object

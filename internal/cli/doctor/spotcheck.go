@@ -7,7 +7,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -21,18 +20,16 @@ type probe struct {
 	full   bool // the client cross-checks every encryption
 	result inner.CheckResult
 	err    error
-	// disabledAt is a node that has disabled the keyset. The test would hold a deletion that it has scheduled.
-	disabledAt string
 }
 
 func (p *probe) hasSpare() bool { return p.size.N > p.size.T }
 
 // probeAll checks the usable tae1 keysets under which some node lets the client encrypt.
 func probeAll(ctx context.Context, c *client.Client, nodes []client.NodeStatus, faults map[string]error) (probes []probe) {
-	keysets, disabledAt := encryptable(nodes), disablers(nodes)
+	keysets := encryptable(nodes)
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		if size, ok := keysets[name]; ok && faults[name] == nil {
-			probes = append(probes, probe{keyset: name, size: size, full: inner.Of(c).CrossChecksAll, disabledAt: disabledAt[name]})
+			probes = append(probes, probe{keyset: name, size: size, full: inner.Of(c).CrossChecksAll})
 		}
 	}
 	// Every probe would wait for a silent node, which has a finding of its own.
@@ -42,7 +39,7 @@ func probeAll(ctx context.Context, c *client.Client, nodes []client.NodeStatus, 
 		defer cancel()
 	}
 	fanout.Each(ctx, len(probes), askLimit, func(ctx context.Context, i int) {
-		if p := &probes[i]; p.hasSpare() && p.disabledAt == "" {
+		if p := &probes[i]; p.hasSpare() {
 			p.result, p.err = inner.Of(c).Probe(ctx, p.keyset)
 		}
 	})
@@ -56,7 +53,7 @@ func encryptable(nodes []client.NodeStatus) map[string]dprf.Params {
 	for _, n := range nodes {
 		for _, k := range n.Keysets {
 			if k.Suite == protocol.SuiteTAE1.String() && slices.Contains(n.Rights[k.Name], rights.Encrypt) {
-				// The most spare members that any node reports: one node's word must not prevent the check in silence.
+				// The most spare members that any node reports: one node's word must not prevent the check.
 				if known, ok := sizes[k.Name]; !ok || k.N-k.T > known.N-known.T {
 					sizes[k.Name] = dprf.Params{N: k.N, T: k.T}
 				}
@@ -64,19 +61,6 @@ func encryptable(nodes []client.NodeStatus) map[string]dprf.Params {
 		}
 	}
 	return sizes
-}
-
-// disablers returns, by keyset, one of the nodes that have disabled it.
-func disablers(nodes []client.NodeStatus) map[string]string {
-	found := map[string]string{}
-	for _, n := range nodes {
-		for _, k := range n.Keysets {
-			if keystate.Parse(k.State) == keystate.Disabled {
-				found[k.Name] = n.Name
-			}
-		}
-	}
-	return found
 }
 
 // spotChecks fails only for a disagreement, and warns of a check that should have been possible.
@@ -89,8 +73,6 @@ func (r *Report) spotChecks(probes []probe) {
 			r.warn(check, "lower encryption_checks, or use a keyset with more nodes", "this client cannot encrypt: %v", tooFewNodes)
 		case !p.hasSpare():
 			r.ok(check, "none is possible, since the keyset needs all its members")
-		case p.disabledAt != "":
-			r.warn(check, "if its operator is not deleting the keyset, ask why; without this check, a faulty node can go unnoticed", "skipped, since %s has disabled the keyset, and a test encryption would hold its deletion", p.disabledAt)
 		case p.result == inner.CheckAgreed:
 			r.ok(check, "the members agree on a test encryption")
 		case p.result == inner.CheckDisputed:
