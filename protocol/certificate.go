@@ -68,7 +68,7 @@ func (t *Terms) Validate(allowOne bool) error {
 	}
 	seen := map[[32]byte]int{}
 	for i, m := range t.Members {
-		if err := sig.CheckPublicKey(m[:]); err != nil {
+		if err := checkMemberKey(m); err != nil {
 			return fmt.Errorf("protocol: member %d: %w", i+1, err)
 		}
 		if j := seen[m]; j != 0 {
