@@ -43,8 +43,11 @@ func Sign(key ed25519.PrivateKey, label string, digest [32]byte) [Size]byte {
 // Verify reports whether signature is key's on digest under label. It is false
 // for keys that CheckPublicKey refuses.
 func Verify(key []byte, label string, digest [32]byte, signature []byte) bool {
-	return CheckPublicKey(key) == nil && len(signature) == Size &&
-		ed25519.Verify(ed25519.PublicKey(key), message(label, digest), signature)
+	return verify(key, message(label, digest), signature)
+}
+
+func verifyAnew(key, message, signature []byte) bool {
+	return CheckPublicKey(key) == nil && len(signature) == Size && ed25519.Verify(key, message, signature)
 }
 
 func message(label string, digest [32]byte) []byte {
