@@ -41,7 +41,8 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(bin)
-	build := exec.Command("go", "build", "-ldflags=-s", "-o", bin, "../../../cmd/...")
+	// The overlay lowers the cost of new seals only. Frozen ones state their own.
+	build := exec.Command("go", "-C", "../e2e/commands", "build", "-overlay", "../testdata/cheapseal/overlay.json", "-ldflags=-s", "-o", bin, "../../../../cmd/...")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(fmt.Sprintf("build: %v\n%s", err, out))
