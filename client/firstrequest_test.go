@@ -133,6 +133,25 @@ func TestFirstStreamAwaitsDistantSpare(t *testing.T) {
 	})
 }
 
+// The checks after the first one need the distant member too, but no caller waits for them.
+func TestLaterChecksDelayNoCaller(t *testing.T) {
+	const spare = 400 * time.Millisecond
+	withSpareAt(t, spare, func(t *testing.T, s *spotStage, _ *atomic.Int64) {
+		c := s.open(silent)
+		for i := range 400 {
+			begun := time.Now()
+			_, err := writeBatches(t, c.Keyset("default"), 1)
+			if took := time.Since(begun); err != nil || took > spare/2 {
+				t.Fatalf("write %d: got %v after %v, want an object without a wait for the spare", i, err, took)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		if results := inner.Of(c).Checks().Results; results[inner.CheckAgreed] < 2 {
+			t.Errorf("got the checks %v, want several that agreed", results)
+		}
+	})
+}
+
 func TestProcessWaitsOnceForSilentMember(t *testing.T) {
 	for name, write := range map[string]func(*testing.T, *client.Keyset){
 		"a message": func(t *testing.T, k *client.Keyset) { writeBatches(t, k, 1) },
