@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -283,7 +284,11 @@ func (c tenants) mustBeRight() {
 		begun = time.Now()
 		counts, failures := c.findings(e2e.Bin, d.program, d.flag, d.value)
 		if counts[spotCheck] > 0 && !testtier.FullSize() { // on a loaded machine, a member may be a second behind
-			counts[spotCheck] += counts["not completed: no spare member responded"]
+			for text, count := range counts {
+				if strings.HasPrefix(text, "not completed: ") && strings.HasSuffix(text, ": did not respond in time") {
+					counts[spotCheck] += count
+				}
+			}
 		}
 		if len(failures) > 0 || counts[d.text] != d.count {
 			c.t.Errorf("%s doctor: got %d failures, such as %v, and %d times %q; want none and %d",
