@@ -82,7 +82,8 @@ func (r *Report) spotChecks(probes []probe) {
 		case p.full && (p.result == inner.CheckLimited || p.result == inner.CheckOutdated):
 			r.ok(check, "not needed: this client cross-checks every encryption")
 		case p.result == inner.CheckDenied:
-			r.ok(check, "skipped: t members have disabled the keyset, or do not let this client encrypt")
+			r.warn(check, "unless that is intended, compare the members with `tae-client status`; without this check, a faulty node can go unnoticed",
+				"skipped: t members have disabled the keyset, lack it, or do not let this client encrypt")
 		case p.result == inner.CheckLimited:
 			r.ok(check, "skipped: under its daily limit, this client checks only its first request; encryption_checks: spot overrides that")
 		case p.result == inner.CheckOutdated:
