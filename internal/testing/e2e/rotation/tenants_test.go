@@ -11,8 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -262,6 +262,9 @@ func (c tenants) findings(programs, program string, args ...string) (counts map[
 	return counts, failures
 }
 
+// onlyLate matches a spot check that nothing but late members kept from completing.
+var onlyLate = regexp.MustCompile(`^not completed: \w+: did not respond in time(; \w+: did not respond in time)*$`)
+
 // mustBeRight checks `status` and both doctors of the healthy cluster.
 func (c tenants) mustBeRight() {
 	begun := time.Now()
@@ -285,7 +288,7 @@ func (c tenants) mustBeRight() {
 		counts, failures := c.findings(e2e.Bin, d.program, d.flag, d.value)
 		if counts[spotCheck] > 0 && !testtier.FullSize() { // on a loaded machine, a member may be a second behind
 			for text, count := range counts {
-				if strings.HasPrefix(text, "not completed: ") && strings.HasSuffix(text, ": did not respond in time") {
+				if onlyLate.MatchString(text) {
 					counts[spotCheck] += count
 				}
 			}
