@@ -138,13 +138,15 @@ func TestLaterChecksDelayNoCaller(t *testing.T) {
 	const spare = 400 * time.Millisecond
 	withSpareAt(t, spare, func(t *testing.T, s *spotStage, _ *atomic.Int64) {
 		c := s.open(silent)
-		for i := range 400 {
+		for i := range 1600 {
 			begun := time.Now()
 			_, err := writeBatches(t, c.Keyset("default"), 1)
 			if took := time.Since(begun); err != nil || took > spare/2 {
 				t.Fatalf("write %d: got %v after %v, want an object without a wait for the spare", i, err, took)
 			}
-			time.Sleep(100 * time.Millisecond)
+			if i < 400 { // time ends these windows, and the number of requests the next
+				time.Sleep(100 * time.Millisecond)
+			}
 		}
 		if results := inner.Of(c).Checks().Results; results[inner.CheckAgreed] < 2 {
 			t.Errorf("got the checks %v, want several that agreed", results)
