@@ -20,10 +20,11 @@ func (a *Attempt) Add(s *Statement) (bool, error) {
 		return false, nil // read from disk without its base, so nothing can be checked, and nothing is needed
 	}
 	old := a.statements[s.Kind][s.Sender]
-	if old != nil && old.Signature == s.Signature && old.Digest() == s.Digest() {
+	digest := s.Digest()
+	if old != nil && old.Signature == s.Signature && a.digests[old] == digest {
 		return false, nil
 	}
-	if !s.Verify(a.terms.Members[s.Sender-1]) {
+	if !s.verify(a.terms.Members[s.Sender-1], digest) {
 		return false, fmt.Errorf("keygen: invalid signature on a %v from node %d", s.Kind, s.Sender)
 	}
 	if s.Terms != a.digest && s.Kind != Abandon {
@@ -36,7 +37,7 @@ func (a *Attempt) Add(s *Statement) (bool, error) {
 		return false, fmt.Errorf("keygen: the new member, node %d, signed a different certificate", s.Sender)
 	}
 	if old != nil {
-		if old.Digest() != s.Digest() && s.Kind != Proposal && s.Kind != Abandon {
+		if a.digests[old] != digest && s.Kind != Proposal && s.Kind != Abandon {
 			return false, a.blame(s.Sender, fmt.Sprintf("signed conflicting %v statements", s.Kind))
 		}
 		return false, nil
@@ -44,7 +45,7 @@ func (a *Attempt) Add(s *Statement) (bool, error) {
 	if err := a.checkForm(s); err != nil {
 		return false, err
 	}
-	a.statements[s.Kind][s.Sender] = s
+	a.keep(s, digest)
 	if s.Kind >= GroupKeys {
 		return true, a.feed(s)
 	}

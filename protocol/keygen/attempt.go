@@ -67,8 +67,9 @@ type Attempt struct {
 	phase      Phase
 	seed       secret.Bytes // of the member's own contributions
 	statements [kinds][]*Statement
-	revealed   []map[int]secret.Bytes // by sender, then by key number
-	keys       []secret.Bytes         // those that this member holds, in the order of their numbers
+	digests    map[*Statement][32]byte // of statements, which every exchange compares
+	revealed   []map[int]secret.Bytes  // by sender, then by key number
+	keys       []secret.Bytes          // those that this member holds, in the order of their numbers
 	cert       *protocol.Certificate
 	fault      *FaultError
 
@@ -115,7 +116,7 @@ func start(proposal *Statement, self int, key ed25519.PrivateKey, seed secret.By
 			return nil, err
 		}
 	}
-	a.statements[Proposal][proposal.Sender] = proposal
+	a.keep(proposal, proposal.Digest())
 	if a.tae3() {
 		return a, a.startRun()
 	}
@@ -137,6 +138,7 @@ func newAttempt(terms *protocol.Terms, self int, key ed25519.PrivateKey) *Attemp
 	for k := range a.statements {
 		a.statements[k] = make([]*Statement, terms.N+1)
 	}
+	a.digests = map[*Statement][32]byte{}
 	a.revealed = make([]map[int]secret.Bytes, terms.N+1)
 	return a
 }
@@ -144,7 +146,14 @@ func newAttempt(terms *protocol.Terms, self int, key ed25519.PrivateKey) *Attemp
 // say signs and adds a statement of this member.
 func (a *Attempt) say(kind Kind, payload []byte) {
 	s := &Statement{ID: IDOf(a.terms), Kind: kind, Sender: a.self, Terms: a.digest, Payload: payload}
-	a.statements[kind][a.self] = s.sign(a.key)
+	digest := s.Digest()
+	s.Signature = sig.Sign(a.key, labelStatement, digest)
+	a.keep(s, digest)
+}
+
+func (a *Attempt) keep(s *Statement, digest [32]byte) {
+	a.statements[s.Kind][s.Sender] = s
+	a.digests[s] = digest
 }
 
 // contribution returns this member's contribution to a key. It is derived from the seed,
@@ -221,6 +230,16 @@ func (a *Attempt) Statements() []*Statement {
 	return list
 }
 
+// Digests returns the digests of Statements, in the same order, without hashing them again.
+func (a *Attempt) Digests() [][32]byte {
+	statements := a.Statements()
+	digests := make([][32]byte, len(statements))
+	for i, s := range statements {
+		digests[i] = a.digests[s]
+	}
+	return digests
+}
+
 // Transcript returns the hash of all commits. It returns false until all have arrived. A
 // member reveals its contributions only to members with the same transcript. So nobody
 // can show different commits to different members, and choose its contribution after
@@ -235,7 +254,7 @@ func (a *Attempt) Transcript() ([32]byte, bool) {
 		if s == nil {
 			return [32]byte{}, false
 		}
-		d := s.Digest()
+		d := a.digests[s]
 		h.Fixed(d[:])
 	}
 	return h.Sum(), true

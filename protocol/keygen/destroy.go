@@ -21,7 +21,7 @@ func (a *Attempt) Destroy() error {
 		return errors.New("keygen: cannot destroy an incomplete epoch")
 	}
 	s := &Statement{ID: IDOf(a.terms), Kind: Destroy, Sender: a.self, Terms: a.terms.Digest()}
-	a.statements[Destroy][a.self] = s.sign(a.key)
+	a.keep(s.sign(a.key), s.Digest())
 	for _, k := range a.keys {
 		k.Wipe()
 	}
@@ -49,6 +49,6 @@ func (a *Attempt) addDestroy(s *Statement) (bool, error) {
 	case !s.Verify(a.terms.Members[s.Sender-1]):
 		return false, fmt.Errorf("keygen: invalid signature on a %v from node %d", s.Kind, s.Sender)
 	}
-	a.statements[Destroy][s.Sender] = s
+	a.keep(s, s.Digest())
 	return true, nil
 }

@@ -90,8 +90,10 @@ func (s *Statement) sign(key ed25519.PrivateKey) *Statement {
 }
 
 // Verify verifies the signature under the sender's key.
-func (s *Statement) Verify(member [32]byte) bool {
-	return sig.Verify(member[:], labelStatement, s.Digest(), s.Signature[:])
+func (s *Statement) Verify(member [32]byte) bool { return s.verify(member, s.Digest()) }
+
+func (s *Statement) verify(member, digest [32]byte) bool {
+	return sig.Verify(member[:], labelStatement, digest, s.Signature[:])
 }
 
 // Append appends the canonical encoding.

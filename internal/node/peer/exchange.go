@@ -106,17 +106,21 @@ func ReadExchange(b []byte) (*Exchange, error) {
 // rest.
 const maxExchange = 1 << 20
 
-// Lacking returns the statements whose digests are not in have: as many as fit into one
-// message, and at least one.
-func Lacking(all []*keygen.Statement, have [][32]byte) []*keygen.Statement {
+// Lacking returns the attempt's statements whose digests are not in have: as many as fit into one
+// message, and at least one. In a phase past key generation, a member ignores all but destroy
+// statements. It would lack the others for ever, so they are not sent again and again.
+func Lacking(a *keygen.Attempt, phase keygen.Phase, have [][32]byte) []*keygen.Statement {
 	known := make(map[[32]byte]bool, len(have))
 	for _, d := range have {
 		known[d] = true
 	}
+	generated := phase == keygen.Complete || phase == keygen.Destroyed
+	digests := a.Digests()
 	var list []*keygen.Statement
 	size := 0
-	for _, s := range all {
-		if known[s.Digest()] {
+	for i, s := range a.Statements() {
+		ignored := generated && s.Kind != keygen.Destroy
+		if ignored || known[digests[i]] {
 			continue
 		}
 		if size += len(s.Payload); size > maxExchange && len(list) > 0 {
@@ -125,15 +129,6 @@ func Lacking(all []*keygen.Statement, have [][32]byte) []*keygen.Statement {
 		list = append(list, s)
 	}
 	return list
-}
-
-// Digests returns the digests of the statements.
-func Digests(all []*keygen.Statement) [][32]byte {
-	d := make([][32]byte, len(all))
-	for i, s := range all {
-		d[i] = s.Digest()
-	}
-	return d
 }
 
 // RevealRequest asks for a member's contributions to the keys that both hold.
