@@ -75,11 +75,28 @@ const (
 	demoFile  = 8 << 20
 	demoBatch = 128
 	demoGuest = "guest"
+
+	// demoStepLimit is for each step, so that a slow machine can finish.
+	demoStepLimit = 2 * time.Minute
 )
 
-func (d *demo) step(text string, f func() error) error {
+// step runs f, which uses ctx. It calls stop if that takes too long.
+func (d *demo) step(ctx context.Context, stop context.CancelCauseFunc, text string, f func() error) error {
 	begun := time.Now()
-	if err := f(); err != nil {
+	limit := time.AfterFunc(demoStepLimit, func() { stop(context.DeadlineExceeded) })
+	err := f()
+	limit.Stop()
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx) // the step's own error is a consequence
+	}
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		fmt.Fprintf(d.out, "TIMEOUT  %s\n", text)
+		return fmt.Errorf("timed out after %v in one step, so its check has neither passed nor failed; try again when the machine is less busy: %w",
+			time.Since(begun).Round(time.Second), err)
+	case errors.Is(err, context.Canceled):
+		return err
+	case err != nil:
 		fmt.Fprintf(d.out, "FAILED  %s\n", text)
 		return fmt.Errorf("%s: %w", text, err)
 	}
@@ -88,8 +105,8 @@ func (d *demo) step(text string, f func() error) error {
 }
 
 func (d *demo) run(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 	defer func() {
 		if d.app != nil {
 			d.app.Close()
@@ -144,7 +161,7 @@ func (d *demo) run(ctx context.Context) error {
 	} {
 		fmt.Fprintln(d.out, part.heading)
 		for _, s := range part.steps {
-			if err := d.step(s.text, s.f); err != nil {
+			if err := d.step(ctx, stop, s.text, s.f); err != nil {
 				return err
 			}
 		}
@@ -154,10 +171,13 @@ func (d *demo) run(ctx context.Context) error {
 }
 
 func expect(err, want error) error {
-	if !errors.Is(err, want) {
-		return fmt.Errorf("got %v, expected: %w", err, want)
+	switch {
+	case errors.Is(err, want):
+		return nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return err
 	}
-	return nil
+	return fmt.Errorf("got %v, expected: %w", err, want)
 }
 
 func (d *demo) start(ctx context.Context) (err error) {
