@@ -228,12 +228,22 @@ func TestHostileNode(t *testing.T) {
 func TestSilentNode(t *testing.T) {
 	t.Parallel()
 	c := fakeNode(t, func(s network.Stream, _ *frameReader) { <-t.Context().Done() })
-	cl := c.client(0, func(cfg *Config) { cfg.PingInterval, cfg.PingTimeout = 100*time.Millisecond, 4*time.Second })
+	// Only their own deadlines can end this client's calls.
+	patient := c.client(0, func(cfg *Config) { cfg.PingInterval, cfg.PingTimeout = time.Hour, time.Hour })
 	for i := range 10 {
 		began := time.Now()
-		_, err := cl.Call(within(t, 50*time.Millisecond), 1, make([]byte, 100<<10))
-		if d := time.Since(began); !errors.Is(err, ErrTimeout) || d > 3*time.Second {
+		_, err := patient.Call(within(t, 50*time.Millisecond), 1, make([]byte, 100<<10))
+		if d := time.Since(began); !errors.Is(err, ErrTimeout) || d > limit {
 			t.Fatal(i, d, err)
+		}
+	}
+	patient.Close()
+
+	cl := c.client(0, func(cfg *Config) { cfg.PingInterval, cfg.PingTimeout = 100*time.Millisecond, time.Second })
+	for i := range 10 { // fills the connection's buffers
+		_, err := cl.Call(within(t, 50*time.Millisecond), 1, make([]byte, 100<<10))
+		if !errors.Is(err, ErrTimeout) && !errors.Is(err, errSilent) {
+			t.Fatal(i, err)
 		}
 	}
 	_, err := cl.Call(within(t, limit), 1, nil)

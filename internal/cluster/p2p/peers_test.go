@@ -65,7 +65,7 @@ func edits(transport string, more func(*Config)) func(*Config) {
 
 func TestQUIC(t *testing.T) {
 	c := newCluster(t, 2, 1, echo, edits("quic", nil))
-	cl := c.client(0, func(cfg *Config) { cfg.QUIC = true })
+	cl := c.client(0, func(cfg *Config) { cfg.QUIC, cfg.PingInterval, cfg.PingTimeout = true, time.Hour, time.Hour })
 	for to := 1; to <= 2; to++ {
 		for _, n := range []int{0, 10, 100_000, 2 << 20} {
 			got, err := cl.Call(within(t, limit), to, make([]byte, n))
@@ -80,11 +80,14 @@ func TestQUIC(t *testing.T) {
 	// restart: the new process answers the old connection with a stateless reset
 	c.hosts[0].Close()
 	c.hosts[0] = c.startNode(1, echo, edits("quic", nil))
-	began := time.Now()
-	eventually(t, "resumed", func() bool { _, err := cl.Call(within(t, time.Second), 1, nil); return err == nil })
-	if d := time.Since(began); d > 8*time.Second { // without the reset, the probe ends the connection after 10 s
-		t.Fatal(d)
-	}
+	eventually(t, "resumed", func() bool {
+		_, err := cl.Call(within(t, limit), 1, nil)
+		// Without the reset, only the call's deadline or QUIC's idle timeout would end the connection.
+		if errors.Is(err, ErrTimeout) || strings.Contains(fmt.Sprint(err), "no recent network activity") {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
 }
 
 func TestWrongIdentity(t *testing.T) {

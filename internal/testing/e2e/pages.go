@@ -83,7 +83,7 @@ type PageReader struct {
 }
 
 func NewPageReader(t *testing.T) *PageReader {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // for a whole page on a loaded machine
 	t.Cleanup(cancel)
 	dir := t.TempDir()
 	path := Bin + string(os.PathListSeparator) + os.Getenv("PATH")

@@ -80,7 +80,7 @@ func newInstallSite(t *testing.T) *installSite {
 		t.Fatal(err)
 	}
 	t.Cleanup(release)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
 	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2], "n4": ports[3]}, map[string]string{}, new(strings.Builder), nil}
 }

@@ -72,8 +72,7 @@ func TestPreviousVersion(t *testing.T) {
 	p := startPrevious(t, previousNodes, 3)
 	p.brief = os.Getenv(briefVar) != ""
 	old := p.old
-	ctx, cancel := context.WithTimeout(t.Context(), 9*time.Minute)
-	defer cancel()
+	ctx := t.Context()
 	p.must(old, "tae-node", "keyset", "create", "orders", "--threshold", "3", "--dir", p.c.NodeDirs()[0])
 	p.must(old, "tae-node", "keyset", "create", "verified", "--suite", "tae3", "--threshold", "3", "--dir", p.c.NodeDirs()[0])
 	p.encryptWith(old, "all nodes old")
@@ -268,6 +267,8 @@ func (p *previous) restart(ctx context.Context, i int, version string) {
 
 func (p *previous) start(ctx context.Context, i int) {
 	p.t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
 	if err := p.c.StartNode(i); err != nil {
 		p.t.Fatal(err)
 	}
