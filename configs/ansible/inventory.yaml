@@ -15,7 +15,7 @@ tae_nodes:
     # Ships the backups. This file has a remote called offsite, a different one for each node.
     # It is a secret, which ansible-vault may encrypt.
     # tae_rclone_config: "{{ inventory_dir }}/secret/{{ inventory_hostname }}-rclone.conf"
-    # Ships the audit logs, likewise, to a remote called audit. It needs a tae-node after 0.8.0.
+    # Ships the audit logs, likewise, to a remote called audit. It needs tae-node 0.9.0 or later.
     # tae_audit_rclone_config: "{{ inventory_dir }}/secret/{{ inventory_hostname }}-audit-rclone.conf"
 
     # A new node deletes its oldest audit entries above this size, which must fit its disk. A node

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "6da3b6e"
+const latestRelease = "3f22ada"
 
 type version int
 

@@ -18,7 +18,16 @@ import (
 
 // Today's Python module finds the row that the release's module wrote through Django, by each part of its key.
 func TestIntegrationReleasedDjangoKeysAreFound(t *testing.T) {
-	v080.onward(t, func(f fixture) {
+	findDjangoRow(t, v080, "django_visits.py", 2)
+}
+
+// It also finds a row by each kind of value that Django spells in its own way.
+func TestIntegrationReleasedDjangoValuesAreFound(t *testing.T) {
+	findDjangoRow(t, v090, "django_values.py", 6)
+}
+
+func findDjangoRow(t *testing.T, first release, script string, searches int) {
+	first.onward(t, func(f fixture) {
 		f = fixture{f.T, f.path("evictions")}
 		f.replacePorts()
 		f.startNodes()
@@ -27,12 +36,12 @@ func TestIntegrationReleasedDjangoKeysAreFound(t *testing.T) {
 
 		here, err := os.Getwd()
 		f.check(err)
-		python := exec.CommandContext(f.Context(), testtier.Program(f, "/usr/bin/python3"), "-B", filepath.Join(here, "testdata/django_visits.py"), "read")
+		python := exec.CommandContext(f.Context(), testtier.Program(f, "/usr/bin/python3"), "-B", filepath.Join(here, "testdata", script), "read")
 		python.Dir = f.dir
 		python.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(here, "../../../examples/columns"),
 			"VAULT_ADDR=http://"+address, "VAULT_TOKEN="+strings.TrimSpace(string(f.read("token"))))
-		if got, err := python.CombinedOutput(); err != nil || string(got) != "ada@shop.test\nada@shop.test\n" {
-			f.Errorf("got %s and %v, want the row twice", got, err)
+		if got, err := python.CombinedOutput(); err != nil || string(got) != strings.Repeat("ada@shop.test\n", searches) {
+			f.Errorf("got %s and %v, want the row %d times", got, err, searches)
 		}
 	})
 }

@@ -60,11 +60,15 @@ func (f fixture) openSignedScalarProducts() {
 // logTombstones requires that the files which the release emptied on a full disk count as expired, not as missing.
 func (f fixture) logTombstones() {
 	f.glob("tombstones/expired-v1-*", 2)
-	log, err := audit.Open(f.path("tombstones"), "n1", 0)
+	f.requireExpired("tombstones")
+}
+
+func (f fixture) requireExpired(dir string) {
+	log, err := audit.Open(f.path(dir), "n1", 0)
 	f.check(err)
 	f.check(log.Close())
-	f.glob("tombstones/expired-v1-*", 0)
-	files, err := audit.Files(f.path("tombstones"))
+	f.glob(dir+"/expired-v1-*", 0)
+	files, err := audit.Files(f.path(dir))
 	f.check(err)
 	report, err := audit.Verify(files, nil)
 	f.check(err)

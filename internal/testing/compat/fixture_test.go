@@ -73,9 +73,10 @@ const (
 	v060 release = "32cd77f"
 	v070 release = "cb76d83"
 	v080 release = "6da3b6e"
+	v090 release = "3f22ada"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090}
 
 // eachRelease tests the formats that all releases have. The later ones wait for the long tier.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }

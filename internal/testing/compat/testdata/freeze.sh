@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,holds/store,inventory/{dropped,kept},layers3,lists,objects,purges/store,queued,receipts,resized,tokens,uae,volumes}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,holds/store,inventory/{dropped,kept},layers3,lists,objects,purges/store,queued,receipts,resized,tenants,tokens,uae,volumes}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
@@ -16,9 +16,9 @@ cd "$work/fixture"
 "$work/evidence" -test.run '^TestFreeze$'
 "$work/audit" -test.run '^TestFreeze$'
 export PATH=$1/bin:$PATH TAE_CONFIG=cluster/client.yaml
-start() {
+start() { # flags
 	: >"$work/log"
-	tae-node dev --dir cluster >"$work/log" &
+	tae-node dev --dir cluster "$@" >"$work/log" &
 	cluster=$!
 	until grep -q ready "$work/log"; do kill -0 $cluster; sleep 1; done
 }
@@ -286,13 +286,18 @@ cd ..
 cd evictions
 start
 sqlite3 django.db 'CREATE TABLE visits (id char(32), at datetime, email text, PRIMARY KEY (id, at))'
-client column encrypt --db sqlite:django.db --table visits --column email --type text --index equal --drop-plaintext
+sqlite3 django.db 'CREATE TABLE calls (id integer PRIMARY KEY, day date, at datetime, opens time, took bigint, peer char(39), tags text, email text)'
+for table in visits calls; do
+	client column encrypt --db sqlite:django.db --table $table --column email --type text --index equal --drop-plaintext
+done
 port=$(/usr/bin/python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
 tae-client agent --listen "127.0.0.1:$port" --token-file token &
 agent=$!
 sleep 5
-PYTHONPATH=$1/examples/columns VAULT_ADDR=http://127.0.0.1:$port VAULT_TOKEN=$(cat token) \
-	/usr/bin/python3 -B "$here/django_visits.py" write || { kill $agent; exit 1; }
+for script in django_visits.py django_values.py; do
+	PYTHONPATH=$1/examples/columns VAULT_ADDR=http://127.0.0.1:$port VAULT_TOKEN=$(cat token) \
+		/usr/bin/python3 -B "$here/$script" write || { kill $agent; exit 1; }
+done
 kill $agent
 wait $agent || true
 # n3 leaves the keyset "left", and n1 blocks it.
@@ -309,5 +314,53 @@ tae-node backup list --dir cluster/n1
 stop
 cd ..
 
-rm {.,holds,purges,evictions}/cluster/n?/log
+# So have the access file, tenants and shipped logs.
+cd tenants
+cp ../short .
+start --access-approvals 2
+for name in shop stolen; do
+	tae-client init --name $name --dir $name --cluster cluster/cluster.yaml
+done
+entry() { # client, rights
+	printf '  %s:\n    keys: [%s]\n    rights: %s\n' "$1" "$(grep -o 'ed25519:[^"[:space:]]*' "$1/$1.pub")" "$2"
+}
+{
+	sed 's/^serial: 1/serial: 2/' cluster/access.yaml
+	entry shop '{tenant-*: {create: true, encrypt: true, decrypt: true}}'
+	entry stolen '{default: {decrypt: true}}'
+} >in-force.yaml
+sed 's/^serial: 2/serial: 3/; s/create: true, //' in-force.yaml >waiting.yaml
+for n in n1 n2; do tae-node access approve in-force.yaml --yes --dir cluster/$n; done
+for n in n1 n2 n3; do
+	printf 'keysets:\n  tenant-*: {threshold: 2, modes: [sealed], max: 2, per_day: 200}\n' >>cluster/$n/policy.yaml
+	tae-node client remove stolen --dir cluster/$n # denies its key, and reloads the terms
+done
+sleep 2
+for keyset in tenant-kept tenant-erased; do
+	tae-client keyset create $keyset --config shop/client.yaml
+	tae-client encrypt --config shop/client.yaml --keyset $keyset -o $keyset.tae short
+done
+everywhere keyset delete tenant-erased --now --yes
+tae-node access approve waiting.yaml --yes --dir cluster/n1
+# The log is shipped in two objects, and has later entries.
+export RCLONE_CONFIG=/dev/null RCLONE_CONFIG_AUDIT_TYPE=alias RCLONE_CONFIG_AUDIT_REMOTE=$PWD/shipped
+for _ in 1 2; do
+	tae-node audit ship cluster/n1/audit audit:n1
+	tae-node keyset disable default --dir cluster/n1
+	tae-node keyset enable default --dir cluster/n1
+done
+# Only a restored node keeps the deleted name in deleted.tae.
+tae-node descriptor --cluster frozen --addr n3.example.org:7700 -o n3.pub --dir cluster/n3
+everywhere backup list
+stop
+mv cluster/n3 "$work/tenants-n3"
+tae-node backup restore cluster/backups/n3 --identity cluster/backup.key --node-key n3.pub --yes \
+	--dir cluster/n3 --new-passphrase-file cluster/n3/passphrase --backup-dir cluster/backups/n3
+start
+tae-node backup list --dir cluster/n3
+stop
+test -s cluster/n3/deleted.tae
+cd ..
+
+rm {.,holds,purges,evictions,tenants}/cluster/n?/log
 zip -qrX "$2" .
