@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/transparent"
 	"github.com/tae/tae/protocol"
@@ -394,12 +395,12 @@ func TestEveryFaultWithTransparentGroups(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	const sweep = "TestOneFaultyNodeFailsNoCall"
-	groups, err := transparent.BuildFlags("..", t.TempDir())
+	inputs.Declare(t)
+	program, err := transparent.Build("..", "./client", t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"test", "-vet=off", "-count=1", "-timeout=1h", "-v", "-run=^" + sweep + "$"}, groups...)
-	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.run=^"+sweep+"$")
 	cmd.Env = append(os.Environ(), "TEST_TAE_FULL_SIZE=1", "GOGC=400")
 	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: "+sweep+" ")) {
 		t.Errorf("%v: %s", err, out)

@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/wire"
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
@@ -167,6 +168,7 @@ func TestGames(t *testing.T) {
 // TestGameControls compiles the product without the rules. Every attack must then win.
 func TestGameControls(t *testing.T) {
 	testtier.Long(t)
+	inputs.Declare(t)
 	write := func(content string) string {
 		file := must(os.CreateTemp(t.TempDir(), ""))
 		defer file.Close()

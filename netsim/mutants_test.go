@@ -2,11 +2,9 @@ package netsim_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -72,10 +70,11 @@ func readMutants(t *testing.T) (root string, all map[string]*mutant) {
 	return root, all
 }
 
-// Scenarios and tests detect builds with deliberate faults.
+// Scenarios and tests detect deliberate faults.
 func TestMutants(t *testing.T) {
-	testtier.Long(t) // builds the program once for each
+	testtier.Long(t) // builds the module once more
 	root, all := readMutants(t)
+	builds := newMutantBuilds(t, root, all)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
 			m := all[name]
@@ -83,7 +82,7 @@ func TestMutants(t *testing.T) {
 			if m.test != "" {
 				_, detector, _ = strings.Cut(m.test, " ")
 			}
-			out, err := m.run(t, root)
+			out, err := builds.run(t, m, name)
 			switch {
 			case err == nil:
 				t.Errorf("%s %s does not find it.", m.why, detector)
@@ -92,11 +91,17 @@ func TestMutants(t *testing.T) {
 			}
 		})
 	}
+	t.Run("control", func(t *testing.T) {
+		if out, err := builds.run(t, all["node-check-right"], "none"); err != nil {
+			t.Errorf("a detector fails although no mutant is active: %v: %s", err, out)
+		}
+	})
 }
 
 // Every mutant fits the code. Every rule of the model has a mutant in a file that names the rule.
 func TestMutantsCoverModel(t *testing.T) {
 	root, all := readMutants(t)
+	mutatedSources(t, root, all)
 	covered := map[string]bool{}
 	for name, m := range all {
 		_, source := m.source(t, root)
@@ -128,33 +133,4 @@ func (m *mutant) source(t *testing.T, root string) (file, content string) {
 		t.Fatalf("%s has this passage %d times, want once; adapt the mutant in testdata/mutants:\n%s", m.file, n, m.old)
 	}
 	return file, string(source)
-}
-
-// run runs the mutant's test, or its scenario until a seed fails.
-func (m *mutant) run(t *testing.T, root string) ([]byte, error) {
-	t.Helper()
-	file, source := m.source(t, root)
-	dir := t.TempDir()
-	changed := filepath.Join(dir, "changed.go")
-	if err := os.WriteFile(changed, []byte(strings.Replace(source, m.old, m.new, 1)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {file: changed}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	// Most of the time goes into compiling what imports the changed file.
-	flags := []string{"-overlay", filepath.Join(dir, "overlay.json"), "-gcflags=./...=-N -l -dwarf=false"}
-	if pkg, name, ok := strings.Cut(m.test, " "); ok {
-		cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", pkg, "-vet=off", "-failfast", "-run", name}, flags...)...)
-		cmd.Dir = root
-		return cmd.CombinedOutput()
-	}
-	if strings.Contains(m.scenario, "tae3") {
-		return runTransparent(t, root, m.scenario, 200, flags...)
-	}
-	return runScenario(t, root, m.scenario, 200, flags...)
 }

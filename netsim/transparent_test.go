@@ -3,32 +3,17 @@ package netsim_test
 import (
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/transparent"
 )
 
-// runTransparent runs a scenario in a build with transparent groups.
-func runTransparent(t *testing.T, root, scenario string, seeds int, flags ...string) ([]byte, error) {
-	t.Helper()
-	groups, err := transparent.BuildFlags(root, t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return runScenario(t, root, scenario, seeds, append(flags, groups...)...)
-}
-
-// runScenario runs a scenario in another build.
-func runScenario(t *testing.T, root, scenario string, seeds int, flags ...string) ([]byte, error) {
-	t.Helper()
-	args := append([]string{"test", "./netsim", "-vet=off", "-timeout", "24h"}, flags...)
-	cmd := exec.CommandContext(t.Context(), "go", append(args, "-v", "-run", "^TestScenarios$/^"+scenario+"$",
-		"-seed", fmt.Sprint(*firstSeed), "-seeds", fmt.Sprint(seeds))...)
-	cmd.Dir = root
-	return cmd.CombinedOutput()
+// scenarioArgs makes another build of these tests run a scenario.
+func scenarioArgs(scenario string, seeds int) []string {
+	return []string{"-test.v", "-test.run", "^TestScenarios$/^" + scenario + "$", "-seed", fmt.Sprint(*firstSeed), "-seeds", fmt.Sprint(seeds)}
 }
 
 // This runs the scenarios of tae3 with transparent groups, which takes a tenth of the
@@ -38,7 +23,8 @@ func TestTransparent(t *testing.T) {
 	if *seeds == 0 {
 		testtier.Long(t) // builds the program once more
 	}
-	root, err := filepath.Abs("..")
+	inputs.Declare(t)
+	program, err := transparent.Build("..", "./netsim", t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +37,7 @@ func TestTransparent(t *testing.T) {
 			if *seeds > 0 {
 				count = *seeds
 			}
-			out, err := runTransparent(t, root, s.name, count)
+			out, err := exec.CommandContext(t.Context(), program, scenarioArgs(s.name, count)...).CombinedOutput()
 			if err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}

@@ -47,10 +47,6 @@ func TestIntegrationOtherProcessors(t *testing.T) {
 				}
 				return string(out)
 			}
-			// This tells the test cache about the sources that are not in this test's binary.
-			if _, err := os.ReadDir(c.dir); err != nil {
-				t.Fatal(err)
-			}
 			program := filepath.Join(programs, c.arch+"-"+filepath.Base(c.dir)+".test")
 			if _, err := os.Stat(program); err != nil {
 				run("go", "vet") // it compares the assembly with its declarations

@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -33,21 +34,22 @@ func TestMain(m *testing.M) {
 	}
 	s3test.IsolateEnvironment()
 	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
-		m.Run()
-		return
+		os.Exit(inputs.Run(m.Run))
 	}
 	var err error
 	if bin, err = os.MkdirTemp("", "tae-compat-"); err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(bin)
 	// The overlay lowers the cost of new seals only. Frozen ones state their own.
 	build := exec.Command("go", "-C", "../e2e/commands", "build", "-overlay", "../testdata/cheapseal/overlay.json", "-ldflags=-s", "-o", bin, "../../../../cmd/...")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
+		os.RemoveAll(bin)
 		panic(fmt.Sprintf("build: %v\n%s", err, out))
 	}
-	m.Run()
+	code := inputs.Run(m.Run)
+	os.RemoveAll(bin)
+	os.Exit(code)
 }
 
 var (

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/s3test"
 )
 
@@ -29,7 +30,7 @@ func Main(m *testing.M) {
 	// For the clusters that this process initializes.
 	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
 	if Bin = os.Getenv("TEST_TAE_E2E_BIN"); Bin != "" { // several runs share one build
-		os.Exit(m.Run())
+		os.Exit(inputs.Run(m.Run))
 	}
 	dir, err := os.MkdirTemp("", "tae-e2e-")
 	if err != nil {
@@ -45,7 +46,7 @@ func Main(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	code := m.Run()
+	code := inputs.Run(m.Run)
 	os.RemoveAll(dir)
 	os.Exit(code)
 }

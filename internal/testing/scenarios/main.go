@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/transparent"
 )
 
 // Main is the TestMain of the packages below this one. It gives all tests but withRealGroups to a
 // second build with transparent groups, because real ones would take half of the time. A run that
-// selects tests, or is instrumented, uses real groups throughout.
+// selects tests, or is instrumented, uses real groups throughout. Otherwise, -short omits the second build.
 //
 // Each ceremony runs once with real groups. The file that calls Main must be left out of the second
 // build, whose tag is transparent.
@@ -31,13 +31,20 @@ func Main(m *testing.M, withRealGroups ...func(*testing.T)) {
 	if err := flag.Set("test.run", kept); err != nil {
 		panic(err)
 	}
-	code := m.Run()
-	// This comes last because it overwrites the list of inputs by which go test caches the result.
-	if err := runTransparent(append(os.Args[1:], "-test.skip="+kept)); err != nil {
-		fmt.Println("with transparent groups:", err)
-		code = 1
+	if testing.Short() {
+		fmt.Println("-short runs only", kept)
+		m.Run()
+		return
 	}
-	os.Exit(code)
+	os.Exit(inputs.Run(func() int {
+		code := m.Run()
+		// This comes last because it overwrites the list of inputs by which go test caches the result.
+		if err := runTransparent(append(os.Args[1:], "-test.skip="+kept)); err != nil {
+			fmt.Println("with transparent groups:", err)
+			return 1
+		}
+		return code
+	}))
 }
 
 func selectsTests() bool {
@@ -85,14 +92,13 @@ func runTransparent(args []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	flags, err := transparent.BuildFlags("../../../..", dir)
+	here, err := os.Getwd()
 	if err != nil {
 		return err
 	}
-	program := filepath.Join(dir, "transparent.test")
-	build := exec.Command("go", append([]string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program}, flags...)...)
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w\n%s", err, out)
+	program, err := transparent.Build("../../../..", here, dir)
+	if err != nil {
+		return err
 	}
 	tests := exec.Command(program, args...)
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr

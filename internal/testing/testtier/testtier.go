@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/inputs"
 )
 
 // FullSize reports whether the run asks for sizes that are too large for CI.
@@ -29,9 +31,11 @@ func Long(t testing.TB) {
 }
 
 // Program returns the path of an outside program. A missing program fails the test,
-// because a skipped integration test would look like a passed one.
+// because a skipped integration test would look like a passed one. Since the program may read
+// any file, the test then depends on the whole module.
 func Program(t testing.TB, name string) string {
 	t.Helper()
+	inputs.Declare(t)
 	path, err := exec.LookPath(name)
 	if err != nil {
 		t.Fatalf("%v; run .ci/install, then make test-integration", err)

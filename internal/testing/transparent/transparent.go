@@ -8,18 +8,43 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+
+	"github.com/rogpeppe/go-internal/lockedfile"
 )
 
-// BuildFlags returns the flags with which the go command substitutes the transparent groups.
-// It writes a modified copy of the module files in root to dir.
-func BuildFlags(root, dir string) ([]string, error) {
+// Build compiles the tests of the package in folder pkg, which is absolute or begins at root, into a
+// program in dir.
+func Build(root, pkg, dir string, flags ...string) (program string, err error) {
+	modfile, err := substitutingModuleFile(root, dir)
+	if err != nil {
+		return "", err
+	}
+	// go test runs packages side by side. Builds that take turns find each other's work in the cache.
+	unlock, err := lockedfile.MutexAt(filepath.Join(os.TempDir(), fmt.Sprintf("tae-transparent-%d.lock", os.Getuid()))).Lock()
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	program = filepath.Join(dir, "transparent.test")
+	args := []string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program, "-modfile", modfile, "-tags", "transparent"}
+	build := exec.Command("go", slices.Concat(args, flags, []string{pkg})...)
+	build.Dir = root
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s with transparent groups: %w\n%s", pkg, err, out)
+	}
+	return program, nil
+}
+
+// substitutingModuleFile writes a modified copy of the module files in root to dir.
+func substitutingModuleFile(root, dir string) (string, error) {
 	for _, name := range []string{"go.mod", "go.sum"} {
 		content, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
-			return nil, err
+			return "", err
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			return nil, err
+			return "", err
 		}
 	}
 	modfile := filepath.Join(dir, "go.mod")
@@ -28,7 +53,7 @@ func BuildFlags(root, dir string) ([]string, error) {
 		"-replace=github.com/consensys/gnark-crypto=./netsim/testdata/transparent/gnark-crypto",
 		modfile)
 	if out, err := edit.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("go mod edit: %w: %s", err, out)
+		return "", fmt.Errorf("go mod edit: %w: %s", err, out)
 	}
-	return []string{"-modfile", modfile, "-tags", "transparent"}, nil
+	return modfile, nil
 }

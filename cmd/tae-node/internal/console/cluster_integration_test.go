@@ -17,12 +17,14 @@ import (
 	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/protocol"
 )
 
 // installNode puts tae-node on PATH, where copied commands look for it. It builds the program
 // unless TEST_TAE_NODE has its path.
 func installNode(t testing.TB) string {
+	inputs.Declare(t)
 	program := os.Getenv("TEST_TAE_NODE")
 	if program == "" {
 		program = filepath.Join(t.TempDir(), "tae-node")

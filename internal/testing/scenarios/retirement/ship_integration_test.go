@@ -22,6 +22,7 @@ import (
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -44,6 +45,7 @@ func (s *shipment) script(sim *disk.Sim, flags ...string) (output string, err er
 	for name, f := range s.snapshot(sim, ".") {
 		s.must(os.WriteFile(filepath.Join(dir, name), f.Data, 0o600))
 	}
+	inputs.Declare(s.t)
 	cmd := exec.Command("../../../../configs/tae-backup-ship", append(flags, dir, s.remote)...)
 	cmd.Env = append(os.Environ(), "RCLONE_CONFIG=/dev/null")
 	out, err := cmd.CombinedOutput()
