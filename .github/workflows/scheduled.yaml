@@ -27,6 +27,29 @@ jobs:
           name: fuzz-inputs
           path: "**/testdata/fuzz/"
 
+  # Mixed clusters with every release, of which each change gets a sample.
+  compat:
+    runs-on: ubuntu-24.04
+    container:
+      image: buildpack-deps:bookworm # .ci/install needs Debian 12
+      options: --init # reaps the processes that the tests orphan
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the releases are built from the history
+          persist-credentials: false
+      - name: Trust the checkout, which another user owns
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/install
+      - run: make compat
+
   vulnerabilities:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
