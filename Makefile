@@ -6,8 +6,9 @@ export CGO_ENABLED = 0
 build:
 	go build -o bin/ ./cmd/...
 
+# The time limit includes the builds within tests.
 test:
-	go test ./...
+	go test -timeout 1h ./...
 
 # Every test, at its long size: with sweeps, mutants and repetitions.
 test-long:
@@ -26,6 +27,7 @@ test-kubernetes:
 	.ci/test-kubernetes
 
 # Against each release: exported API, its command scripts and a cluster of both versions.
+# .ci/run takes a sample of the clusters.
 compat:
 	.ci/compat
 
@@ -43,7 +45,7 @@ proofs:
 	.ci/proofs
 
 short:
-	go test -short ./...
+	go test -short -vet=off ./...
 
 # Against other projects' libraries, in a module of their own.
 interop:

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -46,6 +47,7 @@ func (d *direct) limit(op protocol.Op, perSecond, burst int) {
 // A batch of many more items than nodes allow in a second takes as long as that needs, and no
 // item fails. Its requests must not keep each other from a quorum.
 func TestBatchOverRate(t *testing.T) {
+	testtier.Slow(t)
 	for range 30 { // which requests come first is chance
 		synctest.Test(t, func(t *testing.T) {
 			d := newDirect(t, protocol.SuiteTAE1, 3, 2)

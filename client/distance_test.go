@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/batch"
 	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -103,6 +104,7 @@ func mustRewrap(t *testing.T, k *client.Keyset, items []client.Item) (moved []cl
 }
 
 func TestDistantEpochs(t *testing.T) {
+	testtier.Slow(t)
 	for suite, size := range map[protocol.Suite]struct{ epochs, count int }{protocol.SuiteTAE1: {60, 1000}, protocol.SuiteTAE3: {4, 8}} {
 		t.Run(suite.String(), func(t *testing.T) {
 			distant(t, suite, func(t *testing.T, d *direct) {
@@ -299,6 +301,7 @@ func TestRewrapAwaitsAllNodesOfALargerCluster(t *testing.T) {
 // 32 callers decrypt objects of many epochs, with a moment between their calls. The nodes were near
 // until 5 s before.
 func TestDistantCallers(t *testing.T) {
+	testtier.Slow(t)
 	distant(t, protocol.SuiteTAE1, func(t *testing.T, d *direct) {
 		items, k := d.ofEpochs(60, 60), d.client()
 		var delay atomic.Int64

@@ -356,6 +356,7 @@ func (s *faultStage) cross(what string, do call, choose *rand.Rand) {
 // At 2 of 4 with full checks, and under tae3 at 2 of 3, no fault of one node fails a call, loses an object
 // or has an honest node blamed. Below full size, each call gets a sample of the faults.
 func TestOneFaultyNodeFailsNoCall(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	sample := func(quick int) int {
 		if testtier.FullSize() {

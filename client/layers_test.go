@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
 // A stream this long, with this many layers, has its keystream computed ahead.
 func TestLongStreamWithManyLayers(t *testing.T) {
+	testtier.Slow(t)
 	const rotations, size = 5, 5<<20 + 77
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)

@@ -68,6 +68,7 @@ func TestReaderAtBrokenSource(t *testing.T) {
 // For every kind and mode, fresh and moved, and for lengths around the ends of chunks,
 // ReadAt returns the same at every offset as a reader of the whole object.
 func TestReaderAt(t *testing.T) {
+	testtier.Slow(t)
 	lengths := testtier.Pick(t, []int{0, chunk - 65, chunk - 64, 2*chunk - 63}, []int{0, 1, chunk - 129, chunk - 128, chunk - 127, chunk - 65, chunk - 64, chunk - 63, chunk, 2*chunk - 128, 2*chunk - 65, 2*chunk - 64, 2*chunk - 63, 3*chunk + 5})
 	for _, suite := range []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3} {
 		d := newLayered(t, suite, 4)

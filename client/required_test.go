@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/faultycluster"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func defaultKeysetOf(t *testing.T, cluster *faultycluster.Cluster, options ...client.Option) *client.Keyset {
@@ -52,6 +53,7 @@ func encryptNumbers(t *testing.T, k *client.Keyset, count int) []client.Item {
 
 // At 2 of 4, a client with default settings neither fails nor loses a request.
 func TestRequiredChecksBesideFaultyNode(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	for name, fault := range map[string]faultycluster.Fault{"flips rarely": faultycluster.FlipsRarely, "another key": faultycluster.UsesAnotherKey, "stalls": faultycluster.Stalls} {
 		t.Run(name, func(t *testing.T) {

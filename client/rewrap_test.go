@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
 // Objects move to the active epoch and are returned in order, even if some of them are
 // bad.
 func TestRewrap(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	for _, suite := range []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3} {
 		d := newDirect(t, suite, 3, 2)

@@ -163,6 +163,7 @@ func TestRingLockUnanswered(t *testing.T) {
 // Decryptions of a lattice object are counted over all its epochs. At the limit, the
 // error says how operators can allow more.
 func TestRingSpent(t *testing.T) {
+	testtier.Slow(t)
 	d := newRing(t, 3, 3)
 	_, each := protocol.DecryptionLimits(3, 3)
 	k := d.client()

@@ -77,6 +77,7 @@ func (l *liars) sameValue(node int, out []byte) {
 // Every object decrypts afterwards, or its old state is kept and the result says that it
 // was not checked. Control: with NoVerify, objects are lost.
 func TestRotateNeverDestroys(t *testing.T) {
+	testtier.Slow(t)
 	trials := testtier.Pick(t, 8, 24)
 	for _, c := range []struct {
 		suite protocol.Suite

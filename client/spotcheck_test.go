@@ -147,6 +147,7 @@ func wantResults(t *testing.T, c *client.Client, want map[inner.CheckResult]uint
 // The guarantee: a faulty node spoils on average at most one window's objects. The control, with
 // checks switched off, must exceed the same bound.
 func TestGameSpotChecks(t *testing.T) {
+	testtier.Slow(t)
 	window := []int{16, 1, 1, 1, 1} // requests, by their items
 	const objects = 20              // of a window
 	strategies := []struct {

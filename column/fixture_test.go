@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )
@@ -30,6 +31,7 @@ var scenarios = map[string]func(*fixture){
 }
 
 func TestSQLite(t *testing.T) {
+	testtier.Slow(t)
 	for name, scenario := range scenarios {
 		t.Run(name, func(t *testing.T) { scenario(newFixture(t, sqltest.SQLite(t))) })
 	}

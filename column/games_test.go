@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -29,6 +30,7 @@ func play(t *testing.T, wins func(x *fixture, weakened bool) bool) {
 // The control decrypts with the associated data of the source, as if they omitted the part
 // in which the two places differ.
 func TestGameMovedCell(t *testing.T) {
+	testtier.Slow(t)
 	for name, move := range map[string]func(*cell){
 		"row":      func(c *cell) { c.row = []any{int64(2)} },
 		"key type": func(c *cell) { c.row = []any{"1"} },

@@ -52,6 +52,7 @@ func TestRunIsExactAndAudited(t *testing.T) {
 }
 
 func TestConcurrentRuns(t *testing.T) {
+	testtier.Slow(t)
 	withCluster(t, 3, 2, func(c *cluster) {
 		hr := c.table("hr")
 		var runs sync.WaitGroup

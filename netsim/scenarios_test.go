@@ -102,6 +102,7 @@ var scenarios = []scenario{
 //   - Every acknowledged object decrypts, unless operators destroyed its epoch. Scenarios with
 //     Byzantine nodes cross-check under tae1.
 func TestScenarios(t *testing.T) {
+	testtier.Slow(t)
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			if s.tae3 && s.name != "everything-tae3" && *seeds == 0 {

@@ -328,6 +328,7 @@ func TestGameRingLiars(t *testing.T) {
 // object that is true for the header and the high bits of every coefficient. Low bits are
 // noise and can be changed, by design; the plaintext stays the same.
 func TestGameRingEveryBit(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
 	for _, mode := range ringModes {
@@ -395,6 +396,7 @@ func TestGameRingEveryBit(t *testing.T) {
 // A classifier cannot distinguish moved objects from fresh ones better than by chance,
 // neither by the objects nor by the tokens of their next rotation.
 func TestGameRingAge(t *testing.T) {
+	testtier.Slow(t)
 	skipUnderRace(t)
 	count := testtier.Pick(t, 80, 400)
 	e := ringCluster(t, 3, 2).later(t, 3)

@@ -224,6 +224,7 @@ type part3 struct {
 // q sessions give q objects, counted by identity, masked value and body, whatever is
 // mixed: items of a batch, requests, clients, keysets, epochs.
 func TestGame3Forgery(t *testing.T) {
+	testtier.Slow(t)
 	skipUnderRace(t)
 	c := fixedCluster3(t, 3, 2, "forgery")
 	other := fixedCluster3(t, 3, 2, "another keyset")

@@ -163,6 +163,7 @@ func (m *spanModel) movedItem(keys map[uint16][][]byte, node int, t *target, id,
 // The model of rotations agrees with the server byte for byte, on requests that are
 // served and on such as are refused.
 func TestMoveModelIsServer(t *testing.T) {
+	testtier.Slow(t)
 	skipUnderRace(t)
 	rounds := testtier.Pick(t, 80, 300)
 	r := mrand.New(mrand.NewPCG(3, 4))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The span check of the ring modes. Masks and tags are variables over GF(2), as in the
@@ -564,6 +565,7 @@ func forRing(m *spanModel, off ringRules, f func(g *ringGame) bool) {
 // Nothing that up to t-1 nodes, all keys of a retired epoch, and clients with any rights
 // can ask for in three epochs gives a forbidden body key, mask or tag.
 func TestGameRingSpan(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
 	for _, p := range rotationSpanSizes(t) {
@@ -587,6 +589,7 @@ func TestGameRingSpan(t *testing.T) {
 
 // Each rule, switched off, puts something forbidden into some attacker's span.
 func TestGameRingSpanControls(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
 	for name, off := range map[string]ringRules{

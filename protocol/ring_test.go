@@ -152,6 +152,7 @@ func ringLengths(t *testing.T, m Mode) []int {
 // Objects move through epochs, by any quorum, with the epochs behind them destroyed, and
 // open in the last; sizes are formulas and never change.
 func TestRotateRing(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
 	for _, p := range []dprf.Params{{N: 3, T: 2}, {N: 4, T: 3}} {
@@ -240,6 +241,7 @@ func TestRotateRingIsSpec(t *testing.T) {
 // An input that is not the same when it is read again makes no object, and neither does
 // a body that changes between two readings release what changed.
 func TestRingReadTwice(t *testing.T) {
+	testtier.Slow(t)
 	for _, mode := range ringModes {
 		c := ringCluster(t, 3, 2)
 		chunk, bodyChunk, _, _ := mode.ringSizes()

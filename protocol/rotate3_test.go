@@ -10,6 +10,7 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // epochs3 are the epochs of one TAE3 keyset; the servers of the active one hold all.
@@ -122,6 +123,7 @@ func (e *epochs3) open3(t testing.TB, object, aad []byte) ([]byte, error) {
 }
 
 func TestRotateSealed3(t *testing.T) {
+	testtier.Slow(t)
 	for _, p := range []dprf.Params{{N: 2, T: 2}, {N: 3, T: 2}, {N: 5, T: 3}} {
 		c := fixedCluster3(t, p.N, p.T, "rotate")
 		m := []Message{{Plaintext: []byte("one"), AAD: []byte("a")}, {}, {Plaintext: sequence(5000)}}
@@ -162,6 +164,7 @@ func TestRotateSealed3(t *testing.T) {
 
 // Every kind of lie in a rotation is found and named, and what was signed convicts.
 func TestRotate3Lies(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
 	e := fixedCluster3(t, 5, 3, "lies").later3(t, 2)

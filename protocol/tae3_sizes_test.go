@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/sig"
 	"github.com/tae/tae/sig/bls"
 )
@@ -44,6 +45,7 @@ func resigned(c *testCluster, liar int, ids []Identity, root [32]byte, request [
 // Quorums of all sizes encrypt and decrypt, and one lying node of each kind is found,
 // named, and convicted by its own signature, while the others finish.
 func TestTAE3Sizes(t *testing.T) {
+	testtier.Slow(t)
 	sizes := []dprf.Params{{N: 3, T: 2}, {N: 5, T: 3}, {N: 6, T: 4}, {N: 10, T: 6}, {N: 24, T: 12}}
 	tries := 200
 	if testing.Short() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/scenarios"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -31,6 +32,7 @@ func atOnce(n int, f func(i int)) {
 // Calls at the same time share requests, and each gets its own result. Without grouping
 // they do not.
 func TestGrouping(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	const callers = 200
 	for _, suite := range []string{"tae1", "tae3"} {

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"
 )
 
@@ -32,6 +33,7 @@ func TestRightsDifferByKeyset(t *testing.T) {
 }
 
 func TestWithCreate(t *testing.T) {
+	testtier.Slow(t)
 	for _, suite := range []taetest.Option{taetest.WithFullChecks(), taetest.WithTAE3()} {
 		synctest.Test(t, func(t *testing.T) {
 			c := taetest.NewCluster(t, 4, 2, suite, taetest.WithoutKeyset(), taetest.WithCreate("app", "tenant-*", 2))

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"testing"
 
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/uae"
 	"github.com/tae/tae/uae/nested"
 )
@@ -14,6 +15,7 @@ import (
 // control leaves the pad of the nested scheme empty, and the same classifier
 // finds out.
 func TestSnapshotHidesAge(t *testing.T) {
+	testtier.Slow(t)
 	each(t, func(t *testing.T, c subject) {
 		k, m := c.s.KeyGen(), message(200)
 		accuracy := classify(samples(), func(old bool) []byte {

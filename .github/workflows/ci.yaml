@@ -48,7 +48,8 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: go test ./...
+      - run: go test -short -vet=off ./...
+      - run: go test -timeout 40m ./...
 
   # The Dockerfile and the Compose file, which need a Docker engine.
   compose:

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func frozen(t testing.TB, name string) []byte {
@@ -44,6 +46,7 @@ func TestFrozenFilesOpen(t *testing.T) {
 }
 
 func TestDamageIsRefused(t *testing.T) {
+	testtier.Slow(t)
 	state, response := frozen(t, "v1.state"), frozen(t, "v1.response")
 	for name, read := range map[string]func([]byte) error{
 		"v1.request":  func(b []byte) error { _, err := ReadRequest(bytes.NewReader(b)); return err },

@@ -56,6 +56,7 @@ func open(state, response []byte) ([]uint64, error) {
 
 // The long tier checks over 1,000 products of random vectors, and crosses a batch.
 func TestProductsAreExact(t *testing.T) {
+	testtier.Slow(t)
 	rng, random := rand.New(rand.NewPCG(1, 2)), seeded(1)
 	for _, c := range []struct {
 		length   int

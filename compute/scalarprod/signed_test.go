@@ -35,6 +35,7 @@ func openSigned(state, response []byte) ([]int64, error) {
 
 // The long tier checks 1,000 random vectors. Each maximum is the largest for its length and parameter set.
 func TestSignedProductsAreExact(t *testing.T) {
+	testtier.Slow(t)
 	rng, random := rand.New(rand.NewPCG(3, 4)), seeded(2)
 	for _, c := range []struct{ length, maxEntry, n, many int }{{15, 4, 640, 780}, {54, 10, 1024, 210}, {768, 687, 2048, 10}} {
 		if p, err := chooseSignedParams(c.length, uint16(c.maxEntry), 1); err != nil || p.n != c.n {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"
 )
 
@@ -101,6 +102,7 @@ func TestHealthOfOneWhoHangsUp(t *testing.T) {
 
 // A reshare changes how many nodes are needed.
 func TestHealthAfterReshare(t *testing.T) {
+	testtier.Slow(t)
 	for _, change := range []struct{ before, after, code int }{{3, 2, http.StatusOK}, {2, 3, http.StatusServiceUnavailable}} {
 		c := taetest.NewCluster(t, 4, change.before, taetest.WithTAE3(), taetest.WithMinThreshold(2))
 		a := newAgent(t, c, Config{})

@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )
@@ -34,6 +35,7 @@ func roundTrips(c *taetest.Cluster, f func()) float64 {
 }
 
 func TestListRoundTrips(t *testing.T) {
+	testtier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := taetest.NewCluster(t, 3, 2, taetest.WithoutKeyset(), taetest.WithManualAccept(), taetest.WithMembers(1, 2, 3), taetest.WithModes("sealed"))
 		grant(c, config.PolicyRights{Encrypt: true}, 1, 2, 3)

@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/testing/clusterstate"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -102,6 +103,7 @@ func (s shop) statusOf(name string) protocol.KeysetStatus {
 // Each letter is what the operator of one node does: d disables, r revokes, X deletes, B revokes and
 // deletes, and s stops the node. Where three nodes decide the state, n4 also tells every lie.
 func TestEveryState(t *testing.T) {
+	testtier.Slow(t)
 	lies := []string{"", keystate.Active.String(), keystate.Disabled.String(), keystate.Destroyed.String(), keystate.AwaitCommits.String()}
 	for _, c := range []struct {
 		nodes         string

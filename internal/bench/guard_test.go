@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -104,6 +105,7 @@ func per(t *testing.T, l *load, times int) (allocs, bytes float64) {
 }
 
 func TestGuardAllocations(t *testing.T) {
+	testtier.Slow(t)
 	if underRace {
 		t.Skip("counts the race detector's allocations")
 	}
@@ -162,6 +164,7 @@ func TestGuardAllocatedBytes(t *testing.T) {
 }
 
 func TestGuardAllocationsOfConcurrentCallers(t *testing.T) {
+	testtier.Slow(t)
 	if underRace {
 		t.Skip("counts the race detector's allocations")
 	}

@@ -197,6 +197,7 @@ func TestKeyGeneration(t *testing.T) {
 
 // With two members and with three, every order in which the messages can arrive.
 func TestEveryOrder(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	orders := 0
 	var walk func(prefix []int)

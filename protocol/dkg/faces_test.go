@@ -14,6 +14,7 @@ import (
 // Who shows two things may go unnamed here (its two signatures name it), but nobody
 // else is.
 func TestTwoFaces(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	other := func(r *Run) []byte {
 		polys, commits := r.ownPolys()
@@ -50,6 +51,7 @@ func TestTwoFaces(t *testing.T) {
 // Whatever a member changes in what it says, no other is blamed, and who ends without
 // a fault has good keys.
 func TestRandomLies(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	rounds := testtier.Pick(t, 6, 15)
 	var old []*Result

@@ -11,6 +11,8 @@ import (
 	"go.dedis.ch/kyber/v3"
 	"go.dedis.ch/kyber/v3/share"
 	"go.dedis.ch/kyber/v3/sign/schnorr"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 const liar = 3
@@ -219,6 +221,7 @@ var lies = []struct {
 }
 
 func TestLiars(t *testing.T) {
+	testtier.Slow(t)
 	for i, c := range lies {
 		if testing.Short() && i%4 != 0 {
 			continue
@@ -307,6 +310,7 @@ func TestMissingJustification(t *testing.T) {
 
 // Payloads of another session are the sender's fault, with and without its header.
 func TestReplay(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	old := fresh(t, 3, 2)
 	old.runPhases(nil)

@@ -10,6 +10,8 @@ import (
 
 	"go.dedis.ch/kyber/v3"
 	"go.dedis.ch/kyber/v3/share"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // reshareOf starts a reshare of results, which are by old index.
@@ -68,6 +70,7 @@ func TestReshare(t *testing.T) {
 
 // After a refresh t-1 old shares and a new one are worth nothing together.
 func TestOldSharesAreUseless(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	const n, th = 4, 3
 	old := freshResults(t, n, th)
@@ -124,6 +127,7 @@ func TestReshareOfAnotherSecret(t *testing.T) {
 
 // In a reshare too a bad share names its dealer and a false complaint its maker.
 func TestReshareLiars(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	old := freshResults(t, 3, 2)
 	for _, c := range []struct {

@@ -143,6 +143,7 @@ func TestKeyGeneration(t *testing.T) {
 // Members crash at random moments and come back with what they stored last, the
 // messages arriving in any order.
 func TestCrashesAndAnyOrder(t *testing.T) {
+	testtier.Slow(t)
 	runs := testtier.Pick(t, 12, uint64(60))
 	for seed := range runs {
 		r := mrand.New(mrand.NewPCG(seed, 1))

@@ -217,6 +217,7 @@ func (g *replacementGame) check(outcomes map[Phase]int) bool {
 // replacement is followed, and none that another honest node has given up for good.
 // Control: attempts end as those of a reshare do, and some orders break it.
 func TestGameReplacementOrders(t *testing.T) {
+	testtier.Slow(t)
 	k := newKeeper(t, 4, 2)
 	runs := testtier.Pick(t, 100, uint64(300))
 	for _, control := range []bool{false, true} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -196,6 +197,7 @@ func newKey(t testing.TB) ed25519.PrivateKey {
 // Members are replaced one after the other, over two live epochs, and every state on the way
 // survives a restart.
 func TestReplacement(t *testing.T) {
+	testtier.Slow(t)
 	for _, p := range [][2]int{{3, 2}, {4, 2}, {5, 3}} {
 		k := newKeeper(t, p[0], p[1])
 		for round := 1; round <= 3; round++ {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -76,6 +77,7 @@ func randomSeed32() secret.Bytes {
 }
 
 func TestReshareAttempt(t *testing.T) {
+	testtier.Slow(t)
 	g := newGroupOf(t, protocol.SuiteTAE3, 3, 2)
 	if err := g.run(8); err != nil {
 		t.Fatal(err)
@@ -121,6 +123,7 @@ func TestReshareAttempt(t *testing.T) {
 
 // What a newer certificate must have; each rule alone refuses.
 func TestCheckFollows(t *testing.T) {
+	testtier.Slow(t)
 	g := newGroupOf(t, protocol.SuiteTAE3, 5, 3)
 	if err := g.run(8); err != nil {
 		t.Fatal(err)
@@ -236,6 +239,7 @@ func TestReshareProposals(t *testing.T) {
 // accepts it even when all have abandoned. Control: the attempt ends as a key generation
 // does.
 func TestGameGivenUpReshare(t *testing.T) {
+	testtier.Slow(t)
 	for _, control := range []bool{false, true} {
 		g := newGroupOf(t, protocol.SuiteTAE3, 3, 2)
 		if err := g.run(8); err != nil {

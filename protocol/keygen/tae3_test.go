@@ -54,6 +54,7 @@ func TestKeyGenerationTAE3(t *testing.T) {
 
 // With the secrets of a run, the keys could be computed again: they do not outlive it.
 func TestRunIsErasedTAE3(t *testing.T) {
+	testtier.Slow(t)
 	g := newGroupOf(t, protocol.SuiteTAE3, 3, 2)
 	runs := runsOf(g.attempts[1:])
 	if err := g.run(8); err != nil {
@@ -98,6 +99,7 @@ func checkErased(t *testing.T, when string, runs []*dkg.Run) {
 
 // Members crash at random moments and say the same again.
 func TestCrashesTAE3(t *testing.T) {
+	testtier.Slow(t)
 	seeds := testtier.Pick(t, 1, uint64(6))
 	for seed := range seeds {
 		r := mrand.New(mrand.NewPCG(seed, 3))

@@ -9,6 +9,8 @@ import (
 
 	bls12381 "github.com/consensys/gnark-crypto/ecc/bls12-381"
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fp"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // clearedHashes finishes hashUncleared for each message.
@@ -117,6 +119,7 @@ func elementInKernel(t *testing.T) (u fp.Element) {
 // A batch gives each signature the verdict of Verify, which hashes with the library. The sizes take
 // each of the three ways to a weighted sum.
 func TestInvalidSignatureAtEveryPosition(t *testing.T) {
+	testtier.Slow(t)
 	pub, shares := deal(t, 3, 2)
 	var messages [][]byte
 	var valid []*Signature

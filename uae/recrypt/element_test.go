@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func seedOf(s string) *[32]byte {
@@ -21,6 +23,7 @@ func elementOf(seeds ...string) *Element {
 
 // Elements are a group, and bodies move by differences of them; chunks are numbered on.
 func TestElement(t *testing.T) {
+	testtier.Slow(t)
 	a, b := elementOf("1", "2", "3"), elementOf("3", "1")
 	if !b.AddEncoded(elementOf("2").Append(nil)) || !bytes.Equal(a.Append(nil), b.Append(nil)) {
 		t.Fatal("sums differ")

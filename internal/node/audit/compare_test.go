@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // skewedLogs returns two logs of so many requests, one a second. The clock of n2 is an hour ahead.
@@ -44,6 +46,7 @@ func skewedLogs(t *testing.T, requests int, start time.Time) (files []string) {
 var logsStart = time.Date(2026, 3, 1, 12, 0, 0, 5e8, time.UTC)
 
 func TestComparisonStreams(t *testing.T) {
+	testtier.Slow(t)
 	files := skewedLogs(t, 10000, logsStart)
 	entries := newSpool(files)
 	defer entries.close()

@@ -48,6 +48,7 @@ func checkAgreement(t testing.TB, b []byte) bool {
 }
 
 func TestPlainReaderAgreesOnEveryOneByteChange(t *testing.T) {
+	testtier.Slow(t)
 	short := &Line{Seq: 1, Kind: "open", Objects: []string{"0123456789abcdef"}}
 	lines := testtier.Pick(t, [][]byte{fullLine(t)}, [][]byte{fullLine(t), short.appendJSON(nil), new(Line).appendJSON(nil)})
 	for _, line := range lines {

@@ -21,6 +21,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -191,6 +192,7 @@ func TestBackupDamage(t *testing.T) {
 // Even somebody who knows the passphrase cannot put another key, certificate or phase
 // into a backup.
 func TestBackupContentIsVerified(t *testing.T) {
+	testtier.Slow(t)
 	content, err := fixedBackup(t, true).content()
 	if err != nil {
 		t.Fatal(err)

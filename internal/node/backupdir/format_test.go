@@ -24,6 +24,7 @@ import (
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol/keygen"
 )
 
@@ -141,6 +142,7 @@ func problems(files fs.FS, keys []age.Identity) (text string) {
 }
 
 func TestEveryDamagedFileIsNamed(t *testing.T) {
+	testtier.Slow(t)
 	files, keys := fixture(t)
 	to := recipients{keys: []age.Recipient{keys[0].(*age.HybridIdentity).Recipient()}}
 	names, checked := slices.Sorted(maps.Keys(files)), 0

@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -114,6 +115,7 @@ func TestPlanComparesEveryTerm(t *testing.T) {
 
 // A reshare leads to the very terms that an operator's script states. The control approves by name.
 func TestGamePlanApprovesOnlyCreation(t *testing.T) {
+	testtier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newPlanners(t, 4)
 		k := admin.NewKeyset{Name: "orders", Suite: protocol.SuiteTAE3, Threshold: 3, Members: []string{"n1", "n2", "n3"}, Modes: []string{"sealed"}}

@@ -8,12 +8,14 @@ import (
 
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"
 )
 
 // With the blindings of a repair, its messages give the helpers' shares. A refresh makes these
 // shares worthless to a thief only if the blindings are gone too.
 func TestRefreshForgetsRepairs(t *testing.T) {
+	testtier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := taetest.NewCluster(t, 4, 2, taetest.WithTAE3())
 		runs := func() (count int) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -14,6 +15,7 @@ import (
 // Rotations are proposed one after another, and all wait for a member that is out of reach.
 // The messages for one keyset do not grow with the number of the others.
 func TestRotationsCostLinearWork(t *testing.T) {
+	testtier.Slow(t)
 	messages := func(keysets int) (calls int) {
 		synctest.Test(t, func(t *testing.T) {
 			c := taetest.NewCluster(t, 3, 2, taetest.WithoutKeyset(), taetest.WithMinEpochAge(0))

@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestFrozenEvidence(t *testing.T) {
@@ -356,6 +357,7 @@ func TestOnlyATrialThatOpenedNothingIsIgnored(t *testing.T) {
 }
 
 func TestEvidenceIsBounded(t *testing.T) {
+	testtier.Slow(t)
 	var e evidence
 	for i := range 2000 {
 		e.Stores = rememberAll(e.Stores, passAt(i, 5, storereport.Store{Name: fmt.Sprint(i), Verdict: storereport.Clean, Current: 1}))

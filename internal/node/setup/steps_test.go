@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/drift"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 var stepsNow = time.Unix(1_000_000, 0)
@@ -95,6 +96,7 @@ func randomAccess(rng *rand.Rand) *Access {
 }
 
 func TestStepsMatchAnyOtherNode(t *testing.T) {
+	testtier.Slow(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	accessOf := func(a *Access) drift.Access { return drift.AccessOf(a.Cluster, a.Policy, "shop") }
 	for range 500 {

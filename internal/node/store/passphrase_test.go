@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 var resealed = []string{"a", "keysets/b", recordFile}
@@ -67,6 +68,7 @@ func crashes(from *disk.Sim, seeds uint64, change func(*disk.Sim) error, after f
 
 // The change crashes at every step, and then its second run does.
 func TestChangePassphraseCrashes(t *testing.T) {
+	testtier.Slow(t)
 	count := 0
 	crashes(withPassphraseFile(t), 2, func(d *disk.Sim) error { return changeTo(d, "second") }, func(d *disk.Sim) {
 		crashes(d, 1, func(d *disk.Sim) error { return changeTo(d, "third") }, func(d *disk.Sim) {

@@ -190,6 +190,7 @@ func (f fixture) decrypts(query string, want []byte) {
 }
 
 func TestLargeCells(t *testing.T) {
+	testtier.Slow(t)
 	f := newFixture(t, sqltest.SQLite(t))
 	f.testLargeCells("(id integer PRIMARY KEY, b blob, c text)", 5<<20)
 	if testtier.Pick(t, false, true) {

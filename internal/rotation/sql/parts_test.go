@@ -48,6 +48,7 @@ func (f fixture) testChunkKeys(bytesType, literal string) {
 // decrypt after a rotation. The control, which declares all rows complete, must damage some
 // layered ones. A ring body that ends within a block fails its rotation anyway.
 func TestRowsOfChunks(t *testing.T) {
+	testtier.Slow(t)
 	files := testtier.Pick(t, 4, 16)
 	for _, x := range []struct {
 		modes   []string

@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 
 	"github.com/tae/tae/internal/testing/armortest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -123,6 +124,7 @@ func TestScanFindsObjectsInEncodedContainers(t *testing.T) {
 }
 
 func TestScanSeesThroughLayers(t *testing.T) {
+	testtier.Slow(t)
 	random, object := rand.New(rand.NewPCG(1, 2)), sample(9, 300)
 	for range 2000 {
 		doc, layers := string(object), ""

@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/testing/armortest"
 	"github.com/tae/tae/internal/testing/rotatetest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -43,6 +44,7 @@ func TestRotateFailsWhatItCannotReplace(t *testing.T) {
 
 // Each object of a text has its own outcome. Under tae3 the new ones are longer.
 func TestRotateTextOfManyObjects(t *testing.T) {
+	testtier.Slow(t)
 	d, other := rotatetest.New(t, protocol.SuiteTAE3), rotatetest.New(t, protocol.SuiteTAE1)
 	second, err := d.Keyset().Encrypt(t.Context(), []byte("m"), nil)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/internal/testing/armortest"
 	"github.com/tae/tae/internal/testing/rotatetest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -133,6 +134,7 @@ func TestListsAgreeWithRotate(t *testing.T) {
 
 // Tokens follow their objects, and lists can be applied again in any order.
 func TestApplyTokensToRenamedAndCopiedObjects(t *testing.T) {
+	testtier.Slow(t)
 	for mode, d := range map[string]*rotatetest.Cluster{"sealed": rotatetest.New(t, protocol.SuiteTAE3), "layered": rotatetest.New(t, protocol.SuiteTAE1), "lattice": rotatetest.NewRing(t)} {
 		dir := t.TempDir()
 		object := sealed(t, withMode(t, d.Keyset(), mode), "file", []byte("plain"), nil)
@@ -284,6 +286,7 @@ func TestTokenListExpires(t *testing.T) {
 }
 
 func TestListSizesAreConstant(t *testing.T) {
+	testtier.Slow(t)
 	for _, mode := range []string{"sealed", "layered", "lattice", "recrypt"} {
 		var traffic []int
 		for _, size := range []int{0, 30_000} {

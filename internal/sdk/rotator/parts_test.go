@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/internal/testing/armortest"
 	"github.com/tae/tae/internal/testing/rotatetest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -50,6 +51,7 @@ var partNamings = []func(i int) string{
 // Objects of every mode, binary or base64, are cut at random places. After a rotation of their
 // directory, of their first part alone, or of another store, the joined parts decrypt.
 func TestRotateNeverDamagesNumberedParts(t *testing.T) {
+	testtier.Slow(t)
 	for seed, c := range []struct {
 		d     *rotatetest.Cluster
 		modes []string
@@ -356,6 +358,7 @@ func TestRotateRefusesHeaderWithoutBody(t *testing.T) {
 
 // A sealed body never changes. Any other would stay behind its header.
 func TestCompleteAdmitsDetachedSealedHeader(t *testing.T) {
+	testtier.Slow(t)
 	complete := client.RotateOptions{Complete: func(name string) bool { return name != "undeclared" }}
 	methods := map[string]func(*client.Keyset, client.Store) ([]client.Rotated, error){
 		"Rotate": func(k *client.Keyset, s client.Store) ([]client.Rotated, error) { return rotateAll(t, k, s, complete) },

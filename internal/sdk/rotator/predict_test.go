@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/testing/armortest"
 	"github.com/tae/tae/internal/testing/keysettest"
 	"github.com/tae/tae/internal/testing/rotatetest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/taetest"
 )
 
@@ -53,6 +54,7 @@ func (s *measuredStore) ReplaceBatch(_ context.Context, entries []client.Entry) 
 }
 
 func TestDryRunPredictsLengths(t *testing.T) {
+	testtier.Slow(t)
 	forms := []armortest.Form{{Name: "binary", Of: func(o []byte) string { return string(o) }}, armortest.Wrapped[0], armortest.Armored[0],
 		{Name: "transit", Of: func(o []byte) string { return "vault:v1:" + base64.StdEncoding.EncodeToString(o) }}}
 	for suite, options := range map[string][]taetest.Option{"tae1": nil, "tae3": {taetest.WithTAE3()}} {

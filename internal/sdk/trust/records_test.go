@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/dprf/ristretto"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/sdk/knownkeysets"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig/bls"
 )
@@ -141,6 +142,7 @@ func (s *stage) recreate(id byte, by, members string, threshold int) {
 // offer keyset 2 under its name: one that honest members signed and deleted long ago, or their
 // own. Each succeeds in the control, which has lost its records, or once the rule is met.
 func TestGameRecreatedKeyset(t *testing.T) {
+	testtier.Slow(t)
 	for name, game := range map[string]struct {
 		recorded    string // the members of keyset 1
 		loyal       string // those that still serve it

@@ -5,6 +5,8 @@ package testtier
 import (
 	"os"
 	"os/exec"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/inputs"
@@ -28,6 +30,20 @@ func Long(t testing.TB) {
 	if !Pick(t, false, true) {
 		t.Skip("runs under make test-long")
 	}
+}
+
+// Slow keeps a test of about a second or more out of the quick loop, go test -short. The race
+// detector's run is short too, and keeps the test.
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() && !raceDetector() {
+		t.Skip("runs without -short, and with the race detector")
+	}
+}
+
+func raceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // Program returns the path of an outside program. A missing program fails the test,

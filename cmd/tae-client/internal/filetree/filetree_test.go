@@ -23,6 +23,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )
@@ -109,6 +110,7 @@ func expect(t *testing.T, j Job, code int, want map[string]string) {
 }
 
 func TestRoundTrips(t *testing.T) {
+	testtier.Slow(t)
 	const files, rtt = 1000, 40 * time.Millisecond
 	create(t, numbered(files)...)
 	synctest.Test(t, func(t *testing.T) {
