@@ -8,13 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/progressline"
 )
 
 // showProgress shows how much of a file was read, until stop is called. It shows nothing
 // if the output goes to the screen too. It watches the position in the file, so it does
 // not slow down reading.
 func showProgress(c *cobra.Command, in *os.File, output string) (stop func()) {
-	p := cli.NewProgress(c, "")
+	p := progressline.New(c, "")
 	info, err := in.Stat()
 	toScreen := (output == "" || output == "-") && cli.IsTerminal(c.OutOrStdout())
 	if p == nil || err != nil || !info.Mode().IsRegular() || toScreen {

@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/cmd/tae-client/internal/filetree"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/rotation"
 )
 
@@ -87,7 +88,7 @@ func (t *treeFlags) run(c *cobra.Command, g *app.Global, job filetree.Job) error
 		_, err := g.Output(c, name) // refuses the client's own files
 		return err
 	}
-	progress, onScreen := cli.NewProgress(c, ""), cli.IsTerminal(c.OutOrStdout())
+	progress, onScreen := progressline.New(c, ""), cli.IsTerminal(c.OutOrStdout())
 	if progress != nil {
 		job.Progress = func(done, total int64) { progress.At(done, total, "") }
 	}

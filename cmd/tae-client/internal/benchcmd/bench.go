@@ -20,6 +20,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/protocol"
 )
@@ -129,7 +130,7 @@ func (b *benchFlags) options(c *cobra.Command, g *app.Global) (bench.Options, er
 		o.Keyset = cmp.Or(cfg.Keyset, g.Keyset)
 	}
 	o.Args = []string{"bench", "node"}
-	progress := cli.NewProgress(c, "steps")
+	progress := progressline.New(c, "steps")
 	o.Progress = func(done, total int, what string) {
 		if what == "" {
 			progress.Clear()

@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/protocol"
 )
 
@@ -72,7 +73,7 @@ func (f *benchColumnsFlags) run(c *cobra.Command, g *app.Global) error {
 		return err
 	}
 	cli.EndsItself(c.Context()) // to remove its schema
-	progress := cli.NewProgress(c, "steps")
+	progress := progressline.New(c, "steps")
 	f.Progress = progress.At
 	var report *columns.Report
 	err = withBenchCluster(c, g, func(cl *client.Client, keyset *client.Keyset) (err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 )
 
 func benchVolumeCommand(*app.Global) *cobra.Command {
@@ -29,7 +30,7 @@ lukechampine.com/adiantum (XChaCha12). No cluster is started, so the inherited f
 			if o.Only, err = regexp.Compile(only); err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("--only: %w", err))
 			}
-			progress := cli.NewProgress(c, "steps")
+			progress := progressline.New(c, "steps")
 			o.Progress = func(done, total int, what string) { progress.At(int64(done), int64(total), what) }
 			report, err := bench.RunVolume(c.Context(), o)
 			switch progress.Clear(); {

@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/column"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 )
 
 // columnMigration holds the flags of a command that changes how a column is stored.
@@ -119,12 +120,12 @@ func (m *columnMigration) run(c *cobra.Command, migrate func(context.Context, co
 	if len(m.columns) != 1 {
 		return exit.With(exit.Usage, errors.New("give exactly one --column"))
 	}
-	var progress *cli.Progress
+	var progress *progressline.Progress
 	var current string
 	m.Column, m.Progress = m.columns[0], func(pass string, done, total int64) {
 		if pass != current { // each pass has its own rate
 			progress.Clear()
-			current, progress = pass, cli.NewProgress(c, "rows")
+			current, progress = pass, progressline.New(c, "rows")
 		}
 		progress.At(done, total, pass)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/compute/plan"
 )
 
@@ -74,7 +75,7 @@ func withDataset(c *cobra.Command, g *app.Global, d *compute.Dataset, f func(con
 		return exit.With(exit.Usage, errors.New("nodes issue no receipts for compute requests; omit --receipts"))
 	}
 	g.Keyset, g.KeysetGiven = d.Keyset(), true
-	bar := cli.NewProgress(c, "parts")
+	bar := progressline.New(c, "parts")
 	defer bar.Clear()
 	ctx := withPartProgress(c, bar)
 	cl, err := g.Open(ctx)
@@ -91,7 +92,7 @@ func withDataset(c *cobra.Command, g *app.Global, d *compute.Dataset, f func(con
 }
 
 // withPartProgress reports the parts of a large table: as a bar on a terminal, else as notes.
-func withPartProgress(c *cobra.Command, bar *cli.Progress) context.Context {
+func withPartProgress(c *cobra.Command, bar *progressline.Progress) context.Context {
 	return compute.WithProgress(c.Context(), func(done, parts int) {
 		switch {
 		case bar == nil && parts > 1:

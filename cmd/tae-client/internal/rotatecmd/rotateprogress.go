@@ -5,12 +5,12 @@ import (
 	"sync/atomic"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/progressline"
 )
 
 // rotateProgress shows how many objects of a store a rotation has processed.
 type rotateProgress struct {
-	*cli.Progress
+	*progressline.Progress
 	store       client.Store // nil to show no total
 	done, total atomic.Int64 // total is 0 until it is known
 }

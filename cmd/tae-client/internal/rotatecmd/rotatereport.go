@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/batch"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/rotation"
 	sqlsource "github.com/tae/tae/internal/rotation/sql"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -73,7 +74,7 @@ func (r *rotateReport) pass(o client.RotateOptions, run func(context.Context, ro
 	ctx, stop := context.WithCancel(r.cmd.Context())
 	defer stop()
 	var store *rotation.Store
-	progress := &rotateProgress{Progress: cli.NewProgress(r.cmd, "objects")}
+	progress := &rotateProgress{Progress: progressline.New(r.cmd, "objects")}
 	defer progress.Clear()
 	options := r.options(o)
 	options.OnResult = func(x rotation.Result) error {

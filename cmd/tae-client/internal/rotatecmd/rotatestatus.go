@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/queue"
 )
@@ -104,7 +105,7 @@ func (v runView) show(c *cobra.Command, jobs *queue.Queue, id int64) error {
 
 func awaitRun(c *cobra.Command, jobs *queue.Queue, id int64) (*queue.Status, error) {
 	const workerDelay = 5 * time.Second
-	progress, begun, warned := cli.NewProgress(c, "ranges"), time.Now(), map[string]bool{}
+	progress, begun, warned := progressline.New(c, "ranges"), time.Now(), map[string]bool{}
 	defer progress.Clear()
 	return jobs.Wait(c.Context(), id, func(s *queue.Status) {
 		warnings := s.Errors

@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/inventory"
@@ -145,7 +146,7 @@ func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o i
 		return err
 	}
 	defer cl.Close()
-	progress := cli.NewProgress(s.cmd, "steps")
+	progress := progressline.New(s.cmd, "steps")
 	if progress != nil {
 		o.Progress = func(step, steps int, what string, objects int) {
 			progress.At(int64(step), int64(steps), fmt.Sprintf("%s: %d objects", what, objects))

@@ -15,8 +15,8 @@ import (
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/internal/base/heapfloor"
-	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/sdk/tokenlist"
 )
@@ -98,12 +98,12 @@ func (i *tokenIssue) issue(c *cobra.Command, args []string) error {
 // command that writes the list shows that.
 type listProgress struct {
 	src        io.Reader
-	progress   *cli.Progress
+	progress   *progressline.Progress
 	read, size int64
 }
 
 func newListProgress(c *cobra.Command, f *os.File) *listProgress {
-	p := &listProgress{src: f, progress: cli.NewProgress(c, "")}
+	p := &listProgress{src: f, progress: progressline.New(c, "")}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 		p.size = info.Size()
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/volume"
 )
@@ -175,7 +176,7 @@ func (f *volumeCreateFlags) create(c *cobra.Command, g *app.Global, path string)
 		return err
 	}
 	defer cl.Close()
-	progress := cli.NewProgress(c, "")
+	progress := progressline.New(c, "")
 	f.Progress = func(done, total int64) { progress.At(done, total, "") }
 	err = volume.Create(c.Context(), cl.Keyset(g.Keyset), path, f.CreateOptions)
 	if progress.Clear(); err != nil {

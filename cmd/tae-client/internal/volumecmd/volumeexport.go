@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/volume"
 )
 
@@ -50,7 +51,7 @@ func exportVolume(c *cobra.Command, w io.Writer, v *volume.Volume) error {
 	if cli.IsTerminal(w) {
 		return exit.With(exit.Usage, errors.New("refusing to write a disk image to a terminal; name a file or use a pipe"))
 	}
-	progress := cli.NewProgress(c, "")
+	progress := progressline.New(c, "")
 	defer progress.Clear()
 	file, sparse := w.(*atomicfile.File)
 	buf := make([]byte, 128<<10)

@@ -8,6 +8,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/volume"
 )
 
@@ -27,7 +28,7 @@ opened until then, and --author has to allow the authors of both keys.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return unlock.unlock(c, g, args[0], func(k *client.Keyset, o volume.Options) error {
 				cli.EndsItself(c.Context()) // after one zone, saying how to resume
-				progress := cli.NewProgress(c, "")
+				progress := progressline.New(c, "")
 				err := volume.Rekey(c.Context(), k, args[0], volume.RekeyOptions{
 					Author: o.Author, Warn: o.Warn, NoVerify: noVerify,
 					Progress: func(done, total int64) { progress.At(done, total, "") },

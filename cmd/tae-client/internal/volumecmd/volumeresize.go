@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/volume"
 )
 
@@ -70,7 +71,7 @@ func (f *volumeResizeFlags) options(path string) (o volume.ResizeOptions, err er
 }
 
 func resizeVolume(c *cobra.Command, k *client.Keyset, path string, o volume.ResizeOptions) error {
-	progress := cli.NewProgress(c, "")
+	progress := progressline.New(c, "")
 	o.Progress = func(done, total int64) { progress.At(done, total, "") }
 	err := volume.Resize(c.Context(), k, path, o)
 	progress.Clear()

@@ -1,4 +1,4 @@
-package cli
+package progressline
 
 import (
 	"bytes"
@@ -68,7 +68,7 @@ func TestNoProgress(t *testing.T) {
 	var out bytes.Buffer
 	c := &cobra.Command{}
 	c.SetErr(&out)
-	p := NewProgress(c, "")
+	p := New(c, "")
 	if p != nil {
 		t.Error("progress without a terminal")
 	}

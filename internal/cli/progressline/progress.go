@@ -1,21 +1,17 @@
-package cli
+// Package progressline draws the progress of a long command. It is apart from package cli so that
+// only tae-client links the library that draws the bar.
+package progressline
 
 import (
 	"io"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
-)
 
-// IsTerminal reports whether w is a screen that somebody may look at.
-func IsTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
+	"github.com/tae/tae/internal/cli"
+)
 
 // Nothing is drawn in the first second: most work is done before.
 const progressAfter, progressEvery = time.Second, 200 * time.Millisecond
@@ -33,10 +29,10 @@ type Progress struct {
 	shown   time.Time // when the line was drawn that is there; zero if none is
 }
 
-// NewProgress returns a Progress on standard error, or nil if that is no terminal or --quiet
+// New returns a Progress on standard error, or nil if that is no terminal or --quiet
 // is set. It counts bytes where unit is "".
-func NewProgress(c *cobra.Command, unit string) *Progress {
-	if Quiet(c) || !IsTerminal(c.ErrOrStderr()) {
+func New(c *cobra.Command, unit string) *Progress {
+	if cli.Quiet(c) || !cli.IsTerminal(c.ErrOrStderr()) {
 		return nil
 	}
 	return newProgress(c.ErrOrStderr(), unit)
