@@ -228,7 +228,7 @@ func (o *initOptions) create(withDescriptor bool) (key config.PublicKey, err err
 		}
 	}
 	settings := o.settings()
-	if err := daemon.CheckInit(o.dir, o.name, cmp.Or(settings.Passphrase, defaultPassphrase), settings); err != nil {
+	if err := setup.CheckInit(o.dir, o.name, cmp.Or(settings.Passphrase, defaultPassphrase), settings); err != nil {
 		return key, exit.With(exit.Usage, fmt.Errorf("the node would refuse the settings of these flags, so nothing was created: %w", err))
 	}
 	if o.newPassphrase != "" {
@@ -236,7 +236,7 @@ func (o *initOptions) create(withDescriptor bool) (key config.PublicKey, err err
 			return key, adminExit(err)
 		}
 	}
-	return daemon.InitWith(o.dir, o.name, cmp.Or(o.passphrase, defaultPassphrase), store.DefaultSealCost, o.settings())
+	return setup.InitWith(o.dir, o.name, cmp.Or(o.passphrase, defaultPassphrase), store.DefaultSealCost, o.settings())
 }
 
 // createBackupDir does not fail, because the node tries again and reports what is wrong.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
-	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
 )
 
 func passphraseCommand() *cobra.Command {
-	var o daemon.PassphraseOrder
+	var o setup.PassphraseOrder
 	c := &cobra.Command{
 		Use:   "change --dir DIR",
 		Short: "Re-encrypt a stopped node's files under a new passphrase",
@@ -25,7 +25,7 @@ If the command is interrupted, the node still starts. Run it again to finish.`,
 		Example: "  tae-node passphrase change --passphrase-file /etc/tae/passphrase --dir /var/lib/tae",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			change, err := daemon.ChangePassphrase(o)
+			change, err := setup.ChangePassphrase(o)
 			if errors.Is(err, store.ErrPassphrase) {
 				return exit.With(exit.Config, err)
 			}

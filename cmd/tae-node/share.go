@@ -17,7 +17,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/backup"
-	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
 )
 
@@ -28,7 +28,7 @@ func shareCommand() *cobra.Command {
 }
 
 func shareBackupCommand() *cobra.Command {
-	var o daemon.BackupOrder
+	var o setup.BackupOrder
 	var without, jsonOut bool
 	var pass backupPassphrase
 	c := &cobra.Command{
@@ -66,7 +66,7 @@ files are missing or damaged, the rest are saved and the exit code is 20.`,
 			defer o.Passphrase.Wipe()
 			printWarning(c, pass.hint())
 			o.Keysets, o.Cost = args, store.DefaultSealCost
-			b, notes, err := daemon.BackupShares(c.Context(), o)
+			b, notes, err := setup.BackupShares(c.Context(), o)
 			for _, note := range notes {
 				fmt.Fprintln(cli.Notes(c), "note:", note)
 			}
@@ -146,7 +146,7 @@ Retired epochs are held. Keysets that were disabled are not: see "tae-node share
 			if err != nil {
 				return err
 			}
-			results, err := daemon.RestoreShares(c.Context(), dir, b, !offline)
+			results, err := setup.RestoreShares(c.Context(), dir, b, !offline)
 			if info, err := os.Stat(dir); err == nil && info.Mode().Perm()&0o077 != 0 {
 				printWarning(c, fmt.Sprintf("%s: accessible by other users (mode %04o); run chmod 700 on it", dir, info.Mode().Perm()))
 			}
@@ -168,7 +168,7 @@ func shareConfirmCommand() *cobra.Command {
 restore. Compare with the other members, run "tae-node keyset disable" where needed, and
 then end the warning with this command.`,
 		Args: cli.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return daemon.ConfirmRestore(dir) },
+		RunE: func(*cobra.Command, []string) error { return setup.ConfirmRestore(dir) },
 	}, &dir)
 }
 

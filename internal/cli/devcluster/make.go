@@ -17,6 +17,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
 )
 
@@ -168,7 +169,7 @@ func (c *Cluster) makeNode(i int, backup config.Backup) (config.PublicKey, error
 	if err := policy.Save(filepath.Join(dir, "policy.yaml")); err != nil {
 		return config.PublicKey{}, err
 	}
-	return daemon.Init(dir, cfg.Name, cfg.Passphrase, store.DefaultSealCost)
+	return setup.Init(dir, cfg.Name, cfg.Passphrase, store.DefaultSealCost)
 }
 
 // devPolicy gives the first client all rights.

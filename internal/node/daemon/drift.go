@@ -37,7 +37,7 @@ func DriftFrom(ctx context.Context, cfg *config.Node, cluster *config.Cluster, p
 		}
 	}
 	self := peer.PlaceByName(cluster, cfg.Name)
-	host, err := dialAs(cluster, self, key, cfg, unasked...)
+	host, err := DialAs(cluster, self, key, cfg, unasked...)
 	if err != nil {
 		return drift.Result{}, err
 	}

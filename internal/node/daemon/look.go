@@ -73,7 +73,7 @@ func LookFrom(ctx context.Context, dir string, cluster *config.Cluster, self int
 	if err != nil {
 		return nil, err
 	}
-	host, err := dialAs(cluster, self, key, cfg, blocked...)
+	host, err := DialAs(cluster, self, key, cfg, blocked...)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func LookFrom(ctx context.Context, dir string, cluster *config.Cluster, self int
 	return lookAll(ctx, host, peer.NewRoster(cluster, self), blocked), nil
 }
 
-// dialAs connects to the other nodes in the name of a node that is not running.
-func dialAs(cluster *config.Cluster, self int, key ed25519.PrivateKey, cfg *config.Node, blocked ...[32]byte) (*p2p.Host, error) {
+// DialAs connects to the other nodes in the name of a node that is not running.
+func DialAs(cluster *config.Cluster, self int, key ed25519.PrivateKey, cfg *config.Node, blocked ...[32]byte) (*p2p.Host, error) {
 	nodes := withoutBlocked(peersOf(peer.NewRoster(cluster, self)), blocked)
 	return p2p.New(p2p.Config{Key: key, Self: self, QUIC: cfg.QUIC, RequirePostQuantum: cfg.RequirePostQuantum, Nodes: nodes})
 }

@@ -32,7 +32,8 @@ import (
 const (
 	// ConfigFile is the name of the configuration in a node directory.
 	ConfigFile = "node.yaml"
-	lockFile   = "lock"
+	// LockFile is locked by whoever runs the node or rewrites its key files.
+	LockFile = "lock"
 
 	// drainLimit bounds how long a node that stops waits for answers under way.
 	drainLimit = 2 * time.Second
@@ -158,7 +159,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer root.Close()
-	release, err := root.Lock(lockFile)
+	release, err := root.Lock(LockFile)
 	if err != nil {
 		return fmt.Errorf("%s: %w; is the node running already?", o.Dir, err)
 	}
@@ -216,7 +217,7 @@ func InUse(dir string) bool {
 		return true
 	}
 	defer root.Close()
-	release, err := root.Lock(lockFile)
+	release, err := root.Lock(LockFile)
 	return err != nil || release() != nil
 }
 

@@ -1,5 +1,7 @@
-// Package setup writes a node's configuration for its operator: the descriptor, the cluster
-// file, and clients with their rights. A command that fails leaves the files as they were.
+// Package setup works on a node's directory for its operator; a running node calls none of it. It
+// creates, backs up and restores the directory, changes its passphrase, and writes the configuration:
+// the descriptor, the cluster file, and clients with their rights. A failed change of the
+// configuration leaves the files as they were.
 package setup
 
 import (

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/e2e"
 )
@@ -38,7 +38,7 @@ func TestNoCoreDumps(t *testing.T) {
 	if err := os.WriteFile(pass, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	member, err := daemon.Init(sealed, "n1", config.Passphrase{File: "passphrase"}, store.DefaultSealCost)
+	member, err := setup.Init(sealed, "n1", config.Passphrase{File: "passphrase"}, store.DefaultSealCost)
 	if err != nil {
 		t.Fatal(err)
 	}

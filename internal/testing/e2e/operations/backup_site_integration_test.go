@@ -15,7 +15,6 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/e2e"
@@ -70,7 +69,7 @@ func (s backupSite) initNode(name string) {
 	s.Write(name+".recipient", recipient)
 	pass, err := setup.NewPassphrase(s.Path(name), s.Path(name+".pass"))
 	s.Check(err)
-	_, err = daemon.InitWith(s.Path(name), name, pass, store.DefaultSealCost, config.Node{Backup: config.Backup{Dir: s.Path(name + ".backups"), Recipients: []string{recipient}}})
+	_, err = setup.InitWith(s.Path(name), name, pass, store.DefaultSealCost, config.Node{Backup: config.Backup{Dir: s.Path(name + ".backups"), Recipients: []string{recipient}}})
 	s.Check(err)
 	s.Exec("tae-node descriptor --cluster prod --dir " + name + " --addr " + s.FreeAddress())
 	s.edit(name+"/node.yaml", "auto_accept: false", "auto_accept: true\nmin_epoch_age: 0s")

@@ -1,4 +1,4 @@
-package daemon
+package setup
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
+	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
@@ -33,7 +34,7 @@ type BackupOrder struct {
 // BackupShares writes a share backup, and reads it again to check it. If the node is
 // running, it first records the backup in its audit record. With ErrIncomplete it was written too.
 func BackupShares(ctx context.Context, o BackupOrder) (*backup.Backup, []string, error) {
-	cfg, cluster, _, err := Check(o.Dir)
+	cfg, cluster, _, err := daemon.Check(o.Dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -133,7 +134,7 @@ func writeNew(file string, data []byte) error {
 // RestoreShares restores a backup into the directory of a node that is not running. If
 // there is no node.key yet, the passphrase of node.yaml will encrypt the files.
 func RestoreShares(ctx context.Context, dir string, b *backup.Backup, ask bool) ([]backup.RestoredEpoch, error) {
-	cfg, cluster, _, err := Check(dir)
+	cfg, cluster, _, err := daemon.Check(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func RestoreShares(ctx context.Context, dir string, b *backup.Backup, ask bool) 
 		return nil, err
 	}
 	defer root.Close()
-	release, err := root.Lock(lockFile)
+	release, err := root.Lock(daemon.LockFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; stop the node first", dir, err)
 	}
@@ -172,7 +173,7 @@ func RestoreShares(ctx context.Context, dir string, b *backup.Backup, ask bool) 
 		}
 	}()
 	dial := func(key ed25519.PrivateKey) (peer.Transport, error) {
-		host, err := dialAs(cluster, self, key, cfg)
+		host, err := daemon.DialAs(cluster, self, key, cfg)
 		if err == nil {
 			closers = append(closers, host.Close)
 		}

@@ -1,4 +1,4 @@
-package daemon
+package setup
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/store"
 )
 
@@ -58,7 +59,7 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 	if err != nil {
 		return config.PublicKey{}, err
 	}
-	if file := filepath.Join(dir, ConfigFile); !exists(file) {
+	if file := filepath.Join(dir, daemon.ConfigFile); !exists(file) {
 		if err := newSettings(name, passphrase, settings).Save(file); err != nil {
 			return config.PublicKey{}, err
 		}
@@ -83,7 +84,7 @@ func newSettings(name string, passphrase config.Passphrase, settings config.Node
 
 // CheckInit fails if InitWith would write a node.yaml that the node refuses.
 func CheckInit(dir, name string, passphrase config.Passphrase, settings config.Node) error {
-	file := filepath.Join(dir, ConfigFile)
+	file := filepath.Join(dir, daemon.ConfigFile)
 	if exists(file) {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package daemon
+package setup
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 )
@@ -44,7 +45,7 @@ func ChangePassphrase(o PassphraseOrder) (*PassphraseChange, error) {
 		return nil, err
 	}
 	defer root.Close()
-	release, err := root.Lock(lockFile)
+	release, err := root.Lock(daemon.LockFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; stop the node first", o.Dir, err)
 	}
@@ -98,7 +99,7 @@ const keepSourceHint = "name the file that it comes from with --passphrase-file,
 
 // source returns where the current passphrase comes from.
 func (o PassphraseOrder) source() (config.Passphrase, error) {
-	cfg, err := config.LoadNode(filepath.Join(o.Dir, ConfigFile), os.Environ())
+	cfg, err := config.LoadNode(filepath.Join(o.Dir, daemon.ConfigFile), os.Environ())
 	if err != nil {
 		return config.Passphrase{}, err
 	}
