@@ -27,35 +27,52 @@ func Operations() []node.Operation {
 	s := &service{lane: newLane()}
 	const keyless = "uses no key share"
 	return []node.Operation{
-		{Code: wire.OpKey, Callers: node.Clients, Rule: policy.ComputeWrite, Handle: handler(s.key), Audit: s.describe},
+		{Code: wire.OpKey, Callers: node.Clients, Rule: policy.ComputeWrite, HandleWithShares: withShares(s.key), Audit: s.describe},
 		{Code: wire.OpBegin, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.begin), Audit: s.describe},
 		{Code: wire.OpBeginExtended, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.begin), Audit: s.describe},
 		{Code: wire.OpPut, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.put), Unaudited: keyless},
-		{Code: wire.OpPart, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.part), Audit: s.describe},
+		{Code: wire.OpPart, Callers: node.Clients, Rule: policy.ComputeRun, HandleWithShares: withShares(s.part), Audit: s.describe},
 		{Code: wire.OpEnd, Callers: node.Clients, Handle: handler(s.end), Unaudited: keyless},
 	}
 }
 
-// handler adds the encoding to serve. An error that is no refusal means a malformed request.
+// handler adds the encoding to serve.
 func handler(serve func(context.Context, *node.Request, *wire.Request) ([]byte, error)) func(context.Context, *node.Request) []byte {
 	return func(ctx context.Context, r *node.Request) []byte {
-		var body []byte
 		req, err := wire.ParseRequest(r.Bytes)
-		if err == nil {
-			body, err = serve(ctx, r, req)
+		if err != nil {
+			return encode(nil, err)
 		}
-		if err == nil {
-			return peer.OK(body)
-		}
-		if refusal, ok := errors.AsType[*protocol.Refusal](err); ok {
-			return refusal.Append(nil)
-		}
-		return peer.Refusal(protocol.CodeMalformed, "%v", err)
+		return encode(serve(ctx, r, req))
 	}
 }
 
-func (s *service) key(ctx context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
-	epoch, dataset, err := openDataset(r, req)
+// withShares is handler for the operations that use a key.
+func withShares(
+	serve func(context.Context, *node.Request, *wire.Request, *protocol.Server) ([]byte, error),
+) func(context.Context, *node.Request, *protocol.Server) []byte {
+	return func(ctx context.Context, r *node.Request, server *protocol.Server) []byte {
+		req, err := wire.ParseRequest(r.Bytes)
+		if err != nil {
+			return encode(nil, err)
+		}
+		return encode(serve(ctx, r, req, server))
+	}
+}
+
+// encode returns a response. An error that is no refusal means a malformed request.
+func encode(body []byte, err error) []byte {
+	if err == nil {
+		return peer.OK(body)
+	}
+	if refusal, ok := errors.AsType[*protocol.Refusal](err); ok {
+		return refusal.Append(nil)
+	}
+	return peer.Refusal(protocol.CodeMalformed, "%v", err)
+}
+
+func (s *service) key(ctx context.Context, r *node.Request, req *wire.Request, server *protocol.Server) ([]byte, error) {
+	dataset, err := openDataset(r, req)
 	if err != nil {
 		return nil, err
 	}
@@ -63,12 +80,12 @@ func (s *service) key(ctx context.Context, r *node.Request, req *wire.Request) (
 		if err := authorize(r, req, dataset.Keyset, 1); err != nil {
 			return nil, err
 		}
-		return respond(req, epoch, req.Scope.KeyID(dataset.Hash), he.Share.Public)
+		return respond(req, server, req.Scope, req.Scope.KeyID(dataset.Hash), he.Share.Public)
 	})
 }
 
 func (s *service) begin(_ context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
-	_, dataset, err := openDataset(r, req)
+	dataset, err := openDataset(r, req)
 	if err != nil {
 		return nil, err
 	}
@@ -90,28 +107,28 @@ func (s *service) begin(_ context.Context, r *node.Request, req *wire.Request) (
 }
 
 // resume returns the caller's job, if the node would still let it begin.
-func (s *service) resume(r *node.Request, id wire.JobID) (*job, *protocol.Epoch, error) {
+func (s *service) resume(r *node.Request, id wire.JobID) (*job, error) {
 	j, err := s.slot.find(r.From.Key, id)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	epoch, err := openEpoch(r, &j.begin)
+	err = checkEpoch(r, &j.begin)
 	if err == nil {
 		err = checkSources(r, j.formula)
 	}
-	return j, epoch, err
+	return j, err
 }
 
 func (s *service) put(ctx context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
-	j, _, err := s.resume(r, req.Job)
+	j, err := s.resume(r, req.Job)
 	if err != nil {
 		return nil, err
 	}
 	return s.lane.run(ctx, r.From.Key, func() ([]byte, error) { return nil, j.put(req.Table, int(req.Index), req.Piece) })
 }
 
-func (s *service) part(ctx context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
-	j, epoch, err := s.resume(r, req.Job)
+func (s *service) part(ctx context.Context, r *node.Request, req *wire.Request, server *protocol.Server) ([]byte, error) {
+	j, err := s.resume(r, req.Job)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +137,8 @@ func (s *service) part(ctx context.Context, r *node.Request, req *wire.Request) 
 		if err != nil {
 			return nil, err
 		}
-		return respond(req, epoch, j.begin.Scope.KeyID(j.formula.Dataset.Hash), func(s he.Share) []byte { return s.Part(result) })
+		scope := j.begin.Scope
+		return respond(req, server, scope, scope.KeyID(j.formula.Dataset.Hash), func(s he.Share) []byte { return s.Part(result) })
 	})
 }
 
@@ -132,8 +150,9 @@ func (s *service) end(_ context.Context, r *node.Request, req *wire.Request) ([]
 	return nil, err
 }
 
-// respond returns a value of the requested share, or its hash.
-func respond(req *wire.Request, epoch *protocol.Epoch, id he.KeyID, value func(he.Share) []byte) ([]byte, error) {
+// respond returns a value of the requested share, or its hash. checkEpoch must have accepted the scope.
+func respond(req *wire.Request, server *protocol.Server, scope wire.Scope, id he.KeyID, value func(he.Share) []byte) ([]byte, error) {
+	epoch := server.Keyset(scope.Keyset).Epochs[scope.Epoch]
 	seed, ok := epoch.Share.ComputeSeed(int(req.Key))
 	if !ok {
 		return nil, fmt.Errorf("this node does not hold key %d", req.Key)

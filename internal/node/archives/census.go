@@ -67,12 +67,11 @@ func (c *census) latest() map[string]archiveReport {
 }
 
 // AnswerCensus tells a member what this node archives and recalls of the keysets that they share.
-// server has the keys in service.
-func (b *Backups) AnswerCensus(from protocol.Caller, server *protocol.Server, request []byte) []byte {
+func (b *Backups) AnswerCensus(from protocol.Caller, request []byte) []byte {
 	if len(request) > 0 {
 		return peer.Refusal(protocol.CodeMalformed, "malformed request for archives")
 	}
-	report, recalls := archiveReport{}, b.recalls.List(server)
+	report, recalls := archiveReport{}, b.recalls.List(b.keysets.Server())
 	oldest := b.oldest()
 	for _, h := range b.keysets.Holdings() {
 		if h.Terms.Position(from.Key) > 0 {
