@@ -42,7 +42,7 @@ func (k *Keeper) Approve(order admin.AccessApproval) (changed bool, err error) {
 	next := k.state
 	next.Waiting = d
 	// Nobody may see a signature that a crash could make this node forget.
-	if err := next.Save(k.cfg.Sealer.FS()); err != nil {
+	if err := next.Save(k.cfg.Records.FS()); err != nil {
 		return false, fmt.Errorf("the approval cannot be stored; another operator can give it: %w", err)
 	}
 	k.state, k.unsaved = next, nil

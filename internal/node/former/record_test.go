@@ -21,13 +21,13 @@ func TestRecordAboveLimitIsNotRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := Save(sealer, replaced.Text()); err != nil {
+	if err := Save(sealer.Records(), replaced.Text()); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Truncate(filepath.Join(dir.Path(), File), maxBytes+1); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(sealer); err == nil || !strings.Contains(err.Error(), "the limit is") {
+	if _, err := Load(sealer.Records()); err == nil || !strings.Contains(err.Error(), "the limit is") {
 		t.Error(err)
 	}
 }

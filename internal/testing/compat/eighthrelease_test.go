@@ -106,7 +106,7 @@ func (f fixture) requireEviction(dir string) {
 	f.check(err)
 	sealer, err := store.OpenSealer(root, passphrase)
 	f.check(err)
-	if record, err := former.Load(sealer); err != nil || !slices.Equal(record.Nodes(), []former.Node{n3}) {
+	if record, err := former.Load(sealer.Records()); err != nil || !slices.Equal(record.Nodes(), []former.Node{n3}) {
 		f.Errorf("%s: got the record %+v and %v, want n3 as its only former member", dir, record, err)
 	}
 }

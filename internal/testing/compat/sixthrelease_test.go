@@ -109,7 +109,7 @@ func TestReleasedHoldsAndNeedsRemain(t *testing.T) {
 // would notice that its directory is a copy, and ask for a new acknowledgement.
 func (f fixture) readAcknowledgement() {
 	sealer, keyset := f.openCopyOfNode()
-	book, err := usage.Open(sealer, true, time.Now, zap.NewNop())
+	book, err := usage.Open(sealer.Records(), true, time.Now, zap.NewNop())
 	f.check(err)
 	record := book.Record(keyset)
 	if writers := record.Writers(usage.AllEpochs); !slices.Contains(writers, "removed") || slices.Contains(writers, "dismissed") {

@@ -288,7 +288,7 @@ func TestGameRestoreKeepsHolds(t *testing.T) {
 				c.order(admin.Erasure{Cancel: true}, 3)
 				if time.Sleep(backupPass); kind == "directory" {
 					c.install(3, c.shipped(3), nil)
-					c.must(retire.RestoreHolds(c.sealer(3), nil)) // as if the hold were later than the copy
+					c.must(retire.RestoreHolds(c.sealer(3).Records(), nil)) // as if the hold were later than the copy
 				} else {
 					file := c.Backup(c.t, 3, true)
 					c.Stop(3)
