@@ -115,7 +115,7 @@ func (g gauges) collectQuotas(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(descQuota, prometheus.GaugeValue, 0, noKeyset)
 		return
 	}
-	uses := g.n.keysets.QuotaUse(rules)
+	uses := g.n.keysets.Consents().QuotaUse(rules)
 	for pattern, terms := range rules.Keysets {
 		out <- prometheus.MustNewConstMetric(descQuota, prometheus.GaugeValue, float64(uses[pattern].Total)/float64(terms.Max), pattern)
 	}

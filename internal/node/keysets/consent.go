@@ -22,77 +22,83 @@ const (
 	unfinishedPause = 250 * time.Millisecond
 )
 
-// consents has, by keyset name, the end of each consent that has not been used. A restart forgets
-// them, and the client then asks again. Manager.mu guards it.
-type consents map[string]time.Time
-
-func (c consents) has(name string) bool { return time.Now().Before(c[name]) }
-
-func (c consents) dropExpired() {
-	maps.DeleteFunc(c, func(name string, _ time.Time) bool { return !c.has(name) })
+// Consents has the requests of clients for new keysets. A restart forgets them, and the client then
+// asks again. Safe for concurrent use.
+type Consents struct {
+	m    *Manager
+	ends map[string]time.Time // of each unused consent, by keyset name; m.mu guards it
 }
+
+// Consents returns the consents of this node.
+func (m *Manager) Consents() *Consents { return m.consents }
+
+// has reports whether this node may join an attempt at a keyset. Callers hold mu.
+func (c *Consents) has(name string) bool { return time.Now().Before(c.ends[name]) }
+
+// spend ends a consent, since it admits one attempt. Callers hold mu.
+func (c *Consents) spend(name string) { delete(c.ends, name) }
 
 // Request takes one step towards a keyset for a client, whose right the caller has checked. It
 // returns this node's terms. Both steps may be repeated, and succeed if the keyset exists.
-func (m *Manager) Request(step creation.Step, name string) (creation.Terms, *protocol.Refusal) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	rules := m.cfg.Policy()
+func (c *Consents) Request(step creation.Step, name string) (creation.Terms, *protocol.Refusal) {
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	rules := c.m.cfg.Policy()
 	if rules.KeysetPattern(name) == "" {
 		return creation.Terms{}, refuse(protocol.CodeDenied, "policy.yaml has no terms for %s under `keysets`", name)
 	}
-	if m.table.checkNotDeleted(name) != nil {
+	if c.m.table.checkNotDeleted(name) != nil {
 		return creation.Terms{}, refuse(creation.CodeDeleted, "keyset %s was deleted, and its name cannot be used again", name)
 	}
-	terms, err := m.policyTerms(rules, name)
+	terms, err := c.policyTerms(rules, name)
 	if err != nil {
 		return creation.Terms{}, refuse(protocol.CodeDenied, "keysets.%s in policy.yaml: %s", rules.KeysetPattern(name), reasonOf(err))
 	}
-	if m.table.served(name) != nil || m.table.isCreating(name) {
+	if c.m.table.served(name) != nil || c.m.table.isCreating(name) {
 		return creation.TermsOf(terms), nil
 	}
 	p := &proposal{terms: terms}
-	if err := m.table.mayJoin(p, m.cfg.AllowOne); err != nil {
+	if err := c.m.table.mayJoin(p, c.m.cfg.AllowOne); err != nil {
 		return creation.Terms{}, refuse(protocol.CodeNotServing, "%s", reasonOf(err))
 	}
-	if m.table.pause.covers(terms) {
+	if c.m.table.pause.covers(terms) {
 		return creation.Terms{}, refuse(protocol.CodeNotServing, "a node is being replaced")
 	}
 	if step == creation.Consent {
-		return creation.TermsOf(terms), m.consent(rules, name)
+		return creation.TermsOf(terms), c.consent(rules, name)
 	}
-	return creation.TermsOf(terms), m.proposeRequested(p)
+	return creation.TermsOf(terms), c.proposeRequested(p)
 }
 
 // consent writes nothing, so a first round that fails elsewhere leaves no trace. Callers hold mu.
-func (m *Manager) consent(rules *config.Policy, name string) *protocol.Refusal {
-	if m.consents.has(name) { // not extended, or a client could keep it for ever
+func (c *Consents) consent(rules *config.Policy, name string) *protocol.Refusal {
+	if c.has(name) { // not extended, or a client could keep it for ever
 		return nil
 	}
 	pattern := rules.KeysetPattern(name)
-	if refusal := policy.CheckQuota(pattern, rules.Keysets[pattern], m.quotaUse(rules)[pattern], m.cfg.Wall()); refusal != nil {
+	if refusal := policy.CheckQuota(pattern, rules.Keysets[pattern], c.quotaUse(rules)[pattern], c.m.cfg.Wall()); refusal != nil {
 		return refusal
 	}
-	m.consents[name] = time.Now().Add(consentAge)
+	c.ends[name] = time.Now().Add(consentAge)
 	return nil
 }
 
 // proposeRequested differs from proposeWith in that no other member's pending proposal blocks the
 // name. Callers hold mu.
-func (m *Manager) proposeRequested(p *proposal) *protocol.Refusal {
+func (c *Consents) proposeRequested(p *proposal) *protocol.Refusal {
 	switch {
-	case firstMember(m.roster, p.terms) != m.roster.Self:
+	case firstMember(c.m.roster, p.terms) != c.m.roster.Self:
 		return refuse(protocol.CodeNotServing, "only the first member proposes")
-	case !m.consents.has(p.terms.Name):
+	case !c.has(p.terms.Name):
 		return refuse(protocol.CodeNotServing, "this node has not consented to keyset %s, or has restarted since", p.terms.Name)
-	case m.table.joined(m.roster.OwnKey()) >= maxJoined:
+	case c.m.table.joined(c.m.roster.OwnKey()) >= maxJoined:
 		refusal := refuse(protocol.CodeBusy, "%d new keysets are unfinished; `tae-node keyset list --pending` on this node says for whom they wait", maxJoined)
 		refusal.RetryAfter = uint32(unfinishedPause.Milliseconds())
 		return refusal
 	}
-	err := m.sign(p)
+	err := c.m.sign(p)
 	if err == nil {
-		err = m.accept(p)
+		err = c.m.accept(p)
 	}
 	if err != nil {
 		return refuse(protocol.CodeNotServing, "%v", err)
@@ -102,44 +108,44 @@ func (m *Manager) proposeRequested(p *proposal) *protocol.Refusal {
 
 // whyNotRequested says why a proposal under a pattern of the policy is not the one that this node has
 // consented to, or returns "". Callers hold mu.
-func (m *Manager) whyNotRequested(rules *config.Policy, p *proposal) string {
+func (c *Consents) whyNotRequested(rules *config.Policy, p *proposal) string {
 	name := p.terms.Name
-	want, err := m.policyTerms(rules, name)
+	want, err := c.policyTerms(rules, name)
 	switch {
-	case err != nil || len(compareTerms(m.roster, p.terms, want)) > 0:
+	case err != nil || len(compareTerms(c.m.roster, p.terms, want)) > 0:
 		return fmt.Sprintf("its terms are not those of keysets.%s in policy.yaml", rules.KeysetPattern(name))
-	case !m.consents.has(name) || m.roster.PlaceOf(offerOf(p).sender) != firstMember(m.roster, want):
+	case !c.has(name) || c.m.roster.PlaceOf(offerOf(p).sender) != firstMember(c.m.roster, want):
 		return fmt.Sprintf("under %s, a node joins only at a client's request, and has none for this proposal", rules.KeysetPattern(name))
 	}
 	return ""
 }
 
 // policyTerms returns the terms that the policy gives a new keyset, with all nodes as members.
-func (m *Manager) policyTerms(rules *config.Policy, name string) (*protocol.Terms, error) {
+func (c *Consents) policyTerms(rules *config.Policy, name string) (*protocol.Terms, error) {
 	t := rules.Keysets[rules.KeysetPattern(name)].Complete()
 	suite, err := protocol.ParseSuite(t.Suite)
 	if err != nil {
 		return nil, err
 	}
-	return m.termsOf(admin.NewKeyset{Name: name, Suite: suite, Threshold: t.Threshold, Modes: t.Modes, Layers: t.Layers})
+	return c.m.termsOf(admin.NewKeyset{Name: name, Suite: suite, Threshold: t.Threshold, Modes: t.Modes, Layers: t.Layers})
 }
 
 // QuotaUse returns how much of each quota of a policy is used, by pattern.
-func (m *Manager) QuotaUse(rules *config.Policy) map[string]policy.QuotaUse {
-	return locked(&m.mu, func() map[string]policy.QuotaUse { return m.quotaUse(rules) })
+func (c *Consents) QuotaUse(rules *config.Policy) map[string]policy.QuotaUse {
+	return locked(&c.m.mu, func() map[string]policy.QuotaUse { return c.quotaUse(rules) })
 }
 
 // quotaUse goes by the index, so that a restart resets no count. Callers hold mu.
-func (m *Manager) quotaUse(rules *config.Policy) map[string]policy.QuotaUse {
+func (c *Consents) quotaUse(rules *config.Policy) map[string]policy.QuotaUse {
 	uses := map[string]policy.QuotaUse{}
 	count := func(name string, more policy.QuotaUse) {
 		pattern := rules.KeysetPattern(name)
 		use := uses[pattern]
 		uses[pattern] = policy.QuotaUse{Total: use.Total + more.Total, Today: use.Today + more.Today, Consents: use.Consents + more.Consents}
 	}
-	midnight := policy.StartOfDay(m.cfg.Wall()).Unix()
-	counted := make(map[protocol.KeysetID]bool, len(m.table.index))
-	for id, entry := range m.table.index {
+	midnight := policy.StartOfDay(c.m.cfg.Wall()).Unix()
+	counted := make(map[protocol.KeysetID]bool, len(c.m.table.index))
+	for id, entry := range c.m.table.index {
 		if !counted[id.Keyset] {
 			counted[id.Keyset] = true
 			count(entry.Name, policy.QuotaUse{Total: 1})
@@ -149,13 +155,13 @@ func (m *Manager) quotaUse(rules *config.Policy) map[string]policy.QuotaUse {
 			count(entry.Name, policy.QuotaUse{Today: 1})
 		}
 	}
-	for name, id := range m.table.tombstones.Names() {
+	for name, id := range c.m.table.tombstones.Names() {
 		if !counted[id] {
 			count(name, policy.QuotaUse{Total: 1})
 		}
 	}
-	m.consents.dropExpired()
-	for name := range m.consents {
+	maps.DeleteFunc(c.ends, func(name string, _ time.Time) bool { return !c.has(name) })
+	for name := range c.ends {
 		count(name, policy.QuotaUse{Consents: 1})
 	}
 	delete(uses, "")
