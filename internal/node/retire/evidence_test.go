@@ -18,7 +18,7 @@ import (
 )
 
 func TestFrozenEvidence(t *testing.T) {
-	frozen, sealer := fixture(t, "evidence-v1.json"), openFrozen(t).cfg.Sealer
+	frozen, sealer := fixture(t, "evidence-v1.json"), openFrozen(t).cfg.Records
 	must(t, sealer.Write(evidenceName(frozenKeyset), secret.Copy(frozen)))
 	files, err := openEvidence(sealer, zap.NewNop())
 	must(t, err)

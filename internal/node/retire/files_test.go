@@ -41,7 +41,7 @@ func openFrozen(t *testing.T) *Keeper {
 	must(t, sealer.Write(usage.Dir+"/"+frozenKeyset.String(), secret.New(fixture(t, "usage-v1.json"))))
 	must(t, sealer.Write(ScheduleFile, secret.New(fixture(t, "schedules-v1.json"))))
 	must(t, store.Mark(sealer))
-	k, err := Open(Config{Sealer: sealer.Records(), Logger: zap.NewNop(), Wall: func() time.Time { return time.Date(2026, 1, 6, 0, 0, 0, 0, time.UTC) }})
+	k, err := Open(Config{Records: sealer.Records(), Logger: zap.NewNop(), Wall: func() time.Time { return time.Date(2026, 1, 6, 0, 0, 0, 0, time.UTC) }})
 	must(t, err)
 	return k
 }
@@ -49,7 +49,7 @@ func openFrozen(t *testing.T) *Keeper {
 func TestFrozenFormats(t *testing.T) {
 	k := openFrozen(t)
 	must(t, k.schedules.save())
-	schedules, err := k.cfg.Sealer.Read(ScheduleFile)
+	schedules, err := k.cfg.Records.Read(ScheduleFile)
 	must(t, err)
 	o, err := k.observe(target{frozenKeyset, 1}, forWait)
 	must(t, err)

@@ -58,11 +58,18 @@ func TestRecordsOpenRecords(t *testing.T) {
 func TestRecordsOpenNoKeyFile(t *testing.T) {
 	sealer := sealerWith(t, noRecords)
 	records := sealer.Records()
+	dir := records.FS()
 	for _, file := range noRecords {
 		for _, name := range []string{file, "./" + file, usage.Dir + "/../" + file} {
 			_, read := records.Read(name)
 			_, readAtMost := records.ReadAtMost(name, 1000)
-			for _, err := range []error{read, readAtMost, records.Write(name, secret.New([]byte("other")))} {
+			_, readSealed := dir.ReadFile(name)
+			_, list := dir.List(name)
+			_, identity := dir.Identity(name)
+			for _, err := range []error{
+				read, readAtMost, readSealed, list, identity, records.Write(name, secret.New([]byte("other"))),
+				dir.WriteFileAtomic(name, nil, 0o600), dir.AppendFile(name, []byte{0}, 0o600), dir.Remove(name), dir.MkdirAll(name, 0o700),
+			} {
 				if !errors.Is(err, fs.ErrPermission) {
 					t.Errorf("%s: got %v, want a refusal", name, err)
 				}

@@ -100,7 +100,7 @@ func (f fixture) readPurgesAndNeeds(sealer *store.Sealer, keyset protocol.Keyset
 }
 
 func (f fixture) readGivenUpEpochs(sealer *store.Sealer, keyset protocol.KeysetID) {
-	keeper, err := retire.Open(retire.Config{Sealer: sealer.Records(), Wall: time.Now, Logger: zap.NewNop()})
+	keeper, err := retire.Open(retire.Config{Records: sealer.Records(), Wall: time.Now, Logger: zap.NewNop()})
 	f.check(err)
 	for epoch, want := range map[uint16][]admin.StoreName{1: nil, 2: {{Name: "dumps", Reporter: "dev"}}} {
 		if got := keeper.NotGivenUp(keyset, epoch); !slices.Equal(got, want) {
