@@ -1,6 +1,9 @@
 package disk
 
-import "io/fs"
+import (
+	"errors"
+	"io/fs"
+)
 
 // Only returns a view of fsys that refuses every file and directory for which allowed is false.
 func Only(fsys FS, allowed func(name string) bool) FS { return only{fsys, allowed} }
@@ -18,6 +21,17 @@ func (o only) ReadFile(name string) ([]byte, error) {
 		return nil, refused("read", name)
 	}
 	return o.fsys.ReadFile(name)
+}
+
+// fileSize keeps CheckSize effective on the view.
+func (o only) fileSize(name string) (int64, error) {
+	if !o.allowed(name) {
+		return 0, refused("read", name)
+	}
+	if s, ok := o.fsys.(sizer); ok {
+		return s.fileSize(name)
+	}
+	return 0, errors.ErrUnsupported
 }
 
 func (o only) WriteFileAtomic(name string, data []byte, perm fs.FileMode) error {

@@ -52,6 +52,9 @@ func TestRecordsOpenRecords(t *testing.T) {
 		if err := records.Write(name, content); err != nil {
 			t.Error(err)
 		}
+		if err := disk.CheckSize(records.FS(), name, 1); err == nil {
+			t.Errorf("%s: got no error, want one for its size", name)
+		}
 	}
 }
 
@@ -62,7 +65,7 @@ func TestRecordsOpenNoKeyFile(t *testing.T) {
 	for _, file := range noRecords {
 		for _, name := range []string{file, "./" + file, usage.Dir + "/../" + file} {
 			_, read := records.Read(name)
-			_, readAtMost := records.ReadAtMost(name, 1000)
+			_, readAtMost := records.ReadAtMost(name, 1) // the error must not tell the size
 			_, readSealed := dir.ReadFile(name)
 			_, list := dir.List(name)
 			_, identity := dir.Identity(name)
