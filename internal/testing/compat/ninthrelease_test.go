@@ -77,7 +77,7 @@ func (f fixture) requireDeletedName(dir, name string) {
 	f.check(err)
 	sealer, err := store.OpenSealer(root, passphrase)
 	f.check(err)
-	record, err := tombstones.Load(sealer)
+	record, err := tombstones.Load(sealer.Records())
 	f.check(err)
 	if _, ok := record.Names()[name]; !ok {
 		f.Errorf("%s: got the deleted names %v, want %s", dir, record.Names(), name)
