@@ -78,6 +78,9 @@ const (
 
 	// demoStepLimit is for each step, so that a slow machine can finish.
 	demoStepLimit = 2 * time.Minute
+	// demoLimit is never reached. A deadline turns off the shorter default limits of clients and
+	// clusters, whose errors could pass for a refusal.
+	demoLimit = 2 * time.Hour
 )
 
 // step runs f, which uses ctx. It calls stop if that takes too long.
@@ -86,8 +89,8 @@ func (d *demo) step(ctx context.Context, stop context.CancelCauseFunc, text stri
 	limit := time.AfterFunc(demoStepLimit, func() { stop(context.DeadlineExceeded) })
 	err := f()
 	limit.Stop()
-	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx) // the step's own error is a consequence
+	if ctx.Err() != nil {
+		err = context.Cause(ctx) // the step's own result shows nothing then
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -105,6 +108,8 @@ func (d *demo) step(ctx context.Context, stop context.CancelCauseFunc, text stri
 }
 
 func (d *demo) run(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, demoLimit)
+	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer func() {
@@ -187,7 +192,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 
 func (d *demo) makeKeys(ctx context.Context) error {
 	o := devcluster.Options{Nodes: demoNodes, Threshold: demoThreshold}
-	if err := makeDefault(ctx, d.cluster, o); err != nil {
+	if err := makeDefault(ctx, d.cluster, o, demoLimit); err != nil {
 		return err
 	}
 	var err error

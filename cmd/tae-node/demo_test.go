@@ -21,6 +21,10 @@ func TestDemoCallsTimeoutTimeout(t *testing.T) {
 		<-ctx.Done()
 		return errors.New("signal: killed")
 	}
+	cutShort := func(ctx context.Context) error {
+		<-ctx.Done()
+		return expect(client.ErrQuorum, client.ErrQuorum)
+	}
 	late := func(context.Context) error {
 		return expect(fmt.Errorf("n1: %w", context.DeadlineExceeded), client.ErrDenied)
 	}
@@ -29,10 +33,11 @@ func TestDemoCallsTimeoutTimeout(t *testing.T) {
 		last func(context.Context) error
 		want string
 	}{
-		"slow":  {slow, "ms  last\n"},
-		"stuck": {stuck, "TIMEOUT  last\n"},
-		"late":  {late, "TIMEOUT  last\n"},
-		"wrong": {wrong, "FAILED  last\n"},
+		"slow":      {slow, "ms  last\n"},
+		"stuck":     {stuck, "TIMEOUT  last\n"},
+		"cut short": {cutShort, "TIMEOUT  last\n"},
+		"late":      {late, "TIMEOUT  last\n"},
+		"wrong":     {wrong, "FAILED  last\n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var out strings.Builder

@@ -64,7 +64,7 @@ func runDev(ctx context.Context, out io.Writer, o devcluster.Options, withConsol
 	}
 	defer cluster.Stop()
 	fmt.Fprintln(out, cluster.ClientConfig())
-	if err := makeDefault(ctx, cluster, o); err != nil {
+	if err := makeDefault(ctx, cluster, o, time.Minute); err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -87,8 +87,8 @@ func devError(err error) error {
 
 // makeDefault makes the keyset "default" if it does not exist, and waits until all nodes
 // serve it.
-func makeDefault(ctx context.Context, cluster *devcluster.Cluster, o devcluster.Options) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+func makeDefault(ctx context.Context, cluster *devcluster.Cluster, o devcluster.Options, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	k, err := cluster.EnsureKeyset(ctx, "default")
 	if err != nil {

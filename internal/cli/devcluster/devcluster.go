@@ -267,10 +267,13 @@ func (c *Cluster) reap(n *child, cmd *exec.Cmd, done chan struct{}) {
 	close(done)
 }
 
-// await waits until a node answers its operator.
+// await waits until a node answers its operator: until the deadline of ctx, or else for startLimit.
 func (c *Cluster) await(ctx context.Context, i int) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, startLimit)
+		defer cancel()
+	}
 	n := c.nodes[i-1]
 	for {
 		if _, err := admin.Status(ctx, n.dir); err == nil {
