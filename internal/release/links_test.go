@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/inputs"
 )
 
 func TestLinkToSource(t *testing.T) {
@@ -18,6 +20,7 @@ func TestLinkToSource(t *testing.T) {
 }
 
 func TestShippedPagesHaveNoDeadLinks(t *testing.T) {
+	inputs.Declare(t)
 	t.Chdir("../..")
 	if _, err := os.Stat(".git"); err != nil {
 		t.Skip("the list of shipped files comes from git")

@@ -5,11 +5,14 @@ import (
 	"log"
 	"os"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/inputs"
 )
 
 func TestMain(m *testing.M) {
 	if err := os.Chdir("../../.."); err != nil {
 		log.Fatal(err)
 	}
-	m.Run()
+	// go test would look for the files that the tests read in the folder where they began.
+	os.Exit(inputs.Run(m.Run))
 }
