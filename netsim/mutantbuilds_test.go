@@ -119,7 +119,7 @@ func (b *mutantBuilds) run(t *testing.T, m *mutant, active string) ([]byte, erro
 	if b.programs[program] == "" {
 		b.programs[program] = b.build(t, program)
 	}
-	cmd := exec.CommandContext(t.Context(), b.programs[program], args...)
+	cmd := exec.CommandContext(t.Context(), b.programs[program], append(args, "-test.timeout=20m")...)
 	cmd.Dir = filepath.Join(b.root, program.pkg)
 	cmd.Env = append(os.Environ(), mutantVar+"="+active)
 	return cmd.CombinedOutput()

@@ -91,9 +91,17 @@ func TestMutants(t *testing.T) {
 			}
 		})
 	}
+	// A detector that failed in this build anyway would seem to find its mutants.
 	t.Run("control", func(t *testing.T) {
-		if out, err := builds.run(t, all["node-check-right"], "none"); err != nil {
-			t.Errorf("a detector fails although no mutant is active: %v: %s", err, out)
+		tried := map[string]bool{}
+		for _, m := range all {
+			if m.test == "" || tried[m.test] {
+				continue // a scenario's 200 seeds would take minutes
+			}
+			tried[m.test] = true
+			if out, err := builds.run(t, m, "none"); err != nil {
+				t.Errorf("%s fails although no mutant is active: %v: %s", m.test, err, out)
+			}
 		}
 	})
 }
