@@ -27,6 +27,9 @@ func TestFormatsOfNinthReleaseOpen(t *testing.T) {
 		f.requireAccessFile("restored", "in-force.yaml")
 
 		f.replacePorts()
+		for _, own := range []string{"cluster/n3/cluster.yaml", "shop/cluster.yaml"} {
+			f.check(os.WriteFile(f.path(own), f.read("cluster/cluster.yaml"), 0o600))
+		}
 		f.startNodes()
 		f.serve("default", 1)
 		f.serve("tenant-kept", 1)
@@ -35,7 +38,6 @@ func TestFormatsOfNinthReleaseOpen(t *testing.T) {
 			// The access file grants this, but the key is denied.
 			f.run(11, "tae-node", "policy", "test", "stolen", "default", "decrypt", "--running", "--dir", "cluster/"+n)
 		}
-		f.check(os.WriteFile(f.path("shop/cluster.yaml"), f.read("cluster/cluster.yaml"), 0o600)) // it has the new ports
 		shop := func(code int, args ...string) []byte {
 			return f.run(code, "tae-client", append(args, "--config", "shop/client.yaml")...)
 		}
