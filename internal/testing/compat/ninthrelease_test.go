@@ -45,9 +45,10 @@ func TestFormatsOfNinthReleaseOpen(t *testing.T) {
 			f.Errorf("got %q from the tenant's object", got)
 		}
 		shop(0, "keyset", "state", "tenant-erased", "--expect", "erased")
-		// The terms allow two tenants.
-		shop(0, "keyset", "create", "tenant-new")
-		shop(11, "keyset", "create", "tenant-third")
+		refusal, _ := f.command("tae-client", "keyset", "create", "tenant-third", "--config", "shop/client.yaml").CombinedOutput()
+		if got := bytes.Count(refusal, []byte("max: 2")); got != len(nodes) {
+			f.Errorf("got %s, want every node to hold a third tenant to its terms", refusal)
+		}
 
 		// This completes n1's waiting approval.
 		f.run(0, "tae-node", "access", "approve", "waiting.yaml", "--yes", "--dir", "cluster/n2")
