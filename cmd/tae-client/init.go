@@ -78,7 +78,7 @@ descriptor is written again.`,
 			}
 			fmt.Fprintln(c.OutOrStdout(), name, key)
 			err = cli.PrintClusterHashes(c, cluster)
-			cli.NoteFingerprints(c, name, key)
+			cli.PrintFingerprints(c, name, key)
 			if changed {
 				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", descriptor, filepath.Join(dir, "client.yaml"))
 				fmt.Fprintf(cli.Notes(c), "if they keep an access.yaml, this is the entry under clients:\n%s", config.AccessEntry(name, key, cmp.Or(g.Keyset, config.DefaultKeyset)))

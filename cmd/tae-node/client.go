@@ -106,8 +106,8 @@ func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (remo
 		}
 		_, err = fmt.Fprint(c.OutOrStdout(), text)
 		if c.Name() == "add" || c.Name() == "add-key" { // for comparison with what `tae-client init` printed
-			cli.NoteNodesHash(c, files.Cluster)
-			cli.NoteFingerprints(c, result.Client.Name, files.Cluster.ActiveKeys(result.Client.Name)...)
+			cli.PrintNodesHash(c.ErrOrStderr(), files.Cluster)
+			cli.PrintFingerprints(c, result.Client.Name, files.Cluster.ActiveKeys(result.Client.Name)...)
 		}
 		return err
 	}

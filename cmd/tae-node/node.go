@@ -118,7 +118,7 @@ func configCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "ok: node %s of cluster %s, %d members, %d clients, %d of them with rights here, cluster hash %x\n",
 				cfg.Name, cluster.Name, len(cluster.Members), len(cluster.Clients), len(policy.Clients), hashStart(cluster))
-			cli.NoteNodesHash(c, cluster)
+			cli.PrintNodesHash(cli.Notes(c), cluster)
 			return nil
 		},
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -12,26 +13,27 @@ import (
 // PrintClusterHashes prints the lines by which people compare cluster files.
 func PrintClusterHashes(c *cobra.Command, cluster *config.Cluster) error {
 	_, err := fmt.Fprintf(c.OutOrStdout(), "cluster %s, %d members, cluster hash %x\n", cluster.Name, len(cluster.Members), cluster.Hash())
-	NoteNodesHash(c, cluster)
+	PrintNodesHash(c.ErrOrStderr(), cluster)
 	return err
 }
 
-// NoteNodesHash prints the line by which people compare the nodes of cluster files. It names a
+// PrintNodesHash prints the line by which people compare the nodes of cluster files. It names a
 // min_threshold, which the hash does not cover since descriptors have none.
 //
-// The line is a note, since scripts take the cluster hash from the end of standard output.
-func NoteNodesHash(c *cobra.Command, cluster *config.Cluster) {
+// The line goes to standard error, since scripts take the cluster hash from the end of standard
+// output. Where people must compare it before they trust a key, --quiet does not hide it.
+func PrintNodesHash(w io.Writer, cluster *config.Cluster) {
 	line := fmt.Sprintf("nodes hash %x", cluster.NodesHash())
 	if cluster.MinThreshold != 0 {
 		line += fmt.Sprintf(", min_threshold %d", cluster.MinThreshold)
 	}
-	fmt.Fprintln(Notes(c), line)
+	fmt.Fprintln(w, line)
 }
 
-// NoteFingerprints prints a note for each of a client's keys.
-func NoteFingerprints(c *cobra.Command, client string, keys ...config.PublicKey) {
+// PrintFingerprints prints a line for each of a client's keys to standard error, also with --quiet.
+func PrintFingerprints(c *cobra.Command, client string, keys ...config.PublicKey) {
 	for _, key := range keys {
-		fmt.Fprintf(Notes(c), "client %s, fingerprint %s\n", client, key.Fingerprint())
+		fmt.Fprintf(c.ErrOrStderr(), "client %s, fingerprint %s\n", client, key.Fingerprint())
 	}
 }
 
