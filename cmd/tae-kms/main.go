@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/liveclient"
+	settings "github.com/tae/tae/internal/cluster/config"
 )
 
 func main() { cli.Main(root(), 0) }
@@ -42,6 +43,7 @@ The client needs the rights to encrypt and decrypt. See docs/kubernetes.md.`,
 			hangups, log := cli.Hangups(), cli.NewLogWriter(c.ErrOrStderr())
 			defer log.Close()
 			plugin.Log = slog.New(slog.NewTextHandler(log, nil))
+			settings.SetWarnings(func(text string) { plugin.Log.Warn(text) })
 			cl, err := client.Open(c.Context(), client.WithConfigFile(config), client.WithEnvironment(), client.WithLogger(plugin.Log))
 			if err != nil {
 				return err

@@ -42,6 +42,7 @@ signal. Changes to node.yaml require a restart.`,
 			// SIGHUP must not end the node when its terminal is closed. Do this first,
 			// since until then the signal ends the process.
 			reload := cli.Hangups()
+			config.SetWarnings(func(string) {}) // Run reads the files again, once there is a log
 			cfg, _, _, err := daemon.Check(dir)
 			if err != nil {
 				return err
@@ -58,6 +59,9 @@ signal. Changes to node.yaml require a restart.`,
 			defer out.Close()
 			log := newLogger(out, cfg.LogLevel)
 			defer log.Sync() //nolint:errcheck // the error could not be logged any more
+			config.SetWarnings(func(text string) {
+				log.Warn("a configuration file may not mean what it seems to say", zap.String("warning", text))
+			})
 			err = daemon.Run(ctx, daemon.Options{Dir: dir, Software: cli.Software(), Logger: log, Reload: reload, Operations: jobs.Operations(),
 				Ready: func(addrs []string) { announceReady(log, addrs) }})
 			if errors.Is(err, store.ErrPassphrase) {

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 // Main runs a command until it ends or a signal comes, and exits with its code. A
@@ -44,6 +45,7 @@ func Main(root *cobra.Command, patience time.Duration) {
 			os.Exit(exit.Interrupted)
 		}
 	}()
+	config.SetWarnings(func(text string) { Warnf(os.Stderr, "%s", text) })
 	Group(root)
 	usageErrors(root)
 	normalizeFlags(root)

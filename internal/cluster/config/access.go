@@ -45,15 +45,17 @@ func AccessText(file string, raw []byte) (string, error) {
 	return string(bytes.TrimRight(text, "\n")) + "\n", nil
 }
 
-// ParseAccess reads and checks the text of an access file. file is its name in errors.
+// ParseAccess reads and checks the text of an access file. file is its name in errors and warnings.
 func ParseAccess(file, text string) (*Access, error) {
 	if len(text) > MaxAccess {
 		return nil, fail(file, "%v: the limit is %s", textfile.ErrTooLarge, units.FormatSize(MaxAccess))
 	}
 	a := new(Access)
-	if err := new(decoder).parse([]byte(text), a); err != nil {
+	d := new(decoder)
+	if err := d.parse([]byte(text), a); err != nil {
 		return nil, fail(file, "%v%s", err, pasteHint([]byte(text)))
 	}
+	d.publish(file, []byte(text))
 	if err := checkVersion(file, a.Version); err != nil {
 		return nil, err
 	}

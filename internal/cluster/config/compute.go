@@ -46,9 +46,11 @@ type Dataset struct {
 // ParseDataset decodes the UTF-8 text of a dataset file.
 func ParseDataset(text []byte) (*Dataset, error) {
 	d := &Dataset{Version: 1}
-	if err := new(decoder).parse(text, d); err != nil {
+	reader := new(decoder)
+	if err := reader.parse(text, d); err != nil {
 		return nil, fmt.Errorf("%w%s", err, pasteHint(text))
 	}
+	reader.publish("the dataset file", text)
 	if d.Version != 1 {
 		return nil, fmt.Errorf("version: %d is not supported; this program reads version 1", d.Version)
 	}

@@ -23,6 +23,10 @@ type decoder struct {
 	visited  int // nodes, counting each expansion of an alias
 	stopped  bool
 	present  map[string]bool // if not nil, receives the path of each value that is not null
+	shared   bool            // see readByOlderReleases
+
+	warnings []string
+	warned   map[*yaml.Node]bool
 }
 
 func (d *decoder) err() error {
@@ -32,16 +36,21 @@ func (d *decoder) err() error {
 	return errors.New(strings.Join(d.problems, "; "))
 }
 
-func (d *decoder) report(n *yaml.Node, path, problem string) {
+// locate puts the line and the path of n before a message.
+func locate(n *yaml.Node, path, text string) string {
 	if path != "" {
-		problem = path + ": " + problem
+		text = path + ": " + text
 	}
+	return fmt.Sprintf("line %d: %s", n.Line, text)
+}
+
+func (d *decoder) report(n *yaml.Node, path, problem string) {
 	switch {
 	case d.stopped:
 	case len(d.problems) == maxProblems:
 		d.problems, d.stopped = append(d.problems, "further errors omitted"), true
 	default:
-		d.problems = append(d.problems, fmt.Sprintf("line %d: %s", n.Line, problem))
+		d.problems = append(d.problems, locate(n, path, problem))
 	}
 }
 
@@ -66,7 +75,11 @@ func (d *decoder) visit(n *yaml.Node, path string) *yaml.Node {
 
 // value decodes n into out, and reports whether n has a value.
 func (d *decoder) value(n *yaml.Node, path string, out reflect.Value) bool {
-	if n = d.visit(n, path); n == nil || n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
+	if n = d.visit(n, path); n == nil {
+		return false
+	}
+	if isNull(n) {
+		d.warn(n, path, missingValue(n, path, out))
 		return false
 	}
 	if d.present != nil {
@@ -84,10 +97,11 @@ func (d *decoder) value(n *yaml.Node, path string, out reflect.Value) bool {
 	case reflect.Slice:
 		d.list(n, path, out)
 	default:
-		if err := decodeScalar(n, path, out); err != nil {
+		if err := d.scalar(n, path, out); err != nil {
 			d.report(n, path, err.Error())
 		}
 	}
+	d.warn(n, path, surprise(n, out))
 	return true
 }
 
@@ -185,6 +199,9 @@ func (d *decoder) entries(n *yaml.Node, path string, depth int) (list []entry) {
 		case key.Value == "<<" && key.ShortTag() == "!!merge":
 			merged = d.merge(pair[1], path, depth+1)
 		default:
+			if isBlank(pair[1]) {
+				pair[1].Line = pair[0].Line // the library may give it the line of what follows
+			}
 			list = append(list, entry{key, pair[1]})
 		}
 		lines[key.Value] = key.Line
@@ -211,7 +228,7 @@ func (d *decoder) merge(n *yaml.Node, path string, depth int) (list []entry) {
 	return list
 }
 
-func decodeScalar(n *yaml.Node, path string, out reflect.Value) error {
+func (d *decoder) scalar(n *yaml.Node, path string, out reflect.Value) error {
 	if n.Kind != yaml.ScalarNode {
 		return errors.New("expected a single value, not a list or mapping")
 	}
@@ -228,6 +245,9 @@ func decodeScalar(n *yaml.Node, path string, out reflect.Value) error {
 		return nil
 	case sizes[path]:
 		size, err := units.ParseSize(n.Value)
+		if err != nil && n.ShortTag() == "!!float" {
+			return d.wholeNumber(n, out)
+		}
 		out.SetInt(size)
 		return err
 	case fits(&yaml.Node{Kind: yaml.ScalarNode, Value: n.Value}):
@@ -235,7 +255,7 @@ func decodeScalar(n *yaml.Node, path string, out reflect.Value) error {
 	case out.Kind() == reflect.Bool:
 		return errors.New("neither true nor false")
 	case out.CanInt():
-		return errors.New("not a whole number")
+		return d.wholeNumber(n, out)
 	}
 	return errors.New("not a string")
 }

@@ -73,7 +73,8 @@ func TestDecoderAgreesWithLibrary(t *testing.T) {
 
 // Any text is decoded or refused with a short message.
 func FuzzYAML(f *testing.F) {
-	for _, seed := range append(validPolicies, nodeFile+"audit: {max_bytes: 1.5MiB, retain_age: 1d2h}", "members: [{key: "+key1+", addrs: [a]}]", "---") {
+	for _, seed := range append(validPolicies, nodeFile+"audit: {max_bytes: 1.5MiB, retain_age: 1d2h}", "members: [{key: "+key1+", addrs: [a]}]", "---",
+		"%YAML 1.2\n---\nversion: 1.0e+00\nlimits: {workers: 010, in_flight}\n---\n") {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

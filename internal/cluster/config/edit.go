@@ -83,6 +83,10 @@ func editText[T Cluster | Policy](text []byte, change func(*T)) ([]byte, error) 
 	if err := want.Encode(&value); err != nil {
 		return nil, err
 	}
+	if yamledit.Equal(&before, &want) {
+		return text, nil
+	}
+	text, _ = asYAML11(text)
 	edited, err := yamledit.Apply(text, &before, &want)
 	if err != nil {
 		return nil, err

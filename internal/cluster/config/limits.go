@@ -16,6 +16,8 @@ const (
 	maxValue         = 4096 // bytes of a key, a value or an environment variable
 	maxAddrs         = 64   // of one node
 	maxProblems      = 5    // reported for one file
+	maxWarnings      = 20   // likewise
+	maxTold          = 1024 // files whose warnings are not repeated
 	maxQuoted        = 80   // bytes of a name in a message
 	maxKeyFile       = 64 << 10
 	maxPassphrase    = 8 << 20 // a file of random bytes may serve as one

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"reflect"
@@ -78,6 +77,7 @@ func (d *decoder) load(file string, v any) error {
 	if err := d.parse(text, v); err != nil {
 		return fail(file, "%v%s", err, pasteHint(text))
 	}
+	d.publish(file, text)
 	return nil
 }
 
@@ -90,19 +90,16 @@ func ownerHint(file string, readErr error) string {
 	return fmt.Sprintf("; it %s, and this process runs as %v", osutil.DescribeOwner(info), osutil.Owner{UID: os.Geteuid()})
 }
 
+// parse decodes text into v. The caller publishes the warnings if people wrote the text.
 func (d *decoder) parse(text []byte, v any) error {
-	if err := checkIndicators(text); err != nil {
+	d.shared = readByOlderReleases(v)
+	root, err := d.root(text)
+	if err != nil {
 		return err
 	}
-	parser := yaml.NewDecoder(bytes.NewReader(text))
-	var document yaml.Node
-	if err := parser.Decode(&document); err != nil {
-		return errors.New(syntaxProblem(err))
+	if !isNull(root) { // then the version is missing, which says more than a warning
+		d.value(root, "", reflect.ValueOf(v).Elem())
 	}
-	if err := parser.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return errors.New("contains more than one document")
-	}
-	d.value(document.Content[0], "", reflect.ValueOf(v).Elem())
 	return d.err()
 }
 
@@ -118,26 +115,6 @@ func pasteHint(text []byte) string {
 		}
 	}
 	return ""
-}
-
-// syntaxProblem adds the likely cause to the parser's error.
-func syntaxProblem(err error) string {
-	text := strings.TrimPrefix(err.Error(), "yaml: ")
-	switch {
-	case errors.Is(err, io.EOF):
-		return "is empty"
-	case strings.HasPrefix(text, "unknown anchor "):
-		return "a value that begins with * must be quoted" // without the value, which may be a passphrase
-	case strings.Contains(text, "UTF-8"):
-		return text + "; save the file as UTF-8"
-	}
-	if at, found := strings.CutSuffix(text, "did not find expected alphabetic or numeric character"); found {
-		return at + "a name or value that begins with * or & must be quoted"
-	}
-	if at, found := strings.CutSuffix(text, "found character that cannot start any token"); found {
-		return at + "indent with spaces, not tabs, and quote a value that begins with a character such as @ or %"
-	}
-	return text
 }
 
 // save writes v as YAML, after a comment, for the user to edit.

@@ -93,7 +93,7 @@ func (stored storedDocument) document() (d Document, err error) {
 	want := rules.Version{Serial: stored.Serial, Approvals: stored.Approvals, File: stored.Hash}
 	d.Version = want
 	if want.HasFile() {
-		if d, err = ParseDocument("its access file", stored.Text, stored.Approvals); err != nil {
+		if d, err = ParseDocument(fmt.Sprintf("version %d of the access file", stored.Serial), stored.Text, stored.Approvals); err != nil {
 			return Document{}, err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/config"
 )
 
 const (
@@ -167,6 +168,7 @@ func (f *agentFlags) run(c *cobra.Command, g *app.Global) error {
 	defer log.Stop()
 	f.cfg.Logger, f.cfg.LogDropped = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})), stderr.Dropped
 	f.cfg.LogText = log
+	config.SetWarnings(func(text string) { f.cfg.Logger.Warn(text) })
 	opts := []client.Option{client.WithLogger(f.cfg.Logger), client.WithHook(agent.Hook()), app.KeepEvidence(g.Evidence, stderr)}
 	if g.Receipts != "" {
 		opts = append(opts, app.KeepReceipts(g.Receipts, stderr))

@@ -1,0 +1,136 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"sort"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/tae/tae/internal/base/lazyregexp"
+)
+
+// readByOlderReleases reports whether v is the content of a file that programs of different
+// releases share. Such a file may use only what release 0.9.0 reads.
+func readByOlderReleases(v any) bool {
+	switch v.(type) {
+	case *Access, *Cluster:
+		return true
+	}
+	return false
+}
+
+const olderReleases = "programs of 0.9.0 or older also read this file, and refuse"
+
+// root returns the content of the only document in text.
+func (d *decoder) root(text []byte) (*yaml.Node, error) {
+	if err := checkIndicators(text); err != nil {
+		return nil, err
+	}
+	text, directive := asYAML11(text)
+	if directive != 0 && d.shared {
+		return nil, fmt.Errorf("line %d: %s %%YAML 1.2; remove this line", directive, olderReleases)
+	}
+	first, last, err := documents(text)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("line %d: %s", failingLine(text, err), syntaxProblem(err))
+	case first == nil:
+		return nil, errors.New("is empty")
+	case last != nil && !isBlank(last.Content[0]):
+		return nil, fmt.Errorf("line %d: the file contains more than one document; remove this --- or one of the documents", last.Line)
+	case last != nil && d.shared:
+		return nil, fmt.Errorf("line %d: %s a final ---; remove this line", last.Line, olderReleases)
+	}
+	return first.Content[0], nil
+}
+
+// documents returns the first document of text. further is the next one that has content, or
+// else the last blank one.
+func documents(text []byte) (first, further *yaml.Node, err error) {
+	parser := yaml.NewDecoder(bytes.NewReader(text))
+	for further == nil || isBlank(further.Content[0]) {
+		next := new(yaml.Node)
+		switch err := parser.Decode(next); {
+		case errors.Is(err, io.EOF):
+			return first, further, nil
+		case err != nil:
+			return nil, nil, err
+		case first == nil:
+			first = next
+		default:
+			further = next
+		}
+	}
+	return first, further, nil
+}
+
+// isBlank reports whether nothing is written where a value could stand.
+func isBlank(n *yaml.Node) bool { return isNull(n) && n.Value == "" }
+
+func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
+
+// directive12 matches the start of a file, up to the end of the directive %YAML 1.2.
+var directive12 = lazyregexp.New(`\A(?:[ \t]*(?:#.*)?\n|%TAG.*\n)*%YAML[ \t]+1\.2\b`)
+
+// asYAML11 rewrites the directive %YAML 1.2 and returns its line, or 0. The library reads the
+// syntax of both versions, but accepts only the directive of 1.1.
+func asYAML11(text []byte) (_ []byte, line int) {
+	start := directive12().Find(text)
+	if start == nil {
+		return text, 0
+	}
+	text = bytes.Clone(text)
+	text[len(start)-1] = '1'
+	return text, 1 + bytes.Count(start, []byte("\n"))
+}
+
+// failingLine returns the line from which on text fails with err. The library gives some errors
+// no line, and others a line before the mapping that contains the fault.
+func failingLine(text []byte, err error) int {
+	var ends []int
+	for i, c := range text {
+		if c == '\n' || c == '\r' || i == len(text)-1 { // textfile has replaced each CRLF
+			ends = append(ends, i+1)
+		}
+	}
+	return 1 + sort.Search(len(ends)-1, func(i int) bool {
+		_, _, partErr := documents(text[:ends[i]])
+		return partErr != nil && partErr.Error() == err.Error()
+	})
+}
+
+// causes explain the library's errors, by a part of their text.
+var causes = []struct{ problem, cause string }{
+	// The library quotes the alias, which may be a passphrase that begins with *.
+	{"unknown anchor ", "no anchor (&NAME) before this alias (*NAME) has its name; add the anchor, or write out the value"},
+	{"UTF-8", "invalid UTF-8; save the file as UTF-8"},
+	{"expected alphabetic or numeric character", "a name or value that begins with * or & must be quoted"},
+	{"cannot start any token", "indent with spaces, not tabs, and quote a value that begins with a character such as @ or %"},
+	{"tab character", "found a tab character; indent with spaces"},
+	{"expected key", "expected `name: value`, indented like the entries beside it, and nothing after a closing quote or bracket"},
+	{"expected '-' indicator", "expected an item of the list, with a - that is indented like the others"},
+	{"expected ':'", "expected `name: value`, with a space after the colon"},
+	{"mapping values are not allowed", "unexpected colon; check the indentation and the colon of the line before, and quote a value that contains a colon"},
+	{"expected ',' or '}'", "a comma or a closing } is missing"},
+	{"expected ',' or ']'", "a comma or a closing ] is missing"},
+	{"unexpected end of stream", "a closing quote is missing"},
+	{"unknown escape character", `unknown escape after \; put a value with backslashes in single quotes`},
+	{"incompatible YAML document", "only YAML 1.1 and 1.2 are supported; remove the %YAML directive"},
+}
+
+var libraryPrefix = lazyregexp.New(`^yaml: (line \d+: )?`)
+
+// syntaxProblem returns the cause of an error of the library, without a line.
+func syntaxProblem(err error) string {
+	text := libraryPrefix().ReplaceAllString(err.Error(), "")
+	for _, c := range causes {
+		if strings.Contains(text, c.problem) {
+			return c.cause
+		}
+	}
+	return text
+}
