@@ -67,7 +67,8 @@ type keysetStatesOutput struct {
 }
 
 func keysetStateCommand(g *app.Global) *cobra.Command {
-	var file, expect string
+	var files []string
+	var expect string
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "state {NAME... | --names FILE} [--expect STATE]",
@@ -93,7 +94,7 @@ also deleted. Otherwise it is 10 if a keyset has no quorum.`,
 				return exit.With(exit.Usage, fmt.Errorf("--expect %.40q: choose one of %v", expect, keysetstates.Expectable))
 			}
 			if len(names) == 0 {
-				if names, err = cli.ReadNames(file, c.InOrStdin()); err != nil {
+				if names, err = readLists(files, c.InOrStdin()); err != nil {
 					return err
 				}
 			}
@@ -114,11 +115,32 @@ also deleted. Otherwise it is 10 if a keyset has no quorum.`,
 			return errors.Join(err, keysetstates.Check(rows, client.KeysetState(expect)))
 		},
 	}
-	c.Flags().StringVar(&file, "names", "", "read the names from this `FILE`, one on each line, or with - from standard input")
+	c.Flags().StringArrayVar(&files, "names", nil, "read the names from this `FILE`, one on each line, or with - from standard input; repeatable")
 	c.Flags().StringVar(&expect, "expect", "", "fail unless every keyset has this `STATE`")
 	cli.Values(c, "expect", keysetstates.Expectable...)
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return c
+}
+
+// readLists returns the distinct names of several lists, in their order.
+func readLists(files []string, stdin io.Reader) (names []string, err error) {
+	seen := map[string]bool{}
+	for i, file := range files {
+		if slices.Contains(files[:i], file) { // standard input can be read only once
+			continue
+		}
+		list, err := cli.ReadNames(file, stdin)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range list {
+			if !seen[name] {
+				names = append(names, name)
+			}
+			seen[name] = true
+		}
+	}
+	return names, nil
 }
 
 func printKeysetStates(out io.Writer, rows []keysetstates.Row) error {

@@ -23,7 +23,15 @@ import (
 // patience is how long a command may take to end after a signal.
 const patience = 500 * time.Millisecond
 
-func main() { cli.Main(root(), patience) }
+func main() { cli.Main(root(), patience, subjects...) }
+
+// subjects are the flags whose last value must not replace an earlier one. A check has one
+// result and one report, so these are refused; an inventory checks several stores.
+var subjects = []cli.Subject{
+	{Command: "rotate", With: "check", Flags: []string{"db", "table", "headers", "stores", "keyset"}, Rule: cli.Refused},
+	{Command: "column check", Flags: []string{"db", "table"}, Rule: cli.Refused},
+	{Command: "keyset state", Flags: []string{"expect"}, Rule: cli.Refused},
+}
 
 func root() *cobra.Command {
 	g := &app.Global{}

@@ -11,7 +11,17 @@ import (
 	"github.com/tae/tae/internal/node/store"
 )
 
-func main() { cli.Main(root(), 0) }
+func main() { cli.Main(root(), 0, subjects...) }
+
+// subjects are the flags whose last value must not replace an earlier one.
+var subjects = []cli.Subject{
+	{Command: "keyset destroy", With: "cancel", Flags: []string{"epoch", "before", exposedTo}, Rule: cli.RunsEach},
+	{Command: "keyset delete", With: "cancel", Flags: []string{"names"}, Rule: cli.RunsEach},
+	{Command: "keyset recall", With: "cancel", Flags: []string{"epoch"}, Rule: cli.RunsEach},
+	// To reopen every epoch would let clients decrypt more than the last value does.
+	{Command: "keyset close", With: "undo", Flags: []string{"epoch", "before"}, Rule: cli.Refused},
+	{Command: "audit find", Flags: []string{"since", "until"}, Rule: cli.Refused},
+}
 
 func root() *cobra.Command {
 	c := &cobra.Command{

@@ -25,8 +25,8 @@ import (
 // command that has not ended patience after the first signal, because it waits for
 // input that does not come, is ended after its cleanups; 0 means that it ends by
 // itself. A second signal ends it at once. Where the system allows it, the process leaves
-// no core dump.
-func Main(root *cobra.Command, patience time.Duration) {
+// no core dump. subjects are the exceptions to the rule that a flag's last value wins.
+func Main(root *cobra.Command, patience time.Duration, subjects ...Subject) {
 	if err := noDumps(); err != nil {
 		Warnf(os.Stderr, "%v", err)
 	}
@@ -49,6 +49,7 @@ func Main(root *cobra.Command, patience time.Duration) {
 	Group(root)
 	usageErrors(root)
 	normalizeFlags(root)
+	GuardFlags(root, os.Args[1:], subjects)
 	versionFlag(root)
 	rootHelp(root)
 	err := root.ExecuteContext(ctx)
