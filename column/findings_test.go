@@ -1,6 +1,7 @@
 package column
 
 import (
+	"encoding/base64"
 	"fmt"
 	"strings"
 )
@@ -74,6 +75,22 @@ func testWholeRowWarnings(x *fixture) {
 		}
 	}})))
 	x.equal(warned, x.pick(`"fill"`, `"fill" "log" whole`))
+}
+
+func testEncryptedValues(x *fixture) {
+	object, err := x.cluster.Client("app").Keyset("default").Encrypt(x.Context(), []byte("m"), nil)
+	x.check(err)
+	x.exec("CREATE TABLE staff (id integer PRIMARY KEY, note text, photo " + x.pick("blob", "bytea") + ")")
+	x.exec("INSERT INTO staff VALUES (1, $1, $2), (2, 'plain', $2), (3, NULL, NULL)", "vault:v1:"+base64.StdEncoding.EncodeToString(object), object)
+	var warned []string
+	report := func(f Finding) {
+		if f.Outcome == Warning && strings.Contains(f.Detail, "already encrypted") {
+			warned = append(warned, f.Object)
+		}
+	}
+	x.check(errorOf(Encrypt(x.Context(), x.config, Migration{Column: "note", Type: Text, Report: report})))
+	x.check(errorOf(Encrypt(x.Context(), x.config, Migration{Column: "photo", Type: Bytes, Report: report})))
+	x.equal(warned, "content of 1 values content of 2 values")
 }
 
 func testSharedConstraints(x *fixture) {

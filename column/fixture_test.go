@@ -28,6 +28,7 @@ var scenarios = map[string]func(*fixture){
 	"Paging": testPaging, "Upsert": testUpsert, "Check": testCheck, "KeyGuard": testKeyGuard, "GuardComparesBytes": testGuardComparesBytes,
 	"KeyTypes": testKeyTypes, "Generation": testGeneration, "Adoption": testAdoption,
 	"LoadedRows": testLoadedRows, "LostTriggers": testLostTriggers, "GuardAdvice": testGuardAdvice,
+	"EncryptedValues": testEncryptedValues,
 }
 
 func TestSQLite(t *testing.T) {

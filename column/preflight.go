@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"fmt"
 	"slices"
 
 	"github.com/tae/tae/column/internal/sqlschema"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
@@ -69,12 +71,16 @@ func (e *encryption) planDrop(ctx context.Context, tx *sql.Tx) (sqlschema.Findin
 func (e *encryption) checkValues(ctx context.Context) error {
 	f, reformatted := e.field, map[notation]int{}
 	storesText := e.source.Kind == sqltable.Text || e.source.Kind == sqltable.Dynamic
+	var nested int
 	check := func(page []sqltable.Row) ([]sqltable.Row, error) {
 		for _, row := range page {
 			_, keyErr := f.times.encode(nil, row.Key)
 			value, err := f.encodeStored(e.source, row.Values[0])
 			if err != nil || keyErr != nil {
 				return nil, f.wrapRow(row.Key, cmp.Or(keyErr, err))
+			}
+			if isEncrypted(row.Values[0]) {
+				nested++
 			}
 			if text, ok := row.Values[0].(string); ok && storesText && f.kind != Text {
 				for _, n := range []notation{"", sixDigits} {
@@ -89,6 +95,13 @@ func (e *encryption) checkValues(ctx context.Context) error {
 	if err := e.visit(ctx, nil, pass{name: "checking", columns: []sqltable.Column{e.source}, convert: check}); err != nil {
 		return err
 	}
+	if nested > 0 {
+		finding := sqlschema.Finding{Outcome: sqlschema.Warning, Object: fmt.Sprint("content of ", nested, " values"),
+			Detail: "is already encrypted; " + armor.NestedRisk + "; decrypting the column undoes the second encryption"}
+		if err := e.report(f, finding); err != nil {
+			return err
+		}
+	}
 	if f.wrapped == nil && reformatted[sixDigits] < reformatted[""] {
 		f.Notation = sixDigits
 		if err := f.encodeDetails(); err != nil {
@@ -100,4 +113,14 @@ func (e *encryption) checkValues(ctx context.Context) error {
 	}
 	return e.report(f, sqlschema.Finding{Outcome: sqlschema.Warning, Object: fmt.Sprint("text of ", reformatted[f.Notation], " values"),
 		Detail: "loses its notation and any time zone; to keep it exactly, use the type text"})
+}
+
+func isEncrypted(stored driver.Value) bool {
+	switch v := stored.(type) {
+	case []byte:
+		return armor.IsEncrypted(v)
+	case string:
+		return armor.IsEncrypted([]byte(v[:min(len(v), armor.EncryptedHead)]))
+	}
+	return false
 }

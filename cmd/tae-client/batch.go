@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/cmd/tae-client/internal/output"
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/batch"
 	"github.com/tae/tae/internal/cli/exit"
 )
@@ -81,6 +82,7 @@ A failed line does not stop the others. The exit code is 20 if any line failed.`
 			cfg := batch.Config{Client: cl, Keyset: g.Handle(cl, g.Keyset), AAD: ad, Explain: func(err error, object []byte) error {
 				return namer.Explain(c.Context(), cl, err, g.Keyset, object)
 			}}
+			cfg.Warn = func(text string) { cli.Warnf(c.ErrOrStderr(), "%s", text) }
 			if len(args) > 0 {
 				cfg.Op = args[0]
 			}

@@ -105,8 +105,12 @@ func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error
 	defer showProgress(c, in, f.output)()
 	replaced, _ := os.Stat(f.output) // nil if there is no such file
 	plaintext, wasEmpty := watchForEmpty(app.WholeInput(c.Context(), in))
+	plaintext, wasEncrypted := watchForObject(plaintext)
 	if err := encrypt(c.Context(), k, plaintext, out, f.armored, aad); err != nil {
 		return err
+	}
+	if wasEncrypted() {
+		cli.Warnf(c.ErrOrStderr(), "%s was already encrypted; %s; decrypt the output once to undo this", in.Name(), armor.NestedRisk)
 	}
 	if out.Atomic() {
 		if wasEmpty() {

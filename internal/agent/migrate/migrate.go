@@ -11,6 +11,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/secret"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	DryRun   bool    // do not update a column
 	// Failed is told of each value that could not be migrated and so is unchanged.
 	Failed func(error)
+	// Warn, if set, receives what deserves attention but fails no value.
+	Warn func(text string)
 	// Progress, if set, is called after each batch.
 	Progress func(Summary)
 }
@@ -54,6 +57,7 @@ type Migration struct {
 	Summary Summary
 	cfg     Config
 	keyset  *client.KeysetInfo
+	nested  bool // a plaintext was already encrypted
 }
 
 // New checks that the keyset can take the values.
@@ -123,6 +127,10 @@ func (m *Migration) convert(ctx context.Context, values []*value) error {
 	}
 	var items []client.Item
 	for _, v := range pendingOf(values) {
+		if !m.nested && m.cfg.Warn != nil && armor.IsEncrypted(v.plaintext.Expose()) {
+			m.nested = true
+			m.cfg.Warn("Vault's plaintext of at least one value is already encrypted by tae; " + armor.NestedRisk)
+		}
 		if aad, err := transit.BindContext(v.Context, v.AAD); err != nil {
 			v.fail(err)
 		} else {

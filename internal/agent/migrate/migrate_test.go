@@ -320,3 +320,17 @@ func FuzzFindFields(f *testing.F) {
 		}
 	})
 }
+
+func TestEncryptedPlaintextWarnsOnce(t *testing.T) {
+	f := newFixture(t)
+	object, err := f.keyset.Encrypt(t.Context(), []byte("m"), nil)
+	f.must(err)
+	nested := fmt.Sprintf("{\"c\":%q}\n", mockSeal(string(object), ""))
+	for in, want := range map[string]int{oneLine: 0, nested + nested: 1} {
+		m, warnings := f.migration(f.vault), 0
+		m.cfg.Warn = func(string) { warnings++ }
+		if _, err := f.lines(m, in, nil); err != nil || warnings != want {
+			t.Errorf("got %d warnings and %v, want %d", warnings, err, want)
+		}
+	}
+}

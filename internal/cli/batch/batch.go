@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/armor"
 )
 
 const (
@@ -37,12 +38,15 @@ type Config struct {
 	AAD    []byte // for lines that have none
 	// Explain returns the error to report for an object that failed with err. It is required.
 	Explain func(err error, object []byte) error
+	// Warn, if not nil, receives what deserves attention but fails no line.
+	Warn func(text string)
 }
 
 type batch struct {
 	Config
 	done   int
 	failed int
+	nested bool // a message to encrypt was already encrypted
 
 	author    [32]byte // of the last decrypted line
 	authorHex string
@@ -157,13 +161,26 @@ func (b *batch) window(ctx context.Context, lines [][]byte, w io.Writer) error {
 			if r.Err != nil && which != encrypting {
 				r.Err = b.Explain(r.Err, items[j].Data)
 			}
-			b.setResult(&b.results[b.at[which][j]], which, r)
+			result := &b.results[b.at[which][j]]
+			if r.Err == nil && which == encrypting {
+				b.warnIfEncrypted(result.Index, items[j].Data)
+			}
+			b.setResult(result, which, r)
 		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return b.writeResults(w)
+}
+
+// warnIfEncrypted warns only once, since a job that is run twice has such a message on every line.
+func (b *batch) warnIfEncrypted(index int, message []byte) {
+	if b.nested || b.Warn == nil || !armor.IsEncrypted(message) {
+		return
+	}
+	b.nested = true
+	b.Warn(fmt.Sprintf("the message with index %d was already encrypted, and later ones may be too; %s", index, armor.NestedRisk))
 }
 
 // parseWindow starts a result for each line and sorts the valid lines by operation.

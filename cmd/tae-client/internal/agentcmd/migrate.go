@@ -108,6 +108,7 @@ func (f *migrateFlags) run(c *cobra.Command, g *app.Global, args []string) (err 
 	defer cl.Close()
 	f.cfg.To = cl.Keyset(g.Keyset)
 	f.cfg.Failed = func(err error) { fmt.Fprintln(c.ErrOrStderr(), err) }
+	f.cfg.Warn = func(text string) { cli.Warnf(c.ErrOrStderr(), "%s", text) }
 	shown := time.Now()
 	f.cfg.Progress = func(s migrate.Summary) {
 		if time.Since(shown) >= migrateProgressEvery {

@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/base/atomicfile"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/armor"
 )
 
 // A skip is a reason to leave an input alone that is no failure.
@@ -59,6 +60,9 @@ func (r *run) convert(ctx context.Context, e entry, earlier []entry) (author Aut
 	}
 	// After the commit, which gives a replacement the attributes of the old output.
 	r.stampOutput(e.out, p.stamp)
+	if !r.Decrypt && armor.IsEncryptedAt(src, 0) {
+		r.warnOfOutput(fmt.Errorf("%s was already encrypted; %s; keep the input instead of %s", quote(e.in), armor.NestedRisk, quote(e.out)))
+	}
 	return author, nil
 }
 

@@ -1,0 +1,42 @@
+package armor
+
+import (
+	"bytes"
+	"io"
+
+	"github.com/tae/tae/internal/cluster/format"
+)
+
+// NestedRisk says why what IsEncrypted recognizes should not be encrypted again.
+const NestedRisk = "no rotation or check reaches the inner encryption, so the content is lost when that epoch is destroyed"
+
+// EncryptedHead is the number of bytes that IsEncrypted examines.
+const EncryptedHead = 64
+
+// IsEncrypted reports whether data that begins with head is a volume, a table for computation,
+// or an object: binary, armored, in base64 or hexadecimal, or as a transit value. It does not
+// search for objects within other data, which would slow every encryption.
+func IsEncrypted(head []byte) bool {
+	head = head[:min(len(head), EncryptedHead)]
+	if format.Identify(head) != format.Unknown {
+		return true
+	}
+	if bytes.HasPrefix(head, []byte("\xff\xfe")) { // UTF-16, as PowerShell redirects text
+		head = bytes.ReplaceAll(head[2:], []byte{0}, nil)
+	}
+	text := bytes.TrimLeft(bytes.TrimPrefix(head, []byte("\ufeff")), " \t\r\n\"'")
+	if version, ok := bytes.CutPrefix(text, []byte(transitPrefix)); ok {
+		_, text, _ = bytes.Cut(version, []byte(":"))
+	}
+	const magicHex = "895441450d0a1a0a"
+	digits := bytes.TrimPrefix(text, []byte(`\x`))
+	return hasPrefix(text, begin) || hasPrefix(text, magic64) || hasPrefix(digits, magicHex)
+}
+
+// IsEncryptedAt is IsEncrypted for a file, from offset on. It leaves errors to the file's reader.
+func IsEncryptedAt(f io.ReaderAt, offset int64) bool {
+	head := make([]byte, EncryptedHead)
+	n, _ := f.ReadAt(head, offset)
+	defer clear(head)
+	return IsEncrypted(head[:n])
+}
