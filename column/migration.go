@@ -26,6 +26,7 @@ type Migration struct {
 	Generation int64
 	// FoldCase, for Encrypt and Reindex, makes comparisons and unique constraints of a Text
 	// column ignore case. Values keep theirs. Encrypt infers it from citext and collations.
+	// It compares by unicode.ToLower, not by case folding: a final sigma (ς) differs from Σ, and ß from SS.
 	FoldCase bool
 	// ValuesOnly makes Decrypt use a type that holds every value, and omit the default,
 	// constraints and indexes that Encrypt saved.
