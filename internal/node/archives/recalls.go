@@ -52,7 +52,7 @@ func (b *Backups) checkOrder(o admin.RecallOrder) (predecessor config.PublicKey,
 	}
 	for _, name := range o.Clients {
 		if _, ok := b.cfg.Gate.Rules().Cluster.Clients[name]; !ok {
-			return predecessor, fmt.Errorf("--client: the cluster file lists no client %.80q", name)
+			return predecessor, fmt.Errorf("--client: this node has no client %.80q; see `tae-node client list`", name)
 		}
 	}
 	if o.Predecessor != "" {

@@ -80,9 +80,25 @@ func (e entries) grantsAbove(keyset string) bool {
 // CheckClient fails unless the cluster file lists the client.
 func (a *Access) CheckClient(client string) error {
 	if _, ok := a.Cluster.Clients[client]; !ok {
-		return fmt.Errorf("%w: the cluster file lists no client %.64q; see `tae-node client list`", config.ErrConfig, client)
+		return fmt.Errorf("%w: %w", config.ErrConfig, unlistedClient(client))
 	}
 	return nil
+}
+
+// An unlistedClient is the error for a client of this name.
+type unlistedClient string
+
+func (name unlistedClient) Error() string {
+	return fmt.Sprintf("the cluster file lists no client %.64q; see `tae-node client list`", string(name))
+}
+
+// under returns the error for a node that goes by an approved file, and ignores the cluster file's clients.
+func (name unlistedClient) under(approved *config.Access) error {
+	if _, listed := approved.Clients[string(name)]; listed {
+		return fmt.Errorf("%w: this node refuses every key of client %s; see denied_keys in its policy file", config.ErrConfig, string(name))
+	}
+	return fmt.Errorf("%w: version %d of the access file lists no client %.64q; see `tae-node client list`, or add its key to that file and run `tae-node access approve`",
+		config.ErrConfig, approved.Serial, string(name))
 }
 
 // Grant adds rights. It never makes a permanent right expire, which would be an outage

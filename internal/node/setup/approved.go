@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -45,6 +46,9 @@ func (a *Access) asFile() *config.Access { return config.AccessOf(a.Cluster, a.P
 func (a *Access) changeUnder(approved *config.Access, change func(*Access) (string, error)) (summary string, err error) {
 	before, wanted := a.under(approved), a.under(approved)
 	if summary, err = change(wanted); err != nil {
+		if client, ok := errors.AsType[unlistedClient](err); ok {
+			return "", client.under(approved)
+		}
 		return "", err
 	}
 	kept := wanted.Cluster.ClientNames()

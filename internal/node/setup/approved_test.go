@@ -64,3 +64,15 @@ func TestChangeUnderVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownClientUnderVersion(t *testing.T) {
+	key := config.PublicKey{1}
+	approved := &config.Access{Serial: 8, Clients: map[string]config.AccessClient{"shop": {Keys: []config.PublicKey{key}}}}
+	files := &Access{new(config.Cluster), &config.Policy{DeniedKeys: []config.PublicKey{key}}}
+	for client, want := range map[string]string{"support": "version 8 of the access file lists no client", "shop": "denied_keys"} {
+		_, err := files.changeUnder(approved, func(a *Access) (string, error) { return "", a.Grant(client, nil) })
+		if !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", client, err, want)
+		}
+	}
+}
