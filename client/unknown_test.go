@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/protocol"
 )
 
@@ -31,4 +32,16 @@ func TestErrorWithoutCertificate(t *testing.T) {
 	check("orders", client.ErrUnknownKeyset, "unknown keyset: no node that answered knows keyset orders")
 	d.set(func() { d.down[1], d.down[2] = true, true })
 	check("default", client.ErrQuorum, "quorum unavailable: no node answered")
+}
+
+func TestUnapprovedClientIsToldOnce(t *testing.T) {
+	refusal := func(name string) client.NodeResult {
+		return client.NodeResult{Name: name, Err: &p2p.Error{Name: name, Kind: p2p.ErrRefused, Detail: errors.New("limits.connections")}}
+	}
+	err := &client.QuorumError{Kind: client.ErrQuorum, Nodes: []client.NodeResult{refusal("n1"), {Name: "n2", Err: errors.New("down")}, refusal("n3")}}
+	const want = "quorum unavailable: no reachable node admits this client\n  n2: down\n" +
+		"  n1, n3: refused the connection: this client's key is not approved yet, or revoked; `tae-client doctor` shows the key and rarer causes"
+	if err.Error() != want {
+		t.Errorf("got %q, want %q", err, want)
+	}
 }

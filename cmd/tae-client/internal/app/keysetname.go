@@ -30,14 +30,14 @@ func KeysetName(ctx context.Context, cl *client.Client, id string) (string, erro
 	if _, err := hex.Decode(raw[:], []byte(id)); err == nil && inner.Of(cl).Denied(ctx, raw) {
 		return "", fmt.Errorf("%w: this client has no right on keyset ID %s", client.ErrDenied, id)
 	}
-	var failures []error
+	failure := &client.QuorumError{Kind: client.ErrQuorum}
 	for _, n := range nodes {
 		if n.Err == nil {
 			return "", exit.With(exit.Epoch, fmt.Errorf("no reachable node lists keyset ID %s: the object comes from another cluster, or its keyset was deleted", id))
 		}
-		failures = append(failures, errors.New("  "+n.NodeResult.String()))
+		failure.Nodes = append(failure.Nodes, n.NodeResult)
 	}
-	return "", exit.With(exit.Quorum, fmt.Errorf("cannot look up the object's keyset: no node answered\n%w", errors.Join(failures...)))
+	return "", exit.With(exit.Quorum, fmt.Errorf("cannot look up the object's keyset: %v", failure))
 }
 
 // MostReportedName gives each node one vote, so t honest nodes outvote t-1 faulty ones.
