@@ -74,9 +74,9 @@ func (l *link) openError(addr string, exchange Exchange, err error) *Error {
 		if exchange != PostQuantum && exchange != Noise { // Noise points to an older node, which lacks the setting
 			weak = fmt.Sprintf("it sets %s and the connection uses %s (%s), or ", exchangeSetting, exchange, exchange.Remedy())
 		}
-		return l.fail(ErrRefused, addr, fmt.Errorf("either %sit has as many connections of this key as it allows (limits.connections in its node.yaml), "+
-			"or its configuration lacks this host's key, ed25519:%s; its log says which (%w: %v)",
-			weak, identity(l.host.swarm.LocalPeer()), ErrUnreachable, err))
+		return l.fail(ErrRefused, addr, fmt.Errorf("this host's key, ed25519:%s, is not approved there yet, or revoked; "+
+			"otherwise %sthe key has reached its limits.connections; its log says which (%w: %v)",
+			identity(l.host.swarm.LocalPeer()), weak, ErrUnreachable, err))
 	}
 	return l.fail(ErrUnreachable, addr, err)
 }
