@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/armor"
 	"github.com/tae/tae/volume"
 )
 
@@ -80,6 +81,9 @@ not be empty.`,
 			}
 			if name := containerFormat(head); name != "" {
 				volumeWarning(c, args[0])(fmt.Errorf("this looks like %s, not a raw image; it is imported byte for byte", name))
+			}
+			if armor.IsEncrypted(head) {
+				volumeWarning(c, args[0])(errors.New("this is already encrypted; " + armor.NestedRisk))
 			}
 			counted := &countingReader{Reader: source}
 			f.Source = counted
