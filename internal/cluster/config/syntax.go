@@ -37,7 +37,7 @@ func (d *decoder) root(text []byte) (*yaml.Node, error) {
 	first, last, err := documents(text)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("line %d: %s", failingLine(text, err), syntaxProblem(err))
+		return nil, syntaxError(text, err)
 	case first == nil:
 		return nil, errors.New("is empty")
 	case last != nil && !isBlank(last.Content[0]):
@@ -88,20 +88,38 @@ func asYAML11(text []byte) (_ []byte, line int) {
 	return text, 1 + bytes.Count(start, []byte("\n"))
 }
 
-// failingLine returns the line from which on text fails with err. The library gives some errors
-// no line, and others a line before the mapping that contains the fault.
-func failingLine(text []byte, err error) int {
-	var ends []int
+// syntaxError returns the line and the cause of err, with which the library has refused text.
+func syntaxError(text []byte, err error) error {
+	line, before := failingLine(text, err)
+	// A string that lacks its closing quote runs on to the next quote, and what follows that is unexpected.
+	_, _, earlier := documents(before)
+	inString := earlier != nil && strings.Contains(earlier.Error(), openQuote)
+	if inString && strings.Contains(err.Error(), "expected") {
+		err = earlier
+		line, _ = failingLine(before, err)
+	}
+	return fmt.Errorf("line %d: %s", line, syntaxProblem(err))
+}
+
+// failingLine returns the line from which on text fails with err, and the text before that line. The
+// library gives some errors no line, and others a line before the mapping that contains the fault.
+func failingLine(text []byte, err error) (line int, before []byte) {
+	starts := []int{0}
 	for i, c := range text {
-		if c == '\n' || c == '\r' || i == len(text)-1 { // textfile has replaced each CRLF
-			ends = append(ends, i+1)
+		if c == '\n' || c == '\r' { // textfile has replaced each CRLF
+			starts = append(starts, i+1)
 		}
 	}
-	return 1 + sort.Search(len(ends)-1, func(i int) bool {
-		_, _, partErr := documents(text[:ends[i]])
-		return partErr != nil && partErr.Error() == err.Error()
+	// The library has several errors for invalid UTF-8, depending on what follows it.
+	identity := func(err error) string { return libraryPrefix().FindString(err.Error()) + syntaxProblem(err) }
+	index := sort.Search(len(starts)-1, func(i int) bool {
+		_, _, partErr := documents(text[:starts[i+1]])
+		return partErr != nil && identity(partErr) == identity(err)
 	})
+	return index + 1, text[:starts[index]]
 }
+
+const openQuote = "unexpected end of stream"
 
 // causes explain the library's errors, by a part of their text.
 var causes = []struct{ problem, cause string }{
@@ -117,8 +135,9 @@ var causes = []struct{ problem, cause string }{
 	{"mapping values are not allowed", "unexpected colon; check the indentation and the colon of the line before, and quote a value that contains a colon"},
 	{"expected ',' or '}'", "a comma or a closing } is missing"},
 	{"expected ',' or ']'", "a comma or a closing ] is missing"},
-	{"unexpected end of stream", "a closing quote is missing"},
+	{openQuote, "a closing quote is missing"},
 	{"unknown escape character", `unknown escape after \; put a value with backslashes in single quotes`},
+	{"expected <document start>", "a file has one document; put --- after a directive, and nothing after ..."},
 	{"incompatible YAML document", "only YAML 1.1 and 1.2 are supported; remove the %YAML directive"},
 }
 
