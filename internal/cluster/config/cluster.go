@@ -42,9 +42,12 @@ var namePattern = lazyregexp.New(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 const nameRule = "a name has 1 to 64 characters of a-z, 0-9, '-', '_' and '.', the first a letter or digit"
 
 // LoadCluster reads and checks cluster.yaml.
-func LoadCluster(file string) (*Cluster, error) {
+func LoadCluster(file string) (*Cluster, error) { return Loader{}.Cluster(file) }
+
+// Cluster is LoadCluster.
+func (l Loader) Cluster(file string) (*Cluster, error) {
 	c := new(Cluster)
-	if err := load(file, c); err != nil {
+	if err := (&decoder{log: l.Log}).load(file, c); err != nil {
 		return nil, err
 	}
 	for i := range c.Members {

@@ -4,6 +4,7 @@ import (
 	"encoding"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strconv"
@@ -25,6 +26,7 @@ type decoder struct {
 	present  map[string]bool // if not nil, receives the path of each value that is not null
 	shared   bool            // see readByOlderReleases
 
+	log      *slog.Logger // see Loader
 	warnings []string
 	warned   map[*yaml.Node]bool
 }

@@ -188,7 +188,7 @@ type Passphrase struct {
 // os.Environ returns it, take precedence over the file.
 func LoadNode(file string, environ []string) (*Node, error) {
 	n := new(Node)
-	from, err := loadSettings(file, n, environ, NodeVariables)
+	from, err := new(decoder).loadSettings(file, n, environ, NodeVariables)
 	if err != nil {
 		return nil, err
 	}
@@ -391,8 +391,13 @@ const DefaultTimeout = 30 * time.Second
 // LoadClient reads and checks client.yaml. The TAE_CLIENT_ variables in environ take
 // precedence over the file.
 func LoadClient(file string, environ []string) (*Client, error) {
+	return Loader{}.Client(file, environ)
+}
+
+// Client is LoadClient.
+func (l Loader) Client(file string, environ []string) (*Client, error) {
 	c := new(Client)
-	from, err := loadSettings(file, c, environ, clientVariables)
+	from, err := (&decoder{log: l.Log}).loadSettings(file, c, environ, clientVariables)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"hash/maphash"
 	"log/slog"
@@ -34,6 +35,11 @@ func SetWarnings(warn func(text string)) {
 	destination.told = nil
 }
 
+// A Loader reads the files of a client within an application, which has its own log.
+type Loader struct {
+	Log *slog.Logger // if not nil, receives the warnings in place of slog.Default
+}
+
 // publish passes on the warnings about a file that has this text.
 func (d *decoder) publish(file string, text []byte) {
 	if len(d.warnings) == 0 {
@@ -51,7 +57,7 @@ func (d *decoder) publish(file string, text []byte) {
 	destination.told[id] = true
 	for _, warning := range d.warnings {
 		if destination.warn == nil {
-			slog.Warn(file + ": " + warning)
+			cmp.Or(d.log, slog.Default()).Warn(file + ": " + warning)
 		} else {
 			destination.warn(file + ": " + warning)
 		}

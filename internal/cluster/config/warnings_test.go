@@ -1,6 +1,7 @@
 package config
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -59,6 +60,18 @@ func TestWarningsArePublishedOnceForEachContent(t *testing.T) {
 	got = nil
 	if _, err := LoadPolicy(write(t, "version: 1\nclients:\n a:\n"+numbered("  k%d:\n", 1000)), cluster); err != nil || len(got) != maxWarnings+1 {
 		t.Errorf("got %d warnings and %v, want %d", len(got), err, maxWarnings+1)
+	}
+}
+
+func TestWarningsReachTheLogOfTheApplication(t *testing.T) {
+	SetWarnings(nil) // which forgets the files of other tests
+	var log strings.Builder
+	load := Loader{Log: slog.New(slog.NewTextHandler(&log, nil))}
+	// Both files are incomplete, which is checked later.
+	_, _ = load.Client(write(t, "version: 1\nkeyset:\n"), nil)
+	_, _ = load.Cluster(write(t, "version: 1\nclients:\n"))
+	if got := strings.Count(log.String(), "has no value"); got != 2 {
+		t.Errorf("got %q, want two warnings", &log)
 	}
 }
 

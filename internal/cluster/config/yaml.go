@@ -48,8 +48,8 @@ func load(file string, v any) error { return new(decoder).load(file, v) }
 
 // loadSettings reads a file of settings, and applies the variables in environ, which take
 // precedence.
-func loadSettings(file string, v any, environ []string, prefix string) (origins, error) {
-	d := &decoder{present: map[string]bool{}}
+func (d *decoder) loadSettings(file string, v any, environ []string, prefix string) (origins, error) {
+	d.present = map[string]bool{}
 	if err := d.load(file, v); err != nil {
 		return nil, err
 	}

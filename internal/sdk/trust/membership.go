@@ -224,7 +224,7 @@ func (m *membership) watchFile(file string) {
 	load := func(s filewatch.Snapshot) error {
 		var cluster *config.Cluster
 		err := s.Read(func() (err error) {
-			cluster, err = config.LoadCluster(file)
+			cluster, err = config.Loader{Log: m.v.warnings}.Cluster(file)
 			return err
 		})
 		if err != nil {
