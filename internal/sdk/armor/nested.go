@@ -11,7 +11,7 @@ import (
 const NestedRisk = "no rotation or check reaches the inner encryption, so the content is lost when that epoch is destroyed"
 
 // EncryptedHead is the number of bytes that IsEncrypted examines.
-const EncryptedHead = 64
+const EncryptedHead = 512
 
 // IsEncrypted reports whether data that begins with head is a volume, a table for computation,
 // or an object: binary, armored, in base64 or hexadecimal, or as a transit value. It does not
@@ -21,8 +21,11 @@ func IsEncrypted(head []byte) bool {
 	if format.Identify(head) != format.Unknown {
 		return true
 	}
-	if bytes.HasPrefix(head, []byte("\xff\xfe")) { // UTF-16, as PowerShell redirects text
+	if hasPrefix(head, "\xff\xfe") || hasPrefix(head, "\xfe\xff") { // UTF-16, as PowerShell redirects text
 		head = bytes.ReplaceAll(head[2:], []byte{0}, nil)
+	}
+	if _, block, found := bytes.Cut(head, []byte(begin)); found { // decryption ignores a note before the block
+		head = block
 	}
 	text := bytes.TrimLeft(bytes.TrimPrefix(head, []byte("\ufeff")), " \t\r\n\"'")
 	if version, ok := bytes.CutPrefix(text, []byte(transitPrefix)); ok {
@@ -30,7 +33,8 @@ func IsEncrypted(head []byte) bool {
 	}
 	const magicHex = "895441450d0a1a0a"
 	digits := bytes.TrimPrefix(text, []byte(`\x`))
-	return hasPrefix(text, begin) || hasPrefix(text, magic64) || hasPrefix(digits, magicHex)
+	digits = digits[:min(len(digits), len(magicHex))]
+	return hasPrefix(text, magic64) || bytes.EqualFold(digits, []byte(magicHex))
 }
 
 // IsEncryptedAt is IsEncrypted for a file, from offset on. It leaves errors to the file's reader.
