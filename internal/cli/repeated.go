@@ -35,7 +35,7 @@ type Subject struct {
 	Command string // without the program's name
 	With    string // the boolean flag that makes the command check or cancel, if it needs one
 	Flags   []string
-	Rule    Repeat // RunsEach or Refused; RunsEach only if no run can destroy or grant anything
+	Rule    Repeat // RunsEach or Refused; RunsEach only for a cancellation, and a value that is not secret
 }
 
 // ruleOf returns the rule for a flag of c, whose flags have been parsed.
@@ -57,8 +57,8 @@ func ruleOf(c *cobra.Command, f *pflag.Flag, subjects []Subject) Repeat {
 	return lastWarns
 }
 
-// GuardFlags makes the commands below c apply the rules to args, the program's arguments. No
-// message has a flag's text, which may contain a password.
+// GuardFlags makes the commands below c apply the rules to args, the program's arguments. A flag's
+// text may contain a password, so only the errors of RunsEach have it.
 func GuardFlags(c *cobra.Command, args []string, subjects []Subject) {
 	for _, sub := range c.Commands() {
 		GuardFlags(sub, args, subjects)
@@ -93,7 +93,9 @@ func GuardFlags(c *cobra.Command, args []string, subjects []Subject) {
 			if err := each.Value.Set(value); err != nil {
 				return err
 			}
-			failures = append(failures, run(c, operands))
+			if err := run(c, operands); err != nil {
+				failures = append(failures, fmt.Errorf("--%s %s: %w", each.Name, value, err))
+			}
 		}
 		return errors.Join(failures...)
 	}

@@ -53,7 +53,11 @@ func TestGuardFlags(t *testing.T) {
 			{Command: "run", With: "check", Flags: []string{"db"}, Rule: Refused},
 			{Command: "run", With: "cancel", Flags: []string{"epoch", "db"}, Rule: RunsEach},
 		})
-		code := exit.Code(root.Execute())
+		err := root.Execute()
+		code := exit.Code(err)
+		if code == exit.Epoch && err.Error() != "--epoch 9: no such epoch" {
+			t.Errorf("%s: got %q, which should name the value that failed", c.args, err)
+		}
 		if got := strings.Join(runs, " "); got != c.runs || stderr.String() != c.stderr || code != c.code {
 			t.Errorf("%s: got runs %q, %q and code %d; want %q, %q and %d", c.args, got, &stderr, code, c.runs, c.stderr, c.code)
 		}
