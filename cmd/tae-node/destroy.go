@@ -71,7 +71,9 @@ epochs that each keyset has.
 --exposed-to selects the retired epochs that a former member had, by default in all keysets.
 It requires --after or --cancel, and ends no hold. A wait that is under way gets the new
 length, counted from its beginning. It skips an epoch, and exits with 20, if a store last
-had objects in it and nothing shows that they have left; --ignore-stores overrides that.
+had objects in it and nothing shows that they have left, or if the keyset is disabled and no
+report shows it clean. If such a keyset awaits deletion, it only gets a note.
+--ignore-stores overrides all that.
 
 Without --after, the keys are destroyed at once. Objects still in the epoch are unrecoverable
 once fewer than t nodes hold or archive its keys.
@@ -114,7 +116,7 @@ destruction if it cannot. Share backups still contain the keys too.`,
 	}
 	selected.flags(c)
 	c.Flags().String(exposedTo, "", "the epochs that this former member had, instead of --epoch")
-	c.Flags().Bool(ignoreStores, false, "with --exposed-to: also close epochs that a store is known to use, which stops its reads")
+	c.Flags().Bool(ignoreStores, false, "with --exposed-to: also close epochs that a store or a disabled keyset may use, which stops their reads")
 	order.add(c)
 	c.Flags().BoolVar(&order.WithoutBackup, "without-backup", false, "destroy the keys even if this node cannot archive them")
 	return dirFlag(c, &dir)

@@ -56,14 +56,18 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 		printWarning(c, e.JointExposure())
 	}
 	var outcomes []operator.Outcome
-	skipped := false
+	var skipped, noted bool
 	for _, k := range e.Keysets {
-		plan := operator.ExposedDestruction{Epochs: k.Retired}
+		plan := operator.Destruction{Epochs: k.Retired}
 		if !order.Cancel {
-			plan = operator.PlanDestruction(k, s.flag(ignoreStores))
+			plan = operator.PlanDestruction(k.Name, k.Retired, k.EpochUse, k.Silent, s.flag(ignoreStores))
 		}
 		for _, warning := range plan.Warnings {
 			printWarning(c, "keyset "+k.Name+": "+warning)
+		}
+		for _, note := range plan.Notes {
+			noted = true
+			fmt.Fprintf(cli.Notes(c), "keyset %s: %s\n", k.Name, note)
 		}
 		scheduled, err := s.destroy(k.Name, plan.Epochs, order)
 		if err != nil && len(outcomes) > 0 { // those are scheduled already
@@ -84,7 +88,7 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if skipped && c.Context().Err() == nil {
 		return exit.With(exit.Partial, s.report(outcomes)) // also if nothing was scheduled
 	}
-	if len(outcomes) == 0 {
+	if len(outcomes) == 0 && !noted {
 		fmt.Fprintf(cli.Notes(c), "this node has no retired epoch left that %s had\n", e.Node)
 	}
 	return s.report(outcomes)

@@ -8,31 +8,52 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// An ExposedDestruction says which of the retired epochs that a former member had may be closed.
-type ExposedDestruction struct {
+// A Destruction says which of a keyset's retired epochs may be closed.
+type Destruction struct {
 	Epochs   []uint16
-	Skipped  []error // one for each store that keeps others open
+	Skipped  []error // why others stay open until the operator acts
 	Warnings []string
+	Notes    []string // why others stay open and need nothing
 }
 
 // PlanDestruction leaves open the epochs that a store is known to use, since closing them would stop
-// its reads. With ignoreStores it only warns of those, as it does of less certain evidence: a reporter
-// or a single member could otherwise keep a stolen share alive.
-func PlanDestruction(k admin.KeysetExposure, ignoreStores bool) ExposedDestruction {
-	plan := ExposedDestruction{Epochs: slices.Clone(k.Retired)}
-	for _, use := range k.InUse {
-		if !use.Certain || ignoreStores {
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; reads of any that remain fail once the epoch is closed, so %s", use.Reason, use.Remedy()))
+// its reads, and those of a disabled keyset, in which no read could stop the destruction. With
+// ignoreStores it only warns of those, as it does of less certain evidence: a reporter or a single
+// member could otherwise keep a stolen share alive. silent are the members that did not respond.
+func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent []string, ignoreStores bool) Destruction {
+	const repeat = "then repeat this command; --ignore-stores overrides this"
+	plan := Destruction{Epochs: slices.Clone(epochs)}
+	stores := use.InUse
+	if s := use.Suspended; s != nil {
+		stores = nil // s covers their epochs, and the pass that they advise would leave the keyset out
+		switch {
+		case ignoreStores:
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; any objects in %s are lost with the keys", s.Reason(), epochList(s.Epochs)))
+		case s.Deleting:
+			plan.leaveOpen(s.Epochs)
+			plan.Notes = append(plan.Notes, fmt.Sprintf("left %s to the keyset's deletion; if you cancel that, make a pass and repeat this command", epochList(s.Epochs)))
+		default:
+			plan.leaveOpen(s.Epochs)
+			plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; %s, and loses any such objects", epochList(s.Epochs), s.Reason(), s.Remedy(keyset), repeat))
+		}
+	}
+	for _, store := range stores {
+		if !store.Certain || ignoreStores {
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; reads of any that remain fail once the epoch is closed, so %s", store.Reason, store.Remedy()))
 			continue
 		}
-		plan.Epochs = slices.DeleteFunc(plan.Epochs, func(epoch uint16) bool { return slices.Contains(use.Epochs, epoch) })
-		plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; then repeat this command; --ignore-stores overrides this, and stops the reads of those objects",
-			epochList(use.Epochs), use.Reason, use.Remedy()))
+		plan.leaveOpen(store.Epochs)
+		plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; %s, and stops the reads of those objects",
+			epochList(store.Epochs), store.Reason, store.Remedy(), repeat))
 	}
-	if len(k.Retired) > 0 && len(k.Silent) > 0 {
-		plan.Warnings = append(plan.Warnings, "no report from "+strings.Join(k.Silent, ", ")+", which may remember other stores")
+	if len(epochs) > 0 && len(silent) > 0 {
+		plan.Warnings = append(plan.Warnings, "no report from "+strings.Join(silent, ", ")+", which may remember other stores")
 	}
 	return plan
+}
+
+func (d *Destruction) leaveOpen(epochs []uint16) {
+	d.Epochs = slices.DeleteFunc(d.Epochs, func(epoch uint16) bool { return slices.Contains(epochs, epoch) })
 }
 
 func epochList(epochs []uint16) string {

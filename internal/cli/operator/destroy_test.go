@@ -1,7 +1,9 @@
 package operator
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/node/admin"
@@ -9,22 +11,35 @@ import (
 
 func TestPlanDestruction(t *testing.T) {
 	certain := []admin.StoreUse{{Epochs: []uint16{1}, Certain: true}}
+	disabled := &admin.Suspension{Epochs: []uint16{1}}
+	deleting := &admin.Suspension{Epochs: []uint16{1}, Deleting: true}
 	for name, c := range map[string]struct {
-		uses              []admin.StoreUse
-		silent            []string
-		ignore            bool
-		want              []uint16
-		skipped, warnings int
+		uses                     []admin.StoreUse
+		suspended                *admin.Suspension
+		silent                   []string
+		ignore                   bool
+		want                     []uint16
+		skipped, warnings, notes int
 	}{
 		"unused":          {want: []uint16{1, 2}},
 		"in use":          {uses: certain, want: []uint16{2}, skipped: 1},
 		"overridden":      {uses: certain, ignore: true, want: []uint16{1, 2}, warnings: 1},
 		"perhaps in use":  {uses: []admin.StoreUse{{Epochs: []uint16{1, 2}}}, want: []uint16{1, 2}, warnings: 1},
 		"a silent member": {silent: []string{"n3"}, want: []uint16{1, 2}, warnings: 1},
+
+		"disabled":                    {suspended: disabled, want: []uint16{2}, skipped: 1},
+		"disabled and in use":         {suspended: disabled, uses: certain, want: []uint16{2}, skipped: 1},
+		"disabled, overridden":        {suspended: disabled, uses: certain, ignore: true, want: []uint16{1, 2}, warnings: 1},
+		"awaits deletion":             {suspended: deleting, want: []uint16{2}, notes: 1},
+		"awaits deletion, in use":     {suspended: deleting, uses: certain, want: []uint16{2}, notes: 1},
+		"awaits deletion, overridden": {suspended: deleting, ignore: true, want: []uint16{1, 2}, warnings: 1},
 	} {
-		got := PlanDestruction(admin.KeysetExposure{Retired: []uint16{1, 2}, InUse: c.uses, Silent: c.silent}, c.ignore)
-		if !slices.Equal(got.Epochs, c.want) || len(got.Skipped) != c.skipped || len(got.Warnings) != c.warnings {
+		got := PlanDestruction("k", []uint16{1, 2}, admin.EpochUse{InUse: c.uses, Suspended: c.suspended}, c.silent, c.ignore)
+		if !slices.Equal(got.Epochs, c.want) || len(got.Skipped) != c.skipped || len(got.Warnings) != c.warnings || len(got.Notes) != c.notes {
 			t.Errorf("%s: got %+v, want %+v", name, got, c)
+		}
+		if c.suspended != nil && c.skipped > 0 && !strings.Contains(fmt.Sprint(got.Skipped), "`tae-node keyset enable k`") {
+			t.Errorf("%s: got %v, want the command that lets a pass reach the keyset", name, got.Skipped)
 		}
 	}
 }

@@ -90,11 +90,36 @@ type KeysetExposure struct {
 	Holders    []string `json:"holders,omitempty"`  // the members that have one
 	Archives   []string `json:"archives,omitempty"` // those that have one only in their backup directory
 	Silent     []string `json:"silent,omitempty"`
-	// InUse has the stores that may still need some of Retired. Only AskExposure sets it.
-	InUse []StoreUse `json:"in_use,omitempty"`
+	EpochUse            // of Retired; only AskExposure sets it
 	// DecryptsWith names the other blocked former members if t of them, with this one, had the same
 	// epoch. Their disks then decrypt without any member, whatever the stage.
 	DecryptsWith []string `json:"decrypts_with,omitempty"`
+}
+
+// An EpochUse says what may still need some retired epochs of a keyset.
+type EpochUse struct {
+	InUse     []StoreUse  `json:"in_use,omitempty"`
+	Suspended *Suspension `json:"suspended,omitempty"`
+}
+
+// A Suspension says that a keyset is disabled, so that passes leave it out, and that no report
+// shows it clean.
+type Suspension struct {
+	Epochs  []uint16 `json:"epochs"`  // that may have objects
+	Members []string `json:"members"` // those that have disabled it
+	// Deleting is set while this node awaits the keyset's deletion, which ends those epochs too.
+	Deleting bool `json:"deleting,omitempty"`
+}
+
+// Reason says why the epochs count as in use.
+func (s Suspension) Reason() string {
+	return fmt.Sprintf("the keyset is disabled on %s, so passes leave it out, and no report shows it clean", strings.Join(s.Members, ", "))
+}
+
+// Remedy says how to end the use.
+func (s Suspension) Remedy(keyset string) string {
+	return fmt.Sprintf("to keep its objects, run `tae-node keyset enable %s` there, make a pass, and disable it again; "+
+		"to give them up, run `tae-node keyset delete %[1]s` on every member", keyset)
 }
 
 // A StoreUse says that a store which some member remembers may have objects in retired epochs.
@@ -153,9 +178,16 @@ func (e *Exposure) Advise(minWait time.Duration) {
 	e.Unseen = []string{"shipped copies of backup directories", "share backups", "disk snapshots", "disks of other former members"}
 }
 
-// adviceOnUse names a store that is certainly still in an exposed epoch, or returns "".
+// adviceOnUse names a disabled keyset or a store that keeps an exposed epoch open, or returns "".
 func (e *Exposure) adviceOnUse() string {
 	for _, k := range e.Keysets {
+		if s := k.Suspended; s != nil {
+			if s.Deleting || k.Step != StepDestroy {
+				continue // no pass would reach its stores
+			}
+			return fmt.Sprintf("keyset %s: %s; %s; if it has none, schedule the destruction with `--exposed-to %s --ignore-stores`",
+				k.Name, s.Reason(), s.Remedy(k.Name), e.Node)
+		}
 		for _, use := range k.InUse {
 			if use.Certain {
 				return fmt.Sprintf("keyset %s: %s; %s; if they are wrong, schedule the destruction with `--exposed-to %s --ignore-stores`",

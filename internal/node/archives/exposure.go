@@ -41,7 +41,7 @@ func (b *Backups) addUses(ctx context.Context, e *admin.Exposure) {
 	}
 	uses := b.keeper.StoresInUse(ctx, retired)
 	for i, k := range e.Keysets {
-		e.Keysets[i].InUse = uses[k.ID]
+		e.Keysets[i].EpochUse = uses[k.ID]
 	}
 	e.Advise(b.cfg.MinWait)
 }

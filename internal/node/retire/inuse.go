@@ -20,9 +20,9 @@ const keysetsAtOnce = 8
 
 // StoresInUse asks all members which stores may still have objects in some retired epochs. The
 // epochs are ascending, and both maps are by keyset ID.
-func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) map[string][]admin.StoreUse {
+func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) map[string]admin.EpochUse {
 	var mu sync.Mutex
-	uses := map[string][]admin.StoreUse{}
+	uses := map[string]admin.EpochUse{}
 	var group errgroup.Group
 	group.SetLimit(keysetsAtOnce)
 	poller := k.poller()
@@ -38,14 +38,50 @@ func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) ma
 				file := k.evidence.of(h.Terms.Keyset).Inventories[use.Reporter].file()
 				list[i].Command = shellwords.Join("tae-client", "rotate", "--stores", file)
 			}
+			suspended := suspension(p, h.Terms.T, epochs[id], list)
+			if deletion := k.schedules.get(target{h.Terms.Keyset, usage.AllEpochs}); suspended != nil && deletion != nil {
+				suspended.Deleting = deletion.Hold == ""
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			uses[id] = list
+			uses[id] = admin.EpochUse{InUse: list, Suspended: suspended}
 			return nil
 		})
 	}
 	_ = group.Wait()
 	return uses
+}
+
+// suspension returns the epochs that no report shows clean if a member has disabled the keyset, and
+// otherwise nil. It takes the reports of t members, of which one is honest, and no store in uses.
+func suspension(p poll, t int, epochs []uint16, uses []admin.StoreUse) *admin.Suspension {
+	s := new(admin.Suspension)
+	var listings []*listing
+	for _, m := range p.responses {
+		if m.Listing == nil {
+			continue
+		}
+		listings = append(listings, m.Listing)
+		if m.Listing.Disabled {
+			s.Members = append(s.Members, m.name)
+		}
+	}
+	for _, epoch := range epochs {
+		reported := 0
+		for _, l := range listings {
+			if slices.ContainsFunc(l.Stores, func(store listedStore) bool { return !store.includes(epoch) }) {
+				reported++
+			}
+		}
+		needed := slices.ContainsFunc(uses, func(use admin.StoreUse) bool { return slices.Contains(use.Epochs, epoch) })
+		if needed || reported < t {
+			s.Epochs = append(s.Epochs, epoch)
+		}
+	}
+	if len(s.Members) == 0 || len(s.Epochs) == 0 {
+		return nil
+	}
+	return s
 }
 
 // A view is a store as one member remembers it.

@@ -114,6 +114,43 @@ func TestStoresInUse(t *testing.T) {
 	}
 }
 
+func TestSuspension(t *testing.T) {
+	full, empty := storeWith(10, "a"), storeWith(0, "a")
+	first, second, clean := shortPass(0, 1, full), shortPass(5, 2, full), shortPass(10, 3, full)
+	type passes = []pass
+	for name, c := range map[string]struct {
+		disabled int      // so many members have disabled the keyset
+		seen     []passes // by member; the others have no report
+		want     []uint16
+	}{
+		"enabled":                    {},
+		"never reported":             {disabled: 4, want: []uint16{1, 2}},
+		"disabled on one member":     {disabled: 1, want: []uint16{1, 2}},
+		"no pass since":              {disabled: 4, seen: []passes{{first}, {first}}, want: []uint16{1, 2}},
+		"empty while it was active":  {disabled: 4, seen: []passes{{shortPass(0, 1, empty)}, {shortPass(0, 1, empty)}}, want: []uint16{1, 2}},
+		"a pass in the second epoch": {disabled: 4, seen: []passes{{first, second}, {first, second}}, want: []uint16{2}},
+		"clean":                      {disabled: 4, seen: []passes{{first, clean}, {first, clean}}},
+		"one member claims a pass":   {disabled: 4, seen: []passes{{clean}}, want: []uint16{1, 2}},
+	} {
+		epochs := []uint16{1, 2}
+		p := poll{responses: []response{{err: errUnreachable}}}
+		for member := range 4 {
+			l := &listing{Disabled: member < c.disabled}
+			if member < len(c.seen) {
+				l.Stores = evidence{Stores: rememberAll(nil, c.seen[member]...)}.listStores(epochs, nil)
+			}
+			p.responses = append(p.responses, response{observation: observation{Listing: l}})
+		}
+		var got []uint16
+		if s := suspension(p, 2, epochs, storesInUse(p, 2, epochs)); s != nil {
+			got = s.Epochs
+		}
+		if fmt.Sprint(got) != fmt.Sprint(c.want) {
+			t.Errorf("%s: got the epochs %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestUseNamesTheMembersThatClaimIt(t *testing.T) {
 	first, clean := shortPass(0, 1, storeWith(10, "a")), shortPass(10, 3, storeWith(10, "a"))
 	listed := func(passes ...pass) []listedStore {
