@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/backupdir"
@@ -29,6 +30,7 @@ type restoreOptions struct {
 	addresses     []string
 	rehearsal     bool
 	partial, yes  bool
+	next          sequel
 }
 
 func backupRestoreCommand() *cobra.Command {
@@ -71,7 +73,7 @@ epoch. Use this where "tae-node keyset recall" cannot: after a change of n, t or
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "new-passphrase-file")
 	c.MarkFlagsOneRequired("backup-dir", "epoch", "rehearsal")
 	c.MarkFlagsMutuallyExclusive("backup-dir", "epoch", "rehearsal")
-	return dirFlag(c, &o.to.Dir)
+	return dirFlag(o.next.attach(c), &o.to.Dir)
 }
 
 func (o *restoreOptions) run(c *cobra.Command, dir string) error {
@@ -105,15 +107,17 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	if err := r.Write(o.to, store.DefaultSealCost); err != nil {
 		return err
 	}
+	left := &doctor.Report{Schema: 1, Findings: []doctor.Finding{}}
 	if separate {
 		fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; then add the client that will decrypt with `tae-node client add`\n", o.to.Dir)
 	} else {
-		fmt.Fprintf(cli.Notes(c), "restored; %s is the member itself, so start it only on the node's machine, with `tae-node run`; "+
-			"repeat any `tae-node cluster block` that came after the backup, and run `tae-node doctor`, which shows what else it has missed; "+
-			"only if too few members are left to confirm it, run `tae-node keyset serve --all`\n", o.to.Dir)
+		left = doctor.AfterRestore(backup.Node.Name, o.to.Dir)
 		if len(o.addresses) > 0 {
 			printWarning(c, movedNodeWarning)
 		}
+	}
+	if err := o.next.print(cli.Notes(c), "", left); err != nil {
+		return err
 	}
 	if invalid > 0 && o.rehearsal {
 		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d", invalid))

@@ -10,8 +10,6 @@ import (
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/cluster/keystate"
-	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 )
 
@@ -32,8 +30,8 @@ func warnOfOwnSettings(c *cobra.Command, dir string) {
 	}
 }
 
-// warnOfNewcomersGaps names what this node has and a new member does not inherit.
-func warnOfNewcomersGaps(c *cobra.Command, dir string, epochs []admin.KeysetInfo) {
+// warnOfNewcomersGaps names the settings that this node has and a new member does not inherit.
+func warnOfNewcomersGaps(c *cobra.Command, dir string) {
 	if cfg, _, _, err := daemon.Check(dir); err == nil {
 		var lines []string
 		for _, s := range memberSettings(cfg) {
@@ -44,9 +42,6 @@ func warnOfNewcomersGaps(c *cobra.Command, dir string, epochs []admin.KeysetInfo
 		if len(lines) > 0 {
 			cli.Warnf(c.ErrOrStderr(), "the new node does not inherit settings; compare its node.yaml with these:\n  %s", strings.Join(lines, "\n  "))
 		}
-	}
-	if commands := ordersToRepeat(epochs); len(commands) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "the new node does not inherit `keyset close` and `keyset disable`, nor waits and holds; run these there, with --dir:\n  %s", strings.Join(commands, "\n  "))
 	}
 }
 
@@ -82,34 +77,4 @@ func memberSettings(n *config.Node) []memberSetting {
 		}
 	}
 	return all
-}
-
-// ordersToRepeat returns the commands that give another member this node's closed epochs, waits
-// and holds. An unattended wait is among them: a newcomer's record does not cover the epoch.
-func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
-	add := func(verb string, k *admin.KeysetInfo, flags string) {
-		commands = append(commands, "tae-node keyset "+verb+" "+k.Name+flags)
-	}
-	after := func(d *admin.Destruction) string {
-		return " --after " + units.FormatDuration(time.Duration(d.WaitSeconds*float64(time.Second)))
-	}
-	for i := range epochs {
-		k := &epochs[i]
-		epoch := fmt.Sprint(" --epoch ", k.Epoch)
-		switch d := k.Destruction; {
-		case k.Deletion != nil && k.Deletion.WaitSeconds > 0:
-			add("delete", k, after(k.Deletion))
-		case k.Disabled && k.Kind == keystate.Active:
-			add("disable", k, "")
-		case d != nil && d.WaitSeconds > 0:
-			add("destroy", k, epoch+after(d))
-			continue // which closes it
-		case d != nil && d.State == admin.DestructionHeld:
-			add("destroy", k, epoch+" --cancel")
-		}
-		if k.Kind == keystate.Closed {
-			add("close", k, epoch)
-		}
-	}
-	return commands
 }

@@ -61,6 +61,7 @@ func (r *Report) holding(h holders, list serving.Members) {
 		r.fail(check, repair, "missing at %s", strings.Join(lacking, ", "))
 		if slices.Contains(lacking, list[len(list)-1].Node) {
 			r.command("keyset", "repair", name)
+			r.offer(r.site.repair(name))
 		}
 	default:
 		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.members, strings.Join(lacking, ", "))

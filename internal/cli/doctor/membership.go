@@ -31,12 +31,6 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	if needed := admin.NeededThreshold(cluster.LeastThreshold(), len(cluster.Members), own, others); needed > cluster.LeastThreshold() {
 		r.warn("minimum threshold", fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", needed), "clients accept keysets with threshold %d, which no keyset needs", cluster.LeastThreshold())
 		r.command("cluster", "set-min-threshold", fmt.Sprint(needed))
-	}
-}
-
-// exposures warns until every member has destroyed the epochs that a former member had.
-func (r *Report) exposures(status *admin.NodeStatus) {
-	for _, w := range status.ExposureWarnings() {
-		r.warn("replacement", w.Remedy, "unfinished: %s", w.Text)
+		r.offer(admin.Remedy{Effect: admin.Completes, Advice: "raise it", Commands: r.site.on(r.site.Nodes, "cluster", "set-min-threshold", fmt.Sprint(needed))})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -31,6 +32,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	}
 	cfg, rules := loaded.Settings, loaded.Rules()
 	cluster, policy := rules.Cluster, rules.Policy
+	r.site = SiteOf(dir, cfg, cluster)
 	self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
 	r.ok("configuration", "node %s of cluster %s, %d nodes", cfg.Name, cluster.Name, len(cluster.Members))
 	r.loadable(ctx, dir, cfg)
@@ -45,6 +47,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 		r.installedVersion(software, status.Software)
 		software = status.Software // the peers are compared with what runs here
 		r.rotatedKeysets(cfg.Rotation, status.Keysets)
+		askAboutSuspensions(ctx, dir, status)
 	}
 	r.obstacles(ctx, dir, cfg.Name)
 	r.backups(dir, cfg, status)
@@ -162,7 +165,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	if err != nil {
 		if errors.Is(err, admin.ErrNotRunning) {
 			r.warn("process", "tae-node run --dir "+dir, "the node is not running")
-			r.command("run")
+			r.offerHere(admin.Completes, "start it", "run")
 		} else if ctx.Err() != nil {
 			r.fail("process", "check its log, and restart it if it hangs", "the node does not respond")
 		} else {
@@ -182,6 +185,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		if k.Kind == keystate.Damaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
 			r.command("keyset", "repair", k.Name)
+			r.offer(r.site.repair(k.Name))
 		}
 	}
 	r.destroyedEpochs(dir, cluster, status)
@@ -195,6 +199,9 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		}
 		if p.Local && keystate.Parse(p.Reason) != keystate.Damaged {
 			r.fail(p.About, "see the node's log", "%s", p.Reason)
+			if name, ok := strings.CutPrefix(p.About, "keyset "); ok { // it lacks the latest epoch
+				r.offer(r.site.repair(name))
+			}
 		}
 	}
 	return status

@@ -37,6 +37,7 @@ func Observe(ctx context.Context, dir, software string, peerWait time.Duration) 
 	cfg, rules := loaded.Settings, loaded.Rules()
 	cluster, policy := rules.Cluster, rules.Policy
 	o.Config, o.Cluster, o.Policy, o.Approved = cfg, cluster, policy, rules.Approved.File != nil
+	o.site = SiteOf(dir, cfg, cluster)
 	o.accessFiles(loaded)
 	o.permissions(dir, cfg)
 	o.space(dir)

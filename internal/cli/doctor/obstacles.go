@@ -44,6 +44,10 @@ func (f *Finding) advise(node string, epoch uint16, obstacles []admin.Obstacle) 
 		return
 	}
 	f.Remedy = remedyFor(epoch, obstacles)
+	f.Remedies = nil
+	for _, step := range steps {
+		f.Remedies = append(f.Remedies, afterPass(step))
+	}
 	f.advice = describeSteps(steps)
 	f.Commands = commandsOf(node, steps)
 }
@@ -97,7 +101,7 @@ func stepsFor(epoch uint16, obstacles []admin.Obstacle) (steps []admin.Remedy) {
 			i := slices.IndexFunc(steps, func(step admin.Remedy) bool { return step.Advice == remedy.Advice })
 			if i < 0 {
 				i = len(steps)
-				steps = append(steps, admin.Remedy{Advice: remedy.Advice})
+				steps = append(steps, admin.Remedy{Effect: remedy.Effect, Advice: remedy.Advice})
 			}
 			for _, c := range remedy.Commands {
 				if (c.Epoch == 0 || c.Epoch == epoch) && !slices.Contains(steps[i].Commands, c) {

@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/node/admin"
 )
 
 // A Level is how bad a finding is.
@@ -26,6 +28,8 @@ type Finding struct {
 	Check  string `json:"check"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"`
+	// Remedies are the ways to end the finding, with everybody's commands. Some findings have only Remedy.
+	Remedies []admin.Remedy `json:"remedies,omitempty"`
 	// Commands are the shell commands with which this node's operator follows the remedy.
 	Commands []string `json:"commands,omitempty"`
 	// Command has the arguments, without --dir, of the tae-node command that applies the remedy.
@@ -42,6 +46,7 @@ type Report struct {
 	// AuditFails is set if the running node cannot write its audit log, and so decrypts nothing.
 	AuditFails bool `json:"-"`
 
+	site   Site
 	stalls []stall
 
 	missedChange string // the remedy for differing members, if the epochs show which node is behind
@@ -87,21 +92,29 @@ func (r *Report) done() *Report {
 
 // Print writes one line per finding, and below it one per command.
 func (r *Report) Print(w io.Writer) error {
-	oneLine := strings.NewReplacer("\n", " ", "\r", " ")
 	for _, f := range r.Findings {
-		line := fmt.Sprintf("%-4s  %s: %s", f.Level, f.Check, f.Text)
-		if remedy := cmp.Or(f.advice, f.Remedy); remedy != "" {
-			line += "; remedy: " + remedy
-		}
-		line = oneLine.Replace(line)
-		for _, command := range f.Commands {
-			line += "\n        " + oneLine.Replace(command)
-		}
-		if _, err := fmt.Fprintln(w, line); err != nil {
+		if _, err := fmt.Fprintf(w, "%-4s  %s: %s\n", f.Level, oneLine(f.Check), f.Describe("; remedy: ")); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Describe returns the text and, after a separator, the remedy. Each command is on a further line.
+func (f Finding) Describe(separator string) string {
+	text := f.Text
+	if remedy := cmp.Or(f.advice, f.Remedy); remedy != "" {
+		text += separator + remedy
+	}
+	text = oneLine(text)
+	for _, line := range f.lines() {
+		text += "\n        " + oneLine(line)
+	}
+	return text
+}
+
+func oneLine(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(text, "\n", " "), "\r", " ")
 }
 
 // Err is nil when no check failed.

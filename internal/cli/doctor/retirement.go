@@ -20,17 +20,18 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 	}
 	switch {
 	case d == nil && k.Disabled && k.Kind == keystate.Active:
-		r.warn(check, "if that is not intended: tae-node keyset enable "+k.Name+" --dir "+shellwords.Join(dir), "disabled on this node")
-		r.command("keyset", "enable", k.Name)
+		r.warn(check, "", "disabled on this node")
+		r.offerHere(admin.Undoes, "if that is not intended", "keyset", "enable", k.Name)
 	case d == nil:
 	case k.AwaitsDeletion():
 		r.ok(check, "epoch %d stays while the keyset is disabled, and ends with its deletion", k.Epoch)
 		return
 	case d.Precautionary:
-		r.warn(check, "check that the inventory has every store, then run: tae-node keyset acknowledge "+k.Name+" --dir "+shellwords.Join(dir), "%s %v", what, d)
-		r.command("keyset", "acknowledge", k.Name)
+		r.warn(check, "", "%s %v", what, d)
+		r.offerHere(admin.Completes, "check that the inventory has every store, then run", "keyset", "acknowledge", k.Name)
 	case k.Disabled && k.Deletion == nil && d.State == admin.DestructionHeld:
 		r.warn(check, admin.DisabledAdvice, "%s %v", what, d)
+		r.offer(admin.Remedy{Effect: admin.Undoes, Advice: admin.DisabledAdvice, Commands: r.site.here("keyset", "enable", k.Name)})
 	case d.State == admin.DestructionHeld:
 		r.held(dir, k, what, d)
 	case !d.State.NeedsOperator():
@@ -56,7 +57,14 @@ func (r *Report) held(dir string, k *admin.KeysetInfo, what string, d *admin.Des
 		remedy = fmt.Sprintf("reopen it on every member with `tae-node keyset close %s --epoch %d --undo --dir %s`; %s", k.Name, k.Epoch, shellwords.Join(dir), remedy)
 	}
 	r.warn("keyset "+k.Name, remedy, "%s", text)
-	r.command(strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))...)
+	again := strings.Fields(strings.TrimPrefix(d.Command, "tae-node"))
+	r.command(again...)
+	if k.Deletion == nil {
+		r.offer(afterPass(admin.Remedy{Effect: admin.Completes, Advice: "rotate what was missed", Commands: r.site.here(again...)}))
+		return
+	}
+	r.offer(admin.Remedy{Effect: admin.Undoes, Advice: "to keep the keyset", Commands: r.site.on(k.Members, "keyset", "delete", k.Name, "--cancel")})
+	r.offerHere(admin.GivesUp, "otherwise stop its use", again...)
 }
 
 // rotation judges the outcome, so that it also notices a stall whose cause nobody foresaw.

@@ -149,8 +149,8 @@ func (e *Exposure) Names(match func(KeysetExposure) bool) (names []string) {
 	return names
 }
 
-// suggestedWait is the wait in advice, unless destroy.min_wait is set.
-const suggestedWait = 7 * 24 * time.Hour
+// SuggestedWait returns the wait in advice. minWait is the node's destroy.min_wait, or 0.
+func SuggestedWait(minWait time.Duration) time.Duration { return cmp.Or(minWait, 7*24*time.Hour) }
 
 // Advise sets the fields that follow from the keysets. minWait is the node's destroy.min_wait.
 func (e *Exposure) Advise(minWait time.Duration) {
@@ -165,10 +165,7 @@ func (e *Exposure) Advise(minWait time.Duration) {
 	if e.Step == StepReplace && !e.Blocked {
 		e.Step = StepBlock
 	}
-	if minWait == 0 {
-		minWait = suggestedWait
-	}
-	e.Advice = e.advice(minWait)
+	e.Advice = e.advice(SuggestedWait(minWait))
 	if e.Step == StepDestroy || e.Step == StepWait {
 		e.Advice = cmp.Or(e.adviceOnUse(), e.Advice)
 	}
@@ -259,15 +256,18 @@ func (e *Exposure) members(of func(KeysetExposure) []string) string {
 }
 
 // An ExposureWarning names keysets whose keys a former member still has.
-type ExposureWarning struct{ Text, Remedy string }
+type ExposureWarning struct {
+	Text, Remedy string
+	Exposure     Exposure // without a Step if this node has not recorded the replacement
+}
 
 // ExposureWarnings returns one for each recorded former member with such keysets, and one for the
 // replacements that only certificates show.
 func (s *NodeStatus) ExposureWarnings() (warnings []ExposureWarning) {
 	var recorded []string
-	warn := func(node string, keysets []string, remedy string) {
+	warn := func(e Exposure, keysets []string, remedy string) {
 		if len(keysets) > 0 {
-			warnings = append(warnings, ExposureWarning{fmt.Sprintf("the disk of %s still has valid keys of %s", node, Abridge(keysets, ", ")), remedy})
+			warnings = append(warnings, ExposureWarning{fmt.Sprintf("the disk of %s still has valid keys of %s", e.Node, Abridge(keysets, ", ")), remedy, e})
 		}
 	}
 	for _, e := range s.Exposures {
@@ -277,11 +277,11 @@ func (s *NodeStatus) ExposureWarnings() (warnings []ExposureWarning) {
 		if e.Step == StepBlock {
 			remedy = "create new epochs, rotate the objects and destroy the earlier epochs; see `tae-node cluster exposure " + e.Node + "`"
 		}
-		warn(e.Node, left, remedy)
+		warn(e, left, remedy)
 		recorded = append(recorded, e.Names(func(k KeysetExposure) bool { return k.LastEpoch > 0 && k.Stage != StageMember })...)
 	}
 	unrecorded := Names(s.Keysets, func(k KeysetInfo) bool { return k.Exposed && !slices.Contains(recorded, k.Name) })
-	warn("a replaced node", unrecorded, ExposureRemedy)
+	warn(Exposure{Node: "a replaced node"}, unrecorded, ExposureRemedy)
 	return warnings
 }
 

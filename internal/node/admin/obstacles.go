@@ -19,20 +19,6 @@ type Obstacle struct {
 	Remedies []Remedy `json:"remedies,omitempty"`
 }
 
-// A Remedy says what to do, and has the commands that must all be run for it.
-type Remedy struct {
-	Advice   string    `json:"advice"`
-	Commands []Command `json:"commands,omitempty"`
-}
-
-// A Command is for the operator of Node, or for whoever has the key of Client.
-type Command struct {
-	Node   string `json:"node,omitempty"`
-	Client string `json:"client,omitempty"`
-	Epoch  uint16 `json:"epoch,omitempty"` // if it concerns only this one
-	Line   string `json:"line"`            // for a POSIX shell
-}
-
 func (o Obstacle) String() string {
 	noun := "epoch"
 	if len(o.Epochs) > 1 {
@@ -43,12 +29,4 @@ func (o Obstacle) String() string {
 		epochs = append(epochs, fmt.Sprint(epoch))
 	}
 	return fmt.Sprintf("%s %s at %s: %s", noun, strings.Join(epochs, ", "), strings.Join(o.Members, ", "), o.Reason)
-}
-
-// Who says where or with which key to run the command.
-func (c Command) Who() string {
-	if c.Client != "" {
-		return "as client " + c.Client
-	}
-	return "on " + c.Node
 }

@@ -41,7 +41,7 @@ func (k *Keeper) explain(h keysets.Holding, p poll) (list []admin.Obstacle) {
 		}
 		entry := admin.Obstacle{Epochs: o.Epochs, Reason: o.Reason, Acknowledgeable: o.Acknowledgeable, Remedies: a.remedies(o)}
 		if k.Disabled(h.Terms.Keyset) && slices.Contains(endedByPass, o.Cause) {
-			entry.Remedies = []admin.Remedy{{Advice: admin.DisabledAdvice}}
+			entry.Remedies = []admin.Remedy{{Effect: admin.Undoes, Advice: admin.DisabledAdvice}}
 		}
 		if o.Acknowledgeable {
 			entry.Remedies = append(entry.Remedies, a.acknowledge(o))
@@ -92,21 +92,21 @@ func (a adviser) unattendedAt(epoch uint16) (members []response) {
 
 func (a adviser) remedies(o sharedObstacle) []admin.Remedy {
 	schedule := []string{"--after", units.FormatDuration(o.Wait)}
-	again := admin.Remedy{Advice: "rotate what was missed, then schedule it again", Commands: a.perEpoch(o.members, o.Epochs, "destroy", schedule...)}
+	again := admin.Remedy{Effect: admin.Completes, Advice: "rotate what was missed, then schedule it again", Commands: a.perEpoch(o.members, o.Epochs, "destroy", schedule...)}
 	switch o.Cause {
 	case causeUnscheduled:
-		return []admin.Remedy{{Advice: "rotate all stores, then schedule it", Commands: again.Commands}}
+		return []admin.Remedy{{Effect: admin.Completes, Advice: "rotate all stores, then schedule it", Commands: again.Commands}}
 	case causeHeld:
 		return []admin.Remedy{again}
 	case causeHeldClosed:
-		return []admin.Remedy{{Advice: "to let the reads succeed meanwhile, reopen it", Commands: a.perEpoch(o.members, o.Epochs, "close", "--undo")}, again}
+		return []admin.Remedy{{Effect: admin.Undoes, Advice: "to let the reads succeed meanwhile, reopen it", Commands: a.perEpoch(o.members, o.Epochs, "close", "--undo")}, again}
 	case causeRecall:
-		return []admin.Remedy{{Advice: "to end it now", Commands: a.on(o.members, "recall", "--cancel")}}
+		return []admin.Remedy{{Effect: admin.Undoes, Advice: "to end it now", Commands: a.on(o.members, "recall", "--cancel")}}
 	case causeFailure:
 		commands := a.perEpoch(o.members, o.Epochs, "destroy", append(schedule, "--without-backup")...)
-		return []admin.Remedy{{Advice: "remove the cause; or, if it is the archive and you need none", Commands: commands}}
+		return []admin.Remedy{{Effect: admin.GivesUp, Advice: "remove the cause; or, if it is the archive and you need none", Commands: commands}}
 	case causeMember:
-		return []admin.Remedy{{Advice: "remove the cause on that member; the destruction then continues by itself"}}
+		return []admin.Remedy{{Effect: admin.Completes, Advice: "remove the cause on that member; the destruction then continues by itself"}}
 	case causeNoReport:
 		return []admin.Remedy{a.pass("make a pass", o.Reporter)}
 	case causeUnclean:
@@ -118,12 +118,12 @@ func (a adviser) remedies(o sharedObstacle) []admin.Remedy {
 	case causeStore:
 		return []admin.Remedy{a.forget("mount it or list it again; only if nothing in or from the store needs an old epoch, give up what it has there", o)}
 	case causeRead:
-		return []admin.Remedy{{Advice: "once the inventory has that client's store", Commands: a.on(o.members, "resume")}}
+		return []admin.Remedy{{Effect: admin.Completes, Advice: "once the inventory has that client's store", Commands: a.on(o.members, "resume")}}
 	case causeUncovered:
-		return []admin.Remedy{a.byHand("check that the inventory has every store, then schedule it by hand", o.Epochs)}
+		return []admin.Remedy{a.byHand(admin.Completes, "check that the inventory has every store, then schedule it by hand", o.Epochs)}
 	case causeWriter:
 		return []admin.Remedy{a.pass("add its store to the inventory, or list it as transient; then", o.Reporter),
-			a.byHand("or, if its objects need not survive, schedule it by hand", o.Epochs)}
+			a.byHand(admin.GivesUp, "or, if its objects need not survive, schedule it by hand", o.Epochs)}
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (a adviser) remedies(o sharedObstacle) []admin.Remedy {
 // the remedies that scripts run.
 func (a adviser) acknowledge(o sharedObstacle) admin.Remedy {
 	const advice = "or, check that the inventory has every store, then acknowledge it (--all does so for every keyset)"
-	return admin.Remedy{Advice: advice, Commands: a.on(o.members, "acknowledge")}
+	return admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: a.on(o.members, "acknowledge")}
 }
 
 // unlisted describes a member whose obstacles are unknown. An immediate erasure is suggested only
@@ -141,20 +141,20 @@ func (a adviser) unlisted(m response, retired, overdue []uint16) admin.Obstacle 
 	o := admin.Obstacle{Epochs: retired, Members: []string{m.name}}
 	if m.err == nil {
 		o.Reason = "it runs a version that does not list its obstacles, and may have none"
-		o.Remedies = []admin.Remedy{{Advice: "upgrade it, or ask there", Commands: []admin.Command{{Node: m.name, Line: "tae-node keyset usage " + a.keyset + " --dir DIR"}}}}
+		o.Remedies = []admin.Remedy{{Effect: admin.Completes, Advice: "upgrade it, or ask there", Commands: []admin.Command{{Node: m.name, Line: "tae-node keyset usage " + a.keyset + " --dir DIR"}}}}
 		return o
 	}
 	o.Reason = m.name + " " + m.err.Error()
-	o.Remedies = []admin.Remedy{{Advice: "start, repair or upgrade that node"}}
+	o.Remedies = []admin.Remedy{{Effect: admin.Completes, Advice: "start, repair or upgrade that node"}}
 	if len(overdue) > 0 {
-		o.Remedies = append(o.Remedies, admin.Remedy{Advice: "or, if it is lost for good, destroy at once", Commands: a.perEpoch(a.members, overdue, "destroy", "--now")})
+		o.Remedies = append(o.Remedies, admin.Remedy{Effect: admin.GivesUp, Advice: "or, if it is lost for good, destroy at once", Commands: a.perEpoch(a.members, overdue, "destroy", "--now")})
 	}
 	return o
 }
 
 func (a adviser) pass(advice, reporter string) admin.Remedy {
 	file := a.inventories[reporter].file()
-	return admin.Remedy{Advice: advice, Commands: []admin.Command{{Client: reporter, Line: shellwords.Join("tae-client", "rotate", "--stores", file)}}}
+	return admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: []admin.Command{{Client: reporter, Line: shellwords.Join("tae-client", "rotate", "--stores", file)}}}
 }
 
 func (a adviser) forget(advice string, o sharedObstacle) admin.Remedy {
@@ -163,18 +163,18 @@ func (a adviser) forget(advice string, o sharedObstacle) admin.Remedy {
 		args = append(args, "--reporter", o.Reporter)
 	}
 	if !strings.HasPrefix(o.Store, "-") {
-		return admin.Remedy{Advice: advice, Commands: a.on(o.members, "forget-store", args...)}
+		return admin.Remedy{Effect: admin.GivesUp, Advice: advice, Commands: a.on(o.members, "forget-store", args...)}
 	}
 	commands := a.on(o.members, "forget-store", args[1:]...)
 	for i := range commands { // the name must not pass for a flag
 		commands[i].Line += " -- " + shellwords.Join(o.Store)
 	}
-	return admin.Remedy{Advice: advice, Commands: commands}
+	return admin.Remedy{Effect: admin.GivesUp, Advice: advice, Commands: commands}
 }
 
 // byHand replaces the unattended waits of all members.
-func (a adviser) byHand(advice string, epochs []uint16) admin.Remedy {
-	r := admin.Remedy{Advice: advice}
+func (a adviser) byHand(effect admin.Effect, advice string, epochs []uint16) admin.Remedy {
+	r := admin.Remedy{Effect: effect, Advice: advice}
 	for _, epoch := range epochs {
 		for _, m := range a.unattendedAt(epoch) {
 			wait := units.FormatDuration(m.Listing.Wait)

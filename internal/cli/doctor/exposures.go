@@ -1,0 +1,68 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// exposures warns until every member has destroyed the epochs that a former member had.
+func (r *Report) exposures(status *admin.NodeStatus) {
+	for _, w := range status.ExposureWarnings() {
+		r.warn("replacement", w.Remedy, "unfinished: %s", w.Text)
+		switch e := w.Exposure; e.Step {
+		case admin.StepAccept:
+			r.offerRenewal(e, status.Keysets)
+		case admin.StepDestroy:
+			r.offer(r.site.destruction(e))
+		}
+	}
+}
+
+// askAboutSuspensions completes the exposures if a disabled keyset may keep one open. That takes a
+// question to all members about each keyset, so the console does without it.
+func askAboutSuspensions(ctx context.Context, dir string, status *admin.NodeStatus) {
+	if !slices.ContainsFunc(status.Keysets, func(k admin.KeysetInfo) bool { return k.Disabled }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
+	defer cancel()
+	for i, e := range status.Exposures {
+		if e.Step != admin.StepDestroy {
+			continue
+		}
+		if asked, err := admin.AskExposure(ctx, dir, e.Key); err == nil { // otherwise the advised command names the keyset
+			status.Exposures[i] = *asked
+		}
+	}
+}
+
+func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
+	due := e.Names(func(k admin.KeysetExposure) bool { return k.Step == admin.StepAccept })
+	i := slices.IndexFunc(keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Active && slices.Contains(due, k.Name) })
+	if i < 0 {
+		return // another finding says why none is active
+	}
+	k := keysets[i]
+	proposer := cmp.Or(k.Newcomer, k.Members[len(k.Members)-1])
+	r.offer(admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch",
+		Commands: waiting(r.site.on(k.Members, "keyset", "accept", "--all", "--from", proposer, "--exposed-to", e.Node))})
+}
+
+// destruction returns the remedy for exposed epochs that are retired. A pass leaves out disabled
+// keysets, so it enables those meanwhile.
+func (s Site) destruction(e admin.Exposure) admin.Remedy {
+	var enable, disable []admin.Command
+	for _, k := range e.Keysets {
+		if k.Suspended != nil && k.Step == admin.StepDestroy {
+			enable = append(enable, s.on(k.Suspended.Members, "keyset", "enable", k.Name)...)
+			disable = append(disable, s.on(k.Suspended.Members, "keyset", "disable", k.Name)...)
+		}
+	}
+	destroy := s.here("keyset", "destroy", "--exposed-to", e.Node, "--after", s.wait())
+	return admin.Remedy{Effect: admin.Completes, Advice: "rotate the objects of every inventory, and go on only if that succeeds",
+		Commands: slices.Concat(enable, []admin.Command{anyPass}, disable, destroy)}
+}

@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// This file says what a command leaves for the operators to do, in the form of a report.
+
+// AfterAddition is for `cluster add`. joined is the cluster as the new node has it, and cluster as
+// this one has it now.
+func (s Site) AfterAddition(node string, blocked bool, joined, cluster *config.Cluster) *Report {
+	r := s.newReport()
+	switch least := cluster.LeastThreshold(); {
+	case blocked:
+		r.warn("node "+node, fmt.Sprintf("replace it if it is still a member, or else take it out again with `tae-node cluster remove %s`", node),
+			"%s is blocked on this node, but clients will trust it while it is listed", node)
+		r.offerHere(admin.Undoes, "take it out again", "cluster", "remove", node)
+	case cluster.Hash() != joined.Hash():
+		advice := fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on the new node, after which all nodes have the hash %x", least, cluster.Hash())
+		r.warn(clusterFile, advice, "a keyset needs only %d nodes, so min_threshold was then lowered to that", least)
+		r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: s.on([]string{node}, "cluster", "set-min-threshold", fmt.Sprint(least))})
+	}
+	return r.done()
+}
+
+// AfterReplacement is for `cluster replace`. The newcomers are to repeat this node's orders. The
+// status must come from admin.ArchiveStatus.
+func (s Site) AfterReplacement(status *admin.NodeStatus, newcomers []string) *Report {
+	r := s.newReport()
+	r.exposures(status)
+	repeat := admin.Remedy{Effect: admin.Completes, Advice: "run these there"}
+	for _, order := range ordersToRepeat(status.Keysets) {
+		repeat.Commands = append(repeat.Commands, s.on(newcomers, strings.Fields(order)...)...)
+	}
+	if len(repeat.Commands) > 0 {
+		r.warn("orders", repeat.Advice, "the new node does not inherit `keyset close` and `keyset disable`, nor waits and holds")
+		r.offer(repeat)
+	}
+	return r.done()
+}
+
+// AfterRestore is for `backup restore`, which need not run on the node's machine. Its commands are
+// therefore for DIR.
+func AfterRestore(node, dir string) *Report {
+	r := Site{Node: node, Dir: "DIR"}.newReport()
+	r.warn("process", "start it only on the node's machine, with `tae-node run`; repeat any `tae-node cluster block` that came after the backup, "+
+		"and run `tae-node doctor`, which shows what else it has missed", "restored; %s is the member itself", dir)
+	r.offerHere(admin.Completes, "start it", "run")
+	r.offerHere(admin.GivesUp, "only if too few members are left to confirm it", "keyset", "serve", "--all")
+	return r.done()
+}
+
+func (s Site) newReport() *Report { return &Report{Findings: []Finding{}, site: s} }
+
+// ordersToRepeat returns the arguments that give another member this node's closed epochs, waits
+// and holds. An unattended wait is among them: a newcomer's record does not cover the epoch.
+func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
+	add := func(verb string, k *admin.KeysetInfo, flags string) {
+		commands = append(commands, "keyset "+verb+" "+k.Name+flags)
+	}
+	after := func(d *admin.Destruction) string {
+		return " --after " + units.FormatDuration(time.Duration(d.WaitSeconds*float64(time.Second)))
+	}
+	for i := range epochs {
+		k := &epochs[i]
+		epoch := fmt.Sprint(" --epoch ", k.Epoch)
+		switch d := k.Destruction; {
+		case k.Deletion != nil && k.Deletion.WaitSeconds > 0:
+			add("delete", k, after(k.Deletion))
+		case k.Disabled && k.Kind == keystate.Active:
+			add("disable", k, "")
+		case d != nil && d.WaitSeconds > 0:
+			add("destroy", k, epoch+after(d))
+			continue // which closes it
+		case d != nil && d.State == admin.DestructionHeld:
+			add("destroy", k, epoch+" --cancel")
+		}
+		if k.Kind == keystate.Closed {
+			add("close", k, epoch)
+		}
+	}
+	return commands
+}

@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func TestOrdersToRepeat(t *testing.T) {
+	wait := &admin.Destruction{State: admin.DestructionScheduled, WaitSeconds: 30 * 86400}
+	got := ordersToRepeat([]admin.KeysetInfo{
+		{Name: "a", Epoch: 1, Kind: keystate.Closed, Destruction: wait},
+		{Name: "a", Epoch: 2, Kind: keystate.Closed, Destruction: &admin.Destruction{State: admin.DestructionHeld}},
+		{Name: "a", Epoch: 3, Kind: keystate.Retired, Destruction: &admin.Destruction{State: admin.DestructionPending}},
+		{Name: "a", Epoch: 4, Kind: keystate.Active},
+		{Name: "b", Epoch: 1, Kind: keystate.Active, Disabled: true},
+		{Name: "c", Epoch: 1, Kind: keystate.Active, Disabled: true, Deletion: wait},
+	})
+	want := []string{"keyset destroy a --epoch 1 --after 30d", "keyset destroy a --epoch 2 --cancel", "keyset close a --epoch 2",
+		"keyset disable b", "keyset delete c --after 30d"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q", got)
+	}
+}
