@@ -18,7 +18,7 @@ import (
 // holders describes one keyset that some node knows.
 type holders struct {
 	name    string
-	members int // 0 if the keyset is active nowhere
+	members int // 0 if the keyset is active or disabled nowhere
 }
 
 // holdings finds nodes that lack a keyset or do not serve it. A node restored from an older
@@ -29,7 +29,8 @@ func (r *Report) holdings(list []admin.NodeAnswer) {
 	for _, n := range list {
 		reports = append(reports, reportOf(n))
 		for _, k := range n.Keysets {
-			if k.Kind == keystate.Active {
+			suspended := k.Kind == keystate.Disabled && r.ofNode() // a client may have lost its right on some members
+			if k.Kind == keystate.Active || suspended {
 				keysets[k.ID] = holders{name: k.Name, members: k.N}
 			} else if _, known := keysets[k.ID]; !known {
 				keysets[k.ID] = holders{name: k.Name}
@@ -61,7 +62,9 @@ func (r *Report) holding(h holders, list serving.Members) {
 		r.fail(check, repair, "missing at %s", strings.Join(lacking, ", "))
 		if slices.Contains(lacking, list[len(list)-1].Node) {
 			r.command("keyset", "repair", name)
-			r.offer(r.site.repair(name))
+			if r.ofNode() {
+				r.offer(r.site.repair(name))
+			}
 		}
 	default:
 		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.members, strings.Join(lacking, ", "))

@@ -27,7 +27,7 @@ func compareEpochs(own []admin.KeysetInfo, others []admin.NodeAnswer) (ahead, be
 			mine, held := newest[id]
 			switch order := cmp.Or(cmp.Compare(theirs.Epoch, mine.Epoch), cmp.Compare(theirs.Attempt, mine.Attempt)); {
 			case !held:
-			case order > 0 && theirs.Kind == keystate.Active:
+			case order > 0 && (theirs.Kind == keystate.Active || theirs.Kind == keystate.Disabled):
 				later[id] = append(later[id], n.Name)
 			case order < 0 && mine.Kind == keystate.Active:
 				behind = append(behind, n.Name)

@@ -22,6 +22,7 @@ func TestCompareEpochs(t *testing.T) {
 		"all agree":             {active, peers{peer("n1", 2, 1, active), peer("n2", 2, 1, active)}, "[] []"},
 		"a missed epoch":        {waiting, peers{peer("n1", 3, 1, active), peer("n2", 3, 1, active)}, "[n1 n2] []"},
 		"a missed replacement":  {waiting, peers{peer("n1", 2, 2, active), peer("n2", 2, 2, active)}, "[n1 n2] []"},
+		"of a disabled keyset":  {waiting, peers{peer("n1", 3, 1, keystate.Disabled), peer("n2", 3, 1, keystate.Disabled)}, "[n1 n2] []"},
 		"one member's claim":    {active, peers{peer("n1", 3, 1, active), peer("n2", 2, 1, active)}, "[] []"},
 		"an unfinished epoch":   {active, peers{peer("n1", 3, 1, keystate.AwaitCommits), peer("n2", 3, 1, keystate.AwaitCommits)}, "[] []"},
 		"another is restored":   {active, peers{peer("n1", 1, 1, waiting), peer("n2", 2, 1, active)}, "[] [n1]"},

@@ -126,6 +126,9 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 		}
 	}
 	r.holdings(append(list, ownHoldings(cfg.Name, dir, status)))
+	if status != nil {
+		r.missedDeletions(status.Keysets, list)
+	}
 }
 
 // stored explains files that cannot be opened.

@@ -71,6 +71,9 @@ func (s Site) repair(keyset string) admin.Remedy {
 		Commands: slices.Concat(waiting(s.here("keyset", "repair", keyset)), s.on(others, "keyset", "accept", keyset, "--from", s.Node))}
 }
 
+// ofNode reports whether the report is for a node's operator, and not for a client's.
+func (r *Report) ofNode() bool { return r.site.Node != "" }
+
 // offer adds a remedy to the last finding.
 func (r *Report) offer(remedy admin.Remedy) {
 	f := &r.Findings[len(r.Findings)-1]

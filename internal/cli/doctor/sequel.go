@@ -50,7 +50,7 @@ func (s Site) AfterReplacement(status *admin.NodeStatus, newcomers []string) *Re
 // therefore for DIR.
 func AfterRestore(node, dir string) *Report {
 	r := Site{Node: node, Dir: "DIR"}.newReport()
-	r.warn("process", "start it only on the node's machine, with `tae-node run`; repeat any `tae-node cluster block` that came after the backup, "+
+	r.warn("process", "start it only on the node's machine, with `tae-node run`; repeat any `tae-node cluster block` of a listed node that came after the backup, "+
 		"and run `tae-node doctor`, which shows what else it has missed", "restored; %s is the member itself", dir)
 	r.offerHere(admin.Completes, "start it", "run")
 	r.offerHere(admin.GivesUp, "only if too few members are left to confirm it", "keyset", "serve", "--all")

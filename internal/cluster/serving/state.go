@@ -103,8 +103,11 @@ func IsDeleted(states []keystate.State) (deleted bool) {
 	return deleted
 }
 
-// withoutKeys reports whether an entry is of an attempt that the node has not joined, or has aborted.
-func withoutKeys(s keystate.State) bool { return s == keystate.Proposed || s.Aborted() }
+// withoutKeys reports whether an entry is of an attempt that the node has not joined or has aborted, or
+// of a repair that has found nothing.
+func withoutKeys(s keystate.State) bool {
+	return s == keystate.Proposed || s == keystate.NothingToRepair || s.Aborted()
+}
 
 func (r Report) states(keyset string) (states []keystate.State) {
 	for _, e := range r.entries[keyset] {

@@ -155,3 +155,12 @@ func TestGameFaultyMembersDecideNoState(t *testing.T) {
 		t.Error("control: t faulty members decide nothing either")
 	}
 }
+
+func TestFailedRepairHidesNoDeletion(t *testing.T) {
+	if !IsDeleted([]keystate.State{keystate.Destroyed, keystate.NothingToRepair}) {
+		t.Error("a repair that has ended counts as keys")
+	}
+	if IsDeleted([]keystate.State{keystate.Destroyed, keystate.Repairing}) {
+		t.Error("a repair under way, which may bring keys back, counts as none")
+	}
+}

@@ -1,0 +1,72 @@
+package doctor
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// This file is about keys that this node has and the other members have erased, as after a restore.
+// It takes the word of t of them, of which one is honest.
+
+// deletedBy returns, by keyset ID, the nodes that have deleted it.
+func deletedBy(others []admin.NodeAnswer) map[string][]string {
+	nodes := map[string][]string{}
+	for _, n := range others {
+		states := map[string][]keystate.State{}
+		for _, k := range n.Keysets {
+			states[k.ID] = append(states[k.ID], k.Kind)
+		}
+		for id, list := range states {
+			if serving.IsDeleted(list) {
+				nodes[id] = append(nodes[id], n.Name)
+			}
+		}
+	}
+	return nodes
+}
+
+// missedDeletions replaces the findings about a keyset that t other nodes have deleted. Those would
+// advise a repair, for which nobody has the keys.
+func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) {
+	deleters := deletedBy(others)
+	newest := map[string]admin.KeysetInfo{}
+	for _, k := range own { // ascending by epoch
+		if !k.Deleted && k.T > 0 && len(deleters[k.ID]) >= k.T {
+			newest[k.Name] = k
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(newest)) {
+		k, check := newest[name], "keyset "+name
+		report := r.warn
+		if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == check && f.Level == Fail }) {
+			report = r.fail
+		}
+		r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.Check == check })
+		text := strings.Join(deleters[k.ID], ", ") + " have deleted it, but this node has not"
+		if d := k.Deletion; d != nil && !d.State.NeedsOperator() {
+			report(check, "wait", "%s; its deletion is %v", text, d)
+			continue
+		}
+		report(check, "", "%s", text)
+		r.offerHere(admin.GivesUp, "if their operators confirm that, delete it here too", "keyset", "delete", name, "--after", r.site.wait())
+	}
+}
+
+// destroyedByOthers reports whether t other nodes have destroyed an epoch.
+func destroyedByOthers(k admin.KeysetInfo, others []admin.NodeAnswer) bool {
+	destroyed := func(theirs admin.KeysetState) bool {
+		return theirs.ID == k.ID && theirs.Epoch == k.Epoch && admin.KeysetInfo{Kind: theirs.Kind}.Erased()
+	}
+	count := 0
+	for _, n := range others {
+		if slices.ContainsFunc(n.Keysets, destroyed) {
+			count++
+		}
+	}
+	return count >= k.T
+}

@@ -1,0 +1,93 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// peersWith returns a node for each state, which is that of its epoch 1 of keyset k.
+func peersWith(states ...keystate.State) (others []admin.NodeAnswer) {
+	for i, state := range states {
+		others = append(others, admin.NodeAnswer{Name: fmt.Sprint("n", i+2), Keysets: []admin.KeysetState{{ID: "01", Name: "k", N: 3, Epoch: 1, Kind: state}}})
+	}
+	return others
+}
+
+func printed(t *testing.T, r *Report) string {
+	t.Helper()
+	var out strings.Builder
+	if err := r.Print(&out); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestMissedDeletions(t *testing.T) {
+	const repair, advised = "fail  keyset k: stalled; remedy: repair\n", "tae-node keyset delete k --after 7d --dir /d\n"
+	both := peersWith(keystate.Destroyed, keystate.Deleted)
+	for name, c := range map[string]struct {
+		deletion *admin.Destruction
+		others   []admin.NodeAnswer
+		want     string
+	}{
+		"t have deleted it":  {others: both, want: advised},
+		"one member's claim": {others: peersWith(keystate.Destroyed, keystate.Active), want: repair},
+		"only disabled":      {others: peersWith(keystate.Disabled, keystate.Disabled), want: repair},
+		"ordered here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionPostponed}, want: "remedy: wait\n"},
+		"held here":          {others: both, deletion: &admin.Destruction{State: admin.DestructionHeld}, want: advised},
+	} {
+		r := testSite.newReport()
+		r.fail("keyset k", "repair", "stalled")
+		r.missedDeletions([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion}}, c.others)
+		if got := printed(t, r); !strings.HasSuffix(got, c.want) || len(r.Findings) != 1 || r.Err() == nil {
+			t.Errorf("%s: got %q, want one failure that ends in %q", name, got, c.want)
+		}
+	}
+}
+
+func TestUnlistedMembers(t *testing.T) {
+	first := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.Retired, Members: []string{"n1", "n2", "an unlisted node"}}
+	second := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 2, Kind: keystate.Active, Members: testSite.Nodes}
+	ordered := first
+	ordered.Destruction = &admin.Destruction{State: admin.DestructionScheduled}
+	destroyed := peersWith(keystate.Destroyed, keystate.DestroyedHere)
+	for i := range destroyed {
+		destroyed[i].Keysets = append(destroyed[i].Keysets, admin.KeysetState{ID: "01", Epoch: 2, Kind: keystate.Active})
+	}
+	type epochs = []admin.KeysetInfo
+	for name, c := range map[string]struct {
+		own      epochs
+		others   []admin.NodeAnswer
+		outdated bool
+		want     string
+	}{
+		"all are listed":          {own: epochs{second}},
+		"removed by mistake":      {own: epochs{first}, want: "cluster add"},
+		"others are ahead":        {own: epochs{first}, outdated: true, want: "keyset repair k"},
+		"left in a later epoch":   {own: epochs{first, second}, want: "keyset repair k"},
+		"destroyed by one member": {own: epochs{first, second}, others: destroyed[:1], want: "keyset repair k"},
+		"destroyed by t":          {own: epochs{first, second}, others: destroyed, want: "on n1: tae-node keyset destroy k --epoch 1 --after 7d --dir /d"},
+		"ordered here":            {own: epochs{ordered, second}, others: destroyed, want: "wait for the destruction"},
+		"deleted by t":            {own: epochs{first}, others: peersWith(keystate.Destroyed, keystate.Destroyed)},
+	} {
+		r := testSite.newReport()
+		r.unlistedMembers(c.own, c.others, c.outdated)
+		got := printed(t, r)
+		readmits := strings.Contains(got, "cluster add")
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || readmits != (c.want == "cluster add") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestDisabledKeysetIsMissedToo(t *testing.T) {
+	r := testSite.newReport()
+	r.holdings(append(peersWith(keystate.Disabled, keystate.Disabled), admin.NodeAnswer{Name: "n1"}))
+	if got := printed(t, r); !strings.Contains(got, "missing at n1") {
+		t.Errorf("got %q, want a finding that n1 lacks the keyset", got)
+	}
+}
