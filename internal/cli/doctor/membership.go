@@ -5,11 +5,14 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
 // Approvals is the check that sums up the pending proposals and repairs.
 const Approvals = "approvals"
+
+const membersCheck = "members"
 
 // membership reports what awaits a running node's operator, and what a change of nodes has
 // left unfinished.
@@ -17,6 +20,7 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	names := func(match func(admin.KeysetInfo) bool) string { return admin.Abridge(admin.Names(own, match), ", ") }
 	if list := names(admin.Pending); list != "" {
 		r.warn(Approvals, "review them with `tae-node keyset list --pending`, then run `tae-node keyset accept` or `abort`", "proposals or repairs await this operator: %s", list)
+		r.offer(r.site.approval(own))
 	}
 	ahead, behind := compareEpochs(own, others)
 	r.adviseOnMissedChange(cluster, others, ahead, behind)
@@ -28,50 +32,62 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	}
 }
 
+// approval returns the remedy for the requests that await this operator.
+func (s Site) approval(own []admin.KeysetInfo) admin.Remedy {
+	var requesters []string
+	for _, k := range own {
+		for _, request := range admin.Requests(k) {
+			requesters = append(requesters, request.From)
+		}
+	}
+	slices.Sort(requesters)
+	remedy := admin.Remedy{Effect: admin.Completes, Advice: "approve them only if that node's operator confirms them out of band"}
+	for _, node := range slices.Compact(requesters) {
+		remedy.Commands = append(remedy.Commands, s.here("keyset", "accept", "--all", "--from", node)...)
+	}
+	return remedy
+}
+
+func hasUnlistedMember(k admin.KeysetInfo) bool {
+	unlisted := func(member string) bool { return config.CheckName(member) != nil } // the node describes it instead
+	return slices.ContainsFunc(k.Members, unlisted)
+}
+
+// wasReplaced reports whether a later epoch of k's keyset has only listed members.
+func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
+	return slices.ContainsFunc(own, func(later admin.KeysetInfo) bool {
+		return later.ID == k.ID && later.Epoch > k.Epoch && admin.Held(later) && !hasUnlistedMember(later)
+	})
+}
+
 // unlistedMembers reports the epochs with a member that the cluster file lacks. That may be a stolen
 // node, so it advises listing the node only if nothing shows that it was replaced. outdated is set
 // if other members serve later epochs or attempts.
 func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnswer, outdated bool) {
-	unlisted := func(member string) bool { return config.CheckName(member) != nil } // the node describes it instead
+	var obsolete, needed []admin.KeysetInfo
 	deleters := deletedBy(others)
-	lacks := func(k admin.KeysetInfo) bool {
-		return admin.Held(k) && slices.ContainsFunc(k.Members, unlisted) && len(deleters[k.ID]) < k.T // see missedDeletions
-	}
-	list := admin.Abridge(admin.Names(own, lacks), ", ")
-	if list == "" {
-		return
-	}
-	const text = "the cluster file lacks a member of these keysets, so clients with this file reject them: %s"
-	destroy := admin.Remedy{Effect: admin.Completes, Advice: "it was replaced, and the other members have destroyed its epochs, so destroy them here too"}
-	replaced, obsolete := outdated, false
 	for _, k := range own {
-		succeeds := func(later admin.KeysetInfo) bool {
-			return later.ID == k.ID && later.Epoch > k.Epoch && admin.Held(later) && !lacks(later)
-		}
-		if !lacks(k) || !slices.ContainsFunc(own, succeeds) {
-			continue
-		}
-		replaced = true
-		if !destroyedByOthers(k, others) {
-			continue
-		}
-		obsolete = true
-		if k.Destruction == nil || k.Destruction.State == admin.DestructionHeld {
-			destroy.Commands = append(destroy.Commands, r.site.here("keyset", "destroy", k.Name, "--epoch", fmt.Sprint(k.Epoch), "--after", r.site.wait())...)
+		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
+		switch {
+		case !hasKeys || !hasUnlistedMember(k):
+		case len(deleters[k.ID]) >= k.T: // missedDeletions reports it
+		case wasReplaced(k, own) && destroyedByOthers(k, others):
+			obsolete = append(obsolete, k)
+		case admin.Held(k):
+			needed = append(needed, k)
+			outdated = outdated || wasReplaced(k, own)
 		}
 	}
+	r.missedDestructions(obsolete)
+
+	const text = "the cluster file lacks a member of these keysets, so clients with this file reject them: %s"
+	names := admin.Names(needed, admin.Held)
 	switch {
-	case len(destroy.Commands) > 0:
-		r.fail("members", destroy.Advice, text, list)
-		r.offer(destroy)
-	case obsolete:
-		r.fail("members", "it was replaced; wait for the destruction of its epochs, which `tae-node keyset list` shows", text, list)
-	case replaced:
-		r.fail("members", "the other members may have replaced it, so run `tae-node keyset repair --all` first", text, list)
-		for _, name := range admin.Names(own, lacks) {
-			r.offer(r.site.repair(name))
-		}
+	case len(names) == 0:
+	case outdated:
+		r.fail(membersCheck, "the other members may have replaced it, so run `tae-node keyset repair --all` first", text, admin.Abridge(names, ", "))
+		r.offer(r.site.repair(names[0])) // --all would fail for a keyset that the others have deleted
 	default:
-		r.fail("members", "unless it was replaced or may be stolen, list it again with `tae-node cluster add`, then run `tae-node cluster replace`", text, list)
+		r.fail(membersCheck, "unless it was replaced or may be stolen, list it again with `tae-node cluster add`, then run `tae-node cluster replace`", text, admin.Abridge(names, ", "))
 	}
 }

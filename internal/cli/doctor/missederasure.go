@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -55,6 +56,32 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 		report(check, "", "%s", text)
 		r.offerHere(admin.GivesUp, "if their operators confirm that, delete it here too", "keyset", "delete", name, "--after", r.site.wait())
 	}
+}
+
+// missedDestructions reports a former member's epochs that t other nodes have destroyed. It fails only
+// if this node would serve one.
+func (r *Report) missedDestructions(epochs []admin.KeysetInfo) {
+	if len(epochs) == 0 {
+		return
+	}
+	report := r.warn
+	if slices.ContainsFunc(epochs, admin.Held) {
+		report = r.fail
+	}
+	destroy := admin.Remedy{Effect: admin.Completes, Advice: "destroy them here too"}
+	for _, k := range epochs {
+		if k.Destruction == nil || k.Destruction.State == admin.DestructionHeld {
+			destroy.Commands = append(destroy.Commands, r.site.here("keyset", "destroy", k.Name, "--epoch", fmt.Sprint(k.Epoch), "--after", r.site.wait())...)
+		}
+	}
+	const text = "this node still has epochs that a former member had, and that the other members have destroyed: %s"
+	names := admin.Abridge(admin.Names(epochs, hasUnlistedMember), ", ")
+	if len(destroy.Commands) == 0 {
+		report(membersCheck, "wait for their destruction, which `tae-node keyset list` shows", text, names)
+		return
+	}
+	report(membersCheck, destroy.Advice, text, names)
+	r.offer(destroy)
 }
 
 // destroyedByOthers reports whether t other nodes have destroyed an epoch.

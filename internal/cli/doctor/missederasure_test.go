@@ -52,6 +52,8 @@ func TestMissedDeletions(t *testing.T) {
 func TestUnlistedMembers(t *testing.T) {
 	first := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.Retired, Members: []string{"n1", "n2", "an unlisted node"}}
 	second := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 2, Kind: keystate.Active, Members: testSite.Nodes}
+	superseded := first
+	superseded.Kind = keystate.Superseded
 	ordered := first
 	ordered.Destruction = &admin.Destruction{State: admin.DestructionScheduled}
 	destroyed := peersWith(keystate.Destroyed, keystate.DestroyedHere)
@@ -71,7 +73,8 @@ func TestUnlistedMembers(t *testing.T) {
 		"left in a later epoch":   {own: epochs{first, second}, want: "keyset repair k"},
 		"destroyed by one member": {own: epochs{first, second}, others: destroyed[:1], want: "keyset repair k"},
 		"destroyed by t":          {own: epochs{first, second}, others: destroyed, want: "on n1: tae-node keyset destroy k --epoch 1 --after 7d --dir /d"},
-		"ordered here":            {own: epochs{ordered, second}, others: destroyed, want: "wait for the destruction"},
+		"of an earlier version":   {own: epochs{superseded, second}, others: destroyed, want: "warn  members: this node still has"},
+		"ordered here":            {own: epochs{ordered, second}, others: destroyed, want: "wait for their destruction"},
 		"deleted by t":            {own: epochs{first}, others: peersWith(keystate.Destroyed, keystate.Destroyed)},
 	} {
 		r := testSite.newReport()
