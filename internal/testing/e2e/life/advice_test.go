@@ -1,0 +1,159 @@
+package life
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// maxRounds bounds how often the remedy of one finding is followed.
+const maxRounds = 3
+
+// keysetOf returns the keyset that a finding is about, or nil.
+func (m *model) keysetOf(f doctor.Finding) *keyset {
+	for word, k := range m.keysets {
+		if f.Check == "keyset "+nameOf(word) {
+			return k
+		}
+	}
+	return nil
+}
+
+// choose returns the first remedy with commands that agrees with the model.
+func (m *model) choose(f doctor.Finding) (remedy admin.Remedy, found bool) {
+	k := m.keysetOf(f)
+	agrees := map[admin.Effect]bool{
+		admin.Completes: true,
+		admin.Undoes:    k != nil && k.state == active,
+		admin.GivesUp:   k != nil && (k.state == awaitsDeletion || k.state == erased),
+	}
+	i := slices.IndexFunc(f.Remedies, func(r admin.Remedy) bool { return agrees[r.Effect] && len(r.Commands) > 0 })
+	if i < 0 {
+		return admin.Remedy{}, false
+	}
+	return f.Remedies[i], true
+}
+
+// intends reports whether a finding only describes what the operators want.
+func (m *model) intends(f doctor.Finding) bool {
+	if f.Level != doctor.Warn {
+		return f.Level == doctor.OK
+	}
+	if f.Check == "replacement" {
+		return m.evictionOpen() && len(f.Remedies) == 0
+	}
+	k := m.keysetOf(f)
+	suspended := k != nil && (k.state == disabled || k.state == awaitsDeletion)
+	onlyUndoes := len(f.Remedies) > 0 && !slices.ContainsFunc(f.Remedies, func(r admin.Remedy) bool { return r.Effect != admin.Undoes })
+	return suspended && onlyUndoes
+}
+
+// findings returns those of a report that the model does not intend.
+func (l *life) findings(j *job) []doctor.Finding {
+	var report doctor.Report
+	if err := json.Unmarshal(j.stdout, &report); err != nil {
+		l.require(commandsWork, errors.Join(j.err, fmt.Errorf("got no report: %w", err)))
+	}
+	return slices.DeleteFunc(report.Findings, l.intends)
+}
+
+// followDoctors follows the advice of every node, until none has any and all are ready.
+func (l *life) followDoctors() {
+	o := newOperators(l)
+	l.await(adviceHeals, func() error { return errors.Join(o.consult(l.nodes, false), l.unready()) })
+}
+
+// operators remember what the doctors have said during one step.
+type operators struct {
+	*life
+	seen   map[string]bool // the findings of the last consultation
+	rounds map[string]int  // by finding
+}
+
+func newOperators(l *life) *operators { return &operators{life: l, rounds: map[string]int{}} }
+
+// consult returns the findings of some nodes, or only those that can be remedied. It follows the first
+// that it has seen before: one that passes by itself needs no remedy, and each remedy may end others.
+func (o *operators) consult(nodes []string, onlyRemediable bool) error {
+	command := o.page("install.md", "## Check the installation", "tae-node doctor", "doctor", "doctor --json")
+	var open []error
+	seen := map[string]bool{}
+	followed := false
+	for i, j := range o.together(nodes, command) {
+		for _, f := range o.findings(j) {
+			remedy, found := o.choose(f)
+			if !found && onlyRemediable {
+				continue
+			}
+			id := fmt.Sprint(nodes[i], f.Check, remedy)
+			seen[id] = true
+			open = append(open, fmt.Errorf("%s, after %d rounds: %s: %s", nodes[i], o.rounds[id], f.Check, f.Describe("; remedy: ")))
+			if found && o.seen[id] && o.rounds[id] < maxRounds && !followed {
+				o.follow(remedy)
+				o.rounds[id]++
+				followed = true
+			}
+		}
+	}
+	o.seen = seen
+	return errors.Join(open...)
+}
+
+// followReports follows what some commands have left to do, and each remedy only once.
+func (l *life) followReports(jobs ...*job) {
+	followed := map[string]bool{}
+	for _, j := range jobs {
+		for _, f := range l.findings(j) {
+			remedy, found := l.choose(f)
+			if !found {
+				l.require(adviceHeals, fmt.Errorf("no remedy agrees with the model: %s", f.Describe("; remedy: ")))
+			}
+			if id := strings.ReplaceAll(fmt.Sprint(remedy), "--dir DIR", "--dir node"); !followed[id] {
+				followed[id] = true
+				l.follow(remedy)
+			}
+		}
+	}
+}
+
+// follow runs a remedy's commands in order. Those after one that waits are its approvals: they are
+// repeated until it returns, since each fails until its request arrives.
+func (l *life) follow(remedy admin.Remedy) {
+	l.Logf("following the advice: %s", remedy.Advice)
+	var waiting []*job
+	var approvals []admin.Command
+	for _, c := range remedy.Commands {
+		line := localize(c)
+		switch {
+		case c.Client != "":
+			l.pass(line)
+		case strings.HasPrefix(line, "tae-node run "):
+			l.startNodes(c.Node)
+		case c.Waits:
+			waiting = append(waiting, l.begin(c.Node, line))
+		case len(waiting) > 0:
+			approvals = append(approvals, c)
+		default:
+			l.require(adviceHeals, l.try(c.Node, line).err)
+		}
+	}
+	for _, j := range waiting {
+		l.await(adviceHeals, func() error {
+			if j.finished() {
+				return nil
+			}
+			for _, c := range approvals {
+				l.try(c.Node, localize(c))
+			}
+			return fmt.Errorf("the commands do not end: %v", remedy.Commands)
+		})
+		l.require(adviceHeals, j.err)
+	}
+}
+
+func localize(c admin.Command) string { return strings.ReplaceAll(c.Line, "--dir DIR", "--dir node") }

@@ -1,0 +1,280 @@
+package life
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// This file has the procedures for clients, keysets and objects.
+
+var (
+	publicKey      = regexp.MustCompile(`ed25519:[0-9a-f]+`)
+	objectIdentity = regexp.MustCompile(`(?i)identity\W+([0-9a-f]{64})`)
+)
+
+// initClient makes a client's key on a machine.
+func (l *life) initClient(machine, name string) {
+	descriptors := "../" + strings.Join(l.nodes, "/*.pub ../") + "/*.pub"
+	l.run(machine, l.page("install.md", "## 6. Add an application", "tae-client init", "shop", name, "n1.pub n2.pub n3.pub n4.pub", descriptors))
+}
+
+func (l *life) giveClusterFile(machine string) {
+	l.run(machine, l.page("incidents.md", "## A client's key is stolen", "access export", "n1", l.founders()[0]))
+}
+
+// accessFile returns the next version, with the clients of the model.
+func (l *life) accessFile() string {
+	l.serial++
+	text := fmt.Sprintf("version: 1\nserial: %d\nclients:\n", l.serial)
+	add := func(machine, client, rights string) {
+		key := publicKey.FindString(l.run(machine, "cat "+client+".pub"))
+		text += fmt.Sprintf("  %s: {keys: [%s], rights: {%s}}\n", client, key, rights)
+	}
+	add("shop", "shop", "orders*: {encrypt: true, decrypt: true}, tenant-*: {create: true, encrypt: true, decrypt: true}")
+	add("rotator", "rotator", "'*': {rotate: true}")
+	for _, k := range l.keys {
+		switch {
+		case k.revoked:
+		case k.readsAll:
+			add(k.machine, k.client, "'*': {decrypt: true}")
+		default:
+			add(k.machine, k.client, "")
+		}
+	}
+	return text
+}
+
+// approve has one operator after another approve the next access file, until one sees it in force.
+// An added node's operator is the second, and may be told that their approval does not count.
+func (l *life) approve() {
+	file := l.accessFile()
+	approvers := l.founders()[:2]
+	if l.added != "" && l.added != l.down {
+		approvers = slices.Insert(approvers, 1, l.added)
+	}
+	command := l.page("install.md", "## 6. Add an application", "access approve")
+	for i, node := range approvers {
+		l.Save(node, "access.yaml", file)
+		if node != l.added {
+			l.awaitVersion(node, l.serial-1)
+			l.insist(commandsWork, node, command)
+		} else if l.try(node, command).err != nil {
+			continue
+		}
+		if i > 0 && l.version(node) == l.serial {
+			return
+		}
+	}
+	l.awaitVersion(approvers[0], l.serial)
+}
+
+// version returns the serial of the access file that is in force on a node, or 0.
+func (l *life) version(node string) int {
+	var export struct {
+		Serial  int  `json:"serial"`
+		InForce bool `json:"in_force"`
+	}
+	if json.Unmarshal(l.try(node, "tae-node access export --json --dir node").stdout, &export) != nil || !export.InForce {
+		return 0
+	}
+	return export.Serial
+}
+
+func (l *life) awaitVersion(node string, serial int) {
+	l.await(commandsWork, func() error {
+		if serial > 0 && l.version(node) < serial {
+			return fmt.Errorf("%s lacks version %d of the access file", node, serial)
+		}
+		return nil
+	})
+}
+
+func (l *life) addClient(args []string) {
+	k := l.keyOf(args[0])
+	l.initClient(k.machine, k.client)
+	l.approve()
+	l.giveClusterFile(k.machine)
+	if k.readsAll { // so that a later refusal means something
+		l.await(commandsWork, func() error { return l.read(k.machine, l.in(active)[0], 0).err })
+	}
+}
+
+func (l *life) revoke([]string) { l.approve() }
+
+// grantObject is done by other operators than those who approve the access file.
+func (l *life) grantObject(args []string) {
+	const page, heading = "operations/clients.md", "## Approve one decryption"
+	client, word := args[0], args[1]
+	identity := objectIdentity.FindStringSubmatch(l.run("shop", l.page(page, heading, "inspect", "record.tae", objectFile(word, 0))))
+	if identity == nil {
+		l.require(commandsWork, errors.New("inspect prints no identity"))
+	}
+	granters := l.founders()
+	for _, node := range granters[len(granters)-2:] {
+		l.insist(commandsWork, node, l.page(page, heading, "client grant", "support", client, "orders", nameOf(word), "OBJECT_ID", identity[1]))
+	}
+	l.await(commandsWork, func() error { return l.read(l.keyOf(client).machine, word, 0).err })
+}
+
+// create gives the second of the operators' keysets the other suite.
+func (l *life) create(args []string) {
+	terms := args[0]
+	if terms == "orders2" {
+		terms += " --suite tae3"
+	}
+	l.runAll(l.nodes, l.page("install.md", "## 5. Create a keyset", "keyset create", "orders", terms))
+	l.write(args)
+}
+
+func (l *life) signUp(args []string) {
+	l.insist(adviceHeals, "shop", "tae-client keyset create "+nameOf(args[0]))
+	l.write(args)
+}
+
+// inventoryOf returns the name of the inventory that covers a keyset, and of its store.
+func inventoryOf(word string) string {
+	if isTenant(word) {
+		return "tenant"
+	}
+	return "orders"
+}
+
+func objectFile(word string, object int) string {
+	return fmt.Sprintf("../shop/%s/%s.%d.tae", inventoryOf(word), word, object)
+}
+
+// write stores the keyset's last object.
+func (l *life) write(args []string) {
+	word := args[0]
+	object := l.keysets[word].objects - 1
+	l.insist(commandsWork, "shop", fmt.Sprintf("mkdir -p %s; echo %s | tae-client encrypt --keyset %s -o %s",
+		inventoryOf(word), plaintext(word, object), nameOf(word), objectFile(word, object)))
+}
+
+func (l *life) read(machine, word string, object int) *job {
+	return l.try(machine, fmt.Sprintf("tae-client decrypt --keyset %s %s", nameOf(word), objectFile(word, object)))
+}
+
+// list saves the file of tenants to erase.
+func (l *life) list(machine string, words ...string) {
+	var text string
+	for _, word := range words {
+		text += nameOf(word) + "\n"
+	}
+	l.Save(machine, "week-12.txt", text)
+}
+
+func (l *life) order(args []string) {
+	l.require(commandsWork, l.giveOrder(args[0], l.present(args[0])...))
+}
+
+func (l *life) disable(args []string) {
+	l.order(args)
+	l.awaitRefusal("shop", args[0])
+}
+
+// giveOrder brings a keyset into the model's state on some nodes.
+func (l *life) giveOrder(word string, nodes ...string) error {
+	switch l.keysets[word].state {
+	case disabled:
+		return failures(l.together(nodes, "tae-node keyset disable "+nameOf(word)+" --dir node"))
+	case awaitsDeletion:
+		return l.erase(word, nodes, "--after 30d --unused-for 0")
+	case erased:
+		return l.erase(word, nodes, "--after 2s --unused-for 0")
+	}
+	return failures(l.together(nodes, "tae-node keyset enable "+nameOf(word)+" --dir node"))
+}
+
+func (l *life) cancel(args []string) {
+	l.require(commandsWork, l.erase(args[0], l.present(args[0]), "--cancel"))
+}
+
+func (l *life) erase(word string, nodes []string, flags string) error {
+	for _, node := range nodes {
+		l.list(node, word)
+	}
+	return failures(l.together(nodes, l.page("tenants.md", "## Erase tenants", "keyset delete", "--after 30d", flags)))
+}
+
+var inventoryFile = regexp.MustCompile(`--stores \S+`)
+
+// pass runs a rotator's command with each inventory that has a keyset.
+func (l *life) pass(command string) {
+	for _, pattern := range []string{"orders*", "tenant-*"} {
+		name := strings.TrimRight(pattern, "-*")
+		if !slices.ContainsFunc(l.in(active), func(word string) bool { return inventoryOf(word) == name }) {
+			continue
+		}
+		l.Save("rotator", name+".yaml", fmt.Sprintf("version: 1\nkeyset: %s\nstores: [{name: files, path: ../shop/%s, writers: [shop]}]\n", pattern, name))
+		l.insist(commandsWork, "rotator", inventoryFile.ReplaceAllString(command, "--stores "+name+".yaml"))
+	}
+}
+
+const rotationPage, rotationHeading = "rotation.md", "## Rotate once by hand"
+
+// rotateAll gives every keyset a new epoch, and destroys the others.
+func (l *life) rotateAll([]string) {
+	l.newEpochs("'*'")
+	l.pass(l.page(rotationPage, rotationHeading, "rotate --stores"))
+	l.destroy(l.holders(), l.page(rotationPage, rotationHeading, "keyset destroy", "orders", "'*'", "--epoch 1", "--before 999", "30d", "2s"))
+}
+
+// holders returns the nodes that are members of some keyset.
+func (m *model) holders() []string {
+	for _, word := range m.unerased() {
+		if slices.Contains(m.keysets[word].members, m.added) {
+			return m.nodes
+		}
+	}
+	return m.founders()
+}
+
+// newEpochs returns once every member serves a new epoch of the keysets that match a quoted pattern.
+func (l *life) newEpochs(pattern string) {
+	proposer := l.founders()[0]
+	var proposed []admin.KeysetInfo
+	out := l.run(proposer, l.page(rotationPage, rotationHeading, "keyset rotate", "orders", pattern+" --json"))
+	l.require(commandsWork, json.Unmarshal([]byte(out), &proposed))
+	accept := l.page(rotationPage, rotationHeading, "keyset accept", "orders", pattern, "--members n1,n2,n3,n4", "--yes")
+	l.await(commandsWork, func() error {
+		var pending []string
+		err := l.everyEpoch(l.nodes, func(node string, k admin.KeysetInfo) error {
+			if admin.Pending(k) {
+				pending = append(pending, node)
+			}
+			superseded := func(next admin.KeysetInfo) bool { return next.ID == k.ID && next.Epoch > k.Epoch }
+			if k.Kind == keystate.Starting || k.Kind == keystate.Active && slices.ContainsFunc(proposed, superseded) {
+				return errors.New("the new epoch is not active")
+			}
+			return nil
+		})
+		l.together(slices.Compact(pending), accept)
+		return err
+	})
+}
+
+// destroy schedules destructions, and waits for their end. The command may skip a disabled keyset.
+func (l *life) destroy(nodes []string, command string) {
+	for _, j := range l.together(nodes, command) {
+		if skipped := j.exitCode == exit.Partial && len(l.in(disabled)) > 0; !skipped {
+			l.require(commandsWork, j.err)
+		}
+	}
+	l.await(commandsWork, func() error {
+		return l.everyEpoch(nodes, func(_ string, k admin.KeysetInfo) error {
+			if d := k.Destruction; d != nil && d.State == admin.DestructionScheduled && d.WaitSeconds < patience.Seconds() {
+				return errors.New("its destruction has not ended")
+			}
+			return nil
+		})
+	})
+}

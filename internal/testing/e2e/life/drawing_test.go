@@ -1,0 +1,159 @@
+package life
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/e2e"
+)
+
+// modelAfter returns the model after some steps, and those that did not apply.
+func modelAfter(t *testing.T, text string) (m *model, skipped []step) {
+	t.Helper()
+	steps, err := parseSteps(text)
+	e2e.OrFatal(t, err)
+	m = newModel()
+	for _, s := range steps {
+		if m.take(s) {
+			m.finish(s)
+		} else {
+			skipped = append(skipped, s)
+		}
+	}
+	return m, skipped
+}
+
+func TestDrawnLives(t *testing.T) {
+	drawn := map[string]int{}
+	for seed := range uint64(100) {
+		steps := draw(seed, 20)
+		if again := draw(seed, 20); len(steps) != 22 || !slices.Equal(steps, again) {
+			t.Fatalf("seed %d: got %v and %v, want the same 22 steps", seed, steps, again)
+		}
+		m, skipped := modelAfter(t, format(steps))
+		if len(skipped) > 0 || !m.complete() || len(m.suspended()) > 0 || len(m.owed) > 0 {
+			t.Errorf("%v: skipped %v, and ended with %+v", steps, skipped, m)
+		}
+		for i, s := range steps {
+			p, _ := s.parse()
+			drawn[p.name]++
+			if seed < 5 {
+				modelAfter(t, format(slices.Delete(slices.Clone(steps), i, i+1))) // every sublist is a life
+			}
+		}
+	}
+	for _, p := range procedures {
+		if drawn[p.name] < 5 {
+			t.Errorf("%s was drawn %d times, want at least 5", p.name, drawn[p.name])
+		}
+	}
+}
+
+func TestEveryListedStepApplies(t *testing.T) {
+	var lives []string
+	for _, steps := range givenLives {
+		lives = append(lives, steps)
+	}
+	for _, known := range knownFailures {
+		lives = append(lives, known.steps)
+	}
+	for _, steps := range lives {
+		if _, skipped := modelAfter(t, steps); len(skipped) > 0 {
+			t.Errorf("%s: %v do not apply", steps, skipped)
+		}
+	}
+}
+
+func TestStepsThatDoNotApply(t *testing.T) {
+	for steps, want := range map[string]string{
+		"write:t1 install:orders install:tenants":                     "write:t1 install:tenants",
+		"install:orders erase:t2:2s enable:t2 cancel:t2 signup:t2":    "enable:t2 cancel:t2 signup:t2",
+		"install:orders stop:n1 stop:n2 yearly restore:n2:fresh":      "stop:n2 yearly restore:n2:fresh",
+		"install:orders restore:n1:older":                             "restore:n1:older",
+		"install:orders erase:t1:30d replace:n4:lost replace:n3:lost": "replace:n3:lost",
+		"install:orders end write:t1":                                 "write:t1",
+	} {
+		if _, skipped := modelAfter(t, steps); format(skipped) != want {
+			t.Errorf("%s: got %v, want %s", steps, skipped, want)
+		}
+	}
+	if _, err := parseSteps("install:orders rotate"); err == nil {
+		t.Error("an unknown procedure is accepted")
+	}
+}
+
+func TestOwedOrders(t *testing.T) {
+	for _, c := range []struct {
+		before string
+		last   step
+		want   []string // of n3
+	}{
+		{"", "disable:t1", nil},
+		{"late:n3", "disable:t1", []string{"t1"}},
+		{"late:n3 write:t1", "disable:t1", nil},
+		{"stop:n3", "disable:t1", nil},
+		{"stop:n3 disable:t1 enable:t1 erase:t2:2s", "start:n3", []string{"t1", "t2"}},
+		{"disable:t1 enable:t1 backup:n3 erase:t2:2s", "restore:n3:older", []string{"t2"}},
+		{"backup:n3 erase:t2:2s", "restore:n3:fresh", nil},
+		{"erase:t2:30d", "end", []string{"t2"}},
+	} {
+		m, _ := modelAfter(t, "install:orders "+c.before)
+		applies := m.take(c.last)
+		if got := m.finish(c.last)["n3"]; !applies || !slices.Equal(got, c.want) {
+			t.Errorf("%s %s: got %v, want %v", c.before, c.last, got, c.want)
+		}
+	}
+}
+
+func TestReusedNameInheritsNothing(t *testing.T) {
+	m, _ := modelAfter(t, "install:orders client:c1:none grant:c1:t1")
+	if k := m.keys[0]; !m.mayRead(k, "t1") || m.mayRead(k, "t2") {
+		t.Errorf("got %+v, want a key that reads only t1", k)
+	}
+	m, _ = modelAfter(t, "install:orders client:c1:reads grant:c1:t1 revoke:c1 client:c1:none")
+	if len(m.keys) != 2 || m.mayRead(m.keys[0], "t1") || m.mayRead(m.keys[1], "t1") {
+		t.Errorf("got %+v, want two keys that read nothing", m.keys)
+	}
+}
+
+func TestChoiceOfRemedy(t *testing.T) {
+	m, _ := modelAfter(t, "install:orders signup:t3 disable:t2 erase:t3:2s")
+	offered := func(effects ...admin.Effect) (remedies []admin.Remedy) {
+		for _, effect := range effects {
+			remedies = append(remedies, admin.Remedy{Effect: effect, Commands: []admin.Command{{}}})
+		}
+		return remedies
+	}
+	for _, c := range []struct {
+		keyset   string
+		remedies []admin.Remedy
+		want     admin.Effect
+		intended bool
+	}{
+		{"t1", offered(admin.GivesUp, admin.Undoes), admin.Undoes, false},
+		{"t1", offered(admin.GivesUp), "", false},
+		{"t2", offered(admin.Undoes), "", true},
+		{"t2", offered(admin.Undoes, admin.GivesUp, admin.Completes), admin.Completes, false},
+		{"t2", nil, "", false},
+		{"t3", offered(admin.Undoes, admin.GivesUp), admin.GivesUp, false},
+	} {
+		f := doctor.Finding{Level: doctor.Warn, Check: "keyset " + nameOf(c.keyset), Remedies: c.remedies}
+		if got, _ := m.choose(f); got.Effect != c.want || m.intends(f) != c.intended {
+			t.Errorf("%+v: got %q, intended %v", c, got.Effect, m.intends(f))
+		}
+	}
+}
+
+func TestShrink(t *testing.T) {
+	steps, err := parseSteps("install:orders signup:t3 write:t1 stop:n2 disable:t3 start:n2 yearly")
+	e2e.OrFatal(t, err)
+	got := shrink(steps, func(steps []step) bool {
+		m, _ := modelAfter(t, format(steps))
+		return len(m.in(disabled)) > 0
+	})
+	if want := "install:orders signup:t3 disable:t3"; format(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}

@@ -1,0 +1,210 @@
+package life
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// A model records what the operators intend. It never reads a node's state, and knows no epochs.
+type model struct {
+	nodes   []string
+	named   int                // the highest number in a node's name
+	added   string             // the node that was added, and lacks the keysets from before
+	keysets map[string]*keyset // by their word in a step
+	keys    []*key             // of the clients other than shop and rotator, also the revoked ones
+
+	down string // the node that is stopped
+	late string // the node whose operator misses the next step
+	// owed has, by node, the keysets whose last order its operator has missed.
+	owed map[string][]string
+	// kept has, by node with an older backup, the keysets whose last order came after that.
+	kept  map[string][]string
+	ended bool
+}
+
+type keysetState int
+
+const (
+	active keysetState = iota
+	disabled
+	awaitsDeletion
+	erased
+)
+
+type keyset struct {
+	state   keysetState
+	members []string
+	objects int
+	// exposed is set if it awaited deletion when a member was replaced. If that is cancelled, the
+	// advised wait for the member's epochs outlasts any life.
+	exposed bool
+}
+
+// A key is one that a client has, or had.
+type key struct {
+	client   string
+	machine  string // where it lies
+	readsAll bool
+	granted  []string // the keysets whose first object it may read
+	revoked  bool
+}
+
+func newModel() *model {
+	return &model{keysets: map[string]*keyset{}, owed: map[string][]string{}, kept: map[string][]string{}}
+}
+
+func isTenant(word string) bool { return strings.HasPrefix(word, "t") }
+
+// nameOf returns the name of the keyset for which a word stands.
+func nameOf(word string) string {
+	if isTenant(word) {
+		return "tenant-" + word
+	}
+	return word
+}
+
+func plaintext(word string, object int) string { return fmt.Sprintf("object %d of %s", object, word) }
+
+// in returns the keysets that are in one of the states, sorted.
+func (m *model) in(states ...keysetState) []string {
+	words := slices.Sorted(maps.Keys(m.keysets))
+	return slices.DeleteFunc(words, func(word string) bool { return !slices.Contains(states, m.keysets[word].state) })
+}
+
+func (m *model) unerased() []string { return m.in(active, disabled, awaitsDeletion) }
+
+func (m *model) suspended() []string { return m.in(disabled, awaitsDeletion) }
+
+func without(list []string, items ...string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(items, item) })
+}
+
+func (m *model) running() []string { return without(m.nodes, m.down) }
+
+// founders returns the running nodes that are members of every keyset.
+func (m *model) founders() []string { return without(m.nodes, m.down, m.added) }
+
+// present returns the members of a keyset whose operators have given its last order.
+func (m *model) present(word string) []string {
+	members := without(m.keysets[word].members, m.down)
+	return slices.DeleteFunc(members, func(node string) bool { return slices.Contains(m.owed[node], word) })
+}
+
+// complete reports whether every node runs, and every operator is there.
+func (m *model) complete() bool { return m.down == "" && m.late == "" }
+
+// evictionOpen reports whether a former member's keys may last for as long as a keyset does.
+func (m *model) evictionOpen() bool {
+	return slices.ContainsFunc(m.unerased(), func(word string) bool { return m.keysets[word].exposed })
+}
+
+// keyOf returns a client's present key, or nil.
+func (m *model) keyOf(client string) *key {
+	for _, k := range m.keys {
+		if k.client == client && !k.revoked {
+			return k
+		}
+	}
+	return nil
+}
+
+// mayRead reports whether a key may read the first object of a keyset.
+func (m *model) mayRead(k *key, word string) bool {
+	entitled := k.readsAll || slices.Contains(k.granted, word)
+	return entitled && !k.revoked && m.keysets[word].state == active
+}
+
+func (m *model) install(first string) {
+	for range 4 {
+		m.nodes = append(m.nodes, m.nextName())
+	}
+	if first == "orders" {
+		m.create(first)
+	}
+	m.create("t1")
+	m.create("t2")
+}
+
+func (m *model) nextName() string {
+	m.named++
+	return m.lastName()
+}
+
+func (m *model) lastName() string { return fmt.Sprint("n", m.named) }
+
+func (m *model) create(word string) {
+	m.keysets[word] = &keyset{members: slices.Clone(m.nodes), objects: 1}
+}
+
+func (m *model) addClient(client string, readsAll bool) {
+	m.keys = append(m.keys, &key{client: client, machine: fmt.Sprintf("%s-key%d", client, len(m.keys)+1), readsAll: readsAll})
+}
+
+// order changes a keyset's state, and notes who will have to repeat that.
+func (m *model) order(word string, state keysetState) {
+	k := m.keysets[word]
+	k.state = state
+	for _, node := range k.members {
+		if node == m.down || node == m.late {
+			m.owed[node] = append(without(m.owed[node], word), word)
+		}
+		if since, ok := m.kept[node]; ok {
+			m.kept[node] = append(without(since, word), word)
+		}
+	}
+}
+
+// restore leaves the node's operator with the orders that came after the backup.
+func (m *model) restore(node string, older bool) {
+	if older {
+		m.owed[node] = append(without(m.owed[node], m.kept[node]...), m.kept[node]...)
+	}
+	delete(m.kept, node)
+	m.down = ""
+}
+
+func (m *model) replace(old string) {
+	successor := m.nextName()
+	m.nodes = append(without(m.nodes, old), successor)
+	for _, word := range m.unerased() {
+		k := m.keysets[word]
+		k.members = append(without(k.members, old), successor)
+		k.exposed = k.state == awaitsDeletion
+	}
+	for _, word := range m.in(erased) {
+		m.keysets[word].members = without(m.keysets[word].members, old)
+	}
+	delete(m.owed, old)
+	delete(m.kept, old)
+	m.down = ""
+}
+
+// end resumes whatever is suspended, since only that shows its data lost.
+func (m *model) end() {
+	m.down = ""
+	m.ended = true
+	for _, word := range m.suspended() {
+		m.order(word, active)
+		for _, node := range m.keysets[word].members {
+			m.owed[node] = append(without(m.owed[node], word), word)
+		}
+	}
+	m.create(lastTenant)
+}
+
+// lastTenant signs up at the end of a life.
+const lastTenant = "tlast"
+
+// catchUp returns the orders that the operators of the running nodes owe, which they now give.
+func (m *model) catchUp() map[string][]string {
+	due := map[string][]string{}
+	for _, node := range m.running() {
+		if len(m.owed[node]) > 0 {
+			due[node] = m.owed[node]
+		}
+		delete(m.owed, node)
+	}
+	return due
+}

@@ -1,0 +1,189 @@
+package life
+
+import (
+	"fmt"
+	"regexp"
+	"time"
+
+	"github.com/tae/tae/internal/cli/exit"
+)
+
+// This file has the procedures for nodes.
+
+// computerOf returns the machine of a node's operator.
+func computerOf(node string) string { return "op-" + node }
+
+// initNode runs a page's `tae-node init`, in which name stands for the node.
+func (l *life) initNode(node, page, heading, name string) {
+	l.run(computerOf(node), l.page("install.md", "## 2. Initialize each node", "backup keygen", "NAME", node))
+	l.ops[node] = l.freeAddress()
+	l.run(node, fmt.Sprintf("cp ../%s/%s.recipient .\n", computerOf(node), node)+
+		l.page(page, heading, "tae-node init", name+".example.org:7700", l.freeAddress(), name, node, "PRIVATE_IP:9770", l.ops[node])+
+		fmt.Sprintf("cp %s.pub ../%s", node, computerOf(node)))
+}
+
+func (l *life) install([]string) {
+	for _, node := range l.nodes {
+		l.initNode(node, "install.md", "## 2. Initialize each node", "NAME")
+	}
+	l.runAll(l.nodes, l.page("install.md", "## 3. Build the cluster file", "cluster build", "n1.pub n2.pub n3.pub n4.pub", "../n?/n?.pub"))
+	l.runAll(l.nodes, l.page("tenants.md", "## Allow sign-ups", "policy.yaml"))
+	l.startNodes(l.nodes...)
+	l.initClient("shop", "shop")
+	l.initClient("rotator", "rotator")
+	l.approve()
+	for _, word := range l.in(active) {
+		if isTenant(word) {
+			l.signUp([]string{word})
+		} else {
+			l.create([]string{word})
+		}
+	}
+	for _, node := range l.nodes {
+		l.confirmBackups(node)
+	}
+}
+
+var confirmationCode = regexp.MustCompile(`backup confirm (\S+)`)
+
+// confirmBackups repeats the steps, since the node may write while its directory is copied.
+func (l *life) confirmBackups(node string) {
+	const page, heading = "install.md", "## Confirm the backups"
+	l.await(commandsWork, func() error {
+		j := l.try(computerOf(node), "exec 2>&1\n"+l.page(page, heading, "backup verify", "NAME", node))
+		code := confirmationCode.FindSubmatch(j.stdout)
+		if j.err != nil || code == nil {
+			return fmt.Errorf("got no code from %s: %v", j.stdout, j.err)
+		}
+		return l.try(node, l.page(page, heading, "backup confirm", "CODE", string(code[1]))).err
+	})
+}
+
+// ship copies a node's backup directory to its operator's computer, under a name.
+func (l *life) ship(node, name string) error {
+	return l.try(computerOf(node), fmt.Sprintf("rm -rf %[2]s; cp -R ../%[1]s/backups %[2]s; tae-node backup verify %[2]s --identity %[1]s-backup.key", node, name)).err
+}
+
+// keepBackup waits until the backup directory has all earlier changes.
+func (l *life) keepBackup(args []string) {
+	node, changed := args[0], time.Now()
+	l.await(commandsWork, func() error {
+		status, err := l.status(node)
+		if err != nil {
+			return err
+		}
+		if !status.Backup.Current.After(changed) {
+			return fmt.Errorf("the backup directory of %s was last complete at %v", node, status.Backup.Current)
+		}
+		return l.ship(node, "older")
+	})
+}
+
+func (l *life) stop(args []string) { l.stopNode(args[0]) }
+
+func (l *life) bringBack(args []string) { l.startNodes(args[0]) }
+
+func (l *life) restore(args []string) {
+	const page, heading = "recovery.md", "## One node is lost"
+	node, backup := args[0], args[1]
+	computer := computerOf(node)
+	l.stopNode(node)
+	l.require(commandsWork, l.ship(node, "fresh")) // a node completes its backup when it stops
+	l.run(node, "rm -r node backups passphrase")
+	l.run(computer, "rm -rf offsite; mv "+backup+" offsite\n"+l.page(page, "## Fetch a backup", "rclone", "NAME", node))
+	restored := l.runAll([]string{computer}, l.page(page, heading, "backup restore", "NAME", node, "--dir", "--json --dir"))
+	if l.named > 4 { // the nodes may have changed since the backup
+		l.run(computer, fmt.Sprintf("cp ../%s/node/cluster.yaml root/node", without(l.founders(), node)[0]))
+	}
+	l.run(computer, l.page(page, heading, "tar -C", "NAME", node))
+	l.followReports(restored...)
+	l.rejoin(node)
+	l.acknowledge(node)
+	l.confirmBackups(node)
+}
+
+// rejoin follows a restored node's doctor, and repeats the orders that came after its backup, until
+// it is ready. The node learns only by and by what it has missed.
+func (l *life) rejoin(node string) {
+	o, owed := newOperators(l), l.catchUp()[node]
+	l.await(adviceHeals, func() error {
+		if err := o.consult([]string{node}, true); err != nil {
+			return err
+		}
+		for ; len(owed) > 0; owed = owed[1:] {
+			if err := l.giveOrder(owed[0], node); err != nil {
+				return err
+			}
+		}
+		return probe(l.ops[node])
+	})
+}
+
+func (l *life) acknowledge(nodes ...string) {
+	l.runAll(nodes, l.page("operations/membership.md", "## Replace a lost node", "keyset acknowledge"))
+}
+
+func (l *life) block(nodes []string, stolen string) {
+	l.runAll(nodes, l.page("incidents.md", "## A node is stolen", "cluster block", "n4", stolen))
+}
+
+// prepare starts the last node of the model, and sends its descriptor to the others.
+func (l *life) prepare() (node string) {
+	const page, heading = "operations/membership.md", "## Prepare a new node"
+	node = l.lastName()
+	l.initNode(node, page, heading, "n5")
+	l.run(node, fmt.Sprintf("cp ../%[1]s/node/cluster.yaml ../%[1]s/node/policy.yaml .\n", l.founders()[0])+l.page(page, heading, "cluster join", "n5", node))
+	l.startNodes(node)
+	return node
+}
+
+func (l *life) addNode([]string) {
+	node := l.prepare()
+	l.followReports(l.runAll(l.founders(), fmt.Sprintf("tae-node cluster add ../%s/%[1]s.pub --json --dir node", node))...)
+	l.confirmBackups(node)
+	l.giveClusterFile("shop")
+	l.giveClusterFile("rotator")
+}
+
+// replace takes the steps for a stolen node, to which those for a lost one lead too.
+func (l *life) replace(args []string) {
+	const page, heading = "incidents.md", "## A node is stolen"
+	old, stolen := args[0], args[1] == "stolen"
+	l.stopNode(old)
+	if stolen {
+		l.block(without(l.nodes, l.lastName()), old)
+	}
+	node := l.prepare()
+	if stolen {
+		l.block([]string{node}, old)
+	}
+	l.confirmBackups(node)
+	names := []string{"n5.pub", fmt.Sprintf("../%s/%[1]s.pub --json", node), "n4", old, "n5", node, "n1", l.founders()[0], "7d", "2s"}
+	replaced := l.runAll(l.nodes, l.page(page, heading, "cluster replace", names...))
+	l.runAll(l.holders(), l.page(page, heading, "keyset accept", names...))
+	l.followReports(replaced...)
+	if !stolen {
+		l.acknowledge(l.holders()...)
+	}
+	l.pass(l.page(page, heading, "rotate --stores"))
+	l.destroy(l.holders(), l.page(page, heading, "keyset destroy", names...))
+	l.followDoctors()
+	l.await(adviceHeals, func() error {
+		j := l.try(l.founders()[0], l.page(page, heading, "cluster exposure", names...))
+		if j.exitCode == exit.Partial && l.evictionOpen() {
+			return nil
+		}
+		return j.err
+	})
+}
+
+// end shows that a sign-up and a new epoch still work. The operators then resume what is suspended.
+func (l *life) end([]string) {
+	for _, node := range l.nodes {
+		if l.processes[node] == nil {
+			l.startNodes(node)
+		}
+	}
+	l.signUp([]string{lastTenant})
+	l.newEpochs("'" + nameOf(lastTenant) + "*'")
+}

@@ -1,0 +1,236 @@
+package life
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/e2e"
+)
+
+// A life is a cluster of real processes, and its model. Each machine is a directory.
+type life struct {
+	*e2e.PageReader
+	*model
+	processes map[string]*exec.Cmd // the nodes that run
+	ops       map[string]string    // by node, the address of its probes
+	serial    int                  // of the access file
+	// expected is the invariant that the step under way is known to break, or "".
+	expected invariant
+}
+
+// standIns are for the programs that reach other machines. The test itself starts the nodes.
+const standIns = `systemctl() { :; }
+rclone() { rm -rf "$3"; cp -R offsite "$3"; }
+scp() { rm -rf "$3"; cp -R "../$(echo "${2#root@}" | tr : /)" "$3"; }
+ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done; "$@")`
+
+// newLife keeps its machines, with the nodes' logs, if the test fails.
+func newLife(t *testing.T) *life {
+	l := &life{PageReader: e2e.NewPageReader(t), model: newModel(), processes: map[string]*exec.Cmd{}, ops: map[string]string{}}
+	dir, err := os.MkdirTemp("", "tae-life-") // short enough for sockets
+	e2e.OrFatal(t, err)
+	ctx, cancel := context.WithCancel(context.Background()) // each wait has its own deadline
+	l.Dir, l.Ctx, l.Prelude = dir, ctx, standIns
+	l.Env = append(l.Env, "TAE_CONFIG=client.yaml")
+	l.Replace = []string{
+		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
+		"/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase", ".example.org", "",
+		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ",
+		"--destroy-min-wait 7d", "--destroy-min-wait 1s",
+	}
+	for _, asks := range []string{"backup restore ", "keyset acknowledge ", "keyset accept --all ", "access approve "} { // a person confirms on the terminal
+		l.Replace = append(l.Replace, asks, asks+"--yes ")
+	}
+	t.Cleanup(func() {
+		cancel()
+		for _, process := range l.processes {
+			_ = process.Wait() // it was killed
+		}
+		if t.Failed() {
+			t.Logf("the machines are in %s, each node with its log", dir)
+			return
+		}
+		os.RemoveAll(dir)
+	})
+	return l
+}
+
+// page returns the first block under a heading that has a text. Each pair of words is one on the
+// page, and what stands for it.
+func (l *life) page(page, heading, text string, pairs ...string) string {
+	l.Helper()
+	for _, block := range e2e.PageBlocks(l.T, page, heading) {
+		if strings.Contains(block.Text, text) {
+			return strings.NewReplacer(pairs...).Replace(block.Text)
+		}
+	}
+	l.Fatalf("%s has no block with %q under %q", page, text, heading)
+	return ""
+}
+
+// A job is a script that was started on a machine.
+type job struct {
+	done     chan struct{}
+	stdout   []byte
+	exitCode int
+	err      error // with the script and its output
+}
+
+func (j *job) wait() *job {
+	<-j.done
+	return j
+}
+
+func (j *job) finished() bool {
+	select {
+	case <-j.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// begin starts a script, and kills it if it outlasts all patience.
+func (l *life) begin(machine, script string) *job {
+	script = strings.TrimSpace(script)
+	command := script
+	if strings.HasPrefix(script, "tae-") && !strings.ContainsAny(script, "\n|&") {
+		command = "exec " + script // so that the kill reaches it
+	}
+	var stdout, stderr bytes.Buffer
+	cmd := l.Command(machine, command)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	e2e.OrFatal(l.T, cmd.Start())
+	began := time.Now()
+	limit := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	j := &job{done: make(chan struct{})}
+	go func() {
+		defer close(j.done)
+		err := cmd.Wait()
+		limit.Stop()
+		j.stdout, j.exitCode = stdout.Bytes(), cmd.ProcessState.ExitCode()
+		transcript := fmt.Sprintf("%s$ %s\n%s%s", machine, script, &stdout, &stderr)
+		if err != nil {
+			j.err = fmt.Errorf("%s%w", transcript, err)
+		}
+		l.record(fmt.Sprintf("%s, %v, exit code %d: %s", began.Format("15:04:05.000"), time.Since(began).Round(time.Millisecond), j.exitCode, transcript))
+	}()
+	return j
+}
+
+// record appends to the file transcript, which has every command with its output. It is safe for
+// concurrent use.
+func (l *life) record(text string) {
+	f, err := os.OpenFile(filepath.Join(l.Dir, "transcript"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return // the life is over
+	}
+	defer f.Close()
+	_, _ = f.WriteString(text)
+}
+
+func (l *life) try(machine, script string) *job { return l.begin(machine, script).wait() }
+
+// run returns the standard output of a script, which must succeed.
+func (l *life) run(machine, script string) string {
+	j := l.try(machine, script)
+	l.require(commandsWork, j.err)
+	return string(j.stdout)
+}
+
+// together runs a script on several machines at once, and returns how each ended.
+func (l *life) together(machines []string, script string) (jobs []*job) {
+	for _, machine := range machines {
+		jobs = append(jobs, l.begin(machine, script))
+	}
+	for _, j := range jobs {
+		j.wait()
+	}
+	return jobs
+}
+
+// runAll is together for a script that must succeed.
+func (l *life) runAll(machines []string, script string) []*job {
+	jobs := l.together(machines, script)
+	l.require(commandsWork, failures(jobs))
+	return jobs
+}
+
+func failures(jobs []*job) (err error) {
+	for _, j := range jobs {
+		err = errors.Join(err, j.err)
+	}
+	return err
+}
+
+// insist repeats a script until it succeeds, wherever a person would wait and try again.
+func (l *life) insist(i invariant, machine, script string) {
+	l.await(i, func() error { return l.try(machine, script).err })
+}
+
+func (l *life) freeAddress() string {
+	ports, release, err := devcluster.FreePorts(1)
+	e2e.OrFatal(l.T, err)
+	l.Cleanup(release)
+	return fmt.Sprint("127.0.0.1:", ports[0])
+}
+
+// startNodes returns once the nodes take commands.
+func (l *life) startNodes(nodes ...string) {
+	for _, node := range nodes {
+		// This stands for the shipping of its backups.
+		l.run(node, "mkdir -p -m 700 backups; date +%s > backups/shipped")
+		cmd := l.Command(node, "exec tae-node run --dir node 2>>log")
+		e2e.OrFatal(l.T, cmd.Start())
+		l.processes[node] = cmd
+	}
+	for _, node := range nodes {
+		l.await(commandsWork, func() error {
+			_, err := l.status(node)
+			return err
+		})
+	}
+}
+
+// stopNode does nothing if the node is stopped.
+func (l *life) stopNode(node string) {
+	if process := l.processes[node]; process != nil {
+		_ = process.Process.Signal(syscall.SIGTERM) // it may have crashed, as its log then shows
+		_ = process.Wait()
+		delete(l.processes, node)
+	}
+}
+
+func (l *life) status(node string) (*admin.NodeStatus, error) {
+	ctx, cancel := context.WithTimeout(l.Ctx, patience)
+	defer cancel()
+	return admin.ArchiveStatus(ctx, filepath.Join(l.Home(node), "node"))
+}
+
+// everyEpoch returns what a check finds wrong with the entries of some nodes.
+func (l *life) everyEpoch(nodes []string, check func(node string, k admin.KeysetInfo) error) error {
+	var wrong []error
+	for _, node := range nodes {
+		status, err := l.status(node)
+		if err != nil {
+			return err
+		}
+		for _, k := range status.Keysets {
+			if err := check(node, k); err != nil {
+				wrong = append(wrong, fmt.Errorf("%s, epoch %d of %s, %s: %w", node, k.Epoch, k.Name, k.State, err))
+			}
+		}
+	}
+	return errors.Join(wrong...)
+}

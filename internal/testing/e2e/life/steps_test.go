@@ -1,0 +1,257 @@
+package life
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// A step is a procedure's name and its arguments, such as erase:t2:30d.
+type step string
+
+func (s step) parse() (p *procedure, args []string) {
+	words := strings.Split(string(s), ":")
+	for i := range procedures {
+		if procedures[i].name == words[0] {
+			return &procedures[i], words[1:]
+		}
+	}
+	return nil, nil
+}
+
+func parseSteps(text string) (steps []step, err error) {
+	for word := range strings.FieldsSeq(text) {
+		if p, _ := step(word).parse(); p == nil {
+			return nil, fmt.Errorf("step %q names no procedure", word)
+		}
+		steps = append(steps, step(word))
+	}
+	return steps, nil
+}
+
+func format(steps []step) string { return strings.Trim(fmt.Sprint(steps), "[]") }
+
+// A procedure is a task of the manual.
+type procedure struct {
+	name   string
+	weight int // how often it is drawn, among those that apply
+	// risky is set if it may lose the data of a suspended keyset, and is then favoured.
+	risky bool
+	// missable is set if a late operator can miss it.
+	missable bool
+	// options returns the arguments with which it applies, each joined by colons.
+	options func(m *model) []string
+	// intend changes the model. perform then does the same to the cluster.
+	intend  func(m *model, args []string)
+	perform func(l *life, args []string)
+}
+
+var (
+	tenantWords = []string{"t1", "t2", "t3", "t4", "t5"}
+	clientWords = []string{"c1", "c2"}
+	noArguments = []string{""}
+)
+
+var procedures = []procedure{
+	{name: "install", perform: (*life).install,
+		options: func(m *model) []string { return []string{"orders", "tenants"} },
+		intend:  func(m *model, args []string) { m.install(args[0]) }},
+	{name: "client", weight: 3, perform: (*life).addClient,
+		options: func(m *model) []string { return cross(without(clientWords, clients(m)...), "reads", "none") },
+		intend:  func(m *model, args []string) { m.addClient(args[0], args[1] == "reads") }},
+	{name: "revoke", weight: 3, perform: (*life).revoke, options: clients,
+		intend: func(m *model, args []string) { m.keyOf(args[0]).revoked = true }},
+	{name: "grant", weight: 3, perform: (*life).grantObject,
+		options: func(m *model) []string { return cross(clients(m), m.in(active)...) },
+		intend: func(m *model, args []string) {
+			k := m.keyOf(args[0])
+			k.granted = append(k.granted, args[1])
+		}},
+	{name: "create", weight: 1, perform: (*life).create,
+		options: func(m *model) []string { return when(m.down == "", unused(m, "orders", "orders2")) },
+		intend:  func(m *model, args []string) { m.create(args[0]) }},
+	{name: "signup", weight: 3, perform: (*life).signUp,
+		options: func(m *model) []string { return when(m.down == "", unused(m, tenantWords...)) },
+		intend:  func(m *model, args []string) { m.create(args[0]) }},
+	{name: "write", weight: 2, perform: (*life).write,
+		options: func(m *model) []string { return m.in(active) },
+		intend:  func(m *model, args []string) { m.keysets[args[0]].objects++ }},
+	{name: "disable", weight: 3, missable: true, perform: (*life).disable, options: dispensable,
+		intend: func(m *model, args []string) { m.order(args[0], disabled) }},
+	{name: "enable", weight: 1, missable: true, perform: (*life).order,
+		options: func(m *model) []string { return m.in(disabled) },
+		intend:  func(m *model, args []string) { m.order(args[0], active) }},
+	{name: "erase", weight: 4, missable: true, perform: (*life).order,
+		options: func(m *model) []string { return cross(dispensable(m), "2s", "30d") },
+		intend: func(m *model, args []string) {
+			m.order(args[0], map[string]keysetState{"2s": erased, "30d": awaitsDeletion}[args[1]])
+		}},
+	{name: "cancel", weight: 1, missable: true, perform: (*life).cancel,
+		options: func(m *model) []string { return m.in(awaitsDeletion) },
+		intend:  func(m *model, args []string) { m.order(args[0], active) }},
+	{name: "yearly", weight: 2, risky: true, perform: (*life).rotateAll,
+		options: func(m *model) []string { return when(m.down == "", noArguments) },
+		intend:  func(*model, []string) {}},
+	{name: "stop", weight: 2, perform: (*life).stop,
+		options: func(m *model) []string { return when(m.down == "", m.nodes) },
+		intend:  func(m *model, args []string) { m.down = args[0] }},
+	{name: "start", weight: 6, perform: (*life).bringBack,
+		options: func(m *model) []string { return when(m.down != "", []string{m.down}) },
+		intend:  func(m *model, args []string) { m.down = "" }},
+	{name: "backup", weight: 2, perform: (*life).keepBackup,
+		options: func(m *model) []string { return without(m.founders(), slices.Collect(maps.Keys(m.kept))...) },
+		intend:  func(m *model, args []string) { m.kept[args[0]] = nil }},
+	{name: "restore", weight: 2, risky: true, perform: (*life).restore,
+		options: func(m *model) []string {
+			older := slices.DeleteFunc(losable(m), func(node string) bool { _, kept := m.kept[node]; return !kept })
+			if len(older) > 0 { // the rarer chance
+				return append(cross(older, "older"), cross(older, "fresh")...)
+			}
+			return cross(losable(m), "fresh")
+		},
+		intend: func(m *model, args []string) { m.restore(args[0], args[1] == "older") }},
+	{name: "add", weight: 1, perform: (*life).addNode,
+		options: func(m *model) []string { return when(m.down == "" && m.added == "", noArguments) },
+		intend: func(m *model, args []string) {
+			m.added = m.nextName()
+			m.nodes = append(m.nodes, m.added)
+		}},
+	{name: "replace", weight: 2, risky: true, perform: (*life).replace,
+		options: func(m *model) []string { return when(!m.evictionOpen(), cross(losable(m), "lost", "stolen")) },
+		intend:  func(m *model, args []string) { m.replace(args[0]) }},
+	{name: "late", weight: 1, perform: func(*life, []string) {},
+		options: func(m *model) []string { return when(m.complete(), m.founders()) },
+		intend:  func(m *model, args []string) { m.late = args[0] }},
+	{name: "end", perform: (*life).end,
+		options: func(m *model) []string { return noArguments },
+		intend:  func(m *model, args []string) { m.end() }},
+}
+
+func when(applies bool, options []string) []string {
+	if !applies {
+		return nil
+	}
+	return options
+}
+
+func cross(firsts []string, seconds ...string) (options []string) {
+	for _, first := range firsts {
+		for _, second := range seconds {
+			options = append(options, first+":"+second)
+		}
+	}
+	return options
+}
+
+func clients(m *model) []string {
+	return slices.DeleteFunc(slices.Clone(clientWords), func(client string) bool { return m.keyOf(client) == nil })
+}
+
+func unused(m *model, words ...string) []string {
+	return without(words, slices.Collect(maps.Keys(m.keysets))...)
+}
+
+// dispensable returns the active tenants, unless only one is left: a pass needs a keyset.
+func dispensable(m *model) []string {
+	tenants := slices.DeleteFunc(m.in(active), func(word string) bool { return !isTenant(word) })
+	return when(len(tenants) > 1, tenants)
+}
+
+// losable returns the nodes whose loss leaves all others running.
+func losable(m *model) []string {
+	if m.down != "" {
+		return without([]string{m.down}, m.added)
+	}
+	return m.founders()
+}
+
+// possible returns the steps of a procedure that apply now.
+func (m *model) possible(p *procedure) (steps []step) {
+	installed := len(m.nodes) > 0
+	if m.ended || installed == (p.name == "install") {
+		return nil
+	}
+	for _, option := range p.options(m) {
+		steps = append(steps, step(strings.TrimSuffix(p.name+":"+option, ":")))
+	}
+	return steps
+}
+
+// take changes the model by a step, unless that does not apply. The caller then calls finish.
+func (m *model) take(s step) (applies bool) {
+	p, args := s.parse()
+	if !slices.Contains(m.possible(p), s) {
+		return false
+	}
+	if !p.missable {
+		m.late = ""
+	}
+	p.intend(m, args)
+	return true
+}
+
+// finish brings back the operator who has missed a step, and returns the orders that are now due.
+func (m *model) finish(s step) map[string][]string {
+	if p, _ := s.parse(); p.missable {
+		m.late = ""
+	}
+	return m.catchUp()
+}
+
+// draw returns a life with so many steps between its installation and its end. Each life omits a
+// few procedures, so that the others meet more often.
+func draw(seed uint64, length int) []step {
+	random := rand.New(rand.NewPCG(seed, 0))
+	omitted := map[string]bool{}
+	for range 4 {
+		omitted[procedures[random.IntN(len(procedures))].name] = true
+	}
+	delete(omitted, "write") // one procedure must always apply
+
+	steps := []step{"install:orders"}
+	if random.IntN(4) == 0 {
+		steps[0] = "install:tenants"
+	}
+	m := newModel()
+	m.take(steps[0])
+	for range length {
+		var lots [][]step
+		for i := range procedures {
+			if p := &procedures[i]; !omitted[p.name] && len(m.possible(p)) > 0 {
+				lots = append(lots, slices.Repeat([][]step{m.possible(p)}, m.weight(p))...)
+			}
+		}
+		lot := lots[random.IntN(len(lots))]
+		s := lot[random.IntN(len(lot))]
+		m.take(s)
+		m.finish(s)
+		steps = append(steps, s)
+	}
+	return append(steps, "end")
+}
+
+func (m *model) weight(p *procedure) int {
+	switch {
+	case p.missable && m.late != "":
+		return 10 * p.weight
+	case p.risky && len(m.suspended()) > 0:
+		return 3 * p.weight
+	}
+	return p.weight
+}
+
+// shrink drops steps for as long as the life still fails.
+func shrink(steps []step, fails func([]step) bool) []step {
+	for dropped := true; dropped; {
+		dropped = false
+		for i := len(steps) - 1; i > 0; i-- { // nothing applies without the first
+			if shorter := slices.Delete(slices.Clone(steps), i, i+1); fails(shorter) {
+				steps = shorter
+				dropped = true
+			}
+		}
+	}
+	return steps
+}
