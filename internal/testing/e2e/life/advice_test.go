@@ -139,7 +139,7 @@ func (l *life) follow(remedy admin.Remedy) {
 		case len(waiting) > 0:
 			approvals = append(approvals, c)
 		default:
-			l.require(adviceHeals, l.try(c.Node, line).err)
+			l.insist(adviceHeals, c.Node, line)
 		}
 	}
 	for _, j := range waiting {

@@ -56,24 +56,21 @@ func (l *life) accessFile() string {
 // An added node's operator is the second, and may be told that their approval does not count.
 func (l *life) approve() {
 	file := l.accessFile()
-	approvers := l.founders()[:2]
-	if l.added != "" && l.added != l.down {
-		approvers = slices.Insert(approvers, 1, l.added)
-	}
 	command := l.page("install.md", "## 6. Add an application", "access approve")
-	for i, node := range approvers {
+	approveOn := func(node string) {
 		l.Save(node, "access.yaml", file)
-		if node != l.added {
-			l.awaitVersion(node, l.serial-1)
-			l.insist(commandsWork, node, command)
-		} else if l.try(node, command).err != nil {
-			continue
-		}
-		if i > 0 && l.version(node) == l.serial {
+		l.awaitVersion(node, l.serial-1)
+		l.insist(commandsWork, node, command)
+	}
+	approveOn(l.founders()[0])
+	if l.added != "" && l.added != l.down {
+		l.Save(l.added, "access.yaml", file)
+		if l.watch(deniedIsDenied, func() bool { return l.try(l.added, command).err == nil && l.version(l.added) == l.serial }) {
 			return
 		}
 	}
-	l.awaitVersion(approvers[0], l.serial)
+	approveOn(l.founders()[1])
+	l.awaitVersion(l.founders()[0], l.serial)
 }
 
 // version returns the serial of the access file that is in force on a node, or 0.
@@ -264,11 +261,8 @@ func (l *life) newEpochs(pattern string) {
 
 // destroy schedules destructions, and waits for their end. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
-	for _, j := range l.together(nodes, command) {
-		if skipped := j.exitCode == exit.Partial && len(l.in(disabled)) > 0; !skipped {
-			l.require(commandsWork, j.err)
-		}
-	}
+	skipped := func(j *job) bool { return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 }
+	l.await(commandsWork, func() error { return failures(slices.DeleteFunc(l.together(nodes, command), skipped)) })
 	l.await(commandsWork, func() error {
 		return l.everyEpoch(nodes, func(_ string, k admin.KeysetInfo) error {
 			if d := k.Destruction; d != nil && d.State == admin.DestructionScheduled && d.WaitSeconds < patience.Seconds() {

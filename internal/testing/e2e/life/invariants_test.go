@@ -47,7 +47,7 @@ const (
 func (l *life) await(i invariant, check func() error) {
 	limit := patience
 	if i == l.expected {
-		limit = catchUpTime
+		limit = catchUpTime / 2
 	}
 	deadline := time.Now().Add(limit)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
@@ -60,6 +60,21 @@ func (l *life) await(i invariant, check func() error) {
 		}
 		time.Sleep(pause)
 	}
+}
+
+// watch reports whether something is seen that need not happen. If a known failure depends on it,
+// it waits for as long as a slow machine may take.
+func (l *life) watch(i invariant, seen func() bool) bool {
+	limit := catchUpTime
+	if i == l.expected {
+		limit = patience
+	}
+	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
+		if seen() {
+			return true
+		}
+	}
+	return false
 }
 
 // check tests the invariants that apply.
@@ -143,18 +158,12 @@ func (l *life) deletions() error {
 	return nil
 }
 
-// watchReadiness fails if the late operator's node is unready for a while. One probe may fail on a
-// slow machine. For a known failure it watches for as long as that takes.
+// watchReadiness fails if a node stays unready. One probe may fail on a slow machine.
 func (l *life) watchReadiness() {
-	limit := catchUpTime
-	if l.expected == lateIsHarmless {
-		limit = patience
-	}
-	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
-		if l.unready() != nil {
-			l.await(lateIsHarmless, l.unready)
-		}
-	}
+	l.watch(lateIsHarmless, func() bool {
+		l.await(lateIsHarmless, l.unready)
+		return false
+	})
 }
 
 // unready returns why running nodes fail their probe.

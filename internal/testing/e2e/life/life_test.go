@@ -27,7 +27,7 @@ const fixedLength = 6
 
 // givenLives have each shown a fault.
 var givenLives = map[string]string{
-	"eviction beside a suspended tenant": "install:orders disable:t2 replace:n4:stolen end",
+	"eviction beside a suspended tenant": "install:orders disable:t2 replace:n4:stolen enable:t2",
 	"restore from before an erasure":     "install:orders backup:n3 erase:t2:2s restore:n3:older",
 	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
 }
@@ -132,6 +132,12 @@ func live(t *testing.T, steps []step, breaks invariant) (taken int, broken *viol
 		l.record(fmt.Sprintf("== %s\n", s))
 		l.perform(s)
 		t.Logf("%s took %v", s, time.Since(began).Round(100*time.Millisecond))
+	}
+	if breaks != "" { // a slow machine may have refused a read that it should have served
+		l.watch(breaks, func() bool {
+			l.check()
+			return false
+		})
 	}
 	return taken, nil
 }

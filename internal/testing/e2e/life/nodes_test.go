@@ -64,9 +64,9 @@ func (l *life) ship(node, name string) error {
 	return l.try(computerOf(node), fmt.Sprintf("rm -rf %[2]s; cp -R ../%[1]s/backups %[2]s; tae-node backup verify %[2]s --identity %[1]s-backup.key", node, name)).err
 }
 
-// keepBackup waits until the backup directory has all earlier changes.
-func (l *life) keepBackup(args []string) {
-	node, changed := args[0], time.Now()
+// awaitBackup waits until a node's backup directory has all earlier changes.
+func (l *life) awaitBackup(node string) {
+	changed := time.Now()
 	l.await(commandsWork, func() error {
 		status, err := l.status(node)
 		if err != nil {
@@ -75,8 +75,14 @@ func (l *life) keepBackup(args []string) {
 		if !status.Backup.Current.After(changed) {
 			return fmt.Errorf("the backup directory of %s was last complete at %v", node, status.Backup.Current)
 		}
-		return l.ship(node, "older")
+		return nil
 	})
+}
+
+// keepBackup repeats the copy, since the node may write meanwhile.
+func (l *life) keepBackup(args []string) {
+	l.awaitBackup(args[0])
+	l.await(commandsWork, func() error { return l.ship(args[0], "older") })
 }
 
 func (l *life) stop(args []string) { l.stopNode(args[0]) }
@@ -99,6 +105,9 @@ func (l *life) restore(args []string) {
 	l.followReports(restored...)
 	l.rejoin(node)
 	l.acknowledge(node)
+	if backup == "older" { // the confirmation must cover the epochs that it has archived since
+		l.awaitBackup(node)
+	}
 	l.confirmBackups(node)
 }
 
@@ -120,7 +129,9 @@ func (l *life) rejoin(node string) {
 }
 
 func (l *life) acknowledge(nodes ...string) {
-	l.runAll(nodes, l.page("operations/membership.md", "## Replace a lost node", "keyset acknowledge"))
+	for _, node := range nodes {
+		l.insist(commandsWork, node, l.page("operations/membership.md", "## Replace a lost node", "keyset acknowledge"))
+	}
 }
 
 func (l *life) block(nodes []string, stolen string) {
