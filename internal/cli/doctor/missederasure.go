@@ -49,12 +49,17 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 		}
 		r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.Check == check })
 		text := strings.Join(deleters[k.ID], ", ") + " have deleted it, but this node has not"
-		if d := k.Deletion; d != nil && !d.State.NeedsOperator() {
+		const advice = "if their operators confirm that, delete it here too"
+		switch d := k.Deletion; {
+		case hasUnlistedMember(k), d != nil && d.State == admin.DestructionOverdue: // a wait needs every member
+			report(check, "", "%s", text)
+			r.offerHere(admin.GivesUp, advice, "keyset", "delete", name, "--now")
+		case d == nil, d.State.NeedsOperator():
+			report(check, "", "%s", text)
+			r.offerHere(admin.GivesUp, advice, "keyset", "delete", name, "--after", r.site.wait())
+		default:
 			report(check, "wait", "%s; its deletion is %v", text, d)
-			continue
 		}
-		report(check, "", "%s", text)
-		r.offerHere(admin.GivesUp, "if their operators confirm that, delete it here too", "keyset", "delete", name, "--after", r.site.wait())
 	}
 }
 

@@ -31,6 +31,7 @@ func TestMissedDeletions(t *testing.T) {
 	both := peersWith(keystate.Destroyed, keystate.Deleted)
 	for name, c := range map[string]struct {
 		deletion *admin.Destruction
+		members  []string
 		others   []admin.NodeAnswer
 		want     string
 	}{
@@ -38,11 +39,13 @@ func TestMissedDeletions(t *testing.T) {
 		"one member's claim": {others: peersWith(keystate.Destroyed, keystate.Active), want: repair},
 		"only disabled":      {others: peersWith(keystate.Disabled, keystate.Disabled), want: repair},
 		"ordered here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionPostponed}, want: "remedy: wait\n"},
+		"overdue here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionOverdue}, want: "delete k --now --dir /d\n"},
+		"a member has left":  {others: both, members: []string{"an unlisted node"}, want: "delete k --now --dir /d\n"},
 		"held here":          {others: both, deletion: &admin.Destruction{State: admin.DestructionHeld}, want: advised},
 	} {
 		r := testSite.newReport()
 		r.fail("keyset k", "repair", "stalled")
-		r.missedDeletions([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion}}, c.others)
+		r.missedDeletions([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion, Members: c.members}}, c.others)
 		if got := printed(t, r); !strings.HasSuffix(got, c.want) || len(r.Findings) != 1 || r.Err() == nil {
 			t.Errorf("%s: got %q, want one failure that ends in %q", name, got, c.want)
 		}
