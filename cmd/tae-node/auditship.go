@@ -18,6 +18,9 @@ func auditShipCommand() *cobra.Command {
 		Long: `Copy the entries that the log in DIR has gained since the last shipment. They become new
 gzipped objects; none is ever replaced or deleted. The service tae-audit-ship runs this.
 
+Entries count as shipped once rclone reports their object's transfer. On S3, the key needs
+only the right to add objects. On a disk, the folder of the earlier shipments must exist.
+
 DIR/shipped records how far shipping has got. Once it exists, the node reports what is
 unshipped, so delete it when you stop shipping. To move to other storage, also under the
 same REMOTE:PATH, delete DIR/shipped/position.json; the next shipment has the whole log.
@@ -32,11 +35,11 @@ goes on in a new folder, and the exit code is 1. A restored node gets a new fold
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			upload, err := shipping.Rclone(args[1], c.ErrOrStderr())
+			remote, err := shipping.Rclone(args[1], c.ErrOrStderr())
 			if err != nil {
 				return exit.With(exit.Generic, err)
 			}
-			result, err := shipping.Ship(c.Context(), args[0], args[1], upload)
+			result, err := shipping.Ship(c.Context(), args[0], args[1], remote)
 			if err == nil || result.Objects > 0 {
 				fmt.Fprintf(cli.Notes(c), "shipped %d entries in %d objects\n", result.Lines, result.Objects)
 			}

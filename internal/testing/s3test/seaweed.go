@@ -14,8 +14,13 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
+// WriterAccessKey, with SecretKey, may only write objects to SeaweedFS's Bucket: it can neither read nor list.
+const WriterAccessKey = "test-writer-key"
+
 const identities = `{"identities": [{"name": "test", "actions": ["Admin"],
-	"credentials": [{"accessKey": "` + AccessKey + `", "secretKey": "` + SecretKey + `"}]}]}`
+	"credentials": [{"accessKey": "` + AccessKey + `", "secretKey": "` + SecretKey + `"}]},
+	{"name": "writer", "actions": ["Write:` + Bucket + `"],
+	"credentials": [{"accessKey": "` + WriterAccessKey + `", "secretKey": "` + SecretKey + `"}]}]}`
 
 // Seaweed is a SeaweedFS server that checks signatures.
 type Seaweed struct {

@@ -57,11 +57,12 @@ func (p *piece) add(line []byte) error {
 
 // finish gives the file its path on the remote. The name depends on the content, so that a repeated
 // upload finds the same object, and other lines can never take its place.
-func (p *piece) finish(folder string, last uint64) error {
+func (p *piece) finish(folder string, last uint64) (name string, err error) {
 	if err := errors.Join(p.packer.Close(), p.buffer.Flush(), p.file.Close(), os.Mkdir(filepath.Join(p.dir, folder), 0o700)); err != nil {
-		return err
+		return "", err
 	}
-	return os.Rename(p.file.Name(), filepath.Join(p.dir, folder, objectName(p.first, last, p.sum.Sum(nil))))
+	name = folder + "/" + objectName(p.first, last, p.sum.Sum(nil))
+	return name, os.Rename(p.file.Name(), filepath.Join(p.dir, name))
 }
 
 func objectName(first, last uint64, sum []byte) string {

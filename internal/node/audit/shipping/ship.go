@@ -18,9 +18,14 @@ const maxPieceBytes = 64 << 20
 // maxFaults bounds the faults that a result describes.
 const maxFaults = 10
 
-// An Upload copies the files below a directory to the same paths on the remote. It must not
-// replace an object.
-type Upload func(ctx context.Context, dir string) error
+// A Remote is the storage to which a log is shipped.
+type Remote interface {
+	// Upload copies the only file below dir to the same name on the remote, and succeeds only with
+	// evidence that it is there. It must not replace an object with other content.
+	Upload(ctx context.Context, dir, name string) error
+	// HasLost reports whether a folder that has received objects is gone, other than by their expiry.
+	HasLost(ctx context.Context, folder string) (bool, error)
+}
 
 // A Result says what a shipment has uploaded.
 type Result struct {
@@ -31,8 +36,9 @@ type Result struct {
 
 // Ship uploads the whole lines that the log in dir has gained since the last shipment. The node may
 // be running. After an error or a crash, the next call goes on, and may repeat the lines of one object.
-// It refuses another remote than the last one, since each of the two would lack lines.
-func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error) {
+// It refuses a remote that has another name than the last one, or has lost the last folder, since each
+// of the two places would lack lines.
+func Ship(ctx context.Context, dir, name string, remote Remote) (Result, error) {
 	log, err := os.OpenRoot(dir)
 	if err != nil {
 		return Result{}, err
@@ -43,13 +49,13 @@ func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error
 		return Result{}, err
 	}
 	defer state.close()
-	s := &shipment{dir: dir, remote: remoteID(remote), state: state, upload: func(dir string) error { return upload(ctx, dir) }}
+	s := &shipment{ctx: ctx, dir: dir, remote: remote, remoteID: remoteID(name), state: state}
 	defer s.discard()
 	if s.at, err = loadPosition(log); err != nil {
 		return Result{}, err
 	}
-	if s.at.Remote != "" && s.at.Remote != s.remote {
-		return Result{}, fmt.Errorf("this log is shipped to another remote; use that one, or delete %s to ship the whole log here", filepath.Join(dir, stateDir, positionFile))
+	if s.at.Remote != "" && s.at.Remote != s.remoteID {
+		return Result{}, fmt.Errorf("this log is shipped to another remote; use that one, or delete %s to ship the whole log here", s.positionPath())
 	}
 	from, err := locate(log, s.at)
 	if err != nil {
@@ -67,14 +73,31 @@ func Ship(ctx context.Context, dir, remote string, upload Upload) (Result, error
 
 // A shipment cuts the new lines into pieces.
 type shipment struct {
+	ctx      context.Context
 	dir      string
-	remote   string // its ID
+	remote   Remote
+	remoteID string
 	state    *state
-	upload   func(dir string) error
 	at       position // after the last line that was added
 	piece    *piece   // has the lines that are not uploaded yet; nil if there are none
+	begun    bool     // a line was added
 	replaced bool     // the next line follows nothing that was shipped
 	result   Result
+}
+
+func (s *shipment) positionPath() string { return filepath.Join(s.dir, stateDir, positionFile) }
+
+// checkRemote refuses a bare mount point, which would take lines that the disk then lacks for good.
+func (s *shipment) checkRemote() error {
+	if s.at.Offset == 0 { // the folder has no object yet
+		return nil
+	}
+	lost, err := s.remote.HasLost(s.ctx, s.at.Folder)
+	if err != nil || !lost {
+		return err
+	}
+	return fmt.Errorf("the remote lacks the folder %s of the earlier shipments; mount its disk, or if the folder is gone for good, delete %s to ship the whole log again",
+		s.at.Folder, s.positionPath())
 }
 
 func (s *shipment) fault(err error) {
@@ -98,6 +121,12 @@ func breakBefore(next audit.Link, at position, replaced bool) error {
 }
 
 func (s *shipment) add(e entry) (err error) {
+	if !s.begun {
+		if err := s.checkRemote(); err != nil {
+			return err
+		}
+		s.begun = true
+	}
 	if broken := breakBefore(e.Link, s.at, s.replaced); broken != nil || s.at.Folder == "" {
 		if err := s.beginFolder(e, broken); err != nil {
 			return err
@@ -147,15 +176,16 @@ func (s *shipment) flush() error {
 		return nil
 	}
 	defer s.discard()
-	if err := s.piece.finish(s.at.Folder, s.at.Seq); err != nil {
+	name, err := s.piece.finish(s.at.Folder, s.at.Seq)
+	if err != nil {
 		return err
 	}
-	if err := s.upload(s.piece.dir); err != nil {
+	if err := s.remote.Upload(s.ctx, s.piece.dir, name); err != nil {
 		return err
 	}
 	s.result.Lines += s.piece.lines
 	s.result.Objects++
-	s.at.Remote = s.remote
+	s.at.Remote = s.remoteID
 	return s.state.save(s.at)
 }
 

@@ -75,10 +75,16 @@ func (s *site) upload(_ context.Context, dir string) error {
 	return err
 }
 
+// A bucket is a Remote whose folders are never lost.
+type bucket func(ctx context.Context, dir string) error
+
+func (b bucket) Upload(ctx context.Context, dir, _ string) error { return b(ctx, dir) }
+func (bucket) HasLost(context.Context, string) (bool, error)     { return false, nil }
+
 // ship expects a fault that contains a text, or none.
 func (s *site) ship(fault string) Result {
 	s.Helper()
-	r, err := Ship(s.Context(), s.dir, s.name, s.upload)
+	r, err := Ship(s.Context(), s.dir, s.name, bucket(s.upload))
 	s.check(err)
 	if got := r.Err(); (got == nil) != (fault == "") || got != nil && !strings.Contains(got.Error(), fault) {
 		s.Errorf("got the faults %v, want %q", got, fault)
@@ -144,7 +150,7 @@ func TestAnotherRemoteIsRefused(t *testing.T) {
 	s := newSite(t)
 	s.serve(20)
 	unknown := errors.New("no such remote")
-	if _, err := Ship(t.Context(), s.dir, "mistyped:", func(context.Context, string) error { return unknown }); !errors.Is(err, unknown) {
+	if _, err := Ship(t.Context(), s.dir, "mistyped:", bucket(func(context.Context, string) error { return unknown })); !errors.Is(err, unknown) {
 		t.Fatal(err)
 	}
 	s.ship("") // a remote that got nothing does not count
@@ -152,7 +158,7 @@ func TestAnotherRemoteIsRefused(t *testing.T) {
 
 	other := *s
 	other.remote, other.name = t.TempDir(), "other:"
-	if r, err := Ship(t.Context(), s.dir, other.name, other.upload); err == nil || !strings.Contains(err.Error(), "another remote") || r.Objects > 0 {
+	if r, err := Ship(t.Context(), s.dir, other.name, bucket(other.upload)); err == nil || !strings.Contains(err.Error(), "another remote") || r.Objects > 0 {
 		t.Errorf("got %+v, %v, want a refusal", r, err)
 	}
 	s.ship("")
@@ -171,12 +177,12 @@ func TestFailedShipmentsLoseNothing(t *testing.T) {
 	for _, arrives := range []bool{false, true, true, false} {
 		s.serve(10)
 		for range 2 {
-			_, err := Ship(t.Context(), s.dir, s.name, func(ctx context.Context, dir string) error {
+			_, err := Ship(t.Context(), s.dir, s.name, bucket(func(ctx context.Context, dir string) error {
 				if arrives {
 					s.check(s.upload(ctx, dir))
 				}
 				return failure
-			})
+			}))
 			if status := s.status(); !errors.Is(err, failure) || status.Shipped != 0 || status.Unshipped != status.Oldest || status.Break != nil {
 				t.Fatal(status, err)
 			}
@@ -277,7 +283,7 @@ func TestShippingFollowsNoLinks(t *testing.T) {
 	}
 	state := filepath.Join(s.dir, stateDir)
 	s.check(errors.Join(os.RemoveAll(state), os.Symlink(other.dir, state)))
-	if _, err := Ship(t.Context(), s.dir, s.name, s.upload); err == nil {
+	if _, err := Ship(t.Context(), s.dir, s.name, bucket(s.upload)); err == nil {
 		t.Error("the position is written through a link")
 	}
 
@@ -291,7 +297,11 @@ func TestShippingFollowsNoLinks(t *testing.T) {
 
 func TestRemoteNeedsItsColon(t *testing.T) {
 	t.Setenv("PATH", "")
-	for remote, want := range map[string]string{"audit": "is not a remote", "audit/n1": "is not a remote", "audit:": "needs rclone", t.TempDir(): "needs rclone"} {
+	for remote, want := range map[string]string{
+		"audit": "is not a remote", "audit/n1": "is not a remote", "bucket/n3:": "is not a remote", "./audit:n1": "is not a remote",
+		"audit:": "needs rclone", "s3:bucket/n1": "needs rclone", ":sftp,key_file=/etc/key:n1": "needs rclone", "sftp,key_file=/etc/key:n1": "needs rclone",
+		t.TempDir(): "needs rclone",
+	} {
 		if _, err := Rclone(remote, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", remote, err, want)
 		}
@@ -301,10 +311,10 @@ func TestRemoteNeedsItsColon(t *testing.T) {
 func TestOneShipmentAtATime(t *testing.T) {
 	s := newSite(t)
 	s.serve(1)
-	_, err := Ship(t.Context(), s.dir, s.name, func(ctx context.Context, _ string) error {
-		_, err := Ship(ctx, s.dir, s.name, s.upload)
+	_, err := Ship(t.Context(), s.dir, s.name, bucket(func(ctx context.Context, _ string) error {
+		_, err := Ship(ctx, s.dir, s.name, bucket(s.upload))
 		return err
-	})
+	}))
 	if !errors.Is(err, osutil.ErrLocked) {
 		t.Error(err)
 	}
@@ -392,7 +402,7 @@ func BenchmarkShipment(b *testing.B) {
 	for range 20 { // in turns, so that other work on the machine hits both alike
 		for i, s := range sites {
 			began := time.Now()
-			_, err := Ship(b.Context(), s.dir, s.name, unpack)
+			_, err := Ship(b.Context(), s.dir, s.name, bucket(unpack))
 			s.check(err)
 			fastest[i] = min(fastest[i], time.Since(began))
 			s.read(logs[i], 1000)
