@@ -218,6 +218,48 @@ func TestIntegrationShippingHidesNothing(t *testing.T) {
 	}
 }
 
+func TestIntegrationShippingNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	newSite := func(t *testing.T) backupSite {
+		t.Parallel()
+		s := backupSite{&e2e.Site{T: t, Dir: t.TempDir()}}
+		s.writeBackups("dir", 1, 1, "needed", "one")
+		return s
+	}
+	t.Run("rclone skips a file", func(t *testing.T) {
+		s := newSite(t)
+		for _, settings := range []string{"RCLONE_DRY_RUN=true", "RCLONE_MIN_AGE=1h"} {
+			s.shipReplacing("rclone", settings+` exec rclone "$@"`).Expect(1, "rclone did not upload")
+		}
+		s.shell("test ! -e dir/shipped").Expect(0, "")
+		s.ship("dir", "remote").Expect(0, "")
+		s.writeBackups("dir", 1, 2, "needed", "two")
+		s.shipReplacing("rclone", `RCLONE_IGNORE_EXISTING=true exec rclone "$@"`).Expect(1, "rclone did not upload")
+		s.shell("rm dir/shipped dir/manifest remote/current/manifest").Expect(0, "")
+		s.shipReplacing("rclone", `RCLONE_IGNORE_EXISTING=true exec rclone "$@"`).Expect(1, "rclone did not upload")
+		s.shell("test ! -e dir/shipped").Expect(0, "")
+	})
+	t.Run("the disk is not mounted", func(t *testing.T) {
+		s := newSite(t)
+		s.ship("dir", "remote").Expect(0, "")
+		s.shell("mv remote disk && mkdir remote && rm dir/shipped").Expect(0, "")
+		s.ship("dir", "remote").Expect(1, "mount its disk")
+		s.shell("test ! -e dir/shipped && rmdir remote && mv disk remote").Expect(0, "")
+		s.ship("dir", "remote").Expect(0, "")
+		s.ship("dir", "new-remote").Expect(0, "")
+	})
+	t.Run("the remote is mistyped", func(t *testing.T) {
+		s := newSite(t)
+		testtier.Program(t, "rclone")
+		script, err := filepath.Abs("../../../../configs/tae-backup-ship")
+		s.Check(err)
+		s.Write("conf", "[offsite]\ntype = local\n")
+		for _, remote := range []string{"bucket/n1:", "offsite", "offsite/n1"} {
+			s.shell(fmt.Sprintf("RCLONE_CONFIG=conf %q dir %s", script, remote)).Expect(1, "for a directory on this machine")
+		}
+	})
+}
+
 func TestIntegrationShippingToBucket(t *testing.T) {
 	t.Parallel()
 	testtier.Program(t, "rclone")
