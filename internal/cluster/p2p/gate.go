@@ -147,8 +147,15 @@ func (g *gate) InterceptAddrDial(id peer.ID, _ ma.Multiaddr) bool { return g.Int
 // InterceptAccept accepts connections from every address, since only the identity
 // matters. But it bounds how many unfinished handshakes one address may have.
 func (g *gate) InterceptAccept(conn network.ConnMultiaddrs) bool {
-	if !g.unproven.begin(conn.RemoteMultiaddr(), time.Now()) {
-		g.refused("too many unfinished handshakes from one address", "", conn.RemoteMultiaddr())
+	if isQUIC(conn.RemoteMultiaddr()) {
+		return true // its handshake is over, and quicAdmission has counted it
+	}
+	return g.beginHandshake(conn.RemoteMultiaddr())
+}
+
+func (g *gate) beginHandshake(remote ma.Multiaddr) bool {
+	if !g.unproven.begin(remote, time.Now()) {
+		g.refused("too many unfinished handshakes from one address", "", remote)
 		return false
 	}
 	return true
@@ -187,7 +194,7 @@ func (g *gate) makeRoom(id peer.ID, remote ma.Multiaddr) bool {
 		defer g.evicting.Delete(id)
 		g.evict(id)
 	}
-	if _, err := remote.ValueForProtocol(ma.P_QUIC_V1); err == nil {
+	if isQUIC(remote) {
 		go evict() // libp2p admits QUIC connections one by one, so all others would wait too
 		return false
 	}

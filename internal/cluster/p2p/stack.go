@@ -135,7 +135,8 @@ func (st *stack) addQUIC(key crypto.PrivKey, rm network.ResourceManager, g *gate
 	if _, err := rand.Read(token[:]); err != nil {
 		return err
 	}
-	cm, err := quicreuse.NewConnManager(reset, token)
+	admission := quicAdmission{g, rm}
+	cm, err := quicreuse.NewConnManager(reset, token, quicreuse.ConnContext(admission.admit), quicreuse.VerifySourceAddress(admission.mustVerify))
 	if err != nil {
 		return err
 	}
@@ -147,12 +148,11 @@ func (st *stack) addQUIC(key crypto.PrivKey, rm network.ResourceManager, g *gate
 	return st.swarm.AddTransport(tr)
 }
 
-// newResources sets libp2p's resource limits, which follow from the number of configured
-// peers. Peers that keep to the protocol never reach them, since the quotas in serve.go
-// are lower.
+// newResources sets libp2p's resource limits for each peer, and for all handshakes together.
+// Only configured peers pass the gate, so the total is bounded too, and follows SetNodes and
+// SetClients. Peers that keep to the protocol never reach the limits, since the quotas in
+// serve.go are lower.
 func newResources(cfg *Config) (network.ResourceManager, error) {
-	peers := max(len(cfg.Nodes), 64) + max(len(cfg.Clients), 64) // SetNodes and SetClients may add some
-	conns := peers * cfg.MaxConns
 	window := int64(maxWindow)
 	limits := func(conns, streams int) rcmgr.ResourceLimits {
 		return rcmgr.ResourceLimits{
@@ -165,23 +165,19 @@ func newResources(cfg *Config) (network.ResourceManager, error) {
 	// stream is replaced.
 	const streamsPerConn = 8
 	perPeer := limits(2*cfg.MaxConns, 2*cfg.MaxConns*streamsPerConn)
-	all := limits(conns+handshakes, (conns+handshakes)*streamsPerConn)
 	// Connections that this host dials have places of their own, which strangers cannot take.
 	transient := limits(handshakes, handshakes*streamsPerConn)
 	transient.Conns, transient.FD = 2*handshakes, 2*handshakes
 	part := rcmgr.PartialLimitConfig{
-		System: all, Transient: transient,
-		AllowlistedSystem: all, AllowlistedTransient: all,
-		ServiceDefault: all, ServicePeerDefault: all,
-		ProtocolDefault: all, ProtocolPeerDefault: perPeer, PeerDefault: perPeer,
+		Transient: transient, ProtocolPeerDefault: perPeer, PeerDefault: perPeer,
 		Conn: limits(1, streamsPerConn), Stream: limits(0, 1),
 	}
 	part.Conn.FD = 1
 	part.Stream.Memory = rcmgr.LimitVal64(2 * window)
 	// The default allows 8 connections per address, but several clients often share one
 	// address.
-	v4 := []rcmgr.ConnLimitPerSubnet{{PrefixLength: 32, ConnCount: conns + handshakes}}
-	v6 := []rcmgr.ConnLimitPerSubnet{{PrefixLength: 56, ConnCount: conns + handshakes}}
+	v4 := []rcmgr.ConnLimitPerSubnet{{PrefixLength: 32, ConnCount: math.MaxInt32}}
+	v6 := []rcmgr.ConnLimitPerSubnet{{PrefixLength: 56, ConnCount: math.MaxInt32}}
 	rm, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(part.Build(rcmgr.InfiniteLimits)),
 		rcmgr.WithMetricsDisabled(), rcmgr.WithLimitPerSubnet(v4, v6),
 		rcmgr.WithConnRateLimiters(&rate.Limiter{}))

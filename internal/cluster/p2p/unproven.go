@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,17 +27,27 @@ type unproven struct {
 	span  time.Duration // the time that a handshake may take
 
 	mu    sync.Mutex
-	begun map[netip.Prefix]map[netip.AddrPort]time.Time
+	begun map[netip.Prefix][]handshake
+	count int // of all addresses
 	swept time.Time
 }
 
+// A handshake is not identified by its source, since QUIC allows many from one port.
+type handshake struct {
+	from netip.AddrPort
+	ends time.Time
+}
+
 func newUnproven(limit int, span time.Duration) *unproven {
-	return &unproven{limit: limit, span: span, begun: map[netip.Prefix]map[netip.AddrPort]time.Time{}}
+	return &unproven{limit: limit, span: span, begun: map[netip.Prefix][]handshake{}}
 }
 
 // addressOf returns the address of a connection, and the block of addresses that count as
 // one. For IPv6 that is a /56, usually the network of one subscriber (RFC 6177).
 func addressOf(remote ma.Multiaddr) (whole netip.AddrPort, block netip.Prefix, ok bool) {
+	if isQUIC(remote) {
+		remote, _ = ma.SplitLast(remote) // manet knows only the UDP address below it
+	}
 	addr, err := manet.ToNetAddr(remote)
 	if err != nil {
 		return whole, block, false
@@ -64,18 +75,18 @@ func (p *unproven) begin(remote ma.Multiaddr, now time.Time) bool {
 	if now.Sub(p.swept) >= p.span {
 		p.sweep(now)
 	}
-	list := p.begun[block]
-	if len(list) >= p.limit {
-		p.expire(list, now)
+	if len(p.begun[block]) >= p.limit {
+		p.expire(block, now)
 	}
-	if len(list) >= p.limit {
+	if len(p.begun[block]) >= p.limit {
 		return false
 	}
-	if list == nil {
-		list = map[netip.AddrPort]time.Time{}
-		p.begun[block] = list
+	span := p.span
+	if isQUIC(remote) {
+		span = max(span, quicHandshakeTimeout)
 	}
-	list[whole] = now
+	p.begun[block] = append(p.begun[block], handshake{whole, now.Add(span)})
+	p.count++
 	return true
 }
 
@@ -87,25 +98,34 @@ func (p *unproven) succeed(remote ma.Multiaddr) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.begun[block], whole)
+	list := p.begun[block]
+	if i := slices.IndexFunc(list, func(h handshake) bool { return h.from == whole }); i >= 0 {
+		p.begun[block] = slices.Delete(list, i, i+1)
+		p.count--
+	}
+}
+
+// total returns the number of handshakes of all addresses.
+func (p *unproven) total() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.count
 }
 
 // sweep removes expired handshakes of all addresses. So memory is bounded by the number
 // of handshakes that begin within two spans. Callers hold mu.
 func (p *unproven) sweep(now time.Time) {
 	p.swept = now
-	for block, list := range p.begun {
-		p.expire(list, now)
-		if len(list) == 0 {
+	for block := range p.begun {
+		p.expire(block, now)
+		if len(p.begun[block]) == 0 {
 			delete(p.begun, block)
 		}
 	}
 }
 
-func (p *unproven) expire(list map[netip.AddrPort]time.Time, now time.Time) {
-	for whole, begun := range list {
-		if now.Sub(begun) >= p.span {
-			delete(list, whole)
-		}
-	}
+func (p *unproven) expire(block netip.Prefix, now time.Time) {
+	list := p.begun[block]
+	p.begun[block] = slices.DeleteFunc(list, func(h handshake) bool { return !now.Before(h.ends) })
+	p.count -= len(list) - len(p.begun[block])
 }
