@@ -38,7 +38,8 @@ func auditVerifyCommand() *cobra.Command {
 		Short: "Verify the hash chain of audit logs and compare the logs of several nodes",
 		Long: `Verify the audit logs of one or more nodes. A directory stands for its audit files, or
 if it has none, for those below it. Files may be gzipped, and copies may overlap. A warning
-says what the logs lack. Verify the logs from before and after a restore separately.
+says what the logs lack; it is about other nodes only with --cluster or with several logs.
+Verify the logs from before and after a restore separately.
 
 Each line contains the hash of the previous one, so an altered, deleted or reordered line
 is reported, with exit code 12. The chain alone cannot show that the log was truncated:
@@ -71,7 +72,7 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 			report, err := verifyLogs(in.Files, names, receipts, len(receipts) > 0 || len(args) > 1)
 			lacks := in.Warnings()
 			if report != nil {
-				lacks = append(lacks, report.Lacks...)
+				lacks = append(lacks, report.LacksToVerify(clusterFile != "")...)
 			}
 			if slices.ContainsFunc(receipts, func(r audit.Receipt) bool { return r.Client == "" }) {
 				lacks = append(lacks, clusterFile+" lacks the client of some receipts, so the names in those entries are not checked; "+
@@ -106,6 +107,12 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 				if r.Expired > 0 && r.First > 1 {
 					fmt.Fprintf(cli.Notes(c), "note: retention on %s removed the lines up to %d\n", r.Node, r.Expired)
 				}
+				for _, name := range r.Remnants {
+					fmt.Fprintf(cli.Notes(c), "note: %q verifies by itself; retention removed the lines that link it to the log\n", name)
+				}
+			}
+			for _, name := range in.Damaged {
+				fmt.Fprintf(cli.Notes(c), "note: %q was set aside after a power cut, and is not part of the chain\n", name)
 			}
 			for _, note := range report.Notes {
 				fmt.Fprintln(cli.Notes(c), "note:", note)

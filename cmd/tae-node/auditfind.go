@@ -14,13 +14,12 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
-	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/audit"
 )
 
 func auditFindCommand() *cobra.Command {
 	var q audit.Query
-	var since, until, key, clusterFile string
+	var since, until, clusterFile string
 	var jsonOut bool
 	c := &cobra.Command{
 		Use:   "find FILE|DIR...",
@@ -30,7 +29,8 @@ only some of the nodes, so pass the logs of all of them. A directory stands for 
 files, or if it has none, for those below it. Files may be gzipped, and copies may overlap.
 
 A warning says what the logs lack: an expired period, the absent or stale log of a node, or a
-skipped file. Only --cluster reveals the absence of a node that no entry names.
+skipped file. Only --cluster reveals the absence of a node that no entry names. A warning
+also names a client or keyset that no entry has, and a period that has not begun.
 
 Objects are named by the audit ID that ` + "`tae-client inspect`" + ` prints. Rotation changes
 the ID; --object follows the logged rotations in both directions. With --json, a match
@@ -51,13 +51,6 @@ printed and the exit code is 12.`,
 			if err := q.Complete(since, until); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			if c.Flags().Changed("fingerprint") {
-				id, err := audit.ParseKeyID(key)
-				if err != nil {
-					return exit.With(exit.Usage, fmt.Errorf("--fingerprint: %w", err))
-				}
-				q.Key = id
-			}
 			in, err := audit.ListInputs(args)
 			if err != nil {
 				return exit.With(exit.Input, err)
@@ -71,10 +64,10 @@ printed and the exit code is 12.`,
 	}
 	c.Flags().StringSliceVar(&q.Objects, "object", nil, "only the object with this audit `ID` or identity (repeatable)")
 	c.Flags().StringArrayVar(&q.Requests, "request", nil, "list the entries of the requests with these `HASHES`, separated by commas (repeatable)")
-	c.Flags().StringVar(&q.Client, "client", "", "only requests of this client")
-	c.Flags().StringVar(&key, "fingerprint", "", "only requests made with this `KEY`, given as its fingerprint or its public half, also a removed one")
-	c.Flags().StringVar(&q.Keyset, "keyset", "", "only objects of this keyset, or of a pattern such as 'tenant-*'")
-	c.Flags().StringVar(&q.Op, "op", "", "only this operation: decrypt or rotate")
+	c.Flags().StringArrayVar(&q.Clients, "client", nil, "only requests of these clients, as a comma-separated `string` (repeatable)")
+	c.Flags().StringArrayVar(&q.Keys, "fingerprint", nil, "only requests made with this `KEY`, given as its fingerprint or its public half, also a removed one (repeatable)")
+	c.Flags().StringArrayVar(&q.Keysets, "keyset", nil, "only objects of these keysets, or patterns such as 'tenant-*', as a comma-separated `string` (repeatable)")
+	c.Flags().StringArrayVar(&q.Ops, "op", nil, "only the operation that this `string` names: decrypt or rotate (repeatable)")
 	c.Flags().StringVar(&since, "since", "", "only from this `TIME` on: RFC 3339, a date (UTC), or an age such as 7d")
 	c.Flags().StringVar(&until, "until", "", "only before this `TIME`")
 	c.Flags().StringVar(&clusterFile, "cluster", "", "cluster.yaml, to warn of nodes whose logs are absent")
@@ -83,18 +76,22 @@ printed and the exit code is 12.`,
 }
 
 func findInLogs(c *cobra.Command, in audit.Inputs, names map[int]string, q audit.Query, jsonOut bool) error {
-	files := in.Files
+	files := slices.Concat(in.Files, in.Damaged)
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 			return exit.With(exit.Input, fmt.Errorf("%s: not a regular file; the search reads its input more than once", name))
 		}
 	}
-	report, err := audit.Survey(files, q, names)
+	report, err := audit.Survey(in.Files, q, names)
+	if err != nil {
+		return verifyError(err)
+	}
+	unmatchable, err := audit.CheckFilters(files, q, time.Now())
 	if err != nil {
 		return verifyError(err)
 	}
 	q.Repeated = report.Repeated
-	out := &findOutput{w: bufio.NewWriter(c.OutOrStdout()), json: jsonOut}
+	out := &findOutput{w: bufio.NewWriter(c.OutOrStdout()), json: jsonOut, keys: map[string]bool{}}
 	list := listAccesses
 	if q.Requests != nil {
 		list = listRequests
@@ -114,18 +111,20 @@ func findInLogs(c *cobra.Command, in audit.Inputs, names map[int]string, q audit
 	if withoutKey > 0 {
 		cli.Warnf(c.ErrOrStderr(), "%d entries name no key, because 0.7.0 or older wrote them, and are not listed; search for them with --client in place of --fingerprint", withoutKey)
 	}
-	if q.Keyset != "" && !config.IsKeysetPattern(q.Keyset) {
-		cli.Warnf(c.ErrOrStderr(), "--keyset %.80q is neither a keyset's name nor a prefix with a final *, so it matches nothing", q.Keyset)
+	for _, key := range q.Keys {
+		if !out.keys[key] {
+			cli.Warnf(c.ErrOrStderr(), "no matching entry has this key, %s; check it against a search with --client and --json", key)
+		}
 	}
-	if q.Key != "" && out.matches == 0 {
-		cli.Warnf(c.ErrOrStderr(), "no matching entry has this key; check it against a search with --client and --json")
-	}
-	warnAboutLogs(c, slices.Concat(in.Warnings(), report.Lacks, report.Restarts(q), report.Notes))
+	warnAboutLogs(c, slices.Concat(unmatchable, in.Warnings(), report.Lacks, report.Restarts(q), report.Notes))
 	if err := report.SearchErr(); err != nil {
 		return verifyError(fmt.Errorf("the result may be incomplete: %w", err))
 	}
 	for _, r := range report.Records {
 		fmt.Fprintf(cli.Notes(c), "searched %s from %s to %s\n", r.Node, r.Begin.Format(time.RFC3339), r.End.Format(time.RFC3339))
+	}
+	for _, name := range in.Damaged {
+		fmt.Fprintf(cli.Notes(c), "searched %q, which was set aside after a power cut, and is not part of the chain\n", name)
 	}
 	fmt.Fprintf(cli.Notes(c), "matches: %d\n", out.matches)
 	return nil
@@ -135,6 +134,7 @@ func listAccesses(out *findOutput, files []string, q audit.Query) (warning strin
 	out.header = []string{"TIME", "NODE", "CLIENT", "OP", "KEYSET", "EPOCH", "OBJECT", "ROTATED TO"}
 	out.widths = []int{30, 6, 16, 7, 12, 5, 16, 0}
 	unidentified, err := audit.Search(files, q, func(a audit.Access) error {
+		out.keys[a.Key] = true
 		return out.print(a, a.Time, a.Node, a.Client, a.Op, a.Keyset, strconv.Itoa(a.Epoch), a.Object, a.RotatedTo)
 	})
 	if unidentified > 0 {
@@ -147,6 +147,7 @@ func listRequests(out *findOutput, files []string, q audit.Query) (warning strin
 	out.header = []string{"TIME", "NODE", "CLIENT", "OP", "KEYSET", "EPOCH", "ITEMS", "REQUEST", "RESULT"}
 	out.widths = []int{30, 6, 16, 7, 12, 5, 5, 32, 0}
 	missing, err := audit.SearchRequests(files, q, func(l *audit.Line) error {
+		out.keys[l.Key] = true
 		return out.print(l, l.Time, l.Node, l.Client, l.Op, l.Keyset, strconv.Itoa(l.Epoch), strconv.Itoa(l.Items), l.Request, l.Result)
 	})
 	if len(missing) > 0 {
@@ -163,6 +164,7 @@ type findOutput struct {
 	header  []string
 	widths  []int
 	matches int
+	keys    map[string]bool // of the matches
 }
 
 func (o *findOutput) print(match any, cells ...string) error {

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -356,4 +357,106 @@ func FuzzCopies(f *testing.F) {
 			t.Errorf("%d matches for %d lines", matches, len(lines))
 		}
 	})
+}
+
+// expiredUpTo adds the line with which retention removes the file that ends with a line.
+func (m madeLog) expiredUpTo(seq int) madeLog {
+	return m.with("n1", 1000*len(m), Line{Kind: "retention", Expired: uint64(seq), ExpiredHash: hashLine(bytes.TrimSpace(m[seq-1]))})
+}
+
+// savedAs writes logs to files with these names, and lists their directories.
+func savedAs(t *testing.T, logs map[string]madeLog) Inputs {
+	var dirs []string
+	top := t.TempDir()
+	for name, m := range logs {
+		name = filepath.Join(top, name)
+		text := bytes.Join(m, nil)
+		if strings.HasSuffix(name, gzipSuffix) {
+			text = packed(text)
+		}
+		dirs = append(dirs, filepath.Dir(name))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, text, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	in, err := ListInputs(distinct(dirs))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return in
+}
+
+func TestGzippedFilesThatRetentionPassedOver(t *testing.T) {
+	log := madeLog{}.withReads(0, 12).expiredUpTo(8)
+	altered := log[:1].withReads(20, 21)
+	const one, two, three, live = "audit-00000001.jsonl", "audit-00000002.jsonl", "audit-00000003.jsonl", "audit-00000005.jsonl"
+	for name, c := range map[string]struct {
+		files    map[string]madeLog
+		matches  int
+		remnants int // 0 for a break
+	}{
+		"the oldest":                 {map[string]madeLog{one + ".gz": log[:2], live: log[8:]}, 6, 1},
+		"two in a row":               {map[string]madeLog{one + ".gz": log[:2], two + ".gz": log[2:4], live: log[8:]}, 8, 2},
+		"two apart":                  {map[string]madeLog{one + ".gz": log[:2], three + ".gz": log[4:6], live: log[8:]}, 8, 2},
+		"one that was altered":       {map[string]madeLog{one + ".gz": altered, two + ".gz": log[2:4], live: log[8:]}, 8, 0},
+		"before a deleted file":      {map[string]madeLog{one + ".gz": log[:2], live: log[9:]}, 5, 0},
+		"an archive without one":     {map[string]madeLog{one + ".gz": log[:2], three + ".gz": log[4:8], live: log[8:]}, 10, 0},
+		"a copy from an earlier day": {map[string]madeLog{"monday/" + one + ".gz": log[:2], "friday/" + live: log[8:]}, 6, 0},
+		"a plain copy":               {map[string]madeLog{one: log[:2], live: log[8:]}, 6, 0},
+		"shipped objects":            {map[string]madeLog{"audit-1-2-aa.jsonl.gz": log[:2], "audit-9-13-bb.jsonl.gz": log[8:]}, 6, 0},
+	} {
+		r, matches := find(t, savedAs(t, c.files).Files, Query{})
+		if matches != c.matches || (r.SearchErr() == nil) != (c.remnants > 0) {
+			t.Errorf("%s: got %d matches and %v, want %d", name, matches, r.SearchErr(), c.matches)
+		}
+		if c.remnants == 0 {
+			continue
+		}
+		if r.Err() != nil || len(r.Records) != 1 || len(r.Records[0].Remnants) != c.remnants || len(r.Notes)+len(r.LacksToVerify(false)) > 0 {
+			t.Errorf("%s: got %+v, %v; want one record with %d remnants", name, r, r.Err(), c.remnants)
+		}
+		if len(r.Lacks) != 1 || !strings.Contains(r.Lacks[0], "removed by retention") {
+			t.Errorf("%s: a search gets %q, want a warning of the expired period", name, r.Lacks)
+		}
+	}
+}
+
+func TestVerifyingOneLogIsNotAboutTheCluster(t *testing.T) {
+	logs := clusterLogs(false, false, []int{1, 2}, []int{2, 3})
+	for name, c := range map[string]struct {
+		logs    []madeLog
+		cluster bool
+		want    string
+	}{
+		"one log":            {logs: logs[:1]},
+		"one log, two files": {logs: []madeLog{logs[0][:3], logs[0][3:]}},
+		"with the cluster":   {logs: logs[:1], cluster: true, want: "is absent"},
+		"two logs":           {logs: logs[:2], want: "is absent"},
+		"without its start":  {logs: []madeLog{logs[0][3:]}, want: "lines 1 to 3 are not in these files"},
+	} {
+		r, _ := find(t, saved(t, c.logs...), Query{})
+		if got := strings.Join(r.LacksToVerify(c.cluster), "\n"); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestEntriesAfterPowerCutAreSearched(t *testing.T) {
+	log := madeLog{}.withReads(0, 6)
+	for _, name := range []string{"audit-00000001.damaged", "audit-00000001.damaged.gz"} {
+		for _, zeros := range []int{1, 4096, maxLine - 50, 3 * maxLine} {
+			end := madeLog{log[2][:20], make([]byte, zeros), log[3], log[4], log[5][:20]}
+			in := savedAs(t, map[string]madeLog{"audit-00000001.jsonl": log[:2], name: end})
+			if r, _ := find(t, in.Files, Query{}); r.Err() != nil || len(in.Warnings()) > 0 {
+				t.Errorf("%s, %d zeros: got %v and %q, want no alarm", name, zeros, r.Err(), in.Warnings())
+			}
+			if _, matches := find(t, in.Damaged, Query{}); matches != 2 {
+				t.Errorf("%s, %d zeros: got %d matches, want 2", name, zeros, matches)
+			}
+			byName, err := ListInputs(slices.Concat(in.Files, in.Damaged))
+			if err != nil || !slices.Equal(byName.Files, in.Files) || !slices.Equal(byName.Damaged, in.Damaged) {
+				t.Errorf("by name: got %+v, %v; want %+v", byName, err, in)
+			}
+		}
+	}
 }

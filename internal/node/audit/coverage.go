@@ -52,12 +52,29 @@ func (r *Report) lateBeginnings(q Query) (texts []string) {
 			continue
 		}
 		cause := "are not in these files"
-		if record.First <= record.Expired+1 {
+		if record.startExpired() {
 			cause = "were removed by retention"
+		}
+		if len(record.Remnants) > 0 {
+			cause += ", apart from gzipped files"
 		}
 		texts = append(texts, fmt.Sprintf("the log of %.64s lacks the time before %s: lines 1 to %d %s", record.Node, timeText(record.Begin), record.First-1, cause))
 	}
 	return texts
+}
+
+func (r *Record) startExpired() bool { return r.First <= r.Expired+1 }
+
+// LacksToVerify returns Lacks if the question is about the cluster, as it is with the logs of several
+// nodes. One node's log is whole without the others, and without what has expired.
+func (r *Report) LacksToVerify(cluster bool) []string {
+	if cluster || len(r.Records) != 1 {
+		return r.Lacks
+	}
+	if r.Records[0].startExpired() {
+		return nil
+	}
+	return r.lateBeginnings(Query{})
 }
 
 // span returns the times of a node's first and last lines.

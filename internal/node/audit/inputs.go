@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -12,7 +13,9 @@ const gzipSuffix = ".gz"
 
 // Inputs are the files that the arguments of a command stand for.
 type Inputs struct {
-	Files   []string
+	Files []string
+	// Damaged are the ends that nodes have set aside after a power cut. They belong to no chain, but can be searched.
+	Damaged []string
 	skipped []string
 }
 
@@ -23,6 +26,10 @@ func ListInputs(args []string) (in Inputs, err error) {
 		info, err := os.Stat(name)
 		if err != nil {
 			return in, err
+		}
+		if !info.IsDir() && isDamagedEnd(name) {
+			in.Damaged = append(in.Damaged, name)
+			continue
 		}
 		if !info.IsDir() {
 			in.Files = append(in.Files, name)
@@ -36,6 +43,10 @@ func ListInputs(args []string) (in Inputs, err error) {
 			return in, fmt.Errorf("%s: contains no audit files", name)
 		}
 	}
+	if len(in.Files) == 0 { // then nothing verifies
+		in.Files = in.Damaged
+	}
+	in.Damaged = distinct(in.Damaged)
 	return in, nil
 }
 
@@ -52,6 +63,8 @@ func (in *Inputs) addDir(dir string) error {
 			below = append(below, name)
 		case isAuditFile(e):
 			in.Files = append(in.Files, name)
+		case isDamagedEnd(name):
+			in.Damaged = append(in.Damaged, name)
 		case strings.HasPrefix(e.Name(), prefix), isRenamedLog(name), isLinkToDir(name, e): // following links could go in circles
 			in.skipped = append(in.skipped, name)
 		}
@@ -67,7 +80,7 @@ func (in *Inputs) addDir(dir string) error {
 		// What an operator has put aside within a log need not continue it.
 		var aside Inputs
 		_ = aside.addDir(name) // such as lost+found
-		in.skipped = append(append(in.skipped, aside.Files...), aside.skipped...)
+		in.skipped = slices.Concat(in.skipped, aside.Files, aside.Damaged, aside.skipped)
 	}
 	return nil
 }
@@ -103,7 +116,7 @@ func isLinkToDir(name string, e fs.DirEntry) bool {
 // Warnings name what may hold entries, and is not among Files.
 func (in Inputs) Warnings() (texts []string) {
 	given := map[string]bool{}
-	for _, name := range in.Files {
+	for _, name := range slices.Concat(in.Files, in.Damaged) {
 		for name = filepath.Clean(name); !given[name]; name = filepath.Dir(name) {
 			given[name] = true
 		}

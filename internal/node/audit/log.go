@@ -236,7 +236,7 @@ func (l *Log) cut(name string, torn int64) (detail string, err error) {
 	}
 	detail = fmt.Sprintf("%d bytes of a line that was cut off are removed", torn)
 	if torn > maxLine || bytes.IndexByte(end, '\n') >= 0 {
-		aside := strings.TrimSuffix(name, suffix) + ".damaged"
+		aside := strings.TrimSuffix(name, suffix) + damagedSuffix
 		if err := appendFile(aside, io.NewSectionReader(f, l.size, torn), l.sync); err != nil {
 			return "", err
 		}

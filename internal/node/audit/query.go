@@ -16,6 +16,12 @@ var auditIDPattern = lazyregexp.New(`^([0-9a-f]{16})(?:[0-9a-f]{48})?$`)
 // Complete validates what a user has entered and sets Since and Until. Its errors name the
 // flags of `tae-node audit find`.
 func (q *Query) Complete(since, until string) (err error) {
+	q.Clients, q.Keysets, q.Ops = splitLists(q.Clients), splitLists(q.Keysets), splitLists(q.Ops)
+	for i, key := range q.Keys {
+		if q.Keys[i], err = ParseKeyID(key); err != nil {
+			return fmt.Errorf("--fingerprint: %w", err)
+		}
+	}
 	for i, id := range q.Objects {
 		match := auditIDPattern().FindStringSubmatch(strings.ToLower(strings.TrimSpace(id)))
 		if match == nil {
@@ -27,12 +33,14 @@ func (q *Query) Complete(since, until string) (err error) {
 		if q.Requests, err = parseRequests(q.Requests); err != nil {
 			return err
 		}
-		if q.Objects != nil || q.Op != "" {
+		if q.Objects != nil || q.Ops != nil {
 			return errors.New("--request cannot be combined with --object or --op")
 		}
 	}
-	if q.Op != "" && q.Op != "decrypt" && q.Op != "rotate" {
-		return fmt.Errorf("--op: %.64q is neither decrypt nor rotate", q.Op)
+	for _, op := range q.Ops {
+		if op != "decrypt" && op != "rotate" {
+			return fmt.Errorf("--op: %.64q is neither decrypt nor rotate", op)
+		}
 	}
 	if q.Since, err = parseTimeFlag("--since", since); err != nil {
 		return err
@@ -41,6 +49,19 @@ func (q *Query) Complete(since, until string) (err error) {
 		return fmt.Errorf("--until %s is not after --since %s", until, since)
 	}
 	return err
+}
+
+// splitLists returns the values in comma-separated lists. An empty list has none.
+func splitLists(lists []string) (values []string) {
+	for _, list := range lists {
+		if list == "" {
+			continue
+		}
+		for value := range strings.SplitSeq(list, ",") {
+			values = append(values, strings.TrimSpace(value))
+		}
+	}
+	return distinct(values)
 }
 
 func parseTimeFlag(flag, text string) (time.Time, error) {

@@ -27,7 +27,7 @@ func TestSearchRequests(t *testing.T) {
 	}{
 		{Query{Requests: []string{a + "," + c}}, []string{"app ok"}, []string{c}},
 		{Query{Requests: []string{`["` + b + `", "` + b + `"]`, strings.ToUpper(a)}}, []string{"app ok", "thief denied by policy", "app ok"}, nil},
-		{Query{Requests: []string{a, b}, Client: "thief"}, []string{"thief denied by policy"}, []string{a}},
+		{Query{Requests: []string{a, b}, Clients: []string{"thief"}}, []string{"thief denied by policy"}, []string{a}},
 	} {
 		if err := test.query.Complete("", ""); err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ func TestSearchRequests(t *testing.T) {
 		{Requests: []string{"[]"}},
 		{Requests: []string{a[1:]}},
 		{Requests: []string{"2f1c6a0e-8b1d-4c57-9a44-0d6f3e5b7c21"}},
-		{Requests: []string{a}, Op: "decrypt"},
+		{Requests: []string{a}, Ops: []string{"decrypt"}},
 		{Requests: []string{a}, Objects: []string{a[:16]}},
 	} {
 		if err := bad.Complete("", ""); err == nil || !strings.HasPrefix(err.Error(), "--request") {

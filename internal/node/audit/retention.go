@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -178,6 +179,29 @@ func describeRemoval(name string, info os.FileInfo) (r removal, written time.Tim
 	}
 	r.seq, r.hash = last.Seq, hashLine(end)
 	return r, written, nil
+}
+
+// withoutRemnants removes the chains that retention has passed over, since an operator had gzipped their
+// files in place. The log must begin exactly after its last removal, as a node's own directory does. An
+// archive that lacks a file from its middle does not, and keeps its break.
+func withoutRemnants(chains []*chain) []*chain {
+	last := len(chains) - 1
+	live := chains[last]
+	if live.fork != nil || live.Expired == 0 || live.First != live.Expired+1 {
+		return chains
+	}
+	kept := last
+	for ; kept > 0; kept-- {
+		c := chains[kept-1]
+		plain, gzipped := strings.CutSuffix(c.tip().name, gzipSuffix)
+		inPlace := gzipped && ownNumber(filepath.Base(plain)) > 0 && filepath.Dir(plain) == filepath.Dir(live.Files[0])
+		beforeGap := c.Last+1 < chains[kept].First
+		if c.fork != nil || !inPlace || !beforeGap {
+			break
+		}
+		live.Remnants = slices.Concat(c.Files, live.Remnants)
+	}
+	return append(chains[:kept], live)
 }
 
 // checkRetention compares the start of a log with the last removal that it announces.

@@ -10,12 +10,13 @@ import (
 
 // A Query selects decryptions and rotations of objects, or the entries of requests. Zero fields match everything.
 type Query struct {
-	Objects            []string // audit IDs; each also matches the object's IDs in other epochs
-	Requests           []string // hashes, for SearchRequests
-	Client, Keyset, Op string
-	Since, Until       time.Time // Since is inclusive, Until exclusive
+	Objects      []string // audit IDs; each also matches the object's IDs in other epochs
+	Requests     []string // hashes, for SearchRequests
+	Clients, Ops []string
+	Keysets      []string  // names or patterns
+	Since, Until time.Time // Since is inclusive, Until exclusive
 
-	Key string // a KeyID
+	Keys []string // KeyIDs
 	// WithoutKey, if set, is called for each entry that is left out only because it names no key.
 	WithoutKey func()
 
@@ -95,16 +96,20 @@ func (q *Query) admits(l *Line) bool {
 	if err == nil && (at.Before(q.Since) || !q.Until.IsZero() && !at.Before(q.Until)) {
 		return false
 	}
-	is := func(want, got string) bool { return want == "" || want == got }
-	return is(q.Op, l.Op) && is(q.Client, l.Client) && (q.Keyset == "" || config.Covers(q.Keyset, l.Keyset))
+	ofKeyset := len(q.Keysets) == 0 || config.AnyCovers(q.Keysets, l.Keyset)
+	return ofKeyset && passes(q.Ops, l.Op) && passes(q.Clients, l.Client)
+}
+
+func passes(filter []string, value string) bool {
+	return len(filter) == 0 || slices.Contains(filter, value)
 }
 
 // selectKey applies the filter by key to an entry that passes all others.
 func (q *Query) selectKey(l *Line) bool {
-	if q.Key != "" && l.Key == "" && q.WithoutKey != nil {
+	if len(q.Keys) > 0 && l.Key == "" && q.WithoutKey != nil {
 		q.WithoutKey()
 	}
-	return q.Key == "" || q.Key == l.Key
+	return passes(q.Keys, l.Key)
 }
 
 // lineage returns ids and all IDs that rotations link to them. It repeats its pass until
@@ -141,7 +146,7 @@ func (q *Query) eachLineWith(files []string, text string, since cutoff, visit fu
 	for _, name := range distinct(files) {
 		var stopped error
 		repeated := q.Repeated[name]
-		err := scan(name, func(number int, b []byte) error {
+		err := scanEntries(name, func(number int, b []byte) error {
 			if _, earlier := since.earlier(b); number > repeated && !earlier && bytes.Contains(b, []byte(text)) {
 				if line, err := parse(b); err == nil {
 					stopped = visit(line)

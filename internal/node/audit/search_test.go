@@ -33,11 +33,11 @@ func TestSearch(t *testing.T) {
 		want         string
 		unidentified int
 	}{
-		{Query{Client: "thief"}, "a1 b1", 0},
-		{Query{Client: "thief", Objects: []string{"a3"}}, "a1", 0},
-		{Query{Op: "rotate", Objects: []string{"a1"}}, "a1 a2", 0},
+		{Query{Clients: []string{"thief"}}, "a1 b1", 0},
+		{Query{Clients: []string{"thief"}, Objects: []string{"a3"}}, "a1", 0},
+		{Query{Ops: []string{"rotate"}, Objects: []string{"a1"}}, "a1 a2", 0},
 		{Query{Objects: []string{"c1"}}, "", 1},
-		{Query{Keyset: "other"}, "", 0},
+		{Query{Keysets: []string{"other"}}, "", 0},
 		{Query{Since: time.Now().Add(time.Hour)}, "", 0},
 		{Query{Until: time.Now().Add(-time.Hour)}, "", 0},
 	} {
@@ -118,7 +118,7 @@ func TestSearchByKey(t *testing.T) {
 		}
 		var got []Access
 		withoutKey := 0
-		q := Query{Key: id, WithoutKey: func() { withoutKey++ }}
+		q := Query{Keys: []string{id}, WithoutKey: func() { withoutKey++ }}
 		_, err = Search([]string{fileName(l.dir, 1)}, q, func(a Access) error { got = append(got, a); return nil })
 		if err != nil || len(got) != 1 || got[0].Key != KeyID(stolen) || withoutKey != 1 {
 			t.Errorf("%s: got %+v, %d without a key, %v; want one of each", text, got, withoutKey, err)

@@ -19,6 +19,8 @@ type Record struct {
 	Begin, End time.Time
 	Expired    uint64 `json:",omitempty"` // number of the last line that retention removed
 	Displaced  string `json:",omitempty"` // the last time that a file was removed or changed while in use
+	// Remnants are files from before the lines that retention removed. They verify, but only by themselves.
+	Remnants []string `json:"-"`
 
 	cited map[uint64]*Line // by number: the lines that receipts are compared with
 }
@@ -157,6 +159,7 @@ func readFiles(files []string, since cutoff, visit func(*Line)) (*Report, error)
 		if err != nil {
 			return nil, err
 		}
+		chains = withoutRemnants(chains)
 		if !slices.ContainsFunc(byNode[node], func(s *segment) bool { return s.damaged }) { // which would explain them
 			r.breaks = append(r.breaks, breaks(chains)...)
 		}

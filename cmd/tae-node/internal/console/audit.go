@@ -29,7 +29,7 @@ func (s *Server) audit(r *http.Request, now snapshot) auditPage {
 		p.Error = "The audit log is disabled, or the configuration is invalid."
 		return p
 	}
-	q := audit.Query{Client: p.Form["client"], Keyset: p.Form["keyset"], Op: p.Form["op"]}
+	q := audit.Query{Clients: []string{p.Form["client"]}, Keysets: []string{p.Form["keyset"]}, Ops: []string{p.Form["op"]}}
 	if ids := p.Form["object"]; ids != "" {
 		q.Objects = strings.Split(ids, ",")
 	}
