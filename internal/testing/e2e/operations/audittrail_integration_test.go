@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -221,19 +222,21 @@ func TestIntegrationAuditTrail(t *testing.T) {
 	}
 }
 
-// The collector gets every line, also the longest, and the manual's export restores the log from them.
+// The collector gets every line, also the longest, and those from before rsyslog restarted while it was
+// down. The manual's export restores the log from them.
 func TestIntegrationAuditSIEM(t *testing.T) {
 	t.Parallel()
 	rsyslog := testtier.Program(t, "rsyslogd")
 	collector, err := net.Listen("tcp", "127.0.0.1:0")
 	e2e.OrFatal(t, err)
-	defer collector.Close()
+	e2e.OrFatal(t, collector.Close())
 	r := e2e.NewPageReader(t)
-	defer context.AfterFunc(r.Ctx, func() { collector.Close() })()
+	r.Env = append(r.Env, "RSYSLOG_DFLT_LOG_INTERNAL=1") // or its own messages go to this machine's syslog
 	dir := r.Home("n1")
 	r.Replace = []string{"/var/lib/tae", dir, "/var/spool/rsyslog", r.Home("spool"), "5140", fmt.Sprint(collector.Addr().(*net.TCPAddr).Port)}
 	recipe := e2e.PageBlocks(t, "operations/audit.md", "## Feed a SIEM")
-	r.Save("n1", recipe[0].File, recipe[0].Text)
+	hostLog := fmt.Sprintf("input(type=\"imfile\" file=\"%[1]s/host\" tag=\"host\")\n*.* %[1]s/syslog\n", dir)
+	r.Save("n1", recipe[0].File, recipe[0].Text+hostLog)
 
 	log, err := audit.Open(filepath.Join(dir, "audit"), "n1", 100_000)
 	e2e.OrFatal(t, err)
@@ -248,7 +251,21 @@ func TestIntegrationAuditSIEM(t *testing.T) {
 		}
 	}
 	serve()
-	r.Start("n1", fmt.Sprintf("%s -n -i NONE -f %s/tae.conf", rsyslog, dir))
+	start := fmt.Sprintf("%s -n -i NONE -f %s/tae.conf", rsyslog, dir)
+	first := r.Command("n1", "exec "+start)
+	e2e.OrFatal(t, first.Start())
+	written, _ := log.Head()
+	r.Await("spool", fmt.Sprintf(`grep -qF '{"seq":%d,' ./*`, written))
+	r.Shell("n1", "echo 'the host still logs' > host")
+	r.Await("n1", "grep -q 'the host still logs' syslog")
+	e2e.OrFatal(t, first.Process.Signal(syscall.SIGTERM))
+	e2e.OrFatal(t, first.Wait())
+
+	collector, err = net.Listen("tcp", collector.Addr().String())
+	e2e.OrFatal(t, err)
+	defer collector.Close()
+	defer context.AfterFunc(r.Ctx, func() { collector.Close() })()
+	r.Start("n1", start)
 	conn, err := collector.Accept()
 	e2e.OrFatal(t, err)
 	defer conn.Close()
