@@ -17,8 +17,8 @@ import (
 // exitNoDirectory is rclone's exit code for a directory that does not exist.
 const exitNoDirectory = 3
 
-// logSettings begin the names of the variables with which rclone would report elsewhere, or less.
-var logSettings = []string{"RCLONE_LOG_", "RCLONE_SYSLOG", "RCLONE_QUIET=", "RCLONE_VERBOSE=", "RCLONE_PROGRESS=", "RCLONE_USE_JSON_LOG="}
+// logSettings begin the names of the variables with which rclone would report elsewhere or less, or refuse --log-level.
+var logSettings = []string{"RCLONE_LOG_", "RCLONE_SYSLOG", "RCLONE_DUMP", "RCLONE_QUIET=", "RCLONE_VERBOSE=", "RCLONE_PROGRESS=", "RCLONE_USE_JSON_LOG="}
 
 type rclone struct {
 	program string

@@ -58,6 +58,7 @@ func TestIntegrationSkippedUploadIsNotShipped(t *testing.T) {
 		s.shipWithRclone("rclone did not upload")
 		s.check(os.Unsetenv(name))
 	}
+	t.Setenv("RCLONE_DUMP", "headers") // implies -vv, and skips nothing
 	s.shipWithRclone("")
 	s.expectWholeCopy()
 }
