@@ -228,9 +228,8 @@ func TestIntegrationShippingNeedsEvidence(t *testing.T) {
 	}
 	t.Run("rclone skips a file", func(t *testing.T) {
 		s := newSite(t)
-		for _, settings := range []string{"RCLONE_DRY_RUN=true", "RCLONE_MIN_AGE=1h"} {
-			s.shipReplacing("rclone", settings+` exec rclone "$@"`).Expect(1, "rclone did not upload")
-		}
+		s.shipReplacing("rclone", `RCLONE_DRY_RUN=true exec rclone "$@"`).Expect(1, "rclone did not upload")
+		s.shipReplacing("rclone", `RCLONE_MIN_AGE=1h exec rclone "$@"`).Expect(1, "filters") // some versions refuse it themselves
 		s.shell("test ! -e dir/shipped").Expect(0, "")
 		s.ship("dir", "remote").Expect(0, "")
 		s.writeBackups("dir", 1, 2, "needed", "two")
@@ -246,7 +245,12 @@ func TestIntegrationShippingNeedsEvidence(t *testing.T) {
 		s.ship("dir", "remote").Expect(1, "mount its disk")
 		s.shell("test ! -e dir/shipped && rmdir remote && mv disk remote").Expect(0, "")
 		s.ship("dir", "remote").Expect(0, "")
+		s.shell(`printf 'tae-backup-shipped-to 1 "%s/remote"\n' "$(pwd -P)" | cmp - dir/shipped-to`).Expect(0, "")
+
+		// The record is replaced and not written to, since another user may own it.
+		s.shell("ln dir/shipped-to earlier").Expect(0, "")
 		s.ship("dir", "new-remote").Expect(0, "")
+		s.shell("grep -q new-remote dir/shipped-to && ! grep -q new-remote earlier").Expect(0, "")
 	})
 	t.Run("the remote is mistyped", func(t *testing.T) {
 		s := newSite(t)
