@@ -50,6 +50,28 @@ jobs:
       - run: .ci/install
       - run: make compat
 
+  lives:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: go test ./internal/testing/e2e/life -run TestLife -life-seeds 40 -timeout 170m
+        env:
+          TEST_TAE_LONG: "1"
+      - name: Keep the logs of the failed lives
+        if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: life-logs
+          path: |
+            /tmp/tae-life-*/transcript
+            /tmp/tae-life-*/n*/log
+
   vulnerabilities:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
