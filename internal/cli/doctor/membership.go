@@ -48,10 +48,10 @@ func (s Site) approval(own []admin.KeysetInfo) admin.Remedy {
 	return remedy
 }
 
-func hasUnlistedMember(k admin.KeysetInfo) bool {
-	unlisted := func(member string) bool { return config.CheckName(member) != nil } // the node describes it instead
-	return slices.ContainsFunc(k.Members, unlisted)
-}
+// isUnlisted reports whether the cluster file lacks a member, which the node then describes instead of naming.
+func isUnlisted(member string) bool { return config.CheckName(member) != nil }
+
+func hasUnlistedMember(k admin.KeysetInfo) bool { return slices.ContainsFunc(k.Members, isUnlisted) }
 
 // wasReplaced reports whether a later epoch of k's keyset has only listed members.
 func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
@@ -65,13 +65,13 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 // if other members serve later epochs or attempts.
 func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnswer, outdated bool) {
 	var obsolete, needed []admin.KeysetInfo
-	deleters := deletedBy(others)
+	deleters, newest := deletedBy(others), newestEpochs(own)
 	for _, k := range own {
 		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
 		switch {
 		case !hasKeys || !hasUnlistedMember(k):
-		case len(deleters[k.ID]) >= k.T: // missedDeletions reports it
-		case wasReplaced(k, own) && destroyedByOthers(k, others):
+		case includeQuorum(deleters[k.ID], newest[k.ID]): // missedDeletions reports it
+		case wasReplaced(k, own) && includeQuorum(destroyedBy(k, others), newest[k.ID]):
 			obsolete = append(obsolete, k)
 		case admin.Held(k):
 			needed = append(needed, k)

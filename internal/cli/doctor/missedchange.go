@@ -15,12 +15,7 @@ import (
 // has keys of, and those that have only an earlier one than this node serves. One member's word
 // could lead an operator to its cluster file, so fewer than t are never ahead.
 func compareEpochs(own []admin.KeysetInfo, others []admin.NodeAnswer) (ahead, behind []string) {
-	newest := map[string]admin.KeysetInfo{}
-	for _, k := range own {
-		if admin.Held(k) && k.Epoch >= newest[k.ID].Epoch {
-			newest[k.ID] = k
-		}
-	}
+	newest := newestEpochs(own)
 	later := map[string][]string{} // by keyset
 	for _, n := range others {
 		for id, theirs := range newestHeld(n) {

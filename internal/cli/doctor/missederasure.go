@@ -14,6 +14,33 @@ import (
 // This file is about keys that this node has and the other members have erased, as after a restore.
 // It takes the word of t of them, of which one is honest.
 
+// newestEpochs returns, by keyset ID, the last epoch of which this node has keys. Only its threshold and
+// members count: an earlier epoch may have had a lower threshold, and one member can make up a proposal.
+func newestEpochs(own []admin.KeysetInfo) map[string]admin.KeysetInfo {
+	newest := map[string]admin.KeysetInfo{}
+	for _, k := range own {
+		if admin.Held(k) && k.Epoch >= newest[k.ID].Epoch {
+			newest[k.ID] = k
+		}
+	}
+	return newest
+}
+
+// includeQuorum reports whether t of the nodes are members of an epoch. For each member that the cluster
+// file lacks, one other node counts: this node cannot know which has succeeded it.
+func includeQuorum(nodes []string, k admin.KeysetInfo) bool {
+	var members, unlisted int
+	for _, member := range k.Members {
+		if isUnlisted(member) {
+			unlisted++
+		} else if slices.Contains(nodes, member) {
+			members++
+		}
+	}
+	successors := min(unlisted, len(nodes)-members)
+	return k.T > 0 && members+successors >= k.T
+}
+
 // deletedBy returns, by keyset ID, the nodes that have deleted it.
 func deletedBy(others []admin.NodeAnswer) map[string][]string {
 	nodes := map[string][]string{}
@@ -31,18 +58,18 @@ func deletedBy(others []admin.NodeAnswer) map[string][]string {
 	return nodes
 }
 
-// missedDeletions replaces the findings about a keyset that t other nodes have deleted. Those would
+// missedDeletions replaces the findings about a keyset that t other members have deleted. Those would
 // advise a repair, for which nobody has the keys.
 func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) {
 	deleters := deletedBy(others)
-	newest := map[string]admin.KeysetInfo{}
-	for _, k := range own { // ascending by epoch
-		if !k.Deleted && k.T > 0 && len(deleters[k.ID]) >= k.T {
-			newest[k.Name] = k
+	missed := map[string]admin.KeysetInfo{}
+	for id, k := range newestEpochs(own) {
+		if includeQuorum(deleters[id], k) {
+			missed[k.Name] = k
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(newest)) {
-		k, check := newest[name], "keyset "+name
+	for _, name := range slices.Sorted(maps.Keys(missed)) {
+		k, check := missed[name], "keyset "+name
 		report := r.warn
 		if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == check && f.Level == Fail }) {
 			report = r.fail
@@ -63,7 +90,7 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 	}
 }
 
-// missedDestructions reports a former member's epochs that t other nodes have destroyed. It fails only
+// missedDestructions reports a former member's epochs that t other members have destroyed. It fails only
 // if this node would serve one.
 func (r *Report) missedDestructions(epochs []admin.KeysetInfo) {
 	if len(epochs) == 0 {
@@ -89,16 +116,15 @@ func (r *Report) missedDestructions(epochs []admin.KeysetInfo) {
 	r.offer(destroy)
 }
 
-// destroyedByOthers reports whether t other nodes have destroyed an epoch.
-func destroyedByOthers(k admin.KeysetInfo, others []admin.NodeAnswer) bool {
+// destroyedBy returns the nodes that have destroyed an epoch.
+func destroyedBy(k admin.KeysetInfo, others []admin.NodeAnswer) (nodes []string) {
 	destroyed := func(theirs admin.KeysetState) bool {
 		return theirs.ID == k.ID && theirs.Epoch == k.Epoch && admin.KeysetInfo{Kind: theirs.Kind}.Erased()
 	}
-	count := 0
 	for _, n := range others {
 		if slices.ContainsFunc(n.Keysets, destroyed) {
-			count++
+			nodes = append(nodes, n.Name)
 		}
 	}
-	return count >= k.T
+	return nodes
 }

@@ -40,14 +40,40 @@ func TestMissedDeletions(t *testing.T) {
 		"only disabled":      {others: peersWith(keystate.Disabled, keystate.Disabled), want: repair},
 		"ordered here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionPostponed}, want: "remedy: wait\n"},
 		"overdue here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionOverdue}, want: "delete k --now --dir /d\n"},
-		"a member has left":  {others: both, members: []string{"an unlisted node"}, want: "delete k --now --dir /d\n"},
+		"a member has left":  {others: both, members: []string{"n1", "n2", "an unlisted node"}, want: "delete k --now --dir /d\n"},
 		"held here":          {others: both, deletion: &admin.Destruction{State: admin.DestructionHeld}, want: advised},
 	} {
 		r := testSite.newReport()
 		r.fail("keyset k", "repair", "stalled")
+		if c.members == nil {
+			c.members = testSite.Nodes
+		}
 		r.missedDeletions([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion, Members: c.members}}, c.others)
 		if got := printed(t, r); !strings.HasSuffix(got, c.want) || len(r.Findings) != 1 || r.Err() == nil {
 			t.Errorf("%s: got %q, want one failure that ends in %q", name, got, c.want)
+		}
+	}
+}
+
+func TestErasureNeedsTheWordOfTMembers(t *testing.T) {
+	liars := peersWith(keystate.Destroyed, keystate.Destroyed) // n2 and n3
+	epoch := func(number uint16, kind keystate.State, threshold int, members ...string) admin.KeysetInfo {
+		return admin.KeysetInfo{ID: "01", Name: "k", Epoch: number, Kind: kind, T: threshold, Members: members}
+	}
+	const gone = "an unlisted node"
+	for name, own := range map[string][]admin.KeysetInfo{
+		"no members":            {epoch(1, keystate.Active, 2, "n1", "n4", "n5")},
+		"one member":            {epoch(1, keystate.Active, 2, "n1", "n2", "n4")},
+		"only one successor":    {epoch(1, keystate.Active, 2, "n1", "n4", gone)},
+		"an earlier threshold":  {epoch(1, keystate.Retired, 2, "n1", "n2", "n3", gone), epoch(2, keystate.Active, 3, "n1", "n2", "n3", "n4")},
+		"a proposed threshold":  {epoch(1, keystate.Active, 3, "n1", "n2", "n3", "n4"), epoch(2, keystate.Proposed, 2, "n1", "n2", "n3")},
+		"this node has no keys": {epoch(1, keystate.Left, 2, "n1", "n2", "n3")},
+	} {
+		r := testSite.newReport()
+		r.unlistedMembers(own, liars, false)
+		r.missedDeletions(own, liars)
+		if got := printed(t, r); strings.Contains(got, "keyset delete") || strings.Contains(got, "keyset destroy") {
+			t.Errorf("%s: got %q, want no advice to erase", name, got)
 		}
 	}
 }
