@@ -53,16 +53,19 @@ func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
 }
 
 // destruction returns the remedy for exposed epochs that are retired. A pass leaves out disabled
-// keysets, so it enables those meanwhile.
+// keysets, so it enables those meanwhile, unless that would cancel this node's deletion.
 func (s Site) destruction(e admin.Exposure) admin.Remedy {
 	var enable, disable []admin.Command
 	for _, k := range e.Keysets {
-		if k.Suspended != nil && k.Step == admin.StepDestroy {
+		if k.Suspended != nil && !k.Suspended.Deleting && k.Step == admin.StepDestroy {
 			enable = append(enable, s.on(k.Suspended.Members, "keyset", "enable", k.Name)...)
 			disable = append(disable, s.on(k.Suspended.Members, "keyset", "disable", k.Name)...)
 		}
 	}
 	destroy := s.here("keyset", "destroy", "--exposed-to", e.Node, "--after", s.wait())
-	return admin.Remedy{Effect: admin.Completes, Advice: "rotate the objects of every inventory, and go on only if that succeeds",
-		Commands: slices.Concat(enable, []admin.Command{anyPass}, disable, destroy)}
+	advice := "rotate the objects of every inventory, and go on only if that succeeds"
+	if len(enable) > 0 {
+		advice += "; enable no keyset that another member is to delete, since that cancels the deletion"
+	}
+	return admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: slices.Concat(enable, []admin.Command{anyPass}, disable, destroy)}
 }
