@@ -162,7 +162,7 @@ func TestRefusedOrderRecallsNothing(t *testing.T) {
 		for want, change := range map[string]func(*admin.RecallOrder){
 			"--for":           func(o *admin.RecallOrder) { o.For = 91 * 24 * time.Hour },
 			"name the client": func(o *admin.RecallOrder) { o.Clients = nil },
-			"lists no client": func(o *admin.RecallOrder) { o.Clients = []string{"reader", "stranger"} },
+			"has no client":   func(o *admin.RecallOrder) { o.Clients = []string{"reader", "stranger"} },
 			"signature":       func(o *admin.RecallOrder) { o.File = secret.New(altered) },
 		} {
 			order := r.order
