@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/node/tombstones"
 )
@@ -25,6 +26,13 @@ func TestFormatsOfNinthReleaseOpen(t *testing.T) {
 			"--dir", "restored", "--new-passphrase-file", "restored/passphrase", "--backup-dir", "restored-backups")
 		f.requireDeletedName("restored", "tenant-erased")
 		f.requireAccessFile("restored", "in-force.yaml")
+
+		// A running node would drop the approval, since its directory is a copy.
+		state, err := access.Load(f.path("cluster/n1"))
+		f.check(err)
+		if state.InForce.Serial != 2 || state.Waiting.Serial != 3 {
+			f.Errorf("got version %d in force and %d waiting, want 2 and 3", state.InForce.Serial, state.Waiting.Serial)
+		}
 
 		f.replacePorts()
 		for _, own := range []string{"cluster/n3/cluster.yaml", "shop/cluster.yaml"} {
@@ -50,8 +58,9 @@ func TestFormatsOfNinthReleaseOpen(t *testing.T) {
 			f.Errorf("got %s, want every node to hold a third tenant to its terms", refusal)
 		}
 
-		// This completes n1's waiting approval.
-		f.run(0, "tae-node", "access", "approve", "waiting.yaml", "--yes", "--dir", "cluster/n2")
+		for _, n := range nodes[:2] {
+			f.run(0, "tae-node", "access", "approve", "waiting.yaml", "--yes", "--dir", "cluster/"+n)
+		}
 		f.requireAccessFile("cluster/n2", "waiting.yaml")
 	})
 }
