@@ -110,9 +110,9 @@ func (m *columnMigration) command(c *cobra.Command) *cobra.Command {
 
 func (m *columnMigration) indexFlags(c *cobra.Command) {
 	c.Flags().StringVar((*string)(&m.Index), "index", "", "`KIND` of index: none, equal, pope or order (default: the present one, or none)")
-	c.Flags().BoolVar(&m.FoldCase, "fold-case", false, "ignore case in comparisons and unique constraints (default for citext and NOCASE). "+
+	c.Flags().BoolVar(&m.FoldCase, "fold-case", false, "ignore case in comparisons and unique constraints. "+
 		"Letters are lowercased one by one: unlike in Unicode's case folding, a final sigma (ς) differs from Σ, ß from SS, "+
-		"ligatures and variants such as ﬁ, ſ and µ from their capitals, and İ equals i")
+		"ligatures and variants such as ﬁ, ſ and µ from their capitals, and İ equals i (default for citext and NOCASE)")
 	c.Flags().BoolVar(&m.AcceptLeakage, "accept-leakage", false, "accept what an order index reveals")
 	c.Flags().BoolVar(&m.config.NoVerify, "no-verify", false, "do not cross-check encryptions with 2t-1 nodes (tae1); a misbehaving node can then cause data loss")
 	cli.Values(c, "index", "none", "equal", "pope", "order")
