@@ -121,7 +121,7 @@ func TestRepairAcceptsNoOtherDamage(t *testing.T) {
 			"altered slot":        flip(body - 40),
 			"altered first chunk": flip(body + 200),
 			"altered at the seam": flip(100_001),
-			"altered at the end":  flip(len(object) - 1),
+			"altered at the end":  flip(len(object) - 16), // a flip in the last byte can equal a missing layer, and is then repaired
 		} {
 			if _, err := inner.Of(c).Repair(t.Context(), "default", new(bytes.Buffer), bytes.NewReader(damaged), aad); !errors.Is(err, client.ErrAuthentication) {
 				t.Errorf("%s: %v", name, err)
