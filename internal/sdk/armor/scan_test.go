@@ -124,9 +124,8 @@ func TestScanFindsObjectsInEncodedContainers(t *testing.T) {
 }
 
 func TestScanSeesThroughLayers(t *testing.T) {
-	testtier.Slow(t)
 	random, object := rand.New(rand.NewPCG(1, 2)), sample(9, 300)
-	for range 2000 {
+	for range testtier.Pick(t, 100, 2000) {
 		doc, layers := string(object), ""
 		for range 2 + random.IntN(maxEncodings-1) {
 			layer := random.IntN(5)
