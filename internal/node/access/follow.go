@@ -99,10 +99,10 @@ func (k *Keeper) choose(responses map[rules.Key]response) (rules.View, []rules.S
 func (k *Keeper) candidates(responses map[rules.Key]response) (w rules.View, candidates []rules.Signed, spare bool) {
 	keysets := k.cfg.Keysets()
 	w, spare = k.view(keysets, responses), len(keysets) == 0
-	if spare || !k.state.Unconfirmed && !k.state.Provisional {
+	if spare {
 		candidates = w.Newer()
-	} else if confirmed, ok := w.Confirm(); ok {
-		candidates = append(candidates, confirmed)
+	} else {
+		candidates = w.Candidates(k.state.Unconfirmed)
 	}
 	return w, slices.DeleteFunc(candidates, func(c rules.Signed) bool { return k.refused[c.Version] }), spare
 }

@@ -32,6 +32,22 @@ type View struct {
 	Reports map[Key]Report
 }
 
+// Candidates returns the versions that a node with a keyset may take, the best first.
+func (w View) Candidates(unconfirmed bool) []Signed {
+	if !unconfirmed && !w.Provisional {
+		return w.Newer()
+	}
+	if confirmed, ok := w.Confirm(); ok {
+		return []Signed{confirmed}
+	}
+	if unconfirmed {
+		return nil
+	}
+	// The operator has ended the wait. If all members have the same provisional version, none can
+	// confirm another, and only a new one ends that.
+	return w.Newer()
+}
+
 // Newer returns the versions that a node may take in place of its own, the best first.
 //
 // Rules SERIAL, FETCH and REPORTS.
