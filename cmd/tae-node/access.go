@@ -13,7 +13,9 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/daemon"
 	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/setup"
 )
@@ -26,13 +28,14 @@ func accessCommand() *cobra.Command {
 usually access.yaml. It then applies on every node, and a node that was down fetches it by
 itself. Until the first version, each node goes by its own cluster.yaml and policy.yaml.`,
 	})
-	parent.AddCommand(accessApproveCommand(), accessStatusCommand(), accessExportCommand(), accessLeaveCommand())
+	parent.AddCommand(accessCheckCommand(), accessApproveCommand(), accessStatusCommand(), accessExportCommand(), accessLeaveCommand())
 	return parent
 }
 
 type approveOptions struct {
-	dir               string
-	dryRun, yes, json bool
+	operator.AccessOptions
+	dir       string
+	yes, json bool
 }
 
 // An approveResult is what access approve prints with --json.
@@ -52,10 +55,13 @@ func accessApproveCommand() *cobra.Command {
 		Long: `Show what each client gains and loses by the file, ask for confirmation, and sign it with this
 node's key. Once enough operators have approved the same file, it applies on all nodes. Its
 serial must be one above that of the version in force. The command is safe to repeat, and
-exits with 0 also while approvals are missing or nodes are down.
+exits with 0 also while approvals are missing or nodes are down. A node does not sign if
+enough members serve a keyset without it, since they would not count its approval.
 
 An approval cannot be withdrawn. To correct a mistake, approve the corrected file, and check
-with "tae-node access status" that all nodes have it.
+with "tae-node access status --expect" that all nodes have it.
+
+After a recovery, the serial must exceed all earlier ones. Use the Unix time, and --skip.
 
 With -, the file is read from standard input, which needs --yes or --dry-run. A file may have 1 MiB.`,
 		Example: `  tae-node access approve access.yaml --dir /var/lib/tae
@@ -63,7 +69,8 @@ With -, the file is read from standard input, which needs --yes or --dry-run. A 
 		Args: cli.OneArg("access file"),
 		RunE: func(c *cobra.Command, args []string) error { return adminExit(o.run(c, args[0])) },
 	}
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the difference")
+	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only print the difference")
+	c.Flags().BoolVar(&o.Skip, "skip", false, "allow a serial of up to 10^10 above the one in force")
 	c.Flags().BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&o.json, "json", false, "print one JSON object, with \"changed\"")
 	return dirFlag(c, &o.dir)
@@ -74,22 +81,21 @@ func (o *approveOptions) run(c *cobra.Command, file string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
-	review, err := operator.ReviewAccess(c.Context(), o.dir, name, raw, o.dryRun)
+	review, err := operator.ReviewAccess(c.Context(), o.dir, name, raw, o.AccessOptions)
 	if err != nil {
 		return err
 	}
-	result := approveResult{Changed: !review.Done, Version: review.Version, Changes: append([]policy.Change{}, review.Changes...)}
-	asks := !o.dryRun && !o.yes && !review.Done
+	signs := !review.Done && !review.Uncounted
+	result := approveResult{Changed: signs, Version: review.Version, Changes: append([]policy.Change{}, review.Changes...)}
+	asks := signs && !o.DryRun && !o.yes
 	switch {
 	case !o.json:
-		printReview(c.OutOrStdout(), review)
+		printChanges(c.OutOrStdout(), review.Changes)
 	case asks:
-		printReview(c.ErrOrStderr(), review)
+		printChanges(c.ErrOrStderr(), review.Changes)
 	}
-	for _, warning := range review.Warnings {
-		printWarning(c, warning)
-	}
-	if o.dryRun {
+	printWarnings(c, review.Warnings)
+	if o.DryRun {
 		return o.print(c, result, fmt.Sprintf("version %v: dry run, nothing was approved", review.Version))
 	}
 	err = operator.StandardTerminal(c.ErrOrStderr()).Confirm(operator.Question{
@@ -100,10 +106,12 @@ func (o *approveOptions) run(c *cobra.Command, file string) error {
 	if err != nil {
 		return err
 	}
+	printed := len(review.Warnings)
 	changed, status, err := review.Approve(c.Context(), o.dir)
 	if err != nil {
 		return err
 	}
+	printWarnings(c, review.Warnings[printed:])
 	result.Changed, result.Version = changed, status.Find(review.Version)
 	result.InForce, result.Members = append([]string{}, status.Holders(review.Version)...), status.Members
 	return o.print(c, result, status.Describe(review.Version))
@@ -129,34 +137,53 @@ func readAccessFile(c *cobra.Command, file string) (name string, raw []byte, err
 	return stdin, raw, err
 }
 
-func printReview(w io.Writer, review *operator.AccessReview) {
+func printChanges(w io.Writer, changes []policy.Change) {
 	var text strings.Builder
-	for _, change := range review.Changes {
+	for _, change := range changes {
 		fmt.Fprintln(&text, change)
 	}
 	fmt.Fprint(w, cmp.Or(text.String(), "no client gains or loses anything\n"))
 }
 
 func accessStatusCommand() *cobra.Command {
-	var dir string
+	var dir, expect string
 	var asJSON bool
 	c := &cobra.Command{
-		Use:   "status --dir DIR",
+		Use:   "status [--expect FILE] --dir DIR",
 		Short: "Show each node's version of the clients and rights, and waiting approvals",
 		Long: `Ask every node which version it has in force, and which one its operator has approved. A
-change is complete when all nodes report it. A version is shown with the start of its hash.`,
-		Args: cli.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+version is shown with the start of its hash.
+
+A change is complete when every node that is not blocked has it in force, and none has a waiting
+approval with a higher serial. Otherwise --expect names those nodes, and exits with 1.`,
+		Example: "  tae-node access status --expect access.yaml --dir /var/lib/tae",
+		Args:    cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			var expected *access.Document
+			if c.Flags().Changed("expect") {
+				if expected, err = parseAccessFile(c, expect); err != nil {
+					return err
+				}
+			}
 			s, err := admin.AskAccess(c.Context(), dir, operator.AccessWait)
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return cli.PrintJSON(c.OutOrStdout(), s)
+			if s.Dropped != nil {
+				printWarning(c, fmt.Sprintf("%v; %s", s.Dropped, admin.DroppedRemedy))
 			}
-			return printAccessStatus(c.OutOrStdout(), s)
+			if asJSON {
+				err = cli.PrintJSON(c.OutOrStdout(), s)
+			} else {
+				err = printAccessStatus(c.OutOrStdout(), s)
+			}
+			if err != nil || expected == nil {
+				return err
+			}
+			return operator.ExpectAccess(s, expected.Version)
 		},
 	}
+	c.Flags().StringVar(&expect, "expect", "", "fail unless the change to this `file` is complete; - is standard input")
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return dirFlag(c, &dir)
 }
@@ -185,7 +212,8 @@ func accessExportCommand() *cobra.Command {
 		Use:   "export [--cluster] --dir DIR",
 		Short: "Print the file of clients and rights that is in force",
 		Long: `Print the approved file that is in force on this node. If there is none, print the clients and
-rights of the node's own files, as the first version to approve. The node need not be running.
+rights of the node's own files, as the first version to approve. The node need not be running, but
+the command warns if its version may be outdated.
 
 With --cluster, print a cluster file with the nodes and the clients' keys, without those that
 this node denies. Readers of columns and volumes take authors' keys from such a file.`,
@@ -193,10 +221,20 @@ this node denies. Readers of columns and volumes take authors' keys from such a 
   tae-node access export --cluster --dir /var/lib/tae > cluster.yaml`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			loaded, err := daemon.Load(dir)
+			if err != nil {
+				return err
+			}
+			if approvals := loaded.Settings.AccessApprovals; approvals > 0 { // first, since a node that is starting may take a later version
+				if reason := operator.AskOutdated(c.Context(), dir, approvals); reason != "" {
+					printWarning(c, "this export may be outdated, and list removed keys: "+reason)
+				}
+			}
 			export, err := setup.ExportFile(dir, asCluster)
 			if err != nil {
 				return err
 			}
+			printWarnings(c, export.Warnings)
 			if asJSON {
 				return cli.PrintJSON(c.OutOrStdout(), export)
 			}
@@ -207,6 +245,12 @@ this node denies. Readers of columns and volumes take authors' keys from such a 
 	c.Flags().BoolVar(&asCluster, "cluster", false, "print a cluster file for clients")
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object, with the text as \"file\"")
 	return dirFlag(c, &dir)
+}
+
+func printWarnings(c *cobra.Command, texts []string) {
+	for _, text := range texts {
+		printWarning(c, text)
+	}
 }
 
 // A leaveResult is what access leave prints with --json.
@@ -229,19 +273,20 @@ Then remove access_approvals from node.yaml and restart the node, or it takes th
 that other operators approve.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			files, serial, err := setup.Leave(c.Context(), dir)
+			left, err := setup.Leave(c.Context(), dir)
 			if err != nil {
 				return editExit(c, err)
 			}
-			if len(files.Policy.DeniedKeys) > 0 {
+			printWarnings(c, left.Warnings)
+			if len(left.Files.Policy.DeniedKeys) > 0 {
 				printWarning(c, "the policy file keeps denied_keys, which programs of 0.8.0 or older reject; delete it before a downgrade")
 			}
 			if asJSON {
-				return cli.PrintJSON(c.OutOrStdout(), leaveResult{serial > 0, serial})
+				return cli.PrintJSON(c.OutOrStdout(), leaveResult{left.Serial > 0, left.Serial})
 			}
 			text := "no version is in force on this node, and nothing was changed\n"
-			if serial > 0 {
-				text = fmt.Sprintf("the node's own files now have the clients and rights of version %d; remove access_approvals from node.yaml, and restart the node\n", serial)
+			if left.Serial > 0 {
+				text = fmt.Sprintf("the node's own files now have the clients and rights of version %d; remove access_approvals from node.yaml, and restart the node\n", left.Serial)
 			}
 			_, err = fmt.Fprint(c.OutOrStdout(), text)
 			return err

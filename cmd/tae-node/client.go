@@ -87,6 +87,8 @@ func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (remo
 				warnDenied(c, a, client)
 			case mended || len(a.Cluster.Clients) < clients:
 				text = client + " removed\n"
+			case a.Digest() != before:
+				text = fmt.Sprintf("revoked object grants of %s, which is no client now\n", client)
 			default:
 				text = fmt.Sprintf("no client %.64q\n", client)
 			}
@@ -230,7 +232,9 @@ func clientRevokeCommand() *cobra.Command {
 		Long: `Revoke the named rights on this node, all rights under the named keysets, or all rights of
 the client. 'tenant-*' or '*' covers every matching entry, and decrypt covers every
 decrypt:ID. The client's keys and limits stay. It prints the commands that would give the
-rights back, with the exceptions to each pattern.`,
+rights back, with the exceptions to each pattern.
+
+It also deletes the object grants of a client that the access file no longer lists.`,
 		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
 		Args:    argsBetween(1, math.MaxInt, "a client"),
 	}
@@ -246,7 +250,7 @@ rights back, with the exceptions to each pattern.`,
 		if err != nil {
 			return "", err
 		}
-		if alreadyGone(c, a, args[0]) {
+		if alreadyGone(c, a, args[0]) && !a.HasObjectGrants(args[0]) {
 			return args[0], nil
 		}
 		before := a.RightsOf(args[0])
@@ -257,7 +261,9 @@ rights back, with the exceptions to each pattern.`,
 		} else if err := a.Revoke(args[0], grants); err != nil {
 			return "", err
 		}
-		undo = a.StepsToRestore(before, time.Now())
+		if a.CheckClient(args[0]) == nil { // an absent client can get no grants back
+			undo = a.StepsToRestore(before, time.Now())
+		}
 		warnUnrestricted(c, a, args[0], grants)
 		return args[0], nil
 	})

@@ -32,15 +32,19 @@ each key is connected, and when it last served the key since it started. A reque
 only some nodes, so ask all before you retire a key.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			_, cluster, rights, err := daemon.Check(dir)
+			loaded, err := daemon.Load(dir)
 			if err != nil {
 				return err
 			}
-			access := &setup.Access{Cluster: cluster, Policy: rights}
+			rules := loaded.Rules()
+			access := &setup.Access{Cluster: rules.Cluster, Policy: rules.Policy}
 			printWarning(c, staleWarning(c.Context(), dir, access))
+			for _, name := range rules.AbsentGrantees(time.Now()) {
+				printWarning(c, fmt.Sprintf(policy.AbsentGrantee+"; `tae-node client revoke %[1]s` deletes them", name))
+			}
 			use := askKeyUse(c.Context(), dir)
 			clients := []listedClient{}
-			for _, name := range slices.Sorted(maps.Keys(cluster.Clients)) {
+			for _, name := range slices.Sorted(maps.Keys(rules.Cluster.Clients)) {
 				clients = append(clients, withKeyUse(access.Describe(name, time.Now()), use))
 			}
 			if asJSON {

@@ -50,7 +50,7 @@ func (c *Cluster) approveFirstVersion(ctx context.Context) error {
 		return err
 	}
 	for i := 1; i <= c.o.AccessApprovals; i++ {
-		review, err := operator.ReviewAccess(ctx, c.dir(i), file, text, false)
+		review, err := operator.ReviewAccess(ctx, c.dir(i), file, text, operator.AccessOptions{})
 		if err != nil {
 			return err
 		}

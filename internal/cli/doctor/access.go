@@ -41,6 +41,10 @@ func (r *Report) accessFiles(c *daemon.Configuration) {
 	for _, denial := range policy.Denials(version.Parsed, c.Files.Policy) {
 		r.warn(AccessCheck, "remove the key from the access file and approve that; or, if it is safe, delete it from denied_keys in "+c.Settings.Policy, "%s", denial)
 	}
+	for _, name := range c.Rules().AbsentGrantees(time.Now()) {
+		r.warn(AccessCheck, "", policy.AbsentGrantee, name)
+		r.offerHere(admin.Completes, "delete them", "client", "revoke", name)
+	}
 }
 
 // accessVersions compares the versions of all nodes.
@@ -72,6 +76,9 @@ func (r *Report) accessVersions(s *admin.AccessStatus) {
 	}
 	for _, v := range s.Waiting() {
 		r.warn(AccessCheck, "another operator runs `tae-node access approve` with the same file; or let a corrected file with that serial take its place", "%s", s.Describe(v))
+	}
+	if s.Dropped != nil {
+		r.warn(AccessCheck, admin.DroppedRemedy, "%v", s.Dropped)
 	}
 	r.approvers(s)
 }

@@ -35,11 +35,15 @@ func TestAccessVersions(t *testing.T) {
 		"another lacks it":       {func(s *admin.AccessStatus) { off(s, 3) }, "n4 has no access_approvals"},
 		"a rival":                {func(s *admin.AccessStatus) { s.Members[3].InForce = version(8, 2) }, "n4 has version 8 (02000000)"},
 		"a waiting approval":     {func(s *admin.AccessStatus) { s.Members[1].Waiting = version(9, 3, "n2") }, "approved by n2; needs 1 more approval"},
-		"another number":         {func(s *admin.AccessStatus) { s.Members[2].Approvals = 3 }, "n3 has 3"},
-		"unconfirmed":            {func(s *admin.AccessStatus) { s.Members[0].State, s.Unconfirmed = admin.AccessNotServing, true }, "serves no client"},
-		"full disk":              {func(s *admin.AccessStatus) { s.Members[0].State, s.Unsaved = admin.AccessNotServing, "no space" }, "cannot be stored"},
-		"an unreadable version":  {func(s *admin.AccessStatus) { s.Members[0].Refused = 9 }, "upgrade the node"},
-		"a higher threshold":     {func(s *admin.AccessStatus) { s.HighestThreshold = 3 }, "set access_approvals to 3"},
+		"a dropped approval": {func(s *admin.AccessStatus) {
+			s.Dropped = &admin.DroppedApproval{Serial: 8, Hash: config.Hash{2}, BySerial: 8, ByHash: config.Hash{1}}
+		},
+			"(02000000) was dropped, since another file came into force as version 8 (01000000)"},
+		"another number":        {func(s *admin.AccessStatus) { s.Members[2].Approvals = 3 }, "n3 has 3"},
+		"unconfirmed":           {func(s *admin.AccessStatus) { s.Members[0].State, s.Unconfirmed = admin.AccessNotServing, true }, "serves no client"},
+		"full disk":             {func(s *admin.AccessStatus) { s.Members[0].State, s.Unsaved = admin.AccessNotServing, "no space" }, "cannot be stored"},
+		"an unreadable version": {func(s *admin.AccessStatus) { s.Members[0].Refused = 9 }, "upgrade the node"},
+		"a higher threshold":    {func(s *admin.AccessStatus) { s.HighestThreshold = 3 }, "set access_approvals to 3"},
 		"too few approvers": {func(s *admin.AccessStatus) {
 			s.Members[1].Counts, s.Members[2].Counts, s.Members[3].Counts = false, false, false
 		}, "only those of n1 count"},

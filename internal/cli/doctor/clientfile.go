@@ -92,7 +92,8 @@ func (r *Report) clientFile(cluster *config.Cluster, list []admin.NodeAnswer, vi
 		}
 	}
 	if len(removed) > 0 {
-		r.warn(clusterFile, "if the key was removed, "+currentClusterFile+" that has removed it",
+		r.warn(clusterFile, "if the key was removed, "+currentClusterFile+" that has removed it; "+
+			"this client then loses any columns and volumes that the key wrote, so first have it listed under retired_keys or, if it was stolen, follow docs/incidents.md",
 			"trusts a key of %s as an author, which %d or more nodes do not list", admin.Abridge(slices.Sorted(maps.Keys(removed)), ", "), views.threshold)
 	}
 }

@@ -29,13 +29,21 @@ type AccessReview struct {
 	Changes  []policy.Change // from the clients and rights in force
 	Warnings []string
 	Done     bool // the version is in force on this node, or has its approval
+	// Uncounted is set if the node does not sign, since the other members approve without it. A warning says so.
+	Uncounted bool
 
 	order admin.AccessApproval
 }
 
+// AccessOptions are the operator's choices for one approval.
+type AccessOptions struct {
+	DryRun bool // the node may be stopped or lack access_approvals
+	Skip   bool // the serial may be higher than the next
+}
+
 // ReviewAccess checks an access file for the node in dir, and changes nothing. name is the file's name
-// in errors. With dryRun, the node may be stopped or lack access_approvals.
-func ReviewAccess(ctx context.Context, dir, name string, raw []byte, dryRun bool) (*AccessReview, error) {
+// in errors.
+func ReviewAccess(ctx context.Context, dir, name string, raw []byte, o AccessOptions) (*AccessReview, error) {
 	text, err := config.AccessText(name, raw)
 	if err != nil {
 		return nil, err
@@ -50,12 +58,12 @@ func ReviewAccess(ctx context.Context, dir, name string, raw []byte, dryRun bool
 	if err != nil {
 		return nil, err
 	}
-	r, err := compareAccess(loaded, next, status, keysetNames(ctx, dir))
+	r, err := compareAccess(nodeState{loaded, access.LoadHistory(dir), status, keysetNames(ctx, dir)}, next, o.Skip, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", config.ErrConfig, name, err)
 	}
 	switch {
-	case dryRun && (askErr != nil || status.Approvals == 0):
+	case o.DryRun && (askErr != nil || status.Approvals == 0):
 		return r, nil
 	case askErr != nil:
 		return nil, askErr
@@ -64,8 +72,20 @@ func ReviewAccess(ctx context.Context, dir, name string, raw []byte, dryRun bool
 	}
 	check := r.order
 	check.DryRun = true
-	_, err = admin.ApproveAccess(ctx, dir, check)
+	_, err = r.send(ctx, dir, check)
 	return r, err
+}
+
+// send gives the node an order. That its approval would not count is no failure, so that one script can
+// run on all nodes.
+func (r *AccessReview) send(ctx context.Context, dir string, order admin.AccessApproval) (changed bool, err error) {
+	changed, err = admin.ApproveAccess(ctx, dir, order)
+	if errors.Is(err, admin.ErrNotCounted) {
+		r.Uncounted = true
+		r.Warnings = append(r.Warnings, err.Error())
+		return false, nil
+	}
+	return changed, err
 }
 
 func describeSetting(running int) string {
@@ -85,18 +105,30 @@ func keysetNames(ctx context.Context, dir string) (names []string) {
 	return names
 }
 
-// compareAccess compares next with what is in force. status and keysets may be nil.
-func compareAccess(loaded *daemon.Configuration, next access.Document, status *admin.AccessStatus, keysets []string) (*AccessReview, error) {
-	inForce, waiting, files := loaded.Access.InForce, loaded.Access.Waiting, loaded.Files
+// A nodeState is what a command knows of a node. status and keysets are nil if it is stopped.
+type nodeState struct {
+	loaded  *daemon.Configuration
+	history access.History
+	status  *admin.AccessStatus
+	keysets []string
+}
+
+// compareAccess compares next with what is in force.
+func compareAccess(n nodeState, next access.Document, skip bool, now time.Time) (*AccessReview, error) {
+	inForce, waiting, files := n.loaded.Access.InForce, n.loaded.Access.Waiting, n.loaded.Files
 	r := &AccessReview{
 		Version: &admin.AccessVersion{Serial: next.Serial, Hash: next.File, Approvals: next.Approvals},
 		Done:    next.Version == inForce.Version || next.Version == waiting.Version,
-		order:   admin.AccessApproval{File: next.Text, Base: inForce.File},
+		order:   admin.AccessApproval{File: next.Text, Base: inForce.File, Skip: skip},
+	}
+	if n.status != nil && n.status.Dropped != nil {
+		r.Warnings = append(r.Warnings, n.status.Dropped.String())
 	}
 	if next.Version == inForce.Version {
 		return r, nil
 	}
-	if err := rules.CheckNext(inForce.Version, next.Version); err != nil {
+	signer := rules.Signer{InForce: inForce.Version, Waiting: waiting.Version, Skip: skip, Now: now.Unix()}
+	if err := signer.CheckNext(next.Version); err != nil && !r.Done {
 		return nil, err
 	}
 	for _, m := range files.Cluster.Members {
@@ -104,19 +136,38 @@ func compareAccess(loaded *daemon.Configuration, next access.Document, status *a
 			return nil, fmt.Errorf("clients.%s: its key is also the key of node %s; each client needs its own", client, m.Name)
 		}
 	}
-	before := inForce.Parsed
-	if before == nil {
-		before = config.AccessOf(files.Cluster, files.Policy)
-	}
+	before := n.loaded.Clients()
 	r.Changes = policy.Difference(before, next.Parsed, files.Policy)
-	r.Warnings = policy.Caveats(before, next.Parsed, files.Policy, keysets, time.Now())
+	r.Warnings = slices.Concat(r.Warnings, policy.Caveats(before, next.Parsed, files.Policy, n.keysets, now),
+		policy.LostAuthors(before, next.Parsed), returning(n.history, before, next.Parsed))
 	for _, denial := range policy.Denials(next.Parsed, files.Policy) {
 		r.Warnings = append(r.Warnings, denial+"; that stays so here, but other nodes may admit it")
 	}
-	if status != nil {
-		r.Warnings = append(r.Warnings, rivals(status, r.Version)...)
+	if n.history.Overridden && !signer.FollowsAdvice(next.Version) {
+		r.Warnings = append(r.Warnings, "this node serves by `tae-node keyset serve`, so a node that returns may bring a later version back. "+signer.RecoveryAdvice(next.Version))
+	}
+	if n.status == nil {
+		return r, nil
+	}
+	r.Warnings = append(r.Warnings, rivals(n.status, r.Version)...)
+	for _, other := range diverging(n.status, inForce.Version, next.File) {
+		r.Warnings = append(r.Warnings, other+", so this difference does not hold there; run the command with --dry-run on that node")
 	}
 	return r, nil
+}
+
+// returning describes the removed keys and names that a change brings back.
+func returning(history access.History, before, after *config.Access) (warnings []string) {
+	keys, names := history.Returning(before, after)
+	for _, r := range keys {
+		warnings = append(warnings, fmt.Sprintf("the file adds the key with fingerprint %s, which version %d removed from client %s; if it was stolen, do not approve",
+			r.Key.Fingerprint(), r.Serial, r.Client))
+	}
+	for _, r := range names {
+		warnings = append(warnings, fmt.Sprintf("the file adds a client %s, like one that version %d removed; it gets the object grants which any node still has "+
+			"for that name, so give a different application another name", r.Client, r.Serial))
+	}
+	return warnings
 }
 
 func ownerOf(file *config.Access, key config.PublicKey) (client string) {
@@ -128,9 +179,13 @@ func ownerOf(file *config.Access, key config.PublicKey) (client string) {
 	return ""
 }
 
-// rivals describes the approvals of other versions with the same serial. They cannot be withdrawn.
+// rivals describes the approvals of other versions with the same serial, or a higher one. They cannot be withdrawn.
 func rivals(status *admin.AccessStatus, v *admin.AccessVersion) (warnings []string) {
 	for _, other := range status.Waiting() {
+		if other.Serial > v.Serial {
+			warnings = append(warnings, fmt.Sprintf("%s approved version %v, which would replace this one; if nobody wants it, give this file that serial",
+				strings.Join(other.Signers, ", "), other))
+		}
 		if other.Serial != v.Serial || other.Same(v) {
 			continue
 		}
@@ -145,10 +200,13 @@ func rivals(status *admin.AccessStatus, v *admin.AccessVersion) (warnings []stri
 }
 
 // Approve makes the node in dir sign the reviewed file. It then waits a few seconds for a version
-// that has its approvals to reach the nodes that respond, and returns how far it has come.
+// that has its approvals to reach the nodes that respond, and returns how far it has come. It may add
+// to the warnings.
 func (r *AccessReview) Approve(ctx context.Context, dir string) (changed bool, status *admin.AccessStatus, err error) {
-	if changed, err = admin.ApproveAccess(ctx, dir, r.order); err != nil {
-		return false, nil, err
+	if !r.Uncounted { // otherwise the operator was not asked
+		if changed, err = r.send(ctx, dir, r.order); err != nil {
+			return false, nil, err
+		}
 	}
 	spreading, cancel := context.WithTimeout(ctx, spreadWait)
 	defer cancel()

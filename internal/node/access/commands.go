@@ -1,12 +1,15 @@
 package access
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/access/rules"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 )
 
@@ -18,8 +21,8 @@ func refusal(format string, args ...any) error {
 }
 
 // Approve signs a version at the operator's command, in place of any approval that is waiting. It
-// reports whether that is new.
-func (k *Keeper) Approve(order admin.AccessApproval) (changed bool, err error) {
+// reports whether that is new. It fails with admin.ErrNotCounted if enough members approve without this node.
+func (k *Keeper) Approve(ctx context.Context, t peer.Transport, order admin.AccessApproval) (changed bool, err error) {
 	if k.cfg.Required == 0 {
 		return false, refusal("this node has no access_approvals")
 	}
@@ -27,13 +30,35 @@ func (k *Keeper) Approve(order admin.AccessApproval) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	approvers := k.approversWithout(ctx, t)
+	if ctx.Err() != nil { // the operator has given up, which has also cut the search short
+		return false, ctx.Err()
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	changed, err = k.sign(d, order, approvers)
+	if err == nil && !order.DryRun && k.history.Dropped != nil { // the command has printed the note
+		read := k.history
+		read.Dropped = nil
+		k.remember(read)
+	}
+	return changed, err
+}
+
+// sign carries out Approve. approvers are the members that do without this node. Callers hold mu.
+func (k *Keeper) sign(d Document, order admin.AccessApproval, approvers []rules.Key) (changed bool, err error) {
 	if d.Version == k.state.InForce.Version || d.Version == k.state.Waiting.Version {
 		return false, nil
 	}
-	if err := k.checkApproval(d.Version, order.Base); err != nil || order.DryRun {
+	if err := k.checkApproval(d.Version, order); err != nil {
 		return false, err
+	}
+	if approvers != nil {
+		return false, &admin.Error{Kind: admin.ErrNotCounted, Text: fmt.Sprintf("this node does not sign, since %s serve a keyset without it, "+
+			"and would not count its approval; have members of every keyset approve the file, which then applies here too", k.listNames(approvers))}
+	}
+	if order.DryRun {
+		return false, nil
 	}
 	if err := k.cfg.Audit("access-approve", "", 0, describe(d.Version)); err != nil {
 		return false, fmt.Errorf("command refused: cannot write the audit log: %w", err)
@@ -52,17 +77,17 @@ func (k *Keeper) Approve(order admin.AccessApproval) (changed bool, err error) {
 	return true, nil
 }
 
-// checkApproval returns why the node does not sign next. base is the hash of the file with which
-// the operator has compared it. Callers hold mu.
-func (k *Keeper) checkApproval(next rules.Version, base config.Hash) error {
+// checkApproval returns why the node does not sign next. Callers hold mu.
+func (k *Keeper) checkApproval(next rules.Version, order admin.AccessApproval) error {
 	inForce, keysets := k.state.InForce.Version, k.cfg.Keysets()
 	if k.starting() || k.state.Unconfirmed && len(keysets) > 0 {
 		return errors.New("the version in force is not known yet: " + k.Hold().Text)
 	}
-	if base != inForce.File {
+	if order.Base != inForce.File {
 		return ErrOvertaken
 	}
-	if err := rules.CheckNext(inForce, next); err != nil {
+	signer := rules.Signer{InForce: inForce, Waiting: k.state.Waiting.Version, Skip: order.Skip, Now: time.Now().Unix()}
+	if err := signer.CheckNext(next); err != nil {
 		return refusal("%v", err)
 	}
 	for _, t := range keysets {
@@ -97,6 +122,9 @@ func (k *Keeper) Confirm() (waited bool) {
 	next.Unconfirmed = false
 	next.Provisional = !k.view(keysets, k.peers.latest()).TrustsOwn()
 	k.change(next)
+	noted := k.history
+	noted.Overridden = true
+	k.remember(noted)
 	k.Wake()
 	return true
 }

@@ -120,11 +120,20 @@ func (k *Keeper) take(d Document, responses map[rules.Key]response) {
 	if k.state.Waiting.Serial > d.Serial {
 		next.Waiting = k.state.Waiting
 	}
-	if d.Version != k.state.InForce.Version {
+	before := k.state
+	isNew := d.Version != before.InForce.Version
+	if isNew {
 		k.record(w, d)
 		clear(k.refused)
 	}
 	k.change(next)
+	if isNew {
+		clients := before.InForce.Parsed
+		if clients == nil {
+			clients = k.cfg.OwnClients()
+		}
+		k.remember(k.history.after(clients, d, before.Waiting.Version))
+	}
 	k.Wake() // a node that has just been confirmed may know of a later version
 }
 

@@ -36,7 +36,7 @@ func (k *Keeper) status(responses map[rules.Key]response) admin.AccessStatus {
 	keysets := k.cfg.Keysets()
 	w, blocked := k.view(keysets, responses), k.cfg.Blocked()
 	s := admin.AccessStatus{Node: k.cfg.Roster.Name(k.cfg.Roster.Self), Approvals: k.cfg.Required, Keysets: len(keysets),
-		Unconfirmed: k.state.Unconfirmed && len(keysets) > 0}
+		Unconfirmed: k.state.Unconfirmed && len(keysets) > 0, Dropped: k.history.Dropped}
 	for _, t := range keysets {
 		s.HighestThreshold = max(s.HighestThreshold, t.T)
 	}

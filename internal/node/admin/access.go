@@ -22,6 +22,24 @@ type AccessStatus struct {
 	HighestThreshold int    `json:"highest_threshold"`
 	Unconfirmed      bool   `json:"unconfirmed,omitempty"` // it serves no client until others confirm its version
 	Unsaved          string `json:"unsaved,omitempty"`     // why its version is not on its disk
+
+	Dropped *DroppedApproval `json:"dropped,omitempty"` // until its operator's next approval
+}
+
+// A DroppedApproval is an approval that was waiting when another file came into force. It is also part
+// of access-history.json.
+type DroppedApproval struct {
+	Serial   uint64      `json:"serial"`
+	Hash     config.Hash `json:"hash"`
+	BySerial uint64      `json:"by_serial"`
+	ByHash   config.Hash `json:"by_hash"`
+}
+
+// DroppedRemedy is the advice for a DroppedApproval.
+const DroppedRemedy = "if `tae-node access export` lacks your change, add it, and approve that with the next serial; otherwise approve the file in force, which ends this warning"
+
+func (d *DroppedApproval) String() string {
+	return fmt.Sprintf("this node's approval of version %d (%.8s) was dropped, since another file came into force as version %d (%.8s)", d.Serial, d.Hash, d.BySerial, d.ByHash)
 }
 
 // An AccessMember is what one node reports. Only the signers in it are verified.
@@ -227,6 +245,8 @@ func (s *AccessStatus) Settled(v *AccessVersion) bool {
 type AccessApproval struct {
 	File string      `json:"file"` // see config.AccessText
 	Base config.Hash `json:"base"` // of the file in force that the operator has compared it with; zero if none
+	// With Skip the serial may be higher than the next.
+	Skip bool `json:"skip,omitempty"`
 	// With DryRun the node only says why it would refuse.
 	DryRun bool `json:"dry_run,omitempty"`
 }

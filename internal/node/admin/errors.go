@@ -16,6 +16,9 @@ var (
 	ErrUsage         = errors.New("invalid keyset parameters")
 )
 
+// ErrNotCounted says that a node has not signed an access file, since the other members approve without it.
+var ErrNotCounted = errors.New("this node's approval would not count")
+
 // ErrNotRunning: no node is running in the directory.
 var ErrNotRunning = errors.New("no node is running in this directory")
 
@@ -26,7 +29,7 @@ type adminError struct {
 	Text string `json:"error"`
 }
 
-var adminKinds = map[string]error{"unknown": ErrUnknownKeyset, "taken": ErrNameTaken, "threshold": dprf.ErrThreshold, "keys": dprf.ErrTooManyKeys, "name": protocol.ErrName, "usage": ErrUsage}
+var adminKinds = map[string]error{"unknown": ErrUnknownKeyset, "taken": ErrNameTaken, "threshold": dprf.ErrThreshold, "keys": dprf.ErrTooManyKeys, "name": protocol.ErrName, "usage": ErrUsage, "uncounted": ErrNotCounted}
 
 // An Error is an error that the node reported to its operator.
 type Error struct {

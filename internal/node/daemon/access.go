@@ -45,7 +45,7 @@ func (a *adminServer) accessRoutes(mux *http.ServeMux) {
 			admin.Reply(w, nil, err)
 			return
 		}
-		changed, err := keeper.Approve(order)
+		changed, err := keeper.Approve(r.Context(), a.host, order)
 		admin.Reply(w, changed, err)
 	})
 	mux.Handle("POST /access/leave", withBody(func(w http.ResponseWriter, _ *http.Request, written config.Hash) {

@@ -72,6 +72,14 @@ type Configuration struct {
 // Rules returns the clients and rights that a node with this configuration enforces.
 func (c *Configuration) Rules() *policy.Rules { return c.Files.Under(c.Access.InForce.Approved()) }
 
+// Clients returns the version in force, or else the clients of the node's own files. It includes denied keys.
+func (c *Configuration) Clients() *config.Access {
+	if c.Access.InForce.HasFile() {
+		return c.Access.InForce.Parsed
+	}
+	return config.AccessOf(c.Files.Cluster, c.Files.Policy)
+}
+
 // Load is Check, but keeps the node's own files apart from the version of the access file.
 func Load(dir string) (*Configuration, error) {
 	settingsFile := filepath.Join(dir, ConfigFile)

@@ -38,3 +38,38 @@ func Caveats(before, after *config.Access, local *config.Policy, keysets []strin
 	}
 	return slices.Compact(texts)
 }
+
+// LostAuthors describes the keys that a change drops although they may have written columns and
+// volumes, whose readers accept only the keys of their cluster file.
+func LostAuthors(before, after *config.Access) (texts []string) {
+	for _, name := range slices.Sorted(maps.Keys(before.Clients)) {
+		client, kept := before.Clients[name], after.Clients[name].AllKeys()
+		authors := client.RetiredKeys
+		if slices.ContainsFunc(slices.Collect(maps.Values(client.Rights)), func(r config.PolicyRights) bool { return r.Encrypt }) {
+			authors = client.AllKeys()
+		}
+		for _, key := range authors {
+			if !slices.Contains(kept, key) {
+				texts = append(texts, fmt.Sprintf("readers with a new cluster file lose any columns and volumes that %s wrote with the key with fingerprint %s; "+
+					"unless that key was stolen, list it under retired_keys, or delete only the client's rights", name, key.Fingerprint()))
+			}
+		}
+	}
+	return texts
+}
+
+// AbsentGrantees returns the names with unexpired object grants that are no client's. A later client
+// of such a name would get the grants.
+func (r *Rules) AbsentGrantees(now time.Time) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(r.Files.Policy.Objects)) {
+		_, present := r.Cluster.Clients[name]
+		valid := func(g config.ObjectGrant) bool { return !g.Expired(now) }
+		if !present && r.Approved.File != nil && slices.ContainsFunc(r.Files.Policy.ObjectGrants(name), valid) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// AbsentGrantee is the format of the warning about one of AbsentGrantees.
+const AbsentGrantee = "this node has object grants for %s, which is no client now; a later client of that name would get them"

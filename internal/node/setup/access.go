@@ -208,7 +208,7 @@ func (a *Access) revokeObjects(client string, grants []Grant) (matched map[int]b
 // its pattern covers. A grant that matches nothing is an error, since a typing mistake
 // must not pass for a revocation. Limits stay, for a later grant.
 func (a *Access) Revoke(client string, grants []Grant) error {
-	if err := a.CheckClient(client); err != nil {
+	if err := a.CheckClient(client); err != nil && !a.HasObjectGrants(client) {
 		return err
 	}
 	if unmatched := a.RevokeHeld(client, grants); len(unmatched) > 0 {
@@ -216,6 +216,9 @@ func (a *Access) Revoke(client string, grants []Grant) error {
 	}
 	return nil
 }
+
+// HasObjectGrants reports whether the policy has any for a name. Under an access file they outlast their client.
+func (a *Access) HasObjectGrants(client string) bool { return len(a.Policy.Objects[client]) > 0 }
 
 // RevokeHeld is Revoke, but returns the grants that match nothing instead of failing.
 func (a *Access) RevokeHeld(client string, grants []Grant) (unmatched []Grant) {

@@ -45,6 +45,9 @@ func (a *Access) asFile() *config.Access { return config.AccessOf(a.Cluster, a.P
 // Rule DENY.
 func (a *Access) changeUnder(approved *config.Access, change func(*Access) (string, error)) (summary string, err error) {
 	before, wanted := a.under(approved), a.under(approved)
+	for client, grants := range a.Policy.Objects { // also those of absent clients, so that they can be revoked
+		wanted.Policy.Objects[client] = maps.Clone(grants)
+	}
 	if summary, err = change(wanted); err != nil {
 		if client, ok := errors.AsType[unlistedClient](err); ok {
 			return "", client.under(approved)
@@ -57,7 +60,7 @@ func (a *Access) changeUnder(approved *config.Access, change func(*Access) (stri
 			a.Policy.DeniedKeys = append(a.Policy.DeniedKeys, key)
 		}
 	}
-	a.Policy.RemoveObjectGrants(func(g config.ObjectGrant) bool { return before.CheckClient(g.Client) == nil })
+	a.Policy.RemoveObjectGrants(func(config.ObjectGrant) bool { return true })
 	for _, g := range wanted.Policy.AllObjectGrants() {
 		a.Policy.GrantObject(g)
 	}
@@ -68,25 +71,32 @@ func (a *Access) changeUnder(approved *config.Access, change func(*Access) (stri
 	return summary, nil
 }
 
+// Left is the result of Leave.
+type Left struct {
+	Files    *Access
+	Serial   uint64 // of the version that the node has left, or 0
+	Warnings []string
+}
+
 // Leave writes the clients and rights in force into the files of the node that runs in dir, and makes
-// it go by those. It returns the files, and the serial of the version that it has left or 0.
+// it go by those.
 //
 // The node must be running and up to date, or a revocation that it has missed would be lost for good.
-func Leave(ctx context.Context, dir string) (_ *Access, serial uint64, _ error) {
+func Leave(ctx context.Context, dir string) (Left, error) {
 	status, askErr := admin.AskAccess(ctx, dir, time.Second)
 	loaded, err := daemon.Load(dir)
 	if err != nil {
-		return nil, 0, err
+		return Left{}, err
 	}
 	version, files := loaded.Access.InForce, &Access{loaded.Files.Cluster, loaded.Files.Policy}
 	if askErr != nil && (version.HasFile() || loaded.Settings.AccessApprovals > 0) {
-		return nil, 0, askErr
+		return Left{}, askErr
 	}
 	if askErr == nil && status.Outdated() != "" {
-		return nil, 0, fmt.Errorf("%s, so nothing was changed; see `tae-node doctor`", status.Outdated())
+		return Left{}, fmt.Errorf("%s, so nothing was changed; see `tae-node doctor`", status.Outdated())
 	}
 	if !version.HasFile() {
-		return files, 0, nil
+		return Left{Files: files}, nil
 	}
 	_, err = Change(ctx, dir, func(a *Access) (string, error) {
 		files = a.under(version.Parsed)
@@ -94,16 +104,17 @@ func Leave(ctx context.Context, dir string) (_ *Access, serial uint64, _ error) 
 		return fmt.Sprintf("access leave: the clients and rights of version %d", version.Serial), nil
 	})
 	if err != nil {
-		return nil, 0, err
+		return Left{}, err
 	}
-	return files, version.Serial, admin.LeaveAccess(ctx, dir, version.File)
+	return Left{files, version.Serial, policy.Omissions(version.Parsed, files.Policy)}, admin.LeaveAccess(ctx, dir, version.File)
 }
 
 // An Export is the access file of a node.
 type Export struct {
-	Serial  uint64 `json:"serial"`
-	InForce bool   `json:"in_force"` // otherwise it has the clients and rights of the node's own files
-	File    string `json:"file"`
+	Serial   uint64   `json:"serial"`
+	InForce  bool     `json:"in_force"` // otherwise it has the clients and rights of the node's own files
+	File     string   `json:"file"`
+	Warnings []string `json:"-"`
 }
 
 // ExportFile returns the version in force on the node in dir. If there is none, it returns the node's
@@ -116,6 +127,9 @@ func ExportFile(dir string, asCluster bool) (e Export, err error) {
 	}
 	version, effective := loaded.Access.InForce, loaded.Rules()
 	e = Export{Serial: version.Serial, InForce: version.HasFile(), File: version.Text}
+	if asCluster || !e.InForce {
+		e.Warnings = policy.Omissions(loaded.Clients(), loaded.Files.Policy)
+	}
 	switch {
 	case asCluster:
 		e.File, err = effective.Cluster.Text()

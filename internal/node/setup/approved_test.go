@@ -33,16 +33,17 @@ func TestChangeUnderVersion(t *testing.T) {
 		denied  []config.PublicKey
 		holders string // of object grants
 	}{
-		"remove a key":       {change: func(a *Access) error { return a.Cluster.RemoveClientKey("shop", key(1)) }, denied: []config.PublicKey{key(1)}, holders: "absent support"},
-		"remove a client":    {change: func(a *Access) error { return a.Remove("support") }, denied: []config.PublicKey{key(4), key(3)}, holders: "absent"},
-		"grant an object":    {change: grant("shop", object), holders: "absent shop support"},
-		"revoke objects":     {change: func(a *Access) error { return a.Revoke("support", nil) }, holders: "absent"},
-		"grant a held right": {change: grant("shop", "decrypt"), holders: "absent support"},
-		"grant":              {change: grant("shop", "rotate"), refused: true},
-		"revoke":             {change: func(a *Access) error { return a.Revoke("shop", nil) }, refused: true},
-		"add a client":       {change: func(a *Access) error { return a.Cluster.AddClient("new", key(5)) }, refused: true},
-		"add a key":          {change: func(a *Access) error { return a.Cluster.AddClientKey("shop", key(5)) }, refused: true},
-		"retire a key":       {change: func(a *Access) error { return a.Cluster.RetireClientKey("shop", key(1)) }, refused: true},
+		"remove a key":                     {change: func(a *Access) error { return a.Cluster.RemoveClientKey("shop", key(1)) }, denied: []config.PublicKey{key(1)}, holders: "absent support"},
+		"remove a client":                  {change: func(a *Access) error { return a.Remove("support") }, denied: []config.PublicKey{key(4), key(3)}, holders: "absent"},
+		"grant an object":                  {change: grant("shop", object), holders: "absent shop support"},
+		"revoke objects":                   {change: func(a *Access) error { return a.Revoke("support", nil) }, holders: "absent"},
+		"revoke those of an absent client": {change: func(a *Access) error { return a.Revoke("absent", nil) }, holders: "support"},
+		"grant a held right":               {change: grant("shop", "decrypt"), holders: "absent support"},
+		"grant":                            {change: grant("shop", "rotate"), refused: true},
+		"revoke":                           {change: func(a *Access) error { return a.Revoke("shop", nil) }, refused: true},
+		"add a client":                     {change: func(a *Access) error { return a.Cluster.AddClient("new", key(5)) }, refused: true},
+		"add a key":                        {change: func(a *Access) error { return a.Cluster.AddClientKey("shop", key(5)) }, refused: true},
+		"retire a key":                     {change: func(a *Access) error { return a.Cluster.RetireClientKey("shop", key(1)) }, refused: true},
 	} {
 		files := &Access{
 			&config.Cluster{Version: 1, Name: "prod", Members: []config.Member{{Index: 1, Name: "n1", Key: key(9), Addrs: []string{"n1:7700"}}}},

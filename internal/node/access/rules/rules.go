@@ -3,7 +3,6 @@ package rules
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 )
@@ -192,36 +191,4 @@ func newestFirst(versions []Version) []Version {
 		return cmp.Or(cmp.Compare(b.Serial, a.Serial), bytes.Compare(a.File[:], b.File[:]), cmp.Compare(b.Approvals, a.Approvals))
 	})
 	return slices.Compact(versions)
-}
-
-// CheckNext returns why a node with the version inForce must not sign next. The operator reviews
-// the difference to inForce, so a file that skips or repeats a serial could undo a change unseen.
-//
-// Rule BASE.
-func CheckNext(inForce, next Version) error {
-	want := inForce.Serial + 1
-	switch {
-	case next.Serial == want:
-		return nil
-	case !inForce.HasFile():
-		return fmt.Errorf("serial: is %d, but this node has no version in force, so it must be %d; if the other members have one, see `tae-node access status`", next.Serial, want)
-	case next.Serial > want:
-		return fmt.Errorf("serial: is %d, but version %d is in force on this node, so it must be %d; if the other members have a later one, see `tae-node access status`",
-			next.Serial, inForce.Serial, want)
-	case next.Serial < inForce.Serial:
-		return fmt.Errorf("serial: is %d, but version %d is in force, so this file is outdated; start from `tae-node access export`, and give it the serial %d",
-			next.Serial, inForce.Serial, want)
-	case next.File == inForce.File:
-		return fmt.Errorf("serial: version %d is in force with %d approvals; to approve it with %d, give it the serial %d", inForce.Serial, inForce.Approvals, next.Approvals, want)
-	}
-	return fmt.Errorf("serial: version %d is in force with other content; check that the file has its changes, which `tae-node access export` prints, and give it the serial %d",
-		inForce.Serial, want)
-}
-
-// CutOff reports whether next would take away all rights on a keyset with threshold t.
-//
-// Rule THRESHOLD.
-func CutOff(inForce, next Version, t int) bool {
-	usable := !inForce.HasFile() || t <= inForce.Approvals
-	return usable && t > next.Approvals
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -197,23 +196,17 @@ func TestIsSpare(t *testing.T) {
 	}
 }
 
-func TestCheckNext(t *testing.T) {
+func TestCandidates(t *testing.T) {
+	stuck := waiting(signed(v7, 2, 5)) // n5 is no voter
+	others := reports{2: {InForce: stuck.InForce, Waiting: signed(v8, 2, 3), Required: 2}, 3: stuck, 4: stuck}
 	for _, c := range []struct {
-		inForce, next Version
-		want          string
-	}{
-		{v7, v8, ""},
-		{Version{}, version(1, "first"), ""},
-		{Version{Serial: 7}, v8, ""},
-		{Version{}, v8, "no version in force, so it must be 1"},
-		{Version{Serial: 7}, version(1, "first"), "so it must be 8"},
-		{v7, v9, "so it must be 8"},
-		{v7, v6, "outdated"},
-		{v7, rival7, "in force with other content"},
-		{v7, Version{7, 3, v7.File}, "to approve it with 3, give it the serial 8"},
-	} {
-		if err := CheckNext(c.inForce, c.next); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("version %d after %d: got %v, want %q", c.next.Serial, c.inForce.Serial, err, c.want)
+		unconfirmed, provisional bool
+		want                     int
+	}{{false, false, 1}, {false, true, 1}, {true, true, 0}} {
+		w := viewOf(stuck, others)
+		w.Provisional = c.provisional
+		if got := w.Candidates(c.unconfirmed); len(got) != c.want || c.want > 0 && got[0].Version != v8 {
+			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -97,5 +98,67 @@ func (s accessSite) expectCaughtUp(node string) {
 	refusal := s.Start("tae-client decrypt --config old/pinned.yaml object.tae")
 	if refusal.Wait() == nil || !regexp.MustCompile(fmt.Sprintf(`%s.*refused`, node)).MatchString(refusal.Printed()) {
 		s.Errorf("%s does not refuse the removed key:\n%s", node, refusal.Printed())
+	}
+}
+
+// Two nodes are recovered from share backups, which have no access file, and a client is revoked as the
+// manual says. It stays revoked when the other two return with their later serial.
+func TestRevocationSurvivesRecovery(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	s := accessSite{e2e.NewRecommendedSite(t, e2e.Bin)}
+	s.Write("plain", "secret")
+	s.Exec("tae-client encrypt -o object.tae plain")
+	first := s.Exec("tae-node access export --dir n1")
+	withSerial := func(file, serial string) string {
+		return strings.Replace(file, "serial: 1\n", "serial: "+serial+"\n", 1)
+	}
+	for _, name := range e2e.FourNodes {
+		s.StopNode(name, syscall.SIGTERM)
+		s.Write(name+"/node.yaml", s.Read(name+"/node.yaml")+"access_approvals: 2\n")
+		s.StartNodeFrom(e2e.Bin, name)
+	}
+	s.approve(first, "version 1: in force on n1, n2, n3, n4\n")
+	s.approve(withSerial(first, "2"), "version 2: in force on n1, n2, n3, n4\n")
+	s.Start("tae-client decrypt --config old/client.yaml object.tae").Expect(0, "secret")
+	for _, name := range e2e.FourNodes {
+		s.StopNode(name, syscall.SIGTERM)
+	}
+
+	recovered := e2e.FourNodes[:2]
+	s.Write("pass", "a long passphrase for the share backups")
+	for _, name := range recovered {
+		s.Exec(fmt.Sprintf("tae-node share backup --with-identity -o %s.shares --backup-passphrase-file pass --dir %[1]s", name))
+		settings, cluster := s.Read(name+"/node.yaml"), s.Read(name+"/cluster.yaml")
+		s.Check(errors.Join(os.RemoveAll(s.Path(name)), os.RemoveAll(s.Path(name+".backup")), os.Mkdir(s.Path(name), 0o700)))
+		s.Write(name+"/node.yaml", settings)
+		s.Write(name+"/cluster.yaml", cluster)
+		s.Write(name+"/policy.yaml", "version: 1\n")
+		s.Exec(fmt.Sprintf("tae-node share restore %s.shares --backup-passphrase-file pass --offline --dir %[1]s", name))
+		s.StartNode(name)
+	}
+	s.Everywhere("tae-node keyset serve --all", "")
+	withoutOld := regexp.MustCompile(`(?s)  old:.*`).ReplaceAllString(first, "")
+	s.Write("access.yaml", withoutOld)
+	s.Start("tae-node access approve access.yaml --dry-run --dir n1").Expect(0, "never lower the serial")
+	s.Write("access.yaml", withSerial(withoutOld, "3"))
+	advice := s.Start("tae-node access approve access.yaml --yes --dir n1").Expect(4, "never lower the serial")
+	s.Write("access.yaml", withSerial(withoutOld, regexp.MustCompile(`serial: (\d+)`).FindStringSubmatch(advice)[1]))
+	for _, name := range recovered {
+		if printed := s.Exec("tae-node access approve access.yaml --skip --yes --dir " + name); strings.Contains(printed, "never lower") {
+			s.Errorf("%s repeats the advice that was followed:\n%s", name, printed)
+		}
+	}
+	const expect = "tae-node access status --expect access.yaml --dir n1"
+	s.Start(expect).Expect(1, "n3 is down; n4 is down")
+	s.Start("tae-node access export --cluster --dir n1").Expect(0, "may be outdated")
+
+	for _, name := range e2e.FourNodes[2:] {
+		s.StartNodeFrom(e2e.Bin, name)
+	}
+	s.Await("the revocation to be complete", func() bool { return s.Start(expect).Wait() == nil })
+	s.Start("tae-client decrypt object.tae").Expect(0, "secret")
+	if revoked := s.Start("tae-client decrypt --config old/client.yaml object.tae"); revoked.Wait() == nil || strings.Contains(revoked.Printed(), "secret") {
+		s.Errorf("the revoked client decrypts:\n%s", revoked.Printed())
 	}
 }

@@ -59,8 +59,12 @@ func (c accessCluster) file(serial uint64, clients ...string) string {
 	return text
 }
 
+func (c accessCluster) dial(i int) peer.Transport {
+	return c.Network.Dial(netsim.Caller{Key: c.Config.Members[i-1].Key, Node: i})
+}
+
 func (c accessCluster) tryApprove(i int, file string) error {
-	_, err := c.keeper(i).Approve(admin.AccessApproval{File: file, Base: c.keeper(i).InForce().File})
+	_, err := c.keeper(i).Approve(c.t.Context(), c.dial(i), admin.AccessApproval{File: file, Base: c.keeper(i).InForce().File})
 	return err
 }
 
@@ -170,7 +174,7 @@ func TestAccessFileReachesAllNodes(t *testing.T) {
 				t.Errorf("got %v, want a refusal of the serial", err)
 			}
 		}
-		if _, err := c.keeper(2).Approve(admin.AccessApproval{File: c.file(2, "app")}); !errors.Is(err, access.ErrOvertaken) {
+		if _, err := c.keeper(2).Approve(t.Context(), c.dial(2), admin.AccessApproval{File: c.file(2, "app")}); !errors.Is(err, access.ErrOvertaken) {
 			t.Errorf("got %v, want a refusal of the base", err)
 		}
 	})
