@@ -27,7 +27,15 @@ func (l *life) initClient(machine, name string) {
 }
 
 func (l *life) giveClusterFile(machine string) {
-	l.run(machine, l.page("incidents.md", "## A client's key is stolen", "access export", "n1", l.founders()[0]))
+	const page, heading = "operations/clients.md", "## Give a client the cluster file"
+	operator := l.founders()[0]
+	l.run(operator, "cp ../repository/access.yaml .")
+	export := l.page(page, heading, "access export")
+	if l.down != "" { // the command names that node, and the operator goes on
+		export = strings.Replace(export, "\n", " || test $? = 1\n", 1)
+	}
+	l.insist(commandsWork, operator, export)
+	l.run(machine, fmt.Sprintf("cp ../%s/next.yaml .\n", operator)+l.page(page, heading, "mv next.yaml"))
 }
 
 // accessFile returns the next version, with the clients of the model.
@@ -56,6 +64,7 @@ func (l *life) accessFile() string {
 // An added node's operator is the second, and may be told that their approval does not count.
 func (l *life) approve() {
 	file := l.accessFile()
+	l.Save("repository", "access.yaml", file)
 	command := l.page("install.md", "## 6. Add an application", "access approve")
 	approveOn := func(node string) {
 		l.Save(node, "access.yaml", file)
@@ -65,7 +74,8 @@ func (l *life) approve() {
 	approveOn(l.founders()[0])
 	if l.added != "" && l.added != l.down {
 		l.Save(l.added, "access.yaml", file)
-		if l.watch(deniedIsDenied, func() bool { return l.try(l.added, command).err == nil && l.version(l.added) == l.serial }) {
+		l.awaitVersion(l.added, l.serial-1)
+		if l.try(l.added, command).err == nil && l.version(l.added) == l.serial {
 			return
 		}
 	}
@@ -104,7 +114,17 @@ func (l *life) addClient(args []string) {
 	}
 }
 
-func (l *life) revoke([]string) { l.approve() }
+// revoke leaves the client's object grants to the doctors' advice, if they are consulted.
+func (l *life) revoke(args []string) {
+	l.approve()
+	if l.complete() {
+		return
+	}
+	for _, node := range l.running() {
+		l.awaitVersion(node, l.serial)
+		l.run(node, "tae-node client revoke "+args[0]+" --ensure --dir node")
+	}
+}
 
 // grantObject is done by other operators than those who approve the access file.
 func (l *life) grantObject(args []string) {

@@ -20,7 +20,7 @@ import (
 // An incident is a site with a rotator, and the steps of "A node is stolen".
 type incident struct {
 	operatedSite
-	block, replace, accept, rotate, destroy, status, shorten, setAddress, distribute e2e.PageBlock
+	block, replace, accept, rotate, destroy, status, shorten, setAddress e2e.PageBlock
 }
 
 var invoices = []string{"invoices/old.tae", "invoices/order.tae"}
@@ -36,7 +36,7 @@ func newIncident(t *testing.T) *incident {
 func newIncidentSite(t *testing.T) *incident {
 	steps := e2e.PageBlocks(t, "incidents.md", "## A node is stolen")
 	s := &incident{operatedSite: newOperatedSite(t), block: steps[0], replace: steps[1], accept: steps[2], rotate: steps[3],
-		destroy: steps[4], status: steps[5], shorten: steps[6], setAddress: steps[7], distribute: steps[8]}
+		destroy: steps[4], status: steps[5], shorten: steps[6], setAddress: steps[7]}
 	ports, release, err := devcluster.FreePorts(2)
 	e2e.OrFatal(t, err)
 	t.Cleanup(release)

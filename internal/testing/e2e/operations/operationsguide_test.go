@@ -39,7 +39,7 @@ func TestOperationsGuides(t *testing.T) {
 	rights := section("clients.md", "## Grant and revoke rights")
 	s.EditAccess(rights[0].Text)
 	rights[1].Output = "+ shop may rotate until 2030-01-31T18:00:00Z under orders\nversion 2: in force on n1, n2, n3, n4\n"
-	s.operate(rights[1])
+	s.operate(rights[1:]...)
 	s.addClient("support", "")
 	grant := section("clients.md", "## Approve one decryption")
 	s.Shell("shop", "cp order.tae record.tae; cp record.tae ../support")
@@ -53,8 +53,9 @@ func TestOperationsGuides(t *testing.T) {
 		key := find(`(ed25519:\S+)`, s.Shell("shop", newKey[0].Text))
 		s.substitute("PUBLIC_KEY", key)
 		s.substitute("OLD_KEY", oldKey)
-		s.operate(newKey[1:3]...)
-		s.operate(newKey[3:]...)
+		s.operate(newKey[1])
+		s.giveClusterFile("shop")
+		s.operate(newKey[2:]...)
 		s.Shell("shop", "if TAE_CLIENT_KEY_FILE=$PWD/old.key tae-client decrypt order.tae; then exit 1; fi")
 		oldKey = key
 	}

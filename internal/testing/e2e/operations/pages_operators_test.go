@@ -134,3 +134,13 @@ func (s operatedSite) restart(node string) {
 func (s operatedSite) substitute(word, value string) {
 	s.Replace = slices.Insert(s.Replace, 0, word, value)
 }
+
+// giveClusterFile has the operator of n1 export the cluster file, and send it to clients.
+func (s operatedSite) giveClusterFile(clients ...string) {
+	s.Helper()
+	steps := e2e.PageBlocks(s.T, "operations/clients.md", "## Give a client the cluster file")
+	s.Await("n1", steps[0].Text)
+	for _, client := range clients {
+		s.Shell(client, "cp ../n1/next.yaml .\n"+steps[1].Text)
+	}
+}

@@ -20,7 +20,7 @@ func TestStolenClientKeyGuide(t *testing.T) {
 	t.Parallel()
 	s := newOperatedSite(t)
 	steps := e2e.PageBlocks(t, "incidents.md", "## A client's key is stolen")
-	edit, remove, search, authors, repair, distribute := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5]
+	edit, remove, search, authors, repair := steps[0], steps[1], steps[2], steps[3], steps[4]
 	distinct := func(pattern, text string) []string {
 		return slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(pattern).FindAllString(text, -1))))
 	}
@@ -45,7 +45,9 @@ func TestStolenClientKeyGuide(t *testing.T) {
 
 	newKey := e2e.PageBlocks(t, "operations/clients.md", "## Change a client's key")
 	s.substitute("PUBLIC_KEY", distinct(publicKey, s.Shell("shop", newKey[0].Text))[0])
-	s.operate(newKey[1:3]...)
+	s.operate(newKey[1])
+	s.giveClusterFile("shop")
+	s.operate(newKey[2])
 	s.Shell("n1", `for node in ../n[1-4]; do tae-node client list --dir $node/node; done > list
 		grep 'last served' list
 		test $(grep -c 'is not connected, not served since' list) -ge 4`)
@@ -76,7 +78,8 @@ func TestStolenClientKeyGuide(t *testing.T) {
 	s.Shell("early", "cp -R ../shop/. .; tae-node access export --cluster --dir ../n1/node > cluster.yaml")
 	s.Shell("early", "if "+query+" 2> error; then exit 1; fi; grep 'column reindex --index' error")
 	s.Shell("early", "if "+export+" > image 2> error; then exit 1; fi; grep 'volume rekey' error")
-	s.operate(repair, distribute)
+	s.operate(repair)
+	s.giveClusterFile("shop")
 	s.Shell("shop", query+" | grep ada@shop.test")
 	s.Shell("shop", export+" | cmp - ../thief/image")
 

@@ -26,7 +26,7 @@ func (s *incident) moveThird() {
 	s.Shell("n3", s.block.Text+"tae-node keyset acknowledge --all --dir node") // the restore has held the retired epoch
 	printed, _ := s.try(s.setAddress)
 	s.wantText(printed, warning)
-	s.operate(s.distribute)
+	s.giveClusterFile("shop", "rotator")
 }
 
 func TestSecondLostNodeGuide(t *testing.T) {
@@ -83,13 +83,13 @@ func TestTwoStolenNodesGuide(t *testing.T) {
 	s.startSpare("n5", "n4")
 	s.begin(s.replace)()
 
-	s.operate(s.distribute)
+	s.giveClusterFile("shop", "rotator")
 	s.StopNode("n3")
 	s.Follow(e2e.PageBlock{Machines: []string{"n1", "n2", "n5"}, Text: "tae-node cluster block n3 --dir node"})
 	s.startSpare("n6", "n3")
 	s.begin(replace)()
 	s.begin(accept)()
-	s.operate(s.distribute)
+	s.giveClusterFile("shop", "rotator")
 	s.wantJointExposure(admin.StepDestroy)
 
 	t.Log("a rotation comes first by mistake, and the re-encryption still reaches every object")
