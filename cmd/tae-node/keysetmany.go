@@ -171,12 +171,30 @@ func rotateMany(s *selection) error {
 	return s.report(outcomes)
 }
 
+// oneIfAccessWaits returns one keyset if the node waits for the confirmation of its clients and rights.
+// Serving any keyset ends that wait.
+func oneIfAccessWaits(s *selection) []string {
+	status, err := admin.AskAccess(s.c.Context(), s.dir, operator.AccessWait)
+	if err != nil || !status.Unconfirmed {
+		return nil
+	}
+	for _, k := range s.keysets {
+		if k.Serving || k.Kind == keystate.Starting {
+			return []string{k.Name}
+		}
+	}
+	return nil
+}
+
 // serveMany overrides the wait of every keyset that has one.
 func serveMany(s *selection) error {
 	if len(s.keysets) == 0 {
 		return s.noMatch()
 	}
 	names := admin.Names(s.keysets, admin.AwaitsConfirmation)
+	if len(names) == 0 {
+		names = oneIfAccessWaits(s)
+	}
 	if len(names) == 0 {
 		fmt.Fprintln(cli.Notes(s.c), "no keyset waits for confirmation")
 		return s.report(nil)

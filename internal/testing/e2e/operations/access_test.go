@@ -161,4 +161,17 @@ func TestRevocationSurvivesRecovery(t *testing.T) {
 	if revoked := s.Start("tae-client decrypt --config old/client.yaml object.tae"); revoked.Wait() == nil || strings.Contains(revoked.Printed(), "secret") {
 		s.Errorf("the revoked client decrypts:\n%s", revoked.Printed())
 	}
+
+	// n3 loses only its version, and is alone. Its keysets need no confirmation, but the wait must end too.
+	for _, name := range e2e.FourNodes {
+		s.StopNode(name, syscall.SIGTERM)
+	}
+	s.Write("n3/access.json", "")
+	s.StartNode("n3")
+	const status = "tae-node access status --json --dir n3"
+	s.Start(status).Expect(0, `"unconfirmed"`)
+	s.Exec("tae-node keyset serve --all --dir n3")
+	if printed := s.Exec(status); strings.Contains(printed, `"unconfirmed"`) {
+		s.Errorf("n3 still waits:\n%s", printed)
+	}
 }
