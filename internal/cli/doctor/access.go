@@ -74,8 +74,16 @@ func (r *Report) accessVersions(s *admin.AccessStatus) {
 	} else {
 		r.ok(AccessCheck, "%s", s.Summary()[0])
 	}
+	next := uint64(1)
+	if own.InForce != nil {
+		next = own.InForce.Serial + 1
+	}
 	for _, v := range s.Waiting() {
-		r.warn(AccessCheck, "another operator runs `tae-node access approve` with the same file; or let a corrected file with that serial take its place", "%s", s.Describe(v))
+		command := "tae-node access approve"
+		if v.Serial > next {
+			command += " --skip"
+		}
+		r.warn(AccessCheck, "another operator runs `"+command+"` with the same file; or let a corrected file with that serial take its place", "%s", s.Describe(v))
 	}
 	if s.Dropped != nil {
 		r.warn(AccessCheck, admin.DroppedRemedy, "%v", s.Dropped)

@@ -34,7 +34,8 @@ func TestAccessVersions(t *testing.T) {
 		"this one lacks it":      {func(s *admin.AccessStatus) { off(s, 0) }, "set access_approvals: 2"},
 		"another lacks it":       {func(s *admin.AccessStatus) { off(s, 3) }, "n4 has no access_approvals"},
 		"a rival":                {func(s *admin.AccessStatus) { s.Members[3].InForce = version(8, 2) }, "n4 has version 8 (02000000)"},
-		"a waiting approval":     {func(s *admin.AccessStatus) { s.Members[1].Waiting = version(9, 3, "n2") }, "approved by n2; needs 1 more approval"},
+		"a waiting approval":     {func(s *admin.AccessStatus) { s.Members[1].Waiting = version(9, 3, "n2") }, "approved by n2; needs 1 more approval; another operator runs `tae-node access approve` "},
+		"one that skips":         {func(s *admin.AccessStatus) { s.Members[1].Waiting = version(10, 3, "n2") }, "access approve --skip"},
 		"a dropped approval": {func(s *admin.AccessStatus) {
 			s.Dropped = &admin.DroppedApproval{Serial: 8, Hash: config.Hash{2}, BySerial: 8, ByHash: config.Hash{1}}
 		},

@@ -183,8 +183,8 @@ func ownerOf(file *config.Access, key config.PublicKey) (client string) {
 func rivals(status *admin.AccessStatus, v *admin.AccessVersion) (warnings []string) {
 	for _, other := range status.Waiting() {
 		if other.Serial > v.Serial {
-			warnings = append(warnings, fmt.Sprintf("%s approved version %v, which would replace this one; if nobody wants it, give this file that serial",
-				strings.Join(other.Signers, ", "), other))
+			warnings = append(warnings, fmt.Sprintf("%s approved version %v, which would replace this one; %s",
+				strings.Join(other.Signers, ", "), other, endApproval))
 		}
 		if other.Serial != v.Serial || other.Same(v) {
 			continue

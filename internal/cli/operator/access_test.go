@@ -88,7 +88,7 @@ func TestWarningsBeforeApproval(t *testing.T) {
 		"a node behind":               {func(n *nodeState) { n.status.Members[2].InForce = otherVersion(6) }, unchanged, false, ""},
 		"a node ahead with this file": {func(n *nodeState) { n.status.Members[2] = agreeing(unchanged).Members[2] }, unchanged, false, ""},
 		"a spare ahead":               {func(n *nodeState) { n.status.Members[2].InForce, n.status.Members[2].Counts = otherVersion(9), false }, unchanged, false, ""},
-		"a later approval":            {func(n *nodeState) { n.status.Members[2].Waiting = otherVersion(9) }, unchanged, false, "n3 approved version 9"},
+		"a later approval":            {func(n *nodeState) { n.status.Members[2].Waiting = otherVersion(9) }, unchanged, false, "n3 approved version 9 (09000000), which would replace this one; to end it, approve the right file with that serial and --skip"},
 		"a dropped approval":          {func(n *nodeState) { n.status.Dropped = &admin.DroppedApproval{Serial: 7} }, inForce, false, "was dropped"},
 		"a repeated skip":             {func(n *nodeState) { n.loaded.Access.Waiting = accessVersion(t, 9, writingShop) }, accessVersion(t, 9, writingShop), false, ""},
 	} {
@@ -143,7 +143,7 @@ func TestExpectAccessAndOutdated(t *testing.T) {
 		"one lacks the setting": {func(s *admin.AccessStatus) { silence(s, admin.AccessOff, 3) }, "n4 has no access_approvals", ""},
 		"one is behind":         {func(s *admin.AccessStatus) { s.Members[2].InForce = otherVersion(6) }, "n3 has version 6", ""},
 		"a rival":               {func(s *admin.AccessStatus) { s.Members[2].InForce = otherVersion(7) }, "n3 has version 7 (09", "n3 has version 7 (09"},
-		"a later approval":      {func(s *admin.AccessStatus) { s.Members[2].Waiting = otherVersion(8) }, "n3 has a waiting approval of version 8", ""},
+		"a later approval":      {func(s *admin.AccessStatus) { s.Members[2].Waiting = otherVersion(8) }, "n3 has a waiting approval of version 8 (09000000): " + endApproval, ""},
 		"an ended approval":     {func(s *admin.AccessStatus) { s.Members[2].Waiting = otherVersion(7) }, "", ""},
 		"unconfirmed":           {func(s *admin.AccessStatus) { s.Unconfirmed = true }, "", "not yet confirmed"},
 		"a full disk":           {func(s *admin.AccessStatus) { s.Unsaved = "no space" }, "n1 cannot store it", "cannot store"},

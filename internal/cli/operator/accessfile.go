@@ -34,6 +34,10 @@ func versionOf(v *admin.AccessVersion) rules.Version {
 	return rules.Version{Serial: v.Serial, Approvals: v.Approvals, File: v.Hash}
 }
 
+// endApproval is the remedy for an unwanted approval with a higher serial. A faulty member can show a
+// new one after each attempt.
+const endApproval = "to end it, approve the right file with that serial and --skip; if the node's operator never gave it, block the node"
+
 // ExpectAccess fails unless the change to a file is complete, and then names the nodes on which it is not.
 func ExpectAccess(s *admin.AccessStatus, file rules.Version) error {
 	change := &admin.AccessVersion{Serial: file.Serial, Hash: file.File, Approvals: s.Approvals}
@@ -44,8 +48,7 @@ func ExpectAccess(s *admin.AccessStatus, file rules.Version) error {
 		case progress == rules.Lacking:
 			obstacles = append(obstacles, m.Name+" "+m.Lacks(change))
 		case progress == rules.Threatened:
-			obstacles = append(obstacles, fmt.Sprintf("%s has a waiting approval of version %v: to end it, approve the right file with that serial; "+
-				"if its operator never gave it, block %[1]s", m.Name, m.Waiting))
+			obstacles = append(obstacles, fmt.Sprintf("%s has a waiting approval of version %v: %s", m.Name, m.Waiting, endApproval))
 		case m.Name == s.Node && s.Unsaved != "":
 			obstacles = append(obstacles, m.Name+" cannot store it")
 		}
