@@ -42,8 +42,9 @@ func (w View) Candidates(unconfirmed bool) []Signed {
 	if unconfirmed {
 		return nil
 	}
-	// The operator has ended the wait. If all members have the same provisional version, none can
-	// confirm another, and only a new one ends that.
+	// The operator has ended the wait. If all members have a provisional version, none can confirm
+	// another, and only a new one ends that. A faulty member gains nothing: had it not misled this
+	// node, the node would take the same versions.
 	return w.Newer()
 }
 

@@ -198,15 +198,24 @@ func TestIsSpare(t *testing.T) {
 
 func TestCandidates(t *testing.T) {
 	stuck := waiting(signed(v7, 2, 5)) // n5 is no voter
-	others := reports{2: {InForce: stuck.InForce, Waiting: signed(v8, 2, 3), Required: 2}, 3: stuck, 4: stuck}
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		unconfirmed, provisional bool
-		want                     int
-	}{{false, false, 1}, {false, true, 1}, {true, true, 0}} {
-		w := viewOf(stuck, others)
+		shown                    Signed
+		taken                    bool
+	}{
+		"confirmed":                       {false, false, signed(v8, 2, 3), true},
+		"unconfirmed":                     {true, true, signed(v8, 2, 3), false},
+		"provisional after keyset serve":  {false, true, signed(v8, 2, 3), true},
+		"that, with a spare's approval":   {false, true, signed(v8, 2, 5), false},
+		"that, with an earlier version":   {false, true, signed(v6, 2, 3), false},
+		"that, with a rival of its first": {false, true, signed(rival7, 2, 3), false},
+	} {
+		w := viewOf(stuck, reports{2: {InForce: stuck.InForce, Waiting: c.shown, Required: 2}, 3: stuck, 4: stuck})
 		w.Provisional = c.provisional
-		if got := w.Candidates(c.unconfirmed); len(got) != c.want || c.want > 0 && got[0].Version != v8 {
-			t.Errorf("%+v: got %+v", c, got)
+		got := w.Candidates(c.unconfirmed)
+		taken := len(got) > 0
+		if taken != c.taken || taken && got[0].Version != c.shown.Version {
+			t.Errorf("%s: got %+v", name, got)
 		}
 	}
 }
