@@ -61,7 +61,8 @@ func (s Signer) RecoveryAdvice(next Version) string {
 // advice would then give each operator another serial.
 func (s Signer) FollowsAdvice(next Version) bool {
 	const day = 24 * 60 * 60
-	return s.Skip && int64(next.Serial) >= s.Now-day
+	skips := s.Skip && next.Serial > s.InForce.Serial+1 // the version in force may be from a recovery of that day too
+	return skips && int64(next.Serial) >= s.Now-day
 }
 
 // CutOff reports whether next would take away all rights on a keyset with threshold t.

@@ -47,12 +47,19 @@ func TestCheckNext(t *testing.T) {
 }
 
 func TestFollowsAdvice(t *testing.T) {
-	for _, c := range []struct {
-		serial     uint64
-		skip, want bool
-	}{{1_799_996_400, true, true}, {1_900_000_000, true, true}, {1_799_996_400, false, false}, {1_700_000_000, true, false}, {4, true, false}} {
-		if got := (Signer{Skip: c.skip, Now: now}).FollowsAdvice(version(c.serial, "file")); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
+	const now = 1_800_000_000
+	for name, c := range map[string]struct {
+		inForce, next uint64
+		skip, want    bool
+	}{
+		"as advised":                   {7, now - 60, true, true},
+		"without --skip":               {7, now - 60, false, false},
+		"an old time":                  {7, now - 100_000, true, false},
+		"counted from a recent advice": {now - 60, now - 59, true, false},
+	} {
+		s := Signer{InForce: version(c.inForce, "old"), Skip: c.skip, Now: now}
+		if got := s.FollowsAdvice(version(c.next, "new")); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }
