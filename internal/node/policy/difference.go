@@ -132,20 +132,26 @@ func sortedUnion[V config.AccessClient | config.PolicyRights](a, b map[string]V)
 }
 
 // Denials describes the keys of an access file that a node's policy denies.
-func Denials(file *config.Access, local *config.Policy) []string {
-	return describeDenied(file, local, fmt.Sprintf("version %d lists %%s, which denied_keys in this node's policy shuts out", file.Serial))
+func Denials(file *config.Access, local *config.Policy) (texts []string) {
+	for _, key := range describeDenied(file, local) {
+		texts = append(texts, fmt.Sprintf("version %d lists %s, which denied_keys in this node's policy shuts out", file.Serial, key))
+	}
+	return texts
 }
 
 // Omissions describes the same keys for output that leaves them out.
-func Omissions(file *config.Access, local *config.Policy) []string {
-	return describeDenied(file, local, "%s is left out, since denied_keys in this node's policy has it; readers with such a cluster file lose any columns and volumes that it wrote")
+func Omissions(file *config.Access, local *config.Policy) (texts []string) {
+	for _, key := range describeDenied(file, local) {
+		texts = append(texts, key+" is left out, since denied_keys in this node's policy has it; readers with such a cluster file lose any columns and volumes that it wrote")
+	}
+	return texts
 }
 
-func describeDenied(file *config.Access, local *config.Policy, format string) (texts []string) {
+func describeDenied(file *config.Access, local *config.Policy) (texts []string) {
 	for _, name := range slices.Sorted(maps.Keys(file.Clients)) {
 		for _, key := range file.Clients[name].AllKeys() {
 			if slices.Contains(local.DeniedKeys, key) {
-				texts = append(texts, fmt.Sprintf(format, "the key of client "+name+" with fingerprint "+key.Fingerprint()))
+				texts = append(texts, fmt.Sprintf("the key of client %s with fingerprint %s", name, key.Fingerprint()))
 			}
 		}
 	}
