@@ -70,9 +70,11 @@ epochs that each keyset has.
 
 --exposed-to selects the retired epochs that a former member had, by default in all keysets.
 It requires --after or --cancel, and ends no hold. A wait that is under way gets the new
-length, counted from its beginning. It skips an epoch, and exits with 20, if a store last
-had objects in it and nothing shows that they have left, or if the keyset is disabled and no
-report shows it clean. If such a keyset awaits deletion, it only gets a note.
+length, counted from its beginning.
+
+With a pattern or --exposed-to, the command skips an epoch, and exits with 20, if a store
+last had objects in it and nothing shows that they have left, or if the keyset is disabled
+and no report shows it clean. If such a keyset awaits deletion, it only gets a note.
 --ignore-stores overrides all that.
 
 Without --after, the keys are destroyed at once. Objects still in the epoch are unrecoverable
@@ -96,11 +98,11 @@ destruction if it cannot. Share backups still contain the keys too.`,
 			if c.Flags().Changed(exposedTo) {
 				return destroyExposed(c, args, &order)
 			}
-			if c.Flags().Changed(ignoreStores) {
-				return exit.With(exit.Usage, errors.New("--ignore-stores requires --exposed-to"))
-			}
 			if isPattern(args[0]) {
 				return destroyMany(c, args, &selected, &order)
+			}
+			if c.Flags().Changed(ignoreStores) {
+				return exit.With(exit.Usage, errors.New("--ignore-stores requires --exposed-to or a pattern"))
 			}
 			epochs, err := selected.resolve(c, dir, args[0])
 			if err == nil && len(epochs) > 0 && !order.Cancel {
@@ -116,55 +118,10 @@ destruction if it cannot. Share backups still contain the keys too.`,
 	}
 	selected.flags(c)
 	c.Flags().String(exposedTo, "", "the epochs that this former member had, instead of --epoch")
-	c.Flags().Bool(ignoreStores, false, "with --exposed-to: also close epochs that a store or a disabled keyset may use, which stops their reads")
+	c.Flags().Bool(ignoreStores, false, "with a pattern or --exposed-to: also close epochs that a store or a disabled keyset may use, which stops their reads")
 	order.add(c)
 	c.Flags().BoolVar(&order.WithoutBackup, "without-backup", false, "destroy the keys even if this node cannot archive them")
 	return dirFlag(c, &dir)
-}
-
-func destroyMany(c *cobra.Command, args []string, selected *epochRange, order *erasureFlags) error {
-	if order.After == 0 && !order.Cancel {
-		return exit.With(exit.Usage, errors.New("a pattern requires --after or --cancel; destroy at once only by name"))
-	}
-	if err := selected.check(c); err != nil {
-		return err
-	}
-	s, err := selectKeysets(c, args, false)
-	if err != nil {
-		return err
-	}
-	names := admin.Names(s.keysets, admin.Held)
-	if len(names) == 0 {
-		return s.noMatch()
-	}
-	var outcomes []operator.Outcome
-	for _, name := range names {
-		epochs := selected.retired(s.keysets, name)
-		if len(epochs) == 0 {
-			fmt.Fprintf(cli.Notes(c), "keyset %s has no such retired epoch\n", name)
-		}
-		scheduled, err := s.destroy(name, epochs, order)
-		if err != nil {
-			return err
-		}
-		outcomes = append(outcomes, scheduled...)
-	}
-	return s.report(outcomes)
-}
-
-// destroy gives an order for some epochs of one of the selected keysets.
-func (s *selection) destroy(name string, epochs []uint16, order *erasureFlags) (outcomes []operator.Outcome, err error) {
-	if len(epochs) > 0 && !order.Cancel {
-		fmt.Fprintf(cli.Notes(s.c), "keyset %s\n", name)
-		if err := confirmDestroy(s.c, s.dir, name, epochs, order); err != nil {
-			return nil, err
-		}
-	}
-	for _, epoch := range epochs {
-		info, err := admin.EraseEpoch(s.c.Context(), s.dir, name, epoch, order.Erasure)
-		outcomes = append(outcomes, operator.Outcome{Name: name, Info: info, Err: err})
-	}
-	return outcomes, nil
 }
 
 // confirmDestroy shows what still uses the epochs, and asks for confirmation.
@@ -173,6 +130,16 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 	if err != nil {
 		return err
 	}
+	describeDestruction(c, dir, s, name, epochs, order)
+	which := fmt.Sprint("epoch ", epochs[0])
+	if len(epochs) > 1 {
+		which = fmt.Sprintf("%d epochs (%d to %d)", len(epochs), epochs[0], epochs[len(epochs)-1])
+	}
+	return order.confirm(c, which, name, "Objects still under these keys can then be read only by a recall, which needs the archives of t members.")
+}
+
+// describeDestruction shows what still uses the epochs. The status must come from admin.ArchiveStatus.
+func describeDestruction(c *cobra.Command, dir string, s *admin.NodeStatus, name string, epochs []uint16, order *erasureFlags) {
 	for _, k := range s.Keysets {
 		if k.Name != name || !slices.Contains(epochs, k.Epoch) || !k.Serving {
 			continue
@@ -199,11 +166,6 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 			}
 		}
 	}
-	which := fmt.Sprint("epoch ", epochs[0])
-	if len(epochs) > 1 {
-		which = fmt.Sprintf("%d epochs (%d to %d)", len(epochs), epochs[0], epochs[len(epochs)-1])
-	}
-	return order.confirm(c, which, name, "Objects still under these keys can then be read only by a recall, which needs the archives of t members.")
 }
 
 func deleteCommand() *cobra.Command {

@@ -16,7 +16,7 @@ import (
 // exposedTo is the flag that selects keysets and epochs by a former member.
 const exposedTo = "exposed-to"
 
-// ignoreStores is the flag that closes exposed epochs which are known to be in use.
+// ignoreStores is the flag that closes epochs which are known to be in use.
 const ignoreStores = "ignore-stores"
 
 // exposure returns the selected keysets of which the node of --exposed-to may have shares.
@@ -55,41 +55,13 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if !order.Cancel {
 		printWarning(c, e.JointExposure())
 	}
-	var outcomes []operator.Outcome
-	var skipped, noted bool
+	var targets []destroyTarget
 	for _, k := range e.Keysets {
-		plan := operator.Destruction{Epochs: k.Retired}
-		if !order.Cancel {
-			plan = operator.PlanDestruction(k.Name, k.Retired, k.EpochUse, k.Silent, s.flag(ignoreStores))
-		}
-		for _, warning := range plan.Warnings {
-			printWarning(c, "keyset "+k.Name+": "+warning)
-		}
-		for _, note := range plan.Notes {
-			noted = true
-			fmt.Fprintf(cli.Notes(c), "keyset %s: %s\n", k.Name, note)
-		}
-		scheduled, err := s.destroy(k.Name, plan.Epochs, order)
-		if err != nil && len(outcomes) > 0 { // those are scheduled already
-			return errors.Join(err, s.report(outcomes))
-		}
-		if err != nil {
-			return err
-		}
-		outcomes = append(outcomes, scheduled...)
-		for _, err := range plan.Skipped {
-			skipped = true
-			outcomes = append(outcomes, operator.Outcome{Name: k.Name, Err: err})
-		}
-		if err := operator.CheckRenewed(e.Node, k); err != nil && !order.Cancel {
-			outcomes = append(outcomes, operator.Outcome{Name: k.Name, Err: err})
-		}
+		targets = append(targets, destroyTarget{name: k.Name, epochs: k.Retired, use: k.EpochUse, silent: k.Silent, unfinished: operator.CheckRenewed(e.Node, k)})
 	}
-	if skipped && c.Context().Err() == nil {
-		return exit.With(exit.Partial, s.report(outcomes)) // also if nothing was scheduled
-	}
-	if len(outcomes) == 0 && !noted {
+	open := func(t destroyTarget) bool { return len(t.epochs) > 0 || t.unfinished != nil }
+	if !slices.ContainsFunc(targets, open) {
 		fmt.Fprintf(cli.Notes(c), "this node has no retired epoch left that %s had\n", e.Node)
 	}
-	return s.report(outcomes)
+	return s.destroyAll(targets, order)
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
@@ -29,7 +31,9 @@ func acceptCommand() *cobra.Command {
 		if asJSON, _ := c.Flags().GetBool("json"); asJSON {
 			return k, nil
 		}
-		return operator.AfterExchange(ctx, dir, k), nil
+		k = operator.AfterExchange(ctx, dir, k)
+		adviseWaiting(c, name, []operator.Outcome{{Info: k}})
+		return k, nil
 	})
 	c.Long = `Approve what another node has proposed: a new keyset, epoch or era, a refresh, or a
 change of members or threshold. The command also approves a member's request to repair
@@ -45,6 +49,10 @@ should use "tae-node keyset create --ensure", which approves nothing else.
 
 With a pattern or --all, the command lists the requests, asks on a terminal, and approves
 only those listed.
+
+A new epoch becomes active once every member has approved it, and a pass that begins earlier
+leaves objects in the old one. Wait until the proposer's "tae-node keyset rotate" returns or,
+if that had --no-wait, until "tae-node keyset list" shows every new epoch as active.
 
 After a replacement, all members run the command with --exposed-to OLD and --from NEW. It then
 waits until each keyset has an active epoch that OLD never had, and succeeds whether it or
@@ -85,6 +93,15 @@ func printApproved(c *cobra.Command, k *admin.KeysetInfo) {
 	fmt.Fprintf(cli.Notes(c), "approved for %s: %s\n", k.Name, cmp.Or(k.Approved, terms))
 }
 
+// adviseWaiting says how to wait if an approval was for a later epoch that is not active yet.
+func adviseWaiting(c *cobra.Command, pattern string, approved []operator.Outcome) {
+	unfinished := func(o operator.Outcome) bool { return o.Err == nil && o.Info.Epoch > 1 && !o.Info.Serving }
+	if slices.ContainsFunc(approved, unfinished) {
+		fmt.Fprintf(cli.Notes(c), "before a pass, wait until every member has approved, and `%s` shows each new epoch as active\n",
+			shellwords.Join("tae-node", "keyset", "list", pattern, "--dir", c.Flag("dir").Value.String()))
+	}
+}
+
 func acceptMany(s *selection) error {
 	if s.c.Flags().Changed(exposedTo) {
 		return acceptExposed(s)
@@ -109,5 +126,6 @@ func acceptMany(s *selection) error {
 		info, err := admin.Approve(s.c.Context(), s.dir, r.Approval)
 		outcomes = append(outcomes, operator.Outcome{Name: r.Keyset, Info: info, Err: err})
 	}
+	adviseWaiting(s.c, s.pattern, outcomes)
 	return s.report(outcomes)
 }

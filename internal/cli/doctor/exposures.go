@@ -17,7 +17,9 @@ func (r *Report) exposures(status *admin.NodeStatus) {
 		case admin.StepAccept:
 			r.offerRenewal(e, status.Keysets)
 		case admin.StepDestroy:
-			r.offer(r.site.destruction(e))
+			if slices.ContainsFunc(e.Keysets, awaitsPass) {
+				r.offer(r.site.destruction(e))
+			}
 		}
 	}
 }
@@ -52,20 +54,23 @@ func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
 		Commands: waiting(r.site.on(k.Members, "keyset", "accept", "--all", "--from", proposer, "--exposed-to", e.Node))})
 }
 
+// awaitsPass reports whether a pass and a destruction are due, and cancel no member's deletion.
+func awaitsPass(k admin.KeysetExposure) bool {
+	deleting := k.Suspended != nil && (k.Suspended.Deleting || len(k.Suspended.Deleters) > 0)
+	return k.Step == admin.StepDestroy && !deleting
+}
+
 // destruction returns the remedy for exposed epochs that are retired. A pass leaves out disabled
-// keysets, so it enables those meanwhile, unless that would cancel this node's deletion.
+// keysets, so it enables those meanwhile.
 func (s Site) destruction(e admin.Exposure) admin.Remedy {
 	var enable, disable []admin.Command
 	for _, k := range e.Keysets {
-		if k.Suspended != nil && !k.Suspended.Deleting && k.Step == admin.StepDestroy {
+		if k.Suspended != nil && awaitsPass(k) {
 			enable = append(enable, s.on(k.Suspended.Members, "keyset", "enable", k.Name)...)
 			disable = append(disable, s.on(k.Suspended.Members, "keyset", "disable", k.Name)...)
 		}
 	}
 	destroy := s.here("keyset", "destroy", "--exposed-to", e.Node, "--after", s.wait())
-	advice := "rotate the objects of every inventory, and go on only if that succeeds"
-	if len(enable) > 0 {
-		advice += "; enable no keyset that another member is to delete, since that cancels the deletion"
-	}
+	const advice = "rotate the objects of every inventory, and go on only if that succeeds"
 	return admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: slices.Concat(enable, []admin.Command{anyPass}, disable, destroy)}
 }

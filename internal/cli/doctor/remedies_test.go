@@ -63,6 +63,7 @@ func TestDestructionEnablesKeysetsOnlyForThePass(t *testing.T) {
 		{Name: "b", Step: admin.StepDestroy, EpochUse: admin.EpochUse{Suspended: &admin.Suspension{Members: []string{"n2"}}}},
 		{Name: "c", Step: admin.StepWait, EpochUse: admin.EpochUse{Suspended: &admin.Suspension{Members: []string{"n2"}, Deleting: true}}},
 		{Name: "d", Step: admin.StepDestroy, EpochUse: admin.EpochUse{Suspended: &admin.Suspension{Members: []string{"n2"}, Deleting: true}}},
+		{Name: "e", Step: admin.StepDestroy, EpochUse: admin.EpochUse{Suspended: &admin.Suspension{Members: []string{"n2"}, Deleters: []string{"n2"}}}},
 	}})
 	want := `on n2: tae-node keyset enable b --dir DIR
 as client ROTATOR: tae-client rotate --stores FILE

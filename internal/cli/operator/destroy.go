@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,21 +24,29 @@ type Destruction struct {
 func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent []string, ignoreStores bool) Destruction {
 	const repeat = "then repeat this command; --ignore-stores overrides this"
 	plan := Destruction{Epochs: slices.Clone(epochs)}
+	selected := func(used []uint16) []uint16 {
+		return slices.DeleteFunc(slices.Clone(used), func(epoch uint16) bool { return !slices.Contains(epochs, epoch) })
+	}
 	stores := use.InUse
 	if s := use.Suspended; s != nil {
 		stores = nil // s covers their epochs, and the pass that they advise would leave the keyset out
-		switch {
+		switch unclean := selected(s.Epochs); {
+		case len(unclean) == 0:
 		case ignoreStores:
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; any objects in %s are lost with the keys", s.Reason(), epochList(s.Epochs)))
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; any objects in %s are lost with the keys", s.Reason(), epochList(unclean)))
 		case s.Deleting:
-			plan.leaveOpen(s.Epochs)
-			plan.Notes = append(plan.Notes, fmt.Sprintf("left %s to the keyset's deletion; if you cancel that, make a pass and repeat this command", epochList(s.Epochs)))
+			plan.leaveOpen(unclean)
+			plan.Notes = append(plan.Notes, fmt.Sprintf("left %s to the keyset's deletion; if you cancel that, make a pass and repeat this command", epochList(unclean)))
 		default:
-			plan.leaveOpen(s.Epochs)
-			plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; %s, and loses any such objects", epochList(s.Epochs), s.Reason(), s.Remedy(keyset), repeat))
+			plan.leaveOpen(unclean)
+			plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; %s, and loses any such objects", epochList(unclean), s.Reason(), s.Remedy(keyset), repeat))
 		}
 	}
 	for _, store := range stores {
+		store.Epochs = selected(store.Epochs)
+		if len(store.Epochs) == 0 {
+			continue
+		}
 		if !store.Certain || ignoreStores {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; reads of any that remain fail once the epoch is closed, so %s", store.Reason, store.Remedy()))
 			continue
@@ -50,6 +59,25 @@ func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent 
 		plan.Warnings = append(plan.Warnings, "no report from "+strings.Join(silent, ", ")+", which may remember other stores")
 	}
 	return plan
+}
+
+// UsesByStatus stands in for admin.AskEpochUses where the node cannot ask. Without reports, no epoch
+// of a disabled keyset counts as clean.
+func UsesByStatus(status *admin.NodeStatus) map[string]admin.EpochUse {
+	uses := map[string]admin.EpochUse{}
+	for _, k := range status.Keysets {
+		if !k.Disabled {
+			continue
+		}
+		s := cmp.Or(uses[k.ID].Suspended, &admin.Suspension{Members: []string{status.Node}})
+		s.Epochs = append(s.Epochs, k.Epoch)
+		if k.Deletion != nil {
+			s.Deleters = s.Members
+			s.Deleting = k.Deletion.State != admin.DestructionHeld
+		}
+		uses[k.ID] = admin.EpochUse{Suspended: s}
+	}
+	return uses
 }
 
 func (d *Destruction) leaveOpen(epochs []uint16) {

@@ -25,9 +25,12 @@ func TestPlanDestruction(t *testing.T) {
 		"in use":          {uses: certain, want: []uint16{2}, skipped: 1},
 		"overridden":      {uses: certain, ignore: true, want: []uint16{1, 2}, warnings: 1},
 		"perhaps in use":  {uses: []admin.StoreUse{{Epochs: []uint16{1, 2}}}, want: []uint16{1, 2}, warnings: 1},
+		"another epoch":   {uses: []admin.StoreUse{{Epochs: []uint16{3}, Certain: true}}, want: []uint16{1, 2}},
 		"a silent member": {silent: []string{"n3"}, want: []uint16{1, 2}, warnings: 1},
 
 		"disabled":                    {suspended: disabled, want: []uint16{2}, skipped: 1},
+		"disabled, these are clean":   {suspended: &admin.Suspension{Epochs: []uint16{3}}, want: []uint16{1, 2}},
+		"others await its deletion":   {suspended: &admin.Suspension{Epochs: []uint16{1}, Deleters: []string{"n2"}}, want: []uint16{2}, skipped: 1},
 		"disabled and in use":         {suspended: disabled, uses: certain, want: []uint16{2}, skipped: 1},
 		"disabled, overridden":        {suspended: disabled, uses: certain, ignore: true, want: []uint16{1, 2}, warnings: 1},
 		"awaits deletion":             {suspended: deleting, want: []uint16{2}, notes: 1},
@@ -40,6 +43,29 @@ func TestPlanDestruction(t *testing.T) {
 		}
 		if c.suspended != nil && c.skipped > 0 && !strings.Contains(fmt.Sprint(got.Skipped), "`tae-node keyset enable k`") {
 			t.Errorf("%s: got %v, want the command that lets a pass reach the keyset", name, got.Skipped)
+		}
+		cancels := c.suspended != nil && len(c.suspended.Deleters) > 0
+		if strings.Contains(fmt.Sprint(got.Skipped), "cancels its deletion on n2") != cancels {
+			t.Errorf("%s: got %v, want a word on the deletion: %t", name, got.Skipped, cancels)
+		}
+	}
+}
+
+func TestDisabledKeysetsAreSparedByAnOlderNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		newest                 admin.KeysetInfo
+		closed, skipped, notes int
+	}{
+		"enabled":         {closed: 1},
+		"disabled":        {newest: admin.KeysetInfo{Disabled: true}, skipped: 1},
+		"awaits deletion": {newest: admin.KeysetInfo{Disabled: true, Deletion: &admin.Destruction{State: admin.DestructionScheduled}}, notes: 1},
+		"held deletion":   {newest: admin.KeysetInfo{Disabled: true, Deletion: &admin.Destruction{State: admin.DestructionHeld}}, skipped: 1},
+	} {
+		c.newest.Epoch = 2
+		uses := UsesByStatus(&admin.NodeStatus{Node: "n1", Keysets: []admin.KeysetInfo{{Epoch: 1, Disabled: c.newest.Disabled}, c.newest}})
+		got := PlanDestruction("k", []uint16{1}, uses[""], nil, false)
+		if len(got.Epochs) != c.closed || len(got.Skipped) != c.skipped || len(got.Notes) != c.notes {
+			t.Errorf("%s: got %+v, want %+v", name, got, c)
 		}
 	}
 }

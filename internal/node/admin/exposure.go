@@ -98,8 +98,9 @@ type KeysetExposure struct {
 
 // An EpochUse says what may still need some retired epochs of a keyset.
 type EpochUse struct {
-	InUse     []StoreUse  `json:"in_use,omitempty"`
-	Suspended *Suspension `json:"suspended,omitempty"`
+	InUse      []StoreUse  `json:"in_use,omitempty"`
+	Suspended  *Suspension `json:"suspended,omitempty"`
+	Unanswered []string    `json:"unanswered,omitempty"` // the members that did not say
 }
 
 // A Suspension says that a keyset is disabled, so that passes leave it out, and that no report
@@ -109,6 +110,8 @@ type Suspension struct {
 	Members []string `json:"members"` // those that have disabled it
 	// Deleting is set while this node awaits the keyset's deletion, which ends those epochs too.
 	Deleting bool `json:"deleting,omitempty"`
+	// Deleters are the members that have scheduled its deletion, even if that is held. Enabling it cancels that.
+	Deleters []string `json:"deleters,omitempty"`
 }
 
 // Reason says why the epochs count as in use.
@@ -118,8 +121,12 @@ func (s Suspension) Reason() string {
 
 // Remedy says how to end the use.
 func (s Suspension) Remedy(keyset string) string {
-	return fmt.Sprintf("to keep its objects, run `tae-node keyset enable %s` there, make a pass, and disable it again; "+
-		"to give them up, run `tae-node keyset delete %[1]s` on every member", keyset)
+	cancels := ""
+	if len(s.Deleters) > 0 {
+		cancels = "which cancels its deletion on " + strings.Join(s.Deleters, ", ") + ", "
+	}
+	return fmt.Sprintf("to keep its objects, run `tae-node keyset enable %s` there, %smake a pass, and disable it again; "+
+		"to give them up, run `tae-node keyset delete %[1]s` on every member", keyset, cancels)
 }
 
 // A StoreUse says that a store which some member remembers may have objects in retired epochs.

@@ -2,8 +2,10 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -163,6 +165,16 @@ func AskUsage(ctx context.Context, dir, name string) (*Usage, error) {
 	}
 	u := new(Usage)
 	return u, call(ctx, dir, http.MethodGet, "/keysets/"+name+"/usage", nil, u)
+}
+
+// AskEpochUses makes the node that runs in dir ask all members what may need the retired epochs of the
+// keysets that match a pattern. The result is by keyset ID, and nil if the node is of 0.9.0 or older.
+func AskEpochUses(ctx context.Context, dir, pattern string) (uses map[string]EpochUse, err error) {
+	err = call(ctx, dir, http.MethodGet, "/epoch-uses?keysets="+url.QueryEscape(pattern), nil, &uses)
+	if errors.Is(err, errNoRoute) {
+		return nil, nil
+	}
+	return uses, err
 }
 
 // EraseEpoch schedules, cancels or carries out the destruction of a retired epoch.

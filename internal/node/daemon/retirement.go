@@ -17,6 +17,9 @@ func (a *adminServer) retirementRoutes(mux *http.ServeMux) {
 		u, err := a.control.Keeper.AskUsage(r.Context(), r.PathValue("name"))
 		admin.Reply(w, u, err)
 	})
+	mux.HandleFunc("GET /epoch-uses", func(w http.ResponseWriter, r *http.Request) {
+		admin.Reply(w, a.control.Keeper.RetiredInUse(r.Context(), r.FormValue("keysets")), nil)
+	})
 	mux.HandleFunc("POST /keysets/{name}/epochs/{epoch}/erasure", a.eraseEpoch)
 	mux.HandleFunc("POST /keysets/{name}/deletion", a.deleteKeyset)
 	mux.HandleFunc("POST /keysets/{name}/forget-store", a.forgetStore)

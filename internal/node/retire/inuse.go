@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"sync"
 
@@ -17,6 +18,17 @@ import (
 
 // keysetsAtOnce bounds the concurrent polls of StoresInUse.
 const keysetsAtOnce = 8
+
+// RetiredInUse is StoresInUse for all retired epochs of the keysets whose names match a pattern.
+func (k *Keeper) RetiredInUse(ctx context.Context, pattern string) map[string]admin.EpochUse {
+	retired := map[string][]uint16{}
+	for _, h := range k.keys.Holdings() {
+		if matches, _ := path.Match(pattern, h.Terms.Name); matches { // the command has checked the syntax
+			retired[h.Terms.Keyset.String()] = slices.Sorted(maps.Keys(h.Retired))
+		}
+	}
+	return k.StoresInUse(ctx, retired)
+}
 
 // StoresInUse asks all members which stores may still have objects in some retired epochs. The
 // epochs are ascending, and both maps are by keyset ID.
@@ -42,9 +54,15 @@ func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) ma
 			if deletion := k.schedules.get(target{h.Terms.Keyset, usage.AllEpochs}); suspended != nil && deletion != nil {
 				suspended.Deleting = deletion.Hold == ""
 			}
+			use := admin.EpochUse{InUse: list, Suspended: suspended}
+			for _, m := range p.responses {
+				if m.err != nil {
+					use.Unanswered = append(use.Unanswered, m.name)
+				}
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			uses[id] = admin.EpochUse{InUse: list, Suspended: suspended}
+			uses[id] = use
 			return nil
 		})
 	}
@@ -64,6 +82,9 @@ func suspension(p poll, t int, epochs []uint16, uses []admin.StoreUse) *admin.Su
 		listings = append(listings, m.Listing)
 		if m.Listing.Disabled {
 			s.Members = append(s.Members, m.name)
+		}
+		if m.Listing.Deleting {
+			s.Deleters = append(s.Deleters, m.name)
 		}
 	}
 	for _, epoch := range epochs {
