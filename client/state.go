@@ -3,11 +3,13 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/sdk/fanout"
@@ -25,7 +27,7 @@ const (
 	StateDisabled KeysetState = "disabled"  // so many members have disabled or deleted it that no quorum is left
 	StateDenied   KeysetState = "denied"    // likewise, counting those that give this client no right on it
 	StateDeleted  KeysetState = "deleted"   // t members have deleted it; others may still hold their keys
-	StateErased   KeysetState = "erased"    // every node has deleted it; copies of their backups may remain
+	StateErased   KeysetState = "erased"    // every node has deleted it, and none lists a further node; copies of their backups may remain
 	StateUnknown  KeysetState = "unknown"   // no keyset has this name
 	StateNoQuorum KeysetState = "no quorum" // too few members respond or agree
 )
@@ -57,6 +59,17 @@ func (c *Client) states(ctx context.Context, scope inner.StatusScope) ([]NodeSta
 		return nil, nil, err
 	}
 	defer cancel()
+	seen := c.view.Roster()
+	nodes, states, err := c.statesOnce(ctx, scope)
+	doubted := slices.ContainsFunc(scope.Keysets, func(name string) bool { return states[name].Unasked != nil })
+	if doubted && c.view.RefreshNodes(ctx, seen) {
+		return c.statesOnce(ctx, scope)
+	}
+	return nodes, states, err
+}
+
+// statesOnce judges by the nodes that the client lists now.
+func (c *Client) statesOnce(ctx context.Context, scope inner.StatusScope) ([]NodeStatus, map[string]inner.KeysetState, error) {
 	nodes, err := c.status(ctx, scope)
 	if err != nil {
 		return nil, nil, err
@@ -64,6 +77,13 @@ func (c *Client) states(ctx context.Context, scope inner.StatusScope) ([]NodeSta
 	s := c.newSurvey(nodes)
 	list := make([]inner.KeysetState, len(scope.Keysets))
 	fanout.Each(ctx, len(list), 0, func(ctx context.Context, i int) { list[i] = s.complete(ctx, scope.Keysets[i]) })
+	unasked := sync.OnceValue(func() error { return c.checkAllAsked(ctx, nodes) })
+	for i := range list {
+		if list[i].State == serving.StateDeleted {
+			list[i].Unasked = unasked()
+			list[i].Erased = list[i].Erased && list[i].Unasked == nil
+		}
+	}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, nil, ctx.Err()
 	}
@@ -72,6 +92,35 @@ func (c *Client) states(ctx context.Context, scope inner.StatusScope) ([]NodeSta
 		states[name] = list[i]
 	}
 	return nodes, states, nil
+}
+
+// checkAllAsked fails unless every node that has sent a status lists only the nodes that were asked. One
+// objection is enough, since a single node can already deny that a keyset is erased.
+func (c *Client) checkAllAsked(ctx context.Context, nodes []NodeStatus) error {
+	asked := map[[32]byte]bool{}
+	var places []int
+	for _, n := range nodes {
+		asked[c.view.Key(n.Index)] = true
+		if n.Err == nil {
+			places = append(places, n.Index)
+		}
+	}
+	results := c.askAll(ctx, places, nodelist.Request(), c.view.Witnesses(), func(_ int, answer []byte) (bool, error) {
+		list, err := nodelist.ParseAnswer(answer)
+		if err != nil {
+			return false, err
+		}
+		if i := slices.IndexFunc(list.Nodes, func(n nodelist.Node) bool { return !asked[n.Key] }); i >= 0 {
+			return false, fmt.Errorf("it lists %s, which this client does not; get the current cluster file", list.Nodes[i].Name)
+		}
+		return false, nil
+	})
+	for _, n := range results {
+		if n.Err != nil {
+			return fmt.Errorf("cannot tell whether every member has deleted it: %s: %w", n.Name, n.Err)
+		}
+	}
+	return nil
 }
 
 // A survey is one round of statuses, prepared for questions about any number of keysets. It is

@@ -83,6 +83,8 @@ func keysetStateCommand(g *app.Global) *cobra.Command {
   unknown    no keyset has this name
   no quorum  too few members respond or agree
 
+A keyset is not erased while a node lists another that this client has not learned of.
+
 With --expect, the exit code is 20 unless every keyset has that state; an erased keyset is
 also deleted. Otherwise it is 10 if a keyset has no quorum.`,
 		Example: "  tae-client keyset state tenant-7f3a\n  tae-client keyset state --names week-12.txt --expect erased",

@@ -59,6 +59,8 @@ type KeysetState struct {
 	Erased bool   // every node has deleted it
 	// Untrusted is why the client has not accepted the certificate of a keyset that nodes have, or nil.
 	Untrusted error
+	// Unasked is why a deleted keyset may have members that the client does not list, or nil.
+	Unasked error
 }
 
 // Name returns the value of client.KeysetState.
@@ -73,6 +75,9 @@ func (k KeysetState) Name() string {
 func (k KeysetState) Details() string {
 	if k.Untrusted != nil && k.State == serving.StateNoQuorum && k.Members.Count(serving.Serves) >= k.T {
 		return strings.Join(strings.Fields(k.Untrusted.Error()), " ") // on one line
+	}
+	if k.Unasked != nil && k.Members.Count(serving.Deleted) == len(k.Members) {
+		return strings.Join(strings.Fields(k.Unasked.Error()), " ")
 	}
 	var texts []string
 	nodes := map[string][]string{}
