@@ -23,6 +23,13 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 		r.warn(check, "", "disabled on this node")
 		r.offerHere(admin.Undoes, "if that is not intended", "keyset", "enable", k.Name)
 	case d == nil:
+	case d.Interrupted():
+		epoch := k.Epoch
+		if k.Deletion != nil {
+			epoch = 0
+		}
+		r.interrupted(k.Name, epoch, time.Duration(d.WaitSeconds*float64(time.Second)))
+		return
 	case k.AwaitsDeletion():
 		r.ok(check, "epoch %d stays while the keyset is disabled, and ends with its deletion", k.Epoch)
 		return
@@ -45,6 +52,18 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 	if k.Destruction != nil && (d.State.NeedsOperator() || d.State == admin.DestructionPending || d.State == admin.DestructionPostponed) {
 		r.stalls = append(r.stalls, stall{finding: len(r.Findings) - 1, keyset: k.Name, epoch: k.Epoch})
 	}
+}
+
+// interrupted reports a wait that a restore has stopped. The epoch is 0 for a deletion.
+func (r *Report) interrupted(keyset string, epoch uint16, wait time.Duration) {
+	what, effect, order := "deletion", admin.GivesUp, []string{"keyset", "delete", keyset}
+	if epoch > 0 {
+		what, effect = fmt.Sprint("destruction of epoch ", epoch), admin.Completes
+		order = []string{"keyset", "destroy", keyset, "--epoch", fmt.Sprint(epoch)}
+	}
+	r.warn("keyset "+keyset, "", "%s held (%s)", what, admin.HoldInterrupted)
+	r.offerHere(effect, "if the other members have not cancelled it", slices.Concat(order, []string{"--after", units.FormatDuration(wait)})...)
+	r.offerHere(admin.Undoes, "if they have", append(order, "--cancel")...)
 }
 
 func (r *Report) held(dir string, k *admin.KeysetInfo, what string, d *admin.Destruction) {

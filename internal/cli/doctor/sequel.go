@@ -9,6 +9,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/store"
 )
 
 // This file says what a command leaves for the operators to do, in the form of a report.
@@ -47,13 +48,19 @@ func (s Site) AfterReplacement(status *admin.NodeStatus, newcomers []string) *Re
 }
 
 // AfterRestore is for `backup restore`, which need not run on the node's machine. Its commands are
-// therefore for DIR.
-func AfterRestore(node, dir string) *Report {
+// therefore for DIR. minWait is the node's destroy.min_wait.
+func AfterRestore(node, dir string, minWait time.Duration, waits []store.SavedWait) *Report {
 	r := Site{Node: node, Dir: "DIR"}.newReport()
 	r.warn("process", "start it only on the node's machine, with `tae-node run`; repeat any `tae-node cluster block` of a listed node that came after the backup, "+
+		"and each `keyset disable`, `close`, `destroy` and `delete` that `tae-node keyset list` shows only on the other members, "+
 		"and run `tae-node doctor`, which shows what else it has missed", "restored; %s is the member itself", dir)
 	r.offerHere(admin.Completes, "start it", "run")
 	r.offerHere(admin.GivesUp, "only if too few members are left to confirm it", "keyset", "serve", "--all")
+	for _, w := range waits {
+		if w.Hold == "" || w.Hold == admin.HoldInterrupted { // doctor explains the other holds
+			r.interrupted(w.Name, w.Epoch, max(w.After, minWait))
+		}
+	}
 	return r.done()
 }
 
@@ -72,11 +79,11 @@ func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
 		k := &epochs[i]
 		epoch := fmt.Sprint(" --epoch ", k.Epoch)
 		switch d := k.Destruction; {
-		case k.Deletion != nil && k.Deletion.WaitSeconds > 0:
+		case isUnderWay(k.Deletion):
 			add("delete", k, after(k.Deletion))
 		case k.Disabled && k.Kind == keystate.Active:
 			add("disable", k, "")
-		case d != nil && d.WaitSeconds > 0:
+		case isUnderWay(d):
 			add("destroy", k, epoch+after(d))
 			continue // which closes it
 		case d != nil && d.State == admin.DestructionHeld:
@@ -88,3 +95,5 @@ func ordersToRepeat(epochs []admin.KeysetInfo) (commands []string) {
 	}
 	return commands
 }
+
+func isUnderWay(d *admin.Destruction) bool { return d != nil && d.WaitSeconds > 0 && !d.Interrupted() }

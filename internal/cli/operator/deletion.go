@@ -70,7 +70,7 @@ func (d Deletion) order(ctx context.Context, name string, k *admin.KeysetInfo) (
 		return k, nil
 	}
 	// Once the deletion is scheduled, any use holds it.
-	if d.UnusedFor > 0 && (k == nil || k.Deletion == nil) {
+	if d.UnusedFor > 0 && (k == nil || k.Deletion == nil || k.Deletion.Interrupted()) {
 		u, err := admin.AskUsage(ctx, d.Dir, name)
 		if err == nil {
 			err = checkUnused(u, k, time.Now().Add(-d.UnusedFor))

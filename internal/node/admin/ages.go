@@ -49,7 +49,7 @@ func Lifetimes(active *KeysetInfo, all []KeysetInfo) (list []Lifetime) {
 		if r := active.Rotation; r != nil && r.DestroyAfterSeconds > 0 {
 			l.Limit = seconds(r.CloseAfterSeconds + 3*r.DestroyAfterSeconds)
 		}
-		if d := k.Destruction; d != nil && d.WaitSeconds > 0 && !d.Unattended { // it may have been ordered years later
+		if d := k.Destruction; d != nil && d.WaitSeconds > 0 && !d.Unattended && !d.Interrupted() { // it may have been ordered years later
 			l.Limit = max(l.Limit, max(0, l.Age-seconds(d.OrderedSeconds))+seconds(3*d.WaitSeconds))
 		}
 		list = append(list, l)

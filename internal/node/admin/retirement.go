@@ -42,12 +42,19 @@ type Destruction struct {
 	// Precautionary is set for the hold of an epoch that a move, a restore or a recall has caused,
 	// until a read of it is refused.
 	Precautionary bool `json:"precautionary,omitempty"`
-	// WaitSeconds is the length of a wait, and OrderedSeconds the time since it first began.
+	// WaitSeconds is the length of a running or interrupted wait, and OrderedSeconds the time since it first began.
 	WaitSeconds    float64 `json:"wait_seconds,omitempty"`
 	OrderedSeconds int64   `json:"ordered_seconds,omitempty"`
 	// Command schedules it again. It lacks --dir.
 	Command string `json:"command,omitempty"`
 }
+
+// HoldInterrupted is the Reason of a wait that was under way in the backup from which the node was
+// restored. It is part of the schedule file.
+const HoldInterrupted = "the node was restored from a backup during the wait, which may have been cancelled since"
+
+// Interrupted reports whether only a restore has stopped the wait.
+func (d *Destruction) Interrupted() bool { return d.Reason == HoldInterrupted }
 
 func (d *Destruction) String() string {
 	text := string(d.State)

@@ -171,7 +171,8 @@ type List struct {
 	Sequence uint64        `json:"sequence"`
 	Disabled bool          `json:"disabled,omitempty"`
 	Deleted  bool          `json:"deleted,omitempty"`
-	Epochs   []ListedEpoch `json:"epochs"` // ascending
+	Epochs   []ListedEpoch `json:"epochs"`            // ascending
+	Deletion store.Wait    `json:"deletion,omitzero"` // nodes up to 0.9.0 neither write nor read it
 
 	Written time.Time `json:"-"`
 }
@@ -189,11 +190,12 @@ const (
 
 // A ListedEpoch names one epoch file.
 type ListedEpoch struct {
-	Epoch      uint16     `json:"epoch"`
-	Attempt    uint16     `json:"attempt"`
-	State      EpochState `json:"state"`
-	Hold       string     `json:"hold,omitempty"`       // why its destruction is held
-	Statements []byte     `json:"statements,omitempty"` // of the members that have destroyed it
+	Epoch       uint16     `json:"epoch"`
+	Attempt     uint16     `json:"attempt"`
+	State       EpochState `json:"state"`
+	Hold        string     `json:"hold,omitempty"`       // why its destruction is held
+	Statements  []byte     `json:"statements,omitempty"` // of the members that have destroyed it
+	Destruction store.Wait `json:"destruction,omitzero"` // like List.Deletion
 }
 
 func (l *List) encode(key ed25519.PrivateKey, now time.Time) secret.Bytes {

@@ -109,7 +109,7 @@ func (k *Keeper) order(ctx context.Context, h keysets.Holding, epoch uint16, e a
 // startUnlessHeld carries out an order that overrides no member's hold. A wait that is under way
 // keeps its baselines, so that a read which no poll has seen yet still sets one. Callers hold acting.
 func (k *Keeper) startUnlessHeld(h keysets.Holding, t target, p poll, e admin.Erasure) error {
-	s := *cmp.Or(k.schedules.get(t), newSchedule(e.After, p, k.now()))
+	s := *cmp.Or(k.schedules.standing(t), newSchedule(e.After, p, k.now()))
 	if s.Hold != "" || slices.ContainsFunc(p.responses, func(m response) bool { return m.Held }) {
 		text := fmt.Sprintf("epoch %d stays held (%s); `tae-node keyset usage %s` says what to do", t.epoch, cmp.Or(s.Hold, "on another member"), h.Terms.Name)
 		if t.whole() {

@@ -3,8 +3,10 @@ package store
 import (
 	"errors"
 	"io/fs"
+	"time"
 
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/protocol"
 )
 
 // DisabledDir has an empty file for each disabled keyset.
@@ -37,4 +39,19 @@ func (p Pending) Done(fsys disk.FS) error {
 		return err
 	}
 	return nil
+}
+
+// A Wait is an operator's order to destroy an epoch or delete a keyset, as a backup directory keeps it.
+type Wait struct {
+	After   time.Duration `json:"after_ns"`
+	WasOpen bool          `json:"was_open,omitempty"` // so a cancellation opens it again
+	Hold    string        `json:"hold,omitempty"`     // the reason, unless it is precautionary
+}
+
+// A SavedWait is a Wait that a restore has found.
+type SavedWait struct {
+	Keyset protocol.KeysetID
+	Name   string
+	Epoch  uint16 // 0 for a deletion
+	Wait
 }
