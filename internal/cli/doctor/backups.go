@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -33,6 +34,9 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 			} else {
 				r.warn(check, p.Remedy, "%s", p.Text)
 			}
+			if len(p.Unneeded) > 0 {
+				r.offer(r.site.purge(p.Unneeded))
+			}
 		}
 		if healthy = len(status.Backup.Problems) == 0; healthy && !status.Backup.Current.IsZero() {
 			r.ok(check, "%s was complete at %s", status.Backup.Dir, status.Backup.Current.Format(time.RFC3339))
@@ -43,6 +47,16 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	}
 	r.archives(dir, keysets)
 	r.shareBackups(dir, keysets, healthy, exposed)
+}
+
+// purge returns the remedy for archives whose missing copies cannot be brought back.
+func (s Site) purge(epochs []admin.EpochName) admin.Remedy {
+	remedy := admin.Remedy{Effect: admin.GivesUp, Commands: []admin.Command{anyPass},
+		Advice: "only if those copies are lost for good, the pass is clean, and no dump needs these epochs; every holder must do the same"}
+	for _, e := range epochs {
+		remedy.Commands = append(remedy.Commands, s.here("backup", "purge", e.Keyset, "--epoch", fmt.Sprint(e.Epoch))...)
+	}
+	return remedy
 }
 
 // joinUnset makes one finding of a missing backup directory and its consequence.
@@ -86,7 +100,8 @@ func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced, 
 	}
 	defer root.Close()
 	if store.ReviewDisabled.In(root) {
-		r.warn(check, "disable them again with `tae-node keyset disable`, then run: tae-node share confirm --dir "+dir,
+		r.warn(check, "disable them again with `tae-node keyset disable`, repeat each `keyset destroy`, `keyset delete` and `cluster block` "+
+			"that the other members have, then run: tae-node share confirm --dir "+dir,
 			"this node was restored from a share backup, which does not say which keysets were disabled")
 		r.command("share", "confirm")
 	}

@@ -25,6 +25,8 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	ahead, behind := compareEpochs(own, others)
 	r.adviseOnMissedChange(cluster, others, ahead, behind)
 	r.unlistedMembers(own, others, len(ahead) > 0)
+	r.leftoverEpochs(own, others)
+	r.askOnlyMembers(others)
 	if needed := admin.NeededThreshold(cluster.LeastThreshold(), len(cluster.Members), own, others); needed > cluster.LeastThreshold() {
 		r.warn("minimum threshold", fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", needed), "clients accept keysets with threshold %d, which no keyset needs", cluster.LeastThreshold())
 		r.command("cluster", "set-min-threshold", fmt.Sprint(needed))
@@ -65,13 +67,13 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 // if other members serve later epochs or attempts.
 func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnswer, outdated bool) {
 	var obsolete, needed []admin.KeysetInfo
-	deleters, newest := deletedBy(others), newestEpochs(own)
+	deleters, destroyers, newest := deletedBy(others), destroyersByEpoch(others), newestEpochs(own)
 	for _, k := range own {
 		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
 		switch {
 		case !hasKeys || !hasUnlistedMember(k):
 		case includeQuorum(deleters[k.ID], newest[k.ID]): // missedDeletions reports it
-		case wasReplaced(k, own) && includeQuorum(destroyedBy(k, others), newest[k.ID]):
+		case wasReplaced(k, own) && includeQuorum(destroyers[epochID{k.ID, k.Epoch}], newest[k.ID]):
 			obsolete = append(obsolete, k)
 		case admin.Held(k):
 			needed = append(needed, k)

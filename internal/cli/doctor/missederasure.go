@@ -115,16 +115,3 @@ func (r *Report) missedDestructions(epochs []admin.KeysetInfo) {
 	report(membersCheck, destroy.Advice, text, names)
 	r.offer(destroy)
 }
-
-// destroyedBy returns the nodes that have destroyed an epoch.
-func destroyedBy(k admin.KeysetInfo, others []admin.NodeAnswer) (nodes []string) {
-	destroyed := func(theirs admin.KeysetState) bool {
-		return theirs.ID == k.ID && theirs.Epoch == k.Epoch && admin.KeysetInfo{Kind: theirs.Kind}.Erased()
-	}
-	for _, n := range others {
-		if slices.ContainsFunc(n.Keysets, destroyed) {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
-}

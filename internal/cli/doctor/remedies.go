@@ -71,6 +71,25 @@ func (s Site) repair(keyset string) admin.Remedy {
 		Commands: slices.Concat(waiting(s.here("keyset", "repair", keyset)), s.on(others, "keyset", "accept", keyset, "--from", s.Node))}
 }
 
+// askOnlyMembers takes the nodes that lack a keyset out of the repairs offered so far. This node's own
+// list of members would not do, since it may have missed a replacement.
+func (r *Report) askOnlyMembers(others []admin.NodeAnswer) {
+	for _, f := range r.Findings {
+		for i, remedy := range f.Remedies {
+			if len(remedy.Commands) == 0 || commandName(remedy.Commands[0].Line) != "keyset repair" {
+				continue
+			}
+			keyset := strings.Fields(remedy.Commands[0].Line)[3]
+			for _, n := range others {
+				if n.Error == "" && !slices.ContainsFunc(n.Keysets, func(k admin.KeysetState) bool { return k.Name == keyset }) {
+					remedy.Commands = slices.DeleteFunc(remedy.Commands, func(c admin.Command) bool { return c.Node == n.Name })
+				}
+			}
+			f.Remedies[i] = remedy
+		}
+	}
+}
+
 // ofNode reports whether the report is for a node's operator, and not for a client's.
 func (r *Report) ofNode() bool { return r.site.Node != "" }
 

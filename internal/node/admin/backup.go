@@ -120,6 +120,14 @@ type BackupProblem struct {
 	Kind   BackupProblemKind `json:"kind"`
 	Text   string            `json:"text"`
 	Remedy string            `json:"remedy"`
+	// Unneeded are the archived epochs with this problem that no store or client is known to need.
+	Unneeded []EpochName `json:"unneeded,omitempty"`
+}
+
+// An EpochName names an epoch of a keyset.
+type EpochName struct {
+	Keyset string `json:"keyset"`
+	Epoch  uint16 `json:"epoch"`
 }
 
 // A BackupFile is an epoch file in a node's backup directory.

@@ -24,10 +24,11 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 		s.Needed, s.Delayed = b.needed(files)
 		s.Purged = b.purged()
 	}
+	unneeded := map[admin.BackupProblemKind][]admin.EpochName{}
 	add := func(kind admin.BackupProblemKind, text string, names []string, remedy string) {
 		if len(names) > 0 {
 			text = fmt.Sprintf("%s, %d in all: %s", text, len(names), strings.Join(names[:min(len(names), 3)], ", "))
-			s.Problems = append(s.Problems, admin.BackupProblem{Kind: kind, Text: text, Remedy: remedy})
+			s.Problems = append(s.Problems, admin.BackupProblem{Kind: kind, Text: text, Remedy: remedy, Unneeded: unneeded[kind]})
 		}
 	}
 	var few, lost []string
@@ -37,14 +38,23 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 		if a == nil || !a.Here || !k.Erased() || excused[epochOf{k.ID, k.Epoch}] {
 			continue
 		}
+		var kind admin.BackupProblemKind
 		switch epoch := fmt.Sprintf("epoch %d of %s", k.Epoch, k.Name); {
 		case a.TooFew(k.T):
+			kind = admin.BackupFewHolders
 			few = append(few, epoch)
 		case len(a.Lost) > 0:
+			kind = admin.BackupLostHolder
 			lost = append(lost, fmt.Sprintf("%s (not at %s)", epoch, strings.Join(a.Lost, ", ")))
+		default:
+			continue
+		}
+		if !slices.ContainsFunc(s.Needed, func(n admin.NeededArchive) bool { return n.ID == k.ID && n.Epoch == k.Epoch }) {
+			unneeded[kind] = append(unneeded[kind], admin.EpochName{Keyset: k.Name, Epoch: k.Epoch})
 		}
 	}
-	const purge = "recall an epoch that objects still need, and rotate them; last, once none does, `tae-node backup purge` gives up the epoch here"
+	const purge = "a member that was restored from a backup without the epoch gets it only from a later one; otherwise " +
+		"recall an epoch that objects still need, and rotate them; last, once none does, `tae-node backup purge` gives up the epoch here"
 	add(admin.BackupFewHolders, "fewer than t members archive some epochs under a confirmed key", few,
 		"have the other members mount their backup disks or fetch the files back, as `tae-node doctor` says there, and keep the backups of former ones; "+purge)
 	add(admin.BackupLostHolder, "archived epochs have lost a holder", lost, "have those members mount their backup disks or fetch the files back, as `tae-node doctor` says there; "+purge)

@@ -27,10 +27,13 @@ func (m *model) keysetOf(f doctor.Finding) *keyset {
 // choose returns the first remedy with commands that agrees with the model.
 func (m *model) choose(f doctor.Finding) (remedy admin.Remedy, found bool) {
 	k := m.keysetOf(f)
+	ending := k != nil && (k.state == awaitsDeletion || k.state == erased)
+	// A deletion was cancelled before the keyset was disabled. The operator repeats that order too.
+	cancelled := k != nil && !ending && strings.Contains(f.Text, "deletion held")
 	agrees := map[admin.Effect]bool{
 		admin.Completes: true,
-		admin.Undoes:    k != nil && k.state == active,
-		admin.GivesUp:   k != nil && (k.state == awaitsDeletion || k.state == erased),
+		admin.Undoes:    cancelled || k != nil && k.state == active,
+		admin.GivesUp:   ending || f.Check == "backup", // no dump needs an archived epoch
 	}
 	i := slices.IndexFunc(f.Remedies, func(r admin.Remedy) bool { return agrees[r.Effect] && len(r.Commands) > 0 })
 	if i < 0 {

@@ -49,7 +49,7 @@ func newLife(t *testing.T) *life {
 		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ",
 		"--destroy-min-wait 7d", "--destroy-min-wait 1s",
 	}
-	for _, asks := range []string{"backup restore ", "keyset acknowledge ", "keyset accept --all ", "--now ", "access approve "} { // a person confirms on the terminal
+	for _, asks := range []string{"backup restore ", "backup purge ", "keyset acknowledge ", "keyset accept --all ", "--now ", "access approve "} { // a person confirms on the terminal
 		l.Replace = append(l.Replace, asks, asks+"--yes ")
 	}
 	t.Cleanup(func() {
