@@ -131,6 +131,10 @@ func (s *backupSource) Hold(keyset protocol.KeysetID, epoch uint16) string {
 	return s.b.keeper.HoldOf(keyset, epoch)
 }
 
+func (s *backupSource) Wait(keyset protocol.KeysetID, epoch uint16) store.Wait {
+	return s.b.keeper.WaitOf(keyset, epoch)
+}
+
 func (s *backupSource) Recalled(keyset protocol.KeysetID, epoch uint16) bool {
 	return s.b.recalls.Has(keyset, epoch)
 }

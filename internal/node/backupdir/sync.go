@@ -83,6 +83,9 @@ func (w *Writer) writeEpoch(f *file, a *lifecycle.Attempt, v lifecycle.View) err
 // syncList writes the list if it has changed.
 func (w *Writer) syncList(keyset protocol.KeysetID, r *record, v lifecycle.View) error {
 	l := List{ID: keyset.String(), Name: r.Name, Disabled: w.cfg.Source.Disabled(keyset), Deleted: r.deleted(v), Epochs: []ListedEpoch{}}
+	if !l.Deleted {
+		l.Deletion = w.cfg.Source.Wait(keyset, 0)
+	}
 	for _, f := range r.Files {
 		e, a := ListedEpoch{Epoch: f.Epoch, Attempt: f.Attempt}, v.Find(f.id(keyset))
 		switch {
@@ -96,6 +99,9 @@ func (w *Writer) syncList(keyset protocol.KeysetID, r *record, v lifecycle.View)
 			e.State, e.Hold = Closed, w.cfg.Source.Hold(keyset, f.Epoch)
 		default:
 			e.State, e.Hold = Retired, w.cfg.Source.Hold(keyset, f.Epoch)
+		}
+		if e.State == Closed || e.State == Retired {
+			e.Destruction = w.cfg.Source.Wait(keyset, f.Epoch)
 		}
 		if a != nil {
 			e.Statements = make([]byte, len(a.DestroyedBy)) // enough to see a change

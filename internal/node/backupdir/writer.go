@@ -58,6 +58,8 @@ type Source interface {
 	DestroyStatements(keygen.ID) []*keygen.Statement
 	Disabled(protocol.KeysetID) bool
 	Hold(keyset protocol.KeysetID, epoch uint16) string
+	// Wait returns the operator's order for an epoch, or with 0 for the keyset. It is zero without one.
+	Wait(keyset protocol.KeysetID, epoch uint16) store.Wait
 	Recalled(keyset protocol.KeysetID, epoch uint16) bool
 	// Needed reports whether some store needs an epoch, or may need it.
 	Needed(keyset protocol.KeysetID, epoch uint16) bool
