@@ -47,6 +47,7 @@ func (r *Report) drift(ctx context.Context, dir string, key ed25519.PrivateKey, 
 		r.ok(clientsCheck, "not compared with the other nodes: %v", err)
 		return
 	}
+	r.terms(policy, list, result.Terms)
 	if approved {
 		// Clients then differ by a version, which has its own finding, or by a key that an operator denies on purpose.
 		for node, peer := range result.Peers {

@@ -80,8 +80,11 @@ func (p *Policy) checkKeysets() error {
 }
 
 // KeysetPattern returns the most specific entry of Keysets that covers a name, or "".
-func (p *Policy) KeysetPattern(name string) (found string) {
-	for pattern := range p.Keysets {
+func (p *Policy) KeysetPattern(name string) string { return MostSpecific(p.Keysets, name) }
+
+// MostSpecific returns the most specific key of entries that covers a name or a pattern, or "".
+func MostSpecific[V any](entries map[string]V, name string) (found string) {
+	for pattern := range entries {
 		switch {
 		case pattern == name:
 			return pattern

@@ -25,7 +25,7 @@ var errOldNode = errors.New("the node runs an earlier version")
 func Survey(ctx context.Context, t capability.Transport, places map[string]int, cluster *config.Cluster, policy *config.Policy) Result {
 	var mu sync.Mutex
 	var group sync.WaitGroup
-	summaries := map[string]Summary{}
+	summaries, terms := map[string]Summary{}, map[string]Terms{}
 	// A node that stalls must leave time to ask the others for the details.
 	first, cancel := halfOf(ctx)
 	defer cancel()
@@ -37,10 +37,18 @@ func Survey(ctx context.Context, t capability.Transport, places map[string]int, 
 				summaries[node] = summary
 			}
 		})
+		group.Go(func() {
+			if theirs, err := askTerms(first, t, place); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				terms[node] = theirs
+			}
+		})
 	}
 	group.Wait()
 
 	result := Compare(Summarize(cluster, policy), summaries, len(cluster.Members)-1)
+	result.Terms = terms
 	for i := range min(len(result.Outvoted), MaxExplained) {
 		o := &result.Outvoted[i]
 		group.Go(func() { o.Theirs = askAccess(ctx, t, places, o) })
@@ -57,15 +65,20 @@ func halfOf(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(deadline)/2)
 }
 
-func askSummary(ctx context.Context, t capability.Transport, place int) (Summary, error) {
+// askIfSupported sends a request without a body, unless the node lacks the operation.
+func askIfSupported(ctx context.Context, t capability.Transport, place int, op protocol.Op) (body []byte, err error) {
 	node, err := capability.Ask(ctx, t, place)
 	if err != nil {
-		return Summary{}, err
+		return nil, err
 	}
-	if !node.Supports(capability.Operation(OpAccess)) {
-		return Summary{}, errOldNode
+	if !node.Supports(capability.Operation(op)) {
+		return nil, errOldNode
 	}
-	body, err := call(ctx, t, place, request(OpAccess, nil))
+	return call(ctx, t, place, request(op, nil))
+}
+
+func askSummary(ctx context.Context, t capability.Transport, place int) (Summary, error) {
+	body, err := askIfSupported(ctx, t, place, OpAccess)
 	if err != nil {
 		return Summary{}, err
 	}

@@ -11,6 +11,8 @@ type Result struct {
 	Peers map[string]Peer `json:"peers"`
 	// Outvoted has the clients on which most other nodes agree against this one, sorted by name.
 	Outvoted []Outvoted `json:"outvoted,omitempty"`
+	// Terms has an entry for each node that sent its terms, by name.
+	Terms map[string]Terms `json:"terms,omitempty"`
 }
 
 // A Peer says how another node's files differ from this node's. The names of clients are sorted.

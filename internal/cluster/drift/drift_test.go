@@ -62,7 +62,7 @@ func (list nodes) Call(ctx context.Context, place int, req []byte) (response []b
 	n := list[place-2]
 	stated := protocol.Capabilities{Wire: protocol.SupportedWire(), Objects: protocol.ObjectFormats(), Operations: []protocol.Op{nodelist.Op}}
 	if !n.old {
-		stated.Operations = append(stated.Operations, OpKeys, OpAccess)
+		stated.Operations = append(stated.Operations, OpKeys, OpAccess, OpTerms)
 	}
 	switch op := protocol.RequestOp(req); {
 	case op == protocol.OpCapabilities:
@@ -71,6 +71,8 @@ func (list nodes) Call(ctx context.Context, place int, req []byte) (response []b
 		response = nodelist.Answer(nodelist.FromCluster(n.cluster))
 	case n.old:
 		return nil, errors.New("a node got a request that it does not know")
+	case op == OpTerms:
+		response = AnswerTerms(n.policy, req[2:])
 	case op == OpKeys:
 		response = AnswerKeys(n.cluster, req[2:])
 	default:
@@ -264,6 +266,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add(n.summary().encode())
 	f.Add(AccessOf(n.cluster, n.policy, "shop").encode())
 	f.Add([]byte("shop"))
+	f.Add([]byte("\x02a*\x01\x02\x02\x00"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if s, err := parseSummary(body); err == nil && !bytes.Equal(s.encode(), body) {
 			t.Errorf("the summary %x has another encoding", body)
@@ -275,7 +278,13 @@ func FuzzMessages(f *testing.F) {
 				}
 			}
 		}
-		for _, answer := range [][]byte{AnswerKeys(n.cluster, body), AnswerAccess(n.cluster, n.policy, body)} {
+		terms, _ := parseTerms(body)
+		for pattern, text := range terms {
+			if strings.ContainsAny(pattern+text, "'\"$;`\n\\") {
+				t.Errorf("%q was accepted with %q", pattern, text)
+			}
+		}
+		for _, answer := range [][]byte{AnswerTerms(n.policy, body), AnswerKeys(n.cluster, body), AnswerAccess(n.cluster, n.policy, body)} {
 			if _, err := protocol.OpenAnswer(answer); errors.Is(err, protocol.ErrAnswer) {
 				t.Errorf("the request %x got the invalid response %x", body, answer)
 			}
