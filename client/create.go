@@ -34,6 +34,9 @@ const (
 // succeeds at once if the keyset is active already, so it may be repeated, also by several
 // programs at the same time. It is safe for concurrent use.
 //
+// If it finds the keyset disabled, it holds a scheduled deletion, as the encryption or decryption
+// would that was to follow. That takes one of those two rights.
+//
 // Each node needs terms for the name under `keysets` in its policy, must grant this client the right
 // create, and must be online (docs/tenants.md). The errors match:
 //
@@ -73,6 +76,10 @@ type creator struct {
 
 func (cr *creator) run(ctx context.Context) error {
 	state, err := cr.c.stateOf(ctx, cr.name)
+	stopsCaller := state.State != serving.StateActive && state.State != serving.StateDeleted
+	if stopsCaller && state.Members.Count(serving.Disabled) > 0 {
+		cr.c.holdDeletion(ctx, cr.name)
+	}
 	for pause := firstPoll; err == nil && !cr.ready(state); pause = min(2*pause, slowestPoll) {
 		if state.State == serving.StateDisabled || state.State == serving.StateDenied {
 			return fmt.Errorf("%w: keyset %s exists, but %w", ErrDenied, cr.name, state.Reason())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/base/textfile"
+	"github.com/tae/tae/internal/cluster/serving"
 )
 
 // createKey has the nodes create the keyset behind a key name. The operators fix its terms, so the
@@ -30,6 +31,18 @@ func (a *Agent) createKey(ctx context.Context, c *call) answer {
 	}
 	a.states.forget(keyset)
 	return a.readKey(ctx, c)
+}
+
+// holdDeletion passes on a request to create a key whose keyset exists but is disabled, since that
+// holds a scheduled deletion. The error only repeats the state, which the caller's response has.
+func (a *Agent) holdDeletion(ctx context.Context, name string) {
+	if a.cfg.checkServed(name) != nil {
+		return
+	}
+	keyset := a.handleOf(name).Name()
+	if state := a.state(keyset).State; state == serving.StateDisabled || state == serving.StateDenied {
+		_, _ = a.client().CreateKeyset(ctx, keyset)
+	}
 }
 
 // checkNotExportable refuses a key whose creator counts on a copy that no node will ever hand out.

@@ -107,6 +107,7 @@ func (a *Agent) key(ctx context.Context, c *call) answer {
 		return answer{err: invalid(err)}
 	}
 	if ans := a.readKey(ctx, c); ans.code != http.StatusNotFound {
+		a.holdDeletion(ctx, c.PathValue("name"))
 		return ans
 	}
 	return a.createKey(ctx, c)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -193,7 +194,7 @@ func TestUnknownKeyset(t *testing.T) {
 
 // A request must reach the nodes although the agent knows that they will refuse it.
 func TestGameStateStopsNoRequest(t *testing.T) {
-	for path, held := range map[string]bool{"transit/encrypt/tenant-1": true, "transit/keys/tenant-1": false} {
+	for path, held := range map[string]bool{"POST /v1/transit/encrypt/tenant-1": true, "GET /v1/transit/keys/tenant-1": false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, 1)
 			a := newAgent(t, s.Cluster, Config{})
@@ -205,10 +206,44 @@ func TestGameStateStopsNoRequest(t *testing.T) {
 			if data := s.expect(a, 200, "GET", "transit/keys/tenant-1", ""); data["tae_state"] != "disabled" {
 				t.Fatalf("got %v", data)
 			}
-			ask(a, "POST", "/v1/"+path, smallItem)
+			method, url, _ := strings.Cut(path, " ")
+			ask(a, method, url, smallItem)
 			time.Sleep(5 * time.Minute)
 			if state, _ := a.client().Keyset("tenant-1").State(t.Context()); state == client.StateErased == held {
 				t.Errorf("after %s, the state is %q", path, state)
+			}
+		})
+	}
+}
+
+// An application that creates its keyset before each use may get no further than that.
+func TestGameCreationHoldsDeletion(t *testing.T) {
+	for name, c := range map[string]struct {
+		rights     config.PolicyRights
+		http, held bool
+	}{
+		"may encrypt":            {config.PolicyRights{Create: true, Encrypt: true}, false, true},
+		"may only decrypt":       {config.PolicyRights{Decrypt: true}, false, true},
+		"through the agent":      {config.PolicyRights{Create: true, Encrypt: true}, true, true},
+		"control: may only make": {config.PolicyRights{Create: true}, false, false},
+		"control: may rotate":    {config.PolicyRights{Create: true, Rotate: true}, true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, 1)
+			s.expect(newAgent(t, s.Cluster, Config{}), 200, "POST", "transit/keys/tenant-1", "")
+			s.editPolicy(func(p *config.Policy) { p.Clients["app"]["tenant-*"] = c.rights }, 1, 2, 3, 4)
+			for i := 1; i <= 4; i++ {
+				s.must(node.ControlOf(s.Node(i)).Keeper.Delete(t.Context(), "tenant-1", admin.Erasure{After: time.Minute}))
+			}
+			a := newAgent(t, s.Cluster, Config{})
+			if c.http {
+				s.expect(a, 200, "POST", "transit/keys/tenant-1", "")
+			} else if _, err := a.client().CreateKeyset(t.Context(), "tenant-1"); !errors.Is(err, client.ErrDenied) {
+				t.Errorf("%s: got %v", name, err)
+			}
+			time.Sleep(5 * time.Minute)
+			if state, _ := a.client().Keyset("tenant-1").State(t.Context()); state == client.StateErased == c.held {
+				t.Errorf("%s: the state is %q", name, state)
 			}
 		})
 	}
