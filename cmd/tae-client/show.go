@@ -75,7 +75,10 @@ type keysetOutput struct {
 }
 
 // disabled reports whether operators have stopped the keyset on purpose.
-func (k *keysetOutput) disabled() bool { return k.disabledAt > k.N-k.T }
+func (k *keysetOutput) disabled() bool {
+	stoppedEarly := k.margin.Withdrawn && k.Serving < k.T // by fewer operators, beside a member that is down
+	return k.disabledAt > k.N-k.T || stoppedEarly
+}
 
 func (k *keysetOutput) epoch() client.KeysetStatus {
 	return client.KeysetStatus{Name: k.Name, ID: k.ID, Suite: k.Suite, N: k.N, T: k.T, Epoch: k.Epoch, Attempt: k.attempt}
@@ -312,7 +315,7 @@ func (s *statusOutput) verdict() error {
 		epochs[k.ID] = append(epochs[k.ID], k)
 	}
 	for _, k := range s.Keysets {
-		if k.Error == "" && k.outvoted(epochs[k.ID]) {
+		if k.margin.Withdrawn || k.Error == "" && k.outvoted(epochs[k.ID]) {
 			continue
 		}
 		if k.Margin < 0 && k.Serving >= k.T && len(k.margin.Short) > 0 {

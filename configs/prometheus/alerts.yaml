@@ -14,9 +14,11 @@ groups:
           remedy: Start the nodes. If they are running, check the scrape job tae and the network.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
       - alert: TaeKeysetAbsent
+        # It takes the word of t nodes that the keyset was disabled or deleted.
         expr: >-
           (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
-          unless max by (keyset) (tae_keyset_disabled)
+          unless count by (keyset) (group by (keyset, instance) (tae_keyset_disabled or tae_keyset_withdrawn))
+          >= max by (keyset) (max_over_time(tae_quorum_threshold[1d]))
           and on () (up{job="tae"} == 1)
         for: 1m
         labels: {severity: page}
@@ -190,6 +192,14 @@ groups:
           summary: A destruction of keys of {{ $labels.keyset }} is held; unless the epoch was reopened, any reads of it are failing now
           remedy: To reopen the epoch, run tae-node keyset close {{ $labels.keyset }} --epoch N --undo on every member. tae-node doctor names the client and prints the commands. Rotate its store, then schedule the destruction again.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destruction-is-held
+      - alert: TaeWithdrawalMissed
+        expr: count without (keyset) (tae_keyset_withdrawn > 0)
+        for: 24h
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} has neither disabled nor deleted {{ $value }} keysets that other members have"
+          remedy: tae-node doctor on that node names them. Ask the other operators, then repeat their command there.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-has-missed-a-deletion
       - alert: TaeHoldUnacknowledged
         expr: max by (keyset) (tae_precautionary_holds) > 0
         for: 1m

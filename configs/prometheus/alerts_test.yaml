@@ -156,7 +156,9 @@ tests:
     input_series:
       - {series: 'up{job="tae",instance="n1"}', values: 1x15}
       - {series: 'tae_quorum_margin{keyset="old",instance="n1"}', values: 1x4 stale}
+      - {series: 'tae_quorum_threshold{keyset="old",instance="n1"}', values: 2x4 stale}
       - {series: 'tae_keyset_disabled{keyset="old",instance="n1"}', values: _x5 1x10}
+      - {series: 'tae_keyset_disabled{keyset="old",instance="n2"}', values: _x5 1x10}
       - {series: 'tae_destructions{keyset="old",state="scheduled",instance="n1"}', values: 1x15}
       - {series: 'tae_destructions{keyset="a",state="held",instance="n1"}', values: 1x15}
       - {series: 'tae_destructions{keyset="b",state="overdue",instance="n1"}', values: 1x15}
@@ -166,6 +168,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="TaeDestructionHeld",keyset="a"}', value: 1}
           - {labels: '{alertname="TaeDestructionStalled",keyset="b"}', value: 1}
+  - name: a node that is late for a deletion warns after a day
+    interval: 5m
+    input_series:
+      - {series: 'up{job="tae",instance="n1"}', values: 1x290}
+      - {series: 'tae_keyset_withdrawn{keyset="",instance="n1"}', values: 0x290}
+      - {series: 'tae_keyset_withdrawn{keyset="a",instance="n3"}', values: 1x290}
+      - {series: 'tae_keyset_withdrawn{keyset="b",instance="n3"}', values: 1x290}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 23h
+        exp_samples: []
+      - expr: count by (alertname, severity, instance) (ALERTS{alertstate="firing"})
+        eval_time: 24h5m
+        exp_samples:
+          - {labels: '{alertname="TaeWithdrawalMissed",severity="warn",instance="n3"}', value: 1}
   - name: a needed archive alerts at once, and a delayed purge unless a pass ends the doubt
     interval: 1m
     input_series:

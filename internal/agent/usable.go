@@ -59,7 +59,7 @@ func (h *healthCheck) checkUsed(ctx context.Context) error {
 	keysets, err := h.examine(ctx, h.a.usedKeysets())
 	usable := false
 	for _, k := range keysets {
-		if k.State.Withdrawn() {
+		if k.Withdrawn() {
 			h.a.forget(k.name)
 			continue
 		}
@@ -81,11 +81,13 @@ func (h *healthCheck) checkUsed(ctx context.Context) error {
 func (h *healthCheck) checkPattern(ctx context.Context, pattern string) error {
 	if last := h.a.health.examples[pattern]; last != "" {
 		keysets, err := h.examine(ctx, []string{last})
-		if err != nil || keysets[0].fault == nil {
+		switch {
+		case err != nil:
 			return err
-		}
-		if keysets[0].State.Withdrawn() {
+		case keysets[0].Withdrawn():
 			delete(h.a.health.examples, pattern)
+		case keysets[0].fault == nil:
+			return nil
 		}
 	}
 	_, err := h.search(ctx, pattern)
@@ -117,11 +119,12 @@ func (h *healthCheck) search(ctx context.Context, pattern string) (disabled bool
 			return false, err
 		}
 		for _, k := range keysets {
-			if k.fault == nil {
+			switch {
+			case k.Withdrawn():
+			case k.fault == nil:
 				h.a.health.examples[pattern] = k.name
 				return false, nil
-			}
-			if !k.State.Withdrawn() && !k.BeingCreated() {
+			case !k.BeingCreated():
 				fault = cmp.Or(fault, k.fault)
 			}
 		}

@@ -34,6 +34,7 @@ var (
 	descDestructions = prometheus.NewDesc("tae_destructions", "Planned destructions of epochs, and deletions of the keyset, by state.", []string{"keyset", "state"}, nil)
 	descPrecautions  = prometheus.NewDesc("tae_precautionary_holds", "The held destructions that a move, a restore or a recall has caused, and of whose epochs no read was refused since.", []string{"keyset"}, nil)
 	descDisabled     = prometheus.NewDesc("tae_keyset_disabled", "1 if the keyset is disabled or deleted here.", []string{"keyset"}, nil)
+	descWithdrawn    = prometheus.NewDesc("tae_keyset_withdrawn", "1 if t other members have disabled or deleted the keyset, and this node has not. It then has no quorum metrics here.", []string{"keyset"}, nil)
 	descErasedReads  = prometheus.NewDesc("tae_erased_epoch_reads", "Requests for destroyed epochs from clients that may decrypt, since the operator last ran keyset resume.", []string{"keyset"}, nil)
 	descActiveAge    = prometheus.NewDesc("tae_active_epoch_age_seconds", "Age of the active epoch; negative if a wrong clock dated it.", []string{"keyset"}, nil)
 	descPeriod       = prometheus.NewDesc("tae_rotation_period_seconds", "The setting rotation.period; 0 if it does not apply to the keyset.", []string{"keyset"}, nil)
@@ -43,7 +44,7 @@ var (
 )
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descPrecautions, descDisabled,
+	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descPrecautions, descDisabled, descWithdrawn,
 		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew, descQuota} {
 		out <- d
 	}
@@ -54,8 +55,13 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 	}
 	list := g.n.keysets.Snapshot()
+	gauge(descWithdrawn, 0, noKeyset) // so that the metric exists
 	for name, k := range newestByName(list) {
 		reachable := g.n.reachable(k)
+		if reachable < k.N && g.n.withdrawn(k) {
+			gauge(descWithdrawn, 1, name)
+			continue
+		}
 		gauge(descReachable, reachable, name)
 		gauge(descThreshold, k.T, name)
 		gauge(descMargin, reachable-k.T, name)

@@ -14,23 +14,12 @@ import (
 )
 
 // Problems returns why this node is not ready. The list is empty if all its keysets are
-// served, each has a quorum, and the audit record can be written.
+// served, each has a quorum, and the audit record can be written. Disabled and withdrawn keysets do not count.
 func (n *Node) Problems() []admin.Problem {
 	problems := []admin.Problem{}
-	list := n.keysets.Snapshot()
-	for _, k := range list {
-		about := "keyset " + k.Name
-		switch {
-		case k.Kind == keystate.Damaged:
-			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: true})
-		case k.Disabled: // on purpose, and the other keysets need this node
-		case k.Newest && !k.Loaded:
-			problems = append(problems, admin.Problem{About: about, Reason: fmt.Sprintf("the latest epoch on this node, %d, is not served (%s); run `tae-node keyset repair %s` to fetch later ones, and see the node's log", k.Epoch, k.State, k.Name), Local: true})
-		case k.Newest && !k.Serving:
-			// Not local: the other members end the wait, and a restart does not.
-			problems = append(problems, admin.Problem{About: about, Reason: k.State, Local: false})
-		case k.Kind == keystate.Active && n.reachable(k) < k.T:
-			problems = append(problems, admin.Problem{About: about, Reason: n.tooFew(k), Local: false})
+	for _, k := range n.keysets.Snapshot() {
+		if p := n.keysetProblem(k); p != nil && !n.withdrawn(k) {
+			problems = append(problems, *p)
 		}
 	}
 	if hold := n.access.Hold(); hold != nil && len(n.servedTerms()) > 0 {
@@ -48,6 +37,30 @@ func (n *Node) Problems() []admin.Problem {
 		}
 	}
 	return problems
+}
+
+// keysetProblem returns why an epoch makes this node unready, or nil.
+func (n *Node) keysetProblem(k keysets.Status) *admin.Problem {
+	about := "keyset " + k.Name
+	switch {
+	case k.Kind == keystate.Damaged:
+		return &admin.Problem{About: about, Reason: k.State, Local: true}
+	case k.Disabled: // on purpose, and the other keysets need this node
+	case k.Newest && !k.Loaded:
+		return &admin.Problem{About: about, Reason: fmt.Sprintf("the latest epoch on this node, %d, is not served (%s); run `tae-node keyset repair %s` to fetch later ones, and see the node's log", k.Epoch, k.State, k.Name), Local: true}
+	case k.Newest && !k.Serving:
+		// Not local: the other members end the wait, and a restart does not.
+		return &admin.Problem{About: about, Reason: k.State, Local: false}
+	case k.Kind == keystate.Active && n.reachable(k) < k.T:
+		return &admin.Problem{About: about, Reason: n.tooFew(k), Local: false}
+	}
+	return nil
+}
+
+// withdrawn reports whether t other members have disabled or deleted the keyset of which k is the newest
+// epoch. One that is down counts with its last status, so that its restart during an erasure is no outage.
+func (n *Node) withdrawn(k keysets.Status) bool {
+	return k.Newest && len(serving.WithdrawnBy(k.ID, n.monitor.lastHeard(k.Members))) >= k.T
 }
 
 // tooFew returns which members are missing for a quorum.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/peer"
 )
 
@@ -22,8 +23,9 @@ var errNotAsked = errors.New("not asked yet")
 type monitor struct {
 	roster peer.Roster
 
-	mu   sync.Mutex
-	last map[int]peer.Report // by place
+	mu    sync.Mutex
+	last  map[int]peer.Report       // by place
+	heard map[string]serving.Report // by name; see lastHeard
 }
 
 // run asks the other nodes for their status until ctx ends.
@@ -76,6 +78,24 @@ func (m *monitor) see(peer int, s peer.Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.last[peer] = s
+	if m.heard == nil {
+		m.heard = map[string]serving.Report{}
+	}
+	if s.Status != nil {
+		m.heard[s.Name] = s.Serving
+	}
+}
+
+// lastHeard returns the last status that each of these nodes has sent, also if it is silent now.
+func (m *monitor) lastHeard(nodes []string) (reports []serving.Report) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, name := range nodes {
+		if r, ok := m.heard[name]; ok {
+			reports = append(reports, r)
+		}
+	}
+	return reports
 }
 
 // watched returns the last answers of the other nodes, in the order of the cluster file.

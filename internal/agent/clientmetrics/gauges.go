@@ -82,6 +82,9 @@ func (g *gauges) measure() (values []prometheus.Metric) {
 	margins := margin.All(nodes)
 	for name, fault := range faults {
 		m, reported := margins[name]
+		if m.Withdrawn && !exclusive {
+			continue
+		}
 		if fault != nil || !reported {
 			m.Spare = min(m.Spare, -1)
 		}
@@ -125,10 +128,11 @@ func check(ctx context.Context, cl *client.Client, needed []string, exclusive bo
 	for names := range slices.Chunk(needed, selection.MaxNames) {
 		_, states, _ := inner.Of(cl).States(ctx, inner.StatusScope{Keysets: names, WithoutDetails: true})
 		for name, state := range states {
-			switch state.State {
-			case serving.StateActive:
+			switch {
+			case state.Withdrawn():
+			case state.State == serving.StateActive:
 				faults[name] = nil
-			case serving.StateNoQuorum:
+			default:
 				faults[name] = state.Reason()
 			}
 		}

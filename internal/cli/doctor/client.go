@@ -65,6 +65,7 @@ func Client(ctx context.Context, file, software string) *Report {
 		return r.done()
 	}
 	margins, probes := margin.All(statuses), probeAll(ctx, c, statuses, faults)
+	maps.DeleteFunc(faults, func(name string, fault error) bool { return fault != nil && margins[name].Withdrawn })
 	if cfg.Follows() {
 		r.adopted(file, cluster)
 	}

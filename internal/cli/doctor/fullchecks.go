@@ -93,7 +93,7 @@ func (r *Report) requiredChecks(own *admin.NodeStatus, view View) {
 		}
 		required.add("required by this node", k.Name)
 		members, need := view.Members(&k), fullchecks.Quorum(k.T)
-		if members.Count(serving.Serves) < need {
+		if members.Count(serving.Serves) < need && view.withdrawnBy(&k) == nil {
 			stopped.add(fmt.Sprintf("clients cannot encrypt: full checks need %d members; missing: %s", need, strings.Join(members.Absent(), ", ")), k.Name)
 		}
 	}

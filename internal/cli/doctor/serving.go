@@ -56,7 +56,18 @@ func ViewOf(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) V
 
 // Members returns which members serve an epoch of the node.
 func (v View) Members(k *admin.KeysetInfo) serving.Members {
-	var reports []serving.Report
+	return serving.Of(k.ServingEpoch(), v.reports(k))
+}
+
+// withdrawnBy returns the members that have disabled or deleted a keyset, if there are t of them.
+func (v View) withdrawnBy(k *admin.KeysetInfo) []string {
+	if nodes := serving.WithdrawnBy(k.ID, v.reports(k)); len(nodes) >= k.T {
+		return nodes
+	}
+	return nil
+}
+
+func (v View) reports(k *admin.KeysetInfo) (reports []serving.Report) {
 	for _, name := range k.Members {
 		r, asked := v[name]
 		if !asked {
@@ -64,7 +75,7 @@ func (v View) Members(k *admin.KeysetInfo) serving.Members {
 		}
 		reports = append(reports, r)
 	}
-	return serving.Of(k.ServingEpoch(), reports)
+	return reports
 }
 
 const quorumCheck = "quorum"
@@ -76,6 +87,11 @@ func (r *Report) quorums(own *admin.NodeStatus, others []admin.NodeAnswer) {
 	keysets := map[string][]string{} // by the absent members
 	for _, k := range own.Keysets {
 		if k.Kind != keystate.Active || k.Disabled {
+			continue
+		}
+		if nodes := view.withdrawnBy(&k); nodes != nil { // missedDeletions replaces this once t have deleted it
+			r.warn("keyset "+k.Name, "ask their operators, and repeat their `tae-node keyset disable` or `delete` here",
+				"%s have disabled or deleted it, but this node still serves it", strings.Join(nodes, ", "))
 			continue
 		}
 		if members := view.Members(&k); members.Count(serving.Serves) < k.T {

@@ -32,21 +32,29 @@ type Margin struct {
 	Missing map[string][]string
 	// Writes counts for encryption under full checks, which Spare does not.
 	Writes Writes
+	// Withdrawn says that t members have disabled or deleted the keyset, so that no margin of it is a fault.
+	Withdrawn bool
 }
 
 // A Cluster holds the statuses of the nodes, parsed.
 type Cluster struct {
 	nodes   []client.NodeStatus
 	reports []serving.Report
+	// thresholds has the highest that any node states, by keyset ID. A faulty one cannot lower it.
+	thresholds map[string]int
 }
 
 // Parse prepares the statuses for questions about any number of keysets.
 func Parse(nodes []client.NodeStatus) Cluster {
-	c := Cluster{nodes: nodes}
+	c := Cluster{nodes: nodes, thresholds: map[string]int{}}
 	for _, n := range nodes {
 		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
 		for _, k := range n.Keysets {
-			r.Add(serving.Entry{Epoch: epochOf(k), State: keystate.Parse(k.State), Text: k.State})
+			state := keystate.Parse(k.State)
+			r.Add(serving.Entry{Epoch: epochOf(k), State: state, Text: k.State})
+			if state.InUse() {
+				c.thresholds[k.ID] = max(c.thresholds[k.ID], k.T)
+			}
 		}
 		c.reports = append(c.reports, r)
 	}
@@ -63,7 +71,7 @@ func (c Cluster) Members(k client.KeysetStatus) serving.Members {
 }
 
 // Withdrawn returns the number of nodes that have disabled or deleted the keyset with this ID.
-func (c Cluster) Withdrawn(id string) int { return serving.CountWithdrawn(id, c.reports) }
+func (c Cluster) Withdrawn(id string) int { return len(serving.WithdrawnBy(id, c.reports)) }
 
 // Of returns the margin of the epoch that k describes.
 func (c Cluster) Of(k client.KeysetStatus) Margin {
@@ -76,7 +84,8 @@ func (c Cluster) Of(k client.KeysetStatus) Margin {
 			denying = append(denying, c.nodes[i])
 		}
 	}
-	m := Margin{Spare: len(active) - max(k.T, 1)} // damaged files tell no threshold
+	m := Margin{Spare: len(active) - max(k.T, 1)}                 // damaged files tell no threshold
+	m.Withdrawn = c.Withdrawn(k.ID) >= max(c.thresholds[k.ID], 2) // never by one node's word
 	for _, right := range rights.All {
 		able, granted, lacking := 0, false, slices.Clone(denying)
 		for _, n := range active {

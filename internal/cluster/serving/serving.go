@@ -187,7 +187,13 @@ func CountEnded(keyset string, reports []Report) (count int) {
 	return count
 }
 
-// CountWithdrawn returns the number of nodes that have disabled a keyset, or that CountEnded counts.
-func CountWithdrawn(keyset string, reports []Report) int {
-	return Of(Epoch{Keyset: keyset}, reports).Count(Disabled) + CountEnded(keyset, reports)
+// WithdrawnBy returns the nodes that have disabled a keyset, or that CountEnded counts. If they
+// include t members, one of them is honest, and the keyset's loss of a quorum is no outage.
+func WithdrawnBy(keyset string, reports []Report) (nodes []string) {
+	for i, m := range Of(Epoch{Keyset: keyset}, reports) {
+		if m.Reason == Disabled || CountEnded(keyset, reports[i:i+1]) > 0 {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
 }
