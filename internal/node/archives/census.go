@@ -72,7 +72,11 @@ func (b *Backups) AnswerCensus(from protocol.Caller, request []byte) []byte {
 		return peer.Refusal(protocol.CodeMalformed, "malformed request for archives")
 	}
 	report, recalls := archiveReport{}, b.recalls.List(b.keysets.Server())
+	deleted := b.keysets.DeletedWithoutFiles() // first, so that oldest covers them
 	oldest := b.oldest()
+	for _, keyset := range deleted { // their members are not known, but every node sees them in the status
+		report[keyset.String()] = keysetArchive{Oldest: oldest[keyset.String()], Attempts: map[uint16]uint16{}, Unconfirmed: map[uint16]uint16{}}
+	}
 	for _, h := range b.keysets.Holdings() {
 		if h.Terms.Position(from.Key) > 0 {
 			k := keysetArchive{Attempts: map[uint16]uint16{}, Unconfirmed: map[uint16]uint16{}, Clients: map[uint16][]string{}}
