@@ -3,6 +3,7 @@ package keysets
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -116,8 +117,15 @@ func (c *Consents) whyNotRequested(rules *config.Policy, p *proposal) string {
 		return fmt.Sprintf("its terms are not those of keysets.%s in policy.yaml", rules.KeysetPattern(name))
 	case !c.has(name) || c.m.roster.PlaceOf(offerOf(p).sender) != firstMember(c.m.roster, want):
 		return fmt.Sprintf("under %s, a node joins only at a client's request, and has none for this proposal", rules.KeysetPattern(name))
+	case p.terms.Attempt != 1 || c.m.table.knows(p.terms.Keyset): // the quotas count IDs
+		return "a client's request covers only the first attempt under a new ID"
 	}
 	return ""
+}
+
+// knows reports whether this node has a file of a keyset, or has recorded its deletion.
+func (tb *table) knows(keyset protocol.KeysetID) bool {
+	return len(tb.byKeyset[keyset]) > 0 || slices.Contains(slices.Collect(maps.Values(tb.tombstones.Names())), keyset)
 }
 
 // policyTerms returns the terms that the policy gives a new keyset, with all nodes as members.

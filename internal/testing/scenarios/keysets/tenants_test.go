@@ -301,6 +301,98 @@ func TestGameConsentAdmitsOneAttempt(t *testing.T) {
 	})
 }
 
+// No quota counts further attempts under one ID, and each would leave a file.
+func TestGameConsentAdmitsOnlyNewID(t *testing.T) {
+	t.Parallel()
+	shopTest(t, 10, func(s shop) {
+		s.abortFirstAttempt("tenant-a")
+		if err := s.step(creation.Consent, "tenant-a", allFour...); err != nil {
+			s.t.Fatal(err)
+		}
+		if _, err := s.Node(1).Retry("tenant-a"); err != nil {
+			s.t.Fatal(err)
+		}
+		time.Sleep(settle)
+		s.wantFiles(2, 1, 1, 1)
+		for _, i := range []int{2, 3, 4} { // the control: the proposal is valid, and the operators can approve it
+			if _, err := s.Node(i).Accept("tenant-a", false); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+		s.expect("tenant-a", nil)
+	})
+}
+
+// The ID of a deleted keyset counts once, also at a node that has only its name.
+func TestGameConsentAdmitsNoDeletedID(t *testing.T) {
+	t.Parallel()
+	shopTest(t, 10, func(s shop) {
+		s.expect("tenant-a", nil)
+		deleted := node.ControlOf(s.Node(1)).Keysets.Snapshot()[0].Keyset
+		s.delete("tenant-a", allFour...)
+		s.keepOnlyNames(2, 3)
+		if err := s.step(creation.Consent, "tenant-b", 2, 3); err != nil {
+			s.t.Fatal(err)
+		}
+		s.propose(1, "tenant-b", func(terms *protocol.Terms) { terms.Keyset = deleted })
+		s.wantFiles(1, 0, 0, 1)
+		if s.propose(1, "tenant-b", unchanged) != 2 {
+			s.t.Error("control: a new ID was not joined")
+		}
+	})
+}
+
+func TestCreationFollowsAbortedAttempt(t *testing.T) {
+	t.Parallel()
+	shopTest(t, 10, func(s shop) {
+		s.abortFirstAttempt("tenant-a")
+		s.expect("tenant-a", nil)
+		s.wantFiles(2, 2, 2, 2)
+	})
+}
+
+// abortFirstAttempt leaves a creation that n4 has joined too late, and that all operators have aborted.
+func (s shop) abortFirstAttempt(name string) {
+	if err := errors.Join(s.step(creation.Consent, name, 1, 2, 3), s.step(creation.Propose, name, 1)); err != nil {
+		s.t.Fatal(err)
+	}
+	time.Sleep(settle)
+	for _, i := range allFour {
+		if _, err := s.Node(i).Abort(name); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	time.Sleep(settle)
+}
+
+// keepOnlyNames gives nodes empty disks, and waits until they have taken over the deleted names.
+func (s shop) keepOnlyNames(nodes ...int) {
+	s.Config.SetLeastThreshold(2) // by which a node without keysets goes
+	for _, i := range nodes {
+		s.Stop(i)
+		s.NewDisk(s.t, i, true)
+		s.Start(i)
+		s.followDeletions(i)
+	}
+	time.Sleep(settle)
+}
+
+func TestDeletedNameAnswersForItsFiles(t *testing.T) {
+	t.Parallel()
+	shopTest(t, 10, func(s shop) {
+		s.expect("tenant-a", nil)
+		s.delete("tenant-a", 1, 2, 3)
+		s.keepOnlyNames(2)
+		if _, err := s.Node(2).Repair("tenant-a"); !errors.Is(err, admin.ErrUnknownKeyset) {
+			s.t.Errorf("a repair: got %v", err)
+		}
+		e, err := node.ControlOf(s.Node(1)).Backups.Exposure(s.t.Context(), "n3")
+		if err != nil || len(e.Keysets) != 1 || len(e.Keysets[0].Silent) > 0 || !slices.Equal(e.Keysets[0].Holders, []string{"n4"}) {
+			s.t.Errorf("the exposure is %+v, %v", e.Keysets, err)
+		}
+	})
+}
+
 func TestGameQuotas(t *testing.T) {
 	t.Parallel()
 	shopTest(t, 4, func(s shop) {
