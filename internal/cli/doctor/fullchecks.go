@@ -61,7 +61,7 @@ func (r *Report) encryptionChecks(setting string, margins map[string]margin.Marg
 		default:
 			required.add(text, name)
 		}
-		if obstacle := w.Obstacle(level == client.ChecksFull); obstacle != "" {
+		if obstacle := w.Obstacle(level == client.ChecksFull); obstacle != "" && !margins[name].Withdrawn {
 			stopped.add(obstacle, name)
 		}
 	}
