@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -209,7 +210,11 @@ func repairMany(s *selection) error {
 		return err
 	}
 	own := admin.Names(s.keysets, heldOrLost)
-	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left })
+	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left || k.Deleted })
+	for _, name := range doctor.MissedDeletions(s.keysets, others) {
+		cli.Warnf(s.c.ErrOrStderr(), "left out %s, which other members have deleted; `tae-node doctor` says how to delete it here", name)
+		left = append(left, name)
+	}
 	names := slices.Clone(own)
 	listed := map[string]bool{}
 	for _, name := range own {
