@@ -176,10 +176,14 @@ func deleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete {NAME | --names FILE} --after DURATION --dir DIR",
 		Short: "Destroy this node's keys of a whole keyset after a wait",
-		Long: `Disable a keyset on this node, and destroy all its epochs if no member receives a permitted
-request for it during the wait. Any such request holds the deletion until you schedule it
-again. Run this command on every member. The name cannot be used again, and the
+		Long: `Disable a keyset on this node, and destroy all its epochs if no member sees it used during
+the wait. Run this command on every member. The name cannot be used again, and the
 keyset's files are deleted from the backup directory.
+
+A permitted request to encrypt, decrypt, rotate, compute or report holds the deletion until
+you schedule it again. So does an attempt to create the keyset, by a client later than 0.9.0
+that may encrypt or decrypt there. Probes, health checks and requests for its state or
+certificates never do.
 
 --names requires --after or --cancel. It skips a keyset, and exits with 20, if any member saw
 it used within --unused-for, or holds its deletion. It can be repeated: a deleted keyset
