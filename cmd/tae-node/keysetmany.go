@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -211,7 +212,7 @@ func repairMany(s *selection) error {
 	}
 	own := admin.Names(s.keysets, heldOrLost)
 	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left || k.Deleted })
-	for _, name := range doctor.MissedDeletions(s.keysets, others) {
+	for _, name := range slices.Sorted(maps.Keys(doctor.MissedDeletions(s.keysets, others))) {
 		cli.Warnf(s.c.ErrOrStderr(), "left out %s, which other members have deleted; `tae-node doctor` says how to delete it here", name)
 		left = append(left, name)
 	}

@@ -58,9 +58,9 @@ func deletedBy(others []admin.NodeAnswer) map[string][]string {
 	return nodes
 }
 
-// missedDeletions replaces the findings about a keyset that t other members have deleted. Those would
-// advise a repair, for which nobody has the keys.
-func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) {
+// MissedDeletions returns, by name, the newest epoch of each keyset of which a node has keys, and which t
+// other members have deleted.
+func MissedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) map[string]admin.KeysetInfo {
 	deleters := deletedBy(others)
 	missed := map[string]admin.KeysetInfo{}
 	for id, k := range newestEpochs(own) {
@@ -68,6 +68,13 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 			missed[k.Name] = k
 		}
 	}
+	return missed
+}
+
+// missedDeletions replaces the findings about a keyset that t other members have deleted. Those would
+// advise a repair, for which nobody has the keys.
+func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) {
+	deleters, missed := deletedBy(others), MissedDeletions(own, others)
 	for _, name := range slices.Sorted(maps.Keys(missed)) {
 		k, check := missed[name], "keyset "+name
 		report := r.warn
