@@ -38,27 +38,51 @@ type Margin struct {
 
 // A Cluster holds the statuses of the nodes, parsed.
 type Cluster struct {
-	nodes   []client.NodeStatus
-	reports []serving.Report
-	// thresholds has the highest that any node states, by keyset ID. A faulty one cannot lower it.
-	thresholds map[string]int
+	nodes     []client.NodeStatus
+	reports   []serving.Report
+	withdrawn map[string]bool
 }
 
 // Parse prepares the statuses for questions about any number of keysets.
 func Parse(nodes []client.NodeStatus) Cluster {
-	c := Cluster{nodes: nodes, thresholds: map[string]int{}}
+	c := Cluster{nodes: nodes, withdrawn: WithdrawnNames(nodes)}
 	for _, n := range nodes {
 		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
 		for _, k := range n.Keysets {
-			state := keystate.Parse(k.State)
-			r.Add(serving.Entry{Epoch: epochOf(k), State: state, Text: k.State})
-			if state.InUse() {
-				c.thresholds[k.ID] = max(c.thresholds[k.ID], k.T)
-			}
+			r.Add(serving.Entry{Epoch: epochOf(k), State: keystate.Parse(k.State), Text: k.State})
 		}
 		c.reports = append(c.reports, r)
 	}
 	return c
+}
+
+// WithdrawnNames returns the keysets that t nodes have disabled or deleted. It takes the highest
+// threshold that any node states, and at least 2, so that a faulty one cannot lower it. It counts by
+// name, or that node could pass off a keyset as one that the others have erased.
+func WithdrawnNames(nodes []client.NodeStatus) map[string]bool {
+	claims, thresholds := map[string]int{}, map[string]int{}
+	for _, n := range nodes {
+		states := map[string][]keystate.State{}
+		for _, k := range n.Keysets {
+			state := keystate.Parse(k.State)
+			states[k.Name] = append(states[k.Name], state)
+			if state.InUse() {
+				thresholds[k.Name] = max(thresholds[k.Name], k.T)
+			}
+		}
+		for name, list := range states {
+			if slices.Contains(list, keystate.Disabled) || serving.IsDeleted(list) {
+				claims[name]++
+			}
+		}
+	}
+	withdrawn := map[string]bool{}
+	for name, count := range claims {
+		if count >= max(thresholds[name], 2) {
+			withdrawn[name] = true
+		}
+	}
+	return withdrawn
 }
 
 func epochOf(k client.KeysetStatus) serving.Epoch {
@@ -84,8 +108,8 @@ func (c Cluster) Of(k client.KeysetStatus) Margin {
 			denying = append(denying, c.nodes[i])
 		}
 	}
-	m := Margin{Spare: len(active) - max(k.T, 1)}                 // damaged files tell no threshold
-	m.Withdrawn = c.Withdrawn(k.ID) >= max(c.thresholds[k.ID], 2) // never by one node's word
+	m := Margin{Spare: len(active) - max(k.T, 1)} // damaged files tell no threshold
+	m.Withdrawn = c.withdrawn[k.Name]
 	for _, right := range rights.All {
 		able, granted, lacking := 0, false, slices.Clone(denying)
 		for _, n := range active {

@@ -86,3 +86,24 @@ func TestMemberStates(t *testing.T) {
 		return All(c.Statuses())["orders"].Spare >= 0
 	})
 }
+
+func TestWithdrawnNames(t *testing.T) {
+	entry := func(name, id string, state keystate.State, t int) client.NodeStatus {
+		return client.NodeStatus{Keysets: []client.KeysetStatus{{Name: name, ID: id, N: 4, T: t, State: state.String()}}}
+	}
+	disabled, deleted := entry("k", "1", keystate.Disabled, 2), entry("k", "1", keystate.Deleted, 0)
+	other := entry("erased", "2", keystate.Deleted, 0)
+	for name, c := range map[string]struct {
+		nodes []client.NodeStatus
+		want  bool
+	}{
+		"t members":                  {[]client.NodeStatus{disabled, deleted}, true},
+		"one that states t=1":        {[]client.NodeStatus{entry("k", "1", keystate.Disabled, 1)}, false},
+		"two of three":               {[]client.NodeStatus{disabled, disabled, entry("k", "1", keystate.Active, 3)}, false},
+		"the ID of an erased keyset": {[]client.NodeStatus{entry("k", "2", keystate.Disabled, 2), other, other}, false},
+	} {
+		if got := WithdrawnNames(c.nodes)["k"]; got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
