@@ -46,8 +46,7 @@ var erasureCases = []erasureCase{
 	{nodes: "X..."}, {nodes: "XX.."}, {nodes: "XXX."}, {nodes: "XXXX"},
 	{nodes: "Xwww"}, {nodes: "XXw."}, {nodes: "Xww."},
 	// A node is down in the middle of an erasure.
-	{nodes: "ww.s"}, {nodes: "XX.s"}, {nodes: "wwws"},
-	{nodes: "Dd..", pages: "ClientWritesStopped"}, // only the nodes remember what a silent one has said
+	{nodes: "ww.s"}, {nodes: "XX.s"}, {nodes: "wwws"}, {nodes: "Dd.."},
 	// Fewer than t claims silence nothing.
 	{nodes: "...L"},
 	{nodes: "s..L", pages: "ClientWritesStopped QuorumAtLimit WritesStopped"},
@@ -96,7 +95,7 @@ func (c erasureCase) run(t *testing.T) ruleTest {
 		nodes[fmt.Sprint(i)] = s.Node(i).OpsHandler(nil)
 	}
 	var a *Agent
-	for name, served := range map[string][]string{"any": nil, "pattern": {"tenant-*"}} {
+	for name, served := range map[string][]string{"any": nil, "pattern": {"tenant-*"}, "names": {"tenant-1", "tenant-2"}} {
 		a = newAgent(t, s.Cluster, Config{Keysets: served})
 		agents[name] = a.EnableMetrics().Handler()
 		for _, key := range []string{"tenant-1", "tenant-2"} {
@@ -116,6 +115,7 @@ func (c erasureCase) run(t *testing.T) ruleTest {
 		}
 	}
 	time.Sleep(10 * time.Second)
+	scrapeAll(nil, agents) // as Prometheus does meanwhile
 	for i, verb := range c.nodes {
 		if verb == 's' || verb == 'D' {
 			stopWatching[i+1]()

@@ -365,6 +365,19 @@ func TestCreateKey(t *testing.T) {
 	})
 }
 
+func TestHealthUnderNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		s.Create("gone")
+		s.everywhere('X', "gone")
+		for served, want := range map[string]int{"orders gone": 200, "tenant-* gone": 200, "gone": 503, "orders misspelt": 503} {
+			t.Log(served)
+			s.expectHealth(newAgent(t, s.Cluster, Config{Keysets: strings.Fields(served)}), want)
+		}
+	})
+}
+
 func TestHealthUnderPattern(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 3)

@@ -42,6 +42,11 @@ func (a *Agent) check(ctx context.Context, hurried bool) error {
 	}
 	names, patterns := a.cfg.served()
 	keysets, err := h.examine(ctx, a.encryptingKeysets(names))
+	// An erasure is no outage while the agent has something else to serve. An unknown or denied name is one.
+	others := slices.DeleteFunc(slices.Clone(keysets), examined.WithdrawnByMembers)
+	if len(others) > 0 || len(patterns) > 0 {
+		keysets = others
+	}
 	for _, k := range keysets {
 		err = cmp.Or(err, k.fault)
 	}

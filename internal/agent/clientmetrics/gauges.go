@@ -40,6 +40,7 @@ type gauges struct {
 	mu     sync.Mutex
 	until  time.Time
 	values []prometheus.Metric
+	heard  map[string]client.NodeStatus // by node, the last status that it has sent
 }
 
 func (*gauges) Describe(out chan<- *prometheus.Desc) {
@@ -79,10 +80,11 @@ func (g *gauges) measure() (values []prometheus.Metric) {
 		}
 		gauge(descNodeUp, up, n.Name)
 	}
-	margins := margin.All(nodes)
+	margins, withdrawn := margin.All(nodes), g.withdrawn(nodes)
+	servesOthers := !exclusive || slices.ContainsFunc(needed, func(name string) bool { return !withdrawn[name] })
 	for name, fault := range faults {
 		m, reported := margins[name]
-		if m.Withdrawn && !exclusive {
+		if withdrawn[name] && servesOthers {
 			continue
 		}
 		if fault != nil || !reported {
@@ -102,6 +104,20 @@ func (g *gauges) measure() (values []prometheus.Metric) {
 		}
 	}
 	return values
+}
+
+// withdrawn returns the keysets that t members have disabled or deleted. A silent node counts with its
+// last status, so that its restart during an erasure pages nobody.
+func (g *gauges) withdrawn(nodes []client.NodeStatus) map[string]bool {
+	heard := map[string]client.NodeStatus{}
+	for _, n := range nodes {
+		heard[n.Name] = n
+		if n.Err != nil {
+			heard[n.Name] = g.heard[n.Name]
+		}
+	}
+	g.heard = heard
+	return margin.WithdrawnNames(slices.Collect(maps.Values(heard)))
 }
 
 // check returns the keysets to report, with their faults. Without exclusive it leaves out what

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/client"
@@ -65,13 +66,15 @@ func Client(ctx context.Context, file, software string) *Report {
 		return r.done()
 	}
 	margins, probes := margin.All(statuses), probeAll(ctx, c, statuses, faults)
-	maps.DeleteFunc(faults, func(name string, fault error) bool { return fault != nil && margins[name].Withdrawn })
 	if cfg.Follows() {
 		r.adopted(file, cluster)
 	}
 	r.nodes(cluster, list, software)
 	r.clientFile(cluster, list, askFileViews(ctx, c, cluster, statuses))
 	r.holdings(list)
+	withdrawn := margin.WithdrawnNames(statuses)
+	r.withdrawn(withdrawn, list)
+	maps.DeleteFunc(faults, func(name string, fault error) bool { return fault != nil && withdrawn[name] })
 	r.disabled(list, faults)
 	r.rights(margins)
 	r.unrecorded(file, records, faults)
@@ -109,6 +112,27 @@ func (r *Report) unrecorded(file string, records *knownkeysets.Store, faults map
 		remedy := "make the directory writable, or use each keyset once with a writable copy of it and install that copy's file"
 		r.warn("keyset records", remedy, "%s lacks %d of the keysets and cannot be written, so every start trusts the nodes as at first use: %v",
 			knownkeysets.File(file), missing, err)
+	}
+}
+
+// withdrawn replaces the findings so far about the keysets that t members have disabled or deleted.
+// Those would fail, and advise a repair.
+func (r *Report) withdrawn(names map[string]bool, nodes []admin.NodeAnswer) {
+	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool {
+		name, aboutKeyset := strings.CutPrefix(f.Check, "keyset ")
+		return aboutKeyset && names[name]
+	})
+	late := map[string][]string{}
+	for _, n := range nodes {
+		for _, k := range n.Keysets {
+			keeps := k.Kind.InUse() && k.Kind != keystate.Disabled
+			if names[k.Name] && keeps && !slices.Contains(late[k.Name], n.Name) {
+				late[k.Name] = append(late[k.Name], n.Name)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(late)) {
+		r.warn("keyset "+name, "run `tae-node doctor` there", "t members have disabled or deleted it, but not %s", strings.Join(late[name], ", "))
 	}
 }
 

@@ -58,6 +58,21 @@ func TestDisabledKeyset(t *testing.T) {
 	}
 }
 
+func TestWithdrawnKeysetOnlyWarns(t *testing.T) {
+	var nodes []admin.NodeAnswer
+	for name, kind := range map[string]keystate.State{"n1": keystate.Destroyed, "n2": keystate.Destroyed, "n3": keystate.NotServed} {
+		nodes = append(nodes, admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{Name: "k", N: 3, Kind: kind}}})
+	}
+	for withdrawn, want := range map[bool]Level{true: Warn, false: Fail} {
+		var r Report
+		r.holdings(nodes)
+		r.withdrawn(map[string]bool{"k": withdrawn}, nodes)
+		if len(r.Findings) != 1 || r.Findings[0].Level != want || !strings.Contains(r.Findings[0].Text, "n3") {
+			t.Errorf("withdrawn %v: %v", withdrawn, r.Findings)
+		}
+	}
+}
+
 func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 	for _, name := range []string{"a; echo b", "--all", "*"} {
 		nodes := []admin.NodeAnswer{{Name: "n1", Keysets: []admin.KeysetState{

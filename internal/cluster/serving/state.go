@@ -78,11 +78,13 @@ func Judge(f Facts) Verdict {
 	return v
 }
 
-// Withdrawn is State.Withdrawn, and also true once t members have disabled or deleted the keyset. The
-// others may still serve it, but it says nothing about the cluster's health.
-func (v Verdict) Withdrawn() bool {
-	withdrawals := v.Members.Count(Disabled) + v.Members.Count(Deleted)
-	return v.State.Withdrawn() || withdrawals >= max(v.T, 1)
+// Withdrawn reports whether the keyset says nothing about the cluster's health.
+func (v Verdict) Withdrawn() bool { return v.State.Withdrawn() || v.WithdrawnByMembers() }
+
+// WithdrawnByMembers reports whether t members have disabled or deleted the keyset. The others may
+// still serve it.
+func (v Verdict) WithdrawnByMembers() bool {
+	return v.Members.Count(Disabled)+v.Members.Count(Deleted) >= max(v.T, 1)
 }
 
 // BeingCreated reports whether the keyset's first keys are on their way to a quorum.
