@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
@@ -149,6 +150,7 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 		if invalid, _ = failures(results); invalid > 0 && !o.partial {
 			return nil, 0, exit.With(exit.Authentication, fmt.Errorf("invalid files: %d; nothing was restored; use another copy, or give --partial", invalid))
 		}
+		warnOfBudgets(c, results)
 	}
 	if o.rehearsal {
 		for _, epoch := range r.Rehearse().LeftOut {
@@ -163,6 +165,20 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 		printWarning(c, "these settings are not restored; set them again if they apply on the new machine: "+strings.Join(dropped, "; "))
 	}
 	return r, invalid, nil
+}
+
+// warnOfBudgets names the keysets in which the operator may have raised a decryption budget.
+func warnOfBudgets(c *cobra.Command, results []backupdir.Verified) {
+	var names []string
+	for _, v := range results {
+		if v.Lattice && !slices.Contains(names, v.Keyset) {
+			names = append(names, v.Keyset)
+		}
+	}
+	if len(names) > 0 {
+		printWarning(c, "a backup lacks raised decryption budgets; if you have raised one in "+admin.Abridge(names, ", ")+
+			", repeat `tae-node keyset allow-decryptions NAME --object ID --more N` on the restored node")
+	}
 }
 
 func printRestoration(out io.Writer, r *setup.Restoration) {

@@ -101,7 +101,7 @@ func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced, 
 	defer root.Close()
 	if store.ReviewDisabled.In(root) {
 		r.warn(check, "disable them again with `tae-node keyset disable`, repeat each `keyset destroy`, `keyset delete` and `cluster block` "+
-			"that the other members have, then run: tae-node share confirm --dir "+dir,
+			"that the other members have, and your own `keyset allow-decryptions`, then run: tae-node share confirm --dir "+dir,
 			"this node was restored from a share backup, which does not say which keysets were disabled")
 		r.command("share", "confirm")
 	}

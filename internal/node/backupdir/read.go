@@ -262,6 +262,8 @@ type Verified struct {
 	OtherKey bool `json:"other_key,omitempty"`
 	// NotServed says why a restored node would not serve a live epoch whose file is valid.
 	NotServed string `json:"not_served,omitempty"`
+	// Lattice is set for a live epoch with that mode. A backup lacks its objects' decryption budgets.
+	Lattice bool `json:"-"`
 }
 
 // Verify opens every listed epoch.
@@ -277,6 +279,7 @@ func (c *Copy) Verify() []Verified {
 		for _, e := range k.List.Epochs {
 			v := Verified{Keyset: k.Name(), ID: k.ID.String(), Epoch: e.Epoch, State: e.State}
 			err := c.Epoch(k.Attempt(e), func(file *Epoch, _ secret.Bytes) (err error) {
+				v.Lattice = e.State != Archived && file.Attempt.Terms().Modes.Has(protocol.ModeLattice)
 				v.NotServed, err = c.notServed(k, file, e)
 				return err
 			})
