@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,7 +37,8 @@ const (
 	isDeleted  standing = "deleted"
 )
 
-// bulkCommands run in this order, each on n1 and then on n4. Only n1 proposes new epochs.
+// bulkCommands run in this order, each on n1 and then on n4. Only n1 proposes new epochs, and only n4
+// lacks auto_accept.
 var bulkCommands = []string{
 	"keyset serve --all",
 	"keyset acknowledge --all --yes",
@@ -44,6 +46,7 @@ var bulkCommands = []string{
 	"keyset repair --all",
 	"keyset destroy tenant-* --before 2 --after 1h",
 	"keyset rotate tenant-* --no-wait",
+	"keyset accept --all",
 }
 
 // A stateRow is a keyset with a retired epoch, which has a standing on the first nodes and is active
@@ -56,6 +59,7 @@ type stateRow struct {
 	// onFirst and onLast have a letter for each of bulkCommands on n1 and on n4: + if it is done for
 	// the keyset, ! if it is reported as failed or skipped, and . if it is left out.
 	onFirst, onLast string
+	pass            string // likewise for tae-client rotate --stores, which comes last
 }
 
 func (r stateRow) name() string { return fmt.Sprintf("tenant-%s-%d", r.standing, r.nodes) }
@@ -66,24 +70,27 @@ const (
 )
 
 var stateRows = []stateRow{
-	{isActive, 4, "active", "", ".+++++", ".++++"},
-	{isDisabled, 1, "active", "", ".+++!+", ".+++!"},
-	{isDisabled, 2, "active", lateAdvice, ".+++!+", ".+++!"},
-	{isDisabled, 3, "disabled", lateAdvice, ".+++!+", ".+++!"},
-	{isDisabled, 4, "disabled", "disabled on this node", ".+++!+", ".+++!"},
-	{isAwaiting, 1, "active", "", ".+++.+", ".+++!"},
-	{isAwaiting, 2, "active", lateAdvice, ".+++.+", ".+++!"},
-	{isAwaiting, 3, "disabled", lateAdvice, ".+++.+", ".+++!"},
-	{isAwaiting, 4, "disabled", "", ".+++.+", ".+++."},
-	{isHeld, 1, "active", "", ".+++!+", ".+++!"},
-	{isHeld, 2, "active", lateAdvice, ".+++!+", ".+++!"},
-	{isHeld, 3, "disabled", lateAdvice, ".+++!+", ".+++!"},
-	{isHeld, 4, "disabled", "used by client dev", ".+++!+", ".+++!"},
-	{isDeleted, 1, "active", "", "......", ".++++"},
-	{isDeleted, 2, "deleted", missedAdvice, "......", ".++.."},
-	{isDeleted, 3, "deleted", missedAdvice, "......", ".++.."},
-	{isDeleted, 4, "erased", "", "......", "....."},
+	{isActive, 4, "active", "", ".+++++", ".+++++", "+"},
+	{isDisabled, 1, "active", "", ".+++!+", ".+++!+", "+"},
+	{isDisabled, 2, "active", lateAdvice, ".+++!+", ".+++!+", "!"},
+	{isDisabled, 3, "disabled", lateAdvice, ".+++!+", ".+++!+", "."},
+	{isDisabled, 4, "disabled", "disabled on this node", ".+++!+", ".+++!+", "."},
+	{isAwaiting, 1, "active", "", ".+++.+", ".+++!+", "+"},
+	{isAwaiting, 2, "active", lateAdvice, ".+++.+", ".+++!+", "!"},
+	{isAwaiting, 3, "disabled", lateAdvice, ".+++.+", ".+++!+", "."},
+	{isAwaiting, 4, "disabled", "", ".+++.+", ".+++.+", "."},
+	{isHeld, 1, "active", "", ".+++!+", ".+++!+", "+"},
+	{isHeld, 2, "active", lateAdvice, ".+++!+", ".+++!+", "!"},
+	{isHeld, 3, "disabled", lateAdvice, ".+++!+", ".+++!+", "."},
+	{isHeld, 4, "disabled", "used by client dev", ".+++!+", ".+++!+", "."},
+	{isDeleted, 1, "active", "", "......", ".++++.", "+"},
+	{isDeleted, 2, "deleted", missedAdvice, "......", ".++...", "."},
+	{isDeleted, 3, "deleted", missedAdvice, "......", ".++...", "."},
+	{isDeleted, 4, "erased", "", "......", "......", "."},
 }
+
+// undeletedRows is the number of rows that n1 has not deleted, and that can therefore get a new epoch.
+const undeletedRows = 13
 
 // One cluster of 2 of 4 with full checks has a keyset in every state. TestIntegrationErasureIsNoOutage
 // crosses the states with the agent's probes and with the alerts, also beside faulty nodes.
@@ -96,8 +103,12 @@ func TestEveryStateInBulk(t *testing.T) {
 	got := map[string][2]string{}
 	for _, line := range bulkCommands {
 		for i, node := range []int{1, 4} {
-			if node == 4 && strings.HasPrefix(line, "keyset rotate") {
+			proposes, accepts := strings.HasPrefix(line, "keyset rotate"), strings.HasPrefix(line, "keyset accept")
+			if proposes && node == 4 || accepts && node == 1 {
 				continue
+			}
+			if accepts {
+				s.awaitKeysets(s.dirs[3], undeletedRows, 3, keystate.Proposed)
 			}
 			outcomes := s.bulk(node, line)
 			for _, r := range stateRows {
@@ -115,18 +126,29 @@ func TestEveryStateInBulk(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", r.name(), got[r.name()], want)
 		}
 	}
+	s.awaitEpoch(3, undeletedRows)
+	s.checkPass()
 }
 
 type stateSite struct {
 	*testing.T
 	dirs, ops    []string
 	config, list string // the client's, and the names of all rows
+	files        string // a store with an object of each row
 }
 
 func newStateSite(t *testing.T) stateSite {
 	c := e2e.StartRequiring(t, true)
-	s := stateSite{T: t, dirs: c.NodeDirs(), config: c.ClientConfig(), list: filepath.Join(t.TempDir(), "names")}
+	s := stateSite{T: t, dirs: c.NodeDirs(), config: c.ClientConfig(), list: filepath.Join(t.TempDir(), "names"), files: t.TempDir()}
 	e2e.AllowTenants(t, "dev", s.dirs...)
+	for _, dir := range s.dirs {
+		_, _, err := s.node(dir, "client grant dev tenant-*=create,encrypt,decrypt,rotate")
+		e2e.OrFatal(t, err)
+	}
+	settings := filepath.Join(s.dirs[3], "node.yaml")
+	text, err := os.ReadFile(settings)
+	e2e.OrFatal(t, err)
+	e2e.OrFatal(t, os.WriteFile(settings, bytes.Replace(text, []byte("auto_accept: true"), []byte("auto_accept: false"), 1), 0o600))
 	for node := 1; node <= 4; node++ {
 		addr, err := e2e.EnableOps(t, c, node)
 		e2e.OrFatal(t, err)
@@ -149,10 +171,18 @@ func newStateSite(t *testing.T) stateSite {
 	}
 	e2e.OrFatal(t, creations.Wait())
 	e2e.OrFatal(t, os.WriteFile(s.list, []byte(strings.Join(names, "\n")), 0o600))
-	s.awaitEpoch(1)
+	s.awaitEpoch(1, len(stateRows))
+	for _, name := range names {
+		object, err := app.Keyset(name).Encrypt(t.Context(), []byte(name), nil)
+		e2e.OrFatal(t, err)
+		e2e.OrFatal(t, os.WriteFile(filepath.Join(s.files, name+".tae"), object, 0o600))
+	}
 	_, _, err = s.node(s.dirs[0], "keyset rotate tenant-* --no-wait")
 	e2e.OrFatal(t, err)
-	s.awaitEpoch(2)
+	s.awaitKeysets(s.dirs[3], len(stateRows), 2, keystate.Proposed)
+	_, _, err = s.node(s.dirs[3], "keyset accept --all")
+	e2e.OrFatal(t, err)
+	s.awaitEpoch(2, len(stateRows))
 	for _, r := range stateRows {
 		for _, dir := range s.dirs[:r.nodes] {
 			e2e.OrFatal(t, s.order(dir, r))
@@ -224,14 +254,18 @@ func (s stateSite) order(dir string, r stateRow) (err error) {
 	return err
 }
 
-// awaitEpoch waits until an epoch is active for all rows on all nodes.
-func (s stateSite) awaitEpoch(epoch uint16) {
+// awaitEpoch waits until an epoch is active for so many rows on all nodes.
+func (s stateSite) awaitEpoch(epoch uint16, rows int) {
 	for _, dir := range s.dirs {
-		(&e2e.Site{T: s.T}).AwaitKeysets(dir, len(stateRows), func(k admin.KeysetInfo) bool {
-			return k.Name != "default" && k.Epoch == epoch && k.Kind == keystate.Active
-		})
+		s.awaitKeysets(dir, rows, epoch, keystate.Active)
 	}
 	s.Logf("epoch %d is active", epoch)
+}
+
+func (s stateSite) awaitKeysets(dir string, rows int, epoch uint16, kind keystate.State) {
+	(&e2e.Site{T: s.T}).AwaitKeysets(dir, rows, func(k admin.KeysetInfo) bool {
+		return k.Name != "default" && k.Epoch == epoch && k.Kind == kind
+	})
 }
 
 // standings returns them by node directory and keyset.
@@ -284,6 +318,9 @@ func (s stateSite) checkProbes() {
 		}
 		return err
 	})
+	if _, _, err := s.client("doctor"); err != nil {
+		s.Error(err)
+	}
 	s.await(s.checkAdvice)
 }
 
@@ -322,5 +359,38 @@ func (s stateSite) bulk(node int, line string) (outcome func(keyset string) stri
 			return "+"
 		}
 		return "."
+	}
+}
+
+// checkPass makes a pass over all rows. It comes last, since its requests hold deletions.
+func (s stateSite) checkPass() {
+	objects := func() map[string]string {
+		contents := map[string]string{}
+		for _, r := range stateRows {
+			content, err := os.ReadFile(filepath.Join(s.files, r.name()+".tae"))
+			e2e.OrFatal(s.T, err)
+			contents[r.name()] = string(content)
+		}
+		return contents
+	}
+	inventory := filepath.Join(s.TempDir(), "stores.yaml")
+	text := fmt.Sprintf("version: 1\nkeyset: tenant-*\nstores:\n  - {name: files, path: %q, writers: [dev]}\n", s.files)
+	e2e.OrFatal(s.T, os.WriteFile(inventory, []byte(text), 0o600))
+	before := objects()
+	printed, notes, err := s.client("rotate --stores " + inventory)
+	s.Logf("the pass: %v\n%s%s", err != nil, printed, notes)
+	_, failures, _ := strings.Cut("\n"+notes, "\ntae-client: ")
+	after := objects()
+	for _, r := range stateRows {
+		got := "."
+		switch {
+		case strings.Contains(failures, r.name()):
+			got = "!"
+		case after[r.name()] != before[r.name()]:
+			got = "+"
+		}
+		if got != r.pass {
+			s.Errorf("%s: the pass gave %q, want %q", r.name(), got, r.pass)
+		}
 	}
 }
