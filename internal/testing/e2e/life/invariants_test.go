@@ -42,14 +42,9 @@ const (
 	catchUpTime = 11 * time.Second
 )
 
-// await polls until a check passes. For a known failure it waits only briefly: a slow machine can
-// then bring about nothing but the failure that is expected.
+// await polls until a check passes.
 func (l *life) await(i invariant, check func() error) {
-	limit := patience
-	if i == l.expected {
-		limit = catchUpTime / 2
-	}
-	deadline := time.Now().Add(limit)
+	deadline := time.Now().Add(patience)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := check()
 		if err == nil {
@@ -62,14 +57,9 @@ func (l *life) await(i invariant, check func() error) {
 	}
 }
 
-// watch reports whether something is seen that need not happen. If a known failure depends on it,
-// it waits for as long as a slow machine may take.
-func (l *life) watch(i invariant, seen func() bool) bool {
-	limit := catchUpTime
-	if i == l.expected {
-		limit = patience
-	}
-	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
+// watch reports whether something is seen that need not happen.
+func watch(seen func() bool) bool {
+	for deadline := time.Now().Add(catchUpTime); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
 		if seen() {
 			return true
 		}
@@ -160,7 +150,7 @@ func (l *life) deletions() error {
 
 // watchReadiness fails if a node stays unready. One probe may fail on a slow machine.
 func (l *life) watchReadiness() {
-	l.watch(lateIsHarmless, func() bool {
+	watch(func() bool {
 		l.await(lateIsHarmless, l.unready)
 		return false
 	})

@@ -30,66 +30,49 @@ var givenLives = map[string]string{
 	"eviction beside a suspended tenant": "install:orders disable:t2 replace:n4:stolen enable:t2",
 	"restore from before an erasure":     "install:orders backup:n3 erase:t2:2s restore:n3:older",
 	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
-}
-
-// knownFailures are faults that are yet to be fixed. Each life must break its invariant in its last
-// step. Once it holds, it moves to givenLives.
-var knownFailures = map[string]struct {
-	steps  string
-	breaks invariant
-}{
-	"first tenant cannot sign up":          {"install:tenants", adviceHeals},
-	"added node stops all sign-ups":        {"install:orders add signup:t3", adviceHeals},
-	"added node approves for itself alone": {"install:orders client:c1:reads add create:orders2 revoke:c1", deniedIsDenied},
-	"reused name inherits object grants":   {"install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none", deniedIsDenied},
-	"late operator makes a node unready":   {"install:orders late:n3 erase:t2:30d", lateIsHarmless},
-	"rotation destroys a suspended tenant": {"install:orders disable:t2 yearly enable:t2", dataIsReadable},
-	"restore forgets a scheduled deletion": {"install:orders erase:t2:30d restore:n3:fresh", deletionsHold},
-	"erased tenant keeps an eviction open": {"install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen", adviceHeals},
+	"restore from before a rotation":     "install:orders backup:n3 signup:t3 yearly restore:n3:older",
+	"restore during a deletion":          "install:orders erase:t2:30d restore:n3:fresh",
+	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen",
+	"rotation beside a suspended tenant": "install:orders disable:t2 yearly enable:t2",
+	"late operator of an erasure":        "install:orders late:n3 erase:t2:30d",
+	"sign-ups on nodes without a keyset": "install:tenants add signup:t3",
+	"revocation on an added node":        "install:orders client:c1:reads add create:orders2 revoke:c1",
+	"object grant of a reused name":      "install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none",
 }
 
 func TestLife(t *testing.T) {
 	testtier.Long(t)
-	run := func(name, text string, breaks invariant) {
+	run := func(name, text string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			steps, err := parseSteps(text)
 			e2e.OrFatal(t, err)
-			judge(t, steps, breaks)
+			judge(t, steps)
 		})
 	}
 	switch {
 	case *givenSteps != "":
-		run("given", *givenSteps, "")
+		run("given", *givenSteps)
 	case *newSeeds > 0:
 		for range *newSeeds {
 			seed := rand.Uint64()
-			run(fmt.Sprint("seed ", seed), format(draw(seed, *lifeLength)), "")
+			run(fmt.Sprint("seed ", seed), format(draw(seed, *lifeLength)))
 		}
 	default:
 		for _, seed := range fixedSeeds {
-			run(fmt.Sprint("seed ", seed), format(draw(seed, fixedLength)), "")
+			run(fmt.Sprint("seed ", seed), format(draw(seed, fixedLength)))
 		}
 		for _, name := range slices.Sorted(maps.Keys(givenLives)) {
-			run(name, givenLives[name], "")
-		}
-		for _, name := range slices.Sorted(maps.Keys(knownFailures)) {
-			run("known: "+name, knownFailures[name].steps, knownFailures[name].breaks)
+			run(name, givenLives[name])
 		}
 	}
 }
 
-// judge fails unless a life holds, or breaks the given invariant in its last step.
-func judge(t *testing.T, steps []step, breaks invariant) {
+// judge fails unless a life holds.
+func judge(t *testing.T, steps []step) {
 	t.Logf("-life-steps '%s'", format(steps))
-	taken, v := live(t, steps, breaks)
-	switch {
-	case v == nil && breaks == "":
-		return
-	case v == nil:
-		t.Fatal("the life holds; move it from knownFailures to givenLives")
-	case v.invariant == breaks && taken == len(steps):
-		t.Logf("as is known, this does not hold: %s\n%v", v.invariant, v.err)
+	taken, v := live(t, steps)
+	if v == nil {
 		return
 	}
 	steps = steps[:taken]
@@ -99,7 +82,7 @@ func judge(t *testing.T, steps []step, breaks invariant) {
 	}
 	shrunk := shrink(steps, func(steps []step) (same bool) {
 		t.Run("shrinking", func(t *testing.T) {
-			_, again := live(t, steps, "")
+			_, again := live(t, steps)
 			same = again != nil && again.invariant == v.invariant
 		})
 		return same
@@ -108,7 +91,7 @@ func judge(t *testing.T, steps []step, breaks invariant) {
 }
 
 // live takes steps until an invariant is broken, and returns how many it has begun.
-func live(t *testing.T, steps []step, breaks invariant) (taken int, broken *violation) {
+func live(t *testing.T, steps []step) (taken int, broken *violation) {
 	l := newLife(t)
 	defer func() {
 		switch thrown := recover().(type) {
@@ -121,9 +104,6 @@ func live(t *testing.T, steps []step, breaks invariant) (taken int, broken *viol
 	}()
 	for _, s := range steps {
 		taken++
-		if taken == len(steps) {
-			l.expected = breaks
-		}
 		if !l.take(s) {
 			t.Logf("%s does not apply", s)
 			continue
@@ -132,12 +112,6 @@ func live(t *testing.T, steps []step, breaks invariant) (taken int, broken *viol
 		l.record(fmt.Sprintf("== %s\n", s))
 		l.perform(s)
 		t.Logf("%s took %v", s, time.Since(began).Round(100*time.Millisecond))
-	}
-	if breaks != "" { // a slow machine may have refused a read that it should have served
-		l.watch(breaks, func() bool {
-			l.check()
-			return false
-		})
 	}
 	return taken, nil
 }

@@ -25,8 +25,6 @@ type life struct {
 	processes map[string]*exec.Cmd // the nodes that run
 	ops       map[string]string    // by node, the address of its probes
 	serial    int                  // of the access file
-	// expected is the invariant that the step under way is known to break, or "".
-	expected invariant
 }
 
 // standIns are for the programs that reach other machines. The test itself starts the nodes.
