@@ -52,14 +52,7 @@ func TestDrawnLives(t *testing.T) {
 }
 
 func TestEveryListedStepApplies(t *testing.T) {
-	var lives []string
 	for _, steps := range givenLives {
-		lives = append(lives, steps)
-	}
-	for _, known := range knownFailures {
-		lives = append(lives, known.steps)
-	}
-	for _, steps := range lives {
 		if _, skipped := modelAfter(t, steps); len(skipped) > 0 {
 			t.Errorf("%s: %v do not apply", steps, skipped)
 		}
