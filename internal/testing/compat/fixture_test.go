@@ -98,7 +98,10 @@ func (first release) onward(t *testing.T, test func(fixture)) {
 }
 
 func (r release) unpack(t *testing.T) fixture {
-	f := fixture{t, t.TempDir()}
+	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
+	f := fixture{t, dir}
+	f.check(err)
+	t.Cleanup(func() { f.check(os.RemoveAll(dir)) })
 	archive, err := zip.OpenReader("testdata/" + string(r) + ".zip")
 	f.check(err)
 	defer archive.Close()
