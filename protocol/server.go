@@ -103,13 +103,17 @@ func (s *Server) WithGate(gate Gate) *Server {
 }
 
 // WithKeyset returns a copy of the server that serves k as the keyset id, and all others as
-// before. The caller must not change k afterwards.
+// before. With nil it does not serve that keyset. The caller must not change k afterwards.
 func (s *Server) WithKeyset(id KeysetID, k *ServedKeyset) *Server {
 	c := *s
 	if c.keysets = maps.Clone(s.keysets); c.keysets == nil {
 		c.keysets = map[KeysetID]*ServedKeyset{}
 	}
-	maps.Copy(c.keysets, NewServer(s.node, s.gate, map[KeysetID]*ServedKeyset{id: k}).keysets)
+	if k == nil {
+		delete(c.keysets, id)
+	} else {
+		maps.Copy(c.keysets, NewServer(s.node, s.gate, map[KeysetID]*ServedKeyset{id: k}).keysets)
+	}
 	if k.name() != s.keysets[id].name() {
 		c.byName = nameIndex(c.keysets)
 	}

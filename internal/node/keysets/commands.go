@@ -221,7 +221,7 @@ func (m *Manager) abandon(id keygen.ID) (admin.KeysetInfo, error) {
 // abandoned tells the others that this node has abandoned an attempt. Callers hold mu.
 func (m *Manager) abandoned(id keygen.ID) (admin.KeysetInfo, error) {
 	m.advance(id)
-	m.poke()
+	m.pokeKeyset(id.Keyset)
 	if m.table.attempts[id] == nil { // advance drops it when the disk fails
 		return admin.KeysetInfo{}, fmt.Errorf("the attempt is aborted, but its file can no longer be used: %s", m.table.damaged[id])
 	}

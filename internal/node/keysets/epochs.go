@@ -169,7 +169,7 @@ func (m *Manager) destroyRoutine(id keygen.ID) {
 	if _, queued := m.following[id]; len(actions) > 0 && m.cfg.Backups != nil {
 		if !queued { // the backup must not be written under mu
 			m.following[id] = false
-			m.poke()
+			m.pokeKeyset(id.Keyset)
 		}
 		return
 	}

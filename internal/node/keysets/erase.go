@@ -129,7 +129,7 @@ func (m *Manager) reportDestroyed(action lifecycle.Action, c *ceremony) {
 	m.cfg.OnEvent("destroyed", name, int(action.Epoch))
 	m.log.Info("epoch destroyed", zap.String("keyset", name), zap.Uint16("epoch", action.Epoch), zap.String("reason", string(action.Reason)))
 	m.rebuildKeyset(action.ID.Keyset)
-	m.poke()
+	m.pokeKeyset(action.ID.Keyset)
 }
 
 // keysErased keeps erased keys from coming back, through the seeds of repairs or through

@@ -35,7 +35,7 @@ func (m *Manager) forget(shown []shownCertificate) {
 		_ = m.erase(action) // logged, and repeated by the next repair
 	}
 	if len(actions) > 0 {
-		m.settle()
+		m.settleKeyset(newest.Keyset)
 	}
 }
 
@@ -57,7 +57,7 @@ func (m *Manager) forgetOver(ctx context.Context, t peer.Transport, name string,
 		}
 		m.mu.Lock()
 		if m.table.damaged[id] != "" && m.erase(lifecycle.DiscardObsolete(id)) == nil {
-			m.settle()
+			m.settleKeyset(id.Keyset)
 		}
 		m.mu.Unlock()
 	}
@@ -124,13 +124,13 @@ func (m *Manager) missing(cert, known *protocol.Certificate, holders []int) erro
 		// The others may have given it up, and a liar may show it to this node alone. So
 		// show it to them.
 		m.gossip.relay(cert)
-		m.poke()
+		m.pokeKeyset(cert.Keyset)
 	}
 	if !complete {
 		return fmt.Errorf("this node signed epoch %d, but too few members report holding its keys: it was aborted, or has yet to be announced", cert.Epoch)
 	}
 	m.table.markDamaged(id, err)
-	m.rebuild()
+	m.rebuildKeyset(cert.Keyset)
 	return err
 }
 

@@ -24,9 +24,9 @@ func (m *Manager) Plan(k admin.NewKeyset) (admin.Plan, error) {
 		return admin.Plan{}, refusal("%s is not among the members; run the command on a member", m.roster.Name(m.roster.Self))
 	}
 	var own, proposed []Status
-	for _, s := range m.Snapshot() {
+	for _, s := range m.Select(func(name string) bool { return name == k.Name }) {
 		switch {
-		case s.Name != k.Name, s.Kind.Aborted():
+		case s.Kind.Aborted():
 		case s.Kind == keystate.Proposed:
 			proposed = append(proposed, s)
 		default:

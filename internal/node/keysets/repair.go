@@ -37,7 +37,7 @@ func (m *Manager) Repair(name string) (admin.KeysetInfo, error) {
 		}
 	}
 	j := m.recovery.beginRepair(name)
-	m.poke()
+	m.nudge()
 	return j.describe().KeysetInfo, nil
 }
 
@@ -157,7 +157,7 @@ func (m *Manager) installRepaired(a *keygen.Attempt) error {
 	}
 	m.cfg.OnEvent("repaired", a.Terms().Name, int(id.Epoch))
 	m.log.Info("keys repaired", zap.String("keyset", a.Terms().Name), zap.Uint16("epoch", id.Epoch), zap.Uint32("generation", a.Terms().Generation))
-	m.settle()
+	m.settleKeyset(id.Keyset)
 	m.newEpochAtOnce(a.Certificate())
 	return nil
 }

@@ -115,7 +115,7 @@ func (m *Manager) catchUp(cert *protocol.Certificate) bool {
 			m.logOnce("epoch not served under the new version", id, err, zap.String("keyset", cert.Name))
 			return false
 		}
-		m.settle()
+		m.settleKeyset(cert.Keyset)
 		return true
 	}
 	return false

@@ -14,24 +14,31 @@ import (
 // rebuild replaces the server that answers clients. Callers hold mu, or are New.
 func (m *Manager) rebuild() {
 	keysets := map[protocol.KeysetID]*protocol.ServedKeyset{}
+	m.names = map[protocol.KeysetID]string{}
 	for _, keyset := range m.table.keysets() {
-		if k := m.toServe(keyset); k != nil {
+		v := m.table.view(keyset)
+		if k := m.toServe(v); k != nil {
 			keysets[keyset] = k
 		}
+		if name := m.table.ownName(v); name != "" {
+			m.names[keyset] = name
+		}
 	}
-	m.names = m.table.ownNames()
 	m.cfg.OnKeysets(m.names) // first, so that no request meets a keyset that the node has not been told of
 	m.serve(protocol.NewServer(m.roster.Self, m.cfg.Gate, keysets).WithLedger(m.ledger.Spend))
 }
 
 // rebuildKeyset is rebuild after a change of one keyset. Callers hold mu.
 func (m *Manager) rebuildKeyset(keyset protocol.KeysetID) {
-	k := m.toServe(keyset)
-	if k == nil || k.Active == nil || m.names[keyset] != k.Active.Certificate.Name { // the names may have changed
-		m.rebuild()
-		return
+	v := m.table.view(keyset)
+	if name := m.table.ownName(v); name != m.names[keyset] {
+		m.names[keyset] = name
+		if name == "" {
+			delete(m.names, keyset)
+		}
+		m.cfg.OnKeysets(m.names) // first, as in rebuild
 	}
-	m.serve(m.Server().WithKeyset(keyset, k))
+	m.serve(m.Server().WithKeyset(keyset, m.toServe(v)))
 }
 
 func (m *Manager) serve(s *protocol.Server) {
@@ -42,8 +49,7 @@ func (m *Manager) serve(s *protocol.Server) {
 }
 
 // toServe returns what clients get of a keyset, or nil.
-func (m *Manager) toServe(keyset protocol.KeysetID) *protocol.ServedKeyset {
-	v := m.table.view(keyset)
+func (m *Manager) toServe(v lifecycle.View) *protocol.ServedKeyset {
 	k := m.usable(v)
 	// The lost file may be that of the active epoch. Then nothing may be encrypted
 	// under the epoch before it.
@@ -135,18 +141,15 @@ func (m *Manager) Corrupted() bool { return m.table.corrupted.Load() }
 // NoteCorruption makes Corrupted true, and reports whether that is new.
 func (m *Manager) NoteCorruption() (first bool) { return !m.table.corrupted.Swap(true) }
 
-// ownNames returns the names of the keysets whose keys this node has or should have.
-func (tb *table) ownNames() map[protocol.KeysetID]string {
-	names := map[protocol.KeysetID]string{}
-	for id := range tb.damaged {
+// ownName returns the name of a keyset whose keys this node has or should have, or "".
+func (tb *table) ownName(v lifecycle.View) string {
+	if v.Newest != nil {
+		return v.Newest.Terms.Name
+	}
+	for _, id := range v.Damaged {
 		if name := tb.index[id].Name; name != "" {
-			names[id.Keyset] = name
+			return name
 		}
 	}
-	for v := range tb.views {
-		if v.Newest != nil {
-			names[v.Newest.Keyset] = v.Newest.Terms.Name
-		}
-	}
-	return names
+	return ""
 }

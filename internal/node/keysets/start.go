@@ -13,7 +13,6 @@ import (
 	"github.com/tae/tae/internal/node/ledger"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
-	"github.com/tae/tae/protocol/keygen"
 )
 
 // A node that starts does not know what happened while it was down. For example, epochs
@@ -117,18 +116,18 @@ func (m *Manager) decideStarts() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.startup.releaseAgreed() {
-		m.endStarts()
+		m.markStarted()
+		m.rebuild()
+		m.poke()
 	}
 	return len(m.startup.starts)
 }
 
-// endStarts begins to serve keysets that do not wait any more. Callers hold mu.
-func (m *Manager) endStarts() {
+// markStarted precedes the serving of keysets that do not wait any more. Callers hold mu.
+func (m *Manager) markStarted() {
 	if err := m.startup.markOwn(); err != nil {
 		m.log.Error("cannot write the directory marker; the next start will wait for other members again", zap.Error(err))
 	}
-	m.rebuild()
-	m.poke()
 }
 
 // Serve makes this node serve a keyset although too few other members have agreed. The
@@ -136,15 +135,16 @@ func (m *Manager) endStarts() {
 func (m *Manager) Serve(name string) (admin.KeysetInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for keyset := range m.startup.starts {
-		c := m.table.newest(keyset)
-		if c == nil || c.attempt.Terms().Name != name {
+	for id, c := range m.table.byName[name] {
+		if m.startup.starts[id.Keyset] == nil || c != m.table.newest(id.Keyset) {
 			continue
 		}
-		m.startup.release(keyset)
+		m.startup.release(id.Keyset)
 		m.log.Warn("serving by operator override, without confirmation from other members", zap.String("keyset", name))
-		m.endStarts()
-		return m.info(keygen.IDOf(c.attempt.Terms())), nil
+		m.markStarted()
+		m.rebuildKeyset(id.Keyset)
+		m.pokeKeyset(id.Keyset)
+		return m.info(id), nil
 	}
 	if m.table.served(name) == nil {
 		return admin.KeysetInfo{}, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
