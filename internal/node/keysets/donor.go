@@ -100,9 +100,9 @@ func (d *donor) completeReplacement(a *keygen.Attempt) {
 // asking returns the members that have asked for help and wait for the operator's
 // consent.
 func (d *donor) asking(t *protocol.Terms) (names []string) {
-	for key, h := range d.helps {
-		if now := time.Now(); key.keyset == t.Keyset && t.Position(key.member) > 0 && now.Sub(h.asked) < helpFor && !now.Before(h.allowed) {
-			names = append(names, d.roster.MemberName(t, t.Position(key.member)))
+	for i, member := range t.Members {
+		if h, ok := d.helps[helpKey{t.Keyset, member}]; ok && time.Since(h.asked) < helpFor && !time.Now().Before(h.allowed) {
+			names = append(names, d.roster.MemberName(t, i+1))
 		}
 	}
 	slices.Sort(names)

@@ -132,8 +132,8 @@ func (ps *proposals) prune(changed func(protocol.KeysetID) bool) {
 
 // offers returns the pending proposals for an attempt.
 func (ps *proposals) offers(id keygen.ID) (list []*proposal) {
-	for o, p := range ps.pending {
-		if o.ID == id {
+	for _, sender := range ps.roster.Keys() {
+		if p := ps.pending[offer{id, sender}]; p != nil {
 			list = append(list, p)
 		}
 	}

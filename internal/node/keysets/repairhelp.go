@@ -77,7 +77,7 @@ func (m *Manager) helper(from int, r *peer.RepairRequest) (*keygen.Attempt, erro
 	defer m.mu.Unlock()
 	var c *ceremony
 	for _, other := range m.table.attempts {
-		if other.attempt.Phase() == keygen.Complete && other.attempt.Certificate().Digest() == r.Cert {
+		if other.attempt.Phase() == keygen.Complete && other.certDigest() == r.Cert {
 			c = other
 		}
 	}
