@@ -6,7 +6,7 @@ import "github.com/tae/tae/dprf"
 // liar may have completed a certificate that all other members gave up, and it looks like
 // any other. But t members hold a certificate only if it was not given up (docs/spec.md
 // section 10.8). The key is the digest that the members signed once for all live epochs.
-// Not safe for concurrent use.
+// It forgets all beyond 64 replacements, so keep one for each keyset. Not safe for concurrent use.
 type Holders map[[32]byte]dprf.Set
 
 // maxHolders bounds the number of replacements that are recorded.

@@ -15,16 +15,16 @@ type gossip struct {
 	table  *table
 	roster peer.Roster
 
-	holders  protocol.Holders      // see mayTake
-	heldBy   map[[32]byte]dprf.Set // by certificate, see heldByOthers
-	shows    []show                // see show
+	holders  map[protocol.KeysetID]protocol.Holders // see mayTake
+	heldBy   map[[32]byte]dprf.Set                  // by certificate, see heldByOthers
+	shows    []show                                 // see show
 	nextShow time.Time
 }
 
 func newGossip(cfg Config, tb *table) *gossip {
 	return &gossip{
 		table: tb, roster: cfg.Roster,
-		holders: protocol.Holders{}, heldBy: map[[32]byte]dprf.Set{},
+		holders: map[protocol.KeysetID]protocol.Holders{}, heldBy: map[[32]byte]dprf.Set{},
 	}
 }
 

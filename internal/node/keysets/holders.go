@@ -32,7 +32,7 @@ func (g *gossip) mayTake(cert *protocol.Certificate, places []int) bool {
 	verified := false
 	for _, place := range places {
 		key := g.roster.Node(place).Key
-		if g.holders.Noted(cert, key) {
+		if g.holders[cert.Keyset].Noted(cert, key) {
 			continue
 		}
 		if !verified {
@@ -41,9 +41,12 @@ func (g *gossip) mayTake(cert *protocol.Certificate, places []int) bool {
 			}
 			verified = true
 		}
-		g.holders.Note(cert, key)
+		if g.holders[cert.Keyset] == nil {
+			g.holders[cert.Keyset] = protocol.Holders{}
+		}
+		g.holders[cert.Keyset].Note(cert, key)
 	}
-	return g.holders.Enough(cert)
+	return g.holders[cert.Keyset].Enough(cert)
 }
 
 // heldByOthers reports whether t members, or all others, have said that they hold a verified

@@ -17,14 +17,14 @@ type Cache struct {
 	roster *atomic.Pointer[Roster]
 
 	mu         sync.Mutex
-	keysets    map[string]*keysetCerts   // verified, by keyset name
-	notAdopted map[string]error          // why a newer certificate was not adopted, by keyset name; see Explain
-	holders    protocol.Holders          // see held
-	dead       map[[32]byte]map[int]bool // who shows certificates that were given up, by digest; see giveUp
+	keysets    map[string]*keysetCerts                // verified, by keyset name
+	notAdopted map[string]error                       // why a newer certificate was not adopted, by keyset name; see Explain
+	holders    map[protocol.KeysetID]protocol.Holders // see held
+	dead       map[[32]byte]map[int]bool              // who shows certificates that were given up, by digest; see giveUp
 }
 
 func newCache(r *atomic.Pointer[Roster]) *Cache {
-	return &Cache{roster: r, keysets: map[string]*keysetCerts{}, notAdopted: map[string]error{}, holders: protocol.Holders{}, dead: map[[32]byte]map[int]bool{}}
+	return &Cache{roster: r, keysets: map[string]*keysetCerts{}, notAdopted: map[string]error{}, holders: map[protocol.KeysetID]protocol.Holders{}, dead: map[[32]byte]map[int]bool{}}
 }
 
 // keysetCerts are the certificates of a keyset's live epochs.
@@ -218,10 +218,13 @@ func (c *Cache) Explain(name string, err, kind error) error {
 func (c *Cache) held(cert *protocol.Certificate, place int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if place > 0 {
-		c.holders.Note(cert, c.roster.Load().members[place-1].Key)
+	if place > 0 && cert.Replacement != nil {
+		if c.holders[cert.Keyset] == nil {
+			c.holders[cert.Keyset] = protocol.Holders{}
+		}
+		c.holders[cert.Keyset].Note(cert, c.roster.Load().members[place-1].Key)
 	}
-	return c.revived(cert, place) && c.holders.Enough(cert)
+	return c.revived(cert, place) && c.holders[cert.Keyset].Enough(cert)
 }
 
 // has reports whether exactly this certificate was adopted.
