@@ -42,6 +42,7 @@ type proposal struct {
 
 	replacement *protocol.Replacement   // nil unless it is for a replacement
 	joint       []*protocol.Certificate // the bases of a reshare of several epochs, or nil
+	exempt      bool                    // from the limits; see admit
 }
 
 func (p *proposal) digest() string { return fmt.Sprintf("%x", p.statement.Digest()) }
@@ -140,16 +141,23 @@ func (ps *proposals) offers(id keygen.ID) (list []*proposal) {
 	return list
 }
 
-// full reports whether no further proposal of this sender may wait for the operator. They
-// are counted for each member, so that none can crowd out the others.
-func (ps *proposals) full(sender [32]byte) bool {
-	count, size := 0, 0
-	for o, p := range ps.pending {
-		if o.sender == sender {
-			count, size = count+1, size+len(p.statement.Payload)
+// admit reports whether a proposal may wait for the operator. They are counted for each member, so
+// that none can crowd out the others. One for each keyset that this node holds is exempt: those
+// keysets bound them, and one command may propose for all.
+func (ps *proposals) admit(p *proposal) bool {
+	p.exempt = p.base != nil && ps.table.newest(p.terms.Keyset) != nil
+	sender, count, size := offerOf(p).sender, 0, 0
+	for o, other := range ps.pending {
+		switch {
+		case o.sender != sender:
+		case !other.exempt:
+			count, size = count+1, size+len(other.statement.Payload)
+		case o.Keyset == p.terms.Keyset:
+			p.exempt = false
 		}
 	}
-	return count >= maxSmallPending || count >= maxPending && size >= maxPendingBytes
+	full := count >= maxSmallPending || count >= maxPending && size >= maxPendingBytes
+	return p.exempt || !full
 }
 
 // has reports whether a statement is pending, and so need not be verified again.
