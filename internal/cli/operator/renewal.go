@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -56,7 +57,7 @@ func (r *Renewal) Run(ctx context.Context) (outcomes []Outcome, err error) {
 	wait, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	var waiting []string
-	err = Poll(wait, renewalPoll, func() (done bool, err error) {
+	err = Poll(wait, max(renewalPoll, pace.Pause(len(r.Exposure.Keysets))), func() (done bool, err error) {
 		outcomes, waiting, err = r.step(ctx) // runs to its end, so that the error can say what is missing
 		return len(waiting) == 0, err
 	})

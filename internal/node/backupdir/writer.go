@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/lifecycle"
@@ -165,7 +166,7 @@ func (w *Writer) Run(ctx context.Context) {
 	for {
 		begun := time.Now()
 		_ = w.pass(ctx, false) // shown by Status
-		pause := min(passEvery, max(minPause, time.Since(begun)))
+		pause := min(passEvery, max(minPause, time.Since(begun), pace.Pause(len(w.cfg.Source.KeysetIDs()))))
 		select { // a stream of changes is written in batches
 		case <-ctx.Done():
 		case <-time.After(pause):

@@ -21,9 +21,6 @@ import (
 // key comes from any other member that holds it. In TAE3 t helpers together compute the
 // shares, and none of them learns the shares.
 
-// repairPause is the pause between two attempts.
-const repairPause = 2 * time.Second
-
 // Repair begins to get back the keys of a keyset. List shows the progress.
 func (m *Manager) Repair(name string) (admin.KeysetInfo, error) {
 	if err := protocol.CheckName(name); err != nil {
@@ -47,12 +44,13 @@ func (m *Manager) repair(ctx context.Context, t peer.Transport, j *repairJob) {
 	err := m.repairOnce(ctx, t, j.name, problems)
 	m.mu.Lock()
 	m.recovery.noteResult(j, problems, err)
+	pause := retryPause(len(m.recovery.repairs))
 	m.mu.Unlock()
 	if err != nil {
 		m.log.Debug("repair", zap.String("keyset", j.name), zap.Error(err))
 		select {
 		case <-ctx.Done():
-		case <-time.After(repairPause):
+		case <-time.After(pause):
 		}
 	}
 	m.mu.Lock()

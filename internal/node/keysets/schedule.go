@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -19,17 +20,24 @@ type nextPoll struct {
 	pause time.Duration // the one that ends then
 }
 
+// retryPause returns the longest pause of each of so many attempts or repairs that wait: 2 to 30 s.
+func retryPause(waiting int) time.Duration {
+	return min(maxPoll+20*pace.Pause(waiting), showEvery)
+}
+
 // restart makes a keyset due at once.
 func (s schedule) restart(keyset protocol.KeysetID) { s[keyset] = nextPoll{} }
 
 // due returns the keysets whose pause is over, or all, and begins their next pause.
 func (s schedule) due(now time.Time, all bool) (keysets []protocol.KeysetID) {
+	// A member that accepts tells the others at once, so asking again only makes up for losses.
+	longest := retryPause(len(s))
 	for keyset, p := range s {
 		if all {
 			p = nextPoll{}
 		}
 		if !now.Before(p.at) {
-			pause := min(max(2*p.pause, minPoll), maxPoll)
+			pause := min(max(2*p.pause, minPoll), longest)
 			s[keyset], keysets = nextPoll{now.Add(pause), pause}, append(keysets, keyset)
 		}
 	}

@@ -11,7 +11,12 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-const replacePoll = 200 * time.Millisecond
+// replacePause returns the pause after a step of a replacement. A step makes every node look at all
+// its keysets, which a new node cannot count yet. The longest pause stays well within the 15 s for
+// which a node tells the others of the replacement.
+func replacePause(step time.Duration) time.Duration {
+	return min(max(200*time.Millisecond, 5*step), 3*time.Second)
+}
 
 // A Replacement is one operator's part in replacing nodes in the cluster and all their keysets.
 type Replacement struct {
@@ -125,6 +130,7 @@ func (r *Replacement) wait(ctx context.Context, order admin.SwapOrder) error {
 	ctx, stop := context.WithTimeout(ctx, r.Timeout)
 	defer stop()
 	for {
+		begun := time.Now()
 		// A step runs to its end, so that the error can say what is missing.
 		step, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 		waiting, err := admin.AdvanceSwap(step, r.Dir, order)
@@ -136,7 +142,7 @@ func (r *Replacement) wait(ctx context.Context, order admin.SwapOrder) error {
 		select {
 		case <-ctx.Done():
 			return &admin.Error{Text: "the replacement is unfinished:\n  " + strings.Join(waiting, "\n  "), Kind: ctx.Err()}
-		case <-time.After(replacePoll):
+		case <-time.After(replacePause(time.Since(begun))):
 		}
 	}
 }
