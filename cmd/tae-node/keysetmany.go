@@ -115,12 +115,11 @@ func (s *selection) start(doing string, names []string, verb keysetVerb) (outcom
 // await waits for all started keysets within one --timeout.
 func (s *selection) await(outcomes []operator.Outcome, wait func(context.Context, operator.Outcome) (*admin.KeysetInfo, error)) {
 	timeout, _ := s.c.Flags().GetDuration("timeout")
-	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithTimeout(s.c.Context(), operator.TimeLeft(time.Now().Add(timeout)))
+	defer cancel()
 	for i, o := range outcomes {
 		if o.Err == nil {
-			ctx, cancel := context.WithTimeout(s.c.Context(), operator.TimeLeft(deadline))
 			outcomes[i].Info, outcomes[i].Err = wait(ctx, o)
-			cancel()
 		}
 	}
 }
@@ -236,8 +235,9 @@ func repairMany(s *selection) error {
 		return s.noMatch()
 	}
 	outcomes := s.start("repairing", names, admin.RepairKeyset)
+	status := operator.NewStatusCache(s.dir)
 	s.await(outcomes, func(ctx context.Context, o operator.Outcome) (*admin.KeysetInfo, error) {
-		info, err := operator.WaitRepaired(ctx, cli.Notes(s.c), s.dir, o.Name)
+		info, err := status.WaitRepaired(ctx, cli.Notes(s.c), o.Name)
 		if exit.Code(err) == exit.Epoch && !slices.Contains(own, o.Name) {
 			return &admin.KeysetInfo{Name: o.Name, State: err.Error(), Kind: keystate.NothingToRepair}, nil // this node is not a member
 		}

@@ -37,7 +37,7 @@ replace" (tae1) or "tae-node keyset reshare" (tae3).`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			info, err := operator.WaitRepaired(ctx, cli.Notes(c), dir, args[0])
+			info, err := operator.NewStatusCache(dir).WaitRepaired(ctx, cli.Notes(c), args[0])
 			if err != nil {
 				return err
 			}

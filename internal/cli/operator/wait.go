@@ -35,6 +35,9 @@ func (c *StatusCache) get(ctx context.Context) (*admin.NodeStatus, error) {
 		return c.last, nil
 	}
 	s, err := admin.Status(ctx, c.dir)
+	if err != nil && ctx.Err() != nil && c.last != nil {
+		return c.last, nil // the wait is over, and this shows which keysets have made it
+	}
 	if err == nil {
 		c.last, c.expires = s, time.Now().Add(time.Duration(len(s.Keysets))*time.Millisecond/2)
 	}
@@ -147,12 +150,12 @@ func AfterExchange(ctx context.Context, dir string, k *admin.KeysetInfo) *admin.
 	return k
 }
 
-// WaitRepaired waits until the node in dir serves the keyset again, or ctx ends. It prints what is
+// WaitRepaired waits until the node serves the keyset again, or ctx ends. It prints what is
 // missing whenever that changes.
-func WaitRepaired(ctx context.Context, w io.Writer, dir, name string) (served *admin.KeysetInfo, err error) {
+func (c *StatusCache) WaitRepaired(ctx context.Context, w io.Writer, name string) (served *admin.KeysetInfo, err error) {
 	said := ""
 	err = Poll(ctx, PollInterval, func() (bool, error) {
-		s, err := admin.Status(ctx, dir)
+		s, err := c.get(ctx)
 		if err != nil && ctx.Err() == nil {
 			return false, err
 		}
