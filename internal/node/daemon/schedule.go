@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,14 +22,19 @@ import (
 type schedule struct {
 	config.Rotation
 	self    string
-	propose func(active admin.KeysetInfo) error
+	look    func() []admin.NodeAnswer // asks the other nodes
+	propose func(active admin.KeysetInfo, look func() []admin.NodeAnswer) error
 	log     *zap.Logger
 	logged  map[string]string // by keyset, the last reason for not rotating
 }
 
 func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t *p2p.Host) {
-	s := &schedule{Rotation: cfg.Rotation, self: cfg.Name, log: d.log, logged: map[string]string{},
-		propose: func(active admin.KeysetInfo) error { return d.proposeEpoch(ctx, t, active) }}
+	s := &schedule{Rotation: cfg.Rotation, self: cfg.Name, log: d.log, logged: map[string]string{}, propose: d.proposeEpoch}
+	s.look = func() []admin.NodeAnswer {
+		ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
+		defer cancel()
+		return lookAll(ctx, t, d.control.Roster, d.control.Keysets.Blocked())
+	}
 	ticker := time.NewTicker(s.interval())
 	defer ticker.Stop()
 	for {
@@ -43,13 +49,11 @@ func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t *p2p
 
 // proposeEpoch waits for all members, because an attempt that lacks one stays open until an
 // operator ends it.
-func (d *process) proposeEpoch(ctx context.Context, t *p2p.Host, active admin.KeysetInfo) error {
+func (d *process) proposeEpoch(active admin.KeysetInfo, look func() []admin.NodeAnswer) error {
 	if err := d.control.Keysets.CheckUnpaused(active.Name); err != nil { // before the audit line
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
-	defer cancel()
-	for _, answer := range lookAll(ctx, t, d.control.Roster, d.control.Keysets.Blocked()) {
+	for _, answer := range look() {
 		switch {
 		case !slices.Contains(active.Members, answer.Name):
 		case answer.Kind == admin.KindBlocked:
@@ -73,13 +77,14 @@ func (s *schedule) check(all []admin.KeysetInfo) {
 		}
 	}
 	epochs := admin.ByKeyset(all)
+	look := sync.OnceValue(s.look) // each response lists all keysets
 	for _, k := range all {
 		if !s.due(k) {
 			continue
 		}
 		err := obstacle(k, epochs[k.ID])
 		if err == nil {
-			err = s.propose(k)
+			err = s.propose(k, look)
 		}
 		s.report(k.Name, err)
 	}

@@ -33,9 +33,30 @@ func TestSchedule(t *testing.T) {
 	} {
 		proposals := 0
 		s := &schedule{Rotation: config.Rotation{Period: config.Duration(time.Hour)}, self: c.self, log: zap.NewNop(), logged: map[string]string{},
-			propose: func(admin.KeysetInfo) error { proposals++; return nil }}
+			propose: func(admin.KeysetInfo, func() []admin.NodeAnswer) error { proposals++; return nil }}
 		if s.check(c.list); proposals != c.want {
 			t.Errorf("%s: %d proposals, want %d", name, proposals, c.want)
 		}
+	}
+}
+
+func TestScheduleAsksTheNodesOncePerCheck(t *testing.T) {
+	var due []admin.KeysetInfo
+	for _, name := range []string{"a", "b", "c"} {
+		due = append(due, admin.KeysetInfo{Name: name, ID: name, Members: []string{"n1"}, Epoch: 1, LastEpoch: 63, Kind: keystate.Active, AgeSeconds: 3600})
+	}
+	looks, proposals := 0, 0
+	s := &schedule{Rotation: config.Rotation{Period: config.Duration(time.Hour)}, self: "n1", log: zap.NewNop(), logged: map[string]string{},
+		look: func() []admin.NodeAnswer { looks++; return nil },
+		propose: func(_ admin.KeysetInfo, look func() []admin.NodeAnswer) error {
+			look()
+			proposals++
+			return nil
+		}}
+	s.check(due)
+	s.check(nil)
+	s.check(due)
+	if looks != 2 || proposals != 6 {
+		t.Errorf("asked %d times for %d proposals, want 2 for 6", looks, proposals)
 	}
 }
