@@ -274,7 +274,10 @@ func TestWatcherFollowsAPattern(t *testing.T) {
 			{func(string) {}, "", "tenant-0@1+0 tenant-1@1+0 "},
 			{func(name string) { c.Rotate(name) }, "tenant-1", "tenant-0@1+0 tenant-1@2+1 "},
 			{c.Create, "other", ""},
-			{c.Create, "tenant-2", "tenant-0@1+0 tenant-1@2+0 tenant-2@1+0 "},
+			{c.Create, "tenant-2", ""},
+			{func(name string) { c.Rotate(name) }, "tenant-2", "tenant-0@1+0 tenant-1@2+0 tenant-2@2+0 "},
+			{c.Create, "tenant-3", ""},
+			{func(string) { time.Sleep(time.Hour) }, "", "tenant-0@1+0 tenant-1@2+0 tenant-2@2+0 tenant-3@1+0 "},
 		} {
 			step.change(step.name)
 			time.Sleep(10 * time.Second)

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cli/liveclient"
 	"github.com/tae/tae/internal/sdk/inner"
 )
 
 const (
-	// pollEvery is how soon a new epoch or a changed file is noticed.
+	// pollEvery is how soon a new epoch or a changed file is noticed, unless there are many keysets.
 	pollEvery = 2 * time.Second
 	// retryEvery is how often a report is offered to a node that did not accept it.
 	retryEvery = 30 * time.Second
@@ -23,7 +24,7 @@ const (
 	repeatEvery = 15 * time.Minute
 )
 
-// A Watcher makes a pass after each new epoch, after each change of the inventory or of one of
+// A Watcher makes a pass after each new epoch but the first, after each change of the inventory or of one of
 // its header lists, and periodically.
 type Watcher struct {
 	File     string
@@ -59,7 +60,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		case <-ctx.Done():
 		case <-w.Wake:
 			w.next = time.Time{}
-		case <-time.After(min(pollEvery, w.Interval)):
+		case <-time.After(min(max(pollEvery, pace.Pause(len(w.last))), w.Interval)):
 		}
 	}
 }
@@ -106,13 +107,15 @@ func (inv *Inventory) listTimes() (times []int64) {
 	return times
 }
 
-// advanced reports whether a keyset or an epoch is new. It takes a certificate, not one node's word.
+// advanced reports whether an epoch is new. It takes a certificate, not one node's word. A first epoch
+// leaves nothing to rotate, and any pass reads every store, so it waits for the next one.
 func (w *Watcher) advanced(ctx context.Context, c *client.Client, claimed map[string]inner.Listed) bool {
 	for name, k := range claimed {
-		if k.Epoch <= w.epochs[name] {
+		known := max(1, w.epochs[name])
+		if k.Epoch <= known {
 			continue
 		}
-		if info, err := c.Keyset(name).Info(ctx); err == nil && info.Epoch > w.epochs[name] {
+		if info, err := c.Keyset(name).Info(ctx); err == nil && info.Epoch > known {
 			w.epochs[name], w.next = info.Epoch, time.Time{} // a pass that fails stays due
 			return true
 		}
