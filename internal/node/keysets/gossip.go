@@ -37,6 +37,9 @@ type show struct {
 	ask bool
 	// relay is set if this node passes the certificate on without holding it.
 	relay bool
+	// settled is set, together with the certificate's digest, if showUnsettled may leave it out.
+	settled bool
+	digest  [32]byte
 }
 
 // showEvery is how often members compare certificates, except those of first epochs. So
@@ -83,20 +86,27 @@ func (g *gossip) showsCertificate(id keygen.ID, c *ceremony) bool {
 	}
 }
 
-// dueShows returns the messages that have to be sent now.
+// dueShows returns the messages that were prepared since the last call.
 func (g *gossip) dueShows() []show {
-	now, due := time.Now(), g.shows
+	due := g.shows
 	g.shows = nil
+	return due
+}
+
+// regularShows returns those that are sent every showEvery, by member, if it is time for them.
+func (g *gossip) regularShows() map[int][]show {
+	now := time.Now()
 	if now.Before(g.nextShow) {
-		return due
+		return nil
 	}
+	due := map[int][]show{}
 	g.nextShow = now.Add(showEvery)
 	for id, c := range g.table.attempts {
 		// A future member that has certified an attempt which the others gave up asks the
 		// old members how it ended.
 		if base := c.attempt.Base(); c.attempt.GivenUp() && c.attempt.Holds() && g.table.newest(id.Keyset) == nil {
 			for _, peer := range g.roster.Peers(&base.Terms) {
-				due = append(due, show{peer: peer, cert: base})
+				due[peer] = append(due[peer], show{peer: peer, cert: base})
 			}
 		}
 		if !g.showsCertificate(id, c) {
@@ -106,7 +116,7 @@ func (g *gossip) dueShows() []show {
 		// replaced it unnoticed. So it is not sent.
 		ask := c.attempt.Terms().Suite != protocol.SuiteTAE3 && id.Epoch == 1 && c.attempt.Terms().Version == 1
 		for _, peer := range g.roster.Peers(c.attempt.Terms()) {
-			due = append(due, show{peer: peer, cert: c.attempt.Certificate(), ask: ask})
+			due[peer] = append(due[peer], show{peer: peer, cert: c.attempt.Certificate(), ask: ask, settled: c.settled(), digest: c.certDigest()})
 		}
 	}
 	return due

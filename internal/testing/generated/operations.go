@@ -20,7 +20,7 @@ var operationNames = map[protocol.Op]string{
 	21: "report", 22: "node list", 23: "rotation period", 24: "rights", 25: "daily limit", 26: "required checks",
 	27: "review a deletion", 28: "create", 29: "rights under a pattern", 31: "compare keys",
 	32: "exchange statements", 33: "reveal", 34: "live certificates", 35: "repair", 36: "decryption counts", 37: "start",
-	38: "usage", 39: "dependence", 40: "census of archives", 47: "compare clients", 48: "access file",
+	38: "usage", 39: "dependence", 40: "census of archives", 41: "settled certificates", 47: "compare clients", 48: "access file",
 	49: "compare terms",
 }
 
