@@ -3,11 +3,15 @@ package node
 import (
 	"math"
 	"slices"
+	"sync"
+	"time"
 
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/selection"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/protocol"
 )
 
@@ -26,6 +30,37 @@ func (n *Node) visible(caller protocol.Caller, body []byte) []keysets.Status {
 // status returns what this node reports about itself to a caller.
 func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 	return n.statusOf(n.visible(caller, nil))
+}
+
+// A sharedStatus is the last response to another node's request for the whole status, which is the
+// same for all. Safe for concurrent use.
+type sharedStatus struct {
+	mu       sync.Mutex
+	basis    statusBasis
+	expires  time.Time
+	response []byte
+}
+
+// A statusBasis changes whenever the node begins or ceases to serve something, other than by
+// `keyset disable`. That and the progress of ceremonies show once the response expires.
+type statusBasis struct {
+	server                   *protocol.Server
+	rules                    *policy.Rules
+	records, corrupted, held bool
+}
+
+// statusForNode responds to the nodes, each of which asks every few seconds.
+func (n *Node) statusForNode(caller protocol.Caller) []byte {
+	s := &n.shared
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	basis := statusBasis{n.keysets.Server(), n.gate.Rules(), n.auditor.records(), n.keysets.Corrupted(), n.access.Hold() != nil}
+	if basis != s.basis || !time.Now().Before(s.expires) {
+		status := n.status(caller)
+		s.basis, s.expires = basis, time.Now().Add(pace.Pause(len(status.Keysets)))
+		s.response = statusResponse(status)
+	}
+	return slices.Clone(s.response)
 }
 
 func (n *Node) statusOf(list []keysets.Status) *protocol.NodeStatus {
