@@ -62,6 +62,17 @@ func (m *Manager) erase(actions ...lifecycle.Action) error {
 		if c == nil && action.Op != lifecycle.OpDiscard {
 			return errErase // its file has become unusable since the view was taken
 		}
+		if m.table.isCopy(action) && m.table.postpone() {
+			delete(m.table.index, id)
+			m.table.lag.copies = append(m.table.lag.copies, id)
+			c.attempt.Forget()
+			m.table.remove(id)
+			continue
+		}
+		if err := m.removeCopies(id.Keyset); err != nil {
+			m.logOnce("cannot remove the files of an earlier version", id, err)
+			return errErase
+		}
 		var err error
 		switch action.Op {
 		case lifecycle.OpAbort:

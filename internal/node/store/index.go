@@ -52,8 +52,7 @@ func LoadIndex(s *Sealer) (Index, error) {
 
 // Save writes the index durably.
 func (x Index) Save(s *Sealer) error {
-	// Every attempt writes the whole index twice, so this must be cheap for thousands of entries.
-	// They are in no order.
+	// This must be cheap for thousands of entries. They are in no order.
 	b := make([]byte, 0, 48*len(x))
 	for id, entry := range x {
 		b = append(b, id.Keyset[:]...)
@@ -98,12 +97,23 @@ func RecoverIndex(s *Sealer, all []KeysetFile, now time.Time) (x Index, lost boo
 			closed[epochOf(id)] = true
 		}
 	}
+	complete := func(f KeysetFile) bool { return f.Attempt != nil && f.Attempt.Phase() == keygen.Complete }
+	began := map[keygen.ID]int64{} // by epoch, since new shares do not make it younger
+	for _, f := range all {
+		since, known := began[epochOf(f.ID)]
+		if entry, listed := x[f.ID]; listed && complete(f) && (!known || entry.Since < since) {
+			began[epochOf(f.ID)] = entry.Since
+		}
+	}
 	for _, f := range all {
 		entry, listed := x[f.ID]
 		if !listed {
 			entry = IndexEntry{Since: now.Unix(), Closed: closed[epochOf(f.ID)]}
 		}
-		if unusable && (f.Attempt == nil || f.Attempt.Phase() == keygen.Complete) {
+		if since, known := began[epochOf(f.ID)]; known && complete(f) {
+			entry.Since = since
+		}
+		if unusable && (f.Attempt == nil || complete(f)) {
 			entry.Closed, lost = true, true
 			closed[epochOf(f.ID)] = true
 		}
