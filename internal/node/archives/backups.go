@@ -155,7 +155,7 @@ func (s *backupSource) Configuration() (backupdir.Configuration, error) {
 		s.rules, s.encoded = rules, backupdir.Configuration{Settings: string(settings), Cluster: string(cluster), Policy: string(rights)}
 	}
 	s.encoded.Blocked = backupdir.JoinKeys(s.Blocked())
-	s.encoded.Former = s.Former().Text()
+	s.encoded.Former = s.FormerText()
 	s.encoded.Tombstones = s.Tombstones().Text()
 	s.encoded.Access = s.b.cfg.Access()
 	return s.encoded, nil
