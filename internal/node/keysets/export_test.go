@@ -2,6 +2,7 @@ package keysets
 
 import (
 	"context"
+	"time"
 
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/secret"
@@ -41,4 +42,17 @@ func (m *Manager) LearnAborts(other *Manager) error {
 		}
 	}
 	return nil
+}
+
+// PutOffWrites makes the node treat its index as a large one, however small it is. The first entry is
+// still written at once, as under any bound: a start takes keys without an index for a loss.
+func (m *Manager) PutOffWrites() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.table.lag.pause = func(entries int) time.Duration {
+		if entries == 1 {
+			return 0
+		}
+		return 5 * time.Second
+	}
 }

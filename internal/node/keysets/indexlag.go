@@ -16,6 +16,7 @@ import (
 
 // The index is written whole, so a large one is written once for many changes. Only what the next
 // start does by itself may wait: listing a file, and removing one whose keys another file has.
+// The index itself exists by then, since it was small once.
 
 // maxAgeDrift is by how much a crash may add to the age of a new epoch; see redate.
 const maxAgeDrift = time.Minute

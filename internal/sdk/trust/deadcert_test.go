@@ -75,3 +75,22 @@ func TestDeadEpochOfNewClient(t *testing.T) {
 		t.Error("the client does not take the epoch that the others hold", err)
 	}
 }
+
+// A client hears of the replacements in all keysets from one node after the other.
+func TestHoldersOfManyReplacements(t *testing.T) {
+	c, keys := clientOfFive(t)
+	base := certified(t, keys[:4], 2, 1)
+	for place := 1; place <= 2; place++ {
+		for id := range byte(70) {
+			base.Keyset[1] = id
+			terms, r, err := protocol.NewReplacement([]*protocol.Certificate{base}, 4, [32]byte(keys[4][32:]), 2)
+			if err != nil {
+				t.Fatal(err)
+			}
+			cert, err := base.Replace(terms, r)
+			if err != nil || c.Certs.held(cert, place) != (place == 2) {
+				t.Fatalf("keyset %d with %d holders: %v", id, place, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package keysets_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tae/tae/internal/base/pace"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/former"
+	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/testing/scenarios"
+	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/protocol/keygen"
+	"github.com/tae/tae/taetest"
+)
+
+// many is just beyond the size at which a node begins to save work.
+const many = pace.Few + 8
+
+func tenant(i int) string { return fmt.Sprint("tenant-", i) }
+
+func newMany(t *testing.T, nodes int, opts ...taetest.Option) *scenarios.Cluster {
+	scenarios.SkipIfShort(t)
+	c := scenarios.NewCluster(t, nodes, 2, append(opts, taetest.WithoutKeyset(), taetest.WithMembers(1, 2, 3), taetest.WithMinThreshold(2), taetest.WithMinEpochAge(0))...)
+	for i := range many {
+		c.Create(tenant(i))
+	}
+	time.Sleep(10 * time.Second)
+	return c
+}
+
+// countWrites counts the replacements of a file from now on.
+func countWrites(d *disk.Sim, file string) *atomic.Int64 {
+	var count atomic.Int64
+	d.CrashIf(func(op, name string) bool {
+		if op == "rename" && strings.Contains(name, file) {
+			count.Add(1)
+		}
+		return false
+	})
+	return &count
+}
+
+// requestsDuring counts the requests that a node responds to, by operation. respond may change a response.
+func requestsDuring(c *scenarios.Cluster, i int, d time.Duration, respond func(op protocol.Op, response []byte) []byte) map[protocol.Op]int {
+	var mu sync.Mutex
+	counts := map[protocol.Op]int{}
+	c.Network.Lie(i, func(req, response []byte) []byte {
+		mu.Lock()
+		defer mu.Unlock()
+		counts[protocol.RequestOp(req)]++
+		return respond(protocol.RequestOp(req), response)
+	})
+	time.Sleep(d)
+	c.Network.Lie(i, nil)
+	synctest.Wait()
+	return counts
+}
+
+func TestChoresWriteWholeFilesSeldom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := lagging{Cluster: newMany(t, 4), t: t}
+		index := countWrites(c.Disk(1), store.IndexFile)
+		for i := range many {
+			_, err := c.Node(1).Rotate(tenant(i))
+			must(t, err)
+		}
+		time.Sleep(10 * time.Second)
+		if active := c.EpochState(1, tenant(many-1), 2); index.Load() < 1 || index.Load() > 3 || active != "active" {
+			t.Errorf("%d new epochs wrote the index %d times, and the last is %q", many, index.Load(), active)
+		}
+
+		c.Stop(3)
+		index, members := countWrites(c.Disk(1), store.IndexFile), countWrites(c.Disk(2), former.File)
+		c.replace(1)
+		time.Sleep(time.Minute)
+		if index.Load() > many/2 || members.Load() < 1 || members.Load() > many/4 {
+			t.Errorf("a replacement in %d keysets wrote the index %d times, and the former members %d times", many, index.Load(), members.Load())
+		}
+		if files := scenarios.Files(t, c.Cluster, 1); files != 3*many {
+			t.Errorf("%d files for three epochs of %d keysets", files, many)
+		}
+	})
+}
+
+func TestIdleNodesShowNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMany(t, 3)
+		for name, member := range map[string]struct {
+			response []byte // to the comparison
+			shows    int    // by each of the other two
+		}{
+			"same":            {nil, 0},
+			"earlier release": {peer.Refusal(protocol.CodeMalformed, "unknown operation"), many},
+			"invalid":         {peer.OK([]byte{1}), many},
+			"lacks one":       {peer.OK([]byte("\x00" + strings.Repeat("\x01", many-1))), 1},
+		} {
+			got := requestsDuring(c, 3, 3*scenarios.ShowEvery/2, func(op protocol.Op, response []byte) []byte {
+				if op == peer.OpSettled && member.response != nil {
+					return member.response
+				}
+				return response
+			})
+			if rounds := got[peer.OpSettled]; rounds < 2 || got[peer.OpExchange] != rounds*member.shows {
+				t.Errorf("%s: %d comparisons and %d shows, want %d shows for each", name, rounds, got[peer.OpExchange], member.shows)
+			}
+		}
+
+		// The others respond to a node that asks so often without describing their keysets each time.
+		status := func() string {
+			return string(c.Node(1).Handle(t.Context(), protocol.Caller{Key: [32]byte(c.Config.Members[1].Key), Node: 2}, protocol.StatusRequest()))
+		}
+		before := status()
+		if allocations := testing.AllocsPerRun(10, func() { status() }); allocations > many {
+			t.Errorf("%v allocations for a repeated status", allocations)
+		}
+		c.Rotate(tenant(0))
+		if status() == before {
+			t.Error("the status lacks a new epoch")
+		}
+	})
+}
+
+// n3 is put back to before a destruction and a new epoch, and hears nothing at its start.
+func TestComparisonHidesNoChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMany(t, 3)
+		c.Rotate(tenant(0))
+		old := c.StoppedCopy(3)
+		c.Rotate(tenant(1))
+		for i := 1; i <= 3; i++ {
+			_, err := c.Node(i).Destroy(tenant(0), 1)
+			must(t, err)
+		}
+		time.Sleep(10 * time.Second)
+		c.Network.Partition([]int{1, 2}, []int{3})
+		c.Swap(3, old)
+		for i := range many {
+			_, err := c.Node(3).Serve(tenant(i))
+			must(t, err)
+		}
+		time.Sleep(3 * peer.CallTimeout)
+		if state := c.EpochState(3, tenant(0), 1); keystate.Parse(state) != keystate.Retired {
+			t.Fatalf("before any comparison, the epoch is %q", state)
+		}
+		c.Network.Heal()
+		time.Sleep(2 * scenarios.ShowEvery)
+		if state := c.EpochState(3, tenant(0), 1); keystate.Parse(state).Serving() {
+			t.Errorf("the destroyed epoch is %q", state)
+		}
+		if state := c.EpochState(3, tenant(1), 2); keystate.Parse(state) != keystate.Damaged {
+			t.Errorf("the missed epoch is %q", state)
+		}
+	})
+}
+
+func TestSignUpAndRepairLeaveOtherKeysetsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 3, 2)
+		m := managerOf(c, 1)
+		id := m.KeysetIDs()[0]
+		before := m.Server().Keyset(id)
+		c.Create("other")
+		if m.Server().Keyset(id) != before {
+			t.Error("a new keyset has rebuilt another")
+		}
+		c.Lose(t, 1)
+		m = managerOf(c, 1)
+		before = m.Server().Keyset(id)
+		_, err := m.Repair("other")
+		must(t, err)
+		must(t, c.Await(1, "other", time.Minute))
+		if m.Server().Keyset(id) != before || before.Damaged == "" {
+			t.Error("a repair has rebuilt another keyset")
+		}
+	})
+}
+
+func TestProposalForAHeldKeysetIsExempt(t *testing.T) {
+	scenarios.SkipIfShort(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 2, 2, taetest.WithManualAccept(), taetest.WithMembers(1, 2))
+		base := c.CertificateAt(t, 1, "default")
+		for i := range 1025 {
+			terms := base.Terms
+			terms.Name, terms.Keyset = tenant(i), protocol.KeysetID{byte(i), byte(i >> 8), 1}
+			if refused := c.SendStatement(t, 2, keygen.Propose(&terms, 2, c.Nodes[2].Key), 1); (len(refused) > 0) != (i == 1024) {
+				t.Fatalf("new keyset %d: %v", i, refused)
+			}
+		}
+		next := base.Terms
+		next.Epoch++
+		if refused := c.SendProposal(t, 2, &next, base, 1); len(refused) > 0 {
+			t.Errorf("a next epoch: %v", refused)
+		}
+		next.Attempt++
+		if refused := c.SendProposal(t, 2, &next, base, 1); !strings.Contains(fmt.Sprint(refused), "too many pending") {
+			t.Errorf("a second one: %v", refused)
+		}
+	})
+}
