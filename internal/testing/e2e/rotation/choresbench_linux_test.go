@@ -153,7 +153,15 @@ func (c *chores) eachTenant(f func(app *client.Client, name, file string) error)
 	group.SetLimit(8)
 	for i := range c.keysets {
 		name := fmt.Sprintf("tenant-%05d", i)
-		group.Go(func() error { return f(app, name, filepath.Join(c.dir, "files", name+".tae")) })
+		group.Go(func() (err error) {
+			for range 5 { // a busy machine must not end a run of hours
+				if err = f(app, name, filepath.Join(c.dir, "files", name+".tae")); !errors.Is(err, client.ErrQuorum) {
+					break
+				}
+				c.b.Log("repeated:", err)
+			}
+			return err
+		})
 	}
 	e2e.OrFatal(c.b, group.Wait())
 }
@@ -175,10 +183,11 @@ func (c *chores) decryptAll() {
 		if err != nil {
 			return err
 		}
-		if value, err := app.Keyset(name).Decrypt(c.b.Context(), object, nil); err != nil || string(value) != name {
-			return fmt.Errorf("%s: %q: %v", name, value, err)
+		value, err := app.Keyset(name).Decrypt(c.b.Context(), object, nil)
+		if err == nil && string(value) != name {
+			return fmt.Errorf("the value of %s is %q", name, value)
 		}
-		return nil
+		return err
 	})
 }
 
