@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -47,7 +48,7 @@ func BenchmarkChores(b *testing.B) {
 			})
 			c.measureIdle()
 			c.measure("pass", func() {
-				e2e.OrFatal(b, c.run(c.programs(1), "tae-client rotate --stores stores.yaml --config "+c.ClientConfig()))
+				e2e.OrFatal(b, c.run(b.Context(), c.programs(1), "tae-client rotate --stores stores.yaml --config "+c.ClientConfig()))
 			})
 			c.measure("destroy", func() {
 				c.operate("keyset destroy tenant-* --epoch 1 --after 10s", c.live...)
@@ -125,9 +126,9 @@ func (c *chores) programs(i int) string {
 	return e2e.Bin
 }
 
-func (c *chores) run(programs, line string) error {
+func (c *chores) run(ctx context.Context, programs, line string) error {
 	words := strings.Fields(line)
-	cmd := exec.CommandContext(c.b.Context(), filepath.Join(programs, words[0]), words[1:]...)
+	cmd := exec.CommandContext(ctx, filepath.Join(programs, words[0]), words[1:]...)
 	cmd.Dir = c.dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", line, err, out[max(0, len(out)-2000):])
@@ -137,9 +138,9 @@ func (c *chores) run(programs, line string) error {
 
 // operate runs a command of tae-node on some nodes at once.
 func (c *chores) operate(line string, nodes ...int) {
-	var group errgroup.Group
+	group, ctx := errgroup.WithContext(c.b.Context()) // the others would wait for one that has failed
 	for _, i := range nodes {
-		group.Go(func() error { return c.run(c.programs(i), fmt.Sprintf("tae-node %s --dir n%d", line, i)) })
+		group.Go(func() error { return c.run(ctx, c.programs(i), fmt.Sprintf("tae-node %s --dir n%d", line, i)) })
 	}
 	e2e.OrFatal(c.b, group.Wait())
 }
