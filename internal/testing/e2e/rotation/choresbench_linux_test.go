@@ -58,7 +58,7 @@ func BenchmarkChores(b *testing.B) {
 			c.measure("replace", func() {
 				c.operate("cluster replace n4 n5.pub --from n1 --leavers-are-gone --timeout 24h", c.live...)
 				if *choreSuite != "tae1" { // whose new node proposes the next epochs itself
-					c.operate("keyset accept --exposed-to n4 --from n5 --timeout 24h", c.live...)
+					c.operate("keyset accept --all --exposed-to n4 --from n5 --timeout 24h", c.live...)
 				}
 				c.awaitAll(3, keystate.Active)
 			})
