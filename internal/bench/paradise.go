@@ -33,12 +33,7 @@ func RunParaDiSE(ctx context.Context, o Options) (*Report, error) {
 	if o.Batches[0] > protocol.MaxBatchLimit || o.Sizes[0] > protocol.MaxMessage {
 		return nil, fmt.Errorf("%w: a batch has at most %d messages of %d bytes", ErrUsage, protocol.MaxBatchLimit, protocol.MaxMessage)
 	}
-	return o.each(ctx, func(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params) (*RunReport, error) {
-		c, err := begin(ctx, o, suite, p)
-		if err != nil {
-			return nil, err
-		}
-		defer c.close()
+	return o.runEach(ctx, func(c *cluster) ([]*load, error) {
 		var loads []*load
 		for _, shape := range []struct{ batch, inFlight int }{{o.Batches[0], o.InFlight[0]}, {1, 1}} {
 			ours, err := c.product(ctx, shape.batch, shape.inFlight, o.Sizes[0])
@@ -51,7 +46,7 @@ func RunParaDiSE(ctx context.Context, o Options) (*Report, error) {
 			}
 			loads = append(loads, ours[0], dise[0])
 		}
-		return c.measureAll(ctx, o, loads)
+		return loads, nil
 	})
 }
 

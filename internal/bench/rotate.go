@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
@@ -41,20 +40,12 @@ func RunRotate(ctx context.Context, o Options, size int) (*Report, error) {
 	if size < 1 || size > 1<<10 {
 		return nil, fmt.Errorf("%w: %d MiB; give 1 to %d", ErrUsage, size, 1<<10)
 	}
-	return o.each(ctx, func(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params) (*RunReport, error) {
-		c, err := begin(ctx, o, suite, p)
-		if err != nil {
-			return nil, err
-		}
-		defer c.close()
-		loads, err := c.rotations(ctx, o, size)
+	return o.runEach(ctx, func(c *cluster) ([]*load, error) {
+		loads, err := c.rotations(ctx, &o, size)
 		if err == nil {
-			err = c.ready(ctx, o, &loads)
+			err = c.ready(ctx, &o, &loads)
 		}
-		if err != nil {
-			return nil, err
-		}
-		return c.measureAll(ctx, o, loads)
+		return loads, err
 	})
 }
 

@@ -14,11 +14,20 @@ import (
 )
 
 // Run measures batches and single messages.
-func Run(ctx context.Context, o Options) (*Report, error) { return o.each(ctx, runOne) }
+func Run(ctx context.Context, o Options) (*Report, error) {
+	return o.runEach(ctx, func(c *cluster) ([]*load, error) { return c.loads(ctx, &o) })
+}
+
+// runEach calls runOne for every cluster that the options name.
+func (o *Options) runEach(ctx context.Context, loadsOf func(*cluster) ([]*load, error)) (*Report, error) {
+	return o.each(ctx, func(suite protocol.Suite, p dprf.Params) (*RunReport, error) {
+		return runOne(ctx, o, suite, p, loadsOf)
+	})
+}
 
 // each calls f for every cluster that the options name. If one fails, the error comes with a report
 // of those that have finished.
-func (o *Options) each(ctx context.Context, f func(context.Context, *Options, protocol.Suite, dprf.Params) (*RunReport, error)) (*Report, error) {
+func (o *Options) each(ctx context.Context, f func(protocol.Suite, dprf.Params) (*RunReport, error)) (*Report, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -27,7 +36,7 @@ func (o *Options) each(ctx context.Context, f func(context.Context, *Options, pr
 	}
 	report := newReport(o)
 	if o.Config != "" {
-		run, err := f(ctx, o, 0, dprf.Params{})
+		run, err := f(0, dprf.Params{})
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +53,7 @@ func (o *Options) each(ctx context.Context, f func(context.Context, *Options, pr
 				continue
 			}
 			o.nodeLogs = nil
-			run, err := f(ctx, o, suite, p)
+			run, err := f(suite, p)
 			if err != nil {
 				o.progress(1, 1, "")
 				report.StoppedAt = fmt.Sprintf("%v (%d,%d)", suite, p.N, p.T)
@@ -60,13 +69,13 @@ func (o *Options) each(ctx context.Context, f func(context.Context, *Options, pr
 }
 
 // runOne measures one cluster.
-func runOne(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params) (*RunReport, error) {
+func runOne(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params, loadsOf func(*cluster) ([]*load, error)) (*RunReport, error) {
 	c, err := begin(ctx, o, suite, p)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
-	loads, err := c.loads(ctx, o)
+	loads, err := loadsOf(c)
 	if err != nil {
 		return nil, err
 	}

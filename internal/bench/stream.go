@@ -9,8 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tae/tae/dprf"
-	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/client"
 )
 
 const (
@@ -29,21 +28,13 @@ func RunFile(ctx context.Context, o Options, size int) (*Report, error) {
 	if size < 1 || size > 16<<10 {
 		return nil, fmt.Errorf("%w: %d MiB; give 1 to %d", ErrUsage, size, 16<<10)
 	}
-	return o.each(ctx, func(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params) (*RunReport, error) {
-		c, err := begin(ctx, o, suite, p)
-		if err != nil {
-			return nil, err
-		}
-		defer c.close()
+	return o.runEach(ctx, func(c *cluster) ([]*load, error) {
 		c.unit = "MiB"
 		loads, err := c.streams(ctx, size)
 		if err == nil {
-			err = c.ready(ctx, o, &loads)
+			err = c.ready(ctx, &o, &loads)
 		}
-		if err != nil {
-			return nil, err
-		}
-		return c.measureAll(ctx, o, loads)
+		return loads, err
 	})
 }
 
@@ -72,15 +63,7 @@ func (c *cluster) streams(ctx context.Context, size int) ([]*load, error) {
 	return []*load{
 		{key: key(suite, opEncrypt), items: size, workers: 1, traffic: &c.traffic, call: func(ctx context.Context) error { return encrypt(ctx, io.Discard) }},
 		{key: key(suite, opDecrypt), items: size, workers: 1, traffic: &c.traffic, call: func(ctx context.Context) error {
-			r, err := k.DecryptReader(ctx, bytes.NewReader(sealed.Bytes()), nil)
-			if err != nil {
-				return err
-			}
-			n, err := io.Copy(io.Discard, r)
-			if err == nil && n != int64(size)*mib {
-				err = fmt.Errorf("unexpected output length %d", n)
-			}
-			return err
+			return decryptStream(ctx, k, sealed.Bytes(), int64(size)*mib)
 		}},
 		{key: key(subjectGCMSHA, opEncrypt), items: size, workers: 1, alone: true, call: func(context.Context) error { return sealChunks(block, size, true) }},
 		{key: key(subjectGCM, opEncrypt), items: size, workers: 1, alone: true, call: func(context.Context) error { return sealChunks(block, size, false) }},
@@ -107,18 +90,21 @@ func (c *cluster) long(ctx context.Context, inFlight, size int) ([]*load, error)
 	}
 	return []*load{
 		mk(opEncrypt, func(ctx context.Context) error { return encrypt(ctx, io.Discard) }),
-		mk(opDecrypt, func(ctx context.Context) error {
-			r, err := k.DecryptReader(ctx, bytes.NewReader(sealed.Bytes()), nil)
-			if err != nil {
-				return err
-			}
-			n, err := io.Copy(io.Discard, r)
-			if err == nil && n != int64(size) {
-				err = fmt.Errorf("unexpected output length %d", n)
-			}
-			return err
-		}),
+		mk(opDecrypt, func(ctx context.Context) error { return decryptStream(ctx, k, sealed.Bytes(), int64(size)) }),
 	}, nil
+}
+
+// decryptStream reads an object to its end, and checks the length of the plaintext.
+func decryptStream(ctx context.Context, k *client.Keyset, object []byte, length int64) error {
+	r, err := k.DecryptReader(ctx, bytes.NewReader(object), nil)
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(io.Discard, r)
+	if err == nil && n != length {
+		err = fmt.Errorf("unexpected output length %d", n)
+	}
+	return err
 }
 
 // sealChunks encrypts block that many times, chunk by chunk.

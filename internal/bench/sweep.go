@@ -71,12 +71,12 @@ func RunSweep(ctx context.Context, o Options, nodes []int) (*Sweep, error) {
 	s := &Sweep{}
 	smallest := dprf.Params{N: slices.Min(nodes), T: 2}
 	var err error
-	s.Report, err = o.each(ctx, func(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params) (*RunReport, error) {
+	s.Report, err = o.each(ctx, func(suite protocol.Suite, p dprf.Params) (*RunReport, error) {
 		batches := o.Batches[:1]
 		if p == smallest {
 			batches = o.Batches
 		}
-		run, err := runEncrypt(ctx, o, suite, p, batches)
+		run, err := runOne(ctx, &o, suite, p, func(c *cluster) ([]*load, error) { return c.encryptions(ctx, &o, batches) })
 		if err != nil {
 			return nil, err
 		}
@@ -95,13 +95,8 @@ func RunSweep(ctx context.Context, o Options, nodes []int) (*Sweep, error) {
 	return s, err
 }
 
-// runEncrypt measures encryption alone.
-func runEncrypt(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params, batches []int) (*RunReport, error) {
-	c, err := begin(ctx, o, suite, p)
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
+// encryptions are the loads that measure encryption alone.
+func (c *cluster) encryptions(ctx context.Context, o *Options, batches []int) ([]*load, error) {
 	var loads []*load
 	for _, batch := range batches {
 		list, err := c.product(ctx, batch, o.InFlight[0], o.Sizes[0])
@@ -110,5 +105,5 @@ func runEncrypt(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Pa
 		}
 		loads = append(loads, list[0])
 	}
-	return c.measureAll(ctx, o, loads)
+	return loads, nil
 }
