@@ -85,7 +85,7 @@ func start(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params)
 		env = append(env, "GOMAXPROCS="+strconv.Itoa(o.NodeProcs))
 	}
 	dev, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: p.N, Threshold: p.T, Suite: suite, NoAudit: o.NoAudit,
-		RequireFullChecks: o.FullChecks, Log: o.Log, Args: o.Args, Env: env})
+		RequireFullChecks: o.FullChecks, Args: o.Args, Env: env})
 	if err != nil {
 		return nil, err
 	}

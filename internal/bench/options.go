@@ -10,7 +10,6 @@ package bench
 import (
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"time"
 
@@ -46,7 +45,6 @@ type Options struct {
 	Profile string         // directory for CPU profiles of client and nodes; empty: none
 
 	Args     []string // arguments before "run" that make this program a node
-	Log      io.Writer
 	Progress func(done, total int, what string)
 
 	nodeLogs []byte // of the temporary cluster that was removed last

@@ -8,7 +8,6 @@ import (
 
 // A Node answers requests of both schemes. It is immutable and safe for concurrent use.
 type Node struct {
-	p     dprf.Params
 	node  int
 	share *dprf.Share // DiSE1; nil where the keyset would have too many keys
 	ddh   *dprf.DDHShare
@@ -19,7 +18,7 @@ func NewNode(seed *[32]byte, p dprf.Params, node int) (*Node, error) {
 	if err := p.ValidateThreshold(false); err != nil {
 		return nil, err
 	}
-	n := &Node{p: p, node: node}
+	n := &Node{node: node}
 	var err error
 	if p.Validate(false) == nil {
 		if n.share, err = replicatedShare(seed, p, node); err != nil {

@@ -149,18 +149,6 @@ func (h *Host) Call(ctx context.Context, to int, req []byte) ([]byte, error) {
 	return h.callSelf(ctx, nodes.self, req)
 }
 
-// CallKey is Call to the node with this public key, whatever index SetNodes gives it.
-func (h *Host) CallKey(ctx context.Context, key [32]byte, req []byte) ([]byte, error) {
-	nodes := h.nodes.Load()
-	if l := nodes.byKey[key]; l != nil {
-		return l.call(ctx, req)
-	}
-	if key != h.key || nodes.self.Index == 0 {
-		return nil, &Error{Name: fmt.Sprintf("ed25519:%x", key), Kind: ErrUnknownNode}
-	}
-	return h.callSelf(ctx, nodes.self, req)
-}
-
 func (l *link) call(ctx context.Context, req []byte) ([]byte, error) {
 	h := l.host
 	if n := requestHeader + len(req); n > h.cfg.MaxFrame {

@@ -51,7 +51,7 @@ func TestSetNodes(t *testing.T) {
 		t.Errorf("duplicate node: %v", err)
 	}
 	for _, to := range rest {
-		if got, err := n3.CallKey(ctx, [32]byte(to.Key), nil); err != nil || got[0] != 2 {
+		if got, err := n3.Call(ctx, to.Index, nil); err != nil || got[0] != 2 {
 			t.Errorf("%s sees caller %v, want 2: %v", to.Name, got, err)
 		}
 	}

@@ -149,11 +149,6 @@ type Response struct {
 	Ignored []string `json:"ignored,omitempty"`
 }
 
-// Clean reports whether every store is.
-func (r *Report) Clean() bool {
-	return !slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Verdict != Clean })
-}
-
 // Examined reports whether the epochs of every store are known.
 func (r *Report) Examined() bool {
 	return !slices.ContainsFunc(r.Stores, func(s Store) bool { return s.Verdict != Clean && len(s.Epochs) == 0 })
