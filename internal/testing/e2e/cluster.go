@@ -141,17 +141,13 @@ func EnableOps(t testing.TB, c *devcluster.Cluster, i int) (addr string, err err
 func StartRequiring(t testing.TB, require bool) *devcluster.Cluster {
 	t.Helper()
 	c, err := devcluster.Start(t.Context(), devcluster.Options{Dir: t.TempDir(), Nodes: 4, Threshold: 2, RequireFullChecks: require, Program: filepath.Join(Bin, "tae-node")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	t.Cleanup(c.Stop)
 	k, err := c.EnsureKeyset(t.Context(), "default")
 	if err == nil {
 		err = AwaitAll(t.Context(), c, k.ID)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	return c
 }
 
@@ -161,15 +157,11 @@ func NewEpoch(t testing.TB, c *devcluster.Cluster, keyset string) uint16 {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	k, err := admin.RotateKeyset(ctx, c.NodeDirs()[0], keyset)
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	for _, dir := range c.NodeDirs() {
 		for serving := false; !serving; {
 			s, err := admin.Status(ctx, dir)
-			if err != nil {
-				t.Fatal(err)
-			}
+			OrFatal(t, err)
 			serving = slices.ContainsFunc(s.Keysets, func(o node.KeysetInfo) bool { return o.ID == k.ID && o.Epoch == k.Epoch && o.Serving })
 			time.Sleep(5 * time.Millisecond)
 		}
@@ -191,21 +183,15 @@ func DestroyEpoch(t *testing.T, c *devcluster.Cluster, keyset string, epoch uint
 func RotateCluster(t testing.TB, layers int) (*devcluster.Cluster, *client.Keyset) {
 	t.Helper()
 	c, err := StartCluster(t.TempDir(), 3, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	t.Cleanup(c.Stop)
 	k, err := admin.CreateKeyset(t.Context(), c.NodeDirs()[0], node.NewKeyset{Name: "files", Suite: protocol.SuiteTAE1, Threshold: 2, Modes: []string{"sealed", "layered"}, Layers: layers})
 	if err == nil {
 		err = AwaitAll(t.Context(), c, k.ID)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	cl, err := client.Open(t.Context(), client.WithConfigFile(c.ClientConfig()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	t.Cleanup(func() { _ = cl.Close() })
 	return c, cl.Keyset("files")
 }

@@ -30,9 +30,7 @@ type SiteProcess struct {
 
 func NewSite(t *testing.T) *Site {
 	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	if err != nil {
-		t.Fatal(err)
-	}
+	OrFatal(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	s := &Site{t, dir, map[string]*SiteProcess{}}
 	first := []string{"n1", "n2", "n3"}
@@ -49,9 +47,7 @@ func NewSite(t *testing.T) *Site {
 
 func (s *Site) Check(err error) {
 	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
+	OrFatal(s, err)
 }
 
 func (s *Site) Path(name string) string { return filepath.Join(s.Dir, name) }

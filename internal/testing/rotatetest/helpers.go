@@ -99,15 +99,7 @@ func Encrypt(t testing.TB, k *client.Keyset, kind string, data, aad []byte) []by
 // EncryptPipe returns a pipe in the given mode.
 func EncryptPipe(t testing.TB, k *client.Keyset, mode string, m, aad []byte) []byte {
 	t.Helper()
-	var out bytes.Buffer
-	w := WithMode(t, k, mode).EncryptWriter(t.Context(), &out, aad)
-	if _, err := w.Write(m); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes()
+	return Encrypt(t, WithMode(t, k, mode), "pipe", m, aad)
 }
 
 // Decrypt returns the plaintext of an object of any kind.

@@ -1,13 +1,12 @@
 package scenarios
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
@@ -75,28 +74,12 @@ func MustSeal(t *testing.T, k *client.Keyset) []byte {
 
 func SealRing(t *testing.T, k *client.Keyset, mode string, m []byte) []byte {
 	t.Helper()
-	k, err := k.WithMode(mode)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out bytes.Buffer
-	w := k.EncryptWriter(t.Context(), &out, nil)
-	if _, err := w.Write(m); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes()
+	return rotatetest.EncryptPipe(t, k, mode, m, nil)
 }
 
 func OpenRing(t *testing.T, k *client.Keyset, object []byte) ([]byte, error) {
 	t.Helper()
-	r, err := k.DecryptReader(t.Context(), bytes.NewReader(object), nil)
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(r)
+	return rotatetest.Decrypt(t, k, object, nil)
 }
 
 // Opens reports whether an object opens for a client that has not asked before.
