@@ -21,11 +21,11 @@ func TestReadmeTryIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(readme), "\n## Try it\n")
-	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, 4)
-	if len(blocks) < 4 {
-		t.Fatal("the README has no start, commands, output and end under \"Try it\"")
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, 6)
+	if len(blocks) < 6 {
+		t.Fatal("the README lacks a start, two steps with their output, or an end under \"Try it\"")
 	}
-	commands, output, end := blocks[1], blocks[2], blocks[3]
+	commands, output, end := blocks[1]+blocks[3], blocks[2]+blocks[4], blocks[5]
 	_, start, ok := strings.Cut(blocks[0], "go build -o bin/ ./cmd/...\n")
 	if !ok {
 		t.Fatalf("the README builds nothing:\n%s", blocks[0])
@@ -40,14 +40,17 @@ func TestReadmeTryIt(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	unread := string(out) // the lines come in order, so each step must print its own
 	for _, line := range strings.Split(strings.TrimSpace(output), "\n") {
 		want, open := strings.CutSuffix(strings.TrimSpace(line), "...") // what follows differs
 		if !open {
 			want += "\n"
 		}
-		if !strings.Contains(string(out), want) {
-			t.Errorf("%q is not printed:\n%s", want, out)
+		_, rest, found := strings.Cut(unread, want)
+		if !found {
+			t.Fatalf("%q is not printed:\n%s", want, out)
 		}
+		unread = rest
 	}
 	left, err := os.ReadDir(dir)
 	if err != nil || len(left) != 1 {
