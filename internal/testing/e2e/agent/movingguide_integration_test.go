@@ -71,6 +71,9 @@ func TestIntegrationMovingGuide(t *testing.T) {
 
 	s.Shell("rotator", `tae-client rotate --stores stores.yaml --check --none-left > left && exit 1; test $? = 20
 		test $(grep -c left_behind left) = 5`)
+	script, err := os.ReadFile("../../../../examples/moving/rewrap.py")
+	e2e.OrFatal(t, err)
+	s.Save("mover", "rewrap.py", string(script))
 	for _, block := range e2e.PageBlocks(t, "moving.md", "## Move the data") {
 		s.moveWithKill(block, app)
 		app.awaitRounds()

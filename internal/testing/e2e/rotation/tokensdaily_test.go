@@ -42,8 +42,10 @@ func newDailySite(t *testing.T) *dailySite {
 	for _, block := range e2e.PageBlocks(t, "uae.md", "### Every day") {
 		s.Write(block.File, localize.Replace(block.Text))
 	}
+	script, err := os.ReadFile("../../../../examples/tokens/rotate-archive.sh")
+	s.Check(err)
+	s.Write("rotate-archive.sh", localize.Replace(string(script)))
 	s.Write("ssh.sh", `shift; exec env -u TAE_CONFIG "$@"`)
-	var err error
 	s.app, err = client.Open(t.Context(), client.WithConfigFile(s.C.ClientConfig()))
 	s.Check(err)
 	t.Cleanup(func() { _ = s.app.Close() })
