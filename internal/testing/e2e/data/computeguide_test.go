@@ -46,5 +46,14 @@ func TestScalarProductGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	e2e.NewPageReader(t).Follow(e2e.PageBlocks(t, "scalar-product.md", "## Use")...)
-	e2e.NewPageReader(t).Follow(e2e.PageBlocks(t, "scalar-product.md", "## Count an intersection")...)
+
+	r := e2e.NewPageReader(t)
+	for party, names := range map[string]string{"requester": "ann\ncy\ndee\n", "responder": "eve\ndee\nann\n"} {
+		r.Save(party, "agreed", "ann\nbob\ncy\ndee\neve\n")
+		r.Save(party, "own", names)
+		r.Shell(party, e2e.PageBlocks(t, "scalar-product.md", "## Count an intersection")[0].Text)
+	}
+	r.Shell("requester", "tae-client dot request --max 1 --state state -o ../request vector.csv")
+	r.Shell("responder", "tae-client dot respond -o ../response ../request vector.csv")
+	r.Shell("requester", "tae-client dot open --state state ../response | grep -x 2")
 }

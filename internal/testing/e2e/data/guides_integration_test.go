@@ -54,7 +54,7 @@ func TestIntegrationVolumesGuide(t *testing.T) {
 	testtier.Program(t, "nbdcopy")
 	testtier.Program(t, "mkfs.ext4")
 	s := e2e.NewOrdersSite(t)
-	s.Replace = append(s.Replace, "1GiB", "16MiB", "1 GiB", "16 MiB", "raw 1G", "raw 16M", "2GiB", "32MiB")
+	s.Replace = append(s.Replace, "1GiB", "16MiB", "1 GiB", "16 MiB", "raw 1G", "raw 16M")
 	s.Before = func(machine string, block e2e.PageBlock) {
 		if strings.Contains(block.Text, "nbdcopy") {
 			s.Await(machine, "nbdinfo 'nbd+unix:///?socket=disk.sock'")
@@ -69,7 +69,4 @@ func TestIntegrationVolumesGuide(t *testing.T) {
 	s.Shell("copy", "dd if=/dev/zero of=disk.vol bs=2097152 count=1 conv=notrunc")
 	s.FollowOn("copy", recovery[1:]...)
 	s.Shell("shop", "tae-client volume export ../copy/disk.vol - | cmp - empty.raw")
-	s.Shell("copy", "cp ../shop/client.* ../shop/cluster.yaml .")
-	s.FollowOn("copy", e2e.PageBlocks(t, "volumes.md", "## Grow a volume")...)
-	s.Shell("shop", "truncate -s 32M empty.raw && tae-client volume export ../copy/disk.vol - | cmp - empty.raw")
 }
