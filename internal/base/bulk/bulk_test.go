@@ -1,0 +1,77 @@
+package bulk
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// tenants returns a note of the form, in which @ is the name, for each of n keysets.
+func tenants(n int, form string) (notes []Note) {
+	for i := range n {
+		name := fmt.Sprintf("t%02d", i)
+		notes = append(notes, Note{name, strings.ReplaceAll(form, "@", name)})
+	}
+	return notes
+}
+
+func TestGroupChangesNothingForFewKeysets(t *testing.T) {
+	for name, notes := range map[string][]Note{
+		"at the bound":          tenants(Many, "keyset @ waits"),
+		"two notes for each":    slices.Concat(tenants(Many, "keyset @ waits"), tenants(Many, "keyset @ waits")),
+		"notes without keysets": slices.Repeat([]Note{{Text: "n4 is down"}}, Many+1),
+	} {
+		var want []string
+		for _, n := range notes {
+			want = append(want, n.Text)
+		}
+		if got := Group(notes, "see --json"); !slices.Equal(got, want) {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+func TestGroupKeepsTheNotesThatDiffer(t *testing.T) {
+	notes := slices.Concat(
+		[]Note{{Text: "first"}},
+		tenants(Many+1, "n4: keyset @ is damaged; run `keyset repair @`"),
+		[]Note{{"orders", "n3: keyset orders is damaged; run `keyset repair orders`"}},
+		tenants(30, "left out @"))
+	want := []string{
+		"first",
+		"n4: each of 21 keysets (t00, t01, t02, ...) is damaged; run `keyset repair NAME`",
+		"n3: keyset orders is damaged; run `keyset repair orders`",
+		"left out each of 30 keysets (t00, t01, t02, ...)",
+		"see --json",
+	}
+	if got := Group(notes, "see --json"); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestProgressIsSilentForShortRunsAndFewKeysets(t *testing.T) {
+	for _, tc := range []struct {
+		total int
+		each  time.Duration
+		want  string
+	}{
+		{90, 100 * time.Millisecond, ""},
+		{Many, time.Minute, ""},
+		{25, time.Second, "repairing: 10 of 25 keysets\nrepairing: 20 of 25 keysets\n"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			progress := Progress(&out, "repairing")
+			for done := range tc.total {
+				progress(done, tc.total)
+				time.Sleep(tc.each)
+			}
+			if out.String() != tc.want {
+				t.Errorf("%d keysets: %q", tc.total, out.String())
+			}
+		})
+	}
+}
