@@ -13,45 +13,6 @@ groups:
           summary: "{{ $labels.instance }} does not respond"
           remedy: Start the agent or the KMS plugin. If it is running, check --metrics-listen and the network.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
-      - alert: TaeClientQuorumLost
-        expr: tae_client_margin < 0 or sum without (node) (tae_client_node_up) == 0
-        for: 1m
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.instance }} has no quorum for keyset {{ or $labels.keyset \"(all)\" }}"
-          remedy: Run tae-client doctor with its configuration.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
-      - alert: TaeClientNoMargin
-        # A keyset with t = n never has a margin, so there must also be a fault to repair.
-        expr: >-
-          tae_client_margin == 0
-          and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0)
-        for: 5m
-        labels: {severity: warn}
-        annotations:
-          summary: "{{ $labels.instance }} loses keyset {{ $labels.keyset }} if one more node stops"
-          remedy: Restart no node until tae-client status shows a margin with this client's configuration.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
-      - alert: TaeClientWritesStopped
-        # Only a client that makes full checks has a write margin.
-        expr: tae_client_write_margin < 0 unless tae_client_margin < 0
-        for: 1m
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.instance }} has too few nodes for full checks, and cannot encrypt under keyset {{ $labels.keyset }}"
-          remedy: tae-client doctor with its configuration names the nodes to start. Without full checks, one faulty node can spoil new objects unnoticed.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#writes-have-stopped
-      - alert: TaeClientNoWriteMargin
-        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
-        expr: >-
-          tae_client_write_margin == 0
-          and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0)
-        for: 5m
-        labels: {severity: warn}
-        annotations:
-          summary: "{{ $labels.instance }} cannot encrypt under keyset {{ $labels.keyset }} if one more node stops"
-          remedy: Restart no other node. tae-client doctor with this client's configuration names the missing ones.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeClientRightMissing
         expr: group without (keyset) (tae_client_right_missing)
         for: 5m
@@ -89,18 +50,6 @@ groups:
           summary: More than 5% of the requests to {{ $labels.instance }} fail
           remedy: Its log and the label result tell an outage from a missing right or an overload.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
-      - alert: TaeClientVaultFailing
-        # Late in a migration, Vault's values are too few for TaeClientErrors. So one failure counts, unless later values show a recovery.
-        expr: >-
-          increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
-          unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
-          > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m])
-        for: 10m
-        labels: {severity: warn}
-        annotations:
-          summary: "Values of keyset {{ $labels.keyset }} that need Vault fail at {{ $labels.instance }}"
-          remedy: The agent's log has the reason. Check that Vault is reachable and unsealed, and that the token in --vault-token-file is valid.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#vault-fails-during-a-migration
       - alert: TaeClientFileInvalid
         expr: tae_client_file_invalid > 0
         for: 5m
@@ -138,3 +87,88 @@ groups:
           summary: The audit disk of {{ $labels.instance }} has under 256 MiB or four hours left
           remedy: Free space now. A node that cannot write its audit log decrypts nothing, and all nodes fill at about the same rate.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-cannot-be-written
+
+  # As in alerts.yaml, one alert stands for more than 20 keysets of a client, and the query
+  # tae:client_due lists them. Keep the rules in one group, and in this order.
+  - name: tae-client-keysets
+    rules:
+      # 1. The conditions, each as SECONDS + 0 * (CONDITION): it must hold that long for one keyset.
+      - record: tae:client_wait_seconds
+        labels: {alert: TaeClientQuorumLost}
+        expr: 60 + 0 * (tae_client_margin < 0 or sum without (node) (tae_client_node_up) == 0)
+      - record: tae:client_wait_seconds
+        labels: {alert: TaeClientNoMargin}
+        # A keyset with t = n never has a margin, so there must also be a fault to repair.
+        expr: >-
+          5 * 60 + 0 * (
+          tae_client_margin == 0
+          and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0))
+      - record: tae:client_wait_seconds
+        labels: {alert: TaeClientWritesStopped}
+        # Only a client that makes full checks has a write margin.
+        expr: 60 + 0 * (tae_client_write_margin < 0 unless tae_client_margin < 0)
+      - record: tae:client_wait_seconds
+        labels: {alert: TaeClientNoWriteMargin}
+        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
+        expr: >-
+          5 * 60 + 0 * (
+          tae_client_write_margin == 0
+          and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0))
+      - record: tae:client_wait_seconds
+        labels: {alert: TaeClientVaultFailing}
+        # Late in a migration, Vault's values are too few for TaeClientErrors. So one failure counts, unless later values show a recovery.
+        expr: >-
+          10 * 60 + 0 * (
+          increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
+          unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
+          > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m]))
+
+      # 2. When each wait ends, and the keysets for which it has. A sample's own time counts, since the
+      # last one before a restart of Prometheus lingers.
+      - record: tae:client_deadline
+        expr: (tae:client_deadline and tae:client_wait_seconds) or (tae:client_wait_seconds + time())
+      - record: tae:client_due
+        expr: group without () (tae:client_deadline <= timestamp(tae:client_wait_seconds))
+
+      # 3. Above 20 keysets, their number takes their place.
+      - record: tae:client_many
+        expr: count without (keyset) (tae:client_due{keyset!=""}) > 20
+      - record: tae:client_alert
+        expr: tae:client_many or (tae:client_due unless ignoring (keyset) tae:client_many)
+
+      # 4. The alerts.
+      - alert: TaeClientQuorumLost
+        expr: sum without (alert) (tae:client_alert{alert="TaeClientQuorumLost"})
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum for {{ if gt $value 1.0 }}each of {{ $value }} keysets{{ else }}keyset {{ or $labels.keyset \"(all)\" }}{{ end }}"
+          remedy: Run tae-client doctor with its configuration.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
+      - alert: TaeClientNoMargin
+        expr: sum without (alert) (tae:client_alert{alert="TaeClientNoMargin"})
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} loses {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} if one more node stops"
+          remedy: Restart no node until tae-client status shows a margin with this client's configuration.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
+      - alert: TaeClientWritesStopped
+        expr: sum without (alert) (tae:client_alert{alert="TaeClientWritesStopped"})
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has too few nodes for full checks, and cannot encrypt under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }}"
+          remedy: tae-client doctor with its configuration names the nodes to start. Without full checks, one faulty node can spoil new objects unnoticed.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#writes-have-stopped
+      - alert: TaeClientNoWriteMargin
+        expr: sum without (alert) (tae:client_alert{alert="TaeClientNoWriteMargin"})
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} cannot encrypt under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} if one more node stops"
+          remedy: Restart no other node. tae-client doctor with this client's configuration names the missing ones.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
+      - alert: TaeClientVaultFailing
+        expr: sum without (alert) (tae:client_alert{alert="TaeClientVaultFailing"})
+        labels: {severity: warn}
+        annotations:
+          summary: "Values of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} that need Vault fail at {{ $labels.instance }}"
+          remedy: The agent's log has the reason. Check that Vault is reachable and unsealed, and that the token in --vault-token-file is valid.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#vault-fails-during-a-migration

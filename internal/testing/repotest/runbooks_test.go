@@ -38,6 +38,9 @@ func TestLinksFromAlerts(t *testing.T) {
 		}
 		for _, group := range rules.Groups {
 			for _, rule := range group.Rules {
+				if rule.Alert == "" { // a recording rule
+					continue
+				}
 				found++
 				if url := rule.Annotations["runbook_url"]; !strings.Contains(sections[url], "`"+rule.Alert+"`") {
 					t.Errorf("%s: the runbook_url of %s is %q, which is no section of %s that names it", file, rule.Alert, url, page)

@@ -121,15 +121,18 @@ func TestAlertsAreWellFormed(t *testing.T) {
 		Groups []struct {
 			Name  string
 			Rules []struct {
-				Alert, Expr, For    string
-				Labels, Annotations map[string]string
+				Alert, Record, Expr, For string
+				Labels, Annotations      map[string]string
 			}
 		}
 	}
-	if err := yaml.Unmarshal(b, &rules); err != nil || len(rules.Groups) == 0 {
+	if err := yaml.Unmarshal(b, &rules); err != nil || len(rules.Groups) != 2 {
 		t.Fatal(err)
 	}
-	for _, r := range rules.Groups[0].Rules {
+	for _, r := range slices.Concat(rules.Groups[0].Rules, rules.Groups[1].Rules) {
+		if r.Record != "" {
+			continue
+		}
 		if s := r.Labels["severity"]; r.Alert == "" || r.Expr == "" || s != "page" && s != "warn" || r.Annotations["summary"] == "" || r.Annotations["remedy"] == "" {
 			t.Errorf("%s: %+v", r.Alert, r)
 		}
