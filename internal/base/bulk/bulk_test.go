@@ -52,6 +52,36 @@ func TestGroupKeepsTheNotesThatDiffer(t *testing.T) {
 	}
 }
 
+func TestLinesGroupsDespiteIDsAndTimes(t *testing.T) {
+	const each = "each of 21 keysets (t00, t01, t02, ...)"
+	// @ is the name, % the ID and # a number below 60.
+	for form, want := range map[string]string{
+		"n4: keyset @: damaged: keysets/%-2-1.keys":                 "n4: " + each + ": damaged: keysets/ID-2-1.keys",
+		"keyset files: keysets/%-1-1.keys; run `keyset repair @`":   each + ": keysets/ID-1-1.keys; run `keyset repair NAME`",
+		"keyset @: scheduled for 2027-01-06T03:#:00+01:00: waiting": each + ": scheduled for 2027-01-06: waiting",
+		"keyset @: active for 1441h#m2s, but the period is 1h30m0s": each + ": active for 1441h, but the period is 1h30m0s",
+		`n2 claims epoch 3 of keyset "@", which is ignored`:         "n2 claims epoch 3 of " + each + ", which is ignored",
+		"spot check @: the members agree":                           "spot check " + each + ": the members agree",
+	} {
+		texts := []string{""}
+		for i, n := range tenants(Many+1, form) {
+			texts = append(texts, strings.NewReplacer("%", fmt.Sprintf("%032x", i), "#", fmt.Sprint(10+i)).Replace(n.Text))
+		}
+		if got := Lines(texts, ""); !slices.Equal(got, []string{want}) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got := Lines(texts[:Many+1], "see --json"); !slices.Equal(got, texts[1:Many+1]) {
+			t.Errorf("%d keysets: %q", Many, got)
+		}
+	}
+}
+
+func TestGroupKeepsNotesThatLackTheName(t *testing.T) {
+	if got := Group(tenants(Many+1, "waiting"), "see --json"); len(got) != Many+1 || got[0] != "waiting" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestProgressIsSilentForShortRunsAndFewKeysets(t *testing.T) {
 	for _, tc := range []struct {
 		total int
