@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/daemon"
@@ -33,9 +34,12 @@ func (s *sequel) attach(c *cobra.Command) *cobra.Command {
 
 // print writes each finding to w after a prefix, and with --json also the report.
 func (s *sequel) print(w io.Writer, prefix string, r *doctor.Report) error {
-	for _, f := range r.Findings {
-		fmt.Fprintln(w, prefix+f.Describe("; "))
-	}
+	fmt.Fprint(w, r.Text(func(f doctor.Finding) string {
+		if len(r.Findings) > bulk.Many { // they are grouped by the keyset that the check names
+			return prefix + f.Check + ": " + f.Describe("; ")
+		}
+		return prefix + f.Describe("; ")
+	}))
 	if !s.asJSON {
 		return nil
 	}

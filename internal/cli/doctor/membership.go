@@ -67,17 +67,18 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 // if other members serve later epochs or attempts.
 func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnswer, outdated bool) {
 	var obsolete, needed []admin.KeysetInfo
+	epochs := admin.ByKeyset(own)
 	deleters, destroyers, newest := deletedBy(others), destroyersByEpoch(others), newestEpochs(own)
 	for _, k := range own {
 		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
 		switch {
 		case !hasKeys || !hasUnlistedMember(k):
 		case includeQuorum(deleters[k.ID], newest[k.ID]): // missedDeletions reports it
-		case wasReplaced(k, own) && includeQuorum(destroyers[epochID{k.ID, k.Epoch}], newest[k.ID]):
+		case wasReplaced(k, epochs[k.ID]) && includeQuorum(destroyers[epochID{k.ID, k.Epoch}], newest[k.ID]):
 			obsolete = append(obsolete, k)
 		case admin.Held(k):
 			needed = append(needed, k)
-			outdated = outdated || wasReplaced(k, own)
+			outdated = outdated || wasReplaced(k, epochs[k.ID])
 		}
 	}
 	r.missedDestructions(obsolete)

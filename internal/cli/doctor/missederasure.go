@@ -75,13 +75,19 @@ func MissedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) map[stri
 // advise a repair, for which nobody has the keys.
 func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) {
 	deleters, missed := deletedBy(others), MissedDeletions(own, others)
+	failed := map[string]bool{} // by check
+	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool {
+		failed[f.Check] = failed[f.Check] || f.Level == Fail
+		name, aboutKeyset := strings.CutPrefix(f.Check, "keyset ")
+		_, isMissed := missed[name]
+		return aboutKeyset && isMissed
+	})
 	for _, name := range slices.Sorted(maps.Keys(missed)) {
 		k, check := missed[name], "keyset "+name
 		report := r.warn
-		if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == check && f.Level == Fail }) {
+		if failed[check] {
 			report = r.fail
 		}
-		r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.Check == check })
 		text := strings.Join(deleters[k.ID], ", ") + " have deleted it, but this node has not"
 		const advice = "if their operators confirm that, delete it here too"
 		switch d := k.Deletion; {

@@ -74,6 +74,12 @@ func (s Site) repair(keyset string) admin.Remedy {
 // askOnlyMembers takes the nodes that lack a keyset out of the repairs offered so far. This node's own
 // list of members would not do, since it may have missed a replacement.
 func (r *Report) askOnlyMembers(others []admin.NodeAnswer) {
+	holds := map[[2]string]bool{} // by node and keyset
+	for _, n := range others {
+		for _, k := range n.Keysets {
+			holds[[2]string{n.Name, k.Name}] = true
+		}
+	}
 	for _, f := range r.Findings {
 		for i, remedy := range f.Remedies {
 			if len(remedy.Commands) == 0 || commandName(remedy.Commands[0].Line) != "keyset repair" {
@@ -81,7 +87,7 @@ func (r *Report) askOnlyMembers(others []admin.NodeAnswer) {
 			}
 			keyset := strings.Fields(remedy.Commands[0].Line)[3]
 			for _, n := range others {
-				if n.Error == "" && !slices.ContainsFunc(n.Keysets, func(k admin.KeysetState) bool { return k.Name == keyset }) {
+				if n.Error == "" && !holds[[2]string{n.Name, keyset}] {
 					remedy.Commands = slices.DeleteFunc(remedy.Commands, func(c admin.Command) bool { return c.Node == n.Name })
 				}
 			}

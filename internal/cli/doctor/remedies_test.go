@@ -29,6 +29,34 @@ fail  b: damaged; remedy: see below
 	}
 }
 
+func TestTextGroupsManyKeysets(t *testing.T) {
+	const tenants = 30
+	r := Site{Node: "n1", Dir: "/d", Nodes: []string{"n1", "n2", "n3"}}.newReport()
+	others := []admin.NodeAnswer{{Name: "n2"}, {Name: "n3"}}
+	for i := range tenants {
+		name := fmt.Sprintf("t%02d", i)
+		others[0].Keysets = append(others[0].Keysets, admin.KeysetState{Name: name})
+		r.fail("keyset "+name, "see below", "keysets/%032x-1-1.keys: missing", i)
+		r.offer(r.site.repair(name))
+		r.retirement("/d", &admin.KeysetInfo{Name: name, Kind: keystate.Active, Disabled: true})
+	}
+	r.askOnlyMembers(others)
+	// A pattern would also enable keysets that are meant to stay disabled.
+	want := `fail  each of 30 keysets (t00, t01, t02, ...): keysets/ID-1-1.keys: missing; remedy: see below
+        # repair it; the other members' operators confirm the request out of band
+        on n1: tae-node keyset repair --all --dir /d
+        on n2: tae-node keyset accept --all --from n1 --dir DIR
+warn  each of 30 keysets (t00, t01, t02, ...): disabled on this node; remedy: if that is not intended: tae-node keyset enable NAME --dir /d
+` + "`doctor --json` has one finding for each keyset, with its commands\n"
+	var got strings.Builder
+	if err := r.Print(&got); err != nil || got.String() != want {
+		t.Errorf("got %v:\n%swant:\n%s", err, &got, want)
+	}
+	if len(r.Findings) != 2*tenants {
+		t.Errorf("%d findings remain for JSON", len(r.Findings))
+	}
+}
+
 func TestRemediesOfHolds(t *testing.T) {
 	held := &admin.Destruction{State: admin.DestructionHeld, Command: "tae-node keyset destroy k"}
 	deletion := &admin.Destruction{State: admin.DestructionHeld, Command: "tae-node keyset delete k"}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -92,12 +93,32 @@ func (r *Report) done() *Report {
 
 // Print writes one line per finding, and below it one per command.
 func (r *Report) Print(w io.Writer) error {
-	for _, f := range r.Findings {
-		if _, err := fmt.Fprintf(w, "%-4s  %s: %s\n", f.Level, oneLine(f.Check), f.Describe("; remedy: ")); err != nil {
-			return err
-		}
+	line := func(f Finding) string {
+		return fmt.Sprintf("%-4s  %s: %s", f.Level, oneLine(f.Check), f.Describe("; remedy: "))
 	}
-	return nil
+	_, err := io.WriteString(w, r.Text(line))
+	return err
+}
+
+// forAll rewrites the commands for each of many keysets where one with --all is safe, because it
+// selects the keysets by their state.
+var forAll = strings.NewReplacer("keyset repair NAME", "keyset repair --all", "keyset accept NAME --from", "keyset accept --all --from",
+	"then run: tae-node keyset acknowledge NAME", "then run: tae-node keyset acknowledge --all")
+
+// Text returns the descriptions of the findings, with one for all that many keysets share.
+func (r *Report) Text(describe func(Finding) string) string {
+	var texts []string
+	for _, f := range r.Findings {
+		texts = append(texts, describe(f))
+	}
+	var out strings.Builder
+	for _, text := range bulk.Lines(texts, "`doctor --json` has one finding for each keyset, with its commands") {
+		if strings.Contains(text, "each of ") { // elsewhere, NAME stands for one keyset
+			text = forAll.Replace(text)
+		}
+		out.WriteString(text + "\n")
+	}
+	return out.String()
 }
 
 // Describe returns the text and, after a separator, the remedy. Each command is on a further line.

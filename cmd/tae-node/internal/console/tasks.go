@@ -54,12 +54,19 @@ func (s *Server) approvals(now snapshot) (tasks []task) {
 	if now.Status == nil {
 		return nil
 	}
+	proposals := map[string][]string{} // their proposers, by keyset
+	for _, k := range now.epochs {
+		if k.Kind == keystate.Proposed {
+			proposals[k.Name] = append(proposals[k.Name], k.Proposer)
+		}
+	}
 	for _, k := range now.epochs {
 		for _, r := range admin.Requests(k) {
 			t := task{badge{notice, "approval"}, "keyset " + r.Keyset, r.Text, "", s.command("keyset", "accept", r.Keyset, "--from", r.From)}
+			contested := slices.ContainsFunc(proposals[r.Keyset], func(proposer string) bool { return proposer != r.From })
 			if r.Sensitive {
 				t.Kind.Level, t.Remedy = doctor.Warn, "confirm this with the operator of "+r.From+" first"
-			} else if !contested(now.epochs, r) {
+			} else if !contested {
 				// --from would also approve a sensitive request that replaces this one.
 				t.Command = s.command("keyset", "accept", r.Keyset)
 			}
@@ -67,16 +74,6 @@ func (s *Server) approvals(now snapshot) (tasks []task) {
 		}
 	}
 	return tasks
-}
-
-// contested reports whether another node has a proposal for the same keyset.
-func contested(epochs []admin.KeysetInfo, r admin.Request) bool {
-	for i := range epochs {
-		if k := &epochs[i]; k.Name == r.Keyset && k.Proposer != r.From && k.Kind == keystate.Proposed {
-			return true
-		}
-	}
-	return false
 }
 
 func (s *Server) expiries(now snapshot) (tasks []task) {
