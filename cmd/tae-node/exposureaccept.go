@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
@@ -20,8 +21,14 @@ func acceptExposed(s *selection) error {
 		return err
 	}
 	timeout, _ := s.c.Flags().GetDuration("timeout")
+	progress := bulk.Progress(cli.Notes(s.c), "finished")
 	renewal := operator.Renewal{Dir: s.dir, Exposure: e, Proposer: from, Timeout: timeout}
-	renewal.OnWait = func(keyset, reason string) { fmt.Fprintf(cli.Notes(s.c), "%s: %s\n", keyset, reason) }
+	renewal.OnWait = func(changes []bulk.Note, done int) {
+		for _, line := range bulk.Group(changes, "") {
+			fmt.Fprintln(cli.Notes(s.c), line)
+		}
+		progress(done, len(e.Keysets))
+	}
 	outcomes, err := renewal.Run(s.c.Context())
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
@@ -111,8 +112,12 @@ func acceptMany(s *selection) error {
 	if err != nil {
 		return err
 	}
+	var notes []bulk.Note
 	for _, r := range requests {
-		fmt.Fprintf(s.c.ErrOrStderr(), "%s: %s\n", r.Keyset, r.Text)
+		notes = append(notes, bulk.Note{Keyset: r.Keyset, Text: r.Keyset + ": " + r.Text})
+	}
+	for _, line := range bulk.Group(notes, "`tae-node keyset list --pending` shows each request") {
+		fmt.Fprintln(s.c.ErrOrStderr(), line)
 	}
 	if len(requests) == 0 {
 		return exit.With(exit.Epoch, errors.New("nothing that matches awaits approval; see `tae-node keyset list --pending`"))
@@ -121,7 +126,9 @@ func acceptMany(s *selection) error {
 		return exit.With(exit.Usage, fmt.Errorf("nothing was approved: %w", err))
 	}
 	var outcomes []operator.Outcome
-	for _, r := range requests {
+	progress := bulk.Progress(cli.Notes(s.c), "approving")
+	for i, r := range requests {
+		progress(i, len(requests))
 		r.LeaversGone = s.flag("leavers-are-gone")
 		info, err := admin.Approve(s.c.Context(), s.dir, r.Approval)
 		outcomes = append(outcomes, operator.Outcome{Name: r.Keyset, Info: info, Err: err})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
@@ -104,8 +105,10 @@ func forMany(c *cobra.Command, many func(*selection) error) *cobra.Command {
 }
 
 func (s *selection) start(doing string, names []string, verb keysetVerb) (outcomes []operator.Outcome) {
-	fmt.Fprintf(cli.Notes(s.c), "%s: %s\n", doing, strings.Join(names, ", "))
-	for _, name := range names {
+	fmt.Fprintf(cli.Notes(s.c), "%s: %s\n", doing, bulk.Names(names))
+	progress := bulk.Progress(cli.Notes(s.c), doing)
+	for i, name := range names {
+		progress(i, len(names))
 		info, err := verb(s.c.Context(), s.dir, name)
 		outcomes = append(outcomes, operator.Outcome{Name: name, Info: info, Err: err})
 	}
@@ -117,7 +120,9 @@ func (s *selection) await(outcomes []operator.Outcome, wait func(context.Context
 	timeout, _ := s.c.Flags().GetDuration("timeout")
 	ctx, cancel := context.WithTimeout(s.c.Context(), operator.TimeLeft(time.Now().Add(timeout)))
 	defer cancel()
+	progress := bulk.Progress(cli.Notes(s.c), "finished")
 	for i, o := range outcomes {
+		progress(i, len(outcomes))
 		if o.Err == nil {
 			outcomes[i].Info, outcomes[i].Err = wait(ctx, o)
 		}
@@ -127,9 +132,11 @@ func (s *selection) await(outcomes []operator.Outcome, wait func(context.Context
 func (s *selection) report(outcomes []operator.Outcome) (err error) {
 	done := []admin.KeysetInfo{}
 	var failures []error
+	var texts []string
 	for _, o := range outcomes {
 		if o.Err != nil {
-			failures = append(failures, fmt.Errorf("keyset %s: %w", o.Name, o.Err))
+			failures = append(failures, o.Err)
+			texts = append(texts, fmt.Sprintf("keyset %s: %v", o.Name, o.Err))
 		} else {
 			done = append(done, *o.Info)
 		}
@@ -139,11 +146,17 @@ func (s *selection) report(outcomes []operator.Outcome) (err error) {
 	} else if len(done) > 0 {
 		err = printKeysets(s.c.OutOrStdout(), done)
 	}
-	if len(failures) > 0 && len(done) > 0 && s.c.Context().Err() == nil {
-		return exit.With(exit.Partial, fmt.Errorf("%d of %d failed:\n%v", len(failures), len(outcomes), errors.Join(failures...)))
+	if len(failures) == 0 {
+		return err
 	}
-	return adminExit(errors.Join(append(failures, err)...))
+	failed := &admin.Error{Text: strings.Join(bulk.Lines(texts, seeKeysetList), "\n"), Kind: errors.Join(failures...)}
+	if len(done) > 0 && s.c.Context().Err() == nil {
+		return exit.With(exit.Partial, fmt.Errorf("%d of %d failed:\n%v", len(failures), len(outcomes), failed))
+	}
+	return adminExit(errors.Join(failed, err))
 }
+
+const seeKeysetList = "`tae-node keyset list` shows the state of each keyset"
 
 func heldOrLost(k admin.KeysetInfo) bool {
 	return admin.Held(k) || k.Kind == keystate.Damaged
@@ -158,10 +171,14 @@ func rotateMany(s *selection) error {
 		return s.noMatch()
 	}
 	outcomes := s.start("proposing a new epoch", names, namingTheWayOut(admin.RotateKeyset))
+	var warnings []string
 	for _, o := range outcomes {
 		if o.Err == nil {
-			printWarning(s.c, operator.EraWarning(o.Info))
+			warnings = append(warnings, operator.EraWarning(o.Info))
 		}
+	}
+	for _, text := range bulk.Lines(warnings, seeKeysetList) {
+		printWarning(s.c, text)
 	}
 	if !s.flag("no-wait") {
 		status := operator.NewStatusCache(s.dir)
@@ -211,31 +228,34 @@ func repairMany(s *selection) error {
 	}
 	own := admin.Names(s.keysets, heldOrLost)
 	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left || k.Deleted })
-	for _, name := range slices.Sorted(maps.Keys(doctor.MissedDeletions(s.keysets, others))) {
-		cli.Warnf(s.c.ErrOrStderr(), "left out %s, which other members have deleted; `tae-node doctor` says how to delete it here", name)
-		left = append(left, name)
+	deleted := slices.Sorted(maps.Keys(doctor.MissedDeletions(s.keysets, others)))
+	if len(deleted) > 0 {
+		cli.Warnf(s.c.ErrOrStderr(), "left out %s, which other members have deleted; `tae-node doctor` says how to delete it here", bulk.Names(deleted))
 	}
-	names := slices.Clone(own)
-	listed := map[string]bool{}
+	wanted := map[string]bool{}
 	for _, name := range own {
-		listed[name] = true
+		wanted[name] = true
 	}
 	for _, other := range others {
 		if other.Error != "" {
 			cli.Warnf(s.c.ErrOrStderr(), "%s is unreachable, so its keysets were not compared", other.Name)
 		}
 		for _, k := range other.Keysets {
-			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && s.matches(k.Name) && !listed[k.Name] {
-				listed[k.Name] = true
-				names = append(names, k.Name)
+			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && s.matches(k.Name) {
+				wanted[k.Name] = true
 			}
 		}
 	}
-	if names = slices.DeleteFunc(names, func(name string) bool { return name == "" || slices.Contains(left, name) }); len(names) == 0 {
+	for _, name := range slices.Concat(left, deleted, []string{""}) {
+		delete(wanted, name)
+	}
+	names := slices.Sorted(maps.Keys(wanted))
+	if len(names) == 0 {
 		return s.noMatch()
 	}
 	outcomes := s.start("repairing", names, admin.RepairKeyset)
 	status := operator.NewStatusCache(s.dir)
+	status.AdviseAll = len(names) > bulk.Many
 	s.await(outcomes, func(ctx context.Context, o operator.Outcome) (*admin.KeysetInfo, error) {
 		info, err := status.WaitRepaired(ctx, cli.Notes(s.c), o.Name)
 		if exit.Code(err) == exit.Epoch && !slices.Contains(own, o.Name) {

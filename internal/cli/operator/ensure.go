@@ -76,7 +76,7 @@ func (c *Creation) awaitProposal(ctx context.Context) (plan *admin.Plan, err err
 }
 
 func whyNotProposed(ctx context.Context, status *StatusCache, proposer string) string {
-	if s, err := status.get(ctx); err == nil && whyAway(s, proposer) != "" {
+	if s, err := status.get(ctx, ""); err == nil && whyAway(s, proposer) != "" {
 		return proposer + " " + whyAway(s, proposer)
 	}
 	return "its operator must run the same command"

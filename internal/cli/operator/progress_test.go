@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -41,14 +43,36 @@ func TestRepairAwaitingApproval(t *testing.T) {
 	}
 }
 
+func TestRepairsOfManyKeysetsAskForOneApproval(t *testing.T) {
+	cache := NewStatusCache(t.TempDir())
+	cache.AdviseAll = true
+	cache.last.Node = "n1"
+	cache.entries = map[string][]admin.KeysetInfo{}
+	cache.expires = time.Now().Add(time.Hour)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // each wait looks once
+	var out strings.Builder
+	for _, name := range []string{"a", "b"} {
+		cache.entries[name] = []admin.KeysetInfo{{Name: name, Kind: keystate.Repairing, Missing: []string{"n2"}, Problems: map[string]string{"n2": "waits for `tae-node keyset accept " + name + "`"}}}
+		if _, err := cache.WaitRepaired(ctx, &out, name); !errors.Is(err, ErrInterrupted) {
+			t.Fatal(err)
+		}
+	}
+	if want := "repairing: waiting for approval of n2\n  n2: run `tae-node keyset accept --all --from n1` there\n"; out.String() != want {
+		t.Errorf("got %q", &out)
+	}
+}
+
 // One status tells about all keysets that have finished, however many they are.
 func TestKeysetsShareOneStatus(t *testing.T) {
 	var status admin.NodeStatus
+	entries := map[string][]admin.KeysetInfo{}
 	for i := range 1000 {
-		status.Keysets = append(status.Keysets, admin.KeysetInfo{ID: fmt.Sprint(i), Serving: true})
+		status.Keysets = append(status.Keysets, admin.KeysetInfo{ID: fmt.Sprint(i), Name: fmt.Sprint("t", i), Serving: true})
+		entries[fmt.Sprint("t", i)] = status.Keysets[i : i+1]
 	}
 	// No node runs in this directory, so any further request would fail.
-	cache := &StatusCache{dir: t.TempDir(), last: &status, expires: time.Now().Add(time.Hour)}
+	cache := &StatusCache{dir: t.TempDir(), entries: entries, expires: time.Now().Add(time.Hour)}
 	for _, k := range status.Keysets {
 		if got, err := cache.WaitServing(t.Context(), nil, &k); err != nil || got.ID != k.ID {
 			t.Fatal(got, err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -35,8 +36,9 @@ type Renewal struct {
 	Proposer string          // the new node's name
 	Timeout  time.Duration   // for the other operators
 
-	// OnWait is called whenever the reason changes for which a keyset waits.
-	OnWait func(keyset, reason string)
+	// OnWait is called after each step, with the reasons for waiting that have changed, and the
+	// number of keysets that need no more.
+	OnWait func(changes []bulk.Note, done int)
 
 	proposed map[string]int    // by keyset
 	failed   map[string]error  // by keyset, so that nothing is repeated while others are awaited
@@ -80,6 +82,7 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	for _, k := range status.Keysets {
 		entries[k.ID] = append(entries[k.ID], k)
 	}
+	var changes []bulk.Note
 	for _, k := range r.Exposure.Keysets {
 		if err := r.failed[k.Name]; err != nil {
 			outcomes = append(outcomes, Outcome{Name: k.Name, Err: err})
@@ -97,9 +100,10 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 		waiting = append(waiting, k.Name)
 		if r.waiting[k.Name] != reason {
 			r.waiting[k.Name] = reason
-			r.OnWait(k.Name, reason)
+			changes = append(changes, bulk.Note{Keyset: k.Name, Text: k.Name + ": " + reason})
 		}
 	}
+	r.OnWait(changes, len(outcomes))
 	return outcomes, waiting, nil
 }
 

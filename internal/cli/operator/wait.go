@@ -22,26 +22,41 @@ const explainAfter = 2 * time.Second
 // epochs of all keysets, so the longer it is, the less often the node is asked. It is not safe for
 // concurrent use.
 type StatusCache struct {
+	// AdviseAll makes WaitRepaired tell the other operators to approve all repairs with one command.
+	AdviseAll bool
+
 	dir     string
-	last    *admin.NodeStatus
+	last    admin.NodeStatus
+	entries map[string][]admin.KeysetInfo // of last, by name
 	expires time.Time
+	said    map[string]bool // the lines that any wait has printed
 }
 
 // NewStatusCache returns an empty cache for the node that runs in dir.
-func NewStatusCache(dir string) *StatusCache { return &StatusCache{dir: dir} }
+func NewStatusCache(dir string) *StatusCache { return &StatusCache{dir: dir, said: map[string]bool{}} }
 
-func (c *StatusCache) get(ctx context.Context) (*admin.NodeStatus, error) {
-	if time.Now().Before(c.expires) {
-		return c.last, nil
+// get returns the status with the entries of one keyset. After an error it is the last one, which
+// shows which keysets have made it when a wait is over.
+func (c *StatusCache) get(ctx context.Context, name string) (_ *admin.NodeStatus, err error) {
+	if time.Now().After(c.expires) {
+		err = c.renew(ctx)
 	}
+	s := c.last
+	s.Keysets = c.entries[name]
+	return &s, err
+}
+
+func (c *StatusCache) renew(ctx context.Context) error {
 	s, err := admin.Status(ctx, c.dir)
-	if err != nil && ctx.Err() != nil && c.last != nil {
-		return c.last, nil // the wait is over, and this shows which keysets have made it
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		c.last, c.expires = s, time.Now().Add(time.Duration(len(s.Keysets))*time.Millisecond/2)
+	c.last, c.entries = *s, map[string][]admin.KeysetInfo{}
+	for _, k := range s.Keysets {
+		c.entries[k.Name] = append(c.entries[k.Name], k)
 	}
-	return s, err
+	c.expires = time.Now().Add(time.Duration(len(s.Keysets)) * time.Millisecond / 2)
+	return nil
 }
 
 // WaitServing waits until the node serves the keyset, or ctx ends. After explainAfter it prints for
@@ -50,10 +65,10 @@ func (c *StatusCache) WaitServing(ctx context.Context, w io.Writer, want *admin.
 	if w == nil {
 		w = io.Discard
 	}
-	watch := attemptWatch{out: w, want: want, said: map[string]bool{}}
+	watch := attemptWatch{out: w, want: want, said: c.said}
 	explainAt := time.Now().Add(explainAfter)
 	err = Poll(ctx, PollInterval, func() (bool, error) {
-		s, err := c.get(ctx)
+		s, err := c.get(ctx, want.Name)
 		if err != nil && ctx.Err() == nil {
 			return false, err
 		}
@@ -151,11 +166,10 @@ func AfterExchange(ctx context.Context, dir string, k *admin.KeysetInfo) *admin.
 }
 
 // WaitRepaired waits until the node serves the keyset again, or ctx ends. It prints what is
-// missing whenever that changes.
+// missing, unless a wait has done so.
 func (c *StatusCache) WaitRepaired(ctx context.Context, w io.Writer, name string) (served *admin.KeysetInfo, err error) {
-	said := ""
 	err = Poll(ctx, PollInterval, func() (bool, error) {
-		s, err := c.get(ctx)
+		s, err := c.get(ctx, name)
 		if err != nil && ctx.Err() == nil {
 			return false, err
 		}
@@ -164,8 +178,11 @@ func (c *StatusCache) WaitRepaired(ctx context.Context, w io.Writer, name string
 		if served != nil || err != nil {
 			return true, err
 		}
-		if line != keystate.Repairing.String() && line != said {
-			said = line
+		if c.AdviseAll {
+			line = strings.ReplaceAll(line, "keyset accept "+name+" ", "keyset accept --all ")
+		}
+		if line != "" && line != keystate.Repairing.String() && !c.said[line] {
+			c.said[line] = true
 			fmt.Fprintln(w, line)
 		}
 		return false, nil
