@@ -15,6 +15,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/margin"
@@ -268,24 +269,28 @@ func (s *statusOutput) print(out io.Writer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	var notes []string
 	for _, k := range s.Keysets {
 		for node, state := range k.Others {
-			fmt.Fprintf(out, "%s: keyset %s: %s\n", node, k.Name, state)
+			notes = append(notes, fmt.Sprintf("%s: keyset %s: %s", node, k.Name, state))
 		}
 		if gaps := k.margin.Gaps(); gaps != "" {
-			fmt.Fprintf(out, "keyset %s: %s\n", k.Name, gaps)
+			notes = append(notes, "keyset "+k.Name+": "+gaps)
 		}
 		if k.unwritable != "" {
-			fmt.Fprintf(out, "keyset %s: %s\n", k.Name, k.unwritable)
+			notes = append(notes, "keyset "+k.Name+": "+k.unwritable)
 		}
 	}
 	for _, n := range s.Nodes {
 		if len(n.Lacks) > 0 {
-			fmt.Fprintf(out, "%s runs an earlier version, without: %s\n", n.Name, strings.Join(n.Lacks, ", "))
+			notes = append(notes, n.Name+" runs an earlier version, without: "+strings.Join(n.Lacks, ", "))
 		}
 	}
 	for _, claim := range s.Claims {
-		fmt.Fprintln(out, claim)
+		notes = append(notes, claim.String())
+	}
+	for _, line := range bulk.Lines(notes, "`tae-client status --json` has the details of each keyset") {
+		fmt.Fprintln(out, line)
 	}
 	if mismatch(s.Nodes) {
 		cli.Warnf(out, "the nodes have different cluster files")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/cmd/tae-client/internal/app"
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/liveclient"
@@ -151,6 +152,12 @@ func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o i
 		o.Progress = func(step, steps int, what string, objects int) {
 			progress.At(int64(step), int64(steps), fmt.Sprintf("%s: %d objects", what, objects))
 		}
+	} else if due := bulk.Pace(); inv.HasPattern() {
+		o.Progress = func(step, steps int, what string, objects int) {
+			if due() {
+				fmt.Fprintf(cli.Notes(s.cmd), "step %d of %d, %s: %d objects\n", step+1, steps, what, objects)
+			}
+		}
 	}
 	o.Warn = func(err error) {
 		progress.Clear()
@@ -163,8 +170,13 @@ func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o i
 	if progress.Clear(); len(all) == 0 {
 		return leftOut
 	}
-	err = all.Send(ctx, cl)
-	var problems []string
+	const batch = 256
+	reported := bulk.Progress(cli.Notes(s.cmd), "reported")
+	for i := 0; i < len(all); i += batch {
+		reported(i, len(all))
+		err = errors.Join(err, all[i:min(i+batch, len(all))].Send(ctx, cl))
+	}
+	var warnings, problems []string
 	if leftOut != nil {
 		problems = strings.Split(leftOut.Error(), "\n")
 	}
@@ -174,14 +186,18 @@ func (s *storesRotation) once(ctx context.Context, inv *inventory.Inventory, o i
 		if inv.HasPattern() {
 			prefix = "keyset " + summary.Keyset + ": "
 		}
-		warnOfDelivery(summary, func(err error) { o.Warn(fmt.Errorf("%s%w", prefix, err)) })
+		warnOfDelivery(summary, func(err error) { warnings = append(warnings, prefix+err.Error()) })
 		for _, problem := range summary.Problems() {
 			problems = append(problems, prefix+problem)
 		}
 		printErr = cmp.Or(printErr, s.print(summary))
 	}
+	const listing = "with --json, the command prints the result of each keyset"
+	for _, text := range bulk.Lines(warnings, listing) {
+		o.Warn(errors.New(text))
+	}
 	if err == nil && len(problems) > 0 {
-		err = exit.With(exit.Partial, errors.New("do not destroy old epochs yet:\n  "+strings.Join(problems, "\n  ")))
+		err = exit.With(exit.Partial, errors.New("do not destroy old epochs yet:\n  "+strings.Join(bulk.Lines(problems, listing), "\n  ")))
 	}
 	return cmp.Or(printErr, err)
 }
