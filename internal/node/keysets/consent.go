@@ -3,7 +3,6 @@ package keysets
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -125,7 +124,7 @@ func (c *Consents) whyNotRequested(rules *config.Policy, p *proposal) string {
 
 // knows reports whether this node has a file of a keyset, or has recorded its deletion.
 func (tb *table) knows(keyset protocol.KeysetID) bool {
-	return len(tb.byKeyset[keyset]) > 0 || slices.Contains(slices.Collect(maps.Values(tb.tombstones.Names())), keyset)
+	return len(tb.byKeyset[keyset]) > 0 || tb.tombstones.NameOf(keyset) != ""
 }
 
 // policyTerms returns the terms that the policy gives a new keyset, with all nodes as members.
