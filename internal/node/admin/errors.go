@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/protocol"
@@ -41,18 +42,27 @@ func (e *Error) Error() string { return e.Text }
 
 func (e *Error) Unwrap() error { return e.Kind }
 
+// replyTimeout bounds the writing of a response. The work before it may take longer, since some
+// requests ask all members about every keyset.
+const replyTimeout = time.Minute
+
 // Reply writes a result or an error in the form that this package's client reads.
 func Reply(w http.ResponseWriter, v any, err error) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(replyTimeout))
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
 		w.WriteHeader(http.StatusBadRequest)
-		kind := ""
-		for name, sentinel := range adminKinds {
-			if errors.Is(err, sentinel) {
-				kind = name
-			}
-		}
-		v = adminError{kind, err.Error()}
+		v = encodeError(err)
 	}
 	_ = json.NewEncoder(w).Encode(v)
+}
+
+func encodeError(err error) *adminError {
+	e := &adminError{Text: err.Error()}
+	for name, sentinel := range adminKinds {
+		if errors.Is(err, sentinel) {
+			e.Kind = name
+		}
+	}
+	return e
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/former"
 	"github.com/tae/tae/internal/node/keysets"
@@ -23,7 +24,7 @@ const (
 
 	firstCensus = 5 * time.Second
 	censusEvery = 5 * time.Minute
-	// CensusWait is how long a command waits for the members.
+	// CensusWait is how long a command waits for the members, if there are few keysets.
 	CensusWait = time.Second
 )
 
@@ -110,11 +111,13 @@ func (b *Backups) AnswerCensus(from protocol.Caller, request []byte) []byte {
 }
 
 // AskMembers learns what the other members archive and recall, unless every epoch is active.
+// With many keysets, it waits up to 5 s longer than within.
 func (b *Backups) AskMembers(ctx context.Context, within time.Duration) {
-	if b.recalls.Empty() && !slices.ContainsFunc(b.keysets.Holdings(), func(h keysets.Holding) bool { return len(h.Retired)+len(h.Erased) > 0 }) {
+	holdings := b.keysets.Holdings()
+	if b.recalls.Empty() && !slices.ContainsFunc(holdings, func(h keysets.Holding) bool { return len(h.Retired)+len(h.Erased) > 0 }) {
 		return
 	}
-	b.askMembers(ctx, within)
+	b.askMembers(ctx, within+pace.Pause(len(holdings)))
 }
 
 func (b *Backups) askMembers(ctx context.Context, within time.Duration) {
