@@ -17,6 +17,10 @@ func (a *adminServer) retirementRoutes(mux *http.ServeMux) {
 		u, err := a.control.Keeper.AskUsage(r.Context(), r.PathValue("name"))
 		admin.Reply(w, u, err)
 	})
+	mux.Handle("POST /usages", withBody(func(w http.ResponseWriter, r *http.Request, b admin.Batch) {
+		admin.Reply(w, a.control.Keeper.AskUsages(r.Context(), b.Targets), nil)
+	}))
+	mux.Handle("POST /erasures", withBody(a.orderAll))
 	mux.HandleFunc("GET /epoch-uses", func(w http.ResponseWriter, r *http.Request) {
 		admin.Reply(w, a.control.Keeper.RetiredInUse(r.Context(), r.FormValue("keysets")), nil)
 	})
@@ -50,7 +54,7 @@ func (a *adminServer) eraseEpoch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	name, epoch := r.PathValue("name"), uint16(number)
-	a.erasure(w, r, "destroy", epoch, func(e admin.Erasure) (admin.KeysetInfo, error) {
+	a.erasure(w, r, admin.Batch{Targets: []admin.Target{{Keyset: name, Epoch: epoch}}}, func(e admin.Erasure) (admin.KeysetInfo, error) {
 		if e.After == 0 && !e.Cancel {
 			return a.control.Keysets.Destroy(name, epoch, keysets.Destruction{WithoutBackup: e.WithoutBackup})
 		}
@@ -88,43 +92,88 @@ func (a *adminServer) acknowledge(w http.ResponseWriter, r *http.Request, shown 
 
 func (a *adminServer) deleteKeyset(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	a.erasure(w, r, "delete", 0, func(e admin.Erasure) (admin.KeysetInfo, error) {
+	a.erasure(w, r, admin.Batch{Targets: []admin.Target{{Keyset: name}}, Delete: true}, func(e admin.Erasure) (admin.KeysetInfo, error) {
 		return a.result(name, 0, a.control.Keeper.Delete(r.Context(), name, e))
 	})
 }
 
-// erasure checks an order, records it in the audit log and carries it out.
-func (a *adminServer) erasure(w http.ResponseWriter, r *http.Request, op string, epoch uint16, f func(admin.Erasure) (admin.KeysetInfo, error)) {
-	var e admin.Erasure
-	err := decode(r, &e)
+// erasure reads the order for a batch of one, which need not have a wait, records it and carries it out.
+func (a *adminServer) erasure(w http.ResponseWriter, r *http.Request, b admin.Batch, f func(admin.Erasure) (admin.KeysetInfo, error)) {
+	err := decode(r, &b.Order)
 	if err == nil {
-		err = a.control.Keeper.CheckWait(e)
+		err = a.recordOrders(b)
 	}
 	if err != nil {
 		admin.Reply(w, nil, err)
 		return
 	}
-	detail := "now"
-	if e.Cancel {
-		op, detail = "cancel-"+op, ""
-	} else if e.After != 0 {
-		op, detail = "schedule-"+op, "after "+units.FormatDuration(e.After)
+	info, err := f(b.Order)
+	admin.Reply(w, info, err)
+}
+
+// orderAll records all orders of a batch before it carries out any.
+func (a *adminServer) orderAll(w http.ResponseWriter, r *http.Request, b admin.Batch) {
+	if b.Order.After == 0 && !b.Order.Cancel {
+		admin.Reply(w, nil, fmt.Errorf("%w: a batch requires --after or --cancel", admin.ErrUsage))
+		return
 	}
-	if e.WithoutBackup {
+	if err := a.recordOrders(b); err != nil {
+		admin.Reply(w, nil, err)
+		return
+	}
+	errs := a.control.Keeper.Order(r.Context(), b)
+	states := a.states(b.Targets...)
+	var results []admin.Result[admin.KeysetInfo]
+	for i, t := range b.Targets {
+		results = append(results, admin.ResultOf(states[t], errs[i]))
+	}
+	admin.Reply(w, results, nil)
+}
+
+// recordOrders checks the wait, and writes a line for each target to the audit log.
+func (a *adminServer) recordOrders(b admin.Batch) error {
+	if err := a.control.Keeper.CheckWait(b.Order); err != nil {
+		return err
+	}
+	op, detail := "destroy", "now"
+	if b.Delete {
+		op = "delete"
+	}
+	if b.Order.Cancel {
+		op, detail = "cancel-"+op, ""
+	} else if b.Order.After != 0 {
+		op, detail = "schedule-"+op, "after "+units.FormatDuration(b.Order.After)
+	}
+	if b.Order.WithoutBackup {
 		detail += ", without backup"
 	}
-	a.act(w, op, r.PathValue("name"), int(epoch), detail, func() (admin.KeysetInfo, error) { return f(e) })
+	for _, t := range b.Targets {
+		if err := a.control.RecordCommand(op, t.Keyset, int(t.Epoch), detail); err != nil {
+			return fmt.Errorf("command refused: cannot write the audit log: %w", err)
+		}
+	}
+	return nil
 }
 
 // result returns the state of an epoch after a command; 0 is the newest.
-func (a *adminServer) result(name string, epoch uint16, err error) (info admin.KeysetInfo, _ error) {
-	for _, k := range a.control.Keysets.Snapshot() {
-		generated := k.HasKeys || k.Kind == keystate.DestroyedHere || k.Kind == keystate.Destroyed
-		if k.Name == name && generated && (epoch == 0 || k.Epoch == epoch) {
-			info = k.KeysetInfo
+func (a *adminServer) result(name string, epoch uint16, err error) (admin.KeysetInfo, error) {
+	t := admin.Target{Keyset: name, Epoch: epoch}
+	return a.states(t)[t], err
+}
+
+// states describes the epochs of the targets' keysets, and under epoch 0 the newest.
+func (a *adminServer) states(targets ...admin.Target) map[admin.Target]admin.KeysetInfo {
+	wanted, states := map[string]bool{}, map[admin.Target]admin.KeysetInfo{}
+	for _, t := range targets {
+		wanted[t.Keyset] = true
+	}
+	for _, k := range a.control.Keysets.Select(func(name string) bool { return wanted[name] }) {
+		if k.HasKeys || k.Kind == keystate.DestroyedHere || k.Kind == keystate.Destroyed {
+			states[admin.Target{Keyset: k.Name, Epoch: k.Epoch}] = k.KeysetInfo
+			states[admin.Target{Keyset: k.Name}] = k.KeysetInfo
 		}
 	}
-	return info, err
+	return states
 }
 
 // describePublic is describe for the operations port, which must not name clients or stores.

@@ -1,6 +1,7 @@
 package keysets
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -87,18 +88,43 @@ func (m *Manager) nextTerms(name string) (*protocol.Terms, *protocol.Certificate
 func (m *Manager) CloseEpoch(name string, epoch uint16, undo bool) (admin.KeysetInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, a, err := m.table.target(name, epoch)
-	if err != nil {
-		return admin.KeysetInfo{}, err
+	ids, errs := m.closeEpochs([]admin.Target{{Keyset: name, Epoch: epoch}}, undo)
+	if errs[0] != nil {
+		return admin.KeysetInfo{}, errs[0]
 	}
-	if a.Phase == keygen.Destroyed {
-		return admin.KeysetInfo{}, fmt.Errorf("%w: epoch %d is destroyed", admin.ErrUsage, epoch)
+	return m.info(ids[0]), nil
+}
+
+// CloseEpochs is CloseEpoch for many epochs, with one write of the index. It returns one result for each.
+func (m *Manager) CloseEpochs(epochs []admin.Target, undo bool) []error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, errs := m.closeEpochs(epochs, undo)
+	return errs
+}
+
+// closeEpochs also returns the attempts that it has found. Callers hold mu.
+func (m *Manager) closeEpochs(epochs []admin.Target, undo bool) (ids []keygen.ID, errs []error) {
+	for _, t := range epochs {
+		_, a, err := m.table.target(t.Keyset, t.Epoch)
+		if err == nil && a.Phase == keygen.Destroyed {
+			err = fmt.Errorf("%w: epoch %d is destroyed", admin.ErrUsage, t.Epoch)
+		}
+		if errs = append(errs, err); err == nil {
+			ids = append(ids, a.ID)
+		}
 	}
-	if err := m.table.setClosed(a.ID, !undo); err != nil {
-		return admin.KeysetInfo{}, err
+	if len(ids) == 0 {
+		return nil, errs
 	}
-	m.rebuildKeyset(a.ID.Keyset)
-	return m.info(a.ID), nil
+	stored := m.table.setClosed(ids, !undo)
+	for i := range errs {
+		errs[i] = cmp.Or(errs[i], stored)
+	}
+	for _, id := range ids {
+		m.rebuildKeyset(id.Keyset)
+	}
+	return ids, errs
 }
 
 // Destroy erases this node's keys of a retired epoch, for ever, and tells the other

@@ -28,8 +28,20 @@ type Retired struct {
 func (m *Manager) Holdings() (list []Holding) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for keyset := range m.table.byKeyset {
-		if h, ok := m.holding(keyset); ok {
+	for v := range m.table.views {
+		if h, ok := m.holdingOf(v); ok {
+			list = append(list, h)
+		}
+	}
+	return list
+}
+
+// HoldingsNamed describes those with this name.
+func (m *Manager) HoldingsNamed(name string) (list []Holding) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, v := range m.table.viewsNamed(name) {
+		if h, ok := m.holdingOf(v); ok && h.Terms.Name == name {
 			list = append(list, h)
 		}
 	}
@@ -40,11 +52,10 @@ func (m *Manager) Holdings() (list []Holding) {
 func (m *Manager) Holding(keyset protocol.KeysetID) (Holding, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.holding(keyset)
+	return m.holdingOf(m.table.view(keyset))
 }
 
-func (m *Manager) holding(keyset protocol.KeysetID) (Holding, bool) {
-	v := m.table.view(keyset)
+func (m *Manager) holdingOf(v lifecycle.View) (Holding, bool) {
 	last := v.NewestOrTombstone()
 	if last == nil || v.Left() {
 		return Holding{}, false

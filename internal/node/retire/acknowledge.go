@@ -120,7 +120,9 @@ func (k *Keeper) release(ctx context.Context, pl *poller, h keysets.Holding, sho
 			s.Baselines[member] = base
 		}
 	}
-	return k.start(h, t, s)
+	o := &order{holding: h, target: t, wait: s}
+	k.start([]*order{o})
+	return o.err
 }
 
 // uncovered returns, sorted, the epochs that some member may still hold and that this node's

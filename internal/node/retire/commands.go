@@ -1,7 +1,6 @@
 package retire
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,7 +19,7 @@ const (
 )
 
 func (k *Keeper) named(name string) (keysets.Holding, error) {
-	list := slices.DeleteFunc(k.keys.Holdings(), func(h keysets.Holding) bool { return h.Terms.Name != name })
+	list := k.keys.HoldingsNamed(name)
 	switch {
 	case len(list) == 0:
 		return keysets.Holding{}, fmt.Errorf("%w: %s", admin.ErrUnknownKeyset, name)
@@ -44,22 +43,9 @@ func (k *Keeper) CheckWait(e admin.Erasure) error {
 	return nil
 }
 
-// Schedule starts the wait for a retired epoch, in place of an earlier wait or hold, or
-// cancels it.
+// Schedule is Order for one retired epoch.
 func (k *Keeper) Schedule(ctx context.Context, name string, epoch uint16, e admin.Erasure) error {
-	h, err := k.named(name)
-	if err != nil {
-		return err
-	}
-	switch _, retired := h.Retired[epoch]; {
-	case retired:
-		return k.order(ctx, h, epoch, e)
-	case epoch == h.Terms.Epoch:
-		return fmt.Errorf("%w: epoch %d is active; run `tae-node keyset rotate %s` first", admin.ErrUsage, epoch, name)
-	case slices.Contains(h.Erased, epoch) && !e.Cancel:
-		return nil
-	}
-	return fmt.Errorf("%w: this node holds no retired epoch %d of keyset %s", admin.ErrUnknownKeyset, epoch, name)
+	return k.Order(ctx, admin.Batch{Targets: []admin.Target{{Keyset: name, Epoch: epoch}}, Order: e})[0]
 }
 
 // Delete is Schedule for a whole keyset. Without a wait it erases the keys at once.
@@ -69,7 +55,7 @@ func (k *Keeper) Delete(ctx context.Context, name string, e admin.Erasure) error
 	case err != nil:
 		return err
 	case e.After != 0, e.Cancel:
-		return k.order(ctx, h, usage.AllEpochs, e)
+		return k.Order(ctx, admin.Batch{Targets: []admin.Target{{Keyset: name}}, Delete: true, Order: e})[0]
 	case !e.Now:
 		return fmt.Errorf("%w: a deletion requires --after or --now", admin.ErrUsage)
 	}
@@ -78,104 +64,11 @@ func (k *Keeper) Delete(ctx context.Context, name string, e admin.Erasure) error
 	return k.keys.Delete(h.Terms.Keyset)
 }
 
-func (k *Keeper) order(ctx context.Context, h keysets.Holding, epoch uint16, e admin.Erasure) error {
-	if err := k.CheckWait(e); err != nil {
-		return err
-	}
-	t := target{h.Terms.Keyset, epoch}
-	if e.Cancel {
-		return k.cancel(t, false)
-	}
-	p := k.poller().poll(ctx, h.Terms, epoch, forWait)
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	k.acting.Lock()
-	defer k.acting.Unlock()
-	defer k.poke()
-	if e.KeepHold {
-		return k.startUnlessHeld(h, t, p, e)
-	}
-	s := newSchedule(e.After, p, k.now())
-	s.WithoutBackup = e.WithoutBackup
-	if err := k.start(h, t, s); err != nil {
-		return err
-	}
-	k.evidence.change(t.keyset, func(e *evidence) { e.dropHold(epoch) }) // the operator has answered it
-	k.storeEvidence(t.keyset)
-	return nil
-}
-
-// startUnlessHeld carries out an order that overrides no member's hold. A wait that is under way
-// keeps its baselines, so that a read which no poll has seen yet still sets one. Callers hold acting.
-func (k *Keeper) startUnlessHeld(h keysets.Holding, t target, p poll, e admin.Erasure) error {
-	s := *cmp.Or(k.schedules.standing(t), newSchedule(e.After, p, k.now()))
-	if s.Hold != "" || slices.ContainsFunc(p.responses, func(m response) bool { return m.Held }) {
-		text := fmt.Sprintf("epoch %d stays held (%s); `tae-node keyset usage %s` says what to do", t.epoch, cmp.Or(s.Hold, "on another member"), h.Terms.Name)
-		if t.whole() {
-			text = fmt.Sprintf("its deletion stays held (%s); if nothing needs the keyset, each operator schedules it again with `tae-node keyset delete %s --after %s`",
-				cmp.Or(s.Hold, "on another member"), h.Terms.Name, units.FormatDuration(e.After))
-		}
-		return &admin.Error{Kind: admin.ErrUsage, Text: text}
-	}
-	if t.whole() { // a shorter wait could be over already, and delete a whole list at once
-		e.After = max(e.After, s.After)
-	}
-	s.After = e.After
-	s.WithoutBackup = e.WithoutBackup
-	s.ended = time.Time{}
-	return k.start(h, t, &s)
-}
-
-// start stores a new schedule and closes its target. Callers hold acting.
-func (k *Keeper) start(h keysets.Holding, t target, s *schedule) error {
-	before := k.schedules.get(t)
-	s.WasOpen = k.open(h, t) || before != nil && before.WasOpen
-	k.schedules.set(t, s)
-	if err := k.schedules.save(); err != nil {
-		k.schedules.set(t, before)
-		return err
-	}
-	return k.setOpen(h, t, false)
-}
-
-// cancel ends a wait and sets a hold. It opens the target if the wait closed it, or if
-// reopen is set.
-func (k *Keeper) cancel(t target, reopen bool) error {
-	k.acting.Lock()
-	defer k.acting.Unlock()
-	h, ok := k.keys.Holding(t.keyset)
-	if !ok || erased(h, t) {
-		return fmt.Errorf("%w: the keys are already destroyed", admin.ErrUnknownKeyset)
-	}
-	before := k.schedules.get(t)
-	switch {
-	case !t.whole():
-		k.schedules.set(t, &schedule{Hold: "cancelled or reopened by the operator"})
-	case before != nil:
-		// Nothing deletes a keyset by itself, but auto_accept could follow others who do.
-		k.holdRetired(h, "the keyset's deletion was cancelled")
-		k.schedules.set(t, nil)
-	}
-	if err := k.schedules.save(); err != nil {
-		return fmt.Errorf("the cancellation will not survive a restart: %w", err)
-	}
-	if reopen || before != nil && before.WasOpen {
-		if err := k.setOpen(h, t, true); err != nil {
-			return err
-		}
-	}
-	if deletion := k.schedules.get(target{t.keyset, usage.AllEpochs}); deletion != nil && deletion.Hold == "" {
-		return fmt.Errorf("%w: the keyset's deletion will still erase this epoch; run `tae-node keyset delete %s --cancel`", admin.ErrUsage, h.Terms.Name)
-	}
-	return nil
-}
-
 // Reopen allows decryption under a closed epoch again, and holds its destruction.
 func (k *Keeper) Reopen(name string, epoch uint16) (admin.KeysetInfo, error) {
 	h, _ := k.named(name) // CloseEpoch explains what is missing
 	if _, retired := h.Retired[epoch]; retired {
-		if err := k.cancel(target{h.Terms.Keyset, epoch}, false); err != nil {
+		if err := k.cancelOne(h, epoch, false); err != nil {
 			return admin.KeysetInfo{}, err
 		}
 	}
@@ -190,7 +83,7 @@ func (k *Keeper) SetDisabled(name string, disabled bool) error {
 		return err
 	}
 	if !disabled {
-		return k.cancel(target{h.Terms.Keyset, usage.AllEpochs}, true)
+		return k.cancelOne(h, usage.AllEpochs, true)
 	}
 	k.acting.Lock()
 	defer k.acting.Unlock()
@@ -210,10 +103,8 @@ func (k *Keeper) open(h keysets.Holding, t target) bool {
 	return !h.Retired[t.epoch].Closed
 }
 
-func (k *Keeper) setOpen(h keysets.Holding, t target, open bool) error {
-	if t.whole() {
-		return k.disabled.set(t.keyset, !open)
-	}
-	_, err := k.keys.CloseEpoch(h.Terms.Name, t.epoch, open)
-	return err
+func (k *Keeper) cancelOne(h keysets.Holding, epoch uint16, reopen bool) error {
+	o := &order{holding: h, target: target{h.Terms.Keyset, epoch}}
+	k.cancel([]*order{o}, reopen)
+	return o.err
 }

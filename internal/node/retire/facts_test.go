@@ -61,9 +61,9 @@ func (s *scene) Holding(keyset protocol.KeysetID) (keysets.Holding, bool) {
 	return s.holding, keyset == s.target.keyset
 }
 
-func (s *scene) CloseEpoch(string, uint16, bool) (admin.KeysetInfo, error) {
-	return admin.KeysetInfo{}, nil
-}
+func (s *scene) HoldingsNamed(string) []keysets.Holding { return s.Holdings() }
+
+func (s *scene) CloseEpochs(epochs []admin.Target, _ bool) []error { return make([]error, len(epochs)) }
 
 func (s *scene) Ask(context.Context, [32]byte, []byte) ([]byte, error) {
 	if s.peerErr != nil {

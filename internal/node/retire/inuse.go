@@ -9,15 +9,11 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/usage"
 )
-
-// keysetsAtOnce bounds the concurrent polls of StoresInUse.
-const keysetsAtOnce = 8
 
 // RetiredInUse is StoresInUse for all retired epochs of the keysets whose names match a pattern.
 func (k *Keeper) RetiredInUse(ctx context.Context, pattern string) map[string]admin.EpochUse {
@@ -35,38 +31,32 @@ func (k *Keeper) RetiredInUse(ctx context.Context, pattern string) map[string]ad
 func (k *Keeper) StoresInUse(ctx context.Context, epochs map[string][]uint16) map[string]admin.EpochUse {
 	var mu sync.Mutex
 	uses := map[string]admin.EpochUse{}
-	var group errgroup.Group
-	group.SetLimit(keysetsAtOnce)
 	poller := k.poller()
-	for _, h := range k.keys.Holdings() {
+	inParallel(k.keys.Holdings(), func(_ int, h keysets.Holding) {
 		id := h.Terms.Keyset.String()
 		if len(epochs[id]) == 0 {
-			continue
+			return
 		}
-		group.Go(func() error {
-			p := poller.poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
-			list := storesInUse(p, h.Terms.T, epochs[id])
-			for i, use := range list {
-				file := k.evidence.of(h.Terms.Keyset).Inventories[use.Reporter].file()
-				list[i].Command = shellwords.Join("tae-client", "rotate", "--stores", file)
+		p := poller.poll(ctx, h.Terms, usage.AllEpochs, forDisplay)
+		list := storesInUse(p, h.Terms.T, epochs[id])
+		for i, use := range list {
+			file := k.evidence.of(h.Terms.Keyset).Inventories[use.Reporter].file()
+			list[i].Command = shellwords.Join("tae-client", "rotate", "--stores", file)
+		}
+		suspended := suspension(p, h.Terms.T, epochs[id], list)
+		if deletion := k.schedules.get(target{h.Terms.Keyset, usage.AllEpochs}); suspended != nil && deletion != nil {
+			suspended.Deleting = deletion.Hold == ""
+		}
+		use := admin.EpochUse{InUse: list, Suspended: suspended}
+		for _, m := range p.responses {
+			if m.err != nil {
+				use.Unanswered = append(use.Unanswered, m.name)
 			}
-			suspended := suspension(p, h.Terms.T, epochs[id], list)
-			if deletion := k.schedules.get(target{h.Terms.Keyset, usage.AllEpochs}); suspended != nil && deletion != nil {
-				suspended.Deleting = deletion.Hold == ""
-			}
-			use := admin.EpochUse{InUse: list, Suspended: suspended}
-			for _, m := range p.responses {
-				if m.err != nil {
-					use.Unanswered = append(use.Unanswered, m.name)
-				}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			uses[id] = use
-			return nil
-		})
-	}
-	_ = group.Wait()
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		uses[id] = use
+	})
 	return uses
 }
 
