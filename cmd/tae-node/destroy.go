@@ -130,7 +130,13 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 	if err != nil {
 		return err
 	}
-	describeDestruction(c, dir, s, name, epochs, order)
+	out := &keysetNotes{c: c}
+	describeDestruction(out, slices.DeleteFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Name != name }), epochs, order)
+	if order.After != 0 {
+		if u, err := admin.AskUsage(c.Context(), dir, name); err == nil { // the order reports the same errors
+			warnAboutUsage(out, u, epochs)
+		}
+	}
 	which := fmt.Sprint("epoch ", epochs[0])
 	if len(epochs) > 1 {
 		which = fmt.Sprintf("%d epochs (%d to %d)", len(epochs), epochs[0], epochs[len(epochs)-1])
@@ -138,33 +144,33 @@ func confirmDestroy(c *cobra.Command, dir, name string, epochs []uint16, order *
 	return order.confirm(c, which, name, "Objects still under these keys can then be read only by a recall, which needs the archives of t members.")
 }
 
-// describeDestruction shows what still uses the epochs. The status must come from admin.ArchiveStatus.
-func describeDestruction(c *cobra.Command, dir string, s *admin.NodeStatus, name string, epochs []uint16, order *erasureFlags) {
-	for _, k := range s.Keysets {
-		if k.Name != name || !slices.Contains(epochs, k.Epoch) || !k.Serving {
+// describeDestruction shows the state of the epochs. rows is their keyset's part of admin.ArchiveStatus.
+func describeDestruction(out *keysetNotes, rows []admin.KeysetInfo, epochs []uint16, order *erasureFlags) {
+	for _, k := range rows {
+		if !slices.Contains(epochs, k.Epoch) || !k.Serving {
 			continue
 		}
 		if order.After == 0 { // otherwise nothing is asked, and the result shows it
-			fmt.Fprintf(c.ErrOrStderr(), "epoch %d: %s\n", k.Epoch, usage(&k))
+			fmt.Fprintf(out.c.ErrOrStderr(), "epoch %d: %s\n", k.Epoch, usage(&k))
 		}
-		showArchive(c, &k)
+		showArchive(out, &k)
 		if d := k.Destruction; d != nil && d.State != admin.DestructionScheduled {
-			cli.Warnf(c.ErrOrStderr(), "the destruction of epoch %d was %v", k.Epoch, d)
+			out.warnf(k.Name, "the destruction of epoch %d was %v", k.Epoch, d)
 		}
 		laterEra := func(o admin.KeysetInfo) bool { return o.ID == k.ID && o.Serving && o.Epoch > k.LastEpoch }
-		if slices.ContainsFunc(s.Keysets, laterEra) {
-			cli.Warnf(c.ErrOrStderr(), "epoch %d is in an earlier era, which layered and lattice objects cannot have left by token; "+
+		if slices.ContainsFunc(rows, laterEra) {
+			out.warnf(k.Name, "epoch %d is in an earlier era, which layered and lattice objects cannot have left by token; "+
 				"run `tae-client rotate --reencrypt` and `tae-client rotate --check` first", k.Epoch)
 		}
 	}
-	if order.After != 0 {
-		if u, err := admin.AskUsage(c.Context(), dir, name); err == nil { // the order reports the same errors
-			warnAboutStores(c, u)
-			if names := u.Uncovered(slices.Max(epochs)); len(names) > 0 {
-				cli.Warnf(c.ErrOrStderr(), "no report covers these writers of keyset %s: %s; a program that caches its key, such as Vault with auto-unseal, "+
-					"reads nothing during the wait and will not hold it: restart it or rotate its key first", name, strings.Join(names, ", "))
-			}
-		}
+}
+
+// warnAboutUsage shows what may still use the epochs.
+func warnAboutUsage(out *keysetNotes, u *admin.Usage, epochs []uint16) {
+	warnAboutStores(out, u)
+	if names := u.Uncovered(slices.Max(epochs)); len(names) > 0 {
+		out.warnf(u.Keyset, "no report covers these writers of keyset %s: %s; a program that caches its key, such as Vault with auto-unseal, "+
+			"reads nothing during the wait and will not hold it: restart it or rotate its key first", u.Keyset, strings.Join(names, ", "))
 	}
 }
 
@@ -205,7 +211,7 @@ counts as done, and a wait that is under way is neither restarted nor shortened.
 				return err
 			}
 			if len(args) == 0 {
-				return deleteListed(c, list, operator.Deletion{Dir: dir, Order: order.Erasure, UnusedFor: unusedFor})
+				return deleteListed(c, list, operator.Deletion{Dir: dir, Order: order.Erasure, UnusedFor: unusedFor, Notes: cli.Notes(c)})
 			}
 			if order.Erasure == (admin.Erasure{}) {
 				return exit.With(exit.Usage, errors.New("give a wait such as --after 30d, or --cancel"))

@@ -2,10 +2,10 @@ package main
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
@@ -47,14 +47,23 @@ func destroyMany(c *cobra.Command, args []string, selected *epochRange, order *e
 		}
 	}
 	var targets []destroyTarget
+	rows, out := rowsByName(s.keysets), newKeysetNotes(c, len(names))
 	for _, name := range names {
-		epochs, use := selected.retired(s.keysets, name), uses[ids[name]]
+		epochs, use := selected.retired(rows[name]), uses[ids[name]]
 		if len(epochs) == 0 {
-			fmt.Fprintf(cli.Notes(c), "keyset %s has no such retired epoch\n", name)
+			out.notef(name, "keyset %s has no such retired epoch", name)
 		}
 		targets = append(targets, destroyTarget{name: name, epochs: epochs, use: use, silent: use.Unanswered})
 	}
-	return s.destroyAll(targets, order)
+	return s.destroyAll(out, targets, order)
+}
+
+func rowsByName(all []admin.KeysetInfo) map[string][]admin.KeysetInfo {
+	rows := map[string][]admin.KeysetInfo{}
+	for _, k := range all {
+		rows[k.Name] = append(rows[k.Name], k)
+	}
+	return rows
 }
 
 // epochUses returns, by keyset ID, what stands against an order.
@@ -71,45 +80,75 @@ func (s *selection) epochUses(order *erasureFlags) (map[string]admin.EpochUse, e
 }
 
 // destroyAll gives an order for the epochs that operator.PlanDestruction allows, and reports the others.
-func (s *selection) destroyAll(targets []destroyTarget, order *erasureFlags) error {
-	status, err := admin.ArchiveStatus(s.c.Context(), s.dir)
-	if err != nil {
-		return err
-	}
-	var outcomes []operator.Outcome
-	skipped := false
+func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order *erasureFlags) error {
+	var keysets []admin.Target
+	var failures []operator.Outcome
+	epochs, skipped := map[string][]uint16{}, false
+	batch := admin.Batch{Order: order.Erasure}
 	for _, t := range targets {
 		plan := operator.Destruction{Epochs: t.epochs}
 		if !order.Cancel {
 			plan = operator.PlanDestruction(t.name, t.epochs, t.use, t.silent, s.flag(ignoreStores))
 		}
 		for _, warning := range plan.Warnings {
-			printWarning(s.c, "keyset "+t.name+": "+warning)
+			out.warnf(t.name, "keyset %s: %s", t.name, warning)
 		}
 		for _, note := range plan.Notes {
-			fmt.Fprintf(cli.Notes(s.c), "keyset %s: %s\n", t.name, note)
+			out.notef(t.name, "keyset %s: %s", t.name, note)
 		}
-		if len(plan.Epochs) > 0 && !order.Cancel {
-			fmt.Fprintf(cli.Notes(s.c), "keyset %s\n", t.name)
-			describeDestruction(s.c, s.dir, status, t.name, plan.Epochs, order)
+		if len(plan.Epochs) > 0 {
+			keysets, epochs[t.name] = append(keysets, admin.Target{Keyset: t.name}), plan.Epochs
 		}
 		for _, epoch := range plan.Epochs {
-			info, err := admin.EraseEpoch(s.c.Context(), s.dir, t.name, epoch, order.Erasure)
-			outcomes = append(outcomes, operator.Outcome{Name: t.name, Info: info, Err: err})
+			batch.Targets = append(batch.Targets, admin.Target{Keyset: t.name, Epoch: epoch})
 		}
 		for _, err := range plan.Skipped {
 			skipped = true
-			outcomes = append(outcomes, operator.Outcome{Name: t.name, Err: err})
+			failures = append(failures, operator.Outcome{Name: t.name, Err: err})
 		}
 		if t.unfinished != nil && !order.Cancel {
-			outcomes = append(outcomes, operator.Outcome{Name: t.name, Err: t.unfinished})
+			failures = append(failures, operator.Outcome{Name: t.name, Err: t.unfinished})
 		}
-		if s.c.Context().Err() != nil {
-			return errors.Join(s.c.Context().Err(), s.report(outcomes))
+	}
+	if !order.Cancel {
+		if err := s.describeAll(out, keysets, epochs, order); err != nil {
+			return err
 		}
+	}
+	out.flush()
+	var outcomes []operator.Outcome
+	ordered, progress := map[string]bool{}, bulk.Progress(cli.Notes(s.c), "giving the orders")
+	admin.OrderAll(s.c.Context(), s.dir, batch, func(t admin.Target, info *admin.KeysetInfo, err error) {
+		progress(len(ordered), len(keysets))
+		ordered[t.Keyset] = true
+		outcomes = append(outcomes, operator.Outcome{Name: t.Keyset, Info: info, Err: err})
+	})
+	err := s.report(append(outcomes, failures...))
+	if s.c.Context().Err() != nil {
+		return errors.Join(s.c.Context().Err(), err)
 	}
 	if skipped {
-		return exit.With(exit.Partial, s.report(outcomes)) // also if nothing was scheduled
+		return exit.With(exit.Partial, err) // also if nothing was scheduled
 	}
-	return s.report(outcomes)
+	return err
+}
+
+// describeAll shows what still uses the epochs of some keysets.
+func (s *selection) describeAll(out *keysetNotes, keysets []admin.Target, epochs map[string][]uint16, order *erasureFlags) error {
+	status, err := admin.ArchiveStatus(s.c.Context(), s.dir)
+	if err != nil {
+		return err
+	}
+	rows, done := rowsByName(status.Keysets), 0
+	progress := bulk.Progress(cli.Notes(s.c), "asking the members")
+	admin.AskUsages(s.c.Context(), s.dir, keysets, func(t admin.Target, u *admin.Usage, err error) {
+		out.heading(t.Keyset)
+		describeDestruction(out, rows[t.Keyset], epochs[t.Keyset], order)
+		if err == nil { // the order reports the same errors
+			warnAboutUsage(out, u, epochs[t.Keyset])
+		}
+		done++
+		progress(done, len(keysets))
+	})
+	return s.c.Context().Err()
 }

@@ -36,9 +36,9 @@ func (r *epochRange) check(c *cobra.Command) error {
 }
 
 // retired is resolve for one of many keysets, which need not all have the same epochs.
-func (r *epochRange) retired(all []admin.KeysetInfo, name string) (epochs []uint16) {
-	for _, k := range all {
-		if k.Name == name && (k.Kind == keystate.Retired || k.Kind == keystate.Closed) && (k.Epoch == r.epoch || k.Epoch < r.before) {
+func (r *epochRange) retired(rows []admin.KeysetInfo) (epochs []uint16) {
+	for _, k := range rows {
+		if (k.Kind == keystate.Retired || k.Kind == keystate.Closed) && (k.Epoch == r.epoch || k.Epoch < r.before) {
 			epochs = append(epochs, k.Epoch)
 		}
 	}

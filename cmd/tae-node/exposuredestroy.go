@@ -63,5 +63,5 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if !slices.ContainsFunc(targets, open) {
 		fmt.Fprintf(cli.Notes(c), "this node has no retired epoch left that %s had\n", e.Node)
 	}
-	return s.destroyAll(targets, order)
+	return s.destroyAll(newKeysetNotes(c, len(targets)), targets, order)
 }

@@ -114,14 +114,14 @@ func archiveNote(k *admin.KeysetInfo) (note string) {
 }
 
 // showArchive says who will archive an epoch that is about to be destroyed.
-func showArchive(c *cobra.Command, k *admin.KeysetInfo) {
+func showArchive(out *keysetNotes, k *admin.KeysetInfo) {
 	switch a := k.Archive; {
 	case a == nil:
-		cli.Warnf(c.ErrOrStderr(), "no member is known to archive epoch %d, so its destruction is final", k.Epoch)
+		out.warnf(k.Name, "no member is known to archive epoch %d, so its destruction is final", k.Epoch)
 	case a.Holders < k.T:
-		cli.Warnf(c.ErrOrStderr(), "epoch %d will be %s", k.Epoch, a.Describe(k.T))
+		out.warnf(k.Name, "epoch %d will be %s", k.Epoch, a.Describe(k.T))
 	default:
-		fmt.Fprintf(cli.Notes(c), "epoch %d will be %s\n", k.Epoch, a.Describe(k.T))
+		out.notef(k.Name, "epoch %d will be %s", k.Epoch, a.Describe(k.T))
 	}
 }
 

@@ -37,7 +37,7 @@ item, so do not add them up. The exit code is 20 if a member's record is missing
 			} else {
 				err = printUsage(c.OutOrStdout(), u)
 			}
-			warnAboutStores(c, u)
+			warnAboutStores(&keysetNotes{c: c}, u)
 			var missing []string
 			for _, m := range u.Members {
 				if m.Error != "" {
@@ -113,23 +113,23 @@ func counterText(c records.Counter) string {
 	return fmt.Sprintf("%d (%s)", c.Items, c.Last.Format("2006-01-02T15:04Z07:00"))
 }
 
-func warnAboutStores(c *cobra.Command, u *admin.Usage) {
+func warnAboutStores(out *keysetNotes, u *admin.Usage) {
 	for _, s := range u.Stores {
 		if s.Doubt != "" {
-			cli.Warnf(c.ErrOrStderr(), "%s", s.Doubt)
+			out.warnf(u.Keyset, "%s", s.Doubt)
 		}
 	}
 	for _, r := range u.Reports {
 		for _, s := range r.Stores {
 			if s.Verdict != storereport.Clean && len(u.Stores) == 0 { // a node up to 0.3.0 remembers none
-				cli.Warnf(c.ErrOrStderr(), "%s reports store %q as %s", r.Reporter, s.Name, s.Verdict)
+				out.warnf(u.Keyset, "%s reports store %q as %s", r.Reporter, s.Name, s.Verdict)
 			}
 		}
 		if len(r.UnknownWriters) > 0 {
-			cli.Warnf(c.ErrOrStderr(), "the inventory of %s lists unknown clients: %s", r.Reporter, strings.Join(r.UnknownWriters, ", "))
+			out.warnf(u.Keyset, "the inventory of %s lists unknown clients: %s", r.Reporter, strings.Join(r.UnknownWriters, ", "))
 		}
 	}
 	if len(u.Unaccounted) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "writers unaccounted for: %s; add their stores to the inventory, or list them as transient", strings.Join(u.Unaccounted, ", "))
+		out.warnf(u.Keyset, "writers unaccounted for: %s; add their stores to the inventory, or list them as transient", strings.Join(u.Unaccounted, ", "))
 	}
 }

@@ -4,23 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/usage"
 )
-
-// deletionsAtOnce bounds the orders under way. Each may wait some seconds for a member that hangs.
-const deletionsAtOnce = 16
 
 // A Deletion schedules or cancels the deletion of the keysets of a list, at one node.
 type Deletion struct {
 	Dir       string
 	Order     admin.Erasure
 	UnusedFor time.Duration // a keyset that was used more recently is skipped; 0 skips none
+	Notes     io.Writer     // for the progress
 }
 
 // Check refuses an order that would delete a whole list at once.
@@ -34,7 +33,7 @@ func (d Deletion) Check() error {
 	return nil
 }
 
-// Run returns one outcome for each name. It may be repeated: it lifts no hold, restarts no wait, and
+// Run returns one outcome for each of the distinct names. It may be repeated: it lifts no hold, restarts no wait, and
 // counts a deleted keyset as done.
 func (d Deletion) Run(ctx context.Context, names []string) ([]Outcome, error) {
 	status, err := admin.Status(ctx, d.Dir)
@@ -47,40 +46,52 @@ func (d Deletion) Run(ctx context.Context, names []string) ([]Outcome, error) {
 			newest[k.Name] = &status.Keysets[i]
 		}
 	}
-	outcomes := make([]Outcome, len(names))
-	var group errgroup.Group
-	group.SetLimit(deletionsAtOnce)
-	for i, name := range names {
-		group.Go(func() error {
-			info, err := d.order(ctx, name, newest[name])
-			outcomes[i] = Outcome{Name: name, Info: info, Err: err}
-			return nil
-		})
+	var outcomes []Outcome
+	progress := bulk.Progress(d.Notes, "giving the orders")
+	for part := range slices.Chunk(names, admin.MaxBatch) { // so that each order soon follows its check
+		outcomes = append(outcomes, d.order(ctx, part, newest)...)
+		progress(len(outcomes), len(names))
 	}
-	return outcomes, group.Wait()
+	return outcomes, nil
 }
 
-// order handles one name. k is its newest epoch at this node, or nil.
-func (d Deletion) order(ctx context.Context, name string, k *admin.KeysetInfo) (*admin.KeysetInfo, error) {
-	order := d.Order
-	if order.Cancel {
-		return admin.DeleteKeyset(ctx, d.Dir, name, order)
+// order handles some names. newest has the newest epoch of those that this node knows.
+func (d Deletion) order(ctx context.Context, names []string, newest map[string]*admin.KeysetInfo) (outcomes []Outcome) {
+	decided := map[string]Outcome{}
+	var unchecked []admin.Target
+	for _, name := range names {
+		switch k := newest[name]; {
+		case d.Order.Cancel:
+		case k != nil && k.Deleted:
+			decided[name] = Outcome{Name: name, Info: k}
+		case k != nil && k.Deletion != nil && !k.Deletion.Interrupted(): // once it is scheduled, any use holds it
+		case d.UnusedFor > 0:
+			unchecked = append(unchecked, admin.Target{Keyset: name})
+		}
 	}
-	if k != nil && k.Deleted {
-		return k, nil
-	}
-	// Once the deletion is scheduled, any use holds it.
-	if d.UnusedFor > 0 && (k == nil || k.Deletion == nil || k.Deletion.Interrupted()) {
-		u, err := admin.AskUsage(ctx, d.Dir, name)
+	since := time.Now().Add(-d.UnusedFor)
+	admin.AskUsages(ctx, d.Dir, unchecked, func(t admin.Target, u *admin.Usage, err error) {
 		if err == nil {
-			err = checkUnused(u, k, time.Now().Add(-d.UnusedFor))
+			err = checkUnused(u, newest[t.Keyset], since)
 		}
 		if err != nil {
-			return nil, err
+			decided[t.Keyset] = Outcome{Name: t.Keyset, Err: err}
+		}
+	})
+	batch := admin.Batch{Delete: true, Order: d.Order}
+	batch.Order.KeepHold = !d.Order.Cancel
+	for _, name := range names {
+		if _, isDecided := decided[name]; !isDecided {
+			batch.Targets = append(batch.Targets, admin.Target{Keyset: name})
 		}
 	}
-	order.KeepHold = true
-	return admin.DeleteKeyset(ctx, d.Dir, name, order)
+	admin.OrderAll(ctx, d.Dir, batch, func(t admin.Target, info *admin.KeysetInfo, err error) {
+		decided[t.Keyset] = Outcome{Name: t.Keyset, Info: info, Err: err}
+	})
+	for _, name := range names {
+		outcomes = append(outcomes, decided[name])
+	}
+	return outcomes
 }
 
 // checkUnused fails if a client may have encrypted or decrypted under a keyset after some time.
