@@ -26,6 +26,9 @@ func holdersOf(peer int, e *peer.Exchange) []int {
 // not that of a replacement, if this node waits for it, or if t of its members hold it.
 // places are further nodes that say that they hold it.
 func (g *gossip) mayTake(cert *protocol.Certificate, places []int) bool {
+	if g.table.byKeyset[cert.Keyset] == nil {
+		return false // it follows nothing here, and a member could make up any number of them
+	}
 	if c := g.table.attempts[keygen.IDOf(&cert.Terms)]; c != nil && c.attempt.Phase() == keygen.AwaitCertificates && c.attempt.Terms().Digest() == cert.Terms.Digest() {
 		return true
 	}

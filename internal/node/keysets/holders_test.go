@@ -8,6 +8,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/protocol/keygen"
 )
 
 // Members show the replacements of all keysets, one member after the other.
@@ -38,7 +39,13 @@ func TestHoldersOfManyReplacements(t *testing.T) {
 	}
 	cfg := Config{Roster: peer.NewRoster(cluster, 3)}
 	g := newGossip(cfg, newTable(cfg))
+	if g.mayTake(replacement(200), []int{1, 2}) || len(g.holders) > 0 {
+		t.Error("the holders of an unknown keyset are recorded")
+	}
 	var certs []*protocol.Certificate
+	for id := range byte(101) {
+		g.table.byKeyset[protocol.KeysetID{id, 1}] = map[keygen.ID]*ceremony{}
+	}
 	for id := range byte(70) {
 		certs = append(certs, replacement(id))
 	}
