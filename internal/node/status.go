@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -44,7 +45,7 @@ type sharedStatus struct {
 // A statusBasis changes whenever the node begins or ceases to serve something, other than by
 // `keyset disable`. That and the progress of ceremonies show once the response expires.
 type statusBasis struct {
-	server                   *protocol.Server
+	server                   weak.Pointer[protocol.Server] // weak, since it has keys that may be destroyed
 	rules                    *policy.Rules
 	records, corrupted, held bool
 }
@@ -54,7 +55,7 @@ func (n *Node) statusForNode(caller protocol.Caller) []byte {
 	s := &n.shared
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	basis := statusBasis{n.keysets.Server(), n.gate.Rules(), n.auditor.records(), n.keysets.Corrupted(), n.access.Hold() != nil}
+	basis := statusBasis{weak.Make(n.keysets.Server()), n.gate.Rules(), n.auditor.records(), n.keysets.Corrupted(), n.access.Hold() != nil}
 	if basis != s.basis || !time.Now().Before(s.expires) {
 		status := n.status(caller)
 		s.basis, s.expires = basis, time.Now().Add(pace.Pause(len(status.Keysets)))
