@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -42,7 +41,7 @@ func (d *process) rotateOnSchedule(ctx context.Context, cfg *config.Node, t *p2p
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			s.check(d.node.List())
+			s.check(ctx, d.node.List())
 		}
 	}
 }
@@ -70,16 +69,24 @@ func (d *process) proposeEpoch(active admin.KeysetInfo, look func() []admin.Node
 
 func (s *schedule) interval() time.Duration { return min(time.Duration(s.Period)/8, time.Minute) }
 
-func (s *schedule) check(all []admin.KeysetInfo) {
+func (s *schedule) check(ctx context.Context, all []admin.KeysetInfo) {
 	for _, name := range s.Keysets {
 		if !slices.ContainsFunc(all, func(k admin.KeysetInfo) bool { return config.Covers(name, k.Name) }) {
 			s.report(name, errors.New("rotation.keysets names it, but this node has no such keyset"))
 		}
 	}
 	epochs := admin.ByKeyset(all)
-	look := sync.OnceValue(s.look) // each response lists all keysets
+	var answers []admin.NodeAnswer
+	var asked time.Time
+	look := func() []admin.NodeAnswer { // each response lists all keysets, but a member may fail during thousands
+		if time.Since(asked) > peer.ProbeTimeout {
+			answers = s.look()
+			asked = time.Now()
+		}
+		return answers
+	}
 	for _, k := range all {
-		if !s.due(k) {
+		if !s.due(k) || ctx.Err() != nil {
 			continue
 		}
 		err := obstacle(k, epochs[k.ID])

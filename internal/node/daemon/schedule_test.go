@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -9,6 +11,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/peer"
 )
 
 func TestSchedule(t *testing.T) {
@@ -34,7 +37,7 @@ func TestSchedule(t *testing.T) {
 		proposals := 0
 		s := &schedule{Rotation: config.Rotation{Period: config.Duration(time.Hour)}, self: c.self, log: zap.NewNop(), logged: map[string]string{},
 			propose: func(admin.KeysetInfo, func() []admin.NodeAnswer) error { proposals++; return nil }}
-		if s.check(c.list); proposals != c.want {
+		if s.check(t.Context(), c.list); proposals != c.want {
 			t.Errorf("%s: %d proposals, want %d", name, proposals, c.want)
 		}
 	}
@@ -53,10 +56,25 @@ func TestScheduleAsksTheNodesOncePerCheck(t *testing.T) {
 			proposals++
 			return nil
 		}}
-	s.check(due)
-	s.check(nil)
-	s.check(due)
+	s.check(t.Context(), due)
+	s.check(t.Context(), nil)
+	s.check(t.Context(), due)
 	if looks != 2 || proposals != 6 {
 		t.Errorf("asked %d times for %d proposals, want 2 for 6", looks, proposals)
 	}
+
+	// Each proposal takes so long that a member may have failed, and the node stops during the second.
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeout(t.Context(), 3*peer.ProbeTimeout)
+		defer stop()
+		looks = 0
+		s.propose = func(_ admin.KeysetInfo, look func() []admin.NodeAnswer) error {
+			look()
+			time.Sleep(2 * peer.ProbeTimeout)
+			return nil
+		}
+		if s.check(ctx, due); looks != 2 {
+			t.Errorf("asked %d times during a slow check, want 2", looks)
+		}
+	})
 }
