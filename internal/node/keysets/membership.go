@@ -119,8 +119,10 @@ func (m *Manager) Dismiss(ctx context.Context, t peer.Transport, key [32]byte) (
 	if place == 0 || peer.Probe(ctx, t, place, "").Err != nil {
 		return false, nil
 	}
+	showing, stop := context.WithTimeout(ctx, peer.CallTimeout) // thousands must leave time for the probe
+	defer stop()
 	for _, cert := range locked(&m.mu, m.table.changedCertificates) {
-		m.show(ctx, t, show{peer: place, cert: cert})
+		m.show(showing, t, show{peer: place, cert: cert})
 	}
 	after := peer.Probe(ctx, t, place, "").Status
 	return after == nil || slices.ContainsFunc(after.Keysets, func(k protocol.KeysetStatus) bool { return protocol.IsActive(k.State) }), nil
