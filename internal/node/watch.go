@@ -54,8 +54,9 @@ func (m *monitor) watch(ctx context.Context, t peer.Transport, place int) {
 	ticker := time.NewTicker(watchEvery)
 	defer ticker.Stop()
 	var skew *float64
+	var s peer.Report
 	for {
-		s := peer.Probe(ctx, t, place, m.roster.Name(place))
+		s = peer.Reprobe(ctx, t, place, m.roster.Name(place), s)
 		if ctx.Err() != nil {
 			return
 		}

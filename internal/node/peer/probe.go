@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -20,6 +21,8 @@ type Report struct {
 	SkewMillis *float64 // its clock minus the clock here; nil if not known
 
 	Serving serving.Report // the entries of Status, parsed
+
+	response []byte
 }
 
 // ProbeTimeout bounds a request for status or capabilities.
@@ -27,11 +30,20 @@ const ProbeTimeout = 5 * time.Second
 
 // Probe asks a node for its status.
 func Probe(ctx context.Context, t Transport, peer int, name string) Report {
+	return Reprobe(ctx, t, peer, name, Report{})
+}
+
+// Reprobe is Probe, but does not parse a response that equals the last one.
+func Reprobe(ctx context.Context, t Transport, peer int, name string, last Report) Report {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
 	begun := time.Now()
 	answer, err := t.Call(ctx, peer, protocol.StatusRequest())
-	s := Report{Name: name, Took: time.Since(begun)}
+	s := Report{Name: name, Took: time.Since(begun), response: answer}
+	if err == nil && last.Status != nil && last.Name == name && bytes.Equal(answer, last.response) {
+		s.Status, s.Serving = last.Status, last.Serving
+		return s
+	}
 	if err == nil {
 		s.Status, err = protocol.ParseStatus(answer)
 	}
