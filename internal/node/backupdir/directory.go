@@ -73,6 +73,7 @@ func (w *Writer) survey(thorough bool) error {
 	if !thorough && time.Since(w.listed) < listEvery {
 		return w.with(func(disk.FS) error { return nil })
 	}
+	clear(w.synced)
 	err := w.with(func(fsys disk.FS) error { return w.compare(fsys, thorough) })
 	if err == nil && !w.state.Used {
 		err = w.syncNodeFile(false)

@@ -33,12 +33,16 @@ func (w *Writer) noteNeeds(keyset protocol.KeysetID, r *record, now moment) {
 		if f.State != admin.FileArchived {
 			continue
 		}
-		needed := w.cfg.Source.Needed(keyset, f.Epoch) || w.cfg.Source.Recalled(keyset, f.Epoch)
+		needed := w.needed(keyset, *f)
 		if f.Needed && !needed {
 			f.NeedEnded = now
 		}
 		f.Needed = needed
 	}
+}
+
+func (w *Writer) needed(keyset protocol.KeysetID, f file) bool {
+	return f.State == admin.FileArchived && (w.cfg.Source.Needed(keyset, f.Epoch) || w.cfg.Source.Recalled(keyset, f.Epoch))
 }
 
 // saveNeeds stores the needs alone, for a pass that could not use the directory. Callers hold turn.

@@ -54,6 +54,8 @@ type Source interface {
 	KeysetIDs() []protocol.KeysetID
 	// View also reports whether the node's state of the keyset is confirmed (spec 11.3).
 	View(protocol.KeysetID) (v lifecycle.View, confirmed bool)
+	// Served returns another value whenever the view of a keyset has changed, unless both are nil.
+	Served(protocol.KeysetID) *protocol.ServedKeyset
 	// Export returns the state of a complete attempt.
 	Export(keygen.ID) (secret.Bytes, store.IndexEntry, error)
 	DestroyStatements(keygen.ID) []*keygen.Statement
@@ -97,6 +99,7 @@ type Writer struct {
 	turn         chan struct{}
 	listed, read time.Time
 	manifest     manifestState
+	synced       map[protocol.KeysetID][]fact // what the last sync went by, if it changed nothing; see changed
 	nodeFile     struct {
 		configuration Configuration
 		lists         map[string]uint64
@@ -118,6 +121,7 @@ func New(cfg Config) (w *Writer, err error) {
 	w = &Writer{cfg: cfg, self: config.PublicKey(cfg.Key[ed25519.SeedSize:]), begun: time.Now(),
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), records: map[protocol.KeysetID]record{}}
 	w.manifest.hashes = map[string]string{}
+	w.synced = map[protocol.KeysetID][]fact{}
 	if w.to, err = parseRecipients(cfg.Settings); err != nil {
 		return nil, err
 	}
@@ -187,7 +191,7 @@ func (w *Writer) Run(ctx context.Context) {
 func (w *Writer) pass(ctx context.Context, thorough bool) error {
 	err := w.inTurn(func() error { return w.survey(thorough) })
 	var behind []error
-	for _, keyset := range w.keysets() {
+	for _, keyset := range w.changed() {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -195,7 +199,7 @@ func (w *Writer) pass(ctx context.Context, thorough bool) error {
 			break
 		}
 		// A full disk must not keep the later keysets from their deletions.
-		if failed := w.inTurn(func() error { return w.sync(keyset, nil) }); errors.Is(failed, errBehind) {
+		if failed := w.inTurn(func() error { return w.syncAndNote(keyset) }); errors.Is(failed, errBehind) {
 			behind = append(behind, failed)
 		} else if err == nil {
 			err = failed
@@ -292,6 +296,7 @@ func (w *Writer) saveRecord(keyset protocol.KeysetID, r record) error {
 	}
 	r.Version = stateVersion
 	w.manifest.outdated = true
+	delete(w.synced, keyset)
 	if err := save(w.cfg.Sealer, recordName(keyset), r); err != nil {
 		return err
 	}

@@ -91,6 +91,11 @@ func (m *Manager) View(keyset protocol.KeysetID) (v lifecycle.View, confirmed bo
 	return m.table.view(keyset), !m.startup.unconfirmed(keyset)
 }
 
+// Served returns what clients get of a keyset, or nil. It is replaced at each change of the keyset's keys.
+func (m *Manager) Served(keyset protocol.KeysetID) *protocol.ServedKeyset {
+	return m.Server().Keyset(keyset)
+}
+
 // Export returns the state of a complete attempt, with its keys.
 func (m *Manager) Export(id keygen.ID) (secret.Bytes, store.IndexEntry, error) {
 	m.mu.Lock()
