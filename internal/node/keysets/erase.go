@@ -62,14 +62,13 @@ func (m *Manager) erase(actions ...lifecycle.Action) error {
 		if c == nil && action.Op != lifecycle.OpDiscard {
 			return errErase // its file has become unusable since the view was taken
 		}
-		if m.table.isCopy(action) && m.table.postpone() {
+		if m.table.hasNoKeysOfItsOwn(action) && m.table.postpone() {
 			delete(m.table.index, id)
 			m.table.lag.copies = append(m.table.lag.copies, id)
-			c.attempt.Forget()
-			m.table.remove(id)
+			m.table.forget(action)
 			continue
 		}
-		if err := m.removeCopies(id.Keyset); err != nil {
+		if err := m.finishRemovals(id.Keyset); err != nil {
 			m.logOnce("cannot remove the files of an earlier version", id, err)
 			return errErase
 		}
@@ -91,12 +90,7 @@ func (m *Manager) erase(actions ...lifecycle.Action) error {
 				return errErase
 			}
 			m.keysErased()
-			if action.Op == lifecycle.OpDiscard {
-				m.table.clearDamaged(id)
-			} else {
-				c.attempt.Forget()
-				m.table.remove(id)
-			}
+			m.table.forget(action)
 		default:
 			if !m.persist(id) {
 				m.rebuild()
@@ -108,6 +102,16 @@ func (m *Manager) erase(actions ...lifecycle.Action) error {
 		}
 	}
 	return nil
+}
+
+// forget takes the attempt of a removed or discarded file out of memory. Only erase calls it.
+func (tb *table) forget(action lifecycle.Action) {
+	if action.Op == lifecycle.OpDiscard {
+		tb.clearDamaged(action.ID)
+		return
+	}
+	tb.attempts[action.ID].attempt.Forget()
+	tb.remove(action.ID)
 }
 
 // removeFile removes an attempt from the disk, first from the index. So a crash leaves a file

@@ -15,7 +15,7 @@ import (
 )
 
 // The index is written whole, so a large one is written once for many changes. Only what the next
-// start does by itself may wait: listing a file, and removing one whose keys another file has.
+// start or repair does again may wait: listing a file, and removing one without keys of its own.
 // The index itself exists by then, since it was small once.
 
 // maxAgeDrift is by how much a crash may add to the age of a new epoch; see redate.
@@ -58,19 +58,25 @@ func (tb *table) redate() {
 	}
 }
 
-// isCopy reports whether an action removes a tae1 file whose keys are stored under a later certificate.
-func (tb *table) isCopy(action lifecycle.Action) bool {
-	if action.Op != lifecycle.OpRemove || action.Reason != lifecycle.Superseded {
-		return false
+// hasNoKeysOfItsOwn reports whether an action removes a file that is missing, or a tae1 file that was
+// aborted unsigned or whose keys are stored under a later certificate.
+func (tb *table) hasNoKeysOfItsOwn(action lifecycle.Action) bool {
+	switch action.Op {
+	case lifecycle.OpDiscard:
+		_, err := tb.sealer.FS().ReadFile(store.FileOf(action.ID))
+		return errors.Is(err, fs.ErrNotExist)
+	case lifecycle.OpRemove:
+		v := tb.view(action.ID.Keyset)
+		old := v.Find(action.ID)
+		_, stored := v.Successor(old)
+		copied := stored && action.Reason == lifecycle.Superseded
+		return old.Terms.Suite == protocol.SuiteTAE1 && (copied || old.Unsigned())
 	}
-	v := tb.view(action.ID.Keyset)
-	old := v.Find(action.ID)
-	_, stored := v.Successor(old)
-	return stored && old.Terms.Suite == protocol.SuiteTAE1
+	return false
 }
 
-// removeCopies precedes every other erasure in a keyset, so that no copy outlives the keys. Callers hold mu.
-func (m *Manager) removeCopies(keyset protocol.KeysetID) error {
+// finishRemovals precedes every other erasure in a keyset, so that no copy outlives the keys. Callers hold mu.
+func (m *Manager) finishRemovals(keyset protocol.KeysetID) error {
 	if !slices.ContainsFunc(m.table.lag.copies, func(id keygen.ID) bool { return id.Keyset == keyset }) {
 		return nil
 	}

@@ -12,10 +12,14 @@ import (
 	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/former"
+	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/scenarios"
+	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 	"github.com/tae/tae/taetest"
@@ -78,6 +82,11 @@ func TestChoresWriteWholeFilesSeldom(t *testing.T) {
 		}
 
 		c.Stop(3)
+		for i := range many { // the replacement aborts these, and removes their files
+			_, err := c.Node(1).Rotate(tenant(i))
+			must(t, err)
+		}
+		time.Sleep(10 * time.Second)
 		index, members := countWrites(c.Disk(1), store.IndexFile), countWrites(c.Disk(2), former.File)
 		c.replace(1)
 		time.Sleep(time.Minute)
@@ -86,6 +95,92 @@ func TestChoresWriteWholeFilesSeldom(t *testing.T) {
 		}
 		if files := scenarios.Files(t, c.Cluster, 1); files != 3*many {
 			t.Errorf("%d files for three epochs of %d keysets", files, many)
+		}
+
+		for i := range many {
+			for _, member := range []int{1, 2, 4} {
+				_, err := c.Node(member).Destroy(tenant(i), 1)
+				must(t, err)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		c.Lose(t, 1)
+		index = countWrites(c.Disk(1), store.IndexFile)
+		for i := range many {
+			_, err := c.Node(1).Repair(tenant(i))
+			must(t, err)
+		}
+		time.Sleep(time.Minute)
+		stored, err := store.LoadIndex(sealerOf(t, c.Disk(1)))
+		if err != nil || len(stored) != 2*many || index.Load() > many/4 {
+			t.Errorf("%d repairs wrote the index %d times, which has %d entries: %v", many, index.Load(), len(stored), err)
+		}
+	})
+}
+
+// On a slow disk, a step that took its whole window would outlast the lease.
+func TestStepOfAReplacementIsShort(t *testing.T) {
+	scenarios.SkipIfShort(t)
+	names := []string{"a", "b", "c"}
+	for role, who := range map[string]int{"proposes": 1, "approves": 2} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newLagging(t, 1, names...)
+			for range 2 {
+				c.advance(3-who, 4)
+			}
+			if role == "approves" {
+				for _, name := range names {
+					_, err := c.Node(1).ReplaceMember(name, node.Newcomer{Old: "n3", New: "n4"})
+					must(t, err)
+				}
+			}
+			time.Sleep(time.Second)
+			acts := 0
+			swapper := keysets.NewSwapper(managerOf(c.Cluster, who), func(string, string, int, string) error {
+				acts++
+				time.Sleep(1500 * time.Millisecond)
+				return nil
+			})
+			c.Stop(who) // the clock would stand still while its goroutines wait for the lock
+			keys := c.Config.MemberKeys()
+			order := admin.SwapOrder{Swap: admin.Swap{Old: keys[2], New: keys[3], Proposer: keys[0]}, LeaversGone: true}
+			must(t, swapper.Begin(order))
+			for _, want := range []int{2, 3} {
+				waiting, err := swapper.Advance(t.Context(), c.Network.Dial(netsim.Caller{Key: keys[who-1], Node: who}), order)
+				if err != nil || acts != want {
+					t.Fatalf("%s: %d acts, want %d: %q, %v", role, acts, want, waiting, err)
+				}
+			}
+		})
+	}
+}
+
+// n3 refuses the comparison, and responds just fast enough to keep the queue waiting.
+func TestShowsDoNotPileUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMany(t, 3)
+		for i := range many {
+			c.Rotate(tenant(i))
+		}
+		var slow atomic.Bool
+		var shows atomic.Int64
+		slow.Store(true)
+		c.Network.Lie(3, func(req, response []byte) []byte {
+			switch op := protocol.RequestOp(req); {
+			case op == peer.OpSettled:
+				return peer.Refusal(protocol.CodeMalformed, "unknown operation")
+			case op == peer.OpExchange && slow.Load():
+				time.Sleep(peer.CallTimeout - time.Second/2)
+			case op == peer.OpExchange:
+				shows.Add(1)
+			}
+			return response
+		})
+		time.Sleep(20 * scenarios.ShowEvery)
+		slow.Store(false)
+		time.Sleep(scenarios.ShowEvery)
+		if round := 2 * 2 * many; shows.Load() == 0 || shows.Load() > int64(2*round) {
+			t.Errorf("%d shows in the time of one round, which has %d", shows.Load(), round)
 		}
 	})
 }
