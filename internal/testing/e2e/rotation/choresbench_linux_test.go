@@ -5,13 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,173 +20,203 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/testing/e2e"
 )
+
+// laterChores follow the sign-ups, in this order.
+const laterChores = "epoch,idle,pass,destroy,schedule,replace,evict,start,repair,restore,delete"
 
 var (
 	choreKeysets  = flag.String("chore-keysets", "200,2000", "BenchmarkChores: the numbers of keysets")
 	choreSuite    = flag.String("chore-suite", "tae1", "BenchmarkChores: their suite")
+	choreOnly     = flag.String("chore-only", laterChores, "BenchmarkChores: what follows the sign-ups; destroy needs epoch and pass, and evict needs replace")
 	choreIdle     = flag.Duration("chore-idle", time.Minute, "BenchmarkChores: how long it measures idle nodes")
 	chorePrevious = flag.Int("chore-previous", 0, "BenchmarkChores: how many of the four nodes, from n2 on, run the programs in "+e2e.PreviousVar)
+	choreKill     = flag.String("chore-kill", "", "BenchmarkChores: kill a node during each chore, and restart it as the `same` or the previous program")
+	choreVictim   = flag.Int("chore-victim", 1, "BenchmarkChores: which of n1 to n3 is killed; n1 proposes")
 )
 
-// BenchmarkChores takes a cluster of 2 of 4 with backups through the chores that concern all tenants.
-// For each it reports the duration, and the CPU time and the bytes that all nodes together spend on a
-// keyset. Run it with -benchtime 1x, and with -v to see each result at once.
+// BenchmarkChores takes a cluster of 2 of 4 with backups through the chores that concern all tenants,
+// and decrypts a value of each. For each chore it reports the duration, and the CPU time and the bytes
+// that all nodes together spend on a keyset. Linux counts no bytes on tmpfs. With the programs of an
+// earlier release, it also compares the idle nodes. Run it with -benchtime 1x -timeout 0 -v.
 func BenchmarkChores(b *testing.B) {
+	only := strings.Split(*choreOnly, ",")
+	for _, name := range only {
+		if !slices.Contains(strings.Split(laterChores, ","), name) {
+			b.Fatalf("-chore-only: %q is not among %s", name, laterChores)
+		}
+	}
+	switch {
+	case !slices.Contains([]string{"", "same", "previous"}, *choreKill):
+		b.Fatal("-chore-kill: expected same or previous")
+	case os.Getenv(e2e.PreviousVar) == "" && (*choreKill == "previous" || *chorePrevious > 0):
+		b.Fatal("needs the programs of an earlier commit in " + e2e.PreviousVar)
+	}
 	for size := range strings.SplitSeq(*choreKeysets, ",") {
 		keysets, err := strconv.Atoi(size)
 		e2e.OrFatal(b, err)
 		b.Run("keysets="+size, func(b *testing.B) {
 			c := newChores(b, keysets)
-			c.measure("signup", c.signUp)
-			c.measure("epoch", func() {
-				c.operate("keyset rotate --all --timeout 24h", 1)
-				c.awaitAll(2, keystate.Active)
-			})
-			c.measureIdle()
-			c.measure("pass", func() {
-				e2e.OrFatal(b, c.run(b.Context(), c.programs(1), "tae-client rotate --stores stores.yaml --config "+c.ClientConfig()))
-			})
-			c.measure("destroy", func() {
-				c.operate("keyset destroy tenant-* --epoch 1 --after 10s", c.live...)
-				c.awaitAll(1, keystate.Destroyed)
-			})
-			c.exchangeNode()
-			c.measure("replace", func() {
-				c.operate("cluster replace n4 n5.pub --from n1 --leavers-are-gone --timeout 24h", c.live...)
-				if *choreSuite != "tae1" { // whose new node proposes the next epochs itself
-					c.operate("keyset accept --all --exposed-to n4 --from n5 --timeout 24h", c.live...)
+			c.signUp()
+			steps := map[string]func(){"epoch": c.newEpoch, "idle": c.idle, "pass": c.pass, "destroy": c.destroy, "schedule": c.schedule,
+				"replace": c.replace, "evict": c.evict, "start": c.restart, "repair": c.repair, "restore": c.restore}
+			for name := range strings.SplitSeq(laterChores, ",") {
+				if steps[name] != nil && slices.Contains(only, name) {
+					steps[name]()
 				}
-				c.awaitAll(3, keystate.Active)
-			})
-			c.stop(1)
-			c.measure("start", func() {
-				e2e.OrFatal(b, c.StartNode(1))
-				c.await(1, 3, keystate.Active)
-			})
-			c.stop(1)
-			e2e.OrFatal(b, os.RemoveAll(filepath.Join(c.dir, "n1", "keysets")))
-			c.measure("repair", func() {
-				e2e.OrFatal(b, errors.Join(c.StartNode(1), c.AwaitNode(b.Context(), 1)))
-				c.operate("keyset repair --all --timeout 24h", 1)
-			})
+			}
+			c.reportSizes()
 			c.stop(2)
 			c.stop(3)
-			c.decryptAll() // with the repaired node and the new one
-			b.ReportMetric(float64(c.peakKiB)/1024, "peak-MiB")
-			b.ReportMetric(diskMiB(b, filepath.Join(c.dir, "n2")), "node-disk-MiB")
-			b.ReportMetric(diskMiB(b, c.BackupDir(2)), "backup-disk-MiB")
+			c.decryptAll() // with the repaired node, and the new or restored one
+			if slices.Contains(only, "delete") {
+				c.start(2, 3)
+				c.deleteAll()
+			}
 			b.ReportMetric(0, "ns/op")
 		})
 	}
 }
 
-type chores struct {
-	*devcluster.Cluster
-	b       *testing.B
-	dir     string
-	keysets int
-	live    []int // the nodes in service
-	peakKiB int64 // of any node
+// A goal reports whether a chore is done for a keyset, given its epochs at a node.
+type goal func(epochs []admin.KeysetInfo) bool
+
+// served is the goal of a keyset that is active, with nothing damaged or under way.
+func served(epochs []admin.KeysetInfo) bool {
+	unsettled := func(k admin.KeysetInfo) bool { return !k.Serving && !k.Erased() && !k.Kind.Aborted() }
+	return activeEpoch(epochs) > 0 && !slices.ContainsFunc(epochs, unsettled)
 }
 
-func newChores(b *testing.B, keysets int) *chores {
-	c := &chores{b: b, dir: b.TempDir(), keysets: keysets, live: []int{1, 2, 3, 4}}
-	var err error
-	c.Cluster, err = devcluster.Start(b.Context(), devcluster.Options{Dir: c.dir, Nodes: 4, Threshold: 2, Backups: true, Program: filepath.Join(e2e.Bin, "tae-node")})
-	e2e.OrFatal(b, err)
-	b.Cleanup(c.Stop)
-	for _, i := range c.live {
-		file := filepath.Join(c.nodeDir(i), "policy.yaml")
-		policy, err := os.ReadFile(file)
-		e2e.OrFatal(b, err)
-		policy = fmt.Appendf(policy, "keysets:\n  tenant-*: {suite: %s, threshold: 2, modes: [sealed], max: %d, per_day: %[2]d}\n", *choreSuite, keysets)
-		e2e.OrFatal(b, os.WriteFile(file, policy, 0o600))
-		c.operate("client grant dev tenant-*=create,encrypt,decrypt,rotate", i)
-		c.SetProgram(i, filepath.Join(c.programs(i), "tae-node"))
-		_, err = e2e.EnableOps(b, c.Cluster, i) // only then do nodes watch each other
-		e2e.OrFatal(b, err)
+func activeEpoch(epochs []admin.KeysetInfo) uint16 {
+	for _, k := range epochs {
+		if k.Kind == keystate.Active {
+			return k.Epoch
+		}
 	}
-	e2e.OrFatal(b, os.Mkdir(filepath.Join(c.dir, "files"), 0o700))
-	inventory := "version: 1\nkeyset: tenant-*\nstores:\n  - {name: files, path: files, writers: [dev]}\n"
-	e2e.OrFatal(b, os.WriteFile(filepath.Join(c.dir, "stores.yaml"), []byte(inventory), 0o600))
-	return c
+	return 0
 }
 
-func (c *chores) nodeDir(i int) string { return filepath.Join(c.dir, fmt.Sprint("n", i)) }
+func onlyActive(epochs []admin.KeysetInfo) bool {
+	old := func(k admin.KeysetInfo) bool { return k.Serving && k.Kind != keystate.Active }
+	return served(epochs) && !slices.ContainsFunc(epochs, old)
+}
 
-// programs returns the directory of those that a node and its operator use.
-func (c *chores) programs(i int) string {
-	if i >= 2 && i < 2+*chorePrevious {
-		return os.Getenv(e2e.PreviousVar)
+// renewed returns the goal of a later epoch than each keyset has now.
+func (c *chores) renewed() goal {
+	before, _, err := c.epochsAt(1)
+	e2e.OrFatal(c.b, err)
+	return func(epochs []admin.KeysetInfo) bool {
+		return served(epochs) && activeEpoch(epochs) > activeEpoch(before[epochs[0].Name])
 	}
-	return e2e.Bin
 }
 
-func (c *chores) run(ctx context.Context, programs, line string) error {
-	words := strings.Fields(line)
-	cmd := exec.CommandContext(ctx, filepath.Join(programs, words[0]), words[1:]...)
-	cmd.Dir = c.dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", line, err, out[max(0, len(out)-2000):])
-	}
-	return nil
-}
-
-// operate runs a command of tae-node on some nodes at once.
-func (c *chores) operate(line string, nodes ...int) {
-	group, ctx := errgroup.WithContext(c.b.Context()) // the others would wait for one that has failed
-	for _, i := range nodes {
-		group.Go(func() error { return c.run(ctx, c.programs(i), fmt.Sprintf("tae-node %s --dir n%d", line, i)) })
-	}
-	e2e.OrFatal(c.b, group.Wait())
-}
+func tenantName(i int) string { return fmt.Sprintf("tenant-%05d", i) }
 
 // eachTenant calls f for all of them, eight at a time.
-func (c *chores) eachTenant(f func(app *client.Client, name, file string) error) {
-	app, err := client.Open(c.b.Context(), client.WithConfigFile(c.ClientConfig()))
-	e2e.OrFatal(c.b, err)
+func (c *chores) eachTenant(f func(ctx context.Context, app *client.Client, name, file string) error) error {
+	group, ctx := errgroup.WithContext(c.b.Context())
+	app, err := client.Open(ctx, client.WithConfigFile(c.ClientConfig()))
+	if err != nil {
+		return err
+	}
 	defer app.Close()
-	var group errgroup.Group
 	group.SetLimit(8)
-	for i := range c.keysets {
-		name := fmt.Sprintf("tenant-%05d", i)
-		group.Go(func() (err error) {
-			for range 5 { // a busy machine must not end a run of hours
-				if err = f(app, name, filepath.Join(c.dir, "files", name+".tae")); !errors.Is(err, client.ErrQuorum) {
-					break
-				}
-				c.b.Log("repeated:", err)
-			}
-			return err
+	for i := 0; i < c.keysets && ctx.Err() == nil; i++ {
+		name := tenantName(i)
+		group.Go(func() error {
+			return c.repeat(func() error { return f(ctx, app, name, filepath.Join(c.dir, "files", name+".tae")) })
 		})
 	}
-	e2e.OrFatal(c.b, group.Wait())
+	return group.Wait()
 }
 
 func (c *chores) signUp() {
-	c.eachTenant(func(app *client.Client, name, file string) error {
-		k, err := app.CreateKeyset(c.b.Context(), name)
-		if err != nil {
-			return err
-		}
-		object, err := k.Encrypt(c.b.Context(), []byte(name), nil)
-		return errors.Join(err, os.WriteFile(file, object, 0o600))
+	c.perform("signup", *choreVictim, served, func() error {
+		return c.eachTenant(func(ctx context.Context, app *client.Client, name, file string) error {
+			if _, err := os.Stat(file); err == nil { // a new value would hide the loss of this one
+				return nil
+			}
+			k, err := app.CreateKeyset(ctx, name)
+			if err != nil {
+				return err
+			}
+			object, err := k.Encrypt(ctx, []byte(name), nil)
+			if err != nil {
+				return err
+			}
+			return os.WriteFile(file, object, 0o600)
+		})
 	})
 }
 
 func (c *chores) decryptAll() {
-	c.eachTenant(func(app *client.Client, name, file string) error {
+	e2e.OrFatal(c.b, c.eachTenant(func(ctx context.Context, app *client.Client, name, file string) error {
 		object, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		value, err := app.Keyset(name).Decrypt(c.b.Context(), object, nil)
+		value, err := app.Keyset(name).Decrypt(ctx, object, nil)
 		if err == nil && string(value) != name {
-			return fmt.Errorf("the value of %s is %q", name, value)
+			c.b.Errorf("the value of %s is %q", name, value)
 		}
 		return err
+	}))
+	c.b.Logf("decrypted a value of each of the %d tenants", c.keysets)
+}
+
+func (c *chores) newEpoch() {
+	begun := time.Now()
+	c.perform("epoch", *choreVictim, c.renewed(), c.command("keyset rotate --all --timeout 24h", 1))
+	c.epochTook = time.Since(begun)
+}
+
+// schedule gives n1 a period that has passed for every keyset, and that outlasts the chore.
+func (c *chores) schedule() {
+	done := c.renewed()
+	all, _, err := c.epochsAt(1)
+	e2e.OrFatal(c.b, err)
+	youngest := 8 * time.Hour
+	for _, epochs := range all {
+		youngest = min(youngest, time.Duration(epochs[len(epochs)-1].AgeSeconds)*time.Second)
+	}
+	period := max(youngest, 2*c.epochTook, 20*time.Second).Truncate(time.Second)
+	time.Sleep(period - youngest)
+	file := filepath.Join(c.nodeDir(1), "node.yaml")
+	settings, err := os.ReadFile(file)
+	e2e.OrFatal(c.b, err)
+	restartWith := func(settings string) {
+		c.stop(1)
+		e2e.OrFatal(c.b, os.WriteFile(file, []byte(settings), 0o600))
+		c.start(1)
+	}
+	restartWith(fmt.Sprintf("%srotation: {period: %.0fs}\n", settings, period.Seconds()))
+	c.perform("schedule", *choreVictim, done, func() error { return nil })
+	restartWith(string(settings))
+	e2e.OrFatal(c.b, c.awaitAll(served))
+	c.settle()
+}
+
+func (c *chores) rotateStores() error {
+	return c.run(c.b.Context(), e2e.Bin, "tae-client rotate --stores stores.yaml --timeout 2m --config "+c.ClientConfig())
+}
+
+func (c *chores) pass() { c.perform("pass", *choreVictim, nil, c.rotateStores) }
+
+func (c *chores) destroy() {
+	c.perform("destroy", *choreVictim, onlyActive, c.command("keyset destroy tenant-* --before 65535 --after 3s", c.live...))
+}
+
+func (c *chores) replace() {
+	done := c.renewed()
+	c.exchangeNode()
+	c.perform("replace", *choreVictim, done, func() error {
+		err := c.command("cluster replace n4 n5.pub --from n1 --leavers-are-gone --timeout 24h", c.live...)()
+		if err != nil || *choreSuite == "tae1" && *choreKill == "" { // the new node proposes the next epochs itself
+			return err
+		}
+		return c.command("keyset accept --all --exposed-to n4 --from n5 --timeout 24h", c.live...)()
 	})
 }
 
@@ -197,108 +225,109 @@ func (c *chores) exchangeNode() {
 	c.stop(4)
 	ports, release, err := devcluster.FreePorts(1)
 	e2e.OrFatal(c.b, err)
-	defer release()
-	c.operate(fmt.Sprintf("init --cluster dev --name n5 --addr 127.0.0.1:%d --new-passphrase-file n5/passphrase", ports[0]), 5)
-	c.operate("cluster join cluster.yaml n5.pub --policy n1/policy.yaml", 5)
+	c.b.Cleanup(release)
+	e2e.OrFatal(c.b, c.command(fmt.Sprintf("init --cluster dev --name n5 --addr 127.0.0.1:%d --new-passphrase-file n5/passphrase", ports[0]), 5)())
+	e2e.OrFatal(c.b, c.command("cluster join cluster.yaml n5.pub --policy n1/policy.yaml", 5)())
 	others, err := config.LoadNode(filepath.Join(c.nodeDir(1), "node.yaml"), nil)
 	e2e.OrFatal(c.b, err)
 	file := filepath.Join(c.nodeDir(5), "node.yaml")
 	cfg, err := config.LoadNode(file, nil)
 	e2e.OrFatal(c.b, err)
-	cfg.AutoAccept, cfg.MinEpochAge = others.AutoAccept, others.MinEpochAge
+	cfg.AutoAccept, cfg.MinEpochAge, cfg.Ops = others.AutoAccept, others.MinEpochAge, c.opsAddr()
 	cfg.Backup = config.Backup{Dir: c.BackupDir(5), Recipients: others.Backup.Recipients}
-	e2e.OrFatal(c.b, errors.Join(cfg.Save(file), c.StartSpare(c.b.Context())))
-	_, err = e2e.EnableOps(c.b, c.Cluster, 5)
-	e2e.OrFatal(c.b, err)
+	e2e.OrFatal(c.b, cfg.Save(file))
+	e2e.OrFatal(c.b, c.StartSpare(c.patient()))
 	c.live = []int{1, 2, 3, 5}
+	e2e.OrFatal(c.b, c.repeat(func() error { return c.confirmBackup(5) }))
 }
 
-// await waits until an epoch of every tenant is in a state at a node. It asks seldom, since a status
-// costs the node as much as the work for several keysets.
-func (c *chores) await(i int, epoch uint16, state keystate.State) {
-	for best, progress := 0, time.Now(); ; time.Sleep(time.Duration(c.keysets) * 5 * time.Millisecond) {
-		count := 0
-		s, err := admin.Status(c.b.Context(), c.nodeDir(i))
-		for j := 0; err == nil && j < len(s.Keysets); j++ {
-			if k := &s.Keysets[j]; k.Epoch == epoch && k.Kind == state {
-				count++
-			}
-		}
-		switch {
-		case count == c.keysets:
-			return
-		case count > best:
-			best, progress = count, time.Now()
-		case time.Since(progress) > 5*time.Minute+time.Duration(c.keysets)*200*time.Millisecond:
-			c.b.Fatalf("n%d: epoch %d is %v in %d of %d keysets: %v", i, epoch, state, count, c.keysets, err)
-		}
-	}
-}
-
-func (c *chores) awaitAll(epoch uint16, state keystate.State) {
-	for _, i := range c.live {
-		c.await(i, epoch, state)
-	}
-}
-
-// stop ends a node, whose usage counts from zero when it runs again.
-func (c *chores) stop(i int) {
-	c.StopNode(i)
-	e2e.OrFatal(c.b, os.RemoveAll(filepath.Join(c.nodeDir(i), "pid")))
-}
-
-// usage returns the CPU time and the bytes that the running nodes have spent together.
-func (c *chores) usage() (cpu time.Duration, written int64) {
-	for _, i := range c.live {
-		text, err := os.ReadFile(filepath.Join(c.nodeDir(i), "pid"))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		e2e.OrFatal(c.b, err)
-		counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-		e2e.OrFatal(c.b, err)
-		_, rest, _ := strings.Cut(string(counters), "\nwrite_bytes:")
-		var bytes int64
-		_, err = fmt.Sscan(rest, &bytes)
-		e2e.OrFatal(c.b, err)
-		cpu, written = cpu+e2e.CPUTime(c.b, c.nodeDir(i)), written+bytes
-		c.peakKiB = max(c.peakKiB, e2e.PeakMemory(pid))
-	}
-	return cpu, written
-}
-
-func (c *chores) measure(name string, chore func()) {
-	cpuBefore, writtenBefore := c.usage()
-	begun := time.Now()
-	chore()
-	took := time.Since(begun)
-	time.Sleep(8 * time.Second) // for the writes that the nodes put off
-	cpu, written := c.usage()
-	millis := (cpu - cpuBefore).Seconds() * 1000 / float64(c.keysets)
-	kib := float64(written-writtenBefore) / 1024 / float64(c.keysets)
-	c.b.Logf("%s: %.0f s; for each keyset %.1f ms and %.0f KiB", name, took.Seconds(), millis, kib)
-	c.b.ReportMetric(took.Seconds(), name+"-s")
-	c.b.ReportMetric(millis, name+"-cpu-ms/keyset")
-	c.b.ReportMetric(kib, name+"-KiB/keyset")
-}
-
-func (c *chores) measureIdle() {
-	before, _ := c.usage()
-	time.Sleep(*choreIdle)
-	after, _ := c.usage()
-	percent := 100 * float64(after-before) / float64(*choreIdle) / float64(len(c.live))
-	c.b.Logf("idle: %.2f%% of a core for each node", percent)
-	c.b.ReportMetric(percent, "idle-%core/node")
-}
-
-// diskMiB returns the space that the files of a directory occupy.
-func diskMiB(b *testing.B, dir string) (mib float64) {
-	e2e.OrFatal(b, filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
-		if err == nil {
-			mib += float64(info.Sys().(*syscall.Stat_t).Blocks) * 512 / (1 << 20)
-		}
+func (c *chores) confirmBackup(i int) error {
+	_, checkErr := admin.CheckBackup(c.b.Context(), c.nodeDir(i))
+	keys, err := backupdir.LoadKeys(c.BackupKey())
+	if err := errors.Join(checkErr, err); err != nil {
 		return err
-	}))
-	return mib
+	}
+	backup, err := backupdir.Open(os.DirFS(c.BackupDir(i)), keys, nil)
+	if err != nil {
+		return err
+	}
+	defer backup.Close()
+	return admin.ConfirmBackup(c.b.Context(), c.nodeDir(i), backup.Node.Code)
+}
+
+func (c *chores) evict() {
+	e2e.OrFatal(c.b, c.repeat(c.rotateStores))
+	c.settle()
+	c.perform("evict", *choreVictim, onlyActive, c.command("keyset destroy --exposed-to n4 --after 3s", c.live...))
+}
+
+func (c *chores) restart() {
+	c.stop(1)
+	c.measure("start", func() {
+		c.start(1)
+		e2e.OrFatal(c.b, c.await(1, served))
+	})
+}
+
+func (c *chores) repair() {
+	c.stop(1)
+	e2e.OrFatal(c.b, os.RemoveAll(filepath.Join(c.nodeDir(1), "keysets")))
+	c.start(1)
+	c.perform("repair", 1, served, c.command("keyset repair --all --timeout 24h", 1))
+}
+
+// restore makes the last node anew from its backup directory.
+func (c *chores) restore() {
+	i := c.live[len(c.live)-1]
+	cluster, err := config.LoadCluster(filepath.Join(c.dir, "cluster.yaml"))
+	e2e.OrFatal(c.b, err)
+	key := cluster.Member(fmt.Sprint("n", i)).Key
+	c.stop(i)
+	e2e.OrFatal(c.b, os.RemoveAll(c.nodeDir(i)))
+	c.measure("restore", func() {
+		line := fmt.Sprintf("backup restore backups/n%[1]d --backup-dir backups/n%[1]d --new-passphrase-file n%[1]d/passphrase -i backup.key --node-key %v --yes", i, key)
+		e2e.OrFatal(c.b, c.command(line, i)())
+		c.start(i)
+		if *choreKill != "" {
+			c.kill("restore", i, served)
+		}
+		e2e.OrFatal(c.b, c.await(i, served))
+	})
+	c.upgrade()
+}
+
+func (c *chores) deleteAll() {
+	var names []byte
+	for i := range c.keysets {
+		names = fmt.Appendln(names, tenantName(i))
+	}
+	e2e.OrFatal(c.b, os.WriteFile(filepath.Join(c.dir, "names.txt"), names, 0o600))
+	e2e.OrFatal(c.b, c.awaitAll(served))
+	c.settle()
+	deleted := func(epochs []admin.KeysetInfo) bool {
+		return slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Deleted })
+	}
+	c.perform("delete", *choreVictim, deleted, c.command("keyset delete --names names.txt --unused-for 0 --after 3s", c.live...))
+}
+
+// idle measures the nodes at rest, and then the earlier programs in the same directories.
+func (c *chores) idle() {
+	present := c.measureIdle("idle")
+	if os.Getenv(e2e.PreviousVar) == "" || *chorePrevious > 0 {
+		return
+	}
+	restartAll := func(previous bool) {
+		for _, i := range c.live {
+			c.stop(i)
+			c.previous[i].Store(previous)
+		}
+		c.start(c.live...)
+		e2e.OrFatal(c.b, c.awaitAll(served))
+		c.settle()
+	}
+	restartAll(true)
+	ratio := present / c.measureIdle("idle-previous")
+	c.b.Logf("idle: %.2f of the previous programs' CPU time", ratio)
+	c.b.ReportMetric(ratio, "idle-of-previous")
+	restartAll(false)
 }
