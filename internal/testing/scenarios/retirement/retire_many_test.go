@@ -77,6 +77,39 @@ func TestGameReadDuringManyErasures(t *testing.T) {
 	}
 }
 
+// n1's backup disk is full when all waits end. Only the first keyset's order does without an archive.
+func TestEveryWindowArchivesBeforeItErases(t *testing.T) {
+	scenarios.SkipIfShort(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, list := newManyRetiring(t, withBackups)
+		c.confirmBackups()
+		var targets []admin.Target
+		for _, h := range list {
+			targets = append(targets, admin.Target{Keyset: h.Terms.Name, Epoch: 1})
+		}
+		wantKept := func(want int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			all := node.ControlOf(c.Node(1)).Keysets.Holdings()
+			if kept := slices.DeleteFunc(all, func(h keysets.Holding) bool { return len(h.Retired) == 0 }); len(kept) != want {
+				t.Fatalf("%d keysets have their old epoch, want %d", len(kept), want)
+			}
+		}
+		c.backupDisk(1).mounted().SetCapacity(1)
+		c.must(errors.Join(c.keeper(1).Order(t.Context(), admin.Batch{Targets: targets[1:], Order: admin.Erasure{After: 40 * time.Second}})...))
+		c.must(c.keeper(1).Schedule(t.Context(), targets[0].Keyset, 1, admin.Erasure{After: 40 * time.Second, WithoutBackup: true}))
+		wantKept(manyKeysets - 1)
+		c.backupDisk(1).mounted().SetCapacity(1 << 30)
+		wantKept(0)
+		shipped := c.shipped(1)
+		for _, target := range targets[1:] {
+			_, err := shipped.Find(target.Keyset, 1)
+			c.must(err)
+		}
+	})
+}
+
 func TestUnattendedWaitsBeginTogether(t *testing.T) {
 	scenarios.SkipIfShort(t)
 	t.Parallel()
