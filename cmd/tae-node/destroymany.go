@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -66,11 +67,19 @@ func rowsByName(all []admin.KeysetInfo) map[string][]admin.KeysetInfo {
 	return rows
 }
 
+// announceSurvey precedes a request about all selected keysets, which cannot show its progress.
+func (s *selection) announceSurvey() {
+	if count := len(admin.Names(s.keysets, admin.Held)); count > bulk.Many {
+		fmt.Fprintf(cli.Notes(s.c), "asking the members which stores use the epochs of %d keysets\n", count)
+	}
+}
+
 // epochUses returns, by keyset ID, what stands against an order.
 func (s *selection) epochUses(order *erasureFlags) (map[string]admin.EpochUse, error) {
 	if order.Cancel {
 		return nil, nil
 	}
+	s.announceSurvey()
 	uses, err := admin.AskEpochUses(s.c.Context(), s.dir, s.pattern)
 	if err != nil || uses != nil {
 		return uses, adminExit(err)

@@ -48,6 +48,7 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if err != nil {
 		return err
 	}
+	s.announceSurvey()
 	e, err := s.exposure()
 	if err != nil {
 		return err
