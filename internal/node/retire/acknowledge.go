@@ -100,29 +100,42 @@ func (k *Keeper) release(ctx context.Context, pl *poller, h keysets.Holding, sho
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if held == nil || held.Hold != shown.Reason {
+		return errHoldChanged(h, t)
+	}
+	o := &order{holding: h, target: t, held: held}
+	if held.After != 0 {
+		o.wait = newSchedule(max(held.After, k.cfg.MinWait), p, k.now())
+		o.wait.Unattended = held.Unattended
+		for member, base := range held.Baselines { // one that is down may have refused a read
+			if _, responded := o.wait.Baselines[member]; !responded {
+				o.wait.Baselines[member] = base
+			}
+		}
+	}
+	k.releases <- o
+	k.startReleases()
+	return o.err
+}
+
+// startReleases carries out all queued releases as one batch. A command acknowledges many keysets at
+// once, and those that arrive during one write of the schedules share the next.
+func (k *Keeper) startReleases() {
 	k.acting.Lock()
 	defer k.acting.Unlock()
-	if held == nil || held.Hold != shown.Reason || k.schedules.get(t) != held || k.cfg.Recalling(t.keyset) {
-		return fmt.Errorf("the hold of epoch %d has changed since it was shown; see `tae-node keyset usage %s`", t.epoch, h.Terms.Name)
-	}
-	if held.After == 0 {
-		k.schedules.set(t, nil)
-		err := k.schedules.save()
-		if err != nil {
-			k.schedules.set(t, held)
+	var orders []*order
+	for range len(k.releases) {
+		o := <-k.releases
+		if k.schedules.get(o.target) != o.held || k.cfg.Recalling(o.target.keyset) {
+			o.err = errHoldChanged(o.holding, o.target)
 		}
-		return err
+		orders = append(orders, o)
 	}
-	s := newSchedule(max(held.After, k.cfg.MinWait), p, k.now())
-	s.Unattended = held.Unattended
-	for member, base := range held.Baselines { // one that is down may have refused a read
-		if _, responded := s.Baselines[member]; !responded {
-			s.Baselines[member] = base
-		}
-	}
-	o := &order{holding: h, target: t, wait: s}
-	k.start([]*order{o})
-	return o.err
+	k.start(unfailed(orders))
+}
+
+func errHoldChanged(h keysets.Holding, t target) error {
+	return fmt.Errorf("the hold of epoch %d has changed since it was shown; see `tae-node keyset usage %s`", t.epoch, h.Terms.Name)
 }
 
 // uncovered returns, sorted, the epochs that some member may still hold and that this node's

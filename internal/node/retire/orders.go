@@ -20,7 +20,8 @@ type order struct {
 	holding keysets.Holding
 	target  target
 	poll    poll      // the baselines of its wait
-	wait    *schedule // what start stores
+	held    *schedule // the hold that it releases
+	wait    *schedule // what start stores; nil only removes that hold
 	err     error
 }
 
@@ -124,9 +125,12 @@ func (k *Keeper) start(orders []*order) {
 		return
 	}
 	earlier := k.schedules.all()
+	var closing []*order
 	for _, o := range orders {
-		before := earlier[o.target]
-		o.wait.WasOpen = k.open(o.holding, o.target) || before != nil && before.WasOpen
+		if before := earlier[o.target]; o.wait != nil {
+			o.wait.WasOpen = k.open(o.holding, o.target) || before != nil && before.WasOpen
+			closing = append(closing, o)
+		}
 		k.schedules.set(o.target, o.wait)
 	}
 	if err := k.schedules.save(); err != nil {
@@ -136,7 +140,7 @@ func (k *Keeper) start(orders []*order) {
 		}
 		return
 	}
-	k.setOpen(orders, false)
+	k.setOpen(closing, false)
 }
 
 // cancel ends waits and sets holds. It opens a target if its wait closed it, or if reopen is set.

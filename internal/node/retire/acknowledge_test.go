@@ -1,0 +1,71 @@
+package retire
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/secret"
+)
+
+// Of the holds that are released during another write, one had no wait, and one changes meanwhile.
+func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
+	const holds, withoutWait, cancelled = 10, 1, 2
+	s := newScene(t)
+	k, keyset := s.k, s.target.keyset
+	sim, writes := disk.NewSim(), 0
+	sealer, err := store.NewSealer(sim, secret.New([]byte("p")), store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1})
+	must(t, err)
+	k.schedules.records = sealer.Records()
+	sim.CrashIf(func(op, _ string) bool {
+		if op == "rename" {
+			writes++
+		}
+		return false
+	})
+	s.holding.Terms.Epoch = holds + 1
+	for epoch := uint16(1); epoch <= holds; epoch++ {
+		s.holding.Retired[epoch] = keysets.Retired{Closed: true}
+		k.schedules.set(target{keyset, epoch}, &schedule{Hold: holdRestored, After: time.Hour})
+	}
+	k.schedules.set(target{keyset, withoutWait}, &schedule{Hold: holdRestored})
+
+	var group sync.WaitGroup
+	var errs [holds + 1]error
+	k.acting.Lock()
+	for epoch := uint16(1); epoch <= holds; epoch++ {
+		group.Go(func() {
+			errs[epoch] = k.release(t.Context(), k.poller(), s.holding, admin.Hold{Epoch: epoch, Reason: holdRestored})
+		})
+	}
+	for len(k.releases) < holds {
+		runtime.Gosched()
+	}
+	k.schedules.set(target{keyset, cancelled}, &schedule{Hold: "cancelled"})
+	k.acting.Unlock()
+	group.Wait()
+
+	if writes != 1 {
+		t.Errorf("%d writes", writes)
+	}
+	for epoch := uint16(1); epoch <= holds; epoch++ {
+		got := k.schedules.get(target{keyset, epoch})
+		var ok bool
+		switch epoch {
+		case withoutWait:
+			ok = errs[epoch] == nil && got == nil
+		case cancelled:
+			ok = errs[epoch] != nil && got.Hold == "cancelled"
+		default:
+			ok = errs[epoch] == nil && got.Hold == "" && got.After == time.Hour
+		}
+		if !ok {
+			t.Errorf("epoch %d: %+v, %v", epoch, got, errs[epoch])
+		}
+	}
+}
