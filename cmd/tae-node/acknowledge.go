@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
@@ -103,7 +104,7 @@ func (s *selection) acknowledge(reviews []*admin.Review, yes bool) error {
 	})
 	switch len(failures) {
 	case 0:
-		fmt.Fprintf(cli.Notes(s.c), "acknowledged on this node: %s\n", strings.Join(names, ", "))
+		fmt.Fprintf(cli.Notes(s.c), "acknowledged on this node: %s\n", bulk.Names(names))
 		return nil
 	case len(names):
 		return adminExit(errors.Join(failures...))
@@ -111,11 +112,12 @@ func (s *selection) acknowledge(reviews []*admin.Review, yes bool) error {
 	return exit.With(exit.Partial, fmt.Errorf("%d of %d failed:\n%v", len(failures), len(names), errors.Join(failures...)))
 }
 
-// eachKeyset calls f with the index of each name, a few at a time, and returns the failures.
+// eachKeyset calls f with the index of each name, many at a time, and returns the failures. The node stores
+// simultaneous acknowledgements together. Their polls stay below its 128 calls to one member.
 func eachKeyset(names []string, f func(i int) error) []error {
 	errs := make([]error, len(names))
 	var group errgroup.Group
-	group.SetLimit(8)
+	group.SetLimit(64)
 	for i, name := range names {
 		group.Go(func() error {
 			if err := f(i); err != nil {
@@ -136,10 +138,16 @@ const (
 )
 
 func printReviews(out io.Writer, reviews []*admin.Review) {
-	var risks, elsewhere []string
+	var lines, risks, left, elsewhere []string
 	for _, r := range reviews {
-		risks = append(risks, printPrecautions(out, r)...)
+		itsLines, itsRisks := describePrecautions(r)
+		lines, risks = append(lines, itsLines...), append(risks, itsRisks...)
+		left = append(left, describeLeft(r)...)
 		elsewhere = append(elsewhere, r.Elsewhere...)
+	}
+	const listing = "`--dry-run --json` shows each keyset"
+	for _, line := range bulk.Lines(lines, listing) {
+		fmt.Fprintln(out, line)
 	}
 	if len(risks) > 0 {
 		fmt.Fprintln(out, "\nThis could be lost with the old epochs, unless they are recalled from an archive:")
@@ -148,24 +156,31 @@ func printReviews(out io.Writer, reviews []*admin.Review) {
 		}
 		fmt.Fprintln(out)
 	}
-	for _, r := range reviews {
-		if len(r.Left) > 0 {
-			fmt.Fprintf(out, "Left in keyset %s:\n", r.Keyset)
-			printObstacles(out, r.Left)
-		}
-		if d := r.Deletion; d != nil && d.State == admin.DestructionHeld {
-			fmt.Fprintf(out, "Left in keyset %s: its deletion is %v\n  to schedule it again: %s --dir DIR\n\n", r.Keyset, d, d.Command)
-		}
+	for _, text := range bulk.Lines(left, listing) {
+		fmt.Fprintln(out, text)
 	}
 	if len(elsewhere) > 0 {
 		fmt.Fprintf(out, "Run this command on %s too.\n", strings.Join(slices.Compact(slices.Sorted(slices.Values(elsewhere))), ", "))
 	}
 }
 
-// printPrecautions prints one line for each, and returns their risks.
-func printPrecautions(out io.Writer, r *admin.Review) (risks []string) {
+// describeLeft returns a paragraph for each kind of obstacle that no acknowledgement ends.
+func describeLeft(r *admin.Review) (paragraphs []string) {
+	if len(r.Left) > 0 {
+		var obstacles strings.Builder
+		printObstacles(&obstacles, r.Left)
+		paragraphs = append(paragraphs, fmt.Sprintf("Left in keyset %s:\n%s", r.Keyset, strings.TrimSuffix(obstacles.String(), "\n")))
+	}
+	if d := r.Deletion; d != nil && d.State == admin.DestructionHeld {
+		paragraphs = append(paragraphs, fmt.Sprintf("Left in keyset %s: its deletion is %v\n  to schedule it again: %s --dir DIR\n", r.Keyset, d, d.Command))
+	}
+	return paragraphs
+}
+
+// describePrecautions returns one line for each, and their risks.
+func describePrecautions(r *admin.Review) (lines, risks []string) {
 	line := func(risk, format string, args ...any) {
-		fmt.Fprintf(out, "keyset %s: %s\n", r.Keyset, fmt.Sprintf(format, args...))
+		lines = append(lines, fmt.Sprintf("keyset %s: %s", r.Keyset, fmt.Sprintf(format, args...)))
 		risks = append(risks, risk)
 	}
 	for _, h := range r.Holds {
@@ -182,8 +197,8 @@ func printPrecautions(out io.Writer, r *admin.Review) (risks []string) {
 		line(riskOfRemoved, "removed clients have written (%s); they will need no store", strings.Join(r.RemovedWriters, ", "))
 	}
 	for _, loss := range r.Losses {
-		fmt.Fprintf(out, "keyset %s: store %q of %s has objects of the purged epoch %d; they are lost for good unless you recall it from the shipped copies before %s, and no alert will remind you\n",
-			r.Keyset, loss.Store.Name, loss.Store.Reporter, loss.Epoch, loss.ShippedUntil.Format(time.RFC3339))
+		lines = append(lines, fmt.Sprintf("keyset %s: store %q of %s has objects of the purged epoch %d; they are lost for good unless you recall it from the shipped copies before %s, and no alert will remind you",
+			r.Keyset, loss.Store.Name, loss.Store.Reporter, loss.Epoch, loss.ShippedUntil.Format(time.RFC3339)))
 	}
-	return risks
+	return lines, risks
 }
