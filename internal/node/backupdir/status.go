@@ -1,6 +1,7 @@
 package backupdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -162,7 +163,9 @@ func (w *Writer) Files() []admin.BackupFile {
 		}
 	}
 	w.mu.Unlock()
-	slices.SortStableFunc(files, func(a, b admin.BackupFile) int { return strings.Compare(a.Keyset+" "+a.ID, b.Keyset+" "+b.ID) })
+	slices.SortFunc(files, func(a, b admin.BackupFile) int {
+		return cmp.Or(strings.Compare(a.Keyset, b.Keyset), strings.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Attempt, b.Attempt))
+	})
 	return files
 }
 
