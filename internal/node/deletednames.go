@@ -5,12 +5,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 )
 
-// deletedNamesEvery is the time between two comparisons. Until then, the other members refuse a
-// deleted name for this one.
+// deletedNamesEvery is the time between two comparisons, which grows to a minute with many keysets.
+// Until then, the other members refuse a deleted name for this one.
 const deletedNamesEvery = 10 * time.Second
 
 // followDeletions takes over the names of the keysets that the other nodes have deleted, until ctx ends.
@@ -19,7 +20,7 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(deletedNamesEvery):
+		case <-time.After(deletedNamesEvery + 10*pace.Pause(n.keysets.FileCount())):
 		}
 		places := n.roster.Others()
 		statuses := make([]*protocol.NodeStatus, len(places))
