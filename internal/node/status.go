@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/subtle"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -24,7 +26,7 @@ func (n *Node) visible(caller protocol.Caller, body []byte) []keysets.Status {
 	}
 	// A client that names a deleted keyset needs no right. One that was revoked before the deletion
 	// would otherwise take the keyset for lost.
-	list := n.keysets.Select(func(name string) bool { return named[name] })
+	list := n.keysets.Select(func(name string) bool { return named[name] }, slices.Collect(maps.Keys(named))...)
 	return slices.DeleteFunc(list, func(k keysets.Status) bool { return !k.Deleted && !n.gate.Visible(caller, k.Name) })
 }
 
@@ -42,11 +44,12 @@ type sharedStatus struct {
 	response []byte
 }
 
-// A statusBasis changes whenever the node begins or ceases to serve something, other than by
-// `keyset disable`. That and the progress of ceremonies show once the response expires.
+// A statusBasis changes whenever the node begins or ceases to serve something. The progress of
+// ceremonies and repairs shows once the response expires, after at most 30 s.
 type statusBasis struct {
 	server                   weak.Pointer[protocol.Server] // weak, since it has keys that may be destroyed
 	rules                    *policy.Rules
+	disabled                 protocol.KeysetID // the XOR of their IDs
 	records, corrupted, held bool
 }
 
@@ -55,10 +58,16 @@ func (n *Node) statusForNode(caller protocol.Caller) []byte {
 	s := &n.shared
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	basis := statusBasis{weak.Make(n.keysets.Server()), n.gate.Rules(), n.auditor.records(), n.keysets.Corrupted(), n.access.Hold() != nil}
+	var disabled protocol.KeysetID
+	for _, id := range n.keysets.KeysetIDs() {
+		if n.keeper.Disabled(id) {
+			subtle.XORBytes(disabled[:], disabled[:], id[:])
+		}
+	}
+	basis := statusBasis{weak.Make(n.keysets.Server()), n.gate.Rules(), disabled, n.auditor.records(), n.keysets.Corrupted(), n.access.Hold() != nil}
 	if basis != s.basis || !time.Now().Before(s.expires) {
 		status := n.status(caller)
-		s.basis, s.expires = basis, time.Now().Add(pace.Pause(len(status.Keysets)))
+		s.basis, s.expires = basis, time.Now().Add(6*pace.Pause(len(status.Keysets)))
 		s.response = statusResponse(status)
 	}
 	return slices.Clone(s.response)

@@ -220,6 +220,11 @@ func TestIdleNodesShowNothing(t *testing.T) {
 		if status() == before {
 			t.Error("the status lacks a new epoch")
 		}
+		before = status()
+		must(t, node.ControlOf(c.Node(1)).Keeper.SetDisabled(tenant(1), true))
+		if status() == before {
+			t.Error("the status lacks a disabled keyset")
+		}
 	})
 }
 
