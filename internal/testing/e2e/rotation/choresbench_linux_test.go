@@ -31,7 +31,7 @@ var (
 	choreKeysets  = flag.String("chore-keysets", "200,2000", "BenchmarkChores: the numbers of keysets")
 	choreSuite    = flag.String("chore-suite", "tae1", "BenchmarkChores: their suite")
 	choreOnly     = flag.String("chore-only", laterChores, "BenchmarkChores: what follows the sign-ups; destroy needs epoch and pass, and evict needs replace")
-	choreIdle     = flag.Duration("chore-idle", time.Minute, "BenchmarkChores: how long it measures idle nodes")
+	choreIdle     = flag.Duration("chore-idle", 5*time.Minute, "BenchmarkChores: how long it measures idle nodes, at the last size; a census comes every five minutes")
 	chorePrevious = flag.Int("chore-previous", 0, "BenchmarkChores: how many of the four nodes, from n2 on, run the programs in "+e2e.PreviousVar)
 	choreKill     = flag.String("chore-kill", "", "BenchmarkChores: kill a node during each chore, and restart it as the `same` or the previous program")
 	choreVictim   = flag.Int("chore-victim", 1, "BenchmarkChores: which of n1 to n3 is killed; n1 proposes")
@@ -312,6 +312,9 @@ func (c *chores) deleteAll() {
 
 // idle measures the nodes at rest, and then the earlier programs in the same directories.
 func (c *chores) idle() {
+	if !strings.HasSuffix(","+*choreKeysets, fmt.Sprint(",", c.keysets)) {
+		return
+	}
 	present := c.measureIdle("idle")
 	if os.Getenv(e2e.PreviousVar) == "" || *chorePrevious > 0 {
 		return
