@@ -40,7 +40,7 @@ var errNotNamed = errors.New("sent a certificate that does not name this node")
 func (ft fetcher) askCertificates(ctx context.Context, t peer.Transport, name string, problems map[string]string) ([]shownCertificate, error) {
 	byEpoch, unsure := map[uint16][]shownCertificate{}, false
 	for _, place := range ft.roster.Others() {
-		certs, err := ft.askCertificate(ctx, t, place, name)
+		certs, err := ft.askCertificate(ctx, t, place, name, byEpoch)
 		if err != nil {
 			problems[ft.roster.Name(place)] = err.Error()
 			unsure = unsure || !errors.Is(err, errNotNamed) && !peer.RefusedWith(err, protocol.CodeUnknownKeyset)
@@ -76,7 +76,7 @@ func (ft fetcher) askCertificates(ctx context.Context, t peer.Transport, name st
 	return all, nil
 }
 
-func (ft fetcher) askCertificate(ctx context.Context, t peer.Transport, place int, name string) (valid []*protocol.Certificate, err error) {
+func (ft fetcher) askCertificate(ctx context.Context, t peer.Transport, place int, name string, verified map[uint16][]shownCertificate) (valid []*protocol.Certificate, err error) {
 	ctx, cancel := context.WithTimeout(ctx, peer.CallTimeout)
 	defer cancel()
 	answer, err := t.Call(ctx, place, peer.CertificateRequest(name))
@@ -88,6 +88,10 @@ func (ft fetcher) askCertificate(ctx context.Context, t peer.Transport, place in
 		return nil, err
 	}
 	for _, cert := range certs {
+		if i := slices.IndexFunc(verified[cert.Epoch], func(s shownCertificate) bool { return s.cert.Equal(cert) }); i >= 0 {
+			valid = append(valid, verified[cert.Epoch][i].cert)
+			continue
+		}
 		if _, err := cert.VerifyAmong(ft.roster.Keys()); err != nil {
 			return valid, err
 		}
