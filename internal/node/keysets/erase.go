@@ -34,6 +34,11 @@ func (m *Manager) settleOnly(keysets []protocol.KeysetID, rebuild func()) {
 	for _, keyset := range keysets {
 		m.carryOver(m.table.view(keyset))
 		m.startup.holdCompleted(keyset)
+		for _, c := range m.table.byKeyset[keyset] {
+			if c.attempt.Phase() == keygen.Complete {
+				m.certified[c.certDigest()] = keyset
+			}
+		}
 	}
 	rebuild()
 	for _, keyset := range keysets {
