@@ -29,7 +29,7 @@ func (m *model) choose(f doctor.Finding) (remedy admin.Remedy, found bool) {
 	k := m.keysetOf(f)
 	ending := k != nil && (k.state == awaitsDeletion || k.state == erased)
 	// A deletion was cancelled before the keyset was disabled. The operator repeats that order too.
-	cancelled := k != nil && !ending && strings.Contains(f.Text, "deletion held")
+	cancelled := k != nil && !ending && slices.ContainsFunc(f.Remedies, cancelsDeletion)
 	agrees := map[admin.Effect]bool{
 		admin.Completes: true,
 		admin.Undoes:    cancelled || k != nil && k.state == active,
@@ -40,6 +40,11 @@ func (m *model) choose(f doctor.Finding) (remedy admin.Remedy, found bool) {
 		return admin.Remedy{}, false
 	}
 	return f.Remedies[i], true
+}
+
+func cancelsDeletion(r admin.Remedy) bool {
+	deletes := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset delete ") }
+	return r.Effect == admin.Undoes && slices.ContainsFunc(r.Commands, deletes)
 }
 
 // intends reports whether a finding only describes what the operators want.
@@ -65,10 +70,12 @@ func (l *life) findings(j *job) []doctor.Finding {
 	return slices.DeleteFunc(report.Findings, l.intends)
 }
 
-// followDoctors follows the advice of every node, until none has any and all are ready.
-func (l *life) followDoctors() {
+// followDoctors follows the advice of every node, until none has any and all are ready. It reports
+// whether there was a remedy to follow.
+func (l *life) followDoctors() (advised bool) {
 	o := newOperators(l)
 	l.await(adviceHeals, func() error { return errors.Join(o.consult(l.nodes, false), l.unready()) })
+	return len(o.rounds) > 0
 }
 
 // operators remember what the doctors have said during one step.

@@ -26,7 +26,7 @@ func (l *life) initClient(machine, name string) {
 	l.run(machine, l.page("install.md", "## 6. Add an application", "tae-client init", "shop", name, "n1.pub n2.pub n3.pub n4.pub", descriptors))
 }
 
-func (l *life) giveClusterFile(machine string) {
+func (l *life) giveClusterFile(machines ...string) {
 	const page, heading = "operations/clients.md", "## Give a client the cluster file"
 	operator := l.founders()[0]
 	l.run(operator, "cp ../repository/access.yaml .")
@@ -35,7 +35,7 @@ func (l *life) giveClusterFile(machine string) {
 		export = strings.Replace(export, "\n", " || test $? = 1\n", 1)
 	}
 	l.insist(commandsWork, operator, export)
-	l.run(machine, fmt.Sprintf("cp ../%s/next.yaml .\n", operator)+l.page(page, heading, "mv next.yaml"))
+	l.runAll(machines, fmt.Sprintf("cp ../%s/next.yaml .\n", operator)+l.page(page, heading, "mv next.yaml"))
 }
 
 // accessFile returns the next version, with the clients of the model.
@@ -176,8 +176,12 @@ func (l *life) write(args []string) {
 		inventoryOf(word), plaintext(word, object), nameOf(word), objectFile(word, object)))
 }
 
+func readCommand(word string, object int) string {
+	return fmt.Sprintf("tae-client decrypt --keyset %s %s", nameOf(word), objectFile(word, object))
+}
+
 func (l *life) read(machine, word string, object int) *job {
-	return l.try(machine, fmt.Sprintf("tae-client decrypt --keyset %s %s", nameOf(word), objectFile(word, object)))
+	return l.try(machine, readCommand(word, object))
 }
 
 // list saves the file of tenants to erase.
@@ -195,7 +199,7 @@ func (l *life) order(args []string) {
 
 func (l *life) disable(args []string) {
 	l.order(args)
-	l.awaitRefusal("shop", args[0])
+	l.awaitRefusal(args[0], "shop")
 }
 
 // giveOrder brings a keyset into the model's state on some nodes.

@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/node/admin"
 )
 
 // An invariant is what must hold after each step.
@@ -19,6 +23,7 @@ const (
 	dataIsReadable invariant = "every object of an active keyset decrypts"
 	deniedIsDenied invariant = "no key reads what the model denies it"
 	deletionsHold  invariant = "every member has each deletion, and completes it"
+	erasedIsGone   invariant = "if a keyset counts as erased, no member has its keys"
 	lateIsHarmless invariant = "a late operator makes no node unready"
 	adviceHeals    invariant = "once all advice was followed, the cluster is healthy"
 )
@@ -69,15 +74,24 @@ func watch(seen func() bool) bool {
 
 // check tests the invariants that apply.
 func (l *life) check() {
-	l.checkData()
-	l.checkDenials()
-	l.await(deletionsHold, l.deletions)
+	l.checkKeysets()
 	if l.late != "" && len(l.owed[l.late]) > 0 {
 		l.watchReadiness()
 	}
 	if l.complete() {
-		l.followDoctors()
+		if advised := l.followDoctors(); advised {
+			l.checkKeysets() // the advice may have done harm
+		}
+		l.await(deletionsHold, l.heldDeletions)
 	}
+}
+
+func (l *life) checkKeysets() {
+	l.checkData()
+	l.checkDenials()
+	l.await(deletionsHold, l.deletions)
+	l.checkUnerased()
+	l.await(deniedIsDenied, l.suspensions)
 }
 
 func (l *life) checkData() {
@@ -96,56 +110,133 @@ func (l *life) checkData() {
 
 // checkDenials spares the suspended keysets, since a read could hold a destruction there.
 func (l *life) checkDenials() {
-	for _, k := range l.keys {
-		for _, word := range l.in(active) {
+	for _, word := range l.in(active) {
+		var machines []string
+		for _, k := range l.keys {
 			if !l.mayRead(k, word) {
-				l.awaitRefusal(k.machine, word)
+				machines = append(machines, k.machine)
 			}
 		}
+		l.awaitRefusal(word, machines...)
 	}
 }
 
 // awaitRefusal relies on the client, which asks further nodes until it finds a quorum.
-func (l *life) awaitRefusal(machine, word string) {
+func (l *life) awaitRefusal(word string, machines ...string) {
 	l.await(deniedIsDenied, func() error {
-		if l.read(machine, word, 0).err == nil {
-			return fmt.Errorf("%s reads the first object of %s", machine, word)
+		for i, j := range l.together(machines, readCommand(word, 0)) {
+			if j.err == nil {
+				return fmt.Errorf("%s reads the first object of %s", machines[i], word)
+			}
+			if !isRefusal(j.exitCode, j.err.Error()) {
+				return fmt.Errorf("a read has failed, but the nodes have not refused it: %w", j.err)
+			}
 		}
 		return nil
 	})
 }
 
-// deletions returns what is wrong with them. None is completed while a node is down.
-func (l *life) deletions() error {
-	for _, word := range l.in(awaitsDeletion, erased) {
+// isRefusal reports whether the nodes have refused a client's command. They take no connection from a
+// revoked key, which therefore gets the exit code of an outage.
+func isRefusal(exitCode int, output string) bool {
+	shutOut := exitCode == exit.Quorum && strings.Contains(output, "no reachable node admits this client")
+	return shutOut || exitCode == exit.Denied
+}
+
+// everyMember returns what a check finds wrong with the entries that the present members have for some keysets.
+func (l *life) everyMember(words []string, check func(word string, epochs []admin.KeysetInfo) error) error {
+	for _, word := range words {
 		for _, node := range l.present(word) {
 			status, err := l.status(node)
 			if err != nil {
 				return err
 			}
-			var states []keystate.State
-			scheduled := false
-			for _, k := range status.Keysets {
-				if k.Name == nameOf(word) {
-					states = append(states, k.Kind)
-					scheduled = scheduled || k.Deletion != nil
-				}
-			}
-			over := l.keysets[word].state == erased
-			switch deleted := serving.IsDeleted(states); {
-			case over && deleted:
-			case !scheduled:
-				return fmt.Errorf("%s has no deletion of %s, whose epochs are %v", node, word, states)
-			case over && l.complete():
-				return fmt.Errorf("%s has not completed the deletion of %s, whose epochs are %v", node, word, states)
+			epochs := slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return k.Name != nameOf(word) })
+			if err := check(word, epochs); err != nil {
+				return fmt.Errorf("%s %w; its epochs of %s are %v", node, err, nameOf(word), statesOf(epochs))
 			}
 		}
 	}
-	if gone := l.in(erased); len(gone) > 0 && l.complete() {
-		l.list("shop", gone...)
-		return l.try("shop", l.page("tenants.md", "## Erase tenants", "--expect erased")).err
-	}
 	return nil
+}
+
+func statesOf(epochs []admin.KeysetInfo) (states []keystate.State) {
+	for _, k := range epochs {
+		states = append(states, k.Kind)
+	}
+	return states
+}
+
+// suspensions stands for the reads that checkDenials spares.
+func (l *life) suspensions() error {
+	words := l.suspended()
+	if len(words) == 0 {
+		return nil
+	}
+	l.list("shop", words...)
+	seen := l.try("shop", "tae-client keyset state --names week-12.txt --expect disabled")
+	return errors.Join(seen.err, l.everyMember(words, func(_ string, epochs []admin.KeysetInfo) error {
+		if !slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Disabled }) {
+			return errors.New("has not disabled a keyset")
+		}
+		return nil
+	}))
+}
+
+// deletions returns what is wrong with them. None is completed while a node is down.
+func (l *life) deletions() error {
+	err := l.everyMember(l.in(awaitsDeletion, erased), func(word string, epochs []admin.KeysetInfo) error {
+		scheduled := slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Deletion != nil })
+		over := l.keysets[word].state == erased
+		switch {
+		case over && serving.IsDeleted(statesOf(epochs)):
+		case !scheduled:
+			return errors.New("lacks a deletion")
+		case over && l.complete():
+			return errors.New("has not completed a deletion")
+		}
+		return nil
+	})
+	if gone := l.in(erased); err == nil && len(gone) > 0 && l.complete() {
+		return l.confirmErasure(gone...).err
+	}
+	return err
+}
+
+// heldDeletions finds those that would not end after their wait, which no life outlasts.
+func (l *life) heldDeletions() error {
+	return l.everyMember(l.in(awaitsDeletion), func(_ string, epochs []admin.KeysetInfo) error {
+		for _, k := range epochs {
+			if k.Deletion != nil && k.Deletion.State.NeedsOperator() {
+				return fmt.Errorf("has a deletion that is %v", k.Deletion)
+			}
+		}
+		return nil
+	})
+}
+
+// checkUnerased fails at once if the application can confirm an erasure too early.
+func (l *life) checkUnerased() {
+	for _, word := range l.in(awaitsDeletion, erased) {
+		if l.keysets[word].state == erased && !l.isOwed(word) {
+			continue
+		}
+		l.await(commandsWork, func() error {
+			j := l.confirmErasure(word)
+			if j.err == nil {
+				l.require(erasedIsGone, fmt.Errorf("%s counts as erased before every member has deleted it", word))
+			}
+			if j.exitCode != exit.Partial {
+				return j.err
+			}
+			return nil
+		})
+	}
+}
+
+func (l *life) confirmErasure(words ...string) *job {
+	l.list("shop", words...)
+	return l.try("shop", l.page("tenants.md", "## Erase tenants", "--expect erased"))
 }
 
 // watchReadiness fails if a node stays unready. One probe may fail on a slow machine.

@@ -92,6 +92,11 @@ func (m *model) present(word string) []string {
 	return slices.DeleteFunc(members, func(node string) bool { return slices.Contains(m.owed[node], word) })
 }
 
+// isOwed reports whether some operator has missed a keyset's last order.
+func (m *model) isOwed(word string) bool {
+	return slices.ContainsFunc(m.nodes, func(node string) bool { return slices.Contains(m.owed[node], word) })
+}
+
 // complete reports whether every node runs, and every operator is there.
 func (m *model) complete() bool { return m.down == "" && m.late == "" }
 
@@ -108,6 +113,13 @@ func (m *model) keyOf(client string) *key {
 		}
 	}
 	return nil
+}
+
+func (m *model) keyMachines() (machines []string) {
+	for _, k := range m.keys {
+		machines = append(machines, k.machine)
+	}
+	return machines
 }
 
 // mayRead reports whether a key may read the first object of a keyset.
@@ -168,13 +180,9 @@ func (m *model) restore(node string, older bool) {
 func (m *model) replace(old string) {
 	successor := m.nextName()
 	m.nodes = append(without(m.nodes, old), successor)
-	for _, word := range m.unerased() {
-		k := m.keysets[word]
+	for _, k := range m.keysets { // of an erased one, the successor takes over the name
 		k.members = append(without(k.members, old), successor)
 		k.exposed = k.state == awaitsDeletion
-	}
-	for _, word := range m.in(erased) {
-		m.keysets[word].members = without(m.keysets[word].members, old)
 	}
 	delete(m.owed, old)
 	delete(m.kept, old)

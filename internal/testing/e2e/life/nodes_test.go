@@ -152,8 +152,7 @@ func (l *life) addNode([]string) {
 	node := l.prepare()
 	l.followReports(l.runAll(l.founders(), fmt.Sprintf("tae-node cluster add ../%s/%[1]s.pub --json --dir node", node))...)
 	l.confirmBackups(node)
-	l.giveClusterFile("shop")
-	l.giveClusterFile("rotator")
+	l.giveClusterFile(append(l.keyMachines(), "shop", "rotator")...)
 }
 
 // replace takes the steps for a stolen node, to which those for a lost one lead too.
@@ -170,8 +169,12 @@ func (l *life) replace(args []string) {
 	}
 	l.confirmBackups(node)
 	names := []string{"n5.pub", fmt.Sprintf("../%s/%[1]s.pub --json", node), "n4", old, "n5", node, "n1", l.founders()[0], "7d", "2s"}
-	replaced := l.runAll(l.nodes, l.page(page, heading, "cluster replace", names...))
-	l.runAll(l.holders(), l.page(page, heading, "keyset accept", names...))
+	firstPage, firstHeading := "operations/membership.md", "## Replace a lost node"
+	if stolen {
+		firstPage, firstHeading = page, heading
+	}
+	replaced := l.runAll(l.nodes, l.page(firstPage, firstHeading, "cluster replace", names...))
+	l.runAll(l.holders(), l.page(firstPage, firstHeading, "keyset accept", names...))
 	l.followReports(replaced...)
 	if !stolen {
 		l.acknowledge(l.holders()...)
@@ -186,6 +189,9 @@ func (l *life) replace(args []string) {
 		}
 		return j.err
 	})
+	if len(l.keys) > 0 { // a revoked key cannot follow the change, and must still find every quorum
+		l.giveClusterFile(l.keyMachines()...)
+	}
 }
 
 // end shows that a sign-up and a new epoch still work. The operators then resume what is suspended.

@@ -204,9 +204,11 @@ func (l *life) startNodes(nodes ...string) {
 // stopNode does nothing if the node is stopped.
 func (l *life) stopNode(node string) {
 	if process := l.processes[node]; process != nil {
-		_ = process.Process.Signal(syscall.SIGTERM) // it may have crashed, as its log then shows
-		_ = process.Wait()
+		_ = process.Process.Signal(syscall.SIGTERM) // Wait tells if it has crashed
 		delete(l.processes, node)
+		if err := process.Wait(); err != nil {
+			l.require(commandsWork, fmt.Errorf("%s has not stopped in order, see its log: %w", node, err))
+		}
 	}
 }
 
