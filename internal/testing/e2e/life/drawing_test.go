@@ -5,24 +5,17 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
-// modelAfter returns the model after some steps, and those that did not apply.
-func modelAfter(t *testing.T, text string) (m *model, skipped []step) {
+func modelAfter(t *testing.T, text string) *model {
 	t.Helper()
 	steps, err := parseSteps(text)
 	e2e.OrFatal(t, err)
-	m = newModel()
-	for _, s := range steps {
-		if m.take(s) {
-			m.finish(s)
-		} else {
-			skipped = append(skipped, s)
-		}
-	}
-	return m, skipped
+	m, _ := rehearse(steps)
+	return m
 }
 
 func TestDrawnLives(t *testing.T) {
@@ -32,15 +25,20 @@ func TestDrawnLives(t *testing.T) {
 		if again := draw(seed, 20); len(steps) != 22 || !slices.Equal(steps, again) {
 			t.Fatalf("seed %d: got %v and %v, want the same 22 steps", seed, steps, again)
 		}
-		m, skipped := modelAfter(t, format(steps))
-		if len(skipped) > 0 || !m.complete() || len(m.suspended()) > 0 || len(m.owed) > 0 {
-			t.Errorf("%v: skipped %v, and ended with %+v", steps, skipped, m)
+		if m := modelAfter(t, format(steps)); !m.complete() || len(m.suspended()) > 0 || len(m.owed) > 0 {
+			t.Errorf("%v: ended with %+v", steps, m)
 		}
 		for i, s := range steps {
 			p, _ := s.parse()
 			drawn[p.name]++
+			if p.name == "late" {
+				if next, _ := steps[i+1].parse(); !next.missable {
+					t.Errorf("%v: the operator of step %d misses nothing", steps, i+1)
+				}
+			}
 			if seed < 5 {
-				modelAfter(t, format(slices.Delete(slices.Clone(steps), i, i+1))) // every sublist is a life
+				_, taken := rehearse(slices.Delete(slices.Clone(steps), i, i+1))
+				modelAfter(t, format(taken)) // every sublist gives a life
 			}
 		}
 	}
@@ -53,27 +51,50 @@ func TestDrawnLives(t *testing.T) {
 
 func TestEveryListedStepApplies(t *testing.T) {
 	for _, steps := range givenLives {
-		if _, skipped := modelAfter(t, steps); len(skipped) > 0 {
-			t.Errorf("%s: %v do not apply", steps, skipped)
-		}
+		modelAfter(t, steps)
 	}
 }
 
 func TestStepsThatDoNotApply(t *testing.T) {
 	for steps, want := range map[string]string{
-		"write:t1 install:orders install:tenants":                     "write:t1 install:tenants",
-		"install:orders erase:t2:2s enable:t2 cancel:t2 signup:t2":    "enable:t2 cancel:t2 signup:t2",
-		"install:orders stop:n1 stop:n2 yearly restore:n2:fresh":      "stop:n2 yearly restore:n2:fresh",
-		"install:orders restore:n1:older":                             "restore:n1:older",
-		"install:orders erase:t1:30d replace:n4:lost replace:n3:lost": "replace:n3:lost",
-		"install:orders end write:t1":                                 "write:t1",
+		"write:t1 install:orders install:tenants":                     "install:orders",
+		"install:orders erase:t2:2s enable:t2 cancel:t2 signup:t2":    "install:orders erase:t2:2s",
+		"install:orders stop:n1 stop:n2 yearly restore:n2:fresh":      "install:orders stop:n1",
+		"install:orders restore:n1:older rotate erase:t2:3d":          "install:orders",
+		"install:orders erase:t1:30d replace:n4:lost replace:n3:lost": "install:orders erase:t1:30d replace:n4:lost",
+		"install:orders end write:t1":                                 "install:orders end",
 	} {
-		if _, skipped := modelAfter(t, steps); format(skipped) != want {
-			t.Errorf("%s: got %v, want %s", steps, skipped, want)
+		if _, taken := rehearse(split(steps)); format(taken) != want {
+			t.Errorf("%s: got %v, want %s", steps, taken, want)
+		}
+		if _, err := parseSteps(steps); err == nil {
+			t.Errorf("%s is accepted as a life", steps)
 		}
 	}
-	if _, err := parseSteps("install:orders rotate"); err == nil {
-		t.Error("an unknown procedure is accepted")
+}
+
+func TestKindsOfSteps(t *testing.T) {
+	counted := &tally{counts: map[string]int{}}
+	counted.add(split("install:tenants grant:c1:orders2 grant:c2:t1 erase:t2:2s restore:n12:older"))
+	if want := "    1 erase:2s\n    2 grant\n    1 install:tenants\n    1 restore:older\n"; counted.String() != want {
+		t.Errorf("got\n%swant\n%s", counted, want)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	for _, c := range []struct {
+		exitCode int
+		output   string
+		want     bool
+	}{
+		{exit.Denied, "denied by policy: no node lets this client use keyset orders", true},
+		{exit.Quorum, "quorum unavailable: no reachable node admits this client", true},
+		{exit.Quorum, "quorum unavailable: no node answered", false},
+		{exit.Input, "open orders.0.tae: no such file or directory", false},
+	} {
+		if got := isRefusal(c.exitCode, c.output); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
 	}
 }
 
@@ -92,7 +113,7 @@ func TestOwedOrders(t *testing.T) {
 		{"backup:n3 erase:t2:2s", "restore:n3:fresh", nil},
 		{"erase:t2:30d", "end", []string{"t2"}},
 	} {
-		m, _ := modelAfter(t, "install:orders "+c.before)
+		m := modelAfter(t, "install:orders "+c.before)
 		applies := m.take(c.last)
 		if got := m.finish(c.last)["n3"]; !applies || !slices.Equal(got, c.want) {
 			t.Errorf("%s %s: got %v, want %v", c.before, c.last, got, c.want)
@@ -101,18 +122,18 @@ func TestOwedOrders(t *testing.T) {
 }
 
 func TestReusedNameInheritsNothing(t *testing.T) {
-	m, _ := modelAfter(t, "install:orders client:c1:none grant:c1:t1")
+	m := modelAfter(t, "install:orders client:c1:none grant:c1:t1")
 	if k := m.keys[0]; !m.mayRead(k, "t1") || m.mayRead(k, "t2") {
 		t.Errorf("got %+v, want a key that reads only t1", k)
 	}
-	m, _ = modelAfter(t, "install:orders client:c1:reads grant:c1:t1 revoke:c1 client:c1:none")
+	m = modelAfter(t, "install:orders client:c1:reads grant:c1:t1 revoke:c1 client:c1:none")
 	if len(m.keys) != 2 || m.mayRead(m.keys[0], "t1") || m.mayRead(m.keys[1], "t1") {
 		t.Errorf("got %+v, want two keys that read nothing", m.keys)
 	}
 }
 
 func TestChoiceOfRemedy(t *testing.T) {
-	m, _ := modelAfter(t, "install:orders signup:t3 disable:t2 erase:t3:2s")
+	m := modelAfter(t, "install:orders signup:t3 disable:t2 erase:t3:2s")
 	offered := func(effects ...admin.Effect) (remedies []admin.Remedy) {
 		for _, effect := range effects {
 			remedies = append(remedies, admin.Remedy{Effect: effect, Commands: []admin.Command{{}}})
@@ -143,7 +164,7 @@ func TestShrink(t *testing.T) {
 	steps, err := parseSteps("install:orders signup:t3 write:t1 stop:n2 disable:t3 start:n2 yearly")
 	e2e.OrFatal(t, err)
 	got := shrink(steps, func(steps []step) bool {
-		m, _ := modelAfter(t, format(steps))
+		m := modelAfter(t, format(steps))
 		return len(m.in(disabled)) > 0
 	})
 	if want := "install:orders signup:t3 disable:t3"; format(got) != want {

@@ -40,23 +40,19 @@ func (l *life) require(i invariant, err error) {
 	}
 }
 
-const (
-	// patience bounds every wait. It is long, so that a slow machine breaks no invariant.
-	patience = 3 * time.Minute
-	// catchUpTime is how long the nodes of an idle machine take to learn of each other's changes.
-	catchUpTime = 11 * time.Second
-)
+// catchUpTime is how long the nodes of an idle machine take to learn of each other's changes.
+const catchUpTime = 11 * time.Second
 
 // await polls until a check passes.
 func (l *life) await(i invariant, check func() error) {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(*patience)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := check()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			l.require(i, err)
+			l.require(i, fmt.Errorf("after %v: %w", *patience, err))
 		}
 		time.Sleep(pause)
 	}
@@ -259,7 +255,7 @@ func (l *life) unready() error {
 }
 
 func probe(address string) error {
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: *patience}
 	response, err := client.Get("http://" + address + "/readyz")
 	if err != nil {
 		return err

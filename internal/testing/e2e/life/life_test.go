@@ -6,6 +6,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,9 +17,11 @@ import (
 
 var (
 	newSeeds   = flag.Int("life-seeds", 0, "run this many lives from new seeds, in place of the fixed ones")
-	lifeLength = flag.Int("life-length", 20, "the steps of each life of -life-seeds")
+	lifeLength = flag.Int("life-length", 20, "the steps of each life of -life-seeds, between its installation and its end")
 	givenSteps = flag.String("life-steps", "", "run only the life with these steps")
 	shrinking  = flag.Bool("life-shrink", false, "drop steps from a life that fails, for as long as the same invariant does")
+	// patience is long, so that a slow machine breaks no invariant.
+	patience = flag.Duration("life-patience", 3*time.Minute, "the limit of each wait, and so the time that a life takes to fail")
 )
 
 // fixedSeeds are the drawn lives that always run, each with fixedLength steps.
@@ -31,8 +35,8 @@ var givenLives = map[string]string{
 	"restore from before an erasure":     "install:orders backup:n3 erase:t2:2s restore:n3:older",
 	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
 	"restore from before a rotation":     "install:orders backup:n3 signup:t3 yearly restore:n3:older",
-	"restore during a deletion":          "install:orders erase:t2:30d restore:n3:fresh",
-	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen",
+	"restore during a deletion":          "install:orders erase:t2:30d restore:n3:fresh cancel:t2",
+	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
 	"rotation beside a suspended tenant": "install:orders disable:t2 yearly enable:t2",
 	"late operator of an erasure":        "install:orders late:n3 erase:t2:30d",
 	"sign-ups on nodes without a keyset": "install:tenants add signup:t3",
@@ -41,24 +45,26 @@ var givenLives = map[string]string{
 }
 
 func TestLife(t *testing.T) {
-	testtier.Long(t)
+	held := &tally{counts: map[string]int{}}
 	run := func(name, text string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			steps, err := parseSteps(text)
 			e2e.OrFatal(t, err)
-			judge(t, steps)
+			held.add(judge(t, steps))
 		})
 	}
 	switch {
 	case *givenSteps != "":
 		run("given", *givenSteps)
 	case *newSeeds > 0:
+		t.Cleanup(func() { t.Logf("these steps have held:\n%s", held) })
 		for range *newSeeds {
 			seed := rand.Uint64()
 			run(fmt.Sprint("seed ", seed), format(draw(seed, *lifeLength)))
 		}
 	default:
+		testtier.Long(t)
 		for _, seed := range fixedSeeds {
 			run(fmt.Sprint("seed ", seed), format(draw(seed, fixedLength)))
 		}
@@ -68,31 +74,59 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// judge fails unless a life holds.
-func judge(t *testing.T, steps []step) {
-	t.Logf("-life-steps '%s'", format(steps))
-	taken, v := live(t, steps)
-	if v == nil {
-		return
-	}
-	steps = steps[:taken]
-	t.Errorf("after -life-steps '%s', this does not hold: %s\n%v", format(steps), v.invariant, v.err)
-	if !*shrinking {
-		return
-	}
-	shrunk := shrink(steps, func(steps []step) (same bool) {
-		t.Run("shrinking", func(t *testing.T) {
-			_, again := live(t, steps)
-			same = again != nil && again.invariant == v.invariant
-		})
-		return same
-	})
-	t.Errorf("shrunk to -life-steps '%s'", format(shrunk))
+// A tally counts steps by their kind. It is safe for concurrent use.
+type tally struct {
+	mu     sync.Mutex
+	counts map[string]int
 }
 
-// live takes steps until an invariant is broken, and returns how many it has begun.
-func live(t *testing.T, steps []step) (taken int, broken *violation) {
+func (c *tally) add(steps []step) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range steps {
+		c.counts[s.kind()]++
+	}
+}
+
+func (c *tally) String() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var text strings.Builder
+	for _, kind := range slices.Sorted(maps.Keys(c.counts)) {
+		fmt.Fprintf(&text, "%5d %s\n", c.counts[kind], kind)
+	}
+	return text.String()
+}
+
+// judge fails unless a life holds, and returns the steps after which it did.
+func judge(t *testing.T, steps []step) (held []step) {
+	t.Logf("-life-steps '%s'", format(steps))
+	done, v := live(t, steps)
+	if v == nil {
+		return steps
+	}
+	failing := steps[:done+1]
+	t.Errorf("%s breaks the invariant %q: %v", steps[done], v.invariant, v.err)
+	if *shrinking {
+		shrunk := shrink(failing, func(steps []step) (same bool) {
+			t.Run("shrinking", func(t *testing.T) {
+				t.Logf("-life-steps '%s'", format(steps))
+				_, again := live(t, steps)
+				same = again != nil && again.invariant == v.invariant
+			})
+			return same
+		})
+		t.Logf("shrunk, for givenLives: %q", format(shrunk))
+	} else {
+		t.Logf("to replay and shrink it:\ngo test ./internal/testing/e2e/life -run TestLife -timeout 0 -life-shrink -life-steps '%s'", format(failing))
+	}
+	return steps[:done]
+}
+
+// live takes steps, which must all apply, until one breaks an invariant. It returns how many came before that.
+func live(t *testing.T, steps []step) (done int, broken *violation) {
 	l := newLife(t)
+	defer l.kill() // so that the logs end with the failure
 	defer func() {
 		switch thrown := recover().(type) {
 		case nil:
@@ -103,17 +137,16 @@ func live(t *testing.T, steps []step) (taken int, broken *violation) {
 		}
 	}()
 	for _, s := range steps {
-		taken++
 		if !l.take(s) {
-			t.Logf("%s does not apply", s)
-			continue
+			t.Fatalf("%s does not apply", s)
 		}
 		began := time.Now()
 		l.record(fmt.Sprintf("== %s\n", s))
 		l.perform(s)
 		t.Logf("%s took %v", s, time.Since(began).Round(100*time.Millisecond))
+		done++
 	}
-	return taken, nil
+	return done, nil
 }
 
 // perform does to the cluster what a step has done to the model, and checks the result. If an

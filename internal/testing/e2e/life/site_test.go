@@ -25,6 +25,7 @@ type life struct {
 	processes map[string]*exec.Cmd // the nodes that run
 	ops       map[string]string    // by node, the address of its probes
 	serial    int                  // of the access file
+	kill      func()               // ends all processes
 }
 
 // standIns are for the programs that reach other machines. The test itself starts the nodes.
@@ -50,13 +51,17 @@ func newLife(t *testing.T) *life {
 	for _, asks := range []string{"backup restore ", "backup purge ", "keyset acknowledge ", "keyset accept --all ", "--now ", "access approve "} { // a person confirms on the terminal
 		l.Replace = append(l.Replace, asks, asks+"--yes ")
 	}
-	t.Cleanup(func() {
+	l.kill = func() {
 		cancel()
 		for _, process := range l.processes {
 			_ = process.Wait() // it was killed
 		}
+		clear(l.processes)
+	}
+	t.Cleanup(func() {
+		l.kill()
 		if t.Failed() {
-			t.Logf("the machines are in %s, each node with its log", dir)
+			t.Logf("%[1]s/transcript has every command with its output, and %[1]s/NODE/log what a node has logged", dir)
 			return
 		}
 		os.RemoveAll(dir)
@@ -111,7 +116,7 @@ func (l *life) begin(machine, script string) *job {
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	e2e.OrFatal(l.T, cmd.Start())
 	began := time.Now()
-	limit := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	limit := time.AfterFunc(*patience, func() { _ = cmd.Process.Kill() })
 	j := &job{done: make(chan struct{})}
 	go func() {
 		defer close(j.done)
@@ -213,7 +218,7 @@ func (l *life) stopNode(node string) {
 }
 
 func (l *life) status(node string) (*admin.NodeStatus, error) {
-	ctx, cancel := context.WithTimeout(l.Ctx, patience)
+	ctx, cancel := context.WithTimeout(l.Ctx, *patience)
 	defer cancel()
 	return admin.ArchiveStatus(ctx, filepath.Join(l.Home(node), "node"))
 }

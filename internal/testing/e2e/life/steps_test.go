@@ -1,9 +1,11 @@
 package life
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -21,14 +23,44 @@ func (s step) parse() (p *procedure, args []string) {
 	return nil, nil
 }
 
-func parseSteps(text string) (steps []step, err error) {
+var particulars = regexp.MustCompile(`:([cnt]\d+|orders2?)\b`)
+
+// kind returns the step without the names of clients, nodes and keysets.
+func (s step) kind() string { return particulars.ReplaceAllString(string(s), "") }
+
+func split(text string) (steps []step) {
 	for word := range strings.FieldsSeq(text) {
-		if p, _ := step(word).parse(); p == nil {
-			return nil, fmt.Errorf("step %q names no procedure", word)
-		}
 		steps = append(steps, step(word))
 	}
+	return steps
+}
+
+// parseSteps refuses a step that does not apply, since a mistyped life would otherwise pass.
+func parseSteps(text string) ([]step, error) {
+	steps, m := split(text), newModel()
+	for i, s := range steps {
+		if !m.take(s) {
+			var possible []step
+			for p := range procedures {
+				possible = append(possible, m.possible(&procedures[p])...)
+			}
+			return nil, fmt.Errorf("step %d, %s, does not apply; these do: %s", i+1, s, cmp.Or(format(possible), "none"))
+		}
+		m.finish(s)
+	}
 	return steps, nil
+}
+
+// rehearse returns the model after some steps, of which it skips those that do not apply.
+func rehearse(steps []step) (m *model, taken []step) {
+	m = newModel()
+	for _, s := range steps {
+		if m.take(s) {
+			m.finish(s)
+			taken = append(taken, s)
+		}
+	}
+	return m, taken
 }
 
 func format(steps []step) string { return strings.Trim(fmt.Sprint(steps), "[]") }
@@ -182,7 +214,7 @@ func (m *model) possible(p *procedure) (steps []step) {
 // take changes the model by a step, unless that does not apply. The caller then calls finish.
 func (m *model) take(s step) (applies bool) {
 	p, args := s.parse()
-	if !slices.Contains(m.possible(p), s) {
+	if p == nil || !slices.Contains(m.possible(p), s) {
 		return false
 	}
 	if !p.missable {
@@ -216,7 +248,8 @@ func draw(seed uint64, length int) []step {
 	}
 	m := newModel()
 	m.take(steps[0])
-	for range length {
+	for len(steps) <= length {
+		omitted["late"] = omitted["late"] || len(steps) == length // no step would follow
 		var lots [][]step
 		for i := range procedures {
 			if p := &procedures[i]; !omitted[p.name] && len(m.possible(p)) > 0 {
@@ -225,6 +258,9 @@ func draw(seed uint64, length int) []step {
 		}
 		lot := lots[random.IntN(len(lots))]
 		s := lot[random.IntN(len(lot))]
+		if p, _ := s.parse(); m.late != "" && !p.missable {
+			steps = steps[:len(steps)-1] // the operator has missed nothing, so that was no step
+		}
 		m.take(s)
 		m.finish(s)
 		steps = append(steps, s)
@@ -242,12 +278,18 @@ func (m *model) weight(p *procedure) int {
 	return p.weight
 }
 
-// shrink drops steps for as long as the life still fails.
+// shrink drops steps, with those that then no longer apply, for as long as the life still fails.
 func shrink(steps []step, fails func([]step) bool) []step {
+	tried := map[string]bool{}
 	for dropped := true; dropped; {
 		dropped = false
 		for i := len(steps) - 1; i > 0; i-- { // nothing applies without the first
-			if shorter := slices.Delete(slices.Clone(steps), i, i+1); fails(shorter) {
+			_, shorter := rehearse(slices.Delete(slices.Clone(steps), i, i+1))
+			if tried[format(shorter)] {
+				continue
+			}
+			tried[format(shorter)] = true
+			if fails(shorter) {
 				steps = shorter
 				dropped = true
 			}
