@@ -31,6 +31,9 @@ func TestDrawnLives(t *testing.T) {
 		for i, s := range steps {
 			p, _ := s.parse()
 			drawn[p.name]++
+			if s.kind() != p.name {
+				drawn[s.kind()]++
+			}
 			if p.name == "late" {
 				if next, _ := steps[i+1].parse(); !next.missable {
 					t.Errorf("%v: the operator of step %d misses nothing", steps, i+1)
@@ -46,6 +49,9 @@ func TestDrawnLives(t *testing.T) {
 		if drawn[p.name] < 5 {
 			t.Errorf("%s was drawn %d times, want at least 5", p.name, drawn[p.name])
 		}
+	}
+	if older := drawn["restore:older"]; older < 40 {
+		t.Errorf("got %d restores from an older backup, want at least 40", older)
 	}
 }
 

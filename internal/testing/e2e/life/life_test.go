@@ -25,7 +25,7 @@ var (
 )
 
 // fixedSeeds are the drawn lives that always run, each with fixedLength steps.
-var fixedSeeds = []uint64{7}
+var fixedSeeds = []uint64{11}
 
 const fixedLength = 6
 

@@ -20,8 +20,10 @@ type model struct {
 	// owed has, by node, the keysets whose last order its operator has missed.
 	owed map[string][]string
 	// kept has, by node with an older backup, the keysets whose last order came after that.
-	kept  map[string][]string
-	ended bool
+	kept map[string][]string
+	// outdated are the nodes whose older backup precedes an erasure, a rotation or a replacement.
+	outdated []string
+	ended    bool
 }
 
 type keysetState int
@@ -115,6 +117,16 @@ func (m *model) keyOf(client string) *key {
 	return nil
 }
 
+// grantees returns the clients of the revoked keys, or of the others, that were granted an object.
+func (m *model) grantees(revoked bool) (clients []string) {
+	for _, k := range m.keys {
+		if k.revoked == revoked && len(k.granted) > 0 {
+			clients = append(clients, k.client)
+		}
+	}
+	return clients
+}
+
 func (m *model) keyMachines() (machines []string) {
 	for _, k := range m.keys {
 		machines = append(machines, k.machine)
@@ -158,6 +170,9 @@ func (m *model) addClient(client string, readsAll bool) {
 func (m *model) order(word string, state keysetState) {
 	k := m.keysets[word]
 	k.state = state
+	if state == erased {
+		m.outdateBackups()
+	}
 	for _, node := range k.members {
 		if node == m.down || node == m.late {
 			m.owed[node] = append(without(m.owed[node], word), word)
@@ -168,12 +183,15 @@ func (m *model) order(word string, state keysetState) {
 	}
 }
 
+func (m *model) outdateBackups() { m.outdated = slices.Sorted(maps.Keys(m.kept)) }
+
 // restore leaves the node's operator with the orders that came after the backup.
 func (m *model) restore(node string, older bool) {
 	if older {
 		m.owed[node] = append(without(m.owed[node], m.kept[node]...), m.kept[node]...)
 	}
 	delete(m.kept, node)
+	m.outdated = without(m.outdated, node)
 	m.down = ""
 }
 
@@ -186,6 +204,7 @@ func (m *model) replace(old string) {
 	}
 	delete(m.owed, old)
 	delete(m.kept, old)
+	m.outdateBackups()
 	m.down = ""
 }
 

@@ -75,6 +75,8 @@ type procedure struct {
 	missable bool
 	// options returns the arguments with which it applies, each joined by colons.
 	options func(m *model) []string
+	// sequels, if set, returns the options that continue a rare chain of steps, and are then favoured.
+	sequels func(m *model) []string
 	// intend changes the model. perform then does the same to the cluster.
 	intend  func(m *model, args []string)
 	perform func(l *life, args []string)
@@ -92,9 +94,11 @@ var procedures = []procedure{
 		intend:  func(m *model, args []string) { m.install(args[0]) }},
 	{name: "client", weight: 3, perform: (*life).addClient,
 		options: func(m *model) []string { return cross(without(clientWords, clients(m)...), "reads", "none") },
+		sequels: func(m *model) []string { return cross(m.grantees(true), "none") },
 		intend:  func(m *model, args []string) { m.addClient(args[0], args[1] == "reads") }},
 	{name: "revoke", weight: 3, perform: (*life).revoke, options: clients,
-		intend: func(m *model, args []string) { m.keyOf(args[0]).revoked = true }},
+		sequels: func(m *model) []string { return m.grantees(false) },
+		intend:  func(m *model, args []string) { m.keyOf(args[0]).revoked = true }},
 	{name: "grant", weight: 3, perform: (*life).grantObject,
 		options: func(m *model) []string { return cross(clients(m), m.in(active)...) },
 		intend: func(m *model, args []string) {
@@ -125,25 +129,23 @@ var procedures = []procedure{
 		intend:  func(m *model, args []string) { m.order(args[0], active) }},
 	{name: "yearly", weight: 2, risky: true, perform: (*life).rotateAll,
 		options: func(m *model) []string { return when(m.down == "", noArguments) },
-		intend:  func(*model, []string) {}},
+		intend:  func(m *model, args []string) { m.outdateBackups() }},
 	{name: "stop", weight: 2, perform: (*life).stop,
 		options: func(m *model) []string { return when(m.down == "", m.nodes) },
 		intend:  func(m *model, args []string) { m.down = args[0] }},
 	{name: "start", weight: 6, perform: (*life).bringBack,
 		options: func(m *model) []string { return when(m.down != "", []string{m.down}) },
 		intend:  func(m *model, args []string) { m.down = "" }},
-	{name: "backup", weight: 2, perform: (*life).keepBackup,
+	{name: "backup", weight: 3, perform: (*life).keepBackup,
 		options: func(m *model) []string { return without(m.founders(), slices.Collect(maps.Keys(m.kept))...) },
 		intend:  func(m *model, args []string) { m.kept[args[0]] = nil }},
 	{name: "restore", weight: 2, risky: true, perform: (*life).restore,
 		options: func(m *model) []string {
 			older := slices.DeleteFunc(losable(m), func(node string) bool { _, kept := m.kept[node]; return !kept })
-			if len(older) > 0 { // the rarer chance
-				return append(cross(older, "older"), cross(older, "fresh")...)
-			}
-			return cross(losable(m), "fresh")
+			return append(cross(older, "older"), cross(losable(m), "fresh")...)
 		},
-		intend: func(m *model, args []string) { m.restore(args[0], args[1] == "older") }},
+		sequels: func(m *model) []string { return cross(m.outdated, "older") },
+		intend:  func(m *model, args []string) { m.restore(args[0], args[1] == "older") }},
 	{name: "add", weight: 1, perform: (*life).addNode,
 		options: func(m *model) []string { return when(m.down == "" && m.added == "", noArguments) },
 		intend: func(m *model, args []string) {
@@ -205,7 +207,11 @@ func (m *model) possible(p *procedure) (steps []step) {
 	if m.ended || installed == (p.name == "install") {
 		return nil
 	}
-	for _, option := range p.options(m) {
+	return p.steps(p.options(m))
+}
+
+func (p *procedure) steps(options []string) (steps []step) {
+	for _, option := range options {
 		steps = append(steps, step(strings.TrimSuffix(p.name+":"+option, ":")))
 	}
 	return steps
@@ -252,8 +258,8 @@ func draw(seed uint64, length int) []step {
 		omitted["late"] = omitted["late"] || len(steps) == length // no step would follow
 		var lots [][]step
 		for i := range procedures {
-			if p := &procedures[i]; !omitted[p.name] && len(m.possible(p)) > 0 {
-				lots = append(lots, slices.Repeat([][]step{m.possible(p)}, m.weight(p))...)
+			if p := &procedures[i]; !omitted[p.name] {
+				lots = append(lots, m.lots(p)...)
 			}
 		}
 		lot := lots[random.IntN(len(lots))]
@@ -266,6 +272,23 @@ func draw(seed uint64, length int) []step {
 		steps = append(steps, s)
 	}
 	return append(steps, "end")
+}
+
+// lots returns a procedure's share of the next draw. Each lot has the steps among which it chooses.
+func (m *model) lots(p *procedure) (lots [][]step) {
+	possible := m.possible(p)
+	if len(possible) == 0 {
+		return nil
+	}
+	lots = slices.Repeat([][]step{possible}, m.weight(p))
+	if p.sequels == nil {
+		return lots
+	}
+	sequels := slices.DeleteFunc(p.steps(p.sequels(m)), func(s step) bool { return !slices.Contains(possible, s) })
+	if len(sequels) == 0 {
+		return lots
+	}
+	return append(lots, slices.Repeat([][]step{sequels}, 10*p.weight)...)
 }
 
 func (m *model) weight(p *procedure) int {
