@@ -215,6 +215,15 @@ func (l *life) giveOrder(word string, nodes ...string) error {
 	return failures(l.together(nodes, "tae-node keyset enable "+nameOf(word)+" --dir node"))
 }
 
+// repeatOrders does on a node what its operator has missed. A later order neither ends nor shortens a
+// wait, so a cancellation comes first.
+func (l *life) repeatOrders(word, node string) error {
+	if k := l.keysets[word]; k.cancelled && (k.state == disabled || k.state == erased) {
+		_ = l.erase(word, []string{node}, "--cancel") // the node may have deleted the keyset since
+	}
+	return l.giveOrder(word, node)
+}
+
 func (l *life) cancel(args []string) {
 	l.require(commandsWork, l.erase(args[0], l.present(args[0]), "--cancel"))
 }

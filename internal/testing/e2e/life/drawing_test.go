@@ -115,7 +115,9 @@ func TestOwedOrders(t *testing.T) {
 		{"late:n3 write:t1", "disable:t1", nil},
 		{"stop:n3", "disable:t1", nil},
 		{"stop:n3 disable:t1 enable:t1 erase:t2:2s", "start:n3", []string{"t1", "t2"}},
-		{"disable:t1 enable:t1 backup:n3 erase:t2:2s", "restore:n3:older", []string{"t2"}},
+		{"disable:t1 enable:t1 backup:n3 erase:t2:30d", "restore:n3:older", []string{"t2"}},
+		{"backup:n3 erase:t2:2s", "restore:n3:older", nil},
+		{"backup:n3 stop:n3 erase:t2:2s", "restore:n3:older", []string{"t2"}},
 		{"backup:n3 erase:t2:2s", "restore:n3:fresh", nil},
 		{"erase:t2:30d", "end", []string{"t2"}},
 	} {

@@ -85,7 +85,8 @@ func (l *life) check() {
 func (l *life) checkKeysets() {
 	l.checkData()
 	l.checkDenials()
-	l.await(deletionsHold, l.deletions)
+	l.await(deletionsHold, l.lackingDeletions)
+	l.await(deletionsHold, l.unfinishedDeletions)
 	l.checkUnerased()
 	l.await(deniedIsDenied, l.suspensions)
 }
@@ -149,7 +150,11 @@ func (l *life) everyMember(words []string, check func(word string, epochs []admi
 			}
 			epochs := slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return k.Name != nameOf(word) })
 			if err := check(word, epochs); err != nil {
-				return fmt.Errorf("%s %w; its epochs of %s are %v", node, err, nameOf(word), statesOf(epochs))
+				var states []string
+				for _, k := range epochs {
+					states = append(states, k.State)
+				}
+				return fmt.Errorf("%s %w; its epochs of %s are %q", node, err, nameOf(word), states)
 			}
 		}
 	}
@@ -179,24 +184,34 @@ func (l *life) suspensions() error {
 	}))
 }
 
-// deletions returns what is wrong with them. None is completed while a node is down.
-func (l *life) deletions() error {
-	err := l.everyMember(l.in(awaitsDeletion, erased), func(word string, epochs []admin.KeysetInfo) error {
+// lackingDeletions finds the members that have neither scheduled nor completed one.
+func (l *life) lackingDeletions() error {
+	return l.everyMember(l.in(awaitsDeletion, erased), func(word string, epochs []admin.KeysetInfo) error {
 		scheduled := slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Deletion != nil })
-		over := l.keysets[word].state == erased
-		switch {
-		case over && serving.IsDeleted(statesOf(epochs)):
-		case !scheduled:
+		completed := l.keysets[word].state == erased && serving.IsDeleted(statesOf(epochs))
+		if !scheduled && !completed {
 			return errors.New("lacks a deletion")
-		case over && l.complete():
+		}
+		return nil
+	})
+}
+
+// unfinishedDeletions finds those whose wait is over. None ends while a node is down.
+func (l *life) unfinishedDeletions() error {
+	words := l.in(erased)
+	if len(words) == 0 || !l.complete() {
+		return nil
+	}
+	err := l.everyMember(words, func(_ string, epochs []admin.KeysetInfo) error {
+		if !serving.IsDeleted(statesOf(epochs)) {
 			return errors.New("has not completed a deletion")
 		}
 		return nil
 	})
-	if gone := l.in(erased); err == nil && len(gone) > 0 && l.complete() {
-		return l.confirmErasure(gone...).err
+	if err != nil {
+		return err
 	}
-	return err
+	return l.confirmErasure(words...).err
 }
 
 // heldDeletions finds those that would not end after their wait, which no life outlasts.

@@ -160,7 +160,7 @@ func (l *life) perform(s step) {
 	due := l.finish(s)
 	for _, node := range slices.Sorted(maps.Keys(due)) {
 		for _, word := range due[node] {
-			l.require(commandsWork, l.giveOrder(word, node))
+			l.require(commandsWork, l.repeatOrders(word, node))
 		}
 	}
 	l.check()

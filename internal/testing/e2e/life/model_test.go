@@ -39,6 +39,8 @@ type keyset struct {
 	state   keysetState
 	members []string
 	objects int
+	// cancelled is set once a deletion was cancelled.
+	cancelled bool
 	// exposed is set if it awaited deletion when a member was replaced. If that is cancelled, the
 	// advised wait for the member's epochs outlasts any life.
 	exposed bool
@@ -169,6 +171,7 @@ func (m *model) addClient(client string, readsAll bool) {
 // order changes a keyset's state, and notes who will have to repeat that.
 func (m *model) order(word string, state keysetState) {
 	k := m.keysets[word]
+	k.cancelled = k.cancelled || k.state == awaitsDeletion
 	k.state = state
 	if state == erased {
 		m.outdateBackups()
@@ -185,10 +188,12 @@ func (m *model) order(word string, state keysetState) {
 
 func (m *model) outdateBackups() { m.outdated = slices.Sorted(maps.Keys(m.kept)) }
 
-// restore leaves the node's operator with the orders that came after the backup.
+// restore leaves the node's operator with the orders that came after the backup. A finished erasure
+// is not among them, since doctor must name that.
 func (m *model) restore(node string, older bool) {
 	if older {
-		m.owed[node] = append(without(m.owed[node], m.kept[node]...), m.kept[node]...)
+		since := without(m.kept[node], m.in(erased)...)
+		m.owed[node] = append(without(m.owed[node], since...), since...)
 	}
 	delete(m.kept, node)
 	m.outdated = without(m.outdated, node)

@@ -1,6 +1,7 @@
 package life
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"time"
@@ -112,7 +113,7 @@ func (l *life) restore(args []string) {
 }
 
 // rejoin follows a restored node's doctor, and repeats the orders that came after its backup, until
-// it is ready. The node learns only by and by what it has missed.
+// it is ready and has every deletion. The node learns only by and by what it has missed.
 func (l *life) rejoin(node string) {
 	o, owed := newOperators(l), l.catchUp()[node]
 	l.await(adviceHeals, func() error {
@@ -120,12 +121,13 @@ func (l *life) rejoin(node string) {
 			return err
 		}
 		for ; len(owed) > 0; owed = owed[1:] {
-			if err := l.giveOrder(owed[0], node); err != nil {
+			if err := l.repeatOrders(owed[0], node); err != nil {
 				return err
 			}
 		}
 		return probe(l.ops[node])
 	})
+	l.await(deletionsHold, func() error { return errors.Join(o.consult([]string{node}, true), l.lackingDeletions()) })
 }
 
 func (l *life) acknowledge(nodes ...string) {
