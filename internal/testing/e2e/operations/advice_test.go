@@ -56,34 +56,31 @@ func TestAdviceWithBlockedMember(t *testing.T) {
 	s.awaitHealthy()
 }
 
-func TestAdviceAfterRestoreFromBeforeReplacement(t *testing.T) {
+// The node comes back before the new epoch, and with its old cluster file. A life does neither: its
+// replacement is one step, and the advice to copy a file has no command.
+func TestAdviceAfterRestoreDuringReplacement(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	for name, steps := range map[string][]string{"before the new epoch": stolenNodeSteps[:3], "after it": stolenNodeSteps[:4]} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newReportedIncident(t)
-			s.Await("n3", "rm -rf earlier; cp -R backups earlier; tae-node backup verify earlier --identity ../op3/n3-backup.key | grep 'orders  *2 '")
-			for _, step := range steps {
-				s.take(step)
-			}
-			s.StopNode("n3")
-			s.wantSoundAdvice(s.restoreThird("earlier", ""))
-			printed := s.doctors(theftMembers...)
-			s.wantText(printed, "this node has missed a change: stop it, give it the cluster file of n1 and n2")
-			s.wantText(printed, "n3 has missed a change")
-			s.wantSoundAdvice(printed)
-
-			s.StopNode("n3")
-			s.Shell("n3", "cp ../n1/node/cluster.yaml node")
-			s.restart("n3")
-			s.wantSoundAdvice(s.doctors(theftMembers...))
-			repaired := s.begin(e2e.PageBlock{Machines: []string{"n3"}, Text: "tae-node keyset repair --all --dir node\n"})
-			for _, node := range []string{"n1", "n2", "n5"} {
-				s.Await(node, "tae-node keyset accept --all --from n3 --dir node || tae-node keyset list --dir ../n3/node | grep 'n5 .* active'")
-			}
-			repaired()
-			s.awaitHealthy()
-		})
+	s := newReportedIncident(t)
+	s.Await("n3", "rm -rf earlier; cp -R backups earlier; tae-node backup verify earlier --identity ../op3/n3-backup.key | grep 'orders  *2 '")
+	for _, step := range stolenNodeSteps[:3] {
+		s.take(step)
 	}
+	s.StopNode("n3")
+	s.wantSoundAdvice(s.restoreThird("earlier", ""))
+	printed := s.doctors(theftMembers...)
+	s.wantText(printed, "this node has missed a change: stop it, give it the cluster file of n1 and n2")
+	s.wantText(printed, "n3 has missed a change")
+	s.wantSoundAdvice(printed)
+
+	s.StopNode("n3")
+	s.Shell("n3", "cp ../n1/node/cluster.yaml node")
+	s.restart("n3")
+	s.wantSoundAdvice(s.doctors(theftMembers...))
+	repaired := s.begin(e2e.PageBlock{Machines: []string{"n3"}, Text: "tae-node keyset repair --all --dir node\n"})
+	for _, node := range []string{"n1", "n2", "n5"} {
+		s.Await(node, "tae-node keyset accept --all --from n3 --dir node || tae-node keyset list --dir ../n3/node | grep 'n5 .* active'")
+	}
+	repaired()
+	s.awaitHealthy()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// docs/tenants.md runs as written, except that nobody waits 30 days.
+// The sign-ups of docs/tenants.md run as written. TestLife runs its erasure.
 func TestTenantsGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
@@ -32,27 +32,4 @@ func TestTenantsGuide(t *testing.T) {
 	s.restart("n1")
 	s.Await("shop", refill.Text)
 	s.Shell("shop", "test $(ls ready | wc -l) = 3; test $(ls pending | wc -l) = 0")
-
-	erasure := section("## Erase tenants")
-	s.Shell("shop", "ls ready > week-12.txt")
-	s.everywhere("cp ../shop/week-12.txt .")
-	s.operate(erasure[0])
-	s.Shell("shop", "tae-client keyset state --names week-12.txt --expect disabled; if "+erasure[1].Text+"then exit 1; fi")
-	s.everywhere("tae-node keyset delete --names week-12.txt --cancel --dir node")
-	s.Shell("shop", "tae-client keyset state --names week-12.txt --expect active")
-	s.everywhere("xargs -n 1 tae-node keyset delete --now --yes --dir node < week-12.txt")
-	s.operate(erasure[1])
-
-	t.Log("a new member takes over the deleted names")
-	s.StopNode("n4")
-	s.Shell("n5", "cp ../n1/node/cluster.yaml ../n1/node/policy.yaml .; tae-node backup keygen -o backup.key > n5.recipient")
-	s.operate(e2e.PageBlocks(t, "operations/membership.md", "## Prepare a new node")...)
-	s.restart("n5")
-	s.everywhere("cp ../n5/n5.pub .")
-	replacement := e2e.PageBlocks(t, "operations/membership.md", "## Replace a lost node")
-	s.begin(replacement[0])()
-	s.begin(replacement[1])()
-	s.Await("n5", "test $(tae-node keyset list --dir node | grep -c deleted) = 3")
-	s.Await("shop", erasure[1].Text)
-	s.Shell("shop", "tae-client keyset create tenant-later")
 }
