@@ -2,8 +2,10 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -32,6 +34,19 @@ func TestCompareEpochs(t *testing.T) {
 		ahead, behind := compareEpochs([]admin.KeysetInfo{{ID: "01", Epoch: 2, Attempt: 1, T: 2, Kind: c.own}}, c.others)
 		if got := fmt.Sprint(ahead, behind); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// The member that the cluster file lacks may be a stolen one, which the others have replaced.
+func TestNodeThatIsBehindListsNoMemberAgain(t *testing.T) {
+	own := []admin.KeysetInfo{{ID: "01", Name: "k", Epoch: 1, T: 2, Kind: keystate.NotServed, Members: []string{"n1", "n2", "n3", "an unlisted node"}}}
+	for theirEpoch, want := range map[uint16]string{1: "list it again", 2: "may have replaced it"} {
+		theirs := []admin.KeysetState{{ID: "01", Name: "k", Epoch: theirEpoch, Kind: keystate.Active}}
+		r := testSite.newReport()
+		r.membership(&config.Cluster{}, own, []admin.NodeAnswer{{Name: "n2", Keysets: theirs}, {Name: "n3", Keysets: theirs}})
+		if got := printed(t, r); !strings.Contains(got, want) {
+			t.Errorf("the others serve epoch %d: got %q, want %q", theirEpoch, got, want)
 		}
 	}
 }
