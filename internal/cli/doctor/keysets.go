@@ -68,6 +68,11 @@ func (r *Report) holding(h holders, list serving.Members) {
 		}
 	default:
 		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.members, strings.Join(lacking, ", "))
+		if r.ofNode() && slices.Contains(lacking, r.site.Node) {
+			remedy := r.site.repair(name)
+			remedy.Advice = "if `tae-node keyset list` on a member names this node, " + remedy.Advice
+			r.offer(remedy)
+		}
 	}
 }
 
