@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
@@ -97,6 +98,9 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 		case d == nil, d.State.NeedsOperator():
 			report(check, "", "%s", text)
 			r.offerHere(admin.GivesUp, advice, "keyset", "delete", name, "--after", r.site.wait())
+		case time.Until(d.Due) > admin.SuggestedWait(r.site.MinWait)+time.Minute: // as when a restored node begins the whole wait anew
+			report(check, "", "%s; its deletion is %v", text, d)
+			r.offerHere(admin.GivesUp, "if their operators confirm that, shorten the wait", "keyset", "delete", name, "--after", r.site.wait())
 		default:
 			report(check, "wait", "%s; its deletion is %v", text, d)
 		}

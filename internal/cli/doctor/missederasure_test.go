@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -29,6 +30,9 @@ func printed(t *testing.T, r *Report) string {
 func TestMissedDeletions(t *testing.T) {
 	const repair, advised = "fail  keyset k: stalled; remedy: repair\n", "tae-node keyset delete k --after 7d --dir /d\n"
 	both := peersWith(keystate.Destroyed, keystate.Deleted)
+	dueIn := func(days int) *admin.Destruction {
+		return &admin.Destruction{State: admin.DestructionScheduled, Due: time.Now().AddDate(0, 0, days)}
+	}
 	for name, c := range map[string]struct {
 		deletion *admin.Destruction
 		members  []string
@@ -39,6 +43,8 @@ func TestMissedDeletions(t *testing.T) {
 		"one member's claim": {others: peersWith(keystate.Destroyed, keystate.Active), want: repair},
 		"only disabled":      {others: peersWith(keystate.Disabled, keystate.Disabled), want: repair},
 		"ordered here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionPostponed}, want: "remedy: wait\n"},
+		"due in a day":       {others: both, deletion: dueIn(1), want: "remedy: wait\n"},
+		"due in a month":     {others: both, deletion: dueIn(30), want: advised},
 		"overdue here":       {others: both, deletion: &admin.Destruction{State: admin.DestructionOverdue}, want: "delete k --now --dir /d\n"},
 		"a member has left":  {others: both, members: []string{"n1", "n2", "an unlisted node"}, want: "delete k --now --dir /d\n"},
 		"held here":          {others: both, deletion: &admin.Destruction{State: admin.DestructionHeld}, want: advised},
