@@ -41,7 +41,12 @@ func (n Note) form() string {
 	if n.Keyset == "" {
 		return n.Text
 	}
-	text := keysetID().ReplaceAllString(n.Text, "ID")
+	text := keysetID().ReplaceAllStringFunc(n.Text, func(id string) string {
+		if strings.Contains(n.Keyset, id) { // a name with a UUID or hash
+			return id
+		}
+		return "ID"
+	})
 	text = fineTime().ReplaceAllString(text, "$1$2")
 	return strings.ReplaceAll(text, n.Keyset, "NAME")
 }

@@ -76,6 +76,36 @@ func TestLinesGroupsDespiteIDsAndTimes(t *testing.T) {
 	}
 }
 
+func TestLinesGroupsNamesThatLookLikeIDs(t *testing.T) {
+	for _, pattern := range []string{"%032x", "tenant-%032x"} {
+		var names, texts []string
+		for i := range Many + 1 {
+			names = append(names, fmt.Sprintf(pattern, i))
+			texts = append(texts, fmt.Sprintf("keyset %s: damaged: keysets/%032x-1-1.keys", names[i], 1000+i))
+		}
+		if got := Lines(texts, ""); !slices.Equal(got, []string{"each of " + Names(names) + ": damaged: keysets/ID-1-1.keys"}) {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
+func TestLinesKeepsTheNoteOfANameThatIsPartOfItsText(t *testing.T) {
+	const form = "keyset @: this node has epoch 1; run `tae-node keyset repair @`"
+	var texts []string
+	for _, n := range tenants(Many+1, form) {
+		texts = append(texts, n.Text)
+	}
+	texts = append(texts, strings.ReplaceAll(form, "@", "t1")) // beside t10
+	want := []string{"each of 22 keysets (t00, t01, t02, ...): this node has epoch 1; run `tae-node keyset repair NAME`"}
+	for _, name := range []string{"a", "1", "keyset", "node", "repair"} {
+		own := strings.ReplaceAll(form, "@", name)
+		texts, want = append(texts, own), append(want, own)
+	}
+	if got := Lines(texts, ""); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestGroupKeepsNotesThatLackTheName(t *testing.T) {
 	if got := Group(tenants(Many+1, "waiting"), "see --json"); len(got) != Many+1 || got[0] != "waiting" {
 		t.Errorf("got %q", got)
