@@ -421,7 +421,9 @@ groups:
         expr: sum without (alert) (tae:alert{alert="TaeEraEnding"})
         labels: {severity: warn}
         annotations:
-          summary: Scheduled rotation of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} stops at the end of its era, within three epochs
+          summary: >-
+            Scheduled rotation of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} stops at the end of its era,
+            {{ with printf "min(tae_era_epochs_left{keyset=%q})" $labels.keyset | query }}after {{ first . | value }} more{{ else }}within three{{ end }} epochs
           remedy: Upgrade all clients. In the era's last epoch, run tae-node keyset rotate --new-era.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEpochOutlived

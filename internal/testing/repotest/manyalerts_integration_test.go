@@ -80,6 +80,25 @@ func TestIntegrationAlertsCountManyKeysets(t *testing.T) {
               remedy: tae-client doctor names them. Restore them before taking another node down.
               runbook_url: https://` + module + "blob/main/docs/operations/alerts.md#a-node-is-down\n")
 
+	for keysets, want := range map[int]struct{ labels, summary string }{
+		1:  {", keyset: t1", "t1 stops at the end of its era, after 2 more epochs"},
+		30: {"", "each of 30 keysets stops at the end of its era, within three epochs"},
+	} {
+		c.begin(fmt.Sprint("the era ends in ", keysets, " keysets"))
+		c.series(1, keysets, `tae_era_epochs_left{keyset="@"}`, "2x10")
+		c.series(1, keysets, `tae_rotation_period_seconds{keyset="@"}`, "60x10")
+		fmt.Fprintf(&c, `    alert_rule_test:
+      - eval_time: 10m
+        alertname: TaeEraEnding
+        exp_alerts:
+          - exp_labels: {severity: warn%s}
+            exp_annotations:
+              summary: Scheduled rotation of %s
+              remedy: Upgrade all clients. In the era's last epoch, run tae-node keyset rotate --new-era.
+              runbook_url: https://%sblob/main/docs/operations/alerts.md#no-new-epoch-is-created
+`, want.labels, want.summary, module)
+	}
+
 	// Every alert whose text names a keyset takes that way, and has a condition.
 	for _, rule := range strings.Split(nodeRules+clientRules, "- alert: ")[1:] {
 		alert, _, _ := strings.Cut(rule, "\n")
