@@ -24,7 +24,7 @@ func acceptExposed(s *selection) error {
 	progress := bulk.Progress(cli.Notes(s.c), "finished")
 	renewal := operator.Renewal{Dir: s.dir, Exposure: e, Proposer: from, Timeout: timeout}
 	renewal.OnWait = func(changes []bulk.Note, done int) {
-		for _, line := range bulk.Group(changes, "") {
+		for _, line := range bulk.Group(changes, seeKeysetList) {
 			fmt.Fprintln(cli.Notes(s.c), line)
 		}
 		progress(done, len(e.Keysets))

@@ -43,6 +43,7 @@ type Renewal struct {
 	proposed map[string]int    // by keyset
 	failed   map[string]error  // by keyset, so that nothing is repeated while others are awaited
 	waiting  map[string]string // by keyset, the reason that was reported last
+	said     map[string]bool   // with many keysets, the reasons that earlier steps have reported
 }
 
 // Run approves next epochs, or proposes them, until none is needed. It returns an outcome for each
@@ -51,6 +52,7 @@ func (r *Renewal) Run(ctx context.Context) (outcomes []Outcome, err error) {
 	r.proposed = map[string]int{}
 	r.failed = map[string]error{}
 	r.waiting = map[string]string{}
+	r.said = map[string]bool{}
 	for _, k := range r.Exposure.Keysets {
 		if k.Stage != admin.StageNoNewEpoch {
 			r.failed[k.Name] = CheckRenewed(r.Exposure.Node, k)
@@ -98,9 +100,15 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 			reason = err.Error()
 		}
 		waiting = append(waiting, k.Name)
-		if r.waiting[k.Name] != reason {
+		if r.waiting[k.Name] != reason && !r.said[reason] {
 			r.waiting[k.Name] = reason
 			changes = append(changes, bulk.Note{Keyset: k.Name, Text: k.Name + ": " + reason})
+		}
+	}
+	// Many keysets reach each phase a few at a time, and would get a line each.
+	if len(r.Exposure.Keysets) > bulk.Many {
+		for _, reason := range r.waiting {
+			r.said[reason] = true
 		}
 	}
 	r.OnWait(changes, len(outcomes))
