@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
@@ -97,6 +98,7 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 		return err
 	}
 	defer backup.Close()
+	backup.Progress = bulk.Progress(cli.Notes(c), "verifying")
 	r, invalid, err := o.plan(c, backup)
 	if err != nil {
 		return err
@@ -105,6 +107,7 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	if err := confirmByTyping(c, o.yes || o.rehearsal, "Is this the latest backup, and are these the right recipients and rights?", backup.Node.Name); err != nil {
 		return err
 	}
+	backup.Progress = bulk.Progress(cli.Notes(c), "restoring")
 	if err := r.Write(o.to, store.DefaultSealCost); err != nil {
 		return err
 	}

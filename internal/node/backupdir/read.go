@@ -26,6 +26,8 @@ const maxFile = 64 << 20
 type Copy struct {
 	Node    *NodeFile
 	Keysets []*Keyset // by name
+	// Progress is called by Verify and Install before each keyset.
+	Progress func(done, total int)
 
 	fsys     fs.FS
 	keys     []age.Identity
@@ -96,7 +98,7 @@ func Open(fsys fs.FS, keys []age.Identity, node *config.PublicKey) (*Copy, error
 	if err != nil {
 		return nil, err
 	}
-	c, keysets := &Copy{fsys: fsys, keys: keys}, map[protocol.KeysetID]*Keyset{}
+	c, keysets := &Copy{Progress: func(int, int) {}, fsys: fsys, keys: keys}, map[protocol.KeysetID]*Keyset{}
 	add := func(id keygen.ID) {
 		if keysets[id.Keyset] == nil {
 			keysets[id.Keyset] = &Keyset{ID: id.Keyset}
@@ -269,7 +271,8 @@ type Verified struct {
 // Verify opens every listed epoch.
 func (c *Copy) Verify() []Verified {
 	results := []Verified{}
-	for _, k := range c.Keysets {
+	for i, k := range c.Keysets {
+		c.Progress(i, len(c.Keysets))
 		if err := k.Problem(); err != nil {
 			results = append(results, Verified{Keyset: k.Name(), ID: k.ID.String(), Error: err.Error()})
 		}
