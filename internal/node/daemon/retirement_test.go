@@ -151,6 +151,27 @@ func TestBatchRefusals(t *testing.T) {
 	})
 }
 
+// As when auto_accept follows the other members, while the order waits for their responses.
+func TestEpochThatIsErasedDuringItsOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBatchCluster(t)
+		c.Network.Lie(2, func(_, response []byte) []byte {
+			time.Sleep(time.Second)
+			return response
+		})
+		result := make(chan []string)
+		go func() { result <- c.post("/erasures", admin.Batch{Targets: c.tenants, Order: inAnHour}) }()
+		synctest.Wait()
+		if _, err := c.Node(1).Destroy("b", 1); err != nil {
+			t.Error(err)
+		}
+		errs := <-result
+		if closed, _ := c.count(); !slices.Equal(errs, succeeded) || closed != 2 {
+			t.Errorf("errors %q, %d closed", errs, closed)
+		}
+	})
+}
+
 func TestBatchWaitsOnceForAMemberThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBatchCluster(t)

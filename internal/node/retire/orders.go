@@ -191,6 +191,10 @@ func (k *Keeper) setOpen(orders []*order, open bool) {
 		epochs = append(epochs, admin.Target{Keyset: o.holding.Terms.Name, Epoch: o.target.epoch})
 	}
 	for i, err := range k.keys.CloseEpochs(epochs, open) {
-		ofEpochs[i].err = err
+		o := ofEpochs[i]
+		h, _ := k.keys.Holding(o.target.keyset)
+		if open || !erased(h, o.target) { // auto_accept may have erased it since the order was resolved
+			o.err = err
+		}
 	}
 }
