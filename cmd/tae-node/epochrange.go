@@ -38,7 +38,10 @@ func (r *epochRange) check(c *cobra.Command) error {
 // retired is resolve for one of many keysets, which need not all have the same epochs.
 func (r *epochRange) retired(rows []admin.KeysetInfo) (epochs []uint16) {
 	for _, k := range rows {
-		if (k.Kind == keystate.Retired || k.Kind == keystate.Closed) && (k.Epoch == r.epoch || k.Epoch < r.before) {
+		succeeds := func(o admin.KeysetInfo) bool { return o.ID == k.ID && o.Epoch > k.Epoch && o.Kind == keystate.Active }
+		unserved := k.Kind == keystate.NotServed && slices.ContainsFunc(rows, succeeds) // as when t members have destroyed it
+		retired := k.Kind == keystate.Retired || k.Kind == keystate.Closed || unserved
+		if retired && (k.Epoch == r.epoch || k.Epoch < r.before) {
 			epochs = append(epochs, k.Epoch)
 		}
 	}
