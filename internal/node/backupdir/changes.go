@@ -47,7 +47,8 @@ func (w *Writer) changed() []protocol.KeysetID {
 func (w *Writer) syncAndNote(keyset protocol.KeysetID) error {
 	w.synced[keyset] = w.facts(keyset, w.now()) // first, so that no later change is missed
 	err := w.sync(keyset, nil)
-	if err != nil {
+	unserved := w.cfg.Source.Served(keyset) == nil && len(w.records[keyset].Files) > 0 // no fact would show its deletion
+	if err != nil || unserved {
 		delete(w.synced, keyset)
 	}
 	return err

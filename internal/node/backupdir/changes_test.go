@@ -11,6 +11,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
@@ -31,6 +32,10 @@ func (s *countingSource) OwnDisk() bool                         { return false }
 func (s *countingSource) Configuration() (Configuration, error) { return Configuration{}, nil }
 func (s *countingSource) KeysetIDs() []protocol.KeysetID        { return []protocol.KeysetID{{0}, {1}, {2}} }
 func (s *countingSource) Disabled(id protocol.KeysetID) bool    { return id[0] == 0 && s.first.disabled }
+
+func (s *countingSource) Hold(protocol.KeysetID, uint16) string   { return "" }
+func (s *countingSource) Needed(protocol.KeysetID, uint16) bool   { return false }
+func (s *countingSource) Recalled(protocol.KeysetID, uint16) bool { return false }
 
 func (s *countingSource) View(protocol.KeysetID) (lifecycle.View, bool) {
 	s.views++
@@ -75,6 +80,11 @@ func TestPassTakesOnlyChangedKeysets(t *testing.T) {
 			{"deletion", func() { s.first.wait.After = time.Hour }, 1},
 			{"listing", func() { time.Sleep(listEvery) }, 3},
 			{"idle again", func() {}, 0},
+			{"archive, not served", func() {
+				w.records[protocol.KeysetID{1}] = record{Sequence: 1, Files: []file{{Epoch: 1, Attempt: 1, State: admin.FileArchived}}}
+			}, 1},
+			{"still not served", func() {}, 1},
+			{"and again", func() {}, 1},
 		} {
 			s.views = 0
 			step.change()
