@@ -36,7 +36,7 @@ func (m *Manager) settleOnly(keysets []protocol.KeysetID, rebuild func()) {
 		m.startup.holdCompleted(keyset)
 		for _, c := range m.table.byKeyset[keyset] {
 			if c.attempt.Phase() == keygen.Complete {
-				m.certified[c.certDigest()] = keyset
+				m.table.certified[c.certDigest()] = keyset
 			}
 		}
 	}
@@ -115,6 +115,7 @@ func (tb *table) forget(action lifecycle.Action) {
 		tb.clearDamaged(action.ID)
 		return
 	}
+	delete(tb.certified, tb.attempts[action.ID].digest)
 	tb.attempts[action.ID].attempt.Forget()
 	tb.remove(action.ID)
 }

@@ -76,7 +76,7 @@ func (m *Manager) helper(from int, r *peer.RepairRequest) (*keygen.Attempt, erro
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var c *ceremony
-	for _, other := range m.table.byKeyset[m.certified[r.Cert]] {
+	for _, other := range m.table.byKeyset[m.table.certified[r.Cert]] {
 		if other.attempt.Phase() == keygen.Complete && other.certDigest() == r.Cert {
 			c = other
 		}
