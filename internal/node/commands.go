@@ -80,7 +80,7 @@ func (n *Node) ReplaceMember(name string, who admin.Newcomer) (admin.KeysetInfo,
 
 // Repair begins to recover lost keys; List shows the progress.
 func (n *Node) Repair(name string) (admin.KeysetInfo, error) {
-	for _, k := range n.keysets.Select(func(other string) bool { return other == name }, name) {
+	for _, k := range n.keysets.SelectNamed(map[string]bool{name: true}) {
 		if k.Kind == keystate.Deleted { // a member that is late may still have the keys
 			return admin.KeysetInfo{}, fmt.Errorf("%w: %s is deleted", admin.ErrUnknownKeyset, name)
 		}

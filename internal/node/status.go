@@ -2,7 +2,6 @@ package node
 
 import (
 	"crypto/subtle"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -26,8 +25,7 @@ func (n *Node) visible(caller protocol.Caller, body []byte) []keysets.Status {
 	}
 	// A client that names a deleted keyset needs no right. One that was revoked before the deletion
 	// would otherwise take the keyset for lost.
-	list := n.keysets.Select(func(name string) bool { return named[name] }, slices.Collect(maps.Keys(named))...)
-	return slices.DeleteFunc(list, func(k keysets.Status) bool { return !k.Deleted && !n.gate.Visible(caller, k.Name) })
+	return slices.DeleteFunc(n.keysets.SelectNamed(named), func(k keysets.Status) bool { return !k.Deleted && !n.gate.Visible(caller, k.Name) })
 }
 
 // status returns what this node reports about itself to a caller.

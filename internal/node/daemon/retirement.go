@@ -167,7 +167,7 @@ func (a *adminServer) states(targets ...admin.Target) map[admin.Target]admin.Key
 	for _, t := range targets {
 		wanted[t.Keyset] = true
 	}
-	for _, k := range a.control.Keysets.Select(func(name string) bool { return wanted[name] }) {
+	for _, k := range a.control.Keysets.SelectNamed(wanted) {
 		if k.HasKeys || k.Kind == keystate.DestroyedHere || k.Kind == keystate.Destroyed {
 			states[admin.Target{Keyset: k.Name, Epoch: k.Epoch}] = k.KeysetInfo
 			states[admin.Target{Keyset: k.Name}] = k.KeysetInfo

@@ -24,7 +24,7 @@ func (m *Manager) Plan(k admin.NewKeyset) (admin.Plan, error) {
 		return admin.Plan{}, refusal("%s is not among the members; run the command on a member", m.roster.Name(m.roster.Self))
 	}
 	var own, proposed []Status
-	for _, s := range m.Select(func(name string) bool { return name == k.Name }, k.Name) {
+	for _, s := range m.SelectNamed(map[string]bool{k.Name: true}) {
 		switch {
 		case s.Kind.Aborted():
 		case s.Kind == keystate.Proposed:
