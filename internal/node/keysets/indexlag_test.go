@@ -81,6 +81,12 @@ func newLagging(t *testing.T, seed int, names ...string) lagging {
 	return c
 }
 
+func (c lagging) beginStuckEpoch(name string) {
+	_, err := c.Node(1).Rotate(name)
+	must(c.t, err)
+	time.Sleep(10 * time.Second)
+}
+
 // advance makes one step of `cluster replace` at each of the nodes, and reports whether all have finished.
 func (c lagging) advance(nodes ...int) (finished bool) {
 	keys := c.Config.MemberKeys()
@@ -160,7 +166,8 @@ func (c lagging) crashAndCheck(who, seed int, prepare func(*disk.Sim)) (crashed 
 	return true, append(losses, c.losses(who)...)
 }
 
-// A node crashes at every storage step of a replacement and of the new epochs that follow it.
+// A node crashes at every storage step of a replacement and of the new epochs that follow it. The
+// replacement also aborts an epoch of keyset b that waits for n3, and removes its file.
 func TestCrashWhileWritesArePutOff(t *testing.T) {
 	scenarios.SkipIfShort(t)
 	for role, who := range map[string]int{"proposes": 1, "stays": 2, "comes": 4} {
@@ -169,6 +176,7 @@ func TestCrashWhileWritesArePutOff(t *testing.T) {
 			for step, crashed := who, true; crashed; step += scenarios.StrideOf(t, 23, 3) {
 				synctest.Test(t, func(t *testing.T) {
 					c := newLagging(t, step, "a", "b")
+					c.beginStuckEpoch("b")
 					c.Disk(who).CrashAfter(step)
 					var losses []string
 					if crashed, losses = c.crashAndCheck(who, step, func(*disk.Sim) {}); len(losses) > 0 {
@@ -181,6 +189,66 @@ func TestCrashWhileWritesArePutOff(t *testing.T) {
 				t.Errorf("only %d crashes", crashes)
 			}
 		})
+	}
+}
+
+// n1 has lost its files, among them that of a destroyed epoch, and crashes at every storage step of the
+// repairs. A crash before the index is written brings that entry back, and the next repair drops it.
+func TestCrashWhileAMissingFileIsStillListed(t *testing.T) {
+	scenarios.SkipIfShort(t)
+	broughtBack := 0
+	for step, crashed := 1, true; crashed; step += scenarios.StrideOf(t, 2, 1) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newLagging(t, step, "a", "b")
+			c.Start(3)
+			time.Sleep(5 * time.Second)
+			for i := 1; i <= 3; i++ {
+				_, err := c.Node(i).Destroy("a", 1)
+				must(t, err)
+			}
+			time.Sleep(10 * time.Second)
+			c.Lose(t, 1)
+			repair := func() {
+				managerOf(c.Cluster, 1).PutOffWrites()
+				for _, name := range []string{"a", "b"} {
+					_, err := c.Node(1).Repair(name)
+					must(t, err)
+				}
+				time.Sleep(20 * time.Second)
+			}
+			c.Disk(1).CrashAfter(step)
+			repair()
+			crashed = c.Disk(1).CancelCrash()
+			c.Stop(1)
+			c.ReplaceDisk(1, c.Disk(1).Restart(uint64(step)))
+			c.Start(1)
+			time.Sleep(5 * time.Second)
+			if c.EpochState(1, "a", 2) == "active" && keystate.Parse(c.EpochState(1, "a", 1)) == keystate.Damaged {
+				broughtBack++
+			}
+			if crashed {
+				repair()
+			}
+
+			var got []string
+			for _, k := range c.Node(1).List() {
+				got = append(got, fmt.Sprint(k.Name, k.Epoch, " ", k.Kind))
+				if time.Duration(k.AgeSeconds)*time.Second < epochAge {
+					t.Errorf("step %d: %s: epoch %d is younger", step, k.Name, k.Epoch)
+				}
+			}
+			if want := []string{"a2 active", "b1 closed", "b2 active"}; !slices.Equal(got, want) || scenarios.Files(t, c.Cluster, 1) != len(want) {
+				t.Errorf("step %d: %q in %d files", step, got, scenarios.Files(t, c.Cluster, 1))
+			}
+			c.With(func() {
+				for name, object := range c.objects {
+					scenarios.MustOpen(t, c.Client("app").Keyset(name), object, fmt.Sprint("step ", step))
+				}
+			}, 1, 2)
+		})
+	}
+	if broughtBack == 0 {
+		t.Error("no crash met a write that was put off")
 	}
 }
 
@@ -217,6 +285,29 @@ func TestStartRepairsWhatWasPutOff(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The node crashes when it has forgotten an aborted attempt, whose file is still there.
+func TestStartRemovesAnAbortedFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLagging(t, 1, "a")
+		c.beginStuckEpoch("a")
+		aborted := func(d *disk.Sim) bool {
+			files, err := store.LoadKeysets(sealerOf(t, d), c.Nodes[2].Key)
+			must(t, err)
+			return slices.ContainsFunc(files, func(f store.KeysetFile) bool { return f.ID.Epoch == 3 && f.Attempt.Terms().Version == 1 })
+		}
+		c.replace(2)
+		forgotten := !slices.ContainsFunc(c.Node(2).List(), func(k admin.KeysetInfo) bool { return k.Kind.Aborted() })
+		if !forgotten || !aborted(c.Disk(2)) {
+			t.Fatalf("the removal was not put off: %+v", c.Node(2).List())
+		}
+		crash(t, c.Cluster, 2)
+		time.Sleep(5 * time.Second)
+		if losses := c.losses(2); aborted(c.Disk(2)) || len(losses) > 0 {
+			t.Errorf("the file is left: %v; %q", aborted(c.Disk(2)), losses)
+		}
+	})
 }
 
 func TestDestructionRemovesTheCopiesFirst(t *testing.T) {
