@@ -1,19 +1,13 @@
 package node
 
 import (
-	"crypto/subtle"
 	"math"
 	"slices"
-	"sync"
-	"time"
-	"weak"
 
-	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/selection"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
-	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/protocol"
 )
 
@@ -31,44 +25,6 @@ func (n *Node) visible(caller protocol.Caller, body []byte) []keysets.Status {
 // status returns what this node reports about itself to a caller.
 func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 	return n.statusOf(n.visible(caller, nil))
-}
-
-// A sharedStatus is the last response to another node's request for the whole status, which is the
-// same for all. Safe for concurrent use.
-type sharedStatus struct {
-	mu       sync.Mutex
-	basis    statusBasis
-	expires  time.Time
-	response []byte
-}
-
-// A statusBasis changes whenever the node begins or ceases to serve something. The progress of
-// ceremonies and repairs shows once the response expires, after at most 30 s.
-type statusBasis struct {
-	server                   weak.Pointer[protocol.Server] // weak, since it has keys that may be destroyed
-	rules                    *policy.Rules
-	disabled                 protocol.KeysetID // the XOR of their IDs
-	records, corrupted, held bool
-}
-
-// statusForNode responds to the nodes, each of which asks every few seconds.
-func (n *Node) statusForNode(caller protocol.Caller) []byte {
-	s := &n.shared
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var disabled protocol.KeysetID
-	for _, id := range n.keysets.KeysetIDs() {
-		if n.keeper.Disabled(id) {
-			subtle.XORBytes(disabled[:], disabled[:], id[:])
-		}
-	}
-	basis := statusBasis{weak.Make(n.keysets.Server()), n.gate.Rules(), disabled, n.auditor.records(), n.keysets.Corrupted(), n.access.Hold() != nil}
-	if basis != s.basis || !time.Now().Before(s.expires) {
-		status := n.status(caller)
-		s.basis, s.expires = basis, time.Now().Add(6*pace.Pause(len(status.Keysets)))
-		s.response = statusResponse(status)
-	}
-	return slices.Clone(s.response)
 }
 
 func (n *Node) statusOf(list []keysets.Status) *protocol.NodeStatus {

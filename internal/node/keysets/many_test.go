@@ -2,6 +2,7 @@ package keysets_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -224,6 +225,52 @@ func TestIdleNodesShowNothing(t *testing.T) {
 		must(t, node.ControlOf(c.Node(1)).Keeper.SetDisabled(tenant(1), true))
 		if status() == before {
 			t.Error("the status lacks a disabled keyset")
+		}
+	})
+}
+
+// No step takes so long that the shared status expires, so it must follow each change by itself.
+func TestSharedStatusDescribesOnlyWhatHasChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMany(t, 3)
+		c.Rotate(tenant(0))
+		c.Rotate(tenant(1))
+		n, control := c.Node(1), node.ControlOf(c.Node(1))
+		shared := func() []byte {
+			return n.Handle(t.Context(), protocol.Caller{Key: [32]byte(c.Config.Members[1].Key), Node: 2}, protocol.StatusRequest())
+		}
+		shared()
+		for _, change := range []func() error{
+			func() error { _, err := n.CloseEpoch(tenant(0), 1, false); return err },
+			func() error { _, err := n.Destroy(tenant(1), 1); return err },
+			func() error { return control.Keeper.Delete(t.Context(), tenant(2), admin.Erasure{Now: true}) },
+			func() error { _, err := n.CloseEpoch(tenant(0), 1, true); return err },
+		} {
+			must(t, change())
+			synctest.Wait()
+			status, err := protocol.ParseStatus(shared())
+			must(t, err)
+			same := func(row protocol.KeysetStatus, k keysets.Status) bool {
+				return row.ID == k.Keyset && row.Epoch == k.Epoch && row.State == k.State
+			}
+			if want := control.Keysets.Snapshot(); !slices.EqualFunc(status.Keysets, want, same) {
+				t.Fatalf("the status has %+v, want %+v", status.Keysets, want)
+			}
+		}
+
+		allocations := func(describe func()) float64 {
+			open := false
+			return testing.AllocsPerRun(4, func() {
+				_, err := n.CloseEpoch(tenant(0), 1, open)
+				must(t, err)
+				open = !open
+				describe()
+			})
+		}
+		alone := allocations(func() {})
+		some, all := allocations(func() { shared() })-alone, allocations(func() { control.Keysets.Snapshot() })-alone
+		if some > all/2 {
+			t.Errorf("%v allocations for the status after one change, and %v for describing all keysets", some, all)
 		}
 	})
 }
