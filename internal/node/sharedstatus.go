@@ -75,7 +75,8 @@ func (n *Node) statusForNode(caller protocol.Caller) []byte {
 }
 
 // dropChanged keeps the rows of the names whose keysets are all served as before, and returns those
-// names. Nothing would show the change of a keyset that is not served.
+// names. Nothing would show the change of a keyset that is not served. A name that is served gets no
+// second keyset.
 func (s *sharedStatus) dropChanged(server *protocol.Server) (kept map[string]bool) {
 	kept = map[string]bool{}
 	for _, k := range s.rows {
