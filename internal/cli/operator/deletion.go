@@ -36,6 +36,30 @@ func (d Deletion) Check() error {
 // Run returns one outcome for each of the distinct names. It may be repeated: it lifts no hold, restarts no wait, and
 // counts a deleted keyset as done.
 func (d Deletion) Run(ctx context.Context, names []string) ([]Outcome, error) {
+	newest, err := d.newestEpochs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var outcomes []Outcome
+	progress := bulk.Progress(d.Notes, "giving the orders")
+	for part := range slices.Chunk(names, admin.MaxBatch) { // so that each order soon follows its check
+		outcomes = append(outcomes, d.order(ctx, part, newest)...)
+		progress(len(outcomes), len(names))
+	}
+	if d.Order.Cancel || !slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Err != nil }) {
+		return outcomes, nil
+	}
+	newest, _ = d.newestEpochs(ctx) // an earlier wait may have ended meanwhile; without a status, the failures stand
+	for i, o := range outcomes {
+		if k := newest[o.Name]; k != nil && k.Deleted {
+			outcomes[i] = Outcome{Name: o.Name, Info: k}
+		}
+	}
+	return outcomes, nil
+}
+
+// newestEpochs returns the newest epoch of each keyset that this node holds or has deleted.
+func (d Deletion) newestEpochs(ctx context.Context) (map[string]*admin.KeysetInfo, error) {
 	status, err := admin.Status(ctx, d.Dir)
 	if err != nil {
 		return nil, err
@@ -46,13 +70,7 @@ func (d Deletion) Run(ctx context.Context, names []string) ([]Outcome, error) {
 			newest[k.Name] = &status.Keysets[i]
 		}
 	}
-	var outcomes []Outcome
-	progress := bulk.Progress(d.Notes, "giving the orders")
-	for part := range slices.Chunk(names, admin.MaxBatch) { // so that each order soon follows its check
-		outcomes = append(outcomes, d.order(ctx, part, newest)...)
-		progress(len(outcomes), len(names))
-	}
-	return outcomes, nil
+	return newest, nil
 }
 
 // order handles some names. newest has the newest epoch of those that this node knows.

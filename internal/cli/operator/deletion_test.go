@@ -2,7 +2,11 @@ package operator
 
 import (
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,6 +45,36 @@ func TestCheckUnused(t *testing.T) {
 	} {
 		if got := fmt.Sprint(checkUnused(&admin.Usage{Members: c.members}, &admin.KeysetInfo{T: 2}, since)); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s, want %s", c.members, got, c.want)
+		}
+	}
+}
+
+// The node refuses both orders. One keyset is unknown, and an earlier wait deletes the other after the first status.
+func TestKeysetThatIsDeletedMeanwhileCountsAsDone(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var ordered atomic.Bool
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
+		admin.Reply(w, admin.NodeStatus{Keysets: []admin.KeysetInfo{{Name: "due", Deleted: ordered.Load()}}}, nil)
+	})
+	mux.HandleFunc("POST /erasures", func(w http.ResponseWriter, _ *http.Request) {
+		ordered.Store(true)
+		refused := admin.ResultOf(admin.KeysetInfo{}, admin.ErrUnknownKeyset)
+		admin.Reply(w, []admin.Result[admin.KeysetInfo]{refused, refused}, nil)
+	})
+	l, err := net.Listen("unix", admin.SocketFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: mux}
+	go server.Serve(l)
+	defer server.Close()
+
+	for _, order := range []admin.Erasure{{After: time.Hour}, {Cancel: true}} {
+		ordered.Store(false)
+		got, err := Deletion{Dir: ".", Order: order, Notes: io.Discard}.Run(t.Context(), []string{"due", "unknown"})
+		if err != nil || (got[0].Err != nil) != order.Cancel || got[1].Err == nil {
+			t.Errorf("%+v: %+v, %v", order, got, err)
 		}
 	}
 }
