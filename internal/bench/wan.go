@@ -235,11 +235,7 @@ func (t *transit) call(ctx context.Context, method, path string, in transitData)
 
 // withAgent calls f with a new agent that has served one request.
 func (w *wan) withAgent(ctx context.Context, f func(*transit) (WANRow, error)) (WANRow, error) {
-	dir, err := os.MkdirTemp(w.dir, "")
-	if err != nil {
-		return WANRow{}, err
-	}
-	socket := filepath.Join(dir, "agent")
+	socket := filepath.Join(w.dir, "agent") // no deeper, since the paths of sockets are limited
 	cmd, stderr := w.command(ctx, "agent", "--socket", socket)
 	if err := cmd.Start(); err != nil {
 		return WANRow{}, err
