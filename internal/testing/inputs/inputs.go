@@ -15,7 +15,8 @@ import (
 )
 
 var (
-	started          = time.Now()
+	// The times of files come from a coarser clock, so a change just after the start can look earlier.
+	started          = time.Now().Add(-2 * time.Second)
 	packageDir, _    = os.Getwd() // before a test changes it
 	outsideVariables = []string{"TEST_TAE_E2E_BIN", "TEST_TAE_E2E_OLD", "TEST_TAE_NODE"}
 )

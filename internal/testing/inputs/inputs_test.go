@@ -45,8 +45,10 @@ func TestChangedInputRunsTestsAgain(t *testing.T) {
 		}
 		// go test caches nothing that depends on a file of the last two seconds.
 		age -= time.Minute
-		if err := os.Chtimes(path, time.Time{}, time.Now().Add(-age)); err != nil {
-			t.Fatal(err)
+		for _, changed := range []string{path, filepath.Dir(path)} {
+			if err := os.Chtimes(changed, time.Time{}, time.Now().Add(-age)); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	write("go.mod", "module sample\ngo 1.26\n")
