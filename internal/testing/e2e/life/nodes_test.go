@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/node/admin"
 )
 
 // This file has the procedures for nodes.
@@ -125,9 +126,20 @@ func (l *life) rejoin(node string) {
 				return err
 			}
 		}
-		return probe(l.ops[node])
+		return errors.Join(probe(l.ops[node]), l.unconfirmed(node))
 	})
 	l.await(deletionsHold, func() error { return errors.Join(o.consult([]string{node}, true), l.lackingDeletions()) })
+}
+
+// unconfirmed finds the keysets of which a restored node may yet learn that it lacks an epoch. A
+// disabled one does not keep it from being ready.
+func (l *life) unconfirmed(node string) error {
+	return l.everyEpoch([]string{node}, func(_ string, k admin.KeysetInfo) error {
+		if admin.AwaitsConfirmation(k) {
+			return errors.New("awaits the other members")
+		}
+		return nil
+	})
 }
 
 func (l *life) acknowledge(nodes ...string) {
