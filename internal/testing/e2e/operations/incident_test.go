@@ -127,19 +127,25 @@ func (s *incident) readInvoices() error {
 	return nil
 }
 
-// startReader keeps decrypting the invoices in one client, until the result is called. No read may fail.
-func (s *incident) startReader() (stop func()) {
+// startReader keeps decrypting the invoices in one client, until stop. No read may fail. catchUp waits
+// for a whole new read: one that opened its file before a pass would hold a destruction after it.
+func (s *incident) startReader() (catchUp, stop func()) {
 	keys := s.openShop()
 	running, cancel := context.WithCancel(s.Ctx)
 	var group sync.WaitGroup
-	reads := 0
+	reads, ended := 0, make(chan struct{})
 	group.Go(func() {
+		defer close(ended)
 		for ; running.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			if err := s.read(keys, invoices[reads%len(invoices)]); err != nil {
 				s.Errorf("read %d of the application: %v", reads, err)
 				return
 			}
 			reads++
+			select {
+			case ended <- struct{}{}:
+			default:
+			}
 		}
 	})
 	stop = sync.OnceFunc(func() {
@@ -150,7 +156,7 @@ func (s *incident) startReader() (stop func()) {
 		}
 	})
 	s.Cleanup(stop)
-	return stop
+	return func() { <-ended; <-ended }, stop
 }
 
 func (s *incident) read(keys *client.Keyset, name string) error {

@@ -33,7 +33,7 @@ func TestSecondLostNodeGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	s := newIncident(t)
-	stopReader := s.startReader()
+	catchUp, stopReader := s.startReader()
 	s.StopNode("n3")
 	s.StopNode("n4")
 	s.Follow(e2e.PageBlock{Machines: []string{"n1", "n2"}, Text: s.block.Text})
@@ -42,7 +42,9 @@ func TestSecondLostNodeGuide(t *testing.T) {
 	s.startSpare("n5", "n4")
 	s.begin(s.replace)()
 	s.begin(s.accept)()
-	s.operate(s.rotate, s.destroy)
+	s.operate(s.rotate)
+	catchUp()
+	s.operate(s.destroy)
 	s.finish("n4", theftMembers...)
 	stopReader()
 	e2e.OrFatal(t, s.readInvoices())
@@ -71,7 +73,7 @@ func TestTwoStolenNodesGuide(t *testing.T) {
 	}
 	s.Shell("rotator", "echo '  - {name: orders, db: \"sqlite:../shop/shop.db\", writers: [shop]}' >> stores.yaml")
 	s.operate(s.rotate)
-	stopReader := s.startReader()
+	catchUp, stopReader := s.startReader()
 
 	first := []string{"n1", "n2"}
 	s.StopNode("n3")
@@ -100,6 +102,7 @@ func TestTwoStolenNodesGuide(t *testing.T) {
 		t.Errorf("the transit value was not re-encrypted:\n%s", printed)
 	}
 	s.operate(report)
+	catchUp()
 	printed, codes := s.try(destroy)
 	if s.wantText(printed, "only re-encryption helps"); slices.Max(codes) != 0 {
 		t.Errorf("got the exit codes %v, want 0", codes)
