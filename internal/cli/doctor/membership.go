@@ -62,6 +62,37 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 	})
 }
 
+// firstEpochs returns, by keyset ID and node, the earliest epoch that the node lists.
+func firstEpochs(others []admin.NodeAnswer) map[string]map[string]uint16 {
+	first := map[string]map[string]uint16{}
+	for _, n := range others {
+		for _, k := range n.Keysets {
+			if first[k.ID] == nil {
+				first[k.ID] = map[string]uint16{}
+			}
+			if epoch, ok := first[k.ID][n.Name]; !ok || k.Epoch < epoch {
+				first[k.ID][n.Name] = k.Epoch
+			}
+		}
+	}
+	return first
+}
+
+// joinedAfter returns the nodes that list only later epochs than k. After several replacements, fewer than
+// t members may be left who have destroyed k, and a newcomer receives every epoch that is still live.
+// A large status omits old epochs too, so this counts only for an epoch that a repair has not brought back.
+func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, first map[string]uint16) (nodes []string) {
+	if slices.ContainsFunc(own, func(o admin.KeysetInfo) bool { return o.Epoch == k.Epoch && admin.Held(o) }) {
+		return nil
+	}
+	for node, epoch := range first {
+		if epoch > k.Epoch {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
 // unlistedMembers reports the epochs with a member that the cluster file lacks. That may be a stolen
 // node, so it advises listing the node only if nothing shows that it was replaced. outdated is set
 // if other members serve later epochs or attempts.
@@ -69,12 +100,14 @@ func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnsw
 	var obsolete, needed []admin.KeysetInfo
 	epochs := admin.ByKeyset(own)
 	deleters, destroyers, newest := deletedBy(others), destroyersByEpoch(others), newestEpochs(own)
+	first := firstEpochs(others)
 	for _, k := range own {
 		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
+		witnesses := slices.Concat(destroyers[epochID{k.ID, k.Epoch}], joinedAfter(k, epochs[k.ID], first[k.ID]))
 		switch {
 		case !hasKeys || !hasUnlistedMember(k):
 		case includeQuorum(deleters[k.ID], newest[k.ID]): // missedDeletions reports it
-		case wasReplaced(k, epochs[k.ID]) && includeQuorum(destroyers[epochID{k.ID, k.Epoch}], newest[k.ID]):
+		case wasReplaced(k, epochs[k.ID]) && includeQuorum(witnesses, newest[k.ID]):
 			obsolete = append(obsolete, k)
 		case admin.Held(k):
 			needed = append(needed, k)

@@ -95,6 +95,10 @@ func TestUnlistedMembers(t *testing.T) {
 	for i := range destroyed {
 		destroyed[i].Keysets = append(destroyed[i].Keysets, admin.KeysetState{ID: "01", Epoch: 2, Kind: keystate.Active})
 	}
+	repaired := second
+	repaired.Epoch, repaired.Kind = 1, keystate.Retired
+	newcomer := admin.NodeAnswer{Name: destroyed[1].Name, Keysets: destroyed[1].Keysets[1:]}
+	withNewcomer := []admin.NodeAnswer{destroyed[0], newcomer}
 	type epochs = []admin.KeysetInfo
 	for name, c := range map[string]struct {
 		own      epochs
@@ -102,15 +106,19 @@ func TestUnlistedMembers(t *testing.T) {
 		outdated bool
 		want     string
 	}{
-		"all are listed":          {own: epochs{second}},
-		"removed by mistake":      {own: epochs{first}, want: "cluster add"},
-		"others are ahead":        {own: epochs{first}, outdated: true, want: "keyset repair k"},
-		"left in a later epoch":   {own: epochs{first, second}, want: "keyset repair k"},
-		"destroyed by one member": {own: epochs{first, second}, others: destroyed[:1], want: "keyset repair k"},
-		"destroyed by t":          {own: epochs{first, second}, others: destroyed, want: "on n1: tae-node keyset destroy k --epoch 1 --after 7d --dir /d"},
-		"of an earlier version":   {own: epochs{superseded, second}, others: destroyed, want: "warn  members: this node still has"},
-		"ordered here":            {own: epochs{ordered, second}, others: destroyed, want: "wait for their destruction"},
-		"deleted by t":            {own: epochs{first}, others: peersWith(keystate.Destroyed, keystate.Destroyed)},
+		"all are listed":           {own: epochs{second}},
+		"removed by mistake":       {own: epochs{first}, want: "cluster add"},
+		"others are ahead":         {own: epochs{first}, outdated: true, want: "keyset repair k"},
+		"left in a later epoch":    {own: epochs{first, second}, want: "keyset repair k"},
+		"destroyed by one member":  {own: epochs{first, second}, others: destroyed[:1], want: "keyset repair k"},
+		"destroyed by t":           {own: epochs{first, second}, others: destroyed, want: "on n1: tae-node keyset destroy k --epoch 1 --after 7d --dir /d"},
+		"of an earlier version":    {own: epochs{superseded, second}, others: destroyed, want: "warn  members: this node still has"},
+		"ordered here":             {own: epochs{ordered, second}, others: destroyed, want: "wait for their destruction"},
+		"a newcomer never had it":  {own: epochs{superseded, second}, others: withNewcomer, want: "keyset destroy k --epoch 1"},
+		"one newcomer's claim":     {own: epochs{superseded, second}, others: withNewcomer[1:]},
+		"omitted, but served here": {own: epochs{first, second}, others: withNewcomer, want: "keyset repair k"},
+		"omitted, but repaired":    {own: epochs{superseded, repaired, second}, others: withNewcomer},
+		"deleted by t":             {own: epochs{first}, others: peersWith(keystate.Destroyed, keystate.Destroyed)},
 	} {
 		r := testSite.newReport()
 		r.unlistedMembers(c.own, c.others, c.outdated)
