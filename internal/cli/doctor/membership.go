@@ -62,31 +62,32 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 	})
 }
 
-// firstEpochs returns, by keyset ID and node, the earliest epoch that the node lists.
-func firstEpochs(others []admin.NodeAnswer) map[string]map[string]uint16 {
-	first := map[string]map[string]uint16{}
+// listedEpochs returns the epochs in each node's status, by keyset ID and node.
+func listedEpochs(others []admin.NodeAnswer) map[string]map[string][]uint16 {
+	listed := map[string]map[string][]uint16{}
 	for _, n := range others {
 		for _, k := range n.Keysets {
-			if first[k.ID] == nil {
-				first[k.ID] = map[string]uint16{}
+			if listed[k.ID] == nil {
+				listed[k.ID] = map[string][]uint16{}
 			}
-			if epoch, ok := first[k.ID][n.Name]; !ok || k.Epoch < epoch {
-				first[k.ID][n.Name] = k.Epoch
-			}
+			listed[k.ID][n.Name] = append(listed[k.ID][n.Name], k.Epoch)
 		}
 	}
-	return first
+	return listed
 }
 
-// joinedAfter returns the nodes that list only later epochs than k. After several replacements, fewer than
-// t members may be left who have destroyed k, and a newcomer receives every epoch that is still live.
-// A large status omits old epochs too, so this counts only for an epoch that a repair has not brought back.
-func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, first map[string]uint16) (nodes []string) {
-	if slices.ContainsFunc(own, func(o admin.KeysetInfo) bool { return o.Epoch == k.Epoch && admin.Held(o) }) {
+// joinedAfter returns the nodes that list a later epoch than k, but not k. A newcomer receives every live
+// epoch, so it stands in for a replaced member that had destroyed k. A large status omits old epochs too,
+// so none counts if this node serves the epoch, or a repair has brought it back.
+func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][]uint16) (nodes []string) {
+	usable := func(o admin.KeysetInfo) bool {
+		return o.Epoch == k.Epoch && (o.Kind.Serving() || admin.Held(o) && !hasUnlistedMember(o))
+	}
+	if slices.ContainsFunc(own, usable) {
 		return nil
 	}
-	for node, epoch := range first {
-		if epoch > k.Epoch {
+	for node, epochs := range listed {
+		if slices.Max(epochs) > k.Epoch && !slices.Contains(epochs, k.Epoch) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -100,10 +101,10 @@ func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnsw
 	var obsolete, needed []admin.KeysetInfo
 	epochs := admin.ByKeyset(own)
 	deleters, destroyers, newest := deletedBy(others), destroyersByEpoch(others), newestEpochs(own)
-	first := firstEpochs(others)
+	listed := listedEpochs(others)
 	for _, k := range own {
 		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
-		witnesses := slices.Concat(destroyers[epochID{k.ID, k.Epoch}], joinedAfter(k, epochs[k.ID], first[k.ID]))
+		witnesses := slices.Concat(destroyers[epochID{k.ID, k.Epoch}], joinedAfter(k, epochs[k.ID], listed[k.ID]))
 		switch {
 		case !hasKeys || !hasUnlistedMember(k):
 		case includeQuorum(deleters[k.ID], newest[k.ID]): // missedDeletions reports it

@@ -117,7 +117,7 @@ func (r *Report) missedDestructions(epochs []admin.KeysetInfo) {
 	if slices.ContainsFunc(epochs, admin.Held) {
 		report = r.fail
 	}
-	destroy := admin.Remedy{Effect: admin.Completes, Advice: "destroy them here too"}
+	destroy := admin.Remedy{Effect: admin.Completes, Advice: "if their operators confirm that, destroy them here too"}
 	for _, k := range epochs {
 		if k.Destruction == nil || k.Destruction.State == admin.DestructionHeld {
 			destroy.Commands = append(destroy.Commands, r.site.here("keyset", "destroy", k.Name, "--epoch", fmt.Sprint(k.Epoch), "--after", r.site.wait())...)

@@ -95,6 +95,8 @@ func TestUnlistedMembers(t *testing.T) {
 	for i := range destroyed {
 		destroyed[i].Keysets = append(destroyed[i].Keysets, admin.KeysetState{ID: "01", Epoch: 2, Kind: keystate.Active})
 	}
+	outdatedShare := first
+	outdatedShare.Kind = keystate.NotServed
 	repaired := second
 	repaired.Epoch, repaired.Kind = 1, keystate.Retired
 	newcomer := admin.NodeAnswer{Name: destroyed[1].Name, Keysets: destroyed[1].Keysets[1:]}
@@ -115,6 +117,7 @@ func TestUnlistedMembers(t *testing.T) {
 		"of an earlier version":    {own: epochs{superseded, second}, others: destroyed, want: "warn  members: this node still has"},
 		"ordered here":             {own: epochs{ordered, second}, others: destroyed, want: "wait for their destruction"},
 		"a newcomer never had it":  {own: epochs{superseded, second}, others: withNewcomer, want: "keyset destroy k --epoch 1"},
+		"the same under tae3":      {own: epochs{outdatedShare, second}, others: withNewcomer, want: "confirm that, destroy them"},
 		"one newcomer's claim":     {own: epochs{superseded, second}, others: withNewcomer[1:]},
 		"omitted, but served here": {own: epochs{first, second}, others: withNewcomer, want: "keyset repair k"},
 		"omitted, but repaired":    {own: epochs{superseded, repaired, second}, others: withNewcomer},
