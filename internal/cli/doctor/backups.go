@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backup"
@@ -34,8 +36,8 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 			} else {
 				r.warn(check, p.Remedy, "%s", p.Text)
 			}
-			if len(p.Unneeded) > 0 {
-				r.offer(r.site.purge(p.Unneeded))
+			if epochs := purgeable(p.Unneeded, status.Keysets); len(epochs) > 0 {
+				r.offer(r.site.purge(epochs))
 			}
 		}
 		if healthy = len(status.Backup.Problems) == 0; healthy && !status.Backup.Current.IsZero() {
@@ -47,6 +49,16 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	}
 	r.archives(dir, keysets)
 	r.shareBackups(dir, keysets, healthy, exposed)
+}
+
+// purgeable leaves out the epochs of keysets in which the node may be behind, as after a restore.
+// It does not change their backups until another finding's remedy has ended that.
+func purgeable(epochs []admin.EpochName, own []admin.KeysetInfo) []admin.EpochName {
+	behind := map[string]bool{}
+	for _, k := range own {
+		behind[k.Name] = behind[k.Name] || k.Kind == keystate.Damaged || admin.Held(k) && !k.Kind.Serving()
+	}
+	return slices.DeleteFunc(slices.Clone(epochs), func(e admin.EpochName) bool { return behind[e.Keyset] })
 }
 
 // purge returns the remedy for archives whose missing copies cannot be brought back.
