@@ -62,32 +62,36 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 	})
 }
 
-// listedEpochs returns the epochs in each node's status, by keyset ID and node.
-func listedEpochs(others []admin.NodeAnswer) map[string]map[string][]uint16 {
-	listed := map[string]map[string][]uint16{}
+// listedEpochs returns the rows of each node's status, by keyset ID and node.
+func listedEpochs(others []admin.NodeAnswer) map[string]map[string][]admin.KeysetState {
+	listed := map[string]map[string][]admin.KeysetState{}
 	for _, n := range others {
 		for _, k := range n.Keysets {
 			if listed[k.ID] == nil {
-				listed[k.ID] = map[string][]uint16{}
+				listed[k.ID] = map[string][]admin.KeysetState{}
 			}
-			listed[k.ID][n.Name] = append(listed[k.ID][n.Name], k.Epoch)
+			listed[k.ID][n.Name] = append(listed[k.ID][n.Name], k)
 		}
 	}
 	return listed
 }
 
 // joinedAfter returns the nodes that list a later epoch than k, but not k. A newcomer receives every live
-// epoch, so it stands in for a replaced member that had destroyed k. A large status omits old epochs too,
-// so none counts if this node serves the epoch, or a repair has brought it back.
-func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][]uint16) (nodes []string) {
-	usable := func(o admin.KeysetInfo) bool {
-		return o.Epoch == k.Epoch && (o.Kind.Serving() || admin.Held(o) && !hasUnlistedMember(o))
+// epoch, so it stands in for a replaced member that had destroyed k. A large status has only the last past
+// epoch, so a node does not count while that is live, and none does if this node may still serve k's epoch.
+func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][]admin.KeysetState) (nodes []string) {
+	mayServe := func(o admin.KeysetInfo) bool {
+		return o.Epoch == k.Epoch && admin.Held(o) && (o.Kind != keystate.NotServed || !hasUnlistedMember(o))
 	}
-	if slices.ContainsFunc(own, usable) {
+	if slices.ContainsFunc(own, mayServe) {
 		return nil
 	}
-	for node, epochs := range listed {
-		if slices.Max(epochs) > k.Epoch && !slices.Contains(epochs, k.Epoch) {
+	later := func(o admin.KeysetState) bool { return o.Epoch > k.Epoch }
+	mayHaveIt := func(o admin.KeysetState) bool {
+		return o.Epoch == k.Epoch || later(o) && (o.Kind == keystate.Retired || o.Kind == keystate.Closed)
+	}
+	for node, rows := range listed {
+		if slices.ContainsFunc(rows, later) && !slices.ContainsFunc(rows, mayHaveIt) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -100,6 +100,10 @@ func TestUnlistedMembers(t *testing.T) {
 	repaired := second
 	repaired.Epoch, repaired.Kind = 1, keystate.Retired
 	newcomer := admin.NodeAnswer{Name: destroyed[1].Name, Keysets: destroyed[1].Keysets[1:]}
+	abridged := peersWith(keystate.Retired, keystate.Retired)
+	for i := range abridged {
+		abridged[i].Keysets = []admin.KeysetState{{ID: "01", Epoch: 2, Kind: keystate.Retired}, {ID: "01", Epoch: 3, Kind: keystate.Active}}
+	}
 	withNewcomer := []admin.NodeAnswer{destroyed[0], newcomer}
 	type epochs = []admin.KeysetInfo
 	for name, c := range map[string]struct {
@@ -118,6 +122,7 @@ func TestUnlistedMembers(t *testing.T) {
 		"ordered here":             {own: epochs{ordered, second}, others: destroyed, want: "wait for their destruction"},
 		"a newcomer never had it":  {own: epochs{superseded, second}, others: withNewcomer, want: "keyset destroy k --epoch 1"},
 		"the same under tae3":      {own: epochs{outdatedShare, second}, others: withNewcomer, want: "confirm that, destroy them"},
+		"abridged statuses":        {own: epochs{outdatedShare, second}, others: abridged, want: "keyset repair k"},
 		"one newcomer's claim":     {own: epochs{superseded, second}, others: withNewcomer[1:]},
 		"omitted, but served here": {own: epochs{first, second}, others: withNewcomer, want: "keyset repair k"},
 		"omitted, but repaired":    {own: epochs{superseded, repaired, second}, others: withNewcomer},
