@@ -108,9 +108,11 @@ func (r *Report) unlistedMembers(own []admin.KeysetInfo, others []admin.NodeAnsw
 	listed := listedEpochs(others)
 	for _, k := range own {
 		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
+		if !hasKeys || !hasUnlistedMember(k) {
+			continue
+		}
 		witnesses := slices.Concat(destroyers[epochID{k.ID, k.Epoch}], joinedAfter(k, epochs[k.ID], listed[k.ID]))
 		switch {
-		case !hasKeys || !hasUnlistedMember(k):
 		case includeQuorum(deleters[k.ID], newest[k.ID]): // missedDeletions reports it
 		case wasReplaced(k, epochs[k.ID]) && includeQuorum(witnesses, newest[k.ID]):
 			obsolete = append(obsolete, k)
