@@ -62,10 +62,25 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 	})
 }
 
-// listedEpochs returns the rows of each node's status, by keyset ID and node.
+// completeStatusEpochs is a number of epochs that a status is sure to list. Above 1 MiB, it omits past ones.
+const completeStatusEpochs = 2000
+
+// mayBeAbridged judges by the epochs' numbers, since a status does not say whether it omits any.
+func mayBeAbridged(n admin.NodeAnswer) bool {
+	newest, epochs := map[string]int{}, 0
+	for _, k := range n.Keysets {
+		newest[k.ID] = max(newest[k.ID], int(k.Epoch))
+	}
+	for _, count := range newest {
+		epochs += count
+	}
+	return epochs > completeStatusEpochs
+}
+
+// listedEpochs returns the rows of each complete status, by keyset ID and node.
 func listedEpochs(others []admin.NodeAnswer) map[string]map[string][]admin.KeysetState {
 	listed := map[string]map[string][]admin.KeysetState{}
-	for _, n := range others {
+	for _, n := range slices.DeleteFunc(slices.Clone(others), mayBeAbridged) {
 		for _, k := range n.Keysets {
 			if listed[k.ID] == nil {
 				listed[k.ID] = map[string][]admin.KeysetState{}
@@ -77,8 +92,8 @@ func listedEpochs(others []admin.NodeAnswer) map[string]map[string][]admin.Keyse
 }
 
 // joinedAfter returns the nodes that list a later epoch than k, but not k. A newcomer receives every live
-// epoch, so it stands in for a replaced member that had destroyed k. A large status has only the last past
-// epoch, so a node does not count while that is live, and none does if this node may still serve k's epoch.
+// epoch, so it stands in for a replaced member that had destroyed k. A member looks the same during its
+// repair, so none counts while any node may still serve k's epoch.
 func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][]admin.KeysetState) (nodes []string) {
 	mayServe := func(o admin.KeysetInfo) bool {
 		return o.Epoch == k.Epoch && admin.Held(o) && (o.Kind != keystate.NotServed || !hasUnlistedMember(o))
@@ -86,12 +101,14 @@ func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][
 	if slices.ContainsFunc(own, mayServe) {
 		return nil
 	}
+	same := func(o admin.KeysetState) bool { return o.Epoch == k.Epoch }
 	later := func(o admin.KeysetState) bool { return o.Epoch > k.Epoch }
-	mayHaveIt := func(o admin.KeysetState) bool {
-		return o.Epoch == k.Epoch || later(o) && (o.Kind == keystate.Retired || o.Kind == keystate.Closed)
-	}
+	live := func(o admin.KeysetState) bool { return same(o) && o.Kind.Serving() }
 	for node, rows := range listed {
-		if slices.ContainsFunc(rows, later) && !slices.ContainsFunc(rows, mayHaveIt) {
+		if slices.ContainsFunc(rows, live) {
+			return nil
+		}
+		if slices.ContainsFunc(rows, later) && !slices.ContainsFunc(rows, same) {
 			nodes = append(nodes, node)
 		}
 	}

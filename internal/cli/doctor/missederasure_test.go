@@ -100,10 +100,15 @@ func TestUnlistedMembers(t *testing.T) {
 	repaired := second
 	repaired.Epoch, repaired.Kind = 1, keystate.Retired
 	newcomer := admin.NodeAnswer{Name: destroyed[1].Name, Keysets: destroyed[1].Keysets[1:]}
-	abridged := peersWith(keystate.Retired, keystate.Retired)
-	for i := range abridged {
-		abridged[i].Keysets = []admin.KeysetState{{ID: "01", Epoch: 2, Kind: keystate.Retired}, {ID: "01", Epoch: 3, Kind: keystate.Active}}
+	withLater := func(kind keystate.State, epoch uint16) []admin.NodeAnswer {
+		peers := peersWith(kind, kind)
+		for i := range peers {
+			peers[i].Keysets = []admin.KeysetState{{ID: "01", Epoch: epoch, Kind: kind}, {ID: "01", Epoch: epoch + 1, Kind: keystate.Active}}
+		}
+		return peers
 	}
+	newcomers, abridged := withLater(keystate.Retired, 2), withLater(keystate.Destroyed, completeStatusEpochs)
+	holder := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Retired}}}
 	withNewcomer := []admin.NodeAnswer{destroyed[0], newcomer}
 	type epochs = []admin.KeysetInfo
 	for name, c := range map[string]struct {
@@ -123,6 +128,8 @@ func TestUnlistedMembers(t *testing.T) {
 		"a newcomer never had it":  {own: epochs{superseded, second}, others: withNewcomer, want: "keyset destroy k --epoch 1"},
 		"the same under tae3":      {own: epochs{outdatedShare, second}, others: withNewcomer, want: "confirm that, destroy them"},
 		"abridged statuses":        {own: epochs{outdatedShare, second}, others: abridged, want: "keyset repair k"},
+		"a later one is retired":   {own: epochs{superseded, second}, others: newcomers, want: "keyset destroy k --epoch 1"},
+		"a member still has it":    {own: epochs{outdatedShare, second}, others: append(newcomers, holder), want: "keyset repair k"},
 		"one newcomer's claim":     {own: epochs{superseded, second}, others: withNewcomer[1:]},
 		"omitted, but served here": {own: epochs{first, second}, others: withNewcomer, want: "keyset repair k"},
 		"omitted, but repaired":    {own: epochs{superseded, repaired, second}, others: withNewcomer},
