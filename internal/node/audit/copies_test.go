@@ -430,6 +430,7 @@ func TestVerifyingOneLogIsNotAboutTheCluster(t *testing.T) {
 	}{
 		"one log":            {logs: logs[:1]},
 		"one log, two files": {logs: []madeLog{logs[0][:3], logs[0][3:]}},
+		"one log with a gap": {logs: []madeLog{logs[0][:2], logs[0][3:]}},
 		"with the cluster":   {logs: logs[:1], cluster: true, want: "is absent"},
 		"two logs":           {logs: logs[:2], want: "is absent"},
 		"without its start":  {logs: []madeLog{logs[0][3:]}, want: "lines 1 to 3 are not in these files"},

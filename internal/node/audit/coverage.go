@@ -68,7 +68,8 @@ func (r *Record) startExpired() bool { return r.First <= r.Expired+1 }
 // LacksToVerify returns Lacks if the question is about the cluster, as it is with the logs of several
 // nodes. One node's log is whole without the others, and without what has expired.
 func (r *Report) LacksToVerify(cluster bool) []string {
-	if cluster || len(r.Records) != 1 {
+	ofAnotherNode := func(record *Record) bool { return record.Node != r.Records[0].Node }
+	if cluster || len(r.Records) == 0 || slices.ContainsFunc(r.Records, ofAnotherNode) {
 		return r.Lacks
 	}
 	if r.Records[0].startExpired() {
