@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/base/bulk"
@@ -41,6 +42,45 @@ func TestRenewalOfManyKeysetsGivesEachReasonOnce(t *testing.T) {
 		listener.Close()
 		if !slices.Equal(got, want) {
 			t.Errorf("%d keysets: notes by step: %v, want %v", keysets, got, want)
+		}
+	}
+}
+
+// The others have deleted the keyset after the new node proposed an epoch, so their commitments never come.
+func TestRenewalEndsOnceTMembersHaveDeletedKeyset(t *testing.T) {
+	members := []string{"n1", "n2", "n3", "n5"}
+	own := []admin.KeysetInfo{
+		{ID: "01", Name: "k", T: 2, Members: members, Epoch: 1, State: keystate.NotServed.String()},
+		{ID: "01", Name: "k", T: 2, Members: members, Epoch: 2, State: keystate.AwaitCommits.String()},
+	}
+	for deleters, wantDone := range []int{0, 0, 1} {
+		var others []admin.NodeAnswer
+		for _, name := range members[:deleters] {
+			others = append(others, admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "01", Name: "k", Epoch: 1, State: keystate.Deleted.String()}}})
+		}
+		t.Chdir(t.TempDir()) // a socket's path must be short
+		listener, err := net.Listen("unix", admin.SocketFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node := http.NewServeMux()
+		node.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+			json.NewEncoder(w).Encode(admin.NodeStatus{Keysets: own})
+		})
+		node.HandleFunc("/nodes", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(others) })
+		go http.Serve(listener, node)
+
+		var notes []bulk.Note
+		exposure := &admin.Exposure{Keysets: []admin.KeysetExposure{{ID: "01", Name: "k", LastEpoch: 1}}}
+		r := Renewal{Dir: ".", Proposer: "n5", Exposure: exposure, waiting: map[string]string{}}
+		r.OnWait = func(changes []bulk.Note, _ int) { notes = changes }
+		outcomes, waiting, err := r.step(t.Context())
+		listener.Close()
+		if err != nil || len(outcomes) != wantDone || len(waiting) != 1-wantDone {
+			t.Errorf("%d deleters: got %v, waiting for %v, and %v; want %d done", deleters, outcomes, waiting, err, wantDone)
+		}
+		if len(notes) != 1 || strings.Contains(notes[0].Text, "how to delete it here") != (wantDone == 1) {
+			t.Errorf("%d deleters: got the notes %v", deleters, notes)
 		}
 	}
 }
