@@ -65,8 +65,14 @@ func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
 // completeStatusEpochs is a number of epochs that a status is sure to list. Above 1 MiB, it omits past ones.
 const completeStatusEpochs = 2000
 
-// mayBeAbridged judges by the epochs' numbers, since a status does not say whether it omits any.
-func mayBeAbridged(n admin.NodeAnswer) bool {
+// A listing is what one node's status says of one keyset.
+type listing struct {
+	rows     []admin.KeysetState
+	complete bool
+}
+
+// isComplete judges by the epochs' numbers, since a status does not say whether it omits any.
+func isComplete(n admin.NodeAnswer) bool {
 	newest, epochs := map[string]int{}, 0
 	for _, k := range n.Keysets {
 		newest[k.ID] = max(newest[k.ID], int(k.Epoch))
@@ -74,27 +80,28 @@ func mayBeAbridged(n admin.NodeAnswer) bool {
 	for _, count := range newest {
 		epochs += count
 	}
-	return epochs > completeStatusEpochs
+	return epochs <= completeStatusEpochs
 }
 
-// listedEpochs returns the rows of each complete status, by keyset ID and node.
-func listedEpochs(others []admin.NodeAnswer) map[string]map[string][]admin.KeysetState {
-	listed := map[string]map[string][]admin.KeysetState{}
-	for _, n := range slices.DeleteFunc(slices.Clone(others), mayBeAbridged) {
+// listedEpochs returns the listings by keyset ID and node.
+func listedEpochs(others []admin.NodeAnswer) map[string]map[string]listing {
+	listed := map[string]map[string]listing{}
+	for _, n := range others {
+		complete := isComplete(n)
 		for _, k := range n.Keysets {
 			if listed[k.ID] == nil {
-				listed[k.ID] = map[string][]admin.KeysetState{}
+				listed[k.ID] = map[string]listing{}
 			}
-			listed[k.ID][n.Name] = append(listed[k.ID][n.Name], k)
+			listed[k.ID][n.Name] = listing{append(listed[k.ID][n.Name].rows, k), complete}
 		}
 	}
 	return listed
 }
 
-// joinedAfter returns the nodes that list a later epoch than k, but not k. A newcomer receives every live
-// epoch, so it stands in for a replaced member that had destroyed k. A member looks the same during its
-// repair, so none counts while any node may still serve k's epoch.
-func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][]admin.KeysetState) (nodes []string) {
+// joinedAfter returns the nodes whose complete status has a later epoch than k, but not k. A newcomer receives
+// every live epoch, so it stands in for a replaced member that had destroyed k. A member looks the same
+// during its repair, so none counts while any node may still serve k's epoch.
+func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string]listing) (nodes []string) {
 	mayServe := func(o admin.KeysetInfo) bool {
 		return o.Epoch == k.Epoch && admin.Held(o) && (o.Kind != keystate.NotServed || !hasUnlistedMember(o))
 	}
@@ -104,11 +111,11 @@ func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string][
 	same := func(o admin.KeysetState) bool { return o.Epoch == k.Epoch }
 	later := func(o admin.KeysetState) bool { return o.Epoch > k.Epoch }
 	live := func(o admin.KeysetState) bool { return same(o) && o.Kind.Serving() }
-	for node, rows := range listed {
-		if slices.ContainsFunc(rows, live) {
+	for node, l := range listed {
+		if slices.ContainsFunc(l.rows, live) {
 			return nil
 		}
-		if slices.ContainsFunc(rows, later) && !slices.ContainsFunc(rows, same) {
+		if l.complete && slices.ContainsFunc(l.rows, later) && !slices.ContainsFunc(l.rows, same) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -108,7 +108,7 @@ func TestUnlistedMembers(t *testing.T) {
 		return peers
 	}
 	newcomers, abridged := withLater(keystate.Retired, 2), withLater(keystate.Destroyed, completeStatusEpochs)
-	holder := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Retired}}}
+	holder := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Retired}, {ID: "02", Epoch: completeStatusEpochs}}}
 	withNewcomer := []admin.NodeAnswer{destroyed[0], newcomer}
 	type epochs = []admin.KeysetInfo
 	for name, c := range map[string]struct {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/base/pace"
-	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -81,24 +80,12 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	deleted, err := r.deletedByOthers(ctx, status.Keysets)
-	if err != nil {
-		return nil, nil, err
+	entries := map[string][]admin.KeysetInfo{}
+	for _, k := range status.Keysets {
+		entries[k.ID] = append(entries[k.ID], k)
 	}
 	var changes []bulk.Note
-	say := func(name, reason string) {
-		if r.waiting[name] != reason && !r.said[reason] {
-			r.waiting[name] = reason
-			changes = append(changes, bulk.Note{Keyset: name, Text: name + ": " + reason})
-		}
-	}
-	entries := admin.ByKeyset(status.Keysets)
 	for _, k := range r.Exposure.Keysets {
-		if info, ok := deleted[k.Name]; ok {
-			say(k.Name, "needs no new epoch, since other members have deleted it; `tae-node doctor` says how to delete it here")
-			outcomes = append(outcomes, Outcome{Name: k.Name, Info: &info})
-			continue
-		}
 		if err := r.failed[k.Name]; err != nil {
 			outcomes = append(outcomes, Outcome{Name: k.Name, Err: err})
 			continue
@@ -113,7 +100,10 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 			reason = err.Error()
 		}
 		waiting = append(waiting, k.Name)
-		say(k.Name, reason)
+		if r.waiting[k.Name] != reason && !r.said[reason] {
+			r.waiting[k.Name] = reason
+			changes = append(changes, bulk.Note{Keyset: k.Name, Text: k.Name + ": " + reason})
+		}
 	}
 	// Many keysets reach each phase a few at a time, and would get a line each.
 	if len(r.Exposure.Keysets) > bulk.Many {
@@ -123,16 +113,6 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	}
 	r.OnWait(changes, len(outcomes))
 	return outcomes, waiting, nil
-}
-
-// deletedByOthers returns, by name, the keysets that t other members have deleted, and so will never renew.
-// This node stops serving such a keyset, so the others are asked only while some epoch is not served.
-func (r *Renewal) deletedByOthers(ctx context.Context, own []admin.KeysetInfo) (map[string]admin.KeysetInfo, error) {
-	if !slices.ContainsFunc(own, func(k admin.KeysetInfo) bool { return k.Kind == keystate.NotServed }) {
-		return nil, nil
-	}
-	others, err := admin.Look(ctx, r.Dir, 0)
-	return doctor.MissedDeletions(own, others), err
 }
 
 // renewed returns the entry which shows that a keyset needs no new epoch, or nil.
