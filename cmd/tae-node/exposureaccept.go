@@ -33,5 +33,6 @@ func acceptExposed(s *selection) error {
 	if err != nil {
 		return err
 	}
+	s.warnOfMissedDeletions(renewal.Deleted)
 	return s.report(outcomes)
 }

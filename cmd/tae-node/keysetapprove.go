@@ -57,7 +57,8 @@ if that had --no-wait, until "tae-node keyset list" shows every new epoch as act
 
 After a replacement, all members run the command with --exposed-to OLD and --from NEW. It then
 waits until each keyset has an active epoch that OLD never had, and succeeds whether it or
-auto_accept has approved that. It approves nothing but such epochs; on NEW, it proposes them.`
+auto_accept has approved that. It approves nothing but such epochs; on NEW, it proposes them.
+It leaves out a keyset that t other members have deleted.`
 	c.Example = `  tae-node keyset accept orders --from n1 --threshold 2 --members n1,n2,n3 --dir /var/lib/tae
   tae-node keyset accept --all --from n1 --dir /var/lib/tae`
 	c.Flags().Bool("yes", false, "with a pattern or --all: do not ask for confirmation")

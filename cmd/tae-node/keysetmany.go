@@ -162,11 +162,26 @@ func heldOrLost(k admin.KeysetInfo) bool {
 	return admin.Held(k) || k.Kind == keystate.Damaged
 }
 
+func (s *selection) warnOfMissedDeletions(deleted map[string]admin.KeysetInfo) {
+	if len(deleted) > 0 {
+		names := bulk.Names(slices.Sorted(maps.Keys(deleted)))
+		cli.Warnf(s.c.ErrOrStderr(), "left out %s, which other members have deleted; `tae-node doctor` says how to delete it here", names)
+	}
+}
+
 func rotateMany(s *selection) error {
 	if s.flag("new-era") {
 		return exit.With(exit.Usage, errors.New("--new-era takes a single keyset"))
 	}
-	names := admin.Names(s.keysets, heldOrLost)
+	deleted, err := operator.AskMissedDeletions(s.c.Context(), s.dir, s.keysets)
+	if err != nil {
+		return err
+	}
+	s.warnOfMissedDeletions(deleted)
+	names := admin.Names(s.keysets, func(k admin.KeysetInfo) bool {
+		_, gone := deleted[k.Name]
+		return heldOrLost(k) && !gone
+	})
 	if len(names) == 0 {
 		return s.noMatch()
 	}
@@ -228,10 +243,8 @@ func repairMany(s *selection) error {
 	}
 	own := admin.Names(s.keysets, heldOrLost)
 	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left || k.Deleted })
-	deleted := slices.Sorted(maps.Keys(doctor.MissedDeletions(s.keysets, others)))
-	if len(deleted) > 0 {
-		cli.Warnf(s.c.ErrOrStderr(), "left out %s, which other members have deleted; `tae-node doctor` says how to delete it here", bulk.Names(deleted))
-	}
+	deleted := doctor.MissedDeletions(s.keysets, others)
+	s.warnOfMissedDeletions(deleted)
 	wanted := map[string]bool{}
 	for _, name := range own {
 		wanted[name] = true
@@ -246,7 +259,7 @@ func repairMany(s *selection) error {
 			}
 		}
 	}
-	for _, name := range slices.Concat(left, deleted, []string{""}) {
+	for _, name := range slices.Concat(left, slices.Collect(maps.Keys(deleted)), []string{""}) {
 		delete(wanted, name)
 	}
 	names := slices.Sorted(maps.Keys(wanted))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/base/pace"
+	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -39,6 +40,9 @@ type Renewal struct {
 	// OnWait is called after each step, with the reasons for waiting that have changed, and the
 	// number of keysets that need no more.
 	OnWait func(changes []bulk.Note, done int)
+
+	// Deleted is set by Run. It has the keysets that got no new epoch, since t other members have deleted them.
+	Deleted map[string]admin.KeysetInfo
 
 	proposed map[string]int    // by keyset
 	failed   map[string]error  // by keyset, so that nothing is repeated while others are awaited
@@ -80,12 +84,20 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	entries := map[string][]admin.KeysetInfo{}
-	for _, k := range status.Keysets {
-		entries[k.ID] = append(entries[k.ID], k)
+	entries := admin.ByKeyset(status.Keysets)
+	var selected []admin.KeysetInfo
+	for _, k := range r.Exposure.Keysets {
+		selected = append(selected, entries[k.ID]...)
+	}
+	if r.Deleted, err = AskMissedDeletions(ctx, r.Dir, selected); err != nil {
+		return nil, nil, err
 	}
 	var changes []bulk.Note
 	for _, k := range r.Exposure.Keysets {
+		if info, ok := r.Deleted[k.Name]; ok {
+			outcomes = append(outcomes, Outcome{Name: k.Name, Info: &info})
+			continue
+		}
 		if err := r.failed[k.Name]; err != nil {
 			outcomes = append(outcomes, Outcome{Name: k.Name, Err: err})
 			continue
@@ -113,6 +125,16 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	}
 	r.OnWait(changes, len(outcomes))
 	return outcomes, waiting, nil
+}
+
+// AskMissedDeletions returns doctor.MissedDeletions for some entries of the node in dir. No new epoch of such a keyset
+// can complete. The node stops serving it, so the others are asked only if one of the entries is not served.
+func AskMissedDeletions(ctx context.Context, dir string, own []admin.KeysetInfo) (map[string]admin.KeysetInfo, error) {
+	if !slices.ContainsFunc(own, func(k admin.KeysetInfo) bool { return k.Kind == keystate.NotServed }) {
+		return nil, nil
+	}
+	others, err := admin.Look(ctx, dir, 0)
+	return doctor.MissedDeletions(own, others), err
 }
 
 // renewed returns the entry which shows that a keyset needs no new epoch, or nil.

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/base/bulk"
@@ -70,17 +69,16 @@ func TestRenewalEndsOnceTMembersHaveDeletedKeyset(t *testing.T) {
 		node.HandleFunc("/nodes", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(others) })
 		go http.Serve(listener, node)
 
-		var notes []bulk.Note
 		exposure := &admin.Exposure{Keysets: []admin.KeysetExposure{{ID: "01", Name: "k", LastEpoch: 1}}}
 		r := Renewal{Dir: ".", Proposer: "n5", Exposure: exposure, waiting: map[string]string{}}
-		r.OnWait = func(changes []bulk.Note, _ int) { notes = changes }
+		r.OnWait = func([]bulk.Note, int) {}
 		outcomes, waiting, err := r.step(t.Context())
 		listener.Close()
 		if err != nil || len(outcomes) != wantDone || len(waiting) != 1-wantDone {
 			t.Errorf("%d deleters: got %v, waiting for %v, and %v; want %d done", deleters, outcomes, waiting, err, wantDone)
 		}
-		if len(notes) != 1 || strings.Contains(notes[0].Text, "how to delete it here") != (wantDone == 1) {
-			t.Errorf("%d deleters: got the notes %v", deleters, notes)
+		if len(r.Deleted) != wantDone {
+			t.Errorf("%d deleters: got the deleted keysets %v, want %d", deleters, r.Deleted, wantDone)
 		}
 	}
 }

@@ -127,6 +127,10 @@ func TestEveryStateInBulk(t *testing.T) {
 		}
 	}
 	s.awaitEpoch(3, undeletedRows)
+	printed, notes, _ := s.node(s.dirs[3], "keyset rotate tenant-deleted-[23] --no-wait")
+	if printed != "" || !strings.Contains(notes, "left out tenant-deleted-2, tenant-deleted-3") {
+		t.Errorf("got %s%s, want no proposal of n4 for what t members have deleted", printed, notes)
+	}
 	s.checkPass()
 }
 
