@@ -36,7 +36,7 @@ var givenLives = map[string]string{
 	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
 	"restore among newcomers":            "install:orders backup:n2 replace:n4:lost replace:n5:lost replace:n3:lost restore:n2:older",
 	"restore with a purged archive":      "install:orders yearly backup:n1 erase:t1:2s restore:n1:older",
-	"restore from before a rotation":     "install:orders backup:n3 signup:t3 yearly restore:n3:older",
+	"restore from before a rotation":     "install:orders backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
 	"restore during a deletion":          "install:orders erase:t2:30d restore:n3:fresh cancel:t2",
 	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
 	"eviction that ends an erasure":      "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",

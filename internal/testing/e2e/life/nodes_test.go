@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -126,7 +128,7 @@ func (l *life) rejoin(node string) {
 				return err
 			}
 		}
-		return errors.Join(probe(l.ops[node]), l.unconfirmed(node))
+		return errors.Join(probe(l.ops[node]), l.unconfirmed(node), l.lackingEpochs())
 	})
 	l.await(deletionsHold, func() error { return errors.Join(o.consult([]string{node}, true), l.lackingDeletions()) })
 }
@@ -137,6 +139,17 @@ func (l *life) unconfirmed(node string) error {
 	return l.everyEpoch([]string{node}, func(_ string, k admin.KeysetInfo) error {
 		if admin.AwaitsConfirmation(k) {
 			return errors.New("awaits the other members")
+		}
+		return nil
+	})
+}
+
+// lackingEpochs finds a suspended keyset without an active epoch. If the others have destroyed the one
+// in its backup, a restored node hears of the next only when they compare certificates.
+func (l *life) lackingEpochs() error {
+	return l.everyMember(l.suspended(), func(_ string, epochs []admin.KeysetInfo) error {
+		if !slices.Contains(statesOf(epochs), keystate.Active) {
+			return errors.New("lacks an active epoch")
 		}
 		return nil
 	})
