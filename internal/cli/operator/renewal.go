@@ -51,7 +51,7 @@ type Renewal struct {
 }
 
 // Run approves next epochs, or proposes them, until none is needed. It returns an outcome for each
-// keyset, unless the wait itself fails.
+// keyset that is not in Deleted, unless the wait itself fails.
 func (r *Renewal) Run(ctx context.Context) (outcomes []Outcome, err error) {
 	r.proposed = map[string]int{}
 	r.failed = map[string]error{}
@@ -94,8 +94,7 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	}
 	var changes []bulk.Note
 	for _, k := range r.Exposure.Keysets {
-		if info, ok := r.Deleted[k.Name]; ok {
-			outcomes = append(outcomes, Outcome{Name: k.Name, Info: &info})
+		if _, ok := r.Deleted[k.Name]; ok {
 			continue
 		}
 		if err := r.failed[k.Name]; err != nil {
@@ -123,7 +122,7 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 			r.said[reason] = true
 		}
 	}
-	r.OnWait(changes, len(outcomes))
+	r.OnWait(changes, len(r.Exposure.Keysets)-len(waiting))
 	return outcomes, waiting, nil
 }
 

@@ -74,8 +74,8 @@ func TestRenewalEndsOnceTMembersHaveDeletedKeyset(t *testing.T) {
 		r.OnWait = func([]bulk.Note, int) {}
 		outcomes, waiting, err := r.step(t.Context())
 		listener.Close()
-		if err != nil || len(outcomes) != wantDone || len(waiting) != 1-wantDone {
-			t.Errorf("%d deleters: got %v, waiting for %v, and %v; want %d done", deleters, outcomes, waiting, err, wantDone)
+		if err != nil || len(outcomes) != 0 || len(waiting) != 1-wantDone {
+			t.Errorf("%d deleters: got %v, waiting for %v, and %v; want no outcome and %d done", deleters, outcomes, waiting, err, wantDone)
 		}
 		if len(r.Deleted) != wantDone {
 			t.Errorf("%d deleters: got the deleted keysets %v, want %d", deleters, r.Deleted, wantDone)
