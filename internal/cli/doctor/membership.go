@@ -110,7 +110,7 @@ func joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo, listed map[string]l
 	}
 	same := func(o admin.KeysetState) bool { return o.Epoch == k.Epoch }
 	later := func(o admin.KeysetState) bool { return o.Epoch > k.Epoch }
-	live := func(o admin.KeysetState) bool { return same(o) && o.Kind.Serving() }
+	live := func(o admin.KeysetState) bool { return same(o) && (o.Kind.Serving() || o.Kind == keystate.Starting) }
 	for node, l := range listed {
 		if slices.ContainsFunc(l.rows, live) {
 			return nil

@@ -109,6 +109,7 @@ func TestUnlistedMembers(t *testing.T) {
 	}
 	newcomers, abridged := withLater(keystate.Retired, 2), withLater(keystate.Destroyed, completeStatusEpochs)
 	holder := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Retired}, {ID: "02", Epoch: completeStatusEpochs}}}
+	starting := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Starting}}}
 	withNewcomer := []admin.NodeAnswer{destroyed[0], newcomer}
 	type epochs = []admin.KeysetInfo
 	for name, c := range map[string]struct {
@@ -130,6 +131,7 @@ func TestUnlistedMembers(t *testing.T) {
 		"abridged statuses":        {own: epochs{outdatedShare, second}, others: abridged, want: "keyset repair k"},
 		"a later one is retired":   {own: epochs{superseded, second}, others: newcomers, want: "keyset destroy k --epoch 1"},
 		"a member still has it":    {own: epochs{outdatedShare, second}, others: append(newcomers, holder), want: "keyset repair k"},
+		"that member is starting":  {own: epochs{outdatedShare, second}, others: append(withLater(keystate.Retired, 2), starting), want: "keyset repair k"},
 		"one newcomer's claim":     {own: epochs{superseded, second}, others: withNewcomer[1:]},
 		"omitted, but served here": {own: epochs{first, second}, others: withNewcomer, want: "keyset repair k"},
 		"omitted, but repaired":    {own: epochs{superseded, repaired, second}, others: withNewcomer},
