@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
@@ -113,7 +114,7 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	}
 	left := &doctor.Report{Schema: 1, Findings: []doctor.Finding{}}
 	if separate {
-		fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; then add the client that will decrypt with `tae-node client add`\n", o.to.Dir)
+		fmt.Fprintf(cli.Notes(c), "restored; start it with `tae-node run --dir %s`; then add the client that will decrypt with `tae-node client add`\n", shellwords.Join(o.to.Dir))
 	} else {
 		left = doctor.AfterRestore(backup.Node.Name, o.to.Dir, time.Duration(r.Settings.Destroy.MinWait), backup.Waits())
 		if len(o.addresses) > 0 {

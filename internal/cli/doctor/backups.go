@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/disk"
@@ -90,7 +91,7 @@ func (r *Report) archives(dir string, keysets []admin.KeysetInfo) {
 			}
 		}
 		if k.Recall != nil {
-			r.warn("keyset "+k.Name, "rotate its objects, then run: tae-node keyset recall "+k.Name+" --cancel --dir "+dir, "epoch %d is %v", k.Epoch, k.Recall)
+			r.warn("keyset "+k.Name, "rotate its objects, then run: tae-node keyset recall "+k.Name+" --cancel --dir "+shellwords.Join(dir), "epoch %d is %v", k.Epoch, k.Recall)
 			r.command("keyset", "recall", k.Name, "--cancel")
 		}
 	}
@@ -113,7 +114,7 @@ func (r *Report) shareBackups(dir string, keysets []admin.KeysetInfo, replaced, 
 	defer root.Close()
 	if store.ReviewDisabled.In(root) {
 		r.warn(check, "disable them again with `tae-node keyset disable`, repeat each `keyset destroy`, `keyset delete` and `cluster block` "+
-			"that the other members have, and your own `keyset allow-decryptions`, then run: tae-node share confirm --dir "+dir,
+			"that the other members have, and your own `keyset allow-decryptions`, then run: tae-node share confirm --dir "+shellwords.Join(dir),
 			"this node was restored from a share backup, which does not say which keysets were disabled")
 		r.command("share", "confirm")
 	}

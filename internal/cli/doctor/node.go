@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
@@ -167,7 +168,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	status, err := admin.ArchiveStatus(ctx, dir)
 	if err != nil {
 		if errors.Is(err, admin.ErrNotRunning) {
-			r.warn("process", "tae-node run --dir "+dir, "the node is not running")
+			r.warn("process", "tae-node run --dir "+shellwords.Join(dir), "the node is not running")
 			r.offerHere(admin.Completes, "start it", "run")
 		} else if ctx.Err() != nil {
 			r.fail("process", "check its log, and restart it if it hangs", "the node does not respond")
@@ -186,7 +187,7 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 		r.retirement(dir, &k)
 		r.rotation(&k, epochs[k.ID])
 		if k.Kind == keystate.Damaged {
-			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+dir, "%s", k.State)
+			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+shellwords.Join(dir), "%s", k.State)
 			r.command("keyset", "repair", k.Name)
 			r.offer(r.site.repair(k.Name))
 		}

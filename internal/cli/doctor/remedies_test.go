@@ -109,3 +109,14 @@ func TestClientGetsNoNodesCommands(t *testing.T) {
 		t.Errorf("got %+v, want one finding without commands", r.Findings)
 	}
 }
+
+func TestTextQuotesTheDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	site := Site{Node: "n1", Dir: "node 1"}
+	r := site.newReport()
+	r.running(t.Context(), site.Dir, nil)
+	r.archives(site.Dir, []admin.KeysetInfo{{Name: "k", Recall: &admin.Recall{}}})
+	if got := printed(t, r); strings.Count(got, "--dir 'node 1'") != 2 || strings.Contains(got, "--dir node") {
+		t.Errorf("got %q, want two commands, both with the directory in quotes", got)
+	}
+}

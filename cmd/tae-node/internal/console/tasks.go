@@ -41,7 +41,7 @@ func (s *Server) findings(now snapshot) (tasks []task) {
 			t.Remedy += ":"
 		case len(f.Command) > 0:
 			t.Command = s.command(f.Command...)
-			t.Remedy = strings.TrimSuffix(f.Remedy, "tae-node "+strings.Join(f.Command, " ")+" --dir "+s.dir)
+			t.Remedy = strings.TrimSuffix(f.Remedy, t.Command)
 		default:
 			t.Remedy += "; then check again:"
 		}
