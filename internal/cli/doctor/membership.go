@@ -34,8 +34,19 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	}
 }
 
-// approval returns the remedy for the requests that await this operator.
+// approval returns the remedy for the requests that await this operator. Proposals for deleted
+// keysets come first, since an approval of all would fail on them.
 func (s Site) approval(own []admin.KeysetInfo) admin.Remedy {
+	deleted := admin.Names(own, func(k admin.KeysetInfo) bool { return k.Deleted })
+	rejection := admin.Remedy{Effect: admin.Completes, Advice: "reject those for deleted keysets, and check again"}
+	for _, k := range own {
+		if k.Kind == keystate.Proposed && slices.Contains(deleted, k.Name) {
+			rejection.Commands = append(rejection.Commands, s.here("keyset", "abort", k.Name)...)
+		}
+	}
+	if len(rejection.Commands) > 0 {
+		return rejection
+	}
 	var requesters []string
 	for _, k := range own {
 		for _, request := range admin.Requests(k) {

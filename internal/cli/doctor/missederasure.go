@@ -83,6 +83,7 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 		_, isMissed := missed[name]
 		return aboutKeyset && isMissed
 	})
+	changing := admin.Names(own, func(k admin.KeysetInfo) bool { return k.Kind.Generating() })
 	for _, name := range slices.Sorted(maps.Keys(missed)) {
 		k, check := missed[name], "keyset "+name
 		report := r.warn
@@ -92,6 +93,9 @@ func (r *Report) missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnsw
 		text := strings.Join(deleters[k.ID], ", ") + " have deleted it, but this node has not"
 		const advice = "if their operators confirm that, delete it here too"
 		switch d := k.Deletion; {
+		case slices.Contains(changing, name):
+			report(check, "", "%s; a change that cannot complete prevents that", text)
+			r.offerHere(admin.Completes, "abort it, and check again", "keyset", "abort", name)
 		case hasUnlistedMember(k), d != nil && d.State == admin.DestructionOverdue: // a wait needs every member
 			report(check, "", "%s", text)
 			r.offerHere(admin.GivesUp, advice, "keyset", "delete", name, "--now")

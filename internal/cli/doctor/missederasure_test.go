@@ -61,6 +61,27 @@ func TestMissedDeletions(t *testing.T) {
 	}
 }
 
+func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
+	first := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes}
+	deleted := admin.KeysetInfo{ID: "01", Name: "k", Epoch: 1, Kind: keystate.DestroyedHere, Deleted: true}
+	next := func(kind keystate.State) admin.KeysetInfo {
+		return admin.KeysetInfo{ID: "01", Name: "k", Epoch: 2, Kind: kind, Proposer: "n2"}
+	}
+	for kind, want := range map[keystate.State]string{keystate.AwaitCommits: "keyset abort k", keystate.AbortedHere: "keyset delete k"} {
+		r := testSite.newReport()
+		r.missedDeletions([]admin.KeysetInfo{first, next(kind)}, peersWith(keystate.Deleted, keystate.Deleted))
+		if got := printed(t, r); !strings.Contains(got, want) {
+			t.Errorf("the proposer, %v: got %q, want %q", kind, got, want)
+		}
+	}
+	for want, k := range map[string]admin.KeysetInfo{"keyset abort k": deleted, "keyset accept --all --from n2": first} {
+		got := testSite.approval([]admin.KeysetInfo{k, next(keystate.Proposed)}).Commands
+		if len(got) != 1 || !strings.Contains(got[0].Line, want) {
+			t.Errorf("another member, %v: got %v, want %q", k.Kind, got, want)
+		}
+	}
+}
+
 func TestErasureNeedsTheWordOfTMembers(t *testing.T) {
 	liars := peersWith(keystate.Destroyed, keystate.Destroyed) // n2 and n3
 	epoch := func(number uint16, kind keystate.State, threshold int, members ...string) admin.KeysetInfo {
