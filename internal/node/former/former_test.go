@@ -70,6 +70,9 @@ func TestStages(t *testing.T) {
 	own := func(d *admin.Destruction) Facts {
 		return Facts{Terms: termsOf(2, 4, 5), Reports: []Report{{Oldest: &Oldest{Held: 2}}}, Retired: map[uint16]*admin.Destruction{2: d, 3: nil}}
 	}
+	unrecorded := func(other *Oldest) Facts {
+		return Facts{Terms: termsOf(3, 3, 5), Deleted: true, Reports: []Report{{Oldest: &Oldest{}}, {Oldest: other}}}
+	}
 	scheduled := &admin.Destruction{State: admin.DestructionScheduled}
 	for name, c := range map[string]struct {
 		facts      Facts
@@ -90,6 +93,10 @@ func TestStages(t *testing.T) {
 		"archived":               {beside(Report{Oldest: &Oldest{Held: 3, Stored: 1}}), admin.StageArchived, admin.StepFinished, false},
 		"purged":                 {beside(clean), admin.StageNone, admin.StepFinished, false},
 		"purged, without record": {Facts{Terms: termsOf(3, 3, 5), Reports: []Report{clean}}, admin.StageUnknown, admin.StepAskElsewhere, false},
+		"erased, without record": {unrecorded(&Oldest{}), admin.StageNone, admin.StepFinished, false},
+		"the same, but archived": {unrecorded(&Oldest{Stored: 3}), admin.StageArchived, admin.StepFinished, false},
+		"the same, but held":     {unrecorded(&Oldest{Held: 3}), admin.StageUnknown, admin.StepAskElsewhere, false},
+		"the same, but silent":   {unrecorded(nil), admin.StageUnknown, admin.StepAskElsewhere, false},
 	} {
 		k, _ := replaced.Assess(c.facts, nodeOf(4))
 		if k.Stage != c.stage || k.Step != c.step || k.Unfinished != c.unfinished {

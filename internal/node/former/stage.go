@@ -33,9 +33,18 @@ type Facts struct {
 	Deletion *admin.Destruction
 }
 
+// erased reports whether the keyset is deleted, and every present member says that it holds no epoch.
+func (f Facts) erased() bool {
+	mayHold := func(r Report) bool { return r.Oldest == nil || r.Oldest.Held > 0 }
+	return f.Deleted && !slices.ContainsFunc(f.Reports, mayHold)
+}
+
 // Assess returns what a node's shares of one keyset are worth. ok is false if it never had any.
 func (r Record) Assess(f Facts, n Node) (k admin.KeysetExposure, ok bool) {
 	had, known := r.Had(f.Terms, n)
+	if !known && f.erased() { // even if it had every epoch, no step is left
+		had, known = Member{Epoch: f.Terms.Epoch, Generation: f.Terms.Generation}, true
+	}
 	if known && had.Epoch == 0 {
 		return k, false
 	}

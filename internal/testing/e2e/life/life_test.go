@@ -39,6 +39,7 @@ var givenLives = map[string]string{
 	"restore from before a rotation":     "install:orders backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
 	"restore during a deletion":          "install:orders erase:t2:30d restore:n3:fresh cancel:t2",
 	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
+	"erasure among newcomers":            "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
 	"eviction that ends an erasure":      "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",
 	"rotation beside a suspended tenant": "install:orders disable:t2 yearly enable:t2",
 	"late operator of an erasure":        "install:orders late:n3 erase:t2:30d",
