@@ -146,7 +146,7 @@ func printReviews(out io.Writer, reviews []*admin.Review) {
 		elsewhere = append(elsewhere, r.Elsewhere...)
 	}
 	const listing = "`--dry-run --json` shows each keyset"
-	for _, line := range bulk.Lines(lines, listing) {
+	for _, line := range bulk.Prompt(bulk.Notes(lines), listing) {
 		fmt.Fprintln(out, line)
 	}
 	if len(risks) > 0 {

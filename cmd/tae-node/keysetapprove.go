@@ -117,7 +117,7 @@ func acceptMany(s *selection) error {
 	for _, r := range requests {
 		notes = append(notes, bulk.Note{Keyset: r.Keyset, Text: r.Keyset + ": " + r.Text})
 	}
-	for _, line := range bulk.Group(notes, "`tae-node keyset list --pending` shows each request") {
+	for _, line := range bulk.Prompt(notes, "`tae-node keyset list --pending` shows each request") {
 		fmt.Fprintln(s.c.ErrOrStderr(), line)
 	}
 	if len(requests) == 0 {

@@ -1,5 +1,7 @@
-// Package bulk keeps the output of a command for many keysets readable. For up to Many keysets it
-// changes nothing.
+// Package bulk keeps the output of a command for many keysets readable, without hiding those that
+// people know by name. A family is the names that agree up to their first "-", "_", "." or digit. It
+// is grouped if more than Many of it have the same finding. Other keysets stand alone, unless more
+// than 100 remain, which then form one group. The alert rules do the same.
 package bulk
 
 import (
@@ -12,16 +14,58 @@ import (
 	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
-// Many is the number of keysets above which they are counted instead of named. The alert rules
-// have the same bound.
+// Many is the number of keysets of one family above which they are counted instead of named.
 const Many = 20
 
-// Names joins the names of keysets or, if they are many, gives their number and the first few.
-func Names(names []string) string {
-	if len(names) <= Many {
-		return strings.Join(names, ", ")
+const manyOthers = 100
+
+func family(name string) string {
+	if end := strings.IndexAny(name, "-_.0123456789"); end >= 0 {
+		return name[:end]
 	}
-	return fmt.Sprintf("%d keysets (%s, ...)", len(names), strings.Join(names[:3], ", "))
+	return name
+}
+
+// groups returns the sorted group of each name that does not stand alone.
+func groups(names []string, maxAlone int) map[string][]string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	families := map[string][]string{}
+	for _, name := range names {
+		families[family(name)] = append(families[family(name)], name)
+	}
+	groupOf := map[string][]string{}
+	var others []string
+	for _, name := range names {
+		if members := families[family(name)]; len(members) > Many {
+			groupOf[name] = members
+		} else {
+			others = append(others, name)
+		}
+	}
+	if len(others) > maxAlone {
+		for _, name := range others {
+			groupOf[name] = others
+		}
+	}
+	return groupOf
+}
+
+func describe(group []string) string {
+	return fmt.Sprintf("%d keysets (%s, ...)", len(group), strings.Join(group[:3], ", "))
+}
+
+// Names joins the names of keysets. For a group, it gives their number and the first few.
+func Names(names []string) string {
+	groupOf := groups(names, manyOthers)
+	var parts []string
+	for _, name := range names {
+		if group := groupOf[name]; group == nil {
+			parts = append(parts, name)
+		} else if name == group[0] {
+			parts = append(parts, describe(group))
+		}
+	}
+	return strings.Join(parts, ", ")
 }
 
 // A Note is a text about one keyset. It names the keyset before any command that does.
@@ -33,57 +77,73 @@ var (
 	placeholder = lazyregexp.New(`keyset files|(keyset )?"?NAME"?`)
 
 	keysetID = lazyregexp.New(`\b[0-9a-f]{32}\b`)
+	digest   = lazyregexp.New(`certificate [0-9a-f]{16}\b`)
 	fineTime = lazyregexp.New(`(\d{4}-\d\d-\d\d)T[0-9:]+(?:Z|[+-][0-9:]{5})|((?:active for|retired) \d+h)\w+`)
 )
 
-// form returns the text with NAME and ID for the keyset, days for times, and hours for ages.
+// form returns the text with NAME for the keyset, days for times, and hours for ages.
 func (n Note) form() string {
-	if n.Keyset == "" {
-		return n.Text
-	}
-	text := keysetID().ReplaceAllStringFunc(n.Text, func(id string) string {
+	return strings.ReplaceAll(fineTime().ReplaceAllString(n.Text, "$1$2"), n.Keyset, "NAME")
+}
+
+// looseForm is form with ID and DIGEST for the keyset's ID and certificate.
+func (n Note) looseForm() string {
+	n.Text = keysetID().ReplaceAllStringFunc(n.Text, func(id string) string {
 		if strings.Contains(n.Keyset, id) { // a name with a UUID or hash
 			return id
 		}
 		return "ID"
 	})
-	text = fineTime().ReplaceAllString(text, "$1$2")
-	return strings.ReplaceAll(text, n.Keyset, "NAME")
+	n.Text = digest().ReplaceAllString(n.Text, "certificate DIGEST")
+	return n.form()
 }
 
-// Group returns the texts that are not empty, in their order. If those of more than Many keysets
-// differ only in the name, one text stands for them, and NAME in its commands for each keyset. The list
-// then ends with listing, if set, which says how to see all names. Notes without a keyset stay as they are.
-func Group(notes []Note, listing string) (texts []string) {
+// Group returns the texts that are not empty, in their order. One text stands for a group of keysets
+// with the same finding, and NAME in its commands for each of them. The list then ends with listing,
+// if set, which says how to see all names. Notes without a keyset stay as they are.
+func Group(notes []Note, listing string) []string {
+	return condense(notes, listing, Note.looseForm, manyOthers)
+}
+
+// Prompt is Group for changes that an operator is asked to approve. It groups only within a family,
+// and keeps whatever looks like an ID, which may be the name of a member or a store.
+func Prompt(notes []Note, listing string) []string {
+	return condense(notes, listing, Note.form, len(notes))
+}
+
+func condense(notes []Note, listing string, formOf func(Note) string, maxAlone int) (texts []string) {
 	keysets := map[string][]string{} // by form
 	forms := make([]string, len(notes))
 	for i, n := range notes {
-		forms[i] = n.form()
-		keysets[forms[i]] = append(keysets[forms[i]], n.Keyset)
-	}
-	for form, names := range keysets {
-		keysets[form] = slices.Compact(slices.Sorted(slices.Values(names)))
-	}
-	grouped := map[string]bool{}
-	for i, n := range notes {
-		switch form := forms[i]; {
-		case n.Text == "":
-		case len(keysets[form]) <= Many, !strings.Contains(form, "NAME"):
-			texts = append(texts, n.Text)
-		case !grouped[form]:
-			grouped[form] = true
-			at := placeholder().FindStringIndex(form)
-			texts = append(texts, form[:at[0]]+"each of "+Names(keysets[form])+form[at[1]:])
+		if n.Keyset != "" {
+			forms[i] = formOf(n)
+			keysets[forms[i]] = append(keysets[forms[i]], n.Keyset)
 		}
 	}
-	if len(grouped) > 0 && listing != "" {
+	groupOf := map[string]map[string][]string{} // by form and keyset
+	for form, names := range keysets {
+		groupOf[form] = groups(names, maxAlone)
+	}
+	shown := map[Note]bool{} // by a group's first keyset and form
+	for i, n := range notes {
+		switch form, group := forms[i], groupOf[forms[i]][n.Keyset]; {
+		case n.Text == "":
+		case group == nil, !strings.Contains(form, "NAME"):
+			texts = append(texts, n.Text)
+		case !shown[Note{group[0], form}]:
+			shown[Note{group[0], form}] = true
+			at := placeholder().FindStringIndex(form)
+			texts = append(texts, form[:at[0]]+"each of "+describe(group)+form[at[1]:])
+		}
+	}
+	if len(shown) > 0 && listing != "" {
 		texts = append(texts, listing)
 	}
 	return texts
 }
 
-// Lines is Group for texts that are about the first keyset that they name, as in "keyset orders".
-func Lines(texts []string, listing string) []string {
+// Notes takes each text to be about the first keyset that it names, as in "keyset orders".
+func Notes(texts []string) []Note {
 	notes := make([]Note, len(texts))
 	for i, text := range texts {
 		notes[i].Text = text
@@ -91,8 +151,11 @@ func Lines(texts []string, listing string) []string {
 			notes[i].Keyset = match[1]
 		}
 	}
-	return Group(notes, listing)
+	return notes
 }
+
+// Lines is Group for the Notes of texts.
+func Lines(texts []string, listing string) []string { return Group(Notes(texts), listing) }
 
 const progressEvery = 10 * time.Second
 

@@ -52,6 +52,67 @@ func TestGroupKeepsTheNotesThatDiffer(t *testing.T) {
 	}
 }
 
+// numbered returns n names of the form, with the numbers from 100.
+func numbered(n int, form string) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf(form, 100+i))
+	}
+	return names
+}
+
+// unrelated returns n names, each of another family: xaa, xab and so on.
+func unrelated(n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf("x%c%c", 'a'+i/26, 'a'+i%26))
+	}
+	return names
+}
+
+func TestOnlyFamiliesAndALargeRemainderAreGrouped(t *testing.T) {
+	const family = "21 keysets (t-100, t-101, t-102, ...)"
+	few, many := numbered(20, "t-%d"), numbered(21, "t-%d")
+	for name, tc := range map[string]struct {
+		names, want []string
+		prompt      []string // if it differs
+	}{
+		"20 and another":  {names: slices.Concat(few, []string{"users"}), want: slices.Concat(few, []string{"users"})},
+		"21 and others":   {names: slices.Concat([]string{"orders"}, many, []string{"tx-1"}), want: []string{"orders", family, "tx-1"}},
+		"every separator": {names: slices.Concat(few[:17], []string{"t-x", "t.x", "t_x", "t9x"}), want: []string{family}},
+		"two families":    {names: slices.Concat(many, numbered(22, "%d")), want: []string{family, "22 keysets (100, 101, 102, ...)"}},
+		"100 remain":      {names: slices.Concat(many, unrelated(100)), want: slices.Concat([]string{family}, unrelated(100))},
+		"101 remain": {
+			names:  slices.Concat(many, unrelated(101)),
+			want:   []string{family, "101 keysets (xaa, xab, xac, ...)"},
+			prompt: slices.Concat([]string{family}, unrelated(101)),
+		},
+	} {
+		var notes []Note
+		for _, keyset := range tc.names {
+			notes = append(notes, Note{keyset, keyset})
+		}
+		check := func(function string, got, want []string) {
+			if strings.ReplaceAll(strings.Join(got, ", "), "each of ", "") != strings.Join(want, ", ") {
+				t.Errorf("%s: %s returns %q", name, function, got)
+			}
+		}
+		check("Names", []string{Names(tc.names)}, tc.want)
+		check("Group", Group(notes, ""), tc.want)
+		if tc.prompt == nil {
+			tc.prompt = tc.want
+		}
+		check("Prompt", Prompt(notes, ""), tc.prompt)
+	}
+}
+
+func TestPromptShowsEveryChangeThatDiffers(t *testing.T) {
+	agreed, other := strings.Repeat("a", 32), strings.Repeat("b", 32)
+	notes := append(tenants(Many+1, "@: 3 of n1,n2,"+agreed), Note{"t98", "t98: 2 of n1,n2," + agreed}, Note{"t99", "t99: 3 of n1,n2," + other})
+	want := []string{"each of 21 keysets (t00, t01, t02, ...): 3 of n1,n2," + agreed, "t98: 2 of n1,n2," + agreed, "t99: 3 of n1,n2," + other}
+	if got := Prompt(notes, ""); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestLinesGroupsDespiteIDsAndTimes(t *testing.T) {
 	const each = "each of 21 keysets (t00, t01, t02, ...)"
 	// @ is the name, % the ID and # a number below 60.
@@ -61,6 +122,7 @@ func TestLinesGroupsDespiteIDsAndTimes(t *testing.T) {
 		"keyset @: scheduled for 2027-01-06T03:#:00+01:00: waiting": each + ": scheduled for 2027-01-06: waiting",
 		"keyset @: active for 1441h#m2s, but the period is 1h30m0s": each + ": active for 1441h, but the period is 1h30m0s",
 		`n2 claims epoch 3 of keyset "@", which is ignored`:         "n2 claims epoch 3 of " + each + ", which is ignored",
+		"keyset @: compare certificate 0123456789abcd# with others": each + ": compare certificate DIGEST with others",
 		"spot check @: the members agree":                           "spot check " + each + ": the members agree",
 	} {
 		texts := []string{""}
