@@ -179,264 +179,373 @@ groups:
           remedy: Finish the upgrade.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#versions-differ
 
-  # These alerts have the label keyset for up to 20 keysets. For more, one alert has their number as its
-  # value, and the query tae:due lists them. They wait by recording rules instead of "for", which would
-  # start again whenever the number crosses 20. Keep the rules in one group, and in this order.
+  # A family is the keysets whose names agree up to their first "-", "_", "." or digit. Each of these rules
+  # has its condition three times, on the indented lines, and yields:
+  #   1. the number of keysets in each family of which more than 20 meet it, with the label family;
+  #   2. the number of the remaining keysets, if that is above 100;
+  #   3. every keyset that neither has counted, with the label keyset.
+  # A recording rule would save the repetition, but delays alerts in vmalert. The "#" gives a label to the
+  # family whose names begin with a digit. Without "sum without ()", older versions of VictoriaMetrics
+  # let "or" match the groups that a comparison has dropped.
   - name: tae-keysets
     rules:
-      # 1. The conditions, each as SECONDS + 0 * (CONDITION): it must hold that long for one keyset.
-      - record: tae:wait_seconds
-        labels: {alert: TaeKeysetAbsent}
-        # It takes the word of t nodes that the keyset was disabled or deleted.
-        expr: >-
-          60 + 0 * (
-          (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
-          unless count by (keyset) (group by (keyset, instance) (tae_keyset_disabled or tae_keyset_withdrawn))
-          >= max by (keyset) (max_over_time(tae_quorum_threshold[1d]))
-          and on () (up{job="tae"} == 1))
-      - record: tae:wait_seconds
-        labels: {alert: TaeQuorumLost}
-        expr: 30 + 0 * (max by (keyset) (tae_quorum_margin) < 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeWritesStopped}
-        # Only nodes that require full checks have a write margin. The best view may be another node's,
-        # so this takes from them only how many more members a write needs.
-        expr: >-
-          30 + 0 * (
-          max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) < 0
-          and max by (keyset) (tae_quorum_margin) >= 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeNoWriteMargin}
-        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
-        expr: >-
-          5 * 60 + 0 * (
-          max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) == 0
-          and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeQuorumAtLimit}
-        expr: >-
-          60 + 0 * (
-          max by (keyset) (tae_quorum_margin) == 0
-          and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 1)
-      - record: tae:wait_seconds
-        labels: {alert: TaeQuorumDegraded}
-        expr: 5 * 60 + 0 * (min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeDenied}
-        expr: 5 * 60 + 0 * (sum by (keyset, op) (rate(tae_requests_total{result=~"denied|proof"}[5m])) > 0.2)
-      - record: tae:wait_seconds
-        labels: {alert: TaeEpochSpread}
-        expr: 10 * 60 + 0 * (max by (keyset) (tae_key_epoch) - min by (keyset) (tae_key_epoch) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeCeremonyStuck}
-        expr: 30 * 60 + 0 * (max by (keyset) (tae_ceremony_state) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeDestructionHeld}
-        expr: 60 + 0 * (max by (keyset) (tae_destructions{state="held"} unless ignoring (state) (tae_destructions{state="held"} == ignoring (state) tae_precautionary_holds)) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeHoldUnacknowledged}
-        expr: 60 + 0 * (max by (keyset) (tae_precautionary_holds) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeDestructionStalled}
-        expr: 10 * 60 + 0 * (max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeRotationUnfinished}
-        expr: 72 * 3600 + 0 * (max by (keyset) (tae_destructions{state="pending"}) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeErasedEpochRead}
-        expr: 0 + 0 * (max by (keyset) (tae_erased_epoch_reads) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeDestroyedEpochNeeded}
-        expr: 5 * 60 + 0 * (max by (keyset) (tae_archived_epochs_needed) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaePurgedEpochNeeded}
-        expr: 0 + 0 * (max by (keyset) (tae_purged_epochs_needed) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaePurgeDelayed}
-        expr: 3600 + 0 * (max by (keyset) (tae_purges_delayed) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeRotationOverdue}
-        expr: 10 * 60 + 0 * (max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2)
-      - record: tae:wait_seconds
-        labels: {alert: TaeEpochDatedAhead}
-        expr: 10 * 60 + 0 * (min by (keyset) (tae_active_epoch_age_seconds) < -60 and max by (keyset) (tae_rotation_period_seconds) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeEraEnding}
-        expr: 10 * 60 + 0 * (min by (keyset) (tae_era_epochs_left) <= 3 and max by (keyset) (tae_rotation_period_seconds) > 0)
-      - record: tae:wait_seconds
-        labels: {alert: TaeEpochOutlived}
-        expr: 10 * 60 + 0 * (max by (keyset, epoch) (tae_retired_epoch_age_seconds / (tae_retired_epoch_limit_seconds > 0)) > 1)
-      - record: tae:wait_seconds
-        labels: {alert: TaeEpochRecalled}
-        expr: 0 + 0 * (max by (keyset) (tae_epochs_recalled) > 0)
-
-      # 2. When each wait ends, and the keysets for which it has. A sample's own time counts, since the
-      # last one before a restart of Prometheus lingers.
-      - record: tae:deadline
-        expr: (tae:deadline and tae:wait_seconds) or (tae:wait_seconds + time())
-      - record: tae:due
-        expr: group without () (tae:deadline <= timestamp(tae:wait_seconds))
-
-      # 3. Above 20 keysets, their number takes their place.
-      - record: tae:many
-        expr: count without (keyset) (group without (epoch) (tae:due)) > 20
-      - record: tae:alert
-        expr: tae:many or (tae:due unless ignoring (keyset, epoch) tae:many)
-
-      # 4. The alerts.
-      - alert: TaeKeysetAbsent
-        expr: sum without (alert) (tae:alert{alert="TaeKeysetAbsent"})
-        labels: {severity: page}
-        annotations:
-          summary: No responding node holds {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }}
-          remedy: Start or restore its members. This alert ends a day after the keyset was last seen.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
       - alert: TaeQuorumLost
-        expr: sum without (alert) (tae:alert{alert="TaeQuorumLost"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_quorum_margin) < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.keyset }}Keyset {{ . }}{{ else }}Each of {{ $value }} keysets{{ end }} has no quorum"
+          summary: "{{ with $labels.keyset }}Keyset {{ . }}{{ else }}Each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} has no quorum"
           remedy: Start the nodes that are down; tae-node status and /readyz name them. Nothing is encrypted or decrypted until then.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum
       - alert: TaeWritesStopped
-        expr: sum without (alert) (tae:alert{alert="TaeWritesStopped"})
+        # Only nodes that require full checks have a write margin. The best view may be another node's,
+        # so this takes from them only how many more members a write needs.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) < 0
+              and max by (keyset) (tae_quorum_margin) >= 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) < 0
+              and max by (keyset) (tae_quorum_margin) >= 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) < 0
+              and max by (keyset) (tae_quorum_margin) >= 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.keyset }}Keyset {{ . }}{{ else }}Each of {{ $value }} keysets{{ end }} has too few members for full checks, so encryption and rotation fail; decryption works"
+          summary: "{{ with $labels.keyset }}Keyset {{ . }}{{ else }}Each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} has too few members for full checks, so encryption and rotation fail; decryption works"
           remedy: Start the nodes that are down; tae-node status names them. Without full checks, one faulty node can spoil new objects unnoticed.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#writes-have-stopped
       - alert: TaeNoWriteMargin
-        expr: sum without (alert) (tae:alert{alert="TaeNoWriteMargin"})
+        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) == 0
+              and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) == 0
+              and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_quorum_margin) - max by (keyset) (tae_quorum_margin - tae_quorum_write_margin) == 0
+              and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 5m
         labels: {severity: warn}
         annotations:
-          summary: Encryption under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} stops if one more node does
+          summary: Encryption under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} stops if one more node does
           remedy: Restart no other node. tae-node doctor names the missing members.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeQuorumAtLimit
-        expr: sum without (alert) (tae:alert{alert="TaeQuorumAtLimit"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) == 0
+              and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 1,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_quorum_margin) == 0
+              and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 1,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_quorum_margin) == 0
+              and min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 1,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.keyset }}Keyset {{ . }}{{ else }}Each of {{ $value }} keysets{{ end }} has lost several members, and the next failure is an outage"
+          summary: "{{ with $labels.keyset }}Keyset {{ . }}{{ else }}Each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} has lost several members, and the next failure is an outage"
           remedy: Start or repair the nodes that are missing before anything else is changed.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeQuorumDegraded
-        expr: sum without (alert) (tae:alert{alert="TaeQuorumDegraded"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              min by (keyset) (tae_quorum_members - tae_quorum_reachable) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 5m
         labels: {severity: warn}
         annotations:
-          summary: Not all members serve {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }}
+          summary: Not all members serve {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}
           remedy: tae-client doctor names them. Restore them before taking another node down.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeDenied
-        expr: sum without (alert) (tae:alert{alert="TaeDenied"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              sum by (keyset, op) (rate(tae_requests_total{result=~"denied|proof"}[5m])) > 0.2,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              sum by (keyset, op) (rate(tae_requests_total{result=~"denied|proof"}[5m])) > 0.2,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              sum by (keyset, op) (rate(tae_requests_total{result=~"denied|proof"}[5m])) > 0.2,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 5m
         labels: {severity: warn}
         annotations:
-          summary: Requests to {{ $labels.op }} under {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} are denied, or show proofs that do not verify
+          summary: Requests to {{ $labels.op }} under {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} are denied, or show proofs that do not verify
           remedy: The audit log names the client. Compare the policies of the nodes, or look for a stolen key.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#requests-are-refused
       - alert: TaeEpochSpread
-        expr: sum without (alert) (tae:alert{alert="TaeEpochSpread"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_key_epoch) - min by (keyset) (tae_key_epoch) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_key_epoch) - min by (keyset) (tae_key_epoch) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_key_epoch) - min by (keyset) (tae_key_epoch) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
-          summary: Nodes have different active epochs of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }}
+          summary: Nodes have different active epochs of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}
           remedy: tae-node keyset list on each node says who waits for whom.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeCeremonyStuck
-        expr: sum without (alert) (tae:alert{alert="TaeCeremonyStuck"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_ceremony_state) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_ceremony_state) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_ceremony_state) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 30m
         labels: {severity: warn}
         annotations:
-          summary: A proposal, key generation or repair of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is not done
+          summary: A proposal, key generation or repair of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is not done
           remedy: tae-node keyset list says for whom it waits; keyset accept or keyset abort ends it.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeDestructionHeld
-        expr: sum without (alert) (tae:alert{alert="TaeDestructionHeld"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_destructions{state="held"} unless ignoring (state) (tae_destructions{state="held"} == ignoring (state) tae_precautionary_holds)) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_destructions{state="held"} unless ignoring (state) (tae_destructions{state="held"} == ignoring (state) tae_precautionary_holds)) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_destructions{state="held"} unless ignoring (state) (tae_destructions{state="held"} == ignoring (state) tae_precautionary_holds)) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 1m
         labels: {severity: warn}
         annotations:
-          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is held; unless the epoch was reopened, any reads of it are failing now
+          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is held; unless the epoch was reopened, any reads of it are failing now
           remedy: To reopen the epoch, run tae-node keyset close {{ or $labels.keyset "NAME" }} --epoch N --undo on every member. tae-node doctor names the client and prints the commands. Rotate its store, then schedule the destruction again.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destruction-is-held
       - alert: TaeHoldUnacknowledged
-        expr: sum without (alert) (tae:alert{alert="TaeHoldUnacknowledged"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_precautionary_holds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_precautionary_holds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_precautionary_holds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 1m
         labels: {severity: warn}
         annotations:
-          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is held after a move, a restore or a recall; no read has failed
+          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is held after a move, a restore or a recall; no read has failed
           remedy: Check that the inventory has every store, then run tae-node keyset acknowledge --all on every member.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destruction-is-held
       - alert: TaeDestructionStalled
-        expr: sum without (alert) (tae:alert{alert="TaeDestructionStalled"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset, state) (tae_destructions{state=~"blocked|overdue"}) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
-          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is {{ $labels.state }}
+          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is {{ $labels.state }}
           remedy: tae-node keyset usage {{ or $labels.keyset "NAME" }} lists every obstacle, with the command that ends it.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-old-epoch-is-not-destroyed
       - alert: TaeRotationUnfinished
-        expr: sum without (alert) (tae:alert{alert="TaeRotationUnfinished"})
+        # In a large family, some keysets always await their next pass. Half of the three days is part of
+        # the condition, so that those neither form a group nor restart the wait of one that is stuck.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_destructions{state="pending"}) > 0
+              and max by (keyset) (max_over_time(tae_destructions{state="pending"}[1h] offset 36h)) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_destructions{state="pending"}) > 0
+              and max by (keyset) (max_over_time(tae_destructions{state="pending"}[1h] offset 36h)) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_destructions{state="pending"}) > 0
+              and max by (keyset) (max_over_time(tae_destructions{state="pending"}[1h] offset 36h)) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 36h
         labels: {severity: warn}
         annotations:
-          summary: A retired epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} has had no clean report for three days
+          summary: A retired epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} has had no clean report for three days
           remedy: tae-node keyset usage {{ or $labels.keyset "NAME" }} names the report or store that it is waiting for. Check that tae-client rotate --stores runs and succeeds.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-old-epoch-is-not-destroyed
       - alert: TaeErasedEpochRead
-        expr: sum without (alert) (tae:alert{alert="TaeErasedEpochRead"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_erased_epoch_reads) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_erased_epoch_reads) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_erased_epoch_reads) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
         labels: {severity: page}
         annotations:
-          summary: A client asks for a destroyed epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }}
+          summary: A client asks for a destroyed epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}
           remedy: tae-node doctor names the client, whose reads are failing, and prints the commands. Recall the epoch, rotate its store, and only then run tae-node keyset resume on every member.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaeDestroyedEpochNeeded
-        expr: sum without (alert) (tae:alert{alert="TaeDestroyedEpochNeeded"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_archived_epochs_needed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_archived_epochs_needed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_archived_epochs_needed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 5m
         labels: {severity: page}
         annotations:
-          summary: A store has objects in a destroyed epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }}, which cannot be read
+          summary: A store has objects in a destroyed epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}, which cannot be read
           remedy: tae-node doctor names the store and prints the commands. Mount the store if it is missing, recall the epoch from your own machine, then make a pass.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaePurgedEpochNeeded
-        expr: sum without (alert) (tae:alert{alert="TaePurgedEpochNeeded"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_purged_epochs_needed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_purged_epochs_needed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_purged_epochs_needed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
         labels: {severity: page}
         annotations:
-          summary: A store has objects in a purged epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }}, whose last keys leave the shipped backups within seven days
+          summary: A store has objects in a purged epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}, whose last keys leave the shipped backups within seven days
           remedy: tae-node doctor names the store and the date, and prints the commands. Recall the epoch from the shipped backups now, then make a pass.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaePurgeDelayed
-        expr: sum without (alert) (tae:alert{alert="TaePurgeDelayed"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_purges_delayed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_purges_delayed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_purges_delayed) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 1h
         labels: {severity: warn}
         annotations:
-          summary: An archived epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is kept beyond backup.keep, because a store may need it
+          summary: An archived epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is kept beyond backup.keep, because a store may need it
           remedy: tae-node doctor names the store and prints the commands. Mount it and make a clean pass. Only if it needs no old epoch, tae-node keyset forget-store gives up its objects.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
       - alert: TaeRotationOverdue
-        expr: sum without (alert) (tae:alert{alert="TaeRotationOverdue"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_active_epoch_age_seconds / (tae_rotation_period_seconds > 0)) >= 2,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
-          summary: The active epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is two periods old
+          summary: The active epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is two periods old
           remedy: The nodes log the cause as "scheduled rotation postponed". tae-node keyset list shows aborted and pending proposals.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEpochDatedAhead
-        expr: sum without (alert) (tae:alert{alert="TaeEpochDatedAhead"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              min by (keyset) (tae_active_epoch_age_seconds) < -60 and max by (keyset) (tae_rotation_period_seconds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              min by (keyset) (tae_active_epoch_age_seconds) < -60 and max by (keyset) (tae_rotation_period_seconds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              min by (keyset) (tae_active_epoch_age_seconds) < -60 and max by (keyset) (tae_rotation_period_seconds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
-          summary: A wrong clock has dated the active epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} in the future, which delays its rotation
+          summary: A wrong clock has dated the active epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} in the future, which delays its rotation
           remedy: Correct the clock, run tae-node keyset rotate, and approve with tae-node keyset accept.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEraEnding
-        expr: sum without (alert) (tae:alert{alert="TaeEraEnding"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              min by (keyset) (tae_era_epochs_left) <= 3 and max by (keyset) (tae_rotation_period_seconds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              min by (keyset) (tae_era_epochs_left) <= 3 and max by (keyset) (tae_rotation_period_seconds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              min by (keyset) (tae_era_epochs_left) <= 3 and max by (keyset) (tae_rotation_period_seconds) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
           summary: >-
-            Scheduled rotation of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} stops at the end of its era,
-            {{ with printf "min(tae_era_epochs_left{keyset=%q})" $labels.keyset | query }}after {{ first . | value }} more{{ else }}within three{{ end }} epochs
+            Scheduled rotation of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} stops at the end of its era,
+            {{ if $labels.keyset }}after {{ $value }} more{{ else }}within three{{ end }} epochs
           remedy: Upgrade all clients. In the era's last epoch, run tae-node keyset rotate --new-era.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeEpochOutlived
-        expr: sum without (alert) (tae:alert{alert="TaeEpochOutlived"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              group without (epoch) (max by (keyset, epoch) (tae_retired_epoch_age_seconds / (tae_retired_epoch_limit_seconds > 0)) > 1),
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset, epoch) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              group without (epoch) (max by (keyset, epoch) (tae_retired_epoch_age_seconds / (tae_retired_epoch_limit_seconds > 0)) > 1),
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, epoch, family) label_replace(
+              max by (keyset, epoch) (tae_retired_epoch_age_seconds / (tae_retired_epoch_limit_seconds > 0)) > 1,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
-          summary: "{{ with $labels.epoch }}Epoch {{ . }}{{ else }}An epoch{{ end }} of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} should have been destroyed by now"
+          summary: "{{ with $labels.epoch }}Epoch {{ . }}{{ else }}An epoch{{ end }} of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} should have been destroyed by now"
           remedy: tae-node keyset usage {{ or $labels.keyset "NAME" }} lists every obstacle, with the command that ends it.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-old-epoch-is-not-destroyed
       - alert: TaeEpochRecalled
-        expr: sum without (alert) (tae:alert{alert="TaeEpochRecalled"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_epochs_recalled) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_epochs_recalled) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_epochs_recalled) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
         labels: {severity: warn}
         annotations:
-          summary: A destroyed epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ end }} is recalled
+          summary: A destroyed epoch of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is recalled
           remedy: tae-node keyset list names the clients. Rotate their objects, then run tae-node keyset recall --cancel.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destroyed-epoch-is-requested
+
+  # Reading a day of samples is slow with many keysets, and must not delay the rules above.
+  - name: tae-keysets-history
+    rules:
+      - alert: TaeKeysetAbsent
+        # It takes the word of t nodes that the keyset was disabled or deleted.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
+              unless count by (keyset) (group by (keyset, instance) (tae_keyset_disabled or tae_keyset_withdrawn))
+              >= max by (keyset) (max_over_time(tae_quorum_threshold[1d]))
+              and on () (up{job="tae"} == 1),
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
+              unless count by (keyset) (group by (keyset, instance) (tae_keyset_disabled or tae_keyset_withdrawn))
+              >= max by (keyset) (max_over_time(tae_quorum_threshold[1d]))
+              and on () (up{job="tae"} == 1),
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              (max by (keyset) (max_over_time(tae_quorum_margin[1d])) unless max by (keyset) (tae_quorum_margin))
+              unless count by (keyset) (group by (keyset, instance) (tae_keyset_disabled or tae_keyset_withdrawn))
+              >= max by (keyset) (max_over_time(tae_quorum_threshold[1d]))
+              and on () (up{job="tae"} == 1),
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: No responding node holds {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}
+          remedy: Start or restore its members. This alert ends a day after the keyset was last seen.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-quorum

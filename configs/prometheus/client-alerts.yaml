@@ -88,87 +88,102 @@ groups:
           remedy: Free space now. A node that cannot write its audit log decrypts nothing, and all nodes fill at about the same rate.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#the-audit-log-cannot-be-written
 
-  # As in alerts.yaml, one alert stands for more than 20 keysets of a client, and the query
-  # tae:client_due lists them. Keep the rules in one group, and in this order.
+  # These rules group the keysets of each client by family, as alerts.yaml explains.
   - name: tae-client-keysets
     rules:
-      # 1. The conditions, each as SECONDS + 0 * (CONDITION): it must hold that long for one keyset.
-      - record: tae:client_wait_seconds
-        labels: {alert: TaeClientQuorumLost}
-        expr: 60 + 0 * (tae_client_margin < 0 or sum without (node) (tae_client_node_up) == 0)
-      - record: tae:client_wait_seconds
-        labels: {alert: TaeClientNoMargin}
-        # A keyset with t = n never has a margin, so there must also be a fault to repair.
-        expr: >-
-          5 * 60 + 0 * (
-          tae_client_margin == 0
-          and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0))
-      - record: tae:client_wait_seconds
-        labels: {alert: TaeClientWritesStopped}
-        # Only a client that makes full checks has a write margin.
-        expr: 60 + 0 * (tae_client_write_margin < 0 unless tae_client_margin < 0)
-      - record: tae:client_wait_seconds
-        labels: {alert: TaeClientNoWriteMargin}
-        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
-        expr: >-
-          5 * 60 + 0 * (
-          tae_client_write_margin == 0
-          and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0))
-      - record: tae:client_wait_seconds
-        labels: {alert: TaeClientVaultFailing}
-        # Late in a migration, Vault's values are too few for TaeClientErrors. So one failure counts, unless later values show a recovery.
-        expr: >-
-          10 * 60 + 0 * (
-          increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
-          unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
-          > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m]))
-
-      # 2. When each wait ends, and the keysets for which it has. A sample's own time counts, since the
-      # last one before a restart of Prometheus lingers.
-      - record: tae:client_deadline
-        expr: (tae:client_deadline and tae:client_wait_seconds) or (tae:client_wait_seconds + time())
-      - record: tae:client_due
-        expr: group without () (tae:client_deadline <= timestamp(tae:client_wait_seconds))
-
-      # 3. Above 20 keysets, their number takes their place.
-      - record: tae:client_many
-        expr: count without (keyset) (tae:client_due{keyset!=""}) > 20
-      - record: tae:client_alert
-        expr: tae:client_many or (tae:client_due unless ignoring (keyset) tae:client_many)
-
-      # 4. The alerts.
       - alert: TaeClientQuorumLost
-        expr: sum without (alert) (tae:client_alert{alert="TaeClientQuorumLost"})
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              tae_client_margin < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              tae_client_margin < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              tae_client_margin < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+          or sum without (node) (tae_client_node_up) == 0
+        for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has no quorum for {{ if gt $value 1.0 }}each of {{ $value }} keysets{{ else }}keyset {{ or $labels.keyset \"(all)\" }}{{ end }}"
+          summary: "{{ $labels.instance }} has no quorum for {{ if gt $value 1.0 }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ else }}keyset {{ or $labels.keyset \"(all)\" }}{{ end }}"
           remedy: Run tae-client doctor with its configuration.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#an-agent-fails
-      - alert: TaeClientNoMargin
-        expr: sum without (alert) (tae:client_alert{alert="TaeClientNoMargin"})
-        labels: {severity: warn}
-        annotations:
-          summary: "{{ $labels.instance }} loses {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} if one more node stops"
-          remedy: Restart no node until tae-client status shows a margin with this client's configuration.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeClientWritesStopped
-        expr: sum without (alert) (tae:client_alert{alert="TaeClientWritesStopped"})
+        # Only a client that makes full checks has a write margin.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              tae_client_write_margin < 0 unless tae_client_margin < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              tae_client_write_margin < 0 unless tae_client_margin < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              tae_client_write_margin < 0 unless tae_client_margin < 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has too few nodes for full checks, and cannot encrypt under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }}"
+          summary: "{{ $labels.instance }} has too few nodes for full checks, and cannot encrypt under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }}"
           remedy: tae-client doctor with its configuration names the nodes to start. Without full checks, one faulty node can spoil new objects unnoticed.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#writes-have-stopped
-      - alert: TaeClientNoWriteMargin
-        expr: sum without (alert) (tae:client_alert{alert="TaeClientNoWriteMargin"})
-        labels: {severity: warn}
-        annotations:
-          summary: "{{ $labels.instance }} cannot encrypt under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} if one more node stops"
-          remedy: Restart no other node. tae-client doctor with this client's configuration names the missing ones.
-          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
       - alert: TaeClientVaultFailing
-        expr: sum without (alert) (tae:client_alert{alert="TaeClientVaultFailing"})
+        # Late in a migration, Vault's values are too few for TaeClientErrors. So one failure counts, unless later values show a recovery.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
+              unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
+              > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m]),
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
+              unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
+              > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m]),
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              increase(tae_client_vault_values_total{result="failed"}[15m]) > 0
+              unless ignoring (result) increase(tae_client_vault_values_total{result="ok"}[5m])
+              > ignoring (result) 20 * increase(tae_client_vault_values_total{result="failed"}[5m]),
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
         labels: {severity: warn}
         annotations:
-          summary: "Values of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ end }} that need Vault fail at {{ $labels.instance }}"
+          summary: "Values of {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} that need Vault fail at {{ $labels.instance }}"
           remedy: The agent's log has the reason. Check that Vault is reachable and unsealed, and that the token in --vault-token-file is valid.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#vault-fails-during-a-migration
+
+  # Reading a day of samples is slow with many keysets, and must not delay the rules above.
+  - name: tae-client-keysets-history
+    rules:
+      - alert: TaeClientNoMargin
+        # A keyset with t = n never has a margin, so there must also be a fault to repair.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              tae_client_margin == 0
+              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0),
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              tae_client_margin == 0
+              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0),
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              tae_client_margin == 0
+              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0),
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} loses {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} if one more node stops"
+          remedy: Restart no node until tae-client status shows a margin with this client's configuration.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down
+      - alert: TaeClientNoWriteMargin
+        # A keyset with 2t-1 members never has one, so there must also be a fault to repair.
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              tae_client_write_margin == 0
+              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0),
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              tae_client_write_margin == 0
+              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0),
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              tae_client_write_margin == 0
+              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0),
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} cannot encrypt under {{ with $labels.keyset }}keyset {{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} if one more node stops"
+          remedy: Restart no other node. tae-client doctor with this client's configuration names the missing ones.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-node-is-down

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -40,31 +39,75 @@ func (c *alertCases) expect(alert string, counts ...[2]int) {
 	}
 }
 
+// expectLabels gives the labels of each alert of a name that fires at a time, except its severity.
+func (c *alertCases) expectLabels(alert, at string, labels ...string) {
+	fmt.Fprintf(c, `    promql_expr_test:
+      - eval_time: %s
+        expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="%s",alertstate="firing"})
+        exp_samples:
+`, at, alert)
+	for _, l := range labels {
+		fmt.Fprintf(c, "          - {labels: '{%s}', value: 1}\n", l)
+	}
+}
+
+func (c *alertCases) run(t *testing.T, evaluationInterval string) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"nodes.yaml":   read(t, "configs/prometheus/alerts.yaml"),
+		"clients.yaml": read(t, "configs/prometheus/client-alerts.yaml"),
+		"test.yaml":    "rule_files: [nodes.yaml, clients.yaml]\nevaluation_interval: " + evaluationInterval + "\ntests:\n" + c.String(),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := exec.CommandContext(t.Context(), testtier.Program(t, "promtool"), "test", "rules", filepath.Join(dir, "test.yaml")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
 func TestIntegrationAlertsCountManyKeysets(t *testing.T) {
-	nodeRules, clientRules := read(t, "configs/prometheus/alerts.yaml"), read(t, "configs/prometheus/client-alerts.yaml")
-	none, one, counted, named := [2]int{}, [2]int{1, 0}, [2]int{0, 1}, [2]int{bulk.Many, 0}
+	none, one, counted, named := [2]int{}, [2]int{1, 0}, [2]int{0, 1}, [2]int{bulk.Many + 1, 0}
 	var c alertCases
 
 	for alert, metric := range map[string]string{"TaeQuorumLost": "tae_quorum_margin", "TaeClientQuorumLost": "tae_client_margin"} {
-		c.begin(alert + " goes on while the number crosses the bound")
-		c.series(1, 1, metric+`{keyset="@",instance="a"}`, "-1 -1 -1 -1 -1 -1 -1 1")
-		c.series(2, bulk.Many, metric+`{keyset="@",instance="a"}`, "1 -1 -1 -1 -1 -1 1 1")
-		c.series(0, 0, metric+`{keyset="@",instance="a"}`, "1 1 -1 -1 1 -1 1 1")
-		c.expect(alert, none, one, named, counted, named, named, one, none)
+		c.begin(alert + " waits for a group as a whole, and goes on for another keyset")
+		c.series(1, 1, metric+`{keyset="orders",instance="a"}`, "-1x6 1")
+		c.series(1, bulk.Many, metric+`{keyset="@",instance="a"}`, "-1x5 1 1")
+		c.series(0, 0, metric+`{keyset="@",instance="a"}`, "1 1 -1 -1 1x3")
+		c.expect(alert, none, named, one, [2]int{1, 1}, one, named, one, none)
 	}
 
-	c.begin("a node has yet to hear of each minute's sign-ups")
-	c.series(1, 25, `tae_quorum_margin{keyset="@"}`, "-1 2 2")
-	c.series(26, 50, `tae_quorum_margin{keyset="@"}`, "_ -1 2")
-	c.series(51, 75, `tae_quorum_margin{keyset="@"}`, "_ _ -1")
-	c.expect("TaeQuorumLost", none, none, none)
+	// promtool loads at most 10,000 samples for a query, which rules out thousands of tenants.
+	for _, others := range []int{1, 100, 101} {
+		c.begin(fmt.Sprint("three families and ", others, " other keysets lose their quorum"))
+		c.series(1, 200, `tae_quorum_margin{keyset="tenant-@"}`, "-1 -1")
+		c.series(1, 7, `tae_quorum_margin{keyset="t.@"}`, "-1 -1")
+		c.series(1, 7, `tae_quorum_margin{keyset="t_@"}`, "-1 -1")
+		c.series(1, 7, `tae_quorum_margin{keyset="@"}`, "-1 -1")
+		c.series(1, 11, `tae_quorum_margin{keyset="4@"}`, "-1 -1")
+		c.series(1, 11, `tae_quorum_margin{keyset="5@"}`, "-1 -1")
+		var pages []string
+		for i := range others {
+			label := fmt.Sprintf(`keyset="x%c-%d"`, 'a'+i/bulk.Many, i)
+			c.series(1, 1, "tae_quorum_margin{"+label+"}", "-1 -1")
+			pages = append(pages, label)
+		}
+		if others > 100 {
+			pages = []string{""}
+		}
+		c.expectLabels("TaeQuorumLost", "1m", append(pages, `family="tenant"`, `family="t"`, `family="#"`)...)
+	}
 
 	c.begin("epochs are not counted as keysets")
-	for _, epoch := range []string{"1", "2"} {
-		c.series(1, bulk.Many, `tae:wait_seconds{alert="TaeEpochOutlived",keyset="@",epoch="`+epoch+`"}`, "0 0")
+	for metric, values := range map[string]string{"tae_retired_epoch_age_seconds": "9x10", "tae_retired_epoch_limit_seconds": "1x10"} {
+		for _, epoch := range []string{"1", "2"} {
+			c.series(1, bulk.Many, metric+`{keyset="@",epoch="`+epoch+`"}`, values)
+			c.series(1, 11, metric+`{keyset="u`+epoch+`@",epoch="`+epoch+`"}`, values)
+		}
 	}
-	c.series(0, 0, `tae:wait_seconds{alert="TaeEpochOutlived",keyset="@",epoch="3"}`, "_ 0")
-	c.expect("TaeEpochOutlived", [2]int{2 * bulk.Many, 0}, counted)
+	c.expect("TaeEpochOutlived", append(make([][2]int, 10), [2]int{2 * bulk.Many, 1})...)
 
 	c.begin("a dead node is one alert with a count")
 	c.series(1, 30, `tae_quorum_members{keyset="@"}`, "4x5")
@@ -74,15 +117,15 @@ func TestIntegrationAlertsCountManyKeysets(t *testing.T) {
       - eval_time: 5m
         alertname: TaeQuorumDegraded
         exp_alerts:
-          - exp_labels: {severity: warn}
+          - exp_labels: {severity: warn, family: t}
             exp_annotations:
-              summary: Not all members serve each of 30 keysets
+              summary: Not all members serve each of 30 keysets of the family t
               remedy: tae-client doctor names them. Restore them before taking another node down.
               runbook_url: https://` + module + "blob/main/docs/operations/alerts.md#a-node-is-down\n")
 
 	for keysets, want := range map[int]struct{ labels, summary string }{
 		1:  {", keyset: t1", "t1 stops at the end of its era, after 2 more epochs"},
-		30: {"", "each of 30 keysets stops at the end of its era, within three epochs"},
+		30: {", family: t", "each of 30 keysets of the family t stops at the end of its era, within three epochs"},
 	} {
 		c.begin(fmt.Sprint("the era ends in ", keysets, " keysets"))
 		c.series(1, keysets, `tae_era_epochs_left{keyset="@"}`, "2x10")
@@ -99,23 +142,20 @@ func TestIntegrationAlertsCountManyKeysets(t *testing.T) {
 `, want.labels, want.summary, module)
 	}
 
-	// Every alert whose text names a keyset takes that way, and has a condition.
-	for _, rule := range strings.Split(nodeRules+clientRules, "- alert: ")[1:] {
-		alert, _, _ := strings.Cut(rule, "\n")
-		counts := regexp.MustCompile(`tae:(client_)?alert\{alert="` + alert + `"\}`).MatchString(rule)
-		hasCondition := strings.Contains(nodeRules+clientRules, "labels: {alert: "+alert+"}")
-		if namesKeyset := strings.Contains(rule, "$labels.keyset"); namesKeyset != counts || counts != hasCondition {
-			t.Errorf("%s: names a keyset: %v, counts: %v, has a condition: %v", alert, namesKeyset, counts, hasCondition)
-		}
-	}
+	c.run(t, "1m")
+}
 
-	dir := t.TempDir()
-	for name, text := range map[string]string{"nodes.yaml": nodeRules, "clients.yaml": clientRules, "test.yaml": "rule_files: [nodes.yaml, clients.yaml]\ntests:\n" + c.String()} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+// Each day, 25 other tenants wait for their pass: for half of the day, or until the next ones do.
+func TestIntegrationAlertsNameTheOneUnfinishedRotation(t *testing.T) {
+	var c alertCases
+	for _, hours := range []int{12, 30} {
+		fmt.Fprintf(&c, "  - name: a pass follows after %d hours\n    interval: 6h\n    input_series:\n", hours)
+		c.series(0, 0, `tae_destructions{keyset="@",state="pending"}`, "1x12")
+		for day := range 3 {
+			c.series(25*day+1, 25*day+25, `tae_destructions{keyset="@",state="pending"}`, strings.Repeat("_ ", 4*day)+strings.Repeat("1 ", hours/6))
 		}
+		c.expectLabels("TaeRotationUnfinished", "72h", `keyset="t0"`)
+		c.WriteString("    alert_rule_test: [{eval_time: 66h, alertname: TaeRotationUnfinished}]\n")
 	}
-	if out, err := exec.CommandContext(t.Context(), testtier.Program(t, "promtool"), "test", "rules", filepath.Join(dir, "test.yaml")).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	c.run(t, "6h")
 }

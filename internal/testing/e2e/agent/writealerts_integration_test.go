@@ -98,7 +98,7 @@ func newMonitoredSite(t *testing.T, fullChecks bool) monitoredSite {
 	for _, name := range []string{"alerts.yaml", "client-alerts.yaml"} {
 		rules, err := os.ReadFile("../../../../configs/prometheus/" + name)
 		s.Check(err)
-		s.Write(name, regexp.MustCompile(`(?m)^ +for: .*\n|\d[\d *]* \+ (0 \* \()`).ReplaceAllString(string(rules), "$1"))
+		s.Write(name, regexp.MustCompile(`(?m)^ +for: .*\n`).ReplaceAllString(string(rules), ""))
 	}
 	s.Write("prometheus.yaml", fmt.Sprintf(monitoredCluster, strings.Join(nodes, ", "), fmt.Sprintf("%q", agent)))
 	s.prometheus = s.FreeAddress()

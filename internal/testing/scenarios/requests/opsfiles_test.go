@@ -121,18 +121,15 @@ func TestAlertsAreWellFormed(t *testing.T) {
 		Groups []struct {
 			Name  string
 			Rules []struct {
-				Alert, Record, Expr, For string
-				Labels, Annotations      map[string]string
+				Alert, Expr, For    string
+				Labels, Annotations map[string]string
 			}
 		}
 	}
-	if err := yaml.Unmarshal(b, &rules); err != nil || len(rules.Groups) != 2 {
+	if err := yaml.Unmarshal(b, &rules); err != nil || len(rules.Groups) != 3 {
 		t.Fatal(err)
 	}
-	for _, r := range slices.Concat(rules.Groups[0].Rules, rules.Groups[1].Rules) {
-		if r.Record != "" {
-			continue
-		}
+	for _, r := range slices.Concat(rules.Groups[0].Rules, rules.Groups[1].Rules, rules.Groups[2].Rules) {
 		if s := r.Labels["severity"]; r.Alert == "" || r.Expr == "" || s != "page" && s != "warn" || r.Annotations["summary"] == "" || r.Annotations["remedy"] == "" {
 			t.Errorf("%s: %+v", r.Alert, r)
 		}
