@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "3f22ada"
+const latestRelease = "c384349"
 
 type version int
 
