@@ -393,6 +393,7 @@ func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 
 // The long tier tries every fault too, in a build with transparent groups, which takes about half the time.
 func TestEveryFaultWithTransparentGroups(t *testing.T) {
+	testtier.Costly(t)
 	testtier.Long(t)
 	t.Parallel()
 	const sweep = "TestOneFaultyNodeFailsNoCall"

@@ -167,6 +167,7 @@ func TestGames(t *testing.T) {
 
 // TestGameControls compiles the product without the rules. Every attack must then win.
 func TestGameControls(t *testing.T) {
+	testtier.Costly(t)
 	testtier.Long(t)
 	inputs.Declare(t)
 	write := func(content string) string {

@@ -72,6 +72,7 @@ func readMutants(t *testing.T) (root string, all map[string]*mutant) {
 
 // Scenarios and tests detect deliberate faults.
 func TestMutants(t *testing.T) {
+	testtier.Costly(t)
 	testtier.Long(t) // builds the module once more
 	root, all := readMutants(t)
 	builds := newMutantBuilds(t, root, all)

@@ -20,6 +20,7 @@ func scenarioArgs(scenario string, seeds int) []string {
 // time. What nodes, clients and the network do to each other does not depend on the
 // security of the groups.
 func TestTransparent(t *testing.T) {
+	testtier.Costly(t)
 	if *seeds == 0 {
 		testtier.Long(t) // builds the program once more
 	}

@@ -47,7 +47,7 @@ func resigned(c *testCluster, liar int, ids []Identity, root [32]byte, request [
 func TestTAE3Sizes(t *testing.T) {
 	testtier.Slow(t)
 	sizes := []dprf.Params{{N: 3, T: 2}, {N: 5, T: 3}, {N: 6, T: 4}, {N: 10, T: 6}, {N: 24, T: 12}}
-	tries := 200
+	tries := testtier.Pick(t, 10, 200)
 	if testing.Short() {
 		sizes, tries = sizes[:3], 10
 	}

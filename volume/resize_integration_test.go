@@ -59,6 +59,7 @@ func (d *doomedFile) extend(length int64) error {
 }
 
 func TestIntegrationKilledResizeKeepsExt4(t *testing.T) {
+	testtier.Costly(t)
 	if step, path, child := strings.Cut(os.Getenv(killVar), " "); child {
 		steps, err := strconv.Atoi(step)
 		must(t, err)

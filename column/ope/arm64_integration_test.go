@@ -14,6 +14,7 @@ import (
 )
 
 func TestIntegrationVectorsOnARM64(t *testing.T) {
+	testtier.Costly(t)
 	run := func(program string, args ...string) []byte {
 		cmd := exec.CommandContext(t.Context(), program, args...)
 		cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")

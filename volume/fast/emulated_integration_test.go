@@ -15,6 +15,7 @@ import (
 // The older processors show that no kernel uses an instruction beyond its feature check. Every
 // arm64 processor of the emulator has AES and PMULL, so GODEBUG hides them.
 func TestIntegrationOtherProcessors(t *testing.T) {
+	testtier.Costly(t)
 	const aesrows = "../../internal/crypto/aesrows"
 	emulators := map[string]string{"arm64": "qemu-aarch64", "amd64": "qemu-x86_64"}
 	selects := func(backend string) []string {

@@ -23,7 +23,7 @@ func BothSuites(t *testing.T, f func(t *testing.T, opts ...taetest.Option)) {
 }
 
 // Suites is for behaviour that the suites share. Generating tae3 keys costs ten times as
-// much, so only the long tier repeats f under tae3.
+// much, so only the long tier and .ci/run repeat f under tae3.
 func Suites(t *testing.T, f func(t *testing.T, opts ...taetest.Option)) {
 	t.Run("tae1", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { f(t) }) })
 	t.Run("tae3", func(t *testing.T) {

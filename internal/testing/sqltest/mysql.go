@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // oracleVariable has the path of Oracle's mysqld, whose name MariaDB uses too.
@@ -40,6 +42,7 @@ func StartMySQL(t testing.TB) *Server {
 
 func newMySQL(t testing.TB) (s *Server, data string) {
 	t.Helper()
+	testtier.Costly(t)
 	s = newServer(t, "mysql://root@%s/%s", "mysql", syscall.SIGKILL)
 	return s, "--datadir=" + filepath.Join(s.dir, "data")
 }

@@ -5,10 +5,11 @@ import (
 	"runtime/debug"
 )
 
-// CollectRarely trades memory for time in the long tier. It is for simulations, which keep little
+// CollectRarely trades memory for time in the long tier and .ci/run. It is for simulations, which keep little
 // and allocate much. Unlike GOGC, it does not reach the programs that tests start and measure.
 func CollectRarely() {
-	if os.Getenv("TEST_TAE_LONG") != "" && os.Getenv("GOGC") == "" {
+	long := os.Getenv("TEST_TAE_LONG") != "" || ciRun() != ""
+	if long && !raceDetector() && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(800)
 		debug.SetMemoryLimit(2 << 30)
 	}

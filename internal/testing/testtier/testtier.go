@@ -24,21 +24,42 @@ func Pick[T any](t testing.TB, quick, long T) T {
 	return quick
 }
 
-// Long skips the test outside the long tier.
+// ciRun is "quick" under .ci/run, "full" under .ci/run --full, and otherwise empty.
+// It selects tests, but not their sizes.
+func ciRun() string { return os.Getenv("TEST_TAE_CI") }
+
+// Long skips the test outside the long tier and .ci/run. The latter uses the quick sizes, so the
+// test must check something at those too.
 func Long(t testing.TB) {
 	t.Helper()
-	if !Pick(t, false, true) {
-		t.Skip("runs under make test-long")
+	inCI := ciRun() != "" && !testing.Short()
+	if !Pick(t, inCI, true) {
+		t.Skip("runs under .ci/run and make test-long")
+	}
+}
+
+// SkipsCostly reports whether Costly skips, for a test of which only a part is costly.
+func SkipsCostly() bool { return ciRun() == "quick" }
+
+// Costly keeps a test out of .ci/run without --full. That run's last lines name the callers.
+func Costly(t testing.TB) {
+	t.Helper()
+	if SkipsCostly() {
+		t.Skip("runs under .ci/run --full")
 	}
 }
 
 // Slow keeps a test of about a second or more out of the quick loop, go test -short. The race
-// detector's run is short too, and keeps the test.
+// detector's run is short too, and treats the test as Costly.
 func Slow(t testing.TB) {
 	t.Helper()
-	if testing.Short() && !raceDetector() {
+	if !testing.Short() {
+		return
+	}
+	if !raceDetector() {
 		t.Skip("runs without -short, and with the race detector")
 	}
+	Costly(t)
 }
 
 func raceDetector() bool {

@@ -118,6 +118,7 @@ func (b *browser) checkLayout(t *testing.T, name string) {
 }
 
 func TestIntegrationConsole(t *testing.T) {
+	testtier.Costly(t)
 	c := startCluster(t, 4)
 	c.run(t, 2, "keyset create orders --threshold 2 --no-wait")
 	c.run(t, 2, "keyset create payments --threshold 3 --suite tae3 --no-wait")

@@ -47,6 +47,7 @@ output "card" { value = nonsensitive(data.vault_transit_decrypt.card.plaintext) 
 )
 
 func TestIntegrationTerraformProvider(t *testing.T) {
+	testtier.Costly(t)
 	mirror := os.Getenv("TEST_TAE_TOFU_MIRROR")
 	if mirror == "" {
 		t.Fatal("TEST_TAE_TOFU_MIRROR is not set; run .ci/install, then make test-integration")

@@ -14,6 +14,7 @@ import (
 
 // Each shell parses its completion scripts.
 func TestIntegrationCompletionSyntax(t *testing.T) {
+	testtier.Costly(t)
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
 		t.Run(shell, func(t *testing.T) {
 			for _, program := range []string{"tae-client", "tae-node"} {
@@ -34,6 +35,7 @@ func TestIntegrationCompletionSyntax(t *testing.T) {
 
 // Bash completes the value of a flag.
 func TestIntegrationCompletionInBash(t *testing.T) {
+	testtier.Costly(t)
 	bash := testtier.Program(t, "bash")
 	// The first two are of the package bash-completion; the third is only for a real prompt.
 	cmd := exec.Command(bash, "-c", `_get_comp_words_by_ref() { cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} words=("${COMP_WORDS[@]}") cword=$COMP_CWORD; }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // packRelease packs the programs under test as `make release` does, and returns the archive.
@@ -31,6 +32,7 @@ func packRelease(t *testing.T, environment ...string) string {
 }
 
 func TestIntegrationReleaseArchive(t *testing.T) {
+	testtier.Costly(t)
 	if _, err := os.Stat("../../../../.git"); err != nil {
 		t.Skip("a release is packed from a clone, and this tree is none")
 	}

@@ -50,6 +50,7 @@ func TestIntegrationColumnsGuide(t *testing.T) {
 
 // The commands of docs/volumes.md run as written, up to the virtual machine.
 func TestIntegrationVolumesGuide(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	testtier.Program(t, "nbdcopy")
 	testtier.Program(t, "mkfs.ext4")

@@ -17,9 +17,11 @@ import (
 
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/nbdtest"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestIntegrationVolumeKeepsAFileSystem(t *testing.T) {
+	testtier.Costly(t)
 	h := newVolumeHost(t)
 	h.run("mkfs.ext4", "-q", "-d", h.absolute("../testdata"), "ext4.raw", "64M")
 	h.run("tae-client", "volume", "create", "--size", "64MiB", "disk.vol")
@@ -53,6 +55,7 @@ func TestIntegrationVolumeKeepsAFileSystem(t *testing.T) {
 
 // With the options of docs/volumes.md, qemu outlasts a restart of the server.
 func TestIntegrationQemuReconnects(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	h := newVolumeHost(t)
 	h.socket = filepath.Join(h.dir, "disk.sock")
@@ -93,6 +96,7 @@ func (h *volumeHost) absolute(path string) string {
 }
 
 func TestIntegrationSparseVolume(t *testing.T) {
+	testtier.Costly(t)
 	h := newVolumeHost(t)
 	h.run("tae-client", "volume", "create", "--size", "1TiB", "--sparse", "--sector-size", "512", "disk.vol")
 	uri := h.serve(h.serveCommand())

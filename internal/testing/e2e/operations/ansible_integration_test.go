@@ -63,6 +63,7 @@ tae_nodes:
 `
 
 func TestIntegrationAnsiblePlaybook(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	ansible := testtier.Program(t, "ansible-playbook")
 	playbook, err := filepath.Abs("../../../../configs/ansible/playbook.yaml")

@@ -185,6 +185,7 @@ func (k *controlPlane) serveLargeKeyset() string {
 }
 
 func TestIntegrationKubernetes(t *testing.T) {
+	testtier.Costly(t)
 	k := newControlPlane(t)
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", k.dir, "../../../../cmd/tae-kms").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -212,7 +212,7 @@ func TestKill9DuringRotation(t *testing.T) {
 func TestKill9DuringRotationOfSmallFiles(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	killRotations(t, scale(t, 0, 15, 200), 150, []int{0, 1, 1000})
+	killRotations(t, scale(t, 4, 15, 200), 150, []int{0, 1, 1000})
 }
 
 func killRotations(t *testing.T, kills, files int, sizes []int) {

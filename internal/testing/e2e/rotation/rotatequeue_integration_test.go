@@ -154,6 +154,7 @@ func checkAccounts(t *testing.T, db *sql.DB, k *client.Keyset, versions []int) {
 // Three workers rotate a table that is being written. One is killed within a range, and
 // PostgreSQL, which holds both the table and the queue, crashes.
 func TestIntegrationRotateTableWithFaults(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	rows := 20_000
 	if testtier.FullSize() {

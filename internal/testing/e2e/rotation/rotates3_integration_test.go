@@ -90,6 +90,7 @@ func putLargeObject(t *testing.T, server s3test.Server, k *client.Keyset, size i
 // Three workers rotate a bucket that is being written. One is killed within a range, and
 // the S3 server crashes.
 func TestIntegrationRotateBucketWithFaults(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	objects, largeSize := 400, 20<<20
 	if testtier.FullSize() {

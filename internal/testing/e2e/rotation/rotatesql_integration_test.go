@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/sql/sqltable"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A customerTable is an application's table, with the same secret as bytes and within JSON.
@@ -112,8 +113,12 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 	cluster, k := e2e.RotateCluster(t, 3)
 	cli, postgres := e2e.FilesClient{T: t, Config: cluster.ClientConfig()}, sqltest.StartPostgres(t)
 	pooled := postgres.StartPgBouncer(t, postgres.NewDatabase(t)) // holds the queue too
+	urls := []string{pooled, sqltest.SQLite(t)}
+	if !testtier.SkipsCostly() {
+		urls = append(urls, sqltest.StartMySQL(t).NewDatabase(t), sqltest.StartOracleMySQL(t).NewDatabase(t))
+	}
 	var tables []*customerTable
-	for _, url := range []string{pooled, sqltest.SQLite(t), sqltest.StartMySQL(t).NewDatabase(t), sqltest.StartOracleMySQL(t).NewDatabase(t)} {
+	for _, url := range urls {
 		tables = append(tables, newCustomerTable(t, url, k, rows))
 	}
 	sqltest.Exec(t, tables[0].db, "CREATE SCHEMA archive; CREATE TABLE archive.keyless AS SELECT secret FROM customers LIMIT 3")
@@ -123,7 +128,11 @@ func TestIntegrationRotateDatabases(t *testing.T) {
 		CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO archive.log (was) VALUES (to_jsonb(old)); RETURN NULL; END';
 		CREATE TRIGGER log AFTER UPDATE ON customers FOR EACH ROW WHEN (old.id = 1) EXECUTE FUNCTION log();
 		UPDATE customers SET note = 'audited' WHERE id = 1`)
-	startQueueWorker(t, cli.Config, pooled, "--allow-store", tables[1].url, "--allow-store", tables[2].url, "--allow-store", tables[3].url)
+	var allowed []string
+	for _, url := range urls[1:] {
+		allowed = append(allowed, "--allow-store", url)
+	}
+	startQueueWorker(t, cli.Config, pooled, allowed...)
 
 	for round, how := range [][]string{nil, {"--queue", pooled, "--range-size", "700"}} {
 		e2e.NewEpoch(t, cluster, "files")

@@ -307,7 +307,7 @@ func TestManyKeysets(t *testing.T) {
 	if testtier.FullSize() {
 		epochs = 1
 	}
-	c := newTenants(t, 3, scale(t, 0, 200, 10_000), epochs)
+	c := newTenants(t, 3, scale(t, 70, 200, 10_000), epochs)
 	begun := time.Now()
 	c.start(e2e.Bin)
 	c.awaitReady()

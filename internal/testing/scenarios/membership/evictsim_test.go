@@ -71,12 +71,15 @@ func evictionRows() (rows []evictionRow) {
 func TestEvictionScenario(t *testing.T) {
 	t.Parallel()
 	for index, row := range evictionRows() {
-		seeds := testtier.Pick(t, 0, 1)
+		seeds := 1
 		if row.kind == keygen.Certify {
 			seeds = testtier.Pick(t, 1, 6)
 		}
 		for seed := range max(seeds, *evictionSeeds) {
 			t.Run(fmt.Sprintf("%dof%d/%v/%s/%v/%d", row.threshold, row.n, row.suite, row.ceremony, row.kind, seed), func(t *testing.T) {
+				if row.kind != keygen.Certify && *evictionSeeds == 0 {
+					testtier.Long(t)
+				}
 				if row.suite == protocol.SuiteTAE3 {
 					scenarios.SkipIfShort(t)
 				}
