@@ -27,11 +27,11 @@ test-kubernetes:
 	.ci/test-kubernetes
 
 # Against each release: exported API, its command scripts and a cluster of both versions.
-# .ci/run takes a sample of the clusters.
+# Without --full, .ci/run mixes only the latest release.
 compat:
 	.ci/compat
 
-# Every fuzz target. .ci/run replays the whole corpus, and fuzzes a sample of the targets.
+# Every fuzz target. .ci/run replays the whole corpus, and with --full fuzzes a sample of the targets.
 FUZZTIME ?= 10s
 fuzz:
 	.ci/fuzz $(FUZZTIME)

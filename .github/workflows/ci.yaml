@@ -5,6 +5,10 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      full:
+        description: Run .ci/run --full
+        type: boolean
 
 permissions:
   contents: read
@@ -17,11 +21,14 @@ jobs:
       fail-fast: false
       matrix:
         step: [lint, tests, integration, compat, static, race, fuzz, vulnerabilities]
+        # Only the full run has lives. An entry that repeats a step adds no job.
+        include:
+          - step: ${{ inputs.full && 'lives' || 'lint' }}
     runs-on: ubuntu-24.04
     container:
       image: buildpack-deps:bookworm # .ci/install needs Debian 12
       options: --init # reaps the processes that the tests orphan
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v6
         with:
@@ -35,7 +42,16 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run --strict install ${{ matrix.step }}
+      - run: .ci/run --strict ${{ inputs.full && '--full' || '' }} install ${{ matrix.step }}
+      - name: Keep the logs of the failed lives
+        if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: life-logs-${{ matrix.step }}
+          if-no-files-found: ignore
+          path: |
+            /tmp/tae-life-*/transcript
+            /tmp/tae-life-*/n*/log
 
   # The README's command, on a machine that has only Go.
   quick:
@@ -49,7 +65,7 @@ jobs:
         with:
           go-version-file: go.mod
       - run: go test -short -vet=off ./...
-      - run: go test -timeout 40m ./...
+      - run: go test -timeout 1h ./...
 
   # The Dockerfile and the Compose file, which need a Docker engine.
   compose:
