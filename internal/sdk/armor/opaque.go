@@ -32,8 +32,8 @@ var opaqueMarkers = []marker{
 }
 
 // escapedMagic matches the magic and version in a string literal of SQL, JSON or a program,
-// and as an array of numbers.
-var escapedMagic = lazyregexp.New(`^(?i:TAE\\+(r|015|u000d)\\+(n|012|u000a)(\x1a|\\+(Z|032|x1a|u001a))\\+(n|012|u000a)(\x01|\\+[xu]?0+1)` +
+// and as an array of numbers. Like isObject it accepts versions 1 to 8, of which the last two may be \a and \b.
+var escapedMagic = lazyregexp.New(`^(?i:TAE\\+(r|015|u000d)\\+(n|012|u000a)(\x1a|\\+(Z|032|x1a|u001a))\\+(n|012|u000a)([\x01-\x08]|\\+([xu]?0*[1-8]|0?10|[ab]))` +
 	`|137,\s*84,\s*65,\s*69,\s*13,\s*10,\s*26,)`)
 
 // opaque returns ErrCompressed or ErrEscaped if text, which begins with a marker, is such data.
