@@ -35,7 +35,7 @@ func (v *View) AskPatiently(ctx context.Context, name string, least int, need fu
 		}
 		// A wait that nodes ask for is ignored: without a threshold, one node could dictate it.
 		if !b.Wait(ctx, try, 0) {
-			return cert, err
+			return cert, quorum.Cause(ctx, err)
 		}
 	}
 }
@@ -65,7 +65,8 @@ func (v *View) AskCertificates(ctx context.Context, name string, least int, need
 	if v.acceptRecreated(name, s) {
 		s = v.collectCertificates(ctx, v.roster.Load(), name, least, need)
 	}
-	return v.chooseCertificate(s, name, least)
+	cert, err := v.chooseCertificate(s, name, least)
+	return cert, quorum.Cause(ctx, err)
 }
 
 // A showing is what the nodes responded to one request for a keyset's certificates.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -29,7 +30,7 @@ func (v *View) EpochCertificate(ctx context.Context, newest *protocol.Certificat
 	if cert := v.Certs.KnownEpoch(newest.Name, epoch); cert != nil {
 		return cert, nil
 	}
-	return nil, fmt.Errorf("%w: no node returned a certificate for epoch %d of keyset %s, whose active epoch is %d; %s", v.config.Errors.Epoch, epoch, newest.Name, newest.Epoch, votes.explanation())
+	return nil, quorum.Cause(ctx, fmt.Errorf("%w: no node returned a certificate for epoch %d of keyset %s, whose active epoch is %d; %s", v.config.Errors.Epoch, epoch, newest.Name, newest.Epoch, votes.explanation()))
 }
 
 // askEpoch asks the nodes for the certificate of one epoch. The certificates of all live
