@@ -39,6 +39,7 @@ require (
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.0.10
 	github.com/tuneinsight/lattigo/v6 v6.2.0
+	github.com/zeebo/blake3 v0.3.0
 	go.dedis.ch/kyber/v3 v3.1.0
 	go.dedis.ch/protobuf v1.0.11
 	go.opentelemetry.io/otel v1.45.0
@@ -60,6 +61,7 @@ require (
 	gopkg.in/ini.v1 v1.67.3
 	k8s.io/kms v0.37.2
 	lukechampine.com/adiantum v1.1.1
+	lukechampine.com/blake3 v1.4.1
 	modernc.org/sqlite v1.63.0
 )
 
@@ -148,7 +150,6 @@ require (
 	golang.org/x/net v0.62.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
-	lukechampine.com/blake3 v1.4.1 // indirect
 	modernc.org/libc v1.80.1 // indirect
 	modernc.org/mathutil v1.7.1 // indirect
 	modernc.org/memory v1.12.1 // indirect

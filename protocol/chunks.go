@@ -7,14 +7,20 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/crypto/ctrsum"
+	"github.com/tae/tae/internal/crypto/segments"
 	"github.com/tae/tae/sig"
 )
 
-// Chunks opens the chunks of a stream's body one by one, in any order (section 7.5). A
+// Chunks opens the chunks of a stream's body one by one, in any order (section 7.5). In format 1, a
 // chunk that opens was written by somebody who has the object's secret: the author, or a
 // client that may decrypt the object. The last chunk proves the length of the body. For a
 // pipe, Begin proves the author and the associated data. For a file only a BodyReader
-// that reads the whole body can prove them. Safe for concurrent use.
+// that reads the whole body can prove them.
+//
+// In format 2, chunk 0 has no plaintext. Begin must open it first, for a file too. Any other chunk
+// that opens then is the author's.
+//
+// Safe for concurrent use, except for Begin in format 2.
 type Chunks struct {
 	h      *Header
 	secret [32]byte
@@ -23,6 +29,8 @@ type Chunks struct {
 	aead   cipher.AEAD
 	count  int64
 	last   int // size in bytes of the last chunk
+
+	segments *segments.Cipher // set by Begin in format 2
 
 	alternatives func(try func(Opened) bool) error // see Opened.SetAlternatives
 }
@@ -58,7 +66,7 @@ func (o *Opened) Chunks(commitment []byte, size int64) (*Chunks, error) {
 		c.Wipe()
 		return nil, ErrAuthentication
 	}
-	c.aead = streamAEAD(&rho)
+	c.aead = bodyAEAD(&rho, h.streamKeyLabel())
 	if !c.measure(size - int64(h.CommitmentSize())) {
 		c.Wipe()
 		return nil, ErrAuthentication
@@ -70,6 +78,9 @@ func (o *Opened) Chunks(commitment []byte, size int64) (*Chunks, error) {
 // any body has this size. Each size has only one division into chunks: the last chunk of
 // a pipe has one of 65,536 sizes, and all others have sealedChunk bytes.
 func (c *Chunks) measure(size int64) bool {
+	if c.h.signed {
+		return c.measureSigned(size)
+	}
 	least := int64(tagSize + 1)
 	if c.h.Kind == KindPipe {
 		least = tagSize + sig.Size
@@ -90,6 +101,9 @@ func (c *Chunks) measure(size int64) bool {
 
 // Size returns the length of the plaintext in bytes.
 func (c *Chunks) Size() int64 {
+	if c.h.signed {
+		return (c.count-2)*segments.Size + int64(c.last-segments.Overhead)
+	}
 	size := (c.count-1)*ChunkSize + int64(c.last-tagSize) - preludeSize
 	if c.h.Kind == KindPipe {
 		size -= sig.Size
@@ -103,6 +117,9 @@ func (c *Chunks) Count() int64 { return c.count }
 // Find returns the chunk that has the byte of the plaintext at off, and the position of
 // that byte in what Open returns.
 func (c *Chunks) Find(off int64) (chunk int64, at int) {
+	if c.h.signed {
+		return 1 + off/segments.Size, int(off % segments.Size)
+	}
 	chunk, at = (off+preludeSize)/ChunkSize, int((off+preludeSize)%ChunkSize)
 	if chunk == 0 {
 		at -= preludeSize
@@ -112,6 +129,9 @@ func (c *Chunks) Find(off int64) (chunk int64, at int) {
 
 // Place returns the offset of chunk i in the body and its size, in bytes.
 func (c *Chunks) Place(i int64) (off int64, size int) {
+	if c.h.signed {
+		return c.placeSigned(i)
+	}
 	off = int64(c.h.CommitmentSize()) + i*sealedChunk
 	if i == c.count-1 {
 		return off, c.last
@@ -136,6 +156,10 @@ func (c *Chunks) open(i int64, chunk []byte) (prelude, m []byte, err error) {
 		return nil, nil, ErrAuthentication
 	}
 	c.strip(chunk, off)
+	if c.h.signed {
+		m, err = c.openSigned(i, chunk)
+		return nil, m, err
+	}
 	nonce := chunkNonce(uint64(i), i == c.count-1)
 	m, err = c.aead.Open(chunk[:0], nonce[:], chunk, nil)
 	if err != nil {
@@ -157,9 +181,13 @@ func (c *Chunks) strip(b []byte, off int64) {
 	}
 }
 
-// Begin opens the first chunk of a pipe as Open does, and verifies the object's author
+// Begin opens the first chunk of a pipe, or of any stream of format 2, and verifies the object's author
 // and its associated data.
 func (c *Chunks) Begin(chunk, aad []byte) (m []byte, author ClientKey, err error) {
+	if c.h.signed {
+		author, err = c.beginSigned(chunk, aad)
+		return nil, author, err
+	}
 	if c.h.Kind != KindPipe {
 		return nil, author, errors.New("protocol: only a pipe authenticates its author at the start of the stream")
 	}
@@ -167,14 +195,19 @@ func (c *Chunks) Begin(chunk, aad []byte) (m []byte, author ClientKey, err error
 	if err != nil {
 		return nil, author, err
 	}
-	b := &BodyReader{h: c.h, secret: c.secret, layers: slices.Clone(c.layers), aad: aadHash(&c.h.Params, aad), author: ClientKey(prelude[:32]), r: [32]byte(prelude[32:]),
-		alternatives: c.alternatives}
+	b := c.verifier(aad)
+	b.author, b.r = ClientKey(prelude[:32]), [32]byte(prelude[32:])
 	defer b.wipe()
 	if err := b.pipeStart(); err != nil {
 		clear(chunk)
 		return nil, author, err
 	}
 	return m, b.author, nil
+}
+
+// verifier returns a reader without a source, which can verify the identity. The caller must wipe it.
+func (c *Chunks) verifier(aad []byte) *BodyReader {
+	return &BodyReader{h: c.h, secret: c.secret, layers: slices.Clone(c.layers), aad: aadHash(&c.h.Params, aad), alternatives: c.alternatives}
 }
 
 // Wipe overwrites the secrets. It cannot overwrite the key schedules of crypto/aes.

@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/base/bufpool"
 	"github.com/tae/tae/internal/crypto/labelhash"
+	"github.com/tae/tae/internal/crypto/segments"
 )
 
 // A Message is one item to encrypt, at most MaxMessage bytes.
@@ -35,6 +36,7 @@ type Encryption struct {
 	scratch []byte                  // input of the hashes that give the seeds; zero otherwise
 	points  []*ristretto255.Element // TAE3: the group element M of each item, whose hash is rho
 	hashes  hashes
+	signer  *segments.Writer // of a stream of format 2, so that Wipe reaches its key
 }
 
 // sealing is one object that is being made.
@@ -202,6 +204,7 @@ type Stream struct {
 	*Encryption
 	aad []byte
 	*BodyWriter
+	bodyStart []byte // in format 2: the key commitment and the preamble, once that is sealed
 }
 
 // StreamHints are data that protect the secret of a stream against bad system randomness:
@@ -259,6 +262,9 @@ func newFile(cert *Certificate, mode Mode, author *Author, aad []byte, body io.W
 // FinishBody writes the last chunk of a file and commits to the body. The round must not
 // be run before.
 func (s *Stream) FinishBody() error {
+	if s.shared.signed {
+		return s.finishSignedFile()
+	}
 	body, err := s.finishFile()
 	if err != nil {
 		return err
@@ -286,19 +292,32 @@ func newPipe(cert *Certificate, mode Mode, author *Author, aad []byte, b, seed *
 
 // StartBody prepares the Stream for writing the body to dst, after the header.
 func (s *Stream) StartBody(dst io.Writer) error {
+	if s.shared.signed {
+		s.segments.Start(dst)
+		return nil
+	}
 	w, err := newBodyWriter(dst, &s.shared, &s.rhos[0], &s.author, &s.open.r)
 	s.BodyWriter = w
 	return err
 }
 
 // EndPipe signs the body with the client's key and writes the last chunk.
-func (s *Stream) EndPipe(key ed25519.PrivateKey) error { return s.finishPipe(s.items[0].x, key) }
+func (s *Stream) EndPipe(key ed25519.PrivateKey) error {
+	if s.shared.signed {
+		_, err := s.segments.Finish()
+		return err
+	}
+	return s.finishPipe(s.items[0].x, key)
+}
 
 // Header returns the header of the object. Call it after the round.
-func (s *Stream) Header() []byte { return s.items[0].object }
+func (s *Stream) Header() []byte { return append(slices.Clip(s.items[0].object), s.bodyStart...) }
 
 // Wipe erases the secrets of the request.
 func (e *Encryption) Wipe() {
+	if e.signer != nil {
+		e.signer.Wipe()
+	}
 	e.open.wipe()
 	clear(e.rhos)
 	for _, p := range e.points {

@@ -18,6 +18,7 @@ const Magic = "\x89TAE\r\n\x1a\n"
 const (
 	objectVersion  = 1
 	recryptVersion = 2 // of objects of mode recrypt, whose hash did not cover the whole body before
+	signedVersion  = 2 // of sealed and layered streams of format 2
 
 	paramsSize = len(Magic) + 6 + 16
 	sourceSize = 32 + 1 + 2 + 32 // x_0, flag, e_src, id_src
@@ -47,12 +48,21 @@ type Params struct {
 	Kind   Kind
 	Layers uint8 // as in the keyset's terms; 0 in a sealed TAE3 object
 	Keyset KeysetID
+
+	signed bool // a stream of format 2
+}
+
+func (p *Params) version() uint8 {
+	if p.signed {
+		return signedVersion
+	}
+	return p.Mode.objectVersion()
 }
 
 // Append appends the 30 bytes of the parameters.
 func (p *Params) Append(b []byte) []byte {
 	b = append(b, Magic...)
-	b = append(b, p.Mode.objectVersion(), uint8(p.Suite), uint8(p.Mode), uint8(p.Kind), 0, p.Layers)
+	b = append(b, p.version(), uint8(p.Suite), uint8(p.Mode), uint8(p.Kind), 0, p.Layers)
 	return append(b, p.Keyset[:]...)
 }
 
@@ -323,13 +333,21 @@ func checkVersion(b []byte) error {
 	switch {
 	case len(b) > 0 && b[0] != objectVersion && b[0] != recryptVersion:
 		return fmt.Errorf("%w: version %d, this program reads versions %v", ErrObjectVersion, b[0], ObjectFormats())
+	case len(b) > 2 && isSigned(b[0], Mode(b[2])):
+		if len(b) > 3 && Kind(b[3]) == KindMessage {
+			return fmt.Errorf("%w: version %d of a message, this program reads version %d", ErrObjectVersion, b[0], objectVersion)
+		}
 	case len(b) > 2 && b[0] != Mode(b[2]).objectVersion():
 		return fmt.Errorf("%w: version %d of mode %v, this program reads version %d", ErrObjectVersion, b[0], Mode(b[2]), Mode(b[2]).objectVersion())
 	}
 	return nil
 }
 
-// objectVersion returns the format version of the mode's objects.
+func isSigned(version uint8, m Mode) bool {
+	return version == signedVersion && (m == ModeSealed || m == ModeLayered)
+}
+
+// objectVersion returns the format version of the mode's objects, other than streams of format 2.
 func (m Mode) objectVersion() uint8 {
 	if m == ModeRecrypt {
 		return recryptVersion
@@ -339,7 +357,8 @@ func (m Mode) objectVersion() uint8 {
 
 func readParams(b []byte) Params {
 	p := b[len(Magic)+1:]
-	return Params{Suite: Suite(p[0]), Mode: Mode(p[1]), Kind: Kind(p[2]), Layers: p[4], Keyset: KeysetID(p[5:21])}
+	return Params{Suite: Suite(p[0]), Mode: Mode(p[1]), Kind: Kind(p[2]), Layers: p[4], Keyset: KeysetID(p[5:21]),
+		signed: isSigned(b[len(Magic)], Mode(p[1]))}
 }
 
 // ParseHeader parses the header at the start of b, and also returns the bytes that follow

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/internal/crypto/ctrsum"
 	"github.com/tae/tae/internal/crypto/repair"
+	"github.com/tae/tae/internal/crypto/segments"
 )
 
 func init() { repair.NewBody = newRepairedBody }
@@ -16,6 +17,7 @@ func init() { repair.NewBody = newRepairedBody }
 // layers that end at one seam are a contiguous run. A chunk may have one seam.
 type repairedBody struct {
 	src     io.Reader
+	signed  bool // format 2, whose chunks are the preamble and the segments
 	aead    cipher.AEAD
 	hashKey [tagSize]byte
 	keys    [][32]byte // of the layers
@@ -51,11 +53,15 @@ func newRepairedBody(secret repair.Opened, src io.Reader) (repair.Body, error) {
 		return nil, truncated(err)
 	}
 	size := maxFinal(o.h.Kind) + tagSize
+	if o.h.signed {
+		size = segments.Stored
+	}
 	b := &repairedBody{
-		src: src, aead: streamAEAD(&rho), keys: l.keys(), missing: make([]bool, len(l)-1), offset: int64(len(commitment)),
+		src: src, signed: o.h.signed, aead: bodyAEAD(&rho, o.h.streamKeyLabel()),
+		keys: l.keys(), missing: make([]bool, len(l)-1), offset: int64(len(commitment)),
 		buf: make([]byte, 0, size+1), bare: make([]byte, size), scratch: make([]byte, size), store: make([]byte, size), ready: commitment,
 	}
-	key := bodyKey(&rho, labelStreamKey)
+	key := bodyKey(&rho, o.h.streamKeyLabel())
 	defer clear(key[:])
 	newAES(&key).Encrypt(b.hashKey[:], b.hashKey[:])
 	b.expand()
@@ -109,15 +115,26 @@ func (b *repairedBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// sizes returns the length of the next chunk unless it is the last, and how many bytes show that it is not.
+func (b *repairedBody) sizes() (size, ahead int) {
+	switch {
+	case !b.signed:
+		return sealedChunk, cap(b.buf)
+	case b.n == 0:
+		return preambleSize, preambleSize
+	}
+	return segments.Stored, segments.Stored
+}
+
 // next restores a chunk. It divides the body as BodyReader does, and returns io.EOF with the last.
 func (b *repairedBody) next() error {
-	m, err := io.ReadFull(b.src, b.buf[len(b.buf):cap(b.buf)])
+	size, ahead := b.sizes()
+	m, err := io.ReadFull(b.src, b.buf[len(b.buf):ahead])
 	b.buf = b.buf[:len(b.buf)+m]
 	final := err == io.EOF || err == io.ErrUnexpectedEOF
 	if err != nil && !final {
 		return err
 	}
-	size := sealedChunk
 	if final {
 		size = len(b.buf)
 	}

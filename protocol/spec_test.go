@@ -168,6 +168,8 @@ type refRules struct {
 	noCommitment                bool // the key commitment of a stream not compared
 	lastBase, noPads            bool // layered: the last fitting base is taken; pads not compared
 	anyCode                     bool // recrypt: the hash does not cover which encoding of a block the body holds
+
+	format2 bool // no control: the body is read as format 2
 }
 
 // refSession names what an identity is made from.
@@ -273,6 +275,9 @@ func refOpenBody(rules refRules, kind Kind, rho []byte, first func() []byte, bod
 	size := len(commitment)
 	if len(body) < size || !rules.noCommitment && !bytes.Equal(commitment, body[:size]) {
 		return nil, nil, errRef
+	}
+	if rules.format2 {
+		return refOpenSigned(kind, rho, commitment, body[size:], check)
 	}
 	key := refH("tae/v1/stream-key", rho)
 	block, _ := aes.NewCipher(key[:])

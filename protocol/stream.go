@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/crypto/labelhash"
+	"github.com/tae/tae/internal/crypto/segments"
 	"github.com/tae/tae/sig"
 )
 
@@ -20,7 +21,7 @@ const (
 	labelPipeRest  = "tae/v1/pipe-rest"
 	labelPipeEnd   = "tae/v1/pipe-end"
 
-	// ChunkSize is the size in bytes of the plaintext in each chunk of a stream, except
+	// ChunkSize is the size in bytes of the plaintext in each chunk of a stream of format 1, except
 	// the last.
 	ChunkSize = 64 << 10
 
@@ -52,8 +53,10 @@ func chunkNonce(n uint64, final bool) (nonce [12]byte) {
 	return nonce
 }
 
-func streamAEAD(rho *Rho) cipher.AEAD {
-	key := bodyKey(rho, labelStreamKey)
+func streamAEAD(rho *Rho) cipher.AEAD { return bodyAEAD(rho, labelStreamKey) }
+
+func bodyAEAD(rho *Rho, label string) cipher.AEAD {
+	key := bodyKey(rho, label)
 	defer clear(key[:])
 	aead, err := cipher.NewGCM(newAES(&key))
 	if err != nil {
@@ -80,6 +83,8 @@ type BodyWriter struct {
 	buf  []byte
 	n    uint64
 	err  error
+
+	segments *segments.Writer // does the work in format 2
 }
 
 // newBodyWriter writes the key commitment, and puts the prelude j || R before the
@@ -103,6 +108,9 @@ func newBodyWriter(dst io.Writer, p *Params, rho *Rho, j *ClientKey, r *[32]byte
 // Write encrypts p. After an error of the destination, every later call returns the same
 // error.
 func (w *BodyWriter) Write(p []byte) (int, error) {
+	if w.segments != nil {
+		return w.segments.Write(p)
+	}
 	written := 0
 	for len(p) > 0 && w.err == nil {
 		if len(w.buf) == ChunkSize {
@@ -120,6 +128,18 @@ func (w *BodyWriter) Write(p []byte) (int, error) {
 		}
 	}
 	return written, w.err
+}
+
+// ReadFrom encrypts all that src returns. In format 2 it works on several cores, and may read src
+// while it writes to the destination.
+func (w *BodyWriter) ReadFrom(src io.Reader) (int64, error) {
+	if w.segments != nil {
+		return w.segments.ReadFrom(src)
+	}
+	buf := make([]byte, ChunkSize)
+	n, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{src}, buf)
+	clear(buf[:min(n, ChunkSize)])
+	return n, err
 }
 
 func (w *BodyWriter) flush(final bool) {
@@ -160,9 +180,10 @@ func (w *BodyWriter) finishPipe(x0 Identity, key ed25519.PrivateKey) error {
 
 var errClosed = errors.New("protocol: write to a closed stream")
 
-// A BodyReader decrypts the body of a stream and releases only chunks that verify. For a
-// pipe, the first chunk proves the client and the associated data, and the client has
-// signed the end. For a file only the end proves them.
+// A BodyReader decrypts the body of a stream. In format 2 it releases only what the author has signed.
+// In format 1 it releases each chunk that opens under the object's secret: the first chunk of a pipe
+// proves the client and the associated data, and the client has signed its end. For a file only the
+// end proves them.
 //
 // The stream is complete and authentic only when Read has returned io.EOF. If it was cut
 // off or forged, Read returns ErrAuthentication at its end. Not safe for concurrent use.
@@ -184,13 +205,15 @@ type BodyReader struct {
 	r      [32]byte
 	err    error
 
+	segments *segments.Reader // does the work in format 2
+
 	alternatives func(try func(Opened) bool) error // see Opened.SetAlternatives
 }
 
 // newBodyReader reads and checks the key commitment. No chunk is opened before, so that
 // one body cannot open under two secrets.
 func newBodyReader(o *Opened, src io.Reader, aad []byte) (*BodyReader, error) {
-	h, secret := o.h, &o.secret
+	h, secret, stored := o.h, &o.secret, src
 	var l layers
 	var unkey func()
 	if h.Mode == ModeLayered {
@@ -217,6 +240,9 @@ func newBodyReader(o *Opened, src io.Reader, aad []byte) (*BodyReader, error) {
 		b.wipe()
 		return nil, ErrAuthentication
 	}
+	if h.signed {
+		return b.startSegments(bodyAEAD(&rho, labelSignedStreamKey), stored)
+	}
 	b.hash.Fixed(commitment)
 	b.aead = streamAEAD(&rho)
 	b.buf = make([]byte, 0, maxFinal(h.Kind)+tagSize+1)
@@ -237,12 +263,16 @@ func truncated(err error) error {
 	return err
 }
 
-// Author returns the client that encrypted the stream. For a file it is authenticated
+// Author returns the client that encrypted the stream. For a file of format 1 it is authenticated
 // only when Read has returned io.EOF.
 func (b *BodyReader) Author() ClientKey { return b.author }
 
 // Read returns verified plaintext.
 func (b *BodyReader) Read(p []byte) (int, error) {
+	if b.segments != nil {
+		n, err := b.segments.Read(p)
+		return n, segmentError(err)
+	}
 	for len(b.plain) == 0 {
 		if b.err != nil {
 			return 0, b.err
@@ -252,6 +282,16 @@ func (b *BodyReader) Read(p []byte) (int, error) {
 	n := copy(p, b.plain)
 	b.plain = b.plain[n:]
 	return n, nil
+}
+
+// WriteTo writes all that Read would return. In format 2 it works on several cores, and may read the
+// source while it writes to dst.
+func (b *BodyReader) WriteTo(dst io.Writer) (int64, error) {
+	if b.segments == nil {
+		return io.Copy(dst, struct{ io.Reader }{b})
+	}
+	n, err := b.segments.WriteTo(dst)
+	return n, segmentError(err)
 }
 
 // next opens the next chunk. It sets plain to plaintext or err to an error, never both,
