@@ -43,17 +43,12 @@ func (k *Keyset) encryptRing(ctx context.Context, cert *protocol.Certificate, mo
 		return err
 	}
 	defer f.Wipe()
-	if err := copyChunks(ctx, f, src); err != nil {
+	input := &watchedSource{Reader: src}
+	if err := copyChunks(ctx, f, input); err != nil {
 		return err
 	}
 	f.Commit()
-	quorum, cancel, err := k.c.bound(ctx)
-	if err != nil {
-		return err
-	}
-	err = k.runEncrypt(quorum, cert, f.Encryption, classStream)
-	cancel()
-	if err != nil {
+	if err := k.roundAfter(cert, input.size).run(ctx, f.Encryption); err != nil {
 		return err
 	}
 	if src, err = again(); err != nil {

@@ -51,7 +51,7 @@ func (w *epochWatch) confirm(parent context.Context, k *Keyset) error {
 	switch {
 	case err == nil && active.Epoch == epoch:
 	case k.destroyed(ctx, epoch):
-		return fmt.Errorf("%w: epoch %d of keyset %s was destroyed during the encryption, so the output cannot be decrypted; encrypt the input again", ErrEpoch, epoch, k.name)
+		return retryableError{fmt.Errorf("%w: epoch %d of keyset %s was destroyed during the encryption, so the output cannot be decrypted; encrypt the input again, from its start", ErrEpoch, epoch, k.name)}
 	case parent.Err() != nil:
 		return parent.Err()
 	case err != nil:

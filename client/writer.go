@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/protocol"
 )
 
@@ -26,8 +27,8 @@ type Writer struct {
 var ErrAborted = errors.New("client: the object was aborted")
 
 // EncryptWriter returns a writer that encrypts to dst in constant memory. dst need not be
-// seekable. The first Write asks the quorum. Close writes the end of the object, signed
-// with the client's key. An object without this end is cut off and does not decrypt.
+// seekable. The first Write asks the quorum. Close writes the signed end of the
+// object. An object without this end is cut off and does not decrypt.
 //
 // Close completes the object with whatever was written. So do not defer it: if the source
 // fails, half of the data would pass for all. Defer Abort, and call Close at the end.
@@ -63,7 +64,11 @@ func (w *Writer) begin(first []byte) error {
 			w.spool, err = newSpool()
 			return err
 		}
-		s = protocol.NewPipe(cert, mode, w.k.c.author(), w.aad, &protocol.StreamHints{FirstChunk: first})
+		newPipe := protocol.NewPipe
+		if w.k.fileFormat == 2 {
+			newPipe = protocol.NewSignedPipe
+		}
+		s = newPipe(cert, mode, w.k.c.author(), w.aad, &protocol.StreamHints{FirstChunk: first})
 		return w.k.runEncrypt(ctx, cert, s.Encryption, classStream)
 	})
 	if err != nil {
@@ -95,6 +100,9 @@ func (w *Writer) Write(p []byte) (int, error) {
 		w.err = w.ctx.Err()
 	}
 	if w.err != nil {
+		if w.s != nil {
+			w.s.Wipe()
+		}
 		return 0, w.err
 	}
 	if w.spool != nil {
@@ -108,7 +116,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 }
 
 // ReadFrom encrypts everything that src returns. If src fails, every later call fails with
-// the same error, Close too, since the data are not complete.
+// the same error, Close too, since the data are not complete. In format 2 it works on several
+// cores, and may read src while it writes to the destination.
 //
 // io.Copy uses ReadFrom, but not for a source that has a method WriteTo, as many
 // decompressors do. Such a source tells its failure to the caller of io.Copy alone, who
@@ -117,11 +126,16 @@ func (w *Writer) ReadFrom(src io.Reader) (n int64, err error) {
 	buf := make([]byte, protocol.ChunkSize)
 	defer clear(buf)
 	for {
+		if w.k.fileFormat == 2 && w.s != nil && w.err == nil && !w.done {
+			var m int64
+			m, w.err = w.s.ReadFrom(ctxio.Reader{Ctx: w.ctx, Src: src})
+			return n + m, w.err
+		}
 		m, err := src.Read(buf)
 		if m > 0 {
 			written, err := w.Write(buf[:m])
 			if n += int64(written); err != nil {
-				return n, err
+				return n, withRetryAdvice(err)
 			}
 		}
 		if err == io.EOF {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -85,7 +86,7 @@ func encryptFile(ctx context.Context, k *client.Keyset, item client.Item) ([]byt
 }
 
 func decryptFile(ctx context.Context, k *client.Keyset, item client.Item) ([]byte, error) {
-	r, err := k.DecryptReader(ctx, bytes.NewReader(item.Data), item.AAD)
+	r, err := k.DecryptReader(inner.WithHeldOutput(ctx), bytes.NewReader(item.Data), item.AAD)
 	if err != nil {
 		return nil, err
 	}

@@ -366,6 +366,9 @@ type Client struct {
 	Keyset string `yaml:"keyset,omitempty"`
 	// How encryptions under tae1 are checked: `auto`, `spot`, `full`, `warn` or `none`.
 	EncryptionChecks string `yaml:"encryption_checks,omitempty"`
+	// The format of new files and pipes: `1`, which every release reads, or `2`, which is faster. Under `2`, no
+	// plaintext of either format is released before it is authentic.
+	FileFormat int `yaml:"file_format,omitempty"`
 
 	from origins
 }
@@ -377,6 +380,14 @@ func CheckEncryptionChecks(level string) error {
 		return nil
 	}
 	return errors.New("must be auto, spot, full, warn or none")
+}
+
+// CheckFileFormat returns an error unless format is a value of Client.FileFormat.
+func CheckFileFormat(format int) error {
+	if format != 1 && format != 2 {
+		return errors.New("must be 1 or 2")
+	}
+	return nil
 }
 
 // Follows returns Follow or its default.
@@ -427,6 +438,11 @@ func (c *Client) check(file string) error {
 	if err := CheckEncryptionChecks(c.EncryptionChecks); err != nil {
 		return fail(file, "encryption_checks: %v", err)
 	}
+	if _, given := c.from["file_format"]; given || c.FileFormat != 0 {
+		if err := CheckFileFormat(c.FileFormat); err != nil {
+			return fail(file, "file_format: %v", err)
+		}
+	}
 	if c.Timeout == 0 {
 		c.Timeout = Duration(DefaultTimeout)
 		delete(c.from, "timeout")
@@ -438,7 +454,7 @@ func (c *Client) check(file string) error {
 // threshold of its node list.
 func (c *Client) Settings(least int) []Setting {
 	return settings(c, c.from, clientVariables, map[string]string{"keyset": DefaultKeyset, "follow": "true",
-		"encryption_checks": "auto", "min_threshold": strconv.Itoa(least)})
+		"encryption_checks": "auto", "file_format": "1", "min_threshold": strconv.Itoa(least)})
 }
 
 // MinThreshold returns the default of Client.MinThreshold in a cluster of n nodes.

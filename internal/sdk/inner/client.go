@@ -46,6 +46,8 @@ type Client[Status any] struct {
 	// Transport returns the connections, in which a node has the Index of its status.
 	Transport func() capability.Transport
 
+	// FileFormat is the setting file_format.
+	FileFormat int
 	// Level is the client's own level of checks, as encryption_checks names it.
 	Level string
 	// CrossChecksAll says that the level of checks is full.

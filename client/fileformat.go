@@ -1,0 +1,136 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/tae/tae/internal/base/ctxio"
+	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/sdk/reread"
+	"github.com/tae/tae/protocol"
+)
+
+// WithFileFormat sets the format of new sealed and layered files and pipes, like file_format in
+// client.yaml: 1, the default, or 2. Both settings read both formats. Releases up to 0.10.0 read only format 1.
+//
+// Format 2 is faster, and under this setting no reader returns a byte before it is authentic. A stream of
+// format 1 is therefore verified in full first and then read again, through a temporary file in os.TempDir if
+// its source cannot seek. That takes 32 bytes of memory for each MiB.
+func WithFileFormat(format int) Option { return func(o *options) { o.fileFormat = format } }
+
+// verifiesFirst reports whether a stream must be verified in full before any of it is released. Otherwise
+// whoever has decrypted an object of format 2 could relabel it as format 1, and forge its chunks.
+func (c *Client) verifiesFirst(h *protocol.Header) bool {
+	return c.opts.fileFormat == 2 && h.FileFormat() == 1
+}
+
+// An openedStream is a sealed or layered file or pipe whose secret the nodes have supplied.
+type openedStream struct {
+	header     *protocol.Header
+	secret     *protocol.Opened
+	commitment []byte // the start of the body, if that was read from the source already
+	aad        []byte
+}
+
+// provedAtStart reports whether the start of a stream's body proves its associated data.
+func provedAtStart(h *protocol.Header) bool {
+	return h.Kind == protocol.KindPipe || h.FileFormat() == 2
+}
+
+// once reads src once, and releases each chunk or segment as it opens.
+func (s openedStream) once(ctx context.Context, src io.Reader) (*Reader, error) {
+	watched := &watchedSource{Reader: src}
+	rest := &ctxio.Reader{Ctx: ctx, Src: watched}
+	b, err := s.secret.Stream(io.MultiReader(bytes.NewReader(s.commitment), rest), s.aad)
+	if err != nil {
+		return nil, err
+	}
+	// A BodyReader wipes its keys when its source fails, which it notices after one chunk.
+	end := func() error {
+		rest.Src = ctxio.Failing{Err: ErrClosed}
+		_, _ = io.Copy(io.Discard, b)
+		return nil
+	}
+	// Associated data are compared at the start or at the end, so a failure elsewhere has another cause.
+	damaged := func() bool { return provedAtStart(s.header) || !watched.ended }
+	return &Reader{src: b, close: end, author: func() [32]byte { return b.Author() }, damaged: damaged, parallel: s.header.FileFormat() == 2}, nil
+}
+
+// verify reads all of src and releases nothing.
+func (s openedStream) verify(ctx context.Context, src io.Reader) (author [32]byte, err error) {
+	r, err := s.once(ctx, src)
+	if err != nil {
+		return author, err
+	}
+	defer r.Close()
+	buf := make([]byte, protocol.ChunkSize)
+	defer clear(buf)
+	err = ctxio.Copy(ctx, io.Discard, r, buf)
+	return r.Author(), err
+}
+
+// twice verifies src, and releases plaintext in a second pass. Both use one secret, so the source cannot
+// switch objects in between. With compare, not even somebody who knows the secret can change it.
+func (s openedStream) twice(ctx context.Context, src io.Reader, compare bool) (_ *Reader, err error) {
+	again, end, err := rereader(contextReaderOf(ctx, src))
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, end())
+		}
+	}()
+	if src, err = again(); err != nil {
+		return nil, err
+	}
+	var first reread.Record
+	if compare {
+		src = io.TeeReader(src, &first)
+	}
+	if _, err := s.verify(ctx, src); err != nil {
+		return nil, err
+	}
+	if src, err = again(); err != nil {
+		return nil, err
+	}
+	if compare {
+		src = first.Reader(src)
+	}
+	r, err := s.once(ctx, src)
+	if err != nil {
+		return nil, err
+	}
+	wipe := r.close
+	r.close = sync.OnceValue(func() error {
+		_ = wipe()
+		return end()
+	})
+	r.src = &endingReader{r.src, r.close}
+	return r, nil
+}
+
+// asDamage restates a failure to authenticate for which the associated data are not to blame.
+func asDamage(err error) error {
+	if err == ErrAuthentication {
+		return inner.ErrDamaged
+	}
+	return err
+}
+
+// A watchedSource notes how far it was read.
+type watchedSource struct {
+	io.Reader
+	size  int64 // in bytes
+	ended bool
+}
+
+func (s *watchedSource) Read(p []byte) (int, error) {
+	n, err := s.Reader.Read(p)
+	s.size += int64(n)
+	s.ended = s.ended || err == io.EOF
+	return n, err
+}

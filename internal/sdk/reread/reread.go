@@ -1,0 +1,108 @@
+// Package reread makes later readings of untrusted storage return what the first one did. Otherwise storage
+// could show a genuine object while it is verified, and a forged one when it is released.
+package reread
+
+import (
+	"io"
+	"sync/atomic"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/tae/tae/internal/base/ctxio"
+	"github.com/tae/tae/internal/sdk/inner"
+)
+
+const (
+	label     = "tae/v2/reread"
+	blockSize = 1 << 20
+)
+
+// A Record has a hash of each MiB that was written to it. The zero value is empty.
+type Record struct {
+	sums [][32]byte     // of the complete blocks
+	rest *blake3.Hasher // of what follows them
+	size int64
+}
+
+// Write adds bytes of the first reading. It never fails.
+func (r *Record) Write(p []byte) (int, error) {
+	if r.rest == nil {
+		r.rest = blake3.NewDeriveKey(label)
+	}
+	for left := p; len(left) > 0; {
+		n, _ := r.rest.Write(left[:min(len(left), blockSize-int(r.size%blockSize))])
+		left = left[n:]
+		if r.size += int64(n); r.size%blockSize == 0 {
+			r.sums = append(r.sums, [32]byte(r.rest.Sum(nil)))
+			r.rest.Reset()
+		}
+	}
+	return len(p), nil
+}
+
+// Size returns the number of bytes written.
+func (r *Record) Size() int64 { return r.size }
+
+// ReaderAt ends the record. It returns a reader of src that has the recorded bytes, or fails with
+// inner.ErrDamaged. That keeps one block in memory, and is safe for concurrent use.
+func (r *Record) ReaderAt(src io.ReaderAt) *io.SectionReader {
+	return r.checked(func(off int64) io.Reader { return io.NewSectionReader(src, off, blockSize) })
+}
+
+// Reader is ReaderAt for a source that is read in order.
+func (r *Record) Reader(src io.Reader) io.Reader {
+	return struct{ io.Reader }{r.checked(func(int64) io.Reader { return src })}
+}
+
+func (r *Record) checked(from func(off int64) io.Reader) *io.SectionReader {
+	c := &checker{sums: r.sums, size: r.size, from: from}
+	if r.size%blockSize != 0 {
+		c.sums = append(c.sums, [32]byte(r.rest.Sum(nil)))
+	}
+	return io.NewSectionReader(c, 0, r.size)
+}
+
+type checker struct {
+	sums [][32]byte
+	size int64
+	from func(off int64) io.Reader
+	last atomic.Pointer[block]
+}
+
+type block struct {
+	index int64
+	data  []byte
+}
+
+// ReadAt relies on its io.SectionReader for the bounds.
+func (c *checker) ReadAt(p []byte, off int64) (n int, err error) {
+	for n < len(p) {
+		at := off + int64(n)
+		data, err := c.block(at / blockSize)
+		if err != nil {
+			return n, err
+		}
+		n += copy(p[n:], data[at%blockSize:])
+	}
+	return n, nil
+}
+
+func (c *checker) block(index int64) ([]byte, error) {
+	if last := c.last.Load(); last != nil && last.index == index {
+		return last.data, nil
+	}
+	data := make([]byte, min(blockSize, c.size-index*blockSize))
+	_, err := io.ReadFull(ctxio.Unbroken{Src: c.from(index * blockSize)}, data)
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		return nil, inner.ErrDamaged
+	}
+	if err != nil {
+		return nil, err
+	}
+	var sum [32]byte
+	if blake3.DeriveKey(label, data, sum[:]); sum != c.sums[index] {
+		return nil, inner.ErrDamaged
+	}
+	c.last.Store(&block{index, data})
+	return data, nil
+}
