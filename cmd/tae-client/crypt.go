@@ -41,7 +41,8 @@ the client's key, configuration, cluster file and --aad-file are never replaced.
 and FIFOs are written directly. Use -o - to write binary output to a terminal.
 
 A regular file encrypted to a regular file with -o becomes a "file" object, whose header
-commits to all of it. Anything else becomes a "pipe" object, which is signed at its end.
+commits to all of it. Anything else becomes a "pipe" object, which is signed. The setting
+file_format selects the format of both. The command warns if a file changes while it is read.
 
 A producer that fails closes its pipe like one that succeeds, and the partial input is
 encrypted. The command warns if an empty input replaces a larger file. To keep the previous
@@ -103,12 +104,14 @@ func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error
 	}
 	defer cl.Close()
 	defer showProgress(c, in, f.output)()
+	warnOfChange := watchForChange(c, in)
 	replaced, _ := os.Stat(f.output) // nil if there is no such file
 	plaintext, wasEmpty := watchForEmpty(app.WholeInput(c.Context(), in))
 	plaintext, wasEncrypted := watchForObject(plaintext)
 	if err := encrypt(c.Context(), k, plaintext, out, f.armored, aad); err != nil {
 		return err
 	}
+	warnOfChange()
 	if wasEncrypted() {
 		cli.Warnf(c.ErrOrStderr(), "%s was already encrypted; %s; decrypt the output once to undo this", in.Name(), armor.NestedRisk)
 	}
@@ -168,7 +171,8 @@ func (f *encryptFlags) open(c *cobra.Command, g *app.Global) (*client.Client, *c
 }
 
 func encrypt(ctx context.Context, k *client.Keyset, in io.Reader, out *output.Target, armored bool, aad []byte) error {
-	return out.Write(output.Pipelined(func(w io.Writer) error {
+	// Ciphertext is no secret, but a hidden part of it would fill the disk unnoticed.
+	return out.WriteSecret(output.Pipelined(func(w io.Writer) error {
 		// The header of the file form is made last. If the nodes have another epoch by then,
 		// the input has to be read again.
 		if _, again := in.(io.Seeker); armored || !again || !out.Atomic() {
@@ -186,9 +190,7 @@ func encryptPipe(ctx context.Context, k *client.Keyset, out io.Writer, in io.Rea
 	}
 	w := k.EncryptWriter(ctx, out, aad)
 	defer w.Abort()
-	// The size of the first read does not change the result, but its data protect the
-	// secret against bad randomness.
-	if _, err := io.CopyBuffer(onlyWriter{w}, in, make([]byte, 64<<10)); err != nil {
+	if _, err := w.ReadFrom(in); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {

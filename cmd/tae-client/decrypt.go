@@ -21,6 +21,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
 )
 
@@ -44,6 +45,10 @@ encrypted the object is printed on standard error.
 With -o a regular file appears only when the whole object is authenticated. Standard
 output, devices and FIFOs receive plaintext before that: discard it unless the exit code
 is 0. The client's key, configuration, cluster file and --aad-file are never replaced.
+
+With the setting file_format: 2, such outputs receive only authentic plaintext, which is
+complete if the exit code is 0. An object of format 1 is then read twice, and buffered in the
+temporary directory unless it is a binary file.
 
 The input may also be one "vault:vN:" value from the agent, of up to 64 MiB. Pass the
 request's context with --context, and its associated_data, decoded, with --aad or --aad-file.
@@ -88,6 +93,8 @@ type decrypter struct {
 	notes io.Writer
 	cl    *client.Client
 	names app.KeysetNames
+
+	streams bool // the output shows plaintext before the command has succeeded
 }
 
 func (d *decrypter) run(c *cobra.Command, args []string) error {
@@ -110,6 +117,7 @@ func (d *decrypter) run(c *cobra.Command, args []string) error {
 	defer d.cl.Close()
 	defer showProgress(c, in, d.flags.output)()
 	d.notes = cli.Notes(c)
+	d.streams = !out.Atomic()
 	var author [32]byte
 	err = out.WriteSecret(output.Pipelined(func(w io.Writer) (err error) {
 		if d.flags.output == "" && cli.IsTerminal(w) {
@@ -149,17 +157,37 @@ func (d *decrypter) runTree(c *cobra.Command, args []string) (err error) {
 type storedObject struct {
 	io.Reader
 	valueSize int // in bytes, if the input is a transit value
+
+	file  io.ReadSeeker // the input, if it is binary and can be read again
+	start int64         // of the object in file
 }
 
 func detectObject(in io.Reader) (storedObject, error) {
+	file, start := regularFile(in)
 	// MultiReader remembers the end of the input, which a terminal reports only once.
 	buffered := bufio.NewReaderSize(onlyReader{io.MultiReader(in)}, 64<<10)
 	if object, err := transit.Detect(buffered); object != nil || err != nil {
-		return storedObject{bytes.NewReader(object), len(object)}, exit.With(exit.Input, err)
+		return storedObject{Reader: bytes.NewReader(object), valueSize: len(object)}, exit.With(exit.Input, err)
 	}
 	src, err := armor.Detect(buffered)
-	return storedObject{Reader: src}, exit.With(exit.Input, err)
+	if src != buffered { // it is decoded
+		file = nil
+	}
+	return storedObject{Reader: src, file: file, start: start}, exit.With(exit.Input, err)
 }
+
+// regularFile returns in and its position if it is a regular file, and else nil.
+func regularFile(in io.Reader) (io.ReadSeeker, int64) {
+	if f, ok := in.(*os.File); ok {
+		info, statErr := f.Stat()
+		if at, err := f.Seek(0, io.SeekCurrent); err == nil && statErr == nil && info.Mode().IsRegular() {
+			return f, at
+		}
+	}
+	return nil, 0
+}
+
+const avoidBuffering = "-o FILE avoids that, and so does TAE_CLIENT_FILE_FORMAT=1, which releases plaintext before it is authentic"
 
 // decrypt decrypts src under the selected keyset, or with --any-keyset under its own.
 func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) (author [32]byte, err error) {
@@ -181,12 +209,30 @@ func (d *decrypter) decrypt(ctx context.Context, w io.Writer, src storedObject) 
 		}
 		fmt.Fprintln(d.notes, "using keyset", keyset)
 	}
-	r, err := d.g.Handle(d.cl, keyset).DecryptReader(ctx, io.MultiReader(&header, src), aad)
+	object := io.MultiReader(&header, src)
+	switch {
+	case !d.streams || src.valueSize > 0:
+		ctx = inner.WithHeldOutput(ctx)
+	case info.FileFormat != 1 || inner.Of(d.cl).FileFormat != 2: // the setting asks for no second pass
+	case src.file != nil:
+		if _, err := src.file.Seek(src.start, io.SeekStart); err != nil {
+			return author, err
+		}
+		object = src.file
+	default:
+		fmt.Fprintf(d.notes, "note: this object has format 1, so it is buffered in %s until all of it is verified; %s\n", os.TempDir(), avoidBuffering)
+	}
+	r, err := d.g.Handle(d.cl, keyset).DecryptReader(ctx, object, aad)
+	if errors.Is(err, inner.ErrSpool) && info.FileFormat == 1 {
+		return author, fmt.Errorf("%w\nhint: TMPDIR must have room for the whole object; %s", err, avoidBuffering)
+	}
 	if err != nil {
 		return author, d.explain(app.ExplainKeysetBy(err, keyset, ownKeyset, d.g.AlsoDecrypt...), src, info)
 	}
 	if src.valueSize > 0 {
 		err = transit.CopyVerified(w, r, src.valueSize)
+	} else if info.FileFormat == 2 {
+		_, err = r.WriteTo(w)
 	} else {
 		_, err = io.CopyBuffer(onlyWriter{w}, onlyReader{r}, make([]byte, 64<<10))
 	}
@@ -200,6 +246,7 @@ func (d *decrypter) explain(err error, src storedObject, info *client.Info) erro
 		return err
 	}
 	switch {
+	case errors.Is(err, inner.ErrDamaged):
 	case len(d.flags.context) > 0:
 		err = fmt.Errorf("%w\nhint: --context must be the request's context field, in base64; omit it if the request had none", err)
 	case src.valueSize > 0:

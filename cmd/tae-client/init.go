@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,19 +22,20 @@ import (
 
 func initCommand(g *app.Global) *cobra.Command {
 	var dir, name, clusterFile, checks string
+	var fileFormat int
 	var ensure, asJSON bool
 	c := &cobra.Command{
 		Use:   "init --name NAME {NODE.pub... | --cluster FILE}",
 		Short: "Set up a client: key, configuration and public descriptor",
 		Long: `Generate a client key and write client.key, client.yaml, cluster.yaml and the public
-descriptor NAME.pub. No existing file is replaced. --keyset, --timeout and --encryption-checks
-are saved as the client's defaults. The operators then approve the printed entry for their
-access.yaml, or each runs "tae-node client add NAME.pub".
+descriptor NAME.pub. No existing file is replaced. --keyset, --timeout, --encryption-checks and
+--file-format are saved as the client's defaults. The operators then approve the printed entry
+for their access.yaml, or each runs "tae-node client add NAME.pub".
 
 Compare the printed nodes hash and key fingerprint with what the operators see, out of band.
 With --ensure, an existing client is compared with the arguments instead, and a missing
 descriptor is written again.`,
-		Example: "  tae-client init --name app --keyset orders --encryption-checks full n1.pub n2.pub n3.pub n4.pub",
+		Example: "  tae-client init --name app --keyset orders --encryption-checks full --file-format 2 n1.pub n2.pub n3.pub n4.pub",
 		RunE: func(c *cobra.Command, nodes []string) error {
 			if err := config.CheckName(name); err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("--name: %w", err))
@@ -44,11 +46,14 @@ descriptor is written again.`,
 			if err := config.CheckEncryptionChecks(checks); err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("--encryption-checks: %w", err))
 			}
+			if err := config.CheckFileFormat(fileFormat); err != nil && c.Flags().Changed("file-format") {
+				return exit.With(exit.Usage, fmt.Errorf("--file-format: %w", err))
+			}
 			cluster, err := clusterToJoin(clusterFile, nodes)
 			if err != nil {
 				return err
 			}
-			settings := config.Client{Keyset: g.Keyset, Timeout: config.Duration(g.Timeout), EncryptionChecks: checks}
+			settings := config.Client{Keyset: g.Keyset, Timeout: config.Duration(g.Timeout), EncryptionChecks: checks, FileFormat: fileFormat}
 			_, err = os.Lstat(filepath.Join(dir, "client.yaml"))
 			changed := !ensure || err != nil
 			var key config.PublicKey
@@ -91,6 +96,8 @@ descriptor is written again.`,
 	c.Flags().StringVar(&clusterFile, "cluster", "", "an operator's cluster.yaml, instead of the nodes' descriptors")
 	c.Flags().StringVar(&checks, "encryption-checks", "", "how tae1 encryptions are checked: full (every one; for 2 of 4), auto (by sample; the default), spot, warn or none")
 	cli.Values(c, "encryption-checks", "full", "auto", "spot", "warn", "none")
+	c.Flags().IntVar(&fileFormat, "file-format", 0, "format of files and pipes: 2 (faster; no byte is released before it is authentic) or 1 (for readers up to 0.10.0; the default)")
+	cli.Values(c, "file-format", "1", "2")
 	c.Flags().BoolVar(&ensure, "ensure", false, "succeed if this client already exists, and say whether anything changed")
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object, with \"changed\"")
 	return c
@@ -133,6 +140,9 @@ func existingClient(dir, name string, want *config.Cluster, settings config.Clie
 	}
 	if settings.EncryptionChecks != "" {
 		d.Compare("encryption_checks", cmp.Or(cfg.EncryptionChecks, string(client.ChecksAuto)), settings.EncryptionChecks)
+	}
+	if settings.FileFormat != 0 {
+		d.Compare("file_format", strconv.Itoa(cmp.Or(cfg.FileFormat, 1)), strconv.Itoa(settings.FileFormat))
 	}
 	if len(d) > 0 {
 		return key, nil, fmt.Errorf("%w: the client in %s differs, and nothing was changed:%v", config.ErrConfig, dir, d)

@@ -102,6 +102,7 @@ type inspection struct {
 	HeaderBytes   int    `json:"header_bytes"`
 	AuditID       string `json:"audit_id"`
 	Identity      string `json:"identity"`
+	FileFormat    int    `json:"file_format,omitempty"`
 }
 
 func inspect(in io.Reader) (*inspection, error) {
@@ -121,7 +122,7 @@ func inspect(in io.Reader) (*inspection, error) {
 	return &inspection{
 		SchemaVersion: 1, Kind: info.Kind, Suite: info.Suite, Mode: info.Mode, Keyset: info.Keyset, Epoch: info.Epoch,
 		Moved: info.Moved, Layers: info.Layers, Tags: info.Tags, HeaderBytes: info.HeaderSize, AuditID: header.AuditID(),
-		Identity: header.ID().String(),
+		Identity: header.ID().String(), FileFormat: info.FileFormat,
 	}, nil
 }
 
@@ -140,5 +141,8 @@ func (r *inspection) Print(out io.Writer) error {
 		fmt.Fprintf(w, "moved\t%v\n", r.Moved)
 	}
 	fmt.Fprintf(w, "tags\t%d\nheader\t%d bytes\naudit id\t%s\nidentity\t%s\n", r.Tags, r.HeaderBytes, r.AuditID, r.Identity)
+	if r.FileFormat != 0 {
+		fmt.Fprintf(w, "format\t%d\n", r.FileFormat)
+	}
 	return w.Flush()
 }

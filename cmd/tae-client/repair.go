@@ -77,7 +77,7 @@ func (f *repairFlags) run(c *cobra.Command, g *app.Global, names []string) error
 	}
 	defer cl.Close()
 	var seams []repair.Seam
-	err = out.Write(output.Pipelined(func(w io.Writer) (err error) {
+	err = out.WriteSecret(output.Pipelined(func(w io.Writer) (err error) {
 		seams, err = inner.Of(cl).Repair(c.Context(), g.Keyset, w, io.MultiReader(&header, src), aad)
 		return app.ExplainKeyset(c.Context(), cl, err, g.Keyset, info.Keyset)
 	}))

@@ -45,8 +45,15 @@ func (f *File) WriteBehind(write func(*Behind) error) error {
 	return err
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. A whole block is written at once, which saves its copy: callers that produce
+// so much at a time overlap their own work.
 func (b *Behind) Write(p []byte) (n int, err error) {
+	if len(p) >= behindBlock {
+		if b.flush() == nil {
+			n, b.err = b.file.Write(p)
+		}
+		return n, b.err
+	}
 	for len(b.written) > 0 { // so that a slow producer learns of an error soon
 		b.collect()
 	}

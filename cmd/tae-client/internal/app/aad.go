@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // AADFlags are the flags for associated data.
@@ -46,7 +47,7 @@ func (a *AADFlags) CheckSeparate(in *os.File) error {
 // Explain adds the likely mistake in the associated data to an authentication failure.
 // It never quotes them.
 func (a *AADFlags) Explain(err error, aad []byte) error {
-	if !errors.Is(err, client.ErrAuthentication) {
+	if !errors.Is(err, client.ErrAuthentication) || errors.Is(err, inner.ErrDamaged) {
 		return err
 	}
 	oddity := textfile.Hint(aad)

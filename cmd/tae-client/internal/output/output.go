@@ -68,7 +68,7 @@ func (t *Target) Write(write func(io.Writer) error) error {
 	return t.write(atomicfile.Options{}, write)
 }
 
-// WriteSecret is Write for plaintext: on Linux, a killed process leaves no partial file.
+// WriteSecret is Write for plaintext and for long streams: on Linux, a killed process leaves no partial file.
 func (t *Target) WriteSecret(write func(io.Writer) error) error {
 	return t.write(atomicfile.Options{Secret: true}, write)
 }
