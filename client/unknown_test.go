@@ -40,7 +40,7 @@ func TestUnapprovedClientIsToldOnce(t *testing.T) {
 	}
 	err := &client.QuorumError{Kind: client.ErrQuorum, Nodes: []client.NodeResult{refusal("n1"), {Name: "n2", Err: errors.New("down")}, refusal("n3")}}
 	const want = "quorum unavailable: no reachable node admits this client\n  n2: down\n" +
-		"  n1, n3: refused the connection: this client's key is not approved yet, or revoked; `tae-client doctor` shows the key and rarer causes"
+		"  n1, n3: refused the connection: this client's key is not approved yet, or revoked, or has reached limits.connections; `tae-client doctor` shows the key and rarer causes"
 	if err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
