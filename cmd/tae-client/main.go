@@ -29,8 +29,7 @@ func main() { cli.Main(root(), patience, subjects...) }
 // result and one report, so these are refused; an inventory checks several stores.
 // --keyset only warns: it is a global flag, for which wrappers supply a default.
 var subjects = []cli.Subject{
-	{Command: "rotate", With: "check", Flags: []string{"db", "table", "headers"}, Rule: cli.Refused},
-	{Command: "rotate", Flags: []string{"stores"}, Rule: cli.Refused}, // which always ends with a check
+	{Command: "rotate", With: "check", Flags: []string{"db", "table", "headers", "stores"}, Rule: cli.Refused},
 	{Command: "column check", Flags: []string{"db", "table"}, Rule: cli.Refused},
 	{Command: "keyset state", Flags: []string{"expect"}, Rule: cli.Refused},
 }

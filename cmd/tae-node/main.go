@@ -20,7 +20,6 @@ var subjects = []cli.Subject{
 	{Command: "keyset recall", With: "cancel", Flags: []string{"epoch"}, Rule: cli.RunsEach},
 	// To reopen every epoch would let clients decrypt more than the last value does.
 	{Command: "keyset close", With: "undo", Flags: []string{"epoch", "before"}, Rule: cli.Refused},
-	{Command: "audit find", Flags: []string{"since", "until"}, Rule: cli.Refused},
 }
 
 func root() *cobra.Command {

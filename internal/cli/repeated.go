@@ -29,7 +29,7 @@ const (
 // settingFlags say how a command runs, and not what it acts on.
 var settingFlags = []string{"concurrency", "config", "db-timeout", "dir", "job-timeout", "json", "quiet", "rate", "timeout"}
 
-// A Subject names the flags that tell a command what to check, cancel or search for. To leave out
+// A Subject names the flags that tell a command what to check or cancel. To leave out
 // one of their values would give a wrong result.
 type Subject struct {
 	Command string // without the program's name

@@ -50,6 +50,8 @@ var exceptions = []exception{
 		"since 0.3.0, doctor fails for a keyset that the client refuses to use"},
 	reworded("share.txt", `exec sh -c 'until tae-node keyset list --dir c/n3 | grep "2 confirmed members, or all 2, have to agree first; 1 do"; do sleep 0.1; done'`,
 		"have to agree first; 1 do", "must agree first; 1 agree"),
+	{"typed.txt", "code 2 tae-client rotate --stores a.yaml --stores b.yaml", "code 2 tae-client rotate --check --stores a.yaml --stores b.yaml",
+		"that refusal of 0.10.0 broke wrappers written for 0.9.0, whose callers override a default inventory"},
 }
 
 // Each release's own scripts pass with today's programs. Messages may change, so they are judged
