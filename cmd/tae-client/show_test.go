@@ -18,6 +18,8 @@ func TestStatusFailsIfAllKeysetsAreDisabled(t *testing.T) {
 
 func TestMemberStates(t *testing.T) {
 	memberstates.Run(t, func(c memberstates.Case) bool {
-		return summarise(c.Statuses(), nil).verdict() == nil
+		s := summarise(c.Statuses(), nil)
+		s.Keysets = append(s.Keysets, keysetOutput{Name: "other", N: 3, T: 2, Serving: 2}) // a client without any keyset always fails
+		return s.verdict() == nil
 	})
 }

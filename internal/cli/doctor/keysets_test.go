@@ -93,19 +93,19 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 
 // The client's doctor takes the quorum from Client.Check, which scenarios/membership runs through the table.
 func TestMemberStates(t *testing.T) {
-	blamesThird := func(f Finding) bool {
-		return f.Level == Fail && strings.Contains(f.Check+f.Text, "n3") && f.Check != clusterFile
-	}
-	memberstates.Run(t, func(c memberstates.Case) bool {
+	memberstates.RunWith(t, 3, func(c memberstates.Case) bool {
 		var ofNode, ofClient Report
 		own, others := c.AtFirst(t)
+		blamesLast := func(f Finding) bool {
+			return f.Level == Fail && strings.Contains(f.Check+f.Text, others[len(others)-1].Name) && f.Check != clusterFile
+		}
 		ofNode.answers(t.TempDir(), &config.Cluster{}, &config.Node{Name: own.Node}, own, others, "")
 		answers := answersOf(c.Statuses())
 		ofClient.nodes(&config.Cluster{}, answers, "")
 		ofClient.holdings(answers)
 		for doctor, r := range map[string]Report{"node": ofNode, "client": ofClient} {
-			if got := slices.ContainsFunc(r.Findings, blamesThird); got != c.Faulty {
-				t.Errorf("%+v: the %s's doctor fails for n3: got %v, want %v", c, doctor, got, c.Faulty)
+			if got := slices.ContainsFunc(r.Findings, blamesLast); got != c.Faulty {
+				t.Errorf("%+v: the %s's doctor fails for the last member: got %v, want %v", c, doctor, got, c.Faulty)
 			}
 		}
 		return !slices.ContainsFunc(ofNode.Findings, func(f Finding) bool { return f.Check == quorumCheck })

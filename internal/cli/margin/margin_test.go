@@ -83,7 +83,11 @@ func TestWrites(t *testing.T) {
 
 func TestMemberStates(t *testing.T) {
 	memberstates.Run(t, func(c memberstates.Case) bool {
-		return All(c.Statuses())["orders"].Spare >= 0
+		m := All(c.Statuses())["orders"]
+		if m.Withdrawn != c.Withdrawn {
+			t.Errorf("%v: got withdrawn %v", c, m.Withdrawn)
+		}
+		return m.Spare >= 0 || m.Withdrawn
 	})
 }
 

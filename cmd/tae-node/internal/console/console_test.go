@@ -240,7 +240,7 @@ func TestObjectGrantsAreListed(t *testing.T) {
 }
 
 func TestMemberStates(t *testing.T) {
-	memberstates.Run(t, func(c memberstates.Case) bool {
+	memberstates.RunWith(t, 3, func(c memberstates.Case) bool {
 		now := snapshot{Observation: new(doctor.Observation)}
 		now.Status, now.Others = c.AtFirst(t)
 		now.epochs = now.Status.Keysets
