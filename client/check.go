@@ -139,7 +139,7 @@ func (c *Client) checkServed(ctx context.Context, reports map[int]serving.Report
 	switch {
 	case count >= cert.T:
 		return nil
-	case members.Count(serving.Disabled) > cert.N-cert.T:
+	case members.Stopped(cert.N, cert.T):
 		return fmt.Errorf("%w: keyset %s is disabled", ErrDenied, name)
 	}
 	return fmt.Errorf("%w: %d members serve keyset %s, %d are needed", ErrQuorum, count, name, cert.T)

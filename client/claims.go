@@ -91,7 +91,7 @@ func (c *Client) markClaims(ctx context.Context, nodes []NodeStatus) {
 	reports := slices.Collect(maps.Values(reportsOf(nodes)))
 	ended := map[string]bool{}
 	for s, places := range w.listing {
-		if len(places) >= w.t && s.T > 0 && serving.CountEnded(s.ID, reports) >= max(serving.Decisive(s.N, s.T), w.responded-w.t+1) {
+		if len(places) >= w.t && s.T > 0 && serving.Ended(s.ID, reports, max(serving.Decisive(s.N, s.T), w.responded-w.t+1)) {
 			ended[s.ID] = true
 		}
 	}

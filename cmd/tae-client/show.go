@@ -72,13 +72,14 @@ type keysetOutput struct {
 	margin     margin.Margin
 	unwritable string // why full checks stop encryption
 	stalled    bool   // a member should serve it and does not
-	disabledAt int    // number of nodes, with those that have deleted it
+	suspended  bool   // a member has disabled it
+	members    serving.Members
 }
 
 // disabled reports whether operators have stopped the keyset on purpose.
 func (k *keysetOutput) disabled() bool {
 	stoppedEarly := k.margin.Withdrawn && k.Serving < k.T // by fewer operators, beside a member that is down
-	return k.disabledAt > k.N-k.T || stoppedEarly
+	return k.suspended && k.members.Stopped(k.N, k.T) || stoppedEarly
 }
 
 func (k *keysetOutput) epoch() client.KeysetStatus {
@@ -87,9 +88,9 @@ func (k *keysetOutput) epoch() client.KeysetStatus {
 
 // count counts the nodes that serve the epoch, and explains those that have no state to show for it.
 func (k *keysetOutput) count(cluster margin.Cluster) {
-	members := cluster.Members(k.epoch())
-	k.Serving = members.Count(serving.Serves)
-	for _, m := range members {
+	k.members = cluster.Members(k.epoch())
+	k.Serving = k.members.Count(serving.Serves)
+	for _, m := range k.members {
 		switch {
 		case m.Reason == serving.Missing:
 			k.Others[m.Node] = "does not have it"
@@ -177,7 +178,7 @@ func summarise(nodes []client.NodeStatus, faults map[string]error) *statusOutput
 			case keystate.NotServed, keystate.Damaged:
 				s.Keysets[i].stalled = true
 			case keystate.Disabled:
-				s.Keysets[i].disabledAt = cluster.Withdrawn(k.ID)
+				s.Keysets[i].suspended = true
 			}
 			if k.State != keystate.Active.String() { // also to show a note
 				s.Keysets[i].Others[n.Name] = k.State
@@ -223,7 +224,7 @@ func (s *statusOutput) dropAttempts() {
 	}
 	served := s.Keysets[:0]
 	for _, k := range s.Keysets {
-		if k.Serving > 0 || k.disabledAt > 0 || k.stalled && !active[k.Name] {
+		if k.Serving > 0 || k.suspended || k.stalled && !active[k.Name] {
 			served = append(served, k)
 		}
 	}
@@ -236,7 +237,7 @@ func (k *keysetOutput) outvoted(epochs []keysetOutput) bool {
 	return k.Serving < max(k.T, 1) && slices.ContainsFunc(epochs, func(o keysetOutput) bool {
 		// One node cannot claim a quorum of its own.
 		least := min(max(k.T, 1), 2)
-		return o.Serving >= max(o.T, least) || o.disabled() && o.disabledAt >= least
+		return o.Serving >= max(o.T, least) || o.disabled() && o.members.Withdrawn(least)
 	})
 }
 

@@ -60,7 +60,7 @@ func (n *Node) keysetProblem(k keysets.Status) *admin.Problem {
 // withdrawn reports whether t other members have disabled or deleted the keyset of which k is the newest
 // epoch. One that is down counts with its last status, so that its restart during an erasure is no outage.
 func (n *Node) withdrawn(k keysets.Status) bool {
-	return k.Newest && len(serving.WithdrawnBy(k.ID, n.monitor.lastHeard(k.Members))) >= k.T
+	return k.Newest && serving.Of(k.ServingEpoch(), n.monitor.lastHeard(k.Members)).Withdrawn(k.T)
 }
 
 // tooFew returns which members are missing for a quorum.

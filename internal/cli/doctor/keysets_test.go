@@ -93,7 +93,7 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 
 // The client's doctor takes the quorum from Client.Check, which scenarios/membership runs through the table.
 func TestMemberStates(t *testing.T) {
-	memberstates.RunWith(t, 3, func(c memberstates.Case) bool {
+	memberstates.Run(t, func(c memberstates.Case) bool {
 		var ofNode, ofClient Report
 		own, others := c.AtFirst(t)
 		blamesLast := func(f Finding) bool {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -45,16 +44,15 @@ func includeQuorum(nodes []string, k admin.KeysetInfo) bool {
 // deletedBy returns, by keyset ID, the nodes that have deleted it.
 func deletedBy(others []admin.NodeAnswer) map[string][]string {
 	nodes := map[string][]string{}
+	var reports []serving.Report
 	for _, n := range others {
-		states := map[string][]keystate.State{}
+		reports = append(reports, reportOf(n))
 		for _, k := range n.Keysets {
-			states[k.ID] = append(states[k.ID], k.Kind)
+			nodes[k.ID] = nil
 		}
-		for id, list := range states {
-			if serving.IsDeleted(list) {
-				nodes[id] = append(nodes[id], n.Name)
-			}
-		}
+	}
+	for id := range nodes {
+		nodes[id] = serving.Of(serving.Epoch{Keyset: id}, reports).With(serving.Deleted)
 	}
 	return nodes
 }

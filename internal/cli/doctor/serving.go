@@ -61,8 +61,8 @@ func (v View) Members(k *admin.KeysetInfo) serving.Members {
 
 // withdrawnBy returns the members that have disabled or deleted a keyset, if there are t of them.
 func (v View) withdrawnBy(k *admin.KeysetInfo) []string {
-	if nodes := serving.WithdrawnBy(k.ID, v.reports(k)); len(nodes) >= k.T {
-		return nodes
+	if members := v.Members(k); members.Withdrawn(k.T) {
+		return members.With(serving.Disabled, serving.Deleted)
 	}
 	return nil
 }

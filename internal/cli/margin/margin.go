@@ -45,57 +45,31 @@ type Cluster struct {
 
 // Parse prepares the statuses for questions about any number of keysets.
 func Parse(nodes []client.NodeStatus) Cluster {
-	c := Cluster{nodes: nodes, withdrawn: WithdrawnNames(nodes)}
+	reports := reportsBy(nodes, func(k client.KeysetStatus) string { return k.ID })
+	return Cluster{nodes: nodes, reports: reports, withdrawn: WithdrawnNames(nodes)}
+}
+
+// WithdrawnNames returns the keysets that t nodes have disabled or deleted.
+func WithdrawnNames(nodes []client.NodeStatus) map[string]bool {
+	return serving.WithdrawnNames(reportsBy(nodes, func(k client.KeysetStatus) string { return k.Name }))
+}
+
+func reportsBy(nodes []client.NodeStatus, identify func(client.KeysetStatus) string) (reports []serving.Report) {
 	for _, n := range nodes {
 		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
 		for _, k := range n.Keysets {
-			r.Add(serving.Entry{Epoch: epochOf(k), State: keystate.Parse(k.State), Text: k.State})
+			epoch := serving.Epoch{Keyset: identify(k), Number: k.Epoch, Attempt: k.Attempt}
+			r.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State, T: k.T})
 		}
-		c.reports = append(c.reports, r)
+		reports = append(reports, r)
 	}
-	return c
-}
-
-// WithdrawnNames returns the keysets that t nodes have disabled or deleted. It takes the highest
-// threshold that any node states, and at least 2, so that a faulty one cannot lower it. It counts by
-// name, or that node could pass off a keyset as one that the others have erased.
-func WithdrawnNames(nodes []client.NodeStatus) map[string]bool {
-	claims, thresholds := map[string]int{}, map[string]int{}
-	for _, n := range nodes {
-		states := map[string][]keystate.State{}
-		for _, k := range n.Keysets {
-			state := keystate.Parse(k.State)
-			states[k.Name] = append(states[k.Name], state)
-			if state.InUse() {
-				thresholds[k.Name] = max(thresholds[k.Name], k.T)
-			}
-		}
-		for name, list := range states {
-			if slices.Contains(list, keystate.Disabled) || serving.IsDeleted(list) {
-				claims[name]++
-			}
-		}
-	}
-	withdrawn := map[string]bool{}
-	for name, count := range claims {
-		if count >= max(thresholds[name], 2) {
-			withdrawn[name] = true
-		}
-	}
-	return withdrawn
-}
-
-func epochOf(k client.KeysetStatus) serving.Epoch {
-	return serving.Epoch{Keyset: k.ID, Number: k.Epoch, Attempt: k.Attempt}
+	return reports
 }
 
 // Members returns which nodes serve the epoch that k describes.
 func (c Cluster) Members(k client.KeysetStatus) serving.Members {
-	return serving.Of(epochOf(k), c.reports)
+	return serving.Of(serving.Epoch{Keyset: k.ID, Number: k.Epoch, Attempt: k.Attempt}, c.reports)
 }
-
-// Withdrawn returns the number of nodes that have disabled or deleted the keyset with this ID.
-func (c Cluster) Withdrawn(id string) int { return len(serving.WithdrawnBy(id, c.reports)) }
 
 // Of returns the margin of the epoch that k describes.
 func (c Cluster) Of(k client.KeysetStatus) Margin {

@@ -24,7 +24,7 @@ type Entry struct {
 	Epoch Epoch
 	State keystate.State
 	Text  string // the state in the node's words
-	T     int    // the threshold that the node states, or 0; only Judge uses it
+	T     int    // the threshold that the node states, or 0
 }
 
 // A Report is the status of one node.
@@ -57,10 +57,9 @@ const (
 	Stalled           // its files are damaged, or it refuses to serve them
 	Waiting           // it is starting, or has yet to complete an epoch
 	Missing           // it does not know the keyset
+	Deleted           // it has deleted the keyset
 
-	// Only Judge tells these from Waiting.
-	Generating // it takes part in the keyset's first key generation
-	Deleted    // it has deleted the keyset
+	Generating // it takes part in the keyset's first key generation; only Judge tells that from Waiting
 )
 
 // A Member is the verdict on one node.
@@ -81,6 +80,16 @@ func (list Members) Count(reason Reason) (count int) {
 		}
 	}
 	return count
+}
+
+// With returns the names of the members that have one of the reasons.
+func (list Members) With(reasons ...Reason) (names []string) {
+	for _, m := range list {
+		if slices.Contains(reasons, m.Reason) {
+			names = append(names, m.Node)
+		}
+	}
+	return names
 }
 
 // Absent returns the names of the members that do not serve the epoch.
@@ -112,6 +121,9 @@ func Of(epoch Epoch, reports []Report) Members {
 				m.Reason = reason
 				m.Text = e.Text
 			}
+		}
+		if m.Reason == Waiting && IsDeleted(r.states(epoch.Keyset)) {
+			m.Reason = Deleted
 		}
 		list[i] = m
 	}
@@ -167,33 +179,4 @@ func Current(keyset string, reports []Report) Epoch {
 		}
 	}
 	return current
-}
-
-// Decisive returns how many of n members must say that a keyset is disabled or deleted: so many
-// that no quorum remains, and that one of them is honest.
-func Decisive(n, t int) int { return max(t, n-t+1) }
-
-// CountEnded returns the number of nodes that have deleted a keyset, or aborted its creation.
-func CountEnded(keyset string, reports []Report) (count int) {
-	remains := func(e Entry) bool {
-		erased := e.State == keystate.Destroyed || e.State == keystate.DestroyedHere || e.State == keystate.Superseded || e.State == keystate.Deleted
-		return !erased && !e.State.Aborted()
-	}
-	for _, r := range reports {
-		if entries := r.entries[keyset]; len(entries) > 0 && !slices.ContainsFunc(entries, remains) {
-			count++
-		}
-	}
-	return count
-}
-
-// WithdrawnBy returns the nodes that have disabled a keyset, or that CountEnded counts. If they
-// include t members, one of them is honest, and the keyset's loss of a quorum is no outage.
-func WithdrawnBy(keyset string, reports []Report) (nodes []string) {
-	for i, m := range Of(Epoch{Keyset: keyset}, reports) {
-		if m.Reason == Disabled || CountEnded(keyset, reports[i:i+1]) > 0 {
-			nodes = append(nodes, m.Node)
-		}
-	}
-	return nodes
 }

@@ -62,11 +62,11 @@ func Judge(f Facts) Verdict {
 	switch {
 	case f.Certified && count(Serves) >= v.T:
 		v.State = StateActive
-	case count(Deleted) >= v.T && count(Serves)+count(Silent) < v.T:
+	case v.Members.Deleted(v.T) && count(Serves)+count(Silent) < v.T:
 		v.State = StateDeleted
 	case !f.Certified && count(Missing) >= decisive:
 		v.State = StateUnknown
-	case count(Disabled)+count(Deleted) >= decisive:
+	case v.Members.Disabled(v.T):
 		v.State = StateDisabled
 	case count(Denied)+count(Disabled)+count(Deleted) >= decisive:
 		v.State = StateDenied
@@ -81,11 +81,8 @@ func Judge(f Facts) Verdict {
 // Withdrawn reports whether the keyset says nothing about the cluster's health.
 func (v Verdict) Withdrawn() bool { return v.State.Withdrawn() || v.WithdrawnByMembers() }
 
-// WithdrawnByMembers reports whether t members have disabled or deleted the keyset. The others may
-// still serve it.
-func (v Verdict) WithdrawnByMembers() bool {
-	return v.Members.Count(Disabled)+v.Members.Count(Deleted) >= max(v.T, 1)
-}
+// WithdrawnByMembers reports whether t members have disabled or deleted the keyset.
+func (v Verdict) WithdrawnByMembers() bool { return v.Members.Withdrawn(v.T) }
 
 // BeingCreated reports whether the keyset's first keys are on their way to a quorum.
 func (v Verdict) BeingCreated() bool {
@@ -93,23 +90,21 @@ func (v Verdict) BeingCreated() bool {
 	return generating > 0 && generating+v.Members.Count(Serves) >= v.T
 }
 
-// Erased reports whether every node has deleted a keyset. One report less would not do: that node
-// and t-1 faulty ones may still hold the keys.
-func Erased(keyset string, all []Report) bool {
-	return len(all) > 0 && !slices.ContainsFunc(all, func(r Report) bool { return !IsDeleted(r.states(keyset)) })
-}
-
 // IsDeleted reports whether the states of a keyset's entries say that the node has deleted it.
 func IsDeleted(states []keystate.State) (deleted bool) {
 	for _, s := range states {
 		switch {
-		case s == keystate.DestroyedHere, s == keystate.Destroyed, s == keystate.Deleted:
+		case isErased(s):
 			deleted = true
 		case !withoutKeys(s):
 			return false
 		}
 	}
 	return deleted
+}
+
+func isErased(s keystate.State) bool {
+	return s == keystate.DestroyedHere || s == keystate.Destroyed || s == keystate.Deleted
 }
 
 // withoutKeys reports whether an entry is of an attempt that the node has not joined or has aborted, or
@@ -127,9 +122,6 @@ func (r Report) states(keyset string) (states []keystate.State) {
 
 // whyWaiting refines the reason Waiting, given the states of all of a member's entries.
 func whyWaiting(states []keystate.State) Reason {
-	if IsDeleted(states) {
-		return Deleted
-	}
 	states = slices.DeleteFunc(states, withoutKeys)
 	switch {
 	case len(states) == 0:

@@ -9,27 +9,23 @@ import (
 // Reported returns the keysets that at least need of these statuses show as deleted. Each status
 // must be of another node, or nil. With need at the threshold, one of those nodes is honest.
 func Reported(statuses []*protocol.NodeStatus, need int) Names {
-	type keyset struct {
-		name string
-		id   protocol.KeysetID
-	}
-	votes, names := map[keyset]int{}, Names{}
-	for _, status := range statuses {
+	// The nodes must agree on both ID and name, or one could give any name the ID of a deleted keyset.
+	keysets := map[string]*protocol.KeysetStatus{}
+	reports := make([]serving.Report, len(statuses))
+	for i, status := range statuses {
 		if status == nil {
 			continue
 		}
-		states := map[keyset][]keystate.State{}
-		for _, row := range status.Keysets {
-			k := keyset{row.Name, row.ID}
-			states[k] = append(states[k], keystate.Parse(row.State))
+		for j, row := range status.Keysets {
+			key := string(row.ID[:]) + row.Name
+			keysets[key] = &status.Keysets[j]
+			reports[i].Add(serving.Entry{Epoch: serving.Epoch{Keyset: key}, State: keystate.Parse(row.State)})
 		}
-		for k, list := range states {
-			if !serving.IsDeleted(list) || protocol.CheckName(k.name) != nil {
-				continue
-			}
-			if votes[k]++; votes[k] >= need {
-				names[k.name] = k.id
-			}
+	}
+	names := Names{}
+	for key, k := range keysets {
+		if serving.Of(serving.Epoch{Keyset: key}, reports).Deleted(need) && protocol.CheckName(k.Name) == nil {
+			names[k.Name] = k.ID
 		}
 	}
 	return names

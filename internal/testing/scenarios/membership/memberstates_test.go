@@ -2,6 +2,8 @@ package membership
 
 import (
 	"bytes"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,7 +11,6 @@ import (
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/testing/memberstates"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -40,16 +41,12 @@ func reportAs(t *testing.T, c *scenarios.Cluster, state memberstates.Case) {
 // nextStatuses lets the bubble's clock pass the 5 s after which a node asks its peers again.
 func nextStatuses() { time.Sleep(6 * time.Second) }
 
-func watchFromFirst(t *testing.T, c *scenarios.Cluster) {
-	go c.Node(1).Watch(t.Context(), c.Network.Dial(netsim.Caller{Key: c.Config.Members[0].Key, Node: 1}))
-}
-
 func TestMemberStatesInReadiness(t *testing.T) {
-	for _, members := range []int{3} {
+	for _, members := range []int{3, 4} {
 		synctest.Test(t, func(t *testing.T) {
-			c := scenarios.NewCluster(t, members, 2)
+			c := scenarios.NewCluster(t, members, 2, taetest.WithMetrics())
 			c.Rotate("default")
-			watchFromFirst(t, c)
+			get := scenarios.OpsOf(t, c, 1)
 			memberstates.RunWith(t, members, func(state memberstates.Case) bool {
 				for member := 2; member <= members; member++ { // a silent member counts with its last status
 					c.Network.Lie(member, nil)
@@ -57,7 +54,14 @@ func TestMemberStatesInReadiness(t *testing.T) {
 				nextStatuses()
 				reportAs(t, c, state)
 				nextStatuses()
-				return len(c.Node(1).Problems()) == 0
+				_, metrics := get("/metrics")
+				withdrawn := strings.Contains(metrics, `tae_keyset_withdrawn{keyset="default"} 1`)
+				lost := strings.Contains(metrics, `margin{keyset="default"} -1`)
+				code, _ := get("/readyz")
+				if withdrawn != state.Withdrawn || lost != (code != http.StatusOK) {
+					t.Errorf("%v: got withdrawn %v and a lost quorum %v in the metrics, beside status %d", state, withdrawn, lost, code)
+				}
+				return code == http.StatusOK
 			})
 		})
 	}
