@@ -14,7 +14,6 @@ import (
 
 	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -158,10 +157,6 @@ func (s *selection) report(outcomes []operator.Outcome) (err error) {
 
 const seeKeysetList = "`tae-node keyset list` shows the state of each keyset"
 
-func heldOrLost(k admin.KeysetInfo) bool {
-	return admin.Held(k) || k.Kind == keystate.Damaged
-}
-
 func (s *selection) warnOfMissedDeletions(deleted map[string]admin.KeysetInfo) {
 	if len(deleted) > 0 {
 		names := bulk.Names(slices.Sorted(maps.Keys(deleted)))
@@ -178,10 +173,7 @@ func rotateMany(s *selection) error {
 		return err
 	}
 	s.warnOfMissedDeletions(deleted)
-	names := admin.Names(s.keysets, func(k admin.KeysetInfo) bool {
-		_, gone := deleted[k.Name]
-		return heldOrLost(k) && !gone
-	})
+	names := operator.OwnKeysets(s.keysets, deleted)
 	if len(names) == 0 {
 		return s.noMatch()
 	}
@@ -235,34 +227,19 @@ func serveMany(s *selection) error {
 	return s.report(s.start("serving", names, admin.ServeKeyset))
 }
 
-// repairMany includes the keysets of other nodes, since a restored node may lack one entirely.
 func repairMany(s *selection) error {
 	others, err := admin.Look(s.c.Context(), s.dir, 0)
 	if err != nil {
 		return err
 	}
-	own := admin.Names(s.keysets, heldOrLost)
-	left := admin.Names(s.keysets, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left || k.Deleted })
-	deleted := doctor.MissedDeletions(s.keysets, others)
+	own := operator.OwnKeysets(s.keysets, nil)
+	names, deleted := operator.ToRepair(s.keysets, others, s.matches)
 	s.warnOfMissedDeletions(deleted)
-	wanted := map[string]bool{}
-	for _, name := range own {
-		wanted[name] = true
-	}
 	for _, other := range others {
 		if other.Error != "" {
 			cli.Warnf(s.c.ErrOrStderr(), "%s is unreachable, so its keysets were not compared", other.Name)
 		}
-		for _, k := range other.Keysets {
-			if (k.Kind == keystate.Active || k.Kind == keystate.Disabled) && s.matches(k.Name) {
-				wanted[k.Name] = true
-			}
-		}
 	}
-	for _, name := range slices.Concat(left, slices.Collect(maps.Keys(deleted)), []string{""}) {
-		delete(wanted, name)
-	}
-	names := slices.Sorted(maps.Keys(wanted))
 	if len(names) == 0 {
 		return s.noMatch()
 	}

@@ -78,7 +78,7 @@ func (r *Report) encryptionChecks(setting string, margins map[string]margin.Marg
 
 // requiredChecks says where a node's require_full_checks applies, where it cannot, and where too
 // few members serve for it.
-func (r *Report) requiredChecks(own *admin.NodeStatus, view View) {
+func (r *Report) requiredChecks(own *admin.NodeStatus) {
 	if text := own.UnmatchedFullChecks(); text != "" {
 		r.warn(requiredCheck, admin.UnmatchedRemedy, "%s", text)
 	}
@@ -92,8 +92,8 @@ func (r *Report) requiredChecks(own *admin.NodeStatus, view View) {
 			continue
 		}
 		required.add("required by this node", k.Name)
-		members, need := view.Members(&k), fullchecks.Quorum(k.T)
-		if members.Count(serving.Serves) < need && view.withdrawnBy(&k) == nil {
+		members, need := r.Diagnosis.Members(&k), fullchecks.Quorum(k.T)
+		if members.Count(serving.Serves) < need && r.Diagnosis.WithdrawnBy(k.ID) == nil {
 			stopped.add(fmt.Sprintf("clients cannot encrypt: full checks need %d members; missing: %s", need, strings.Join(members.Absent(), ", ")), k.Name)
 		}
 	}

@@ -1,74 +1,46 @@
 package doctor
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/tae/tae/internal/base/lazyregexp"
-	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
 
-// holders describes one keyset that some node knows.
-type holders struct {
-	name    string
-	members int // 0 if the keyset is active or disabled nowhere
-}
-
-// holdings finds nodes that lack a keyset or do not serve it. A node restored from an older
-// backup cannot tell this from its own files. list has every node, this one last.
+// holdings reports the nodes that lack a keyset or do not serve it. list has every node.
 func (r *Report) holdings(list []admin.NodeAnswer) {
-	keysets := map[string]holders{}
-	var reports []serving.Report
-	for _, n := range list {
-		reports = append(reports, reportOf(n))
-		for _, k := range n.Keysets {
-			suspended := k.Kind == keystate.Disabled && r.ofNode() // a client may have lost its right on some members
-			if k.Kind == keystate.Active || suspended {
-				keysets[k.ID] = holders{name: k.Name, members: k.N}
-			} else if _, known := keysets[k.ID]; !known {
-				keysets[k.ID] = holders{name: k.Name}
-			}
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(keysets)) {
-		r.holding(keysets[id], serving.Of(serving.Current(id, reports), reports))
+	for _, h := range diagnosis.Holdings(list, !r.ofNode()) {
+		r.holding(h)
 	}
 }
 
-func (r *Report) holding(h holders, list serving.Members) {
-	check := "keyset " + h.name
-	var lacking []string
-	for _, m := range list {
-		switch m.Reason {
-		case serving.Missing:
-			lacking = append(lacking, m.Node)
-		case serving.Stalled:
+func (r *Report) holding(h diagnosis.Holding) {
+	check, lacking := "keyset "+h.Name, h.Nodes.With(serving.Missing)
+	for _, m := range h.Nodes {
+		if m.Reason == serving.Stalled {
 			r.fail(check, "see `tae-node keyset list` on "+m.Node, "at %s: %s", m.Node, m.Text)
 		}
 	}
-	name := nameInCommand(h.name)
-	// A status has the number of members, not their names.
+	name := nameInCommand(h.Name)
 	repair := "run `tae-node keyset repair " + name + "` on each member that lacks it"
-	switch missing := len(lacking) - (len(list) - h.members); {
+	switch missing := len(lacking) - (len(h.Nodes) - h.N); {
 	case missing <= 0 || len(lacking) == 0:
-	case h.members == len(list):
+	case h.Lost():
 		r.fail(check, repair, "missing at %s", strings.Join(lacking, ", "))
-		if slices.Contains(lacking, list[len(list)-1].Node) {
+		if slices.Contains(lacking, r.site.Node) {
 			r.command("keyset", "repair", name)
-			if r.ofNode() {
-				r.offer(r.site.repair(name))
-			}
+			r.offer(r.site.repair(name))
 		}
 	default:
-		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.members, strings.Join(lacking, ", "))
-		if r.ofNode() && slices.Contains(lacking, r.site.Node) {
+		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.N, strings.Join(lacking, ", "))
+		if slices.Contains(lacking, r.site.Node) {
 			remedy := r.site.repair(name)
 			remedy.Advice = "if `tae-node keyset list` on a member names this node, " + remedy.Advice
 			r.offer(remedy)

@@ -30,10 +30,10 @@ func TestLeftoverEpochs(t *testing.T) {
 			}
 		}
 		r := testSite.newReport()
-		r.leftoverEpochs([]admin.KeysetInfo{
+		r.leftoverEpochs(r.compare([]admin.KeysetInfo{
 			{ID: "01", Name: "k", T: 2, Members: testSite.Nodes, Epoch: 1, Kind: keystate.Retired, Destruction: c.destruction},
 			{ID: "01", Name: "k", T: 2, Members: testSite.Nodes, Epoch: 2, Kind: keystate.Active},
-		}, others)
+		}, others))
 		if got := printed(t, r); strings.Contains(got, "tae-node keyset destroy k --epoch 1 --after 7d --dir /d") != c.want {
 			t.Errorf("%s: got %q, want the command: %t", name, got, c.want)
 		}

@@ -1,55 +1,13 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
-
-// compareEpochs returns the nodes that serve a later epoch or attempt of some keyset than this node
-// has keys of, and those that have only an earlier one than this node serves. One member's word
-// could lead an operator to its cluster file, so fewer than t are never ahead.
-func compareEpochs(own []admin.KeysetInfo, others []admin.NodeAnswer) (ahead, behind []string) {
-	newest := newestEpochs(own)
-	later := map[string][]string{} // by keyset
-	for _, n := range others {
-		for id, theirs := range newestHeld(n) {
-			mine, held := newest[id]
-			switch order := cmp.Or(cmp.Compare(theirs.Epoch, mine.Epoch), cmp.Compare(theirs.Attempt, mine.Attempt)); {
-			case !held:
-			case order > 0 && (theirs.Kind == keystate.Active || theirs.Kind == keystate.Disabled):
-				later[id] = append(later[id], n.Name)
-			case order < 0 && mine.Kind == keystate.Active:
-				behind = append(behind, n.Name)
-			}
-		}
-	}
-	for id, names := range later {
-		if len(names) >= newest[id].T {
-			ahead = append(ahead, names...)
-		}
-	}
-	slices.Sort(ahead)
-	slices.Sort(behind)
-	return slices.Compact(ahead), slices.Compact(behind)
-}
-
-// newestHeld returns, by keyset, the last epoch of which another node has keys.
-func newestHeld(n admin.NodeAnswer) map[string]admin.KeysetState {
-	newest := map[string]admin.KeysetState{}
-	for _, k := range n.Keysets {
-		held := admin.Held(admin.KeysetInfo{Kind: k.Kind}) || k.Kind == keystate.Disabled
-		if held && k.Epoch > newest[k.ID].Epoch {
-			newest[k.ID] = k
-		}
-	}
-	return newest
-}
 
 // adviseOnMissedChange corrects remedies where a node has both an earlier epoch and another cluster
 // file, as after a restore from before a replacement. Its file lists the node that was replaced,

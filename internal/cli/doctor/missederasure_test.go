@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -16,6 +17,12 @@ func peersWith(states ...keystate.State) (others []admin.NodeAnswer) {
 		others = append(others, admin.NodeAnswer{Name: fmt.Sprint("n", i+2), Keysets: []admin.KeysetState{{ID: "01", Name: "k", N: 3, Epoch: 1, Kind: state}}})
 	}
 	return others
+}
+
+// compare gives a report the diagnosis of a node with these keysets, and returns them.
+func (r *Report) compare(own []admin.KeysetInfo, others []admin.NodeAnswer) []admin.KeysetInfo {
+	r.Diagnosis = diagnosis.New(&admin.NodeStatus{Node: r.site.Node, Keysets: own}, false, others)
+	return own
 }
 
 func printed(t *testing.T, r *Report) string {
@@ -54,7 +61,7 @@ func TestMissedDeletions(t *testing.T) {
 		if c.members == nil {
 			c.members = testSite.Nodes
 		}
-		r.missedDeletions([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion, Members: c.members}}, c.others)
+		r.missedDeletions(r.compare([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion, Members: c.members}}, c.others))
 		if got := printed(t, r); !strings.HasSuffix(got, c.want) || len(r.Findings) != 1 || r.Err() == nil {
 			t.Errorf("%s: got %q, want one failure that ends in %q", name, got, c.want)
 		}
@@ -69,7 +76,7 @@ func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
 	}
 	for kind, want := range map[keystate.State]string{keystate.AwaitCommits: "keyset abort k", keystate.AbortedHere: "keyset delete k"} {
 		r := testSite.newReport()
-		r.missedDeletions([]admin.KeysetInfo{first, next(kind)}, peersWith(keystate.Deleted, keystate.Deleted))
+		r.missedDeletions(r.compare([]admin.KeysetInfo{first, next(kind)}, peersWith(keystate.Deleted, keystate.Deleted)))
 		if got := printed(t, r); !strings.Contains(got, want) {
 			t.Errorf("the proposer, %v: got %q, want %q", kind, got, want)
 		}
@@ -78,29 +85,6 @@ func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
 		got := testSite.approval([]admin.KeysetInfo{k, next(keystate.Proposed)}).Commands
 		if len(got) != 1 || !strings.Contains(got[0].Line, want) {
 			t.Errorf("another member, %v: got %v, want %q", k.Kind, got, want)
-		}
-	}
-}
-
-func TestErasureNeedsTheWordOfTMembers(t *testing.T) {
-	liars := peersWith(keystate.Destroyed, keystate.Destroyed) // n2 and n3
-	epoch := func(number uint16, kind keystate.State, threshold int, members ...string) admin.KeysetInfo {
-		return admin.KeysetInfo{ID: "01", Name: "k", Epoch: number, Kind: kind, T: threshold, Members: members}
-	}
-	const gone = "an unlisted node"
-	for name, own := range map[string][]admin.KeysetInfo{
-		"no members":            {epoch(1, keystate.Active, 2, "n1", "n4", "n5")},
-		"one member":            {epoch(1, keystate.Active, 2, "n1", "n2", "n4")},
-		"only one successor":    {epoch(1, keystate.Active, 2, "n1", "n4", gone)},
-		"an earlier threshold":  {epoch(1, keystate.Retired, 2, "n1", "n2", "n3", gone), epoch(2, keystate.Active, 3, "n1", "n2", "n3", "n4")},
-		"a proposed threshold":  {epoch(1, keystate.Active, 3, "n1", "n2", "n3", "n4"), epoch(2, keystate.Proposed, 2, "n1", "n2", "n3")},
-		"this node has no keys": {epoch(1, keystate.Left, 2, "n1", "n2", "n3")},
-	} {
-		r := testSite.newReport()
-		r.unlistedMembers(own, liars, false)
-		r.missedDeletions(own, liars)
-		if got := printed(t, r); strings.Contains(got, "keyset delete") || strings.Contains(got, "keyset destroy") {
-			t.Errorf("%s: got %q, want no advice to erase", name, got)
 		}
 	}
 }
@@ -128,6 +112,7 @@ func TestUnlistedMembers(t *testing.T) {
 		}
 		return peers
 	}
+	const completeStatusEpochs = 2000 // beyond that, a status may omit past ones
 	newcomers, abridged := withLater(keystate.Retired, 2), withLater(keystate.Destroyed, completeStatusEpochs)
 	holder := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Retired}, {ID: "02", Epoch: completeStatusEpochs}}}
 	starting := admin.NodeAnswer{Name: "n4", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Starting}}}
@@ -159,7 +144,8 @@ func TestUnlistedMembers(t *testing.T) {
 		"deleted by t":             {own: epochs{first}, others: peersWith(keystate.Destroyed, keystate.Destroyed)},
 	} {
 		r := testSite.newReport()
-		r.unlistedMembers(c.own, c.others, c.outdated)
+		r.compare(c.own, c.others)
+		r.unlistedMembers(c.outdated)
 		got := printed(t, r)
 		readmits := strings.Contains(got, "cluster add")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || readmits != (c.want == "cluster add") {

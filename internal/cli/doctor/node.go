@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node"
@@ -116,9 +117,10 @@ func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster
 func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, status *node.AdminStatus, list []admin.NodeAnswer, software string) {
 	r.nodes(cluster, list, software)
 	if status != nil {
+		r.Diagnosis = diagnosis.New(status, r.AuditFails, list)
 		r.membership(cluster, status.Keysets, list)
 		r.exposures(status)
-		r.quorums(status, list)
+		r.quorums(status)
 		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
 			r.fail("key exchange", "restart the node; SIGHUP does not reload node.yaml", "require_post_quantum is set, but the running node does not enforce it")
 		}
@@ -128,7 +130,7 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 	}
 	r.holdings(append(list, ownHoldings(cfg.Name, dir, status)))
 	if status != nil {
-		r.missedDeletions(status.Keysets, list)
+		r.missedDeletions(status.Keysets)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -46,6 +47,9 @@ type Report struct {
 
 	// AuditFails is set if the running node cannot write its audit log, and so decrypts nothing.
 	AuditFails bool `json:"-"`
+
+	// Diagnosis compares the node with the others, if they were asked.
+	Diagnosis diagnosis.Diagnosis `json:"-"`
 
 	site   Site
 	stalls []stall

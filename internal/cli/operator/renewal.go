@@ -10,7 +10,6 @@ import (
 
 	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/base/pace"
-	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -124,16 +123,6 @@ func (r *Renewal) step(ctx context.Context) (outcomes []Outcome, waiting []strin
 	}
 	r.OnWait(changes, len(r.Exposure.Keysets)-len(waiting))
 	return outcomes, waiting, nil
-}
-
-// AskMissedDeletions returns doctor.MissedDeletions for some entries of the node in dir. No new epoch of such a keyset
-// can complete. The node stops serving it, so the others are asked only if one of the entries is not served.
-func AskMissedDeletions(ctx context.Context, dir string, own []admin.KeysetInfo) (map[string]admin.KeysetInfo, error) {
-	if !slices.ContainsFunc(own, func(k admin.KeysetInfo) bool { return k.Kind == keystate.NotServed }) {
-		return nil, nil
-	}
-	others, err := admin.Look(ctx, dir, 0)
-	return doctor.MissedDeletions(own, others), err
 }
 
 // renewed returns the entry which shows that a keyset needs no new epoch, or nil.

@@ -15,7 +15,8 @@ type Epoch struct {
 	Number, Attempt int
 }
 
-func (e Epoch) after(other Epoch) bool {
+// After reports whether e is a later epoch than the other, or a later attempt at the same.
+func (e Epoch) After(other Epoch) bool {
 	return cmp.Or(cmp.Compare(e.Number, other.Number), cmp.Compare(e.Attempt, other.Attempt)) > 0
 }
 
@@ -42,6 +43,9 @@ func (r *Report) Add(e Entry) {
 	}
 	r.entries[e.Epoch.Keyset] = append(r.entries[e.Epoch.Keyset], e)
 }
+
+// Entries returns what the node says about a keyset. The caller must not modify it.
+func (r Report) Entries(keyset string) []Entry { return r.entries[keyset] }
 
 // A Reason says why a node does not serve an epoch, or that it does.
 type Reason uint8
@@ -114,7 +118,7 @@ func Of(epoch Epoch, reports []Report) Members {
 		entries := r.entries[epoch.Keyset]
 		damaged := latestDamaged(entries)
 		for _, e := range entries {
-			if e.State == keystate.Active && damaged != nil && damaged.Epoch.after(e.Epoch) {
+			if e.State == keystate.Active && damaged != nil && damaged.Epoch.After(e.Epoch) {
 				continue // the damaged file may hold the epoch that is really active
 			}
 			if reason := reasonOf(e, epoch); reason <= m.Reason {
@@ -132,7 +136,7 @@ func Of(epoch Epoch, reports []Report) Members {
 
 func latestDamaged(entries []Entry) (latest *Entry) {
 	for i, e := range entries {
-		if e.State == keystate.Damaged && (latest == nil || e.Epoch.after(latest.Epoch)) {
+		if e.State == keystate.Damaged && (latest == nil || e.Epoch.After(latest.Epoch)) {
 			latest = &entries[i]
 		}
 	}
@@ -173,7 +177,7 @@ func Current(keyset string, reports []Report) Epoch {
 		}
 		epoch := entries[i].Epoch
 		count := Of(epoch, reports).Count(Serves)
-		if count > most || count == most && epoch.after(current) {
+		if count > most || count == most && epoch.After(current) {
 			current = epoch
 			most = count
 		}

@@ -133,12 +133,19 @@ func Run(t *testing.T, calm func(Case) bool) {
 // RunWith is the part of Run with three or with four members, for a view that needs a real cluster.
 func RunWith(t *testing.T, members int, calm func(Case) bool) {
 	t.Helper()
-	for _, c := range cases(members) {
-		for _, c.reworded = range []bool{false, true} {
-			if got, want := calm(c), c.Quorum || c.Withdrawn; got != want {
-				t.Errorf("%v: got calm %v, want %v", c, got, want)
-			}
+	Each(members, func(c Case) {
+		if got, want := calm(c), c.Quorum || c.Withdrawn; got != want {
+			t.Errorf("%v: got calm %v, want %v", c, got, want)
 		}
+	})
+}
+
+// Each passes on the cases of RunWith, for a view that says nothing about outages.
+func Each(members int, check func(Case)) {
+	for _, c := range cases(members) {
+		check(c)
+		c.reworded = true
+		check(c)
 	}
 }
 

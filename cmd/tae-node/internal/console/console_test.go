@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -45,7 +46,12 @@ func healthyNode(t testing.TB) *doctor.Observation {
 
 func showing(t testing.TB, o *doctor.Observation) *Server {
 	s := &Server{dir: t.TempDir(), token: "token", cookie: "cookie", base: "/base"}
-	s.source.observe = func(context.Context) *doctor.Observation { return o }
+	s.source.observe = func(context.Context) *doctor.Observation {
+		if o.Status != nil {
+			o.Diagnosis = diagnosis.New(o.Status, o.AuditFails, o.Others)
+		}
+		return o
+	}
 	return s
 }
 
@@ -240,10 +246,16 @@ func TestObjectGrantsAreListed(t *testing.T) {
 }
 
 func TestMemberStates(t *testing.T) {
-	memberstates.RunWith(t, 3, func(c memberstates.Case) bool {
+	memberstates.Run(t, func(c memberstates.Case) bool {
 		now := snapshot{Observation: new(doctor.Observation)}
 		now.Status, now.Others = c.AtFirst(t)
 		now.epochs = now.Status.Keysets
-		return keysetRows(now)[0].Tolerance.Level != doctor.Fail
+		now.Config = new(config.Node)
+		now.Diagnosis = diagnosis.New(now.Status, false, now.Others)
+		now.keysets = keysetRows(now)
+		if got := now.keysets[0].Tolerance.Text; strings.Contains(got, "disabled or deleted") != c.Withdrawn {
+			t.Errorf("%v: got %q", c, got)
+		}
+		return health(now).Level != doctor.Fail
 	})
 }

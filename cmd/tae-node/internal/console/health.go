@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -50,10 +51,6 @@ type keysetRow struct {
 }
 
 func keysetRows(now snapshot) (rows []keysetRow) {
-	var view doctor.View
-	if now.Status != nil {
-		view = doctor.ViewOf(now.Status, now.AuditFails, now.Others)
-	}
 	rank := func(k *admin.KeysetInfo) int {
 		switch {
 		case k.Kind == keystate.Active:
@@ -77,9 +74,11 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 			row.Tolerance.Text = "deleted"
 		case k.Disabled:
 			row.Tolerance.Text = "disabled on this node"
+		case now.Diagnosis.WithdrawnBy(k.ID) != nil:
+			row.Tolerance = badge{doctor.Warn, "disabled or deleted by other members"}
 		case k.Kind == keystate.Active:
-			row.assess(view.Members(k), now.Status.RequiresFullChecks(k))
-		case rank(k) > 0, lagging(k, view):
+			row.assess(now.Diagnosis.Members(k), now.Status.RequiresFullChecks(k))
+		case rank(k) > 0, lagging(k, now.Diagnosis):
 			row.Tolerance, row.Note = badge{doctor.Fail, "not served by this node"}, k.State
 		default:
 			row.Tolerance, row.Note = stateOf(k)
@@ -93,7 +92,7 @@ func keysetRows(now snapshot) (rows []keysetRow) {
 }
 
 // lagging reports whether this node has yet to complete an epoch that is already in force.
-func lagging(k *admin.KeysetInfo, view doctor.View) bool {
+func lagging(k *admin.KeysetInfo, view diagnosis.Diagnosis) bool {
 	if k.Kind == keystate.AwaitSignatures {
 		return view.Members(k).Count(serving.Serves) > 0
 	}

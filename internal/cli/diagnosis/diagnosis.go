@@ -1,0 +1,127 @@
+// Package diagnosis compares a node's keysets with the statuses of the other nodes. It does no I/O.
+// Statuses are not signed, so the results are advice: no request and no destruction may depend on them.
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// A Diagnosis is one round of statuses, prepared for questions about any number of keysets. Only
+// present responses count. The zero value knows no keyset.
+type Diagnosis struct {
+	own []admin.KeysetInfo
+	// newest has, by keyset ID, the last epoch of which this node has keys. Only its threshold and members
+	// count: an earlier epoch may have had a lower threshold, and one member can make up a proposal.
+	newest map[string]admin.KeysetInfo
+	self   serving.Report
+	others []serving.Report
+
+	names    map[string]map[string]bool // the keysets of each other node that has responded
+	complete map[string]bool            // by node; see isComplete
+}
+
+// New reads the statuses. auditFails says that this node cannot write its audit log, and so serves nothing.
+func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diagnosis {
+	d := Diagnosis{own: own.Keysets, self: serving.Report{Node: own.Node},
+		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}}
+	for _, k := range own.Keysets {
+		if admin.Held(k) && k.Epoch >= d.newest[k.ID].Epoch {
+			d.newest[k.ID] = k
+		}
+		state := k.Kind
+		if state == keystate.Active && k.Disabled {
+			state = keystate.Disabled
+		} else if state == keystate.Active && auditFails {
+			state = keystate.NotServed
+		}
+		d.self.Add(serving.Entry{Epoch: k.ServingEpoch(), State: state, Text: k.State})
+	}
+	for _, n := range others {
+		names := map[string]bool{}
+		for _, k := range n.Keysets {
+			names[k.Name] = true
+		}
+		if n.Error == "" {
+			d.names[n.Name] = names
+		}
+		d.complete[n.Name] = isComplete(n)
+		d.others = append(d.others, reportOf(n, d.newest))
+	}
+	return d
+}
+
+// reportOf returns a node's entries for package serving. A node of an earlier version does not pass on the
+// epochs or attempts of its peers, so their active ones are taken to be its own newest.
+func reportOf(n admin.NodeAnswer, newest map[string]admin.KeysetInfo) serving.Report {
+	r := serving.Report{Node: n.Name, Silent: n.Error != ""}
+	for _, k := range n.Keysets {
+		if k.Kind == keystate.Active {
+			k.Epoch = cmp.Or(k.Epoch, newest[k.ID].Epoch)
+			k.Attempt = cmp.Or(k.Attempt, newest[k.ID].Attempt)
+		}
+		epoch := serving.Epoch{Keyset: k.ID, Number: int(k.Epoch), Attempt: int(k.Attempt)}
+		r.Add(serving.Entry{Epoch: epoch, State: k.Kind, Text: k.State})
+	}
+	return r
+}
+
+// Members returns which members serve one of this node's epochs.
+func (d Diagnosis) Members(k *admin.KeysetInfo) serving.Members {
+	var reports []serving.Report
+	for _, name := range k.Members {
+		report := serving.Report{Node: name, Silent: true}
+		if name == d.self.Node {
+			report = d.self
+		} else if i := slices.IndexFunc(d.others, func(r serving.Report) bool { return r.Node == name }); i >= 0 {
+			report = d.others[i]
+		}
+		reports = append(reports, report)
+	}
+	return serving.Of(k.ServingEpoch(), reports)
+}
+
+// Holders returns those of the nodes that list a keyset, or have not responded. This node's own list of
+// members would not do, since it may have missed a replacement.
+func (d Diagnosis) Holders(keyset string, nodes []string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return d.names[node] != nil && !d.names[node][keyset] })
+}
+
+// CompareEpochs returns the nodes that serve a later epoch or attempt of some keyset than this node
+// has keys of, and those that have only an earlier one than this node serves. One member's word
+// could lead an operator to its cluster file, so fewer than t are never ahead.
+func (d Diagnosis) CompareEpochs() (ahead, behind []string) {
+	for id, mine := range d.newest {
+		var later []string
+		for _, r := range d.others {
+			switch theirs := newestHeld(r.Entries(id)); {
+			case theirs.Epoch.Number == 0:
+			case theirs.Epoch.After(mine.ServingEpoch()) && (theirs.State == keystate.Active || theirs.State == keystate.Disabled):
+				later = append(later, r.Node)
+			case mine.ServingEpoch().After(theirs.Epoch) && mine.Kind == keystate.Active:
+				behind = append(behind, r.Node)
+			}
+		}
+		if len(later) >= mine.T {
+			ahead = append(ahead, later...)
+		}
+	}
+	slices.Sort(ahead)
+	slices.Sort(behind)
+	return slices.Compact(ahead), slices.Compact(behind)
+}
+
+// newestHeld returns the last epoch of which another node has keys.
+func newestHeld(entries []serving.Entry) (newest serving.Entry) {
+	for _, e := range entries {
+		held := admin.Held(admin.KeysetInfo{Kind: e.State}) || e.State == keystate.Disabled
+		if held && e.Epoch.Number > newest.Epoch.Number {
+			newest = e
+		}
+	}
+	return newest
+}

@@ -1,0 +1,156 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// This file is about keys that this node has and the other members have erased, as after a restore.
+// It takes the word of t of them, of which one is honest.
+
+// isUnlisted reports whether the cluster file lacks a member, which the node then describes instead of naming.
+func isUnlisted(member string) bool { return config.CheckName(member) != nil }
+
+// HasUnlistedMember reports whether the cluster file lacks a member of the epoch.
+func HasUnlistedMember(k admin.KeysetInfo) bool { return slices.ContainsFunc(k.Members, isUnlisted) }
+
+// includeQuorum reports whether t of the nodes are members of an epoch. For each member that the cluster
+// file lacks, one other node counts: this node cannot know which has succeeded it.
+func includeQuorum(nodes []string, k admin.KeysetInfo) bool {
+	var members, unlisted int
+	for _, member := range k.Members {
+		if isUnlisted(member) {
+			unlisted++
+		} else if slices.Contains(nodes, member) {
+			members++
+		}
+	}
+	successors := min(unlisted, len(nodes)-members)
+	return k.T > 0 && members+successors >= k.T
+}
+
+// WithdrawnBy returns the members that have disabled or deleted the keyset with this ID, if they are t.
+func (d Diagnosis) WithdrawnBy(id string) []string {
+	k := d.newest[id]
+	if members := d.Members(&k); members.Withdrawn(k.T) {
+		return members.With(serving.Disabled, serving.Deleted)
+	}
+	return d.DeletedBy(id)
+}
+
+// DeletedBy returns the nodes that have deleted the keyset with this ID, if t of them are members, and
+// this node still has keys of it.
+func (d Diagnosis) DeletedBy(id string) []string {
+	if nodes := serving.Of(serving.Epoch{Keyset: id}, d.others).With(serving.Deleted); includeQuorum(nodes, d.newest[id]) {
+		return nodes
+	}
+	return nil
+}
+
+// MissedDeletions returns, by name, the newest epoch of each keyset for which DeletedBy has nodes.
+func (d Diagnosis) MissedDeletions() map[string]admin.KeysetInfo {
+	missed := map[string]admin.KeysetInfo{}
+	for id, k := range d.newest {
+		if d.DeletedBy(id) != nil {
+			missed[k.Name] = k
+		}
+	}
+	return missed
+}
+
+// DestroyedBy returns the nodes that have destroyed one of this node's earlier epochs, if t of them are
+// members. It leaves deleted keysets to DeletedBy, and the epochs of a former member to FormerEpochs.
+func (d Diagnosis) DestroyedBy(k admin.KeysetInfo) []string {
+	last := d.newest[k.ID]
+	if !admin.Held(k) || k.Epoch >= last.Epoch || HasUnlistedMember(k) || d.DeletedBy(k.ID) != nil {
+		return nil
+	}
+	if nodes := d.destroyers(k); includeQuorum(nodes, last) {
+		return nodes
+	}
+	return nil
+}
+
+func (d Diagnosis) destroyers(k admin.KeysetInfo) (nodes []string) {
+	destroyed := func(e serving.Entry) bool {
+		return e.Epoch.Number == int(k.Epoch) && admin.KeysetInfo{Kind: e.State}.Erased()
+	}
+	for _, r := range d.others {
+		if slices.ContainsFunc(r.Entries(k.ID), destroyed) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+// FormerEpochs returns the epochs with a member that the cluster file lacks: those that the other members
+// have destroyed, and the rest. replaced says that a later epoch of one of the rest is without that member.
+func (d Diagnosis) FormerEpochs() (obsolete, needed []admin.KeysetInfo, replaced bool) {
+	epochs := admin.ByKeyset(d.own)
+	for _, k := range d.own {
+		hasKeys := admin.Held(k) || k.Kind == keystate.Superseded
+		if !hasKeys || !HasUnlistedMember(k) || d.DeletedBy(k.ID) != nil {
+			continue
+		}
+		witnesses := slices.Concat(d.destroyers(k), d.joinedAfter(k, epochs[k.ID]))
+		switch {
+		case wasReplaced(k, epochs[k.ID]) && includeQuorum(witnesses, d.newest[k.ID]):
+			obsolete = append(obsolete, k)
+		case admin.Held(k):
+			needed = append(needed, k)
+			replaced = replaced || wasReplaced(k, epochs[k.ID])
+		}
+	}
+	return obsolete, needed, replaced
+}
+
+// wasReplaced reports whether a later epoch of k's keyset has only listed members.
+func wasReplaced(k admin.KeysetInfo, own []admin.KeysetInfo) bool {
+	return slices.ContainsFunc(own, func(later admin.KeysetInfo) bool {
+		return later.ID == k.ID && later.Epoch > k.Epoch && admin.Held(later) && !HasUnlistedMember(later)
+	})
+}
+
+// completeStatusEpochs is a number of epochs that a status is sure to list. Above 1 MiB, it omits past ones.
+const completeStatusEpochs = 2000
+
+// isComplete judges by the epochs' numbers, since a status does not say whether it omits any.
+func isComplete(n admin.NodeAnswer) bool {
+	newest, epochs := map[string]int{}, 0
+	for _, k := range n.Keysets {
+		newest[k.ID] = max(newest[k.ID], int(k.Epoch))
+	}
+	for _, count := range newest {
+		epochs += count
+	}
+	return epochs <= completeStatusEpochs
+}
+
+// joinedAfter returns the nodes whose complete status has a later epoch than k, but not k. A newcomer receives
+// every live epoch, so it stands in for a replaced member that had destroyed k. A member looks the same
+// during its repair, so none counts while any node may still serve k's epoch.
+func (d Diagnosis) joinedAfter(k admin.KeysetInfo, own []admin.KeysetInfo) (nodes []string) {
+	mayServe := func(o admin.KeysetInfo) bool {
+		return o.Epoch == k.Epoch && admin.Held(o) && (o.Kind != keystate.NotServed || !HasUnlistedMember(o))
+	}
+	if slices.ContainsFunc(own, mayServe) {
+		return nil
+	}
+	same := func(e serving.Entry) bool { return e.Epoch.Number == int(k.Epoch) }
+	later := func(e serving.Entry) bool { return e.Epoch.Number > int(k.Epoch) }
+	live := func(e serving.Entry) bool { return same(e) && (e.State.Serving() || e.State == keystate.Starting) }
+	for _, r := range d.others {
+		entries := r.Entries(k.ID)
+		if slices.ContainsFunc(entries, live) {
+			return nil
+		}
+		if d.complete[r.Node] && slices.ContainsFunc(entries, later) && !slices.ContainsFunc(entries, same) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
