@@ -24,18 +24,18 @@ func (r *Report) destroyedEpochs(dir string, cluster *config.Cluster, status *ad
 	}
 	s := newArchiveScripts(dir, cluster, status)
 	for _, a := range status.Backup.Needed {
-		if len(a.FoundIn) > 0 {
+		if len(a.FoundIn) > 0 && !r.ending[a.Keyset] {
 			r.strandedObjects(s, a)
 		}
 	}
 	for _, p := range status.Backup.Purged {
-		if len(p.FoundIn) > 0 {
+		if len(p.FoundIn) > 0 && !r.ending[p.Keyset] {
 			r.purgedObjects(s, p)
 		}
 	}
 	for _, k := range status.Keysets {
 		for _, read := range k.ErasedReads {
-			if read.New > 0 {
+			if read.New > 0 && !r.ending[k.Name] {
 				r.erasedRead(s, &k, read)
 			}
 		}
@@ -109,7 +109,7 @@ func (r *Report) delayedPurges(s archiveScripts) {
 	epochs := map[cause][]string{}
 	for _, a := range s.backup.Needed {
 		onlyRead := a.ReadBy != "" && len(a.Doubted) == 0
-		if !a.PurgeDelayed || len(a.FoundIn) > 0 || onlyRead {
+		if !a.PurgeDelayed || len(a.FoundIn) > 0 || onlyRead || r.ending[a.Keyset] {
 			continue
 		}
 		c := cause{a.Keyset, a.Doubt}
@@ -124,6 +124,8 @@ func (r *Report) delayedPurges(s archiveScripts) {
 		r.commands(slices.Concat(s.passes(a.Need), s.forget(a.Keyset, a.Doubted))...)
 	}
 	for _, d := range s.backup.Delayed {
-		r.ok("keyset "+d.Keyset, "%v", d)
+		if !r.ending[d.Keyset] {
+			r.ok("keyset "+d.Keyset, "%v", d)
+		}
 	}
 }

@@ -90,7 +90,7 @@ func (r *Report) archives(dir string, keysets []admin.KeysetInfo) {
 				first = a.Until
 			}
 		}
-		if k.Recall != nil {
+		if k.Recall != nil && !r.ending[k.Name] {
 			r.warn("keyset "+k.Name, "rotate its objects, then run: tae-node keyset recall "+k.Name+" --cancel --dir "+shellwords.Join(dir), "epoch %d is %v", k.Epoch, k.Recall)
 			r.command("keyset", "recall", k.Name, "--cancel")
 		}

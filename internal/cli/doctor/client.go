@@ -71,10 +71,10 @@ func Client(ctx context.Context, file, software string) *Report {
 	}
 	r.nodes(cluster, list, software)
 	r.clientFile(cluster, list, askFileViews(ctx, c, cluster, statuses))
+	r.ending = margin.WithdrawnNames(statuses)
 	r.holdings(list)
-	withdrawn := margin.WithdrawnNames(statuses)
-	r.withdrawn(withdrawn, list)
-	maps.DeleteFunc(faults, func(name string, fault error) bool { return fault != nil && withdrawn[name] })
+	r.withdrawn(list)
+	maps.DeleteFunc(faults, func(name string, fault error) bool { return fault != nil && r.ending[name] })
 	r.disabled(list, faults)
 	r.rights(margins)
 	r.unrecorded(file, records, faults)
@@ -115,18 +115,13 @@ func (r *Report) unrecorded(file string, records *knownkeysets.Store, faults map
 	}
 }
 
-// withdrawn replaces the findings so far about the keysets that t members have disabled or deleted.
-// Those would fail, and advise a repair.
-func (r *Report) withdrawn(names map[string]bool, nodes []admin.NodeAnswer) {
-	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool {
-		name, aboutKeyset := strings.CutPrefix(f.Check, "keyset ")
-		return aboutKeyset && names[name]
-	})
+// withdrawn names the nodes that keep a keyset which t members have disabled or deleted.
+func (r *Report) withdrawn(nodes []admin.NodeAnswer) {
 	late := map[string][]string{}
 	for _, n := range nodes {
 		for _, k := range n.Keysets {
 			keeps := k.Kind.InUse() && k.Kind != keystate.Disabled
-			if names[k.Name] && keeps && !slices.Contains(late[k.Name], n.Name) {
+			if r.ending[k.Name] && keeps && !slices.Contains(late[k.Name], n.Name) {
 				late[k.Name] = append(late[k.Name], n.Name)
 			}
 		}

@@ -95,7 +95,7 @@ func (r *Report) explainClusterFile(cluster *config.Cluster, list []admin.NodeAn
 	text, remedies := differsText(cluster, differing), []string{}
 	if len(inNodes) > 0 {
 		text += "; the nodes, their addresses or min_threshold differ on " + strings.Join(inNodes, ", ")
-		remedies = append(remedies, cmp.Or(r.missedChange, "compare the members in the files, and run the missed `tae-node cluster` command on the node that is behind"))
+		remedies = append(remedies, cmp.Or(r.missedChange.remedy, "compare the members in the files, and run the missed `tae-node cluster` command on the node that is behind"))
 	}
 	if len(clients) > 0 {
 		text += "; these clients differ: " + admin.Abridge(slices.Sorted(maps.Keys(clients)), ", ")

@@ -14,11 +14,18 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// holdings reports the nodes that lack a keyset or do not serve it. list has every node.
-func (r *Report) holdings(list []admin.NodeAnswer) {
+// holdings reports the nodes that lack a keyset or do not serve it. list has every node. It leaves out
+// the ending keysets, and returns those of them that would have failed.
+func (r *Report) holdings(list []admin.NodeAnswer) (faulty map[string]bool) {
+	faulty = map[string]bool{}
 	for _, h := range diagnosis.Holdings(list, !r.ofNode()) {
-		r.holding(h)
+		if !r.ending[h.Name] {
+			r.holding(h)
+		} else if h.Lost() || h.Nodes.Count(serving.Stalled) > 0 {
+			faulty[h.Name] = true
+		}
 	}
+	return faulty
 }
 
 func (r *Report) holding(h diagnosis.Holding) {
@@ -36,12 +43,12 @@ func (r *Report) holding(h diagnosis.Holding) {
 		r.fail(check, repair, "missing at %s", strings.Join(lacking, ", "))
 		if slices.Contains(lacking, r.site.Node) {
 			r.command("keyset", "repair", name)
-			r.offer(r.site.repair(name))
+			r.offer(r.repair(name))
 		}
 	default:
 		r.warn(check, repair, "%d of its %d members are missing; nodes without it: %s", missing, h.N, strings.Join(lacking, ", "))
 		if slices.Contains(lacking, r.site.Node) {
-			remedy := r.site.repair(name)
+			remedy := r.repair(name)
 			remedy.Advice = "if `tae-node keyset list` on a member names this node, " + remedy.Advice
 			r.offer(remedy)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -64,9 +65,9 @@ func TestWithdrawnKeysetOnlyWarns(t *testing.T) {
 		nodes = append(nodes, admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{Name: "k", N: 3, Kind: kind}}})
 	}
 	for withdrawn, want := range map[bool]Level{true: Warn, false: Fail} {
-		var r Report
+		r := Report{ending: map[string]bool{"k": withdrawn}}
 		r.holdings(nodes)
-		r.withdrawn(map[string]bool{"k": withdrawn}, nodes)
+		r.withdrawn(nodes)
 		if len(r.Findings) != 1 || r.Findings[0].Level != want || !strings.Contains(r.Findings[0].Text, "n3") {
 			t.Errorf("withdrawn %v: %v", withdrawn, r.Findings)
 		}
@@ -94,16 +95,24 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 // The client's doctor takes the quorum from Client.Check, which scenarios/membership runs through the table.
 func TestMemberStates(t *testing.T) {
 	memberstates.Run(t, func(c memberstates.Case) bool {
-		var ofNode, ofClient Report
+		ofNode, ofClient := Report{site: testSite}, Report{ending: margin.WithdrawnNames(c.Statuses())}
 		own, others := c.AtFirst(t)
 		blamesLast := func(f Finding) bool {
 			return f.Level == Fail && strings.Contains(f.Check+f.Text, others[len(others)-1].Name) && f.Check != clusterFile
 		}
-		ofNode.answers(t.TempDir(), &config.Cluster{}, &config.Node{Name: own.Node}, own, others, "")
+		ofNode.diagnose(process{status: own}, others)
+		ofNode.answers(t.TempDir(), &config.Cluster{}, &config.Node{Name: own.Node}, process{status: own}, others, "")
 		answers := answersOf(c.Statuses())
 		ofClient.nodes(&config.Cluster{}, answers, "")
 		ofClient.holdings(answers)
+		ofClient.withdrawn(answers)
+		if got := printed(t, &ofNode); strings.Contains(got, "keyset delete orders") != c.Deleted {
+			t.Errorf("%v: got %s, want advice to delete: %v", c, got, c.Deleted)
+		}
 		for doctor, r := range map[string]Report{"node": ofNode, "client": ofClient} {
+			if got := strings.Count(printed(t, &r), "deleted it, but"); got > 1 || (got == 1) != c.Withdrawn {
+				t.Errorf("%v: the %s's doctor reports a withdrawal %d times", c, doctor, got)
+			}
 			if got := slices.ContainsFunc(r.Findings, blamesLast); got != c.Faulty {
 				t.Errorf("%+v: the %s's doctor fails for the last member: got %v, want %v", c, doctor, got, c.Faulty)
 			}

@@ -30,10 +30,11 @@ func TestLeftoverEpochs(t *testing.T) {
 			}
 		}
 		r := testSite.newReport()
-		r.leftoverEpochs(r.compare([]admin.KeysetInfo{
+		p := r.compare([]admin.KeysetInfo{
 			{ID: "01", Name: "k", T: 2, Members: testSite.Nodes, Epoch: 1, Kind: keystate.Retired, Destruction: c.destruction},
 			{ID: "01", Name: "k", T: 2, Members: testSite.Nodes, Epoch: 2, Kind: keystate.Active},
-		}, others))
+		}, others)
+		r.leftoverEpochs(p.status.Keysets)
 		if got := printed(t, r); strings.Contains(got, "tae-node keyset destroy k --epoch 1 --after 7d --dir /d") != c.want {
 			t.Errorf("%s: got %q, want the command: %t", name, got, c.want)
 		}
@@ -43,8 +44,8 @@ func TestLeftoverEpochs(t *testing.T) {
 func TestRepairAsksOnlyMembers(t *testing.T) {
 	r := Site{Node: "n1", Dir: "/d", Nodes: []string{"n1", "n2", "n3", "n4"}}.newReport()
 	r.fail("keyset k", "", "damaged")
-	r.offer(r.site.repair("k"))
-	r.askOnlyMembers(append(peersWith(keystate.Active), admin.NodeAnswer{Name: "n3"}, admin.NodeAnswer{Name: "n4", Error: "down"}))
+	r.compare(nil, append(peersWith(keystate.Active), admin.NodeAnswer{Name: "n3"}, admin.NodeAnswer{Name: "n4", Error: "down"}))
+	r.offer(r.repair("k"))
 	var got []string
 	for _, c := range r.Findings[0].Remedies[0].Commands {
 		got = append(got, c.Node)

@@ -16,17 +16,14 @@ const membersCheck = "members"
 
 // membership reports what awaits a running node's operator, and what a change of nodes has
 // left unfinished.
-func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, others []admin.NodeAnswer) {
+func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, others []admin.NodeAnswer, outdated bool) {
 	names := func(match func(admin.KeysetInfo) bool) string { return admin.Abridge(admin.Names(own, match), ", ") }
 	if list := names(admin.Pending); list != "" {
 		r.warn(Approvals, "review them with `tae-node keyset list --pending`, then run `tae-node keyset accept` or `abort`", "proposals or repairs await this operator: %s", list)
 		r.offer(r.site.approval(own))
 	}
-	ahead, behind := r.Diagnosis.CompareEpochs()
-	r.adviseOnMissedChange(cluster, others, ahead, behind)
-	r.unlistedMembers(len(ahead) > 0)
+	r.unlistedMembers(outdated)
 	r.leftoverEpochs(own)
-	r.askOnlyMembers(others)
 	if needed := admin.NeededThreshold(cluster.LeastThreshold(), len(cluster.Members), own, others); needed > cluster.LeastThreshold() {
 		r.warn("minimum threshold", fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", needed), "clients accept keysets with threshold %d, which no keyset needs", cluster.LeastThreshold())
 		r.command("cluster", "set-min-threshold", fmt.Sprint(needed))
@@ -74,7 +71,7 @@ func (r *Report) unlistedMembers(outdated bool) {
 	case len(names) == 0:
 	case outdated, replaced:
 		r.fail(membersCheck, "the other members may have replaced it, so run `tae-node keyset repair --all` first", text, admin.Abridge(names, ", "))
-		r.offer(r.site.repair(names[0])) // --all would fail for a keyset that the others have deleted
+		r.offer(r.repair(names[0])) // --all would fail for a keyset that the others have deleted
 	default:
 		r.fail(membersCheck, "unless it was replaced or may be stolen, list it again with `tae-node cluster add`, then run `tae-node cluster replace`", text, admin.Abridge(names, ", "))
 	}

@@ -17,7 +17,7 @@ func TestNodeThatIsBehindListsNoMemberAgain(t *testing.T) {
 		theirs := []admin.KeysetState{{ID: "01", Name: "k", Epoch: theirEpoch, Kind: keystate.Active}}
 		r := testSite.newReport()
 		others := []admin.NodeAnswer{{Name: "n2", Keysets: theirs}, {Name: "n3", Keysets: theirs}}
-		r.membership(&config.Cluster{}, r.compare(own, others), others)
+		r.answers("", &config.Cluster{}, &config.Node{Name: "n1"}, r.compare(own, others), others, "")
 		if got := printed(t, r); !strings.Contains(got, want) {
 			t.Errorf("the others serve epoch %d: got %q, want %q", theirEpoch, got, want)
 		}

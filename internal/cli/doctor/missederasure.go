@@ -13,22 +13,19 @@ import (
 
 // This file is about keys that this node has and the other members have erased, as after a restore.
 
-// missedDeletions replaces the findings about a keyset that t other members have deleted. Those would
-// advise a repair, for which nobody has the keys.
-func (r *Report) missedDeletions(own []admin.KeysetInfo) {
+// missedDeletions reports the keysets that t other members have deleted. It fails only for those that are
+// faulty at some node, or make this one unready.
+func (r *Report) missedDeletions(p process, faulty map[string]bool) {
 	missed := r.Diagnosis.MissedDeletions()
-	failed := map[string]bool{} // by check
-	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool {
-		failed[f.Check] = failed[f.Check] || f.Level == Fail
-		name, aboutKeyset := strings.CutPrefix(f.Check, "keyset ")
-		_, isMissed := missed[name]
-		return aboutKeyset && isMissed
-	})
-	changing := admin.Names(own, func(k admin.KeysetInfo) bool { return k.Kind.Generating() })
+	unready := map[string]bool{} // by check
+	for _, problem := range p.problems {
+		unready[problem.About] = unready[problem.About] || problem.Local
+	}
+	changing := admin.Names(p.status.Keysets, func(k admin.KeysetInfo) bool { return k.Kind.Generating() })
 	for _, name := range slices.Sorted(maps.Keys(missed)) {
 		k, check := missed[name], "keyset "+name
 		report := r.warn
-		if failed[check] {
+		if faulty[name] || unready[check] {
 			report = r.fail
 		}
 		text := strings.Join(r.Diagnosis.DeletedBy(k.ID), ", ") + " have deleted it, but this node has not"

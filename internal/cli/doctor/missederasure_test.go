@@ -2,11 +2,12 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/diagnosis"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -19,10 +20,11 @@ func peersWith(states ...keystate.State) (others []admin.NodeAnswer) {
 	return others
 }
 
-// compare gives a report the diagnosis of a node with these keysets, and returns them.
-func (r *Report) compare(own []admin.KeysetInfo, others []admin.NodeAnswer) []admin.KeysetInfo {
-	r.Diagnosis = diagnosis.New(&admin.NodeStatus{Node: r.site.Node, Keysets: own}, false, others)
-	return own
+// compare gives a report the diagnosis of a node with these keysets.
+func (r *Report) compare(own []admin.KeysetInfo, others []admin.NodeAnswer) process {
+	p := process{status: &admin.NodeStatus{Node: r.site.Node, Keysets: own}}
+	r.diagnose(p, others)
+	return p
 }
 
 func printed(t *testing.T, r *Report) string {
@@ -35,7 +37,7 @@ func printed(t *testing.T, r *Report) string {
 }
 
 func TestMissedDeletions(t *testing.T) {
-	const repair, advised = "fail  keyset k: stalled; remedy: repair\n", "tae-node keyset delete k --after 7d --dir /d\n"
+	const repair, advised = "remedy: see `tae-node keyset list` on n1\n", "tae-node keyset delete k --after 7d --dir /d\n"
 	both := peersWith(keystate.Destroyed, keystate.Deleted)
 	dueIn := func(days int) *admin.Destruction {
 		return &admin.Destruction{State: admin.DestructionScheduled, Due: time.Now().AddDate(0, 0, days)}
@@ -57,11 +59,11 @@ func TestMissedDeletions(t *testing.T) {
 		"held here":          {others: both, deletion: &admin.Destruction{State: admin.DestructionHeld}, want: advised},
 	} {
 		r := testSite.newReport()
-		r.fail("keyset k", "repair", "stalled")
 		if c.members == nil {
 			c.members = testSite.Nodes
 		}
-		r.missedDeletions(r.compare([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion, Members: c.members}}, c.others))
+		p := r.compare([]admin.KeysetInfo{{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Deletion: c.deletion, Members: c.members}}, c.others)
+		r.missedDeletions(p, r.holdings(append(slices.Clone(c.others), ownHoldings("n1", "", p.status))))
 		if got := printed(t, r); !strings.HasSuffix(got, c.want) || len(r.Findings) != 1 || r.Err() == nil {
 			t.Errorf("%s: got %q, want one failure that ends in %q", name, got, c.want)
 		}
@@ -76,7 +78,7 @@ func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
 	}
 	for kind, want := range map[keystate.State]string{keystate.AwaitCommits: "keyset abort k", keystate.AbortedHere: "keyset delete k"} {
 		r := testSite.newReport()
-		r.missedDeletions(r.compare([]admin.KeysetInfo{first, next(kind)}, peersWith(keystate.Deleted, keystate.Deleted)))
+		r.missedDeletions(r.compare([]admin.KeysetInfo{first, next(kind)}, peersWith(keystate.Deleted, keystate.Deleted)), nil)
 		if got := printed(t, r); !strings.Contains(got, want) {
 			t.Errorf("the proposer, %v: got %q, want %q", kind, got, want)
 		}
@@ -159,5 +161,35 @@ func TestDisabledKeysetIsMissedToo(t *testing.T) {
 	r.holdings(append(peersWith(keystate.Disabled, keystate.Disabled), admin.NodeAnswer{Name: "n1"}))
 	if got := printed(t, r); !strings.Contains(got, "missing at n1") {
 		t.Errorf("got %q, want a finding that n1 lacks the keyset", got)
+	}
+}
+
+// Each of these would have a finding of its own, with advice that needs keys which nobody has.
+func TestMissedDeletionIsTheOnlyFinding(t *testing.T) {
+	need := admin.Need{FoundIn: []admin.StoreName{{Name: "dumps"}}}
+	for name, c := range map[string]struct {
+		change func(p *process)
+		want   Level
+	}{
+		"disabled here": {func(p *process) { p.status.Keysets[0].Disabled = true }, Warn},
+		"recalled":      {func(p *process) { p.status.Keysets[0].Recall = new(admin.Recall) }, Warn},
+		"read":          {func(p *process) { p.status.Keysets[0].ErasedReads = []admin.ErasedRead{{New: 1}} }, Warn},
+		"needed":        {func(p *process) { p.status.Backup.Needed = []admin.NeededArchive{{Keyset: "k", Need: need}} }, Warn},
+		"purged":        {func(p *process) { p.status.Backup.Purged = []admin.PurgedEpoch{{Keyset: "k", Need: need}} }, Warn},
+		"not served":    {func(p *process) { p.status.Keysets[0].Kind = keystate.NotServed }, Fail},
+		"unready":       {func(p *process) { p.problems = []admin.Problem{{About: "keyset k", Local: true}} }, Fail},
+	} {
+		own := []admin.KeysetInfo{{ID: "01", Name: "k", N: 3, T: 2, Epoch: 1, Kind: keystate.Active, Members: testSite.Nodes}}
+		p := process{status: &admin.NodeStatus{Node: "n1", Keysets: own, Backup: new(admin.BackupStatus)}}
+		c.change(&p)
+		r, cluster, others := testSite.newReport(), new(config.Cluster), peersWith(keystate.Destroyed, keystate.Deleted)
+		r.diagnose(p, others)
+		r.running("/d", cluster, p)
+		r.archives("/d", own)
+		r.answers("/d", cluster, &config.Node{Name: "n1"}, p, others, "")
+		got := slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.Check != "keyset k" })
+		if len(got) != 1 || got[0].Level != c.want || !strings.Contains(got[0].Text, "have deleted it") {
+			t.Errorf("%s: got %+v, want only the deletion, as %s", name, got, c.want)
+		}
 	}
 }

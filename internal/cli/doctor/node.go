@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -15,7 +16,6 @@ import (
 	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
-	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/daemon"
@@ -35,7 +35,19 @@ func Node(ctx context.Context, dir, software string) *Report {
 	cfg, rules := loaded.Settings, loaded.Rules()
 	cluster, policy := rules.Cluster, rules.Policy
 	r.site = SiteOf(dir, cfg, cluster)
-	self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
+
+	// The advice on this node's keysets depends on the others' statuses, so they are asked first.
+	p := askProcess(ctx, dir)
+	status := p.status
+	files := r.site.newReport()
+	key, mayAsk := files.identity(ctx, dir, cfg, cluster, status != nil)
+	mayAsk = mayAsk && !files.rehearsal(dir)
+	var others []admin.NodeAnswer
+	if mayAsk {
+		others, err = askOthers(ctx, dir, cluster, cfg, key, status)
+	}
+	r.diagnose(p, others)
+
 	r.ok("configuration", "node %s of cluster %s, %d nodes", cfg.Name, cluster.Name, len(cluster.Members))
 	r.loadable(ctx, dir, cfg)
 	r.permissions(dir, cfg)
@@ -44,7 +56,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.record(cfg)
 	r.auditTrail(cfg)
 	r.reporters(cfg, cluster)
-	status := r.running(ctx, dir, cluster)
+	r.running(dir, cluster, p)
 	if status != nil {
 		r.installedVersion(software, status.Software)
 		software = status.Software // the peers are compared with what runs here
@@ -58,67 +70,61 @@ func Node(ctx context.Context, dir, software string) *Report {
 	if status != nil {
 		r.askVersions(ctx, dir)
 	}
+	r.Findings = append(r.Findings, files.Findings...)
+	if err != nil {
+		r.fail("transport", "see the error", "%v", err)
+	} else if mayAsk {
+		r.answers(dir, cluster, cfg, p, others, software)
+		r.drift(ctx, dir, key, status, others, askLimit)
+		if status != nil { // otherwise this process has just dialed them
+			r.addresses(ctx, cluster, others)
+		}
+	}
+	return r.done()
+}
+
+// identity checks the node's sealed files. It returns the node's key if they open, and whether the
+// other nodes may be asked in its name.
+func (r *Report) identity(ctx context.Context, dir string, cfg *config.Node, cluster *config.Cluster, running bool) (ed25519.PrivateKey, bool) {
 	x, err := store.Examine(dir, cfg.Passphrase)
 	if err != nil {
 		if hint := cfg.Passphrase.Hint(); hint != "" && errors.Is(err, store.ErrPassphrase) {
 			err = fmt.Errorf("%w; %s", err, hint)
 		}
-		r.stored(err, status != nil)
-		if status != nil {
-			r.others(ctx, dir, cluster, cfg, nil, status, software)
-		}
-		return r.done()
+		r.stored(err, running)
+		return nil, running
 	}
 	defer clear(x.Seed)
 	r.ok("passphrase", "decrypts the node's files")
 	r.keysets(x)
-	if key := cluster.Members[self-1].Key; key != x.Key {
+	if key := cluster.Members[slices.Index(r.site.Nodes, cfg.Name)].Key; key != x.Key {
 		r.fail("identity", "correct the key of "+cfg.Name+" in cluster.yaml, or use the directory that belongs to it",
 			"the cluster file lists %s with key %v, but this directory holds %v", cfg.Name, key, x.Key)
-		return r.done()
+		return nil, false
 	}
 	r.ok("identity", "the key matches %s in the cluster file", cfg.Name)
-	if x.Copy && status == nil && !r.alone(ctx, dir, cluster, x.Key) {
-		return r.done()
-	}
-	r.others(ctx, dir, cluster, cfg, ed25519.NewKeyFromSeed(x.Seed), status, software)
-	return r.done()
+	return ed25519.NewKeyFromSeed(x.Seed), !x.Copy || running || r.alone(ctx, dir, cluster, x.Key)
 }
 
-// others asks the other nodes. A running node asks itself, over the connections that it
+// askOthers asks the other nodes. A running node asks itself, over the connections that it
 // has: another process with its key could be taken for it. When it runs with another
 // cluster file, the one that is here is what counts at its next start.
-func (r *Report) others(ctx context.Context, dir string, cluster *config.Cluster, cfg *config.Node, key ed25519.PrivateKey, status *node.AdminStatus, software string) {
-	if r.rehearsal(dir) {
-		return
+func askOthers(ctx context.Context, dir string, cluster *config.Cluster, cfg *config.Node, key ed25519.PrivateKey, status *admin.NodeStatus) ([]admin.NodeAnswer, error) {
+	if status != nil && (key == nil || status.ClusterHash == fmt.Sprintf("%x", cluster.Hash())) {
+		return admin.Look(ctx, dir, askLimit)
 	}
-	var list []admin.NodeAnswer
-	var err error
-	switch {
-	case status != nil && (key == nil || status.ClusterHash == fmt.Sprintf("%x", cluster.Hash())):
-		list, err = admin.Look(ctx, dir, askLimit)
-	default:
-		ctx, cancel := context.WithTimeout(ctx, askLimit)
-		defer cancel()
-		self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
-		list, err = daemon.LookFrom(ctx, dir, cluster, self, key, cfg)
-	}
-	if err != nil {
-		r.fail("transport", "see the error", "%v", err)
-		return
-	}
-	r.answers(dir, cluster, cfg, status, list, software)
-	r.drift(ctx, dir, key, status, list, askLimit)
-	if status != nil { // otherwise this process has just dialed them
-		r.addresses(ctx, cluster, list)
-	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	self := slices.IndexFunc(cluster.Members, func(m config.Member) bool { return m.Name == cfg.Name }) + 1
+	return daemon.LookFrom(ctx, dir, cluster, self, key, cfg)
 }
 
-func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, status *node.AdminStatus, list []admin.NodeAnswer, software string) {
+func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, p process, list []admin.NodeAnswer, software string) {
+	ahead, behind := r.Diagnosis.CompareEpochs()
+	r.missedChange = missedChangeOf(otherHashes(cluster, list), ahead, behind)
 	r.nodes(cluster, list, software)
-	if status != nil {
-		r.Diagnosis = diagnosis.New(status, r.AuditFails, list)
-		r.membership(cluster, status.Keysets, list)
+	if status := p.status; status != nil {
+		r.membership(cluster, status.Keysets, list, len(ahead) > 0)
 		r.exposures(status)
 		r.quorums(status)
 		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
@@ -128,9 +134,9 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 			r.exchange("client "+c.Name, c.KeyExchange)
 		}
 	}
-	r.holdings(append(list, ownHoldings(cfg.Name, dir, status)))
-	if status != nil {
-		r.missedDeletions(status.Keysets)
+	faulty := r.holdings(append(list, ownHoldings(cfg.Name, dir, p.status)))
+	if p.status != nil {
+		r.missedDeletions(p, faulty)
 	}
 }
 
@@ -165,19 +171,46 @@ func (r *Report) installedVersion(installed, running string) {
 	}
 }
 
-// running says whether the node runs, and with which files.
-func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluster) *node.AdminStatus {
+// A process is what the running node says about itself. Each error takes the place of the field above it.
+type process struct {
+	status      *admin.NodeStatus
+	err         error
+	problems    []admin.Problem
+	problemsErr error
+}
+
+func askProcess(ctx context.Context, dir string) process {
 	status, err := admin.ArchiveStatus(ctx, dir)
 	if err != nil {
-		if errors.Is(err, admin.ErrNotRunning) {
+		return process{err: errors.Join(err, ctx.Err())}
+	}
+	problems, err := admin.AskProblems(ctx, dir)
+	return process{status: status, problems: problems, problemsErr: err}
+}
+
+// diagnose must precede every finding about a keyset.
+func (r *Report) diagnose(p process, others []admin.NodeAnswer) {
+	r.AuditFails = slices.ContainsFunc(p.problems, func(p admin.Problem) bool { return p.About == admin.AboutAudit })
+	r.Diagnosis = diagnosis.New(cmp.Or(p.status, new(admin.NodeStatus)), r.AuditFails, others)
+	r.ending = map[string]bool{}
+	for name := range r.Diagnosis.MissedDeletions() {
+		r.ending[name] = true
+	}
+}
+
+// running says whether the node runs, and with which files.
+func (r *Report) running(dir string, cluster *config.Cluster, p process) {
+	status := p.status
+	if status == nil {
+		if errors.Is(p.err, admin.ErrNotRunning) {
 			r.warn("process", "tae-node run --dir "+shellwords.Join(dir), "the node is not running")
 			r.offerHere(admin.Completes, "start it", "run")
-		} else if ctx.Err() != nil {
+		} else if errors.Is(p.err, context.DeadlineExceeded) || errors.Is(p.err, context.Canceled) {
 			r.fail("process", "check its log, and restart it if it hangs", "the node does not respond")
 		} else {
-			r.fail("process", "run this command as the user that the node runs as", "%v", err)
+			r.fail("process", "run this command as the user that the node runs as", "%v", p.err)
 		}
-		return nil
+		return
 	}
 	if status.ClusterHash != fmt.Sprintf("%x", cluster.Hash()) {
 		r.warn("process", "send it SIGHUP, and check its log", "the running node has not loaded the current cluster file")
@@ -186,31 +219,31 @@ func (r *Report) running(ctx context.Context, dir string, cluster *config.Cluste
 	}
 	epochs := admin.ByKeyset(status.Keysets)
 	for _, k := range status.Keysets {
+		if r.ending[k.Name] {
+			continue
+		}
 		r.retirement(dir, &k)
 		r.rotation(&k, epochs[k.ID])
 		if k.Kind == keystate.Damaged {
 			r.fail("keyset "+k.Name, "tae-node keyset repair "+k.Name+" --dir "+shellwords.Join(dir), "%s", k.State)
 			r.command("keyset", "repair", k.Name)
-			r.offer(r.site.repair(k.Name))
+			r.offer(r.repair(k.Name))
 		}
 	}
 	r.destroyedEpochs(dir, cluster, status)
-	problems, err := admin.AskProblems(ctx, dir)
-	if err != nil {
-		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", err)
+	if p.problemsErr != nil {
+		r.warn("process", "check the node's log, and restart it if it runs an earlier version", "its readiness is unknown: %v", p.problemsErr)
 	}
-	for _, p := range problems {
-		if p.About == admin.AboutAudit {
-			r.AuditFails = true
+	for _, problem := range p.problems {
+		name, ofKeyset := strings.CutPrefix(problem.About, "keyset ")
+		if !problem.Local || keystate.Parse(problem.Reason) == keystate.Damaged || ofKeyset && r.ending[name] {
+			continue
 		}
-		if p.Local && keystate.Parse(p.Reason) != keystate.Damaged {
-			r.fail(p.About, "see the node's log", "%s", p.Reason)
-			if name, ok := strings.CutPrefix(p.About, "keyset "); ok { // it lacks the latest epoch
-				r.offer(r.site.repair(name))
-			}
+		r.fail(problem.About, "see the node's log", "%s", problem.Reason)
+		if ofKeyset { // it lacks the latest epoch
+			r.offer(r.repair(name))
 		}
 	}
-	return status
 }
 
 // enforced reports whether the running node has loaded this policy.

@@ -25,7 +25,9 @@ func TestUnknownReadiness(t *testing.T) {
 	})
 	go func() { _ = http.Serve(listener, statusOnly) }()
 	var r Report
-	if r.running(t.Context(), dir, cluster) == nil || r.Findings[len(r.Findings)-1].Level != Warn {
+	p := askProcess(t.Context(), dir)
+	r.running(dir, cluster, p)
+	if p.status == nil || r.Findings[len(r.Findings)-1].Level != Warn {
 		t.Errorf("want a status and a warning: %v", r.Findings)
 	}
 }

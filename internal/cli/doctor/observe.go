@@ -46,7 +46,14 @@ func Observe(ctx context.Context, dir, software string, peerWait time.Duration) 
 		o.record(cfg)
 	}
 	o.reporters(cfg, cluster)
-	status := o.running(ctx, dir, cluster)
+	p := askProcess(ctx, dir)
+	status := p.status
+	var others []admin.NodeAnswer
+	if status != nil {
+		others, err = admin.Look(ctx, dir, peerWait)
+	}
+	o.diagnose(p, others)
+	o.running(dir, cluster, p)
 	if status == nil {
 		return o
 	}
@@ -54,13 +61,12 @@ func Observe(ctx context.Context, dir, software string, peerWait time.Duration) 
 	if cfg.AccessApprovals > 0 {
 		o.Access = o.askVersions(ctx, dir)
 	}
-	others, err := admin.Look(ctx, dir, peerWait)
 	if err != nil {
 		o.fail("process", "check the node's log", "%v", err)
 		return o
 	}
 	o.Status, o.Others = status, others
-	o.answers(dir, cluster, cfg, status, others, software)
+	o.answers(dir, cluster, cfg, p, others, software)
 	o.drift(ctx, dir, nil, status, others, peerWait)
 	return o
 }

@@ -65,35 +65,11 @@ func afterPass(remedy admin.Remedy) admin.Remedy {
 }
 
 // repair returns the remedy for a keyset of which this node lacks keys.
-func (s Site) repair(keyset string) admin.Remedy {
-	others := slices.DeleteFunc(slices.Clone(s.Nodes), func(node string) bool { return node == s.Node })
+func (r *Report) repair(keyset string) admin.Remedy {
+	s := r.site
+	others := slices.DeleteFunc(r.Diagnosis.Holders(keyset, s.Nodes), func(node string) bool { return node == s.Node })
 	return admin.Remedy{Effect: admin.Completes, Advice: "repair it; the other members' operators confirm the request out of band",
 		Commands: slices.Concat(waiting(s.here("keyset", "repair", keyset)), s.on(others, "keyset", "accept", keyset, "--from", s.Node))}
-}
-
-// askOnlyMembers takes the nodes that lack a keyset out of the repairs offered so far. This node's own
-// list of members would not do, since it may have missed a replacement.
-func (r *Report) askOnlyMembers(others []admin.NodeAnswer) {
-	holds := map[[2]string]bool{} // by node and keyset
-	for _, n := range others {
-		for _, k := range n.Keysets {
-			holds[[2]string{n.Name, k.Name}] = true
-		}
-	}
-	for _, f := range r.Findings {
-		for i, remedy := range f.Remedies {
-			if len(remedy.Commands) == 0 || commandName(remedy.Commands[0].Line) != "keyset repair" {
-				continue
-			}
-			keyset := strings.Fields(remedy.Commands[0].Line)[3]
-			for _, n := range others {
-				if n.Error == "" && !holds[[2]string{n.Name, keyset}] {
-					remedy.Commands = slices.DeleteFunc(remedy.Commands, func(c admin.Command) bool { return c.Node == n.Name })
-				}
-			}
-			f.Remedies[i] = remedy
-		}
-	}
 }
 
 // ofNode reports whether the report is for a node's operator, and not for a client's.

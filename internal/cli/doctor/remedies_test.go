@@ -16,7 +16,7 @@ func TestTextPrintsTheRemedies(t *testing.T) {
 	r.warn("a", "", "disabled")
 	r.offerHere(admin.Undoes, "to undo that", "keyset", "enable", "k")
 	r.fail("b", "see below", "damaged")
-	r.offer(r.site.repair("k"))
+	r.offer(r.repair("k"))
 	want := `warn  a: disabled; remedy: to undo that: tae-node keyset enable k --dir 'my dir'
 fail  b: damaged; remedy: see below
         # repair it; the other members' operators confirm the request out of band
@@ -37,10 +37,10 @@ func TestTextGroupsManyKeysets(t *testing.T) {
 		name := fmt.Sprintf("t%02d", i)
 		others[0].Keysets = append(others[0].Keysets, admin.KeysetState{Name: name})
 		r.fail("keyset "+name, "see below", "keysets/%032x-1-1.keys: missing", i)
-		r.offer(r.site.repair(name))
+		r.compare(nil, others)
+		r.offer(r.repair(name))
 		r.retirement("/d", &admin.KeysetInfo{Name: name, Kind: keystate.Active, Disabled: true})
 	}
-	r.askOnlyMembers(others)
 	// A pattern would also enable keysets that are meant to stay disabled.
 	want := `fail  each of 30 keysets (t00, t01, t02, ...): keysets/ID-1-1.keys: missing; remedy: see below
         # repair it; the other members' operators confirm the request out of band
@@ -114,7 +114,7 @@ func TestTextQuotesTheDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	site := Site{Node: "n1", Dir: "node 1"}
 	r := site.newReport()
-	r.running(t.Context(), site.Dir, nil)
+	r.running(site.Dir, nil, askProcess(t.Context(), site.Dir))
 	r.archives(site.Dir, []admin.KeysetInfo{{Name: "k", Recall: &admin.Recall{}}})
 	if got := printed(t, r); strings.Count(got, "--dir 'node 1'") != 2 || strings.Contains(got, "--dir node") {
 		t.Errorf("got %q, want two commands, both with the directory in quotes", got)

@@ -54,7 +54,10 @@ type Report struct {
 	site   Site
 	stalls []stall
 
-	missedChange string // the remedy for differing members, if the epochs show which node is behind
+	// ending has the keysets that t members have deleted, and for a client also those that they have disabled.
+	// Each gets one finding that says so. Other checks leave them out, since they would advise a repair.
+	ending       map[string]bool
+	missedChange missedChange
 }
 
 // clusterFile is the check that comes first: what follows means little when the nodes do

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRemedyOmitsInvalidNameFromPeer(t *testing.T) {
-	var r Report
+	r := testSite.newReport()
 	r.holdings([]admin.NodeAnswer{{Name: "n2", Keysets: []admin.KeysetState{{Name: "x; echo", N: 2, Kind: keystate.Active}}}, {Name: "n1"}})
 	if f := r.Findings[0]; strings.Contains(f.Remedy, "echo") || strings.Join(f.Command, " ") != "keyset repair NAME" {
 		t.Errorf("%+v", f)
