@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
@@ -94,6 +95,9 @@ func (n *Node) reachable(k keysets.Status) int {
 	return count
 }
 
+// completionSpread is how much later than this node another member may complete an epoch. Ages are whole seconds.
+const completionSpread = 3 * time.Second
+
 // otherMembers returns the last responses of the other members of an epoch, and the verdict on each.
 func (n *Node) otherMembers(k keysets.Status) (peers []peer.Report, members serving.Members) {
 	var reports []serving.Report
@@ -103,5 +107,14 @@ func (n *Node) otherMembers(k keysets.Status) (peers []peer.Report, members serv
 			reports = append(reports, p.Serving)
 		}
 	}
-	return peers, serving.Of(k.ServingEpoch(), reports)
+	members = serving.Of(k.ServingEpoch(), reports)
+	completed := time.Now().Add(-time.Duration(k.AgeSeconds) * time.Second)
+	for i, m := range members {
+		// Every member has signed a new epoch. That its status from before lacks the epoch shows no fault.
+		outdated := k.AgeSeconds >= 0 && peers[i].Asked.Before(completed.Add(completionSpread))
+		if outdated && (m.Reason == serving.Missing || m.Reason == serving.Waiting || m.Reason == serving.OtherEpoch) {
+			members[i].Reason = serving.Serves
+		}
+	}
+	return peers, members
 }

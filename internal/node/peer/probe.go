@@ -15,6 +15,7 @@ import (
 type Report struct {
 	Name   string
 	Status *protocol.NodeStatus // nil if it did not answer
+	Asked  time.Time
 	Took   time.Duration
 	Err    error
 
@@ -39,7 +40,7 @@ func Reprobe(ctx context.Context, t Transport, peer int, name string, last Repor
 	defer cancel()
 	begun := time.Now()
 	answer, err := t.Call(ctx, peer, protocol.StatusRequest())
-	s := Report{Name: name, Took: time.Since(begun), response: answer}
+	s := Report{Name: name, Asked: begun, Took: time.Since(begun), response: answer}
 	if err == nil && last.Status != nil && last.Name == name && bytes.Equal(answer, last.response) {
 		s.Status, s.Serving = last.Status, last.Serving
 		return s

@@ -88,3 +88,20 @@ func TestMemberStatesInCheck(t *testing.T) {
 		})
 	}
 }
+
+func TestNewKeysFailNoProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 3, 2, taetest.WithMetrics())
+		get := scenarios.OpsOf(t, c, 1)
+		nextStatuses()
+		for _, change := range []func(){func() { c.Create("tenant") }, func() { c.Rotate("tenant") }} {
+			change()
+			for range 12 {
+				if code, body := get("/readyz"); code != http.StatusOK {
+					t.Fatalf("got %d: %s", code, body)
+				}
+				time.Sleep(time.Second)
+			}
+		}
+	})
+}
