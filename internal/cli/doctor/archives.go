@@ -44,13 +44,15 @@ func (r *Report) destroyedEpochs(dir string, cluster *config.Cluster, status *ad
 }
 
 // strandedObjects names the recall with which the reporters can rotate objects out of an archived epoch.
+// That keeps them, so it prints no command that gives them up.
 func (r *Report) strandedObjects(s archiveScripts, a admin.NeededArchive) {
 	text := fmt.Sprintf("epoch %d is destroyed, but %v", a.Epoch, a.Need)
 	if a.PurgeDelayed {
 		text += ", so its purge is delayed"
 	}
-	r.warn("keyset "+a.Keyset, "mount the store if it is missing; "+recallFirst+", or delete those objects if nobody needs them; then make a pass; "+forgetLast, "%s", text)
-	r.commands(slices.Concat(s.recallArchived(a), s.passes(a.Need), s.forget(a.Keyset, a.FoundIn))...)
+	r.warn("keyset "+a.Keyset, "mount the store if it is missing; "+recallFirst+", or delete those objects if nobody needs them; then make a pass; "+
+		"for a store that is gone for good, see docs/operations/alerts.md", "%s", text)
+	r.commands(slices.Concat(s.recallArchived(a), s.passes(a.Need))...)
 }
 
 // purgedObjects warns as long as the alert fires. Afterwards nothing is left to do.

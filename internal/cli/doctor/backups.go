@@ -52,20 +52,24 @@ func (r *Report) backups(dir string, cfg *config.Node, status *admin.NodeStatus)
 	r.shareBackups(dir, keysets, healthy, exposed)
 }
 
-// purgeable leaves out the epochs of keysets in which the node may be behind, as after a restore.
-// It does not change their backups until another finding's remedy has ended that.
+// purgeable returns those of the epochs that t other members have purged. Any other missing copy may come
+// back, as with a disk that is mounted again, and this node's may be needed with it. It leaves out keysets in
+// which the node may be behind, as after a restore, since the node does not change their backups.
 func purgeable(epochs []admin.EpochName, own []admin.KeysetInfo) []admin.EpochName {
-	behind := map[string]bool{}
+	behind, purged := map[string]bool{}, map[admin.EpochName]bool{}
 	for _, k := range own {
 		behind[k.Name] = behind[k.Name] || k.Kind == keystate.Damaged || admin.Held(k) && !k.Kind.Serving()
+		if k.Archive != nil && len(k.Archive.PurgedBy) >= k.T {
+			purged[admin.EpochName{Keyset: k.Name, Epoch: k.Epoch}] = true
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(epochs), func(e admin.EpochName) bool { return behind[e.Keyset] })
+	return slices.DeleteFunc(slices.Clone(epochs), func(e admin.EpochName) bool { return behind[e.Keyset] || !purged[e] })
 }
 
-// purge returns the remedy for archives whose missing copies cannot be brought back.
+// purge returns the remedy for archives that the other members have purged.
 func (s Site) purge(epochs []admin.EpochName) admin.Remedy {
 	remedy := admin.Remedy{Effect: admin.GivesUp, Commands: []admin.Command{anyPass},
-		Advice: "only if those copies are lost for good, the pass is clean, and no dump needs these epochs; every holder must do the same"}
+		Advice: "other members have purged these epochs; follow them only if the pass is clean, and no dump needs the epochs"}
 	for _, e := range epochs {
 		remedy.Commands = append(remedy.Commands, s.here("backup", "purge", e.Keyset, "--epoch", fmt.Sprint(e.Epoch))...)
 	}

@@ -62,9 +62,10 @@ func TestArchiveCommandsQuoteNamesAndOmitRemovedClients(t *testing.T) {
 		Inventories: map[string]string{"rotator": "my stores.yaml", "removed": "stores.yaml"},
 	}
 	backup := &admin.BackupStatus{Shipped: time.Unix(1, 0), Needed: []admin.NeededArchive{{Keyset: "k", Epoch: 3, Need: need}}}
+	backup.Needed = append(backup.Needed, admin.NeededArchive{Keyset: "k", Epoch: 2, Need: admin.Need{Doubted: need.FoundIn}, PurgeDelayed: true})
 	var r Report
 	r.destroyedEpochs("/a b", cluster, &admin.NodeStatus{Node: "n1", Backup: backup})
-	got := slices.DeleteFunc(r.Findings[0].Commands, func(line string) bool { return strings.HasPrefix(line, "#") })
+	got := slices.DeleteFunc(slices.Concat(r.Findings[0].Commands, r.Findings[1].Commands), func(line string) bool { return strings.HasPrefix(line, "#") })
 	want := []string{
 		"rclone copy offsite:current n1-backup",
 		"tae-node backup open n1-backup --identity n1-backup.key --keyset k --epoch 3 | " +

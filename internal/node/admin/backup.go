@@ -181,6 +181,8 @@ type Archive struct {
 	Unconfirmed int `json:"unconfirmed,omitempty"`
 	// Lost are members of the epoch that have a backup directory, but no usable file of it.
 	Lost []string `json:"lost,omitempty"`
+	// PurgedBy are those of them that have purged it, as opposed to having lost its file or their disk.
+	PurgedBy []string `json:"purged_by,omitempty"`
 }
 
 // TooFew reports whether fewer than t members hold the epoch, even if all unknown ones do.

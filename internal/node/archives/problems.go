@@ -53,11 +53,11 @@ func (b *Backups) Status(list []admin.KeysetInfo) admin.BackupStatus {
 			unneeded[kind] = append(unneeded[kind], admin.EpochName{Keyset: k.Name, Epoch: k.Epoch})
 		}
 	}
-	const purge = "a member that was restored from a backup without the epoch gets it only from a later one; otherwise " +
-		"recall an epoch that objects still need, and rotate them; last, once none does, `tae-node backup purge` gives up the epoch here"
+	const recall = "a member that was restored from a backup without the epoch gets it only from a later one; otherwise " +
+		"recall an epoch that objects still need, and rotate them; for copies that are lost for good, see docs/operations/alerts.md"
 	add(admin.BackupFewHolders, "fewer than t members archive some epochs under a confirmed key", few,
-		"have the other members mount their backup disks or fetch the files back, as `tae-node doctor` says there, and keep the backups of former ones; "+purge)
-	add(admin.BackupLostHolder, "archived epochs have lost a holder", lost, "have those members mount their backup disks or fetch the files back, as `tae-node doctor` says there; "+purge)
+		"have the other members mount their backup disks or fetch the files back, as `tae-node doctor` says there, and keep the backups of former ones; "+recall)
+	add(admin.BackupLostHolder, "archived epochs have lost a holder", lost, "have those members mount their backup disks or fetch the files back, as `tae-node doctor` says there; "+recall)
 	add(admin.BackupUnsaved, "the active keys of some keysets are in no backup of this node", b.unsaved(),
 		"make the backup directory work, or run `tae-node share backup`")
 	return s
@@ -167,6 +167,9 @@ func (b *Backups) countHolders(k *admin.KeysetInfo, own []admin.BackupFile, memb
 			a.Unknown = append(a.Unknown, name)
 		} else if theirs.shouldHold(k.Epoch) && slices.Contains(k.Members, name) {
 			a.Lost = append(a.Lost, name)
+			if _, purged := theirs.Purged[k.Epoch]; purged {
+				a.PurgedBy = append(a.PurgedBy, name)
+			}
 		}
 	}
 	if len(all) == 0 {

@@ -109,7 +109,7 @@ func (w *Writer) Status() admin.BackupStatus {
 	}
 	if len(damaged) > 0 {
 		add(admin.BackupDamaged, fmt.Sprintf("files of archived epochs are missing or changed, %d in all: %s", len(damaged), strings.Join(damaged[:min(len(damaged), maxNamed)], ", ")),
-			"copy them back to "+dir+" with `tae-backup-ship --fetch`, or run `tae-node backup reset` to accept the directory as it is")
+			"copy them back to "+dir+" with `tae-backup-ship --fetch`; only if no copy has them, run `tae-node backup reset` to accept the directory as it is")
 	}
 	if len(earlier) > 0 && s.Confirmed {
 		add(admin.BackupEarlierKey, fmt.Sprintf("the confirmed backup key may not open some archived epochs, %d in all: %s", len(earlier), strings.Join(earlier[:min(len(earlier), maxNamed)], ", ")),

@@ -194,7 +194,10 @@ func TestIntegrationArchiveAdvice(t *testing.T) {
 	t.Log("a lost holder")
 	s.Shell("abandoned", "tae-node backup purge NAME --epoch 1 --yes --dir $C/n4; all backup list")
 	s.awaitAlert(`tae_backup_problem{problem="lost_holder"}`, 3)
-	s.followRunbook("abandoned", "backups.md", "## Purge an epoch", 3)
+	const purges = "tae-node doctor --dir $C/n1 | grep 'backup purge NAME --epoch 1'"
+	s.Shell("abandoned", "! "+purges)
+	s.Shell("abandoned", "tae-node backup purge NAME --epoch 1 --yes --dir $C/n3; "+purges)
+	s.followRunbook("abandoned", "backups.md", "## Purge an epoch", 2)
 	s.awaitAlert(`tae_backup_problem{problem="lost_holder"}`, 0)
 
 	t.Log("purged epochs")
