@@ -31,12 +31,19 @@
 //
 // The [specification] defines every byte. Section numbers in comments refer to it.
 //
+// # Update tokens
+//
+// A [Rotation] sends the nodes an object's header, and combines their responses into a [Token]. Whoever stores
+// the object applies that to rotate it to a later epoch, and nobody decrypts it. [Token] has an example for
+// each suite, and the [overview] explains the messages.
+//
 // # Timing
 //
 // Tags, commitments and identities are compared in constant time. What depends only on
 // lengths, headers and public structure need not take constant time.
 //
 // [specification]: https://github.com/tae/tae/blob/main/docs/spec.md
+// [overview]: https://github.com/tae/tae/blob/main/docs/design/protocol.md#token-generation
 package protocol
 
 // Choices for speed:

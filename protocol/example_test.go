@@ -8,7 +8,10 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-var fixedKeyset = protocol.FixedKeyset
+var (
+	fixedKeyset = protocol.FixedKeyset
+	fixedEpochs = protocol.FixedEpochs
+)
 
 func check(err error) {
 	if err != nil {
@@ -83,4 +86,55 @@ func Example_tae3() {
 	check(err)
 	fmt.Printf("%s\n", plaintext)
 	// Output: my secret
+}
+
+// Under TAE1, nodes 1 and 2 issue an update token from an object's header, and its storage applies it.
+func ExampleToken_tae1() {
+	from, to, nodes, author, object := fixedEpochs(protocol.SuiteTAE1) // test keys, and an object of epoch 1
+	caller := protocol.Caller{Key: author.Key}
+	header, _, err := protocol.ParseHeader(object)
+	check(err)
+
+	rotation, err := protocol.NewRotation(from, to, author, []*protocol.Header{header})
+	check(err)
+	defer rotation.Wipe()
+	issuers := dprf.SetOf(1, 2)
+	round, err := rotation.Round(issuers, false)
+	check(err)
+	for _, i := range issuers.Nodes() {
+		check(round.Add(i, nodes[i].Handle(caller, round.Request())))
+	}
+	results, err := round.Finish()
+	check(err)
+	check(results[0].Err)
+	token := results[0].Token
+
+	rotated, _, err := token.Apply(header) // needs neither a key nor a node
+	check(err)
+	fmt.Println("epoch", header.Epoch, "to", rotated.Epoch)
+	// Output: epoch 1 to 2
+}
+
+// Under TAE3, each node also proves its part of the token.
+func ExampleToken_tae3() {
+	from, to, nodes, author, object := fixedEpochs(protocol.SuiteTAE3) // test keys, and an object of epoch 1
+	caller := protocol.Caller{Key: author.Key}
+	header, _, err := protocol.ParseHeader(object)
+	check(err)
+
+	rotation, err := protocol.NewRotation(from, to, author, []*protocol.Header{header})
+	check(err)
+	defer rotation.Wipe()
+	issuers := dprf.SetOf(1, 2)
+	round, err := rotation.VerifiedRound(issuers)
+	check(err)
+	for _, i := range issuers.Nodes() {
+		check(round.Add(i, nodes[i].Handle(caller, round.Request())))
+	}
+	token := round.Tokens()[0]
+
+	rotated, _, err := token.Apply(header) // needs neither a key nor a node
+	check(err)
+	fmt.Println("epoch", header.Epoch, "to", rotated.Epoch)
+	// Output: epoch 1 to 2
 }
