@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"bytes"
-	"slices"
 	"testing"
 
 	"github.com/tae/tae/dprf"
@@ -171,37 +170,6 @@ func TestWeakNodeIsServer(t *testing.T) {
 			h.Proof[20] ^= 1 // for the second time
 		}
 	}
-}
-
-// A victim is a client's object with everything that was sent for it.
-type victim struct {
-	object         []byte
-	x, w, rho      []byte
-	s, commitments [][]byte // all; an attacker reads only what its nodes were sent
-	plaintext      []byte
-}
-
-// sealWith makes a message object with all keys in hand, under rules that may be off.
-func (c *testCluster) sealWith(rules refRules, rho, b, j []byte, born int, m, aad []byte) victim {
-	v := victim{rho: rho, plaintext: m}
-	var r []byte
-	v.s, v.commitments, r = refOpenings(b, c.cert.N)
-	p := Params{Suite: SuiteTAE1, Mode: ModeSealed, Layers: c.cert.Layers, Keyset: c.cert.Keyset}
-	params := p.Append(nil)
-	plain := slices.Concat(j, r, m)
-	body := refXOR(plain, refKeystream(rho, len(plain)))
-	hb := refH("tae/v1/body", body)
-	v.w = refCommit(rules, rho, born, hb[:], params, aad)
-	v.x = refX(refSession{c.cert.Keyset[:], 1, j, r}.contextWith(rules), v.w)
-	v.object = c.assemble(v.x, refXOR(append(bytes.Clone(rho), refU16(born)...), refF(c.rawKeys(), v.x)), body)
-	return v
-}
-
-// assemble makes an object of this cluster's epoch around an identity.
-func (c *testCluster) assemble(x, masked, body []byte) []byte {
-	h := Header{Params: Params{Suite: SuiteTAE1, Mode: ModeSealed, Layers: c.cert.Layers, Keyset: c.cert.Keyset}, Epoch: c.cert.Epoch,
-		Source: Source{X0: Identity(x)}, Proof: refTags(c.rawKeys(), 1, x), Masked: [32]byte(masked)}
-	return append(h.Append(nil), body...)
 }
 
 // openWithMask is what an attacker does that has found the victim's mask.

@@ -3,74 +3,11 @@ package protocol
 import (
 	"bytes"
 	"crypto/ed25519"
-	"encoding/binary"
-	"math/big"
 	"slices"
 	"testing"
 
-	"github.com/gtank/ristretto255"
-
 	"github.com/tae/tae/dprf"
 )
-
-// refMovedID is the identity of an object with a source, of 67 bytes.
-func refMovedID(keyset []byte, suite int, source []byte) []byte {
-	if source[32] == 0 {
-		return source[:32]
-	}
-	h := refH("tae/v1/moved", keyset, []byte{byte(suite)}, source[:32], source[33:35], source[35:67])
-	return h[:]
-}
-
-// refChild is the source after a move from an epoch.
-func refChild(keyset []byte, suite, epoch int, source []byte) []byte {
-	return slices.Concat(source[:32], []byte{1}, refU16(epoch), refMovedID(keyset, suite, source))
-}
-
-// refMove answers a TAE1 rotate request for one node.
-func refMove(n, th, node int, old, made [][]byte, req []byte) []byte {
-	detail, keyset, epoch := req[4] == 1, req[5:21], int(binary.BigEndian.Uint16(req[21:]))
-	var q []int
-	for _, i := range req[30:][:req[29]] {
-		q = append(q, int(i))
-	}
-	sets := refSets(n, th)
-	owner := refAssign(sets, q)
-	mine := func(k int) bool { return detail && slices.Contains(sets[k], node) || !detail && owner[k] == node }
-	var codes, out []byte
-	size := 67 + 16*len(old)
-	for items := req[30+len(q)+4+2:]; len(items) > 0; items = items[size:] {
-		source, tags := items[:67], items[67:size]
-		id := refMovedID(keyset, 1, source)
-		next := refMovedID(keyset, 1, refChild(keyset, 1, epoch, source))
-		sum, list, newTags := make([]byte, 32), []byte{}, []byte{}
-		code := byte(0)
-		for k := range old {
-			if slices.Contains(sets[k], node) && !bytes.Equal(tags[16*k:][:16], refTag(old[k], 1, id)) {
-				code = 12
-			}
-			if mine(k) {
-				d := refXOR(refMask(old[k], id), refMask(made[k], next))
-				sum, list, newTags = refXOR(sum, d), append(list, d...), append(newTags, refTag(made[k], 1, next)...)
-			}
-		}
-		if !detail {
-			list = sum
-		}
-		item := append(list, newTags...)
-		if code != 0 {
-			clear(item)
-		}
-		codes, out = append(codes, code), append(out, item...)
-	}
-	return slices.Concat([]byte{1, 0}, codes, out)
-}
-
-// refToken is a sealed token, from the parts of what it makes.
-func refToken(suite int, header []byte, to int, id, proof, delta []byte) []byte {
-	digest := refH("tae/v1/old-header", refVar(header))
-	return slices.Concat([]byte("TAET\x01"), []byte{byte(suite), 1, 0, header[13]}, header[14:32], refU16(to), digest[:], id, proof, delta)
-}
 
 func TestVectorsRotate(t *testing.T) {
 	e := fixedCluster(t, 3, 2).later(t, 3)
@@ -154,67 +91,6 @@ func headersOf(t testing.TB, objects ...[]byte) (headers []*Header) {
 		headers = append(headers, h)
 	}
 	return headers
-}
-
-// refMoveStatement is what a TAE3 node proves of a rotation.
-type refMoveStatement struct {
-	keyset                      []byte
-	epoch, to, generation, node int
-	public, newPublic           []byte
-	ids, made, values           [][]byte
-}
-
-// composites are the seed and the three weighted sums.
-func (s *refMoveStatement) composites() (seed []byte, a, b, c *ristretto255.Element) {
-	f := [][]byte{s.keyset, {3}, refU16(s.epoch), refU16(s.to), refU32(s.generation), {byte(s.node)}, s.public, s.newPublic, refU32(len(s.ids))}
-	for i := range s.ids {
-		f = append(f, s.ids[i], s.made[i])
-	}
-	h := refH("tae/v1/ddh/rotation-statement", append(f, s.values...)...)
-	seed = h[:]
-	a, b, c = ref3Sum(), ref3Sum(), ref3Sum()
-	for i := range s.ids {
-		w := ref3Int([]byte{1})
-		if i > 0 {
-			h := refH("tae/v1/ddh/weight", seed, refU32(i))
-			w = ref3Int(h[:16])
-		}
-		a.Add(a, ref3Mul(w, ref3Hash(s.ids[i])))
-		b.Add(b, ref3Mul(w, ref3Hash(s.made[i])))
-		c.Add(c, ref3Mul(w, ref3Point(s.values[i])))
-	}
-	return seed, a, b, c
-}
-
-func refMoveChallenge(seed []byte, points ...*ristretto255.Element) *big.Int {
-	fields := [][]byte{seed}
-	for _, p := range points {
-		fields = append(fields, p.Encode(nil))
-	}
-	return ref3Wide("tae/v1/ddh/rotation-challenge", fields...)
-}
-
-// prove makes the proof with the two shares over Delta.
-func (s *refMoveStatement) prove(x, y *big.Int, system []byte) []byte {
-	seed, a, b, c := s.composites()
-	nonce := func(which byte) *big.Int {
-		return ref3Wide("tae/v1/ddh/rotation-nonce", []byte{which}, ref3LE(x), ref3LE(y), system, seed, a.Encode(nil), b.Encode(nil), c.Encode(nil))
-	}
-	rx, ry := nonce(0), nonce(1)
-	t3 := ref3Mul(ry, b)
-	e := refMoveChallenge(seed, a, b, c, ref3Base(rx), ref3Base(ry), t3.Subtract(t3, ref3Mul(rx, a)))
-	respond := func(r, k *big.Int) []byte { z := new(big.Int).Mul(e, k); return ref3LE(z.Sub(r, z)) }
-	return slices.Concat(ref3LE(e), respond(rx, x), respond(ry, y))
-}
-
-func (s *refMoveStatement) verify(proof []byte) bool {
-	seed, a, b, c := s.composites()
-	e, za, zb := ref3Int(proof[:32]), ref3Int(proof[32:64]), ref3Int(proof[64:])
-	t1 := ref3Sum(ref3Base(za), ref3Mul(e, ref3Point(s.public)))
-	t2 := ref3Sum(ref3Base(zb), ref3Mul(e, ref3Point(s.newPublic)))
-	t3 := ref3Sum(ref3Mul(zb, b), ref3Mul(e, c))
-	t3.Subtract(t3, ref3Mul(za, a))
-	return refMoveChallenge(seed, a, b, c, t1, t2, t3).Cmp(e) == 0
 }
 
 func TestVectorsRotate3(t *testing.T) {

@@ -329,3 +329,93 @@ func refOpenBody(rules refRules, kind Kind, rho []byte, first func() []byte, bod
 	}
 	return stream[64:], stream[:32], nil
 }
+
+// A victim is a client's object with everything that was sent for it.
+type victim struct {
+	object         []byte
+	x, w, rho      []byte
+	s, commitments [][]byte // all; an attacker reads only what its nodes were sent
+	plaintext      []byte
+}
+
+// sealWith makes a message object with all keys in hand, under rules that may be off.
+func (c *testCluster) sealWith(rules refRules, rho, b, j []byte, born int, m, aad []byte) victim {
+	v := victim{rho: rho, plaintext: m}
+	var r []byte
+	v.s, v.commitments, r = refOpenings(b, c.cert.N)
+	p := Params{Suite: SuiteTAE1, Mode: ModeSealed, Layers: c.cert.Layers, Keyset: c.cert.Keyset}
+	params := p.Append(nil)
+	plain := slices.Concat(j, r, m)
+	body := refXOR(plain, refKeystream(rho, len(plain)))
+	hb := refH("tae/v1/body", body)
+	v.w = refCommit(rules, rho, born, hb[:], params, aad)
+	v.x = refX(refSession{c.cert.Keyset[:], 1, j, r}.contextWith(rules), v.w)
+	v.object = c.assemble(v.x, refXOR(append(bytes.Clone(rho), refU16(born)...), refF(c.rawKeys(), v.x)), body)
+	return v
+}
+
+// assemble makes an object of this cluster's epoch around an identity.
+func (c *testCluster) assemble(x, masked, body []byte) []byte {
+	h := Header{Params: Params{Suite: SuiteTAE1, Mode: ModeSealed, Layers: c.cert.Layers, Keyset: c.cert.Keyset}, Epoch: c.cert.Epoch,
+		Source: Source{X0: Identity(x)}, Proof: refTags(c.rawKeys(), 1, x), Masked: [32]byte(masked)}
+	return append(h.Append(nil), body...)
+}
+
+// refMovedID is the identity of an object with a source, of 67 bytes.
+func refMovedID(keyset []byte, suite int, source []byte) []byte {
+	if source[32] == 0 {
+		return source[:32]
+	}
+	h := refH("tae/v1/moved", keyset, []byte{byte(suite)}, source[:32], source[33:35], source[35:67])
+	return h[:]
+}
+
+// refChild is the source after a move from an epoch.
+func refChild(keyset []byte, suite, epoch int, source []byte) []byte {
+	return slices.Concat(source[:32], []byte{1}, refU16(epoch), refMovedID(keyset, suite, source))
+}
+
+// refMove answers a TAE1 rotate request for one node.
+func refMove(n, th, node int, old, made [][]byte, req []byte) []byte {
+	detail, keyset, epoch := req[4] == 1, req[5:21], int(binary.BigEndian.Uint16(req[21:]))
+	var q []int
+	for _, i := range req[30:][:req[29]] {
+		q = append(q, int(i))
+	}
+	sets := refSets(n, th)
+	owner := refAssign(sets, q)
+	mine := func(k int) bool { return detail && slices.Contains(sets[k], node) || !detail && owner[k] == node }
+	var codes, out []byte
+	size := 67 + 16*len(old)
+	for items := req[30+len(q)+4+2:]; len(items) > 0; items = items[size:] {
+		source, tags := items[:67], items[67:size]
+		id := refMovedID(keyset, 1, source)
+		next := refMovedID(keyset, 1, refChild(keyset, 1, epoch, source))
+		sum, list, newTags := make([]byte, 32), []byte{}, []byte{}
+		code := byte(0)
+		for k := range old {
+			if slices.Contains(sets[k], node) && !bytes.Equal(tags[16*k:][:16], refTag(old[k], 1, id)) {
+				code = 12
+			}
+			if mine(k) {
+				d := refXOR(refMask(old[k], id), refMask(made[k], next))
+				sum, list, newTags = refXOR(sum, d), append(list, d...), append(newTags, refTag(made[k], 1, next)...)
+			}
+		}
+		if !detail {
+			list = sum
+		}
+		item := append(list, newTags...)
+		if code != 0 {
+			clear(item)
+		}
+		codes, out = append(codes, code), append(out, item...)
+	}
+	return slices.Concat([]byte{1, 0}, codes, out)
+}
+
+// refToken is a sealed token, from the parts of what it makes.
+func refToken(suite int, header []byte, to int, id, proof, delta []byte) []byte {
+	digest := refH("tae/v1/old-header", refVar(header))
+	return slices.Concat([]byte("TAET\x01"), []byte{byte(suite), 1, 0, header[13]}, header[14:32], refU16(to), digest[:], id, proof, delta)
+}

@@ -536,3 +536,64 @@ func openedWith(h *Header, y *ristretto255.Element) (Opened, bool) {
 	copy(o.secret[:], ref3Rho(e.Subtract(e, y)))
 	return o, true
 }
+
+// refMoveStatement is what a TAE3 node proves of a rotation.
+type refMoveStatement struct {
+	keyset                      []byte
+	epoch, to, generation, node int
+	public, newPublic           []byte
+	ids, made, values           [][]byte
+}
+
+// composites are the seed and the three weighted sums.
+func (s *refMoveStatement) composites() (seed []byte, a, b, c *ristretto255.Element) {
+	f := [][]byte{s.keyset, {3}, refU16(s.epoch), refU16(s.to), refU32(s.generation), {byte(s.node)}, s.public, s.newPublic, refU32(len(s.ids))}
+	for i := range s.ids {
+		f = append(f, s.ids[i], s.made[i])
+	}
+	h := refH("tae/v1/ddh/rotation-statement", append(f, s.values...)...)
+	seed = h[:]
+	a, b, c = ref3Sum(), ref3Sum(), ref3Sum()
+	for i := range s.ids {
+		w := ref3Int([]byte{1})
+		if i > 0 {
+			h := refH("tae/v1/ddh/weight", seed, refU32(i))
+			w = ref3Int(h[:16])
+		}
+		a.Add(a, ref3Mul(w, ref3Hash(s.ids[i])))
+		b.Add(b, ref3Mul(w, ref3Hash(s.made[i])))
+		c.Add(c, ref3Mul(w, ref3Point(s.values[i])))
+	}
+	return seed, a, b, c
+}
+
+func refMoveChallenge(seed []byte, points ...*ristretto255.Element) *big.Int {
+	fields := [][]byte{seed}
+	for _, p := range points {
+		fields = append(fields, p.Encode(nil))
+	}
+	return ref3Wide("tae/v1/ddh/rotation-challenge", fields...)
+}
+
+// prove makes the proof with the two shares over Delta.
+func (s *refMoveStatement) prove(x, y *big.Int, system []byte) []byte {
+	seed, a, b, c := s.composites()
+	nonce := func(which byte) *big.Int {
+		return ref3Wide("tae/v1/ddh/rotation-nonce", []byte{which}, ref3LE(x), ref3LE(y), system, seed, a.Encode(nil), b.Encode(nil), c.Encode(nil))
+	}
+	rx, ry := nonce(0), nonce(1)
+	t3 := ref3Mul(ry, b)
+	e := refMoveChallenge(seed, a, b, c, ref3Base(rx), ref3Base(ry), t3.Subtract(t3, ref3Mul(rx, a)))
+	respond := func(r, k *big.Int) []byte { z := new(big.Int).Mul(e, k); return ref3LE(z.Sub(r, z)) }
+	return slices.Concat(ref3LE(e), respond(rx, x), respond(ry, y))
+}
+
+func (s *refMoveStatement) verify(proof []byte) bool {
+	seed, a, b, c := s.composites()
+	e, za, zb := ref3Int(proof[:32]), ref3Int(proof[32:64]), ref3Int(proof[64:])
+	t1 := ref3Sum(ref3Base(za), ref3Mul(e, ref3Point(s.public)))
+	t2 := ref3Sum(ref3Base(zb), ref3Mul(e, ref3Point(s.newPublic)))
+	t3 := ref3Sum(ref3Mul(zb, b), ref3Mul(e, c))
+	t3.Subtract(t3, ref3Mul(za, a))
+	return refMoveChallenge(seed, a, b, c, t1, t2, t3).Cmp(e) == 0
+}
