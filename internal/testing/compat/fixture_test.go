@@ -67,20 +67,21 @@ type fixture struct {
 type release string
 
 const (
-	v010 release = "333640b"
-	v020 release = "74188fb"
-	v030 release = "e318ff5"
-	v040 release = "ccdabc5"
-	v050 release = "7dfaa1b"
-	v060 release = "32cd77f"
-	v070 release = "cb76d83"
-	v080 release = "6da3b6e"
-	v090 release = "3f22ada"
+	v010  release = "333640b"
+	v020  release = "74188fb"
+	v030  release = "e318ff5"
+	v040  release = "ccdabc5"
+	v050  release = "7dfaa1b"
+	v060  release = "32cd77f"
+	v070  release = "cb76d83"
+	v080  release = "6da3b6e"
+	v090  release = "3f22ada"
+	v0100 release = "c384349"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100}
 
-// eachRelease tests the formats that all releases have. The later ones wait for the long tier.
+// eachRelease tests the formats that all releases have. The later ones are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
 
 // onward is eachRelease for the formats that a release added.

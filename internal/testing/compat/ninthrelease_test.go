@@ -79,17 +79,22 @@ func (f fixture) requireAccessFile(dir, file string) {
 	}
 }
 
-// requireDeletedName reads the record itself, since a running node would learn the name from the others.
-func (f fixture) requireDeletedName(dir, name string) {
-	f.Helper()
+// sealer opens the sealed files of the node in dir.
+func (f fixture) sealer(dir string) *store.Sealer {
 	root, err := disk.OS(f.path(dir))
 	f.check(err)
-	defer root.Close()
+	f.Cleanup(func() { root.Close() })
 	passphrase, err := config.Passphrase{File: f.path(dir + "/passphrase")}.Read()
 	f.check(err)
 	sealer, err := store.OpenSealer(root, passphrase)
 	f.check(err)
-	record, err := tombstones.Load(sealer.Records())
+	return sealer
+}
+
+// requireDeletedName reads the record itself, since a running node would learn the name from the others.
+func (f fixture) requireDeletedName(dir, name string) {
+	f.Helper()
+	record, err := tombstones.Load(f.sealer(dir).Records())
 	f.check(err)
 	if _, ok := record.Names()[name]; !ok {
 		f.Errorf("%s: got the deleted names %v, want %s", dir, record.Names(), name)

@@ -3,7 +3,9 @@
 package compat
 
 import (
+	"bytes"
 	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/testtier"
@@ -22,5 +24,29 @@ func TestIntegrationReleasedShipmentContinues(t *testing.T) {
 		f.glob("shipped/n1/*", 1)
 		f.glob("shipped/n1/*/*.jsonl.gz", 3)
 		f.run(0, "tae-node", "audit", "verify", "shipped")
+	})
+}
+
+// The release's shipped-to tells the earlier destination from its bare mount point.
+func TestIntegrationReleasedBackupDestinationIsKnown(t *testing.T) {
+	testtier.Program(t, "rclone")
+	v0100.onward(t, func(f fixture) {
+		f = fixture{f.T, f.path("waits")}
+		const record = "cluster/backups/n1/shipped-to"
+		f.check(os.WriteFile(f.path(record), bytes.ReplaceAll(f.read(record), []byte("@FIXTURE@"), []byte(f.dir)), 0o600))
+		ship := func() ([]byte, error) {
+			cmd := exec.Command("../../../configs/tae-backup-ship", f.path("cluster/backups/n1"), f.path("shipped"))
+			cmd.Env = append(os.Environ(), "RCLONE_CONFIG="+os.DevNull)
+			return cmd.CombinedOutput()
+		}
+		f.check(os.Rename(f.path("shipped"), f.path("unmounted")))
+		f.check(os.Mkdir(f.path("shipped"), 0o700))
+		if out, err := ship(); err == nil || !bytes.Contains(out, []byte("shipped-to")) {
+			f.Fatalf("got %v and %s, want the bare mount point refused", err, out)
+		}
+		f.check(os.CopyFS(f.path("shipped"), os.DirFS(f.path("unmounted"))))
+		if out, err := ship(); err != nil {
+			f.Errorf("%v\n%s", err, out)
+		}
 	})
 }

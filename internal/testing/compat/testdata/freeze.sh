@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,holds/store,inventory/{dropped,kept},layers3,lists,objects,purges/store,queued,receipts,resized,tenants,tokens,uae,volumes}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,holds/store,inventory/{dropped,kept},late,layers3,lists,objects,purges/store,queued,receipts,resized,tenants,tokens,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
@@ -362,5 +362,65 @@ stop
 test -s cluster/n3/deleted.tae
 cd ..
 
-rm {.,holds,purges,evictions,tenants}/cluster/n?/log
+# So have the history of access files, waits in backups, and the later forms of YAML.
+cd waits
+start --access-approvals 2
+tae-client init --name gone --dir gone --cluster cluster/cluster.yaml
+numbered() { sed "s/^serial: 1/serial: $1/" cluster/access.yaml; }
+{ numbered 2 && entry gone '{default: {decrypt: true}}'; } >earlier.yaml
+numbered 1000 >in-force.yaml
+numbered 2000 >waiting.yaml
+for file in earlier.yaml in-force.yaml; do
+	for n in n1 n2; do tae-node access approve $file --skip --yes --dir cluster/$n; done
+	sleep 5
+done
+tae-node access approve waiting.yaml --skip --yes --dir cluster/n1
+keyset=default
+next_epoch
+tae-node keyset create leaving --threshold 2 --dir cluster/n1
+sleep 2
+everywhere keyset destroy default --epoch 1 --after 30d
+everywhere keyset delete leaving --after 30d --yes
+everywhere backup list
+mkdir shipped
+"$1/configs/tae-backup-ship" cluster/backups/n1 "$PWD/shipped"
+sed -i "s|$PWD|@FIXTURE@|" cluster/backups/n1/shipped-to
+for n in n2 n3; do tae-node descriptor --cluster frozen --addr $n.example.org:7700 -o $n.pub --dir cluster/$n; done
+stop
+# The restore interrupts both waits of n3.
+mv cluster/n3 "$work/waits-n3"
+tae-node backup restore cluster/backups/n3 --identity cluster/backup.key --node-key n3.pub --yes \
+	--dir cluster/n3 --new-passphrase-file cluster/n3/passphrase --backup-dir cluster/backups/n3
+for file in cluster/client.yaml cluster/n1/{node,policy}.yaml; do
+	sed -i -e '1i %YAML 1.2\n---' -e '$a ---' -e 's/^version: 1$/version: 1e+00/' $file
+done
+start
+tae-client status
+stop
+cd ..
+
+# With over 32 key files, n1 notes the unfinished reshare of "foreseen" with that of "reshared".
+# It is then killed before its index lists the keyset "unlisted".
+cd late
+cp ../short .
+start
+for name in n{1,2,3}-{1..20}; do tae-node keyset create $name --threshold 2 --dir cluster/${name%-*}; done
+for keyset in foreseen reshared; do
+	tae-node keyset create $keyset --threshold 2 --suite tae3 --dir cluster/n1
+	sleep 2
+	client encrypt -o $keyset.tae short
+	tae-node keyset reshare $keyset --members n1,n2 --threshold 2 --leavers-are-gone --no-wait --dir cluster/n1
+done
+sleep 5
+tae-node keyset accept reshared --from n1 --leavers-are-gone --dir cluster/n2
+sleep 10
+tae-node keyset create unlisted --threshold 2 --dir cluster/n1
+kill -9 "$(cat cluster/n1/pid)"
+sleep 2
+tae-client encrypt --keyset unlisted -o unlisted.tae short
+stop
+find cluster -type s -delete
+cd ..
+
+rm {.,holds,purges,evictions,tenants,waits,late}/cluster/n?/log
 zip -qrX "$2" .
