@@ -22,6 +22,7 @@ func deleteListed(c *cobra.Command, file string, deletion operator.Deletion) err
 		return err
 	}
 	err = (&selection{c: c}).report(outcomes)
+	explainCancellation(c, deletion.Order, outcomes...)
 	if c.Context().Err() != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ type erasureFlags struct {
 func (e *erasureFlags) add(c *cobra.Command) {
 	f := c.Flags()
 	f.DurationVar(&e.After, "after", 0, "destroy the keys after this long without use, such as 30d")
-	f.BoolVar(&e.Cancel, "cancel", false, "end the wait and keep the keys")
+	f.BoolVar(&e.Cancel, "cancel", false, "keep the keys: end this node's wait, and stop those of all members until you order it again")
 	f.BoolVar(&e.Now, "now", false, "override destroy.min_wait; without --after, destroy at once")
 	f.BoolVar(&e.yes, "yes", false, "do not ask for confirmation before an immediate destruction")
 }
@@ -36,8 +36,6 @@ func (e *erasureFlags) check(c *cobra.Command) error {
 		return exit.With(exit.Usage, errors.New("--after must be positive"))
 	case e.Cancel && (e.After != 0 || e.Now):
 		return exit.With(exit.Usage, errors.New("--cancel cannot be combined with --after or --now"))
-	case e.Cancel:
-		cli.Warnf(c.ErrOrStderr(), "--cancel keeps only this node's keys; run it on every member, since decryption needs t of them")
 	}
 	return nil
 }
@@ -66,7 +64,7 @@ the wait. An attempt to decrypt holds the destruction until you schedule it agai
 the destruction; "tae-node keyset usage" names every obstacle.
 
 A quoted pattern such as 'tenant-*' requires --after or --cancel. It selects the retired
-epochs that each keyset has.
+epochs that each keyset has, and like a name, ends their holds and cancellations here.
 
 --exposed-to selects the retired epochs that a former member had, by default in all keysets.
 It requires --after or --cancel, and ends no hold. A wait that is under way gets the new
@@ -111,9 +109,14 @@ destruction if it cannot. Share backups still contain the keys too.`,
 			if err != nil {
 				return err
 			}
-			return selected.apply(c, epochs, func(epoch uint16) (*admin.KeysetInfo, error) {
-				return admin.EraseEpoch(c.Context(), dir, args[0], epoch, order.Erasure)
+			var outcomes []operator.Outcome
+			err = selected.apply(c, epochs, func(epoch uint16) (*admin.KeysetInfo, error) {
+				info, err := admin.EraseEpoch(c.Context(), dir, args[0], epoch, order.Erasure)
+				outcomes = append(outcomes, operator.Outcome{Info: info, Err: err})
+				return info, err
 			})
+			explainCancellation(c, order.Erasure, outcomes...)
+			return err
 		},
 	}
 	selected.flags(c)
@@ -193,7 +196,8 @@ certificates never do.
 
 --names requires --after or --cancel. It skips a keyset, and exits with 20, if any member saw
 it used within --unused-for, or holds its deletion. It can be repeated: a deleted keyset
-counts as done, and a wait that is under way is neither restarted nor shortened.`,
+counts as done, and a wait that is under way is neither restarted nor shortened. It does end
+this node's cancellations, so take the keysets that you want to keep off the list.`,
 		Example: "  tae-node keyset delete tenant-17 --after 30d --dir /var/lib/tae\n  tae-node keyset delete --names week-12.txt --after 30d --dir /var/lib/tae",
 		Args: func(c *cobra.Command, args []string) error {
 			switch listed := c.Flags().Changed("names"); {
@@ -223,6 +227,7 @@ counts as done, and a wait that is under way is neither restarted nor shortened.
 			if err != nil {
 				return adminExit(err)
 			}
+			explainCancellation(c, order.Erasure, operator.Outcome{Info: info})
 			return printKeyset(c, info, asJSON)
 		},
 	}

@@ -133,6 +133,7 @@ func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order 
 		outcomes = append(outcomes, operator.Outcome{Name: t.Keyset, Info: info, Err: err})
 	})
 	err := s.report(append(outcomes, failures...))
+	explainCancellation(s.c, order.Erasure, outcomes...)
 	if s.c.Context().Err() != nil {
 		return errors.Join(s.c.Context().Err(), err)
 	}

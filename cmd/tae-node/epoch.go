@@ -92,7 +92,8 @@ func closeCommand() *cobra.Command {
 		Long: `Disable decryption under a retired epoch on this node. Its objects can still be
 rotated to the active epoch, and no keys are destroyed. Use it to find remaining
 readers before you destroy the epoch. --undo enables decryption again, and holds any
-scheduled or automatic destruction of the epoch.`,
+scheduled or automatic destruction of the epoch, on all members, until you order it
+again here with "tae-node keyset destroy".`,
 		Args: cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			epochs, err := selected.resolve(c, dir, args[0])

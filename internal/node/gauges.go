@@ -32,6 +32,7 @@ var (
 	descQuota     = prometheus.NewDesc("tae_keyset_quota_used_ratio", "Keysets under a pattern of the policy's keysets, deleted ones included, divided by its max.", []string{"pattern"}, nil)
 
 	descDestructions = prometheus.NewDesc("tae_destructions", "Planned destructions of epochs, and deletions of the keyset, by state.", []string{"keyset", "state"}, nil)
+	descCancelled    = prometheus.NewDesc("tae_cancelled_destructions", "The destructions and deletions that this node awaits, and that another member's operator has cancelled.", []string{"keyset"}, nil)
 	descPrecautions  = prometheus.NewDesc("tae_precautionary_holds", "The held destructions that a move, a restore or a recall has caused, and of whose epochs no read was refused since.", []string{"keyset"}, nil)
 	descDisabled     = prometheus.NewDesc("tae_keyset_disabled", "1 if the keyset is disabled or deleted here.", []string{"keyset"}, nil)
 	descWithdrawn    = prometheus.NewDesc("tae_keyset_withdrawn", "1 if t other members have disabled or deleted the keyset, and this node has not. It then has no quorum metrics here.", []string{"keyset"}, nil)
@@ -44,7 +45,7 @@ var (
 )
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descPrecautions, descDisabled, descWithdrawn,
+	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descCancelled, descPrecautions, descDisabled, descWithdrawn,
 		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew, descQuota} {
 		out <- d
 	}
@@ -130,9 +131,13 @@ func (g gauges) collectQuotas(out chan<- prometheus.Metric) {
 func collectRetirement(list []keysets.Status, gauge func(d *prometheus.Desc, v int, labels ...string)) {
 	counts, disabled := map[[2]string]int{{noKeyset, string(admin.DestructionHeld)}: 0}, map[string]int{noKeyset: 0}
 	precautions := map[string]int{noKeyset: 0}
+	cancelled := map[string]int{noKeyset: 0}
 	for _, k := range list {
 		if d := cmp.Or(k.Destruction, k.Deletion); d != nil && !k.AwaitsDeletion() {
 			counts[[2]string{k.Name, string(d.State)}]++
+			if len(d.CancelledBy) > 0 {
+				cancelled[k.Name]++
+			}
 		}
 		if k.Destruction != nil && k.Destruction.Precautionary {
 			precautions[k.Name]++
@@ -143,6 +148,9 @@ func collectRetirement(list []keysets.Status, gauge func(d *prometheus.Desc, v i
 	}
 	for labels, count := range counts {
 		gauge(descDestructions, count, labels[:]...)
+	}
+	for name, count := range cancelled {
+		gauge(descCancelled, count, name)
 	}
 	for name, count := range precautions {
 		gauge(descPrecautions, count, name)

@@ -2,12 +2,18 @@ package admin
 
 // DisabledAdvice replaces all advice to rotate a disabled keyset or to report on it. Such a request
 // is refused, and holds the keyset's deletion.
-const DisabledAdvice = "the keyset is disabled, and its deletion ends this epoch too; only if you mean to keep the keyset, enable it first"
+const DisabledAdvice = "the keyset is disabled, and its deletion ends this epoch too; only if you mean to keep the keyset, enable it first; " +
+	"that cancels a deletion for all members, until the same operator repeats `tae-node keyset delete`"
+
+// PartlyDeletedAdvice is for a keyset that fewer than t members have deleted. Those never take its keys
+// again, and a new epoch or a replacement needs them.
+const PartlyDeletedAdvice = "to keep its data, create a new keyset, with --members if a node is lost or stolen, and move the data there with " +
+	"`tae-client rotate --reencrypt --to-keyset` (docs/moving.md); only then delete this one on every member, with --now if one is gone"
 
 // AwaitsDeletion reports whether an epoch's destruction has stalled in a disabled keyset, which
-// gets no reports. That needs no attention. A hold, and a stall of the deletion itself, still do.
+// gets no reports. That needs no attention. A hold, a cancellation, and a stall of the deletion itself, still do.
 func (k *KeysetInfo) AwaitsDeletion() bool {
-	if !k.Disabled || k.Destruction == nil {
+	if !k.Disabled || k.Destruction == nil || len(k.Destruction.CancelledBy) > 0 {
 		return false
 	}
 	switch k.Destruction.State {

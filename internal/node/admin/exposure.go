@@ -94,6 +94,8 @@ type KeysetExposure struct {
 	// DecryptsWith names the other blocked former members if t of them, with this one, had the same
 	// epoch. Their disks then decrypt without any member, whatever the stage.
 	DecryptsWith []string `json:"decrypts_with,omitempty"`
+	// CancelledBy names the members whose cancellations stop this node's waits for those epochs.
+	CancelledBy []string `json:"cancelled_by,omitempty"`
 }
 
 // An EpochUse says what may still need some retired epochs of a keyset.
@@ -123,7 +125,8 @@ func (s Suspension) Reason() string {
 func (s Suspension) Remedy(keyset string) string {
 	cancels := ""
 	if len(s.Deleters) > 0 {
-		cancels = "which cancels its deletion on " + strings.Join(s.Deleters, ", ") + ", "
+		cancels = "which cancels its deletion on " + strings.Join(s.Deleters, ", ") +
+			" and stops it on every member until those operators repeat `tae-node keyset delete " + keyset + "`, "
 	}
 	return fmt.Sprintf("to keep its objects, run `tae-node keyset enable %s` there, %smake a pass, and disable it again; "+
 		"to give them up, run `tae-node keyset delete %[1]s` on every member", keyset, cancels)
@@ -237,6 +240,11 @@ func (e *Exposure) advice(wait time.Duration) string {
 	case StepDestroy:
 		return fmt.Sprintf("when `tae-client rotate --stores FILE` has left no object behind, run `tae-node keyset destroy --exposed-to %s --after %s`", e.Node, units.FormatDuration(wait))
 	case StepResolve:
+		if members := e.members(func(k KeysetExposure) []string { return k.CancelledBy }); members != "" {
+			cancelled := Abridge(e.Names(func(k KeysetExposure) bool { return len(k.CancelledBy) > 0 }), ", ")
+			return fmt.Sprintf("the operator of %s has cancelled a destruction in keyset %s, which stops it on every member; "+
+				"`tae-node keyset usage NAME` prints the command that orders it again", members, cancelled)
+		}
 		return fmt.Sprintf("a destruction is held or overdue in keyset %s; `tae-node keyset usage NAME` says why, and what to do", keysets)
 	case StepReach:
 		return fmt.Sprintf("start or upgrade %s, or repair its keysets; see `tae-node doctor`", e.members(func(k KeysetExposure) []string { return k.Silent }))

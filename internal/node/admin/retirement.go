@@ -45,6 +45,8 @@ type Destruction struct {
 	// WaitSeconds is the length of a running or interrupted wait, and OrderedSeconds the time since it first began.
 	WaitSeconds    float64 `json:"wait_seconds,omitempty"`
 	OrderedSeconds int64   `json:"ordered_seconds,omitempty"`
+	// CancelledBy names the other members whose cancellations stop this wait until they order it again.
+	CancelledBy []string `json:"cancelled_by,omitempty"`
 	// Command schedules it again. It lacks --dir.
 	Command string `json:"command,omitempty"`
 }

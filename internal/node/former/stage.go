@@ -71,7 +71,24 @@ func (r Record) Assess(f Facts, n Node) (k admin.KeysetExposure, ok bool) {
 		tally(&k, had, f.Reports)
 	}
 	k.Step = step(k, f)
+	if k.Step == admin.StepResolve {
+		k.CancelledBy = f.cancellers(k.Retired)
+	}
 	return k, true
+}
+
+// cancellers returns the members that stop the deletion, or else the destruction of some retired epochs.
+func (f Facts) cancellers(epochs []uint16) (members []string) {
+	if f.Deletion != nil {
+		return f.Deletion.CancelledBy
+	}
+	for _, epoch := range epochs {
+		if d := f.Retired[epoch]; d != nil {
+			members = append(members, d.CancelledBy...)
+		}
+	}
+	slices.Sort(members)
+	return slices.Compact(members)
 }
 
 func (m Member) includes(epoch uint16) bool { return epoch > 0 && epoch <= m.Epoch }
@@ -127,7 +144,7 @@ func stepOf(d *admin.Destruction) admin.ExposureStep {
 	switch {
 	case d == nil, d.State == admin.DestructionPending, d.State == admin.DestructionBlocked: // no wait has begun
 		return admin.StepDestroy
-	case d.State.NeedsOperator():
+	case d.State.NeedsOperator(), len(d.CancelledBy) > 0:
 		return admin.StepResolve
 	}
 	return admin.StepWait

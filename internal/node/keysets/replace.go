@@ -36,6 +36,9 @@ func (m *Manager) ReplaceMember(name string, who admin.Newcomer) (admin.KeysetIn
 	if err != nil {
 		return admin.KeysetInfo{}, err
 	}
+	if err := lifecycle.CheckPartlyDeleted(m.table.view(base.Keyset), base.Members[index-1:index]); err != nil {
+		return admin.KeysetInfo{}, err
+	}
 	p, err := m.replacement(base.Keyset, index, keys[0])
 	if err == nil {
 		err = checkExposure(p.replacement, who.AcceptExposure)

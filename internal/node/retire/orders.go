@@ -82,6 +82,9 @@ func (k *Keeper) schedule(ctx context.Context, orders []*order, e admin.Erasure)
 	defer k.acting.Unlock()
 	defer k.poke()
 	for _, o := range orders {
+		if self := slices.Index(o.holding.Terms.Members, k.cfg.Self); self >= 0 { // this order ends the cancellation that the poll has seen here
+			o.poll.responses[self].objections = k.evidence.of(o.target.keyset).against(o.target)
+		}
 		o.wait = newSchedule(e.After, o.poll, k.now())
 		if o.err = ctx.Err(); o.err == nil && e.KeepHold {
 			o.err = k.continueUnlessHeld(o, e.After)
@@ -103,7 +106,9 @@ func (k *Keeper) schedule(ctx context.Context, orders []*order, e admin.Erasure)
 func (k *Keeper) continueUnlessHeld(o *order, after time.Duration) error {
 	s, name := *cmp.Or(k.schedules.standing(o.target), o.wait), o.holding.Terms.Name
 	if s.Hold != "" || slices.ContainsFunc(o.poll.responses, func(m response) bool { return m.Held }) {
-		text := fmt.Sprintf("epoch %d stays held (%s); `tae-node keyset usage %s` says what to do", o.target.epoch, cmp.Or(s.Hold, "on another member"), name)
+		text := fmt.Sprintf("epoch %d stays held (%s); `tae-node keyset usage %s` says what to do; "+
+			"if nothing needs the epoch, each operator schedules it again with `tae-node keyset destroy %[3]s --epoch %[1]d --after %[4]s`",
+			o.target.epoch, cmp.Or(s.Hold, "on another member"), name, units.FormatDuration(after))
 		if o.target.whole() {
 			text = fmt.Sprintf("its deletion stays held (%s); if nothing needs the keyset, each operator schedules it again with `tae-node keyset delete %s --after %s`",
 				cmp.Or(s.Hold, "on another member"), name, units.FormatDuration(after))
@@ -125,17 +130,25 @@ func (k *Keeper) start(orders []*order) {
 		return
 	}
 	earlier := k.schedules.all()
-	var closing []*order
+	var closing, renewed []*order
 	for _, o := range orders {
 		if before := earlier[o.target]; o.wait != nil {
 			o.wait.WasOpen = k.open(o.holding, o.target) || before != nil && before.WasOpen
 			closing = append(closing, o)
 		}
+		if k.schedules.cancelled(o.target) {
+			renewed = append(renewed, o)
+			k.queueNotice(o)
+		}
 		k.schedules.set(o.target, o.wait)
 	}
 	if err := k.schedules.save(); err != nil {
 		for _, o := range orders {
-			k.schedules.set(o.target, earlier[o.target])
+			if slices.Contains(renewed, o) {
+				k.schedules.cancel(o.target)
+			} else {
+				k.schedules.set(o.target, earlier[o.target])
+			}
 			o.err = err
 		}
 		return
@@ -143,7 +156,8 @@ func (k *Keeper) start(orders []*order) {
 	k.setOpen(closing, false)
 }
 
-// cancel ends waits and sets holds. It opens a target if its wait closed it, or if reopen is set.
+// cancel replaces waits by cancellations. It opens a target if its wait closed it, or if reopen is set.
+// Enabling a keyset that this node is not deleting cancels nothing.
 func (k *Keeper) cancel(orders []*order, reopen bool) {
 	k.acting.Lock()
 	defer k.acting.Unlock()
@@ -154,12 +168,13 @@ func (k *Keeper) cancel(orders []*order, reopen bool) {
 		switch {
 		case !ok || erased(h, o.target):
 			o.err = fmt.Errorf("%w: the keys are already destroyed", admin.ErrUnknownKeyset)
-		case !o.target.whole():
-			k.schedules.set(o.target, &schedule{Hold: "cancelled or reopened by the operator"})
-		case before != nil:
+		case before != nil, !reopen:
+			k.schedules.cancel(o.target)
+			k.queueNotice(o)
+		}
+		if o.err == nil && o.target.whole() && before != nil {
 			// Nothing deletes a keyset by itself, but auto_accept could follow others who do.
 			k.holdRetired(h, "the keyset's deletion was cancelled")
-			k.schedules.set(o.target, nil)
 		}
 		if reopen || before != nil && before.WasOpen {
 			opening = append(opening, o)

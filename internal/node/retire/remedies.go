@@ -51,6 +51,7 @@ func (k *Keeper) explain(h keysets.Holding, p poll) (list []admin.Obstacle) {
 		}
 		list = append(list, entry)
 	}
+	list = append(list, a.cancelledDeletion(h.Terms.Epoch)...)
 	retired := slices.Sorted(maps.Keys(h.Retired))
 	overdue := slices.DeleteFunc(slices.Clone(retired), func(epoch uint16) bool {
 		s := k.schedules.get(target{h.Terms.Keyset, epoch})
@@ -63,6 +64,27 @@ func (k *Keeper) explain(h keysets.Holding, p poll) (list []admin.Obstacle) {
 	}
 	slices.SortStableFunc(list, func(a, b admin.Obstacle) int { return cmp.Compare(a.Epochs[0], b.Epochs[0]) })
 	return list
+}
+
+// cancelledDeletion returns an obstacle for the active epoch if some members await the keyset's deletion,
+// and others have cancelled it.
+func (a adviser) cancelledDeletion(active uint16) []admin.Obstacle {
+	o := admin.Obstacle{Epochs: []uint16{active}, Reason: "the operator has cancelled the keyset's deletion, which stops it on every member"}
+	keep := admin.Remedy{Effect: admin.Undoes, Advice: "to keep the keyset"}
+	again := admin.Remedy{Effect: admin.GivesUp, Advice: "to delete it after all"}
+	for _, m := range a.members {
+		if m.Listing.Deleting {
+			keep.Commands = append(keep.Commands, a.on([]response{m}, "delete", "--cancel")...)
+		} else if m.Listing.Cancelled {
+			o.Members = append(o.Members, m.name)
+			again.Commands = append(again.Commands, a.on([]response{m}, "delete", "--after", units.FormatDuration(m.Listing.Wait))...)
+		}
+	}
+	if len(keep.Commands) == 0 || len(again.Commands) == 0 {
+		return nil
+	}
+	o.Remedies = []admin.Remedy{keep, again}
+	return []admin.Obstacle{o}
 }
 
 // shared joins the members' obstacles. It leaves out stops where no wait is unattended.

@@ -46,6 +46,8 @@ type Wait struct {
 	After   time.Duration `json:"after_ns"`
 	WasOpen bool          `json:"was_open,omitempty"` // so a cancellation opens it again
 	Hold    string        `json:"hold,omitempty"`     // the reason, unless it is precautionary
+	// Cancelled is set, alone, if the last order was to keep the keyset. Nodes up to 0.10.0 ignore it.
+	Cancelled bool `json:"cancelled,omitempty"`
 }
 
 // A SavedWait is a Wait that a restore has found.
