@@ -247,7 +247,8 @@ func (c *Cluster) TryStart(i int) error {
 		approvals = c.state.AccessApprovals(i)
 	}
 	m.Node, err = node.New(node.Config{AccessApprovals: approvals, StrictStart: c.state.StrictStart, RequireFullChecks: fullChecks, Metrics: metrics, Audit: record, EncryptWithoutAudit: c.state.EncryptWithoutAudit, Cluster: c.state.Config, Policy: c.state.Policy(), Self: i, Key: m.Key, Sealer: sealer,
-		Wall: m.Wall, AutoAccept: c.state.AutoAccept, MinEpochAge: c.state.MinEpochAge, MinWait: c.state.MinWait, Rotation: c.state.Rotation, Backup: m.Backup, Software: "taetest", Logger: c.state.Log.Named(fmt.Sprintf("n%d", i))})
+		OrderApprovals: c.state.OrderApprovals,
+		Wall:           m.Wall, AutoAccept: c.state.AutoAccept, MinEpochAge: c.state.MinEpochAge, MinWait: c.state.MinWait, Rotation: c.state.Rotation, Backup: m.Backup, Software: "taetest", Logger: c.state.Log.Named(fmt.Sprintf("n%d", i))})
 	if err != nil {
 		return err
 	}

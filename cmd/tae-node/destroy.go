@@ -79,9 +79,11 @@ Without --after, the keys are destroyed at once. Objects still in the epoch are 
 once fewer than t nodes hold or archive its keys.
 
 Run this command on every member. A member with auto_accept follows once t members have
-destroyed the epoch and the active epoch is at least min_epoch_age old. A node with a backup
-directory first archives the epoch there, so that it can be recalled, and postpones the
-destruction if it cannot. Share backups still contain the keys too.`,
+destroyed the epoch and the active epoch is at least min_epoch_age old; with order_approvals,
+it also takes n-t+1 members.
+
+A node with a backup directory first archives the epoch there, so that it can be recalled,
+and postpones the destruction if it cannot. Share backups still contain the keys too.`,
 		Example: "  tae-node keyset destroy orders --epoch 1 --after 30d --dir /var/lib/tae\n  tae-node keyset destroy --exposed-to n4 --after 7d --dir /var/lib/tae",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && c.Flags().Changed(exposedTo) {
@@ -187,7 +189,8 @@ func deleteCommand() *cobra.Command {
 		Short: "Destroy this node's keys of a whole keyset after a wait",
 		Long: `Disable a keyset on this node, and destroy all its epochs if no member sees it used during
 the wait. Run this command on every member. The name cannot be used again, and the
-keyset's files are deleted from the backup directory.
+keyset's files are deleted from the backup directory. A member with order_approvals follows
+after destroy.min_wait, once enough members have deleted the keyset, and at least n-t+1.
 
 A permitted request to encrypt, decrypt, rotate, compute or report holds the deletion until
 you schedule it again. So does an attempt to create the keyset, by a client later than 0.9.0

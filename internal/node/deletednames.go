@@ -14,7 +14,8 @@ import (
 // Until then, the other members refuse a deleted name for this one.
 const deletedNamesEvery = 10 * time.Second
 
-// followDeletions takes over the names of the keysets that the other nodes have deleted, until ctx ends.
+// followDeletions takes over the names of the keysets that the other nodes have deleted, and with
+// order_approvals their deletions, until ctx ends.
 func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 	for {
 		select {
@@ -30,5 +31,10 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 		}
 		group.Wait()
 		n.keysets.AdoptTombstones(statuses, n.gate.Rules().Cluster.LeastThreshold())
+		byKey := map[[32]byte]*protocol.NodeStatus{}
+		for i, place := range places {
+			byKey[n.roster.Node(place).Key] = statuses[i]
+		}
+		n.keeper.FollowDeletions(ctx, byKey)
 	}
 }

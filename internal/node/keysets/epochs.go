@@ -239,5 +239,7 @@ func (m *Manager) followDestruction(id keygen.ID) {
 }
 
 func (m *Manager) followsOthers(v lifecycle.View, a *lifecycle.Attempt) bool {
-	return m.cfg.AutoAccept && lifecycle.MayFollowDestruction(v, a) && m.table.age(v.Newest.ID) >= m.cfg.MinEpochAge
+	automatic := m.cfg.AutoAccept && lifecycle.MayFollowDestruction(v, a)
+	ordered := m.cfg.OrderApprovals.MayFollowDestruction(v, a)
+	return (automatic || ordered) && m.table.age(v.Newest.ID) >= m.cfg.MinEpochAge
 }

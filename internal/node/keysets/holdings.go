@@ -16,12 +16,13 @@ type Holding struct {
 	Destroyed []uint16 // by all members
 	Erased    []uint16 // here
 	Deleted   bool     // the newest epoch is erased too
+	BeyondUse bool     // see lifecycle.OrderApprovals.AllBeyondUse
 }
 
 // Retired describes a retired epoch whose keys this node holds.
 type Retired struct {
 	Closed bool
-	Follow bool // auto_accept would destroy it, since t members have
+	Follow bool // auto_accept or order_approvals would destroy it, since enough members have
 }
 
 // Holdings describes all keysets of which this node is a member.
@@ -60,7 +61,7 @@ func (m *Manager) holdingOf(v lifecycle.View) (Holding, bool) {
 	if last == nil || v.Left() {
 		return Holding{}, false
 	}
-	h := Holding{Terms: last.Terms, Retired: map[uint16]Retired{}, Deleted: v.Deleted()}
+	h := Holding{Terms: last.Terms, Retired: map[uint16]Retired{}, Deleted: v.Deleted(), BeyondUse: m.cfg.OrderApprovals.AllBeyondUse(v)}
 	for epoch, a := range lifecycle.Retired(v) {
 		h.Retired[epoch] = Retired{Closed: a.Closed, Follow: m.followsOthers(v, a)}
 	}

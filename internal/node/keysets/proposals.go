@@ -43,6 +43,7 @@ type proposal struct {
 	replacement *protocol.Replacement   // nil unless it is for a replacement
 	joint       []*protocol.Certificate // the bases of a reshare of several epochs, or nil
 	exempt      bool                    // from the limits; see admit
+	backers     lifecycle.Backers       // nil for a proposal of this node
 }
 
 func (p *proposal) digest() string { return fmt.Sprintf("%x", p.statement.Digest()) }

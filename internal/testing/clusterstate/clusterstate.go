@@ -45,6 +45,7 @@ type State struct {
 	N, Threshold        int
 	Seed                uint64
 	AutoAccept          bool
+	OrderApprovals      int
 	Suite               protocol.Suite
 	Keyset              string
 	Members             []int // of keysets
