@@ -94,10 +94,11 @@ func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order 
 	var failures []operator.Outcome
 	epochs, skipped := map[string][]uint16{}, false
 	batch := admin.Batch{Order: order.Erasure}
+	given := operator.BulkOrder{Erasure: order.Erasure, ExposedTo: s.c.Flag(exposedTo).Value.String(), IgnoreStores: s.flag(ignoreStores)}
 	for _, t := range targets {
 		plan := operator.Destruction{Epochs: t.epochs}
 		if !order.Cancel {
-			plan = operator.PlanDestruction(t.name, t.epochs, t.use, t.silent, s.flag(ignoreStores))
+			plan = operator.PlanDestruction(t.name, t.epochs, t.use, t.silent, given)
 		}
 		for _, warning := range plan.Warnings {
 			out.warnf(t.name, "keyset %s: %s", t.name, warning)

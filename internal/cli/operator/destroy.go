@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -17,12 +19,43 @@ type Destruction struct {
 	Notes    []string // why others stay open and need nothing
 }
 
+// A BulkOrder is a destruction by pattern, or with ExposedTo of a former member's epochs.
+type BulkOrder struct {
+	admin.Erasure
+	ExposedTo    string
+	IgnoreStores bool
+}
+
+// only returns the command that gives the order for some epochs of one keyset. Repeating a whole pattern
+// would also end the holds that other keysets have got since.
+func (o BulkOrder) only(keyset string, epochs []uint16) string {
+	words := []string{"tae-node", "keyset", "destroy", keyset, "--after", units.FormatDuration(o.After)}
+	if o.Now {
+		words = append(words, "--now")
+	}
+	if o.ExposedTo != "" {
+		return "`" + shellwords.Join(append(words, "--exposed-to", o.ExposedTo)...) + "`"
+	}
+	text := fmt.Sprintf("`%s --epoch %d`", shellwords.Join(words...), epochs[0])
+	if len(epochs) > 1 {
+		text += ", and the same for " + epochList(epochs[1:])
+	}
+	return text
+}
+
+// override says how the command of only closes an epoch that is still in use.
+func (o BulkOrder) override() string {
+	if o.ExposedTo != "" {
+		return "adding --ignore-stores overrides this"
+	}
+	return "running that sooner overrides this"
+}
+
 // PlanDestruction leaves open the epochs that a store is known to use, since closing them would stop
 // its reads, and those of a disabled keyset, in which no read could stop the destruction. With
-// ignoreStores it only warns of those, as it does of less certain evidence: a reporter or a single
+// IgnoreStores it only warns of those, as it does of less certain evidence: a reporter or a single
 // member could otherwise keep a stolen share alive. silent are the members that did not respond.
-func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent []string, ignoreStores bool) Destruction {
-	const repeat = "then repeat this command; --ignore-stores overrides this"
+func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent []string, order BulkOrder) Destruction {
 	plan := Destruction{Epochs: slices.Clone(epochs)}
 	selected := func(used []uint16) []uint16 {
 		return slices.DeleteFunc(slices.Clone(used), func(epoch uint16) bool { return !slices.Contains(epochs, epoch) })
@@ -32,14 +65,16 @@ func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent 
 		stores = nil // s covers their epochs, and the pass that they advise would leave the keyset out
 		switch unclean := selected(s.Epochs); {
 		case len(unclean) == 0:
-		case ignoreStores:
+		case order.IgnoreStores:
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; any objects in %s are lost with the keys", s.Reason(), epochList(unclean)))
 		case s.Deleting:
 			plan.leaveOpen(unclean)
-			plan.Notes = append(plan.Notes, fmt.Sprintf("left %s to the keyset's deletion; if you cancel that, make a pass and repeat this command", epochList(unclean)))
+			plan.Notes = append(plan.Notes, fmt.Sprintf("left %s to the keyset's deletion; if you cancel that, make a pass and run %s",
+				epochList(unclean), order.only(keyset, unclean)))
 		default:
 			plan.leaveOpen(unclean)
-			plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; %s, and loses any such objects", epochList(unclean), s.Reason(), s.Remedy(keyset), repeat))
+			plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; after a pass, run %s; %s, and loses any such objects",
+				epochList(unclean), s.Reason(), s.Remedy(keyset), order.only(keyset, unclean), order.override()))
 		}
 	}
 	for _, store := range stores {
@@ -47,13 +82,13 @@ func PlanDestruction(keyset string, epochs []uint16, use admin.EpochUse, silent 
 		if len(store.Epochs) == 0 {
 			continue
 		}
-		if !store.Certain || ignoreStores {
+		if !store.Certain || order.IgnoreStores {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s; reads of any that remain fail once the epoch is closed, so %s", store.Reason, store.Remedy()))
 			continue
 		}
 		plan.leaveOpen(store.Epochs)
-		plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; %s, and stops the reads of those objects",
-			epochList(store.Epochs), store.Reason, store.Remedy(), repeat))
+		plan.Skipped = append(plan.Skipped, fmt.Errorf("skipped %s: %s; %s; then run %s; %s, and stops the reads of those objects",
+			epochList(store.Epochs), store.Reason, store.Remedy(), order.only(keyset, store.Epochs), order.override()))
 	}
 	if len(epochs) > 0 && len(silent) > 0 {
 		plan.Warnings = append(plan.Warnings, "no report from "+strings.Join(silent, ", ")+", which may remember other stores")

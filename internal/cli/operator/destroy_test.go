@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -37,7 +38,7 @@ func TestPlanDestruction(t *testing.T) {
 		"awaits deletion, in use":     {suspended: deleting, uses: certain, want: []uint16{2}, notes: 1},
 		"awaits deletion, overridden": {suspended: deleting, ignore: true, want: []uint16{1, 2}, warnings: 1},
 	} {
-		got := PlanDestruction("k", []uint16{1, 2}, admin.EpochUse{InUse: c.uses, Suspended: c.suspended}, c.silent, c.ignore)
+		got := PlanDestruction("k", []uint16{1, 2}, admin.EpochUse{InUse: c.uses, Suspended: c.suspended}, c.silent, BulkOrder{IgnoreStores: c.ignore})
 		if !slices.Equal(got.Epochs, c.want) || len(got.Skipped) != c.skipped || len(got.Warnings) != c.warnings || len(got.Notes) != c.notes {
 			t.Errorf("%s: got %+v, want %+v", name, got, c)
 		}
@@ -63,9 +64,27 @@ func TestDisabledKeysetsAreSparedByAnOlderNode(t *testing.T) {
 	} {
 		c.newest.Epoch = 2
 		uses := UsesByStatus(&admin.NodeStatus{Node: "n1", Keysets: []admin.KeysetInfo{{Epoch: 1, Disabled: c.newest.Disabled}, c.newest}})
-		got := PlanDestruction("k", []uint16{1}, uses[""], nil, false)
+		got := PlanDestruction("k", []uint16{1}, uses[""], nil, BulkOrder{})
 		if len(got.Epochs) != c.closed || len(got.Skipped) != c.skipped || len(got.Notes) != c.notes {
 			t.Errorf("%s: got %+v, want %+v", name, got, c)
+		}
+	}
+}
+
+func TestAdviceNamesOnlyWhatWasSkipped(t *testing.T) {
+	for exposedTo, want := range map[string]string{
+		"":   "`tae-node keyset destroy k --after 7d --epoch 2`, and the same for epoch 3;",
+		"n4": "`tae-node keyset destroy k --after 7d --exposed-to n4`;",
+	} {
+		for _, use := range []admin.EpochUse{
+			{InUse: []admin.StoreUse{{Epochs: []uint16{2, 3}, Certain: true}}},
+			{Suspended: &admin.Suspension{Epochs: []uint16{2, 3}}},
+		} {
+			order := BulkOrder{Erasure: admin.Erasure{After: 7 * 24 * time.Hour}, ExposedTo: exposedTo}
+			got := PlanDestruction("k", []uint16{1, 2, 3}, use, nil, order).Skipped[0].Error()
+			if !strings.Contains(got, want) || strings.Contains(got, "repeat") {
+				t.Errorf("got %q, want %q and no repetition", got, want)
+			}
 		}
 	}
 }
