@@ -143,6 +143,10 @@ func compareAccess(n nodeState, next access.Document, skip bool, now time.Time) 
 	for _, denial := range policy.Denials(next.Parsed, files.Policy) {
 		r.Warnings = append(r.Warnings, denial+"; that stays so here, but other nodes may admit it")
 	}
+	if signer.OutranksRecovery(next.Version) {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("serial %d is far above the Unix time, %d, which a later recovery takes as its serial; a node that returns "+
+			"would then bring this version back, with any client that was revoked; use the Unix time, unless a higher serial has been approved", next.Serial, signer.Now))
+	}
 	if n.history.Overridden && !signer.FollowsAdvice(next.Version) {
 		r.Warnings = append(r.Warnings, "this node serves by `tae-node keyset serve`, so a node that returns may bring a later version back. "+signer.RecoveryAdvice(next.Version))
 	}

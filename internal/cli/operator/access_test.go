@@ -84,6 +84,8 @@ func TestWarningsBeforeApproval(t *testing.T) {
 		"after keyset serve":          {overridden, unchanged, false, "Write `serial: 1800000000`"},
 		"a small skip":                {overridden, accessVersion(t, 9, writingShop), true, "Write `serial: 1800000000`"},
 		"as advised":                  {overridden, accessVersion(t, 1_799_999_000, writingShop), true, ""},
+		"a date":                      {removed, accessVersion(t, 2027011501, writingShop), true, "far above the Unix time, 1800000000"},
+		"a clock that is ahead":       {removed, accessVersion(t, 1_800_003_600, writingShop), true, ""},
 		"a rival in force":            {func(n *nodeState) { n.status.Members[2].InForce = otherVersion(7) }, unchanged, false, "n3 has version 7 (09000000) in force"},
 		"a node behind":               {func(n *nodeState) { n.status.Members[2].InForce = otherVersion(6) }, unchanged, false, ""},
 		"a node ahead with this file": {func(n *nodeState) { n.status.Members[2] = agreeing(unchanged).Members[2] }, unchanged, false, ""},

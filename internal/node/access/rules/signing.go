@@ -9,6 +9,8 @@ import (
 // is so far below the highest serial that no mistake uses them up.
 const MaxSkip uint64 = 1e10
 
+const day = 24 * 60 * 60 // in seconds
+
 // A Signer is a node whose operator is about to approve a file.
 type Signer struct {
 	InForce, Waiting Version
@@ -60,9 +62,14 @@ func (s Signer) RecoveryAdvice(next Version) string {
 // FollowsAdvice reports whether next has its serial from RecoveryAdvice of the last day. Repeating the
 // advice would then give each operator another serial.
 func (s Signer) FollowsAdvice(next Version) bool {
-	const day = 24 * 60 * 60
 	skips := s.Skip && next.Serial > s.InForce.Serial+1 // the version in force may be from a recovery of that day too
 	return skips && int64(next.Serial) >= s.Now-day
+}
+
+// OutranksRecovery reports whether next skips to a serial far above the Unix time, such as a date. A later
+// recovery by RecoveryAdvice could then have a lower one.
+func (s Signer) OutranksRecovery(next Version) bool {
+	return next.Serial > s.InForce.Serial+1 && int64(next.Serial) > s.Now+day
 }
 
 // CutOff reports whether next would take away all rights on a keyset with threshold t.
