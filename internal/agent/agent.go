@@ -73,6 +73,8 @@ type Config struct {
 	// VaultEncrypts has Vault make the results of encrypt and datakey, and rewrap its own values,
 	// so that callers that still use Vault can read them. It needs SetVault before Serve.
 	VaultEncrypts bool
+	// CreateWait is how long the creation of a key is repeated while a node is down, within Timeout.
+	CreateWait time.Duration
 }
 
 // An Agent answers transit's API. It is safe for concurrent use.
@@ -92,6 +94,8 @@ type Agent struct {
 	vaultFaults rate.Sometimes                    // thins out their log lines
 	otherMounts mountSet
 
+	waitingCreations atomic.Int64 // see createKeyset
+
 	mu        sync.Mutex
 	known     map[string]*client.KeysetInfo // keysets that exist; nothing else gets in
 	vaultUses map[string]*vaultUse          // only of known keysets
@@ -102,6 +106,12 @@ func New(c Config) (*Agent, error) {
 	defaults(&c)
 	if c.MaxBody < 1024 || c.MaxBatch < 1 || c.InFlight < 1 || c.Queue < 1 || c.MaxMemory < 1024 || c.Timeout <= 0 || c.Grace < 0 {
 		return nil, errors.New("agent: limits must be positive, and sizes at least 1 KiB")
+	}
+	if c.CreateWait < 0 {
+		return nil, errors.New("--create-wait must not be negative")
+	}
+	if c.CreateWait > 0 && c.InFlight < placesPerWaitingCreation {
+		return nil, fmt.Errorf("--create-wait requires --in-flight %d or more", placesPerWaitingCreation)
 	}
 	for _, r := range c.Mount {
 		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '/') {

@@ -5,10 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cluster/serving"
+)
+
+const (
+	createAgainAfter = 500 * time.Millisecond
+	// A creation keeps its place among Config.InFlight while it waits, so only a few may. Sign-ups
+	// would otherwise crowd out decryptions, which do not need the node that is down.
+	placesPerWaitingCreation = 8
 )
 
 // createKey has the nodes create the keyset behind a key name. The operators fix its terms, so the
@@ -22,7 +30,7 @@ func (a *Agent) createKey(ctx context.Context, c *call) answer {
 		return answer{err: err}
 	}
 	keyset := a.handleOf(name).Name()
-	_, err := a.client().CreateKeyset(ctx, keyset)
+	err := a.createKeyset(ctx, keyset)
 	if errors.Is(kindOf(err), client.ErrDenied) || errors.Is(err, client.ErrFeature) {
 		err = fmt.Errorf("%w: %v\nan operator can create it with tae-node keyset, or let this client do so (docs/tenants.md)", errMethod, err)
 	}
@@ -31,6 +39,32 @@ func (a *Agent) createKey(ctx context.Context, c *call) answer {
 	}
 	a.states.forget(keyset)
 	return a.readKey(ctx, c)
+}
+
+// createKeyset repeats a creation for Config.CreateWait while it lacks a node.
+func (a *Agent) createKeyset(ctx context.Context, keyset string) error {
+	end := time.Now().Add(a.cfg.CreateWait)
+	_, err := a.client().CreateKeyset(ctx, keyset)
+	if !errors.Is(err, client.ErrQuorum) {
+		return err
+	}
+	defer a.waitingCreations.Add(-1)
+	if a.waitingCreations.Add(1) > int64(a.cfg.InFlight/placesPerWaitingCreation) {
+		return err
+	}
+	for errors.Is(err, client.ErrQuorum) && time.Now().Before(end) {
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(createAgainAfter):
+		}
+		_, next := a.client().CreateKeyset(ctx, keyset)
+		if next != nil && ctx.Err() != nil {
+			return err // which names the node
+		}
+		err = next
+	}
+	return err
 }
 
 // holdDeletion passes on a request to create a key whose keyset exists but is disabled, since that

@@ -138,6 +138,7 @@ With --watch-files, the tokens and certificates need no signal.`,
 	fl.IntVar(&f.cfg.MaxBatch, "max-batch", 0, "maximum number of items in a batch (default: as many as fit in a request)")
 	fl.Int64Var(&f.cfg.MaxMemory, "max-memory", agent.DefaultMaxMemory, "memory that large requests share; further ones wait")
 	cli.AcceptSizes(fl.Lookup("max-memory"))
+	fl.DurationVar(&f.cfg.CreateWait, "create-wait", 0, "how long the creation of a key waits for a node that is down, within --timeout; an eighth of --in-flight may wait")
 	fl.IntVar(&f.cfg.InFlight, "in-flight", agent.DefaultInFlight, "maximum concurrent requests; further ones wait")
 	fl.IntVar(&f.cfg.Queue, "queue", agent.DefaultQueue, "maximum waiting requests; further ones get status 429")
 	return c
