@@ -3,6 +3,7 @@ package former
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/node/admin"
@@ -105,5 +106,20 @@ func TestStages(t *testing.T) {
 	}
 	if k, _ := replaced.Assess(own(nil), nodeOf(4)); fmt.Sprint(k.Retired) != "[2]" {
 		t.Errorf("got the epochs %v to destroy, want only 2", k.Retired)
+	}
+}
+
+func TestCancellationStopsEviction(t *testing.T) {
+	stopped := &admin.Destruction{State: admin.DestructionPostponed, CancelledBy: []string{"n2"}}
+	for name, f := range map[string]Facts{
+		"destruction": {Terms: termsOf(2, 3, 5), Retired: map[uint16]*admin.Destruction{1: stopped, 2: stopped}},
+		"deletion":    {Terms: termsOf(2, 2, 5), Deletion: stopped},
+	} {
+		k, _ := replaced.Assess(f, nodeOf(4))
+		e := admin.Exposure{Key: "k", Keysets: []admin.KeysetExposure{k}}
+		e.Advise(0)
+		if e.Step != admin.StepResolve || !strings.Contains(e.Advice, "the operator of n2 has cancelled") {
+			t.Errorf("%s: got %s: %s, want the cancellation of n2", name, e.Step, e.Advice)
+		}
 	}
 }

@@ -10,7 +10,7 @@ type OrderApprovals int
 
 // MayJoin reports whether enough members back a proposal. The limits of auto_accept apply besides.
 //
-// Rule NEW_KEYS: a reshare, a refresh or a replacement hands out shares of existing keys, which a
+// A reshare, a refresh or a replacement hands out shares of existing keys, which a
 // stolen identity must not get without this node's operator.
 func (o OrderApprovals) MayJoin(p Proposal, backers Backers) bool {
 	newKeys := p.Base == nil || p.Terms.Epoch > p.Base.Epoch

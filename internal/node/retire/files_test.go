@@ -62,6 +62,18 @@ func TestFrozenFormats(t *testing.T) {
 	}
 }
 
+func TestFrozenCancellation(t *testing.T) {
+	frozen, ss := fixture(t, "schedules-v1-cancelled.json"), openFrozen(t).schedules
+	if !ss.decode(frozen) || !ss.cancelled(target{frozenKeyset, usage.AllEpochs}) {
+		t.Fatal("the cancellation was not read")
+	}
+	must(t, ss.save())
+	got, err := ss.records.Read(ScheduleFile)
+	if err != nil || !bytes.Equal(got.Expose(), frozen) {
+		t.Errorf("got %s, %v", got.Expose(), err)
+	}
+}
+
 func TestFrozenDismissal(t *testing.T) {
 	frozen := fixture(t, "usage-v1-dismissed.json")
 	var r usage.Record
