@@ -8,7 +8,7 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// The sign-ups of docs/tenants.md run as written. TestLife runs its erasure.
+// The sign-ups and the suspension of docs/tenants.md run as written. TestLife runs its erasure.
 func TestTenantsGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
@@ -21,6 +21,12 @@ func TestTenantsGuide(t *testing.T) {
 	}
 	s.operate(allow[1])
 	s.operate(section("## Sign up a tenant")...)
+
+	const encrypt = `curl -s -o /dev/null -w '%{http_code}' --unix-socket transit.sock -d '{"plaintext":"eA=="}' http://agent/v1/transit/encrypt/tenant-7f3a`
+	s.operate(section("## Suspend a tenant")...)
+	s.Await("shop", encrypt+" | grep -x 403")
+	s.operate(allow[1])
+	s.Await("shop", encrypt+" | grep -x 200")
 
 	outage := section("## While a node is down")
 	refill, claim := outage[0], outage[1]
