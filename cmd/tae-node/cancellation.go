@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,8 +21,8 @@ func explainCancellation(c *cobra.Command, order admin.Erasure, outcomes ...oper
 	if len(kept) == 0 {
 		return
 	}
-	fmt.Fprintln(cli.Notes(c), "the cancellation stops every member's wait until you order it again here with --after; "+
-		"it can be lost with this node, so cancel on every member")
+	cli.Warnf(c.ErrOrStderr(), "--cancel stops every member's wait until you order it again here with --after; "+
+		"run it on every member, since it can be lost with this node")
 	others, err := admin.Look(c.Context(), c.Flag("dir").Value.String(), 0)
 	if err != nil {
 		cli.Warnf(c.ErrOrStderr(), "cannot tell which members still refuse to decrypt: %v", err)

@@ -336,6 +336,21 @@ groups:
           summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is held; unless the epoch was reopened, any reads of it are failing now
           remedy: To reopen the epoch, run tae-node keyset close {{ or $labels.keyset "NAME" }} --epoch N --undo on every member. tae-node doctor names the client and prints the commands. Rotate its store, then schedule the destruction again.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#a-destruction-is-held
+      - alert: TaeDestructionCancelled
+        expr: |-
+          label_replace(label_replace(sum without () (count without (keyset) (label_replace(
+              max by (keyset) (tae_cancelled_destructions) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
+              max by (keyset) (tae_cancelled_destructions) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
+              max by (keyset) (tae_cancelled_destructions) > 0,
+          "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: A destruction of keys of {{ with $labels.keyset }}{{ . }}{{ else }}each of {{ $value }} keysets{{ with $labels.family }} of the family {{ . }}{{ end }}{{ end }} is stopped, since only some operators have cancelled it
+          remedy: tae-node doctor on a waiting node names them. To keep the keys, cancel on every member; to erase them, those operators give their order again.
+          runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#only-some-operators-have-cancelled
       - alert: TaeHoldUnacknowledged
         expr: |-
           label_replace(label_replace(sum without () (count without (keyset) (label_replace(

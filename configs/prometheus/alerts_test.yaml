@@ -416,3 +416,15 @@ tests:
       - expr: max_over_time(ALERTS{alertstate="firing",file!=""}[15m]) # at no time
         eval_time: 15m
         exp_samples: []
+
+  - name: a cancellation by only some operators warns, unless the others soon follow
+    interval: 1m
+    input_series:
+      - {series: 'tae_cancelled_destructions{instance="n2",keyset="stopped"}', values: 1x20}
+      - {series: 'tae_cancelled_destructions{instance="n3",keyset="stopped"}', values: 1x20}
+      - {series: 'tae_cancelled_destructions{instance="n2",keyset="just-now"}', values: _x10 1x10}
+    promql_expr_test:
+      - expr: count by (keyset) (ALERTS{alertname="TaeDestructionCancelled",alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{keyset="stopped"}', value: 1}

@@ -16,7 +16,9 @@ func TestPreviousMembersObeyCancellation(t *testing.T) {
 	install := func(version string) {
 		p.c.StopNode(1)
 		p.c.SetProgram(1, filepath.Join(version, "tae-node"))
-		s.Resume(1)
+		s.Check(p.c.StartNode(1))
+		s.Check(p.c.AwaitNode(t.Context(), 1))
+		s.AwaitKeysets("c/n1", 2, func(k admin.KeysetInfo) bool { return k.Serving })
 	}
 	for _, name := range []string{"default", "tenant"} {
 		k, err := p.c.EnsureKeyset(t.Context(), name)
