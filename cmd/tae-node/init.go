@@ -66,6 +66,7 @@ type initOptions struct {
 	ops                      string
 	auditBytes               int64
 	accessApprovals          int
+	orderApprovals           int
 	watchConfig              bool
 	requireFullChecks        bool
 	ensure, json             bool
@@ -103,6 +104,7 @@ written again. A difference fails and is shown; settings without a flag are not 
 	})
 	f.StringVar(&o.ops, "ops", "", "set ops, the `HOST:PORT` that serves metrics and health checks without authentication")
 	f.IntVar(&o.accessApprovals, "access-approvals", 0, "set access_approvals, the number of operators who must approve a file of clients and rights for all nodes")
+	f.IntVar(&o.orderApprovals, "order-approvals", 0, "set order_approvals, the number of operators whose orders the node follows; requires --destroy-min-wait")
 	f.BoolVar(&o.watchConfig, "watch-config", false, "set watch_config, so that the node loads a changed policy or cluster file without SIGHUP")
 	f.BoolVar(&o.requireFullChecks, "require-full-checks", false, "set require_full_checks for all keysets, so that the node refuses to encrypt for clients without full checks")
 	f.BoolVar(&o.ensure, "ensure", false, "succeed if the node already exists with these settings, and say whether anything changed")
@@ -181,6 +183,9 @@ func (o *initOptions) check() error {
 	if err := config.CheckApprovals(o.accessApprovals, false); err != nil {
 		return fmt.Errorf("--access-approvals: %w", err)
 	}
+	if err := config.CheckOrderApprovals(o.orderApprovals, o.minWait); err != nil {
+		return fmt.Errorf("--order-approvals: %w", err)
+	}
 	return o.checkBackup()
 }
 
@@ -204,6 +209,7 @@ func (o *initOptions) settings() config.Node {
 		WatchConfig: o.watchConfig,
 
 		AccessApprovals: o.accessApprovals,
+		OrderApprovals:  o.orderApprovals,
 	}
 	if o.requireFullChecks {
 		settings.RequireFullChecks = []string{config.AnyKeyset}
@@ -256,6 +262,8 @@ func (o *initOptions) checkKeptConfig() error {
 	switch {
 	case o.ensure:
 		return setup.CheckSettings(o.dir, o.settings())
+	case o.orderApprovals != 0:
+		return exit.With(exit.Usage, errors.New("--order-approvals applies only to a new node.yaml; in an existing one, set order_approvals"))
 	case o.minWait > 0:
 		return exit.With(exit.Usage, errMinWait)
 	case o.watchConfig:

@@ -70,6 +70,7 @@ func memberSettings(n *config.Node) []memberSetting {
 		{"rotation.keysets", strings.Join(r.Keysets, ", "), len(r.Keysets) > 0},
 		{"min_epoch_age", units.FormatDuration(n.EpochAge()), n.MinEpochAge != nil},
 		{"access_approvals", fmt.Sprint(n.AccessApprovals), n.AccessApprovals > 0},
+		{"order_approvals", fmt.Sprint(n.OrderApprovals), n.OrderApprovals > 0},
 		{"require_full_checks", "['" + strings.Join(n.RequireFullChecks, "', '") + "']", len(n.RequireFullChecks) > 0},
 	} {
 		if refinement.set {

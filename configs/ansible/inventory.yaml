@@ -28,6 +28,8 @@ tae_nodes:
       require_full_checks: ["*"]
       # So many operators approve tae_access_file. Nodes that exist need a restart before it is approved.
       # access_approvals: 2
+      # So many operators create and rotate keysets for all nodes; see docs/operations.md#orders-by-some-operators.
+      # order_approvals: 2
       # Metrics, given a variable private_ip for each host; see docs/operations/monitoring.md.
       # ops: "{{ private_ip }}:9770"
       # Unattended rotation, which also needs the client rotator and its service; see docs/rotation.md.

@@ -48,6 +48,9 @@ type Node struct {
 	// How many operators must approve a file of clients and rights, which then applies on this node in place
 	// of those in its own files. It must be at least the threshold of every keyset, and the same on all nodes.
 	AccessApprovals int `yaml:"access_approvals,omitempty"`
+	// How many operators must order a new keyset or epoch before this node follows them: 2 to 64, or the keyset's threshold
+	// if that is higher. A destruction or deletion also takes at least n-t+1, and is followed after destroy.min_wait, which must be set.
+	OrderApprovals int `yaml:"order_approvals,omitempty"`
 	// After every start, serves nothing until enough members have confirmed that this node's state is
 	// current. Use it on machines that may be restored from snapshots.
 	StrictStart bool `yaml:"strict_start,omitempty"`
@@ -242,6 +245,9 @@ func (n *Node) check(file string) error {
 	if err := CheckApprovals(n.AccessApprovals, n.InsecureThresholdOne); err != nil {
 		return fail(file, "access_approvals: %v", err)
 	}
+	if err := CheckOrderApprovals(n.OrderApprovals, time.Duration(n.Destroy.MinWait)); err != nil {
+		return fail(file, "order_approvals: %v", err)
+	}
 	if err := n.Backup.Check(); err != nil {
 		return fail(file, "%v", err)
 	}
@@ -262,13 +268,25 @@ func (n *Node) check(file string) error {
 // Settings returns all settings and their origins. defaults has the defaults that other
 // packages define, by the name of the setting.
 func (n *Node) Settings(defaults map[string]string) []Setting {
-	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "access_approvals": "none", "require_full_checks": "none", "rotation.period": "none", "rotation.keysets": "all",
+	all := map[string]string{"min_epoch_age": DefaultMinEpochAge.String(), "log_level": "info", "ops": "none", "access_approvals": "none", "order_approvals": "none", "require_full_checks": "none", "rotation.period": "none", "rotation.keysets": "all",
 		"rotation.destroy_after": "none", "rotation.reporters": "none", "rotation.close_after": "none", "destroy.min_wait": "none", "backup.dir": "none", "backup.recipients": "none", "backup.keep": "forever"}
 	if n.Rotation.DestroyAfter != 0 {
 		all["rotation.close_after"] = n.Rotation.OpenFor().String()
 	}
 	maps.Copy(all, defaults)
 	return settings(n, n.from, NodeVariables, all)
+}
+
+// CheckOrderApprovals checks the setting order_approvals, which is 0 if it is off.
+func CheckOrderApprovals(count int, minWait time.Duration) error {
+	switch {
+	case count == 0:
+	case count < 2 || count > 64:
+		return errors.New("must be 2 to 64")
+	case minWait <= 0:
+		return errors.New("requires destroy.min_wait (--destroy-min-wait of init), such as 7d, during which this node's operator can cancel an erasure")
+	}
+	return nil
 }
 
 // CheckApprovals checks the setting access_approvals, which is 0 if it is off.

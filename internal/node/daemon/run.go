@@ -207,7 +207,7 @@ func Run(ctx context.Context, o Options) error {
 	d.cfg = node.Config{Metrics: metrics, Cluster: cluster, Policy: loaded.Files.Policy, Self: self, Key: key, Sealer: sealer, AutoAccept: cfg.AutoAccept, MinEpochAge: cfg.EpochAge(),
 		MinWait: time.Duration(cfg.Destroy.MinWait), Rotation: cfg.Rotation, Backup: backupConfig(o.Dir, cfg), RequireFullChecks: cfg.RequireFullChecks,
 		Audit: record, EncryptWithoutAudit: cfg.Audit.EncryptWithout, AllowOne: cfg.InsecureThresholdOne, StrictStart: cfg.StrictStart, Software: o.Software, Logger: o.Logger, Operations: o.Operations,
-		AccessApprovals: cfg.AccessApprovals, EnforceAccess: d.enforceVersion}
+		AccessApprovals: cfg.AccessApprovals, OrderApprovals: cfg.OrderApprovals, EnforceAccess: d.enforceVersion}
 	if d.node, err = node.New(d.cfg); err != nil {
 		return err
 	}

@@ -54,6 +54,9 @@ func CheckSettings(dir string, want config.Node) error {
 	if want.AccessApprovals != 0 {
 		d.Compare("access_approvals", fmt.Sprint(found.AccessApprovals), fmt.Sprint(want.AccessApprovals))
 	}
+	if want.OrderApprovals != 0 {
+		d.Compare("order_approvals", fmt.Sprint(found.OrderApprovals), fmt.Sprint(want.OrderApprovals))
+	}
 	if want.WatchConfig {
 		d.Compare("watch_config", fmt.Sprint(found.WatchConfig), "true")
 	}

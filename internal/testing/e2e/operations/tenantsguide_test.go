@@ -23,10 +23,9 @@ func TestTenantsGuide(t *testing.T) {
 	s.operate(section("## Sign up a tenant")...)
 
 	const encrypt = `curl -s -o /dev/null -w '%{http_code}' --unix-socket transit.sock -d '{"plaintext":"eA=="}' http://agent/v1/transit/encrypt/tenant-7f3a`
+	s.Await("shop", encrypt+" | grep -x 200")
 	s.operate(section("## Suspend a tenant")...)
 	s.Await("shop", encrypt+" | grep -x 403")
-	s.operate(allow[1])
-	s.Await("shop", encrypt+" | grep -x 200")
 
 	outage := section("## While a node is down")
 	refill, claim := outage[0], outage[1]
