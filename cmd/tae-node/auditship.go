@@ -19,7 +19,8 @@ func auditShipCommand() *cobra.Command {
 gzipped objects; none is ever replaced or deleted. The service tae-audit-ship runs this.
 
 Entries count as shipped once rclone reports their object's transfer. On S3, the key needs
-only the right to add objects. On a disk, the folder of the earlier shipments must exist.
+only the right to add objects. On a disk, the folder of the earlier shipments must exist, or
+the hidden file .tae-audit-*, which a collector that empties the directory must leave.
 
 DIR/shipped records how far shipping has got. Once it exists, the node reports what is
 unshipped, so delete it when you stop shipping. To move to other storage, also under the

@@ -21,7 +21,7 @@ func TestIntegrationReleasedShipmentContinues(t *testing.T) {
 		if out, err := ship.CombinedOutput(); err != nil {
 			f.Fatalf("%v\n%s", err, out)
 		}
-		f.glob("shipped/n1/*", 1)
+		f.glob("shipped/n1/[^.]*", 1)
 		f.glob("shipped/n1/*/*.jsonl.gz", 3)
 		f.run(0, "tae-node", "audit", "verify", "shipped")
 	})

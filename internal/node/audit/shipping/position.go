@@ -40,6 +40,8 @@ type position struct {
 	Head    string `json:"head"`
 	// Broken is when a shipment last found that the log does not continue what was shipped.
 	Broken time.Time `json:"broken,omitzero"`
+	// Marker is the hidden file by which the remote is recognized once a collector has emptied it.
+	Marker string `json:"marker,omitempty"`
 }
 
 const labelRemote = "tae/v1/audit/remote"

@@ -3,6 +3,7 @@ package shipping
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 
 // exitNoDirectory is rclone's exit code for a directory that does not exist.
 const exitNoDirectory = 3
+
+const markerPrefix = ".tae-audit-"
 
 // logSettings begin the names of the variables with which rclone would report elsewhere or less, or refuse --log-level.
 var logSettings = []string{"RCLONE_LOG_", "RCLONE_SYSLOG", "RCLONE_DUMP", "RCLONE_QUIET=", "RCLONE_VERBOSE=", "RCLONE_PROGRESS=", "RCLONE_USE_JSON_LOG="}
@@ -100,8 +103,28 @@ func reportsCopy(messages, object string, log io.Writer) (copied bool) {
 	return copied
 }
 
-// HasLost looks only at storage with real directories. In a bucket, a folder ends when its last object expires.
-func (r *rclone) HasLost(ctx context.Context, folder string) (bool, error) {
+func (r *rclone) HasLost(ctx context.Context, folder, marker string) (bool, error) {
+	names, listed, err := r.list(ctx)
+	return listed && !names[folder+"/"] && !names[marker], err
+}
+
+// Mark never writes a name twice: if the copies were moved to a new disk, the old marker may lie in its bare mount point.
+func (r *rclone) Mark(ctx context.Context, marker string) string {
+	if names, listed, _ := r.list(ctx); !listed || names[marker] { // list logs rclone's errors
+		return marker
+	}
+	name := markerPrefix + rand.Text()
+	cmd := r.command(ctx, "rcat", "--", r.root+name)
+	cmd.Stdin = strings.NewReader("tae-node audit ship recognizes this directory by this file. Leave it here.\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		fmt.Fprintf(r.log, "%swarning: cannot write %s to the remote, so shipping stops if its folders are moved away\n", out, name)
+	}
+	return name
+}
+
+// list returns the names at the root, those of folders with a slash. It lists only storage with real
+// directories. In a bucket, a folder ends when its last object expires.
+func (r *rclone) list(ctx context.Context) (names map[string]bool, listed bool, err error) {
 	var backend struct {
 		Features struct{ BucketBased, CanHaveEmptyDirectories bool }
 	}
@@ -114,15 +137,19 @@ func (r *rclone) HasLost(ctx context.Context, folder string) (bool, error) {
 	}
 	if err != nil {
 		fmt.Fprint(r.log, messages.String())
-		return false, fmt.Errorf("rclone backend features: %w; the next shipment tries again", err)
+		return nil, false, fmt.Errorf("rclone backend features: %w; the next shipment tries again", err)
 	}
 	if backend.Features.BucketBased || !backend.Features.CanHaveEmptyDirectories {
-		return false, nil
+		return nil, false, nil
 	}
-	folders, err := r.command(ctx, "lsf", "--dirs-only", "--dir-slash=false", "--format=p", "--", r.root).Output()
+	listing, err := r.command(ctx, "lsf", "--dir-slash=true", "--format=p", "--", r.root).Output()
 	if err != nil { // an account that may only add files cannot list, and the upload reports any other fault
 		var failure *exec.ExitError
-		return errors.As(err, &failure) && failure.ExitCode() == exitNoDirectory, nil
+		return nil, errors.As(err, &failure) && failure.ExitCode() == exitNoDirectory, nil
 	}
-	return !slices.Contains(strings.Split(string(folders), "\n"), folder), nil
+	names = map[string]bool{}
+	for line := range strings.Lines(string(listing)) {
+		names[strings.TrimSuffix(line, "\n")] = true
+	}
+	return names, true, nil
 }

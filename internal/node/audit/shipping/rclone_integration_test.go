@@ -98,6 +98,38 @@ func TestIntegrationBareMountPoint(t *testing.T) {
 	s.shipWithRclone("")
 }
 
+// collect moves the folders of the remote into a directory, and leaves hidden files.
+func (s *site) collect(archive string) {
+	folders, _ := filepath.Glob(filepath.Join(s.remote, "[^.]*"))
+	for _, folder := range folders {
+		s.check(os.CopyFS(filepath.Join(archive, filepath.Base(folder)), os.DirFS(folder)))
+		s.check(os.RemoveAll(folder))
+	}
+}
+
+func TestIntegrationSpool(t *testing.T) {
+	s, archive := newRcloneSite(t, aliasOfDisk), t.TempDir()
+	for range 2 {
+		s.shipWithRclone("")
+		s.collect(archive)
+		s.serve(1)
+	}
+	if left, _ := os.ReadDir(s.remote); len(left) != 1 {
+		t.Errorf("the spool has %v, want one marker", left)
+	}
+
+	// The archive is mounted over the spool, whose marker must not count afterwards.
+	mountPoint := filepath.Join(t.TempDir(), "covered")
+	s.check(os.Rename(s.remote, mountPoint))
+	s.check(os.Rename(archive, s.remote))
+	s.shipWithRclone("")
+	s.expectWholeCopy()
+	s.check(os.Rename(s.remote, archive))
+	s.check(os.Rename(mountPoint, s.remote))
+	s.serve(1)
+	s.shipWithRclone("mount its disk")
+}
+
 func TestIntegrationKeyThatOnlyAdds(t *testing.T) {
 	s3test.IsolateEnvironment()
 	server := s3test.StartSeaweed(t)

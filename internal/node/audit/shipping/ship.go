@@ -23,8 +23,12 @@ type Remote interface {
 	// Upload copies the only file below dir to the same name on the remote, and succeeds only with
 	// evidence that it is there. It must not replace an object with other content.
 	Upload(ctx context.Context, dir, name string) error
-	// HasLost reports whether a folder that has received objects is gone, other than by their expiry.
-	HasLost(ctx context.Context, folder string) (bool, error)
+	// HasLost reports whether a folder that has received objects is gone, other than by their expiry,
+	// and the marker too.
+	HasLost(ctx context.Context, folder, marker string) (bool, error)
+	// Mark leaves a new marker on the remote if that lacks the given one, and returns the one to look for.
+	// A failure is only logged, since shipping needs no marker while the folder stays.
+	Mark(ctx context.Context, marker string) string
 }
 
 // A Result says what a shipment has uploaded.
@@ -36,8 +40,8 @@ type Result struct {
 
 // Ship uploads the whole lines that the log in dir has gained since the last shipment. The node may
 // be running. After an error or a crash, the next call goes on, and may repeat the lines of one object.
-// It refuses a remote that has another name than the last one, or has lost the last folder, since each
-// of the two places would lack lines.
+// It refuses a remote that has another name than the last one, or has lost the last folder and its marker,
+// since each of the two places would lack lines.
 func Ship(ctx context.Context, dir, name string, remote Remote) (Result, error) {
 	log, err := os.OpenRoot(dir)
 	if err != nil {
@@ -92,12 +96,12 @@ func (s *shipment) checkRemote() error {
 	if s.at.Offset == 0 { // the folder has no object yet
 		return nil
 	}
-	lost, err := s.remote.HasLost(s.ctx, s.at.Folder)
+	lost, err := s.remote.HasLost(s.ctx, s.at.Folder, s.at.Marker)
 	if err != nil || !lost {
 		return err
 	}
-	return fmt.Errorf("the remote lacks the folder %s of the earlier shipments; mount its disk, or if the folder is gone for good, delete %s to ship the whole log again",
-		s.at.Folder, s.positionPath())
+	return fmt.Errorf("the remote lacks the folder %s of the earlier shipments; mount its disk, or if the folder is gone for good, delete %s to ship the whole log again; "+
+		"if a collector has taken it, create the empty folder, and have the collector leave the files %s*", s.at.Folder, s.positionPath(), markerPrefix)
 }
 
 func (s *shipment) fault(err error) {
@@ -157,7 +161,7 @@ func (s *shipment) beginFolder(first entry, broken error) error {
 	rand.Read(unique[:])
 	s.replaced = false
 	folder := fmt.Sprintf("%s-%x", now.Format("20060102T150405Z"), unique)
-	s.at = position{Remote: s.at.Remote, Folder: folder, File: first.file, Seq: max(first.Seq, 1) - 1, Head: first.Prev, Broken: s.at.Broken}
+	s.at = position{Remote: s.at.Remote, Folder: folder, File: first.file, Seq: max(first.Seq, 1) - 1, Head: first.Prev, Broken: s.at.Broken, Marker: s.at.Marker}
 	if broken != nil {
 		s.at.Broken = now.Truncate(time.Second)
 		s.fault(fmt.Errorf("%s: %w; shipping goes on in the folder %s", s.dir, broken, s.at.Folder))
@@ -185,7 +189,7 @@ func (s *shipment) flush() error {
 	}
 	s.result.Lines += s.piece.lines
 	s.result.Objects++
-	s.at.Remote = s.remoteID
+	s.at.Remote, s.at.Marker = s.remoteID, s.remote.Mark(s.ctx, s.at.Marker)
 	return s.state.save(s.at)
 }
 

@@ -78,8 +78,9 @@ func (s *site) upload(_ context.Context, dir string) error {
 // A bucket is a Remote whose folders are never lost.
 type bucket func(ctx context.Context, dir string) error
 
-func (b bucket) Upload(ctx context.Context, dir, _ string) error { return b(ctx, dir) }
-func (bucket) HasLost(context.Context, string) (bool, error)     { return false, nil }
+func (b bucket) Upload(ctx context.Context, dir, _ string) error     { return b(ctx, dir) }
+func (bucket) HasLost(context.Context, string, string) (bool, error) { return false, nil }
+func (bucket) Mark(context.Context, string) string                   { return "" }
 
 // ship expects a fault that contains a text, or none.
 func (s *site) ship(fault string) Result {
@@ -101,7 +102,7 @@ func (s *site) status() Status {
 // shipped returns the reads that the remote lists, and how many folders it has. Each must verify.
 func (s *site) shipped() (reads, folders int) {
 	s.Helper()
-	names, _ := filepath.Glob(filepath.Join(s.remote, "*"))
+	names, _ := filepath.Glob(filepath.Join(s.remote, "[^.]*"))
 	for _, name := range names {
 		in, err := audit.ListInputs([]string{name})
 		s.check(err)

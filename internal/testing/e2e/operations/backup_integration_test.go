@@ -253,7 +253,7 @@ func TestIntegrationShipping(t *testing.T) {
 	s := backupSite{&e2e.Site{T: t, Dir: t.TempDir()}}
 	expect := func(want string) {
 		t.Helper()
-		got := s.shell(`cd remote; grep -r . . | sed 's|^./||; s|/[0-9]*/|/|' | LC_ALL=C sort | xargs`).Expect(0, "")
+		got := s.shell(`cd remote; grep -r --exclude=.tae-backup . . | sed 's|^./||; s|/[0-9]*/|/|' | LC_ALL=C sort | xargs`).Expect(0, "")
 		if got != want+"\n" {
 			t.Fatalf("the remote has\n%swant\n%s", got, want)
 		}

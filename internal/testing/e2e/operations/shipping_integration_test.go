@@ -43,8 +43,8 @@ func TestIntegrationShippingNothingNew(t *testing.T) {
 	const inodes = "find remote -type f -printf '%p %i %C@\\n' | sort"
 	before := s.shell(inodes).Expect(0, "")
 	s.ship("dir", "remote").Expect(0, "")
-	if after := s.shell(inodes).Expect(0, ""); after != before || strings.Count(after, "\n") != 2002 {
-		t.Errorf("got %d remote files, want the same 2002 as before, untouched", strings.Count(after, "\n"))
+	if after := s.shell(inodes).Expect(0, ""); after != before || strings.Count(after, "\n") != 2003 {
+		t.Errorf("got %d remote files, want the same 2003 as before, untouched", strings.Count(after, "\n"))
 	}
 }
 
@@ -251,6 +251,19 @@ func TestIntegrationShippingNeedsEvidence(t *testing.T) {
 		s.shell("ln dir/shipped-to earlier").Expect(0, "")
 		s.ship("dir", "new-remote").Expect(0, "")
 		s.shell("grep -q new-remote dir/shipped-to && ! grep -q new-remote earlier").Expect(0, "")
+	})
+	t.Run("a collector empties the remote", func(t *testing.T) {
+		s := newSite(t)
+		s.ship("dir", "remote").Expect(0, "")
+		s.shell("mkdir disk && mv remote/* disk").Expect(0, "")
+		s.ship("dir", "remote").Expect(0, "")
+		s.shell("diff -r disk/current remote/current && rm -r remote/*").Expect(0, "")
+
+		// A disk is mounted over the spool, whose marker must not count afterwards.
+		s.shell("mv remote covered && mv disk remote").Expect(0, "")
+		s.ship("dir", "remote").Expect(0, "")
+		s.shell("mv remote disk && mv covered remote").Expect(0, "")
+		s.ship("dir", "remote").Expect(1, "mount its disk")
 	})
 	t.Run("the remote is mistyped", func(t *testing.T) {
 		s := newSite(t)
