@@ -110,7 +110,7 @@ func TestMemberStates(t *testing.T) {
 			t.Errorf("%v: got %s, want advice to delete: %v", c, got, c.Deleted)
 		}
 		for doctor, r := range map[string]Report{"node": ofNode, "client": ofClient} {
-			if got := strings.Count(printed(t, &r), "deleted it, but"); got > 1 || (got == 1) != c.Withdrawn {
+			if got := strings.Count(printed(t, &r), "deleted it, but"); c.Withdrawn && got != 1 || !c.Withdrawn && c.Quorum && got != 0 {
 				t.Errorf("%v: the %s's doctor reports a withdrawal %d times", c, doctor, got)
 			}
 			if got := slices.ContainsFunc(r.Findings, blamesLast); got != c.Faulty {

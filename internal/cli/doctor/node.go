@@ -62,6 +62,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 		software = status.Software // the peers are compared with what runs here
 		r.rotatedKeysets(cfg.Rotation, status.Keysets)
 		askAboutSuspensions(ctx, dir, status)
+		r.askUsages(ctx, dir, status)
 	}
 	r.obstacles(ctx, dir, cfg.Name)
 	r.backups(dir, cfg, status)
@@ -126,6 +127,7 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 	if status := p.status; status != nil {
 		r.membership(cluster, status.Keysets, list, len(ahead) > 0)
 		r.exposures(status)
+		r.suspensions(status)
 		r.quorums(status)
 		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
 			r.fail("key exchange", "restart the node; SIGHUP does not reload node.yaml", "require_post_quantum is set, but the running node does not enforce it")

@@ -53,6 +53,7 @@ type Report struct {
 
 	site   Site
 	stalls []stall
+	usages map[string]*admin.Usage // by keyset; see askUsages
 
 	// ending has the keysets that t members have deleted, and for a client also those that they have disabled.
 	// Each gets one finding that says so. Other checks leave them out, since they would advise a repair.

@@ -17,12 +17,7 @@ const quorumCheck = "quorum"
 func (r *Report) quorums(own *admin.NodeStatus) {
 	keysets := map[string][]string{} // by the absent members
 	for _, k := range own.Keysets {
-		if k.Kind != keystate.Active || k.Disabled || r.ending[k.Name] {
-			continue
-		}
-		if nodes := r.Diagnosis.WithdrawnBy(k.ID); nodes != nil {
-			r.warn("keyset "+k.Name, "ask their operators, and repeat their `tae-node keyset disable` or `delete` here",
-				"%s have disabled or deleted it, but this node still serves it", strings.Join(nodes, ", "))
+		if k.Kind != keystate.Active || k.Disabled || r.Diagnosis.WithdrawnBy(k.ID) != nil {
 			continue
 		}
 		if members := r.Diagnosis.Members(&k); members.Count(serving.Serves) < k.T {

@@ -157,6 +157,9 @@ type MemberUsage struct {
 	Since         time.Time     `json:"since,omitzero"`
 	UnknownEpochs []uint16      `json:"unknown_epochs,omitempty"`
 	Entries       []usage.Entry `json:"entries"`
+	// Deleting is set while a deletion is scheduled or held there. Members up to 0.9.0 state neither field.
+	Disabled bool `json:"disabled,omitempty"`
+	Deleting bool `json:"deleting,omitempty"`
 }
 
 // A StoreReport is a report as a node received it.

@@ -1,0 +1,64 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/tae/tae/internal/cluster/fullchecks"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/protocol"
+)
+
+// A Suspension is a keyset that this node serves, and that other members have disabled or deleted.
+type Suspension struct {
+	Keyset    string
+	By        []string
+	Withdrawn bool // by t members
+	Loss      Loss
+}
+
+// A Loss says what fails with the members that still serve a keyset.
+type Loss int
+
+// The losses. Each includes the one before.
+const (
+	LosesNothing Loss = iota
+	LosesCheckedWrites
+	LosesWrites
+	LosesReads
+)
+
+// Suspensions returns those of t members, and those of fewer for which all encryptions fail. It leaves
+// deleted keysets to DeletedBy.
+func (d Diagnosis) Suspensions(own *admin.NodeStatus) (list []Suspension) {
+	for _, k := range own.Keysets {
+		if k.Kind != keystate.Active || k.Disabled {
+			continue
+		}
+		members := d.Members(&k)
+		s := Suspension{Keyset: k.Name, By: members.With(serving.Disabled, serving.Deleted), Withdrawn: members.Withdrawn(k.T)}
+		switch count := members.Count(serving.Serves); {
+		case count < k.T:
+			s.Loss = LosesReads
+		case count >= fullchecks.Quorum(k.T):
+		case own.RequiresFullChecks(&k):
+			s.Loss = LosesWrites
+		case k.Suite == protocol.SuiteTAE1.String():
+			s.Loss = LosesCheckedWrites
+		}
+		matters := s.Withdrawn || members.Count(serving.Disabled) > 0 && s.Loss >= LosesWrites
+		if matters && d.DeletedBy(k.ID) == nil {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// OnlyDisabled reports whether the usage of all members shows that none awaits the keyset's deletion, which
+// `keyset enable` would cancel. A member of 0.9.0 tells neither that nor that it has disabled the keyset.
+func (s Suspension) OnlyDisabled(u *admin.Usage) bool {
+	return u != nil && !slices.ContainsFunc(u.Members, func(m admin.MemberUsage) bool {
+		return m.Error != "" || m.Deleting || !m.Disabled && slices.Contains(s.By, m.Name)
+	})
+}

@@ -1,0 +1,49 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"github.com/tae/tae/internal/cli/diagnosis"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+var lossTexts = map[diagnosis.Loss]string{
+	diagnosis.LosesCheckedWrites: "; encryptions fail for clients that ask for full checks",
+	diagnosis.LosesWrites:        "; encryptions fail",
+	diagnosis.LosesReads:         "; decryptions and encryptions fail",
+}
+
+// askUsages learns whether the suspended keysets await deletion. It asks all members, so the console does without it.
+func (r *Report) askUsages(ctx context.Context, dir string, own *admin.NodeStatus) {
+	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
+	defer cancel()
+	var keysets []admin.Target
+	for _, s := range r.Diagnosis.Suspensions(own) {
+		keysets = append(keysets, admin.Target{Keyset: s.Keyset})
+	}
+	r.usages = map[string]*admin.Usage{}
+	admin.AskUsages(ctx, dir, keysets, func(t admin.Target, u *admin.Usage, err error) {
+		if err == nil {
+			r.usages[t.Keyset] = u
+		}
+	})
+}
+
+// suspensions reports the keysets that only other members have disabled. It advises following them only if they are t.
+func (r *Report) suspensions(own *admin.NodeStatus) {
+	for _, s := range r.Diagnosis.Suspensions(own) {
+		onlyDisabled := s.OnlyDisabled(r.usages[s.Keyset])
+		remedy := "ask their operators"
+		if s.Withdrawn && !onlyDisabled {
+			remedy += ", and repeat their `tae-node keyset disable` or `delete` here"
+		}
+		r.warn("keyset "+s.Keyset, remedy, "%s have disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), lossTexts[s.Loss])
+		if onlyDisabled {
+			r.offer(admin.Remedy{Effect: admin.Undoes, Advice: "to use it again", Commands: r.site.on(s.By, "keyset", "enable", s.Keyset)})
+		}
+		if onlyDisabled && s.Withdrawn {
+			r.offerHere(admin.Completes, "or, to disable it here too", "keyset", "disable", s.Keyset)
+		}
+	}
+}

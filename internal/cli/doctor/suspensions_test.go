@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func TestPartlyDisabledKeyset(t *testing.T) {
+	const on, off = keystate.Active, keystate.Disabled
+	two, disabled := peersWith(on, off, off), admin.MemberUsage{Name: "n4", Disabled: true}
+	const bothWays = "[keyset enable keyset disable]"
+	for name, c := range map[string]struct {
+		suite, required string
+		others          []admin.NodeAnswer
+		usage           admin.MemberUsage
+		loss, remedies  string
+	}{
+		"two of four":          {"tae1", "*", two, disabled, "; encryptions fail", bothWays},
+		"three of four":        {"tae1", "*", peersWith(off, off, off), disabled, "; decryptions and encryptions fail", bothWays},
+		"checks by choice":     {"tae1", "other", two, disabled, "ask for full checks", bothWays},
+		"tae3":                 {"tae3", "*", two, disabled, "still serves it", bothWays},
+		"one awaits deletion":  {"tae1", "*", two, admin.MemberUsage{Name: "n4", Disabled: true, Deleting: true}, "fail", "[]"},
+		"one does not say":     {"tae1", "*", two, admin.MemberUsage{Name: "n4"}, "fail", "[]"},
+		"one is silent":        {"tae1", "*", two, admin.MemberUsage{Name: "n2", Error: "down"}, "fail", "[]"},
+		"one beside a stalled": {"tae1", "*", peersWith(on, keystate.NotServed, off), disabled, "; encryptions fail", "[keyset enable]"},
+		"one, without a loss":  {"tae1", "*", peersWith(on, on, off), disabled, "", "[]"},
+	} {
+		r := testSite.newReport()
+		k := admin.KeysetInfo{ID: "01", Name: "k", Suite: c.suite, N: 4, T: 2, Epoch: 1, Kind: on, Members: []string{"n1", "n2", "n3", "n4"}}
+		own := r.compare([]admin.KeysetInfo{k}, c.others).status
+		own.RequireFullChecks = []string{c.required}
+		r.usages = map[string]*admin.Usage{"k": {Members: []admin.MemberUsage{c.usage}}}
+		r.suspensions(own)
+		var text string
+		var remedies []string
+		for _, f := range r.Findings {
+			text += f.Text
+			for _, remedy := range f.Remedies {
+				remedies = append(remedies, commandName(remedy.Commands[0].Line))
+			}
+		}
+		if !strings.HasSuffix(text, c.loss) || (text == "") != (c.loss == "") || fmt.Sprint(remedies) != c.remedies || r.Err() != nil {
+			t.Errorf("%s: got %q with %v, want a warning that ends in %q, with %s", name, text, remedies, c.loss, c.remedies)
+		}
+	}
+}
