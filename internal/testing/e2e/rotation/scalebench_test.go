@@ -40,6 +40,7 @@ func BenchmarkScaleAgainstPrevious(b *testing.B) {
 	b.Run(fmt.Sprint("rotate/files=", files), func(b *testing.B) { benchmarkSlowSyncs(b, old, files) })
 	b.Run(fmt.Sprint("audit/MB=", megabytes), func(b *testing.B) { benchmarkAuditLog(b, old, megabytes) })
 	b.Run(fmt.Sprint("status/keysets=", keysets), func(b *testing.B) { benchmarkManyKeysets(b, old, keysets) })
+	b.Run("health/keysets=2000", func(b *testing.B) { benchmarkHealthChecks(b, old, 2000) })
 	b.Run("status/epochs=66000", func(b *testing.B) { benchmarkManyEpochs(b, old) })
 }
 
@@ -167,6 +168,46 @@ func benchmarkManyKeysets(b *testing.B, old string, keysets int) {
 	reportCosts(b, "node-cpu", previous, present)
 	b.ReportMetric(float64(previousAlarms), "doctor-failures-previous")
 	b.ReportMetric(float64(alarms), "doctor-failures")
+}
+
+// benchmarkHealthChecks compares the CPU time of idle nodes over a minute, the longest period of most of their
+// tasks, and that of both doctors together with the nodes. The two clusters run at once, so that they share all noise.
+func benchmarkHealthChecks(b *testing.B, old string, keysets int) {
+	programs := [2]string{old, e2e.Bin}
+	var clusters [2]tenants
+	for i := range clusters {
+		clusters[i] = newTenants(b, 3, keysets, 1)
+	}
+	for i, c := range clusters {
+		c.start(programs[i])
+	}
+	for _, c := range clusters {
+		c.awaitReady()
+	}
+	nodeCPU := func(i int) (sum time.Duration) {
+		for _, dir := range clusters[i].NodeDirs() {
+			sum += e2e.CPUTime(b, dir)
+		}
+		return sum
+	}
+	for _, program := range []string{"tae-node", "tae-client"} {
+		var costs [2][]time.Duration
+		for range 5 { // the least is free of the nodes' periodic work
+			for i, c := range clusters {
+				where := "--dir=" + c.NodeDirs()[0]
+				if program == "tae-client" {
+					where = "--config=" + c.ClientConfig()
+				}
+				cmd, before := exec.Command(filepath.Join(programs[i], program), "doctor", where), nodeCPU(i)
+				e2e.OrFatal(b, cmd.Run())
+				costs[i] = append(costs[i], nodeCPU(i)-before+cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
+			}
+		}
+		reportCosts(b, program+"-doctor", slices.Min(costs[0]), slices.Min(costs[1]))
+	}
+	previous, present := nodeCPU(0), nodeCPU(1)
+	time.Sleep(time.Minute)
+	reportCosts(b, "idle", nodeCPU(0)-previous, nodeCPU(1)-present)
 }
 
 // throttle lets the nodes run for a tenth of the time, as on a busy machine. That lasts until it is
