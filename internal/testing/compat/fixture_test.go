@@ -21,6 +21,7 @@ import (
 	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // bin holds the programs of this tree.
@@ -41,11 +42,9 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	// The overlay lowers the cost of new seals only. Frozen ones state their own.
-	build := exec.Command("go", "-C", "../e2e/commands", "build", "-overlay", "../testdata/cheapseal/overlay.json", "-ldflags=-s", "-o", bin, "../../../../cmd/...")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
+	if err := workspace.Build(bin, []string{workspace.CheapSeals}, "tae-node", "tae-client", "tae-kms"); err != nil {
 		os.RemoveAll(bin)
-		panic(fmt.Sprintf("build: %v\n%s", err, out))
+		panic(err)
 	}
 	code := inputs.Run(m.Run)
 	os.RemoveAll(bin)
@@ -99,10 +98,7 @@ func (first release) onward(t *testing.T, test func(fixture)) {
 }
 
 func (r release) unpack(t *testing.T) fixture {
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	f := fixture{t, dir}
-	f.check(err)
-	t.Cleanup(func() { f.check(os.RemoveAll(dir)) })
+	f := fixture{t, workspace.ShortDir(t)}
 	archive, err := zip.OpenReader("testdata/" + string(r) + ".zip")
 	f.check(err)
 	defer archive.Close()

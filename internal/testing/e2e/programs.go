@@ -4,12 +4,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/s3test"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // Bin is the directory with tae-node and tae-client. Main sets it.
@@ -38,29 +38,15 @@ func Main(m *testing.M) {
 		os.Exit(1)
 	}
 	Bin = dir
-	flags := []string{"-overlay", "../testdata/cheapseal/overlay.json"}
+	flags := []string{workspace.CheapSeals}
 	if flag.Lookup("test.bench").Value.String() != "" {
 		flags = nil // benchmarks measure the programs as released
 	}
-	if err := Build(dir, flags, "tae-node", "tae-client"); err != nil {
+	if err := workspace.Build(dir, flags, "tae-node", "tae-client"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	code := inputs.Run(m.Run)
 	os.RemoveAll(dir)
 	os.Exit(code)
-}
-
-// Build compiles programs of cmd into dir, which must exist. Unlike go build, go run keeps a linked
-// program in the build cache, so the packages share one link; -exec copies it instead of running it.
-func Build(dir string, flags []string, programs ...string) error {
-	for _, program := range programs {
-		args := append([]string{"run", "-ldflags=-s", "-exec=cp"}, flags...)
-		cmd := exec.Command("go", append(args, "../../../../cmd/"+program, dir)...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("build %s: %w\n%s", program, err, out)
-		}
-	}
-	return nil
 }

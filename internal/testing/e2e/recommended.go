@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // FourNodes are the nodes of NewRecommendedSite.
@@ -20,9 +20,7 @@ var FourNodes = []string{"n1", "n2", "n3", "n4"}
 // NewRecommendedSite starts a Site at 2 of 4 with required full checks, the keyset orders, and the
 // clients app and old. Its nodes are the programs in a directory, and have backup directories for backup.key.
 func NewRecommendedSite(t *testing.T, programs string) *Site {
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	OrFatal(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := workspace.ShortDir(t)
 	s := &Site{t, dir, map[string]*SiteProcess{}}
 	s.Write("recipient", s.StartFrom(programs, "tae-node backup keygen --quiet -o backup.key").Expect(0, ""))
 	for _, name := range FourNodes {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // A Site is a 2-of-3 cluster as docs/install.md sets it up: every node and the client have
@@ -29,9 +30,7 @@ type SiteProcess struct {
 }
 
 func NewSite(t *testing.T) *Site {
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	OrFatal(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := workspace.ShortDir(t)
 	s := &Site{t, dir, map[string]*SiteProcess{}}
 	first := []string{"n1", "n2", "n3"}
 	for _, name := range first {

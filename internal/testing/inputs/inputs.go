@@ -66,7 +66,7 @@ func recordFile() string { return flag.Lookup("test.testlogfile").Value.String()
 // what it has read as lines of the record. If that cannot stand for what the tests saw, it deletes the
 // record, so that the result is not cached, and returns no lines.
 func survey() (lines []byte, err error) {
-	root, err := moduleRoot()
+	root, err := ModuleRoot()
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,8 @@ func survey() (lines []byte, err error) {
 	return nil, nil
 }
 
-func moduleRoot() (string, error) {
+// ModuleRoot returns the nearest directory with a go.mod, from the working directory upward.
+func ModuleRoot() (string, error) {
 	for dir := packageDir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
 			return dir, nil

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/testing/workspace"
 	"github.com/tae/tae/taetest"
 )
 
@@ -56,11 +56,7 @@ func serve(t *testing.T, c *taetest.Cluster, name, network string) served {
 	cfg.MaxRetries = 0
 	var l agent.Listener
 	if network == "unix" {
-		dir, err := os.MkdirTemp("", "tae") // a test's own directory can have too long a path
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { os.RemoveAll(dir) })
+		dir := workspace.ShortDir(t)
 		path := filepath.Join(dir, "transit.sock")
 		if l.Listener, err = osutil.ListenUnix(path); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	startsProcess  = regexp.MustCompile(`\b(exec\.Command(Context)?|os\.StartProcess|testscript\.Run|devcluster\.Start|transparent\.Build)\(`)
+	startsProcess  = regexp.MustCompile(`\b(exec\.Command(Context)?|os\.StartProcess|testscript\.Run|devcluster\.Start|(transparent|workspace)\.Build)\(`)
 	declaresInputs = regexp.MustCompile(`\b(inputs\.Declare|testtier\.Program)\(`)
 	declaresForAll = regexp.MustCompile(`\b(inputs\.Run|e2e\.Main)\(`)
 	function       = regexp.MustCompile(`(?ms)^func (?:\([^)]*\) )?(\w+).*?^}`)
@@ -27,6 +27,7 @@ var undeclared = map[string]string{
 	"cmd/tae-node/internal/console.startCluster":          "installNode declares them",
 	"cmd/tae-node/internal/console.startConsole":          "installNode declares them",
 	"internal/node/store.TestMarkOnRealDisk":              "its scripts read only temporary files",
+	"internal/testing/workspace.Build":                    "its callers declare them",
 	"internal/testing/transparent.Build":                  "its callers declare them",
 	"internal/testing/transparent.substitutingModuleFile": "its callers declare them",
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/inputs"
+	"github.com/tae/tae/internal/testing/workspace"
 	"github.com/tae/tae/protocol"
 )
 
@@ -28,7 +29,9 @@ func installNode(t testing.TB) string {
 	program := os.Getenv("TEST_TAE_NODE")
 	if program == "" {
 		program = filepath.Join(t.TempDir(), "tae-node")
-		shell(t, shellwords.Join("go", "build", "-ldflags=-s", "-o", program, "../.."))
+		if err := workspace.Build(filepath.Dir(program), nil, "tae-node"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	t.Setenv("PATH", filepath.Dir(program)+":"+os.Getenv("PATH"))
 	return program

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // agentProcess is a running `tae-client agent`.
@@ -79,11 +80,7 @@ func TestAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Stop()
-	dir, err := os.MkdirTemp("", "tae")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
+	dir := workspace.ShortDir(t)
 	socket := filepath.Join(dir, "s")
 	token := filepath.Join(dir, "token")
 	a := startAgent(t, c.ClientConfig(), socket, "--serve", "default", "--listen", "127.0.0.1:0", "--token-file", token)

@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 const monitoredCluster = `global: {scrape_interval: 500ms, evaluation_interval: 500ms}
@@ -73,10 +74,9 @@ type monitoredSite struct {
 
 func newMonitoredSite(t *testing.T, fullChecks bool) monitoredSite {
 	program := testtier.Program(t, "prometheus")
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	e2e.OrFatal(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := workspace.ShortDir(t)
 	s := monitoredSite{Site: &e2e.Site{T: t, Dir: dir}}
+	var err error
 	s.cluster, err = devcluster.Start(t.Context(), devcluster.Options{Dir: s.Path("c"), Nodes: 4, Threshold: 2, RequireFullChecks: fullChecks, Program: filepath.Join(e2e.Bin, "tae-node")})
 	s.Check(err)
 	t.Cleanup(s.cluster.Stop)

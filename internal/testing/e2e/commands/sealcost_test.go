@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // The other tests run a tae-node whose key derivation is cheap. One built from the tree alone, as a
@@ -15,7 +15,7 @@ import (
 func TestSealCostOfRelease(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := e2e.Build(dir, nil, "tae-node"); err != nil {
+	if err := workspace.Build(dir, nil, "tae-node"); err != nil {
 		t.Fatal(err)
 	}
 	nodeDir := filepath.Join(dir, "n1")

@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/nbdtest"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // A volumeHost runs programs in a directory, as a client of its own cluster.
@@ -28,10 +29,9 @@ type volumeHost struct {
 }
 
 func newVolumeHost(t testing.TB) *volumeHost {
-	dir, err := os.MkdirTemp("", "vol") // short enough for sockets
+	dir := workspace.ShortDir(t)
 	h := &volumeHost{TB: t, dir: dir, socket: filepath.Join(dir, "a disk+1&.sock")}
-	h.check(err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	var err error
 	h.cluster, err = e2e.StartCluster(filepath.Join(dir, "c"), 3, 2)
 	h.check(err)
 	t.Cleanup(h.cluster.Stop)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // fakeSystemctl stands for systemd, which a test cannot run. It marks units as enabled or
@@ -72,9 +73,7 @@ func TestIntegrationAnsiblePlaybook(t *testing.T) {
 	e2e.OrFatal(t, err)
 	group, err := user.LookupGroupId(self.Gid)
 	e2e.OrFatal(t, err)
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	e2e.OrFatal(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := workspace.ShortDir(t)
 	s := &e2e.Site{T: t, Dir: dir}
 	nodes := []string{"n1", "n2", "n3"}
 	for _, name := range append([]string{"public", "systemd", "app"}, nodes...) {

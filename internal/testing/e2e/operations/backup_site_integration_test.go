@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // A backupSite is a 2-of-3 cluster with confirmed backups, the keyset k0, and the clients app
@@ -39,11 +40,7 @@ func forBothSuites(t *testing.T, drill func(s backupSite, suite string)) {
 }
 
 func newBackupSite(t *testing.T, suite string) backupSite {
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := workspace.ShortDir(t)
 	s := backupSite{&e2e.Site{T: t, Dir: dir, Nodes: map[string]*e2e.SiteProcess{}}}
 	for _, name := range firstNodes {
 		s.initNode(name)

@@ -29,6 +29,7 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 	"github.com/tae/tae/taetest"
 )
 
@@ -187,8 +188,8 @@ func (k *controlPlane) serveLargeKeyset() string {
 func TestIntegrationKubernetes(t *testing.T) {
 	testtier.Costly(t)
 	k := newControlPlane(t)
-	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", k.dir, "../../../../cmd/tae-kms").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := workspace.Build(k.dir, nil, "tae-kms"); err != nil {
+		t.Fatal(err)
 	}
 	c, err := e2e.StartCluster(filepath.Join(k.dir, "c"), 3, 2)
 	k.check(err)

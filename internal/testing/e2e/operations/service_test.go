@@ -13,14 +13,13 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // newLoneSite has the files of node n1 and client app, in a cluster whose node n2 never runs.
 // prepare may create n1's directory.
 func newLoneSite(t *testing.T, prepare func(*e2e.Site)) *e2e.Site {
-	dir, err := os.MkdirTemp("", "tae") // short enough for sockets
-	e2e.OrFatal(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := workspace.ShortDir(t)
 	s := &e2e.Site{T: t, Dir: dir}
 	prepare(s)
 	s.Write("recipient", strings.Fields(s.Exec("tae-node --quiet backup keygen -o backup.key"))[0])

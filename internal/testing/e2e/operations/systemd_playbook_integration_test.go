@@ -11,6 +11,7 @@ import (
 
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // hostInventory takes the package. Node n2 gets the program beside the inventory instead, which
@@ -55,9 +56,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	n.serveOffsite()
 	playbook, err := filepath.Abs("../../../../configs/ansible/playbook.yaml")
 	e2e.OrFatal(t, err)
-	sockets, err := os.MkdirTemp("", "tae") // short enough for sockets
-	e2e.OrFatal(t, err)
-	t.Cleanup(func() { os.RemoveAll(sockets) })
+	sockets := workspace.ShortDir(t)
 	deb := fmt.Sprintf("%s/tae-node-%s-linux-amd64.deb", os.Getenv("TEST_TAE_RELEASE"), releaseVersion(t))
 	n.outside(`printf %s "$1" > inventory.yaml
 		tar -xzf "$TEST_TAE_OLD_ARCHIVE" --strip-components 1 --wildcards '*/bin/tae-node'
