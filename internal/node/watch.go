@@ -106,7 +106,7 @@ func (m *monitor) watched() (list []peer.Report) {
 	for _, place := range m.roster.Others() {
 		s, ok := m.last[place]
 		if !ok {
-			s = peer.Report{Name: m.roster.Name(place), Err: errNotAsked}
+			s = peer.Report{Name: m.roster.Name(place), Err: errNotAsked, Serving: serving.Report{Silent: true}}
 		}
 		list = append(list, s)
 	}

@@ -105,3 +105,26 @@ func TestNewKeysFailNoProbe(t *testing.T) {
 		}
 	})
 }
+
+// A rolling restart goes on once the restarted node is ready, so it must have heard from a quorum.
+func TestUnheardMembersGiveNoQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 3, 2, taetest.WithMetrics())
+		c.Stop(1)
+		respond := make(chan struct{})
+		defer close(respond)
+		for _, member := range []int{2, 3} {
+			c.Network.Lie(member, func(req, resp []byte) []byte {
+				if bytes.Equal(req, protocol.StatusRequest()) {
+					<-respond
+				}
+				return resp
+			})
+		}
+		c.Start(1)
+		time.Sleep(time.Second)
+		if code, body := scenarios.OpsOf(t, c, 1)("/readyz"); code == http.StatusOK || !strings.Contains(body, "not asked yet") {
+			t.Errorf("got %d: %s, want no quorum", code, body)
+		}
+	})
+}
