@@ -68,6 +68,14 @@ func Names(names []string) string {
 	return strings.Join(parts, ", ")
 }
 
+// Keysets is Names after the word "keyset", unless a group already says that they are keysets.
+func Keysets(names []string) string {
+	if len(groups(names, manyOthers)) > 0 {
+		return Names(names)
+	}
+	return "keyset " + Names(names)
+}
+
 // A Note is a text about one keyset. It names the keyset before any command that does.
 type Note struct{ Keyset, Text string }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/fullchecks"
@@ -31,7 +32,7 @@ func (k keysetsBy) add(text, keyset string) { k[text] = append(k[text], nameInCo
 // lines returns one text for each group.
 func (k keysetsBy) lines() (lines []string) {
 	for _, text := range slices.Sorted(maps.Keys(k)) {
-		lines = append(lines, fmt.Sprintf("keyset %s: %s", admin.Abridge(k[text], ", "), text))
+		lines = append(lines, bulk.Keysets(k[text])+": "+text)
 	}
 	return lines
 }

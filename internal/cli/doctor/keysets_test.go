@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -133,6 +134,27 @@ func TestStalledDestructionsGetCommands(t *testing.T) {
 		}
 		if remedy := r.Findings[0].Remedy; remedy != "" && !strings.Contains(remedy, "--dir 'my node'") {
 			t.Errorf("%s: the directory is not quoted: %s", state, remedy)
+		}
+	}
+}
+
+func TestTenantsHideNoKeysetInJointFindings(t *testing.T) {
+	for tenants, want := range map[int]string{
+		6:  "keyset tenant-0, tenant-1, tenant-2, tenant-3, tenant-4, tenant-5, users",
+		21: "21 keysets (tenant-0, tenant-1, tenant-10, ...), users",
+	} {
+		var own []admin.KeysetInfo
+		for i := range tenants + 1 {
+			name := fmt.Sprint("tenant-", i)
+			own = append(own, admin.KeysetInfo{ID: name, Name: name, Suite: "tae1", N: 3, T: 2, Epoch: 1, Kind: keystate.Active, Members: []string{"n1", "n2", "n3"}})
+		}
+		own[tenants].Name = "users"
+		r := testSite.newReport()
+		status := r.compare(own, nil).status
+		status.RequireFullChecks = []string{"*"}
+		r.quorums(status)
+		if got := printed(t, r); !strings.Contains(got, "too few members serve "+want+";") || !strings.Contains(got, want+": clients cannot encrypt") {
+			t.Errorf("got %s, want %q in the findings about the quorum and full checks", got, want)
 		}
 	}
 }

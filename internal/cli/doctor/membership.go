@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -17,7 +18,7 @@ const membersCheck = "members"
 // membership reports what awaits a running node's operator, and what a change of nodes has
 // left unfinished.
 func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, others []admin.NodeAnswer, outdated bool) {
-	names := func(match func(admin.KeysetInfo) bool) string { return admin.Abridge(admin.Names(own, match), ", ") }
+	names := func(match func(admin.KeysetInfo) bool) string { return bulk.Names(admin.Names(own, match)) }
 	if list := names(admin.Pending); list != "" {
 		r.warn(Approvals, "review them with `tae-node keyset list --pending`, then run `tae-node keyset accept` or `abort`", "proposals or repairs await this operator: %s", list)
 		r.offer(r.site.approval(own))
@@ -70,9 +71,9 @@ func (r *Report) unlistedMembers(outdated bool) {
 	switch {
 	case len(names) == 0:
 	case outdated, replaced:
-		r.fail(membersCheck, "the other members may have replaced it, so run `tae-node keyset repair --all` first", text, admin.Abridge(names, ", "))
+		r.fail(membersCheck, "the other members may have replaced it, so run `tae-node keyset repair --all` first", text, bulk.Names(names))
 		r.offer(r.repair(names[0])) // --all would fail for a keyset that the others have deleted
 	default:
-		r.fail(membersCheck, "unless it was replaced or may be stolen, list it again with `tae-node cluster add`, then run `tae-node cluster replace`", text, admin.Abridge(names, ", "))
+		r.fail(membersCheck, "unless it was replaced or may be stolen, list it again with `tae-node cluster add`, then run `tae-node cluster replace`", text, bulk.Names(names))
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli/margin"
-	"github.com/tae/tae/internal/node/admin"
 )
 
 // rights names the members that deny the client what others grant, with one finding for all
@@ -23,6 +23,6 @@ func (r *Report) rights(margins map[string]margin.Margin) {
 		if stopped[gaps] {
 			report = r.fail
 		}
-		report("rights", "run `tae-node client grant` there, or `tae-node client revoke` on the other members; with an access file, see `tae-node access status`", "keyset %s: %s", admin.Abridge(keysets[gaps], ", "), gaps)
+		report("rights", "run `tae-node client grant` there, or `tae-node client revoke` on the other members; with an access file, see `tae-node access status`", "%s: %s", bulk.Keysets(keysets[gaps]), gaps)
 	}
 }

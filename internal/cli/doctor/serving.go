@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
@@ -27,7 +28,7 @@ func (r *Report) quorums(own *admin.NodeStatus) {
 	}
 	for _, absent := range slices.Sorted(maps.Keys(keysets)) {
 		r.warn(quorumCheck, "see `tae-node keyset list` on those members",
-			"too few members serve keyset %s; missing: %s", admin.Abridge(keysets[absent], ", "), absent)
+			"too few members serve %s; missing: %s", bulk.Keysets(keysets[absent]), absent)
 	}
 	r.requiredChecks(own)
 }
