@@ -73,7 +73,7 @@ func Client(ctx context.Context, file, software string) *Report {
 	r.clientFile(cluster, list, askFileViews(ctx, c, cluster, statuses))
 	r.ending = margin.WithdrawnNames(statuses)
 	r.holdings(list)
-	r.withdrawn(list)
+	r.withdrawn(list, margins, client.Checks(cfg.EncryptionChecks))
 	maps.DeleteFunc(faults, func(name string, fault error) bool { return fault != nil && r.ending[name] })
 	r.disabled(list, faults)
 	r.rights(margins)
@@ -116,7 +116,7 @@ func (r *Report) unrecorded(file string, records *knownkeysets.Store, faults map
 }
 
 // withdrawn names the nodes that keep a keyset which t members have disabled or deleted.
-func (r *Report) withdrawn(nodes []admin.NodeAnswer) {
+func (r *Report) withdrawn(nodes []admin.NodeAnswer, margins map[string]margin.Margin, level client.Checks) {
 	late := map[string][]string{}
 	for _, n := range nodes {
 		for _, k := range n.Keysets {
@@ -127,7 +127,11 @@ func (r *Report) withdrawn(nodes []admin.NodeAnswer) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(late)) {
-		r.warn("keyset "+name, "run `tae-node doctor` there", "t members have disabled or deleted it, but not %s", strings.Join(late[name], ", "))
+		text := "t members have disabled or deleted it, but not " + strings.Join(late[name], ", ")
+		if margins[name].Writes.Obstacle(level == client.ChecksFull) != "" {
+			text += "; encryptions fail"
+		}
+		r.warn("keyset "+name, "run `tae-node doctor` there", "%s", text)
 	}
 }
 

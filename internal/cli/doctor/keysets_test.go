@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -68,9 +69,20 @@ func TestWithdrawnKeysetOnlyWarns(t *testing.T) {
 	for withdrawn, want := range map[bool]Level{true: Warn, false: Fail} {
 		r := Report{ending: map[string]bool{"k": withdrawn}}
 		r.holdings(nodes)
-		r.withdrawn(nodes)
+		r.withdrawn(nodes, nil, client.ChecksAuto)
 		if len(r.Findings) != 1 || r.Findings[0].Level != want || !strings.Contains(r.Findings[0].Text, "n3") {
 			t.Errorf("withdrawn %v: %v", withdrawn, r.Findings)
+		}
+	}
+}
+
+func TestClientLearnsThatPartlyDisabledKeysetStopsWrites(t *testing.T) {
+	margins := map[string]margin.Margin{"k": {Writes: margin.Writes{T: 2, Able: 2}}}
+	for level, want := range map[client.Checks]bool{client.ChecksFull: true, client.ChecksAuto: false} {
+		r := Report{ending: map[string]bool{"k": true}}
+		r.withdrawn(peersWith(keystate.Active, keystate.Active, keystate.Disabled, keystate.Disabled), margins, level)
+		if got := printed(t, &r); strings.Contains(got, "encryptions fail") != want || r.Err() != nil {
+			t.Errorf("%s: got %s, want a warning that encryptions fail: %v", level, got, want)
 		}
 	}
 }
@@ -106,7 +118,7 @@ func TestMemberStates(t *testing.T) {
 		answers := answersOf(c.Statuses())
 		ofClient.nodes(&config.Cluster{}, answers, "")
 		ofClient.holdings(answers)
-		ofClient.withdrawn(answers)
+		ofClient.withdrawn(answers, nil, client.ChecksAuto)
 		if got := printed(t, &ofNode); strings.Contains(got, "keyset delete orders") != c.Deleted {
 			t.Errorf("%v: got %s, want advice to delete: %v", c, got, c.Deleted)
 		}
