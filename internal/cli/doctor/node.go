@@ -192,8 +192,8 @@ func askProcess(ctx context.Context, dir string) process {
 
 // diagnose must precede every finding about a keyset.
 func (r *Report) diagnose(p process, others []admin.NodeAnswer) {
-	r.AuditFails = slices.ContainsFunc(p.problems, func(p admin.Problem) bool { return p.About == admin.AboutAudit })
-	r.Diagnosis = diagnosis.New(cmp.Or(p.status, new(admin.NodeStatus)), r.AuditFails, others)
+	auditFails := slices.ContainsFunc(p.problems, func(p admin.Problem) bool { return p.About == admin.AboutAudit })
+	r.Diagnosis = diagnosis.New(cmp.Or(p.status, new(admin.NodeStatus)), auditFails, others)
 	r.ending = map[string]bool{}
 	for name := range r.Diagnosis.MissedDeletions() {
 		r.ending[name] = true

@@ -45,9 +45,6 @@ type Report struct {
 	Schema   int       `json:"schema_version"`
 	Findings []Finding `json:"findings"`
 
-	// AuditFails is set if the running node cannot write its audit log, and so decrypts nothing.
-	AuditFails bool `json:"-"`
-
 	// Diagnosis compares the node with the others, if they were asked.
 	Diagnosis diagnosis.Diagnosis `json:"-"`
 

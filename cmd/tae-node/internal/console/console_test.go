@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,7 +49,8 @@ func showing(t testing.TB, o *doctor.Observation) *Server {
 	s := &Server{dir: t.TempDir(), token: "token", cookie: "cookie", base: "/base"}
 	s.source.observe = func(context.Context) *doctor.Observation {
 		if o.Status != nil {
-			o.Diagnosis = diagnosis.New(o.Status, o.AuditFails, o.Others)
+			auditFails := slices.ContainsFunc(o.Findings, func(f doctor.Finding) bool { return f.Check == admin.AboutAudit })
+			o.Diagnosis = diagnosis.New(o.Status, auditFails, o.Others)
 		}
 		return o
 	}
@@ -126,8 +128,7 @@ func TestHealth(t *testing.T) {
 		"peer behind":      {func(o *doctor.Observation) { o.Others[0].Keysets[0].Epoch = 1 }, "Degraded", "tolerates no failure"},
 		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].Kind = keystate.Disabled }, "Degraded", "not served by n2"},
 		"audit log fails": {func(o *doctor.Observation) {
-			o.AuditFails = true
-			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: "any title"}}
+			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: admin.AboutAudit}}
 		}, "Degraded", "not served by n1"},
 		"alone":         {func(o *doctor.Observation) { o.Others = nil }, "Keysets unavailable", "no quorum"},
 		"damaged":       {func(o *doctor.Observation) { o.Status.Keysets[0].Kind = keystate.Damaged }, "Keysets unavailable", "not served by this node"},
