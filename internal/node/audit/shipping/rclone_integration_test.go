@@ -130,6 +130,18 @@ func TestIntegrationSpool(t *testing.T) {
 	s.shipWithRclone("mount its disk")
 }
 
+func TestIntegrationFrozenMarker(t *testing.T) {
+	s := newRcloneSite(t, aliasOfDisk)
+	s.dir = t.TempDir()
+	s.check(os.CopyFS(s.dir, os.DirFS("testdata/v1/audit")))
+	stored, err := os.ReadFile("testdata/v1/marked-position.json")
+	s.check(err)
+	s.check(os.WriteFile(filepath.Join(s.dir, stateDir, positionFile), stored, 0o600))
+	s.shipWithRclone("mount its disk")
+	s.check(os.CopyFS(s.remote, os.DirFS("testdata/v1/spool")))
+	s.shipWithRclone("")
+}
+
 func TestIntegrationKeyThatOnlyAdds(t *testing.T) {
 	s3test.IsolateEnvironment()
 	server := s3test.StartSeaweed(t)

@@ -265,6 +265,14 @@ func TestIntegrationShippingNeedsEvidence(t *testing.T) {
 		s.shell("mv remote disk && mv covered remote").Expect(0, "")
 		s.ship("dir", "remote").Expect(1, "mount its disk")
 	})
+	t.Run("a marker of version 1", func(t *testing.T) {
+		const frozen = "tae-backup-marker 1 73222d18023b12243efd3542cbc86cfb"
+		s := newSite(t)
+		s.ship("dir", "remote").Expect(0, "")
+		s.shell("grep -Eqx 'tae-backup-marker 1 [0-9a-f]{32}' dir/shipped-marker").Expect(0, "")
+		s.shell("rm -r remote/* && echo "+frozen+" | tee dir/shipped-marker remote/.tae-backup").Expect(0, "")
+		s.ship("dir", "remote").Expect(0, "")
+	})
 	t.Run("the remote is mistyped", func(t *testing.T) {
 		s := newSite(t)
 		testtier.Program(t, "rclone")
