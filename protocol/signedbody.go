@@ -73,7 +73,7 @@ func newSignedStream(cert *Certificate, mode Mode, author *Author, kind Kind, aa
 	signing := hashInput(scratch[:], labelSigningKey, seed[:]) // not from rho, which readers learn
 	defer clear(signing[:])
 	aead, commitment := bodyAEAD(&s.rhos[0], labelSignedStreamKey), s.shared.keyCommitment(&s.rhos[0])
-	s.signer = segments.NewWriter(aead, [32]byte(commitment), ed25519.NewKeyFromSeed(signing[:]))
+	s.signer = segments.NewWriter(aead, [32]byte(commitment), &signing)
 	s.BodyWriter = &BodyWriter{aead: aead, segments: s.signer}
 	if kind == KindPipe {
 		s.sealPreamble([32]byte{})

@@ -28,7 +28,9 @@ func NewReader(c *Cipher, src io.Reader, root *[32]byte) *Reader {
 }
 
 // Format redacts.
-func (*Reader) Format(s fmt.State, _ rune) { redact(s) }
+func (r *Reader) Format(s fmt.State, verb rune) {
+	r.cipher.Format(s, verb)
+}
 
 // Read works in the caller's goroutine. Its errors are ErrInvalid and those of the source.
 func (r *Reader) Read(p []byte) (int, error) {

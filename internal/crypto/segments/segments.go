@@ -5,12 +5,12 @@ package segments
 
 import (
 	"crypto/cipher"
-	"crypto/ed25519"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 
+	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
 	"github.com/zeebo/blake3"
 
 	"github.com/tae/tae/internal/crypto/ctrsum"
@@ -45,9 +45,7 @@ type Cipher struct {
 }
 
 // Format redacts: the public key, digests and signatures help to confirm a guessed plaintext.
-func (Cipher) Format(s fmt.State, _ rune) { redact(s) }
-
-func redact(s fmt.State) { _, _ = io.WriteString(s, "segments [redacted]") }
+func (Cipher) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "segments [redacted]") }
 
 // A segment is transformed in place, from its text to its stored form or back.
 type segment struct {
@@ -76,7 +74,8 @@ func (c *Cipher) digest(index int64, text []byte) [32]byte {
 func (c *Cipher) seal(key ed25519.PrivateKey, s *segment) {
 	final := len(s.data) < Size
 	s.digest = c.digest(s.index, s.data)
-	s.signature = sig.Sign(key, labelSegment, s.digest)
+	// This is sig.Sign, whose crypto/ed25519 would cache a copy of the key that cannot be erased.
+	s.signature = [sig.Size]byte(ed25519.Sign(key, append(labelhash.Prefix(nil, labelSegment), s.digest[:]...)))
 	s.reserve(Overhead)
 	s.data = append(s.data, s.signature[:]...)
 	s.data = c.AEAD.Seal(s.data[:0], nonce(s.index, final), s.data, nil)

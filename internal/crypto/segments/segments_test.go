@@ -38,7 +38,7 @@ func seeded(size int) []byte {
 func newWriter(dst io.Writer) *Writer {
 	block, _ := aes.NewCipher(seeded(32))
 	aead, _ := cipher.NewGCM(block)
-	w := NewWriter(aead, [32]byte{1}, ed25519.NewKeyFromSeed(seeded(32)))
+	w := NewWriter(aead, [32]byte{1}, &[32]byte{2})
 	w.Start(dst)
 	return w
 }

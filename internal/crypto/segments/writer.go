@@ -3,10 +3,11 @@ package segments
 import (
 	"cmp"
 	"crypto/cipher"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/oasisprotocol/curve25519-voi/primitives/ed25519"
 
 	"github.com/tae/tae/internal/crypto/labelhash"
 )
@@ -23,14 +24,17 @@ type Writer struct {
 	err     error
 }
 
-// NewWriter takes over key, which must sign no other stream. object is the start of the key commitment.
-func NewWriter(aead cipher.AEAD, object [32]byte, key ed25519.PrivateKey) *Writer {
+// NewWriter copies the private key sk, which must sign no other stream. object is the start of the key commitment.
+func NewWriter(aead cipher.AEAD, object [32]byte, sk *[32]byte) *Writer {
+	key := ed25519.NewKeyFromSeed(sk[:])
 	c := Cipher{AEAD: aead, Object: object, Public: [32]byte(key[ed25519.SeedSize:])}
 	return &Writer{cipher: c, key: key, root: labelhash.New(labelRoot)}
 }
 
 // Format redacts.
-func (Writer) Format(s fmt.State, _ rune) { redact(s) }
+func (w Writer) Format(s fmt.State, verb rune) {
+	w.cipher.Format(s, verb)
+}
 
 // Public returns the key that verifies the segments.
 func (w *Writer) Public() [32]byte { return w.cipher.Public }
