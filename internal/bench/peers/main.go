@@ -2,7 +2,7 @@
 
 // Command peers prints the table of docs/design/performance.md: this tree against age,
 // Vault and DiSE. Run it from the repository's root on an idle machine, with age,
-// age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 1.1 GiB
+// age-keygen, vault and wrk on PATH. It needs 2 GiB of temporary disk space and 3.1 GiB
 // in /dev/shm. With the directory of an earlier release's programs in TEST_TAE_E2E_OLD, the
 // agent is also compared with these.
 //
@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	peerSections    = "agent,full,agent3,streams,batch,tae1,bytes,tae3,rotation"
-	releaseSections = "layers,rotation,tae1,epochs"
+	peerSections    = "agent,full,agent3,streams,files,small,batch,tae1,bytes,tae3,rotation"
+	releaseSections = "layers,rotation,tae1,epochs,format1"
 )
 
 var (
@@ -58,14 +58,14 @@ func compare(names []string) (err error) {
 	defer stop()
 	c := new(comparison)
 	sections := map[string]func(context.Context) error{
-		"agent": repeated(c.agent), "full": repeated(c.fullChecks), "agent3": repeated(c.agentTAE3), "streams": c.streams, "batch": repeated(c.batch),
+		"agent": repeated(c.agent), "full": repeated(c.fullChecks), "agent3": repeated(c.agentTAE3), "streams": c.streams, "files": c.files, "small": c.smallFiles, "batch": repeated(c.batch),
 		"tae1": repeated(c.tae1), "bytes": c.bytes, "tae3": repeated(c.tae3), "rotation": repeated(c.rotation),
 	}
 	commit, report := "", c.print
 	if *release {
 		commit, report = latestRelease, c.printRatios
 		sections = map[string]func(context.Context) error{
-			"layers": c.layers, "rotation": inTurn(c.rotationRatios), "tae1": inTurn(c.tae1Ratios), "epochs": c.epochs,
+			"layers": c.layers, "rotation": inTurn(c.rotationRatios), "tae1": inTurn(c.tae1Ratios), "epochs": c.epochs, "format1": c.format1,
 		}
 	}
 	if *plot != "" && !slices.Contains(names, "layers") {

@@ -66,11 +66,11 @@ func resetPeakMemory() error {
 func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium, ageFirst bool) error {
 	var age, own []streamUsage
 	first := func() (err error) {
-		age, err = c.roundTrip(ctx, to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
+		age, err = c.roundTrip(ctx, c.file("plain"), to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
 		return err
 	}
 	second := func() (err error) {
-		own, err = c.roundTrip(ctx, to.dir, func(op string) []string { return nodes.command(op) })
+		own, err = c.roundTrip(ctx, c.file("plain"), to.dir, func(op string) []string { return nodes.command(op) })
 		return err
 	}
 	if !ageFirst {
@@ -100,9 +100,8 @@ type streamUsage struct {
 	sync time.Duration // to make the output durable afterwards
 }
 
-// roundTrip encrypts the stream into dir and decrypts it again.
-func (c *comparison) roundTrip(ctx context.Context, dir string, tool streamTool) (all []streamUsage, err error) {
-	input := c.file("plain")
+// roundTrip encrypts input into dir and decrypts it again.
+func (c *comparison) roundTrip(ctx context.Context, input, dir string, tool streamTool) (all []streamUsage, err error) {
 	for _, op := range operations {
 		output := filepath.Join(dir, op+"ed")
 		defer os.Remove(output)
