@@ -152,6 +152,35 @@ func TestLongFileOutlastsOutage(t *testing.T) {
 	}
 }
 
+// A file's context may have no deadline, so the requests after a failed round need their own.
+func TestFileEndsWhenNodesHang(t *testing.T) {
+	for _, newEpoch := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d, begun := newDirect(t, protocol.SuiteTAE1, 3, 2), time.Now()
+			k := d.open(client.WithTimeout(time.Minute)).Keyset("default")
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			time.AfterFunc(time.Hour, cancel)
+			err := k.EncryptFile(ctx, newOutput(t), inputWith(nil, func() {
+				if newEpoch {
+					d.next()
+				}
+				d.set(func() {
+					d.link = func(ctx context.Context, node int) error {
+						if node > 1 || !newEpoch {
+							<-ctx.Done()
+						}
+						return ctx.Err()
+					}
+				})
+			}), nil)
+			if took := time.Since(begun); !client.Retryable(err) || took > 3*time.Minute {
+				t.Errorf("new epoch %v: %v after %v", newEpoch, err, took)
+			}
+		})
+	}
+}
+
 func TestCancelledFirstCallIsNoOutage(t *testing.T) {
 	for name, link := range map[string]func(context.Context, int) error{
 		"silent":      func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() },
