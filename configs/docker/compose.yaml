@@ -5,7 +5,7 @@
 #       --new-passphrase-file data/$n/passphrase --output data/$n.pub
 #     sed -i 's/^auto_accept: false$/auto_accept: true/' data/$n/node.yaml
 #   done
-#   tae-client init --dir data/shop --name shop --keyset orders --encryption-checks full data/n?.pub
+#   tae-client init --dir data/shop --name shop --keyset orders --encryption-checks full --file-format 2 data/n?.pub
 #   for n in n1 n2 n3 n4; do
 #     tae-node cluster build data/n?.pub --client data/shop/shop.pub --grant orders=encrypt,decrypt --dir data/$n
 #   done
