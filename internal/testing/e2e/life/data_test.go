@@ -147,7 +147,11 @@ func (l *life) create(args []string) {
 	if terms == "orders2" {
 		terms += " --suite tae3"
 	}
-	l.runAll(l.nodes, l.page("install.md", "## 5. Create a keyset", "keyset create", "orders", terms))
+	if l.following {
+		l.createByTwo(terms)
+	} else {
+		l.runAll(l.nodes, l.page("install.md", "## 5. Create a keyset", "keyset create", "orders", terms))
+	}
 	l.write(args)
 }
 
@@ -194,7 +198,12 @@ func (l *life) list(machine string, words ...string) {
 }
 
 func (l *life) order(args []string) {
-	l.require(commandsWork, l.giveOrder(args[0], l.present(args[0])...))
+	word := args[0]
+	nodes := l.present(word)
+	if l.keysets[word].state == erased {
+		nodes = without(nodes, l.follower(word))
+	}
+	l.require(commandsWork, l.giveOrder(word, nodes...))
 }
 
 func (l *life) disable(args []string) {
@@ -255,7 +264,9 @@ const rotationPage, rotationHeading = "rotation.md", "## Rotate once by hand"
 func (l *life) rotateAll([]string) {
 	l.newEpochs("'*'")
 	l.pass(l.page(rotationPage, rotationHeading, "rotate --stores"))
-	l.destroy(l.holders(), l.page(rotationPage, rotationHeading, "keyset destroy", "orders", "'*'", "--epoch 1", "--before 999", "30d", "2s"))
+	follower := l.follower()
+	l.destroy(without(l.holders(), follower), l.page(rotationPage, rotationHeading, "keyset destroy", "orders", "'*'", "--epoch 1", "--before 999", "30d", "2s"))
+	l.awaitFollower(follower)
 }
 
 // holders returns the nodes that are members of some keyset.
@@ -278,7 +289,8 @@ func (l *life) newEpochs(pattern string) {
 	l.await(commandsWork, func() error {
 		var pending []string
 		err := l.everyEpoch(l.nodes, func(node string, k admin.KeysetInfo) error {
-			if admin.Pending(k) {
+			needed := !l.following || node == l.founders()[1] || k.NotAutomatic != ""
+			if admin.Pending(k) && needed {
 				pending = append(pending, node)
 			}
 			superseded := func(next admin.KeysetInfo) bool { return next.ID == k.ID && next.Epoch > k.Epoch }

@@ -26,6 +26,9 @@ const (
 	erasedIsGone   invariant = "if a keyset counts as erased, no member has its keys"
 	lateIsHarmless invariant = "a late operator makes no node unready"
 	adviceHeals    invariant = "once all advice was followed, the cluster is healthy"
+
+	cancellationKeeps invariant = "one cancellation keeps every member's keys"
+	ordersAreFollowed invariant = "with order_approvals, the last member follows a destruction"
 )
 
 // A violation ends a life. It is thrown by require, and caught by live.
@@ -229,7 +232,8 @@ func (l *life) heldDeletions() error {
 // checkUnerased fails at once if the application can confirm an erasure too early.
 func (l *life) checkUnerased() {
 	for _, word := range l.in(awaitsDeletion, erased) {
-		if l.keysets[word].state == erased && !l.isOwed(word) {
+		follows := l.following && l.down == "" // a late operator is not needed
+		if l.keysets[word].state == erased && (follows || !l.isOwed(word)) {
 			continue
 		}
 		l.await(commandsWork, func() error {

@@ -29,8 +29,9 @@ var fixedSeeds = []uint64{11}
 
 const fixedLength = 6
 
-// givenLives have each shown a fault.
+// givenLives have each shown a fault, or take steps that the fixed seeds do not.
 var givenLives = map[string]string{
+	"orders by some operators":           "install:orders:following signup:t3 yearly erase:t3:2s dissent:t1:two:keep dissent:t2:one:erase",
 	"eviction beside a suspended tenant": "install:orders disable:t2 replace:n4:stolen enable:t2",
 	"restore from before an erasure":     "install:orders signup:t3 erase:t1:30d backup:n3 cancel:t1 erase:t1:2s erase:t2:2s restore:n3:older",
 	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",

@@ -15,6 +15,8 @@ type model struct {
 	keysets map[string]*keyset // by their word in a step
 	keys    []*key             // of the clients other than shop and rotator, also the revoked ones
 
+	following bool // the nodes have order_approvals
+
 	down string // the node that is stopped
 	late string // the node whose operator misses the next step
 	// owed has, by node, the keysets whose last order its operator has missed.
@@ -142,7 +144,8 @@ func (m *model) mayRead(k *key, word string) bool {
 	return entitled && !k.revoked && m.keysets[word].state == active
 }
 
-func (m *model) install(first string) {
+func (m *model) install(first string, following bool) {
+	m.following = following
 	for range 4 {
 		m.nodes = append(m.nodes, m.nextName())
 	}

@@ -21,8 +21,13 @@ func computerOf(node string) string { return "op-" + node }
 func (l *life) initNode(node, page, heading, name string) {
 	l.run(computerOf(node), l.page("install.md", "## 2. Initialize each node", "backup keygen", "NAME", node))
 	l.ops[node] = l.freeAddress()
+	flags, settings := "", ""
+	if l.following { // no epoch gets a day old
+		flags, settings = " --order-approvals 2", "echo 'min_epoch_age: 0s' >> node/node.yaml\n"
+	}
 	l.run(node, fmt.Sprintf("cp ../%s/%s.recipient .\n", computerOf(node), node)+
-		l.page(page, heading, "tae-node init", name+".example.org:7700", l.freeAddress(), name, node, "PRIVATE_IP:9770", l.ops[node])+
+		l.page(page, heading, "tae-node init", name+".example.org:7700", l.freeAddress(), name, node, "PRIVATE_IP:9770", l.ops[node],
+			"tae-node init", "tae-node init"+flags)+settings+
 		fmt.Sprintf("cp %s.pub ../%s", node, computerOf(node)))
 }
 

@@ -90,8 +90,8 @@ var (
 
 var procedures = []procedure{
 	{name: "install", perform: (*life).install,
-		options: func(m *model) []string { return []string{"orders", "tenants"} },
-		intend:  func(m *model, args []string) { m.install(args[0]) }},
+		options: func(m *model) []string { return []string{"orders", "tenants", "orders:following", "tenants:following"} },
+		intend:  func(m *model, args []string) { m.install(args[0], len(args) > 1) }},
 	{name: "client", weight: 3, perform: (*life).addClient,
 		options: func(m *model) []string { return cross(without(clientWords, clients(m)...), "reads", "none") },
 		sequels: func(m *model) []string { return cross(m.grantees(true), "none") },
@@ -127,6 +127,14 @@ var procedures = []procedure{
 	{name: "cancel", weight: 1, missable: true, perform: (*life).cancel,
 		options: func(m *model) []string { return m.in(awaitsDeletion) },
 		intend:  func(m *model, args []string) { m.order(args[0], active) }},
+	{name: "dissent", weight: 3, perform: (*life).dissent,
+		options: func(m *model) []string {
+			return when(m.down == "", cross(cross(dispensable(m), "one", "two", "three"), "keep", "erase"))
+		},
+		intend: func(m *model, args []string) {
+			m.order(args[0], awaitsDeletion)
+			m.order(args[0], map[string]keysetState{"keep": active, "erase": erased}[args[2]])
+		}},
 	{name: "yearly", weight: 2, risky: true, perform: (*life).rotateAll,
 		options: func(m *model) []string { return when(m.down == "", noArguments) },
 		intend:  func(m *model, args []string) { m.outdateBackups() }},
@@ -251,6 +259,9 @@ func draw(seed uint64, length int) []step {
 	steps := []step{"install:orders"}
 	if random.IntN(4) == 0 {
 		steps[0] = "install:tenants"
+	}
+	if random.IntN(2) == 0 {
+		steps[0] += ":following"
 	}
 	m := newModel()
 	m.take(steps[0])
