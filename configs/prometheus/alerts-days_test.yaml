@@ -10,6 +10,8 @@ tests:
       - {series: 'tae_keyset_withdrawn{keyset="",instance="n1"}', values: 0x300}
       - {series: 'tae_keyset_withdrawn{keyset="a",instance="n3"}', values: 1x300}
       - {series: 'tae_keyset_withdrawn{keyset="b",instance="n3"}', values: 1x300}
+      - {series: 'tae_keyset_withdrawn{keyset="c",instance="n4"}', values: 1x300}
+      - {series: 'tae_keyset_will_follow{keyset="c",instance="n4"}', values: 1x300}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 23h

@@ -99,7 +99,7 @@ groups:
           remedy: If the clients that created them had reason to, each operator raises max in policy.yaml.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#no-new-epoch-is-created
       - alert: TaeWithdrawalMissed
-        expr: count without (keyset) (tae_keyset_withdrawn > 0)
+        expr: count without (keyset) (tae_keyset_withdrawn > 0 unless tae_keyset_will_follow > 0)
         for: 24h
         labels: {severity: warn}
         annotations:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/base/pace"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
 )
@@ -14,9 +15,13 @@ import (
 // Until then, the other members refuse a deleted name for this one.
 const deletedNamesEvery = 10 * time.Second
 
+// awaitedDeletionsEvery can be long, since the alert that depends on it waits for a day.
+const awaitedDeletionsEvery = 10 * time.Minute
+
 // followDeletions takes over the names of the keysets that the other nodes have deleted, and with
 // order_approvals their deletions, until ctx ends.
 func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
+	var noted time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -36,5 +41,26 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 			byKey[n.roster.Node(place).Key] = statuses[i]
 		}
 		n.keeper.FollowDeletions(ctx, byKey)
+		if n.cfg.OrderApprovals > 0 && time.Since(noted) >= awaitedDeletionsEvery {
+			noted = time.Now()
+			n.noteAwaitedDeletions(ctx)
+		}
 	}
+}
+
+// noteAwaitedDeletions finds, for the metrics, the withdrawn keysets that need no order on this node.
+func (n *Node) noteAwaitedDeletions(ctx context.Context) {
+	var withdrawn []admin.Target
+	for name, k := range newestByName(n.keysets.Snapshot()) {
+		if n.withdrawn(k) {
+			withdrawn = append(withdrawn, admin.Target{Keyset: name})
+		}
+	}
+	var names []string
+	for _, u := range n.keeper.AskUsages(ctx, withdrawn) {
+		if u.Value != nil && u.Value.WillFollow {
+			names = append(names, u.Value.Keyset)
+		}
+	}
+	n.willFollow.Store(&names)
 }

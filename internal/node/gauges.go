@@ -35,6 +35,7 @@ var (
 	descCancelled    = prometheus.NewDesc("tae_cancelled_destructions", "The destructions and deletions that this node awaits, and that another member's operator has cancelled.", []string{"keyset"}, nil)
 	descPrecautions  = prometheus.NewDesc("tae_precautionary_holds", "The held destructions that a move, a restore or a recall has caused, and of whose epochs no read was refused since.", []string{"keyset"}, nil)
 	descDisabled     = prometheus.NewDesc("tae_keyset_disabled", "1 if the keyset is disabled or deleted here.", []string{"keyset"}, nil)
+	descWillFollow   = prometheus.NewDesc("tae_keyset_will_follow", "1 if so many other members await the keyset's deletion that this node will follow by order_approvals. It may be 10 minutes old.", []string{"keyset"}, nil)
 	descWithdrawn    = prometheus.NewDesc("tae_keyset_withdrawn", "1 if t other members have disabled or deleted the keyset, and this node has not. It then has no quorum metrics here.", []string{"keyset"}, nil)
 	descErasedReads  = prometheus.NewDesc("tae_erased_epoch_reads", "Requests for destroyed epochs from clients that may decrypt, since the operator last ran keyset resume.", []string{"keyset"}, nil)
 	descActiveAge    = prometheus.NewDesc("tae_active_epoch_age_seconds", "Age of the active epoch; negative if a wrong clock dated it.", []string{"keyset"}, nil)
@@ -45,7 +46,7 @@ var (
 )
 
 func (gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descCancelled, descPrecautions, descDisabled, descWithdrawn,
+	for _, d := range []*prometheus.Desc{descReachable, descThreshold, descMembers, descMargin, descWrites, descKeyEpoch, descEpochUse, descCeremony, descDamaged, descCorrupted, descDestructions, descCancelled, descPrecautions, descDisabled, descWithdrawn, descWillFollow,
 		descErasedReads, descActiveAge, descPeriod, descEraLeft, descRetiredAge, descRetiredLimit, descPeerUp, descPeerRTT, descPeerSkew, descQuota} {
 		out <- d
 	}
@@ -57,6 +58,12 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 	}
 	list := g.n.keysets.Snapshot()
 	gauge(descWithdrawn, 0, noKeyset) // so that the metric exists
+	gauge(descWillFollow, 0, noKeyset)
+	if names := g.n.willFollow.Load(); names != nil {
+		for _, name := range *names {
+			gauge(descWillFollow, 1, name)
+		}
+	}
 	for name, k := range newestByName(list) {
 		reachable := g.n.reachable(k)
 		if reachable < k.N && g.n.withdrawn(k) {

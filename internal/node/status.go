@@ -30,7 +30,16 @@ func (n *Node) status(caller protocol.Caller) *protocol.NodeStatus {
 func (n *Node) statusOf(list []keysets.Status) *protocol.NodeStatus {
 	s := &protocol.NodeStatus{Node: n.roster.Name(n.cfg.Self), Software: n.cfg.Software, ClusterHash: n.gate.Rules().Cluster.Hash()}
 	records, hold := n.auditor.records(), n.access.Hold()
+	following := map[protocol.KeysetID]bool{}
+	for i := range list {
+		if d := list[i].Deletion; d != nil && d.Following {
+			following[list[i].Keyset] = true
+		}
+	}
 	for _, k := range list {
+		if k.Kind == keystate.NotServed && following[k.Keyset] { // others would take that state for a fault
+			k.State = keystate.Closed.String()
+		}
 		if !records && k.Kind == keystate.Active {
 			k.State = keystate.NotServed.Because("this node cannot write its audit log") // and so decrypts and rotates nothing
 		}

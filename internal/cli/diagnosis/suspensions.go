@@ -62,3 +62,23 @@ func (s Suspension) OnlyDisabled(u *admin.Usage) bool {
 		return m.Error != "" || m.Deleting || !m.Disabled && slices.Contains(s.By, m.Name)
 	})
 }
+
+// PartlyDeleted returns, by name, the members that have deleted a keyset, if they are fewer than t, and if
+// t members still serve it, or this node has disabled it and is not deleting it.
+func (d Diagnosis) PartlyDeleted() map[string][]string {
+	deleters := map[string][]string{}
+	for id, epochs := range admin.ByKeyset(d.own) {
+		k, held := d.newest[id]
+		if !held {
+			k = epochs[len(epochs)-1]
+		}
+		members := d.Members(&k)
+		deleted := members.With(serving.Deleted)
+		// Another member that has disabled it may be awaiting its deletion.
+		kept := members.Count(serving.Serves) >= k.T || held && k.Disabled
+		if len(deleted) > 0 && len(deleted) < k.T && kept && !k.Deletion.Proceeds() {
+			deleters[k.Name] = deleted
+		}
+	}
+	return deleters
+}

@@ -37,12 +37,18 @@ func (r *Report) missedDeletions(p process, faulty map[string]bool) {
 		case diagnosis.HasUnlistedMember(k), d != nil && d.State == admin.DestructionOverdue: // a wait needs every member
 			report(check, "", "%s", text)
 			r.offerHere(admin.GivesUp, advice, "keyset", "delete", name, "--now")
+		case r.willFollow(name):
+			r.ok(check, "%s; it will follow them", text)
 		case d == nil, d.State.NeedsOperator():
 			report(check, "", "%s", text)
 			r.offerHere(admin.GivesUp, advice, "keyset", "delete", name, "--after", r.site.wait())
+		case len(d.CancelledBy) > 0:
+			r.cancelled(&k)
 		case time.Until(d.Due) > admin.SuggestedWait(r.site.MinWait)+time.Minute: // as when a restored node begins the whole wait anew
 			report(check, "", "%s; its deletion is %v", text, d)
 			r.offerHere(admin.GivesUp, "if their operators confirm that, shorten the wait", "keyset", "delete", name, "--after", r.site.wait())
+		case d.Following:
+			r.ok(check, "%s; its deletion is %v", text, d)
 		default:
 			report(check, "wait", "%s; its deletion is %v", text, d)
 		}

@@ -23,6 +23,9 @@ func (r *Report) retirement(dir string, k *admin.KeysetInfo) {
 		r.warn(check, "", "disabled on this node")
 		r.offerHere(admin.Undoes, "if that is not intended", "keyset", "enable", k.Name)
 	case d == nil:
+	case len(d.CancelledBy) > 0:
+		r.cancelled(k)
+		return
 	case d.Interrupted():
 		epoch := k.Epoch
 		if k.Deletion != nil {

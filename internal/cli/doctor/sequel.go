@@ -38,6 +38,9 @@ func (s Site) AfterReplacement(status *admin.NodeStatus, newcomers []string) *Re
 	r.exposures(status)
 	repeat := admin.Remedy{Effect: admin.Completes, Advice: "run these there"}
 	for _, order := range ordersToRepeat(status.Keysets) {
+		if strings.HasSuffix(order, " --cancel") {
+			repeat.Advice = "run these there; --cancel stops that destruction on every member, until the new node's operator too orders it again with --after"
+		}
 		repeat.Commands = append(repeat.Commands, s.on(newcomers, strings.Fields(order)...)...)
 	}
 	if len(repeat.Commands) > 0 {

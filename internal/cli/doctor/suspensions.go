@@ -22,6 +22,9 @@ func (r *Report) askUsages(ctx context.Context, dir string, own *admin.NodeStatu
 	for _, s := range r.Diagnosis.Suspensions(own) {
 		keysets = append(keysets, admin.Target{Keyset: s.Keyset})
 	}
+	for name := range r.ending {
+		keysets = append(keysets, admin.Target{Keyset: name})
+	}
 	r.usages = map[string]*admin.Usage{}
 	admin.AskUsages(ctx, dir, keysets, func(t admin.Target, u *admin.Usage, err error) {
 		if err == nil {
@@ -32,10 +35,17 @@ func (r *Report) askUsages(ctx context.Context, dir string, own *admin.NodeStatu
 
 // suspensions reports the keysets that only other members have disabled. It advises following them only if they are t.
 func (r *Report) suspensions(own *admin.NodeStatus) {
+	r.partlyDeleted()
 	for _, s := range r.Diagnosis.Suspensions(own) {
+		if r.willFollow(s.Keyset) {
+			r.ok("keyset "+s.Keyset, "%s are deleting it, and this node will follow them", strings.Join(s.By, ", "))
+			continue
+		}
 		onlyDisabled := s.OnlyDisabled(r.usages[s.Keyset])
 		remedy := "ask their operators"
-		if s.Withdrawn && !onlyDisabled {
+		if u := r.usages[s.Keyset]; u != nil && len(u.DeletionCancelledBy) > 0 && !onlyDisabled {
+			remedy += "; its deletion is cancelled on " + strings.Join(u.DeletionCancelledBy, ", ") + ", so see `tae-node keyset usage " + s.Keyset + "` for the ways on"
+		} else if s.Withdrawn && !onlyDisabled {
 			remedy += ", and repeat their `tae-node keyset disable` or `delete` here"
 		}
 		r.warn("keyset "+s.Keyset, remedy, "%s have disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), lossTexts[s.Loss])

@@ -7,8 +7,8 @@ const DisabledAdvice = "the keyset is disabled, and its deletion ends this epoch
 
 // PartlyDeletedAdvice is for a keyset that fewer than t members have deleted. Those never take its keys
 // again, and a new epoch or a replacement needs them.
-const PartlyDeletedAdvice = "to keep its data, create a new keyset, with --members if a node is lost or stolen, and move the data there with " +
-	"`tae-client rotate --reencrypt --to-keyset` (docs/moving.md); only then delete this one on every member, with --now if one is gone"
+const PartlyDeletedAdvice = "to keep its data, move that to a new keyset, and only then delete this one, as docs/moving.md shows; " +
+	"if a member is lost or stolen, first `tae-node cluster add` its successor, leave the member out of the new keyset with --members, and delete with --now"
 
 // AwaitsDeletion reports whether an epoch's destruction has stalled in a disabled keyset, which
 // gets no reports. That needs no attention. A hold, a cancellation, and a stall of the deletion itself, still do.

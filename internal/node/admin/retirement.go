@@ -47,6 +47,8 @@ type Destruction struct {
 	OrderedSeconds int64   `json:"ordered_seconds,omitempty"`
 	// CancelledBy names the other members whose cancellations stop this wait until they order it again.
 	CancelledBy []string `json:"cancelled_by,omitempty"`
+	// Following is set for a deletion that proceeds, of keys that order_approvals counts as erased by the others.
+	Following bool `json:"following,omitempty"`
 	// Command schedules it again. It lacks --dir.
 	Command string `json:"command,omitempty"`
 }
@@ -57,6 +59,11 @@ const HoldInterrupted = "the node was restored from a backup during the wait, wh
 
 // Interrupted reports whether only a restore has stopped the wait.
 func (d *Destruction) Interrupted() bool { return d.Reason == HoldInterrupted }
+
+// Proceeds reports whether there is a destruction that no operator needs to act on. d may be nil.
+func (d *Destruction) Proceeds() bool {
+	return d != nil && !d.State.NeedsOperator() && len(d.CancelledBy) == 0
+}
 
 func (d *Destruction) String() string {
 	text := string(d.State)
@@ -112,6 +119,10 @@ type Usage struct {
 	Stores    []RememberedStore `json:"stores,omitempty"`
 	Reporters []string          `json:"reporters,omitempty"`
 	Workers   []string          `json:"workers,omitempty"`
+	// DeletionCancelledBy names the members whose operators have cancelled the keyset's deletion.
+	DeletionCancelledBy []string `json:"deletion_cancelled_by,omitempty"`
+	// WillFollow is set if so many other members await the deletion that order_approvals will let this node follow.
+	WillFollow bool `json:"will_follow,omitempty"`
 }
 
 // Uncovered returns the writers of an epoch or an earlier one that no report from a later

@@ -144,7 +144,7 @@ func stepOf(d *admin.Destruction) admin.ExposureStep {
 	switch {
 	case d == nil, d.State == admin.DestructionPending, d.State == admin.DestructionBlocked: // no wait has begun
 		return admin.StepDestroy
-	case d.State.NeedsOperator(), len(d.CancelledBy) > 0:
+	case !d.Proceeds():
 		return admin.StepResolve
 	}
 	return admin.StepWait

@@ -66,6 +66,23 @@ func (k *Keeper) deletionFacts(h keysets.Holding, deleted deletedNames) rules.De
 	return d
 }
 
+// willFollow judges a poll for display.
+func (k *Keeper) willFollow(h keysets.Holding, p poll) bool {
+	d, waiting := k.deletionFacts(h, nil), 0
+	for i, m := range p.responses {
+		switch {
+		case m.Listing == nil, h.Terms.Members[i] == k.cfg.Self:
+		case m.Listing.Cancelled:
+			return false
+		case m.Listing.Deleted:
+			d.Deleters++
+		case m.Listing.Deleting && !m.Held:
+			waiting++
+		}
+	}
+	return d.WillFollow(waiting)
+}
+
 // startFollowing records the waits in the audit log, and then starts them. The next call repeats what fails.
 func (k *Keeper) startFollowing(orders []*order, deleted deletedNames) {
 	k.acting.Lock()

@@ -20,3 +20,12 @@ func (d Deletion) MayFollow() bool {
 	decided := d.Scheduled && !d.Interrupted
 	return deleted && !decided && !d.Cancelled && !d.Recalling
 }
+
+// WillFollow reports whether MayFollow is to be expected once so many more members have deleted the keyset.
+// If enough have done so already, something else keeps the node from following. It is for display only.
+func (d Deletion) WillFollow(waiting int) bool {
+	later := d
+	later.BeyondUse = true
+	later.Deleters += waiting
+	return d.MayFollow() || d.Deleters < d.Needed && later.MayFollow()
+}

@@ -22,3 +22,22 @@ func TestMayFollowDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestWillFollowDeletion(t *testing.T) {
+	for name, c := range map[string]struct {
+		d       Deletion
+		waiting int
+		want    bool
+	}{
+		"enough wait":                {Deletion{Deleters: 1}, 2, true},
+		"too few wait":               {Deletion{}, 2, false},
+		"cancelled here":             {Deletion{Cancelled: true}, 3, false},
+		"about to begin":             {Deletion{Deleters: 3, BeyondUse: true}, 0, true},
+		"the signatures are missing": {Deletion{Deleters: 3}, 0, false},
+	} {
+		c.d.Needed = 3
+		if got := c.d.WillFollow(c.waiting); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

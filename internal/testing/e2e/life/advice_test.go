@@ -152,7 +152,13 @@ func (l *life) follow(remedy admin.Remedy) {
 		case len(waiting) > 0:
 			approvals = append(approvals, c)
 		default:
-			l.insist(adviceHeals, c.Node, line)
+			l.await(adviceHeals, func() error {
+				err := l.try(c.Node, line).err
+				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
+					return nil // the node was faster than its operator
+				}
+				return err
+			})
 		}
 	}
 	for _, j := range waiting {

@@ -3,6 +3,7 @@ package retirement
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,6 +125,22 @@ func TestOrdersBySomeOperators(t *testing.T) {
 			t.Errorf("n4 has not followed the deletion: %+v", c.Node(4).List())
 		}
 	})
+}
+
+func TestFollowerExpectsDeletion(t *testing.T) {
+	t.Parallel()
+	for operators, want := range map[int]bool{2: false, 3: true} {
+		retiringTest(t, 4, func(c *retiring) {
+			c.orderDeletion(afterWait, c.all[:operators]...)
+			c.followOrders(false)
+			ops := scenarios.OpsOf(c.t, c.Cluster, 4)
+			time.Sleep(time.Minute)
+			_, metrics := ops("/metrics")
+			if got := strings.Contains(metrics, `tae_keyset_will_follow{keyset="default"} 1`); got != want {
+				c.t.Errorf("after %d orders: got %v, want %v", operators, got, want)
+			}
+		}, taetest.WithMetrics())
+	}
 }
 
 func TestRestoredNodeFollowsDeletion(t *testing.T) {

@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// cancelled reports a wait of this node that other members' cancellations stop.
+func (r *Report) cancelled(k *admin.KeysetInfo) {
+	what, d, order := "deletion", k.Deletion, []string{"keyset", "delete", k.Name}
+	again := admin.Remedy{Effect: admin.GivesUp, Advice: "to erase the keys after all"}
+	if d == nil {
+		what, d = fmt.Sprint("destruction of epoch ", k.Epoch), k.Destruction
+		order = []string{"keyset", "destroy", k.Name, "--epoch", fmt.Sprint(k.Epoch)}
+		again = admin.Remedy{Effect: admin.Completes, Advice: "to erase the keys after all, rotate what was missed, and order it again"}
+	}
+	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
+	again.Commands = r.site.on(d.CancelledBy, slices.Concat(order, []string{"--after", units.FormatDuration(wait)})...)
+	r.warn("keyset "+k.Name, "agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
+		what, strings.Join(d.CancelledBy, " and "))
+	r.offerHere(admin.Undoes, "to keep the keys", append(order, "--cancel")...)
+	r.offer(afterPass(again))
+}
+
+// partlyDeleted reports the keysets that too few members have deleted to end them.
+func (r *Report) partlyDeleted() {
+	deleters := r.Diagnosis.PartlyDeleted()
+	for _, name := range slices.Sorted(maps.Keys(deleters)) {
+		r.warn("keyset "+name, "ask the other operators whether it is still needed; "+admin.PartlyDeletedAdvice,
+			"deleted only on %s; it gets no new epoch, and keeps its other members from being replaced", strings.Join(deleters[name], ", "))
+	}
+}
+
+// willFollow reports whether order_approvals takes care of a keyset that other members are deleting.
+func (r *Report) willFollow(keyset string) bool {
+	return r.usages[keyset] != nil && r.usages[keyset].WillFollow
+}
