@@ -21,6 +21,7 @@ import (
 	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/crypto/segments"
 	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -119,6 +120,7 @@ func forgeries(t *testing.T, k *client.Keyset, object []byte) map[string][]byte 
 // The adversary has decrypted the object, and changes the storage before, during or after its verification.
 // It wins if a reader releases a byte, or reports an end, that is not the author's.
 func TestGameFormerReader(t *testing.T) {
+	testtier.Slow(t)
 	m := plaintextOf(1<<20 + 1000)
 	controlLoses := map[string]bool{}
 	for suite, mode := range map[protocol.Suite]string{protocol.SuiteTAE1: "layered", protocol.SuiteTAE3: "sealed"} {
@@ -221,6 +223,7 @@ func TestCopyOfDamagedStreamCannotBeClosed(t *testing.T) {
 }
 
 func TestFormatSurvivesRotation(t *testing.T) {
+	testtier.Slow(t)
 	m := plaintextOf(segments.Size + 1)
 	run := func(results iter.Seq2[client.Rotated, error]) {
 		t.Helper()
