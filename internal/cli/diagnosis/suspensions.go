@@ -16,6 +16,7 @@ type Suspension struct {
 	By        []string
 	Withdrawn bool // by t members
 	Loss      Loss
+	t         int
 }
 
 // A Loss says what fails with the members that still serve a keyset.
@@ -37,7 +38,7 @@ func (d Diagnosis) Suspensions(own *admin.NodeStatus) (list []Suspension) {
 			continue
 		}
 		members := d.Members(&k)
-		s := Suspension{Keyset: k.Name, By: members.With(serving.Disabled, serving.Deleted), Withdrawn: members.Withdrawn(k.T)}
+		s := Suspension{Keyset: k.Name, t: k.T, By: members.With(serving.Disabled, serving.Deleted), Withdrawn: members.Withdrawn(k.T)}
 		switch count := members.Count(serving.Serves); {
 		case count < k.T:
 			s.Loss = LosesReads
@@ -53,6 +54,19 @@ func (d Diagnosis) Suspensions(own *admin.NodeStatus) (list []Suspension) {
 		}
 	}
 	return list
+}
+
+// MayBeDeletion reports whether t members remain without those whose usage shows that they have only disabled the keyset.
+func (s Suspension) MayBeDeletion(u *admin.Usage) bool {
+	deleters := len(s.By)
+	if u != nil {
+		for _, m := range u.Members {
+			if m.Disabled && !m.Deleting && slices.Contains(s.By, m.Name) {
+				deleters--
+			}
+		}
+	}
+	return deleters >= s.t
 }
 
 // OnlyDisabled reports whether the usage of all members shows that none awaits the keyset's deletion, which

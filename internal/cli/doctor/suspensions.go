@@ -45,7 +45,7 @@ func (r *Report) suspensions(own *admin.NodeStatus) {
 		remedy := "ask their operators"
 		if u := r.usages[s.Keyset]; u != nil && len(u.DeletionCancelledBy) > 0 && !onlyDisabled {
 			remedy += "; its deletion is cancelled on " + strings.Join(u.DeletionCancelledBy, ", ") + ", so see `tae-node keyset usage " + s.Keyset + "` for the ways on"
-		} else if s.Withdrawn && !onlyDisabled {
+		} else if s.MayBeDeletion(r.usages[s.Keyset]) {
 			remedy += ", and repeat their `tae-node keyset disable` or `delete` here"
 		}
 		r.warn("keyset "+s.Keyset, remedy, "%s have disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), lossTexts[s.Loss])

@@ -48,3 +48,20 @@ func TestPartlyDisabledKeyset(t *testing.T) {
 		}
 	}
 }
+
+func TestOneMembersDeletionIsNotAdvised(t *testing.T) {
+	for deleters, want := range []bool{false, false, true} {
+		r := testSite.newReport()
+		k := admin.KeysetInfo{ID: "01", Name: "k", N: 4, T: 2, Epoch: 1, Kind: keystate.Active, Members: []string{"n1", "n2", "n3", "n4"}}
+		own := r.compare([]admin.KeysetInfo{k}, peersWith(keystate.Active, keystate.Disabled, keystate.Disabled)).status
+		r.usages = map[string]*admin.Usage{"k": {Members: []admin.MemberUsage{
+			{Name: "n2", Error: "down"},
+			{Name: "n3", Disabled: true, Deleting: deleters > 0},
+			{Name: "n4", Disabled: true, Deleting: deleters > 1},
+		}}}
+		r.suspensions(own)
+		if got := printed(t, r); strings.Contains(got, "`delete`") != want {
+			t.Errorf("%d members await the deletion: got %s, want advice to delete: %v", deleters, got, want)
+		}
+	}
+}
