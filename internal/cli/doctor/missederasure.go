@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -72,7 +73,7 @@ func (r *Report) missedDestructions(epochs []admin.KeysetInfo) {
 		}
 	}
 	const text = "this node still has epochs that a former member had, and that the other members have destroyed: %s"
-	names := admin.Abridge(admin.Names(epochs, diagnosis.HasUnlistedMember), ", ")
+	names := bulk.Names(admin.Names(epochs, diagnosis.HasUnlistedMember))
 	if len(destroy.Commands) == 0 {
 		report(membersCheck, "wait for their destruction, which `tae-node keyset list` shows", text, names)
 		return
