@@ -33,3 +33,9 @@ func (k *Keyset) ReencryptTo(ctx context.Context, dst io.Writer, object []byte) 
 	}
 	return (&reencrypter{from: k, to: k}).Reencrypt(ctx, dst, bytes.NewReader(object), h, nil, int(h.Epoch))
 }
+
+// CanSign reports whether a pipe of format 2 still has its one-time key.
+func (w *Writer) CanSign() bool {
+	_, err := w.s.Write(nil)
+	return err == nil
+}

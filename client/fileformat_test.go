@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/tae/tae/client"
@@ -290,6 +291,17 @@ func TestGameReencryptionSignsNoForgery(t *testing.T) {
 		kept := contentOf(t, draft)
 		if got, _ := decryptRing(t, k, kept, nil); len(got) > 0 || len(kept) < segments.Stored {
 			t.Errorf("the unfinished %s of %d bytes releases %d", kind, len(kept), len(got))
+		}
+	}
+}
+
+func TestFailedSourceErasesKey(t *testing.T) {
+	k, broken := newDirect(t, protocol.SuiteTAE1, 3, 2).withFormat(2), errors.New("broken")
+	for _, size := range []int{1, 100_000} { // the first read fails, or a later one
+		w := k.EncryptWriter(t.Context(), io.Discard, nil)
+		src := iotest.DataErrReader(io.MultiReader(bytes.NewReader(plaintextOf(size)), iotest.ErrReader(broken)))
+		if _, err := w.ReadFrom(src); err != broken || w.CanSign() {
+			t.Errorf("after %d bytes: %v, can sign: %v", size, err, w.CanSign())
 		}
 	}
 }

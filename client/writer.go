@@ -100,9 +100,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		w.err = w.ctx.Err()
 	}
 	if w.err != nil {
-		if w.s != nil {
-			w.s.Wipe()
-		}
+		w.wipe()
 		return 0, w.err
 	}
 	if w.spool != nil {
@@ -144,9 +142,17 @@ func (w *Writer) ReadFrom(src io.Reader) (n int64, err error) {
 		if err != nil {
 			if !w.done && w.err == nil {
 				w.err = err
+				w.wipe()
 			}
 			return n, err
 		}
+	}
+}
+
+// wipe erases the keys of a stream that cannot be completed any more.
+func (w *Writer) wipe() {
+	if w.s != nil {
+		w.s.Wipe()
 	}
 }
 
@@ -161,9 +167,7 @@ func (w *Writer) Abort() error {
 		w.err = ErrAborted
 	}
 	defer w.call.endOne(w.err)
-	if w.s != nil {
-		w.s.Wipe()
-	}
+	w.wipe()
 	if w.spool != nil {
 		return w.spool.Close()
 	}
