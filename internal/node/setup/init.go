@@ -55,10 +55,6 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 	if err != nil {
 		return config.PublicKey{}, err
 	}
-	pub, err := store.CreateIdentity(sealer)
-	if err != nil {
-		return config.PublicKey{}, err
-	}
 	if file := filepath.Join(dir, daemon.ConfigFile); !exists(file) {
 		if err := newSettings(name, passphrase, settings).Save(file); err != nil {
 			return config.PublicKey{}, err
@@ -69,6 +65,11 @@ func InitWith(dir, name string, passphrase config.Passphrase, cost store.SealCos
 		if err := p.Save(file); err != nil {
 			return config.PublicKey{}, err
 		}
+	}
+	// The key comes last, since a repeat takes a directory that has it for complete.
+	pub, err := store.CreateIdentity(sealer)
+	if err != nil {
+		return config.PublicKey{}, err
 	}
 	return config.PublicKey(pub), nil
 }
