@@ -55,7 +55,7 @@ node alone can decrypt.`,
 	cli.AddSection(c, "Encryption", encryptCommand(g), decryptCommand(g), batchCommand(g), dataKeyCommand(g), agentcmd.Command(g))
 	cli.AddSection(c, "Storage", rotatecmd.Command(g), rotatecmd.TokenCommand(g), repairCommand(g), agentcmd.MigrateCommand(g), columncmd.Command(g), volumecmd.Command(g))
 	cli.AddSection(c, "Computation", computecmd.Command(g), computecmd.DotCommand(g))
-	cli.AddSection(c, "Setup", initCommand(g), keygenCommand(), configCommand(g), keysetCommand(g))
+	cli.AddSection(c, "Setup", setupCommand(g), initCommand(g), keygenCommand(), configCommand(g), keysetCommand(g))
 	cli.AddSection(c, "Diagnostic", statusCommand(g), doctorCommand(g), inspectObjectCommand(g), blameCommand(g), benchcmd.Command(g))
 	c.AddCommand(cli.VersionCommand(), cli.ManCommand())
 	wrapCommands(c, g)

@@ -29,12 +29,14 @@ func root() *cobra.Command {
 		Long: `Run and administer one node of a threshold encryption cluster.
 
 Every command works on a node's directory (--dir). A running node is administered
-over a Unix socket in that directory, never over the network.`,
+over a Unix socket in that directory, never over the network.
+
+Start with "tae-node setup" on real machines, or with "tae-node dev" to try it on one.`,
 		Example: `  tae-node dev --nodes 4 --threshold 2 --require-full-checks --dir cluster
   tae-node status --dir cluster/n1`,
 	}
 	cli.QuietFlag(c)
-	cli.AddSection(c, "Setup", initCommand(), descriptorCommand(), clusterCommand(), configCommand())
+	cli.AddSection(c, "Setup", setupCommand(), initCommand(), descriptorCommand(), clusterCommand(), configCommand())
 	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), backupCommand(), shareCommand(), passphraseCommand(), accessCommand(), clientCommand(), policyCommand())
 	cli.AddSection(c, "Diagnostic", statusCommand(), consoleCommand(), doctorCommand(), auditCommand())
 	cli.AddSection(c, "Development", devCommand(), demoCommand())
