@@ -24,12 +24,12 @@ tae_nodes:
 
     # Settings of node.yaml. Deleting one here leaves it on the nodes.
     tae_settings:
-      # With three nodes, leave this out; see docs/concepts.md#three-set-ups.
+      # With three nodes, give each keyset suite: tae3; see docs/concepts.md#three-set-ups.
       require_full_checks: ["*"]
       # So many operators approve tae_access_file. Nodes that exist need a restart before it is approved.
-      # access_approvals: 2
+      access_approvals: 2
       # So many operators create and rotate keysets for all nodes; see docs/operations.md#orders-by-some-operators.
-      # order_approvals: 2
+      order_approvals: 2
       # Metrics, given a variable private_ip for each host; see docs/operations/monitoring.md.
       # ops: "{{ private_ip }}:9770"
       # Unattended rotation, which also needs the client rotator and its service; see docs/rotation.md.

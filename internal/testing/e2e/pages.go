@@ -127,8 +127,13 @@ func ShownLine(line string) *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[ \t]*` + pattern + `[ \t]*$`)
 }
 
+// WithDefaultPaths spells out the system paths that a page's `tae-node setup` implies, so that a test replaces them too.
+func WithDefaultPaths(text string) string {
+	return strings.ReplaceAll(text, "tae-node setup --name", "tae-node setup --dir /var/lib/tae --passphrase-file /etc/tae/passphrase --backup-dir /var/backups/tae --name")
+}
+
 func (r *PageReader) Localize(machine, text string) string {
-	text = strings.NewReplacer(r.Replace...).Replace(text)
+	text = strings.NewReplacer(r.Replace...).Replace(WithDefaultPaths(text))
 	return strings.ReplaceAll(text, "NAME", machine)
 }
 

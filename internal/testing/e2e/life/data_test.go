@@ -23,7 +23,7 @@ var (
 // initClient makes a client's key on a machine.
 func (l *life) initClient(machine, name string) {
 	descriptors := "../" + strings.Join(l.nodes, "/*.pub ../") + "/*.pub"
-	l.run(machine, l.page("install.md", "## 6. Add an application", "tae-client init", "shop", name, "n1.pub n2.pub n3.pub n4.pub", descriptors))
+	l.run(machine, l.page("install.md", "### 6. Add an application", "tae-client init", "shop", name, "n1.pub n2.pub n3.pub n4.pub", descriptors))
 }
 
 func (l *life) giveClusterFile(machines ...string) {
@@ -65,7 +65,7 @@ func (l *life) accessFile() string {
 func (l *life) approve() {
 	file := l.accessFile()
 	l.Save("repository", "access.yaml", file)
-	command := l.page("install.md", "## 6. Add an application", "access approve")
+	command := l.page("install.md", "### 6. Add an application", "access approve")
 	approveOn := func(node string) {
 		l.Save(node, "access.yaml", file)
 		l.awaitVersion(node, l.serial-1)
@@ -150,7 +150,7 @@ func (l *life) create(args []string) {
 	if l.following {
 		l.createByTwo(terms)
 	} else {
-		l.runAll(l.nodes, l.page("install.md", "## 5. Create a keyset", "keyset create", "orders", terms))
+		l.runAll(l.nodes, l.page("install.md", "### 5. Create a keyset", "keyset create", "orders", terms))
 	}
 	l.write(args)
 }

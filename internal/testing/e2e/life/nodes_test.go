@@ -17,25 +17,25 @@ import (
 // computerOf returns the machine of a node's operator.
 func computerOf(node string) string { return "op-" + node }
 
-// initNode runs a page's `tae-node init`, in which name stands for the node.
+// initNode runs a page's `tae-node init` or `setup`, in which name stands for the node.
 func (l *life) initNode(node, page, heading, name string) {
-	l.run(computerOf(node), l.page("install.md", "## 2. Initialize each node", "backup keygen", "NAME", node))
+	l.run(computerOf(node), l.page("install.md", "### 2. Initialize each node", "backup keygen", "NAME", node))
 	l.ops[node] = l.freeAddress()
-	flags, settings := "", ""
-	if l.following { // no epoch gets a day old
-		flags, settings = " --order-approvals 2", "echo 'min_epoch_age: 0s' >> node/node.yaml\n"
+	edit := "/^order_approvals/d" // as installed by an earlier release
+	if l.following {
+		edit = "/^order_approvals/{p; s/.*/min_epoch_age: 0s/;}" // no epoch gets a day old
 	}
 	l.run(node, fmt.Sprintf("cp ../%s/%s.recipient .\n", computerOf(node), node)+
-		l.page(page, heading, "tae-node init", name+".example.org:7700", l.freeAddress(), name, node, "PRIVATE_IP:9770", l.ops[node],
-			"tae-node init", "tae-node init"+flags)+settings+
+		l.page(page, heading, "--addr", name+".example.org:7700", l.freeAddress(), name, node, "PRIVATE_IP:9770", l.ops[node])+
+		"sed 's/min_wait: [0-9a-z]*/min_wait: 1s/; "+edit+"' node/node.yaml > edited; cat edited > node/node.yaml\n"+
 		fmt.Sprintf("cp %s.pub ../%s", node, computerOf(node)))
 }
 
 func (l *life) install([]string) {
 	for _, node := range l.nodes {
-		l.initNode(node, "install.md", "## 2. Initialize each node", "NAME")
+		l.initNode(node, "install.md", "### 2. Initialize each node", "NAME")
 	}
-	l.runAll(l.nodes, l.page("install.md", "## 3. Build the cluster file", "cluster build", "n1.pub n2.pub n3.pub n4.pub", "../n?/n?.pub"))
+	l.runAll(l.nodes, l.page("install.md", "### 3. Build the cluster file", "cluster build", "n1.pub n2.pub n3.pub n4.pub", "../n?/n?.pub"))
 	l.runAll(l.nodes, l.page("tenants.md", "## Allow sign-ups", "policy.yaml"))
 	l.startNodes(l.nodes...)
 	l.initClient("shop", "shop")

@@ -46,7 +46,6 @@ func newLife(t *testing.T) *life {
 		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
 		"/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase", ".example.org", "",
 		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ",
-		"--destroy-min-wait 7d", "--destroy-min-wait 1s",
 	}
 	for _, asks := range []string{"backup restore ", "backup purge ", "keyset acknowledge ", "keyset accept --all ", "--now ", "access approve "} { // a person confirms on the terminal
 		l.Replace = append(l.Replace, asks, asks+"--yes ")

@@ -18,48 +18,65 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
-// The commands of docs/install.md work as written, with a directory for each machine. Only
+// The steps by hand of docs/install.md work as written, with a directory for each machine. Only
 // descriptors, recipients and encrypted backups travel between the machines. TestSystemdGuide also
 // follows the steps that need packages, systemd and rclone.
 func TestInstallGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../docs/install.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(page), "\n## 2. Initialize each node\n")
-	rest, _, _ = strings.Cut(rest, "\n## What the packages contain\n")
-	install, rest, _ := strings.Cut(rest, "\n## Ship the backups\n")
-	_, rest, _ = strings.Cut(rest, "\n## Confirm the backups\n")
-	backups, check, _ := strings.Cut(rest, "\n## Check the installation\n")
 	site := newInstallSite(t)
-
-	counts, out := site.play(install)
+	counts, out := site.play(site.section("## By hand"))
 	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["n4"] + counts["app"]
-	if total > 21 {
-		t.Errorf("%d commands to the first decryption: %v", total, counts)
-	}
-	if !strings.HasSuffix(out, "my secret\n") {
-		t.Fatalf("want the plaintext:\n%s", out)
+	if total > 19 {
+		t.Errorf("%d commands to a running cluster: %v", total, counts)
 	}
 	for pattern, want := range map[string]int{`nodes hash \w{64}`: 5, `fingerprint \w{32}`: 3} {
 		if found := regexp.MustCompile(pattern).FindAllString(out+site.notes.String(), -1); len(found) != want || len(slices.Compact(found)) != 1 {
 			t.Errorf("want %d equal values of %s:\n%s%s", want, pattern, out, site.notes)
 		}
 	}
-	site.play(backups)
-	counts, out = site.play(check)
-	if len(counts) != 5 {
-		t.Errorf("checked machines: %v", counts)
+	site.finish()
+}
+
+// section returns the text under a heading of the guide.
+func (s *installSite) section(heading string) string {
+	page, err := os.ReadFile("../../../../docs/install.md")
+	e2e.OrFatal(s.T, err)
+	_, text, found := strings.Cut(string(page), "\n"+heading+"\n")
+	if !found {
+		s.Fatalf("the guide has no heading %q", heading)
 	}
-	if strings.Count(out, "warn ") != 4 || strings.Count(out, "on the node's own disk") != 4 {
-		t.Errorf("want one warning from each node, about shipping:\n%s", out)
+	text, _, _ = strings.Cut(text, "\n## ")
+	if s.nodes == 3 {
+		return strings.NewReplacer(", n4", "", ", op4", "").Replace(text)
+	}
+	return text
+}
+
+// finish follows the guide from the first value on, and checks the settings that every way in must give.
+func (s *installSite) finish() {
+	if _, out := s.play(s.section("## 3. Encrypt and decrypt")); out != "my secret\n" {
+		s.Fatalf("want the plaintext:\n%s", out)
+	}
+	s.play(s.section("## Confirm the backups"))
+	counts, out := s.play(s.section("## Check the installation"))
+	if len(counts) != s.nodes+1 {
+		s.Errorf("checked machines: %v", counts)
+	}
+	if strings.Count(out, "warn ") != s.nodes || strings.Count(out, "on the node's own disk") != s.nodes {
+		s.Errorf("want one warning from each node, about shipping:\n%s", out)
+	}
+	settings := s.run("n1", "tae-node config show --dir node") + s.run("app", "tae-client --config client.yaml config show")
+	for _, want := range []string{"require_full_checks *", "access_approvals 2", "order_approvals 2", "watch_config true", "destroy.min_wait 168h0m0s",
+		"audit.retain_bytes 8589934592", "encryption_checks full", "file_format 2"} {
+		if !e2e.ShownLine(want + " ...").MatchString(settings) {
+			s.Errorf("want %s:\n%s", want, settings)
+		}
 	}
 }
 
 // firstAccessFile returns the installation guide's access.yaml for a client's descriptor.
 func firstAccessFile(t *testing.T, descriptor string) string {
-	page := e2e.PageBlocks(t, "install.md", "## 6. Add an application")[1].Text
+	page := e2e.PageBlocks(t, "install.md", "### 6. Add an application")[1].Text
 	return strings.Replace(page, "ed25519:...", regexp.MustCompile(`ed25519:\w+`).FindString(descriptor), 1)
 }
 
@@ -67,6 +84,7 @@ type installSite struct {
 	*testing.T
 	ctx   context.Context
 	dir   string
+	nodes int
 	ports map[string]int    // by node
 	codes map[string]string // by node, as backup verify printed them
 	notes *strings.Builder  // the standard error of the commands that have ended
@@ -82,8 +100,10 @@ func newInstallSite(t *testing.T) *installSite {
 	t.Cleanup(release)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
-	return &installSite{t, ctx, t.TempDir(), map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2], "n4": ports[3]}, map[string]string{}, new(strings.Builder), nil}
+	return &installSite{t, ctx, t.TempDir(), 4, map[string]int{"n1": ports[0], "n2": ports[1], "n3": ports[2], "n4": ports[3]}, map[string]string{}, new(strings.Builder), nil}
 }
+
+var savedOutput = regexp.MustCompile(`(?m)^tae-node [^;&>\n]* > \S+$`)
 
 // play runs the blocks of a text, and returns the number of commands for each machine.
 func (s *installSite) play(text string) (counts map[string]int, out string) {
@@ -93,7 +113,7 @@ func (s *installSite) play(text string) (counts map[string]int, out string) {
 		earlier := s.notes.Len()
 		lines := strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n")
 		machines, ok := strings.CutPrefix(lines[0], "# on ")
-		if !ok || strings.ContainsAny(strings.TrimSuffix(block[1], "> NAME.recipient"), ";&>") {
+		if !ok || strings.ContainsAny(savedOutput.ReplaceAllString(block[1], ""), ";&>") {
 			s.Fatalf("a block names no machines, joins commands or writes a file by hand:\n%s", block[1])
 		}
 		for machine := range strings.SplitSeq(machines, ", ") {
@@ -143,6 +163,8 @@ func (s *installSite) step(machine, line string) string {
 		line = strings.NewReplacer("scp", "cp", "root@NAME.example.org:", "../NAME/").Replace(line)
 	case strings.Contains(line, ".recipient") && machine == nodeOf(machine):
 		s.run(machine, "cp ../op*/NAME.recipient .")
+	case strings.Contains(line, "--cluster prod.yaml"):
+		s.run(machine, "cp ../n1/prod.yaml .")
 	case strings.Contains(line, ".pub"):
 		s.run(machine, `for f in ../*/*.pub; do [ -e "${f##*/}" ] || cp "$f" .; done`)
 	}
@@ -170,7 +192,7 @@ func nodeOf(machine string) string { return strings.Replace(machine, "op", "n", 
 
 func (s *installSite) command(machine, line string) *exec.Cmd {
 	line = strings.NewReplacer("NAME.example.org:7700", fmt.Sprint("127.0.0.1:", s.ports[machine]), "PRIVATE_IP:9770", "127.0.0.1:0", "NAME", nodeOf(machine),
-		"CODE", s.codes[machine], "/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae", "etc").Replace(line)
+		"CODE", s.codes[machine], "/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae", "etc").Replace(e2e.WithDefaultPaths(line))
 	if strings.Contains(line, "example.") || strings.Contains(line, " /") {
 		s.Fatalf("the command would leave its machine: %s", line)
 	}

@@ -114,19 +114,19 @@ func (s *systemdSite) install() {
 	s.run("n1", "tar -xzf /previous.tar.gz --strip-components 1; install -m 755 bin/tae-node /usr/local/bin/")
 	s.run("op", "tar -xzf ../tae-VERSION-linux-amd64.tar.gz --strip-components 1; install -m 755 bin/tae-node /usr/local/bin/")
 
-	initialize := guide("## 2. Initialize each node")
+	initialize := guide("### 2. Initialize each node")
 	s.follow(initialize[0])
 	for _, op := range initialize[0].Machines {
 		s.run(op, "scp NAME.recipient NAME:")
 	}
 	s.follow(initialize[1], "n2", "n3", "n4")
-	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "", "--access-approvals 2", "", "--audit-retain-bytes 8GiB", "").Replace(initialize[1].Text))
+	s.run("n1", strings.NewReplacer("--ops PRIVATE_IP:9770", "", "--require-full-checks", "", "--access-approvals 2", "", "--order-approvals 2", "", "--audit-retain-bytes 8GiB", "").Replace(initialize[1].Text))
 	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
 		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}
-	s.follow(guide("## 3. Build the cluster file")[0])
+	s.follow(guide("### 3. Build the cluster file")[0])
 
-	start := guide("## 4. Start the nodes")[0]
+	start := guide("### 4. Start the nodes")[0]
 	s.follow(start, "n2")
 	s.run("n2", "tae-node doctor --dir /var/lib/tae || true", "process: the node is running") // at once, and without a quorum
 	s.follow(start, "n3", "n4")
@@ -138,7 +138,7 @@ func (s *systemdSite) install() {
 		systemctl enable --now tae-node`)
 
 	var operators sync.WaitGroup
-	create := guide("## 5. Create a keyset")[0]
+	create := guide("### 5. Create a keyset")[0]
 	for _, node := range create.Machines {
 		s.hosts[node].await("tae-node keyset list --dir /var/lib/tae")
 	}
@@ -150,16 +150,16 @@ func (s *systemdSite) install() {
 		})
 	}
 	operators.Wait()
-	application := guide("## 6. Add an application")
+	application := guide("### 6. Add an application")
 	s.follow(application[0])
 	s.approve(firstAccessFile(s.T, s.run("app", "cat shop.pub")), "in force on n2, n3, n4; n1 runs an earlier release")
-	s.follow(guide("## 7. Encrypt and decrypt")[0])
+	s.follow(guide("## 3. Encrypt and decrypt")[0])
 }
 
 // approve puts an access file in force by the guide's command, on two nodes of this release.
 func (s *systemdSite) approve(file, want string) {
 	s.Helper()
-	command := e2e.PageBlocks(s.T, "install.md", "## 6. Add an application")[2].Text
+	command := e2e.PageBlocks(s.T, "install.md", "### 6. Add an application")[2].Text
 	script := "cat > access.yaml <<'END'\n" + file + "END\n" + strings.TrimSpace(command) + " --yes"
 	s.run("n2", script, "needs 1 more approval")
 	s.run("n3", script, want)
@@ -215,7 +215,7 @@ func (s *systemdSite) moveToPackage() {
 		s.run("n1", install)
 	})
 	s.run("n1", "/usr/bin/tae-node doctor --dir /var/lib/tae || true", "warn +installed version: this program is .*, but the node runs")
-	s.run("n1", `printf 'ops: PRIVATE_IP:9770\nrequire_full_checks: ["*"]\naccess_approvals: 2\n' >> /var/lib/tae/node.yaml`)
+	s.run("n1", `printf 'ops: PRIVATE_IP:9770\nrequire_full_checks: ["*"]\naccess_approvals: 2\norder_approvals: 2\n' >> /var/lib/tae/node.yaml`)
 	s.run("n1", rest+"tae-node doctor --dir /var/lib/tae || true", "process: the node is running")
 	s.run("n1", "systemctl show -p Type -p FragmentPath -p UnitFileState tae-node; readlink /proc/$(systemctl show -P MainPID tae-node)/exe",
 		"Type=notify", "lib/systemd/system/tae-node.service", "UnitFileState=enabled", "(?m)^/usr/bin/tae-node$")
