@@ -47,7 +47,7 @@ type Rights struct{ Encrypt, Decrypt, Rotate bool }
 // An Option changes a cluster before it starts.
 type Option func(*Cluster)
 
-// WithClient adds a client with the same rights under every keyset. Without any client there is one, "app", with all rights.
+// WithClient adds a client with the same rights under every keyset. Without any client there is one, "app", which may encrypt, decrypt and rotate.
 func WithClient(name string, r Rights) Option {
 	return func(c *Cluster) { c.state.Rights[name] = clusterstate.Rights(r) }
 }

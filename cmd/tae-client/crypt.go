@@ -208,7 +208,7 @@ func keygenCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "keygen -o FILE",
 		Short:   "Generate a client key and print its public key",
-		Long:    "Generate a client key, write it to a new file with mode 0600, and print the public key.\nAdd that key under \"clients\" in the cluster file. An existing file is never replaced.",
+		Long:    "Generate a client key, write it to a new file with mode 0600, and print the public key.\nThe operators list that key in their access file or, without one, run \"tae-node client add\".\nAn existing file is never replaced.",
 		Example: "  tae-client keygen -o client.key",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -27,15 +27,17 @@ func initCommand(g *app.Global) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init --name NAME {NODE.pub... | --cluster FILE}",
 		Short: "Set up a client: key, configuration and public descriptor",
-		Long: `Generate a client key and write client.key, client.yaml, cluster.yaml and the public
+		Long: `The first client of a new cluster uses "tae-client setup" instead.
+
+Generate a client key and write client.key, client.yaml, cluster.yaml and the public
 descriptor NAME.pub. No existing file is replaced. --keyset, --timeout, --encryption-checks and
 --file-format are saved as the client's defaults. The operators then approve the printed entry
-for their access.yaml, or each runs "tae-node client add NAME.pub".
+for their access.yaml or, without one, each runs "tae-node client add NAME.pub".
 
-Compare the printed nodes hash and key fingerprint with what the operators see, out of band.
+Compare the printed nodes hash and key fingerprint with what at least t operators see, out of band.
 With --ensure, an existing client is compared with the arguments instead, and a missing
 descriptor is written again.`,
-		Example: "  tae-client init --name app --keyset orders --encryption-checks full --file-format 2 n1.pub n2.pub n3.pub n4.pub",
+		Example: "  tae-client init --name shop --keyset orders --encryption-checks full --file-format 2 n1.pub n2.pub n3.pub n4.pub",
 		RunE: func(c *cobra.Command, nodes []string) error {
 			if err := config.CheckName(name); err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("--name: %w", err))

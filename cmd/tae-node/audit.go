@@ -50,7 +50,7 @@ reported as a note, since it may never have been delivered.
 
 With --receipts and --cluster, the logs are checked against the receipts that nodes signed
 for clients (tae-client --receipts DIR). This detects truncated and rewritten logs.`,
-		Example: "  tae-node audit verify /var/lib/tae/audit\n  tae-node audit verify --cluster cluster.yaml n1/audit n2/audit n3/audit\n" +
+		Example: "  tae-node audit verify /var/lib/tae/audit\n  tae-node audit verify --cluster cluster.yaml n1/audit n2/audit n3/audit n4/audit\n" +
 			"  tae-node audit verify --cluster cluster.yaml --receipts receipts/ n1/audit",
 		Args: needAuditFiles,
 		RunE: func(c *cobra.Command, args []string) error {

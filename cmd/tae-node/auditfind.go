@@ -43,9 +43,9 @@ decryptions of an object; --since and --until tell them apart.
 
 The exit code is 0 with or without matches. If a log does not verify, the matches are
 printed and the exit code is 12.`,
-		Example: "  tae-node audit find --client orders-reader --since 7d n1/audit n2/audit n3/audit\n" +
-			"  tae-node audit find --object 9c3f1b33d07a52e4 n1/audit n2/audit n3/audit\n" +
-			"  tae-node audit find --request 5d0c41e7a9b2f6083c7e19d4b8a6f253 n1/audit n2/audit n3/audit",
+		Example: "  tae-node audit find --client shop --since 7d n1/audit n2/audit n3/audit n4/audit\n" +
+			"  tae-node audit find --object 9c3f1b33d07a52e4 n1/audit n2/audit n3/audit n4/audit\n" +
+			"  tae-node audit find --request 5d0c41e7a9b2f6083c7e19d4b8a6f253 n1/audit n2/audit n3/audit n4/audit",
 		Args: needAuditFiles,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := q.Complete(since, until); err != nil {

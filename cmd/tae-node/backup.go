@@ -40,7 +40,7 @@ func backupKeygenCommand() *cobra.Command {
 		Short: "Generate a backup key, and print its recipient",
 		Long: `Generate a post-quantum age key, and print the recipient for backup.recipients. Each
 operator needs a key of their own: t keys with their directories can decrypt everything.`,
-		Example: "  tae-node backup keygen -o n1-backup.key > n1-backup.recipient",
+		Example: "  tae-node backup keygen -o n1-backup.key > n1.recipient",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" || file == "-" {
@@ -127,7 +127,7 @@ func backupVerifyCommand() *cobra.Command {
 		Long: `Open every listed epoch, verify its signatures, and check the share against its certificate.
 If all do, print the code for "tae-node backup confirm". The exit code is 12 if a file is
 invalid, and 20 if archived epochs need an earlier backup key.`,
-		Example: "  tae-node backup verify n1-backup --identity n1-backup.key",
+		Example: "  tae-node backup verify n1-backup --identity n1-backup.key --node-key n1.pub",
 		RunE: func(c *cobra.Command, args []string) error {
 			backup, err := flags.open(args[0])
 			if err != nil {

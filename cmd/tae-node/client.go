@@ -25,7 +25,7 @@ func clientCommand() *cobra.Command {
 if it is running. If a step fails, the files stay as they were.
 
 Each operator decides for one node. A right is usable once t nodes grant it, and revoked
-once n-t+1 deny it.
+once n-t+1 deny it. With full checks, encryption needs 2t-1 nodes: three at 2 of 4.
 
 While a file that "tae-node access approve" has signed is in force, only object grants stay
 local. remove and remove-key then add keys to denied_keys in policy.yaml, which shuts them out
@@ -179,7 +179,8 @@ func clientAddCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "add {CLIENT.pub | NAME PUBLIC-KEY} [--grant KEYSET=RIGHT,...] --dir DIR",
 		Short:   "Add a client by its descriptor or public key",
-		Example: "  tae-node client add billing.pub --grant orders=decrypt --dir /var/lib/tae",
+		Long:    "Add a client on a node without an access file. With one, as after \"tae-node setup\", list the\nclient in that file, and run \"tae-node access approve\".",
+		Example: "  tae-node client add billing.pub --grant orders=decrypt --dir /var/lib/tae    # without an access file",
 		Args:    argsBetween(1, 2, "a client's descriptor, or its name and public key"),
 	}
 	grants := c.Flags().StringArray("grant", nil, "rights on this node, as KEYSET=RIGHT,...; repeatable")
@@ -211,14 +212,15 @@ func clientGrantCommand() *cobra.Command {
 		Long: `Add to a client's rights on this node. The rights are encrypt, decrypt, rotate, create
 (docs/tenants.md), and for computation write:HASH and run:HASH. KEYSET may be a prefix such as
 'tenant-*', or '*'; the most specific entry applies. With --for, the rights end by
-themselves, without a reload.
+themselves, without a reload. With an access file, only decrypt:ID is granted here; for other
+rights, edit that file, and run "tae-node access approve".
 
 decrypt:ID allows one object, by the identity that "tae-client inspect" prints. Inspect the
 object in the store of record yourself: a requester's file or ID may be that of any object.
 A grant on a wrapped key discloses everything under that key, and expiry does not take back
 what was read. A rotated object needs a new grant.`,
-		Example: `  tae-node client grant billing orders=decrypt --for 2h --dir /var/lib/tae
-  tae-node client grant support cards=decrypt:$ID --for 1h --dir /var/lib/tae`,
+		Example: `  tae-node client grant support orders=decrypt:$ID --for 1h --dir /var/lib/tae
+  tae-node client grant billing orders=decrypt --for 2h --dir /var/lib/tae    # without an access file`,
 		Args: argsBetween(2, math.MaxInt, "a client and rights, such as: billing orders=encrypt,decrypt"),
 	}
 	grant := lifetimeFlag(c)
@@ -234,9 +236,11 @@ the client. 'tenant-*' or '*' covers every matching entry, and decrypt covers ev
 decrypt:ID. The client's keys and limits stay. It prints the commands that would give the
 rights back, with the exceptions to each pattern.
 
-It also deletes the object grants of a client that the access file no longer lists.`,
-		Example: "  tae-node client revoke billing orders=decrypt --dir /var/lib/tae",
-		Args:    argsBetween(1, math.MaxInt, "a client"),
+With an access file, it deletes only object grants, also those of a client that the file no longer
+lists. For other rights, edit that file, and run "tae-node access approve".`,
+		Example: `  tae-node client revoke support orders=decrypt:$ID --dir /var/lib/tae
+  tae-node client revoke billing orders=decrypt --dir /var/lib/tae    # without an access file`,
+		Args: argsBetween(1, math.MaxInt, "a client"),
 	}
 	c.Flags().Bool("ensure", false, "succeed if the client or a right is already gone, and say whether anything changed")
 	var grants []setup.Grant

@@ -26,6 +26,9 @@ func clientKeyCommand(verb, short string, change func(*config.Cluster, string, c
 		Short: short,
 		Long: short + `.
 
+With an access file, change the keys there, and run "tae-node access approve". remove-key then
+only shuts a key out of this node.
+
 Clients take the names of authors from their own cluster file, never from the nodes. Give
 the output of "tae-node access export --cluster" to those that read this client's volumes and
 columns, including itself.

@@ -23,7 +23,8 @@ func devCommand() *cobra.Command {
 		Use:   "dev --dir DIR",
 		Short: "Run a local development cluster",
 		Long: `Run a local development cluster, one process per node, with the keyset "default" and a
-client that has all permissions. A cluster that exists in DIR restarts with its own number
+client that may encrypt, decrypt and rotate under every keyset. "tae-node keyset create" with
+--dir DIR/n1 adds keysets. A cluster that exists in DIR restarts with its own number
 of nodes, threshold, suite and checks. Prints the path of client.yaml, then "ready" once
 all nodes are serving. Stops on SIGINT or SIGTERM.
 
@@ -51,7 +52,7 @@ unless it has one.`,
 	f.IntVar(&o.Threshold, "threshold", 2, "number of nodes required for an operation")
 	f.StringVar(&suite, "suite", "tae1", "tae1: symmetric, fast, for small clusters; tae3: public-key, every response verified")
 	f.BoolVar(&o.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
-	f.BoolVar(&o.RequireFullChecks, "require-full-checks", false, "make the nodes require full checks for all keysets, and give the client encryption_checks: full")
+	f.BoolVar(&o.RequireFullChecks, "require-full-checks", false, "make the nodes require full checks where a keyset allows them, and give the client encryption_checks: full")
 	f.IntVar(&o.AccessApprovals, "access-approvals", 0, "put the clients and rights into DIR/access.yaml, whose changes need this many approvals")
 	f.BoolVar(&withConsole, "console", false, "serve the console of the first node, and print its URL after \"ready\"")
 	return dirFlag(c, &o.Dir)

@@ -77,16 +77,22 @@ func initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init --dir DIR --name NAME --passphrase-file FILE",
 		Short: "Create a node directory with a new identity, and print its public key",
-		Long: `Create a node directory with a new identity key, encrypted under a passphrase, and print
+		Long: `For a new cluster, prefer "tae-node setup". This command is the first step by hand, and without the
+flags of the example, the node has no backup, no full checks and no access file.
+
+Create a node directory with a new identity key, encrypted under a passphrase, and print
 the public key. With --cluster and --addr, also write the node's public descriptor, which
 "tae-node cluster build" and "tae-client init" read. If root runs this in a directory that
 belongs to another user, as the package's does, the node's files are given to that user.
 
 With --ensure, an existing node is compared with the flags instead, and a missing descriptor is
 written again. A difference fails and is shown; settings without a flag are not compared.`,
-		Example: "  tae-node init --dir /var/lib/tae --cluster prod --name n1 --addr n1.example.org:7700 \\\n    --new-passphrase-file /etc/tae/passphrase",
-		Args:    cli.NoArgs,
-		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
+		Example: `  tae-node init --dir /var/lib/tae --cluster prod --name n1 --addr n1.example.org:7700 \
+    --require-full-checks --access-approvals 2 --order-approvals 2 --watch-config \
+    --destroy-min-wait 7d --audit-retain-bytes 8GiB --new-passphrase-file /etc/tae/passphrase \
+    --backup-dir /var/backups/tae --backup-recipient n1.recipient`,
+		Args: cli.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
 	f := c.Flags()
 	f.StringVar(&o.name, "name", "n1", "the node's name in the cluster file")
@@ -106,7 +112,7 @@ written again. A difference fails and is shown; settings without a flag are not 
 	f.IntVar(&o.accessApprovals, "access-approvals", 0, "set access_approvals, the number of operators who must approve a file of clients and rights for all nodes")
 	f.IntVar(&o.orderApprovals, "order-approvals", 0, "set order_approvals, the number of operators whose orders the node follows; requires --destroy-min-wait")
 	f.BoolVar(&o.watchConfig, "watch-config", false, "set watch_config, so that the node loads a changed policy or cluster file without SIGHUP")
-	f.BoolVar(&o.requireFullChecks, "require-full-checks", false, "set require_full_checks for all keysets, so that the node refuses to encrypt for clients without full checks")
+	f.BoolVar(&o.requireFullChecks, "require-full-checks", false, "set require_full_checks, so that the node refuses unchecked encryptions under tae1 keysets with at least 2t-1 members")
 	f.BoolVar(&o.ensure, "ensure", false, "succeed if the node already exists with these settings, and say whether anything changed")
 	f.BoolVar(&o.json, "json", false, "print one JSON object, with \"changed\"")
 	c.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd-env", "passphrase-credential", "new-passphrase-file")

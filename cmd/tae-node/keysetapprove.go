@@ -59,7 +59,7 @@ After a replacement, all members run the command with --exposed-to OLD and --fro
 waits until each keyset has an active epoch that OLD never had, and succeeds whether it or
 auto_accept has approved that. It approves nothing but such epochs; on NEW, it proposes them.
 It leaves out a keyset that t other members have deleted.`
-	c.Example = `  tae-node keyset accept orders --from n1 --threshold 2 --members n1,n2,n3 --dir /var/lib/tae
+	c.Example = `  tae-node keyset accept orders --from n1 --threshold 2 --members n1,n2,n3,n4 --dir /var/lib/tae
   tae-node keyset accept --all --from n1 --dir /var/lib/tae`
 	c.Flags().Bool("yes", false, "with a pattern or --all: do not ask for confirmation")
 	c.Flags().StringVar(&from, "from", "", "the requesting node; required for a repair, a new era or a change of members or threshold")

@@ -26,14 +26,14 @@ func policyCommand() *cobra.Command {
 	test := &cobra.Command{
 		Use:   "test CLIENT KEYSET {encrypt|decrypt|rotate|create|decrypt:ID|write:HASH|run:HASH} --dir DIR",
 		Short: "Check whether the policy allows an operation",
-		Long: `Check whether policy.yaml allows a client an operation on a keyset. The exit code is 0
-if it does and 11 if it does not. HASH is that of a dataset or formula, as printed by
+		Long: `Check whether the access file in force and policy.yaml allow a client an operation on a keyset.
+The exit code is 0 if they do and 11 if not. HASH is that of a dataset or formula, as printed by
 "tae-client compute check", and ID the identity of an object.
 
 A running node enforces the policy that it loaded last. If that
 differs from the file, a warning gives the node's decision. With --running, the result
 and the exit code are those of the running node.`,
-		Example: "  tae-node policy test orders-reader orders decrypt --dir /var/lib/tae",
+		Example: "  tae-node policy test shop orders decrypt --dir /var/lib/tae",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 3 || args[2] == "" {
 				return exit.With(exit.Usage, errors.New("give a client, a keyset and an operation"))

@@ -29,7 +29,7 @@ Treat the lost node's keys as compromised. The new node proposes a new epoch as 
 it has its keys: rotate all objects to it and destroy the earlier epochs. Until then,
 another replacement needs --accept-exposure. All other members must be online, so if two
 are lost, restore one from its backup first.`,
-		Example: "  tae-node keyset replace orders --node n3 --with n4 --dir /var/lib/tae",
+		Example: "  tae-node keyset replace orders --node n4 --with n5 --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			warnAboutReplacement(c, dir, args[0], who.Old)

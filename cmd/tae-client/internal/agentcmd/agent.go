@@ -61,7 +61,8 @@ func Command(g *app.Global) *cobra.Command {
 		Short: "Serve the transit HTTP API of Vault and OpenBao to applications on this machine",
 		Long: `Serve the HTTP API of the Vault and OpenBao transit engine to local applications:
 encrypt, decrypt, rewrap, datakey, batches, key metadata and health. Key names are keyset
-names. Plaintext never leaves this machine. docs/reference/http-api.md lists the differences.
+names. No plaintext leaves this machine, except to Vault with --vault-encrypts.
+docs/reference/http-api.md lists the differences.
 
 With --key-keysets, a key name stands for other keysets, so that its values can move to a new one
 while callers stay as they are. See docs/moving.md. It also serves a name that Vault allows but no

@@ -117,8 +117,8 @@ func computeCheckCommand() *cobra.Command {
 		Use:   "check DATASET [FORMULA]",
 		Short: "Check a dataset and a formula, and print their policy entries",
 		Long: `Check a dataset and a formula offline. Prints the terms and the bound of each output, what
-else it reveals to the reader, and the entries for policy.yaml by which a node's operator
-approves them. In the terms, every value is an integer in units of its last decimal.`,
+else it reveals to the reader, and the rights for access.yaml or policy.yaml by which operators
+approve them. In the terms, every value is an integer in units of its last decimal.`,
 		Example: "  tae-client compute check pay.yaml pay.formula",
 		Args:    computeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {

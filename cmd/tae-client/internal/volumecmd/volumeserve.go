@@ -41,7 +41,7 @@ tells systemd if that has started it.
 
 SIGINT or SIGTERM makes it finish the requests in progress, sync and exit. SIGHUP is ignored.
 On Linux, "tae-client rotate" can rotate the volume while it is served.`,
-		Example: "  tae-client volume serve --socket disk.sock --author app disk.vol\n  qemu-img info 'nbd+unix:///?socket=disk.sock'",
+		Example: "  tae-client volume serve --socket disk.sock --author shop disk.vol\n  qemu-img info 'nbd+unix:///?socket=disk.sock'",
 		Args:    cli.OneArg("volume"),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
