@@ -30,6 +30,8 @@ type load struct {
 	key     Key
 	items   int // of one call
 	workers int
+	// batches is set if a call is a run of so many batches. Its latency is then their mean.
+	batches int
 	// call does one unit of work. It is called by workers goroutines at once.
 	call func(ctx context.Context) error
 	// traffic counts the bytes of the work; nil where there are none.
@@ -74,7 +76,7 @@ func (c *cluster) measure(ctx context.Context, l *load, d time.Duration) (s samp
 				errs[w] = err
 				now := time.Now()
 				if l.workers == 1 {
-					s.latencies = append(s.latencies, now.Sub(last))
+					s.latencies = append(s.latencies, now.Sub(last)/time.Duration(max(l.batches, 1)))
 				}
 				last = now
 				calls.Add(1)

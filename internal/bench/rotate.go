@@ -111,7 +111,7 @@ func (c *cluster) newEpoch(ctx context.Context, keyset string) error {
 
 // rotateLoad moves all objects of a store, over and over.
 func (c *cluster) rotateLoad(k *client.Keyset, s *fixedStore, batch, size int, o client.RotateOptions, note string) *load {
-	return &load{key: Key{c.suite.String(), opRotate, batch, 1, size, note}, items: len(s.names), workers: 1, traffic: &c.traffic, call: func(ctx context.Context) error {
+	return &load{key: Key{c.suite.String(), opRotate, batch, 1, size, note}, items: len(s.names), batches: len(s.names) / batch, workers: 1, traffic: &c.traffic, call: func(ctx context.Context) error {
 		for r, err := range k.Rotate(ctx, s, o) {
 			if err = errors.Join(err, r.Err); err != nil {
 				return err
