@@ -53,6 +53,9 @@ name of a deleted keyset, 14 at the quota per_day, and 16 if the nodes' terms di
 			if errors.Is(err, client.ErrFeature) {
 				return exit.With(exit.Version, err)
 			}
+			if errors.Is(err, client.ErrDenied) {
+				return fmt.Errorf("%w\nan operator can run `tae-node keyset create`, or let this client create keysets as in docs/tenants.md", err)
+			}
 			if err == nil {
 				fmt.Fprintf(cli.Notes(c), "keyset %s is active\n", args[0])
 			}

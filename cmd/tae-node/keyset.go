@@ -270,6 +270,10 @@ func verbCommand(verb, short string, do keysetVerb) *cobra.Command {
 			if err != nil {
 				return adminExit(err)
 			}
+			if verb == "abort" && info.Kind.Aborted() && !jsonOut {
+				fmt.Fprintf(cli.Notes(c), "members that have not approved the proposal keep it; where `tae-node keyset list --pending` shows it, "+
+					"the operator must run `tae-node keyset abort %s` too\n", info.Name)
+			}
 			return printKeyset(c, info, jsonOut)
 		},
 	}
