@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -48,4 +49,16 @@ func settings(g *app.Global) ([]config.Setting, error) {
 		}
 	}
 	return list, nil
+}
+
+// noteNodesHash goes with the cluster hashes that the nodes report. Opening the client has reported any error.
+func noteNodesHash(c *cobra.Command, g *app.Global) {
+	cfg, err := config.LoadClient(g.ConfigFile(), os.Environ())
+	if err != nil {
+		return
+	}
+	if cluster, err := config.LoadCluster(cfg.Cluster); err == nil {
+		fmt.Fprintln(cli.Notes(c), "a node's cluster hash includes its clients, or those of an access file; this client's cluster file has the")
+		cli.PrintNodesHash(cli.Notes(c), cluster)
+	}
 }

@@ -22,7 +22,11 @@ client, it stores a node list that it learns. The exit code is 4 if a check fail
 			if err != nil {
 				return err
 			}
-			return cli.PrintReport(c, doctor.Client(c.Context(), file, cli.Software()), asJSON)
+			keyset := ""
+			if g.KeysetGiven {
+				keyset = g.Keyset
+			}
+			return cli.PrintReport(c, doctor.Client(c.Context(), file, keyset, cli.Software()), asJSON)
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")

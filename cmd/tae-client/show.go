@@ -131,6 +131,7 @@ self-reported.`,
 				err = cli.PrintJSON(c.OutOrStdout(), s)
 			} else {
 				err = s.print(c.OutOrStdout())
+				noteNodesHash(c, g)
 			}
 			if err != nil {
 				return err

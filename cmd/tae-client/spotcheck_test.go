@@ -82,7 +82,7 @@ func TestDoctorSpotCheck(t *testing.T) {
 	want := func(level, text string) {
 		t.Helper()
 		var out strings.Builder
-		if err := doctor.Client(t.Context(), c.Config, "").Print(&out); err != nil {
+		if err := doctor.Client(t.Context(), c.Config, "", "").Print(&out); err != nil {
 			t.Fatal(err)
 		}
 		if line := level + "  spot check default: " + text; !strings.Contains(out.String(), line) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
+	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
@@ -77,6 +79,7 @@ messages and data keys only (--modes sealed) has no such limit.`,
 			if !k.AllowOne && k.Threshold == 1 {
 				return exit.With(exit.Usage, errors.New("t = 1 lets any single node decrypt; if you want that, add --insecure-threshold-one here and in every node.yaml"))
 			}
+			warnOfUnchecked(c, dir, k)
 			if ensure {
 				return ensureKeyset(c, dir, k, w)
 			}
@@ -123,6 +126,17 @@ func (w *waiting) finish(c *cobra.Command, dir string, info *node.KeysetInfo) er
 		return err
 	}
 	return printKeyset(c, info, w.json)
+}
+
+// warnOfUnchecked comes before the proposal, since a keyset keeps its terms and its name.
+func warnOfUnchecked(c *cobra.Command, dir string, k node.NewKeyset) {
+	cfg, cluster, _, err := daemon.Check(dir)
+	if err != nil { // the running node does not need the files
+		return
+	}
+	if remedy := fullchecks.NodeAdvice(cfg, cluster.Name, k.Name, k.Suite, cmp.Or(len(k.Members), len(cluster.Members)), k.Threshold); remedy != "" {
+		cli.Warnf(c.ErrOrStderr(), "%s; %s", fullchecks.Risk, remedy)
+	}
 }
 
 // adviseOnTerms is for the commands that choose a keyset's threshold and members.

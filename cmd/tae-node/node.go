@@ -104,10 +104,12 @@ func configCommand() *cobra.Command {
 		Short: "Validate node.yaml, cluster.yaml and policy.yaml, and print a summary",
 		Args:  cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			cfg, cluster, policy, err := daemon.Check(dir)
+			loaded, err := daemon.Load(dir)
 			if err != nil {
 				return err
 			}
+			rules := loaded.Rules()
+			cfg, cluster, policy := loaded.Settings, rules.Cluster, rules.Policy
 			for _, p := range daemon.FileProblems(c.Context(), dir, cfg) {
 				if p.Denied {
 					return exit.With(exit.Config, fmt.Errorf("%s; %s", p.Text, p.Remedy))
@@ -122,7 +124,7 @@ func configCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "ok: node %s of cluster %s, %d members, %d clients, %d of them with rights here, cluster hash %x\n",
 				cfg.Name, cluster.Name, len(cluster.Members), len(cluster.Clients), len(policy.Clients), hashStart(cluster))
-			cli.PrintNodesHash(cli.Notes(c), cluster)
+			noteNodesHash(c, loaded)
 			return nil
 		},
 	}
@@ -135,6 +137,14 @@ func configCommand() *cobra.Command {
 	})
 	parent.AddCommand(dirFlag(validate, &dir), dirFlag(show, &dir))
 	return parent
+}
+
+// noteNodesHash goes with the cluster hash of what a node enforces, which may not be that of its cluster file.
+func noteNodesHash(c *cobra.Command, loaded *daemon.Configuration) {
+	if loaded.Access.InForce.HasFile() {
+		fmt.Fprintln(cli.Notes(c), config.AccessHashNote)
+	}
+	cli.PrintNodesHash(cli.Notes(c), loaded.Files.Cluster)
 }
 
 func hashStart(c *config.Cluster) []byte {
@@ -197,7 +207,13 @@ func statusCommand() *cobra.Command {
 				}
 			}
 			fmt.Fprintln(c.OutOrStdout())
-			return printKeysets(c.OutOrStdout(), s.Keysets)
+			err = printKeysets(c.OutOrStdout(), s.Keysets)
+			if loaded, loadErr := daemon.Load(dir); loadErr == nil && s.ClusterHash == fmt.Sprintf("%x", loaded.Rules().Cluster.Hash()) {
+				noteNodesHash(c, loaded)
+			} else {
+				fmt.Fprintln(cli.Notes(c), "the node has not loaded its present files; `tae-node config validate` shows their nodes hash")
+			}
+			return err
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")

@@ -19,11 +19,12 @@ import (
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/knownkeysets"
 )
 
-// Client checks a client's configuration and the nodes as it sees them.
-func Client(ctx context.Context, file, software string) *Report {
+// Client checks a client's configuration and the nodes as it sees them. keyset, unless it is empty, overrides the configured one.
+func Client(ctx context.Context, file, keyset, software string) *Report {
 	r := new(Report)
 	cfg, err := config.LoadClient(file, os.Environ())
 	if err != nil {
@@ -36,6 +37,7 @@ func Client(ctx context.Context, file, software string) *Report {
 		return r.done()
 	}
 	r.ok("configuration", "%s, cluster %s of %d nodes", file, cluster.Name, len(cluster.Members))
+	r.nodesHash(cluster, false)
 	for _, m := range cluster.Members {
 		if err := p2p.CheckAddrs(m.Addrs, cfg.QUIC); err != nil {
 			r.fail("addresses", "correct addrs of "+m.Name+" in cluster.yaml", "%s: %v", m.Name, err)
@@ -44,7 +46,7 @@ func Client(ctx context.Context, file, software string) *Report {
 	}
 	key, err := config.LoadClientKey(cfg.KeyFile)
 	if err != nil {
-		r.fail("key", "chmod 600 the file, or make another with `tae-client keygen` and put its public key into cluster.yaml", "%v", err)
+		r.fail("key", "chmod 600 the file, or make another with `tae-client keygen` and have the operators admit it", "%v", err)
 		return r.done()
 	}
 	records, err := knownkeysets.Open(file, cluster.MemberKeys())
@@ -93,6 +95,13 @@ func Client(ctx context.Context, file, software string) *Report {
 		}
 	}
 	r.encryptionChecks(cfg.EncryptionChecks, margins)
+	if inner.Of(c).ChecksUndecided {
+		r.unchecked(margin.Unchecked(margins))
+	}
+	if keyset == "" && cfg.Keyset != config.DefaultKeyset { // init writes that name if it is given none
+		keyset = cfg.Keyset
+	}
+	r.usableKeysets(keyset, statuses)
 	r.spotChecks(probes)
 	return r.done()
 }

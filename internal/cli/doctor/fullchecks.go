@@ -62,7 +62,8 @@ func (r *Report) encryptionChecks(setting string, margins map[string]margin.Marg
 		default:
 			required.add(text, name)
 		}
-		if obstacle := w.Obstacle(level == client.ChecksFull); obstacle != "" && !margins[name].Withdrawn {
+		// With too few members in all, none can come back; spotChecks has the remedy.
+		if obstacle := w.Obstacle(level == client.ChecksFull); obstacle != "" && w.N >= fullchecks.Quorum(w.T) && !margins[name].Withdrawn {
 			stopped.add(obstacle, name)
 		}
 	}

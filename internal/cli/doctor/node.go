@@ -49,6 +49,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.diagnose(p, others)
 
 	r.ok("configuration", "node %s of cluster %s, %d nodes", cfg.Name, cluster.Name, len(cluster.Members))
+	r.nodesHash(cluster, loaded.Access.InForce.HasFile())
 	r.loadable(ctx, dir, cfg)
 	r.permissions(dir, cfg)
 	r.space(dir)
@@ -129,6 +130,7 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 		r.exposures(status)
 		r.suspensions(status)
 		r.quorums(status)
+		r.unrequired(cfg, status)
 		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
 			r.fail("key exchange", "restart the node; SIGHUP does not reload node.yaml", "require_post_quantum is set, but the running node does not enforce it")
 		}

@@ -2,6 +2,7 @@ package margin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/tae/tae/client"
@@ -14,7 +15,7 @@ import (
 // Writes describes the members with which a client can encrypt under a tae1 keyset. It is zero
 // under tae3, and for a client without that right.
 type Writes struct {
-	T int
+	N, T int
 	// Able is the number of members that serve the epoch and let the client encrypt.
 	Able int
 	// Requiring names those of them that require full checks.
@@ -29,7 +30,7 @@ func writesOf(k client.KeysetStatus, active []client.NodeStatus) (w Writes) {
 		if n.Rights != nil && !slices.Contains(n.Rights[k.Name], rights.Encrypt) {
 			continue
 		}
-		w.T = k.T
+		w.N, w.T = k.N, k.T
 		w.Able++
 		if inner.Of(&n).RequiresFullChecks[k.ID] {
 			w.Requiring = append(w.Requiring, n.Name)
@@ -58,4 +59,17 @@ func (w Writes) Obstacle(full bool) string {
 		return ""
 	}
 	return fmt.Sprintf("cannot encrypt: full checks need %d members, and %d serve this client", fullchecks.Quorum(w.T), w.Able)
+}
+
+// Unchecked returns the keysets under which the client can encrypt and no member requires full checks,
+// sorted and grouped by the remedy.
+func Unchecked(margins map[string]Margin) map[string][]string {
+	keysets := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(margins)) {
+		if w := margins[name].Writes; w.Able > 0 && len(w.Requiring) == 0 && !margins[name].Withdrawn {
+			remedy := fullchecks.ClientAdvice(w.N, w.T)
+			keysets[remedy] = append(keysets[remedy], name)
+		}
+	}
+	return keysets
 }

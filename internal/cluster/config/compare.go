@@ -27,6 +27,9 @@ func (c *Cluster) NodesHash() [32]byte {
 	return h.Sum()
 }
 
+// AccessHashNote explains why a node under an access file has another Hash than its cluster file.
+const AccessHashNote = "the cluster hash includes the access file's clients, so compare the nodes hash"
+
 // Fingerprint returns 128 bits of a hash of the key, in hexadecimal, for people to compare.
 func (k PublicKey) Fingerprint() string {
 	sum := labelhash.New("tae/v1/key-fingerprint").Fixed(k[:]).Sum()

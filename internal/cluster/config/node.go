@@ -60,6 +60,7 @@ type Node struct {
 	RequirePostQuantum bool `yaml:"require_post_quantum,omitempty"`
 	// The keysets under which the node refuses to encrypt for clients without full checks, as names or
 	// patterns such as `'*'`. It does not apply to tae3, or to keysets with fewer than 2t-1 members.
+	// `[]` requires none, and ends the warnings about that.
 	RequireFullChecks []string `yaml:"require_full_checks,flow,omitempty"`
 	// Allows keysets with t = 1, which any single node can decrypt.
 	InsecureThresholdOne bool       `yaml:"insecure_threshold_one,omitempty"`
@@ -308,6 +309,9 @@ func CheckOps(address string) error {
 	}
 	return nil
 }
+
+// IsSet reports whether the file or the environment has a setting, even with an empty value.
+func (n *Node) IsSet(name string) bool { return n.from[name] != "" }
 
 // Save writes node.yaml.
 func (n *Node) Save(file string) error {

@@ -52,6 +52,8 @@ type Client[Status any] struct {
 	Level string
 	// CrossChecksAll says that the level of checks is full.
 	CrossChecksAll bool
+	// ChecksUndecided says that nobody has chosen a level, and that the cluster is not for development.
+	ChecksUndecided bool
 
 	// Checks returns what the client, and those that it has replaced by Reload, have found so far.
 	Checks func() CheckCounts

@@ -204,6 +204,7 @@ func (f *agentFlags) run(c *cobra.Command, g *app.Global) error {
 		f.watch(ctx, a, metrics)
 	}
 	go a.WatchKeys(ctx)
+	go a.WarnOfUnchecked(ctx)
 	defer heapfloor.Hold(agentHeapFloor)()
 	cli.EndsItself(ctx)
 	if err := osutil.NotifyReady(); err != nil { // the listeners queue connections already

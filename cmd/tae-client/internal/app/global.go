@@ -77,10 +77,16 @@ func (g *Global) Open(ctx context.Context, extra ...client.Option) (*client.Clie
 // command succeeds after writing objects that may never decrypt, although each only defers Close.
 // Their exit code prevails: that of a partial failure would say that the other results are good.
 func (g *Global) Finish(err error) error {
+	unchecked := false
 	for _, cl := range g.opened {
 		if closing := cl.Close(); errors.Is(closing, client.ErrDispute) {
 			err = exit.With(exit.Dispute, errors.Join(err, closing))
 		}
+		unchecked = unchecked || inner.Of(cl).Checks().Results[inner.CheckIncomplete] > 0
+	}
+	if unchecked {
+		cli.Warnf(os.Stderr, "objects were encrypted without any check, since too few nodes responded or the keyset changed meanwhile; "+
+			"a faulty node could have spoiled them, so keep their plaintexts until they decrypt with all nodes up")
 	}
 	g.opened = nil
 	return err
