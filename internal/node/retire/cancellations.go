@@ -2,6 +2,7 @@ package retire
 
 import (
 	"context"
+	"encoding/hex"
 	"maps"
 	"slices"
 
@@ -58,6 +59,23 @@ func (s *schedule) noteCancellations(p poll) {
 		if s.Baselines[m.key].Cancelled {
 			s.cancelledBy = append(s.cancelledBy, m.name)
 		}
+	}
+}
+
+// restoreCancellers is noteCancellations for a start, after which a stopped wait would look due until its first poll.
+func (k *Keeper) restoreCancellers(t target) {
+	h, ok := k.keys.Holding(t.keyset)
+	if !ok {
+		return
+	}
+	s := *k.schedules.get(t)
+	for _, member := range h.Terms.Members {
+		if s.Baselines[hex.EncodeToString(member[:])].Cancelled {
+			s.cancelledBy = append(s.cancelledBy, k.keys.NodeName(member))
+		}
+	}
+	if len(s.cancelledBy) > 0 {
+		k.schedules.set(t, &s)
 	}
 }
 

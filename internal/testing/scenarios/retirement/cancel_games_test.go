@@ -217,3 +217,22 @@ func TestGameSuspendedDuringDeletion(t *testing.T) {
 		enforce(c.Policy())
 	})
 }
+
+func TestStoppedWaitNeverLooksDue(t *testing.T) {
+	t.Parallel()
+	retiringTest(t, 3, func(c *retiring) {
+		c.order(afterWait, 2, 3)
+		c.order(cancellation, 1)
+		time.Sleep(time.Minute)
+		c.crash(2)
+		c.Start(2)
+		if d := c.Node(2).List()[0].Destruction; d == nil || !slices.Equal(d.CancelledBy, []string{"n1"}) {
+			c.t.Errorf("after a start: got %v, want the cancellation of n1", d)
+		}
+		u, err := c.keeper(3).AskUsage(c.t.Context(), "default")
+		c.must(err)
+		if slices.ContainsFunc(u.Obstacles, func(o admin.Obstacle) bool { return strings.Contains(o.Reason, "runs until") }) {
+			c.t.Errorf("got %v, want no date", u.Obstacles)
+		}
+	})
+}
