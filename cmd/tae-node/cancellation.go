@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,12 +28,56 @@ func explainCancellation(c *cobra.Command, order admin.Erasure, outcomes ...oper
 	if err != nil {
 		cli.Warnf(c.ErrOrStderr(), "cannot tell which members still refuse to decrypt: %v", err)
 	}
-	refusing, unknown := operator.StillRefusing(kept, others)
-	if len(refusing) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "decryption is still refused by %s; run this command there too, and see `tae-node keyset list` if you have",
-			strings.Join(refusing, ", "))
+	u := operator.StillRefusing(kept, others)
+	if len(u.Erased) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "too late for %s: keys of keyset %s are already destroyed there; keep all copies of their backups, and see `tae-node doctor`",
+			strings.Join(u.Erased, ", "), admin.Abridge(u.ErasedIn, ", "))
 	}
-	if len(unknown) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "no response about it from %s; run this command there too", strings.Join(unknown, ", "))
+	if len(u.Refusing) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "decryption is still refused by %s; run this command there too, and see `tae-node keyset list` if you have",
+			strings.Join(u.Refusing, ", "))
+		warnOfDeletions(c, admin.Names(kept, func(k admin.KeysetInfo) bool { return !k.DeletionCancelled })...)
+	}
+	if len(u.Unknown) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "no response about it from %s; run this command there too", strings.Join(u.Unknown, ", "))
+	}
+}
+
+// warnOfDeletions follows a command that is meant to keep keys, but does not stop other members from deleting their keyset.
+func warnOfDeletions(c *cobra.Command, keysets ...string) {
+	var targets []admin.Target
+	for _, name := range keysets {
+		targets = append(targets, admin.Target{Keyset: name})
+	}
+	var names []string
+	admin.AskUsages(c.Context(), c.Flag("dir").Value.String(), targets, func(t admin.Target, u *admin.Usage, err error) {
+		if err == nil && operator.DeletionGoesOn(u) {
+			names = append(names, t.Keyset)
+		}
+	})
+	if len(names) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "this does not stop the deletion of keyset %s, which ends all its epochs; to keep them, run `tae-node keyset delete NAME --cancel`",
+			admin.Abridge(names, ", "))
+	}
+}
+
+// warnOfEndedHolds follows an order for many keysets, whose operator may not have thought of each.
+func warnOfEndedHolds(c *cobra.Command, before []admin.KeysetInfo, outcomes []operator.Outcome) {
+	if names := operator.NoLongerKept(before, outcomes); len(names) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "this order has ended a cancellation or a hold in keyset %s; to keep those keys, give their names to `tae-node keyset %s --cancel`",
+			strings.Join(names, ", "), c.Name())
+	}
+}
+
+// warnOfLostCancellations precedes the replacement of members in one keyset, or with "" in all.
+func warnOfLostCancellations(c *cobra.Command, dir, keyset string, old []string) {
+	status, err := admin.Status(c.Context(), dir)
+	if err != nil {
+		return // the replacement reports it
+	}
+	own := slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return keyset != "" && k.Name != keyset })
+	if names := operator.KeptOnlyBy(own, old); len(names) > 0 {
+		cli.Warnf(c.ErrOrStderr(), "only a cancellation on %s stops a destruction or deletion in keyset %s, and it ends with the replacement; "+
+			"to keep those keys, give --cancel to `tae-node keyset destroy` or `delete` here", strings.Join(old, " or "), strings.Join(names, ", "))
 	}
 }

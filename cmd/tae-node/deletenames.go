@@ -6,6 +6,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
+	"github.com/tae/tae/internal/node/admin"
 )
 
 // deleteListed is `keyset delete --names`.
@@ -17,12 +18,17 @@ func deleteListed(c *cobra.Command, file string, deletion operator.Deletion) err
 	if err != nil {
 		return err
 	}
+	before, err := admin.Status(c.Context(), deletion.Dir)
+	if err != nil {
+		return err
+	}
 	outcomes, err := deletion.Run(c.Context(), names)
 	if err != nil {
 		return err
 	}
 	err = (&selection{c: c}).report(outcomes)
 	explainCancellation(c, deletion.Order, outcomes...)
+	warnOfEndedHolds(c, before.Keysets, outcomes)
 	if c.Context().Err() != nil {
 		return err
 	}

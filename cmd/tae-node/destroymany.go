@@ -135,6 +135,7 @@ func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order 
 	})
 	err := s.report(append(outcomes, failures...))
 	explainCancellation(s.c, order.Erasure, outcomes...)
+	warnOfEndedHolds(s.c, s.keysets, outcomes)
 	if s.c.Context().Err() != nil {
 		return errors.Join(s.c.Context().Err(), err)
 	}

@@ -100,9 +100,13 @@ again here with "tae-node keyset destroy".`,
 			if err != nil {
 				return err
 			}
-			return selected.apply(c, epochs, func(epoch uint16) (*node.KeysetInfo, error) {
+			err = selected.apply(c, epochs, func(epoch uint16) (*node.KeysetInfo, error) {
 				return admin.CloseEpoch(c.Context(), dir, args[0], epoch, undo)
 			})
+			if err == nil && undo {
+				warnOfDeletions(c, args[0])
+			}
+			return err
 		},
 	}
 	selected.flags(c)

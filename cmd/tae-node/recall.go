@@ -159,8 +159,9 @@ func warnAboutArchives(c *cobra.Command, dir string, after func(active *admin.Ke
 	}
 }
 
-// warnAboutReplacement is warnAboutArchives for all keysets of the nodes that are replaced, or for one.
+// warnAboutReplacement names the cancellations and archives that leave with some nodes, in all keysets or in one.
 func warnAboutReplacement(c *cobra.Command, dir, keyset string, old ...string) {
+	warnOfLostCancellations(c, dir, keyset, old)
 	warnAboutArchives(c, dir, func(k *admin.KeysetInfo) ([]string, int) {
 		if keyset != "" && k.Name != keyset {
 			return nil, 0

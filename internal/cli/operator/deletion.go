@@ -115,7 +115,7 @@ func (d Deletion) order(ctx context.Context, names []string, newest map[string]*
 // checkUnused fails if a client may have encrypted or decrypted under a keyset after some time.
 // A rotator's passes do not count, since they go on for as long as the keyset exists.
 func checkUnused(u *admin.Usage, k *admin.KeysetInfo, since time.Time) error {
-	const remedy = "check the list, or shorten --unused-for"
+	const remedy = "check the list, or shorten --unused-for in a run with only the skipped names"
 	var silent []string
 	for _, m := range u.Members {
 		if m.Error != "" || len(m.UnknownEpochs) > 0 && m.Since.After(since) { // as after a restore
@@ -130,7 +130,7 @@ func checkUnused(u *admin.Usage, k *admin.KeysetInfo, since time.Time) error {
 		}
 	}
 	if k == nil || len(silent) >= k.T {
-		return fmt.Errorf("skipped, since too few members can tell whether it is in use; no complete record from %s; shorten --unused-for if you are sure", strings.Join(silent, ", "))
+		return fmt.Errorf("skipped, since too few members can tell whether it is in use; no complete record from %s; shorten --unused-for if you are sure, in a run with only the skipped names", strings.Join(silent, ", "))
 	}
 	return nil
 }
