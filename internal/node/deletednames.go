@@ -15,7 +15,7 @@ import (
 // Until then, the other members refuse a deleted name for this one.
 const deletedNamesEvery = 10 * time.Second
 
-// awaitedDeletionsEvery can be long, since the alert that depends on it waits for a day.
+// awaitedDeletionsEvery can be long, since waits take days, and so does the alert that depends on it.
 const awaitedDeletionsEvery = 10 * time.Minute
 
 // followDeletions takes over the names of the keysets that the other nodes have deleted, and with
@@ -48,7 +48,7 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 	}
 }
 
-// noteAwaitedDeletions finds, for the metrics, the withdrawn keysets that need no order on this node.
+// noteAwaitedDeletions finds, for the metrics and the status, the withdrawn keysets that need no order on this node.
 func (n *Node) noteAwaitedDeletions(ctx context.Context) {
 	var withdrawn []admin.Target
 	for name, k := range newestByName(n.keysets.Snapshot()) {
@@ -56,11 +56,20 @@ func (n *Node) noteAwaitedDeletions(ctx context.Context) {
 			withdrawn = append(withdrawn, admin.Target{Keyset: name})
 		}
 	}
-	var names []string
+	names := map[string]bool{}
 	for _, u := range n.keeper.AskUsages(ctx, withdrawn) {
 		if u.Value != nil && u.Value.WillFollow {
-			names = append(names, u.Value.Keyset)
+			names[u.Value.Keyset] = true
 		}
 	}
 	n.willFollow.Store(&names)
+}
+
+// follows reports whether this node will delete a keyset after other members, with no further order. k is its newest epoch.
+func (n *Node) follows(k *admin.KeysetInfo) bool {
+	if k.Deletion != nil {
+		return k.Deletion.Following
+	}
+	names := n.willFollow.Load()
+	return names != nil && (*names)[k.Name] && !k.DeletionCancelled
 }

@@ -60,7 +60,7 @@ func (g gauges) Collect(out chan<- prometheus.Metric) {
 	gauge(descWithdrawn, 0, noKeyset) // so that the metric exists
 	gauge(descWillFollow, 0, noKeyset)
 	if names := g.n.willFollow.Load(); names != nil {
-		for _, name := range *names {
+		for name := range *names {
 			gauge(descWillFollow, 1, name)
 		}
 	}

@@ -32,7 +32,7 @@ func (n *Node) statusOf(list []keysets.Status) *protocol.NodeStatus {
 	records, hold := n.auditor.records(), n.access.Hold()
 	following := map[protocol.KeysetID]bool{}
 	for i := range list {
-		if d := list[i].Deletion; d != nil && d.Following {
+		if list[i].Newest && n.follows(&list[i].KeysetInfo) {
 			following[list[i].Keyset] = true
 		}
 	}

@@ -47,7 +47,7 @@ type Destruction struct {
 	OrderedSeconds int64   `json:"ordered_seconds,omitempty"`
 	// CancelledBy names the other members whose cancellations stop this wait until they order it again.
 	CancelledBy []string `json:"cancelled_by,omitempty"`
-	// Following is set for a deletion that proceeds, of keys that order_approvals counts as erased by the others.
+	// Following is set, with order_approvals, for a deletion that proceeds after t other members have completed theirs.
 	Following bool `json:"following,omitempty"`
 	// Command schedules it again. It lacks --dir.
 	Command string `json:"command,omitempty"`

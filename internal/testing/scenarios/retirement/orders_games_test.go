@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
@@ -141,6 +142,31 @@ func TestFollowerExpectsDeletion(t *testing.T) {
 			}
 		}, taetest.WithMetrics())
 	}
+}
+
+func TestWaitsThatEndApartAreNoFault(t *testing.T) {
+	t.Parallel()
+	retiringTest(t, 4, func(c *retiring) {
+		c.orderDeletion(afterWait, 1, 2)
+		c.orderDeletion(admin.Erasure{After: 10 * destroyWait}, 3)
+		c.followOrders(false)
+		scenarios.OpsOf(c.t, c.Cluster, 4) // which has n4 watch its peers
+		c.wantHolders(followTime, 2)
+		expect := func(i int, want keystate.State) {
+			c.t.Helper()
+			probe := peer.Probe(c.t.Context(), c.Network.Dial(netsim.Caller{Key: c.Config.Members[0].Key, Node: 1}), i, c.Config.Members[i-1].Name)
+			c.must(probe.Err)
+			if got := probe.Status.Keysets[1].State; keystate.Parse(got) != want {
+				c.t.Errorf("n%d: got %q, want %v", i, got, want)
+			}
+		}
+		expect(3, keystate.Closed)
+		expect(4, keystate.Closed)
+		c.orderDeletion(cancellation, 4)
+		time.Sleep(time.Minute)
+		expect(3, keystate.NotServed)
+		expect(4, keystate.NotServed)
+	}, taetest.WithMetrics())
 }
 
 func TestRestoredNodeFollowsDeletion(t *testing.T) {
