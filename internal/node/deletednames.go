@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/base/pace"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
@@ -30,9 +31,13 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 		}
 		places := n.roster.Others()
 		statuses := make([]*protocol.NodeStatus, len(places))
+		reports := make([]serving.Report, len(places))
 		var group sync.WaitGroup
 		for i, place := range places {
-			group.Go(func() { statuses[i] = peer.Probe(ctx, t, place, n.roster.Name(place)).Status })
+			group.Go(func() {
+				probe := peer.Probe(ctx, t, place, n.roster.Name(place))
+				statuses[i], reports[i] = probe.Status, probe.Serving
+			})
 		}
 		group.Wait()
 		n.keysets.AdoptTombstones(statuses, n.gate.Rules().Cluster.LeastThreshold())
@@ -43,16 +48,17 @@ func (n *Node) followDeletions(ctx context.Context, t peer.Transport) {
 		n.keeper.FollowDeletions(ctx, byKey)
 		if n.cfg.OrderApprovals > 0 && time.Since(noted) >= awaitedDeletionsEvery {
 			noted = time.Now()
-			n.noteAwaitedDeletions(ctx)
+			n.noteAwaitedDeletions(ctx, reports)
 		}
 	}
 }
 
 // noteAwaitedDeletions finds, for the metrics and the status, the withdrawn keysets that need no order on this node.
-func (n *Node) noteAwaitedDeletions(ctx context.Context) {
+// It takes the other nodes' reports, since the monitor runs only with the setting ops.
+func (n *Node) noteAwaitedDeletions(ctx context.Context, reports []serving.Report) {
 	var withdrawn []admin.Target
 	for name, k := range newestByName(n.keysets.Snapshot()) {
-		if n.withdrawn(k) {
+		if serving.Of(k.ServingEpoch(), reports).Withdrawn(k.T) {
 			withdrawn = append(withdrawn, admin.Target{Keyset: name})
 		}
 	}

@@ -150,7 +150,6 @@ func TestWaitsThatEndApartAreNoFault(t *testing.T) {
 		c.orderDeletion(afterWait, 1, 2)
 		c.orderDeletion(admin.Erasure{After: 10 * destroyWait}, 3)
 		c.followOrders(false)
-		scenarios.OpsOf(c.t, c.Cluster, 4) // which has n4 watch its peers
 		c.wantHolders(followTime, 2)
 		expect := func(i int, want keystate.State) {
 			c.t.Helper()
@@ -166,7 +165,7 @@ func TestWaitsThatEndApartAreNoFault(t *testing.T) {
 		time.Sleep(time.Minute)
 		expect(3, keystate.NotServed)
 		expect(4, keystate.NotServed)
-	}, taetest.WithMetrics())
+	})
 }
 
 func TestRestoredNodeFollowsDeletion(t *testing.T) {
