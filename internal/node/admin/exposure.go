@@ -242,8 +242,8 @@ func (e *Exposure) advice(wait time.Duration) string {
 	case StepResolve:
 		if members := e.members(func(k KeysetExposure) []string { return k.CancelledBy }); members != "" {
 			cancelled := Abridge(e.Names(func(k KeysetExposure) bool { return len(k.CancelledBy) > 0 }), ", ")
-			return fmt.Sprintf("the operator of %s has cancelled a destruction in keyset %s, which stops it on every member; "+
-				"`tae-node keyset usage NAME` prints the command that orders it again", members, cancelled)
+			return fmt.Sprintf("the operator of %s has cancelled a destruction or deletion in keyset %s, which stops it on every member; "+
+				"`tae-node keyset usage NAME` prints the command that orders it again; to keep the keyset, cancel any deletion here too, and check again", members, cancelled)
 		}
 		return fmt.Sprintf("a destruction is held or overdue in keyset %s; `tae-node keyset usage NAME` says why, and what to do", keysets)
 	case StepReach:
