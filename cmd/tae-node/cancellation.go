@@ -11,6 +11,13 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
+func enableCommand() *cobra.Command {
+	c := verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset)
+	// It cancels nothing on a node that is not deleting the keyset.
+	c.PostRun = func(c *cobra.Command, args []string) { warnOfDeletions(c, args[0]) }
+	return c
+}
+
 // explainCancellation says what --cancel has done, and which members it has not put back in service.
 func explainCancellation(c *cobra.Command, order admin.Erasure, outcomes ...operator.Outcome) {
 	var kept []admin.KeysetInfo

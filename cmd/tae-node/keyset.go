@@ -26,7 +26,7 @@ func keysetCommand() *cobra.Command {
 	parent := cli.Group(&cobra.Command{Use: "keyset", Short: "Create, rotate, repair, destroy and list keysets"})
 	cli.AddSection(parent, "Keyset", createCommand(), listCommand(),
 		verbCommand("disable", "Refuse all client operations on this node (reversible)", admin.DisableKeyset),
-		verbCommand("enable", "Allow client operations again, and cancel a deletion", admin.EnableKeyset),
+		enableCommand(),
 		allowDecryptionsCommand(), deleteCommand())
 	cli.AddSection(parent, "Approval", forMany(acceptCommand(), acceptMany),
 		verbCommand("abort", "Abort a key generation or repair, or reject a proposal", admin.AbortKeyset),
