@@ -41,3 +41,10 @@ func (r *Report) partlyDeleted() {
 func (r *Report) willFollow(keyset string) bool {
 	return r.usages[keyset] != nil && r.usages[keyset].WillFollow
 }
+
+// orderApprovals reports a setting that can have no effect.
+func (r *Report) orderApprovals(count, nodes int) {
+	if count > 0 && count >= nodes {
+		r.warn("order_approvals", "lower or remove it in node.yaml, and restart the node", "it is %d, but there are only %d other nodes, so this node follows no order", count, nodes-1)
+	}
+}

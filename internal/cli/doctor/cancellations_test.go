@@ -58,3 +58,13 @@ func TestDeletionsBySomeMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestOrderApprovalsWithoutEffect(t *testing.T) {
+	for count, want := range map[int]int{0: 0, 3: 0, 4: 1} {
+		r := testSite.newReport()
+		r.orderApprovals(count, 4)
+		if len(r.Findings) != want {
+			t.Errorf("%d of 4: got %v, want %d findings", count, r.Findings, want)
+		}
+	}
+}

@@ -57,6 +57,7 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.record(cfg)
 	r.auditTrail(cfg)
 	r.reporters(cfg, cluster)
+	r.orderApprovals(cfg.OrderApprovals, len(cluster.Members))
 	r.running(dir, cluster, p)
 	if status != nil {
 		r.installedVersion(software, status.Software)
