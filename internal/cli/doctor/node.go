@@ -27,6 +27,7 @@ import (
 // run or not.
 func Node(ctx context.Context, dir, software string) *Report {
 	r := new(Report)
+	p := askProcess(ctx, dir) // before the files, since a node that is starting may take an access file meanwhile
 	loaded, err := daemon.Load(dir)
 	if err != nil {
 		r.fail("configuration", "correct the file, then run `tae-node config validate`", "%v", err)
@@ -37,7 +38,6 @@ func Node(ctx context.Context, dir, software string) *Report {
 	r.site = SiteOf(dir, cfg, cluster)
 
 	// The advice on this node's keysets depends on the others' statuses, so they are asked first.
-	p := askProcess(ctx, dir)
 	status := p.status
 	files := r.site.newReport()
 	key, mayAsk := files.identity(ctx, dir, cfg, cluster, status != nil)
