@@ -83,7 +83,7 @@ var stateRows = []stateRow{
 	{isHeld, 2, "active", lateAdvice, ".+++!+", ".+++!+", "!"},
 	{isHeld, 3, "disabled", lateAdvice, ".+++!+", ".+++!+", "."},
 	{isHeld, 4, "disabled", "used by client dev", ".+++!+", ".+++!+", "."},
-	{isDeleted, 1, "active", "", "......", ".++++.", "+"},
+	{isDeleted, 1, "active", "deleted only on n1", "......", ".++++.", "+"},
 	{isDeleted, 2, "deleted", missedAdvice, "......", ".++...", "."},
 	{isDeleted, 3, "deleted", missedAdvice, "......", ".++...", "."},
 	{isDeleted, 4, "erased", "", "......", "......", "."},
