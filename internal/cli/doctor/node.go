@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/access"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/daemon"
@@ -26,6 +27,21 @@ import (
 // Node checks a node's directory, and the other nodes as this one sees them. The node may
 // run or not.
 func Node(ctx context.Context, dir, software string) *Report {
+	return underOneVersion(dir, func() *Report { return checkNode(ctx, dir, software) })
+}
+
+// underOneVersion repeats a check once if the node has taken another version of the access file meanwhile,
+// as it does just after a restore. The files of before would seem to differ from all running nodes.
+func underOneVersion(dir string, check func() *Report) *Report {
+	before, _ := access.Load(dir) // the check reports an error
+	r := check()
+	if after, _ := access.Load(dir); after.InForce.Serial != before.InForce.Serial {
+		return check()
+	}
+	return r
+}
+
+func checkNode(ctx context.Context, dir, software string) *Report {
 	r := new(Report)
 	p := askProcess(ctx, dir) // before the files, since a node that is starting may take an access file meanwhile
 	loaded, err := daemon.Load(dir)
