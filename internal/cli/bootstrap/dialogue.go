@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -102,7 +103,11 @@ func (d *Dialogue) exchange(ctx context.Context, own Line) (*List, error) {
 	}
 	lines := []Line{own} // or an impostor's could take its place
 	for {
-		fmt.Fprintln(d.prompts, "Paste their lines, then press Enter and Ctrl-D.")
+		if d.attended {
+			fmt.Fprintln(d.prompts, pastePrompt(runtime.GOOS))
+		} else {
+			fmt.Fprintln(d.notes, "Reading their lines from standard input.")
+		}
 		// To the end, so that no pasted text is left to answer the next question.
 		text, err := interruptible(ctx, func() ([]byte, error) { return textfile.ReadExact(d.in, maxInput) })
 		if err != nil {
@@ -119,6 +124,14 @@ func (d *Dialogue) exchange(ctx context.Context, own Line) (*List, error) {
 		}
 		fmt.Fprintln(d.prompts, err)
 	}
+}
+
+// pastePrompt names the keys that end a terminal's input.
+func pastePrompt(goos string) string {
+	if goos == "windows" {
+		return "Paste their lines, then press Enter, Ctrl-Z and Enter."
+	}
+	return "Paste their lines, then press Enter and Ctrl-D."
 }
 
 const wrongCode = "that is not the whole code of these lines; unless it was mistyped, someone has other lines, and all must exchange them again"
@@ -146,7 +159,9 @@ func (d *Dialogue) askCode(ctx context.Context, list *List) error {
 		if list.confirmedBy(string(answer)) {
 			return nil
 		}
-		fmt.Fprintln(d.prompts, wrongCode)
+		if alphanumeric(string(answer)) != "" { // on Windows, the Enter after Ctrl-Z arrives here
+			fmt.Fprintln(d.prompts, wrongCode)
+		}
 	}
 	return exit.With(exit.Quorum, errors.New("nothing was confirmed; once all agree, give the same lines again, and the code that you heard with --code"))
 }

@@ -63,6 +63,23 @@ func TestDialogue(t *testing.T) {
 	}
 }
 
+func TestPrompts(t *testing.T) {
+	lines := testLines(4, 2)
+	for _, attended := range []bool{true, false} {
+		var screen strings.Builder
+		d := typing(textOf(lines...), "\r\n")
+		d.attended, d.prompts = attended, &screen
+		_, err := d.agree(t.Context(), t.TempDir(), lines[0])
+		wantError(t, err, exit.Quorum, "nothing was confirmed")
+		if got := screen.String(); strings.Contains(got, "Paste") != attended || strings.Contains(got, wrongCode) {
+			t.Errorf("attended %v: got\n%s", attended, got)
+		}
+	}
+	if got := pastePrompt("windows"); !strings.Contains(got, "Ctrl-Z") {
+		t.Errorf("on Windows: %s", got)
+	}
+}
+
 func TestConfirmationIsFinal(t *testing.T) {
 	dir, lines := t.TempDir(), testLines(4, 2)
 	code := listOf(t, lines).code()
