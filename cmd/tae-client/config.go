@@ -58,7 +58,7 @@ func noteNodesHash(c *cobra.Command, g *app.Global) {
 		return
 	}
 	if cluster, err := config.LoadCluster(cfg.Cluster); err == nil {
-		fmt.Fprintln(cli.Notes(c), "a node's cluster hash includes its clients, or those of an access file; this client's cluster file has the")
+		fmt.Fprintln(cli.Notes(c), "a node's cluster hash includes its clients, or those of an access file, so compare this client's nodes hash")
 		cli.PrintNodesHash(cli.Notes(c), cluster)
 	}
 }
