@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/setup"
 )
@@ -79,6 +80,8 @@ func (l Line) check() error {
 		return fmt.Errorf("--threshold: must be at least 2, and at most a majority of the nodes, which is %d", majority)
 	case len(l.addr) > 255 || strings.ContainsFunc(l.addr, func(r rune) bool { return r <= ' ' || r > '~' }): // it is shown on terminals
 		return errors.New("--addr: expected HOST:PORT in at most 255 ASCII characters, without spaces")
+	case p2p.CheckAddrs(config.Multiaddrs([]string{l.addr}), false) != nil: // nobody's settings enable QUIC
+		return fmt.Errorf("--addr: expected HOST:PORT with a TCP port, such as n1.example.org:7700 or [2001:db8::1]:7700, not %q", l.addr)
 	}
 	_, err := setup.NewDescriptor(l.terms.Cluster, []string{l.addr})
 	return err

@@ -138,6 +138,7 @@ func TestRefusedLists(t *testing.T) {
 		"--keyset:":                  changed(4, func(l *Line) { l.keyset = "*" }),
 		"--cluster:":                 changed(1, func(l *Line) { l.terms.Cluster = "a b" }),
 		"ASCII":                      changed(1, func(l *Line) { l.addr = "\x1bc:7700" }),
+		"with a TCP port":            changed(1, func(l *Line) { l.addr = "/dns/n2.example.org/udp/7700/quic-v1" }),
 		"cannot connect":             changed(1, func(l *Line) { l.addr = "0.0.0.0:7700" }),
 	} {
 		_, err := newList(lines)

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,21 @@ type Paths struct{ Dir, Passphrase, Backups string }
 
 // ServicePaths are those of the unit tae-node.service.
 var ServicePaths = Paths{Dir: "/var/lib/tae", Passphrase: "/etc/tae/passphrase", Backups: "/var/backups/tae"}
+
+// checkApart keeps the passphrase and the backups out of the node's directory.
+func (p Paths) checkApart() error {
+	inside := func(path string) bool {
+		rel, err := filepath.Rel(p.Dir, path)
+		return err == nil && filepath.IsLocal(rel)
+	}
+	switch {
+	case inside(p.Passphrase):
+		return errors.New("--passphrase-file: must be outside --dir, or any copy of that directory would reveal the node's keys")
+	case inside(p.Backups):
+		return errors.New("--backup-dir: must be outside --dir, or the backups would be lost with that directory")
+	}
+	return nil
+}
 
 // A Node is one operator's part in a set-up. Its paths are absolute.
 type Node struct {
@@ -56,7 +72,7 @@ func (n *Node) settings() config.Node {
 // Run does the steps that remain, and returns once the node serves the keyset.
 func (n *Node) Run(ctx context.Context, d *Dialogue) (err error) {
 	own := Line{role: roleNode, name: n.Name, terms: n.Terms, addr: n.Addr, backup: hashRecipient(n.Recipient)}
-	if err := own.check(); err != nil {
+	if err := cmp.Or(own.check(), n.checkApart()); err != nil {
 		return exit.With(exit.Usage, err)
 	}
 	if own.key, err = n.identity(); err != nil {
@@ -93,6 +109,7 @@ func (n *Node) Run(ctx context.Context, d *Dialogue) (err error) {
 		return err
 	}
 	fmt.Fprintf(d.notes, "keyset %s is active. Keep %s.pub. Now ship and confirm the backups.\n", list.client.keyset, n.Name)
+	fmt.Fprintf(d.notes, "`tae-node doctor --dir %s` shows what remains to do.\n", shellwords.Join(n.Dir))
 	return nil
 }
 
@@ -103,6 +120,10 @@ func (n *Node) identity() (key config.PublicKey, err error) {
 	}
 	if err := checkDir(n.Dir, store.KeyFile, clusterFile, store.KeysetDir); err != nil {
 		return key, err
+	}
+	// The confirmed lines may list a node that has been evicted since.
+	if exists(filepath.Join(n.Dir, store.KeysetDir)) && !exists(filepath.Join(n.Dir, clusterFile)) {
+		return key, refuse("the node in %s has run, but has lost %s; copy that file from another member, and compare the nodes hash", n.Dir, clusterFile)
 	}
 	settings := n.settings()
 	if exists(filepath.Join(n.Dir, daemon.ConfigFile)) {
@@ -121,6 +142,9 @@ func (n *Node) identity() (key config.PublicKey, err error) {
 	}
 	if slices.ContainsFunc(backups, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) == ".age" }) {
 		return key, refuse("%s has a backup, but %s has no node; restore the node as in docs/recovery.md, or move the backup away if this is a new one", n.Backups, n.Dir)
+	}
+	if exists(n.Name + ".pub") { // on a new machine, it may be the only trace of a lost node
+		return key, refuse("%s.pub exists, but %s has no node; correct --dir, restore the node as in docs/recovery.md, or move that file away if this is a new one", n.Name, n.Dir)
 	}
 	if err := setup.CheckInit(n.Dir, n.Name, settings.Passphrase, settings); err != nil {
 		return key, exit.With(exit.Usage, err)
@@ -184,6 +208,9 @@ func (n *Node) approveClient(ctx context.Context, d *Dialogue, list *List) error
 func (n *Node) createKeyset(ctx context.Context, d *Dialogue, k admin.NewKeyset, deadline time.Time) error {
 	creation := operator.Creation{Dir: n.Dir, Keyset: k, Deadline: deadline, OnWait: func(reason string) { fmt.Fprintln(d.notes, reason) }}
 	created, err := creation.Run(ctx)
+	if err == nil && created.Keyset.Disabled {
+		return refuse("keyset %s exists, but is disabled on this node; if that is not intended, run `tae-node keyset enable %[1]s --dir %s`", k.Name, shellwords.Join(n.Dir))
+	}
 	if err != nil || created.Step == admin.StepNone && created.Keyset.Serving {
 		return err
 	}

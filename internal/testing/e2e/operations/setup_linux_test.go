@@ -88,7 +88,7 @@ func confirmTogether(all []*terminal) {
 // awaitSetup waits for the success of the nodes and of the client, which is the last.
 func awaitSetup(all []*terminal) {
 	for i, p := range all {
-		last := "confirm the backups.\n"
+		last := "remains to do.\n"
 		if i == len(all)-1 {
 			last = "TAE_CONFIG.\n"
 		}
@@ -231,4 +231,7 @@ func TestSetupRepeats(t *testing.T) {
 	}
 	s.Await("n1", "tae-node access status --expect ../access.yaml --dir node")
 	s.expect("app", "", 11, "denied")
+
+	s.Shell("n1", "tae-node keyset disable orders --dir node")
+	s.expect("n1", "", 4, "is disabled on this node")
 }
