@@ -33,7 +33,9 @@ func TestOperationsGuides(t *testing.T) {
 	s.operate(held[:2]...)
 	s.Shell("shop", "tae-client decrypt old.tae | grep -x april")
 	s.operate(held[2:]...)
-	s.everywhere("tae-node keyset list --dir node | grep 'destruction scheduled'")
+	for _, node := range e2e.FourNodes { // each must first learn that the others no longer cancel it
+		s.Await(node, "tae-node keyset resume orders --dir node; tae-node keyset list --dir node | grep 'destruction scheduled'")
+	}
 
 	t.Log("clients")
 	rights := section("clients.md", "## Grant and revoke rights")
