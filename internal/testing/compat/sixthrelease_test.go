@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,15 @@ var frozenHolds = map[string]string{
 	"n3": "the node was restored from a backup",
 }
 
+// frozenHold returns the reason at one node. From 0.10.0 on, the backup of n3 also had its wait.
+func (f fixture) frozenHold(node string) string {
+	writer := release(path.Base(f.Name()))
+	if node == "n3" && slices.Index(releases, writer) >= slices.Index(releases, v0100) {
+		return "the node was restored from a backup during the wait, which may have been cancelled since"
+	}
+	return frozenHolds[node]
+}
+
 func TestReleasedHoldsAndNeedsRemain(t *testing.T) {
 	v060.onward(t, func(f fixture) {
 		f = fixture{f.T, f.path("holds")}
@@ -121,7 +131,8 @@ func (f fixture) readAcknowledgement() {
 func (f fixture) readListedHolds() {
 	keys, err := age.ParseIdentities(bytes.NewReader(f.read("cluster/backup.key")))
 	f.check(err)
-	for n, want := range frozenHolds {
+	for _, n := range nodes {
+		want := f.frozenHold(n)
 		backup, err := backupdir.Open(os.DirFS(f.path("cluster/backups/"+n)), keys, nil)
 		f.check(err)
 		var reasons []string
@@ -156,7 +167,12 @@ func (f fixture) acknowledgeHolds() {
 			f.check(json.Unmarshal(f.run(0, "tae-node", "keyset", "acknowledge", "default", flag, "--json", "--dir", "cluster/"+n), &reviews))
 			return reviews[0].Holds
 		}
-		if holds := acknowledge("--yes"); len(holds) != 1 || holds[0].Epoch != 2 || holds[0].Reason != frozenHolds[n] {
+		holds := acknowledge("--yes")
+		if f.frozenHold(n) == admin.HoldInterrupted {
+			if got := f.interruptedWaits("cluster/"+n, 30*24*time.Hour); got != 1 {
+				f.Errorf("%s: got %d interrupted waits, want one that outlasts the acknowledgement", n, got)
+			}
+		} else if len(holds) != 1 || holds[0].Epoch != 2 || holds[0].Reason != frozenHolds[n] {
 			f.Errorf("%s: got the holds %+v, want epoch 2 held because %s", n, holds, frozenHolds[n])
 		}
 		if holds := acknowledge("--dry-run"); len(holds) != 0 {
