@@ -43,7 +43,6 @@ func underOneVersion(dir string, check func() *Report) *Report {
 
 func checkNode(ctx context.Context, dir, software string) *Report {
 	r := new(Report)
-	p := askProcess(ctx, dir) // before the files, since a node that is starting may take an access file meanwhile
 	loaded, err := daemon.Load(dir)
 	if err != nil {
 		r.fail("configuration", "correct the file, then run `tae-node config validate`", "%v", err)
@@ -54,6 +53,7 @@ func checkNode(ctx context.Context, dir, software string) *Report {
 	r.site = SiteOf(dir, cfg, cluster)
 
 	// The advice on this node's keysets depends on the others' statuses, so they are asked first.
+	p := askProcess(ctx, dir)
 	status := p.status
 	files := r.site.newReport()
 	key, mayAsk := files.identity(ctx, dir, cfg, cluster, status != nil)
