@@ -20,9 +20,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [lint, tests, integration, compat, static, race, fuzz, vulnerabilities]
-        # Only the full run has lives. An entry that repeats a step adds no job.
+        step: [lint, tests, integration, compat, static, fuzz, vulnerabilities]
+        # Only the full run has these two. An entry that repeats a step adds no job.
         include:
+          - step: ${{ inputs.full && 'race' || 'lint' }}
           - step: ${{ inputs.full && 'lives' || 'lint' }}
     runs-on: ubuntu-24.04
     container:

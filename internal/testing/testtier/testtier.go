@@ -50,16 +50,12 @@ func Costly(t testing.TB) {
 }
 
 // Slow keeps a test of about a second or more out of the quick loop, go test -short. The race
-// detector's run is short too, and treats the test as Costly.
+// detector's run is short too, and keeps the test.
 func Slow(t testing.TB) {
 	t.Helper()
-	if !testing.Short() {
-		return
-	}
-	if !raceDetector() {
+	if testing.Short() && !raceDetector() {
 		t.Skip("runs without -short, and with the race detector")
 	}
-	Costly(t)
 }
 
 func raceDetector() bool {

@@ -22,6 +22,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/s3test"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )
 
@@ -35,6 +36,7 @@ func vaultFlags(t testing.TB, vault vaulttest.Server) (flags []string, tokenFile
 
 // SeaweedFS keeps its wrapped keys in its own metadata, where no migration reaches them.
 func TestIntegrationSeaweedLeavesVault(t *testing.T) {
+	testtier.Costly(t)
 	cluster, err := e2e.StartCluster(t.TempDir(), 3, 2)
 	e2e.OrFatal(t, err)
 	defer cluster.Stop()

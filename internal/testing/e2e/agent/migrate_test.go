@@ -15,11 +15,13 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )
 
 // What a real Vault encrypted opens through the agent after the migration.
 func TestIntegrationMigrateTransit(t *testing.T) {
+	testtier.Costly(t)
 	cluster, err := e2e.StartCluster(t.TempDir(), 3, 2)
 	if err != nil {
 		t.Fatal(err)

@@ -16,12 +16,14 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )
 
 // hvac and Vault's Go client sign up the same tenants through two agents, while a node is killed and
 // started again. Some tenants are then erased. An earlier tenant works throughout.
 func TestIntegrationTenants(t *testing.T) {
+	testtier.Costly(t)
 	const tenants, erased = 200, 20
 	goClient := filepath.Join(t.TempDir(), "signup")
 	if out, err := exec.Command("go", "-C", "../../interop", "build", "-mod=mod", "-o", goClient, "./signup").CombinedOutput(); err != nil {

@@ -49,10 +49,19 @@ var givenLives = map[string]string{
 	"object grant of a reused name":      "install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none",
 }
 
+// costlyLives are the given lives that wait for .ci/run --full. The others still restore, evict and erase.
+var costlyLives = []string{
+	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
+	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
+}
+
 func TestLife(t *testing.T) {
 	held := &tally{counts: map[string]int{}}
 	run := func(name, text string) {
 		t.Run(name, func(t *testing.T) {
+			if testtier.SkipsCostly() && slices.Contains(costlyLives, name) {
+				t.Skip("runs under .ci/run --full")
+			}
 			t.Parallel()
 			steps, err := parseSteps(text)
 			e2e.OrFatal(t, err)

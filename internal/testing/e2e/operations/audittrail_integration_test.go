@@ -164,6 +164,7 @@ func (s *trailSite) search(code int) (messages string, lacking int) {
 }
 
 func TestIntegrationAuditTrail(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	s := newTrailSite(t)
 	all := e2e.OrdersNodes

@@ -50,6 +50,7 @@ func TestIntegrationShippingNothingNew(t *testing.T) {
 
 // A crypt remote has no checksums, and all versions of these files have the same size.
 func TestIntegrationShippingWithoutChecksums(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	s := backupSite{&e2e.Site{T: t, Dir: t.TempDir()}}
 	testtier.Program(t, "rclone")
@@ -188,6 +189,7 @@ func TestIntegrationShippingFollowsChanges(t *testing.T) {
 
 // The remote refuses to delete two of three old folders, as a bucket with Object Lock does.
 func TestIntegrationShippingToLockedRemote(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	s := backupSite{&e2e.Site{T: t, Dir: t.TempDir()}}
 	refuse := func(pattern string) string {
@@ -286,6 +288,7 @@ func TestIntegrationShippingNeedsEvidence(t *testing.T) {
 }
 
 func TestIntegrationShippingToBucket(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	testtier.Program(t, "rclone")
 	script, err := filepath.Abs("../../../../configs/tae-backup-ship")

@@ -20,6 +20,7 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // threeStores is an application that writes each value to a directory, a table and a bucket.
@@ -54,6 +55,7 @@ func (a *threeStores) writeUntil(what string, match func(admin.KeysetInfo) bool)
 }
 
 func TestIntegrationUnattendedCycles(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	const first, last = 2, 6 // the epochs that end without any command
 	postgres, weed := sqltest.StartPostgres(t), s3test.StartSeaweed(t)

@@ -209,6 +209,7 @@ func TestIntegrationStoppedWorkerReturnsItsRange(t *testing.T) {
 }
 
 func TestIntegrationWorkerOpensOnlyAllowedStores(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	cluster, k := e2e.RotateCluster(t, 3)
 	queue, other := sqltest.StartPostgres(t).URL, sqltest.StartPostgres(t).URL

@@ -180,6 +180,7 @@ func copyTools(t *testing.T, server s3test.Server, dir string) (rclone, s3cmd fu
 
 // An application writes during the rotation, the check and the destruction of the old epoch.
 func TestIntegrationRotateBucketInUse(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	cluster, k := e2e.RotateCluster(t, 3)
 	weed, c, dir := s3test.StartSeaweed(t), e2e.FilesClient{T: t, Config: cluster.ClientConfig()}, t.TempDir()

@@ -13,9 +13,11 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestIntegrationTokensRotateBucket(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	weed := s3test.StartSeaweed(t)
 	put := func(name string, object []byte) { weed.Put(t, name, object, minio.PutObjectOptions{}) }
@@ -39,6 +41,7 @@ func TestIntegrationTokensRotateTable(t *testing.T) {
 
 // Old versions and open uploads get no token, and fail the owner's check as they would a direct one.
 func TestIntegrationHeaderListOfVersionedBucket(t *testing.T) {
+	testtier.Costly(t)
 	t.Parallel()
 	weed, p := s3test.StartSeaweed(t), newParties(t, tokenKeysets[0])
 	e2e.OrFatal(t, weed.API.EnableVersioning(t.Context(), s3test.Bucket))
