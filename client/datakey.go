@@ -26,7 +26,7 @@ var ErrDataKeySize = errors.New("client: a data key must have 16, 32 or 64 bytes
 // time as other uses.
 type DataKey struct {
 	// Wrapped is the key as an encrypted message. It is not secret. Decrypt opens it like
-	// any other message, and Rotate and Rewrap move it to new epochs.
+	// any other message, and Rotate and Rewrap update it to new epochs.
 	Wrapped []byte
 	// Author is the public key of the client that wrapped the key. Every client that may
 	// encrypt under the keyset can wrap a key that it knows. So compare Author with the

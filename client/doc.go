@@ -1,10 +1,10 @@
 // Package client is the Go SDK. It encrypts and decrypts with the help of a quorum: any t
 // of the n nodes of a cluster. No node sees a plaintext, and fewer than t nodes cannot
-// decrypt. The [SDK guide] has the steps, and [concepts] the terms.
+// decrypt. The [SDK guide] has the steps, and [concepts] explains the ideas.
 //
 //	c, err := client.Open(ctx, client.WithConfigFile("client.yaml"))
 //	defer c.Close()
-//	k := c.Keyset("default")
+//	k := c.Keyset("orders")
 //	ct, err := k.Encrypt(ctx, plaintext, aad)
 //	pt, err := k.Decrypt(ctx, ct, aad)
 //
@@ -26,8 +26,8 @@
 //
 // # Rotation
 //
-// [Keyset.Rotate] moves the objects of a [Store] to the keyset's active epoch, and [Keyset.Rewrap]
-// moves objects that the caller holds. Neither needs a plaintext or the right to decrypt. For whole
+// [Keyset.Rotate] updates the objects of a [Store] to the keyset's active epoch, and [Keyset.Rewrap]
+// rotates objects that the caller holds. Neither needs a plaintext or the right to decrypt. For whole
 // directories, databases and buckets, use [github.com/tae/tae/client/rotate].
 //
 // # Metrics and traces
@@ -38,7 +38,7 @@
 // # Guarantees
 //
 // Decryption returns the plaintext that was encrypted with the same associated data, or an error,
-// never both. A Byzantine node can never cause a wrong plaintext. When no quorum helps, the
+// never both. A faulty node can never cause a wrong plaintext. When no quorum helps, the
 // [QuorumError] says what each node answered.
 //
 // Under tae1, such a node can make an object that never decrypts, unless the encryption is
@@ -47,9 +47,9 @@
 // # Limits
 //
 // The length of a message is not hidden. Whoever may decrypt objects can tell which of them were
-// encrypted in one request; under tae3 everybody can. A [Reader] releases data of files and pipes
-// before their end is verified: discard them unless it ends with [io.EOF]. t colluding nodes can
-// read everything.
+// encrypted in one request; under tae3 everybody can. Unless you choose [WithFileFormat] 2, a
+// [Reader] releases plaintext before it is verified, so discard it unless it ends with [io.EOF].
+// Any t colluding nodes can read everything.
 //
 // [SDK guide]: https://github.com/tae/tae/blob/main/docs/sdk.md
 // [concepts]: https://github.com/tae/tae/blob/main/docs/concepts.md

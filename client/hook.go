@@ -43,7 +43,7 @@ type Call struct {
 	Keyset string
 	Epoch  int
 	// Items counts the objects, and Failed those of them that failed. A rotation does not count
-	// objects that are in the active epoch already, or that a dry run would move.
+	// objects that are in the active epoch already, or that a dry run would rotate.
 	Items, Failed int
 
 	Start    time.Time
@@ -84,7 +84,7 @@ type Call struct {
 }
 
 // A SpotCheck is the outcome of checking a sample of a client's tae1 encryptions; see Checks.
-// No event says that a client makes no spot checks, as with ChecksNone or a keyset without a spare node.
+// No event says that a client makes no spot checks, as with ChecksNone or a keyset with only t members.
 type SpotCheck struct {
 	Keyset string
 	Epoch  int

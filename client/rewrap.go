@@ -12,7 +12,7 @@ import (
 	"github.com/tae/tae/internal/cluster/format"
 )
 
-// Rewrap moves objects that the caller holds, such as the column of a database table, to
+// Rewrap rotates objects that the caller holds, such as the column of a database table, to
 // the keyset's active epoch. It needs the right to rotate, not to decrypt; nobody sees a
 // plaintext, and the associated data stay bound. It does the checks of Rotate.
 //

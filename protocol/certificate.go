@@ -26,7 +26,7 @@ const (
 	MaxLayers = 62
 	// MaxBatchLimit bounds the items of one request in every keyset.
 	MaxBatchLimit = 1024
-	// ObjectsLog2 is the nominal number of objects that are made or moved in an epoch, 2^36.
+	// ObjectsLog2 is the nominal number of objects that are made or rotated in an epoch, 2^36.
 	// The birthday term of TAE1 is then 2^-52 to 2^-40, by mode. Nobody counts objects;
 	// docs/concepts.md has the usage limits.
 	ObjectsLog2 = 36

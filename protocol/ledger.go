@@ -19,7 +19,7 @@ func DecryptionLimits(n, t int) (all, client int) {
 }
 
 // A Ledger counts decryptions of lattice objects, by the first identity of the object,
-// which a move does not change. It must have stored the counts durably when it returns.
+// which a rotation does not change. It must have stored the counts durably when it returns.
 // For each item it returns how many decryptions the client has left after this one. -1
 // means that none was left; such an item is not counted. When it returns an error it has
 // counted nothing. It must be safe for concurrent use.

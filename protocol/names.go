@@ -36,7 +36,7 @@ func ParseSuite(s string) (Suite, error) {
 	return 0, fmt.Errorf("protocol: unknown suite %q; use tae1 or tae3", s)
 }
 
-// Mode is how an object moves to a new epoch (section 3).
+// Mode is how an object is rotated to a new epoch (section 3).
 type Mode uint8
 
 // The modes of the format. ServedModes returns those that this version supports.

@@ -105,7 +105,7 @@ type Header struct {
 	Params
 	Epoch  uint16
 	Source Source
-	// Proof shows that t nodes took part in the encryption or the last move. TAE1: the
+	// Proof shows that t nodes took part in the encryption or the last rotation. TAE1: the
 	// tags under all keys, 16 bytes each. TAE3: the nodes' signature of 48 bytes on the
 	// root of the request's hash tree, and the path from this object, leaf Index of
 	// Count, to the root, 32 bytes a step. A layered object is always leaf 0 of 1.

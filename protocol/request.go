@@ -57,7 +57,7 @@ type target struct {
 	attempt    uint16
 	generation uint32
 	quorum     dprf.Set
-	// the epoch to which a rotation moves the objects
+	// the epoch to which the objects are rotated
 	toEpoch, toAttempt uint16
 }
 

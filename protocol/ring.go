@@ -126,10 +126,10 @@ func isElement(m Mode, b []byte) bool {
 
 // An Opening is the input of the hash that gives the identity of an object of a ring
 // mode. In the header it is masked, so that storage does not see whether the object was
-// moved, and from which epoch. Nodes give body keys only to clients that show the
+// rotated, and from which epoch. Nodes give body keys only to clients that show the
 // opening.
 type Opening struct {
-	Source // IDSrc is the identity before the move
+	Source // IDSrc is the identity before the rotation
 	R      [32]byte
 }
 
@@ -153,7 +153,7 @@ func readOpening(b []byte, epoch uint16) (Opening, error) {
 
 // identity returns the identity that the opening belongs to. Encryption makes only
 // identities with flag 0, of an x_0 that the nodes compute from the session. The identity
-// of a moved object can come from one object only, since epoch and identity of its source
+// of a rotated object can come from one object only, since epoch and identity of its source
 // are hashed.
 func (o *Opening) identity(keyset KeysetID, suite Suite) Identity {
 	var buf [160]byte

@@ -9,16 +9,16 @@ import (
 	"github.com/tae/tae/internal/base/bufpool"
 )
 
-// A rotation moves objects from a retired epoch to the active one. A node verifies the
+// A rotation updates objects from a retired epoch to the active one. A node verifies the
 // old proof and derives the new identity itself. It answers with the difference between
 // the object's values in both epochs; the values themselves never leave the node. The sum
 // of the differences turns the masked value under the old mask into that under the new
 // one. Neither the client that asks nor the storage learns a mask or a plaintext.
 
-// ErrMove reports two epochs between which objects cannot move.
+// ErrMove reports two epochs between which objects cannot be rotated.
 var ErrMove = errors.New("protocol: objects cannot be rotated between these epochs")
 
-// checkMove checks that objects of one epoch can move to the other.
+// checkMove checks that objects of one epoch can be rotated to the other.
 func checkMove(from, to *Certificate) error {
 	switch {
 	case from.Keyset != to.Keyset || from.Suite != to.Suite:
@@ -73,7 +73,7 @@ func readRotate(b []byte, t *target, keys int) (r rotateItems, err error) {
 }
 
 // identify sets w.ids to the present identities of the n items from number from on, and
-// w.next to their identities after the move.
+// w.next to their identities after the rotation.
 func (r *rotateItems) identify(w *work, from, n int) {
 	t := r.target
 	if t.mode != ModeLayered && !t.mode.Ring() {

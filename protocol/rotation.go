@@ -11,16 +11,16 @@ import (
 	"github.com/tae/tae/internal/base/bufpool"
 )
 
-// A Rotation asks the nodes for the tokens that move objects from one epoch to another.
+// A Rotation asks the nodes for the tokens that rotate objects from one epoch to another.
 // It needs neither plaintexts nor associated data. Not safe for concurrent use.
 type Rotation struct {
 	from, to *Certificate
 	layout   *dprf.Layout
 	headers  []*Header
-	next     []Source              // the sources after the move; for layered objects only X0, the new identity
+	next     []Source              // the sources after the rotation; for layered objects only X0, the new identity
 	rhos     []Rho                 // layered: the secret of each object's new layer
 	point    *ristretto255.Element // layered, TAE3: the element whose hash is that secret
-	openings []Opening             // in a ring mode: the openings after the move
+	openings []Opening             // in a ring mode: the openings after the rotation
 	tokens   []Token
 }
 

@@ -27,7 +27,7 @@ const (
 	tokenFixed = len(tokenMagic) + 5 + 16 + 2 + 2 + 32 + 32
 )
 
-// A Token moves one object to another epoch. It has the sums of the answers of a quorum,
+// A Token rotates one object to another epoch. It has the sums of the answers of a quorum,
 // never the answers of single nodes. The token alone opens nothing, but together with all
 // keys of the old epoch it opens the new object. So it must be kept secret, and deleted
 // after use.
@@ -38,7 +38,7 @@ type Token struct {
 	Keyset   KeysetID
 	From, To uint16   // epochs
 	Old      [32]byte // digest of the header to which it applies
-	ID       Identity // the object's identity after the move
+	ID       Identity // the object's identity after the rotation
 	// Proof, Index and Count are those of the new header.
 	Proof        []byte
 	Index, Count uint16
@@ -188,13 +188,13 @@ func ParseToken(b []byte) (*Token, error) {
 	return t, nil
 }
 
-// Apply returns the header of the moved object, and whether it differs from h. It is a
+// Apply returns the header of the rotated object, and whether it differs from h. It is a
 // compare-and-set:
 //
 //   - h is the header for which the token was made: Apply returns the new header, which
 //     shares memory with the token.
 //   - h has the token's new epoch and identity already: Apply returns h. To add the
-//     difference once more would undo the move.
+//     difference once more would undo the rotation.
 //   - Every other header is refused with ErrTokenObject.
 func (t *Token) Apply(h *Header) (*Header, bool, error) { return t.apply(new(Header), h) }
 
@@ -229,7 +229,7 @@ func (t *Token) sameScheme(h *Header) bool {
 	return h.Keyset == t.Keyset && h.Suite == t.Suite && h.Mode == t.Mode
 }
 
-// appliedTo reports whether h is a header that the token has moved already.
+// appliedTo reports whether h is a header that the token has rotated already.
 func (t *Token) appliedTo(h *Header) bool {
 	return t.sameScheme(h) && h.Epoch == t.To && h.ID() == t.ID
 }

@@ -87,7 +87,7 @@ func WithMinThreshold(t int) Option { return func(c *Cluster) { c.state.MinThres
 // next one without an order.
 func WithMinEpochAge(d time.Duration) Option { return func(c *Cluster) { c.state.MinEpochAge = d } }
 
-// WithAudit makes the nodes keep audit records, in subdirectories of dir with the nodes'
+// WithAudit makes the nodes keep audit logs, in subdirectories of dir with the nodes'
 // names.
 func WithAudit(dir string) Option { return func(c *Cluster) { c.state.AuditDir = dir } }
 

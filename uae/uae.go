@@ -1,4 +1,4 @@
-// Package uae is updatable encryption: whoever stores a ciphertext can move it
+// Package uae is updatable encryption: whoever stores a ciphertext can update it
 // from one key to the next with a short token, and learns neither key nor
 // message. It defines [Scheme], which three packages implement:
 // [github.com/tae/tae/uae/nested], [github.com/tae/tae/uae/lattice] and
@@ -83,7 +83,7 @@ type Scheme interface {
 	// not stored and stays bound through every update.
 	Encrypt(dst []byte, k Key, m, aad []byte) ([]byte, error)
 
-	// ReKeyGen makes the token that moves the ciphertext with this header from
+	// ReKeyGen makes the token that updates the ciphertext with this header from
 	// k1 to k2. The error is ErrOpen if the header is not authentic under k1 or
 	// has no update left (see Remaining).
 	ReKeyGen(k1, k2 Key, header []byte) (token []byte, err error)

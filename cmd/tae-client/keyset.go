@@ -36,11 +36,11 @@ func keysetCreateCommand(g *app.Global) *cobra.Command {
 		Use:   "create NAME",
 		Short: "Have the nodes create a keyset on their operators' terms",
 		Long: `Have the nodes create a keyset, and wait until they serve it. If it is active already,
-nothing changes. Every node must be online, grant this client the right create, and have
-terms for the name in its policy (docs/tenants.md).
+nothing changes. Every node must be online, grant this client the right create, and allow
+the name under "keysets" in its policy (docs/tenants.md).
 
 The exit code is 10 if a node is down, 11 without the right or at the quota max, 13 for the
-name of a deleted keyset, 14 at the quota per_day, and 16 if the nodes' terms differ.`,
+name of a deleted keyset, 14 at the quota per_day, and 16 if those policies differ.`,
 		Example: "  tae-client keyset create tenant-7f3a",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {

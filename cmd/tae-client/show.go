@@ -106,7 +106,7 @@ func statusCommand(g *app.Global) *cobra.Command {
 		Use:   "status",
 		Short: "Show which nodes are reachable and which keysets have a quorum",
 		Long: `Show which nodes are reachable, and how many more may fail before each keyset stops.
-A node that denies this client a right that other members grant is named, and is no spare.
+A node that denies this client a right that other members grant is named, and counts as failed.
 The second margin is for cross-checked operations, which need 2t-1 nodes under tae1: rewrap,
 SQL and S3 rotation, volume create and column encrypt. With full checks, so does every
 encryption: a keyset that "cannot encrypt" still decrypts, and does not change the exit code.

@@ -24,13 +24,13 @@ func acknowledgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "acknowledge {NAME | PATTERN | --all} --dir DIR",
 		Short: "Let destructions go on after a move, a restore, a recall or a client's removal",
-		Long: `A node that was moved or restored, or has recalled an epoch, holds its destructions as a
-precaution, and may not know who has written in an epoch. A removed client still counts as a
-writer. This command shows all that, with what could be lost, and ends it once you confirm.
+		Long: `A node stops destroying old epochs when it may no longer know who needs them: after it was
+restored or moved to another disk, after a recall, or after a writing client was removed.
+This command shows what could be lost, and lets the destructions go on once you confirm.
 Check first that the inventory lists every store, and run it on every member.
 
-A wait that was held begins anew, and its epoch is archived at the end. Whatever a read, a
-report or an operator has caused stays, and is listed with its remedies.
+Each stopped destruction then waits for its full time again. One that a read, a report or an
+operator has stopped stays stopped, and the command prints its remedy.
 
 It also shows the stores with objects of an epoch that was purged in the last seven days,
 and ends their alert. Recall the epoch first if you need those objects.`,

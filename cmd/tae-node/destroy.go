@@ -58,32 +58,22 @@ func destroyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "destroy {NAME | PATTERN} {--epoch N | --before N | --exposed-to NODE} --after DURATION --dir DIR",
 		Short: "Destroy this node's keys of a retired epoch after a wait",
-		Long: `Close a retired epoch on this node, and destroy its keys if no member sees it used during
-the wait. An attempt to decrypt holds the destruction until you schedule it again.
-"tae-node keyset list" shows its state. A store that may still need the epoch postpones
-the destruction; "tae-node keyset usage" names every obstacle.
-
-A quoted pattern such as 'tenant-*' requires --after or --cancel. It selects the retired
-epochs that each keyset has, and like a name, ends their holds and cancellations here.
-
---exposed-to selects the retired epochs that a former member had, by default in all keysets.
-It requires --after or --cancel, and ends no hold. A wait that is under way gets the new
-length, counted from its beginning.
-
-With a pattern or --exposed-to, the command skips an epoch, and exits with 20, if a store
-last had objects in it and nothing shows that they have left, or if the keyset is disabled
-and no report shows it clean. If such a keyset awaits deletion, it only gets a note.
---ignore-stores overrides all that.
-
-Without --after, the keys are destroyed at once. Objects still in the epoch are unrecoverable
+		Long: `Without --after, this destroys keys at once. Objects that are still in the epoch are lost
 once fewer than t nodes hold or archive its keys.
 
-Run this command on every member. A member with auto_accept follows once t members have
-destroyed the epoch and the active epoch is at least min_epoch_age old; with order_approvals,
-it also takes n-t+1 members.
+With --after, the node closes the epoch now, and destroys its keys if no member sees it used
+during the wait. An attempt to decrypt stops the destruction until you schedule it again, and
+a store that may still need the epoch postpones it. "tae-node keyset usage" names every obstacle.
 
-A node with a backup directory first archives the epoch there, so that it can be recalled,
-and postpones the destruction if it cannot. Share backups still contain the keys too.`,
+Run this command on every member, except those that follow the others by auto_accept or
+order_approvals (docs/operations.md). A node with a backup directory first archives the epoch
+there, so that it can be recalled. Share backups still contain the keys too.
+
+To select many keysets, give a quoted pattern such as 'tenant-*'. Like a name, a pattern also
+schedules again what was held or cancelled on this node. --exposed-to does not: it selects the
+retired epochs that a former member had, and changes the length of waits that have begun.
+Both require --after or --cancel. Unless you pass --ignore-stores, both skip an epoch that a
+store may still need, and then exit with 20.`,
 		Example: "  tae-node keyset destroy orders --epoch 1 --after 30d --dir /var/lib/tae\n  tae-node keyset destroy --exposed-to n4 --after 7d --dir /var/lib/tae",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && c.Flags().Changed(exposedTo) {
@@ -188,14 +178,12 @@ func deleteCommand() *cobra.Command {
 		Use:   "delete {NAME | --names FILE} --after DURATION --dir DIR",
 		Short: "Destroy this node's keys of a whole keyset after a wait",
 		Long: `Disable a keyset on this node, and destroy all its epochs if no member sees it used during
-the wait. Run this command on every member. The name cannot be used again, and the
-keyset's files are deleted from the backup directory. A member with order_approvals follows
-after destroy.min_wait, once enough members have deleted the keyset, and at least n-t+1.
+the wait. Run this command on every member, or with order_approvals on enough of them
+(docs/operations.md). The name cannot be used again, and the keyset also leaves the backup
+directory, so nothing can be recalled.
 
-A permitted request to encrypt, decrypt, rotate, compute or report holds the deletion until
-you schedule it again. So does an attempt to create the keyset, by a client later than 0.9.0
-that may encrypt or decrypt there. Probes, health checks and requests for its state or
-certificates never do.
+If a client with the necessary right uses the keyset, reports on it or tries to create it,
+the deletion stops until you schedule it again. Health checks and queries of its state do not stop it.
 
 --names requires --after or --cancel. It skips a keyset, and exits with 20, if any member saw
 it used within --unused-for, or holds its deletion. It can be repeated: a deleted keyset

@@ -34,9 +34,8 @@ have objects of a retired epoch rotated to them, and then decrypt those.
 Each member's operator approves with "tae-node keyset accept NAME". auto_accept in
 node.yaml approves if the previous epoch is at least min_epoch_age old.
 
-A keyset with mode layered or lattice needs --new-era at the end of each era (by default
-every 63 epochs). Upgrade all nodes and clients first. Every operator must approve, and
-objects of these modes then follow only by "tae-client rotate --reencrypt".`,
+A keyset with mode layered or lattice needs --new-era at the end of each era, and objects
+of those modes must then be encrypted again. See docs/reference/files.md#eras.`,
 		Example: "  tae-node keyset rotate orders --dir /var/lib/tae",
 		Args:    cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -91,9 +90,8 @@ func closeCommand() *cobra.Command {
 		Short: "Disable decryption under a retired epoch (reversible)",
 		Long: `Disable decryption under a retired epoch on this node. Its objects can still be
 rotated to the active epoch, and no keys are destroyed. Use it to find remaining
-readers before you destroy the epoch. --undo enables decryption again, and holds any
-scheduled or automatic destruction of the epoch, on all members, until you order it
-again here with "tae-node keyset destroy".`,
+readers before you destroy the epoch. --undo enables decryption again. It also stops any
+destruction of the epoch on all members, until you repeat "tae-node keyset destroy" here.`,
 		Args: cli.OneArg("keyset name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			epochs, err := selected.resolve(c, dir, args[0])

@@ -44,9 +44,8 @@ func checksCommand() *cobra.Command {
 		Use:   "checks [NAME | 'PATTERN'] --dir DIR",
 		Short: "Show which clients encrypt without full checks",
 		Long: `Show how each client's encryptions under tae1 keysets were checked, according to all members.
-Run it before you set require_full_checks, which refuses the unchecked ones. Counts are items
-at the member that served the most, with the time of the last one. Members of 0.6.0 or older
-count nothing.
+Run it before you set require_full_checks, which refuses the unchecked ones. Each count is the
+number of items at the member that served the most, and is shown with the time of the last one.
 
 A single item that is sent to all members is undetermined: it may be a first request, a spot
 check or a full check. With more than 2t-1 members, a client that has only such items

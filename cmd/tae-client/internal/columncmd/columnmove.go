@@ -36,7 +36,7 @@ old keyset remain.
 Applications must decrypt under both keysets, encrypt under the new one, and trust this client
 as an author of index keys. --dry-run shows the triggers, and the copies and other columns that
 stay behind. See docs/moving.md.`,
-		Example: "  tae-client column move --db sqlite:app.db --table staff --column salary --keyset hr --to-keyset hr-2",
+		Example: "  tae-client column move --db sqlite:shop.db --table customers --column email --keyset orders --to-keyset orders-2",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if m.toKeyset == "" && m.toIndexKeyset == "" {
 				return exit.With(exit.Usage, errors.New("give --to-keyset, --to-index-keyset or both"))

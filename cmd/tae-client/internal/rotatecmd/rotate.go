@@ -78,7 +78,7 @@ func Command(g *app.Global) *cobra.Command {
 		Long:    rotateHelp,
 		Example: `  tae-client rotate --cursor rotation.cursor /var/backups
   tae-client rotate --check /var/backups
-  tae-client rotate --reencrypt --to-keyset archive --aad backups /var/backups
+  tae-client rotate --reencrypt --to-keyset orders-2 --aad backups /var/backups
   tae-client rotate --token-only tokens backup.tae
   tae-client rotate apply tokens/backup.tae.token backup.tae`,
 		Args: cobra.ArbitraryArgs,

@@ -34,7 +34,7 @@ func tokenIssueCommand(g *app.Global) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "issue [LIST]",
 		Short: "Issue update tokens for a header list, at the owner",
-		Long: `Read a header list, and write a token list that leads its objects to the active epoch of the
+		Long: `Read a header list, and write a token list that rotates its objects to the active epoch of the
 keyset. This needs the right to rotate. Objects of the active epoch or of other keysets get
 no token. Under tae1 the responses of 2t-1 nodes are compared, and no token is issued with
 fewer, unless --min-responses allows it.
