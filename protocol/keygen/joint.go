@@ -61,13 +61,18 @@ func ProposeJoint(terms *protocol.Terms, bases []*protocol.Certificate, sender i
 	return s.sign(key), nil
 }
 
+// JointLimit returns how many live epochs a reshare to t of n members can cover.
+func JointLimit(n, t int) int {
+	deals := (n + 1) * (768 + 132*t) // bounds one dealer's payload for one epoch
+	return min(protocol.MaxJointEpochs, maxPayload/max(1, deals))
+}
+
 // CheckJoint returns the error that ProposeJoint would. It verifies no signatures.
 func CheckJoint(terms *protocol.Terms, bases []*protocol.Certificate) error {
 	if len(bases) < 2 {
 		return protocol.ErrReshare
 	}
-	deals := (terms.N + 1) * (768 + 132*terms.T) // bounds one dealer's payload for one epoch
-	if limit := min(protocol.MaxJointEpochs, maxPayload/max(1, deals)); len(bases) > limit {
+	if limit := JointLimit(terms.N, terms.T); len(bases) > limit {
 		return fmt.Errorf("%d epochs are live, but at most %d can be reshared; rotate the objects of the oldest epochs and destroy those first", len(bases), limit)
 	}
 	active := bases[len(bases)-1]
