@@ -14,6 +14,8 @@ import (
 // AccessCheck is the name of the findings about the access file.
 const AccessCheck = "access file"
 
+const raiseApprovals = "set access_approvals to %d on all nodes, restart them one at a time, and approve a new version"
+
 // accessWait bounds the wait for the other nodes' versions. Another check reports a silent node.
 const accessWait = time.Second
 
@@ -105,16 +107,13 @@ func (r *Report) approvers(s *admin.AccessStatus) {
 	if len(otherwise) > 0 {
 		r.warn(AccessCheck, "set the same number on all nodes, and restart them", "access_approvals is %d here, but %s, so their approvals do not add up", s.Approvals, strings.Join(otherwise, ", "))
 	}
-	if len(counting) < s.Approvals {
-		r.warn(AccessCheck, "replace blocked nodes, or give all keysets enough common members",
-			"a version needs %d approvals, but only those of %s count here", s.Approvals, strings.Join(counting, ", "))
-	}
+	r.spareApprover(counting, s.Approvals)
 	approvals := s.Approvals
 	if v := s.Own().InForce; v != nil {
 		approvals = v.Approvals
 	}
 	if s.HighestThreshold > approvals {
-		r.warn(AccessCheck, fmt.Sprintf("set access_approvals to %d on all nodes, restart them, and approve a new version", s.HighestThreshold),
+		r.warn(AccessCheck, fmt.Sprintf(raiseApprovals, s.HighestThreshold),
 			"a keyset has threshold %d, and a version with %d approvals gives no client a right there", s.HighestThreshold, approvals)
 	}
 }

@@ -45,6 +45,8 @@ func TestAccessVersions(t *testing.T) {
 		"full disk":             {func(s *admin.AccessStatus) { s.Members[0].State, s.Unsaved = admin.AccessNotServing, "no space" }, "cannot be stored"},
 		"an unreadable version": {func(s *admin.AccessStatus) { s.Members[0].Refused = 9 }, "upgrade the node"},
 		"a higher threshold":    {func(s *admin.AccessStatus) { s.HighestThreshold = 3 }, "set access_approvals to 3"},
+		"one approver to spare": {func(s *admin.AccessStatus) { s.Members[3].Counts = false }, ""},
+		"none to spare":         {func(s *admin.AccessStatus) { s.Members[2].Counts, s.Members[3].Counts = false, false }, "no approver to spare"},
 		"too few approvers": {func(s *admin.AccessStatus) {
 			s.Members[1].Counts, s.Members[2].Counts, s.Members[3].Counts = false, false, false
 		}, "only those of n1 count"},

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -25,11 +26,32 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	}
 	r.unlistedMembers(outdated)
 	r.leftoverEpochs(own)
-	if needed := admin.NeededThreshold(cluster.LeastThreshold(), len(cluster.Members), own, others); needed > cluster.LeastThreshold() {
-		r.warn("minimum threshold", fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", needed), "clients accept keysets with threshold %d, which no keyset needs", cluster.LeastThreshold())
-		r.command("cluster", "set-min-threshold", fmt.Sprint(needed))
-		r.offer(admin.Remedy{Effect: admin.Completes, Advice: "raise it", Commands: r.site.on(r.site.Nodes, "cluster", "set-min-threshold", fmt.Sprint(needed))})
+	r.margins(own)
+	// A reshare that is under way must not be told to undo its preparation.
+	least, keysets := cluster.LeastThreshold(), r.Diagnosis.KeysetsAfter(nil)
+	if r.rejectedKeysets(Warn, keysets, least) {
+		return
 	}
+	if needed := admin.NeededThreshold(least, len(cluster.Members), slices.Concat(own, keysets), others); needed > least {
+		r.minThreshold(Warn, needed, "raise it", fmt.Sprintf("clients accept keysets with threshold %d, which no keyset needs", least))
+	}
+}
+
+// rejectedKeysets reports whether clients with this minimum threshold reject some of the keysets, and says so.
+func (r *Report) rejectedKeysets(level Level, keysets []admin.KeysetInfo, least int) bool {
+	names, needed := diagnosis.Rejected(keysets, len(r.site.Nodes), least)
+	if len(names) > 0 {
+		r.minThreshold(level, needed, "lower it; clients with follow: false then need the new cluster file",
+			fmt.Sprintf("a keyset that omits some nodes needs threshold %d, so clients without a lower min_threshold of their own reject %s", least, bulk.Keysets(names)))
+	}
+	return len(names) > 0
+}
+
+func (r *Report) minThreshold(level Level, t int, advice, text string) {
+	args := []string{"cluster", "set-min-threshold", fmt.Sprint(t)}
+	r.Findings = append(r.Findings, Finding{Level: level, Check: "minimum threshold", Text: text, Command: args,
+		Remedy: fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", t)})
+	r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: r.site.on(r.site.Nodes, args...)})
 }
 
 // approval returns the remedy for the requests that await this operator. Proposals for deleted
