@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -76,15 +75,10 @@ func warnOfEndedHolds(c *cobra.Command, before []admin.KeysetInfo, outcomes []op
 	}
 }
 
-// warnOfLostCancellations precedes the replacement of members in one keyset, or with "" in all.
-func warnOfLostCancellations(c *cobra.Command, dir, keyset string, old []string) {
-	status, err := admin.Status(c.Context(), dir)
-	if err != nil {
-		return // the replacement reports it
-	}
-	own := slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return keyset != "" && k.Name != keyset })
+// warnOfLostCancellations precedes the departure of members from some keysets.
+func warnOfLostCancellations(c *cobra.Command, own []admin.KeysetInfo, old []string) {
 	if names := operator.KeptOnlyBy(own, old); len(names) > 0 {
-		cli.Warnf(c.ErrOrStderr(), "only a cancellation on %s stops a destruction or deletion in keyset %s, and it ends with the replacement; "+
+		cli.Warnf(c.ErrOrStderr(), "only a cancellation on %s stops a destruction or deletion in keyset %s, and it ends when that node leaves; "+
 			"to keep those keys, give --cancel to `tae-node keyset destroy` or `delete` here", strings.Join(old, " or "), strings.Join(names, ", "))
 	}
 }

@@ -156,6 +156,10 @@ func (w *waiting) await(c *cobra.Command, dir string, info *node.KeysetInfo) (*n
 	if _, cluster, _, err := daemon.Check(dir); err == nil {
 		printWarning(c, setup.ThresholdAdvice(cluster, info.T))
 	}
+	return w.awaitMembers(c, dir, info)
+}
+
+func (w *waiting) awaitMembers(c *cobra.Command, dir string, info *node.KeysetInfo) (*node.KeysetInfo, error) {
 	if info.UpgradeClients {
 		cli.Warnf(c.ErrOrStderr(), "this is the keyset's first reshare of several epochs, which auto_accept does not cover: the operator of every other member must run "+
 			"`tae-node keyset accept %s --from NODE`, naming this node; no new epoch is possible until then, or until `tae-node keyset abort %[1]s`", info.Name)
@@ -171,74 +175,6 @@ func (w *waiting) await(c *cobra.Command, dir string, info *node.KeysetInfo) (*n
 		return nil, withHint(err, operator.UnreachableMembers(c.Context(), dir, info, statusWait))
 	}
 	return served, err
-}
-
-func refreshCommand() *cobra.Command {
-	var dir string
-	var w waiting
-	c := &cobra.Command{
-		Use:   "refresh NAME --dir DIR",
-		Short: "Replace all key shares without changing the keys (tae3)",
-		Long: `Give every member of a tae3 keyset a new share of the same keys. Objects are unchanged.
-Shares stolen before a refresh cannot be combined with shares from after it. All members
-must be online; the old shares stay in use until each has stored its new one.` + severalEpochsHelp,
-		Example: "  tae-node keyset refresh orders --dir /var/lib/tae",
-		Args:    cli.OneArg("keyset name"),
-		RunE: func(c *cobra.Command, args []string) error {
-			info, err := admin.ReshareKeyset(c.Context(), dir, args[0], node.NewSharing{})
-			if err != nil {
-				return adminExit(err)
-			}
-			return w.finish(c, dir, info)
-		},
-	}
-	w.flags(c)
-	return dirFlag(c, &dir)
-}
-
-func reshareCommand() *cobra.Command {
-	var dir string
-	var to node.NewSharing
-	var w waiting
-	c := &cobra.Command{
-		Use:   "reshare NAME --members A,B,C --threshold T --dir DIR",
-		Short: "Change the members or the threshold of a keyset (tae3)",
-		Long: `Redistribute the keys of a tae3 keyset among the given members, with threshold T.
-Objects are unchanged. Run this command on a member that stays.
-
-More than half of the old members, and at least the old threshold, must stay. Departing
-members may be offline; they destroy their shares when they learn of the change. If fewer
-than (n+t)/2 of the old members stay, pass --leavers-are-gone to confirm that the others
-are decommissioned: otherwise a malicious member could reshare the keys with them.
-
-The operator of every new member must check the members and threshold in "tae-node
-keyset list" and approve with "tae-node keyset accept NAME --from NODE", even with
-auto_accept.` + severalEpochsHelp,
-		Example: "  tae-node keyset reshare orders --members n1,n2,n4,n5 --threshold 2 --dir /var/lib/tae",
-		Args:    cli.OneArg("keyset name"),
-		RunE: func(c *cobra.Command, args []string) error {
-			warnAboutArchives(c, dir, func(k *admin.KeysetInfo) ([]string, int) {
-				if k.Name != args[0] {
-					return nil, 0
-				}
-				return to.Members, to.Threshold
-			})
-			info, err := admin.ReshareKeyset(c.Context(), dir, args[0], to)
-			if err != nil {
-				return adminExit(err)
-			}
-			adviseOnTerms(c, dir, info)
-			return w.finish(c, dir, info)
-		},
-	}
-	f := c.Flags()
-	f.StringSliceVar(&to.Members, "members", nil, "names of the new members, in the order of their indices (required)")
-	f.IntVar(&to.Threshold, "threshold", 0, "number of nodes needed to decrypt (required)")
-	f.BoolVar(&to.LeaversGone, "leavers-are-gone", false, "confirm that departing members are decommissioned; required if few stay")
-	_ = c.MarkFlagRequired("members")
-	_ = c.MarkFlagRequired("threshold")
-	w.flags(c)
-	return dirFlag(c, &dir)
 }
 
 // setModes leaves out default modes that the suite does not have, unless the user has
@@ -331,9 +267,3 @@ func listCommand() *cobra.Command {
 	c.Flags().BoolVar(&pending, "pending", false, "list only proposals and repairs that await this operator; notes say what waits for others")
 	return dirFlag(c, &dir)
 }
-
-const severalEpochsHelp = `
-
-All live epochs of a tae3 keyset, up to 16, are reshared together. If there are several,
-first upgrade every node and client of 0.2.0 or older; the first time, every operator must
-approve.`

@@ -24,6 +24,9 @@ func acceptCommand() *cobra.Command {
 	var from string
 	var c *cobra.Command
 	c = verbCommand("accept", "Approve a pending proposal or another member's repair", func(ctx context.Context, dir, name string) (*admin.KeysetInfo, error) {
+		if s, err := selectKeysets(c, []string{name}, false); err == nil { // otherwise the approval says what is wrong
+			s.adviseApprover(from)
+		}
 		k, err := operator.Accept(ctx, dir, admin.Approval{Keyset: name, From: from, LeaversGone: leaversGone}, statedTerms(c))
 		if err != nil {
 			return nil, err
@@ -123,6 +126,7 @@ func acceptMany(s *selection) error {
 	if len(requests) == 0 {
 		return exit.With(exit.Epoch, errors.New("nothing that matches awaits approval; see `tae-node keyset list --pending`"))
 	}
+	s.adviseApprover(from)
 	if err := operator.ConfirmRequests(operator.StandardTerminal(s.c.ErrOrStderr()), requests, from, s.flag("yes")); err != nil {
 		return exit.With(exit.Usage, fmt.Errorf("nothing was approved: %w", err))
 	}

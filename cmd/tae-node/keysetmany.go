@@ -14,6 +14,7 @@ import (
 
 	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
+	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -27,6 +28,7 @@ type selection struct {
 	pattern string
 	keysets []admin.KeysetInfo
 	status  *admin.NodeStatus // with all keysets
+	advice  *doctor.Report    // if set, --json prints its findings too
 }
 
 func isPattern(arg string) bool { return strings.ContainsAny(arg, "*?[") }
@@ -140,7 +142,12 @@ func (s *selection) report(outcomes []operator.Outcome) (err error) {
 			done = append(done, *o.Info)
 		}
 	}
-	if s.flag("json") {
+	if s.flag("json") && s.advice != nil {
+		err = cli.PrintJSON(s.c.OutOrStdout(), struct {
+			*doctor.Report
+			Keysets []admin.KeysetInfo `json:"keysets"`
+		}{s.advice, done})
+	} else if s.flag("json") {
 		err = cli.PrintJSON(s.c.OutOrStdout(), done)
 	} else if len(done) > 0 {
 		err = printKeysets(s.c.OutOrStdout(), done)
@@ -187,13 +194,18 @@ func rotateMany(s *selection) error {
 	for _, text := range bulk.Lines(warnings, seeKeysetList) {
 		printWarning(s.c, text)
 	}
+	s.awaitServing(outcomes)
+	return s.report(outcomes)
+}
+
+// awaitServing waits for the members to complete the proposals, unless --no-wait is set.
+func (s *selection) awaitServing(outcomes []operator.Outcome) {
 	if !s.flag("no-wait") {
 		status := operator.NewStatusCache(s.dir)
 		s.await(outcomes, func(ctx context.Context, o operator.Outcome) (*admin.KeysetInfo, error) {
 			return status.WaitServing(ctx, cli.Notes(s.c), o.Info)
 		})
 	}
-	return s.report(outcomes)
 }
 
 // oneIfAccessWaits returns one keyset if the node waits for the confirmation of its clients and rights.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -139,6 +140,8 @@ func warnAboutArchives(c *cobra.Command, dir string, after func(active *admin.Ke
 			archived[k.ID] = append(archived[k.ID], fmt.Sprint(k.Epoch))
 		}
 	}
+	notes := newKeysetNotes(c, len(archived))
+	defer notes.flush()
 	for _, k := range s.Keysets {
 		if archived[k.ID] == nil || k.Kind != keystate.Active {
 			continue
@@ -152,16 +155,18 @@ func warnAboutArchives(c *cobra.Command, dir string, after func(active *admin.Ke
 		switch {
 		case members == nil:
 		case len(members) != k.N || t != k.T || slices.ContainsFunc(members, moved):
-			cli.Warnf(c.ErrOrStderr(), "%s; with another n, t or order of members they cannot be recalled, and need a separate cluster (`tae-node backup restore --epoch`)", epochs)
+			notes.warnf(k.Name, "%s; with another n, t or order of members they cannot be recalled, and need a separate cluster (`tae-node backup restore --epoch`)", epochs)
 		case !slices.Equal(members, k.Members):
-			cli.Warnf(c.ErrOrStderr(), "%s, which a newcomer does not hold; keep each departing member's backup directory and backup key for `tae-node keyset recall --predecessor`", epochs)
+			notes.warnf(k.Name, "%s, which a newcomer does not hold; keep each departing member's backup directory and backup key for `tae-node keyset recall --predecessor`", epochs)
 		}
 	}
 }
 
 // warnAboutReplacement names the cancellations and archives that leave with some nodes, in all keysets or in one.
 func warnAboutReplacement(c *cobra.Command, dir, keyset string, old ...string) {
-	warnOfLostCancellations(c, dir, keyset, old)
+	if s, err := selectKeysets(c, []string{cmp.Or(keyset, "*")}, false); err == nil { // the replacement reports an error
+		warnOfLostCancellations(c, s.keysets, old)
+	}
 	warnAboutArchives(c, dir, func(k *admin.KeysetInfo) ([]string, int) {
 		if keyset != "" && k.Name != keyset {
 			return nil, 0

@@ -36,18 +36,27 @@ func (s Site) AfterAddition(node string, blocked bool, joined, cluster *config.C
 func (s Site) AfterReplacement(status *admin.NodeStatus, newcomers []string) *Report {
 	r := s.newReport()
 	r.exposures(status)
-	repeat := admin.Remedy{Effect: admin.Completes, Advice: "run these there"}
-	for _, order := range ordersToRepeat(status.Keysets) {
-		if strings.HasSuffix(order, " --cancel") {
-			repeat.Advice = "run these there; --cancel stops that destruction on every member, until the new node's operator too orders it again with --after"
-		}
-		repeat.Commands = append(repeat.Commands, s.on(newcomers, strings.Fields(order)...)...)
-	}
-	if len(repeat.Commands) > 0 {
-		r.warn("orders", repeat.Advice, "the new node does not inherit `keyset close` and `keyset disable`, nor waits and holds")
+	r.repeatOrders("orders", "run these there", status.Keysets, newcomers)
+	return r.done()
+}
+
+// repeatOrders has the newcomers repeat this node's orders for some epochs.
+func (r *Report) repeatOrders(check, advice string, epochs []admin.KeysetInfo, newcomers []string) {
+	if repeat := r.site.repetition(advice, epochs, newcomers); len(repeat.Commands) > 0 {
+		r.warn(check, repeat.Advice, "the new node does not inherit `keyset close` and `keyset disable`, nor waits and holds")
 		r.offer(repeat)
 	}
-	return r.done()
+}
+
+func (s Site) repetition(advice string, epochs []admin.KeysetInfo, nodes []string) admin.Remedy {
+	repeat := admin.Remedy{Effect: admin.Completes, Advice: advice}
+	for _, order := range ordersToRepeat(epochs) {
+		if strings.HasSuffix(order, " --cancel") {
+			repeat.Advice = advice + "; --cancel stops that destruction on every member, until the new node's operator too orders it again with --after"
+		}
+		repeat.Commands = append(repeat.Commands, s.on(nodes, strings.Fields(order)...)...)
+	}
+	return repeat
 }
 
 // AfterRestore is for `backup restore`, which need not run on the node's machine. Its commands are

@@ -1,0 +1,202 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/cli/diagnosis"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// A Reshare has what a node knows before it proposes or approves reshares.
+type Reshare struct {
+	diagnosis.Resharing
+	Diagnosis diagnosis.Diagnosis
+	Entries   []admin.KeysetInfo // of all its keysets
+	Policy    *config.Policy
+
+	MinThreshold     int // of its cluster file
+	AccessApprovals  int // its setting
+	VersionApprovals int // of the access file in force, or 0
+}
+
+// BeforeReshare says what else the changes affect. A finding of level Fail is a step that must come first, or clients would be locked out.
+func (s Site) BeforeReshare(x Reshare) *Report {
+	r := s.newReport()
+	changes := slices.DeleteFunc(slices.Clone(x.Changes), func(c diagnosis.Change) bool { return diagnosis.SameHolders(c.Before, c.After) })
+	var changed []admin.KeysetInfo
+	for _, c := range changes {
+		changed = append(changed, c.After)
+	}
+	r.newThresholds(x, changes)
+	rejected := r.rejectedKeysets(Fail, changed, x.MinThreshold)
+	r.spareMember(changed)
+	r.signUpTerms(x.Policy, changes)
+	r.reshareOrders(x)
+	if len(x.TAE1) > 0 {
+		r.warn("suite", "to change their members, see docs/moving.md", "tae1 cannot be reshared or refreshed, so this leaves out %s", bulk.Keysets(x.TAE1))
+	}
+	if requested := slices.Concat(changes, x.Suspended); len(requested) > 0 {
+		after := x.Diagnosis.KeysetsAfter(x.Changes)
+		r.keysetsBehind(x, after, requested[0].After)
+		r.leavers(after, x.Leavers())
+		if isMember := len(requested[0].Before.Members) > 0; isMember && !rejected { // a new one does not know which keysets stay behind
+			r.higherMinimum(x.MinThreshold, after)
+		}
+	}
+	return r.done()
+}
+
+// Preconditions returns the steps that must precede a reshare.
+func (r *Report) Preconditions() (steps []string) {
+	for _, f := range r.Findings {
+		if f.Level == Fail {
+			steps = append(steps, f.Remedy)
+		}
+	}
+	return steps
+}
+
+func (r *Report) newThresholds(x Reshare, changes []diagnosis.Change) {
+	var raised int
+	var lowered []string
+	for _, c := range changes {
+		if c.After.T < c.Before.T {
+			lowered = append(lowered, c.After.Name)
+		} else if c.After.T > c.Before.T {
+			raised = max(raised, c.After.T)
+		}
+	}
+	if x.VersionApprovals > 0 && raised > x.VersionApprovals {
+		r.fail(AccessCheck, fmt.Sprintf(raiseApprovals, raised), "a version with %d approvals gives no client a right under threshold %d", x.VersionApprovals, raised)
+	}
+	if len(lowered) > 0 {
+		r.warn("threshold", "if you abort this reshare, refresh at once", "fewer nodes will be enough to decrypt %s", bulk.Keysets(lowered))
+	}
+}
+
+// signUpTerms names the patterns under which new keysets would get a threshold that the changes give up.
+func (r *Report) signUpTerms(policy *config.Policy, changes []diagnosis.Change) {
+	for _, pattern := range slices.Sorted(maps.Keys(policy.Keysets)) {
+		terms := policy.Keysets[pattern].Complete()
+		i := slices.IndexFunc(changes, func(c diagnosis.Change) bool {
+			alike := c.Before.T == terms.Threshold || config.Covers(pattern, c.After.Name)
+			return alike && c.After.Suite == terms.Suite && c.After.T != terms.Threshold
+		})
+		if i >= 0 {
+			r.warn(termsCheck, fmt.Sprintf("to change that too, set threshold: %d under `keysets` in every node's policy.yaml, and send the node SIGHUP", changes[i].After.T),
+				"tenants that sign up under %s still get threshold %d", pattern, terms.Threshold)
+		}
+	}
+}
+
+const onceComplete = "once the reshare is complete, run these"
+
+// reshareOrders says what becomes of the keysets and epochs that are disabled, closed or to be destroyed.
+func (r *Report) reshareOrders(x Reshare) {
+	entries := admin.ByKeyset(x.Entries)
+	var restarted []string
+	for _, c := range x.Changes {
+		name, epochs := c.After.Name, entries[c.After.ID]
+		if slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return isUnderWay(k.Deletion) || isUnderWay(k.Destruction) }) {
+			restarted = append(restarted, name)
+		}
+		if c.WeakensSuspension() {
+			remedy := r.site.suspension(onceComplete, c, epochs)
+			r.warn("keyset "+name, remedy.Advice, "%s", weakening(c))
+			r.offer(remedy)
+		} else {
+			r.repeatOrders("keyset "+name, onceComplete, epochs, c.Newcomers)
+		}
+	}
+	if len(restarted) > 0 {
+		r.warn("orders", "", "the wait of each scheduled destruction or deletion starts again in %s; what is disabled or closed on this node stays so", bulk.Keysets(restarted))
+	}
+	for _, c := range x.Suspended {
+		r.leftOut(c, entries[c.After.ID])
+	}
+}
+
+func weakening(c diagnosis.Change) string {
+	text := fmt.Sprintf("it is disabled or awaits deletion on %s, but %s would serve it", strings.Join(c.DisabledBy, ", "), strings.Join(c.Serving(), ", "))
+	if c.Reopens() {
+		text += ", so that its data decrypts again"
+	}
+	return text
+}
+
+// suspension has the newcomers repeat this node's orders. Members without an order only disable the keyset,
+// which can be undone, and ends no cancellation.
+func (s Site) suspension(advice string, c diagnosis.Change, epochs []admin.KeysetInfo) admin.Remedy {
+	remedy, unordered := s.repetition(advice, epochs, c.Newcomers), c.Serving()
+	if c.Before.Disabled {
+		unordered = diagnosis.Without(unordered, c.Newcomers)
+	} else {
+		remedy.Advice += "; if those members have scheduled its deletion, repeat their `tae-node keyset delete` too"
+	}
+	remedy.Commands = append(remedy.Commands, s.on(unordered, "keyset", "disable", c.After.Name)...)
+	return remedy
+}
+
+// leftOut names the ways on for a disabled keyset. None of them lets it decrypt, even for a moment.
+func (r *Report) leftOut(c diagnosis.Change, epochs []admin.KeysetInfo) {
+	const wait = "repeat this command once it is deleted or enabled; or "
+	s, name := r.site, c.After.Name
+	switch {
+	case len(c.Newcomers) >= c.After.T:
+		r.warn("keyset "+name, wait+"reshare it by name with one new member at a time, and repeat `tae-node keyset disable` or `delete` on each", "left out: %s", weakening(c))
+	case c.Reopens():
+		const advice = "first disable it on the other members that stay"
+		r.warn("keyset "+name, wait+advice, "left out: %s", weakening(c))
+		r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: s.on(diagnosis.Without(c.Serving(), c.Newcomers), "keyset", "disable", name)})
+	default:
+		const advice = "reshare it by name, which restarts any wait, and repeat the orders as soon as the first command has returned"
+		terms := []string{"--members", strings.Join(c.After.Members, ","), "--threshold", fmt.Sprint(c.After.T)}
+		propose := waiting(s.here(slices.Concat([]string{"keyset", "reshare", name}, terms)...))
+		accept := s.on(diagnosis.Without(c.After.Members, []string{s.Node}), slices.Concat([]string{"keyset", "accept", name, "--from", s.Node}, terms)...)
+		remedy := s.suspension(advice, c, epochs)
+		remedy.Commands = slices.Concat(propose, accept, remedy.Commands)
+		r.warn("keyset "+name, wait+remedy.Advice, "left out: %s", weakening(c))
+		r.offer(remedy)
+	}
+}
+
+// keysetsBehind names the keysets that will lack the members and the threshold of goal, and what that does to the approvers.
+func (r *Report) keysetsBehind(x Reshare, after []admin.KeysetInfo, goal admin.KeysetInfo) {
+	approvers := diagnosis.Approvers(r.site.Nodes, after)
+	if behind := admin.Names(after, func(k admin.KeysetInfo) bool { return !diagnosis.SameHolders(k, goal) }); len(behind) > 0 {
+		text := "other members or another threshold stay in " + bulk.Keysets(behind)
+		if uncounted := diagnosis.Without(goal.Members, approvers); len(uncounted) > 0 && x.AccessApprovals > 0 {
+			text += fmt.Sprintf("; meanwhile, the approvals of %s do not count for the access file", strings.Join(uncounted, ", "))
+		}
+		r.warn(membersCheck, "", "%s", text)
+	}
+	if x.AccessApprovals > 0 {
+		r.spareApprover(approvers, x.AccessApprovals)
+	}
+}
+
+// leavers advises the removal of the nodes that leave their last keyset.
+func (r *Report) leavers(after []admin.KeysetInfo, leavers []string) {
+	for _, k := range after {
+		leavers = diagnosis.Without(leavers, k.Members)
+	}
+	for _, node := range leavers {
+		const advice = "once the reshare is complete, remove it, and wipe its disk only after that has succeeded on every node"
+		r.warn("node "+node, advice, "%s stays in the cluster, so tenants that sign up still need it as a member", node)
+		r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: r.site.on(diagnosis.Without(r.site.Nodes, leavers), "cluster", "remove", node)})
+	}
+}
+
+// higherMinimum advises the highest minimum threshold that the keysets will allow.
+func (r *Report) higherMinimum(least int, after []admin.KeysetInfo) {
+	nodes := len(r.site.Nodes)
+	wanted := max(config.MinThreshold(nodes), admin.HighestThreshold(after, nil))
+	if t := min(wanted, admin.UsableThreshold(least, nodes, after, nil)); t > least {
+		r.minThreshold(Warn, t, onceComplete, fmt.Sprintf("a new client takes the word of %d nodes, which no keyset will need once the reshare is complete", least))
+	}
+}

@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/cli/diagnosis"
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func TestBeforeReshare(t *testing.T) {
+	type sharing struct{ t, n int }
+	nodes := strings.Fields("n1 n2 n3 n4 n5")
+	for name, c := range map[string]struct {
+		from, to                    sharing
+		minimum, approvals, signUps int
+		deleting                    bool     // the tenant
+		want                        []string // one for each finding, in their order
+	}{
+		"a refresh":                     {sharing{2, 3}, sharing{}, 2, 2, 2, false, nil},
+		"a refresh during a deletion":   {sharing{2, 3}, sharing{}, 2, 2, 2, true, []string{"starts again in keyset tenant-1"}},
+		"growing, prepared":             {sharing{2, 4}, sharing{3, 5}, 2, 3, 3, false, []string{"on n5: tae-node cluster set-min-threshold 3"}},
+		"growing, unprepared":           {sharing{2, 4}, sharing{3, 5}, 2, 2, 2, false, []string{"fail a version with 2", "set threshold: 3", "set-min-threshold 3"}},
+		"growing during a deletion":     {sharing{2, 3}, sharing{2, 4}, 2, 2, 2, true, []string{"on n4: tae-node keyset delete tenant-1 --after 30d", "approvals of n4 do not count"}},
+		"newcomers could decrypt alone": {sharing{2, 3}, sharing{2, 5}, 2, 2, 2, true, []string{"one new member at a time", "approvals of n4, n5 do not count"}},
+		"the last spare approver":       {sharing{2, 3}, sharing{3, 5}, 2, 3, 3, true, []string{"left out", "stay in keyset tenant-1", "no approver to spare"}},
+		"shrinking, prepared":           {sharing{2, 4}, sharing{2, 3}, 2, 2, 2, false, []string{"on n3: tae-node cluster remove n4"}},
+		"shrinking, unprepared":         {sharing{3, 5}, sharing{2, 4}, 3, 3, 3, false, []string{"fewer nodes", "fail a keyset that omits", "set threshold: 2", "remove n5"}},
+		"t = n":                         {sharing{2, 3}, sharing{3, 3}, 3, 0, 3, false, []string{"loss of one node loses keyset orders, tenant-1"}},
+	} {
+		own := &admin.NodeStatus{Node: "n1"}
+		var states []admin.KeysetState
+		for _, keyset := range []string{"orders", "tenant-1"} {
+			k := admin.KeysetInfo{ID: keyset, Name: keyset, Suite: "tae3", Epoch: 1, Kind: keystate.Active, T: c.from.t, N: c.from.n, Members: nodes[:c.from.n]}
+			state := admin.KeysetState{ID: keyset, Name: keyset, Kind: keystate.Active}
+			if c.deleting && keyset != "orders" {
+				k.Disabled, k.Deletion, state.Kind = true, &admin.Destruction{WaitSeconds: 30 * 86400}, keystate.Disabled
+			}
+			own.Keysets, states = append(own.Keysets, k), append(states, state)
+		}
+		var others []admin.NodeAnswer
+		for _, node := range nodes[1:c.from.n] {
+			others = append(others, admin.NodeAnswer{Name: node, Keysets: states})
+		}
+		d := diagnosis.New(own, false, others)
+		r := Site{Node: "n1", Nodes: nodes[:max(c.from.n, c.to.n)]}.BeforeReshare(Reshare{
+			Resharing: d.ReshareMatching(func(string) bool { return true }, admin.NewSharing{Threshold: c.to.t, Members: nodes[:c.to.n]}),
+			Diagnosis: d, Entries: own.Keysets, MinThreshold: c.minimum, AccessApprovals: c.approvals, VersionApprovals: c.approvals,
+			Policy: &config.Policy{Keysets: map[string]config.KeysetTerms{"tenant-*": {Suite: "tae3", Threshold: c.signUps}}},
+		})
+		describe := func(f Finding) string { return string(f.Level) + " " + f.Describe("; ") }
+		if !slices.EqualFunc(r.Findings, c.want, func(f Finding, want string) bool { return strings.Contains(describe(f), want) }) {
+			t.Errorf("%s: got\n%swant %q", name, r.Text(describe), c.want)
+		}
+	}
+}

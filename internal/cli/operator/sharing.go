@@ -1,0 +1,44 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tae/tae/internal/cli/diagnosis"
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// CheckSharing refuses members and thresholds that fit no keyset of a node. The node checks them for each keyset, but
+// advice on a mistyped list would mislead.
+func CheckSharing(s *admin.NodeStatus, to admin.NewSharing) error {
+	problem := ""
+	switch {
+	case len(to.Members) == 0:
+	case !slices.Contains(to.Members, s.Node):
+		problem = s.Node + " is not among the members; run the command on a member that stays"
+	case to.Threshold < 1 || to.Threshold > len(to.Members):
+		problem = fmt.Sprintf("threshold %d does not fit %d members", to.Threshold, len(to.Members))
+	}
+	for i, name := range to.Members {
+		if slices.Contains(to.Members[:i], name) {
+			problem = fmt.Sprintf("--members has %.64q twice", name)
+		} else if name != s.Node && !slices.ContainsFunc(s.Peers, func(p admin.PeerInfo) bool { return p.Name == name }) {
+			problem = fmt.Sprintf("the cluster has no node %.64q; a new one needs `tae-node cluster add` first", name)
+		}
+	}
+	if problem == "" {
+		return nil
+	}
+	return exit.With(exit.Usage, errors.New(problem))
+}
+
+// Lacking returns the matching keysets of which only other nodes have keys, and those that t other members have deleted.
+func Lacking(own []admin.KeysetInfo, others []admin.NodeAnswer, matches func(string) bool) (names []string, deleted map[string]admin.KeysetInfo) {
+	own = slices.DeleteFunc(slices.Clone(own), func(k admin.KeysetInfo) bool { return k.Kind == keystate.Left })
+	names, deleted = ToRepair(own, others, matches)
+	present := admin.Names(own, func(k admin.KeysetInfo) bool { return admin.Held(k) || k.Kind.Generating() })
+	return diagnosis.Without(names, present), deleted
+}
