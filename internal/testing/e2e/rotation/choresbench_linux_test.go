@@ -25,7 +25,7 @@ import (
 )
 
 // laterChores follow the sign-ups, in this order.
-const laterChores = "epoch,idle,pass,destroy,schedule,replace,evict,start,repair,restore,delete"
+const laterChores = "epoch,idle,pass,destroy,schedule,reshare,replace,evict,start,repair,restore,delete"
 
 var (
 	choreKeysets  = flag.String("chore-keysets", "200,2000", "BenchmarkChores: the numbers of keysets")
@@ -61,7 +61,7 @@ func BenchmarkChores(b *testing.B) {
 			c := newChores(b, keysets)
 			c.signUp()
 			steps := map[string]func(){"epoch": c.newEpoch, "idle": c.idle, "pass": c.pass, "destroy": c.destroy, "schedule": c.schedule,
-				"replace": c.replace, "evict": c.evict, "start": c.restart, "repair": c.repair, "restore": c.restore}
+				"reshare": c.reshare, "replace": c.replace, "evict": c.evict, "start": c.restart, "repair": c.repair, "restore": c.restore}
 			for name := range strings.SplitSeq(laterChores, ",") {
 				if steps[name] != nil && slices.Contains(only, name) {
 					steps[name]()
@@ -206,6 +206,28 @@ func (c *chores) pass() { c.perform("pass", *choreVictim, nil, c.rotateStores) }
 
 func (c *chores) destroy() {
 	c.perform("destroy", *choreVictim, onlyActive, c.command("keyset destroy tenant-* --before 65535 --after 3s", c.live...))
+}
+
+// reshare takes n4 out of all keysets, and then back in. Only tae3 can do that.
+func (c *chores) reshare() {
+	if *choreSuite != "tae3" {
+		return
+	}
+	for _, i := range c.live {
+		e2e.OrFatal(c.b, c.command("cluster set-min-threshold 2", i)())
+	}
+	c.measure("shrink", func() { c.reshareAmong("n1,n2,n3", 2, 3) })
+	c.measure("grow", func() { c.reshareAmong("n1,n2,n3,n4", 2, 3, 4) })
+}
+
+func (c *chores) reshareAmong(members string, approvers ...int) {
+	terms := " tenant-* --threshold 2 --members " + members
+	e2e.OrFatal(c.b, c.command("keyset reshare"+terms+" --no-wait", 1)())
+	for _, i := range approvers {
+		e2e.OrFatal(c.b, c.await(i, func(epochs []admin.KeysetInfo) bool { return slices.ContainsFunc(epochs, admin.Pending) }))
+	}
+	e2e.OrFatal(c.b, c.command("keyset accept"+terms+" --from n1 --yes", approvers...)())
+	e2e.OrFatal(c.b, c.command("keyset reshare"+terms+" --timeout 24h", 1)())
 }
 
 func (c *chores) replace() {
