@@ -14,7 +14,7 @@ import (
 func acceptExposed(s *selection) error {
 	from := s.c.Flag("from").Value.String()
 	if from == "" || statedTerms(s.c).Stated() {
-		return exit.With(exit.Usage, errors.New("--exposed-to requires --from with the new node's name, and takes neither --threshold nor --members, which a new epoch keeps"))
+		return exit.With(exit.Usage, errors.New("--exposed-to requires --from with the proposer that `tae-node cluster exposure` names, and takes neither --threshold nor --members, which a new epoch keeps"))
 	}
 	e, err := s.exposure()
 	if err != nil {

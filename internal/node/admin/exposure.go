@@ -72,6 +72,8 @@ type Exposure struct {
 	Step    ExposureStep     `json:"step"`
 	Advice  string           `json:"advice"` // Step, for people
 	Unseen  []string         `json:"unseen"` // where no node can see shares
+	// Proposer is the member that is to propose the new epochs, while any is missing.
+	Proposer string `json:"proposer,omitempty"`
 }
 
 // A KeysetExposure is the part of an Exposure for one keyset.
@@ -236,7 +238,7 @@ func (e *Exposure) advice(wait time.Duration) string {
 	case StepReplace:
 		return fmt.Sprintf("prepare a spare, and with the other operators run `tae-node cluster replace %s SPARE.pub --from NODE --leavers-are-gone`", e.Node)
 	case StepAccept:
-		return fmt.Sprintf("on every member, the new one included, run `tae-node keyset accept --all --from NEW_NODE --exposed-to %s`", e.Node)
+		return fmt.Sprintf("on every member, %s included, run `tae-node keyset accept --all --from %[1]s --exposed-to %s`", e.Proposer, e.Node)
 	case StepDestroy:
 		return fmt.Sprintf("when `tae-client rotate --stores FILE` has left no object behind, run `tae-node keyset destroy --exposed-to %s --after %s`", e.Node, units.FormatDuration(wait))
 	case StepResolve:

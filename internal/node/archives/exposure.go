@@ -60,18 +60,24 @@ func (b *Backups) Exposures() []admin.Exposure {
 
 func (b *Backups) assess(nodes []former.Node) (list []admin.Exposure) {
 	facts, unusable := b.facts()
-	record := b.keysets.Former()
+	record, listed := b.keysets.Former(), b.keysets.Nodes()
 	for _, n := range nodes {
 		e := admin.Exposure{Schema: 1, Node: n.Name, Keysets: append([]admin.KeysetExposure{}, unusable...)}
 		e.Blocked = slices.Contains(b.keysets.Blocked(), [32]byte(n.Key))
 		if n.Key != [32]byte{} {
 			e.Key = n.Key.String()
 		}
+		var unrenewed []*protocol.Terms
 		for _, f := range facts {
-			if k, ok := record.Assess(f, n); ok {
+			k, ok := record.Assess(f, n)
+			if ok {
 				e.Keysets = append(e.Keysets, k)
 			}
+			if k.Stage == admin.StageNoNewEpoch {
+				unrenewed = append(unrenewed, f.Terms)
+			}
 		}
+		e.Proposer = former.Proposer(listed, unrenewed)
 		slices.SortFunc(e.Keysets, func(a, b admin.KeysetExposure) int { return cmp.Compare(a.Name, b.Name) })
 		e.Advise(b.cfg.MinWait)
 		list = append(list, e)

@@ -123,3 +123,26 @@ func TestCancellationStopsEviction(t *testing.T) {
 		}
 	}
 }
+
+func TestProposer(t *testing.T) {
+	listed := []Node{nodeOf(1), nodeOf(3), nodeOf(4), nodeOf(5), nodeOf(6)}
+	type members = [][32]byte
+	for name, c := range map[string]struct {
+		keysets []members
+		want    string
+	}{
+		"the new node has the leaver's index": {[]members{{{1}, {4}, {3}}}, "n4"},
+		"several new nodes":                   {[]members{{{1}, {6}, {5}, {3}, {4}}}, "n6"},
+		"no new node":                         {[]members{{{3}, {1}}}, "n3"},
+		"keysets with different members":      {[]members{{{1}, {3}, {5}}, {{1}, {3}, {4}}}, "n3"},
+		"nothing to renew":                    {nil, ""},
+	} {
+		var keysets []*protocol.Terms
+		for _, m := range c.keysets {
+			keysets = append(keysets, &protocol.Terms{Members: m})
+		}
+		if got := Proposer(listed, keysets); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -149,3 +149,16 @@ func stepOf(d *admin.Destruction) admin.ExposureStep {
 	}
 	return admin.StepWait
 }
+
+// Proposer returns the node that is to propose the new epochs of these keysets: the last of the
+// cluster file's nodes that is a member of all. A new node is listed last, and all nodes have the same
+// order, whereas a tae3 certificate does not say who is new. It returns "" without keysets.
+func Proposer(listed []Node, keysets []*protocol.Terms) string {
+	for _, n := range slices.Backward(listed) {
+		lacks := func(t *protocol.Terms) bool { return t.Position(n.Key) == 0 }
+		if len(keysets) > 0 && !slices.ContainsFunc(keysets, lacks) {
+			return n.Name
+		}
+	}
+	return ""
+}
