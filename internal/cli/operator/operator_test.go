@@ -181,6 +181,8 @@ func TestRenewalDecides(t *testing.T) {
 	active := epochIn(2, keystate.Active)
 	newEra := proposal(3, "n5", "a")
 	newEra.NewEra = true
+	reshare := proposal(3, "n2", "a")
+	reshare.ChangesHolders = true
 	foreign := active
 	foreign.Members = []string{"n1", "n2", "n4"}
 	type list = []admin.KeysetInfo
@@ -193,7 +195,10 @@ func TestRenewalDecides(t *testing.T) {
 		{name: "the new node begins", self: "n5", entries: list{active}, want: "propose"},
 		{name: "the others wait for it", self: "n1", entries: list{active}, want: "waiting for the proposal of n5"},
 		{name: "its latest proposal", self: "n1", entries: list{active, proposal(3, "n5", "a"), proposal(4, "n5", "b")}, want: "approve b"},
-		{name: "another's proposal", self: "n1", entries: list{active, proposal(3, "n2", "a")}, want: "waiting for the proposal of n5"},
+		{name: "another's proposal", self: "n1", entries: list{active, proposal(3, "n2", "a")}, want: "approve a"},
+		{name: "a schedule came first", self: "n5", entries: list{active, proposal(3, "n1", "a")}, want: "approve a"},
+		{name: "too many of others", self: "n1", proposed: maxProposals, entries: list{active, proposal(3, "n2", "a")}, want: "waiting for the proposal of n5"},
+		{name: "other members", self: "n1", entries: list{active, reshare}, want: "waiting for the proposal of n5"},
 		{name: "a new era", self: "n1", entries: list{active, newEra}, want: "waiting for the proposal of n5"},
 		{name: "a proposal for an exposed epoch", self: "n1", entries: list{active, proposal(2, "n5", "a")}, want: "waiting for the proposal of n5"},
 		{name: "an attempt under way", self: "n5", entries: list{active, epochIn(3, keystate.AwaitCommits)}, want: "epoch 3 is"},

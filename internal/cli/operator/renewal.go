@@ -17,8 +17,9 @@ import (
 
 const (
 	renewalPoll = 250 * time.Millisecond
-	// maxProposals bounds the proposals for one keyset. The first may collide with an attempt that
-	// the former member left behind, but one that members keep aborting must not use up the numbers.
+	// maxProposals bounds the proposals for one keyset, with those approved of others than Proposer. The
+	// first may collide with an attempt that the former member left behind, but one that members keep
+	// aborting must not use up the numbers.
 	maxProposals = 3
 )
 
@@ -33,7 +34,7 @@ type Outcome struct {
 type Renewal struct {
 	Dir      string
 	Exposure *admin.Exposure // of the former member, with the keysets to renew
-	Proposer string          // the new node's name
+	Proposer string          // the member that proposes unless another has
 	Timeout  time.Duration   // for the other operators
 
 	// OnWait is called after each step, with the reasons for waiting that have changed, and the
@@ -146,13 +147,17 @@ func (r *Renewal) advance(ctx context.Context, status *admin.NodeStatus, k admin
 		if _, err := admin.Approve(ctx, r.Dir, action.approve.Approval); err != nil {
 			return err.Error(), nil // auto_accept or a later proposal may have come first
 		}
+		if action.approve.From != r.Proposer {
+			r.proposed[k.Name]++
+		}
 		return "approved " + action.approve.Text, nil
 	case action.propose:
-		if _, err := admin.RotateKeyset(ctx, r.Dir, k.Name); err != nil {
-			return "", err
-		}
 		r.proposed[k.Name]++
-		return "proposed a new epoch", nil
+		_, err := admin.RotateKeyset(ctx, r.Dir, k.Name)
+		if err != nil && r.proposed[k.Name] < maxProposals {
+			return "cannot propose yet", nil // a schedule may have come first, which the next status shows
+		}
+		return "proposed a new epoch", err
 	}
 	return action.waitFor, nil
 }
@@ -165,6 +170,7 @@ type renewalAction struct {
 }
 
 // decide returns what is due for a keyset that is not yet renewed. entries are ascending.
+// Any member's next epoch serves, such as that of a schedule, and Proposer cannot propose beside it.
 func (r *Renewal) decide(status *admin.NodeStatus, k admin.KeysetExposure, entries []admin.KeysetInfo) (renewalAction, error) {
 	var latest *admin.Request
 	for _, o := range entries {
@@ -174,7 +180,8 @@ func (r *Renewal) decide(status *admin.NodeStatus, k admin.KeysetExposure, entri
 		case o.Epoch <= k.LastEpoch, o.Kind.Aborted():
 		case o.Kind != keystate.Proposed:
 			return renewalAction{waitFor: renewalProgress(status, &o)}, nil
-		case o.Proposer == r.Proposer && !o.NewEra:
+		case o.NewEra, o.ChangesHolders:
+		case o.Proposer == r.Proposer, r.proposed[k.Name] < maxProposals:
 			latest = &admin.Requests(o)[0]
 		}
 	}
