@@ -33,12 +33,14 @@ func (e *exampleTest) end() {
 	}
 }
 
-// open takes the place of client.Open in the examples. They run with a cluster of three
-// nodes in this process, two of which are needed.
+// open takes the place of client.Open in the examples. They run with the recommended
+// cluster, in this process.
 func open() (*client.Client, *taetest.Cluster, func()) {
 	t := &exampleTest{}
-	cluster := taetest.NewCluster(t, 3, 2)
-	return cluster.Client("app"), cluster, t.end
+	shop := taetest.WithClient("shop", taetest.Rights{Encrypt: true, Decrypt: true, Rotate: true})
+	cluster := taetest.NewCluster(t, 4, 2, taetest.WithFullChecks(), shop)
+	cluster.Create("orders")
+	return cluster.Client("shop"), cluster, t.end
 }
 
 // A program opens one client and keeps it. This example is only compiled, since it has no
@@ -90,7 +92,7 @@ func Example() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	orders := c.Keyset("default")
+	orders := c.Keyset("orders")
 
 	object, err := orders.Encrypt(ctx, []byte("4 pallets to Lyon"), []byte("order 1234"))
 	if err != nil {
@@ -114,7 +116,7 @@ func ExampleKeyset_DecryptFrom() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	orders := c.Keyset("default")
+	orders := c.Keyset("orders")
 	object, err := orders.Encrypt(ctx, []byte("4 pallets to Lyon"), []byte("order 1234"))
 	if err != nil {
 		log.Fatal(err)
@@ -133,7 +135,7 @@ func ExampleKeyset_EncryptBatch() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	orders := c.Keyset("default")
+	orders := c.Keyset("orders")
 
 	results, err := orders.EncryptBatch(ctx, []client.Item{
 		{Data: []byte("first")},
@@ -147,8 +149,8 @@ func ExampleKeyset_EncryptBatch() {
 		fmt.Println(i, len(r.Data), errors.Is(r.Err, client.ErrTooLarge))
 	}
 	// Output:
-	// 0 250 false
-	// 1 251 false
+	// 0 266 false
+	// 1 267 false
 	// 2 0 true
 }
 
@@ -157,7 +159,7 @@ func ExampleKeyset_DataKey() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	disks := c.Keyset("default")
+	disks := c.Keyset("orders")
 
 	key, err := disks.DataKey(ctx, 32, []byte("disk 7"))
 	if err != nil {
@@ -173,7 +175,7 @@ func ExampleKeyset_DataKey() {
 	}
 	defer again.Wipe()
 	fmt.Println(again, again.Author == c.PublicKey())
-	// Output: data key of 32 bytes [redacted], wrapped in 277 true
+	// Output: data key of 32 bytes [redacted], wrapped in 293 true
 }
 
 func encryptDisk([]byte) {}
@@ -185,7 +187,7 @@ func ExampleKeyset_EncryptWriter() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	backups := c.Keyset("default")
+	backups := c.Keyset("orders")
 
 	var object bytes.Buffer
 	w := backups.EncryptWriter(ctx, &object, []byte("backups/today"))
@@ -213,7 +215,7 @@ func ExampleKeyset_DecryptReader() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	backups := c.Keyset("default")
+	backups := c.Keyset("orders")
 	object, err := backups.Encrypt(ctx, []byte("small"), nil) // any kind of object will do
 	if err != nil {
 		log.Fatal(err)
@@ -241,7 +243,7 @@ func ExampleKeyset_DecryptReaderAt() {
 	ctx := context.Background()
 	c, _, end := open()
 	defer end()
-	archive := c.Keyset("default")
+	archive := c.Keyset("orders")
 	var object bytes.Buffer
 	w := archive.EncryptWriter(ctx, &object, nil)
 	for i := range 100_000 {
@@ -269,13 +271,14 @@ func ExampleRetryable() {
 	ctx := context.Background()
 	c, cluster, end := open()
 	defer end()
-	orders := c.Keyset("default")
+	orders := c.Keyset("orders")
 	object, err := orders.Encrypt(ctx, []byte("m"), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
 	cluster.Stop(1)
 	cluster.Stop(3)
+	cluster.Stop(4)
 	log.SetOutput(io.Discard)
 	defer log.SetOutput(os.Stderr)
 
@@ -293,19 +296,19 @@ func ExampleRetryable() {
 	// try again: true
 }
 
-// Objects move to the active epoch. A run that was interrupted continues where it was.
+// Objects are rotated to the active epoch. A run that was interrupted continues where it was.
 func ExampleKeyset_Rotate() {
 	ctx := context.Background()
 	c, cluster, end := open()
 	defer end()
-	backups := c.Keyset("default")
+	backups := c.Keyset("orders")
 	object, err := backups.Encrypt(ctx, []byte("m"), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
 	store := &client.MemoryStore{} // or client.NewDirectory("/var/backups")
 	store.Put("monday", object)
-	cluster.Rotate("default") // what `tae-node keyset rotate` does
+	cluster.Rotate("orders") // what `tae-node keyset rotate` does
 
 	for r, err := range backups.Rotate(ctx, store, client.RotateOptions{}) {
 		if err != nil {
@@ -332,7 +335,7 @@ func ExampleKeyset_Rewrap() {
 	ctx := context.Background()
 	c, cluster, end := open()
 	defer end()
-	orders := c.Keyset("default")
+	orders := c.Keyset("orders")
 	var rows [][]byte
 	for _, text := range []string{"4 pallets", "2 pallets"} {
 		object, err := orders.Encrypt(ctx, []byte(text), nil)
@@ -341,7 +344,7 @@ func ExampleKeyset_Rewrap() {
 		}
 		rows = append(rows, object)
 	}
-	cluster.Rotate("default") // what `tae-node keyset rotate` does
+	cluster.Rotate("orders") // what `tae-node keyset rotate` does
 
 	results, err := orders.Rewrap(ctx, rows)
 	if err != nil {
@@ -368,7 +371,7 @@ func ExampleKeyset_AEAD() {
 	c, _, end := open()
 	defer end()
 
-	kek := c.Keyset("default").AEAD() // e.g. for Tink's aead.NewKMSEnvelopeAEADWithContext
+	kek := c.Keyset("orders").AEAD() // e.g. for Tink's aead.NewKMSEnvelopeAEADWithContext
 	wrapped, err := kek.EncryptWithContext(ctx, []byte("a key of Tink's"), nil)
 	if err != nil {
 		log.Fatal(err)
@@ -383,10 +386,10 @@ func ExampleKeyset_Info() {
 	c, _, end := open()
 	defer end()
 
-	info, err := c.Keyset("default").Info(ctx)
+	info, err := c.Keyset("orders").Info(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(info.Suite, info.T, "of", info.N, "epoch", info.Epoch, info.Modes)
-	// Output: tae1 2 of 3 epoch 1 [sealed layered]
+	// Output: tae1 2 of 4 epoch 1 [sealed layered]
 }

@@ -16,13 +16,13 @@ func ExampleKeyset_IssueTokens() {
 	ctx := context.Background()
 	c, cluster, end := open()
 	defer end()
-	owner, store := c.Keyset("default"), new(client.MemoryStore)
+	owner, store := c.Keyset("orders"), new(client.MemoryStore)
 	object, err := owner.Encrypt(ctx, []byte("4 pallets to Lyon"), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
 	store.Put("order-1", object)
-	cluster.Rotate("default") // the operators make epoch 2
+	cluster.Rotate("orders") // the operators make epoch 2
 
 	// Each step does its work while its results are read.
 	show := func(results iter.Seq2[client.Rotated, error]) {

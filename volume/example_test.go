@@ -15,13 +15,13 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	keyset := c.Keyset("default")
+	keyset := c.Keyset("orders")
 
 	if err := volume.Create(ctx, keyset, "disk.vol", volume.CreateOptions{Size: 1 << 30}); err != nil {
 		log.Fatal(err)
 	}
 	v, err := volume.Open(ctx, keyset, "disk.vol", volume.Options{
-		Author: func(key [32]byte) bool { return c.NameOf(key) == "app" },
+		Author: func(key [32]byte) bool { return c.NameOf(key) == "shop" },
 	})
 	if err != nil {
 		log.Fatal(err)

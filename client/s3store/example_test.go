@@ -23,7 +23,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for object, err := range cl.Keyset("default").Rotate(ctx, store, client.RotateOptions{}) {
+	for object, err := range cl.Keyset("orders").Rotate(ctx, store, client.RotateOptions{}) {
 		if err != nil {
 			log.Fatal(err)
 		}

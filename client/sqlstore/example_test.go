@@ -29,7 +29,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for row, err := range cl.Keyset("default").Rotate(ctx, store, client.RotateOptions{}) {
+	for row, err := range cl.Keyset("orders").Rotate(ctx, store, client.RotateOptions{}) {
 		if err != nil {
 			log.Fatal(err)
 		}
