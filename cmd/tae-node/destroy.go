@@ -72,8 +72,8 @@ there, so that it can be recalled. Share backups still contain the keys too.
 To select many keysets, give a quoted pattern such as 'tenant-*'. Like a name, a pattern also
 schedules again what was held or cancelled on this node. --exposed-to does not: it selects the
 retired epochs that a former member had, and changes the length of waits that have begun.
-Both require --after or --cancel. Unless you pass --ignore-stores, both skip an epoch that a
-store may still need, and then exit with 20.`,
+Both require --after or --cancel. Unless you pass --ignore-stores, both skip an epoch in which
+a store last had objects, or whose keyset is disabled and not reported clean, and exit with 20.`,
 		Example: "  tae-node keyset destroy orders --epoch 1 --after 30d --dir /var/lib/tae\n  tae-node keyset destroy --exposed-to n4 --after 7d --dir /var/lib/tae",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && c.Flags().Changed(exposedTo) {
