@@ -54,7 +54,7 @@ stored its key shares. Any T members can then decrypt, but a new epoch needs the
 With --ensure, every member's operator runs the same command, in any order and as often as
 they like. The member that comes first in the cluster file proposes. The others wait for a
 proposal to create exactly this keyset, even with --no-wait, and approve it. If the keyset
-exists with these terms, nothing changes. Anything else fails and shows the difference.
+exists as described, nothing changes. Anything else fails and shows the difference.
 
 With tae1, encryption with full checks, rewrap, SQL and S3 rotation, "volume create" and
 "column encrypt" need 2t-1 nodes. At 2 of 3 they stop when one node is down; at 2 of 4 or
@@ -101,7 +101,7 @@ messages and data keys only (--modes sealed) has no such limit.`,
 	f.IntVar(&k.Layers, "layers", protocol.MaxLayers, "with mode layered: how often the keys can be rotated; each layer adds 32 bytes to a file")
 	f.IntVar(&k.MaxBatch, "max-batch", 0, "maximum items per request (default 1024)")
 	f.BoolVar(&k.AllowOne, "insecure-threshold-one", false, "allow t = 1, where any single node can decrypt")
-	f.BoolVar(&ensure, "ensure", false, "propose, approve or find the keyset with exactly these terms; --json then has \"changed\"")
+	f.BoolVar(&ensure, "ensure", false, "propose, approve or find exactly this keyset; --json then has \"changed\"")
 	w.flags(c)
 	return dirFlag(c, &dir)
 }
