@@ -157,7 +157,8 @@ func (c *Client) list(ctx context.Context, scope inner.StatusScope) (inner.Listi
 				if state == keystate.Disabled {
 					listed.DisabledAt = append(listed.DisabledAt, n.Name)
 				}
-				if state == keystate.Disabled && !vouches(c.view.Certs.Known(k.Name), k) {
+				// Reports go to the members of a known certificate, and no refusal would correct that.
+				if known := c.view.Certs.Known(k.Name); (state == keystate.Disabled || known != nil) && !vouches(known, k) {
 					wanted[k.Name] = true
 				}
 				l.Keysets[k.Name] = listed

@@ -62,12 +62,14 @@ func (k *Keyset) encryptFile(ctx context.Context, dst File, src io.Reader, aad [
 	}
 	follow := k.followingRepeatable
 	if f.seeker, f.from = position(src); f.seeker == nil {
-		follow = k.following
 		// An input that ends within its first chunk can be read again from memory, and needs no request ahead.
 		f.hints, f.src = hintsOf(src)
 		if f.seeker, f.from = position(f.src); f.seeker == nil && !current {
 			cert = k.learnEpoch(ctx, cert)
 		}
+	}
+	if f.seeker == nil {
+		follow = k.following
 	}
 	return withRetryAdvice(follow(ctx, cert, k.newest, func(cert *protocol.Certificate) error { return f.attempt(ctx, cert) }))
 }

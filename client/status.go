@@ -83,8 +83,26 @@ func (c *Client) status(ctx context.Context, scope inner.StatusScope) ([]NodeSta
 // hurriedGrace replaces quorum.Grace under inner.StatusScope.Hurried.
 const hurriedGrace = 50 * time.Millisecond
 
-// statuses is the first round of Status.
+// statuses is the first round of Status, and of every other request to all nodes of the cluster. No
+// refusal tells those that the node list has changed, so they follow it here.
 func (c *Client) statuses(ctx context.Context, scope inner.StatusScope) []NodeStatus {
+	seen := c.view.Roster()
+	list := c.statusesOnce(ctx, scope)
+	hashes, responded := make([][32]byte, len(list)), 0
+	for i, n := range list {
+		if n.Err == nil {
+			hashes[i] = n.ClusterHash
+			responded++
+		}
+	}
+	if responded >= c.view.Witnesses() && c.view.FollowStatuses(ctx, seen, hashes) {
+		return c.statusesOnce(ctx, scope)
+	}
+	return list
+}
+
+// statusesOnce asks the nodes that the client lists now.
+func (c *Client) statusesOnce(ctx context.Context, scope inner.StatusScope) []NodeStatus {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	places := c.view.Listed()

@@ -58,9 +58,10 @@ func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int,
 			if enough {
 				return results
 			}
-			// A silent node may be the one that was replaced, and must not hold up a keyset that was created again.
+			// A silent node may be the one that was replaced, and must not hold up a keyset that was created again, or has shrunk.
 			_, conflict := errors.AsType[*knownkeysets.ConflictError](e.err)
-			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || conflict {
+			_, shrunk := errors.AsType[*nodelist.ThresholdError](e.err)
+			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || conflict || shrunk {
 				if need--; need == 0 {
 					timer := time.NewTimer(Grace)
 					defer timer.Stop()

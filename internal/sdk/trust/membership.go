@@ -56,6 +56,18 @@ func (v *View) RefreshNodes(ctx context.Context, seen *Roster) bool {
 	return v.roster.Load() != seen
 }
 
+// FollowStatuses is RefreshNodes after a round of statuses from the nodes of seen. hashes has those of
+// their cluster files, and zeros for silent nodes. While they stay the same, so would a vote.
+func (v *View) FollowStatuses(ctx context.Context, seen *Roster, hashes [][32]byte) bool {
+	if last := seen.hashes.Load(); last == nil || !slices.Equal(*last, hashes) {
+		ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, listWait))
+		defer cancel()
+		v.RefreshNodes(ctx, seen)
+		seen.hashes.Store(&hashes)
+	}
+	return v.roster.Load() != seen
+}
+
 func (m *membership) refresh(ctx context.Context, r *Roster) {
 	r.unsure.Store(false)
 	if m.vote(ctx, r) == nil { // the usual case, which needs no certificates

@@ -27,6 +27,8 @@ type stage struct {
 	hosts map[rune]*p2p.Host
 	stops map[*View]func()
 
+	hanging sync.Map // has the nodes that never respond
+
 	mu    sync.Mutex
 	lists map[rune]*nodelist.List // a node without one refuses
 	certs map[rune][]*protocol.Certificate
@@ -42,7 +44,12 @@ func newStage(t *testing.T, listed, settings string) *stage {
 	s := &stage{t: t, dir: t.TempDir(), hosts: map[rune]*p2p.Host{}, stops: map[*View]func(){}, lists: map[rune]*nodelist.List{}, certs: map[rune][]*protocol.Certificate{}}
 	for _, id := range "123456" {
 		h, err := p2p.New(p2p.Config{Key: stageKey(id), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Clients: []ed25519.PublicKey{stagePublic('a')},
-			Handler: func(_ context.Context, _ p2p.Caller, req []byte) []byte { return s.answer(id, req) }})
+			Handler: func(_ context.Context, _ p2p.Caller, req []byte) []byte {
+				if _, hangs := s.hanging.Load(id); hangs {
+					<-t.Context().Done()
+				}
+				return s.answer(id, req)
+			}})
 		s.check(err)
 		t.Cleanup(func() { h.Close() })
 		s.hosts[id] = h
@@ -277,4 +284,40 @@ func TestClusterFileSupersedesList(t *testing.T) {
 	if err := s.reload(c); !errors.Is(err, config.ErrConfig) || rosterText(c) != "456/2" {
 		t.Errorf("invalid file: %s, %v", rosterText(c), err)
 	}
+}
+
+func TestStatusesPromptVote(t *testing.T) {
+	s := newStage(t, "123", "")
+	c := s.open()
+	for _, step := range []struct {
+		name, given string
+		hashes      [][32]byte
+		want        string
+	}{
+		{"the first round", "1234", [][32]byte{{1}, {1}, {1}}, "1234/2"},
+		{"the first with that list", "1234", [][32]byte{{1}, {1}, {1}, {1}}, "1234/2"},
+		{"the same hashes", "124", [][32]byte{{1}, {1}, {1}, {1}}, "1234/2"},
+		{"other hashes", "124", [][32]byte{{2}, {2}, {}, {2}}, "124/2"},
+	} {
+		s.give("1234", step.given, 2)
+		before := rosterText(c)
+		changed := c.FollowStatuses(t.Context(), c.Roster(), step.hashes)
+		if got := rosterText(c); got != step.want || changed != (got != before) {
+			t.Errorf("%s: got %s and %v, want %s", step.name, got, changed, step.want)
+		}
+	}
+}
+
+// The machines of the nodes that have left are switched off, so that nothing refuses a connection.
+func TestShrunkKeysetDoesNotAwaitLeavers(t *testing.T) {
+	s := newStage(t, "12345", "")
+	c := s.open()
+	s.hanging.Store('4', true)
+	s.hanging.Store('5', true)
+	s.give("123", "123", 0)
+	s.show("123", "123", 2)
+	ctx, cancel := context.WithTimeout(t.Context(), listInterval)
+	defer cancel()
+	_, err := c.Certificate(ctx, "orders")
+	s.check(err)
 }

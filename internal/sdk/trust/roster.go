@@ -23,6 +23,8 @@ type Roster struct {
 
 	shown  atomic.Int64 // the largest weight of a certificate that nodes have shown
 	unsure atomic.Bool  // a certificate with an unlisted member was shown
+
+	hashes atomic.Pointer[[][32]byte] // see View.FollowStatuses
 }
 
 // with returns the roster that succeeds r. configured is the user's minimum threshold, or 0.
