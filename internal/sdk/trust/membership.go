@@ -97,15 +97,21 @@ func (m *membership) quorum(r *Roster) int {
 	return k
 }
 
+// recorded returns how many the stored records require, and for which keyset.
+func (m *membership) recorded(r *Roster) (k int, keyset string, err error) {
+	k, keyset, err = m.v.records.Threshold(r.list.Keys())
+	if r.thresholdSet {
+		k = 0
+	}
+	return k, keyset, err
+}
+
 // vote returns the list that the client may adopt, or nil.
 func (m *membership) vote(ctx context.Context, r *Roster) *nodelist.List {
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
 	k := m.quorum(r)
-	recorded, keyset, err := m.v.records.Threshold(r.list.Keys())
-	if r.thresholdSet {
-		recorded = 0
-	}
+	recorded, keyset, err := m.recorded(r)
 	// The vote lasts until it is also decided without the records, or the warning below would
 	// depend on the order of the answers.
 	tally, unrecorded := nodelist.NewTally(r.list, max(k, recorded)), nodelist.NewTally(r.list, k)
@@ -130,7 +136,8 @@ func (m *membership) vote(ctx context.Context, r *Roster) *nodelist.List {
 func (m *membership) survey(ctx context.Context, r *Roster) (inUse []*protocol.Certificate, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
-	k, holders := m.quorum(r), map[[32]byte][]int{}
+	recorded, _, _ := m.recorded(r) // with an error, the vote adopts nothing
+	k, holders := max(m.quorum(r), recorded), map[[32]byte][]int{}
 	results := m.v.sender.AskAll(ctx, r.listed, protocol.KeysetsRequest("", 0), k, func(node int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
 		for _, cert := range certs {
@@ -166,7 +173,25 @@ func (m *membership) adopt(r *Roster, list *nodelist.List, inUse []*protocol.Cer
 	if err != nil {
 		m.v.warnings.Warn("cannot store the node list, so a restart trusts former nodes again; install the current cluster.yaml", "error", err)
 	}
+	m.followLowered(next, inUse)
 	return nil
+}
+
+// followLowered updates the certificates and records of keysets whose threshold has fallen. An idle one
+// would keep the quorum at its former t, which a shrunk cluster cannot reach once it has lost a node.
+func (m *membership) followLowered(r *Roster, inUse []*protocol.Certificate) {
+	v := m.v
+	recorded, _, _ := m.recorded(r) // vet fails with the same error
+	var writes sync.WaitGroup       // concurrent ones are merged
+	defer writes.Wait()
+	for _, cert := range inUse {
+		if known := v.Certs.Known(cert.Name); known != nil && cert.T < known.T && v.vet(cert) == nil {
+			_ = v.Certs.follow(cert) // the keyset's next use reports the error
+		}
+		if cert.T < recorded && v.records.Has(cert.Name) && v.vet(cert) == nil {
+			writes.Go(func() { v.Remember(cert) })
+		}
+	}
 }
 
 func (m *membership) install(next *Roster, configured *nodelist.List) error {

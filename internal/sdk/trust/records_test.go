@@ -2,6 +2,7 @@ package trust
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"errors"
 	"os"
 	"strings"
@@ -277,5 +278,43 @@ func TestRecordFailures(t *testing.T) {
 	s.check(os.WriteFile(s.path("missing"), []byte("tae-keys"), 0o600))
 	if _, err := New(s.config(), nil, nil); !errors.Is(err, config.ErrConfig) {
 		t.Errorf("damaged records: %v", err)
+	}
+}
+
+// A cluster shrinks from 3 of 5 to 2 of 3 while the client does not use the keyset, and then replaces n3.
+// Two nodes, which may have completed an aborted reshare among themselves, must not lower the quorum.
+func TestGameIdleKeysetLowersQuorum(t *testing.T) {
+	var keys []ed25519.PrivateKey
+	for _, id := range "12345" {
+		keys = append(keys, stageKey(id))
+	}
+	before, after := certified3(t, keys, 1, 1, true), certified3(t, keys[:3], 1, 2, true)
+	after.Version, after.Generation, after.T = 2, 2, 2
+	after.KeyPoly, after.SigPoly = after.KeyPoly[:2], after.SigPoly[:2]
+	for i := range after.Signatures {
+		after.Signatures[i] = after.Sign(keys[i])
+	}
+	for holders, want := range map[string]string{"12": "123/2", "123": "126/2" /* control */} {
+		for _, recorded := range []bool{false, true} {
+			s := newStage(t, "12345", "")
+			s.check(s.cluster("12345", 2).Save(s.path("cluster.yaml")))
+			c := s.open()
+			if recorded {
+				c.Remember(before)
+			} else {
+				s.check(c.Certs.follow(before))
+			}
+			s.mu.Lock()
+			for _, id := range holders {
+				s.certs[id] = []*protocol.Certificate{after}
+			}
+			s.mu.Unlock()
+			s.give("123", "123", 0)
+			s.refresh(c)
+			s.give("12", "126", 0)
+			if got := s.refresh(c); got != want {
+				t.Errorf("shown by %s, recorded: %v: got %s, want %s", holders, recorded, got, want)
+			}
+		}
 	}
 }
