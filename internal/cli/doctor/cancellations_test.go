@@ -50,7 +50,7 @@ func TestDeletionsBySomeMembers(t *testing.T) {
 		k.ID, k.Name, k.T, k.Epoch, k.Members = "01", "k", 2, 1, testSite.Nodes
 		p := r.compare([]admin.KeysetInfo{k}, c.others)
 		r.usages = map[string]*admin.Usage{"k": {WillFollow: c.willFollow, DeletionCancelledBy: c.cancelledBy, Members: []admin.MemberUsage{{Deleting: true}}}}
-		r.suspensions(p.status)
+		r.suspensions()
 		r.missedDeletions(p, nil)
 		got := printed(t, r)
 		if len(r.Findings) != min(1, len(c.want)) || !strings.HasPrefix(got, string(c.level)) || !strings.Contains(got, c.want) {

@@ -17,14 +17,13 @@ import (
 // missedDeletions reports the keysets that t other members have deleted. It fails only for those that are
 // faulty at some node, or make this one unready.
 func (r *Report) missedDeletions(p process, faulty map[string]bool) {
-	missed := r.Diagnosis.MissedDeletions()
 	unready := map[string]bool{} // by check
 	for _, problem := range p.problems {
 		unready[problem.About] = unready[problem.About] || problem.Local
 	}
 	changing := admin.Names(p.status.Keysets, func(k admin.KeysetInfo) bool { return k.Kind.Generating() })
-	for _, name := range slices.Sorted(maps.Keys(missed)) {
-		k, check := missed[name], "keyset "+name
+	for _, name := range slices.Sorted(maps.Keys(r.undeleted)) {
+		k, check := r.undeleted[name], "keyset "+name
 		report := r.warn
 		if faulty[name] || unready[check] {
 			report = r.fail

@@ -80,7 +80,7 @@ func checkNode(ctx context.Context, dir, software string) *Report {
 		software = status.Software // the peers are compared with what runs here
 		r.rotatedKeysets(cfg.Rotation, status.Keysets)
 		askAboutSuspensions(ctx, dir, status)
-		r.askUsages(ctx, dir, status)
+		r.askUsages(ctx, dir)
 	}
 	r.obstacles(ctx, dir, cfg.Name)
 	r.backups(dir, cfg, status)
@@ -145,7 +145,7 @@ func (r *Report) answers(dir string, cluster *config.Cluster, cfg *config.Node, 
 	if status := p.status; status != nil {
 		r.membership(cluster, status.Keysets, list, len(ahead) > 0)
 		r.exposures(status)
-		r.suspensions(status)
+		r.suspensions()
 		r.quorums(status)
 		r.unrequired(cfg, status)
 		if cfg.RequirePostQuantum && !status.RequirePostQuantum {
@@ -212,9 +212,11 @@ func askProcess(ctx context.Context, dir string) process {
 // diagnose must precede every finding about a keyset.
 func (r *Report) diagnose(p process, others []admin.NodeAnswer) {
 	auditFails := slices.ContainsFunc(p.problems, func(p admin.Problem) bool { return p.About == admin.AboutAudit })
-	r.Diagnosis = diagnosis.New(cmp.Or(p.status, new(admin.NodeStatus)), auditFails, others)
+	own := cmp.Or(p.status, new(admin.NodeStatus))
+	r.Diagnosis = diagnosis.New(own, auditFails, others)
+	r.suspended, r.undeleted = r.Diagnosis.Suspensions(own), r.Diagnosis.MissedDeletions()
 	r.ending = map[string]bool{}
-	for name := range r.Diagnosis.MissedDeletions() {
+	for name := range r.undeleted {
 		r.ending[name] = true
 	}
 }

@@ -52,6 +52,10 @@ type Report struct {
 	stalls []stall
 	usages map[string]*admin.Usage // by keyset; see askUsages
 
+	// Both derive from Diagnosis.
+	suspended []diagnosis.Suspension
+	undeleted map[string]admin.KeysetInfo // its MissedDeletions
+
 	// ending has the keysets that t members have deleted, and for a client also those that they have disabled.
 	// Each gets one finding that says so. Other checks leave them out, since they would advise a repair.
 	ending       map[string]bool

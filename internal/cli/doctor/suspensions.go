@@ -15,11 +15,11 @@ var lossTexts = map[diagnosis.Loss]string{
 }
 
 // askUsages learns whether the suspended keysets await deletion. It asks all members, so the console does without it.
-func (r *Report) askUsages(ctx context.Context, dir string, own *admin.NodeStatus) {
+func (r *Report) askUsages(ctx context.Context, dir string) {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	var keysets []admin.Target
-	for _, s := range r.Diagnosis.Suspensions(own) {
+	for _, s := range r.suspended {
 		keysets = append(keysets, admin.Target{Keyset: s.Keyset})
 	}
 	for name := range r.ending {
@@ -34,9 +34,9 @@ func (r *Report) askUsages(ctx context.Context, dir string, own *admin.NodeStatu
 }
 
 // suspensions reports the keysets that only other members have disabled. It advises following them only if they are t.
-func (r *Report) suspensions(own *admin.NodeStatus) {
+func (r *Report) suspensions() {
 	r.partlyDeleted()
-	for _, s := range r.Diagnosis.Suspensions(own) {
+	for _, s := range r.suspended {
 		if r.willFollow(s.Keyset) {
 			r.ok("keyset "+s.Keyset, "%s are deleting it, and this node will follow them", strings.Join(s.By, ", "))
 			continue

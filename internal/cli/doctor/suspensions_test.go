@@ -31,10 +31,10 @@ func TestPartlyDisabledKeyset(t *testing.T) {
 	} {
 		r := testSite.newReport()
 		k := admin.KeysetInfo{ID: "01", Name: "k", Suite: c.suite, N: 4, T: 2, Epoch: 1, Kind: on, Members: []string{"n1", "n2", "n3", "n4"}}
-		own := r.compare([]admin.KeysetInfo{k}, c.others).status
-		own.RequireFullChecks = []string{c.required}
+		own := &admin.NodeStatus{Node: r.site.Node, Keysets: []admin.KeysetInfo{k}, RequireFullChecks: []string{c.required}}
+		r.diagnose(process{status: own}, c.others)
 		r.usages = map[string]*admin.Usage{"k": {Members: []admin.MemberUsage{c.usage}}}
-		r.suspensions(own)
+		r.suspensions()
 		var text string
 		var remedies []string
 		for _, f := range r.Findings {
@@ -53,13 +53,13 @@ func TestOneMembersDeletionIsNotAdvised(t *testing.T) {
 	for deleters, want := range []bool{false, false, true} {
 		r := testSite.newReport()
 		k := admin.KeysetInfo{ID: "01", Name: "k", N: 4, T: 2, Epoch: 1, Kind: keystate.Active, Members: []string{"n1", "n2", "n3", "n4"}}
-		own := r.compare([]admin.KeysetInfo{k}, peersWith(keystate.Active, keystate.Disabled, keystate.Disabled)).status
+		r.compare([]admin.KeysetInfo{k}, peersWith(keystate.Active, keystate.Disabled, keystate.Disabled))
 		r.usages = map[string]*admin.Usage{"k": {Members: []admin.MemberUsage{
 			{Name: "n2", Error: "down"},
 			{Name: "n3", Disabled: true, Deleting: deleters > 0},
 			{Name: "n4", Disabled: true, Deleting: deleters > 1},
 		}}}
-		r.suspensions(own)
+		r.suspensions()
 		if got := printed(t, r); strings.Contains(got, "`delete`") != want {
 			t.Errorf("%d members await the deletion: got %s, want advice to delete: %v", deleters, got, want)
 		}
