@@ -26,7 +26,7 @@ func TestPartlyDisabledKeyset(t *testing.T) {
 		"one awaits deletion":  {"tae1", "*", two, admin.MemberUsage{Name: "n4", Disabled: true, Deleting: true}, "fail", "[]"},
 		"one does not say":     {"tae1", "*", two, admin.MemberUsage{Name: "n4"}, "fail", "[]"},
 		"one is silent":        {"tae1", "*", two, admin.MemberUsage{Name: "n2", Error: "down"}, "fail", "[]"},
-		"one beside a stalled": {"tae1", "*", peersWith(on, keystate.NotServed, off), disabled, "; encryptions fail", "[keyset enable]"},
+		"one beside a stalled": {"tae1", "*", peersWith(on, keystate.NotServed, off), disabled, "n4 has disabled or deleted it, but this node still serves it; encryptions fail", "[keyset enable]"},
 		"one, without a loss":  {"tae1", "*", peersWith(on, on, off), disabled, "", "[]"},
 	} {
 		r := testSite.newReport()
