@@ -51,20 +51,20 @@ type memberSetting struct {
 }
 
 // memberSettings returns the settings without which one member stalls rotation, erases early, or
-// serves unchecked encryptions.
+// serves unchecked encryptions. Of those that are unset, it has only the ones that every node needs.
 func memberSettings(n *config.Node) []memberSetting {
 	duration := func(name string, d config.Duration) memberSetting {
 		return memberSetting{name, units.FormatDuration(time.Duration(d)), d != 0}
 	}
 	r := n.Rotation
 	all := []memberSetting{
-		{"auto_accept", "true", n.AutoAccept},
 		{"backup.dir", n.Backup.Dir, n.Backup.Dir != ""},
 		duration("destroy.min_wait", n.Destroy.MinWait),
-		duration("rotation.period", r.Period),
-		duration("rotation.destroy_after", r.DestroyAfter),
 	}
 	for _, refinement := range []memberSetting{
+		{"auto_accept", "true", n.AutoAccept},
+		duration("rotation.period", r.Period),
+		duration("rotation.destroy_after", r.DestroyAfter),
 		{"rotation.close_after", units.FormatDuration(r.OpenFor()), r.CloseAfter != nil},
 		{"rotation.reporters", strings.Join(r.Reporters, ", "), len(r.Reporters) > 0},
 		{"rotation.keysets", strings.Join(r.Keysets, ", "), len(r.Keysets) > 0},
