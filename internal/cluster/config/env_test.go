@@ -176,3 +176,12 @@ func TestClientEnvironment(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestLongValueDoesNotWidenSettings(t *testing.T) {
+	long := strings.Repeat("x", 2000)
+	var out strings.Builder
+	err := PrintSettings(&out, []Setting{{Name: "backup.recipients", Value: long}, {Name: "name", Value: "n1"}})
+	if table, whole := strings.CutSuffix(out.String(), "backup.recipients: "+long+"\n"); err != nil || !whole || len(table) > 3*80 {
+		t.Errorf("got %q and error %v, want three short lines and then the value", &out, err)
+	}
+}

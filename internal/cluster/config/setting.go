@@ -122,13 +122,22 @@ func (l leaf) set(text string) error {
 	return nil
 }
 
-// PrintSettings writes the settings as a table for people.
+// widestValue is the length in bytes up to which a value stands in the table. A backup recipient has about 2,000.
+const widestValue = 100
+
+// PrintSettings writes the settings as a table for people, and longer values below it.
 func PrintSettings(w io.Writer, list []Setting) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "SETTING\tVALUE\tFROM\tVARIABLE")
+	var below string
 	for _, s := range list {
+		if len(s.Value) > widestValue {
+			below += fmt.Sprintf("\n%s: %s\n", s.Name, s.Value)
+			s.Value = "(below)"
+		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", s.Name, s.Value, s.From, s.Variable)
 	}
+	fmt.Fprint(t, below)
 	return t.Flush()
 }
 
