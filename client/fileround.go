@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/internal/sdk/trust"
 	"github.com/tae/tae/protocol"
@@ -112,9 +113,9 @@ type retryableError struct{ error }
 func (e retryableError) Unwrap() error { return e.error }
 
 // withRetryAdvice completes the error of an encryption that has read its input.
-func withRetryAdvice(err error) error {
+func withRetryAdvice(ctx context.Context, err error) error {
 	const advice = "a retry needs the input from its start, or it would store only the remainder"
-	if err == context.DeadlineExceeded || !Retryable(err) { // callers compare the former with ==
+	if err == context.DeadlineExceeded || !Retryable(err) || inner.InputIsReopened(ctx) { // callers compare the first with ==
 		return err
 	}
 	if q, ok := err.(*QuorumError); ok { // which keeps its documented type

@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // encryptFlags are the flags of the encrypt command.
@@ -108,7 +109,11 @@ func (f *encryptFlags) run(c *cobra.Command, g *app.Global, args []string) error
 	replaced, _ := os.Stat(f.output) // nil if there is no such file
 	plaintext, wasEmpty := watchForEmpty(app.WholeInput(c.Context(), in))
 	plaintext, wasEncrypted := watchForObject(plaintext)
-	if err := encrypt(c.Context(), k, plaintext, out, f.armored, aad); err != nil {
+	ctx := c.Context()
+	if info, err := in.Stat(); err == nil && info.Mode().IsRegular() && in != os.Stdin { // standard input keeps its offset
+		ctx = inner.WithReopenedInput(ctx)
+	}
+	if err := encrypt(ctx, k, plaintext, out, f.armored, aad); err != nil {
 		return err
 	}
 	warnOfChange()
@@ -140,6 +145,7 @@ func (f *encryptFlags) runTree(c *cobra.Command, g *app.Global, args []string) e
 		return err
 	}
 	err = f.tree.run(c, g, filetree.Job{Inputs: args, Convert: func(ctx context.Context, dst client.File, src *os.File) (filetree.Author, error) {
+		ctx = inner.WithReopenedInput(ctx)
 		if f.armored {
 			return filetree.Author{}, encryptPipe(ctx, k, dst, src, true, aad)
 		}

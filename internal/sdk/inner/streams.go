@@ -30,3 +30,14 @@ func WithHeldOutput(ctx context.Context) context.Context {
 
 // OutputIsHeld reports whether ctx comes from WithHeldOutput.
 func OutputIsHeld(ctx context.Context) bool { return ctx.Value(heldKey{}) != nil }
+
+type reopenedKey struct{}
+
+// WithReopenedInput returns the context for the encryption of a file that any retry opens again.
+// Its errors then omit the advice to read the input from its start.
+func WithReopenedInput(ctx context.Context) context.Context {
+	return context.WithValue(ctx, reopenedKey{}, true)
+}
+
+// InputIsReopened reports whether ctx comes from WithReopenedInput.
+func InputIsReopened(ctx context.Context) bool { return ctx.Value(reopenedKey{}) != nil }
