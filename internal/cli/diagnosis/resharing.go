@@ -27,14 +27,13 @@ type Change struct {
 // Serving returns the members that will not have disabled the keyset.
 func (c Change) Serving() []string { return Without(c.After.Members, c.DisabledBy) }
 
-// Reopens reports whether too few members serve the keyset now, and enough will.
-func (c Change) Reopens() bool {
-	return len(Without(c.Before.Members, c.DisabledBy)) < c.Before.T && len(c.Serving()) >= c.After.T
-}
+// Decrypts reports whether those are enough.
+func (c Change) Decrypts() bool { return len(c.Serving()) >= c.After.T }
 
 // WeakensSuspension reports whether the operators would have to disable the keyset on further members.
+// It does not ask whether the keyset decrypts now, since a member that is stopped may have disabled it too.
 func (c Change) WeakensSuspension() bool {
-	return len(c.DisabledBy) > 0 && (len(c.Newcomers) > 0 || c.Reopens())
+	return len(c.DisabledBy) > 0 && (len(c.Newcomers) > 0 || c.After.T < c.Before.T && c.Decrypts())
 }
 
 // Without returns the names that are not among the others.

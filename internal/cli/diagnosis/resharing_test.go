@@ -26,21 +26,22 @@ func TestReshareMatching(t *testing.T) {
 		members  string
 		want     string
 	}{
-		"growing":                       {entries{sharedAmong(2, three)}, "", 2, four, "propose"},
-		"repeated while it runs":        {entries{sharedAmong(2, three), running}, "", 2, four, "wait"},
-		"another change runs":           {entries{sharedAmong(2, three), running}, "", 3, four, "propose"},
-		"repeated in another order":     {entries{sharedAmong(2, three)}, "", 2, "n3 n1 n2", "done"},
-		"on a restored node":            {entries{unconfirmed}, "", 2, three, "propose"},
-		"tae1":                          {entries{tae1}, "", 2, four, "tae1"},
-		"tae1 with these members":       {entries{tae1}, "", 2, three, "done"},
-		"growing a disabled keyset":     {entries{sharedAmong(2, three)}, three, 2, four, "suspended"},
-		"only others have disabled it":  {entries{sharedAmong(2, three)}, "n2 n3", 2, four, "suspended"},
-		"exchanging a member":           {entries{sharedAmong(2, three)}, three, 2, "n1 n2 n4", "suspended"},
-		"refreshing it":                 {entries{sharedAmong(2, three)}, three, 0, "", "propose"},
-		"shrinking it":                  {entries{sharedAmong(3, five)}, five, 2, four, "propose"},
-		"one operator is late":          {entries{sharedAmong(3, five)}, "n1 n3 n4 n5", 2, four, "propose"},
-		"two late ones would be enough": {entries{sharedAmong(3, five)}, "n1 n4 n5", 2, four, "suspended"},
-		"it is served before and after": {entries{sharedAmong(3, five)}, "n5", 2, four, "propose"},
+		"growing":                            {entries{sharedAmong(2, three)}, "", 2, four, "propose"},
+		"repeated while it runs":             {entries{sharedAmong(2, three), running}, "", 2, four, "wait"},
+		"another change runs":                {entries{sharedAmong(2, three), running}, "", 3, four, "propose"},
+		"repeated in another order":          {entries{sharedAmong(2, three)}, "", 2, "n3 n1 n2", "done"},
+		"on a restored node":                 {entries{unconfirmed}, "", 2, three, "propose"},
+		"tae1":                               {entries{tae1}, "", 2, four, "tae1"},
+		"tae1 with these members":            {entries{tae1}, "", 2, three, "done"},
+		"growing a disabled keyset":          {entries{sharedAmong(2, three)}, three, 2, four, "suspended"},
+		"only others have disabled it":       {entries{sharedAmong(2, three)}, "n2 n3", 2, four, "suspended"},
+		"exchanging a member":                {entries{sharedAmong(2, three)}, three, 2, "n1 n2 n4", "suspended"},
+		"refreshing it":                      {entries{sharedAmong(2, three)}, three, 0, "", "propose"},
+		"shrinking it":                       {entries{sharedAmong(3, five)}, five, 2, four, "propose"},
+		"one operator is late":               {entries{sharedAmong(3, five)}, "n1 n3 n4 n5", 2, four, "propose"},
+		"two late ones would be enough":      {entries{sharedAmong(3, five)}, "n1 n4 n5", 2, four, "suspended"},
+		"the leaver does not show its order": {entries{sharedAmong(3, five)}, "n1 n2", 2, four, "suspended"},
+		"the threshold stays":                {entries{sharedAmong(2, four)}, "n1", 2, three, "propose"},
 	} {
 		c.own[0].Disabled = strings.Contains(c.disabled, "n1")
 		var others []admin.NodeAnswer

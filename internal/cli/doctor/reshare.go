@@ -123,8 +123,8 @@ func (r *Report) reshareOrders(x Reshare) {
 
 func weakening(c diagnosis.Change) string {
 	text := fmt.Sprintf("it is disabled or awaits deletion on %s, but %s would serve it", strings.Join(c.DisabledBy, ", "), strings.Join(c.Serving(), ", "))
-	if c.Reopens() {
-		text += ", so that its data decrypts again"
+	if c.Decrypts() {
+		text += ", which is enough to decrypt its data"
 	}
 	return text
 }
@@ -149,7 +149,7 @@ func (r *Report) leftOut(c diagnosis.Change, epochs []admin.KeysetInfo) {
 	switch {
 	case len(c.Newcomers) >= c.After.T:
 		r.warn("keyset "+name, wait+"reshare it by name with one new member at a time, and repeat `tae-node keyset disable` or `delete` on each", "left out: %s", weakening(c))
-	case c.Reopens():
+	case c.Decrypts():
 		const advice = "first disable it on the other members that stay"
 		r.warn("keyset "+name, wait+advice, "left out: %s", weakening(c))
 		r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: s.on(diagnosis.Without(c.Serving(), c.Newcomers), "keyset", "disable", name)})
