@@ -166,10 +166,10 @@ func (s *selection) advise(d diagnosis.Diagnosis, plan diagnosis.Resharing) (*do
 	}
 	warnOfLostCancellations(s.c, s.keysets, plan.Leavers())
 	warnAboutArchives(s.c, s.dir, func(k *admin.KeysetInfo) ([]string, int) { return after[k.ID].Members, after[k.ID].T })
-	_, err = fmt.Fprint(s.c.ErrOrStderr(), r.Text(func(f doctor.Finding) string {
-		return "warning: " + f.Check + ": " + f.Describe("; ")
-	}))
-	return r, err
+	for _, text := range r.ReshareWarnings() {
+		fmt.Fprintln(s.c.ErrOrStderr(), text)
+	}
+	return r, nil
 }
 
 // tryAdvice is advise for the commands that go on whatever it says.

@@ -36,6 +36,12 @@ func (c Change) WeakensSuspension() bool {
 	return len(c.DisabledBy) > 0 && (len(c.Newcomers) > 0 || c.After.T < c.Before.T && c.Decrypts())
 }
 
+// SuspensionInDoubt reports whether only other members say that the keyset is disabled, and so few that
+// they may be faulty, or restored from before it was enabled.
+func (c Change) SuspensionInDoubt() bool {
+	return !c.Before.Disabled && len(c.DisabledBy) < cmp.Or(c.Before.T, c.After.T)
+}
+
 // Without returns the names that are not among the others.
 func Without(names, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })

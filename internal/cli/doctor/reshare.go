@@ -51,6 +51,15 @@ func (s Site) BeforeReshare(x Reshare) *Report {
 	return r.done()
 }
 
+// ReshareWarnings returns the findings of BeforeReshare as text. Unlike Text, it does not refer to doctor, which lacks them.
+func (r *Report) ReshareWarnings() []string {
+	var texts []string
+	for _, f := range r.Findings {
+		texts = append(texts, "warning: "+f.Check+": "+f.Describe("; "))
+	}
+	return bulk.Lines(texts, "with --json, the proposer's command prints one finding for each keyset, with its commands")
+}
+
 // Preconditions returns the steps that must precede a reshare.
 func (r *Report) Preconditions() (steps []string) {
 	for _, f := range r.Findings {
@@ -96,25 +105,37 @@ func (r *Report) signUpTerms(policy *config.Policy, changes []diagnosis.Change) 
 
 const onceComplete = "once the reshare is complete, run these"
 
+const askAboutSuspension = "ask why it is disabled there, and then run `tae-node keyset disable` on all members, or `enable` on those"
+
 // reshareOrders says what becomes of the keysets and epochs that are disabled, closed or to be destroyed.
 func (r *Report) reshareOrders(x Reshare) {
 	entries := admin.ByKeyset(x.Entries)
 	var restarted []string
+	inherited := map[string][]admin.KeysetInfo{} // by newcomer
 	for _, c := range x.Changes {
 		name, epochs := c.After.Name, entries[c.After.ID]
 		if slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return isUnderWay(k.Deletion) || isUnderWay(k.Destruction) }) {
 			restarted = append(restarted, name)
 		}
-		if c.WeakensSuspension() {
+		switch {
+		case c.WeakensSuspension() && c.SuspensionInDoubt():
+			r.warn("keyset "+name, askAboutSuspension, "%s", weakening(c))
+		case c.WeakensSuspension():
 			remedy := r.site.suspension(onceComplete, c, epochs)
 			r.warn("keyset "+name, remedy.Advice, "%s", weakening(c))
 			r.offer(remedy)
-		} else {
-			r.repeatOrders("keyset "+name, onceComplete, epochs, c.Newcomers)
+			continue // that has all its orders
+		}
+		for _, node := range c.Newcomers {
+			inherited[node] = append(inherited[node], epochs...)
 		}
 	}
+	// Findings by keyset would be abridged, and no later command prints these again.
+	for _, node := range slices.Sorted(maps.Keys(inherited)) {
+		r.repeatOrders("node "+node, onceComplete, inherited[node], []string{node})
+	}
 	if len(restarted) > 0 {
-		r.warn("orders", "", "the wait of each scheduled destruction or deletion starts again in %s; what is disabled or closed on this node stays so", bulk.Keysets(restarted))
+		r.warn("waits", "", "the wait of each scheduled destruction or deletion starts again in %s; what is disabled or closed on this node stays so", bulk.Keysets(restarted))
 	}
 	for _, c := range x.Suspended {
 		r.leftOut(c, entries[c.After.ID])
@@ -147,6 +168,8 @@ func (r *Report) leftOut(c diagnosis.Change, epochs []admin.KeysetInfo) {
 	const wait = "repeat this command once it is deleted or enabled; or "
 	s, name := r.site, c.After.Name
 	switch {
+	case c.SuspensionInDoubt():
+		r.warn("keyset "+name, askAboutSuspension+", and repeat this command; if that status is false, reshare the keyset by name", "left out: %s", weakening(c))
 	case len(c.Newcomers) >= c.After.T:
 		r.warn("keyset "+name, wait+"reshare it by name with one new member at a time, and repeat `tae-node keyset disable` or `delete` on each", "left out: %s", weakening(c))
 	case c.Decrypts():
@@ -169,7 +192,7 @@ func (r *Report) leftOut(c diagnosis.Change, epochs []admin.KeysetInfo) {
 func (r *Report) keysetsBehind(x Reshare, after []admin.KeysetInfo, goal admin.KeysetInfo) {
 	approvers := diagnosis.Approvers(r.site.Nodes, after)
 	if behind := admin.Names(after, func(k admin.KeysetInfo) bool { return !diagnosis.SameHolders(k, goal) }); len(behind) > 0 {
-		text := "other members or another threshold stay in " + bulk.Keysets(behind)
+		text := "the present members and threshold stay in " + bulk.Keysets(behind)
 		if uncounted := diagnosis.Without(goal.Members, approvers); len(uncounted) > 0 && x.AccessApprovals > 0 {
 			text += fmt.Sprintf("; meanwhile, the approvals of %s do not count for the access file", strings.Join(uncounted, ", "))
 		}

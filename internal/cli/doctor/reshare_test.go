@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,50 @@ func TestBeforeReshare(t *testing.T) {
 		describe := func(f Finding) string { return string(f.Level) + " " + f.Describe("; ") }
 		if !slices.EqualFunc(r.Findings, c.want, func(f Finding, want string) bool { return strings.Contains(describe(f), want) }) {
 			t.Errorf("%s: got\n%swant %q", name, r.Text(describe), c.want)
+		}
+	}
+}
+
+// growTenants returns the advice on giving n4 many tenants, each with a closed epoch. Some other members show them as disabled.
+func growTenants(byName bool, disabledBy ...string) string {
+	nodes := strings.Fields("n1 n2 n3 n4")
+	own := &admin.NodeStatus{Node: "n1"}
+	var states []admin.KeysetState
+	for i := range 30 {
+		name := fmt.Sprint("tenant-", i+10)
+		active := admin.KeysetInfo{ID: name, Name: name, Suite: "tae3", Epoch: 2, Kind: keystate.Active, T: 2, N: 3, Members: nodes[:3]}
+		closed := active
+		closed.Epoch, closed.Kind = 1, keystate.Closed
+		own.Keysets = append(own.Keysets, closed, active)
+		states = append(states, admin.KeysetState{ID: name, Name: name, Kind: keystate.Disabled})
+	}
+	var others []admin.NodeAnswer
+	for _, node := range disabledBy {
+		others = append(others, admin.NodeAnswer{Name: node, Keysets: states})
+	}
+	d, to := diagnosis.New(own, false, others), admin.NewSharing{Threshold: 2, Members: nodes}
+	plan := d.ReshareMatching(func(string) bool { return true }, to)
+	if byName {
+		plan = d.ReshareNamed("tenant-10", to)
+	}
+	r := Site{Node: "n1", Nodes: nodes}.BeforeReshare(Reshare{Resharing: plan, Diagnosis: d, Entries: own.Keysets, MinThreshold: 2, Policy: &config.Policy{}})
+	return strings.Join(r.ReshareWarnings(), "\n")
+}
+
+func TestResharePrintsEveryOrder(t *testing.T) {
+	if text := growTenants(false); strings.Count(text, "on n4: tae-node keyset close tenant-") != 30 {
+		t.Errorf("want a command for each tenant:\n%s", text)
+	}
+}
+
+func TestReshareDisablesNothingOnOneMembersWord(t *testing.T) {
+	const command = "on n1: tae-node keyset disable"
+	for _, byName := range []bool{false, true} {
+		if text := growTenants(byName, "n2"); strings.Contains(text, command) || !strings.Contains(text, "ask why") {
+			t.Errorf("one member:\n%s", text)
+		}
+		if text := growTenants(byName, "n2", "n3"); !strings.Contains(text, command) || strings.Contains(text, "doctor") {
+			t.Errorf("t members:\n%s", text)
 		}
 	}
 }
