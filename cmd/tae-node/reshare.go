@@ -104,7 +104,11 @@ func reshareMany(s *selection, to admin.NewSharing) error {
 	plan := d.ReshareMatching(s.matches, to)
 	lacking, deleted := operator.Lacking(s.keysets, others, s.matches)
 	s.warnOfMissedDeletions(deleted)
-	if s.advice, err = s.advise(d, plan); err != nil {
+	otherLists, err := operator.OtherLists(s.c.Context(), s.dir, s.status, others, to.Members)
+	if err != nil {
+		return err
+	}
+	if s.advice, err = s.advise(d, plan, otherLists); err != nil {
 		return err
 	}
 	leftOut := lacking
@@ -152,13 +156,13 @@ func (s *selection) reshare(plan diagnosis.Resharing, to admin.NewSharing) (outc
 }
 
 // advise prints what else the reshares affect.
-func (s *selection) advise(d diagnosis.Diagnosis, plan diagnosis.Resharing) (*doctor.Report, error) {
+func (s *selection) advise(d diagnosis.Diagnosis, plan diagnosis.Resharing, otherLists []string) (*doctor.Report, error) {
 	loaded, err := daemon.Load(s.dir)
 	if err != nil {
 		return nil, err
 	}
 	rules := loaded.Rules()
-	r := doctor.SiteOf(s.dir, loaded.Settings, rules.Cluster).BeforeReshare(doctor.Reshare{Resharing: plan, Diagnosis: d, Entries: s.status.Keysets, Policy: rules.Policy,
+	r := doctor.SiteOf(s.dir, loaded.Settings, rules.Cluster).BeforeReshare(doctor.Reshare{Resharing: plan, Diagnosis: d, Entries: s.status.Keysets, Policy: rules.Policy, OtherLists: otherLists,
 		MinThreshold: rules.Cluster.LeastThreshold(), AccessApprovals: loaded.Settings.AccessApprovals, VersionApprovals: loaded.Access.InForce.Approvals})
 	after := map[string]admin.KeysetInfo{}
 	for _, c := range plan.Changes {
@@ -180,7 +184,7 @@ func (s *selection) tryAdvice(plan func(diagnosis.Diagnosis) diagnosis.Resharing
 	others, err := admin.Look(s.c.Context(), s.dir, 0)
 	if err == nil {
 		d := diagnosis.New(s.status, false, others)
-		_, err = s.advise(d, plan(d))
+		_, err = s.advise(d, plan(d), nil)
 	}
 	if err != nil {
 		cli.Warnf(s.c.ErrOrStderr(), "cannot tell what else the reshare affects: %v", err)

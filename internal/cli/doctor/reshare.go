@@ -22,6 +22,8 @@ type Reshare struct {
 	MinThreshold     int // of its cluster file
 	AccessApprovals  int // its setting
 	VersionApprovals int // of the access file in force, or 0
+
+	OtherLists []string // the proposed members whose cluster file has other nodes or another min_threshold
 }
 
 // BeforeReshare says what else the changes affect. A finding of level Fail is a step that must come first, or clients would be locked out.
@@ -31,6 +33,10 @@ func (s Site) BeforeReshare(x Reshare) *Report {
 	var changed []admin.KeysetInfo
 	for _, c := range changes {
 		changed = append(changed, c.After)
+	}
+	if len(changes) > 0 && len(x.OtherLists) > 0 {
+		r.fail(clusterFile, "run the missed `tae-node cluster` command on each node that is behind",
+			"the nodes or min_threshold differ on %s, so clients may not learn what they need to accept the reshared keysets", strings.Join(x.OtherLists, ", "))
 	}
 	r.newThresholds(x, changes)
 	rejected := r.rejectedKeysets(Fail, changed, x.MinThreshold)

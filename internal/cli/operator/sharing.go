@@ -1,9 +1,11 @@
 package operator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cli/exit"
@@ -41,4 +43,19 @@ func Lacking(own []admin.KeysetInfo, others []admin.NodeAnswer, matches func(str
 	names, deleted = ToRepair(own, others, matches)
 	present := admin.Names(own, func(k admin.KeysetInfo) bool { return admin.Held(k) || k.Kind.Generating() })
 	return diagnosis.Without(names, present), deleted
+}
+
+// OtherLists returns those of the members whose cluster file has other nodes or another min_threshold than that of
+// the node in dir. others are the statuses of its peers. A silent member is not among them.
+func OtherLists(ctx context.Context, dir string, s *admin.NodeStatus, others []admin.NodeAnswer, members []string) (names []string, err error) {
+	for _, n := range others {
+		if n.Error == "" && n.ClusterHash != s.ClusterHash && slices.Contains(members, n.Name) {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	result, err := admin.AskDrift(ctx, dir, names, 5*time.Second) // the hash also covers the clients
+	return slices.DeleteFunc(names, func(name string) bool { return !result.Peers[name].Nodes }), err
 }
