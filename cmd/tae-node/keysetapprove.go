@@ -24,7 +24,9 @@ func acceptCommand() *cobra.Command {
 	var from string
 	var c *cobra.Command
 	c = verbCommand("accept", "Approve a pending proposal or another member's repair", func(ctx context.Context, dir, name string) (*admin.KeysetInfo, error) {
+		var before []admin.KeysetInfo
 		if s, err := selectKeysets(c, []string{name}, false); err == nil { // otherwise the approval says what is wrong
+			before = s.keysets
 			s.adviseApprover(from)
 		}
 		k, err := operator.Accept(ctx, dir, admin.Approval{Keyset: name, From: from, LeaversGone: leaversGone}, statedTerms(c))
@@ -36,7 +38,7 @@ func acceptCommand() *cobra.Command {
 			return k, nil
 		}
 		k = operator.AfterExchange(ctx, dir, k)
-		adviseWaiting(c, name, []operator.Outcome{{Info: k}})
+		adviseWaiting(c, name, before, []operator.Outcome{{Info: k}})
 		return k, nil
 	})
 	c.Long = `Approve what another node has proposed: a new keyset, epoch or era, a refresh, or a
@@ -99,8 +101,12 @@ func printApproved(c *cobra.Command, k *admin.KeysetInfo) {
 }
 
 // adviseWaiting says how to wait if an approval was for a later epoch that is not active yet.
-func adviseWaiting(c *cobra.Command, pattern string, approved []operator.Outcome) {
-	unfinished := func(o operator.Outcome) bool { return o.Err == nil && o.Info.Epoch > 1 && !o.Info.Serving }
+func adviseWaiting(c *cobra.Command, pattern string, before []admin.KeysetInfo, approved []operator.Outcome) {
+	entries := admin.ByKeyset(before)
+	unfinished := func(o operator.Outcome) bool {
+		reshared := func(k admin.KeysetInfo) bool { return k.Epoch == o.Info.Epoch && (admin.Held(k) || k.ChangesHolders) }
+		return o.Err == nil && o.Info.Epoch > 1 && !o.Info.Serving && !slices.ContainsFunc(entries[o.Info.ID], reshared)
+	}
 	if slices.ContainsFunc(approved, unfinished) {
 		fmt.Fprintf(cli.Notes(c), "before a pass, wait until every member has approved, and `%s` shows each new epoch as active\n",
 			shellwords.Join("tae-node", "keyset", "list", pattern, "--dir", c.Flag("dir").Value.String()))
@@ -138,6 +144,6 @@ func acceptMany(s *selection) error {
 		info, err := admin.Approve(s.c.Context(), s.dir, r.Approval)
 		outcomes = append(outcomes, operator.Outcome{Name: r.Keyset, Info: info, Err: err})
 	}
-	adviseWaiting(s.c, s.pattern, outcomes)
+	adviseWaiting(s.c, s.pattern, s.keysets, outcomes)
 	return s.report(outcomes)
 }

@@ -88,7 +88,7 @@ func (n *Node) Run(ctx context.Context, d *Dialogue) (err error) {
 		return refuse("%s is a member, not a spare; leave out --spare", n.Dir)
 	}
 	if n.Spare {
-		fmt.Fprintf(d.notes, "The spare is ready. Send %s.pub to the operators. When it is needed, run `tae-node cluster join` here, and then `tae-node cluster replace`.\n", n.Name)
+		fmt.Fprintf(d.notes, "The spare is ready. Send %s.pub to the operators. When it is needed, run `tae-node cluster join` here, and then `tae-node cluster replace`, or `cluster add` on the others to grow the cluster.\n", n.Name)
 		return nil
 	}
 	list, err := d.agree(ctx, n.Dir, own)

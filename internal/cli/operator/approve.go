@@ -31,7 +31,8 @@ func (t Terms) Requests(keysets []admin.KeysetInfo, from string) (requests []adm
 				continue
 			}
 			if d := t.compare(k, r); len(d) > 0 {
-				return nil, exit.With(exit.Usage, fmt.Errorf("nothing was approved: the request of %s for keyset %s has other terms:%v", r.From, k.Name, d))
+				return nil, exit.With(exit.Usage, fmt.Errorf("nothing was approved: the request of %s for keyset %s has other terms:%v\n"+
+					"if your terms are right, reject that request with `tae-node keyset abort %[2]s`, or review and approve it separately", r.From, k.Name, d))
 			}
 			requests = append(requests, r)
 		}

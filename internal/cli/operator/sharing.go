@@ -21,8 +21,8 @@ func CheckSharing(s *admin.NodeStatus, to admin.NewSharing) error {
 	case len(to.Members) == 0:
 	case !slices.Contains(to.Members, s.Node):
 		problem = s.Node + " is not among the members; run the command on a member that stays"
-	case to.Threshold < 1 || to.Threshold > len(to.Members):
-		problem = fmt.Sprintf("threshold %d does not fit %d members", to.Threshold, len(to.Members))
+	case to.Threshold < 2 || to.Threshold > len(to.Members):
+		problem = fmt.Sprintf("threshold %d does not fit %d members; it must be at least 2, and at most their number", to.Threshold, len(to.Members))
 	}
 	for i, name := range to.Members {
 		if slices.Contains(to.Members[:i], name) {
