@@ -110,7 +110,7 @@ func (r *Report) approvers(s *admin.AccessStatus) {
 	r.spareApprover(counting, s.Approvals)
 	approvals := s.Approvals
 	if v := s.Own().InForce; v != nil {
-		approvals = v.Approvals
+		approvals = min(approvals, v.Approvals) // the next version will have those of the setting
 	}
 	if s.HighestThreshold > approvals {
 		r.warn(AccessCheck, fmt.Sprintf(raiseApprovals, s.HighestThreshold),

@@ -86,8 +86,9 @@ func (r *Report) newThresholds(x Reshare, changes []diagnosis.Change) {
 			raised = max(raised, c.After.T)
 		}
 	}
-	if x.VersionApprovals > 0 && raised > x.VersionApprovals {
-		r.fail(AccessCheck, fmt.Sprintf(raiseApprovals, raised), "a version with %d approvals gives no client a right under threshold %d", x.VersionApprovals, raised)
+	// The next version will have the approvals of the setting.
+	if approvals := min(x.VersionApprovals, x.AccessApprovals); approvals > 0 && raised > approvals {
+		r.fail(AccessCheck, fmt.Sprintf(raiseApprovals, raised), "a version with %d approvals gives no client a right under threshold %d", approvals, raised)
 	}
 	if len(lowered) > 0 {
 		r.warn("threshold", "if you abort this reshare, refresh at once", "fewer nodes will be enough to decrypt %s", bulk.Keysets(lowered))

@@ -102,3 +102,12 @@ func TestReshareDisablesNothingOnOneMembersWord(t *testing.T) {
 		}
 	}
 }
+
+// After a shrink, the version in force has more approvals than the next one will.
+func TestLoweredApprovalsLimitTheThreshold(t *testing.T) {
+	r := Site{}.newReport()
+	r.newThresholds(Reshare{AccessApprovals: 2, VersionApprovals: 3}, []diagnosis.Change{{Before: admin.KeysetInfo{T: 2}, After: admin.KeysetInfo{T: 3}}})
+	if len(r.Preconditions()) != 1 {
+		t.Errorf("got %+v, want a refusal", r.Findings)
+	}
+}
