@@ -44,6 +44,12 @@ func TestAccessVersions(t *testing.T) {
 		"unconfirmed":           {func(s *admin.AccessStatus) { s.Members[0].State, s.Unconfirmed = admin.AccessNotServing, true }, "serves no client"},
 		"full disk":             {func(s *admin.AccessStatus) { s.Members[0].State, s.Unsaved = admin.AccessNotServing, "no space" }, "cannot be stored"},
 		"an unreadable version": {func(s *admin.AccessStatus) { s.Members[0].Refused = 9 }, "upgrade the node"},
+		"a lowered setting": {func(s *admin.AccessStatus) {
+			s.HighestThreshold = 3
+			for _, n := range s.Members {
+				n.InForce.Approvals = 3
+			}
+		}, "set access_approvals to 3"},
 		"a higher threshold":    {func(s *admin.AccessStatus) { s.HighestThreshold = 3 }, "set access_approvals to 3"},
 		"one approver to spare": {func(s *admin.AccessStatus) { s.Members[3].Counts = false }, ""},
 		"none to spare":         {func(s *admin.AccessStatus) { s.Members[2].Counts, s.Members[3].Counts = false, false }, "no approver to spare"},
