@@ -60,9 +60,10 @@ A new epoch becomes active once every member has approved it, and a pass that be
 leaves objects in the old one. Wait until the proposer's "tae-node keyset rotate" returns or,
 if that had --no-wait, until "tae-node keyset list" shows every new epoch as active.
 
-After a replacement, all members run the command with --exposed-to OLD and --from NEW. It then
-waits until each keyset has an active epoch that OLD never had, and succeeds whether it or
-auto_accept has approved that. It approves nothing but such epochs; on NEW, it proposes them.
+After a replacement, all members run the command with --exposed-to OLD and --from NEW. NEW is
+the newest member, which "tae-node cluster exposure OLD" names. The command waits until each
+keyset has an active epoch that OLD never had. It approves nothing but such epochs, whichever
+member or schedule has proposed them. On NEW, it proposes those that are missing.
 It leaves out a keyset that t other members have deleted.`
 	c.Example = `  tae-node keyset accept orders --from n1 --threshold 2 --members n1,n2,n3,n4 --dir /var/lib/tae
   tae-node keyset accept --all --from n1 --dir /var/lib/tae`
