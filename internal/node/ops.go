@@ -46,8 +46,12 @@ type Readiness struct {
 // the rest of the cluster together with the failed nodes.
 func (n *Node) readyz(w http.ResponseWriter, r *http.Request) {
 	ready := Readiness{Schema: 1, Reasons: []admin.Problem{}}
-	for _, p := range n.Problems() {
-		if p.Local || !r.URL.Query().Has("local") {
+	local, problems := r.URL.Query().Has("local"), n.confirmedProblems
+	if local {
+		problems = n.Problems
+	}
+	for _, p := range problems() {
+		if p.Local || !local {
 			ready.Reasons = append(ready.Reasons, p)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -38,6 +39,33 @@ func (n *Node) Problems() []admin.Problem {
 		}
 	}
 	return problems
+}
+
+// An outage records whether the last probe found problems.
+type outage struct {
+	mu        sync.Mutex
+	confirmed bool
+}
+
+// recheckPause is the time between two looks at an outage that is not yet confirmed.
+const recheckPause = 200 * time.Millisecond
+
+// confirmedProblems is Problems, but asks the other nodes again before it first reports any, for up to
+// completionSpread. Their statuses are seconds old, so two nodes that restart in turn seem to be down together,
+// and a keyset that they have just deleted seems lost.
+// An outage that lasts causes no further delay and no further requests.
+func (n *Node) confirmedProblems() []admin.Problem {
+	n.outage.mu.Lock()
+	defer n.outage.mu.Unlock()
+	for deadline := time.Now().Add(completionSpread); ; time.Sleep(recheckPause) {
+		problems := n.Problems()
+		suspected := len(problems) > 0
+		if !suspected || n.outage.confirmed || !time.Now().Before(deadline) {
+			n.outage.confirmed = suspected
+			return problems
+		}
+		n.monitor.askNow()
+	}
 }
 
 // keysetProblem returns why an epoch makes this node unready, or nil.
@@ -95,7 +123,7 @@ func (n *Node) reachable(k keysets.Status) int {
 	return count
 }
 
-// completionSpread is how much later than this node another member may complete an epoch. Ages are whole seconds.
+// completionSpread is how much later than this node another member may complete an epoch.
 const completionSpread = 3 * time.Second
 
 // otherMembers returns the last responses of the other members of an epoch, and the verdict on each.
@@ -108,10 +136,9 @@ func (n *Node) otherMembers(k keysets.Status) (peers []peer.Report, members serv
 		}
 	}
 	members = serving.Of(k.ServingEpoch(), reports)
-	completed := time.Now().Add(-time.Duration(k.AgeSeconds) * time.Second)
 	for i, m := range members {
-		// Every member has signed a new epoch. That its status from before lacks the epoch shows no fault.
-		outdated := k.AgeSeconds >= 0 && peers[i].Asked.Before(completed.Add(completionSpread))
+		// Every member has signed a new epoch or sharing. That its status from before lacks it shows no fault.
+		outdated := !k.Completed.IsZero() && peers[i].Asked.Before(k.Completed.Add(completionSpread))
 		if outdated && (m.Reason == serving.Missing || m.Reason == serving.Waiting || m.Reason == serving.OtherEpoch) {
 			members[i].Reason = serving.Serves
 		}

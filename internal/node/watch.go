@@ -26,6 +26,21 @@ type monitor struct {
 	mu    sync.Mutex
 	last  map[int]peer.Report       // by place
 	heard map[string]serving.Report // by name; see lastHeard
+	hurry chan struct{}             // closed and replaced by askNow
+}
+
+// askNow ends the pauses between questions that are under way.
+func (m *monitor) askNow() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	close(m.hurry)
+	m.hurry = make(chan struct{})
+}
+
+func (m *monitor) hurried() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.hurry
 }
 
 // run asks the other nodes for their status until ctx ends.
@@ -43,6 +58,7 @@ func (m *monitor) run(ctx context.Context, t peer.Transport) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-m.hurried():
 		case <-time.After(watchEvery): // for nodes that were added
 		}
 	}
@@ -70,6 +86,7 @@ func (m *monitor) watch(ctx context.Context, t peer.Transport, place int) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-m.hurried():
 		case <-ticker.C:
 		}
 	}
