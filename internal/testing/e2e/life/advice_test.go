@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/admin"
@@ -84,36 +85,40 @@ func (l *life) followDoctors() (advised bool) {
 // operators remember what the doctors have said during one step.
 type operators struct {
 	*life
-	seen   map[string]bool // the findings of the last consultation
-	rounds map[string]int  // by finding
+	rounds map[string]int // by finding
 }
 
 func newOperators(l *life) *operators { return &operators{life: l, rounds: map[string]int{}} }
 
-// consult returns the findings of some nodes, or only those that can be remedied. It follows the first
-// that it has seen before: one that passes by itself needs no remedy, and each remedy may end others.
+// consult returns the findings of some nodes, or only those that can be remedied. On each node, it follows
+// the first that a second look still shows: one that passes by itself needs no remedy, and each remedy may end others.
 func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 	command := o.page("install.md", "## Check the installation", "tae-node doctor", "doctor", "doctor --json")
 	var open []error
-	seen := map[string]bool{}
-	followed := false
 	for i, j := range o.together(nodes, command) {
+		node, due := nodes[i], map[string]bool{}
 		for _, f := range o.findings(j) {
 			remedy, found := o.choose(f)
-			if !found && onlyRemediable {
-				continue
+			id := fmt.Sprint(node, f.Check, remedy)
+			if found && o.rounds[id] < maxRounds {
+				due[id] = true
 			}
-			id := fmt.Sprint(nodes[i], f.Check, remedy)
-			seen[id] = true
-			open = append(open, fmt.Errorf("%s, after %d rounds: %s: %s", nodes[i], o.rounds[id], f.Check, f.Describe("; remedy: ")))
-			if found && o.seen[id] && o.rounds[id] < maxRounds && !followed {
+			if found || !onlyRemediable {
+				open = append(open, fmt.Errorf("%s, after %d rounds: %s: %s", node, o.rounds[id], f.Check, f.Describe("; remedy: ")))
+			}
+		}
+		if len(due) == 0 {
+			continue
+		}
+		for _, f := range o.findings(o.try(node, command)) {
+			remedy, _ := o.choose(f)
+			if id := fmt.Sprint(node, f.Check, remedy); due[id] {
 				o.follow(remedy)
 				o.rounds[id]++
-				followed = true
+				break
 			}
 		}
 	}
-	o.seen = seen
 	return errors.Join(open...)
 }
 
@@ -134,10 +139,10 @@ func (l *life) followReports(jobs ...*job) {
 	}
 }
 
-// follow runs a remedy's commands in order. Those after one that waits are its approvals: they are
-// repeated until it returns, since each fails until its request arrives.
+// follow runs a remedy's commands in order. One that waits runs beside the approvals that follow it.
 func (l *life) follow(remedy admin.Remedy) {
 	l.Logf("following the advice: %s", remedy.Advice)
+	defer func() { l.advised = time.Now() }()
 	var waiting []*job
 	var approvals []admin.Command
 	for _, c := range remedy.Commands {
@@ -149,9 +154,10 @@ func (l *life) follow(remedy admin.Remedy) {
 			l.startNodes(c.Node)
 		case c.Waits:
 			waiting = append(waiting, l.begin(c.Node, line))
-		case len(waiting) > 0:
+		case len(waiting) > 0 && strings.HasPrefix(line, "tae-node keyset accept "):
 			approvals = append(approvals, c)
 		default:
+			l.approveUntilDone(waiting, approvals)
 			l.await(adviceHeals, func() error {
 				err := l.try(c.Node, line).err
 				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
@@ -161,18 +167,45 @@ func (l *life) follow(remedy admin.Remedy) {
 			})
 		}
 	}
+	l.approveUntilDone(waiting, approvals)
+}
+
+// approveUntilDone repeats the approvals, since each fails until its request arrives.
+func (l *life) approveUntilDone(waiting []*job, approvals []admin.Command) {
 	for _, j := range waiting {
 		l.await(adviceHeals, func() error {
 			if j.finished() {
 				return nil
 			}
+			asked := l.asked()
 			for _, c := range approvals {
-				l.try(c.Node, localize(c))
+				if slices.Contains(asked, c.Node) {
+					l.try(c.Node, localize(c))
+				}
 			}
-			return fmt.Errorf("the commands do not end: %v", remedy.Commands)
+			return fmt.Errorf("a command does not end, despite %v", approvals)
 		})
 		l.require(adviceHeals, j.err)
 	}
 }
 
 func localize(c admin.Command) string { return strings.ReplaceAll(c.Line, "--dir DIR", "--dir node") }
+
+// either has a node's operator draw between a command of the guide and the same command as a report
+// prints it for that node, if it does.
+func (l *life) either(node, guide string, report *job) string {
+	if l.random.IntN(2) == 0 {
+		return guide
+	}
+	verb := strings.Join(strings.Fields(guide)[:3], " ")
+	for _, f := range l.findings(report) {
+		remedy, _ := l.choose(f)
+		for _, c := range remedy.Commands {
+			if c.Node == node && strings.HasPrefix(c.Line, verb) {
+				l.record(node + " takes the printed command\n")
+				return localize(c)
+			}
+		}
+	}
+	return guide
+}

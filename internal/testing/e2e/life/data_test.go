@@ -38,7 +38,7 @@ func (l *life) giveClusterFile(machines ...string) {
 	l.runAll(machines, fmt.Sprintf("cp ../%s/next.yaml .\n", operator)+l.page(page, heading, "mv next.yaml"))
 }
 
-// accessFile returns the next version, with the clients of the model.
+// accessFile commits and returns the next version, with the clients of the model.
 func (l *life) accessFile() string {
 	l.serial++
 	text := fmt.Sprintf("version: 1\nserial: %d\nclients:\n", l.serial)
@@ -46,7 +46,9 @@ func (l *life) accessFile() string {
 		key := publicKey.FindString(l.run(machine, "cat "+client+".pub"))
 		text += fmt.Sprintf("  %s: {keys: [%s], rights: {%s}}\n", client, key, rights)
 	}
-	add("shop", "shop", "orders*: {encrypt: true, decrypt: true}, tenant-*: {create: true, encrypt: true, decrypt: true}")
+	add("shop", "shop", "orders*: {encrypt: true, decrypt: true}, tenant-*: {encrypt: true, decrypt: true}")
+	add(appClient, appClient, "'*': {encrypt: true, decrypt: true}")
+	add(signUpClient, signUpClient, "tenant-*: {create: true}")
 	add("rotator", "rotator", "'*': {rotate: true}")
 	for _, k := range l.keys {
 		switch {
@@ -57,6 +59,7 @@ func (l *life) accessFile() string {
 			add(k.machine, k.client, "")
 		}
 	}
+	l.Save("repository", "access.yaml", text)
 	return text
 }
 
@@ -64,7 +67,6 @@ func (l *life) accessFile() string {
 // An added node's operator is the second, and may be told that their approval does not count.
 func (l *life) approve() {
 	file := l.accessFile()
-	l.Save("repository", "access.yaml", file)
 	command := l.page("install.md", "### 6. Add an application", "access approve")
 	approveOn := func(node string) {
 		l.Save(node, "access.yaml", file)
@@ -79,7 +81,9 @@ func (l *life) approve() {
 			return
 		}
 	}
-	approveOn(l.founders()[1])
+	for _, node := range l.founders()[1:l.threshold] {
+		approveOn(node)
+	}
 	l.awaitVersion(l.founders()[0], l.serial)
 }
 
@@ -135,29 +139,32 @@ func (l *life) grantObject(args []string) {
 		l.require(commandsWork, errors.New("inspect prints no identity"))
 	}
 	granters := l.founders()
-	for _, node := range granters[len(granters)-2:] {
+	for _, node := range granters[len(granters)-l.threshold:] {
 		l.insist(commandsWork, node, l.page(page, heading, "client grant", "support", client, "orders", nameOf(word), "OBJECT_ID", identity[1]))
 	}
 	l.await(commandsWork, func() error { return l.read(l.keyOf(client).machine, word, 0).err })
 }
 
-// create gives the second of the operators' keysets the other suite.
+func (m *model) thresholdFlag() string { return fmt.Sprint("--threshold ", m.threshold) }
+
 func (l *life) create(args []string) {
-	terms := args[0]
-	if terms == "orders2" {
-		terms += " --suite tae3"
+	word, terms := args[0], l.thresholdFlag()
+	if l.keysets[word].tae3 {
+		terms += " --suite tae3 --modes sealed,layered"
 	}
 	if l.following {
-		l.createByTwo(terms)
+		l.createBySome(word, terms)
 	} else {
-		l.runAll(l.nodes, l.page("install.md", "### 5. Create a keyset", "keyset create", "orders", terms))
+		l.runAll(l.nodes, l.page("install.md", "### 5. Create a keyset", "keyset create", "orders", word, "--threshold 2", terms))
 	}
 	l.write(args)
 }
 
 func (l *life) signUp(args []string) {
-	l.insist(adviceHeals, "shop", "tae-client keyset create "+nameOf(args[0]))
+	l.createKeyset(nameOf(args[0]))
+	l.checkMonitor()
 	l.write(args)
+	l.noteID(args[0])
 }
 
 // inventoryOf returns the name of the inventory that covers a keyset, and of its store.
@@ -199,6 +206,7 @@ func (l *life) list(machine string, words ...string) {
 
 func (l *life) order(args []string) {
 	word := args[0]
+	l.app.leave(nameOf(word))
 	nodes := l.present(word)
 	if l.keysets[word].state == erased {
 		nodes = without(nodes, l.follower(word))
@@ -248,12 +256,13 @@ var inventoryFile = regexp.MustCompile(`--stores \S+`)
 
 // pass runs a rotator's command with each inventory that has a keyset.
 func (l *life) pass(command string) {
+	l.app.forget()
 	for _, pattern := range []string{"orders*", "tenant-*"} {
 		name := strings.TrimRight(pattern, "-*")
 		if !slices.ContainsFunc(l.in(active), func(word string) bool { return inventoryOf(word) == name }) {
 			continue
 		}
-		l.Save("rotator", name+".yaml", fmt.Sprintf("version: 1\nkeyset: %s\nstores: [{name: files, path: ../shop/%s, writers: [shop]}]\n", pattern, name))
+		l.Save("rotator", name+".yaml", fmt.Sprintf("version: 1\nkeyset: %s\nstores: [{name: files, path: ../shop/%s, writers: [shop]}]\ntransient: [%s]\n", pattern, name, appClient))
 		l.insist(commandsWork, "rotator", inventoryFile.ReplaceAllString(command, "--stores "+name+".yaml"))
 	}
 }
@@ -269,14 +278,17 @@ func (l *life) rotateAll([]string) {
 	l.awaitFollower(follower)
 }
 
-// holders returns the nodes that are members of some keyset.
-func (m *model) holders() []string {
-	for _, word := range m.unerased() {
-		if slices.Contains(m.keysets[word].members, m.added) {
-			return m.nodes
-		}
+// holders returns the nodes that are members of some keyset. The added node's operator looks that up.
+func (l *life) holders() []string {
+	if l.added == "" {
+		return l.nodes
 	}
-	return m.founders()
+	status, err := l.status(l.added)
+	l.require(commandsWork, err)
+	if slices.ContainsFunc(status.Keysets, admin.Held) {
+		return l.nodes
+	}
+	return l.founders()
 }
 
 // newEpochs returns once every member serves a new epoch of the keysets that match a quoted pattern.
@@ -285,11 +297,11 @@ func (l *life) newEpochs(pattern string) {
 	var proposed []admin.KeysetInfo
 	out := l.run(proposer, l.page(rotationPage, rotationHeading, "keyset rotate", "orders", pattern+" --json"))
 	l.require(commandsWork, json.Unmarshal([]byte(out), &proposed))
-	accept := l.page(rotationPage, rotationHeading, "keyset accept", "orders", pattern, "--members n1,n2,n3,n4", "--yes")
+	accept := l.page(rotationPage, rotationHeading, "keyset accept", "orders", pattern, "--threshold 2 --members n1,n2,n3,n4", "--yes")
 	l.await(commandsWork, func() error {
 		var pending []string
 		err := l.everyEpoch(l.nodes, func(node string, k admin.KeysetInfo) error {
-			needed := !l.following || node == l.founders()[1] || k.NotAutomatic != ""
+			needed := !l.following || slices.Contains(l.founders()[1:l.threshold], node) || k.NotAutomatic != ""
 			if admin.Pending(k) && needed {
 				pending = append(pending, node)
 			}

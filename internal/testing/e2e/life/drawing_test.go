@@ -22,12 +22,13 @@ func TestDrawnLives(t *testing.T) {
 	drawn := map[string]int{}
 	for seed := range uint64(100) {
 		steps := draw(seed, 20)
-		if again := draw(seed, 20); len(steps) != 22 || !slices.Equal(steps, again) {
-			t.Fatalf("seed %d: got %v and %v, want the same 22 steps", seed, steps, again)
+		if again := draw(seed, 20); slices.Index(steps, "end") != 21 || !slices.Equal(steps, again) {
+			t.Fatalf("seed %d: got %v and %v, want the same 20 steps before the end", seed, steps, again)
 		}
-		if m := modelAfter(t, format(steps)); !m.complete() || len(m.suspended()) > 0 || len(m.owed) > 0 {
+		if m := modelAfter(t, format(steps)); !m.complete() && !m.evictionOpen() || len(m.suspended()) > 0 || len(m.owed) > 0 {
 			t.Errorf("%v: ended with %+v", steps, m)
 		}
+		drawn[string(modelAfter(t, string(steps[0])).suites)]++
 		for i, s := range steps {
 			p, _ := s.parse()
 			drawn[p.name]++
@@ -50,6 +51,9 @@ func TestDrawnLives(t *testing.T) {
 			t.Errorf("%s was drawn %d times, want at least 5", p.name, drawn[p.name])
 		}
 	}
+	if tae1, both := drawn[string(onlyTAE1)], drawn[string(bothSuites)]; tae1 < 15 || tae1 > 40 || both < 15 {
+		t.Errorf("got %d lives with tae1 and %d with both suites, want about 25 of each", tae1, both)
+	}
 	if older := drawn["restore:older"]; older < 40 {
 		t.Errorf("got %d restores from an older backup, want at least 40", older)
 	}
@@ -68,7 +72,10 @@ func TestStepsThatDoNotApply(t *testing.T) {
 		"install:orders stop:n1 stop:n2 yearly restore:n2:fresh":      "install:orders stop:n1",
 		"install:orders restore:n1:older rotate erase:t2:3d":          "install:orders",
 		"install:orders erase:t1:30d replace:n4:lost replace:n3:lost": "install:orders erase:t1:30d replace:n4:lost",
-		"install:orders end write:t1":                                 "install:orders end",
+		"install:orders grow refresh shrink:n1":                       "install:orders",
+		"install:orders:both shrink:n4 grow grow shrink:n4 shrink:n5": "install:orders:both grow shrink:n5",
+		"install:orders:tae3 shrink:n1 add grow grow grow shrink:n1":  "install:orders:tae3 add grow grow shrink:n1",
+		"install:orders end end":                                      "install:orders end",
 	} {
 		if _, taken := rehearse(split(steps)); format(taken) != want {
 			t.Errorf("%s: got %v, want %s", steps, taken, want)

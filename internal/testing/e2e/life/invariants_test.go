@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
@@ -24,8 +27,12 @@ const (
 	deniedIsDenied invariant = "no key reads what the model denies it"
 	deletionsHold  invariant = "every member has each deletion, and completes it"
 	erasedIsGone   invariant = "if a keyset counts as erased, no member has its keys"
-	lateIsHarmless invariant = "a late operator makes no node unready"
 	adviceHeals    invariant = "once all advice was followed, the cluster is healthy"
+
+	// These hold at all times, except in the windows.
+	requestsSucceed invariant = "no read or write of the application fails"
+	signUpsSucceed  invariant = "no sign-up fails"
+	nodesStayReady  invariant = "a node that has become ready stays so"
 
 	cancellationKeeps invariant = "one cancellation keeps every member's keys"
 	ordersAreFollowed invariant = "with order_approvals, the last member follows a destruction"
@@ -43,45 +50,47 @@ func (l *life) require(i invariant, err error) {
 	}
 }
 
+// checkMonitor ends the life if a call has failed beside the steps.
+func (l *life) checkMonitor() {
+	if v := l.monitor.violation(); v != nil {
+		panic(v)
+	}
+}
+
 // catchUpTime is how long the nodes of an idle machine take to learn of each other's changes.
 const catchUpTime = 11 * time.Second
 
-// await polls until a check passes.
+// await polls until a check passes. Each remedy renews its patience, and maxRounds bounds those.
 func (l *life) await(i invariant, check func() error) {
 	deadline := time.Now().Add(*patience)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		if time.Now().After(deadline) && time.Since(l.advised) > *patience {
 			l.require(i, fmt.Errorf("after %v: %w", *patience, err))
 		}
 		time.Sleep(pause)
 	}
 }
 
-// watch reports whether something is seen that need not happen.
-func watch(seen func() bool) bool {
-	for deadline := time.Now().Add(catchUpTime); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
-		if seen() {
-			return true
-		}
-	}
-	return false
-}
-
 // check tests the invariants that apply.
 func (l *life) check() {
 	l.checkKeysets()
 	if l.late != "" && len(l.owed[l.late]) > 0 {
-		l.watchReadiness()
+		time.Sleep(catchUpTime) // the probes must pass when the nodes hear of the order, and no event shows that
 	}
 	if l.complete() {
 		if advised := l.followDoctors(); advised {
 			l.checkKeysets() // the advice may have done harm
 		}
 		l.await(deletionsHold, l.heldDeletions)
+		l.checkDisks(l.in(erased))
+		l.monitor.close(nodeIsDown, signUpClient)
+		for _, node := range l.holders() {
+			l.monitor.close(firstKeyset, node)
+		}
 	}
 }
 
@@ -94,16 +103,19 @@ func (l *life) checkKeysets() {
 	l.await(deniedIsDenied, l.suspensions)
 }
 
+// checkData reads the stored objects with a client that has just started.
 func (l *life) checkData() {
+	c, err := client.Open(l.Ctx, l.clientOptions("shop")...)
+	l.require(dataIsReadable, err)
+	defer c.Close()
 	for _, word := range l.in(active) {
-		for object := range l.keysets[word].objects {
-			l.await(dataIsReadable, func() error {
-				j := l.read("shop", word, object)
-				if want := plaintext(word, object) + "\n"; j.err == nil && string(j.stdout) != want {
-					l.require(dataIsReadable, fmt.Errorf("got the plaintext %q, want %q", j.stdout, want))
-				}
-				return j.err
-			})
+		for i := range l.keysets[word].objects {
+			stored, err := os.ReadFile(filepath.Join(l.Home("shop"), objectFile(word, i)))
+			l.require(dataIsReadable, err)
+			o := object{plaintext: []byte(plaintext(word, i) + "\n"), ciphertext: stored, isFile: true}
+			if err := o.verify(l.Ctx, c.Keyset(nameOf(word))); err != nil {
+				l.require(dataIsReadable, fmt.Errorf("%s: %w", plaintext(word, i), err))
+			}
 		}
 	}
 }
@@ -252,14 +264,6 @@ func (l *life) checkUnerased() {
 func (l *life) confirmErasure(words ...string) *job {
 	l.list("shop", words...)
 	return l.try("shop", l.page("tenants.md", "## Erase tenants", "--expect erased"))
-}
-
-// watchReadiness fails if a node stays unready. One probe may fail on a slow machine.
-func (l *life) watchReadiness() {
-	watch(func() bool {
-		l.await(lateIsHarmless, l.unready)
-		return false
-	})
 }
 
 // unready returns why running nodes fail their probe.

@@ -1,6 +1,7 @@
 package life
 
 import (
+	"crypto/sha256"
 	"flag"
 	"fmt"
 	"maps"
@@ -25,28 +26,29 @@ var (
 )
 
 // fixedSeeds are the drawn lives that always run, each with fixedLength steps.
-var fixedSeeds = []uint64{11}
+var fixedSeeds = []uint64{28}
 
 const fixedLength = 6
 
 // givenLives have each shown a fault, or take steps that the fixed seeds do not.
 var givenLives = map[string]string{
 	"orders by some operators":           "install:orders:following signup:t3 yearly erase:t3:2s dissent:t1:two:keep dissent:t2:one:erase",
-	"eviction beside a suspended tenant": "install:orders disable:t2 replace:n4:stolen enable:t2",
+	"eviction beside a suspended tenant": "install:orders:tae3 disable:t2 replace:n2:stolen enable:t2",
 	"restore from before an erasure":     "install:orders signup:t3 erase:t1:30d backup:n3 cancel:t1 erase:t1:2s erase:t2:2s restore:n3:older",
 	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
 	"restore among newcomers":            "install:orders backup:n2 replace:n4:lost replace:n5:lost replace:n3:lost restore:n2:older",
 	"restore with a purged archive":      "install:orders yearly backup:n1 erase:t1:2s restore:n1:older",
-	"restore from before a rotation":     "install:orders backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
-	"restore during a deletion":          "install:orders erase:t2:30d restore:n3:fresh cancel:t2",
+	"restore from before a rotation":     "install:orders:tae3 backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
+	"restore during a deletion":          "install:tenants:tae3 erase:t2:30d restore:n3:fresh cancel:t2",
 	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
 	"erasure among newcomers":            "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
 	"eviction that ends an erasure":      "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",
-	"rotation beside a suspended tenant": "install:orders disable:t2 yearly enable:t2",
+	"rotation beside a suspended tenant": "install:orders:both disable:t2 yearly enable:t2",
 	"late operator of an erasure":        "install:orders late:n3 erase:t2:30d",
 	"sign-ups on nodes without a keyset": "install:tenants add signup:t3",
 	"revocation on an added node":        "install:orders client:c1:reads add create:orders2 revoke:c1",
 	"object grant of a reused name":      "install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none",
+	"resizing beside a deletion":         "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
 }
 
 // costlyLives are the given lives that wait for .ci/run --full. The others still restore, evict and erase.
@@ -88,6 +90,17 @@ func TestLife(t *testing.T) {
 	}
 }
 
+// TestFailingClientFailsLife is the control of the application.
+func TestFailingClientFailsLife(t *testing.T) {
+	testtier.Long(t)
+	l := newLife(t)
+	l.failEvery = 10
+	_, v := l.live(split("install:orders:tae3 write:t1"))
+	if v == nil || v.invariant != requestsSucceed || !strings.Contains(v.err.Error(), "request 10,") {
+		t.Errorf("got %v, want the tenth request to end the life", v)
+	}
+}
+
 // A tally counts steps by their kind. It is safe for concurrent use.
 type tally struct {
 	mu     sync.Mutex
@@ -115,7 +128,7 @@ func (c *tally) String() string {
 // judge fails unless a life holds, and returns the steps after which it did.
 func judge(t *testing.T, steps []step) (held []step) {
 	t.Logf("-life-steps '%s'", format(steps))
-	done, v := live(t, steps)
+	done, v := newLife(t).live(steps)
 	if v == nil {
 		return steps
 	}
@@ -125,7 +138,7 @@ func judge(t *testing.T, steps []step) (held []step) {
 		shrunk := shrink(failing, func(steps []step) (same bool) {
 			t.Run("shrinking", func(t *testing.T) {
 				t.Logf("-life-steps '%s'", format(steps))
-				_, again := live(t, steps)
+				_, again := newLife(t).live(steps)
 				same = again != nil && again.invariant == v.invariant
 			})
 			return same
@@ -138,8 +151,7 @@ func judge(t *testing.T, steps []step) (held []step) {
 }
 
 // live takes steps, which must all apply, until one breaks an invariant. It returns how many came before that.
-func live(t *testing.T, steps []step) (done int, broken *violation) {
-	l := newLife(t)
+func (l *life) live(steps []step) (done int, broken *violation) {
 	defer l.kill() // so that the logs end with the failure
 	defer func() {
 		switch thrown := recover().(type) {
@@ -152,12 +164,13 @@ func live(t *testing.T, steps []step) (done int, broken *violation) {
 	}()
 	for _, s := range steps {
 		if !l.take(s) {
-			t.Fatalf("%s does not apply", s)
+			l.Fatalf("%s does not apply", s)
 		}
+		l.random = rand.New(rand.NewChaCha8(sha256.Sum256([]byte(format(steps[:done+1])))))
 		began := time.Now()
 		l.record(fmt.Sprintf("== %s\n", s))
 		l.perform(s)
-		t.Logf("%s took %v", s, time.Since(began).Round(100*time.Millisecond))
+		l.Logf("%s took %v", s, time.Since(began).Round(100*time.Millisecond))
 		done++
 	}
 	return done, nil
@@ -167,7 +180,7 @@ func live(t *testing.T, steps []step) (done int, broken *violation) {
 // operator has missed the step, it checks before and after they catch up.
 func (l *life) perform(s step) {
 	p, args := s.parse()
-	p.perform(l, args)
+	l.besideSignUp(p.lasts, func() { p.perform(l, args) })
 	if p.missable && l.late != "" {
 		l.check()
 	}
@@ -178,4 +191,7 @@ func (l *life) perform(s step) {
 		}
 	}
 	l.check()
+	l.admitWalkIn()
+	l.app.useAll(l.inUse())
+	l.checkMonitor()
 }

@@ -11,11 +11,21 @@ import (
 type model struct {
 	nodes   []string
 	named   int                // the highest number in a node's name
-	added   string             // the node that was added, and lacks the keysets from before
+	added   string             // the node that was added, and lacks some keysets from before
 	keysets map[string]*keyset // by their word in a step
-	keys    []*key             // of the clients other than shop and rotator, also the revoked ones
+	keys    []*key             // of the clients that steps have added, also the revoked ones
 
+	suites    suites
 	following bool // the nodes have order_approvals
+	busy      bool // tenants also sign up in the middle of steps
+	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
+	threshold int
+	// resized says what the last step that grew or shrank the cluster has changed.
+	resized struct {
+		newcomer  string
+		threshold bool
+		hadKeys   bool // the node that has left
+	}
 
 	down string // the node that is stopped
 	late string // the node whose operator misses the next step
@@ -23,10 +33,22 @@ type model struct {
 	owed map[string][]string
 	// kept has, by node with an older backup, the keysets whose last order came after that.
 	kept map[string][]string
-	// outdated are the nodes whose older backup precedes an erasure, a rotation or a replacement.
+	// outdated are the nodes whose older backup precedes an erasure, a rotation or a reshare.
 	outdated []string
 	ended    bool
 }
+
+// suites is the set-up with which a life begins.
+type suites string
+
+const (
+	onlyTAE1   suites = "tae1 at 2 of 4"
+	onlyTAE3   suites = "tae3 at 2 of 3"
+	bothSuites suites = "both suites at 2 of 4" // the tenants have tae3
+)
+
+// The fewest and the most nodes of a cluster.
+const minNodes, maxNodes = 3, 5
 
 type keysetState int
 
@@ -39,11 +61,12 @@ const (
 
 type keyset struct {
 	state   keysetState
+	tae3    bool
 	members []string
 	objects int
 	// cancelled is set once a deletion was cancelled.
 	cancelled bool
-	// exposed is set if it awaited deletion when a member was replaced. If that is cancelled, the
+	// exposed is set if it awaited deletion when a member has left. If that is cancelled, the
 	// advised wait for the member's epochs outlasts any life.
 	exposed bool
 }
@@ -144,9 +167,17 @@ func (m *model) mayRead(k *key, word string) bool {
 	return entitled && !k.revoked && m.keysets[word].state == active
 }
 
-func (m *model) install(first string, following bool) {
-	m.following = following
-	for range 4 {
+func (m *model) install(first string, options []string) {
+	m.following, m.busy = slices.Contains(options, "following"), slices.Contains(options, "busy")
+	m.suites, m.threshold = onlyTAE1, 2
+	size := 4
+	switch {
+	case slices.Contains(options, "tae3"):
+		m.suites, size = onlyTAE3, 3
+	case slices.Contains(options, "both"):
+		m.suites = bothSuites
+	}
+	for range size {
 		m.nodes = append(m.nodes, m.nextName())
 	}
 	if first == "orders" {
@@ -163,8 +194,66 @@ func (m *model) nextName() string {
 
 func (m *model) lastName() string { return fmt.Sprint("n", m.named) }
 
+// create gives the second of the operators' keysets tae3 in every set-up.
 func (m *model) create(word string) {
-	m.keysets[word] = &keyset{members: slices.Clone(m.nodes), objects: 1}
+	tae3 := m.suites == onlyTAE3 || m.suites == bothSuites && isTenant(word) || word == "orders2"
+	m.keysets[word] = &keyset{tae3: tae3, members: slices.Clone(m.nodes), objects: 1}
+}
+
+// resharable returns the tae3 keysets.
+func (m *model) resharable() []string {
+	return slices.DeleteFunc(m.unerased(), func(word string) bool { return !m.keysets[word].tae3 })
+}
+
+func (m *model) add() {
+	m.added = m.nextName()
+	m.nodes = append(m.nodes, m.added)
+}
+
+// mayResize reports whether the operators can follow the guide to growing and shrinking.
+func (m *model) mayResize() bool { return m.suites != onlyTAE1 && m.down == "" }
+
+// leavers returns the nodes without which the cluster can do. A tae1 keyset keeps its members.
+func (m *model) leavers() []string {
+	if m.added != "" {
+		return []string{m.added}
+	}
+	return when(m.suites == onlyTAE3 && len(m.nodes) > minNodes, m.nodes)
+}
+
+// grow takes the node that was added, or else a new one.
+func (m *model) grow() {
+	if m.added == "" {
+		m.add()
+	}
+	m.resized.newcomer = m.added
+	if m.suites == onlyTAE3 {
+		m.added = ""
+	}
+	m.reshare()
+}
+
+func (m *model) shrink(leaver string) {
+	m.nodes, m.added = without(m.nodes, leaver), ""
+	delete(m.kept, leaver)
+	m.resized.hadKeys = slices.ContainsFunc(m.in(active), func(word string) bool { return slices.Contains(m.keysets[word].members, leaver) })
+	for _, k := range m.keysets {
+		k.exposed = k.exposed || k.state == awaitsDeletion && slices.Contains(k.members, leaver)
+	}
+	m.reshare()
+}
+
+// reshare gives the tae3 keysets to all nodes: at 2 of 3, 2 of 4 or 3 of 5.
+func (m *model) reshare() {
+	before := m.threshold
+	m.threshold = (len(m.nodes) + 1) / 2
+	m.resized.threshold = m.threshold != before
+	for _, k := range m.keysets {
+		if k.tae3 {
+			k.members = slices.Clone(m.nodes)
+		}
+	}
+	m.outdateBackups()
 }
 
 func (m *model) addClient(client string, readsAll bool) {
@@ -229,8 +318,8 @@ func (m *model) end() {
 	m.create(lastTenant)
 }
 
-// lastTenant signs up at the end of a life.
-const lastTenant = "tlast"
+// lastTenant signs up at the end of a life, and lastClient is added and revoked after that.
+const lastTenant, lastClient = "t9", "c9"
 
 // catchUp returns the orders that the operators of the running nodes owe, which they now give.
 func (m *model) catchUp() map[string][]string {

@@ -21,26 +21,41 @@ func computerOf(node string) string { return "op-" + node }
 func (l *life) initNode(node, page, heading, name string) {
 	l.run(computerOf(node), l.page("install.md", "### 2. Initialize each node", "backup keygen", "NAME", node))
 	l.ops[node] = l.freeAddress()
-	edit := "/^order_approvals/d" // as installed by an earlier release
+	changes := "/^order_approvals/d" // as installed by an earlier release
 	if l.following {
-		edit = "/^order_approvals/{p; s/.*/min_epoch_age: 0s/;}" // no epoch gets a day old
+		changes = "/^order_approvals/{p; s/.*/min_epoch_age: 0s/;}" // no epoch gets a day old
 	}
+	if l.suites == onlyTAE3 {
+		changes += "; /^require_full_checks/d"
+	}
+	l.monitor.open(firstKeyset, node)
 	l.run(node, fmt.Sprintf("cp ../%s/%s.recipient .\n", computerOf(node), node)+
 		l.page(page, heading, "--addr", name+".example.org:7700", l.freeAddress(), name, node, "PRIVATE_IP:9770", l.ops[node])+
-		"sed 's/min_wait: [0-9a-z]*/min_wait: 1s/; "+edit+"' node/node.yaml > edited; cat edited > node/node.yaml\n"+
+		edit("node.yaml", "s/min_wait: [0-9a-z]*/min_wait: 1s/; "+changes)+
 		fmt.Sprintf("cp %s.pub ../%s", node, computerOf(node)))
 }
 
 func (l *life) install([]string) {
+	l.Logf("set-up: %s", l.suites)
 	for _, node := range l.nodes {
 		l.initNode(node, "install.md", "### 2. Initialize each node", "NAME")
 	}
 	l.runAll(l.nodes, l.page("install.md", "### 3. Build the cluster file", "cluster build", "n1.pub n2.pub n3.pub n4.pub", "../n?/n?.pub"))
-	l.runAll(l.nodes, l.page("tenants.md", "## Allow sign-ups", "policy.yaml"))
+	terms := "modes:"
+	if l.suites != onlyTAE1 {
+		terms = "suite: tae3, modes:"
+	}
+	l.runAll(l.nodes, l.page("tenants.md", "## Allow sign-ups", "policy.yaml", "modes:", terms))
 	l.startNodes(l.nodes...)
-	l.initClient("shop", "shop")
-	l.initClient("rotator", "rotator")
+	for _, name := range []string{"shop", "rotator", appClient, signUpClient} {
+		l.initClient(name, name)
+	}
 	l.approve()
+	for _, node := range l.nodes {
+		l.awaitVersion(node, l.serial)
+	}
+	l.registrar = l.openClient(l.clientOptions(signUpClient))
+	l.startApplication()
 	for _, word := range l.in(active) {
 		if isTenant(word) {
 			l.signUp([]string{word})
@@ -107,7 +122,8 @@ func (l *life) restore(args []string) {
 	l.run(node, "rm -r node backups passphrase")
 	l.run(computer, "rm -rf offsite; mv "+backup+" offsite\n"+l.page(page, "## Fetch a backup", "rclone", "NAME", node))
 	restored := l.runAll([]string{computer}, l.page(page, heading, "backup restore", "NAME", node, "--dir", "--json --dir"))
-	if l.named > 4 { // the nodes may have changed since the backup
+	if backup == "older" { // the nodes and the terms may have changed since
+		l.run(computer, "cd root\n"+l.approvalsEdit()+l.termsEdit())
 		l.run(computer, fmt.Sprintf("cp ../%s/node/cluster.yaml root/node", without(l.founders(), node)[0]))
 	}
 	l.run(computer, l.page(page, heading, "tar -C", "NAME", node))
@@ -175,15 +191,25 @@ func (l *life) prepare() (node string) {
 	const page, heading = "operations/membership.md", "## Prepare a new node"
 	node = l.lastName()
 	l.initNode(node, page, heading, "n5")
+	l.run(node, l.approvalsEdit())
 	l.run(node, fmt.Sprintf("cp ../%[1]s/node/cluster.yaml ../%[1]s/node/policy.yaml .\n", l.founders()[0])+l.page(page, heading, "cluster join", "n5", node))
 	l.startNodes(node)
 	return node
 }
 
-func (l *life) addNode([]string) {
+// enlist starts the last node of the model, and has the others list it.
+func (l *life) enlist() {
 	node := l.prepare()
-	l.followReports(l.runAll(l.founders(), fmt.Sprintf("tae-node cluster add ../%s/%[1]s.pub --json --dir node", node))...)
-	l.confirmBackups(node)
+	add := l.page(resizingPage, "## Grow", "cluster add", "n5.pub", fmt.Sprintf("../%s/%[1]s.pub --json", node))
+	l.monitor.open(termsDiffer, signUpClient)
+	l.followReports(l.runAll(without(l.nodes, node), add)...)
+	l.awaitVersion(node, l.serial)
+	l.monitor.close(termsDiffer, signUpClient)
+}
+
+func (l *life) addNode([]string) {
+	l.enlist()
+	l.confirmBackups(l.added)
 	l.giveClusterFile(append(l.keyMachines(), "shop", "rotator")...)
 }
 
@@ -200,17 +226,30 @@ func (l *life) replace(args []string) {
 		l.block([]string{node}, old)
 	}
 	l.confirmBackups(node)
-	names := []string{"n5.pub", fmt.Sprintf("../%s/%[1]s.pub --json", node), "n4", old, "n5", node, "n1", l.founders()[0], "7d", "2s"}
+	names := []string{"n5.pub", fmt.Sprintf("../%s/%[1]s.pub --json", node), "n4", old, "n5", node, "n1", l.founders()[0]}
 	firstPage, firstHeading := "operations/membership.md", "## Replace a lost node"
 	if stolen {
 		firstPage, firstHeading = page, heading
 	}
+	l.monitor.open(nodeIsReplaced, signUpClient)
+	l.monitor.close(nodeIsDown, signUpClient)
 	replaced := l.runAll(l.nodes, l.page(firstPage, firstHeading, "cluster replace", names...))
-	l.runAll(l.holders(), l.page(firstPage, firstHeading, "keyset accept", names...))
+	l.monitor.close(nodeIsReplaced, signUpClient)
+	accept := l.page(firstPage, firstHeading, "keyset accept", names...)
+	l.require(commandsWork, failures(l.each(l.holders(), func(node string) string {
+		return l.either(node, accept, replaced[slices.Index(l.nodes, node)])
+	})))
 	l.followReports(replaced...)
 	if !stolen {
 		l.acknowledge(l.holders()...)
 	}
+	l.endExposure(old)
+}
+
+// endExposure rotates the objects out of the epochs that a former member had, and destroys those.
+func (l *life) endExposure(old string) {
+	const page, heading = "incidents.md", "## A node is stolen"
+	names := []string{"n4", old, "7d", "2s"}
 	l.pass(l.page(page, heading, "rotate --stores"))
 	l.destroy(l.holders(), l.page(page, heading, "keyset destroy", names...))
 	l.followDoctors()
@@ -233,6 +272,8 @@ func (l *life) end([]string) {
 			l.startNodes(node)
 		}
 	}
+	l.await(adviceHeals, l.unready)
+	l.monitor.close(nodeIsDown, signUpClient)
 	l.signUp([]string{lastTenant})
 	l.newEpochs("'" + nameOf(lastTenant) + "*'")
 }

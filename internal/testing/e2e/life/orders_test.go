@@ -15,6 +15,7 @@ import (
 // advice must lead to what the operators agree on afterwards.
 func (l *life) dissent(args []string) {
 	word := args[0]
+	l.app.leave(nameOf(word))
 	members := l.keysets[word].members
 	cancelling := members[len(members)-map[string]int{"one": 1, "two": 2, "three": 3}[args[1]]:]
 	waiting := without(members, cancelling...)
@@ -36,11 +37,13 @@ func (l *life) dissent(args []string) {
 	l.followDoctors()
 }
 
-// createByTwo leaves out the operator of the first member. terms begins with the keyset's name.
-func (l *life) createByTwo(terms string) {
+// createBySome leaves out the operator of the first member. terms has the threshold, and any suite.
+func (l *life) createBySome(name, terms string) {
 	const page, heading = "operations.md", "## Orders by some operators"
-	l.run(l.nodes[1], l.page(page, heading, "keyset create", "invoices", terms))
-	l.insist(commandsWork, l.nodes[2], l.page(page, heading, "keyset accept", "invoices", strings.Fields(terms)[0], "n1,n2,n3,n4", strings.Join(l.nodes, ",")))
+	l.run(l.nodes[1], l.page(page, heading, "keyset create", "invoices", name, "--threshold 2", terms))
+	for _, node := range l.nodes[2 : 1+l.threshold] {
+		l.insist(commandsWork, node, l.page(page, heading, "keyset accept", "invoices", name, "--threshold 2", l.thresholdFlag(), "n1,n2,n3,n4", strings.Join(l.nodes, ",")))
+	}
 }
 
 // follower returns the node whose operator leaves the erasure of some keysets, or of their epochs, to

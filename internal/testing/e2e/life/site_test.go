@@ -5,14 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
@@ -25,7 +28,20 @@ type life struct {
 	processes map[string]*exec.Cmd // the nodes that run
 	ops       map[string]string    // by node, the address of its probes
 	serial    int                  // of the access file
+	ids       map[string]string    // of the keysets, by their words
 	kill      func()               // ends all processes
+	advised   time.Time            // when the last remedy was followed
+	// random makes the choices within a step. It depends only on the steps so far.
+	random *rand.Rand
+
+	// These run beside the steps.
+	background sync.WaitGroup
+	monitor    *monitor
+	probes     map[string]func() // by node, what stops its probe
+	app        *application
+	failEvery  int // for the application
+	registrar  *client.Client
+	walkIns    walkIns
 }
 
 // standIns are for the programs that reach other machines. The test itself starts the nodes.
@@ -37,11 +53,12 @@ ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done
 // newLife keeps its machines, with the nodes' logs, if the test fails.
 func newLife(t *testing.T) *life {
 	l := &life{PageReader: e2e.NewPageReader(t), model: newModel(), processes: map[string]*exec.Cmd{}, ops: map[string]string{}}
+	l.ids, l.probes, l.monitor = map[string]string{}, map[string]func(){}, &monitor{record: l.record}
 	dir, err := os.MkdirTemp("", "tae-life-") // short enough for sockets
 	e2e.OrFatal(t, err)
 	ctx, cancel := context.WithCancel(context.Background()) // each wait has its own deadline
 	l.Dir, l.Ctx, l.Prelude = dir, ctx, standIns
-	l.Env = append(l.Env, "TAE_CONFIG=client.yaml")
+	l.Env = append(l.Env, "TAE_CONFIG=client.yaml", "GOMAXPROCS=1", "GOGC=400") // many small processes share the processors
 	l.Replace = []string{
 		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
 		"/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase", ".example.org", "",
@@ -52,6 +69,7 @@ func newLife(t *testing.T) *life {
 	}
 	l.kill = func() {
 		cancel()
+		l.background.Wait()
 		for _, process := range l.processes {
 			_ = process.Wait() // it was killed
 		}
@@ -113,6 +131,7 @@ func (l *life) begin(machine, script string) *job {
 	var stdout, stderr bytes.Buffer
 	cmd := l.Command(machine, command)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.WaitDelay = 20 * time.Second // a busy machine can take seconds to copy the output
 	e2e.OrFatal(l.T, cmd.Start())
 	began := time.Now()
 	limit := time.AfterFunc(*patience, func() { _ = cmd.Process.Kill() })
@@ -126,14 +145,20 @@ func (l *life) begin(machine, script string) *job {
 		if err != nil {
 			j.err = fmt.Errorf("%s%w", transcript, err)
 		}
-		l.record(fmt.Sprintf("%s, %v, exit code %d: %s", began.Format("15:04:05.000"), time.Since(began).Round(time.Millisecond), j.exitCode, transcript))
+		l.record(fmt.Sprintf("%s, %v, exit code %d: %s", began.Format(clock), time.Since(began).Round(time.Millisecond), j.exitCode, transcript))
 	}()
 	return j
 }
 
+// clock is the format of times in the transcript.
+const clock = "15:04:05.000"
+
 // record appends to the file transcript, which has every command with its output. It is safe for
 // concurrent use.
 func (l *life) record(text string) {
+	if l.Ctx.Err() != nil {
+		return // the end of the life makes everything fail
+	}
 	f, err := os.OpenFile(filepath.Join(l.Dir, "transcript"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return // the life is over
@@ -152,9 +177,14 @@ func (l *life) run(machine, script string) string {
 }
 
 // together runs a script on several machines at once, and returns how each ended.
-func (l *life) together(machines []string, script string) (jobs []*job) {
+func (l *life) together(machines []string, script string) []*job {
+	return l.each(machines, func(string) string { return script })
+}
+
+// each is together with a script for each machine.
+func (l *life) each(machines []string, script func(machine string) string) (jobs []*job) {
 	for _, machine := range machines {
-		jobs = append(jobs, l.begin(machine, script))
+		jobs = append(jobs, l.begin(machine, script(machine)))
 	}
 	for _, j := range jobs {
 		j.wait()
@@ -196,6 +226,7 @@ func (l *life) startNodes(nodes ...string) {
 		cmd := l.Command(node, "exec tae-node run --dir node 2>>log")
 		e2e.OrFatal(l.T, cmd.Start())
 		l.processes[node] = cmd
+		l.probes[node] = l.watchProbe(node)
 	}
 	for _, node := range nodes {
 		l.await(commandsWork, func() error {
@@ -208,6 +239,9 @@ func (l *life) startNodes(nodes ...string) {
 // stopNode does nothing if the node is stopped.
 func (l *life) stopNode(node string) {
 	if process := l.processes[node]; process != nil {
+		l.probes[node]()
+		l.monitor.open(nodeIsDown, signUpClient)
+		l.record(fmt.Sprintf("%s: %s stops\n", time.Now().Format(clock), node))
 		_ = process.Process.Signal(syscall.SIGTERM) // Wait tells if it has crashed
 		delete(l.processes, node)
 		if err := process.Wait(); err != nil {

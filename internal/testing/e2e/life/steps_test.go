@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A step is a procedure's name and its arguments, such as erase:t2:30d.
@@ -73,6 +74,8 @@ type procedure struct {
 	risky bool
 	// missable is set if a late operator can miss it.
 	missable bool
+	// lasts is roughly how long it takes, if a sign-up may get in its way.
+	lasts time.Duration
 	// options returns the arguments with which it applies, each joined by colons.
 	options func(m *model) []string
 	// sequels, if set, returns the options that continue a rare chain of steps, and are then favoured.
@@ -84,16 +87,19 @@ type procedure struct {
 
 var (
 	tenantWords = []string{"t1", "t2", "t3", "t4", "t5"}
-	clientWords = []string{"c1", "c2"}
 	noArguments = []string{""}
 )
 
 var procedures = []procedure{
 	{name: "install", perform: (*life).install,
-		options: func(m *model) []string { return []string{"orders", "tenants", "orders:following", "tenants:following"} },
-		intend:  func(m *model, args []string) { m.install(args[0], len(args) > 1) }},
+		options: func(m *model) []string {
+			options := []string{"orders", "tenants", "orders:tae3", "tenants:tae3", "orders:both"}
+			options = append(options, cross(options, "following")...)
+			return append(options, cross(options, "busy")...)
+		},
+		intend: func(m *model, args []string) { m.install(args[0], args[1:]) }},
 	{name: "client", weight: 3, perform: (*life).addClient,
-		options: func(m *model) []string { return cross(without(clientWords, clients(m)...), "reads", "none") },
+		options: func(m *model) []string { return cross(without(clientWords(m), clients(m)...), "reads", "none") },
 		sequels: func(m *model) []string { return cross(m.grantees(true), "none") },
 		intend:  func(m *model, args []string) { m.addClient(args[0], args[1] == "reads") }},
 	{name: "revoke", weight: 3, perform: (*life).revoke, options: clients,
@@ -129,13 +135,14 @@ var procedures = []procedure{
 		intend:  func(m *model, args []string) { m.order(args[0], active) }},
 	{name: "dissent", weight: 3, perform: (*life).dissent,
 		options: func(m *model) []string {
-			return when(m.down == "", cross(cross(dispensable(m), "one", "two", "three"), "keep", "erase"))
+			some := append([]string{"one", "two"}, when(len(m.founders()) > 3, []string{"three"})...)
+			return when(m.down == "", cross(cross(dispensable(m), some...), "keep", "erase"))
 		},
 		intend: func(m *model, args []string) {
 			m.order(args[0], awaitsDeletion)
 			m.order(args[0], map[string]keysetState{"keep": active, "erase": erased}[args[2]])
 		}},
-	{name: "yearly", weight: 2, risky: true, perform: (*life).rotateAll,
+	{name: "yearly", weight: 2, risky: true, lasts: 3 * time.Second, perform: (*life).rotateAll,
 		options: func(m *model) []string { return when(m.down == "", noArguments) },
 		intend:  func(m *model, args []string) { m.outdateBackups() }},
 	{name: "stop", weight: 2, perform: (*life).stop,
@@ -147,27 +154,35 @@ var procedures = []procedure{
 	{name: "backup", weight: 3, perform: (*life).keepBackup,
 		options: func(m *model) []string { return without(m.founders(), slices.Collect(maps.Keys(m.kept))...) },
 		intend:  func(m *model, args []string) { m.kept[args[0]] = nil }},
-	{name: "restore", weight: 2, risky: true, perform: (*life).restore,
+	{name: "restore", weight: 2, risky: true, lasts: 3 * time.Second, perform: (*life).restore,
 		options: func(m *model) []string {
 			older := slices.DeleteFunc(losable(m), func(node string) bool { _, kept := m.kept[node]; return !kept })
 			return append(cross(older, "older"), cross(losable(m), "fresh")...)
 		},
 		sequels: func(m *model) []string { return cross(m.outdated, "older") },
 		intend:  func(m *model, args []string) { m.restore(args[0], args[1] == "older") }},
-	{name: "add", weight: 1, perform: (*life).addNode,
-		options: func(m *model) []string { return when(m.down == "" && m.added == "", noArguments) },
-		intend: func(m *model, args []string) {
-			m.added = m.nextName()
-			m.nodes = append(m.nodes, m.added)
-		}},
-	{name: "replace", weight: 2, risky: true, perform: (*life).replace,
+	{name: "add", weight: 1, lasts: time.Second, perform: (*life).addNode,
+		options: func(m *model) []string {
+			return when(m.down == "" && m.added == "" && len(m.nodes) < maxNodes, noArguments)
+		},
+		intend: func(m *model, args []string) { m.add() }},
+	{name: "grow", weight: 4, risky: true, lasts: 5 * time.Second, perform: (*life).grow,
+		options: func(m *model) []string { return when(m.mayResize() && m.threshold == 2, noArguments) },
+		intend:  func(m *model, args []string) { m.grow() }},
+	{name: "shrink", weight: 3, risky: true, lasts: 5 * time.Second, perform: (*life).shrink,
+		options: func(m *model) []string { return when(m.mayResize(), m.leavers()) },
+		intend:  func(m *model, args []string) { m.shrink(args[0]) }},
+	{name: "refresh", weight: 1, risky: true, lasts: time.Second, perform: (*life).refresh,
+		options: func(m *model) []string { return when(m.down == "" && len(m.resharable()) > 0, noArguments) },
+		intend:  func(m *model, args []string) { m.outdateBackups() }},
+	{name: "replace", weight: 2, risky: true, lasts: 10 * time.Second, perform: (*life).replace,
 		options: func(m *model) []string { return when(!m.evictionOpen(), cross(losable(m), "lost", "stolen")) },
 		intend:  func(m *model, args []string) { m.replace(args[0]) }},
 	{name: "late", weight: 1, perform: func(*life, []string) {},
 		options: func(m *model) []string { return when(m.complete(), m.founders()) },
 		intend:  func(m *model, args []string) { m.late = args[0] }},
 	{name: "end", perform: (*life).end,
-		options: func(m *model) []string { return noArguments },
+		options: func(m *model) []string { return when(!m.ended, noArguments) },
 		intend:  func(m *model, args []string) { m.end() }},
 }
 
@@ -187,8 +202,12 @@ func cross(firsts []string, seconds ...string) (options []string) {
 	return options
 }
 
+func clientWords(m *model) []string {
+	return append(when(m.ended, []string{lastClient}), "c1", "c2")
+}
+
 func clients(m *model) []string {
-	return slices.DeleteFunc(slices.Clone(clientWords), func(client string) bool { return m.keyOf(client) == nil })
+	return slices.DeleteFunc(clientWords(m), func(client string) bool { return m.keyOf(client) == nil })
 }
 
 func unused(m *model, words ...string) []string {
@@ -212,7 +231,7 @@ func losable(m *model) []string {
 // possible returns the steps of a procedure that apply now.
 func (m *model) possible(p *procedure) (steps []step) {
 	installed := len(m.nodes) > 0
-	if m.ended || installed == (p.name == "install") {
+	if installed == (p.name == "install") {
 		return nil
 	}
 	return p.steps(p.options(m))
@@ -256,13 +275,7 @@ func draw(seed uint64, length int) []step {
 	}
 	delete(omitted, "write") // one procedure must always apply
 
-	steps := []step{"install:orders"}
-	if random.IntN(4) == 0 {
-		steps[0] = "install:tenants"
-	}
-	if random.IntN(2) == 0 {
-		steps[0] += ":following"
-	}
+	steps := []step{drawInstallation(random)}
 	m := newModel()
 	m.take(steps[0])
 	for len(steps) <= length {
@@ -282,7 +295,31 @@ func draw(seed uint64, length int) []step {
 		m.finish(s)
 		steps = append(steps, s)
 	}
-	return append(steps, "end")
+	_, steps = rehearse(append(steps, drawEnd(random, m)...))
+	return steps
+}
+
+// drawInstallation gives three lives in four tae3 keysets from their start.
+func drawInstallation(random *rand.Rand) step {
+	s := step("install:orders")
+	suite := []step{"", ":tae3", ":tae3", ":both"}[random.IntN(4)]
+	if suite != ":both" && random.IntN(4) == 0 {
+		s = "install:tenants"
+	}
+	s += suite
+	for _, option := range []step{":following", ":busy"} {
+		if random.IntN(2) == 0 {
+			s += option
+		}
+	}
+	return s
+}
+
+// drawEnd returns the steps that show that a quiet doctor means a margin: without any one node, reads,
+// writes, a revocation and its replacement work. The last does not apply while doctor warns of an open eviction.
+func drawEnd(random *rand.Rand, m *model) []step {
+	nodes := without(m.nodes, m.added)
+	return split(fmt.Sprintf("end client:%[1]s:reads stop:%[2]s revoke:%[1]s replace:%[2]s:lost", lastClient, nodes[random.IntN(len(nodes))]))
 }
 
 // lots returns a procedure's share of the next draw. Each lot has the steps among which it chooses.
