@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/peer"
 )
@@ -72,7 +73,7 @@ func (m *monitor) watch(ctx context.Context, t peer.Transport, place int) {
 	var skew *float64
 	var s peer.Report
 	for {
-		s = peer.Reprobe(ctx, t, place, m.roster.Name(place), s)
+		s = nextReport(ctx, t, place, m.roster.Name(place), s)
 		if ctx.Err() != nil {
 			return
 		}
@@ -90,6 +91,29 @@ func (m *monitor) watch(ctx context.Context, t peer.Transport, place int) {
 		case <-ticker.C:
 		}
 	}
+}
+
+// A status waits for the arithmetic of the node's ceremonies, which clients' requests do not. A node whose
+// status takes slowStatus is therefore asked for its capabilities too. If it sends only those, it is busy, and its
+// last status counts up to the age of maxBusy.
+const slowStatus, maxBusy = time.Second, 30 * time.Second
+
+// nextReport asks a node for its status, and returns last if the node is only busy.
+func nextReport(ctx context.Context, t peer.Transport, place int, name string, last peer.Report) peer.Report {
+	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
+	defer cancel()
+	responds := make(chan bool, 1)
+	slow := time.AfterFunc(slowStatus, func() {
+		_, err := capability.Ask(ctx, t, place)
+		responds <- err == nil
+	})
+	next := peer.Reprobe(ctx, t, place, name, last)
+	cancel()
+	busy := !slow.Stop() && <-responds && next.Err != nil
+	if busy && last.Status != nil && time.Since(last.Asked) < maxBusy {
+		return last
+	}
+	return next
 }
 
 func (m *monitor) see(peer int, s peer.Report) {
