@@ -114,8 +114,11 @@ func TestIntegrationRotateBucketWithFaults(t *testing.T) {
 	victim.await(t, "range started")
 	victim.kill()
 	survivors[0].await(t, "range done")
+	stopWriter() // its own retries may end before the server is back
 	weed.Kill()
 	weed.Start(t)
+	stopWriter = startBucketWriter(t, weed.Server, k, versions)
+	defer stopWriter()
 	run.succeed(t)
 	stopWriter()
 
