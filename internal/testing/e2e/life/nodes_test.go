@@ -123,12 +123,14 @@ func (l *life) restore(args []string) {
 	l.run(computer, "rm -rf offsite; mv "+backup+" offsite\n"+l.page(page, "## Fetch a backup", "rclone", "NAME", node))
 	restored := l.runAll([]string{computer}, l.page(page, heading, "backup restore", "NAME", node, "--dir", "--json --dir"))
 	if backup == "older" { // the nodes and the terms may have changed since
+		l.monitor.open(backupIsOld, node)
 		l.run(computer, "cd root\n"+l.approvalsEdit()+l.termsEdit())
 		l.run(computer, fmt.Sprintf("cp ../%s/node/cluster.yaml root/node", without(l.founders(), node)[0]))
 	}
 	l.run(computer, l.page(page, heading, "tar -C", "NAME", node))
 	l.followReports(restored...)
 	l.rejoin(node)
+	l.monitor.close(backupIsOld, node)
 	l.acknowledge(node)
 	if backup == "older" { // the confirmation must cover the epochs that it has archived since
 		l.awaitBackup(node)

@@ -22,6 +22,7 @@ const (
 	nodeIsReplaced window = "a node is being replaced"
 	termsDiffer    window = "the nodes have different cluster files or terms"
 	firstKeyset    window = "a node gets its first keyset"
+	backupIsOld    window = "a node learns what its older backup lacks"
 )
 
 // windows has every exception to the invariants of running programs. There is none for reads and
@@ -35,6 +36,7 @@ var windows = map[window]struct {
 	nodeIsReplaced: {signUpsSucceed, "", "spec/tenants.md", "## Creation"},
 	termsDiffer:    {signUpsSucceed, "", "spec/tenants.md", "## Creation"},
 	firstKeyset:    {nodesStayReady, "clients and rights", "spec/access.md", "## Rules"},
+	backupIsOld:    {nodesStayReady, "tae-node keyset repair", "recovery.md", "## One node is lost"},
 }
 
 // A monitor judges the calls that run beside the steps. It is safe for concurrent use.
