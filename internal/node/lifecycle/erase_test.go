@@ -32,6 +32,16 @@ func TestOrderOfDestruction(t *testing.T) {
 	wantActions(t, actions, append(others, old.action(OpDestroy, Deleted), joint.action(OpDestroy, Deleted), active.action(OpDestroy, Deleted))...)
 }
 
+// A restored node has missed a reshare of epoch 1, and then epoch 2. It repairs the later epoch first.
+func TestRepairSupersedesShareOfRetiredEpoch(t *testing.T) {
+	first, second := generated(1, 1), generated(2, 1)
+	_, next := reshare(2, 4, first)
+	second.Version, second.Generation, second.Members = next[0].Version, next[0].Generation, next[0].Members
+	old, repaired, active := complete(first), complete(next[0]), complete(second)
+	wantActions(t, Settle(viewOf(1, old, active)))
+	wantActions(t, Settle(viewOf(1, old, repaired, active)), old.action(OpRemove, Superseded))
+}
+
 func TestMayFollowDestruction(t *testing.T) {
 	for _, by := range [][]int{nil, {2}, {2, 3}} {
 		retired, active := complete(generated(1, 1), by...), complete(generated(2, 1), by...)

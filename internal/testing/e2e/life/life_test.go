@@ -48,6 +48,7 @@ var givenLives = map[string]string{
 	"sign-ups on nodes without a keyset": "install:tenants add signup:t3",
 	"revocation on an added node":        "install:orders client:c1:reads add create:orders2 revoke:c1",
 	"object grant of a reused name":      "install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none",
+	"restore from before a reshare":      "install:tenants:tae3 erase:t2:30d backup:n2 replace:n3:stolen restore:n2:older",
 	"resizing beside a deletion":         "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
 }
 
@@ -55,6 +56,7 @@ var givenLives = map[string]string{
 var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
+	"restore from before a reshare",
 }
 
 func TestLife(t *testing.T) {
