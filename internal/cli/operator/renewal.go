@@ -215,7 +215,11 @@ func CheckRenewed(node string, k admin.KeysetExposure) error {
 	if k.Stage != admin.StageMember && k.Stage != admin.StageNoNewEpoch && k.LastEpoch > 0 {
 		return nil
 	}
-	return &admin.Error{Kind: admin.ErrUsage, Text: fmt.Sprintf("%s: %s; see `tae-node cluster exposure %[1]s`", node, StageText(k))}
+	text := fmt.Sprintf("%s: %s; see `tae-node cluster exposure %[1]s`", node, StageText(k))
+	if k.Step == admin.StepAskElsewhere {
+		text += " on the keyset's oldest member; if that does not list the keyset, it needs no step"
+	}
+	return &admin.Error{Kind: admin.ErrUsage, Text: text}
 }
 
 // StageText explains the stage of a keyset.

@@ -159,7 +159,7 @@ func (l *life) follow(remedy admin.Remedy) {
 		default:
 			l.approveUntilDone(waiting, approvals)
 			l.await(adviceHeals, func() error {
-				err := l.try(c.Node, line).err
+				err := l.failure(l.try(c.Node, line))
 				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
 					return nil // the node was faster than its operator
 				}
@@ -185,7 +185,7 @@ func (l *life) approveUntilDone(waiting []*job, approvals []admin.Command) {
 			}
 			return fmt.Errorf("a command does not end, despite %v", approvals)
 		})
-		l.require(adviceHeals, j.err)
+		l.require(adviceHeals, l.failure(j))
 	}
 }
 

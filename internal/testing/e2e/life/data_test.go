@@ -318,7 +318,7 @@ func (l *life) newEpochs(pattern string) {
 
 // destroy schedules destructions, and waits for their end. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
-	skipped := func(j *job) bool { return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 }
+	skipped := func(j *job) bool { return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 || l.failure(j) == nil }
 	l.await(commandsWork, func() error { return failures(slices.DeleteFunc(l.together(nodes, command), skipped)) })
 	l.await(commandsWork, func() error {
 		return l.everyEpoch(nodes, func(_ string, k admin.KeysetInfo) error {

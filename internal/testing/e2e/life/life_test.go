@@ -32,31 +32,32 @@ const fixedLength = 6
 
 // givenLives have each shown a fault, or take steps that the fixed seeds do not.
 var givenLives = map[string]string{
-	"orders by some operators":           "install:orders:following signup:t3 yearly erase:t3:2s dissent:t1:two:keep dissent:t2:one:erase",
-	"eviction beside a suspended tenant": "install:orders:tae3 disable:t2 replace:n2:stolen enable:t2",
-	"restore from before an erasure":     "install:orders signup:t3 erase:t1:30d backup:n3 cancel:t1 erase:t1:2s erase:t2:2s restore:n3:older",
-	"restore from before an eviction":    "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
-	"restore among newcomers":            "install:orders backup:n2 replace:n4:lost replace:n5:lost replace:n3:lost restore:n2:older",
-	"restore with a purged archive":      "install:orders yearly backup:n1 erase:t1:2s restore:n1:older",
-	"restore from before a rotation":     "install:orders:tae3 backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
-	"restore during a deletion":          "install:tenants:tae3 erase:t2:30d restore:n3:fresh cancel:t2",
-	"eviction after an erasure":          "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
-	"erasure among newcomers":            "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
-	"eviction that ends an erasure":      "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",
-	"rotation beside a suspended tenant": "install:orders:both disable:t2 yearly enable:t2",
-	"late operator of an erasure":        "install:orders late:n3 erase:t2:30d",
-	"sign-ups on nodes without a keyset": "install:tenants add signup:t3",
-	"revocation on an added node":        "install:orders client:c1:reads add create:orders2 revoke:c1",
-	"object grant of a reused name":      "install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none",
-	"restore from before a reshare":      "install:tenants:tae3 erase:t2:30d backup:n2 replace:n3:stolen restore:n2:older",
-	"resizing beside a deletion":         "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
+	"orders by some operators":                  "install:orders:following signup:t3 yearly erase:t3:2s dissent:t1:two:keep dissent:t2:one:erase",
+	"eviction beside a suspended tenant":        "install:orders:tae3 disable:t2 replace:n2:stolen enable:t2",
+	"restore from before an erasure":            "install:orders signup:t3 erase:t1:30d backup:n3 cancel:t1 erase:t1:2s erase:t2:2s restore:n3:older",
+	"restore from before an eviction":           "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
+	"restore among newcomers":                   "install:orders backup:n2 replace:n4:lost replace:n5:lost replace:n3:lost restore:n2:older",
+	"restore with a purged archive":             "install:orders yearly backup:n1 erase:t1:2s restore:n1:older",
+	"restore from before a rotation":            "install:orders:tae3 backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
+	"restore during a deletion":                 "install:tenants:tae3 erase:t2:30d restore:n3:fresh cancel:t2",
+	"eviction after an erasure":                 "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
+	"erasure among newcomers":                   "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
+	"eviction that ends an erasure":             "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",
+	"rotation beside a suspended tenant":        "install:orders:both disable:t2 yearly enable:t2",
+	"late operator of an erasure":               "install:orders late:n3 erase:t2:30d",
+	"sign-ups on nodes without a keyset":        "install:tenants add signup:t3",
+	"revocation on an added node":               "install:orders client:c1:reads add create:orders2 revoke:c1",
+	"object grant of a reused name":             "install:orders client:c1:none grant:c1:t1 revoke:c1 client:c1:none",
+	"restore from before a reshare":             "install:tenants:tae3 erase:t2:30d backup:n2 replace:n3:stolen restore:n2:older",
+	"removal of a node that a keyset never had": "install:tenants:tae3 refresh grow add signup:t3 shrink:n5",
+	"resizing beside a deletion":                "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
 }
 
 // costlyLives are the given lives that wait for .ci/run --full. The others still restore, evict and erase.
 var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
-	"restore from before a reshare",
+	"restore from before a reshare", "removal of a node that a keyset never had",
 }
 
 func TestLife(t *testing.T) {

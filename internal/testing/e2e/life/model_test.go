@@ -15,6 +15,9 @@ type model struct {
 	keysets map[string]*keyset // by their word in a step
 	keys    []*key             // of the clients that steps have added, also the revoked ones
 
+	// strangers are the removed nodes that some keyset never had as a member.
+	strangers []string
+
 	suites    suites
 	following bool // the nodes have order_approvals
 	busy      bool // tenants also sign up in the middle of steps
@@ -234,6 +237,9 @@ func (m *model) grow() {
 }
 
 func (m *model) shrink(leaver string) {
+	if leaver == m.added {
+		m.strangers = append(m.strangers, leaver)
+	}
 	m.nodes, m.added = without(m.nodes, leaver), ""
 	delete(m.kept, leaver)
 	m.resized.hadKeys = slices.ContainsFunc(m.in(active), func(word string) bool { return slices.Contains(m.keysets[word].members, leaver) })

@@ -3,6 +3,7 @@ package life
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -113,6 +114,23 @@ func (l *life) shrink(args []string) {
 		l.endExposure(leaver)
 	}
 	l.finishResizing()
+}
+
+var cannotTell = regexp.MustCompile(`^keyset .*: (n\d+): this node has not recorded every change of members; .* it needs no step$`)
+
+// failure returns the error of a command, unless the guide announces it: a node that joined a keyset late
+// cannot tell that a removed node never had it.
+func (m *model) failure(j *job) error {
+	if j.exitCode != exit.Partial {
+		return j.err
+	}
+	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
+	for line := range strings.SplitSeq(failed, "\n") {
+		if match := cannotTell.FindStringSubmatch(line); match == nil || !slices.Contains(m.strangers, match[1]) {
+			return j.err
+		}
+	}
+	return nil
 }
 
 func (l *life) refresh([]string) {
