@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -93,11 +94,12 @@ func (l *life) shrink(args []string) {
 		return failed, failures(jobs)
 	}
 	failed, err := remove(l.nodes)
-	l.stopNode(leaver)
 	if err != nil && l.walkIns.waiting != "" {
+		l.await(commandsWork, l.unfinishedSignUp)
 		_, err = remove(failed)
 	}
 	l.require(commandsWork, err)
+	l.stopNode(leaver)
 	l.monitor.close(termsDiffer, signUpClient)
 	l.monitor.close(nodeIsDown, signUpClient)
 	if l.resized.threshold {
@@ -114,6 +116,15 @@ func (l *life) shrink(args []string) {
 		l.endExposure(leaver)
 	}
 	l.finishResizing()
+}
+
+func (l *life) unfinishedSignUp() error {
+	return l.everyEpoch(l.nodes, func(_ string, k admin.KeysetInfo) error {
+		if k.Name == l.walkIns.waiting && k.Kind != keystate.Active {
+			return errors.New("it is not active")
+		}
+		return nil
+	})
 }
 
 var cannotTell = regexp.MustCompile(`^keyset .*: (n\d+): this node has not recorded every change of members; .* it needs no step$`)
