@@ -59,7 +59,7 @@ func destroyCommand() *cobra.Command {
 		Use:   "destroy {NAME | PATTERN} {--epoch N | --before N | --exposed-to NODE} --after DURATION --dir DIR",
 		Short: "Destroy this node's keys of a retired epoch after a wait",
 		Long: `Without --after, this destroys keys at once. Objects that are still in the epoch are lost
-once fewer than t nodes hold or archive its keys.
+once fewer than t nodes hold or archive its keys. With destroy.min_wait, that requires --now.
 
 With --after, the node closes the epoch now, and destroys its keys if no member sees it used
 during the wait. An attempt to decrypt stops the destruction until you schedule it again, and
