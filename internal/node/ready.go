@@ -51,13 +51,13 @@ type outage struct {
 const recheckPause = 200 * time.Millisecond
 
 // confirmedProblems is Problems, but asks the other nodes again before it first reports any, for up to
-// completionSpread. Their statuses are seconds old, so two nodes that restart in turn seem to be down together,
+// serving.CompletionSpread. Their statuses are seconds old, so two nodes that restart in turn seem to be down together,
 // and a keyset that they have just deleted seems lost.
 // An outage that lasts causes no further delay and no further requests.
 func (n *Node) confirmedProblems() []admin.Problem {
 	n.outage.mu.Lock()
 	defer n.outage.mu.Unlock()
-	for deadline := time.Now().Add(completionSpread); ; time.Sleep(recheckPause) {
+	for deadline := time.Now().Add(serving.CompletionSpread); ; time.Sleep(recheckPause) {
 		problems := n.Problems()
 		suspected := len(problems) > 0
 		if !suspected || n.outage.confirmed || !time.Now().Before(deadline) {
@@ -123,9 +123,6 @@ func (n *Node) reachable(k keysets.Status) int {
 	return count
 }
 
-// completionSpread is how much later than this node another member may complete an epoch.
-const completionSpread = 3 * time.Second
-
 // otherMembers returns the last responses of the other members of an epoch, and the verdict on each.
 func (n *Node) otherMembers(k keysets.Status) (peers []peer.Report, members serving.Members) {
 	var reports []serving.Report
@@ -137,9 +134,7 @@ func (n *Node) otherMembers(k keysets.Status) (peers []peer.Report, members serv
 	}
 	members = serving.Of(k.ServingEpoch(), reports)
 	for i, m := range members {
-		// Every member has signed a new epoch or sharing. That its status from before lacks it shows no fault.
-		outdated := !k.Completed.IsZero() && peers[i].Asked.Before(k.Completed.Add(completionSpread))
-		if outdated && (m.Reason == serving.Missing || m.Reason == serving.Waiting || m.Reason == serving.OtherEpoch) {
+		if m.Outdated(peers[i].Asked, k.Completed) {
 			members[i].Reason = serving.Serves
 		}
 	}
