@@ -56,8 +56,16 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if !order.Cancel {
 		printWarning(c, e.JointExposure())
 	}
+	deleted, err := operator.AskMissedDeletions(c.Context(), s.dir, s.keysets)
+	if err != nil {
+		return err
+	}
 	var targets []destroyTarget
 	for _, k := range e.Keysets {
+		if operator.EndsByDeletion(k, deleted) {
+			cli.Warnf(c.ErrOrStderr(), "left out %s, which other members have deleted, and whose deletion is scheduled here; `tae-node doctor` says if anything prevents that", k.Name)
+			continue
+		}
 		targets = append(targets, destroyTarget{name: k.Name, epochs: k.Retired, use: k.EpochUse, silent: k.Silent, unfinished: operator.CheckRenewed(e.Node, k)})
 	}
 	open := func(t destroyTarget) bool { return len(t.epochs) > 0 || t.unfinished != nil }

@@ -24,6 +24,12 @@ func missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) map[stri
 	return diagnosis.New(&admin.NodeStatus{Keysets: own}, false, others).MissedDeletions()
 }
 
+// EndsByDeletion reports whether an exposed keyset can get no new epoch, since it is among the missed
+// deletions, and needs none, since this node's operator has ordered its deletion too.
+func EndsByDeletion(k admin.KeysetExposure, deleted map[string]admin.KeysetInfo) bool {
+	return k.Stage == admin.StageNoNewEpoch && deleted[k.Name].Deletion != nil
+}
+
 // OwnKeysets returns the keysets whose keys the node has or has lost, without the deleted ones.
 func OwnKeysets(own []admin.KeysetInfo, deleted map[string]admin.KeysetInfo) []string {
 	return admin.Names(own, func(k admin.KeysetInfo) bool {

@@ -3,6 +3,7 @@ package operator
 import (
 	"testing"
 
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/memberstates"
 )
 
@@ -19,4 +20,21 @@ func TestMemberStates(t *testing.T) {
 			t.Errorf("%v: got %v to repair, %v to rotate and %d left out", c, repaired, rotated, len(deleted))
 		}
 	})
+}
+
+func TestEndsByDeletion(t *testing.T) {
+	deleted := map[string]admin.KeysetInfo{"ordered": {Deletion: new(admin.Destruction)}, "missed": {}}
+	for _, c := range []struct {
+		keyset admin.KeysetExposure
+		want   bool
+	}{
+		{admin.KeysetExposure{Name: "ordered", Stage: admin.StageNoNewEpoch}, true},
+		{admin.KeysetExposure{Name: "ordered", Stage: admin.StageHeld}, false},
+		{admin.KeysetExposure{Name: "missed", Stage: admin.StageNoNewEpoch}, false},
+		{admin.KeysetExposure{Name: "live", Stage: admin.StageNoNewEpoch}, false},
+	} {
+		if got := EndsByDeletion(c.keyset, deleted); got != c.want {
+			t.Errorf("%s at stage %s: got %v", c.keyset.Name, c.keyset.Stage, got)
+		}
+	}
 }
