@@ -216,7 +216,8 @@ func TestSetupRepeats(t *testing.T) {
 	}
 	all.Wait()
 
-	t.Log("the client notices one wrong address")
+	t.Log("the client notices one wrong address, unless the other nodes may correct it")
+	s.Shell("app", "sed -i /^follow:/d client.yaml; echo follow: false >> client.yaml")
 	s.Shell("app", fmt.Sprintf("cp cluster.yaml right; sed -i s,tcp/%d,tcp/%d, cluster.yaml", ports[0], unused))
 	s.expect("app", " --wait 0s", 10, "\n  n1: ")
 	s.Shell("app", "mv right cluster.yaml")
