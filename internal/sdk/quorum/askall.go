@@ -40,6 +40,7 @@ func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int,
 		results[i] = Result{Place: places[i], Err: context.DeadlineExceeded}
 	}
 	var late <-chan time.Time
+	shrunk := 0
 	for range n {
 		select {
 		case <-ctx.Done():
@@ -58,15 +59,20 @@ func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int,
 			if enough {
 				return results
 			}
-			// A silent node may be the one that was replaced, and must not hold up a keyset that was created again, or has shrunk.
+			// A silent node may be the one that was replaced, and must not hold up a keyset that was created again.
 			_, conflict := errors.AsType[*knownkeysets.ConflictError](e.err)
-			_, shrunk := errors.AsType[*nodelist.ThresholdError](e.err)
-			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || conflict || shrunk {
-				if need--; need == 0 {
-					timer := time.NewTimer(Grace)
-					defer timer.Stop()
-					late = timer.C
-				}
+			graceBegins := false
+			if e.err == nil || errors.Is(e.err, nodelist.ErrOutdated) || conflict {
+				need--
+				graceBegins = need == 0
+			}
+			// Nor one that has shrunk. Fewer nodes than the minimum could make that up, to cut off the honest ones.
+			if low, ok := errors.AsType[*nodelist.ThresholdError](e.err); ok {
+				shrunk++
+				graceBegins = shrunk == low.Minimum
+			}
+			if graceBegins && late == nil {
+				late = time.After(Grace)
 			}
 		}
 	}
