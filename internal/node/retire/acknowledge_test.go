@@ -31,9 +31,9 @@ func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
 	s.holding.Terms.Epoch = holds + 1
 	for epoch := uint16(1); epoch <= holds; epoch++ {
 		s.holding.Retired[epoch] = keysets.Retired{Closed: true}
-		k.schedules.set(target{keyset, epoch}, &schedule{Hold: holdRestored, After: time.Hour})
+		k.schedules.set(target{keyset, epoch}, &schedule{Hold: holdFor(holdRestored), After: time.Hour})
 	}
-	k.schedules.set(target{keyset, withoutWait}, &schedule{Hold: holdRestored})
+	k.schedules.set(target{keyset, withoutWait}, &schedule{Hold: holdFor(holdRestored)})
 
 	var group sync.WaitGroup
 	var errs [holds + 1]error
@@ -46,7 +46,7 @@ func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
 	for len(k.releases) < holds {
 		runtime.Gosched()
 	}
-	k.schedules.set(target{keyset, cancelled}, &schedule{Hold: "cancelled"})
+	k.schedules.set(target{keyset, cancelled}, &schedule{Hold: holdFor("cancelled")})
 	k.acting.Unlock()
 	group.Wait()
 
@@ -60,9 +60,9 @@ func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
 		case withoutWait:
 			ok = errs[epoch] == nil && got == nil
 		case cancelled:
-			ok = errs[epoch] != nil && got.Hold == "cancelled"
+			ok = errs[epoch] != nil && got.Hold.reason == "cancelled"
 		default:
-			ok = errs[epoch] == nil && got.Hold == "" && got.After == time.Hour
+			ok = errs[epoch] == nil && !got.held() && got.After == time.Hour
 		}
 		if !ok {
 			t.Errorf("epoch %d: %+v, %v", epoch, got, errs[epoch])

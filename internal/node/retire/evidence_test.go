@@ -26,7 +26,7 @@ func TestFrozenEvidence(t *testing.T) {
 	if got, _ := json.Marshal(e); !bytes.Equal(got, frozen) {
 		t.Errorf("got %s", got)
 	}
-	for epoch, want := range map[uint16]objections{1: {"hard links", "held epoch 2"}, 2: {"", "misspelt"}, 3: {"lost 19 objects", "held epoch 2"}} {
+	for epoch, want := range map[uint16]struct{ Doubt, Stop string }{1: {"hard links", "held epoch 2"}, 2: {"", "misspelt"}, 3: {"lost 19 objects", "held epoch 2"}} {
 		got := e.against(target{frozenKeyset, epoch})
 		if (got.Doubt == "") != (want.Doubt == "") || !strings.Contains(got.Doubt, want.Doubt) || !strings.Contains(got.Stop, want.Stop) {
 			t.Errorf("epoch %d: %+v", epoch, got)

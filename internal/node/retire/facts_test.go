@@ -84,7 +84,7 @@ func (s *scene) Destroy(_ string, _ uint16, how keysets.Destruction) (admin.Keys
 func (s *scene) start() bool {
 	s.k.scheduleUnattended(s.t.Context(), s.k.poller(), s.Holdings())
 	wait := s.k.schedules.get(s.target)
-	return wait != nil && wait.Hold == ""
+	return wait != nil && !wait.held()
 }
 
 func (s *scene) review() { s.k.review(s.t.Context(), s.k.poller()) }
@@ -110,7 +110,9 @@ func inScene(t *testing.T, name string, test func(*scene)) {
 func TestEveryFactIsGathered(t *testing.T) {
 	const start, wait, end, archive = 1, 2, 4, 8
 	hold := func(epoch uint16) func(*scene) {
-		return func(s *scene) { s.k.schedules.set(target{s.target.keyset, epoch}, &schedule{Hold: "cancelled"}) }
+		return func(s *scene) {
+			s.k.schedules.set(target{s.target.keyset, epoch}, &schedule{Hold: holdFor("cancelled")})
+		}
 	}
 	own := func(e evidence) func(*scene) {
 		return func(s *scene) { s.k.evidence.change(s.target.keyset, func(old *evidence) { *old = e }) }
@@ -184,7 +186,7 @@ func TestEveryFactIsGathered(t *testing.T) {
 // A review stops earlier at a hold, so it does not show that the last look would too.
 func TestLastLookSeesAHold(t *testing.T) {
 	s := newScene(t)
-	if got := s.k.lastLook(s.target, nil, &schedule{Hold: "read", ended: time.Now()}); len(got) != 1 {
+	if got := s.k.lastLook(s.target, nil, &schedule{Hold: holdFor("read"), ended: time.Now()}); len(got) != 1 {
 		t.Errorf("got %v, want the hold", got)
 	}
 }

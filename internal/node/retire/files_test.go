@@ -94,9 +94,23 @@ func TestFrozenHolds(t *testing.T) {
 		"schedules.tae was missing or damaged":                                   false,
 		"":                                                                       false,
 	} {
-		if got := (&schedule{Hold: hold}).precautionary(); got != want {
+		if got := (&schedule{Hold: holdFor(hold)}).precautionary(); got != want {
 			t.Errorf("%q: got %v, want %v", hold, got, want)
 		}
+	}
+}
+
+// A later release may store a reason that this one does not know.
+func TestUnknownHoldStopsErasure(t *testing.T) {
+	const stored = `{"after_ns":1,"hold":"a reason of a \u003clater\u003e release","running_ns":0}`
+	var s schedule
+	must(t, json.Unmarshal([]byte(stored), &s))
+	if got, _ := json.Marshal(s); string(got) != stored {
+		t.Errorf("got %s, want %s", got, stored)
+	}
+	s.ended = time.Now()
+	if found := openFrozen(t).lastLook(target{frozenKeyset, 9}, nil, &s); !s.held() || s.precautionary() || len(found) != 1 {
+		t.Errorf("got %+v with the obstacles %v, want a hold that no acknowledgement ends", s.Hold, found)
 	}
 }
 

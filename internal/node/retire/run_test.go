@@ -48,8 +48,8 @@ func TestIntervalGrowsWithThePolls(t *testing.T) {
 		"many":                {5000, schedule{After: month}, 400 * time.Second},
 		"very many":           {10000, schedule{After: month}, longestInterval},
 		"many short waits":    {5000, schedule{After: 8 * time.Second}, time.Second},
-		"precautionary holds": {5000, schedule{Hold: holdRestored}, 400 * time.Second},
-		"other holds":         {5000, schedule{After: 8 * time.Second, Hold: "cancelled"}, maxInterval},
+		"precautionary holds": {5000, schedule{Hold: holdFor(holdRestored)}, 400 * time.Second},
+		"other holds":         {5000, schedule{After: 8 * time.Second, Hold: holdFor("cancelled")}, maxInterval},
 	} {
 		setSchedules(k, tc.count, tc.s)
 		if got := k.interval(); got != tc.want {
@@ -78,7 +78,7 @@ func TestBetweenReviewsOnlyChangesAreStored(t *testing.T) {
 			_, noRecord := fsys.ReadFile(record)
 			return noSchedules == nil, noRecord == nil
 		}
-		setSchedules(k, 1, schedule{Hold: "cancelled"})
+		setSchedules(k, 1, schedule{Hold: holdFor("cancelled")})
 		k.Usage.NoteChecks(frozenKeyset, 1, "app", 0, 1)
 		if schedules, records := written(); !schedules || !records {
 			t.Errorf("after changes: schedules %v, usage %v", schedules, records)
