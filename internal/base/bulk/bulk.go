@@ -81,7 +81,6 @@ type Note struct{ Keyset, Text string }
 
 var (
 	// The doctor's check "keyset files" names the keyset only in a command.
-	subject     = lazyregexp.New(`(?:keyset files: .*keyset repair|keyset|spot check) "?([\w.-]+)`)
 	placeholder = lazyregexp.New(`keyset files|(keyset )?"?NAME"?`)
 
 	keysetID = lazyregexp.New(`\b[0-9a-f]{32}\b`)
@@ -150,20 +149,10 @@ func condense(notes []Note, listing string, formOf func(Note) string, maxAlone i
 	return texts
 }
 
-// Notes takes each text to be about the first keyset that it names, as in "keyset orders".
-func Notes(texts []string) []Note {
-	notes := make([]Note, len(texts))
-	for i, text := range texts {
-		notes[i].Text = text
-		if match := subject().FindStringSubmatch(text); match != nil {
-			notes[i].Keyset = match[1]
-		}
-	}
-	return notes
+// About returns the note "keyset NAME: text".
+func About(keyset, text string) Note {
+	return Note{Keyset: keyset, Text: "keyset " + keyset + ": " + text}
 }
-
-// Lines is Group for the Notes of texts.
-func Lines(texts []string, listing string) []string { return Group(Notes(texts), listing) }
 
 const progressEvery = 10 * time.Second
 

@@ -113,7 +113,7 @@ func TestPromptShowsEveryChangeThatDiffers(t *testing.T) {
 	}
 }
 
-func TestLinesGroupsDespiteIDsAndTimes(t *testing.T) {
+func TestGroupJoinsDespiteIDsAndTimes(t *testing.T) {
 	const each = "each of 21 keysets (t00, t01, t02, ...)"
 	// @ is the name, % the ID and # a number below 60.
 	for form, want := range map[string]string{
@@ -125,45 +125,43 @@ func TestLinesGroupsDespiteIDsAndTimes(t *testing.T) {
 		"keyset @: compare certificate 0123456789abcd# with others": each + ": compare certificate DIGEST with others",
 		"spot check @: the members agree":                           "spot check " + each + ": the members agree",
 	} {
-		texts := []string{""}
+		notes := []Note{{}}
 		for i, n := range tenants(Many+1, form) {
-			texts = append(texts, strings.NewReplacer("%", fmt.Sprintf("%032x", i), "#", fmt.Sprint(10+i)).Replace(n.Text))
+			n.Text = strings.NewReplacer("%", fmt.Sprintf("%032x", i), "#", fmt.Sprint(10+i)).Replace(n.Text)
+			notes = append(notes, n)
 		}
-		if got := Lines(texts, ""); !slices.Equal(got, []string{want}) {
+		if got := Group(notes, ""); !slices.Equal(got, []string{want}) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if got := Lines(texts[:Many+1], "see --json"); !slices.Equal(got, texts[1:Many+1]) {
+		if got := Group(notes[:Many+1], "see --json"); !slices.EqualFunc(got, notes[1:Many+1], func(text string, n Note) bool { return text == n.Text }) {
 			t.Errorf("%d keysets: %q", Many, got)
 		}
 	}
 }
 
-func TestLinesGroupsNamesThatLookLikeIDs(t *testing.T) {
+func TestGroupJoinsNamesThatLookLikeIDs(t *testing.T) {
 	for _, pattern := range []string{"%032x", "tenant-%032x"} {
-		var names, texts []string
+		var names []string
+		var notes []Note
 		for i := range Many + 1 {
 			names = append(names, fmt.Sprintf(pattern, i))
-			texts = append(texts, fmt.Sprintf("keyset %s: damaged: keysets/%032x-1-1.keys", names[i], 1000+i))
+			notes = append(notes, About(names[i], fmt.Sprintf("damaged: keysets/%032x-1-1.keys", 1000+i)))
 		}
-		if got := Lines(texts, ""); !slices.Equal(got, []string{"each of " + Names(names) + ": damaged: keysets/ID-1-1.keys"}) {
+		if got := Group(notes, ""); !slices.Equal(got, []string{"each of " + Names(names) + ": damaged: keysets/ID-1-1.keys"}) {
 			t.Errorf("got %q", got)
 		}
 	}
 }
 
-func TestLinesKeepsTheNoteOfANameThatIsPartOfItsText(t *testing.T) {
+func TestGroupKeepsTheNoteOfANameThatIsPartOfItsText(t *testing.T) {
 	const form = "keyset @: this node has epoch 1; run `tae-node keyset repair @`"
-	var texts []string
-	for _, n := range tenants(Many+1, form) {
-		texts = append(texts, n.Text)
-	}
-	texts = append(texts, strings.ReplaceAll(form, "@", "t1")) // beside t10
+	notes := append(tenants(Many+1, form), Note{Keyset: "t1", Text: strings.ReplaceAll(form, "@", "t1")}) // beside t10
 	want := []string{"each of 22 keysets (t00, t01, t02, ...): this node has epoch 1; run `tae-node keyset repair NAME`"}
 	for _, name := range []string{"a", "1", "keyset", "node", "repair"} {
 		own := strings.ReplaceAll(form, "@", name)
-		texts, want = append(texts, own), append(want, own)
+		notes, want = append(notes, Note{Keyset: name, Text: own}), append(want, own)
 	}
-	if got := Lines(texts, ""); !slices.Equal(got, want) {
+	if got := Group(notes, ""); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

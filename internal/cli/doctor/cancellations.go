@@ -22,7 +22,7 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 	}
 	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
 	again.Commands = r.site.on(d.CancelledBy, slices.Concat(order, []string{"--after", units.FormatDuration(wait)})...)
-	r.warn("keyset "+k.Name, "agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
+	r.keyset(k.Name).warn("agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
 		what, strings.Join(d.CancelledBy, " and "))
 	r.offerHere(admin.Undoes, "to keep the keys", append(order, "--cancel")...)
 	r.offer(afterPass(again))
@@ -32,7 +32,7 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 func (r *Report) partlyDeleted() {
 	deleters := r.Diagnosis.PartlyDeleted()
 	for _, name := range slices.Sorted(maps.Keys(deleters)) {
-		r.warn("keyset "+name, "ask the other operators whether it is still needed; "+admin.PartlyDeletedAdvice,
+		r.keyset(name).warn("ask the other operators whether it is still needed; "+admin.PartlyDeletedAdvice,
 			"deleted only on %s; it gets no new epoch, and keeps its other members from being replaced", strings.Join(deleters[name], ", "))
 	}
 }

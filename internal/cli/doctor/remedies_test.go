@@ -36,7 +36,7 @@ func TestTextGroupsManyKeysets(t *testing.T) {
 	for i := range tenants {
 		name := fmt.Sprintf("t%02d", i)
 		others[0].Keysets = append(others[0].Keysets, admin.KeysetState{Name: name})
-		r.fail("keyset "+name, "see below", "keysets/%032x-1-1.keys: missing", i)
+		r.keyset(name).fail("see below", "keysets/%032x-1-1.keys: missing", i)
 		r.compare(nil, others)
 		r.offer(r.repair(name))
 		r.retirement("/d", &admin.KeysetInfo{Name: name, Kind: keystate.Active, Disabled: true})

@@ -59,11 +59,8 @@ func (s Site) BeforeReshare(x Reshare) *Report {
 
 // ReshareWarnings returns the findings of BeforeReshare as text. Unlike Text, it does not refer to doctor, which lacks them.
 func (r *Report) ReshareWarnings() []string {
-	var texts []string
-	for _, f := range r.Findings {
-		texts = append(texts, "warning: "+f.Check+": "+f.Describe("; "))
-	}
-	return bulk.Lines(texts, "with --json, the proposer's command prints one finding for each keyset, with its commands")
+	notes := r.notes(func(f Finding) string { return "warning: " + f.Check + ": " + f.Describe("; ") })
+	return bulk.Group(notes, "with --json, the proposer's command prints one finding for each keyset, with its commands")
 }
 
 // Preconditions returns the steps that must precede a reshare.
@@ -126,10 +123,10 @@ func (r *Report) reshareOrders(x Reshare) {
 		}
 		switch {
 		case c.WeakensSuspension() && c.SuspensionInDoubt():
-			r.warn("keyset "+name, askAboutSuspension, "%s", weakening(c))
+			r.keyset(name).warn(askAboutSuspension, "%s", weakening(c))
 		case c.WeakensSuspension():
 			remedy := r.site.suspension(onceComplete, c, epochs)
-			r.warn("keyset "+name, remedy.Advice, "%s", weakening(c))
+			r.keyset(name).warn(remedy.Advice, "%s", weakening(c))
 			r.offer(remedy)
 			continue // that has all its orders
 		}
@@ -176,12 +173,12 @@ func (r *Report) leftOut(c diagnosis.Change, epochs []admin.KeysetInfo) {
 	s, name := r.site, c.After.Name
 	switch {
 	case c.SuspensionInDoubt():
-		r.warn("keyset "+name, askAboutSuspension+", and repeat this command; if that status is false, reshare the keyset by name", "left out: %s", weakening(c))
+		r.keyset(name).warn(askAboutSuspension+", and repeat this command; if that status is false, reshare the keyset by name", "left out: %s", weakening(c))
 	case len(c.Newcomers) >= c.After.T:
-		r.warn("keyset "+name, wait+"reshare it by name with one new member at a time, and repeat `tae-node keyset disable` or `delete` on each", "left out: %s", weakening(c))
+		r.keyset(name).warn(wait+"reshare it by name with one new member at a time, and repeat `tae-node keyset disable` or `delete` on each", "left out: %s", weakening(c))
 	case c.Decrypts():
 		const advice = "first disable it on the other members that stay"
-		r.warn("keyset "+name, wait+advice, "left out: %s", weakening(c))
+		r.keyset(name).warn(wait+advice, "left out: %s", weakening(c))
 		r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: s.on(diagnosis.Without(c.Serving(), c.Newcomers), "keyset", "disable", name)})
 	default:
 		const advice = "reshare it by name, which restarts any wait, and repeat the orders as soon as the first command has returned"
@@ -190,7 +187,7 @@ func (r *Report) leftOut(c diagnosis.Change, epochs []admin.KeysetInfo) {
 		accept := s.on(diagnosis.Without(c.After.Members, []string{s.Node}), slices.Concat([]string{"keyset", "accept", name, "--from", s.Node}, terms)...)
 		remedy := s.suspension(advice, c, epochs)
 		remedy.Commands = slices.Concat(propose, accept, remedy.Commands)
-		r.warn("keyset "+name, wait+remedy.Advice, "left out: %s", weakening(c))
+		r.keyset(name).warn(wait+remedy.Advice, "left out: %s", weakening(c))
 		r.offer(remedy)
 	}
 }

@@ -42,7 +42,7 @@ func (r *Report) suspensions() {
 			are, have = "is", "has"
 		}
 		if r.willFollow(s.Keyset) {
-			r.ok("keyset "+s.Keyset, "%s %s deleting it, and this node will follow them", strings.Join(s.By, ", "), are)
+			r.keyset(s.Keyset).ok("%s %s deleting it, and this node will follow them", strings.Join(s.By, ", "), are)
 			continue
 		}
 		onlyDisabled := s.OnlyDisabled(r.usages[s.Keyset])
@@ -52,7 +52,7 @@ func (r *Report) suspensions() {
 		} else if s.MayBeDeletion(r.usages[s.Keyset]) {
 			remedy += ", and repeat their `tae-node keyset disable` or `delete` here"
 		}
-		r.warn("keyset "+s.Keyset, remedy, "%s %s disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), have, lossTexts[s.Loss])
+		r.keyset(s.Keyset).warn(remedy, "%s %s disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), have, lossTexts[s.Loss])
 		if onlyDisabled {
 			r.offer(admin.Remedy{Effect: admin.Undoes, Advice: "to use it again", Commands: r.site.on(s.By, "keyset", "enable", s.Keyset)})
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 )
@@ -11,10 +12,10 @@ import (
 // An Examination is the result of checking the stored files of a node directory.
 type Examination struct {
 	Key     config.PublicKey
-	Seed    []byte   // of the private key, to connect in the node's name; the caller must clear it
-	Copy    bool     // see Restored
-	Keysets int      // number of files without damage
-	Damaged []string // one line for each damaged file, with the remedy
+	Seed    []byte      // of the private key, to connect in the node's name; the caller must clear it
+	Copy    bool        // see Restored
+	Keysets int         // number of files without damage
+	Damaged []bulk.Note // one line for each damaged file, with the remedy
 }
 
 // Examine checks the stored files of a node directory without changing any. The node may
@@ -41,7 +42,7 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 	x := &Examination{Key: config.PublicKey(key[32:]), Seed: key.Seed()}
 	x.Copy, _ = Restored(sealer) // true after an error
 	if sealer.Changing() {
-		x.Damaged = append(x.Damaged, sealFile+": a change of the passphrase was interrupted, and both passphrases work; run `tae-node passphrase change` again")
+		x.Damaged = append(x.Damaged, bulk.Note{Text: sealFile + ": a change of the passphrase was interrupted, and both passphrases work; run `tae-node passphrase change` again"})
 	}
 	all, err := LoadKeysets(sealer, key)
 	if err != nil {
@@ -52,18 +53,19 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 		err = ErrIndexLost
 	}
 	if err != nil {
-		x.Damaged = append(x.Damaged, err.Error())
+		x.Damaged = append(x.Damaged, bulk.Note{Text: err.Error()})
 	}
 	for _, s := range all {
 		if s.Err != nil {
-			x.Damaged = append(x.Damaged, s.Err.Error()+nameOf(listed[s.ID].Name))
+			x.Damaged = append(x.Damaged, bulk.Note{Text: s.Err.Error() + nameOf(listed[s.ID].Name)})
 		} else {
 			x.Keysets++
 		}
 		delete(listed, s.ID)
 	}
 	for id, entry := range listed {
-		x.Damaged = append(x.Damaged, fmt.Sprintf("%s: missing; `tae-node keyset repair %s` gets its keys from the other members, or restore it from a backup of this directory", FileOf(id), entry.Name))
+		text := fmt.Sprintf("%s: missing; `tae-node keyset repair %s` gets its keys from the other members, or restore it from a backup of this directory", FileOf(id), entry.Name)
+		x.Damaged = append(x.Damaged, bulk.Note{Keyset: entry.Name, Text: text})
 	}
 	return x, nil
 }
