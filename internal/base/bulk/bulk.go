@@ -5,6 +5,7 @@
 package bulk
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -77,7 +78,10 @@ func Keysets(names []string) string {
 }
 
 // A Note is a text about one keyset. It names the keyset before any command that does.
-type Note struct{ Keyset, Text string }
+type Note struct {
+	Keyset, Text string
+	ForMany      string // if set, a group prints this in place of Text
+}
 
 var (
 	// The doctor's check "keyset files" names the keyset only in a command.
@@ -123,6 +127,7 @@ func condense(notes []Note, listing string, formOf func(Note) string, maxAlone i
 	forms := make([]string, len(notes))
 	for i, n := range notes {
 		if n.Keyset != "" {
+			n.Text = cmp.Or(n.ForMany, n.Text)
 			forms[i] = formOf(n)
 			keysets[forms[i]] = append(keysets[forms[i]], n.Keyset)
 		}
@@ -133,13 +138,13 @@ func condense(notes []Note, listing string, formOf func(Note) string, maxAlone i
 	}
 	shown := map[Note]bool{} // by a group's first keyset and form
 	for i, n := range notes {
-		switch form, group := forms[i], groupOf[forms[i]][n.Keyset]; {
+		form, group := forms[i], groupOf[forms[i]][n.Keyset]
+		switch at := placeholder().FindStringIndex(form); {
 		case n.Text == "":
-		case group == nil, !strings.Contains(form, "NAME"):
+		case group == nil, at == nil:
 			texts = append(texts, n.Text)
-		case !shown[Note{group[0], form}]:
-			shown[Note{group[0], form}] = true
-			at := placeholder().FindStringIndex(form)
+		case !shown[Note{Keyset: group[0], Text: form}]:
+			shown[Note{Keyset: group[0], Text: form}] = true
 			texts = append(texts, form[:at[0]]+"each of "+describe(group)+form[at[1]:])
 		}
 	}

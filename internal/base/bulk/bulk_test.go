@@ -13,7 +13,7 @@ import (
 func tenants(n int, form string) (notes []Note) {
 	for i := range n {
 		name := fmt.Sprintf("t%02d", i)
-		notes = append(notes, Note{name, strings.ReplaceAll(form, "@", name)})
+		notes = append(notes, Note{Keyset: name, Text: strings.ReplaceAll(form, "@", name)})
 	}
 	return notes
 }
@@ -38,7 +38,7 @@ func TestGroupKeepsTheNotesThatDiffer(t *testing.T) {
 	notes := slices.Concat(
 		[]Note{{Text: "first"}},
 		tenants(Many+1, "n4: keyset @ is damaged; run `keyset repair @`"),
-		[]Note{{"orders", "n3: keyset orders is damaged; run `keyset repair orders`"}},
+		[]Note{{Keyset: "orders", Text: "n3: keyset orders is damaged; run `keyset repair orders`"}},
 		tenants(30, "left out @"))
 	want := []string{
 		"first",
@@ -88,7 +88,7 @@ func TestOnlyFamiliesAndALargeRemainderAreGrouped(t *testing.T) {
 	} {
 		var notes []Note
 		for _, keyset := range tc.names {
-			notes = append(notes, Note{keyset, keyset})
+			notes = append(notes, Note{Keyset: keyset, Text: keyset})
 		}
 		check := func(function string, got, want []string) {
 			if strings.ReplaceAll(strings.Join(got, ", "), "each of ", "") != strings.Join(want, ", ") {
@@ -106,7 +106,7 @@ func TestOnlyFamiliesAndALargeRemainderAreGrouped(t *testing.T) {
 
 func TestPromptShowsEveryChangeThatDiffers(t *testing.T) {
 	agreed, other := strings.Repeat("a", 32), strings.Repeat("b", 32)
-	notes := append(tenants(Many+1, "@: 3 of n1,n2,"+agreed), Note{"t98", "t98: 2 of n1,n2," + agreed}, Note{"t99", "t99: 3 of n1,n2," + other})
+	notes := append(tenants(Many+1, "@: 3 of n1,n2,"+agreed), Note{Keyset: "t98", Text: "t98: 2 of n1,n2," + agreed}, Note{Keyset: "t99", Text: "t99: 3 of n1,n2," + other})
 	want := []string{"each of 21 keysets (t00, t01, t02, ...): 3 of n1,n2," + agreed, "t98: 2 of n1,n2," + agreed, "t99: 3 of n1,n2," + other}
 	if got := Prompt(notes, ""); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

@@ -45,7 +45,7 @@ func TestRepairAsksOnlyMembers(t *testing.T) {
 	r := Site{Node: "n1", Dir: "/d", Nodes: []string{"n1", "n2", "n3", "n4"}}.newReport()
 	r.fail("keyset k", "", "damaged")
 	r.compare(nil, append(peersWith(keystate.Active), admin.NodeAnswer{Name: "n3"}, admin.NodeAnswer{Name: "n4", Error: "down"}))
-	r.offer(r.repair("k"))
+	r.offerRepair("k")
 	var got []string
 	for _, c := range r.Findings[0].Remedies[0].Commands {
 		got = append(got, c.Node)

@@ -94,7 +94,7 @@ func (r *Report) unlistedMembers(outdated bool) {
 	case len(names) == 0:
 	case outdated, replaced:
 		r.fail(membersCheck, "the other members may have replaced it, so run `tae-node keyset repair --all` first", text, bulk.Names(names))
-		r.offer(r.repair(names[0])) // --all would fail for a keyset that the others have deleted
+		r.offerRepair(names[0]) // --all would fail for a keyset that the others have deleted
 	default:
 		r.fail(membersCheck, "unless it was replaced or may be stolen, list it again with `tae-node cluster add`, then run `tae-node cluster replace`", text, bulk.Names(names))
 	}

@@ -45,6 +45,7 @@ func (f *Finding) advise(node string, epoch uint16, obstacles []admin.Obstacle) 
 	}
 	f.Remedy = remedyFor(epoch, obstacles)
 	f.Remedies = nil
+	f.takingAll = nil
 	for _, step := range steps {
 		f.Remedies = append(f.Remedies, afterPass(step))
 	}

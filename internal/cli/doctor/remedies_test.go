@@ -16,7 +16,7 @@ func TestTextPrintsTheRemedies(t *testing.T) {
 	r.warn("a", "", "disabled")
 	r.offerHere(admin.Undoes, "to undo that", "keyset", "enable", "k")
 	r.fail("b", "see below", "damaged")
-	r.offer(r.repair("k"))
+	r.offerRepair("k")
 	want := `warn  a: disabled; remedy: to undo that: tae-node keyset enable k --dir 'my dir'
 fail  b: damaged; remedy: see below
         # repair it; the other members' operators confirm the request out of band
@@ -38,7 +38,7 @@ func TestTextGroupsManyKeysets(t *testing.T) {
 		others[0].Keysets = append(others[0].Keysets, admin.KeysetState{Name: name})
 		r.keyset(name).fail("see below", "keysets/%032x-1-1.keys: missing", i)
 		r.compare(nil, others)
-		r.offer(r.repair(name))
+		r.offerRepair(name)
 		r.retirement("/d", &admin.KeysetInfo{Name: name, Kind: keystate.Active, Disabled: true})
 	}
 	// A pattern would also enable keysets that are meant to stay disabled.
