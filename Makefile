@@ -40,7 +40,7 @@ fuzz:
 model:
 	.ci/model
 
-# The Coq proofs of the protocol for objects.
+# The Coq proofs of the protocol for objects, and of tae1's key generation.
 proofs:
 	.ci/proofs
 

@@ -1,8 +1,9 @@
 (* All results. Each proof is in lemmas/, which a reader can skip: Coq checks it, and this file
    does not import its names, so it cannot change what a statement means. *)
 
-Require Import Tae.Secrecy Tae.Authenticity Tae.Correctness Tae.Outvoting.
+Require Import Tae.Secrecy Tae.Authenticity Tae.Correctness Tae.Outvoting Tae.Keygen.
 Require Tae.lemmas.Layout Tae.lemmas.Hiding Tae.lemmas.Origin Tae.lemmas.Opening Tae.lemmas.Attacks Tae.lemmas.Rings Tae.lemmas.Votes.
+Require Tae.lemmas.Ceremony Tae.lemmas.CeremonyRuns.
 
 (** * Security, for both suites, both modes, and every n, t and T *)
 
@@ -179,3 +180,63 @@ Proof. now vm_compute. Qed.
 
 Theorem two_of_three_is_undecided : accepts (tae1 2 3) (with_faults [(1, 0, 1)]) [1; 2; 3] = false.
 Proof. reflexivity. Qed.
+
+(** * Key generation under TAE1, for every n and t, and any number of epochs, attempts and repairs
+
+   Each theorem names the checks that it uses, and holds with or without the others. None uses
+   CompareTranscripts or CompareChecks, and only the last uses the commitments. *)
+
+Theorem agreement_theorem : forall on ks corrupt,
+  threshold ks <= node_count ks -> length corrupt < threshold ks ->
+  enforces on [AllSign; CheckRepair; OneNumber; AllAbandon; HolderStays; AbandonIsFinal] ->
+  agreement on ks corrupt.
+Proof. intros on ks corrupt T Few On. apply (Ceremony.agree on ks corrupt (fun _ => false)); auto; apply On; simpl; tauto. Qed.
+
+Theorem key_secrecy_theorem : forall on ks corrupt stolen,
+  enforces on [AllSign; CheckRepair; HashSet; RevealShared; GiveShared] -> key_secrecy on ks corrupt stolen.
+Proof. intros on ks corrupt stolen On. apply Ceremony.secrecy; apply On; simpl; tauto. Qed.
+
+Theorem early_key_secrecy_theorem : forall on ks corrupt stolen,
+  enforces on [AllSign; CheckRepair; HashSet; RevealShared; GiveShared] -> early_key_secrecy on ks corrupt stolen.
+Proof. intros on ks corrupt stolen On. apply Ceremony.early_secrecy; apply On; simpl; tauto. Qed.
+
+Theorem no_last_mover_theorem : forall on ks corrupt stolen,
+  enforces on [AllSign; CheckRepair; CommitsFirst; KeepCommits; OpenCommitment] -> no_last_mover on ks corrupt stolen.
+Proof. intros on ks corrupt stolen On. apply Ceremony.fixed; apply On; simpl; tauto. Qed.
+
+(** * The hypotheses of key generation can be met *)
+
+(* Such a key is the one on which secrecy_theorem and authenticity_theorem rest. *)
+Theorem honest_members_hold_a_hidden_key : forall ks corrupt i,
+  threshold ks <= node_count ks -> length corrupt < threshold ks -> In i (honest_nodes ks corrupt) ->
+  exists key, In key (held_keys ks i) /\ hidden ks corrupt key.
+Proof. exact Ceremony.holds_hidden. Qed.
+
+Theorem an_attempt_completes : forall ks corrupt a, exists h,
+  valid all_checks ks corrupt h /\ forall i, In i (honest_nodes ks corrupt) -> exists cert keys, holds h i a cert keys.
+Proof. intros. exists (CeremonyRuns.whole_run all_checks ks corrupt a 0). auto using CeremonyRuns.completes, CeremonyRuns.all_hold. Qed.
+
+Theorem a_repair_completes : exists h cert keys,
+  valid all_checks (two_of_three TAE1) [1] ((2, Attempt 1 1, Repair cert keys) :: h).
+Proof. exact CeremonyRuns.repaired. Qed.
+
+(** * Controls of key generation: without any one of these twelve checks, one of the goals is false *)
+
+Theorem agreement_controls : forall c, In c [CheckRepair; AllSign; OneNumber; AllAbandon; HolderStays; AbandonIsFinal] ->
+  ~ agreement (all_but [c]) (two_of_three TAE1) [1].
+Proof. exact CeremonyRuns.agreement_control. Qed.
+
+Theorem key_secrecy_controls : forall c, In c [HashSet; RevealShared; GiveShared] ->
+  ~ key_secrecy (all_but [c]) (two_of_three TAE1) [1] (fun _ => false).
+Proof. exact CeremonyRuns.secrecy_control. Qed.
+
+Theorem no_last_mover_controls : forall c, In c [CommitsFirst; KeepCommits; OpenCommitment] ->
+  ~ no_last_mover (all_but [c]) (two_of_three TAE1) [1] (fun _ => false).
+Proof. exact CeremonyRuns.mover_control. Qed.
+
+(** * A limit: the first epoch can have two valid certificates, of which honest members hold only one *)
+
+Theorem two_certificates_exist : exists h cert cert',
+  let ks := two_of_three TAE1 in
+  valid all_checks ks [1] h /\ signed ks [1] h (Attempt 1 1) cert /\ signed ks [1] h (Attempt 1 2) cert'.
+Proof. exact CeremonyRuns.two_certificates. Qed.
