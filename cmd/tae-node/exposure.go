@@ -33,9 +33,9 @@ or a public key. Each keyset passes through these stages:
 The stage is "unknown" while a member is silent, or if this node has not recorded the
 replacement. Exits with 20 unless every keyset is "archived" or "none".
 
-The command also names the stores that may still need those epochs, and says if t blocked
-former members had the same epoch. No node can tell whether you have re-encrypted since, so
-that does not change the exit code.`,
+The command also names the stores that may still need those epochs, and the keysets whose
+objects no pass has covered. It says if t blocked former members had the same epoch. No node
+can tell whether you have re-encrypted since, so that does not change the exit code.`,
 		Example: "  tae-node cluster exposure n4 --dir /var/lib/tae",
 		Args:    cli.OneArg("node name"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -79,12 +79,15 @@ func printExposure(out io.Writer, e *admin.Exposure) error {
 	if joint := e.JointExposure(); joint != "" {
 		fmt.Fprintf(w, "\n%s\n", joint)
 	}
-	if len(e.Names(func(k admin.KeysetExposure) bool { return len(k.InUse) > 0 })) > 0 {
+	if len(e.Names(func(k admin.KeysetExposure) bool { return len(k.InUse) > 0 || len(k.Unvisited) > 0 })) > 0 {
 		fmt.Fprintln(w)
 	}
 	for _, k := range e.Keysets {
 		for _, use := range k.InUse {
 			fmt.Fprintf(w, "keyset %s: %s\n", k.Name, use.Reason)
+		}
+		if len(k.Unvisited) > 0 {
+			fmt.Fprintf(w, "keyset %s: %s\n", k.Name, admin.UnvisitedReason)
 		}
 	}
 	fmt.Fprintf(w, "\nnodes cannot see: %s\nnext step: %s\n", strings.Join(e.Unseen, ", "), e.Advice)

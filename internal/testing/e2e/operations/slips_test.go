@@ -93,7 +93,8 @@ func (s *incident) followAdvice() {
 	s.Fatal("the advice leads nowhere")
 }
 
-// The nodes cannot know of a store that was never reported. Its reads then fail, until the printed remedy is run.
+// Without any report, the destruction skips the epochs in which objects were written. If the operators
+// override that, reads fail until the printed remedy is run.
 func TestStolenNodeSlipWithoutReport(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
@@ -102,7 +103,14 @@ func TestStolenNodeSlipWithoutReport(t *testing.T) {
 	for _, step := range []string{"block", "spare", "replace", "accept"} {
 		s.take(step)
 	}
-	printed, _ := s.try(s.destroy)
+	s.wantText(s.exposure("n4").Advice, "no pass has covered the objects of keyset orders")
+	printed, codes := s.try(s.destroy)
+	if slices.Min(codes) != 20 || strings.Count(printed, "skipped epochs 1, 2: "+admin.UnvisitedReason) != len(codes) {
+		t.Fatalf("got the exit codes %v, want 20 and the reason from every member:\n%s", codes, printed)
+	}
+	e2e.OrFatal(t, s.readInvoices())
+	s.destroy.Text = strings.Replace(s.destroy.Text, "7d", "7d --ignore-stores", 1)
+	printed, _ = s.try(s.destroy)
 	s.wantText(printed, "no report covers these writers")
 	if s.readInvoices() == nil {
 		t.Fatal("the closed epochs are still read")
