@@ -21,6 +21,8 @@ const keysetsAtOnce = 16
 func (inv *Inventory) HasPattern() bool { return strings.HasSuffix(inv.Keyset, config.AnyKeyset) }
 
 // keysets returns the inventory's keysets. A pattern covers disabled ones only for CheckNoneLeft.
+// That includes those that only an outage keeps from counting as disabled: a report to a member that
+// is to follow the others would hold their deletion.
 func (inv *Inventory) keysets(ctx context.Context, c *client.Client, o Options) (map[string]inner.Listed, error) {
 	if !inv.HasPattern() {
 		info, err := c.Keyset(inv.Keyset).Info(ctx)
@@ -38,7 +40,7 @@ func (inv *Inventory) keysets(ctx context.Context, c *client.Client, o Options) 
 		o.Warn(fmt.Errorf("%v; `tae-client status` lists all such claims", claims[0]))
 	}
 	maps.DeleteFunc(listing.Keysets, func(name string, k inner.Listed) bool {
-		return !config.Covers(inv.Keyset, name) || k.Disabled && !o.noneLeft
+		return !config.Covers(inv.Keyset, name) || (k.Disabled || k.OutOfUse) && !o.noneLeft
 	})
 	if len(listing.Keysets) == 0 {
 		return nil, fmt.Errorf("%w: no enabled keyset on which this client has a right matches %s", client.ErrUnknownKeyset, inv.Keyset)
@@ -51,7 +53,7 @@ func (inv *Inventory) keysets(ctx context.Context, c *client.Client, o Options) 
 func (all Summaries) within(keysets map[string]inner.Listed) (kept Summaries) {
 	for _, s := range all {
 		if k, ok := keysets[s.Keyset]; ok {
-			s.disabledAt = k.DisabledAt
+			s.disabledAt, s.pending = k.DisabledAt, k.Pending
 			kept = append(kept, s)
 		}
 	}

@@ -33,9 +33,12 @@ func check(t testing.TB, err error) {
 
 // tenantCluster gives client app all rights on all keysets, and accepts any number of them.
 func tenantCluster(t testing.TB) *taetest.Cluster {
-	c := taetest.NewCluster(t, 3, 2, taetest.WithMembers(1, 2, 3))
+	return grantAll(taetest.NewCluster(t, 3, 2, taetest.WithMembers(1, 2, 3)), 3)
+}
+
+func grantAll(c *taetest.Cluster, nodes int) *taetest.Cluster {
 	rights := &config.Policy{Clients: map[string]map[string]config.PolicyRights{"app": {"*": {Encrypt: true, Decrypt: true, Rotate: true}}}}
-	for i := 1; i <= 3; i++ {
+	for i := 1; i <= nodes; i++ {
 		gate := node.ControlOf(c.Node(i)).Gate
 		gate.SetRules(policy.NewRules(gate.Rules().Cluster, rights))
 	}
@@ -173,6 +176,69 @@ func TestNoReportToSilentMemberOfPartlyDisabledKeyset(t *testing.T) {
 		if got := fmt.Sprint(keysets["tenant-0"].DisabledAt); err != nil || got != "[n1 n3]" {
 			t.Errorf("got %s, %v", got, err)
 		}
+	})
+}
+
+// At 2 of 4, the fourth member has not disabled a keyset whose deletion it is to follow.
+func TestPassInAnOutageLeavesOutDisabledKeyset(t *testing.T) {
+	for name, c := range map[string]struct {
+		disabled, down []int
+		covered        bool
+	}{
+		"three orders and an outage": {[]int{1, 2, 3}, []int{2}, false},
+		"two orders and an outage":   {[]int{1, 2}, []int{3}, false},
+		"a quorum remains":           {[]int{1, 2}, nil, true},
+		"one member's word":          {[]int{1}, []int{2, 3}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newTenants(t, grantAll(taetest.NewCluster(t, 4, 2, taetest.WithMembers(1, 2, 3, 4)), 4), "tenant", 2, 2)
+			for _, i := range c.disabled {
+				check(t, node.ControlOf(s.Node(i)).Keeper.SetDisabled("tenant-1", true))
+			}
+			for _, i := range c.down {
+				s.Stop(i)
+			}
+			app := s.Client("app")
+			all, err := s.inv.RunAll(t.Context(), app, Options{})
+			check(t, err)
+			if covered := len(all) == 2; covered != c.covered {
+				t.Errorf("%s: the pass covers the keyset: %v", name, covered)
+			}
+			if keysets, err := s.inv.keysets(t.Context(), app, Options{noneLeft: true}); len(keysets) != 2 {
+				t.Errorf("%s: got %v, %v, want both keysets in a check before a deletion", name, keysets, err)
+			}
+			listing, err := inner.Of(app).List(t.Context(), inner.StatusScope{})
+			if err != nil || listing.Keysets["tenant-1"].Disabled {
+				t.Errorf("%s: got %+v, %v, but the agent must not take the keyset for disabled", name, listing, err)
+			}
+		})
+	}
+}
+
+func TestPassWarnsOfPendingEpoch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grantAll(taetest.NewCluster(t, 3, 2, taetest.WithMembers(1, 2, 3), taetest.WithManualAccept()), 3)
+		s := newTenants(t, c, "tenant", 1, 1)
+		expect := func(when string, warnings int) {
+			t.Helper()
+			time.Sleep(10 * time.Second)
+			for _, s.inv.Keyset = range []string{"tenant-0", "tenant-*"} {
+				_, all := s.pass(t, c.Client("app"), Options{})
+				got := strings.Count(fmt.Sprint(all[0].Warnings), "epoch 2 still awaits approval")
+				if got != warnings || len(all[0].Warnings) != warnings || len(all[0].Problems()) > 0 {
+					t.Errorf("%s, %s: got %q and %q, want %d warnings and no problem", when, s.inv.Keyset, all[0].Warnings, all[0].Problems(), warnings)
+				}
+			}
+		}
+		expect("before the proposal", 0)
+		_, err := c.Node(1).Rotate("tenant-0")
+		check(t, err)
+		for i := 2; i <= 3; i++ {
+			expect(fmt.Sprint("before approval ", i), 1)
+			_, err = c.Node(i).Accept("tenant-0", false)
+			check(t, err)
+		}
+		expect("once it is active", 0)
 	})
 }
 
