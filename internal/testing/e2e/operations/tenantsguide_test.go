@@ -8,7 +8,7 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// The sign-ups and the suspension of docs/tenants.md run as written. TestLife runs its erasure.
+// The sign-ups, the inventory and the suspension of docs/tenants.md run as written. TestLife runs its erasure.
 func TestTenantsGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
@@ -24,6 +24,14 @@ func TestTenantsGuide(t *testing.T) {
 
 	const encrypt = `curl -s -o /dev/null -w '%{http_code}' --unix-socket transit.sock -d '{"plaintext":"eA=="}' http://agent/v1/transit/encrypt/tenant-7f3a`
 	s.Await("shop", encrypt+" | grep -x 200")
+
+	s.addClient("rotator", "orders: {rotate: true}")
+	s.substitute("/var/tenants", "../shop/tenants")
+	s.Shell("shop", "mkdir tenants; echo welcome | tae-client encrypt --keyset tenant-7f3a -o tenants/7f3a.tae")
+	cover := section("## Cover all tenants with one inventory")
+	s.operate(cover[0])
+	s.FollowOn("rotator", cover[1:]...)
+
 	s.operate(section("## Suspend a tenant")...)
 	s.Await("shop", encrypt+" | grep -x 403")
 
