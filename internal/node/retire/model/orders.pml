@@ -19,6 +19,10 @@
 #define BEYOND_USE 6 /* rules 6 and 7: it takes n-t+1 members, not t */
 #define STATUSES   7 /* rule 7 */
 #define STANDS     8 /* rule 7: following replaces no cancellation */
+#define ORDERS     9 /* rule 8: a deletion takes E orders */
+#define RUNS      10 /* rule 8: an interrupted wait is no order */
+#define BEHIND    11 /* rule 8: nor is the destruction of a retired epoch */
+#define LATE      12 /* rule 9 */
 
 #define LOST 1 /* a cancellation outlasts a restore from an earlier backup */
 #define RACE 2 /* a cancellation stops a node whose last poll is over */
@@ -36,7 +40,7 @@
 #define A 2
 #define E (OFF == BEYOND_USE -> 2 : 3)
 
-/* What the nodes store. A wait that a restore has interrupted counts as none. */
+/* What the nodes store. */
 byte holding = ALL;
 byte joined;      /* epoch 2, which is active once all have */
 byte behind;      /* restored from before that */
@@ -44,6 +48,8 @@ byte ended_first; /* have signed the destruction of epoch 1 */
 byte ended_all;   /* and of every epoch */
 byte waiting, over, cancelled;
 byte saw_doubt;   /* in their last poll */
+byte interrupted; /* by a restore; such a node is not waiting */
+byte lacked;      /* found too few orders after their wait */
 byte erasing;     /* only with LIMIT=RACE */
 
 /* What the operators have done, and what is therefore owed. No node decides by these. */
@@ -51,11 +57,13 @@ bit rotation_ordered;
 byte keeping;   /* their last order was to cancel */
 byte stopped;   /* have seen a cancellation, and one has stood ever since */
 byte owe_wait;  /* no whole wait has passed since they were stopped */
+byte wanting;   /* their last order was to delete */
+byte owe_time;  /* have postponed for lack of orders, and no whole wait has passed since there are enough */
 
 byte backup; /* 1 once it is made, and 2 once it is restored */
-bit saved_cancelled, saved_behind;
+bit saved_cancelled, saved_waiting, saved_behind;
 
-bool epoch_ordered = true, keys_kept = true, whole_wait = true, beyond_use = true;
+bool epoch_ordered = true, keys_kept = true, whole_wait = true, beyond_use = true, enough_orders = true, time_to_cancel = true;
 
 inline begin_wait() {
 	waiting = waiting | ME;
@@ -68,6 +76,9 @@ inline end_wait() {
 	waiting = waiting & ~ME;
 	over = over & ~ME;
 	saw_doubt = saw_doubt & ~ME;
+	interrupted = interrupted & ~ME;
+	lacked = lacked & ~ME;
+	owe_time = owe_time & ~ME;
 	erasing = erasing & ~ME;
 	stopped = stopped & ~ME;
 	owe_wait = owe_wait & ~ME
@@ -78,6 +89,10 @@ inline erase() {
 	assert(keys_kept);
 	whole_wait = !(owe_wait & ME);
 	assert(whole_wait);
+	enough_orders = WITH_FAULTY(wanting | ended_all) >= 3;
+	assert(enough_orders);
+	time_to_cancel = !(owe_time & ME);
+	assert(time_to_cancel);
 	holding = holding & ~ME;
 	ended_first = ended_first | ME;
 	ended_all = ended_all | ME;
@@ -92,6 +107,8 @@ inline check_following(ended) {
 
 #define SIGNED (behind & ME -> ended_first : ended_all)
 #define DELETED (WITH_FAULTY(SIGNED) >= E && (OFF == STATUSES || WITH_FAULTY(~holding) >= E))
+#define DELETERS (~holding | (behind & ME -> (OFF == BEHIND -> ended_first : 0) : ended_all))
+#define ORDERED (OFF == ORDERS || WITH_FAULTY(waiting | DELETERS | (OFF == RUNS -> interrupted : 0)) >= 3)
 #define BACKERS (OFF == OWN_WORD -> 3 : WITH_FAULTY(joined))
 
 active [3] proctype node() {
@@ -99,8 +116,8 @@ end:	do
 	/* The operator */
 	:: d_step { !ended_all && !(joined & ME) -> rotation_ordered = 1; joined = joined | ME }
 	:: d_step { joined == ALL && !(behind & ME) -> ended_first = ended_first | ME }
-	:: d_step { holding & ME -> keeping = keeping & ~ME; end_wait(); begin_wait() }
-	:: d_step { holding & ME -> keeping = keeping | ME; end_wait(); cancelled = cancelled | ME }
+	:: d_step { holding & ME -> keeping = keeping & ~ME; wanting = wanting | ME; end_wait(); begin_wait() }
+	:: d_step { holding & ME -> keeping = keeping | ME; wanting = wanting & ~ME; end_wait(); cancelled = cancelled | ME }
 
 	/* Rules 4, 6 and 7 */
 	:: d_step { !ended_all && BACKERS >= A -> epoch_ordered = rotation_ordered; assert(epoch_ordered); joined = joined | ME }
@@ -110,13 +127,18 @@ end:	do
 	}
 	:: d_step { (holding & ~waiting & ME) && (OFF == STANDS || !(cancelled & ME)) && DELETED ->
 		check_following(ended_all);
+		interrupted = interrupted & ~ME;
 		begin_wait()
 	}
 
 	/* The length of a wait passes. */
-	:: d_step { waiting & ME -> over = over | ME; owe_wait = owe_wait & (stopped | ~ME) }
+	:: d_step { waiting & ME ->
+		owe_time = (ORDERED || !(over & ME) -> owe_time & ~ME : owe_time);
+		over = over | ME;
+		owe_wait = owe_wait & (stopped | ~ME)
+	}
 
-	/* A poll: rules 2 and 3 */
+	/* A poll: rules 2, 3, 8 and 9 */
 	:: d_step { waiting & ME ->
 		if
 		:: cancelled && OFF != DOUBT ->
@@ -127,26 +149,32 @@ end:	do
 		:: else ->
 			over = over & ~(saw_doubt & ME);
 			saw_doubt = saw_doubt & ~ME;
+			lacked = lacked & (over | ~ME);
 			if
-			:: (over & ME) && LIMIT == RACE -> erasing = erasing | ME
-			:: (over & ME) && LIMIT != RACE -> erase()
-			:: else
+			:: !(over & ME)
+			:: (over & ME) && !ORDERED -> lacked = (OFF == LATE -> 0 : lacked | ME); owe_time = owe_time | ME
+			:: (over & ME) && ORDERED && (lacked & ME) -> over = over & ~ME; lacked = lacked & ~ME
+			:: (over & ME) && ORDERED && !(lacked & ME) && LIMIT == RACE -> erasing = erasing | ME
+			:: (over & ME) && ORDERED && !(lacked & ME) && LIMIT != RACE -> erase()
 			fi
 		fi
 	}
 	:: d_step { erasing & ME -> erase() }
 
-	:: d_step { _pid == 0 && backup == 0 && (holding & ME) -> backup = 1; saved_cancelled = cancelled & ME; saved_behind = joined != ALL }
+	:: d_step { _pid == 0 && backup == 0 && (holding & ME) -> backup = 1; saved_cancelled = cancelled & ME; saved_waiting = waiting & ME; saved_behind = joined != ALL }
 	:: d_step { _pid == 0 && backup == 1 ->
 		backup = 2;
 		holding = holding | ME;
 		behind = saved_behind && joined == ALL;
 		end_wait();
+		interrupted = saved_waiting;
 		over = 0; /* its usage record is new */
+		lacked = 0;
 		cancelled = cancelled & ~ME | (saved_cancelled && OFF != STORED);
 		stopped = (cancelled -> stopped : 0);
 		keeping = (saved_cancelled || LIMIT == LOST -> keeping : keeping & ~ME);
 		saved_cancelled = 0;
+		saved_waiting = 0;
 		saved_behind = 0
 	}
 	od
