@@ -28,6 +28,16 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 	r.offer(afterPass(again))
 }
 
+// unordered reports a deletion that order_approvals postpones, since too few operators have ordered it.
+func (r *Report) unordered(k *admin.KeysetInfo) {
+	d := k.Deletion
+	r.keyset(k.Name).warn("ask the other operators whether they want it deleted", "deletion %v", d)
+	r.offerHere(admin.Undoes, "to keep the keyset", "keyset", "delete", k.Name, "--cancel")
+	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
+	orders := r.site.on(d.Unordered, "keyset", "delete", k.Name, "--after", units.FormatDuration(wait))
+	r.offer(admin.Remedy{Effect: admin.GivesUp, Advice: "to delete it, after a further wait", Commands: orders})
+}
+
 // partlyDeleted reports the keysets that too few members have deleted to end them.
 func (r *Report) partlyDeleted() {
 	deleters := r.Diagnosis.PartlyDeleted()

@@ -1,0 +1,65 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+func TestLeftoverKeyset(t *testing.T) {
+	running := &admin.Destruction{State: admin.DestructionScheduled, Due: time.Now(), Following: true}
+	for name, c := range map[string]struct {
+		deletion *admin.Destruction
+		next     keystate.State // of epoch 2, if it is being made
+		want     string
+	}{
+		"followed":               {deletion: running, want: "ok    keyset k: n2 and others have deleted it"},
+		"ordered here":           {deletion: &admin.Destruction{State: admin.DestructionPostponed}, want: "warn  keyset k"},
+		"no wait":                {want: "delete k --after 7d"},
+		"an uncertified epoch":   {deletion: running, next: keystate.AwaitCommits, want: "ok    keyset k"},
+		"a certified epoch":      {deletion: running, next: keystate.AwaitSignatures, want: "keyset abort k"},
+		"a wait that is overdue": {deletion: &admin.Destruction{State: admin.DestructionOverdue}, want: "fail  keyset k"},
+	} {
+		r := testSite.newReport()
+		own := []admin.KeysetInfo{{ID: "01", Name: "k", N: 3, T: 2, Epoch: 1, Kind: keystate.NotServed, Leftover: true, Deletion: c.deletion,
+			Members: []string{"n1", "n2", "a replaced node"}}}
+		if c.next != keystate.Unknown {
+			own = append(own, admin.KeysetInfo{ID: "01", Name: "k", Epoch: 2, Kind: c.next})
+		}
+		r.missedDeletions(r.compare(own, peersWith(keystate.DestroyedHere)), map[string]bool{"k": true})
+		if got := printed(t, r); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestDeletionThatLacksOrders(t *testing.T) {
+	r := testSite.newReport()
+	d := &admin.Destruction{State: admin.DestructionOverdue, Unordered: []string{"n3"}, WaitSeconds: (720 * time.Hour).Seconds()}
+	r.retirement("/d", &admin.KeysetInfo{Name: "k", Kind: keystate.Active, Disabled: true, Deletion: d})
+	got := printed(t, r)
+	if !strings.Contains(got, "delete k --cancel") || !strings.Contains(got, "on n3: tae-node keyset delete k --after 30d") || strings.Contains(got, "--now") {
+		t.Errorf("got %q, want the advice to cancel or to ask n3", got)
+	}
+}
+
+// A restored node holds every retired epoch, whether or not anybody has ordered its destruction. The
+// adversary wins if a remedy begins one. In the control, the epoch is closed, as a wait leaves it.
+func TestGameRemedyBeginsDestruction(t *testing.T) {
+	destroy := admin.Remedy{Effect: admin.Completes, Advice: "schedule it", Commands: testSite.on([]string{"n2"}, "keyset", "destroy", "k")}
+	for kind, control := range map[keystate.State]bool{keystate.Retired: false, keystate.NotServed: false, keystate.Closed: true} {
+		r := testSite.newReport()
+		r.retirement("/d", &admin.KeysetInfo{Name: "k", Epoch: 1, Kind: kind, Destruction: &admin.Destruction{State: admin.DestructionHeld, Precautionary: true}})
+		for _, s := range r.stalls {
+			r.Findings[s.finding].advise("n1", s.epoch, []admin.Obstacle{{Epochs: []uint16{1}, Remedies: []admin.Remedy{destroy}}})
+		}
+		won := slices.ContainsFunc(r.Findings[0].Remedies, func(offered admin.Remedy) bool { return offered.Advice == destroy.Advice })
+		if won != control {
+			t.Errorf("%v: a remedy begins a destruction: %v", kind, won)
+		}
+	}
+}
