@@ -74,6 +74,18 @@ func TestFrozenCancellation(t *testing.T) {
 	}
 }
 
+func TestFrozenLackedOrders(t *testing.T) {
+	frozen, ss := fixture(t, "schedules-v1-lacked-orders.json"), openFrozen(t).schedules
+	if !ss.decode(frozen) || len(ss.get(target{frozenKeyset, usage.AllEpochs}).LackedOrders) != 2 {
+		t.Fatal("the members without an order were not read")
+	}
+	must(t, ss.save())
+	got, err := ss.records.Read(ScheduleFile)
+	if err != nil || !bytes.Equal(got.Expose(), frozen) {
+		t.Errorf("got %s, %v", got.Expose(), err)
+	}
+}
+
 func TestFrozenDismissal(t *testing.T) {
 	frozen := fixture(t, "usage-v1-dismissed.json")
 	var r usage.Record
