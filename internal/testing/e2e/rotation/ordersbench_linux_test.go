@@ -18,9 +18,19 @@ import (
 // and the waits last 3 s. Run it with -benchtime 1x.
 func BenchmarkOrderApprovals(b *testing.B) {
 	b.Run("keysets=200", func(b *testing.B) {
-		without, with := costsOfOrders(b, 0), costsOfOrders(b, 2)
+		without, with := costsOfOrders(b, 0, false), costsOfOrders(b, 2, false)
 		for chore := range with {
 			reportWithSetting(b, chore, without[chore], with[chore])
+		}
+	})
+	b.Run("previous", func(b *testing.B) {
+		if os.Getenv(e2e.PreviousVar) == "" {
+			b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
+		}
+		previous, current := costsOfOrders(b, 2, true), costsOfOrders(b, 2, false)
+		for chore := range current {
+			b.ReportMetric(previous[chore].Seconds(), chore+"-cpu-s-previous")
+			b.ReportMetric(current[chore].Seconds()/previous[chore].Seconds(), chore+"-of-previous")
 		}
 	})
 	b.Run("idle/keysets=2000", func(b *testing.B) {
@@ -60,12 +70,13 @@ func setOrderApprovals(b *testing.B, dir string, approvals int) {
 	e2e.OrFatal(b, cfg.Save(file))
 }
 
-// costsOfOrders returns the CPU time of all nodes for each chore.
-func costsOfOrders(b *testing.B, approvals int) map[string]time.Duration {
+// costsOfOrders returns the CPU time of all nodes for each chore, with today's programs or the previous ones.
+func costsOfOrders(b *testing.B, approvals int, previous bool) map[string]time.Duration {
 	c := newChores(b, 200)
 	defer c.Stop()
 	for _, i := range c.live {
 		c.stop(i)
+		c.previous[i].Store(previous)
 		setOrderApprovals(b, c.nodeDir(i), approvals)
 	}
 	c.start(c.live...)
