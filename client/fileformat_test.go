@@ -199,9 +199,10 @@ func requireFormat(t *testing.T, object []byte, want int) {
 func TestHeldOutputIsReadOnce(t *testing.T) {
 	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
 	object := sealed(t, d.client(), "file", plaintextOf(200_000), nil)
-	for passes, ctx := range map[int]context.Context{1: inner.WithHeldOutput(t.Context()), 2: t.Context()} {
+	plain := d.withFormat(2)
+	for passes, k := range map[int]*client.Keyset{1: inner.WithHeldOutput(plain).AlsoDecrypting("other"), 2: plain} {
 		storage := &hostileStorage{forged: object}
-		if err := streamReaders["WriteTo"](ctx, d.withFormat(2), io.Discard, storage.open(), nil); err != nil || storage.read/200_000 != passes {
+		if err := streamReaders["WriteTo"](t.Context(), k, io.Discard, storage.open(), nil); err != nil || storage.read/200_000 != passes {
 			t.Errorf("read %d bytes, want %d passes: %v", storage.read, passes, err)
 		}
 	}
