@@ -7,16 +7,20 @@ import (
 	"github.com/tae/tae/internal/sdk/armor"
 )
 
-// watchForObject returns a reader for the same input, and a function that tells afterwards whether
-// the input was already encrypted. A regular file is returned as it is, since encrypt may read it twice.
-func watchForObject(in io.Reader) (_ io.Reader, wasEncrypted func() bool) {
+// watchStart returns a reader for the same input, and functions that tell afterwards whether the input
+// was empty or already encrypted. A regular file is returned as it is, since encrypt may read it twice.
+func watchStart(in io.Reader) (_ io.Reader, wasEmpty, wasEncrypted func() bool) {
 	if f, ok := in.(*os.File); ok {
 		offset, err := f.Seek(0, io.SeekCurrent)
 		encrypted := err == nil && armor.IsEncryptedAt(f, offset)
-		return f, func() bool { return encrypted }
+		wasEmpty = func() bool {
+			info, err := f.Stat()
+			return err == nil && info.Size() == 0
+		}
+		return f, wasEmpty, func() bool { return encrypted }
 	}
 	var head headWriter
-	return io.TeeReader(in, &head), func() bool { return armor.IsEncrypted(head) }
+	return io.TeeReader(in, &head), func() bool { return len(head) == 0 }, func() bool { return armor.IsEncrypted(head) }
 }
 
 // A headWriter keeps the first bytes that are written to it.
