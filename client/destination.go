@@ -1,0 +1,50 @@
+package client
+
+import (
+	"errors"
+	"io"
+)
+
+// An extent is the position and the size of a destination, in bytes.
+type extent struct{ at, size int64 }
+
+func extentOf(dst File) (e extent, err error) {
+	if e.at, err = dst.Seek(0, io.SeekCurrent); err != nil {
+		return e, err
+	}
+	if e.size, err = dst.Seek(0, io.SeekEnd); err == nil && e.size != e.at {
+		_, err = dst.Seek(e.at, io.SeekStart)
+	}
+	return e, err
+}
+
+// restore truncates dst to the size, and not to the position, which is 0 in a file opened with O_APPEND.
+func (e extent) restore(dst File) error {
+	size, err := dst.Seek(0, io.SeekEnd)
+	if t, ok := dst.(interface{ Truncate(int64) error }); ok && err == nil && size > e.size { // a device never grows
+		err = t.Truncate(e.size)
+	}
+	if err == nil {
+		_, err = dst.Seek(e.at, io.SeekStart)
+	}
+	return err
+}
+
+// writeAt puts a header in the place that was left for it, and returns to the end of dst.
+func writeAt(dst File, header []byte, start int64) error {
+	if _, err := dst.Seek(start, io.SeekStart); err != nil {
+		return err
+	}
+	if _, err := dst.Write(header); err != nil {
+		return err
+	}
+	at, err := dst.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	if at > start+int64(len(header)) {
+		return errors.New("client: the destination writes at its end, wherever it is told to: open it without O_APPEND")
+	}
+	_, err = dst.Seek(0, io.SeekEnd)
+	return err
+}

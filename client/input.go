@@ -1,0 +1,65 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"io"
+)
+
+var errReadOnce = errors.New("client: the source cannot be read again")
+
+// An input is the caller's source of a stream. It repeats an error, since io.ReadFull drops one that
+// arrives with data, and an HTTP body reports it only once.
+type input struct {
+	src     io.Reader
+	at      int64 // bytes read since the start
+	start   int64 // as a position in src, once it is located
+	located bool  // which waits for the first Seek, since that may cost src a request
+	err     error
+}
+
+func (in *input) Read(p []byte) (n int, _ error) {
+	if in.err == nil {
+		n, in.err = in.src.Read(p)
+		in.at += int64(n)
+	}
+	return n, in.err
+}
+
+// Seek counts from the input's start. It fails unless the source's position has followed the reads,
+// since some wrappers only pretend to seek.
+func (in *input) Seek(offset int64, whence int) (int64, error) {
+	seeker, now := position(in.src)
+	if !in.located {
+		in.start, in.located = now-in.at, true
+	}
+	switch {
+	case seeker == nil || in.start < 0 || now != in.start+in.at:
+		return 0, errReadOnce
+	case whence == io.SeekCurrent && offset == 0:
+		return in.at, nil
+	case whence == io.SeekStart:
+		offset += in.start
+	}
+	now, err := seeker.Seek(offset, whence)
+	if err != nil || whence == io.SeekStart && now != offset {
+		return 0, cmp.Or(err, errReadOnce)
+	}
+	in.at, in.err = now-in.start, nil
+	return in.at, nil
+}
+
+// restore reports whether the source has all of its data to give again.
+func (in *input) restore() bool {
+	if in.at == 0 {
+		if in.err == nil || in.err == io.EOF {
+			return true
+		}
+		// Its first read has failed, so nothing has shown yet that it can seek.
+		if size, err := in.Seek(0, io.SeekEnd); err != nil || size == 0 {
+			return false
+		}
+	}
+	_, err := in.Seek(0, io.SeekStart)
+	return err == nil
+}
