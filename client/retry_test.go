@@ -180,7 +180,7 @@ func retryLoop(t *testing.T, kind streamKind, fault, source, destination string)
 			t.Errorf("success, with %d of %d bytes: %v", len(got), len(m), err)
 		}
 	case inOrderOnly && !kind.ring(): // which cannot take the header
-	case source == "seeker" && destination != "no Seek":
+	case source == "seeker" && destination != "no Seek", source == "bufio" && fault == "earlier outage":
 		t.Errorf("a retry was possible: %v", err)
 	case !errors.Is(err, client.ErrInputUsed) || !errors.Is(err, cause):
 		t.Errorf("got %v, want ErrInputUsed and %v", err, cause)
