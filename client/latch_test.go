@@ -221,3 +221,21 @@ func TestCloseWipesAfterTheCall(t *testing.T) {
 		t.Error("the call has not cleaned up")
 	}
 }
+
+// WithIdentity lets the caller wipe its key after Client.Close.
+func TestWriterOutlivesKey(t *testing.T) {
+	for format := 1; format <= 2; format++ {
+		d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+		c := d.open(client.WithFileFormat(format))
+		var object bytes.Buffer
+		w := c.Keyset("default").EncryptWriter(t.Context(), &object, nil)
+		w.Write([]byte("text"))
+		c.Close()
+		clear(c.Identity())
+		err := w.Close()
+		_, decryptErr := decryptRing(t, d.client(), object.Bytes(), nil)
+		if signs := format == 1; errors.Is(err, client.ErrClosed) != signs || (decryptErr != nil) != signs {
+			t.Errorf("format %d: Close returns %v, and the decryption %v", format, err, decryptErr)
+		}
+	}
+}
