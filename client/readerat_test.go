@@ -342,3 +342,36 @@ func TestReaderAtParallel(t *testing.T) {
 		t.Errorf("cancelled: %v", err)
 	}
 }
+
+func TestReadersShareWhatIsFetched(t *testing.T) {
+	const size, piece = 16 << 20, 32 << 10
+	testtier.Slow(t)
+	d, m := newDirect(t, protocol.SuiteTAE1, 3, 2), plaintextOf(size)
+	for _, c := range []struct{ format, setting int }{{1, 1}, {1, 2}, {2, 2}} {
+		object := sealed(t, d.withFormat(c.format), "file", m, nil)
+		for _, apart := range []int{size / 4, 0} {
+			src := &counted{ReaderAt: bytes.NewReader(object)}
+			r, err := d.withFormat(c.setting).DecryptReaderAt(t.Context(), src, int64(len(object)), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			src.take()
+			for done := 0; done < size/4; done += piece {
+				var readers sync.WaitGroup
+				for i := range 4 {
+					readers.Go(func() {
+						off, p := i*apart+done, make([]byte, piece)
+						if _, err := r.ReadAt(p, int64(off)); err != nil || !bytes.Equal(p, m[off:][:piece]) {
+							t.Errorf("%+v, at %d: %v", c, off, err)
+						}
+					})
+				}
+				readers.Wait()
+			}
+			r.Close()
+			if _, fetched := src.take(); float64(fetched) > 1.3*float64(size/4+3*apart) {
+				t.Errorf("%+v, readers %d bytes apart: fetched %d bytes of %d", c, apart, fetched, size/4+3*apart)
+			}
+		}
+	}
+}

@@ -62,7 +62,7 @@ func (c *comparison) smallFiles(ctx context.Context) error {
 		}
 		var off int64
 		ranges[v] = func() error {
-			off = (off + 3<<20) % largeSize // beyond the chunk that is kept
+			off = (off + 3<<20) % largeSize // beyond the chunks that are kept
 			_, err := at.ReadAt(make([]byte, 4<<10), off)
 			return err
 		}
