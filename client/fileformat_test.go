@@ -370,3 +370,21 @@ func TestFormat2SurvivesInvalidMask(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallObjectNeedsNoTemporaryFile(t *testing.T) {
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	objects := map[int][]byte{}
+	for _, size := range []int{0, 1 << 20, 1<<20 + 5000} {
+		objects[size] = sealed(t, d.client(), "pipe", plaintextOf(size), nil)
+	}
+	for _, tmp := range []string{t.TempDir(), filepath.Join(t.TempDir(), "missing")} {
+		t.Setenv("TMPDIR", tmp)
+		for size, object := range objects {
+			var out bytes.Buffer
+			err := streamReaders["Read without Seek"](t.Context(), d.withFormat(2), &out, (&hostileStorage{forged: object}).open(), nil)
+			if refused := size > 1<<20 && filepath.Base(tmp) == "missing"; errors.Is(err, inner.ErrSpool) != refused || !refused && !bytes.Equal(out.Bytes(), plaintextOf(size)) {
+				t.Errorf("%d bytes with %s: got %d, %v", size, tmp, out.Len(), err)
+			}
+		}
+	}
+}
