@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"maps"
 	"sync"
 	"testing"
 
@@ -88,6 +89,36 @@ func TestDryRunPredictsLengths(t *testing.T) {
 			}
 			if len(s.predicted) != 8 || len(s.written) != 8 {
 				t.Errorf("%s, %s: predicted %v, wrote %v", suite, method, s.predicted, s.written)
+			}
+		}
+	}
+}
+
+func TestDryRunPredictsNewFormat(t *testing.T) {
+	testtier.Slow(t)
+	c := taetest.NewCluster(t, 3, 2)
+	settings := map[int]*client.Keyset{1: c.Client("app").Keyset("default"), 2: c.Client("app", client.WithFileFormat(2)).Keyset("default")}
+	s := new(measuredStore)
+	// Around the ends of a chunk, which begins with 64 other bytes, and of a segment.
+	for _, size := range []int{0, 64<<10 - 65, 64<<10 - 64, 64<<10 - 63, 512<<10 - 1, 512 << 10} {
+		for _, kind := range []string{"file", "pipe"} {
+			s.Put(fmt.Sprint(kind, size), rotatetest.Encrypt(t, settings[1], kind, make([]byte, size), nil))
+		}
+	}
+	s.Put("message", rotatetest.Encrypt(t, settings[1], "message", nil, nil))
+	s.Put("format 2", rotatetest.Encrypt(t, settings[2], "file", nil, nil))
+	s.Put("armor", []byte(armortest.Armored[0].Of(rotatetest.Encrypt(t, settings[1], "file", nil, nil))))
+	for setting, k := range settings {
+		for _, mode := range []string{"sealed", "layered"} {
+			s.predicted, s.written = map[string]int{}, map[string]int{}
+			o := client.RotateOptions{Reencrypt: &client.Reencryption{To: rotatetest.WithMode(t, k, mode), IncludeActive: true}}
+			for _, o.DryRun = range []bool{true, false} {
+				if _, err := collectResults(k.Rotate(t.Context(), s, o)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if len(s.written) != 15 || !maps.Equal(s.predicted, s.written) {
+				t.Errorf("setting %d, %s: predicted %v, wrote %v", setting, mode, s.predicted, s.written)
 			}
 		}
 	}
