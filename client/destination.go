@@ -2,7 +2,11 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"syscall"
+
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // An extent is the position and the size of a destination, in bytes.
@@ -31,7 +35,8 @@ func (e extent) restore(dst File) error {
 }
 
 // writeAt puts a header in the place that was left for it, and returns to the end of dst.
-func writeAt(dst File, header []byte, start int64) error {
+func writeAt(dst File, header []byte, start int64) (err error) {
+	defer func() { err = explainSeek(err) }()
 	if _, err := dst.Seek(start, io.SeekStart); err != nil {
 		return err
 	}
@@ -46,5 +51,15 @@ func writeAt(dst File, header []byte, start int64) error {
 		return errors.New("client: the destination writes at its end, wherever it is told to: open it without O_APPEND")
 	}
 	_, err = dst.Seek(0, io.SeekEnd)
+	return err
+}
+
+// explainSeek names the cause if a destination refuses to be written out of order. A mounted bucket
+// accepts the Seek, and fails the Write after it.
+func explainSeek(err error) error {
+	if errors.Is(err, syscall.ESPIPE) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return fmt.Errorf("%w (%w); encrypt to a local disk and copy the result, or encrypt as a pipe: "+
+			"with `tae-client encrypt FILE > OUTPUT`, or EncryptWriter in Go", inner.ErrNoSeek, err)
+	}
 	return err
 }

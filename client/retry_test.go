@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
@@ -313,5 +314,35 @@ func TestDecryptionCanBeRepeated(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// An inOrderFile accepts Seek and fails the next Write, as a file in a mounted bucket does.
+type inOrderFile struct {
+	client.File
+	size int64
+	err  error
+}
+
+func (f *inOrderFile) Write(p []byte) (int, error) {
+	if at, _ := f.Seek(0, io.SeekCurrent); at != f.size {
+		return 0, f.err
+	}
+	f.size += int64(len(p))
+	return f.File.Write(p)
+}
+
+func TestDestinationThatCannotSeekIsNamed(t *testing.T) {
+	k := newDirect(t, protocol.SuiteTAE1, 3, 2).client()
+	for cause, dst := range map[error]client.File{
+		syscall.ESPIPE:  unseekableOutput{io.Discard},
+		syscall.EINVAL:  &inOrderFile{File: newOutput(t), err: syscall.EINVAL},
+		syscall.ENOTSUP: &inOrderFile{File: newOutput(t), err: syscall.ENOTSUP},
+		syscall.ENOSPC:  &inOrderFile{File: newOutput(t), err: syscall.ENOSPC},
+	} {
+		err := k.EncryptFile(t.Context(), dst, strings.NewReader("text"), nil)
+		if !errors.Is(err, cause) || errors.Is(err, inner.ErrNoSeek) == (cause == syscall.ENOSPC) {
+			t.Errorf("%v: got %v", cause, err)
+		}
 	}
 }
