@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	peerSections    = "agent,full,agent3,streams,files,small,batch,tae1,bytes,tae3,rotation"
+	peerSections    = "agent,full,agent3,streams,files,batch,tae1,bytes,tae3,rotation"
 	releaseSections = "layers,rotation,tae1,epochs,format1"
 )
 
@@ -58,7 +58,7 @@ func compare(names []string) (err error) {
 	defer stop()
 	c := new(comparison)
 	sections := map[string]func(context.Context) error{
-		"agent": repeated(c.agent), "full": repeated(c.fullChecks), "agent3": repeated(c.agentTAE3), "streams": c.streams, "files": c.files, "small": c.smallFiles, "batch": repeated(c.batch),
+		"agent": repeated(c.agent), "full": repeated(c.fullChecks), "agent3": repeated(c.agentTAE3), "streams": c.streams, "files": c.files, "batch": repeated(c.batch),
 		"tae1": repeated(c.tae1), "bytes": c.bytes, "tae3": repeated(c.tae3), "rotation": repeated(c.rotation),
 	}
 	commit, report := "", c.print
