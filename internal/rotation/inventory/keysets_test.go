@@ -3,6 +3,7 @@ package inventory
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -183,12 +184,12 @@ func TestNoReportToSilentMemberOfPartlyDisabledKeyset(t *testing.T) {
 func TestPassInAnOutageLeavesOutDisabledKeyset(t *testing.T) {
 	for name, c := range map[string]struct {
 		disabled, down []int
-		covered        bool
+		covered, fails bool
 	}{
-		"three orders and an outage": {[]int{1, 2, 3}, []int{2}, false},
-		"two orders and an outage":   {[]int{1, 2}, []int{3}, false},
-		"a quorum remains":           {[]int{1, 2}, nil, true},
-		"one member's word":          {[]int{1}, []int{2, 3}, true},
+		"three orders and an outage": {[]int{1, 2, 3}, []int{2}, false, false},
+		"two orders and an outage":   {[]int{1, 2}, []int{3}, false, false},
+		"a quorum remains":           {[]int{1, 2}, nil, true, false},
+		"one member's word":          {[]int{1}, []int{2, 3}, false, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newTenants(t, grantAll(taetest.NewCluster(t, 4, 2, taetest.WithMembers(1, 2, 3, 4)), 4), "tenant", 2, 2)
@@ -200,9 +201,8 @@ func TestPassInAnOutageLeavesOutDisabledKeyset(t *testing.T) {
 			}
 			app := s.Client("app")
 			all, err := s.inv.RunAll(t.Context(), app, Options{})
-			check(t, err)
-			if covered := len(all) == 2; covered != c.covered {
-				t.Errorf("%s: the pass covers the keyset: %v", name, covered)
+			if covered := len(all) == 2; covered != c.covered || errors.Is(err, errUnserved) != c.fails || len(LeftOut(err)) > 1 {
+				t.Errorf("%s: the pass covers the keyset: %v, error: %v", name, covered, err)
 			}
 			if keysets, err := s.inv.keysets(t.Context(), app, Options{noneLeft: true}); len(keysets) != 2 {
 				t.Errorf("%s: got %v, %v, want both keysets in a check before a deletion", name, keysets, err)
