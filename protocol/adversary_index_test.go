@@ -11,7 +11,8 @@ import (
 // A thief has a replaced node's keys of epoch 1, and keeps detailed responses to an object's rotation
 // into epoch 2. Together they give that index's share of the new mask. After epoch 1 is destroyed,
 // the thief gets one node's keys of epoch 2, and decrypts the rotated object if its index is another.
-// The response of the replaced node's successor is enough. Controls: the same index, and no responses.
+// One response is enough, from any node but the one that is stolen later, which lacks the missing key.
+// Controls: the same index, and no responses.
 func TestGameIndexChanges(t *testing.T) {
 	const plaintext = "the secret"
 	e := newTestCluster(t, 4, 2).later(t, 2)
@@ -33,10 +34,14 @@ func TestGameIndexChanges(t *testing.T) {
 		}
 		return opensWith(t, rotated, e.sum(newMasks), plaintext)
 	}
+	responderSets := []dprf.Set{e.all(), dprf.SetOf()}
+	for _, node := range e.all().Nodes() {
+		responderSets = append(responderSets, dprf.SetOf(node))
+	}
 	for _, replaced := range e.all().Nodes() {
 		for _, stolenLater := range e.all().Nodes() {
-			for _, responders := range []dprf.Set{e.all(), dprf.SetOf(replaced), dprf.SetOf()} {
-				want := replaced != stolenLater && responders.Size() > 0
+			for _, responders := range responderSets {
+				want := replaced != stolenLater && responders&^dprf.SetOf(stolenLater) != 0
 				if got := decrypts(replaced, stolenLater, responders); got != want {
 					t.Errorf("index %d, then %d, with the responses of %v: decrypts %v, want %v", replaced, stolenLater, responders, got, want)
 				}
