@@ -89,6 +89,8 @@ func TestIntegrationCopiesLeaveClusterAlone(t *testing.T) {
 		for epoch := 1; epoch <= 3; epoch++ {
 			s.Start(fmt.Sprintf("tae-client --config reader/client.yaml decrypt %d.tae", epoch)).Expect(0, "the plaintext")
 		}
+		s.Start("tae-client --config reader/client.yaml keyset state k0").Expect(0, "active")
+		s.Start("tae-client --config reader/client.yaml decrypt --any-keyset 1.tae").Expect(0, "the plaintext")
 		s.Start("tae-client --config reader/client.yaml encrypt plain").Expect(11, "only decrypts")
 		s.tryHarm("r1", "r2")
 
