@@ -2,7 +2,11 @@ package bootstrap
 
 import (
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
+
+	"filippo.io/age"
 
 	"github.com/tae/tae/internal/cli/exit"
 )
@@ -33,5 +37,54 @@ func TestRefusedNodeWritesNothing(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRepeatCorrectsFlags(t *testing.T) {
+	t.Chdir(t.TempDir())
+	recipient := func() string {
+		key, err := age.GenerateHybridIdentity()
+		must(t, err)
+		return key.Recipient().String()
+	}
+	path := func(name string) string {
+		path, err := filepath.Abs(name)
+		must(t, err)
+		return path
+	}
+	n := Node{Paths: Paths{path("node"), path("passphrase"), path("backups")}, Terms: Terms{"prod", 5, 2}, Name: "n1", Addr: "127.0.0.1:7700", Recipient: recipient(), Spare: true}
+	must(t, n.Run(t.Context(), typing()))
+	read := func() string {
+		text, err := os.ReadFile("node/node.yaml")
+		must(t, err)
+		return string(text)
+	}
+	must(t, os.WriteFile("node/node.yaml", []byte(read()+"min_epoch_age: 2h # mine\n"), 0o600))
+
+	n.Terms.T, n.Ops, n.Backups, n.Recipient = 3, "127.0.0.1:9100", path("elsewhere"), recipient()
+	must(t, n.Run(t.Context(), typing()))
+	corrected := read()
+	for _, want := range []string{"access_approvals: 3", "order_approvals: 3", n.Ops, n.Backups, n.Recipient, "min_epoch_age: 2h # mine"} {
+		if !strings.Contains(corrected, want) {
+			t.Errorf("node.yaml lacks %.40q", want)
+		}
+	}
+
+	must(t, os.Mkdir("used", 0o700))
+	must(t, os.WriteFile("used/node.age", nil, 0o600))
+	for want, change := range map[string]func(*Node){
+		"name":             func(n *Node) { n.Name = "n2" },
+		"passphrase":       func(n *Node) { n.Passphrase = path("other") },
+		"has a backup":     func(n *Node) { n.Backups = path("used") },
+		"ops":              func(n *Node) { n.Ops = "no port" },
+		"access_approvals": func(*Node) { must(t, os.WriteFile("node/setup.txt", nil, 0o600)) },
+	} {
+		refused := n
+		refused.Terms.T = 2
+		change(&refused)
+		if err := refused.Run(t.Context(), typing()); err == nil || !strings.Contains(err.Error(), want) || read() != corrected {
+			t.Errorf("got %v, want a refusal that names %q and changes nothing", err, want)
+		}
+		must(t, os.RemoveAll("node/setup.txt"))
 	}
 }

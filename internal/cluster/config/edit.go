@@ -49,7 +49,10 @@ func (p *Policy) EditClients(file string) (*Edit, error) {
 	})
 }
 
-func prepareEdit[T Cluster | Policy](file string, change func(*T)) (*Edit, error) {
+// EditNode prepares a change of a node's settings.
+func EditNode(file string, change func(*Node)) (*Edit, error) { return prepareEdit(file, change) }
+
+func prepareEdit[T Cluster | Policy | Node](file string, change func(*T)) (*Edit, error) {
 	raw, err := textfile.ReadFileExact(file, maxYAML)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
@@ -73,7 +76,7 @@ func prepareEdit[T Cluster | Policy](file string, change func(*T)) (*Edit, error
 }
 
 // editText reads its result back, so that no unusual YAML makes an edit grant something else.
-func editText[T Cluster | Policy](text []byte, change func(*T)) ([]byte, error) {
+func editText[T Cluster | Policy | Node](text []byte, change func(*T)) ([]byte, error) {
 	var value, result T
 	var before, want, got yaml.Node
 	if err := errors.Join(new(decoder).parse(text, &value), before.Encode(&value)); err != nil {
