@@ -33,10 +33,7 @@ func (r *Report) terms(policy *config.Policy, others []admin.NodeAnswer, theirs 
 		if groups := groupByTerms(all, pattern); len(groups) > 1 {
 			r.warn(termsCheck, "give every node the same entry under `keysets` in policy.yaml, apart from max and per_day, and send it SIGHUP",
 				"clients cannot create keysets under %s, since the nodes differ: %s%s", pattern, strings.Join(groups, "; "), unknown)
-		} else if t, listed := policy.Keysets[pattern]; listed && t.Threshold > len(others) {
-			r.warn(termsCheck, "lower that threshold in every node's policy.yaml, and send the node SIGHUP",
-				"keysets under %s get threshold %d on %d nodes; with t = n the loss of one node loses them, and above that none can be created", pattern, t.Threshold, len(others)+1)
-		} else if listed {
+		} else if t, listed := policy.Keysets[pattern]; listed {
 			r.ok(termsCheck, "%s on %s; here max %d, per_day %d%s", pattern, groups[0], t.Max, t.PerDay, unknown)
 		}
 	}

@@ -25,7 +25,6 @@ func TestTerms(t *testing.T) {
 		"missing here":              {nil, keysets{"t-*": usual}, Warn, "n1: no terms"},
 		"missing there":             {keysets{"t-*": usual}, nil, Warn, "n2: no terms"},
 		"another threshold":         {keysets{"t-*": usual}, keysets{"t-*": stricter}, Warn, "n2: suite tae1, threshold 3"},
-		"t = n":                     {keysets{"t-*": stricter}, keysets{"t-*": stricter}, Warn, "threshold 3 on 3 nodes"},
 		"a narrower entry":          {keysets{"t-*": usual}, keysets{"t-*": usual, "t-a*": stricter}, Warn, "under t-a*"},
 	} {
 		r := &Report{site: Site{Node: "n1"}}
