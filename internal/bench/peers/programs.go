@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "c384349"
+const latestRelease = "3d6be5b"
 
 type version int
 
