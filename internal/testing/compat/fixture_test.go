@@ -76,9 +76,10 @@ const (
 	v080  release = "6da3b6e"
 	v090  release = "3f22ada"
 	v0100 release = "c384349"
+	v0110 release = "3d6be5b"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110}
 
 // eachRelease tests the formats that all releases have. The later ones are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"github.com/tae/tae/internal/testing/testtier"
@@ -47,6 +48,37 @@ func TestIntegrationReleasedBackupDestinationIsKnown(t *testing.T) {
 		f.check(os.CopyFS(f.path("shipped"), os.DirFS(f.path("unmounted"))))
 		if out, err := ship(); err != nil {
 			f.Errorf("%v\n%s", err, out)
+		}
+	})
+}
+
+// A collector has emptied both destinations. Only the release's markers tell them from bare mount points.
+func TestIntegrationReleasedMarkersAreKnown(t *testing.T) {
+	testtier.Program(t, "rclone")
+	v0110.onward(t, func(f fixture) {
+		const record = "waits/cluster/backups/n1/shipped-to"
+		f.check(os.WriteFile(f.path(record), bytes.ReplaceAll(f.read(record), []byte("@FIXTURE@"), []byte(f.path("waits"))), 0o600))
+		for destination, command := range map[string][]string{
+			"waits/shipped":      {"../../../configs/tae-backup-ship", f.path("waits/cluster/backups/n1"), f.path("waits/shipped")},
+			"tenants/shipped/n1": {filepath.Join(bin, "tae-node"), "audit", "ship", f.path("tenants/cluster/n1/audit"), "audit:n1"},
+		} {
+			ship := func() ([]byte, error) {
+				cmd := exec.CommandContext(f.Context(), command[0], command[1:]...)
+				cmd.Env = append(os.Environ(), "RCLONE_CONFIG="+os.DevNull, "RCLONE_CONFIG_AUDIT_TYPE=alias", "RCLONE_CONFIG_AUDIT_REMOTE="+f.path("tenants/shipped"))
+				return cmd.CombinedOutput()
+			}
+			marker := f.glob(destination+"/.tae-*", 1)[0]
+			content := f.read(marker)
+			f.check(os.RemoveAll(f.path(destination)))
+			f.check(os.Mkdir(f.path(destination), 0o700))
+			if out, err := ship(); err == nil {
+				f.Errorf("%s: got %s, want the bare mount point refused", destination, out)
+			}
+			f.check(os.WriteFile(f.path(marker), content, 0o600))
+			if out, err := ship(); err != nil {
+				f.Errorf("%s: %v\n%s", destination, err, out)
+			}
+			f.glob(destination+"/[^.]*", 1)
 		}
 	})
 }

@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,holds/store,inventory/{dropped,kept},late,layers3,lists,objects,purges/store,queued,receipts,resized,tenants,tokens,uae,volumes,waits}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,lists,objects,purges/store,queued,receipts,resized,setup,tenants,tokens,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
@@ -26,10 +26,11 @@ stop() {
 	kill $cluster
 	wait $cluster || true
 }
-trap 'kill $cluster 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'kill $cluster ${running:-} 2>/dev/null || true; rm -rf "$work"' EXIT
 start
 for file in evidence/*.evidence; do tae-client blame verify --cluster evidence/cluster.yaml "$file"; done
 
+free_port() { /usr/bin/python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])'; }
 everywhere() { for n in n1 n2 n3; do tae-node "$@" --dir cluster/$n; done; }
 next_epoch() { tae-node keyset rotate "$keyset" --dir cluster/n1; sleep 2; }
 client() { tae-client --keyset "$keyset" "$@"; }
@@ -38,6 +39,12 @@ encrypt_all() { # plaintext
 	for mode in $modes; do
 		client encrypt --aad frozen --mode "$mode" -o "objects/$keyset.$1.$mode-file" "$1"
 		client encrypt --aad frozen --mode "$mode" < <(cat "$1") >"objects/$keyset.$1.$mode-pipe"
+	done
+}
+encrypt_format2() { # plaintext
+	for mode in $modes; do
+		TAE_CLIENT_FILE_FORMAT=2 client encrypt --aad frozen --mode "$mode" -o "format2/$keyset.$1.$mode-file" "$1"
+		TAE_CLIENT_FILE_FORMAT=2 client encrypt --aad frozen --mode "$mode" < <(cat "$1") >"format2/$keyset.$1.$mode-pipe"
 	done
 }
 message() {
@@ -73,6 +80,8 @@ databases() {
 
 echo "stored by a release" >short
 seq 13000 >long # two chunks
+seq 90000 >longer # two segments of format 2
+: >empty
 { head -c 8192 long && head -c 8192 /dev/zero; } >image
 tae-node keyset create ring --threshold 2 --modes sealed,lattice,recrypt --dir cluster/n1
 tae-node keyset create verified --threshold 2 --suite tae3 --dir cluster/n1
@@ -88,10 +97,17 @@ for entry in "default sealed layered" "ring lattice recrypt" "verified sealed"; 
 	next_epoch
 	message >"closed/$keyset.short.message"
 	client rotate "objects/$keyset".*
+	[ "$keyset" = ring ] || encrypt_format2 short
 	next_epoch
 	client rotate "objects/$keyset".*
 	encrypt_all long
+	if [ "$keyset" != ring ]; then
+		client rotate "format2/$keyset".*
+		encrypt_format2 empty
+	fi
 	if [ "$keyset" = default ]; then
+		modes=sealed encrypt_format2 longer
+		TAE_CLIENT_FILE_FORMAT=2 client encrypt --aad frozen --armor -o format2/default.short.armor short
 		databases
 		cp objects/default.short.* queued
 		client volume import image volumes/dense
@@ -141,8 +157,10 @@ tae-node keyset create layers3 --threshold 2 --suite tae3 --modes sealed,layered
 sleep 2
 client encrypt --aad frozen --mode layered -o layers3/layers3.long.file long
 client encrypt --aad frozen --mode layered < <(cat long) >layers3/layers3.long.pipe
+modes=layered encrypt_format2 short
 next_epoch
 client rotate layers3
+client rotate format2/layers3.*
 next_epoch
 
 # One object stays in the first era, one crosses into the second, and one is written there.
@@ -290,7 +308,7 @@ sqlite3 django.db 'CREATE TABLE calls (id integer PRIMARY KEY, day date, at date
 for table in visits calls; do
 	client column encrypt --db sqlite:django.db --table $table --column email --type text --index equal --drop-plaintext
 done
-port=$(/usr/bin/python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+port=$(free_port)
 tae-client agent --listen "127.0.0.1:$port" --token-file token &
 agent=$!
 sleep 5
@@ -420,6 +438,65 @@ sleep 2
 tae-client encrypt --keyset unlisted -o unlisted.tae short
 stop
 find cluster -type s -delete
+cd ..
+
+# The recommended cluster, as "setup" makes it, has cancellations and followed waits.
+cd setup
+cp ../short .
+four="n1 n2 n3 n4"
+for n in $four; do
+	tae-node backup keygen -o $n.key >$n.recipient
+	echo "127.0.0.1:$(free_port)" >$n.addr
+done
+set_up() { # participant, flags
+	if [ "$1" = shop ]; then
+		tae-client setup --name shop --keyset orders --dir cluster "${@:2}"
+	else
+		tae-node setup --name "$1" --addr "$(cat "$1.addr")" --backup-recipient "$1.recipient" \
+			--dir "cluster/$1" --passphrase-file "$1.passphrase" --backup-dir "backups/$1" "${@:2}"
+	fi
+}
+for name in $four shop; do set_up $name </dev/null || [ $? = 10 ]; done >lines
+{ set_up shop <lines || [ $? = 10 ]; } | sed -n 's/^code: //p' >code
+for name in $four shop; do set_up $name --code "$(cat code)" --wait 0s <lines || [ $? = 10 ]; done
+running=
+for n in $four; do
+	TAE_NODE_MIN_EPOCH_AGE=1s tae-node run --dir cluster/$n 2>"$work/$n.log" &
+	running+=" $!"
+done
+waiting=
+for name in $four shop; do
+	set_up $name &
+	waiting+=" $!"
+done
+for pid in $waiting; do wait "$pid"; done
+for n in $four; do tae-node backup list --dir cluster/$n; done
+by_two() { # command of n1, whose keyset n2 accepts; the others follow
+	tae-node keyset "$@" --no-wait --dir cluster/n1
+	sleep 3
+	tae-node keyset accept "$2" --from n1 --dir cluster/n2
+	sleep 5
+}
+by_two create kept --threshold 2
+by_two create followed --threshold 2
+by_two rotate orders
+tae-client encrypt --aad frozen -o orders.short.file short
+by_two rotate orders
+# n1 cancels a deletion and a destruction, which stops the waits of n2.
+tae-node keyset delete kept --cancel --dir cluster/n1
+tae-node keyset destroy orders --epoch 2 --cancel --dir cluster/n1
+tae-node keyset delete kept --after 30d --yes --dir cluster/n2
+tae-node keyset destroy orders --epoch 2 --after 30d --dir cluster/n2
+# n4 follows a deletion and a destruction.
+for n in n1 n2 n3; do
+	tae-node keyset delete followed --now --yes --dir cluster/$n
+	tae-node keyset destroy orders --epoch 1 --now --yes --dir cluster/$n
+done
+until [ "$(tae-node keyset list --json --dir cluster/n4 | grep -o '"wait_seconds": *604800' | wc -l)" = 2 ]; do sleep 1; done
+for n in $four; do tae-node backup list --dir cluster/$n; done
+kill $running
+wait $running
+sed -i "s|$PWD|@FIXTURE@|" cluster/n?/node.yaml
 cd ..
 
 rm {.,holds,purges,evictions,tenants,waits,late}/cluster/n?/log
