@@ -9,7 +9,7 @@ import (
 )
 
 // CheckPrivate refuses a secret file that others may access. A read-only file for one of
-// the process's groups is accepted.
+// the process's groups is accepted, and by root for any group.
 func CheckPrivate(file string) error {
 	info, err := os.Stat(file)
 	if err != nil {

@@ -86,3 +86,25 @@ func TestReadOnlyForGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestRootAcceptsWhatTheApplicationAccepts(t *testing.T) {
+	const root, app, group = 0, 1000, 2000
+	for _, c := range []struct {
+		perm     os.FileMode
+		uid, gid uint32
+		want     bool
+	}{
+		{0o640, root, group, true},
+		{0o440, root, group, true},
+		{0o440, app, group, true},
+		{0o440, root, root, true},
+		{0o640, root, root, false}, // the umask's doing
+		{0o640, app, group, false},
+		{0o660, root, group, false},
+		{0o644, root, group, false},
+	} {
+		if got := readOnlyForGroup(c.perm, &syscall.Stat_t{Uid: c.uid, Gid: c.gid}, root, []int{root}); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

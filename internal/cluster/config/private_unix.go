@@ -20,20 +20,19 @@ func checkMode(file string, info os.FileInfo) error {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && readOnlyForGroup(perm, st, os.Geteuid(), append(groups, os.Getegid())) {
 		return nil
 	}
-	return fmt.Errorf("%s: accessible by other users (mode %04o); run chmod 600 on it, or mount it with mode 0440 for a group of this process", file, perm)
+	return fmt.Errorf("%s: accessible by other users (mode %04o); run chmod 600 on it, or give it mode 0440 if the program reads it through its group", file, perm)
 }
 
 // readOnlyForGroup recognizes a secret that is provided through a group, as with fsGroup in
 // Kubernetes. A user's own file of mode 0640 is not one: a common umask produces that mode
-// by accident.
+// by accident. Root needs no group, so it accepts what the application in that group would.
 func readOnlyForGroup(perm os.FileMode, st *syscall.Stat_t, user int, groups []int) bool {
-	if perm&0o077 != 0o040 || !slices.Contains(groups, int(st.Gid)) {
+	if perm&0o077 != 0o040 || user != 0 && !slices.Contains(groups, int(st.Gid)) {
 		return false
 	}
-	if int(st.Uid) == user {
-		return perm&0o200 == 0
-	}
-	return st.Uid == 0
+	providedByRoot := st.Uid == 0 && (user != 0 || st.Gid != 0)
+	ownReadOnly := (user == 0 || int(st.Uid) == user) && perm&0o200 == 0
+	return providedByRoot || ownReadOnly
 }
 
 func checkProvidedMode(file string, info os.FileInfo) error {
