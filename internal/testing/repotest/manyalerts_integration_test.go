@@ -145,17 +145,50 @@ func TestIntegrationAlertsCountManyKeysets(t *testing.T) {
 	c.run(t, "1m")
 }
 
-// Each day, 25 other tenants wait for their pass: for half of the day, or until the next ones do.
+// retire adds an epoch that is retired in an hour, for each of the keysets from first to last. It lives until hour 80.
+func (c *alertCases) retire(first, last, epoch, hour int) {
+	values := fmt.Sprintf("%s%d+3600x%d", strings.Repeat("_ ", max(hour, 0)), max(-hour, 0)*3600, 80-max(hour, 0))
+	c.series(first, last, fmt.Sprintf(`tae_retired_epoch_age_seconds{keyset="@",epoch="%d"}`, epoch), values)
+}
+
 func TestIntegrationAlertsNameTheOneUnfinishedRotation(t *testing.T) {
+	const pending = `tae_destructions{keyset="@",state="pending"}`
 	var c alertCases
-	for _, hours := range []int{12, 30} {
-		fmt.Fprintf(&c, "  - name: a pass follows after %d hours\n    interval: 6h\n    input_series:\n", hours)
-		c.series(0, 0, `tae_destructions{keyset="@",state="pending"}`, "1x12")
-		for day := range 3 {
-			c.series(25*day+1, 25*day+25, `tae_destructions{keyset="@",state="pending"}`, strings.Repeat("_ ", 4*day)+strings.Repeat("1 ", hours/6))
-		}
-		c.expectLabels("TaeRotationUnfinished", "72h", `keyset="t0"`)
-		c.WriteString("    alert_rule_test: [{eval_time: 66h, alertname: TaeRotationUnfinished}]\n")
+	begin := func(name string) { fmt.Fprintf(&c, "  - name: %s\n    interval: 1h\n    input_series:\n", name) }
+	expect := func(hour int, labels string) {
+		c.expectLabels("TaeRotationUnfinished", fmt.Sprint(hour, "h"), labels)
+		fmt.Fprintf(&c, "    alert_rule_test: [{eval_time: %dh, alertname: TaeRotationUnfinished}]\n", hour-6)
 	}
+
+	// Each day, 25 other tenants wait for their pass: for half of the day, or until the next ones do.
+	for _, hours := range []int{12, 30} {
+		begin(fmt.Sprint("a pass follows after ", hours, " hours"))
+		c.series(0, 0, pending, "1x72")
+		c.retire(0, 0, 1, 0)
+		for day := range 3 {
+			c.series(25*day+1, 25*day+25, pending, strings.Repeat("_ ", 24*day)+strings.Repeat("1 ", hours))
+			c.retire(25*day+1, 25*day+25, 2, 24*day)
+		}
+		c.retire(1, 25, 1, -500) // it is still in its wait
+		expect(72, `keyset="t0"`)
+	}
+
+	begin("a whole family is stuck")
+	c.series(1, 25, pending, "1x72")
+	c.retire(1, 25, 1, 0)
+	expect(72, `family="t"`)
+
+	begin("daily epochs, each pending a little after it is retired, do not restart the wait")
+	c.series(0, 0, pending, "1x24 2x23 3x23")
+	for day := range 4 {
+		c.retire(0, 0, day+1, 24*day)
+	}
+	expect(72, `keyset="t0"`)
+
+	begin("an epoch becomes pending long after it was retired")
+	c.series(0, 0, pending, "1x72")
+	c.retire(0, 0, 1, -500)
+	expect(60, `keyset="t0"`)
+
 	c.run(t, "6h")
 }
