@@ -34,7 +34,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 150
           resources:
-            requests: {cpu: 50m, memory: 256Mi} # for values of 1 MiB; batches of small ones take half
+            requests: {cpu: 50m, memory: 256Mi} # for small values; docs/operations/sizing.md has other loads
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
