@@ -178,6 +178,28 @@ func TestGameReplacementErasesLeftovers(t *testing.T) {
 	}
 }
 
+// Two members have deleted the keyset, and the one that gave the third order is lost during its wait.
+func TestLeftoverKeysetThatNeedsAnOrder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newRetiring(t, 5, withSpare...)
+		c.followOrders(false)
+		c.orderDeletion(atOnce, 2, 3)
+		time.Sleep(time.Minute)
+		c.swap()
+		if time.Sleep(followTime); c.deleted(1) {
+			t.Fatal("n1 has followed two deletions")
+		}
+		c.must(c.keeper(1).Delete(t.Context(), "default", afterWait))
+		if d := c.deletion(1); d == nil || d.State != admin.DestructionScheduled {
+			t.Errorf("got %v, want a wait that does not need the replaced member", d)
+		}
+		if time.Sleep(followTime); !c.deleted(1) {
+			t.Errorf("n1 still waits: %v", c.deletion(1))
+		}
+	})
+}
+
 func TestGameExposureOmitsLeftovers(t *testing.T) {
 	spareGame(t, func(c *retiring, control bool) bool {
 		c.orderDeletion(atOnce, 2, 3, 4)
