@@ -28,10 +28,11 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 	r.offer(afterPass(again))
 }
 
-// unordered reports a deletion that order_approvals postpones, since too few operators have ordered it.
+// unordered reports a deletion that order_approvals postpones, since too few members show an order.
 func (r *Report) unordered(k *admin.KeysetInfo) {
 	d := k.Deletion
-	r.keyset(k.Name).warn("ask the other operators whether they want it deleted", "deletion %v", d)
+	const advice = "a member that is down may have ordered it, so start that first; otherwise ask the other operators whether they want it deleted"
+	r.keyset(k.Name).warn(advice, "deletion %v", d)
 	r.offerHere(admin.Undoes, "to keep the keyset", "keyset", "delete", k.Name, "--cancel")
 	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
 	orders := r.site.on(d.Unordered, "keyset", "delete", k.Name, "--after", units.FormatDuration(wait))

@@ -45,6 +45,9 @@ func TestDeletionThatLacksOrders(t *testing.T) {
 	if !strings.Contains(got, "delete k --cancel") || !strings.Contains(got, "on n3: tae-node keyset delete k --after 30d") || strings.Contains(got, "--now") {
 		t.Errorf("got %q, want the advice to cancel or to ask n3", got)
 	}
+	if !strings.Contains(got, "a member that is down may have ordered it") {
+		t.Errorf("got %q, although n3 may only be silent", got)
+	}
 }
 
 // A restored node holds every retired epoch, whether or not anybody has ordered its destruction. The

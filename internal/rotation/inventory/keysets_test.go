@@ -224,7 +224,7 @@ func TestPassWarnsOfPendingEpoch(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			for _, s.inv.Keyset = range []string{"tenant-0", "tenant-*"} {
 				_, all := s.pass(t, c.Client("app"), Options{})
-				got := strings.Count(fmt.Sprint(all[0].Warnings), "epoch 2 still awaits approval")
+				got := strings.Count(fmt.Sprint(all[0].Warnings), "epoch 2 still awaits approval, so")
 				if got != warnings || len(all[0].Warnings) != warnings || len(all[0].Problems()) > 0 {
 					t.Errorf("%s, %s: got %q and %q, want %d warnings and no problem", when, s.inv.Keyset, all[0].Warnings, all[0].Problems(), warnings)
 				}
