@@ -118,6 +118,35 @@ func TestFullDiskDuringKeyGeneration(t *testing.T) {
 	}
 }
 
+// Wherever the disk fills up, the node then tries to write only a few times in each pause.
+func TestKeyGenerationPausesOnFullDisk(t *testing.T) {
+	t.Parallel()
+	for _, full := range []int{1, 2} { // the proposer, and another member
+		for room := int64(0); room <= 3750; room += 750 {
+			synctest.Test(t, func(t *testing.T) {
+				c := scenarios.NewCluster(t, 3, 2, taetest.WithoutKeyset())
+				c.Keyset = "default"
+				c.Disk(full).SetCapacity(room + 1)
+				if c.Propose("default") != nil {
+					return // nothing was stored, so nothing is repeated
+				}
+				time.Sleep(10 * time.Second)
+				before := c.Disk(full).Steps()
+				time.Sleep(10 * time.Second)
+				if steps := c.Disk(full).Steps() - before; steps > 200 {
+					t.Errorf("node %d with room for %d bytes: %d disk operations in 10 s", full, room, steps)
+				}
+				c.Disk(full).SetCapacity(1 << 30)
+				for i := 1; i <= 3; i++ {
+					if err := c.Await(i, "default", time.Minute); err != nil {
+						t.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
+
 // Nothing is made while a member has not accepted; then it is.
 func TestManualAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
