@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
@@ -18,6 +19,13 @@ import (
 // Problems returns why this node is not ready. The list is empty if all its keysets are
 // served, each has a quorum, and the audit record can be written. Disabled and withdrawn keysets do not count.
 func (n *Node) Problems() []admin.Problem {
+	var auditErr error
+	if n.cfg.Audit != nil {
+		auditErr = n.cfg.Audit.Writable()
+	}
+	if auditErr == audit.ErrStalled { // the keysets may be locked by somebody who waits for that disk
+		return []admin.Problem{{About: admin.AboutAudit, Reason: auditErr.Error() + "; check the disk or its mount", Local: true}}
+	}
 	problems := []admin.Problem{}
 	for _, k := range n.keysets.Snapshot() {
 		if p := n.keysetProblem(k); p != nil && !n.withdrawn(k) {
@@ -33,10 +41,8 @@ func (n *Node) Problems() []admin.Problem {
 	if err := n.ledger.Err(); err != nil {
 		problems = append(problems, admin.Problem{About: "counts of decryptions", Reason: err.Error(), Local: true})
 	}
-	if n.cfg.Audit != nil {
-		if err := n.cfg.Audit.Writable(); err != nil {
-			problems = append(problems, admin.Problem{About: admin.AboutAudit, Reason: err.Error() + "; decryption and rotation are disabled until it is writable; check disk space and permissions", Local: true})
-		}
+	if auditErr != nil {
+		problems = append(problems, admin.Problem{About: admin.AboutAudit, Reason: auditErr.Error() + "; decryption and rotation are disabled until it is writable; check disk space and permissions", Local: true})
 	}
 	return problems
 }

@@ -1,10 +1,12 @@
 package audit
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // probeBytes is the room on the disk that a writable record must have.
@@ -52,9 +54,51 @@ func (l *Log) leaveDisplacedFile() error {
 	return nil
 }
 
-// Writable returns why the next line could not be written, or nil. To find out it writes
-// another file beside the record and removes it.
+const (
+	// stallAfter is how long an access takes before the disk counts as stalled. The access goes on.
+	stallAfter = 10 * time.Second
+	// probeWait leaves room within the second that Kubernetes gives a readiness probe.
+	probeWait = 400 * time.Millisecond
+)
+
+// ErrStalled means that an access to the disk has been under way for 10 s.
+var ErrStalled = errors.New("audit: the disk has not responded for " + stallAfter.String())
+
+// watch notices if the disk stalls before done is called.
+func (l *Log) watch() (done func()) {
+	timer := time.AfterFunc(l.stallAfter, func() {
+		if l.stalls.Add(1) == 1 {
+			l.warn(ErrStalled)
+		}
+	})
+	return func() {
+		if !timer.Stop() {
+			l.stalls.Add(-1)
+		}
+	}
+}
+
+// Writable returns why the next line could not be written, or nil. While the disk is slow, it
+// returns its last result.
 func (l *Log) Writable() error {
+	if l.stalls.Load() > 0 {
+		return ErrStalled
+	}
+	if l.probing.CompareAndSwap(false, true) {
+		ended, end := context.WithTimeout(context.Background(), probeWait)
+		go func() {
+			l.probed.Store(new(l.probe()))
+			l.probing.Store(false)
+			end()
+		}()
+		<-ended.Done()
+	}
+	return *l.probed.Load()
+}
+
+// probe writes another file beside the record, and removes it.
+func (l *Log) probe() error {
+	defer l.watch()()
 	l.mu.Lock()
 	err := l.prepare()
 	l.mu.Unlock()
