@@ -411,4 +411,7 @@ func BenchmarkShipment(b *testing.B) {
 	}
 	b.ReportMetric(fastest[1].Seconds()*1000, "ms")
 	b.ReportMetric(float64(fastest[1])/float64(fastest[0]), "x-tenth")
+	if fastest[1] > 3*fastest[0] {
+		b.Error("a shipment takes over three times as long after ten times as many entries")
+	}
 }

@@ -35,6 +35,9 @@ func BenchmarkAuditCopiesMemory(b *testing.B) {
 	for name, long := range peaks(1_000_000) {
 		b.ReportMetric(long, name+"-MiB")
 		b.ReportMetric(long/short[name], name+"-x-tenth")
+		if long > 3*short[name] {
+			b.Error("ten times as many entries take over three times the memory")
+		}
 	}
 }
 

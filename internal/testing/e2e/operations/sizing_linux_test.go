@@ -99,4 +99,7 @@ func BenchmarkAuditVerifyMemory(b *testing.B) {
 	short, long := peak(200_000), peak(2_000_000)
 	b.ReportMetric(long, "MiB")
 	b.ReportMetric(long/short, "x-tenth")
+	if long > 3*short {
+		b.Error("ten times as many entries take over three times the memory")
+	}
 }

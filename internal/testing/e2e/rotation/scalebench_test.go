@@ -292,4 +292,7 @@ func BenchmarkHealthAmongKeysets(b *testing.B) {
 	one, many := measure(1), measure(300)
 	b.ReportMetric(float64(many.Microseconds()), "node-cpu-µs")
 	b.ReportMetric(float64(many)/float64(one), "x-one-keyset")
+	if many > 3*one {
+		b.Error("a health check among 300 keysets takes over three times the CPU time")
+	}
 }

@@ -28,6 +28,9 @@ func BenchmarkSignUps(b *testing.B) {
 	b.ReportMetric(float64(manyCPU)/float64(fewCPU), "creation-x-ten")
 	b.ReportMetric(float64(manyHealth.Microseconds()), "health-µs")
 	b.ReportMetric(float64(manyHealth)/float64(fewHealth), "health-x-one")
+	if manyHealth > 3*fewHealth {
+		b.Error("a health check after 1,000 tenants takes over three times as long")
+	}
 }
 
 // measureSignUps returns the mean CPU time of a creation, and the median duration of a health check.
