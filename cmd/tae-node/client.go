@@ -20,7 +20,7 @@ import (
 func clientCommand() *cobra.Command {
 	parent := cli.Group(&cobra.Command{
 		Use:   "client",
-		Short: "Add clients, and grant and revoke their rights on this node",
+		Short: "Change clients and rights on this node alone (special cases; see access)",
 		Long: `Edit this node's cluster.yaml and policy.yaml, keeping their comments, and reload the node
 if it is running. If a step fails, the files stay as they were.
 

@@ -36,8 +36,8 @@ Start with "tae-node setup" on real machines, or with "tae-node dev" to try it o
   tae-node status --dir cluster/n1`,
 	}
 	cli.QuietFlag(c)
-	cli.AddSection(c, "Setup", setupCommand(), initCommand(), descriptorCommand(), clusterCommand(), configCommand())
-	cli.AddSection(c, "Operation", runCommand(), keysetCommand(), backupCommand(), shareCommand(), passphraseCommand(), accessCommand(), clientCommand(), policyCommand())
+	cli.AddSection(c, "Setup", setupCommand(), initCommand(), descriptorCommand(), configCommand())
+	cli.AddSection(c, "Operation", runCommand(), clusterCommand(), keysetCommand(), backupCommand(), shareCommand(), passphraseCommand(), accessCommand(), clientCommand(), policyCommand())
 	cli.AddSection(c, "Diagnostic", statusCommand(), consoleCommand(), doctorCommand(), auditCommand())
 	cli.AddSection(c, "Development", devCommand(), demoCommand())
 	c.AddCommand(cli.VersionCommand(), cli.ManCommand())

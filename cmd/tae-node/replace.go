@@ -14,7 +14,7 @@ func replaceCommand() *cobra.Command {
 	var w waiting
 	c := &cobra.Command{
 		Use:   "replace NAME --node OLD --with NEW --dir DIR",
-		Short: "Replace a permanently lost member with a new node (tae1)",
+		Short: "Replace a lost member of one tae1 keyset (special cases; see cluster replace)",
 		Long: `Replace a member of a tae1 keyset whose keys and identity are lost. The new node
 receives that member's keys from the others, which is impossible if t = n. Objects are
 unchanged. List the new node in every cluster file, then run this command on any

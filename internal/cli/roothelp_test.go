@@ -5,11 +5,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"github.com/tae/tae/internal/cli/exit"
 )
 
-func TestOnlyTheRootHelpEndsWithExitCodes(t *testing.T) {
+func TestOnlyTheRootHelpNamesTheManual(t *testing.T) {
 	help := func(args ...string) string {
 		root := Group(&cobra.Command{Use: "program", Short: "A program"})
 		root.AddCommand(Group(&cobra.Command{Use: "part"}))
@@ -23,11 +21,11 @@ func TestOnlyTheRootHelpEndsWithExitCodes(t *testing.T) {
 		return out.String()
 	}
 	for _, word := range []string{"--help", "help"} {
-		if got := help(word); !strings.HasPrefix(got, "A program"+manualHelp) || !strings.HasSuffix(got, exit.Help()+"\n") {
-			t.Errorf("%s does not lead from the manual to the exit codes:\n%s", word, got)
+		if got := help(word); !strings.HasPrefix(got, "A program"+manualHelp) || !strings.Contains(got, "docs/reference/exit-codes.md") {
+			t.Errorf("%s does not name the manual and the exit codes:\n%s", word, got)
 		}
 	}
-	if got := help("part", "--help"); strings.Contains(got, exit.Help()) {
-		t.Errorf("the help of a command has the exit codes:\n%s", got)
+	if got := help("part", "--help"); strings.Contains(got, manualHelp) {
+		t.Errorf("the help of a command names the manual:\n%s", got)
 	}
 }

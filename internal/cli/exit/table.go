@@ -5,11 +5,11 @@ import "fmt"
 // An Entry explains an exit code to users.
 type Entry struct {
 	Code    int
-	Meaning string // fits on a line of the help
+	Meaning string // fits on a line of a man page
 	Remedy  string // Markdown
 }
 
-// Table lists all exit codes, for the programs' help and for docs/reference/exit-codes.md.
+// Table lists all exit codes, for the programs' man pages and for docs/reference/exit-codes.md.
 var Table = []Entry{
 	{OK, "success", ""},
 	{Generic, "other error", "Read the message."},
@@ -29,7 +29,7 @@ var Table = []Entry{
 	{Interrupted, "interrupted by a signal", ""},
 }
 
-// Help returns the section on exit codes of a program's help.
+// Help returns the section on exit codes of a program's man page.
 func Help() string {
 	text := "Exit codes:\n"
 	for _, e := range Table {
