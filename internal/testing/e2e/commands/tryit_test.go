@@ -14,7 +14,7 @@ import (
 )
 
 // The commands under "Try it" in the README work when they are pasted as a whole, and print
-// what it says. Cloning and building are left out.
+// what it says. Installing is left out.
 func TestReadmeTryIt(t *testing.T) {
 	readme, err := os.ReadFile("../../../../README.md")
 	if err != nil {
@@ -26,16 +26,10 @@ func TestReadmeTryIt(t *testing.T) {
 		t.Fatal("the README lacks a start, two steps with their output, or an end under \"Try it\"")
 	}
 	commands, output, end := blocks[1]+blocks[3], blocks[2]+blocks[4], blocks[5]
-	_, start, ok := strings.Cut(blocks[0], "go build -o bin/ ./cmd/...\n")
-	if !ok {
-		t.Fatalf("the README builds nothing:\n%s", blocks[0])
-	}
 	dir := t.TempDir()
-	if err := os.Symlink(e2e.Bin, dir+"/bin"); err != nil {
-		t.Fatal(err)
-	}
-	shell := exec.CommandContext(t.Context(), "sh", "-c", start+commands+"test -e cluster/n4 || exit 1\n"+end)
+	shell := exec.CommandContext(t.Context(), "sh", "-c", blocks[0]+commands+"test -e cluster/n4 || exit 1\n"+end)
 	shell.Dir = dir
+	shell.Env = append(os.Environ(), "PATH="+e2e.Bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	out, err := shell.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -53,7 +47,7 @@ func TestReadmeTryIt(t *testing.T) {
 		unread = rest
 	}
 	left, err := os.ReadDir(dir)
-	if err != nil || len(left) != 1 {
+	if err != nil || len(left) != 0 {
 		t.Errorf("%v is left behind, %v", left, err)
 	}
 }
