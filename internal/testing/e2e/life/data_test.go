@@ -23,7 +23,7 @@ var (
 // initClient makes a client's key on a machine.
 func (l *life) initClient(machine, name string) {
 	descriptors := "../" + strings.Join(l.nodes, "/*.pub ../") + "/*.pub"
-	l.run(machine, l.page("install.md", "### 6. Add an application", "tae-client init", "shop", name, "n1.pub n2.pub n3.pub n4.pub", descriptors))
+	l.run(machine, l.page("install-by-hand.md", "## 6. Add an application", "tae-client init", "shop", name, "n1.pub n2.pub n3.pub n4.pub", descriptors))
 }
 
 func (l *life) giveClusterFile(machines ...string) {
@@ -67,7 +67,7 @@ func (l *life) accessFile() string {
 // An added node's operator is the second, and may be told that their approval does not count.
 func (l *life) approve() {
 	file := l.accessFile()
-	command := l.page("install.md", "### 6. Add an application", "access approve")
+	command := l.page("install-by-hand.md", "## 6. Add an application", "access approve")
 	approveOn := func(node string) {
 		l.Save(node, "access.yaml", file)
 		l.awaitVersion(node, l.serial-1)
@@ -155,7 +155,7 @@ func (l *life) create(args []string) {
 	if l.following {
 		l.createBySome(word, terms)
 	} else {
-		l.runAll(l.nodes, l.page("install.md", "### 5. Create a keyset", "keyset create", "orders", word, "--threshold 2", terms))
+		l.runAll(l.nodes, l.page("install-by-hand.md", "## 5. Create a keyset", "keyset create", "orders", word, "--threshold 2", terms))
 	}
 	l.write(args)
 }

@@ -18,13 +18,13 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
-// The steps by hand of docs/install.md work as written, with a directory for each machine. Only
+// The steps of docs/install-by-hand.md work as written, with a directory for each machine. Only
 // descriptors, recipients and encrypted backups travel between the machines. TestSystemdGuide also
 // follows the steps that need packages, systemd and rclone.
 func TestInstallGuide(t *testing.T) {
 	t.Parallel()
 	site := newInstallSite(t)
-	counts, out := site.play(site.section("## By hand"))
+	counts, out := site.play(site.page("install-by-hand.md"))
 	total := counts["n1"] + counts["n2"] + counts["n3"] + counts["n4"] + counts["app"]
 	if total > 19 {
 		t.Errorf("%d commands to a running cluster: %v", total, counts)
@@ -37,11 +37,16 @@ func TestInstallGuide(t *testing.T) {
 	site.finish()
 }
 
+// page returns the text of a page of the manual.
+func (s *installSite) page(name string) string {
+	page, err := os.ReadFile("../../../../docs/" + name)
+	e2e.OrFatal(s.T, err)
+	return string(page)
+}
+
 // section returns the text under a heading of the guide.
 func (s *installSite) section(heading string) string {
-	page, err := os.ReadFile("../../../../docs/install.md")
-	e2e.OrFatal(s.T, err)
-	_, text, found := strings.Cut(string(page), "\n"+heading+"\n")
+	_, text, found := strings.Cut(s.page("install.md"), "\n"+heading+"\n")
 	if !found {
 		s.Fatalf("the guide has no heading %q", heading)
 	}
@@ -76,7 +81,7 @@ func (s *installSite) finish() {
 
 // firstAccessFile returns the installation guide's access.yaml for a client's descriptor.
 func firstAccessFile(t *testing.T, descriptor string) string {
-	page := e2e.PageBlocks(t, "install.md", "### 6. Add an application")[1].Text
+	page := e2e.PageBlocks(t, "install-by-hand.md", "## 6. Add an application")[1].Text
 	return strings.Replace(page, "ed25519:...", regexp.MustCompile(`ed25519:\w+`).FindString(descriptor), 1)
 }
 

@@ -105,6 +105,7 @@ func TestSystemdGuide(t *testing.T) {
 
 func (s *systemdSite) install() {
 	guide := func(heading string) []e2e.PageBlock { return e2e.PageBlocks(s.T, "install.md", heading) }
+	byHand := func(heading string) []e2e.PageBlock { return e2e.PageBlocks(s.T, "install-by-hand.md", heading) }
 	packages := guide("## 1. Install the programs")
 	if out := s.follow(packages[0], "n2", "n4") + s.follow(packages[1]); strings.Contains(out, "warning") {
 		s.Error("a package warns on a new machine")
@@ -114,7 +115,7 @@ func (s *systemdSite) install() {
 	s.run("n1", "tar -xzf /previous.tar.gz --strip-components 1; install -m 755 bin/tae-node /usr/local/bin/")
 	s.run("op", "tar -xzf ../tae-VERSION-linux-amd64.tar.gz --strip-components 1; install -m 755 bin/tae-node /usr/local/bin/")
 
-	initialize := guide("### 2. Initialize each node")
+	initialize := byHand("## 2. Initialize each node")
 	s.follow(initialize[0])
 	for _, op := range initialize[0].Machines {
 		s.run(op, "scp NAME.recipient NAME:")
@@ -124,9 +125,9 @@ func (s *systemdSite) install() {
 	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
 		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}
-	s.follow(guide("### 3. Build the cluster file")[0])
+	s.follow(byHand("## 3. Build the cluster file")[0])
 
-	start := guide("### 4. Start the nodes")[0]
+	start := byHand("## 4. Start the nodes")[0]
 	s.follow(start, "n2")
 	s.run("n2", "tae-node doctor --dir /var/lib/tae || true", "process: the node is running") // at once, and without a quorum
 	s.follow(start, "n3", "n4")
@@ -138,7 +139,7 @@ func (s *systemdSite) install() {
 		systemctl enable --now tae-node`)
 
 	var operators sync.WaitGroup
-	create := guide("### 5. Create a keyset")[0]
+	create := byHand("## 5. Create a keyset")[0]
 	for _, node := range create.Machines {
 		s.hosts[node].await("tae-node keyset list --dir /var/lib/tae")
 	}
@@ -150,7 +151,7 @@ func (s *systemdSite) install() {
 		})
 	}
 	operators.Wait()
-	application := guide("### 6. Add an application")
+	application := byHand("## 6. Add an application")
 	s.follow(application[0])
 	s.approve(firstAccessFile(s.T, s.run("app", "cat shop.pub")), "in force on n2, n3, n4; n1 runs an earlier release")
 	s.follow(guide("## 3. Encrypt and decrypt")[0])
@@ -159,7 +160,7 @@ func (s *systemdSite) install() {
 // approve puts an access file in force by the guide's command, on two nodes of this release.
 func (s *systemdSite) approve(file, want string) {
 	s.Helper()
-	command := e2e.PageBlocks(s.T, "install.md", "### 6. Add an application")[2].Text
+	command := e2e.PageBlocks(s.T, "install-by-hand.md", "## 6. Add an application")[2].Text
 	script := "cat > access.yaml <<'END'\n" + file + "END\n" + strings.TrimSpace(command) + " --yes"
 	s.run("n2", script, "needs 1 more approval")
 	s.run("n3", script, want)
