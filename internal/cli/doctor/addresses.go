@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -14,12 +15,14 @@ import (
 // dialLimit bounds the wait for one node's addresses, of which some may drop packets.
 const dialLimit = 15 * time.Second
 
+const lookupRemedy = "check this machine's name servers and the name in cluster.yaml; if the name exists only while the node runs, start the node"
+
 // addresses warns of nodes that respond only over a connection which they have made themselves.
 // Clients cannot use them.
 func (r *Report) addresses(ctx context.Context, cluster *config.Cluster, others []admin.NodeAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, dialLimit)
 	defer cancel()
-	closed := make([]*config.Member, len(others))
+	closed, errs := make([]*config.Member, len(others)), make([]error, len(others))
 	var group sync.WaitGroup
 	for i, n := range others {
 		m := cluster.Member(n.Name)
@@ -28,13 +31,15 @@ func (r *Report) addresses(ctx context.Context, cluster *config.Cluster, others 
 		}
 		group.Go(func() {
 			if listens, err := p2p.Listens(ctx, m.Key, m.Addrs); err != nil || !listens {
-				closed[i] = m
+				closed[i], errs[i] = m, err
 			}
 		})
 	}
 	group.Wait()
-	for _, m := range closed {
-		if m != nil {
+	for i, m := range closed {
+		if errors.Is(errs[i], p2p.ErrLookup) {
+			r.warn("address of "+m.Name, lookupRemedy, "it is connected, but this machine %v", errs[i])
+		} else if m != nil {
 			r.warn("address of "+m.Name, "open its port, and check listen in its node.yaml; if it has moved, run `tae-node cluster set-address`",
 				"it is connected, but cannot be reached at %s, so clients may be unable to use it", strings.Join(m.Addrs, " or "))
 		}

@@ -2,12 +2,9 @@ package p2p
 
 import (
 	"context"
-	"net"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	ma "github.com/multiformats/go-multiaddr"
 )
 
 // Whoever asks for long answers and reads none gets few of them made: they would fill the
@@ -62,44 +59,5 @@ func TestRefusedDialsSeldom(t *testing.T) {
 	}
 	if len(dials) > 6 { // the link itself tries five times: its pauses are at least 25, 50, 100 and 200 ms
 		t.Errorf("%d dials for %d calls", len(dials), calls)
-	}
-}
-
-// The first name server is silent, and the second one is asked in time.
-func TestSilentNameServer(t *testing.T) {
-	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	c, err := net.Dial("udp", silent.LocalAddr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	patient := impatientConn{c.(*net.UDPConn), 50 * time.Millisecond}
-	begun := time.Now()
-	if err := patient.SetDeadline(begun.Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := patient.Read(make([]byte, 1)); err == nil || time.Since(begun) > 30*time.Second {
-		t.Errorf("%v after %v", err, time.Since(begun))
-	}
-}
-
-// A lookup that had little time says nothing about the name server: otherwise one that is a
-// little slow would never get more time again after an outage.
-func TestShortLookupInVain(t *testing.T) {
-	r := &quickResolver{MultiaddrDNSResolver: silentResolver{}, dial: 50 * time.Millisecond}
-	name := ma.StringCast("/dns4/n1.example/tcp/1")
-	_, _ = r.ResolveDNSComponent(t.Context(), name, 1)
-	if r.silent.Load() == nil {
-		t.Fatal("a lookup in vain does not count")
-	}
-	outage := time.Now().Add(limit) // so that the next lookup is a short one on any machine
-	r.silent.Store(&outage)
-	_, _ = r.ResolveDNSComponent(t.Context(), name, 1)
-	if r.silent.Load() != &outage {
-		t.Error("a short lookup in vain makes the next ones short")
 	}
 }

@@ -12,6 +12,7 @@ var (
 	ErrUnreachable = errors.New("unreachable")                       // no connection, or it ended; may be retried
 	ErrTimeout     = errors.New("no answer in time")                 // the context's deadline passed
 	ErrIdentity    = errors.New("wrong identity")                    // the address belongs to another key
+	ErrLookup      = errors.New("cannot look up")                    // a name of the node; also ErrUnreachable, ErrTimeout or ErrIdentity
 	ErrRefused     = errors.New("refused the connection")            // the node may not list our key; also ErrUnreachable
 	ErrExchange    = errors.New("key exchange is not post-quantum")  // see Config.RequirePostQuantum; also ErrUnreachable
 	ErrBusy        = errors.New("busy")                              // over the node's bounds; may be retried

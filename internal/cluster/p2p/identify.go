@@ -7,7 +7,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -43,8 +42,7 @@ func Identify(ctx context.Context, key [32]byte, addrs []string) (addr string, e
 		return "", fmt.Errorf("p2p: %w", err)
 	}
 	defer st.close()
-	st.swarm.Peerstore().AddAddrs(id, parsed, peerstore.PermanentAddrTTL)
-	_, _ = st.swarm.DialPeer(ctx, id)
+	_, _ = newResolver(ctx, &cfg).dial(ctx, st.swarm, id, parsed)
 	select {
 	case at := <-proofs:
 		return at.String(), nil

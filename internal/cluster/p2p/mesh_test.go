@@ -5,9 +5,6 @@ import (
 	"errors"
 	"sync"
 	"testing"
-
-	"github.com/libp2p/go-libp2p/core/network"
-	ma "github.com/multiformats/go-multiaddr"
 )
 
 // Five nodes that all dial each other at once end up with few connections, and
@@ -38,7 +35,7 @@ func TestSeveralAddresses(t *testing.T) {
 	c := newCluster(t, 1, 1, echo, nil)
 	p := c.nodes[0]
 	p.Addrs = []string{freeAddr(t), "/dns4/nowhere.invalid/tcp/1", "/ip4/127.0.0.1/udp/9/quic-v1", p.Addrs[0]}
-	cl := start(t, Config{Key: c.clients[0], Nodes: []Peer{p}})
+	cl := start(t, Config{Key: c.clients[0], Nodes: []Peer{p}, lookUp: noSuchName})
 	if _, err := cl.Call(within(t, limit), 1, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -47,21 +44,13 @@ func TestSeveralAddresses(t *testing.T) {
 	}
 }
 
-// silentResolver is a server for names that does not answer.
-type silentResolver struct{ network.MultiaddrDNSResolver }
-
-func (silentResolver) ResolveDNSComponent(ctx context.Context, _ ma.Multiaddr, _ int) ([]ma.Multiaddr, error) {
-	<-ctx.Done()
-	return nil, ctx.Err()
-}
-
 // Names that nobody looks up do not hide an address without one.
 func TestNamesWithoutServer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, echo, nil)
 	p := c.nodes[0]
 	p.Addrs = []string{"/dns4/n1.example/tcp/1", "/dns6/n1.example/tcp/1", "/dns4/n1.example.org/tcp/1", "/dns6/n1.example.org/tcp/1", p.Addrs[0]}
-	cl := start(t, Config{Key: c.clients[0], Nodes: []Peer{p}, resolver: silentResolver{}})
+	cl := start(t, Config{Key: c.clients[0], Nodes: []Peer{p}, lookUp: silentServer})
 	if _, err := cl.Call(within(t, limit), 1, nil); err != nil {
 		t.Fatal(err)
 	}

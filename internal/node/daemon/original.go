@@ -17,8 +17,8 @@ import (
 // Members cannot tell a copy of a node from the original, and follow what either one signs. So
 // a copy that could reach them does not start while its original runs (docs/spec/backups.md).
 
-// originalWait bounds the search for the original. Silence is no reason to refuse a start.
-const originalWait = 3 * time.Second
+// originalWait bounds the search for the original, with its lookups. Silence is no reason to refuse a start.
+const originalWait = 15 * time.Second
 
 // CheckOriginal returns an error if the original of a copied or restored directory is running,
 // and the cluster file could lead the copy to another of its members.
