@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/tae/tae/internal/base/longwait"
 )
 
 // tempSuffix marks a file that is being written. There is one for each name, so
@@ -48,6 +50,7 @@ func (f *files) ReadFile(name string) ([]byte, error) {
 	if err := checkName("read", name); err != nil {
 		return nil, err
 	}
+	defer longwait.For("a read of " + name)()
 	return f.p.read(name)
 }
 
@@ -58,6 +61,7 @@ func (f *files) WriteFileAtomic(name string, data []byte, perm fs.FileMode) erro
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer longwait.For("a write of " + name)()
 	temp := name + tempSuffix
 	if err := f.p.unlink(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -147,6 +151,7 @@ func (f *files) AppendFile(name string, data []byte, perm fs.FileMode) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer longwait.For("a write of " + name)()
 	_, _, err := f.p.size(name)
 	isNew := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !isNew {
@@ -172,6 +177,7 @@ func (f *files) Remove(name string) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer longwait.For("a write of " + name)()
 	if _, _, err := f.p.size(name + tempSuffix); err == nil { // a crash has left a copy
 		if err := f.discard(name + tempSuffix); err != nil {
 			return err
@@ -221,6 +227,7 @@ func (f *files) MkdirAll(dir string, perm fs.FileMode) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer longwait.For("a write of " + dir)()
 	parts := strings.Split(dir, "/")
 	for i := range parts {
 		name := strings.Join(parts[:i+1], "/")

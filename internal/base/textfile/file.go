@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/tae/tae/internal/base/longwait"
 	"github.com/tae/tae/internal/base/units"
 )
 
@@ -49,6 +50,7 @@ func ReadFile(name string, limit int64) ([]byte, error) {
 // ReadFileExact returns the unchanged bytes of a file of at most limit bytes. Its errors
 // name the file.
 func ReadFileExact(name string, limit int64) ([]byte, error) {
+	defer longwait.For(name)()
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err

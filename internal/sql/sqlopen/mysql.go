@@ -31,6 +31,7 @@ func openMySQL(ctx context.Context, address string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
+	settings.DialFunc = dial
 	connector, err := mysql.NewConnector(settings)
 	if err != nil {
 		return nil, exit.With(exit.Usage, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/longwait"
 	"github.com/tae/tae/internal/cli/exit"
 )
 
@@ -26,6 +27,7 @@ func OpenInput(args []string) (*os.File, error) {
 	if len(args) == 0 || args[0] == "-" {
 		return os.Stdin, nil
 	}
+	defer longwait.For(args[0])()
 	f, err := os.Open(args[0])
 	if err != nil {
 		return nil, err

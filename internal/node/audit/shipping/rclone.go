@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/tae/tae/internal/base/longwait"
 )
 
 // exitNoDirectory is rclone's exit code for a directory that does not exist.
@@ -63,6 +65,7 @@ func (r *rclone) command(ctx context.Context, args ...string) *exec.Cmd {
 
 // Upload does not rely on the exit code, which is 0 also if a setting has made rclone skip the file.
 func (r *rclone) Upload(ctx context.Context, dir, name string) error {
+	defer longwait.For("rclone to upload " + name)()
 	var messages bytes.Buffer
 	cmd := r.command(ctx, "copy", "--immutable", "--checksum", "--no-traverse", "--use-json-log", "--log-level=INFO", "--stats=0", "--", dir, r.root)
 	cmd.Stdout, cmd.Stderr = r.log, &messages
@@ -114,6 +117,7 @@ func (r *rclone) Mark(ctx context.Context, marker string) string {
 		return marker
 	}
 	name := markerPrefix + rand.Text()
+	defer longwait.For("rclone to upload " + name)()
 	cmd := r.command(ctx, "rcat", "--", r.root+name)
 	cmd.Stdin = strings.NewReader("tae-node audit ship recognizes this directory by this file. Leave it here.\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -125,6 +129,7 @@ func (r *rclone) Mark(ctx context.Context, marker string) string {
 // list returns the names at the root, those of folders with a slash. It lists only storage with real
 // directories. In a bucket, a folder ends when its last object expires.
 func (r *rclone) list(ctx context.Context) (names map[string]bool, listed bool, err error) {
+	defer longwait.For("rclone to list the remote")()
 	var backend struct {
 		Features struct{ BucketBased, CanHaveEmptyDirectories bool }
 	}

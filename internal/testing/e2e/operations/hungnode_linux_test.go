@@ -9,7 +9,7 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// Questions to a node that hangs end. An order succeeds when the node resumes.
+// Questions to a node that hangs end. An order says what it waits for, and succeeds when the node resumes.
 func TestCommandsWhileNodeHangs(t *testing.T) {
 	testtier.Long(t)
 	testtier.Costly(t)
@@ -26,5 +26,5 @@ func TestCommandsWhileNodeHangs(t *testing.T) {
 	}
 	t.Log(report)
 	s.Check(s.Nodes["n1"].Process.Signal(syscall.SIGCONT))
-	order.Expect(0, "")
+	order.Expect(0, "still waiting for the node in n1")
 }
