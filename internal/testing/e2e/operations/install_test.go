@@ -62,7 +62,10 @@ func (s *installSite) finish() {
 	if _, out := s.play(s.section("## 3. Encrypt and decrypt")); out != "my secret\n" {
 		s.Fatalf("want the plaintext:\n%s", out)
 	}
-	s.play(s.section("## Confirm the backups"))
+	for range 2 { // a repeat must not put the new copy inside the old one
+		s.play(s.section("## Confirm the backups"))
+	}
+	s.run("op1", "test ! -e NAME-backup/backups")
 	counts, out := s.play(s.section("## Check the installation"))
 	if len(counts) != s.nodes+1 {
 		s.Errorf("checked machines: %v", counts)
