@@ -5,8 +5,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -15,8 +17,8 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-// An OrdersSite is what the guides start from: four installed nodes that require full checks and two approvals,
-// keyset orders, and client shop on a machine of that name.
+// An OrdersSite is what the guides start from: the nodes and the keyset orders that `tae-node setup` makes, and
+// client shop on a machine of that name. Only min_epoch_age is lowered, so that an epoch counts as a day old at once.
 type OrdersSite struct {
 	*PageReader
 	Nodes map[string]*exec.Cmd
@@ -24,38 +26,50 @@ type OrdersSite struct {
 
 var OrdersNodes = []string{"n1", "n2", "n3", "n4"}
 
-func NewOrdersSite(t *testing.T) *OrdersSite {
+func NewOrdersSite(t *testing.T) *OrdersSite { return NewOrdersSiteWithout(t, "") }
+
+// NewOrdersSiteWithout has only three of the OrdersNodes, unless absent is empty.
+func NewOrdersSiteWithout(t *testing.T, absent string) *OrdersSite {
 	ports, release, err := devcluster.FreePorts(len(OrdersNodes) + 1)
 	OrFatal(t, err)
 	t.Cleanup(release)
 	s := &OrdersSite{NewPageReader(t), map[string]*exec.Cmd{}}
+	s.Absent = absent
 	s.Env = append(s.Env, "TAE_CONFIG=client.yaml")
 	s.Replace = []string{"/var/lib/tae", "node", "127.0.0.1:8200", fmt.Sprint("127.0.0.1:", ports[len(OrdersNodes)])}
-	for i, node := range OrdersNodes {
-		s.Shell(node, fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
-			tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --require-full-checks --access-approvals 2 --destroy-min-wait 7d \
-				--new-passphrase-file passphrase --backup-dir backups --backup-recipient recipient`, ports[i]))
+	setup := map[string]string{"shop": "tae-client setup --name shop --keyset orders"}
+	for i, node := range s.Members() {
+		s.Shell(node, "tae-node backup keygen -o backup.key > recipient")
+		setup[node] = fmt.Sprintf("tae-node setup --dir node --passphrase-file passphrase --backup-dir backups --name NAME --addr 127.0.0.1:%d "+
+			"--backup-recipient recipient --nodes %d", ports[i], len(s.Members()))
 	}
-	s.Shell("shop", "tae-client init --name shop --keyset orders --encryption-checks full ../n?/n?.pub")
+	const unfinished = " || test $? = 10"
+	for machine, command := range setup {
+		s.Shell(machine, command+" >> ../lines"+unfinished)
+	}
+	code := regexp.MustCompile(`code:(.*)`).FindStringSubmatch(s.Shell("n1", setup["n1"]+" < ../lines"+unfinished))[1]
+	var finished sync.WaitGroup
+	for machine, command := range setup {
+		cmd := s.Command(machine, "exec "+command+" --code '"+code+"' < ../lines")
+		finished.Go(func() {
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%s: %v\n%s", machine, err, out)
+			}
+		})
+	}
 	t.Cleanup(func() {
 		for node := range s.Nodes {
 			s.StopNode(node)
 		}
+		finished.Wait()
 	})
-	for _, node := range OrdersNodes {
-		s.Shell(node, "tae-node cluster build ../n?/n?.pub --dir node")
+	for _, node := range s.Members() {
+		s.Await(node, "test -e node/cluster.yaml; echo 'min_epoch_age: 0s' >> node/node.yaml")
 		s.StartNode(node)
 	}
-	for _, node := range OrdersNodes {
-		s.Await(node, "test -S node/admin.sock")
+	if finished.Wait(); t.Failed() {
+		t.FailNow()
 	}
-	s.AddClient("shop", "orders: {encrypt: true, decrypt: true}")
-	s.Shell("n1", "tae-node keyset create orders --threshold 2 --no-wait --dir node")
-	for _, node := range OrdersNodes[1:] {
-		s.AwaitKeyset(node, func(admin.KeysetInfo) bool { return true })
-		s.Shell(node, "tae-node keyset accept orders --from n1 --dir node")
-	}
-	s.AwaitEpoch(1)
 	return s
 }
 
@@ -83,7 +97,7 @@ func (s *OrdersSite) AwaitKeyset(node string, want func(admin.KeysetInfo) bool) 
 // AwaitEpoch waits until all nodes serve an epoch.
 func (s *OrdersSite) AwaitEpoch(epoch uint16) {
 	s.Helper()
-	for _, node := range OrdersNodes {
+	for _, node := range s.Members() {
 		s.AwaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Epoch == epoch && k.Serving })
 	}
 }

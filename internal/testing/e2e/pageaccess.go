@@ -49,7 +49,7 @@ func (r *PageReader) EditAccess(change string) {
 	}
 	text, err := file.Text()
 	OrFatal(r.T, err)
-	for _, node := range OrdersNodes {
+	for _, node := range r.Members() {
 		r.Save(node, "access.yaml", text)
 	}
 }

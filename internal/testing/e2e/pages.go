@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,30 @@ type PageReader struct {
 	Prelude string
 	// Before, if set, does what the prose asks for before a block, such as waiting.
 	Before func(machine string, block PageBlock)
+	// Absent, if set, is the one of the OrdersNodes that a cluster of three lacks.
+	Absent string
+}
+
+// Members returns the OrdersNodes that exist.
+func (r *PageReader) Members() []string {
+	return slices.DeleteFunc(slices.Clone(OrdersNodes), func(node string) bool { return node == r.Absent })
+}
+
+// Blocks is PageBlocks, without the Absent node and its operator, and with the output that three nodes give.
+func (r *PageReader) Blocks(page, heading string) []PageBlock {
+	r.Helper()
+	blocks := PageBlocks(r.T, page, heading)
+	if r.Absent == "" {
+		return blocks
+	}
+	mention := regexp.MustCompile(`,` + r.Absent + `| ` + r.Absent + `(\.pub|/audit)|` + r.Absent + `, `)
+	for i := range blocks {
+		b := &blocks[i]
+		b.Machines = slices.DeleteFunc(b.Machines, func(m string) bool { return strings.Replace(m, "op", "n", 1) == r.Absent })
+		b.Text = mention.ReplaceAllString(b.Text, "")
+		b.Output = strings.NewReplacer("tae1", "tae3", "4 of 4", "3 of 3", "of 4", "of 3", "4 nodes", "3 nodes").Replace(mention.ReplaceAllString(b.Output, ""))
+	}
+	return blocks
 }
 
 func NewPageReader(t *testing.T) *PageReader {

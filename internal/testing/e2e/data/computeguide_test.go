@@ -15,14 +15,13 @@ func TestComputeGuide(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewOrdersSite(t)
+	publicKey := regexp.MustCompile(`ed25519:\w+`)
+	shopKey := publicKey.FindString(s.Shell("n1", "tae-node access export --dir node"))
 	for _, client := range []string{"supplier", "accounts"} {
 		s.Shell(client, "tae-client init --name NAME --encryption-checks full ../n?/n?.pub")
 		s.AddClient(client, "")
 	}
-	key := func(client string) string {
-		return regexp.MustCompile(`ed25519:\w+`).FindString(s.Read(filepath.Join(s.Home(client), client+".pub")))
-	}
-	s.Replace = append(s.Replace, "SHOP_KEY", key("shop"), "SUPPLIER_KEY", key("supplier"))
+	s.Replace = append(s.Replace, "SHOP_KEY", shopKey, "SUPPLIER_KEY", publicKey.FindString(s.Read(filepath.Join(s.Home("supplier"), "supplier.pub"))))
 	blocks := e2e.PageBlocks(t, "compute.md", "## Usage")
 	s.FollowOn("author", blocks[:2]...)
 	hashes := regexp.MustCompile(`\w{64}`).FindAllString(s.Shell("author", "tae-client compute check cost.yaml cost.formula"), -1)

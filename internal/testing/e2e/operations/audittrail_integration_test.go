@@ -32,6 +32,7 @@ type trailSite struct {
 	*e2e.OrdersSite
 	script string
 	reads  []servedRead
+	trial  string // the object that `tae-client setup` has read
 }
 
 type servedRead struct {
@@ -58,6 +59,7 @@ func newTrailSite(t *testing.T) *trailSite {
 		s.restart(node)
 	}
 	s.Shell("auditor", "tae-node access export --cluster --dir ../n1/node > cluster.yaml")
+	s.trial = regexp.MustCompile(`(?m) ([0-9a-f]{16})$`).FindStringSubmatch(s.Shell("auditor", "tae-node audit find ../n?/node/audit"))[1]
 	return s
 }
 
@@ -156,7 +158,7 @@ func (s *trailSite) search(code int) (messages string, lacking int) {
 		}
 		delete(nodes, read.object)
 	}
-	if len(nodes) > 0 {
+	if delete(nodes, s.trial); len(nodes) > 0 {
 		s.Errorf("listed, but not served: %v", nodes)
 	}
 	s.Logf("%d reads, %d in periods that are named as lacking\n%s", len(s.reads), lacking, messages)

@@ -27,15 +27,16 @@ var invoices = []string{"invoices/old.tae", "invoices/order.tae"}
 
 // newIncident returns a site with an invoice in each of two epochs, and with confirmed backups.
 func newIncident(t *testing.T) *incident {
-	s := newIncidentSite(t)
+	s := newIncidentSite(t, "")
 	s.secondEpoch()
 	s.Shell("shop", "mkdir invoices; mv old.tae order.tae invoices")
 	return s
 }
 
-func newIncidentSite(t *testing.T) *incident {
-	steps := e2e.PageBlocks(t, "incidents.md", "## A node is stolen")
-	s := &incident{operatedSite: newOperatedSite(t), block: steps[0], replace: steps[1], accept: steps[2], rotate: steps[3],
+func newIncidentSite(t *testing.T, absent string) *incident {
+	site := newOperatedSite(t, absent)
+	steps := site.evictionSteps("incidents.md", "## A node is stolen")
+	s := &incident{operatedSite: site, block: steps[0], replace: steps[1], accept: steps[2], rotate: steps[3],
 		destroy: steps[4], status: steps[5], shorten: steps[6], setAddress: steps[7]}
 	ports, release, err := devcluster.FreePorts(2)
 	e2e.OrFatal(t, err)
@@ -53,7 +54,7 @@ func newIncidentSite(t *testing.T) *incident {
 func (s *incident) startSpare(name string, stolen ...string) {
 	s.Helper()
 	s.Shell(name, "cp ../n1/node/cluster.yaml ../n1/node/policy.yaml .; tae-node backup keygen -o backup.key > NAME.recipient")
-	for _, block := range e2e.PageBlocks(s.T, "operations/membership.md", "## Prepare a new node") {
+	for _, block := range s.spareSteps() {
 		s.Shell(name, strings.ReplaceAll(block.Text, "n5", name))
 	}
 	s.restart(name)

@@ -2,18 +2,27 @@ package operations
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The commands of the pages in docs/operations run as written.
-func TestOperationsGuides(t *testing.T) {
+func TestOperationsGuides(t *testing.T) { followOperationsGuides(t, "") }
+
+func TestOperationsGuidesOnThreeNodes(t *testing.T) {
+	testtier.Costly(t)
+	followOperationsGuides(t, "n4")
+}
+
+func followOperationsGuides(t *testing.T, absent string) {
 	testtier.Long(t)
 	t.Parallel()
-	s := newOperatedSite(t)
-	section := func(page, heading string) []e2e.PageBlock { return e2e.PageBlocks(t, "operations/"+page, heading) }
+	s := newOperatedSite(t, absent)
+	section := func(page, heading string) []e2e.PageBlock { return s.Blocks("operations/"+page, heading) }
 	find := func(pattern, text string) string {
 		t.Helper()
 		match := regexp.MustCompile(pattern).FindStringSubmatch(text)
@@ -22,7 +31,21 @@ func TestOperationsGuides(t *testing.T) {
 		}
 		return match[1]
 	}
+	oldKey, members := s.shopKey(), s.Members()
 	s.secondEpoch()
+
+	t.Log("a new keyset")
+	creation := s.Blocks("operations.md", "## Orders by some operators")
+	if absent != "" {
+		creation[0].Text = strings.Replace(creation[0].Text, "--no-wait", s.quote("operations.md", "--suite tae3 --modes sealed,layered")+" --no-wait", 1)
+	}
+	s.operate(creation[0])
+	s.Await("n3", "tae-node keyset list --pending --dir node | grep invoices")
+	s.operate(creation[1])
+	s.Approve("shop: {rights: {invoices: {encrypt: true}}}")
+	for _, node := range members {
+		s.AwaitKeyset(node, func(k admin.KeysetInfo) bool { return k.Name == "invoices" && k.Serving })
+	}
 
 	t.Log("a held destruction")
 	held := section("alerts.md", "## A destruction is held")
@@ -33,14 +56,14 @@ func TestOperationsGuides(t *testing.T) {
 	s.operate(held[:2]...)
 	s.Shell("shop", "tae-client decrypt old.tae | grep -x april")
 	s.operate(held[2:]...)
-	for _, node := range e2e.FourNodes { // each must first learn that the others no longer cancel it
+	for _, node := range s.Members() { // each must first learn that the others no longer cancel it
 		s.Await(node, "tae-node keyset resume orders --dir node; tae-node keyset list --dir node | grep 'destruction scheduled'")
 	}
 
 	t.Log("clients")
 	rights := section("clients.md", "## Grant and revoke rights")
 	s.EditAccess(rights[0].Text)
-	rights[1].Output = "+ shop may rotate until 2030-01-31T18:00:00Z under orders\nversion 2: in force on n1, n2, n3, n4\n"
+	rights[1].Output = "+ shop may rotate until 2030-01-31T18:00:00Z under orders\nversion 3: in force on " + strings.Join(members, ", ") + "\n"
 	s.operate(rights[1:]...)
 	s.addClient("support", "")
 	grant := section("clients.md", "## Approve one decryption")
@@ -49,7 +72,6 @@ func TestOperationsGuides(t *testing.T) {
 	s.Shell("support", "if tae-client decrypt record.tae; then exit 1; fi")
 	s.operate(grant[1:]...)
 	newKey := section("clients.md", "## Change a client's key")
-	oldKey := find(`(ed25519:\w+)`, s.Shell("shop", "cat shop.pub"))
 	for range 2 {
 		s.Shell("shop", "cp client.key old.key")
 		key := find(`(ed25519:\S+)`, s.Shell("shop", newKey[0].Text))
@@ -65,7 +87,7 @@ func TestOperationsGuides(t *testing.T) {
 
 	t.Log("audit logs")
 	s.Shell("auditor", `cp -R ../shop/receipts .; tae-node access export --cluster --dir ../n1/node > cluster.yaml
-		for node in n1 n2 n3 n4; do mkdir $node; cp -R ../$node/node/audit $node; done`)
+		for node in `+strings.Join(members, " ")+`; do mkdir $node; cp -R ../$node/node/audit $node; done`)
 	search := section("audit.md", "## Search")
 	find(`(shop)`, s.Shell("auditor", search[0].Text))
 	find(`(support)`, s.Shell("auditor", search[1].Text))
@@ -78,6 +100,7 @@ func TestOperationsGuides(t *testing.T) {
 	s.Shell("n2", "umask 077; echo 'a passphrase for the share backup' > backup-passphrase")
 	s.operate(section("backups.md", "## Share backups")...)
 	s.StopNode("n2")
+	s.Shell("shop", "echo june | tae-client encrypt --keyset invoices -o invoice.tae")
 	s.operate(section("backups.md", "### Change it")...)
 	s.restart("n2")
 	s.AwaitEpoch(2)
@@ -85,15 +108,16 @@ func TestOperationsGuides(t *testing.T) {
 	s.Await("n2", "tae-node doctor --dir node > report; grep 'warn  passphrase' report")
 
 	t.Log("a replaced node")
-	s.StopNode("n4")
+	lost := members[len(members)-1]
+	s.StopNode(lost)
 	s.Shell("n5", "cp ../n1/node/cluster.yaml ../n1/node/policy.yaml .; tae-node backup keygen -o backup.key > n5.recipient")
-	s.operate(section("membership.md", "## Prepare a new node")...)
+	s.operate(s.spareSteps()...)
 	s.restart("n5")
 	s.everywhere("cp ../n5/n5.pub .")
-	replacement := section("membership.md", "## Replace a lost node")
+	replacement := s.evictionSteps("operations/membership.md", "## Replace a lost node")
 	s.begin(replacement[0])()
 	s.begin(replacement[1])()
-	s.Await("n5", "tae-node keyset list --dir node | grep -E ' n1,n2,n3,n5 +3 .* active'")
+	s.Await("n5", "tae-node keyset list --dir node | grep -E '^orders .*,n5 +3 .* active'")
 	s.operate(replacement[2:]...)
 	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
 }

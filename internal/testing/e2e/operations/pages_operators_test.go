@@ -3,6 +3,7 @@ package operations
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,8 +22,9 @@ rclone() { rm -rf "$3"; cp -R "../offsite/${3%-backup}" "$3"; }
 scp() { cp "../$(echo "${1#root@}" | tr : /)" "$2"; }
 ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done; "$@")`
 
-func newOperatedSite(t *testing.T) operatedSite {
-	s := operatedSite{e2e.NewOrdersSite(t)}
+// newOperatedSite has three nodes if absent names one.
+func newOperatedSite(t *testing.T, absent string) operatedSite {
+	s := operatedSite{e2e.NewOrdersSiteWithout(t, absent)}
 	spare := []string{"op1.example.org:7701", "op2.example.org:7701", "op1.example.org:7702", "op2.example.org:7702", "n5.example.org:7700"}
 	ports, release, err := devcluster.FreePorts(len(spare))
 	e2e.OrFatal(t, err)
@@ -37,11 +39,13 @@ func newOperatedSite(t *testing.T) operatedSite {
 		s.Replace = append(s.Replace, asks, asks+"--yes ")
 	}
 	s.Prelude = operatorTools
-	for i, node := range e2e.OrdersNodes {
-		s.Shell(fmt.Sprint("op", i+1), fmt.Sprintf("mv ../%s/backup.key %[1]s-backup.key; cp ../%[1]s/%[1]s.pub .", node))
+	for _, node := range s.Members() {
+		s.Shell(operatorOf(node), fmt.Sprintf("mv ../%s/backup.key %[1]s-backup.key; cp ../%[1]s/%[1]s.pub .", node))
 	}
 	return s
 }
+
+func operatorOf(node string) string { return strings.Replace(node, "n", "op", 1) }
 
 // operate follows blocks. On an operator's computer, NAME stands for that operator's node.
 func (s operatedSite) operate(blocks ...e2e.PageBlock) {
@@ -82,12 +86,18 @@ func (s operatedSite) begin(block e2e.PageBlock) (finish func()) {
 	}
 }
 
-// everywhere runs a script on each of the first four nodes.
+// everywhere runs a script on each of the first nodes.
 func (s operatedSite) everywhere(script string) {
 	s.Helper()
-	for _, node := range e2e.OrdersNodes {
+	for _, node := range s.Members() {
 		s.Shell(node, script)
 	}
+}
+
+// shopKey returns the public key of shop, while no other client has been added.
+func (s operatedSite) shopKey() string {
+	s.Helper()
+	return regexp.MustCompile(`ed25519:\w+`).FindString(s.Shell("n1", "tae-node access export --dir node"))
 }
 
 // addClient creates a client on a machine of its name.
@@ -102,15 +112,13 @@ func (s operatedSite) secondEpoch() {
 	s.Helper()
 	s.Shell("shop", "echo april | tae-client encrypt -o old.tae")
 	s.Shell("n1", "tae-node keyset rotate orders --no-wait --dir node")
-	for _, node := range e2e.OrdersNodes[1:] {
-		s.AwaitProposal(node, 2)
-		s.Shell(node, "tae-node keyset accept orders --dir node")
-	}
+	s.AwaitProposal("n2", 2)
+	s.Shell("n2", "tae-node keyset accept orders --dir node")
 	s.AwaitEpoch(2)
 	s.Shell("shop", "echo may | tae-client encrypt -o order.tae")
-	for i, node := range e2e.OrdersNodes {
-		s.Await(node, fmt.Sprintf(`tae-node backup confirm --dir node "$(tae-node backup verify backups --identity ../op%d/NAME-backup.key |
-			sed -n 's/.*backup confirm //p')"`, i+1))
+	for _, node := range s.Members() {
+		s.Await(node, fmt.Sprintf(`tae-node backup confirm --dir node "$(tae-node backup verify backups --identity ../%s/NAME-backup.key |
+			sed -n 's/.*backup confirm //p')"`, operatorOf(node)))
 	}
 }
 
@@ -118,7 +126,7 @@ func (s operatedSite) secondEpoch() {
 func (s operatedSite) destroyFirstEpoch() {
 	s.Helper()
 	s.everywhere("tae-node keyset destroy orders --epoch 1 --now --yes --dir node")
-	for _, node := range e2e.OrdersNodes {
+	for _, node := range s.Members() {
 		s.Await(node, "tae-node backup list --dir node | grep archived")
 	}
 }
@@ -133,6 +141,38 @@ func (s operatedSite) restart(node string) {
 // substitute makes a word of the page stand for a value, in preference to earlier ones.
 func (s operatedSite) substitute(word, value string) {
 	s.Replace = slices.Insert(s.Replace, 0, word, value)
+}
+
+// quote returns what a page tells the reader to add, and fails if the page no longer does.
+func (s operatedSite) quote(page, text string) string {
+	s.Helper()
+	if !strings.Contains(s.Read("../../../../docs/"+page), "`"+text+"`") {
+		s.Fatalf("%s does not name %s", page, text)
+	}
+	return text
+}
+
+// spareSteps returns the blocks that prepare n5.
+func (s operatedSite) spareSteps() []e2e.PageBlock {
+	steps := s.Blocks("operations/membership.md", "## Prepare a new node")
+	if s.Absent != "" {
+		steps[0].Text = strings.Replace(steps[0].Text, "--spare", "--spare --nodes 3", 1)
+	}
+	return steps
+}
+
+// evictionSteps returns the blocks of a section in which n4 leaves. Of three nodes, n3 leaves instead.
+func (s operatedSite) evictionSteps(page, heading string) []e2e.PageBlock {
+	steps := e2e.PageBlocks(s.T, page, heading)
+	if s.Absent == "" {
+		return steps
+	}
+	for i := range steps {
+		step := &steps[i]
+		step.Machines = slices.DeleteFunc(step.Machines, func(machine string) bool { return machine == "n3" })
+		step.Text, step.Output = strings.ReplaceAll(step.Text, "n4", "n3"), strings.ReplaceAll(step.Output, "n3, ", "")
+	}
+	return steps
 }
 
 // giveClusterFile has the operator of n1 export the cluster file, and send it to clients.

@@ -10,16 +10,23 @@ import (
 )
 
 // The commands of docs/recovery.md run as written, one loss after another.
-func TestRecoveryGuide(t *testing.T) {
+func TestRecoveryGuide(t *testing.T) { followRecoveryGuide(t, "") }
+
+func TestRecoveryGuideOnThreeNodes(t *testing.T) {
+	testtier.Costly(t)
+	followRecoveryGuide(t, "n4")
+}
+
+func followRecoveryGuide(t *testing.T, absent string) {
 	testtier.Long(t)
 	t.Parallel()
-	s := newOperatedSite(t)
-	section := func(heading string) []e2e.PageBlock { return e2e.PageBlocks(t, "recovery.md", heading) }
+	s := newOperatedSite(t, absent)
+	section := func(heading string) []e2e.PageBlock { return s.Blocks("recovery.md", heading) }
 	s.addClient("rotator", "orders: {rotate: true}")
 	s.secondEpoch()
 	s.destroyFirstEpoch()
 	s.Home("offsite")
-	for i, node := range e2e.OrdersNodes { // a copy that is taken while the node writes may not verify
+	for i, node := range s.Members() { // a copy that is taken while the node writes may not verify
 		s.Await(node, fmt.Sprintf(`rm -rf ../offsite/NAME; cp -R backups ../offsite/NAME
 			tae-node backup verify ../offsite/NAME --identity ../op%d/NAME-backup.key`, i+1))
 	}
@@ -90,8 +97,9 @@ func TestRecoveryGuide(t *testing.T) {
 	s.AwaitEpoch(2)
 	s.Await("n1", oneNode[2].Text) // until it has heard from all peers
 	s.operate(oneNode[2:]...)
-	loseDisk("n3")
-	loseDisk("n4")
+	for _, node := range s.Members()[2:] {
+		loseDisk(node)
+	}
 	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
 
 	t.Log("all disks")
@@ -103,7 +111,10 @@ func TestRecoveryGuide(t *testing.T) {
 	s.operate(allNodes[:2]...)
 	s.Shell("n1", `sed "s/^serial: .*/serial: $(date +%s)/" access.yaml > ../n2/access.yaml; cp ../n2/access.yaml .`)
 	s.operate(allNodes[2:]...)
-	s.Shell("shop", "tae-client decrypt order.tae | grep -x may; if echo june | tae-client encrypt -o new.tae; then exit 1; fi")
+	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
+	if absent == "" { // under tae3, two nodes encrypt too
+		s.Shell("shop", "if echo june | tae-client encrypt -o new.tae; then exit 1; fi")
+	}
 	restore("op3", "n3")
 	s.Await("shop", "echo june | tae-client encrypt -o new.tae")
 }

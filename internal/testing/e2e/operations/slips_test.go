@@ -47,7 +47,7 @@ func TestStolenNodeSlips(t *testing.T) {
 	for name, order := range orders {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newIncidentSite(t)
+			s := newIncidentSite(t, "")
 			s.Shell("shop", "mkdir invoices; echo april | tae-client encrypt -o "+invoices[0])
 			s.operate(s.rotate)
 			s.StopNode("n4")

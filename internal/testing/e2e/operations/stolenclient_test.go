@@ -2,6 +2,7 @@ package operations
 
 import (
 	"database/sql"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,11 +16,18 @@ import (
 )
 
 // The steps for a stolen key run as written, for a client with files, an indexed column and a volume.
-func TestStolenClientKeyGuide(t *testing.T) {
+func TestStolenClientKeyGuide(t *testing.T) { followStolenClientKeyGuide(t, "") }
+
+func TestStolenClientKeyGuideOnThreeNodes(t *testing.T) {
+	testtier.Costly(t)
+	followStolenClientKeyGuide(t, "n4")
+}
+
+func followStolenClientKeyGuide(t *testing.T, absent string) {
 	testtier.Long(t)
 	t.Parallel()
-	s := newOperatedSite(t)
-	steps := e2e.PageBlocks(t, "incidents.md", "## A client's key is stolen")
+	s := newOperatedSite(t, absent)
+	steps := s.Blocks("incidents.md", "## A client's key is stolen")
 	edit, remove, search, authors, repair := steps[0], steps[1], steps[2], steps[3], steps[4]
 	distinct := func(pattern, text string) []string {
 		return slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(pattern).FindAllString(text, -1))))
@@ -27,7 +35,7 @@ func TestStolenClientKeyGuide(t *testing.T) {
 	const publicKey, auditID = `ed25519:\w+`, `(?m) [0-9a-f]{16}$`
 	const query = `tae-client column query --db sqlite:shop.db --table customers --where "email = 'ADA@shop.test'"`
 	const export = "tae-client volume export --author shop disk.vol -"
-	const collect = "for node in n1 n2 n3 n4; do mkdir -p $node; cp -R ../$node/node/audit $node; done"
+	collect := "for node in " + strings.Join(s.Members(), " ") + "; do mkdir -p $node; cp -R ../$node/node/audit $node; done"
 
 	db, err := sql.Open("sqlite", filepath.Join(s.Home("shop"), "shop.db"))
 	e2e.OrFatal(t, err)
@@ -39,18 +47,18 @@ func TestStolenClientKeyGuide(t *testing.T) {
 		tae-client column encrypt --db sqlite:shop.db --table customers --column email --type text --index equal --fold-case --drop-plaintext
 		tae-client volume create --size 1MiB disk.vol`)
 	s.Shell("thief", "cp -R ../shop/. .")
-	s.substitute("OLD_KEY", distinct(publicKey, s.Shell("shop", "cat shop.pub"))[0])
+	s.substitute("OLD_KEY", s.shopKey())
 	s.Shell("auditor", collect)
 	readBefore := s.Shell("auditor", "tae-node audit find n?/audit") // there is only one key so far
 
-	newKey := e2e.PageBlocks(t, "operations/clients.md", "## Change a client's key")
+	newKey := s.Blocks("operations/clients.md", "## Change a client's key")
 	s.substitute("PUBLIC_KEY", distinct(publicKey, s.Shell("shop", newKey[0].Text))[0])
 	s.operate(newKey[1])
 	s.giveClusterFile("shop")
 	s.operate(newKey[2])
 	s.Shell("n1", `for node in ../n[1-4]; do tae-node client list --dir $node/node; done > list
 		grep 'last served' list
-		test $(grep -c 'is not connected, not served since' list) -ge 4`)
+		test $(grep -c 'is not connected, not served since' list) -ge `+fmt.Sprint(len(s.Members())))
 	s.Shell("shop", "tae-client decrypt invoices/unread.tae; echo new | tae-client encrypt -o invoices/new.tae")
 	readByThief := s.Shell("thief", export+` > image
 		tae-client decrypt invoices/read.tae
@@ -59,7 +67,7 @@ func TestStolenClientKeyGuide(t *testing.T) {
 		tae-client inspect disk.vol`)
 
 	s.EditAccess(edit.Text)
-	remove.Output = "- client shop, fingerprint ...\nversion 3: in force on n1, n2, n3, n4\n"
+	remove.Output = "- client shop, fingerprint ...\nversion 3: in force on " + strings.Join(s.Members(), ", ") + "\n"
 	s.operate(remove)
 	s.Shell("thief", "if tae-client --timeout 2s decrypt invoices/unread.tae; then exit 1; fi")
 	s.everywhere(`grep '"client":"shop","detail":"by approved file: key OLD_KEY .* removed"' node/audit/*.jsonl`)

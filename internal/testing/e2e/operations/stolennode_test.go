@@ -99,8 +99,31 @@ func TestStolenNodeGuide(t *testing.T) {
 	s.Await("n1", "tae-node cluster exposure n4 --dir node > report; grep 'node n4, .*, blocked' report")
 }
 
+// Of three nodes, n3 is stolen. The application reads throughout.
+func TestStolenNodeGuideOnThreeNodes(t *testing.T) {
+	testtier.Costly(t)
+	testtier.Long(t)
+	t.Parallel()
+	s := newIncidentSite(t, "n4")
+	s.secondEpoch()
+	s.Shell("shop", "mkdir invoices; mv old.tae order.tae invoices")
+	catchUp, stopReader := s.startReader()
+	s.operate(s.block)
+	s.Shell("shop", "echo june | tae-client encrypt -o invoices/new.tae")
+	s.startSpare("n5", "n3")
+	s.begin(s.replace)()
+	s.begin(s.accept)()
+	s.operate(s.rotate)
+	catchUp()
+	s.operate(s.destroy)
+	s.finish("n3", s.destroy.Machines...)
+	s.operate(s.status)
+	stopReader()
+	e2e.OrFatal(t, s.readInvoices())
+}
+
 func newTheft(t *testing.T) *theft {
-	s := &theft{operatedSite: newOperatedSite(t), copied: map[string][][]byte{}}
+	s := &theft{operatedSite: newOperatedSite(t, ""), copied: map[string][][]byte{}}
 	s.addClient("rotator", "orders*: {rotate: true}")
 	s.Approve("shop: {rights: {orders-*: {encrypt: true, decrypt: true}}}")
 	s.Save("rotator", "stores.yaml", "version: 1\nkeyset: 'orders*'\nstores:\n  - {name: invoices, path: ../shop/invoices, writers: [shop]}\n")
@@ -115,10 +138,8 @@ func newTheft(t *testing.T) *theft {
 	write(1)
 	s.secondEpoch()
 	finish := s.begin(e2e.PageBlock{Machines: []string{"n1"}, Text: "tae-node keyset rotate 'orders-*' --dir node"})
-	for _, node := range e2e.OrdersNodes[1:] {
-		s.Await(node, "tae-node keyset accept orders-eu --json --dir node")
-		s.Await(node, "tae-node keyset accept orders-us --json --dir node")
-	}
+	s.Await("n2", "tae-node keyset accept orders-eu --json --dir node")
+	s.Await("n2", "tae-node keyset accept orders-us --json --dir node")
 	finish()
 	write(2)
 

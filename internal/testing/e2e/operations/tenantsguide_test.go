@@ -8,18 +8,20 @@ import (
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
-// The sign-ups, the inventory and the suspension of docs/tenants.md run as written. TestLife runs its erasure.
-func TestTenantsGuide(t *testing.T) {
+// The commands of docs/tenants.md run as written. TestOperatorCounts and TestLife run its erasure.
+func TestTenantsGuide(t *testing.T) { followTenantsGuide(t, "") }
+
+func TestTenantsGuideOnThreeNodes(t *testing.T) {
+	testtier.Costly(t)
+	followTenantsGuide(t, "n4")
+}
+
+func followTenantsGuide(t *testing.T, absent string) {
 	testtier.Long(t)
 	t.Parallel()
-	s := newOperatedSite(t)
-	section := func(heading string) []e2e.PageBlock { return e2e.PageBlocks(t, "tenants.md", heading) }
-	allow := section("## Allow sign-ups")
-	s.operate(allow[0])
-	for _, node := range s.Nodes { // as systemctl would
-		e2e.OrFatal(t, node.Process.Signal(syscall.SIGHUP))
-	}
-	s.operate(allow[1])
+	s := newOperatedSite(t, absent)
+	section := func(heading string) []e2e.PageBlock { return s.Blocks("tenants.md", heading) }
+	s.allowSignUps()
 	s.operate(section("## Sign up a tenant")...)
 
 	const encrypt = `curl -s -o /dev/null -w '%{http_code}' --unix-socket transit.sock -d '{"plaintext":"eA=="}' http://agent/v1/transit/encrypt/tenant-7f3a`
@@ -45,4 +47,17 @@ func TestTenantsGuide(t *testing.T) {
 	s.restart("n1")
 	s.Await("shop", refill.Text)
 	s.Shell("shop", "test $(ls ready | wc -l) = 3; test $(ls pending | wc -l) = 0")
+}
+
+func (s operatedSite) allowSignUps() {
+	s.Helper()
+	allow := s.Blocks("tenants.md", "## Allow sign-ups")
+	if s.Absent != "" {
+		s.substitute("modes:", s.quote("tenants.md", "suite: tae3")+", modes:")
+	}
+	s.operate(allow[0])
+	for _, node := range s.Nodes { // as systemctl would
+		e2e.OrFatal(s.T, node.Process.Signal(syscall.SIGHUP))
+	}
+	s.operate(allow[1])
 }

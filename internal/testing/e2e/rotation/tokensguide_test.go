@@ -19,10 +19,8 @@ func TestTokenGuide(t *testing.T) {
 	s.AddClient("rotator", "orders: {rotate: true}")
 	s.Shell("shop", `for month in april may june; do echo $month | tae-client encrypt -o /data/$month.tae; done`)
 	s.Shell("n1", "tae-node keyset rotate orders --no-wait --dir node")
-	for _, node := range e2e.OrdersNodes[1:] {
-		s.AwaitProposal(node, 2)
-		s.Shell(node, "tae-node keyset accept orders --dir node")
-	}
+	s.AwaitProposal("n2", 2)
+	s.Shell("n2", "tae-node keyset accept orders --dir node")
 	s.AwaitEpoch(2)
 
 	s.FollowOn("owner", e2e.PageBlocks(t, "uae.md", "## Update tokens")...)
