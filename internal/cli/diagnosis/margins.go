@@ -21,7 +21,7 @@ func Approvers(nodes []string, keysets []admin.KeysetInfo) []string {
 func Rejected(keysets []admin.KeysetInfo, nodes, minimum int) (names []string, needed int) {
 	needed = minimum
 	for _, k := range keysets {
-		if k.N < nodes && k.T < minimum && k.T > 1 {
+		if k.N < nodes && k.T < minimum && k.T > 1 && !k.Leftover {
 			names, needed = append(names, k.Name), min(needed, k.T)
 		}
 	}

@@ -18,6 +18,7 @@ func TestNeededThreshold(t *testing.T) {
 	}{
 		"own keyset":              {KeysetInfo{N: 3, T: 2, Kind: keystate.Starting}, nil, 2},
 		"spans the cluster":       {KeysetInfo{N: 5, T: 2, Kind: keystate.Active}, nil, 3},
+		"leftover":                {KeysetInfo{N: 3, T: 2, Kind: keystate.NotServed, Leftover: true}, nil, 3},
 		"only proposed":           {KeysetInfo{N: 3, T: 2, Kind: keystate.Proposed}, nil, 3},
 		"never lowered":           {KeysetInfo{N: 3, T: 1, Kind: keystate.Active}, nil, 3},
 		"one node claims it":      {others: []NodeAnswer{reports("a")}, want: 3},

@@ -34,7 +34,7 @@ func (a *Access) AddNode(ctx context.Context, dir, descriptor, replaces string) 
 	// Keysets that spanned the cluster stay acceptable to clients. Proposals do not count,
 	// since one node can make them.
 	for _, k := range status.Keysets {
-		if k.N == spanned && admin.Held(k) && k.T < a.Cluster.LeastThreshold() {
+		if k.N == spanned && admin.Held(k) && !k.Leftover && k.T < a.Cluster.LeastThreshold() {
 			a.Cluster.SetLeastThreshold(k.T)
 		}
 	}
