@@ -263,3 +263,22 @@ func TestGameDeletionIgnoresCertifiedEpoch(t *testing.T) {
 		return c.deleted(1)
 	})
 }
+
+// At 2 of 3, only one member still shows the keyset as deleted once the other is restored.
+func TestRestoredNodeIsReadyBesideFollower(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newRetiring(t, 3, taetest.WithMetrics())
+		c.followOrders(false)
+		old := c.StoppedCopy(1)
+		c.orderDeletion(atOnce, 1, 2)
+		time.Sleep(time.Minute)
+		c.Swap(1, old)
+		c.restart(1)
+		scenarios.OpsOf(t, c.Cluster, 1)
+		time.Sleep(time.Minute)
+		if problems := c.Node(1).Problems(); !c.leftover(1) || len(problems) > 0 {
+			t.Errorf("got %+v and the problems %+v, want a leftover keyset and none", c.Node(1).List(), problems)
+		}
+	})
+}
