@@ -56,7 +56,7 @@ func (m *model) intends(f doctor.Finding) bool {
 	if f.Check == "backup" { // a lost or restored node has cost an archive one copy, and the others stay
 		return strings.Contains(f.Remedy, "lost for good") && len(f.Remedies) == 0
 	}
-	if f.Check == "replacement" {
+	if f.Check == "replacement" || f.Check == "members" && m.longWaits {
 		return m.evictionOpen() && len(f.Remedies) == 0
 	}
 	k := m.keysetOf(f)
@@ -99,6 +99,7 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		node, due := nodes[i], map[string]bool{}
 		for _, f := range o.findings(j) {
 			remedy, found := o.choose(f)
+			found = found && !o.needsNoRemedy(f)
 			id := fmt.Sprint(node, f.Check, remedy)
 			if found && o.rounds[id] < maxRounds {
 				due[id] = true
@@ -120,6 +121,12 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		}
 	}
 	return errors.Join(open...)
+}
+
+// needsNoRemedy reports whether a finding must pass by itself, since it can only come from a long wait
+// that nothing has upset. Its remedy would hide a false alarm.
+func (l *life) needsNoRemedy(f doctor.Finding) bool {
+	return l.longWaits && !l.upset && (l.keysetOf(f) != nil || f.Check == "backup" || f.Check == "members")
 }
 
 // followReports follows what some commands have left to do, and each remedy only once.

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -212,6 +214,7 @@ func (l *life) order(args []string) {
 		nodes = without(nodes, l.follower(word))
 	}
 	l.require(commandsWork, l.giveOrder(word, nodes...))
+	l.ordered[word] = time.Now()
 }
 
 func (l *life) disable(args []string) {
@@ -230,6 +233,15 @@ func (l *life) giveOrder(word string, nodes ...string) error {
 		return l.erase(word, nodes, "--after 2s --unused-for 0")
 	}
 	return failures(l.together(nodes, "tae-node keyset enable "+nameOf(word)+" --dir node"))
+}
+
+// repeatAll takes, by node, the keysets whose last order its operator has missed.
+func (l *life) repeatAll(due map[string][]string) {
+	for _, node := range slices.Sorted(maps.Keys(due)) {
+		for _, word := range due[node] {
+			l.require(commandsWork, l.repeatOrders(word, node))
+		}
+	}
 }
 
 // repeatOrders does on a node what its operator has missed. A later order neither ends nor shortens a
@@ -263,18 +275,33 @@ func (l *life) pass(command string) {
 			continue
 		}
 		l.Save("rotator", name+".yaml", fmt.Sprintf("version: 1\nkeyset: %s\nstores: [{name: files, path: ../shop/%s, writers: [shop]}]\ntransient: [%s]\n", pattern, name, appClient))
-		l.insist(commandsWork, "rotator", inventoryFile.ReplaceAllString(command, "--stores "+name+".yaml"))
+		l.await(commandsWork, func() error {
+			j := l.try("rotator", inventoryFile.ReplaceAllString(command, "--stores "+name+".yaml"))
+			if j.exitCode == exit.Partial && slices.ContainsFunc(l.suspended(), l.lacksQuorum) {
+				return nil
+			}
+			return j.err
+		})
 	}
 }
 
 const rotationPage, rotationHeading = "rotation.md", "## Rotate once by hand"
 
-// rotateAll gives every keyset a new epoch, and destroys the others.
+func (l *life) routinePass([]string) {
+	l.pass(l.page(rotationPage, rotationHeading, "rotate --stores"))
+}
+
+// rotateAll gives every keyset a new epoch, and orders the destruction of the others.
 func (l *life) rotateAll([]string) {
 	l.newEpochs("'*'")
-	l.pass(l.page(rotationPage, rotationHeading, "rotate --stores"))
+	l.routinePass(nil)
+	order := l.page(rotationPage, rotationHeading, "keyset destroy", "orders", "'*'", "--epoch 1", "--before 999")
+	if l.longWaits {
+		l.destroy(without(l.holders(), l.retired.follower), order)
+		return
+	}
 	follower := l.follower()
-	l.destroy(without(l.holders(), follower), l.page(rotationPage, rotationHeading, "keyset destroy", "orders", "'*'", "--epoch 1", "--before 999", "30d", "2s"))
+	l.destroy(without(l.holders(), follower), strings.Replace(order, "30d", "2s", 1))
 	l.awaitFollower(follower)
 }
 
@@ -316,7 +343,7 @@ func (l *life) newEpochs(pattern string) {
 	})
 }
 
-// destroy schedules destructions, and waits for their end. The command may skip a disabled keyset.
+// destroy schedules destructions, and waits for the end of the short ones. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
 	skipped := func(j *job) bool { return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 || l.failure(j) == nil }
 	l.await(commandsWork, func() error { return failures(slices.DeleteFunc(l.together(nodes, command), skipped)) })

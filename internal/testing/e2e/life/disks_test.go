@@ -36,7 +36,7 @@ func (l *life) noteID(word string) {
 	})
 }
 
-// checkDisks is for keysets that count as erased. A node deletes their backups only afterwards.
+// checkDisks is for erased keysets, on the nodes that no longer wait. A node deletes their backups only afterwards.
 func (l *life) checkDisks(words []string) {
 	none := func(files []string) error {
 		if len(files) > 0 {
@@ -45,7 +45,7 @@ func (l *life) checkDisks(words []string) {
 		return nil
 	}
 	for _, word := range words {
-		for _, node := range l.nodes {
+		for _, node := range without(l.nodes, l.keysets[word].lagging...) {
 			l.require(erasedIsGone, none(l.storedKeys(node, word)))
 			l.await(erasedIsGone, func() error { return none(l.backedUpKeys(node, word)) })
 		}

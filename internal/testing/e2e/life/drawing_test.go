@@ -29,6 +29,12 @@ func TestDrawnLives(t *testing.T) {
 			t.Errorf("%v: ended with %+v", steps, m)
 		}
 		drawn[string(modelAfter(t, string(steps[0])).suites)]++
+		if !modelAfter(t, string(steps[0])).following {
+			drawn["without order_approvals"]++
+		}
+		if meetsFollower(steps) {
+			drawn["inside a follower's wait"]++
+		}
 		for i, s := range steps {
 			p, _ := s.parse()
 			drawn[p.name]++
@@ -56,6 +62,40 @@ func TestDrawnLives(t *testing.T) {
 	}
 	if older := drawn["restore:older"]; older < 40 {
 		t.Errorf("got %d restores from an older backup, want at least 40", older)
+	}
+	if inside, without := drawn["inside a follower's wait"], drawn["without order_approvals"]; inside < 80 || without < 8 {
+		t.Errorf("got %d lives with a step inside a follower's wait and %d without order_approvals, want at least 80 and 8", inside, without)
+	}
+}
+
+// meetsFollower reports whether a step of a life, other than elapse, falls inside a follower's wait.
+func meetsFollower(steps []step) bool {
+	for i, s := range steps {
+		m, _ := rehearse(steps[:i])
+		if p, _ := s.parse(); m.followerWaits() && p.name != "elapse" {
+			return true
+		}
+	}
+	return false
+}
+
+func TestWhoStillWaits(t *testing.T) {
+	const ended = "erase:t2:30d elapse:t2:operators "
+	for steps, want := range map[string][]string{
+		ended:                                     {"n3"},
+		ended + "elapse:t2:follower":              nil,
+		ended + "replace:n1:lost":                 {"n3"},
+		ended + "replace:n3:lost":                 nil,
+		"late:n1 " + ended:                        nil,
+		"minority:t2 " + ended:                    nil,
+		"backup:n1 " + ended + "restore:n1:older": {"n3", "n1"},
+		ended + "backup:n1 restore:n1:older":      {"n3"},
+		ended + "backup:n3 elapse:t2:follower restore:n3:older": {"n3"},
+		"erase:t2:30d replace:n3:lost elapse:t2:operators":      nil,
+	} {
+		if got := modelAfter(t, "install:orders:following "+steps).keysets["t2"].lagging; !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", steps, got, want)
+		}
 	}
 }
 
@@ -88,8 +128,11 @@ func TestStepsThatDoNotApply(t *testing.T) {
 
 func TestKindsOfSteps(t *testing.T) {
 	counted := &tally{counts: map[string]int{}}
-	counted.add(split("install:tenants grant:c1:orders2 grant:c2:t1 erase:t2:2s restore:n12:older"))
-	if want := "    1 erase:2s\n    2 grant\n    1 install:tenants\n    1 restore:older\n"; counted.String() != want {
+	counted.add(outcome{split("install:tenants grant:c1:orders2"), true, false})
+	counted.add(outcome{split("grant:c2:t1 erase:t2:2s"), true, true})
+	counted.add(outcome{split("restore:n12:older"), false, true})
+	want := "    1 erase:2s\n    2 grant\n    1 install:tenants\n    1 restore:older\n2 lives have held, 1 of them with a step inside a follower's wait\n"
+	if counted.String() != want {
 		t.Errorf("got\n%swant\n%s", counted, want)
 	}
 }

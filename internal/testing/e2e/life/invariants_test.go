@@ -36,6 +36,13 @@ const (
 
 	cancellationKeeps invariant = "one cancellation keeps every member's keys"
 	ordersAreFollowed invariant = "with order_approvals, the last member follows a destruction"
+	fewOrdersKeep     invariant = "with order_approvals, too few orders delete nothing"
+	keptEpochsStay    invariant = "an epoch that the operators keep, or that has objects, stays open"
+
+	waitsProceed  invariant = "no restart, outage or pass holds or postpones an order"
+	usesHold      invariant = "a use holds a deletion"
+	followersWait invariant = "a follower keeps its keys until its wait ends"
+	waitsAreQuiet invariant = "no alert fires during a wait"
 )
 
 // A violation ends a life. It is thrown by require, and caught by live.
@@ -87,6 +94,7 @@ func (l *life) check() {
 		}
 		l.await(deletionsHold, l.heldDeletions)
 		l.checkDisks(l.in(erased))
+		l.upset = false
 		l.monitor.close(nodeIsDown, signUpClient)
 		for _, node := range l.holders() {
 			l.monitor.close(firstKeyset, node)
@@ -97,6 +105,8 @@ func (l *life) check() {
 func (l *life) checkKeysets() {
 	l.checkData()
 	l.checkDenials()
+	l.checkUnused()
+	l.checkLagging()
 	l.await(deletionsHold, l.lackingDeletions)
 	l.await(deletionsHold, l.unfinishedDeletions)
 	l.checkUnerased()
@@ -185,13 +195,13 @@ func statesOf(epochs []admin.KeysetInfo) (states []keystate.State) {
 
 // suspensions stands for the reads that checkDenials spares.
 func (l *life) suspensions() error {
-	words := l.suspended()
-	if len(words) == 0 {
-		return nil
+	evident := slices.DeleteFunc(l.suspended(), l.lacksQuorum)
+	var unseen error
+	if len(evident) > 0 {
+		l.list("shop", evident...)
+		unseen = l.try("shop", "tae-client keyset state --names week-12.txt --expect disabled").err
 	}
-	l.list("shop", words...)
-	seen := l.try("shop", "tae-client keyset state --names week-12.txt --expect disabled")
-	return errors.Join(seen.err, l.everyMember(words, func(_ string, epochs []admin.KeysetInfo) error {
+	return errors.Join(unseen, l.everyMember(l.suspended(), func(_ string, epochs []admin.KeysetInfo) error {
 		if !slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Disabled }) {
 			return errors.New("has not disabled a keyset")
 		}
@@ -199,9 +209,10 @@ func (l *life) suspensions() error {
 	}))
 }
 
-// lackingDeletions finds the members that have neither scheduled nor completed one.
+// lackingDeletions finds the members that have neither scheduled nor completed one. While a follower waits,
+// too few members may show a keyset as deleted for a new or restored node to follow, so that is left to the doctors.
 func (l *life) lackingDeletions() error {
-	return l.everyMember(l.in(awaitsDeletion, erased), func(word string, epochs []admin.KeysetInfo) error {
+	return l.everyMember(append(l.in(awaitsDeletion), l.gone()...), func(word string, epochs []admin.KeysetInfo) error {
 		scheduled := slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Deletion != nil })
 		completed := l.keysets[word].state == erased && serving.IsDeleted(statesOf(epochs))
 		if !scheduled && !completed {
@@ -213,7 +224,7 @@ func (l *life) lackingDeletions() error {
 
 // unfinishedDeletions finds those whose wait is over. None ends while a node is down.
 func (l *life) unfinishedDeletions() error {
-	words := l.in(erased)
+	words := l.gone()
 	if len(words) == 0 || !l.complete() {
 		return nil
 	}
@@ -245,7 +256,9 @@ func (l *life) heldDeletions() error {
 func (l *life) checkUnerased() {
 	for _, word := range l.in(awaitsDeletion, erased) {
 		follows := l.following && l.down == "" // a late operator is not needed
-		if l.keysets[word].state == erased && (follows || !l.isOwed(word)) {
+		k := l.keysets[word]
+		lags := len(k.lagging) > 0 && !k.restored
+		if k.state == erased && !lags && (follows || !l.isOwed(word)) {
 			continue
 		}
 		l.await(commandsWork, func() error {

@@ -32,7 +32,9 @@ const fixedLength = 6
 
 // givenLives have each shown a fault, or take steps that the fixed seeds do not.
 var givenLives = map[string]string{
-	"orders by some operators":                  "install:orders:following signup:t3 yearly erase:t3:2s dissent:t1:two:keep dissent:t2:one:erase",
+	"orders by some operators":                  "install:orders:following:brief signup:t3 yearly erase:t3:2s dissent:t1:two:keep dissent:t2:one:erase",
+	"weeks of a deletion":                       "install:orders:following replace:n4:hasty minority:t1 erase:t2:30d stop:n2 pass start:n2 elapse:t2:operators",
+	"weeks of a destruction":                    "install:orders:following disable:t2 yearly enable:t2 restore:n2:fresh elapse:epochs:operators replace:n1:stolen",
 	"eviction beside a suspended tenant":        "install:orders:tae3 disable:t2 replace:n2:stolen enable:t2",
 	"restore from before an erasure":            "install:orders signup:t3 erase:t1:30d backup:n3 cancel:t1 erase:t1:2s erase:t2:2s restore:n3:older",
 	"restore from before an eviction":           "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
@@ -57,7 +59,7 @@ var givenLives = map[string]string{
 var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
-	"restore from before a reshare", "removal of a node that a keyset never had",
+	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction",
 }
 
 func TestLife(t *testing.T) {
@@ -104,17 +106,31 @@ func TestFailingClientFailsLife(t *testing.T) {
 	}
 }
 
-// A tally counts steps by their kind. It is safe for concurrent use.
-type tally struct {
-	mu     sync.Mutex
-	counts map[string]int
+// An outcome is the part of a life that has held.
+type outcome struct {
+	steps       []step
+	whole       bool
+	metFollower bool // one of the steps fell inside a follower's wait
 }
 
-func (c *tally) add(steps []step) {
+// A tally counts lives, and steps by their kind. It is safe for concurrent use.
+type tally struct {
+	mu                 sync.Mutex
+	counts             map[string]int
+	lives, metFollower int // of those that have held to their end
+}
+
+func (c *tally) add(o outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range steps {
+	for _, s := range o.steps {
 		c.counts[s.kind()]++
+	}
+	if o.whole {
+		c.lives++
+		if o.metFollower {
+			c.metFollower++
+		}
 	}
 }
 
@@ -125,15 +141,17 @@ func (c *tally) String() string {
 	for _, kind := range slices.Sorted(maps.Keys(c.counts)) {
 		fmt.Fprintf(&text, "%5d %s\n", c.counts[kind], kind)
 	}
+	fmt.Fprintf(&text, "%d lives have held, %d of them with a step inside a follower's wait\n", c.lives, c.metFollower)
 	return text.String()
 }
 
-// judge fails unless a life holds, and returns the steps after which it did.
-func judge(t *testing.T, steps []step) (held []step) {
+// judge fails unless a life holds.
+func judge(t *testing.T, steps []step) outcome {
 	t.Logf("-life-steps '%s'", format(steps))
-	done, v := newLife(t).live(steps)
+	l := newLife(t)
+	done, v := l.live(steps)
 	if v == nil {
-		return steps
+		return outcome{steps, true, l.metFollower}
 	}
 	failing := steps[:done+1]
 	t.Errorf("%s breaks the invariant %q: %v", steps[done], v.invariant, v.err)
@@ -150,7 +168,7 @@ func judge(t *testing.T, steps []step) (held []step) {
 	} else {
 		t.Logf("to replay and shrink it:\ngo test ./internal/testing/e2e/life -run TestLife -timeout 0 -life-shrink -life-steps '%s'", format(failing))
 	}
-	return steps[:done]
+	return outcome{steps: steps[:done]}
 }
 
 // live takes steps, which must all apply, until one breaks an invariant. It returns how many came before that.
@@ -183,18 +201,16 @@ func (l *life) live(steps []step) (done int, broken *violation) {
 // operator has missed the step, it checks before and after they catch up.
 func (l *life) perform(s step) {
 	p, args := s.parse()
+	l.upset = l.upset || p.upsets || len(l.owed) > 0
+	l.metFollower = l.metFollower || p.name != "elapse" && l.seesFollowerWait()
 	l.besideSignUp(p.lasts, func() { p.perform(l, args) })
 	if p.missable && l.late != "" {
 		l.check()
 	}
-	due := l.finish(s)
-	for _, node := range slices.Sorted(maps.Keys(due)) {
-		for _, word := range due[node] {
-			l.require(commandsWork, l.repeatOrders(word, node))
-		}
-	}
+	l.repeatAll(l.finish(s))
 	l.check()
 	l.admitWalkIn()
 	l.app.useAll(l.inUse())
+	l.checkAlerts()
 	l.checkMonitor()
 }

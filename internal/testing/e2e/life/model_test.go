@@ -20,6 +20,7 @@ type model struct {
 
 	suites    suites
 	following bool // the nodes have order_approvals
+	longWaits bool // they also keep the week of destroy.min_wait, so that only the step elapse ends a wait
 	busy      bool // tenants also sign up in the middle of steps
 	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
 	threshold int
@@ -38,7 +39,20 @@ type model struct {
 	kept map[string][]string
 	// outdated are the nodes whose older backup precedes an erasure, a rotation or a reshare.
 	outdated []string
+	// beforeEviction are those whose older backup also has epochs of a node that has left since.
+	beforeEviction []string
+
+	retired  retiredEpochs
+	reported bool // a pass has told the nodes of the stores
 	ended    bool
+}
+
+// retiredEpochs has the long waits for the retired epochs of all keysets.
+type retiredEpochs struct {
+	follower string // the node whose operator has given no order
+	ordered  bool   // the operators' waits run
+	leftover bool   // those have ended, and a follower or a restored node may still wait
+	exposed  bool   // a former member had some of the epochs for which a node waits
 }
 
 // suites is the set-up with which a life begins.
@@ -72,6 +86,18 @@ type keyset struct {
 	// exposed is set if it awaited deletion when a member has left. If that is cancelled, the
 	// advised wait for the member's epochs outlasts any life.
 	exposed bool
+
+	// follower is the member whose operator leaves the awaited deletion to order_approvals, if any.
+	follower string
+	// lagging are the members that still wait to delete a keyset that the others have erased.
+	lagging []string
+	// restored is set if one of them was restored. Its backup may have lacked the keyset.
+	restored bool
+	// forgotten is set if a member was restored without the keyset, and too few show it as deleted for
+	// it to take over the name. That postpones the follower's wait until doctor offers --now.
+	forgotten bool
+	// backedUp are the members whose older backup has its keys.
+	backedUp []string
 }
 
 // A key is one that a client has, or had.
@@ -109,6 +135,22 @@ func (m *model) unerased() []string { return m.in(active, disabled, awaitsDeleti
 
 func (m *model) suspended() []string { return m.in(disabled, awaitsDeletion) }
 
+// leftover returns the erased keysets for which some member still waits.
+func (m *model) leftover() []string {
+	return slices.DeleteFunc(m.in(erased), func(word string) bool { return len(m.keysets[word].lagging) == 0 })
+}
+
+// gone returns the keysets that every member has erased.
+func (m *model) gone() []string { return without(m.in(erased), m.leftover()...) }
+
+// followerWaits reports whether a node may be waiting to erase what the others have.
+func (m *model) followerWaits() bool { return m.retired.leftover || len(m.leftover()) > 0 }
+
+// inWait reports whether a long wait runs on any node.
+func (m *model) inWait() bool {
+	return m.longWaits && (m.retired.ordered || len(m.in(awaitsDeletion)) > 0 || m.followerWaits())
+}
+
 func without(list []string, items ...string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(items, item) })
 }
@@ -120,9 +162,15 @@ func (m *model) founders() []string { return without(m.nodes, m.down, m.added) }
 
 // present returns the members of a keyset whose operators have given its last order.
 func (m *model) present(word string) []string {
-	members := without(m.keysets[word].members, m.down)
+	members := without(m.keysets[word].members, m.down, m.keysets[word].follower)
 	return slices.DeleteFunc(members, func(node string) bool { return slices.Contains(m.owed[node], word) })
 }
+
+func (m *model) hasFollower(word string) bool { return m.keysets[word].follower != "" }
+
+// lacksQuorum reports whether a client may be unable to tell that a keyset is disabled: its follower
+// serves it, and a member is silent.
+func (m *model) lacksQuorum(word string) bool { return m.hasFollower(word) && m.down != "" }
 
 // isOwed reports whether some operator has missed a keyset's last order.
 func (m *model) isOwed(word string) bool {
@@ -132,9 +180,10 @@ func (m *model) isOwed(word string) bool {
 // complete reports whether every node runs, and every operator is there.
 func (m *model) complete() bool { return m.down == "" && m.late == "" }
 
-// evictionOpen reports whether a former member's keys may last for as long as a keyset does.
+// evictionOpen reports whether a former member's keys may last for as long as a keyset or a long wait does.
 func (m *model) evictionOpen() bool {
-	return slices.ContainsFunc(m.unerased(), func(word string) bool { return m.keysets[word].exposed })
+	exposed := func(word string) bool { return m.keysets[word].exposed }
+	return m.retired.exposed || slices.ContainsFunc(m.unerased(), exposed) || slices.ContainsFunc(m.leftover(), exposed)
 }
 
 // keyOf returns a client's present key, or nil.
@@ -172,6 +221,7 @@ func (m *model) mayRead(k *key, word string) bool {
 
 func (m *model) install(first string, options []string) {
 	m.following, m.busy = slices.Contains(options, "following"), slices.Contains(options, "busy")
+	m.longWaits = m.following && !slices.Contains(options, "brief")
 	m.suites, m.threshold = onlyTAE1, 2
 	size := 4
 	switch {
@@ -244,9 +294,34 @@ func (m *model) shrink(leaver string) {
 	delete(m.kept, leaver)
 	m.resized.hadKeys = slices.ContainsFunc(m.in(active), func(word string) bool { return slices.Contains(m.keysets[word].members, leaver) })
 	for _, k := range m.keysets {
-		k.exposed = k.exposed || k.state == awaitsDeletion && slices.Contains(k.members, leaver)
+		k.loseMember(leaver)
+	}
+	if m.resized.hadKeys {
+		m.evict()
 	}
 	m.reshare()
+}
+
+func (k *keyset) loseMember(node string) {
+	k.lagging = without(k.lagging, node)
+	if k.follower == node { // its successor is told to repeat the order
+		k.follower = ""
+	}
+	remains := k.state == awaitsDeletion || len(k.lagging) > 0
+	k.exposed = k.exposed || remains && slices.Contains(k.members, node)
+}
+
+// evict ends the waits for retired epochs, since every operator orders their destruction and shortens the wait.
+// A follower's operator then owes the awaited deletions too, since that node would serve the exposed epochs.
+func (m *model) evict() {
+	for _, word := range m.in(awaitsDeletion) {
+		if k := m.keysets[word]; k.follower != "" {
+			m.owed[k.follower] = append(m.owed[k.follower], word)
+			k.follower = ""
+		}
+	}
+	m.retired, m.reported = retiredEpochs{}, true
+	m.beforeEviction = slices.Sorted(maps.Keys(m.kept))
 }
 
 // reshare gives the tae3 keysets to all nodes: at 2 of 3, 2 of 4 or 3 of 5.
@@ -270,7 +345,7 @@ func (m *model) addClient(client string, readsAll bool) {
 func (m *model) order(word string, state keysetState) {
 	k := m.keysets[word]
 	k.cancelled = k.cancelled || k.state == awaitsDeletion
-	k.state = state
+	k.state, k.follower = state, ""
 	if state == erased {
 		m.outdateBackups()
 	}
@@ -284,6 +359,67 @@ func (m *model) order(word string, state keysetState) {
 	}
 }
 
+// awaitDeletion leaves out one operator if the life has long waits, and no other is missing. A node
+// follows nothing against its own cancellation.
+func (m *model) awaitDeletion(word string) {
+	m.order(word, awaitsDeletion)
+	if k := m.keysets[word]; m.longWaits && m.complete() && !k.cancelled {
+		k.follower = m.founders()[2]
+		if since, ok := m.kept[k.follower]; ok {
+			m.kept[k.follower] = without(since, word)
+		}
+	}
+}
+
+func (m *model) rotateAll() {
+	m.outdateBackups()
+	m.reported = true
+	if m.longWaits {
+		m.retired.follower, m.retired.ordered = m.founders()[2], true
+	}
+}
+
+// allEpochs stands in a step for the retired epochs of all keysets.
+const allEpochs = "epochs"
+
+// operatorsWaits returns what the operators' nodes wait to erase.
+func (m *model) operatorsWaits() []string {
+	return slices.Concat(when(m.longWaits, m.in(awaitsDeletion)), when(m.retired.ordered, []string{allEpochs}))
+}
+
+// followersWaits returns what other nodes wait to erase after them.
+func (m *model) followersWaits() []string {
+	return slices.Concat(m.leftover(), when(m.retired.leftover, []string{allEpochs}))
+}
+
+func (m *model) endOperatorsWait(word string) {
+	m.outdateBackups()
+	if word == allEpochs {
+		m.retired.ordered, m.retired.leftover = false, true
+		return
+	}
+	k := m.keysets[word]
+	k.state, k.lagging, k.follower = erased, when(k.follower != "", []string{k.follower}), ""
+}
+
+func (m *model) endFollowersWait(word string) {
+	m.outdateBackups()
+	if word == allEpochs {
+		m.retired.leftover, m.retired.exposed = false, false
+		return
+	}
+	k := m.keysets[word]
+	k.lagging, k.restored = nil, false
+}
+
+func (m *model) keepBackup(node string) {
+	m.kept[node] = nil
+	for _, k := range m.keysets {
+		hasKeys := k.state != erased || slices.Contains(k.lagging, node)
+		k.backedUp = append(without(k.backedUp, node), when(hasKeys, []string{node})...)
+	}
+}
+
 func (m *model) outdateBackups() { m.outdated = slices.Sorted(maps.Keys(m.kept)) }
 
 // restore leaves the node's operator with the orders that came after the backup. A finished erasure
@@ -293,20 +429,41 @@ func (m *model) restore(node string, older bool) {
 		since := without(m.kept[node], m.in(erased)...)
 		m.owed[node] = append(without(m.owed[node], since...), since...)
 	}
+	if older && m.longWaits {
+		m.bringBackErased(node)
+	}
+	for _, k := range m.keysets {
+		k.restored = k.restored || slices.Contains(k.lagging, node)
+	}
 	delete(m.kept, node)
-	m.outdated = without(m.outdated, node)
+	m.outdated, m.beforeEviction = without(m.outdated, node), without(m.beforeEviction, node)
 	m.down = ""
+}
+
+// bringBackErased has a node wait for the keys in its older backup that the others have erased since.
+func (m *model) bringBackErased(node string) {
+	exposed := slices.Contains(m.beforeEviction, node)
+	m.retired.leftover = m.retired.leftover || slices.Contains(m.outdated, node)
+	m.retired.exposed = m.retired.exposed || exposed
+	for _, word := range m.in(erased) {
+		k := m.keysets[word]
+		k.lagging = append(without(k.lagging, node), when(slices.Contains(k.backedUp, node), []string{node})...)
+		k.exposed = k.exposed || exposed
+		deleters := without(k.members, append(slices.Clone(k.lagging), node)...)
+		k.forgotten = k.forgotten || !slices.Contains(k.backedUp, node) && len(deleters) < m.threshold
+	}
 }
 
 func (m *model) replace(old string) {
 	successor := m.nextName()
 	m.nodes = append(without(m.nodes, old), successor)
 	for _, k := range m.keysets { // of an erased one, the successor takes over the name
+		k.loseMember(old)
 		k.members = append(without(k.members, old), successor)
-		k.exposed = k.state == awaitsDeletion
 	}
 	delete(m.owed, old)
 	delete(m.kept, old)
+	m.evict()
 	m.outdateBackups()
 	m.down = ""
 }

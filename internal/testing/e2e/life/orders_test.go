@@ -2,8 +2,10 @@ package life
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -11,7 +13,7 @@ import (
 
 // This file has the procedures in which only some operators act.
 
-// dissent has some operators cancel a deletion whose wait then passes on the other nodes. The doctors'
+// dissent has some operators cancel a deletion whose wait, if short, then passes on the other nodes. The doctors'
 // advice must lead to what the operators agree on afterwards.
 func (l *life) dissent(args []string) {
 	word := args[0]
@@ -21,19 +23,47 @@ func (l *life) dissent(args []string) {
 	waiting := without(members, cancelling...)
 	l.require(commandsWork, l.erase(word, cancelling, "--after 30d --unused-for 0"))
 	l.require(commandsWork, l.erase(word, cancelling, "--cancel"))
-	l.require(commandsWork, l.erase(word, waiting, "--after 2s --unused-for 0"))
+	wait, outlasted := "2s", int64(4)
+	if l.longWaits {
+		wait, outlasted = "30d", 0
+	}
+	l.require(commandsWork, l.erase(word, waiting, "--after "+wait+" --unused-for 0"))
+	l.ordered[word] = time.Now()
 	l.await(cancellationKeeps, func() error {
 		return l.everyEpoch(waiting, func(_ string, k admin.KeysetInfo) error {
 			switch d := k.Deletion; {
 			case k.Name != nameOf(word):
 			case k.Deleted:
 				return errors.New("it is deleted")
-			case d != nil && (d.OrderedSeconds < 4 || len(d.CancelledBy) != len(cancelling)):
+			case d != nil && (d.OrderedSeconds < outlasted || len(d.CancelledBy) != len(cancelling)):
 				return errors.New("the cancellations have not outlasted its wait")
 			}
 			return nil
 		})
 	})
+	l.followDoctors()
+}
+
+// eraseByTooFew has one operator fewer than it takes order a deletion. They cancel it after their wait has passed.
+func (l *life) eraseByTooFew(args []string) {
+	word := args[0]
+	l.app.leave(nameOf(word))
+	members := l.keysets[word].members
+	ordering := members[:len(members)-l.threshold]
+	l.require(commandsWork, l.erase(word, ordering, "--after 2s --now --unused-for 0"))
+	l.await(fewOrdersKeep, func() error {
+		return l.everyEpoch(ordering, func(node string, k admin.KeysetInfo) error {
+			switch d := k.Deletion; {
+			case k.Name != nameOf(word):
+			case k.Deleted:
+				l.require(fewOrdersKeep, fmt.Errorf("%s has deleted %s on the orders of %q", node, word, ordering))
+			case d != nil && d.State != admin.DestructionOverdue:
+				return errors.New("its wait has not passed")
+			}
+			return nil
+		})
+	})
+	l.require(commandsWork, l.erase(word, ordering, "--cancel"))
 	l.followDoctors()
 }
 
@@ -46,8 +76,8 @@ func (l *life) createBySome(name, terms string) {
 	}
 }
 
-// follower returns the node whose operator leaves the erasure of some keysets, or of their epochs, to
-// order_approvals. It is "" if all must act, since a node follows nothing against its own holds and cancellations.
+// follower returns the node whose operator leaves the erasure of some keysets, or of their epochs, to order_approvals
+// if the waits are short. It is "" if all must act, since a node follows nothing against its own holds and cancellations.
 func (l *life) follower(words ...string) string {
 	if !l.following || !l.complete() {
 		return ""

@@ -69,7 +69,14 @@ func (l *life) grow([]string) {
 	if !isListed {
 		l.enlist()
 	}
-	l.followNotes(l.reshareAll(heading, "keyset reshare", members[0], "--members n1,n2,n3,n4,n5 --threshold 3", l.termsFlags()))
+	reshare := func() *job {
+		reshared := l.reshareAll(heading, "keyset reshare", members[0], "--members n1,n2,n3,n4,n5 --threshold 3", l.termsFlags())
+		l.followNotes(reshared)
+		return reshared
+	}
+	if reshare().exitCode == exit.Partial && slices.ContainsFunc(l.suspended(), l.hasFollower) {
+		reshare() // the follower may have had to disable the keyset first
+	}
 	l.confirmBackups(newcomer)
 	l.finishResizing()
 }

@@ -34,6 +34,11 @@ type life struct {
 	// random makes the choices within a step. It depends only on the steps so far.
 	random *rand.Rand
 
+	ordered map[string]time.Time // by keyset, when its deletion was last ordered
+	upset   bool                 // a step may have upset an order, and the doctors have not been heard since
+	// metFollower is set once a step has begun while a node waited to erase what others had.
+	metFollower bool
+
 	// These run beside the steps.
 	background sync.WaitGroup
 	monitor    *monitor
@@ -54,6 +59,7 @@ ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done
 func newLife(t *testing.T) *life {
 	l := &life{PageReader: e2e.NewPageReader(t), model: newModel(), processes: map[string]*exec.Cmd{}, ops: map[string]string{}}
 	l.ids, l.probes, l.monitor = map[string]string{}, map[string]func(){}, &monitor{record: l.record}
+	l.ordered = map[string]time.Time{}
 	dir, err := os.MkdirTemp("", "tae-life-") // short enough for sockets
 	e2e.OrFatal(t, err)
 	ctx, cancel := context.WithCancel(context.Background()) // each wait has its own deadline
@@ -253,8 +259,10 @@ func (l *life) stopNode(node string) {
 func (l *life) status(node string) (*admin.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(l.Ctx, *patience)
 	defer cancel()
-	return admin.ArchiveStatus(ctx, filepath.Join(l.Home(node), "node"))
+	return admin.ArchiveStatus(ctx, l.directory(node))
 }
+
+func (l *life) directory(node string) string { return filepath.Join(l.Home(node), "node") }
 
 // everyEpoch returns what a check finds wrong with the entries of some nodes.
 func (l *life) everyEpoch(nodes []string, check func(node string, k admin.KeysetInfo) error) error {

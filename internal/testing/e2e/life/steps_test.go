@@ -70,10 +70,13 @@ func format(steps []step) string { return strings.Trim(fmt.Sprint(steps), "[]") 
 type procedure struct {
 	name   string
 	weight int // how often it is drawn, among those that apply
-	// risky is set if it may lose the data of a suspended keyset, and is then favoured.
+	// risky is set if it may lose the data of a suspended keyset or disturb a follower's wait, and is then favoured.
 	risky bool
 	// missable is set if a late operator can miss it.
 	missable bool
+	// upsets is set if it may hold an order, or leave a node without one. After any other step, the
+	// long waits must need no remedy.
+	upsets bool
 	// lasts is roughly how long it takes, if a sign-up may get in its way.
 	lasts time.Duration
 	// options returns the arguments with which it applies, each joined by colons.
@@ -95,7 +98,7 @@ var procedures = []procedure{
 		options: func(m *model) []string {
 			options := []string{"orders", "tenants", "orders:tae3", "tenants:tae3", "orders:both"}
 			options = append(options, cross(options, "following")...)
-			return append(options, cross(options, "busy")...)
+			return slices.Concat(options, cross(options, "busy"), []string{"orders:following:brief"})
 		},
 		intend: func(m *model, args []string) { m.install(args[0], args[1:]) }},
 	{name: "client", weight: 3, perform: (*life).addClient,
@@ -122,29 +125,67 @@ var procedures = []procedure{
 		intend:  func(m *model, args []string) { m.keysets[args[0]].objects++ }},
 	{name: "disable", weight: 3, missable: true, perform: (*life).disable, options: dispensable,
 		intend: func(m *model, args []string) { m.order(args[0], disabled) }},
-	{name: "enable", weight: 1, missable: true, perform: (*life).order,
+	{name: "enable", weight: 1, missable: true, upsets: true, perform: (*life).order,
 		options: func(m *model) []string { return m.in(disabled) },
 		intend:  func(m *model, args []string) { m.order(args[0], active) }},
 	{name: "erase", weight: 4, missable: true, perform: (*life).order,
-		options: func(m *model) []string { return cross(dispensable(m), "2s", "30d") },
+		options: func(m *model) []string {
+			return cross(dispensable(m), append(when(!m.longWaits, []string{"2s"}), "30d")...)
+		},
 		intend: func(m *model, args []string) {
-			m.order(args[0], map[string]keysetState{"2s": erased, "30d": awaitsDeletion}[args[1]])
+			if args[1] == "2s" {
+				m.order(args[0], erased)
+			} else {
+				m.awaitDeletion(args[0])
+			}
 		}},
-	{name: "cancel", weight: 1, missable: true, perform: (*life).cancel,
+	{name: "elapse", weight: 1, perform: (*life).elapse,
+		options: func(m *model) []string {
+			return when(m.down == "", append(operatorsWaits(m), cross(m.followersWaits(), "follower")...))
+		},
+		sequels: func(m *model) []string { return when(!m.followerWaits(), operatorsWaits(m)) },
+		intend: func(m *model, args []string) {
+			if args[1] == "follower" {
+				m.endFollowersWait(args[0])
+			} else {
+				m.endOperatorsWait(args[0])
+			}
+		}},
+	{name: "use", weight: 2, upsets: true, perform: (*life).useDuringWait,
+		options: func(m *model) []string { return when(m.down == "", m.in(awaitsDeletion)) },
+		intend:  func(*model, []string) {}},
+	{name: "minority", weight: 1, upsets: true, perform: (*life).eraseByTooFew,
+		options: func(m *model) []string { return when(m.following && m.down == "", dispensable(m)) },
+		intend: func(m *model, args []string) {
+			m.order(args[0], awaitsDeletion)
+			m.order(args[0], active)
+		}},
+	{name: "cancel", weight: 1, missable: true, upsets: true, perform: (*life).cancel,
 		options: func(m *model) []string { return m.in(awaitsDeletion) },
 		intend:  func(m *model, args []string) { m.order(args[0], active) }},
-	{name: "dissent", weight: 3, perform: (*life).dissent,
+	{name: "dissent", weight: 3, upsets: true, perform: (*life).dissent,
 		options: func(m *model) []string {
 			some := append([]string{"one", "two"}, when(len(m.founders()) > 3, []string{"three"})...)
 			return when(m.down == "", cross(cross(dispensable(m), some...), "keep", "erase"))
 		},
 		intend: func(m *model, args []string) {
 			m.order(args[0], awaitsDeletion)
-			m.order(args[0], map[string]keysetState{"keep": active, "erase": erased}[args[2]])
+			switch {
+			case args[2] == "keep":
+				m.order(args[0], active)
+			case m.longWaits:
+				m.order(args[0], awaitsDeletion)
+			default:
+				m.order(args[0], erased)
+			}
 		}},
 	{name: "yearly", weight: 2, risky: true, lasts: 3 * time.Second, perform: (*life).rotateAll,
 		options: func(m *model) []string { return when(m.down == "", noArguments) },
-		intend:  func(m *model, args []string) { m.outdateBackups() }},
+		intend:  func(m *model, args []string) { m.rotateAll() }},
+	{name: "pass", weight: 1, perform: (*life).routinePass,
+		options: func(m *model) []string { return noArguments },
+		sequels: func(m *model) []string { return when(m.down != "" && m.inWait(), noArguments) },
+		intend:  func(m *model, args []string) { m.reported = true }},
 	{name: "stop", weight: 2, perform: (*life).stop,
 		options: func(m *model) []string { return when(m.down == "", m.nodes) },
 		intend:  func(m *model, args []string) { m.down = args[0] }},
@@ -153,8 +194,8 @@ var procedures = []procedure{
 		intend:  func(m *model, args []string) { m.down = "" }},
 	{name: "backup", weight: 3, perform: (*life).keepBackup,
 		options: func(m *model) []string { return without(m.founders(), slices.Collect(maps.Keys(m.kept))...) },
-		intend:  func(m *model, args []string) { m.kept[args[0]] = nil }},
-	{name: "restore", weight: 2, risky: true, lasts: 3 * time.Second, perform: (*life).restore,
+		intend:  func(m *model, args []string) { m.keepBackup(args[0]) }},
+	{name: "restore", weight: 2, risky: true, upsets: true, lasts: 3 * time.Second, perform: (*life).restore,
 		options: func(m *model) []string {
 			older := slices.DeleteFunc(losable(m), func(node string) bool { _, kept := m.kept[node]; return !kept })
 			return append(cross(older, "older"), cross(losable(m), "fresh")...)
@@ -166,22 +207,25 @@ var procedures = []procedure{
 			return when(m.down == "" && m.added == "" && len(m.nodes) < maxNodes, noArguments)
 		},
 		intend: func(m *model, args []string) { m.add() }},
-	{name: "grow", weight: 4, risky: true, lasts: 5 * time.Second, perform: (*life).grow,
+	{name: "grow", weight: 4, risky: true, upsets: true, lasts: 5 * time.Second, perform: (*life).grow,
 		options: func(m *model) []string { return when(m.mayResize() && m.threshold == 2, noArguments) },
 		intend:  func(m *model, args []string) { m.grow() }},
-	{name: "shrink", weight: 3, risky: true, lasts: 5 * time.Second, perform: (*life).shrink,
+	{name: "shrink", weight: 3, risky: true, upsets: true, lasts: 5 * time.Second, perform: (*life).shrink,
 		options: func(m *model) []string { return when(m.mayResize(), m.leavers()) },
 		intend:  func(m *model, args []string) { m.shrink(args[0]) }},
 	{name: "refresh", weight: 1, risky: true, lasts: time.Second, perform: (*life).refresh,
 		options: func(m *model) []string { return when(m.down == "" && len(m.resharable()) > 0, noArguments) },
 		intend:  func(m *model, args []string) { m.outdateBackups() }},
-	{name: "replace", weight: 2, risky: true, lasts: 10 * time.Second, perform: (*life).replace,
-		options: func(m *model) []string { return when(!m.evictionOpen(), cross(losable(m), "lost", "stolen")) },
-		intend:  func(m *model, args []string) { m.replace(args[0]) }},
+	{name: "replace", weight: 2, risky: true, upsets: true, lasts: 10 * time.Second, perform: (*life).replace,
+		options: func(m *model) []string {
+			hasty := when(m.longWaits && !m.reported && !m.ended, []string{"hasty"})
+			return when(!m.evictionOpen(), cross(losable(m), append(hasty, "lost", "stolen")...))
+		},
+		intend: func(m *model, args []string) { m.replace(args[0]) }},
 	{name: "late", weight: 1, perform: func(*life, []string) {},
 		options: func(m *model) []string { return when(m.complete(), m.founders()) },
 		intend:  func(m *model, args []string) { m.late = args[0] }},
-	{name: "end", perform: (*life).end,
+	{name: "end", upsets: true, perform: (*life).end,
 		options: func(m *model) []string { return when(!m.ended, noArguments) },
 		intend:  func(m *model, args []string) { m.end() }},
 }
@@ -218,6 +262,12 @@ func unused(m *model, words ...string) []string {
 func dispensable(m *model) []string {
 	tenants := slices.DeleteFunc(m.in(active), func(word string) bool { return !isTenant(word) })
 	return when(len(tenants) > 1, tenants)
+}
+
+// operatorsWaits returns the ways in which the operators' waits can end.
+func operatorsWaits(m *model) []string {
+	followed := slices.DeleteFunc(m.in(awaitsDeletion), func(word string) bool { return !m.hasFollower(word) })
+	return append(cross(m.operatorsWaits(), "operators"), cross(followed, "rotating")...)
 }
 
 // losable returns the nodes whose loss leaves all others running.
@@ -278,6 +328,11 @@ func draw(seed uint64, length int) []step {
 	steps := []step{drawInstallation(random)}
 	m := newModel()
 	m.take(steps[0])
+	if m.longWaits { // it takes these to reach a follower's wait
+		delete(omitted, "erase")
+		delete(omitted, "yearly")
+		delete(omitted, "elapse")
+	}
 	for len(steps) <= length {
 		omitted["late"] = omitted["late"] || len(steps) == length // no step would follow
 		var lots [][]step
@@ -299,7 +354,7 @@ func draw(seed uint64, length int) []step {
 	return steps
 }
 
-// drawInstallation gives three lives in four tae3 keysets from their start.
+// drawInstallation gives three lives in four tae3 keysets from their start, and seven in eight order_approvals.
 func drawInstallation(random *rand.Rand) step {
 	s := step("install:orders")
 	suite := []step{"", ":tae3", ":tae3", ":both"}[random.IntN(4)]
@@ -307,19 +362,29 @@ func drawInstallation(random *rand.Rand) step {
 		s = "install:tenants"
 	}
 	s += suite
-	for _, option := range []step{":following", ":busy"} {
-		if random.IntN(2) == 0 {
-			s += option
-		}
+	if random.IntN(8) > 0 {
+		s += ":following"
+	}
+	if random.IntN(2) == 0 {
+		s += ":busy"
 	}
 	return s
 }
 
 // drawEnd returns the steps that show that a quiet doctor means a margin: without any one node, reads,
 // writes, a revocation and its replacement work. The last does not apply while doctor warns of an open eviction.
+// The followers' waits end afterwards, or first if they may keep one open.
 func drawEnd(random *rand.Rand, m *model) []step {
 	nodes := without(m.nodes, m.added)
-	return split(fmt.Sprintf("end client:%[1]s:reads stop:%[2]s revoke:%[1]s replace:%[2]s:lost", lastClient, nodes[random.IntN(len(nodes))]))
+	loss := fmt.Sprintf("client:%[1]s:reads stop:%[2]s revoke:%[1]s replace:%[2]s:lost", lastClient, nodes[random.IntN(len(nodes))])
+	waits := strings.Join(cross(cross([]string{"elapse"}, m.followersWaits()...), "follower"), " ")
+	if m.evictionOpen() {
+		return split("end " + waits + " " + loss)
+	}
+	if m.retired.ordered && !m.followerWaits() { // so that the loss falls inside a follower's wait
+		return split("end elapse:epochs:operators " + loss)
+	}
+	return split("end " + loss + " " + waits)
 }
 
 // lots returns a procedure's share of the next draw. Each lot has the steps among which it chooses.
@@ -343,7 +408,9 @@ func (m *model) weight(p *procedure) int {
 	switch {
 	case p.missable && m.late != "":
 		return 10 * p.weight
-	case p.risky && len(m.suspended()) > 0:
+	case p.risky && (len(m.suspended()) > 0 || m.followerWaits()):
+		return 3 * p.weight
+	case (p.name == "erase" || p.name == "yearly") && m.longWaits && !m.inWait():
 		return 3 * p.weight
 	}
 	return p.weight
