@@ -1,13 +1,16 @@
 package client_test
 
 import (
+	"archive/zip"
 	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	mathrand "math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -372,6 +375,47 @@ func TestReadersShareWhatIsFetched(t *testing.T) {
 			if _, fetched := src.take(); float64(fetched) > 1.3*float64(size/4+3*apart) {
 				t.Errorf("%+v, readers %d bytes apart: fetched %d bytes of %d", c, apart, fetched, size/4+3*apart)
 			}
+		}
+	}
+}
+
+func TestZipWorkersShareWhatIsFetched(t *testing.T) {
+	const files, workers = 60, 4
+	testtier.Slow(t)
+	var archive bytes.Buffer
+	w, m := zip.NewWriter(&archive), plaintextOf(150_000)
+	for i := range files {
+		f, _ := w.CreateHeader(&zip.FileHeader{Name: fmt.Sprint(i)})
+		f.Write(m)
+	}
+	w.Close()
+	d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+	for format := 1; format <= 2; format++ {
+		object := sealed(t, d.withFormat(format), "file", archive.Bytes(), nil)
+		src := &counted{ReaderAt: bytes.NewReader(object)}
+		r, err := d.withFormat(2).DecryptReaderAt(t.Context(), src, int64(len(object)), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		src.take()
+		z, err := zip.NewReader(r, r.Size())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for batch := range slices.Chunk(z.File, workers) {
+			var group sync.WaitGroup
+			for _, f := range batch {
+				group.Go(func() {
+					if got, err := fs.ReadFile(z, f.Name); err != nil || !bytes.Equal(got, m) {
+						t.Errorf("format %d, file %s: %v", format, f.Name, err)
+					}
+				})
+			}
+			group.Wait()
+		}
+		if _, fetched := src.take(); 2*fetched > 3*r.Size() {
+			t.Errorf("format %d: fetched %d bytes of %d", format, fetched, r.Size())
 		}
 	}
 }
