@@ -175,8 +175,8 @@ func TestReaderAtReadsOnlyWhatIsNeeded(t *testing.T) {
 			{20*chunk + 5000, 1000, 0, true}, // the chunk is held
 			{30*chunk - 100, 100, 2, false},
 			{10 * chunk, 3 * chunk, 4, false},
-			{int64(len(data)) - 10, 10, 1, false},
-			{int64(len(data)), 10, 0, true}, // behind the end
+			{int64(len(data)) - 10, 10, 1, true}, // a pipe's last chunk is held since it was opened
+			{int64(len(data)), 10, 0, true},      // behind the end
 		} {
 			p := make([]byte, c.n)
 			got, err := r.ReadAt(p, c.off)
