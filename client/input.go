@@ -27,7 +27,8 @@ func (in *input) Read(p []byte) (n int, _ error) {
 }
 
 // Seek counts from the input's start. It fails unless the source's position has followed the reads,
-// since some wrappers only pretend to seek.
+// since some wrappers only pretend to seek. Never call it between the reads of a plaintext: a source
+// that reads ahead may drop its buffer, even if it is only asked for its position.
 func (in *input) Seek(offset int64, whence int) (int64, error) {
 	seeker, now := position(in.src)
 	if !in.located {
@@ -52,14 +53,14 @@ func (in *input) Seek(offset int64, whence int) (int64, error) {
 // restore reports whether the source has all of its data to give again.
 func (in *input) restore() bool {
 	if in.at == 0 {
-		if in.err == nil || in.err == io.EOF {
-			return true
-		}
-		// Its first read has failed, so nothing has shown yet that it can seek.
-		if size, err := in.Seek(0, io.SeekEnd); err != nil || size == 0 {
-			return false
-		}
+		return in.err == nil || in.err == io.EOF || in.trySeek()
 	}
-	_, err := in.Seek(0, io.SeekStart)
-	return err == nil
+	_, in.err = in.Seek(0, io.SeekStart)
+	return in.err == nil
+}
+
+// trySeek reports whether a source that has given no data yet can seek. One that pretends to shows no size.
+func (in *input) trySeek() bool {
+	size, err := in.Seek(0, io.SeekEnd)
+	return err == nil && size != 0 && in.restore()
 }

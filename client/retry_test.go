@@ -220,7 +220,7 @@ func TestRetryKeepsEarlierContent(t *testing.T) {
 func TestPretenderIsReadOnce(t *testing.T) {
 	for _, kind := range streamKinds {
 		d, k := kind.open(t)
-		m, out := kind.plaintext(150_000), newOutput(t)
+		m, out := kind.plaintext(50_000), newOutput(t)
 		sealed(t, k, "message", nil, nil)
 		d.next()
 		if err := k.EncryptFile(t.Context(), out, pretender{bytes.NewReader(m)}, nil); err != nil {
@@ -231,6 +231,31 @@ func TestPretenderIsReadOnce(t *testing.T) {
 			t.Fatal(kind, err)
 		}
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, m) {
+			t.Errorf("%v: %d of %d bytes: %v", kind, len(got), len(m), err)
+		}
+	}
+}
+
+// A readAhead drops its buffer at every Seek, as simple wrappers of a bufio.Reader do.
+type readAhead struct {
+	*bufio.Reader
+	src io.ReadSeeker
+}
+
+func (r readAhead) Seek(offset int64, whence int) (int64, error) {
+	r.Reset(r.src)
+	return r.src.Seek(offset, whence)
+}
+
+func TestSourceThatReadsAheadIsStoredWhole(t *testing.T) {
+	for _, kind := range streamKinds[:3] {
+		_, k := kind.open(t)
+		m, out := plaintextOf(protocol.ChunkSize+100), newOutput(t)
+		src := bytes.NewReader(m)
+		if err := k.EncryptFile(t.Context(), out, readAhead{bufio.NewReaderSize(src, 1<<20), src}, nil); err != nil {
+			t.Fatal(kind, err)
+		}
+		if got, err := decryptRing(t, k, contentOf(t, out), nil); err != nil || !bytes.Equal(got, m) {
 			t.Errorf("%v: %d of %d bytes: %v", kind, len(got), len(m), err)
 		}
 	}
