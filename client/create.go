@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/creation"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/cluster/serving"
@@ -89,7 +90,7 @@ func (cr *creator) run(ctx context.Context) error {
 				return cr.failure
 			}
 		}
-		if !quorum.Sleep(ctx, pause) {
+		if !ctxio.Sleep(ctx, pause) {
 			return cr.unfinished(ctx, state)
 		}
 		last := state

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/rights"
 	"github.com/tae/tae/internal/sdk/inner"
 )
@@ -38,10 +39,8 @@ func (a *Agent) WatchKeys(ctx context.Context) {
 			warned[name] = fault != nil
 			export(name, fault != nil)
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxio.Sleep(ctx, readableEvery) {
 			return
-		case <-time.After(readableEvery):
 		}
 	}
 }

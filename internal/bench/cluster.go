@@ -18,6 +18,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/bench/dise"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cluster/config"
@@ -119,10 +120,8 @@ func awaitKeyset(ctx context.Context, dir string, match func(admin.KeysetInfo) b
 		if slices.ContainsFunc(s.Keysets, match) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxio.Sleep(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("%s: the keyset was not ready after %v", dir, startLimit)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
@@ -206,10 +205,8 @@ func awaitAddrs(ctx context.Context, dir string) (a addrs, err error) {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return a, err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxio.Sleep(ctx, 10*time.Millisecond) {
 			return a, ctx.Err()
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/tae/tae/internal/base/ctxio"
 )
 
 // Settle is how long a server's files must be stable before it loads them. It leaves a
@@ -40,12 +42,7 @@ func (w Watcher) Run(ctx context.Context) {
 		loadAt    = time.Now() // zero if no load is due
 		reported  string
 	)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(interval):
-		}
+	for ctxio.Sleep(ctx, interval) {
 		before, now := seen, time.Now()
 		seen = Look(w.Files...)
 		if !seen.sameContent(before) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
+
+	"github.com/tae/tae/internal/base/ctxio"
 )
 
 // A Policy says how often and for how long an operation is repeated.
@@ -35,10 +37,8 @@ func (p Policy) Do(ctx context.Context, transient func(error) bool, op func() er
 		} else if p.Timeout > 0 && time.Since(firstFailure) > p.Timeout {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxio.Sleep(ctx, pauses.NextBackOff()) {
 			return ctx.Err()
-		case <-time.After(pauses.NextBackOff()):
 		}
 	}
 }

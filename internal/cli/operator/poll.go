@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cli/exit"
 )
 
@@ -25,13 +26,11 @@ func Poll(ctx context.Context, interval time.Duration, check func() (done bool, 
 		if done, err := check(); done || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxio.Sleep(ctx, interval) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return ErrTimedOut
 			}
 			return ErrInterrupted
-		case <-time.After(interval):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/policy"
@@ -151,12 +152,7 @@ func (d *process) retryAccessLog(ctx context.Context) {
 	if d.access == nil {
 		return
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(accessRetry):
-		}
+	for ctxio.Sleep(ctx, accessRetry) {
 		d.reloading.Lock()
 		if d.access.behind {
 			d.logAccess(delayed)

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/ledger"
 	"github.com/tae/tae/internal/node/peer"
@@ -53,10 +54,7 @@ func (m *Manager) askBeforeServing(ctx context.Context, t peer.Transport) {
 			<-done
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(startPause):
-		}
+		ctxio.Sleep(ctx, startPause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/admin"
@@ -148,10 +149,8 @@ func lock(ctx context.Context, dir string) (release func() error, err error) {
 		if release, err = root.Lock(editLock); !errors.Is(err, disk.ErrLocked) {
 			return release, err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxio.Sleep(ctx, 20*time.Millisecond) {
 			return nil, fmt.Errorf("another command is editing the configuration in %s: %w", dir, ctx.Err())
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

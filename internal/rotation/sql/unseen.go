@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
@@ -61,12 +62,7 @@ func (u *unseenWrites) pause(ctx context.Context) bool {
 		return false
 	}
 	u.patience -= pollInterval
-	select {
-	case <-time.After(pollInterval):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return ctxio.Sleep(ctx, pollInterval)
 }
 
 // observe runs a query of the server's state. If the server refuses, it only warns.

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
-	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
 
@@ -275,7 +275,7 @@ func TestClusterFileSupersedesList(t *testing.T) {
 	s.check(s.cluster("456", 0).Save(s.path("cluster.yaml")))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for rosterText(c) != "456/2" && quorum.Sleep(ctx, 10*time.Millisecond) {
+	for rosterText(c) != "456/2" && ctxio.Sleep(ctx, 10*time.Millisecond) {
 	}
 	if running, restarted := rosterText(c), rosterText(s.open()); running != "456/2" || restarted != running {
 		t.Errorf("running: %s, restarted: %s", running, restarted)
