@@ -48,8 +48,7 @@ type Result struct {
 func (r Result) String() string {
 	if r.Err != nil {
 		why := r.Err.Error()
-		var path *fs.PathError // holds a name as it is
-		if errors.As(r.Err, &path) {
+		if path, ok := errors.AsType[*fs.PathError](r.Err); ok { // holds a name as it is
 			why = strings.ReplaceAll(why, path.Path, quote(path.Path))
 		}
 		return fmt.Sprintf("%s %s: %s", r.Status, quote(r.Input), strings.ReplaceAll(why, "\n", "\n  "))
