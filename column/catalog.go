@@ -218,7 +218,7 @@ func (s *schema) register(ctx context.Context, tx *sql.Tx, f *field) error {
 	if s.Dialect == sqltable.Postgres {
 		keyTypes = keyTypesColumn + " text, "
 	}
-	err := execAll(ctx, tx, `CREATE TABLE IF NOT EXISTS `+name+` (
+	err := sqltable.ExecAll(ctx, tx, `CREATE TABLE IF NOT EXISTS `+name+` (
 		table_name text NOT NULL, column_name text NOT NULL, version integer NOT NULL,
 		value_type text NOT NULL, index_kind text NOT NULL, generation bigint NOT NULL,
 		row_key text NOT NULL, sql_type text NOT NULL, state text NOT NULL,

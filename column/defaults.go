@@ -96,7 +96,7 @@ func (s *schema) generator(ctx context.Context, q sqltable.Querier, c sqltable.C
 	if s.Dialect == sqltable.SQLite {
 		query, table = sqliteDefault, s.Name
 		// The write lock comes before any read, so that no other writer takes the same rowid.
-		if err := execAll(ctx, q, "DELETE FROM "+s.SQL+" WHERE 0"); err != nil {
+		if err := sqltable.ExecAll(ctx, q, "DELETE FROM "+s.SQL+" WHERE 0"); err != nil {
 			return nil, err
 		}
 	}

@@ -157,7 +157,7 @@ func (m *migrator) grant(ctx context.Context, tx *sql.Tx, f *field, change sqlsc
 	if err != nil {
 		return err
 	}
-	return errors.Join(m.report(f, found...), execAll(ctx, tx, statements...))
+	return errors.Join(m.report(f, found...), sqltable.ExecAll(ctx, tx, statements...))
 }
 
 // replace makes a change whose new columns are filled. It plans again, since the schema may

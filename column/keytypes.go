@@ -99,7 +99,7 @@ func (m *migrator) upgradeCatalog(ctx context.Context, f *field) error {
 		return err
 	}
 	alter := "ALTER TABLE " + s.beside(catalogTable) + " ADD COLUMN IF NOT EXISTS " + keyTypesColumn + " text"
-	err := transact(ctx, m.config.DB, func(tx *sql.Tx) error { return execAll(ctx, tx, "SET LOCAL lock_timeout = '1s'", alter) })
+	err := sqltable.Transact(ctx, m.config.DB, func(tx *sql.Tx) error { return sqltable.ExecAll(ctx, tx, "SET LOCAL lock_timeout = '1s'", alter) })
 	if !sqltable.Denied(err) && !sqltable.Locked(err) {
 		return err
 	}

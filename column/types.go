@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/tabular"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
@@ -113,7 +114,7 @@ func (t Type) decode(encoded []byte) driver.Value {
 	case Timestamp:
 		return time.UnixMicro(number).UTC()
 	}
-	return formatDecimal(number, t.scale())
+	return tabular.FormatNumber(number, t.scale())
 }
 
 func encodeText(value driver.Value) ([]byte, error) {
@@ -185,18 +186,6 @@ func parseDecimal(text string, scale int) (int64, error) {
 		}
 	}
 	return 0, expected(fmt.Sprintf("a number with at most %d digits before the decimal point and %d after it", maxScale-scale, scale))
-}
-
-func formatDecimal(number int64, scale int) string {
-	digits, negative := strings.CutPrefix(strconv.FormatInt(number, 10), "-")
-	if scale > 0 {
-		digits = strings.Repeat("0", max(0, scale+1-len(digits))) + digits
-		digits = digits[:len(digits)-scale] + "." + digits[len(digits)-scale:]
-	}
-	if negative {
-		return "-" + digits
-	}
-	return digits
 }
 
 func parseDate(value driver.Value) (days int64, err error) {

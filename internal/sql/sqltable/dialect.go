@@ -105,6 +105,11 @@ func (standard) bound(t *Table, operator string, key Key, args []any) (string, [
 }
 
 func (standard) Transact(ctx context.Context, db *sql.DB, do func(Tx) error) error {
+	return Transact(ctx, db, func(tx *sql.Tx) error { return do(tx) })
+}
+
+// Transact runs do in a transaction of database/sql, and commits it unless do fails.
+func Transact(ctx context.Context, db *sql.DB, do func(*sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err

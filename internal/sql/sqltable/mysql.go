@@ -27,13 +27,13 @@ func (mysql) Transact(ctx context.Context, db *sql.DB, do func(Tx) error) error 
 		return err
 	}
 	defer conn.Close()
-	if err = execAll(ctx, conn, "START TRANSACTION"); err == nil {
+	if err = ExecAll(ctx, conn, "START TRANSACTION"); err == nil {
 		err = do(conn)
 	}
 	if err == nil {
-		err = execAll(ctx, conn, "COMMIT AND NO CHAIN")
+		err = ExecAll(ctx, conn, "COMMIT AND NO CHAIN")
 	}
-	if err != nil && execAll(ctx, conn, "ROLLBACK AND NO CHAIN") != nil {
+	if err != nil && ExecAll(ctx, conn, "ROLLBACK AND NO CHAIN") != nil {
 		conn.Raw(func(any) error { return driver.ErrBadConn }) // keeps it out of the pool
 	}
 	return err
@@ -110,7 +110,7 @@ func (mysql) find(ctx context.Context, q Querier, name string) (Relation, error)
 func (mysql) Relations(ctx context.Context, q Querier) (all []Relation, err error) {
 	// The catalog hides tables and columns on which the account has no privilege. Only one
 	// that may read the whole database is told that a table does not exist.
-	switch err := execAll(ctx, q, "SELECT 1 FROM `tae privilege probe`"); mysqlNumber(err) {
+	switch err := ExecAll(ctx, q, "SELECT 1 FROM `tae privilege probe`"); mysqlNumber(err) {
 	case mysqlNoTable:
 	case mysqlDenied:
 		all = append(all, Relation{Name: "*", Unreadable: "tables and columns that the account cannot see; grant it SELECT on the whole database"})
@@ -166,7 +166,7 @@ func (d mysql) describe(ctx context.Context, q Querier, t *Table) ([]index, erro
 	case err != nil:
 		return nil, err
 	case len(t.Columns) == 0: // the catalog merely warns of a table that it cannot open
-		return nil, cmp.Or(execAll(ctx, q, "SELECT 1 FROM "+t.SQL+" LIMIT 0"), ErrNoTable)
+		return nil, cmp.Or(ExecAll(ctx, q, "SELECT 1 FROM "+t.SQL+" LIMIT 0"), ErrNoTable)
 	case t.History:
 		t.rows = t.SQL + " FOR SYSTEM_TIME ALL"
 		return nil, nil

@@ -27,7 +27,7 @@ func (mysql) session(ctx context.Context, q Querier, t *Table, do func(Querier) 
 	if !t.keyedInUTC() {
 		return do(q)
 	}
-	err := execAll(ctx, q, "SET time_zone = '+00:00'")
+	err := ExecAll(ctx, q, "SET time_zone = '+00:00'")
 	if err == nil {
 		err = do(q)
 	}

@@ -150,7 +150,7 @@ SELECT coalesce(max(replace(grantee, '''', '') = current_user()), 0) FROM (
 ) p WHERE privilege_type = 'TRIGGER'`
 
 func (mysql) triggers(ctx context.Context, q Querier, t *Table, _ Suppression, _ []string) (ts triggers, err error) {
-	err = execAll(ctx, q, "SELECT * FROM "+t.SQL+" LIMIT 0")
+	err = ExecAll(ctx, q, "SELECT * FROM "+t.SQL+" LIMIT 0")
 	if ts.HiddenColumns = Denied(err); err != nil && !ts.HiddenColumns {
 		return ts, err
 	}

@@ -149,7 +149,7 @@ func (postgres) triggers(ctx context.Context, q Querier, t *Table, how Suppressi
 	if asReplica && slices.ContainsFunc(found, func(g postgresTrigger) bool { return g.mode == "O" }) {
 		// Hosted services grant this in ways that the catalog does not show.
 		const replica = "SELECT set_config('session_replication_role', 'replica', true)"
-		switch err := execAll(ctx, q, replica); {
+		switch err := ExecAll(ctx, q, replica); {
 		case err == nil:
 			ts.off, ts.on = []string{replica}, []string{"SET LOCAL session_replication_role TO DEFAULT"}
 		case Denied(err):

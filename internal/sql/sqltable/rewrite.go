@@ -80,16 +80,17 @@ func (r *Rewrite) Run(ctx context.Context, tx Querier, update func() error) (err
 			return err
 		}
 	}
-	if err := execAll(ctx, tx, now.off...); err != nil {
+	if err := ExecAll(ctx, tx, now.off...); err != nil {
 		return err
 	}
 	if err := update(); err != nil {
 		return err
 	}
-	return execAll(ctx, tx, now.on...)
+	return ExecAll(ctx, tx, now.on...)
 }
 
-func execAll(ctx context.Context, q Querier, statements ...string) error {
+// ExecAll runs statements in order, and stops at the first that fails.
+func ExecAll(ctx context.Context, q Querier, statements ...string) error {
 	for _, statement := range statements {
 		if _, err := q.ExecContext(ctx, statement); err != nil {
 			return err

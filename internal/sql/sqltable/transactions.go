@@ -97,7 +97,7 @@ func (d mysql) readFresh(ctx context.Context, db *sql.DB, query string) (all []T
 	for range 10 {
 		mark := fmt.Sprintf("/* %016x */", rand.Uint64())
 		err := d.Transact(ctx, db, func(tx Tx) (err error) {
-			if err = execAll(ctx, tx, "START TRANSACTION WITH CONSISTENT SNAPSHOT"); err == nil {
+			if err = ExecAll(ctx, tx, "START TRANSACTION WITH CONSISTENT SNAPSHOT"); err == nil {
 				all, err = readTransactions(ctx, tx, mark+query)
 			}
 			return err
@@ -123,7 +123,7 @@ func (sqlite) Transactions(ctx context.Context, db *sql.DB) (all []Transaction, 
 	}
 	defer conn.Close()
 	defer conn.Raw(func(any) error { return driver.ErrBadConn }) // closing it ends the transaction and the setting
-	err = execAll(ctx, conn, "PRAGMA busy_timeout = 200", "BEGIN IMMEDIATE")
+	err = ExecAll(ctx, conn, "PRAGMA busy_timeout = 200", "BEGIN IMMEDIATE")
 	if err != nil && strings.Contains(err.Error(), "database is locked") {
 		return []Transaction{{ID: "writer", Owner: "another connection", Lock: LocksAnyTable}}, nil
 	}
