@@ -82,11 +82,7 @@ func (h *header) encode(copyIndex int) []byte {
 		body = append(append(body, k.check[:]...), k.mac[:]...)
 		body = append(binary.BigEndian.AppendUint32(body, uint32(len(k.wrapped))), k.wrapped...)
 	}
-	return framed(formatVersion, copyIndex, body)
-}
-
-func framed(version uint8, copyIndex int, body []byte) []byte {
-	return format.FrameVolume(version, copyIndex, body)
+	return format.FrameVolume(formatVersion, copyIndex, body)
 }
 
 // parseHeader requires the copy's index to match. Otherwise a disk with a volume in a

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/format"
 )
 
 func TestOneDamagedCopyIsRepaired(t *testing.T) {
@@ -112,7 +113,7 @@ func TestUnusableVolumeIsNotWritten(t *testing.T) {
 			d.WriteAt(c.encode(0), slotSize)
 		}, ErrNotVolume},
 		"copy of another volume": {func(d *simDisk, c *copies) { c.ID[0]++; c.write(d, 1) }, ErrDamaged},
-		"newer version":          {func(d *simDisk, _ *copies) { d.WriteAt(framed(2, 1, nil), slotSize) }, client.ErrVersion},
+		"newer version":          {func(d *simDisk, _ *copies) { d.WriteAt(format.FrameVolume(2, 1, nil), slotSize) }, client.ErrVersion},
 		"unknown flag":           {forge(func(h *header) { h.Flags = 2 }), client.ErrVersion},
 		"forged ID":              {forge(func(h *header) { h.ID[0]++ }), client.ErrAuthentication},
 		"forged sector size":     {forge(func(h *header) { h.SectorSize = 512 }), client.ErrAuthentication},
@@ -181,7 +182,7 @@ func FuzzHeader(f *testing.F) {
 		f.Add(slot[12 : len(slot)-32])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, slot := range [][]byte{b, framed(formatVersion, 0, b)} { // the second passes the checksum
+		for _, slot := range [][]byte{b, format.FrameVolume(formatVersion, 0, b)} { // the second passes the checksum
 			h, err := parseHeader(slot, 0)
 			if err == nil && (!bytes.HasPrefix(slot, h.encode(0)) || h.dataSize() < h.Size || h.Rekeyed%int64(h.SectorSize) != 0) {
 				t.Fatalf("accepted %+v", h)

@@ -14,6 +14,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"math"
 	"os"
 )
 
@@ -52,14 +53,14 @@ func report(target target, samples int) (bool, error) {
 		data := measure(run, max(1000, samples/target.cost), target.repeat)
 		t := worst(data)
 		mean = data.mean()
-		if round == 0 || abs(t) < abs(least) {
+		if round == 0 || math.Abs(t) < math.Abs(least) {
 			least = t
 		}
 		if t*least < 0 {
 			least = 0 // now this class is slower, now that
 		}
 	}
-	flagged := abs(least) > threshold
+	flagged := math.Abs(least) > threshold
 	verdict := "no difference found"
 	if flagged {
 		verdict = "TIME DEPENDS ON THE SECRET"

@@ -36,7 +36,7 @@ func worst(x times) (t float64) {
 	slices.Sort(all)
 	for _, share := range []float64{1, 0.99, 0.9, 0.75, 0.5} {
 		limit := all[int(share*float64(len(all)-1))]
-		if v := welch(below(x[0], limit), below(x[1], limit)); abs(v) > abs(t) {
+		if v := welch(below(x[0], limit), below(x[1], limit)); math.Abs(v) > math.Abs(t) {
 			t = v
 		}
 	}
@@ -78,5 +78,3 @@ func variance(list []float64) (sum float64) {
 	}
 	return sum / float64(len(list)-1)
 }
-
-func abs(v float64) float64 { return math.Abs(v) }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"math/rand/v2"
 	"testing"
 )
@@ -25,7 +26,7 @@ func TestWorst(t *testing.T) {
 	if v := worst(times{draw(100), draw(101)}); v > -threshold {
 		t.Errorf("a quicker class: %v", v)
 	}
-	if v := worst(times{draw(100), draw(100)}); abs(v) > threshold {
+	if v := worst(times{draw(100), draw(100)}); math.Abs(v) > threshold {
 		t.Errorf("equal classes: %v", v)
 	}
 }
