@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tae/tae/dprf"
@@ -93,12 +94,7 @@ func (p *probeOutcome) obstacle(node int) error {
 
 // stalled reports whether a member was only too slow.
 func (p *probeOutcome) stalled(cert *protocol.Certificate) bool {
-	for _, node := range cert.Params().All().Nodes() {
-		if p.obstacle(node) == errStalled {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(cert.Params().All().Nodes(), func(node int) bool { return p.obstacle(node) == errStalled })
 }
 
 func (c *Client) whyIncomplete(cert *protocol.Certificate, p probeOutcome) error {

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -16,12 +17,7 @@ func (r *RunReport) ratios(loads []*load, samples [][]sample) {
 		r.Ratios = append(r.Ratios, Ratio{name, statOf(values)})
 	}
 	find := func(match func(Key) bool) int {
-		for i, l := range loads {
-			if match(l.key) {
-				return i
-			}
-		}
-		return -1
+		return slices.IndexFunc(loads, func(l *load) bool { return match(l.key) })
 	}
 	for i, l := range loads {
 		k := l.key

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bufio"
+	"cmp"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -140,9 +141,7 @@ func summarise(c *cluster, loads []*load, samples [][]sample) *RunReport {
 	if c.suite == protocol.SuiteTAE1 {
 		r.Checks = string(c.checks)
 	}
-	if r.Unit == "" {
-		r.Unit = "item"
-	}
+	r.Unit = cmp.Or(r.Unit, "item")
 	for i, l := range loads {
 		s := samples[i]
 		row := Row{Key: l.key, ItemsPerSecond: collect(s, (*sample).rate), CPU: collect(s, (*sample).cpu), ClientCPU: collect(s, (*sample).clientCPU),

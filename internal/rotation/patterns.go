@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -46,12 +47,7 @@ func (p Pattern) Match(name string) bool { return p.names.MatchString(name) }
 
 // Match reports whether any pattern matches a name.
 func (all Patterns) Match(name string) bool {
-	for _, p := range all {
-		if p.Match(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(p Pattern) bool { return p.Match(name) })
 }
 
 func (all Patterns) String() string { return fmt.Sprintf("%q", []Pattern(all)) }

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
-	"sort"
 
 	"go.yaml.in/yaml/v3"
 
@@ -125,11 +125,7 @@ func (c *Cluster) Hash() [32]byte {
 			h.Var([]byte(a))
 		}
 	}
-	names := make([]string, 0, len(c.Clients))
-	for name := range c.Clients {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(c.Clients))
 	for _, name := range names {
 		key := c.Clients[name]
 		h.Var([]byte(name)).Fixed(key[:])

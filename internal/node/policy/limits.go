@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -82,10 +83,7 @@ func (x *limits) take(key limitKey, limit config.Limit, items int) *protocol.Ref
 // setRate changes the rate and keeps what was used. If each change gave a full bucket, it
 // would be a way around the limit.
 func (c *count) setRate(now time.Time, limit config.Limit) {
-	burst := limit.Burst
-	if burst == 0 {
-		burst = max(limit.PerSecond, defaultBurst)
-	}
+	burst := cmp.Or(limit.Burst, max(limit.PerSecond, defaultBurst))
 	switch {
 	case limit.PerSecond == 0:
 		c.rate = nil

@@ -1,6 +1,7 @@
 package rotatecmd
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -85,10 +86,7 @@ func (l *listOutput) write(report *rotateReport, fill func(io.Writer) error, dep
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return fillErr
+	return cmp.Or(err, fillErr)
 }
 
 // restrict gives a secret list the mode 0600, even if the shell has created its file or an older
