@@ -138,10 +138,8 @@ func (c *flight) sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return c.late(ctx)
 	case <-ctx.Done():
 		return ended(c.to, ctx.Err())
@@ -164,9 +162,7 @@ func (c *flight) late(ctx context.Context) error {
 func (c *flight) wait(ctx context.Context, limit time.Duration) error {
 	var expired <-chan time.Time
 	if limit > 0 {
-		t := time.NewTimer(limit)
-		defer t.Stop()
-		expired = t.C
+		expired = time.After(limit)
 	}
 	select {
 	case <-expired:

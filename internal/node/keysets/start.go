@@ -43,13 +43,11 @@ func (m *Manager) askBeforeServing(ctx context.Context, t peer.Transport) {
 		// A member that does not answer must not delay the answers of the others.
 		done := make(chan struct{})
 		go func() { group.Wait(); close(done) }()
-		timer := time.NewTimer(startPause)
 		select {
 		case <-ctx.Done():
-		case <-timer.C:
+		case <-time.After(startPause):
 		case <-done:
 		}
-		timer.Stop()
 		if m.decideStarts() == 0 || ctx.Err() != nil {
 			<-done
 			return
