@@ -128,6 +128,34 @@ func (w *doorway) fill(count int, text string) (visitors []visitor) {
 	return visitors
 }
 
+// age makes the idle connections old enough to be closed.
+func (w *doorway) age() {
+	w.door.mu.Lock()
+	defer w.door.mu.Unlock()
+	for _, c := range w.door.inside {
+		if since := c.idleSince.Load(); since != nil {
+			c.idleSince.CompareAndSwap(since, new(since.Add(-minIdle)))
+		}
+	}
+}
+
+// A client that was not told of the end would send its next request into a closed connection.
+func TestBusyConnectionsEndOnlyWithNotice(t *testing.T) {
+	w := newDoorway(t, 4, true)
+	busy := w.fill(4, withToken)
+	for _, v := range busy {
+		w.begin(v, withToken[:2])
+	}
+	extra := visit(t, w.door.Addr())
+	if _, err := io.WriteString(extra, withToken); err != nil {
+		t.Fatal(err)
+	}
+	response, err := http.ReadResponse(extra.responses, nil)
+	if err != nil || response.StatusCode != http.StatusOK || !response.Close {
+		t.Fatalf("got %+v and %v, want a response that announces the end", response, err)
+	}
+}
+
 func TestLongestIdleConnectionMakesRoom(t *testing.T) {
 	for _, proven := range []bool{false, true} {
 		w := newDoorway(t, 5, proven)
@@ -137,6 +165,7 @@ func TestLongestIdleConnectionMakesRoom(t *testing.T) {
 		w.begin(v[1], withToken[:inBody])
 		w.use(v[2], withToken)
 
+		w.age()
 		w.fill(2, withToken)
 		if !v[3].closedByServer() || !v[4].closedByServer() {
 			t.Error("the longest idle connections are still open")
@@ -164,6 +193,7 @@ func TestNewConnectionsDoNotDisplaceEachOther(t *testing.T) {
 	w := newDoorway(t, 12, false)
 	w.fill(12, withToken)
 	for range 2 { // the spare places become free again
+		w.age()
 		var burst []visitor
 		for range 3 {
 			v := visit(t, w.door.Addr())
@@ -217,6 +247,9 @@ func TestLeakedConnectionsDoNotStallTheAgent(t *testing.T) {
 	})
 	const callers = 32
 	for opened := 0; opened < 3*connectionLimit()/2 && !t.Failed(); opened += callers {
+		if opened/callers == connectionLimit()/callers {
+			time.Sleep(minIdle) // the first connections may be too young to be closed
+		}
 		var round sync.WaitGroup
 		for range callers {
 			v := visit(t, l.Addr())
