@@ -15,13 +15,19 @@ import (
 // authentication, for a monitor on the same machine or in a private network. It shows no
 // secret, no client and no object. It is off unless node.yaml has `ops`.
 
+// A check of readiness needs locks that a stalled disk can hold. It ends before the server's write timeout.
+const (
+	readyLimit = 25 * time.Second
+	checkHangs = `{"schema_version":1,"ready":false,"reasons":[{"about":"process","reason":"the check hangs; see the node's log, and check its disks","local":true}]}`
+)
+
 // OpsHandler answers /livez, /readyz, /statusz and, with Config.Metrics, /metrics.
 func (n *Node) OpsHandler(status func() admin.NodeStatus) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		opsReply(w, http.StatusOK, map[string]bool{"alive": true})
 	})
-	mux.HandleFunc("GET /readyz", n.readyz)
+	mux.Handle("GET /readyz", http.TimeoutHandler(http.HandlerFunc(n.readyz), readyLimit, checkHangs))
 	mux.HandleFunc("GET /statusz", func(w http.ResponseWriter, _ *http.Request) { opsReply(w, http.StatusOK, status()) })
 	if m := n.cfg.Metrics; m != nil {
 		mux.Handle("GET /metrics", m.Handler())
