@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/tae/tae/internal/base/longwait"
 	"github.com/tae/tae/internal/base/textfile"
 )
 
@@ -44,6 +45,7 @@ func readSecretText(file string, checks ...fileCheck) ([]byte, error) {
 
 // readSecret checks the open file, so that it cannot be replaced between check and read.
 func readSecret(file string, limit int64, checks ...fileCheck) ([]byte, error) {
+	defer longwait.For(file)()
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/tae/tae/internal/base/longwait"
 	"github.com/tae/tae/internal/base/textfile"
 )
 
@@ -107,4 +110,17 @@ func TestRootAcceptsWhatTheApplicationAccepts(t *testing.T) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
+}
+
+func TestSlowSecretFileIsReported(t *testing.T) {
+	file := write(t, "token")
+	synctest.Test(t, func(t *testing.T) {
+		reports := make(chan string, 1)
+		longwait.ReportTo(func(text string) { reports <- text })
+		defer longwait.ReportTo(func(string) {})
+		slow := func(string, os.FileInfo) error { time.Sleep(time.Hour); return nil }
+		if _, err := readSecret(file, maxKeyFile, slow); err != nil || len(reports) != 1 {
+			t.Errorf("got %v and %d reports, want one report", err, len(reports))
+		}
+	})
 }

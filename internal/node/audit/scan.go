@@ -9,6 +9,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/tae/tae/internal/base/longwait"
 )
 
 // maxLine is the limit on a line in bytes. The longest line, that of a rotation of 1,024
@@ -27,6 +29,7 @@ type lineReader struct {
 }
 
 func openLines(name string) (*lineReader, error) {
+	defer longwait.For(name)()
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err

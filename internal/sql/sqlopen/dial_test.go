@@ -32,3 +32,24 @@ func TestSilentServerIsReportedAndAwaited(t *testing.T) {
 		}
 	})
 }
+
+// The queue's pool and database/sql both begin with these settings.
+func TestEveryPostgresConnectionReports(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	settings, err := postgresConfig("postgres://app@" + l.Addr().String() + "/app")
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := settings.ConnConfig.DialFunc(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, ok := conn.(reportingConn); !ok {
+		t.Errorf("got a %T", conn)
+	}
+}
