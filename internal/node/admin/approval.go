@@ -20,8 +20,7 @@ type Approval struct {
 
 // Approve gives an approval to the node that runs in dir.
 func Approve(ctx context.Context, dir string, a Approval) (*KeysetInfo, error) {
-	i := new(KeysetInfo)
-	return i, call(ctx, dir, http.MethodPost, "/approvals", a, i)
+	return ask[KeysetInfo](ctx, dir, http.MethodPost, "/approvals", a)
 }
 
 // Pending reports whether an entry awaits this node's operator.

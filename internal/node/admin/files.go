@@ -14,6 +14,5 @@ type FileCheck struct {
 
 // CheckFiles has the node that runs in dir read its configuration, without applying it.
 func CheckFiles(ctx context.Context, dir string) (*FileCheck, error) {
-	check := new(FileCheck)
-	return check, call(ctx, dir, http.MethodGet, "/files", nil, check)
+	return ask[FileCheck](ctx, dir, http.MethodGet, "/files", nil)
 }
