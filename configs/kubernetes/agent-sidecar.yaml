@@ -34,7 +34,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 150
           resources:
-            requests: {cpu: 50m, memory: 256Mi} # for small values; docs/operations/sizing.md has other loads
+            requests: {cpu: 50m, memory: 512Mi} # for batches of up to 1,000 items; see docs/operations/sizing.md
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
