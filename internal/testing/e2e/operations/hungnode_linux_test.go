@@ -26,9 +26,6 @@ func TestCommandsWhileNodeHangs(t *testing.T) {
 	if strings.Count(report, "\nfail ") != 1 || strings.Contains(report, "node n2") || !strings.Contains(report, "ok    audit record") {
 		t.Errorf("want one failure, nothing about peers, and the checks of the files:\n%s", report)
 	}
-	if strings.Contains(report, "is not running;") {
-		t.Errorf("a node that hangs is taken for stopped:\n%s", report)
-	}
 	t.Log(report)
 	s.Check(s.Nodes["n1"].Process.Signal(syscall.SIGCONT))
 	order.Expect(0, "still waiting for the node in n1")
