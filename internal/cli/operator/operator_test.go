@@ -116,7 +116,7 @@ func TestChooseProposal(t *testing.T) {
 		{name: "members in any order", terms: Terms{Members: &[]string{"n5", "n1", "n2"}}, keysets: list{proposal(2, "n1", "a")}, want: "a"},
 		{name: "other threshold", terms: Terms{Threshold: &three}, keysets: list{proposal(2, "n1", "a")}, wantErr: "other terms"},
 		{name: "other members", terms: Terms{Members: &[]string{}}, keysets: list{proposal(2, "n1", "a")}, wantErr: "other terms"},
-		{name: "other keyset", keysets: list{other}, wantErr: "no proposal named orders"},
+		{name: "other keyset", keysets: list{other}, wantErr: "nothing awaits your approval: no proposal named orders"},
 		{name: "two proposers", keysets: list{proposal(2, "n1", "a"), proposal(2, "n2", "b")}, wantErr: "name the proposer"},
 		{name: "the named proposer", from: "n1", keysets: list{proposal(2, "n1", "a"), proposal(2, "n2", "b")}, want: "a"},
 		{name: "a member's latest", from: "n1", keysets: list{proposal(2, "n1", "a"), proposal(3, "n1", "b")}, want: "b"},
