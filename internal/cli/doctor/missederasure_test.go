@@ -193,3 +193,21 @@ func TestMissedDeletionIsTheOnlyFinding(t *testing.T) {
 		}
 	}
 }
+
+// The members sign the destruction of their own generation, so an epoch from before a reshare is never leftover.
+func TestMissedDestructionOfOutdatedEpoch(t *testing.T) {
+	scheduled := &admin.Destruction{State: admin.DestructionScheduled}
+	for name, c := range map[string]struct {
+		epoch admin.KeysetInfo
+		want  Level
+	}{
+		"its wait proceeds": {admin.KeysetInfo{Kind: keystate.NotServed, Destruction: scheduled}, Warn},
+		"it has no wait":    {admin.KeysetInfo{Kind: keystate.NotServed}, Fail},
+		"it is served":      {admin.KeysetInfo{Kind: keystate.Closed, Serving: true, Destruction: scheduled}, Fail},
+	} {
+		r := Site{}.newReport()
+		if r.missedDestructions([]admin.KeysetInfo{c.epoch}); len(r.Findings) != 1 || r.Findings[0].Level != c.want {
+			t.Errorf("%s: got %+v, want %v", name, r.Findings, c.want)
+		}
+	}
+}
