@@ -92,10 +92,6 @@ func auditEntry(op node.Operation, name string) string {
 		return code(entry)
 	case op.LogsDenials():
 		return "denials only: " + op.Unaudited
-	case op.Unaudited == "uses no key share": // the page states the usual reasons once
-		return "none"
-	case op.Unaudited == "the lifecycle is logged as commands and key events":
-		return "lifecycle"
 	}
 	return "none: " + op.Unaudited
 }
