@@ -282,3 +282,21 @@ func TestRestoredNodeIsReadyBesideFollower(t *testing.T) {
 		}
 	})
 }
+
+// The poll lacks the departed member, so this node's response is not at its index.
+func TestOrderForLeftoverKeysetAfterDeparture(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newRetiring(t, 4)
+		c.followOrders(false)
+		c.orderDeletion(atOnce, 1, 2, 3)
+		time.Sleep(time.Minute)
+		c.Stop(1)
+		c.all = []int{2, 3, 4}
+		smaller, control := *c.Config, node.ControlOf(c.Node(4))
+		smaller.Members = smaller.Members[1:]
+		c.must(control.Keysets.ChangeRoster(smaller.MemberKeys(), func() { control.Roster.Set(&smaller) }))
+		c.orderDeletion(afterWait, 4)
+		c.wantHolders(followTime, 0)
+	})
+}
