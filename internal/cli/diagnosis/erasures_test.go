@@ -1,0 +1,28 @@
+package diagnosis
+
+import (
+	"testing"
+
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// The node's backup has the keyset at 3 of 5, and the cluster has since shrunk to three nodes.
+func TestDeletionAfterShrinking(t *testing.T) {
+	own := []admin.KeysetInfo{{ID: "01", Name: "k", Epoch: 1, N: 5, T: 3, Kind: keystate.NotServed, Members: []string{"n1", "n2", "n3", "member 4", "member 5"}}}
+	deleted := func(name string) admin.NodeAnswer {
+		return admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "01", Name: "k", Epoch: 1, Kind: keystate.Deleted}}}
+	}
+	for name, c := range map[string]struct {
+		others []admin.NodeAnswer
+		want   bool
+	}{
+		"all others have deleted it": {[]admin.NodeAnswer{deleted("n2"), deleted("n3")}, true},
+		"one is down":                {[]admin.NodeAnswer{deleted("n2"), {Name: "n3", Error: "unreachable"}}, false},
+		"there is only one":          {[]admin.NodeAnswer{deleted("n2")}, false},
+	} {
+		if got := diagnose(own, c.others).DeletedBy("01"); (got != nil) != c.want {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
