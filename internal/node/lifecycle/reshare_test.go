@@ -30,6 +30,28 @@ func TestMayJoinJointReshare(t *testing.T) {
 	}
 }
 
+// n1 was restored from before a reshare, and has an outdated share of epoch 1. The adversary proposes
+// to leave that epoch out. n3 still needs it, except in the control.
+func TestGameOutdatedMemberOmitsEpoch(t *testing.T) {
+	first, second := generated(1, 1), generated(2, 1)
+	_, current := reshare(2, 2, first, second)
+	p, _ := reshare(3, 2, current[1])
+	outdated := complete(first)
+	wantError(t, MayJoin(viewOf(1, outdated, complete(current[1])), p), "not of the current generation")
+	outdated.Closed = true
+	wantError(t, MayJoin(viewOf(1, outdated, complete(current[1])), p), "")
+	for _, control := range []bool{false, true} {
+		kept := complete(current[0])
+		kept.Closed = true
+		if control {
+			kept.DestroyedBy = []int{1, 2}
+		}
+		if won := MayJoin(viewOf(3, kept, complete(current[1])), p) == nil; won != control {
+			t.Errorf("control %v: n3 joins the reshare: %v", control, won)
+		}
+	}
+}
+
 // A former member is no dealer, so its epochs need not match. It must still not get back one
 // that it has destroyed.
 func TestReturningMemberKeepsEpochDestroyed(t *testing.T) {
