@@ -17,7 +17,8 @@ func (r *Report) exposures(status *admin.NodeStatus) {
 		case admin.StepAccept:
 			r.offerRenewal(e, status.Keysets)
 		case admin.StepDestroy:
-			if slices.ContainsFunc(e.Keysets, awaitsPass) {
+			// A keyset that the others have deleted has its own finding, and no pass would reach it.
+			if slices.ContainsFunc(e.Keysets, func(k admin.KeysetExposure) bool { return awaitsPass(k) && !r.ending[k.Name] }) {
 				r.offer(r.site.destruction(e))
 			}
 		}

@@ -78,3 +78,16 @@ func TestNewcomerRepeatsNoOrderForLeftoverKeys(t *testing.T) {
 		t.Errorf("got %q, want only the order for epoch 2", got)
 	}
 }
+
+func TestNoPassIsOfferedForDeletedKeyset(t *testing.T) {
+	exposed := admin.KeysetExposure{Name: "k", Stage: admin.StageHeld, Step: admin.StepDestroy, Unfinished: true}
+	status := &admin.NodeStatus{Exposures: []admin.Exposure{{Node: "n4", Step: admin.StepDestroy, Keysets: []admin.KeysetExposure{exposed}}}}
+	for _, deleted := range []bool{false, true} {
+		r := testSite.newReport()
+		r.ending = map[string]bool{"k": deleted}
+		r.exposures(status)
+		if offered := len(r.Findings[0].Remedies) > 0; offered == deleted {
+			t.Errorf("deleted %v: got %+v", deleted, r.Findings)
+		}
+	}
+}

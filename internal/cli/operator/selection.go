@@ -27,7 +27,8 @@ func missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) map[stri
 // EndsByDeletion reports whether an exposed keyset can get no new epoch, since it is among the missed
 // deletions, and needs none, since this node's operator has ordered its deletion too.
 func EndsByDeletion(k admin.KeysetExposure, deleted map[string]admin.KeysetInfo) bool {
-	return k.Stage == admin.StageNoNewEpoch && deleted[k.Name].Deletion != nil
+	own := deleted[k.Name]
+	return own.Deletion != nil && (k.Stage == admin.StageNoNewEpoch || own.Leftover)
 }
 
 // OwnKeysets returns the keysets whose keys the node has or has lost, without the deleted ones.
