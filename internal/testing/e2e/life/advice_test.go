@@ -57,7 +57,7 @@ func (m *model) intends(f doctor.Finding) bool {
 		return strings.Contains(f.Remedy, "lost for good") && len(f.Remedies) == 0
 	}
 	if f.Check == "replacement" || f.Check == "members" && m.longWaits {
-		return m.evictionOpen() && len(f.Remedies) == 0
+		return (m.evictionOpen() || m.outdatedWait) && len(f.Remedies) == 0
 	}
 	k := m.keysetOf(f)
 	suspended := k != nil && (k.state == disabled || k.state == awaitsDeletion)
@@ -115,6 +115,8 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 			remedy, _ := o.choose(f)
 			if id := fmt.Sprint(node, f.Check, remedy); due[id] {
 				o.follow(remedy)
+				destroys := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset destroy ") }
+				o.outdatedWait = o.outdatedWait || o.longWaits && f.Check == "members" && slices.ContainsFunc(remedy.Commands, destroys)
 				o.rounds[id]++
 				break
 			}
