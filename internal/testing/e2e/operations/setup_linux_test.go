@@ -192,7 +192,8 @@ func TestSetupRepeats(t *testing.T) {
 	}
 	s.Save("", "lines", lines)
 	s.expect("n1", otherAddress+" < ../lines", 4, "two different lines for n1")
-	s.expect("n1", " --threshold 3", 4, "access_approvals: found 2, wanted 3")
+	s.expect("n1", " --threshold 3", 10, "lines are missing")
+	s.Shell("n1", "grep -q 'access_approvals: 3' node/node.yaml") // the next repeat changes it back
 	code := setupCode.FindStringSubmatch(s.expect("n1", " < ../lines", 10, "nothing was confirmed"))[1]
 	s.expect("n1", " --code '"+code[:20]+"' < ../lines", 12, "not the whole code")
 	s.Shell("n1", "test ! -e node/setup.txt; test ! -e node/cluster.yaml")
@@ -203,6 +204,7 @@ func TestSetupRepeats(t *testing.T) {
 		s.expect(machine, " --wait 0s", 10, "timed out waiting for the")
 	}
 	s.expect("n1", otherAddress, 4, "set-address")
+	s.expect("n1", " --threshold 3", 4, "access_approvals: found 2, wanted 3")
 	for _, node := range e2e.FourNodes[:3] {
 		s.Start(node, "tae-node run --dir node")
 	}
