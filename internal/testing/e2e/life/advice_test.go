@@ -116,7 +116,8 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 			if id := fmt.Sprint(node, f.Check, remedy); due[id] {
 				o.follow(remedy)
 				destroys := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset destroy ") }
-				o.outdatedWait = o.outdatedWait || o.longWaits && f.Check == "members" && slices.ContainsFunc(remedy.Commands, destroys)
+				ofFormerMember := f.Check == "members" || f.Check == "replacement"
+				o.outdatedWait = o.outdatedWait || o.longWaits && ofFormerMember && slices.ContainsFunc(remedy.Commands, destroys)
 				o.rounds[id]++
 				break
 			}

@@ -21,8 +21,8 @@ type model struct {
 	suites    suites
 	following bool // the nodes have order_approvals
 	longWaits bool // they also keep the week of destroy.min_wait, so that only the step elapse ends a wait
-	// outdatedWait is set once a restored node's operator has begun a week's wait for an epoch that a former member
-	// had. No step ends it, and doctor rightly warns of that member's disk meanwhile.
+	// outdatedWait is set once doctor's advice has begun a week's wait for an epoch that a former member had, as
+	// after a restore or a sign-up during an eviction. No step ends it, and doctor rightly warns of that member's disk meanwhile.
 	outdatedWait bool
 	busy         bool // tenants also sign up in the middle of steps
 	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
@@ -86,6 +86,9 @@ type keyset struct {
 	objects int
 	// cancelled is set once a deletion was cancelled.
 	cancelled bool
+	// disputed is set if a member cancelled its deletion and then ordered it again. The cancellation has held
+	// that member's retired epochs, and no remedy applies while the keyset is disabled.
+	disputed bool
 	// exposed is set if it awaited deletion when a member has left. If that is cancelled, the
 	// advised wait for the member's epochs outlasts any life.
 	exposed bool
