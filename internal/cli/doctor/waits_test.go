@@ -17,7 +17,7 @@ func TestLeftoverKeyset(t *testing.T) {
 		next     keystate.State // of epoch 2, if it is being made
 		want     string
 	}{
-		"followed":               {deletion: running, want: "ok    keyset k: n2 and others have deleted it"},
+		"followed":               {deletion: running, want: "ok    keyset k: t members have deleted it"},
 		"ordered here":           {deletion: &admin.Destruction{State: admin.DestructionPostponed}, want: "warn  keyset k"},
 		"no wait":                {want: "delete k --after 7d"},
 		"an uncertified epoch":   {deletion: running, next: keystate.AwaitCommits, want: "ok    keyset k"},
@@ -30,7 +30,7 @@ func TestLeftoverKeyset(t *testing.T) {
 		if c.next != keystate.Unknown {
 			own = append(own, admin.KeysetInfo{ID: "01", Name: "k", Epoch: 2, Kind: c.next})
 		}
-		r.missedDeletions(r.compare(own, peersWith(keystate.DestroyedHere)), map[string]bool{"k": true})
+		r.missedDeletions(r.compare(own, peersWith(keystate.NotServed)), map[string]bool{"k": true})
 		if got := printed(t, r); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
