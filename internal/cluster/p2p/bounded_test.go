@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"crypto/ed25519"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -59,5 +60,30 @@ func TestRefusedDialsSeldom(t *testing.T) {
 	}
 	if len(dials) > 6 { // the link itself tries five times: its pauses are at least 25, 50, 100 and 200 ms
 		t.Errorf("%d dials for %d calls", len(dials), calls)
+	}
+}
+
+// A node that stops ends new connections as if it refused the key. Once it is back, calls must reach it.
+func TestOneRefusalIsNotRemembered(t *testing.T) {
+	c := newCluster(t, 1, 0, echo, nil)
+	key := testKey(5000)
+	h := start(t, Config{Key: key, Nodes: c.nodes})
+	l := h.nodes.Load().byIndex[1]
+	var failed time.Time
+	eventually(t, "a refusal", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		failed = l.failed
+		return l.lastErr != nil
+	})
+	if err := c.hosts[0].SetClients([]ed25519.PublicKey{public(key)}); err != nil {
+		t.Fatal(err)
+	}
+	if refusals := c.hosts[0].UnknownKeys(); refusals > 1 {
+		t.Skipf("the machine is so slow that the link was refused %d times", refusals)
+	}
+	time.Sleep(time.Until(failed.Add(staleFailure)))
+	if _, err := h.Call(within(t, limit), 1, []byte("x")); err != nil {
+		t.Error(err)
 	}
 }
