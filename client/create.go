@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,8 @@ type creator struct {
 	c    *Client
 	name string
 
-	requested time.Time // when the nodes were last asked
+	begun     time.Time // when the nodes were first asked
+	requested time.Time // when they were last asked
 	failure   error     // of that request, if it is worth repeating
 	proposed  bool      // the first member has begun, or may have
 	active    time.Time // when a quorum was first seen to serve the keyset
@@ -128,6 +130,7 @@ func (cr *creator) ready(state inner.KeysetState) bool {
 // request runs both rounds.
 func (cr *creator) request(ctx context.Context) error {
 	cr.requested = time.Now()
+	cr.begun = cmp.Or(cr.begun, cr.requested)
 	first, err := cr.consent(ctx)
 	if err == nil {
 		_, err = cr.ask(ctx, creation.Propose, []int{first})
@@ -140,12 +143,14 @@ func (cr *creator) request(ctx context.Context) error {
 }
 
 // mayPass reports whether a failed request is worth waiting out. A node that is down fails the first
-// round at once, but after the second the other members wait for it.
+// round at once, but after the second the other members wait for it. A node that has just started or joined
+// names a short delay, and goes on naming it for as long as the others are down.
 func (cr *creator) mayPass(err error) bool {
 	if errors.Is(err, ErrBusy) {
 		return RetryAfter(err) <= requestAgainAfter
 	}
-	return cr.proposed && errors.Is(err, ErrQuorum)
+	starting := RetryAfter(err) > 0 && time.Since(cr.begun) < serving.CompletionSpread
+	return errors.Is(err, ErrQuorum) && (cr.proposed || starting)
 }
 
 // consent runs the first round, and returns the place of the member that proposes.

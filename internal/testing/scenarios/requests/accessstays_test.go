@@ -132,6 +132,36 @@ func TestFirstSignUps(t *testing.T) {
 	})
 }
 
+// n4 was restored, and is far from the other nodes. A sign-up waits for its confirmation, but not for long.
+func TestSignUpAwaitsConfirmation(t *testing.T) {
+	t.Parallel()
+	for distance, succeeds := range map[time.Duration]bool{200 * time.Millisecond: true, time.Minute: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newAccessCluster(t, 4, 2, taetest.WithCreate("app", "tenant-*", 20))
+			c.approve(c.creators(1, "app"), 1, 2)
+			c.Stop(4)
+			c.ReplaceDisk(4, c.Disk(4).Copy())
+			c.Network.SetDistance(func(from netsim.Caller, _ int) time.Duration {
+				if from.Node == 4 {
+					return distance
+				}
+				return 0
+			})
+			if err := c.TryStart(4); err != nil {
+				t.Fatal(err)
+			}
+			if c.keeper(4).Hold() == nil {
+				t.Fatal("n4 is confirmed already")
+			}
+			began := time.Now()
+			err := c.signUp("app", "tenant-1")
+			if took := time.Since(began); (err == nil) != succeeds || err != nil && took > 4*time.Second {
+				t.Errorf("at a distance of %v: got %v after %v", distance, err, took)
+			}
+		})
+	}
+}
+
 // n5 has no keyset, and n4 shows it a version that still lists the thief, who wins if it creates a
 // keyset. In the control, the other nodes have no revocation either.
 func TestGameUnconfirmedNodeLetsRevokedClientCreate(t *testing.T) {
