@@ -33,6 +33,8 @@ func TestUnvisited(t *testing.T) {
 		"a rotation":                   {[]response{wrote, wrote, saw(usage.Entry{Epoch: 1, RotatedOut: ago(time.Minute)}), wrote}, false},
 		"a read since":                 {[]response{wrote, wrote, saw(usage.Entry{Epoch: 1, Decrypted: ago(time.Minute)}), wrote}, false},
 		"a read before":                {[]response{wrote, wrote, saw(usage.Entry{Epoch: 1, Decrypted: ago(2 * time.Hour)}), wrote}, true},
+		"a read in the same second":    {[]response{wrote, wrote, saw(usage.Entry{Epoch: 1, Decrypted: ago(time.Hour - time.Millisecond)}), wrote}, true},
+		"a read two seconds later":     {[]response{wrote, wrote, saw(usage.Entry{Epoch: 1, Decrypted: ago(time.Hour - 2*time.Second)}), wrote}, false},
 		"a read before, by a bad date": {[]response{wrote, wrote, ahead, wrote}, true},
 		"a read of another epoch":      {[]response{wrote, wrote, saw(usage.Entry{Epoch: 2, Decrypted: ago(time.Minute)}), wrote}, true},
 		"a refused read":               {[]response{wrote, wrote, saw(usage.Entry{Epoch: 1, Refused: ago(time.Minute)}), wrote}, true},
