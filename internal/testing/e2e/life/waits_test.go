@@ -63,7 +63,7 @@ func (l *life) erasures(nodes []string) map[epoch]*erasure {
 	}
 	l.require(commandsWork, l.everyEpoch(nodes, func(node string, k admin.KeysetInfo) error {
 		whole, single := of(epoch{k.Name, 0}), of(epoch{k.Name, k.Epoch})
-		whole.begun = whole.begun || k.Deleted
+		whole.begun = whole.begun || k.Deleted || k.Deletion != nil && k.Deletion.Following // the deleters may be replaced or restored
 		single.begun = single.begun || k.Erased()
 		if admin.Held(k) || k.Kind == keystate.Superseded {
 			hold(whole, node, k.Deletion)
