@@ -27,7 +27,7 @@ func StartOracleMySQL(t testing.TB) *Server {
 	if mysqld == "" {
 		t.Fatalf("%s is not set; run .ci/install, then make test-integration", oracleVariable)
 	}
-	return startOracle(t, mysqld, "--skip-log-bin", "--skip-innodb-doublewrite", "--innodb-redo-log-capacity=32M", "--innodb-flush-method=nosync")
+	return startOracle(t, mysqld, "--skip-log-bin", "--innodb-redo-log-capacity=32M", "--innodb-flush-method=nosync")
 }
 
 // StartMySQL runs a new MariaDB server with default settings until the test ends, or the
