@@ -76,7 +76,8 @@ func wrapCommands(c *cobra.Command, g *app.Global) {
 		g.KeysetGiven = c.Flags().Changed("keyset")
 		g.Quiet = cli.Quiet(c)
 		err := run(c, args)
-		if errors.Is(err, client.ErrUnknownKeyset) && !g.KeysetGiven {
+		fromObject, _ := c.Flags().GetBool("any-keyset") // false for a command without the flag
+		if errors.Is(err, client.ErrUnknownKeyset) && !g.KeysetGiven && !fromObject {
 			err = fmt.Errorf("%w\nno --keyset was given, so keyset %s was used; `tae-client status` lists those that this client may use", err, g.Keyset)
 		}
 		return g.Finish(err)
