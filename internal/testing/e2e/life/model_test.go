@@ -323,6 +323,9 @@ func (m *model) evict() {
 	for _, word := range m.in(awaitsDeletion) {
 		if k := m.keysets[word]; k.follower != "" {
 			m.owed[k.follower] = append(m.owed[k.follower], word)
+			if since, ok := m.kept[k.follower]; ok {
+				m.kept[k.follower] = append(since, word)
+			}
 			k.follower = ""
 		}
 	}
