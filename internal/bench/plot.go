@@ -21,21 +21,21 @@ text.c3 { fill: #7a3f9d; stroke: none } text.c4 { fill: #a31f34; stroke: none } 
 </style>
 `
 
-// A series is one curve of a panel, in the order of x.
+// A series is one curve of a chart, in the order of x.
 type series struct {
 	name string
 	x, y []float64
 }
 
-// A panel is one diagram.
-type panel struct {
-	title, xLabel, yLabel string
+// A Chart is one diagram.
+type Chart struct {
+	Title, XLabel, YLabel string
+	Linear                bool // the axes start at zero; otherwise they are logarithmic, and all coordinates positive
 	series                []series
-	linear                bool // the axes start at zero; otherwise they are logarithmic
 }
 
-// add puts a point on the curve of the given name.
-func (p *panel) add(name string, x, y float64) {
+// Add puts a point on the curve of the given name.
+func (p *Chart) Add(name string, x, y float64) {
 	i := slices.IndexFunc(p.series, func(s series) bool { return s.name == name })
 	if i < 0 {
 		i = len(p.series)
@@ -48,34 +48,18 @@ func (p *panel) add(name string, x, y float64) {
 
 // Plot writes the sweep as one SVG: rate and bytes against n, and cost against the batch.
 func (s *Sweep) Plot(w io.Writer) error {
-	rate := panel{title: "Encryption: rate", xLabel: "nodes", yLabel: "messages a second"}
-	bytes := panel{title: "Encryption: bytes on the wire", xLabel: "nodes", yLabel: "bytes a message, both ways"}
-	cost := panel{title: "Encryption: CPU of all processes", xLabel: "messages in a batch", yLabel: "microseconds a message"}
+	rate := Chart{Title: "Encryption: rate", XLabel: "nodes", YLabel: "messages a second"}
+	bytes := Chart{Title: "Encryption: bytes on the wire", XLabel: "nodes", YLabel: "bytes a message, both ways"}
+	cost := Chart{Title: "Encryption: CPU of all processes", XLabel: "messages in a batch", YLabel: "microseconds a message"}
 	for _, p := range s.ByNodes {
 		name := p.Suite + ", " + p.Curve
-		rate.add(name, float64(p.N), p.Rate)
-		bytes.add(name, float64(p.N), p.Bytes)
+		rate.Add(name, float64(p.N), p.Rate)
+		bytes.Add(name, float64(p.N), p.Bytes)
 	}
 	for _, p := range s.ByBatch {
-		cost.add(p.Suite, float64(p.Batch), p.CPU)
+		cost.Add(p.Suite, float64(p.Batch), p.CPU)
 	}
-	return draw(w, []panel{rate, bytes, cost})
-}
-
-// A RotationsPoint is the decryption of a layered file after some rotations.
-type RotationsPoint struct {
-	Curve     string
-	Rotations int
-	Rate      float64 // MiB/s
-}
-
-// PlotRotations writes an SVG of the decryption rate against the number of rotations.
-func PlotRotations(w io.Writer, points []RotationsPoint) error {
-	rate := panel{title: "Decryption of a layered file", xLabel: "rotations", yLabel: "MiB a second", linear: true}
-	for _, p := range points {
-		rate.add(p.Curve, float64(p.Rotations), p.Rate)
-	}
-	return draw(w, []panel{rate})
+	return PlotCharts(w, rate, bytes, cost)
 }
 
 const (
@@ -87,13 +71,14 @@ const (
 	lineHeight              = 14
 )
 
-func draw(w io.Writer, panels []panel) error {
+// PlotCharts writes the charts as one SVG.
+func PlotCharts(w io.Writer, charts ...Chart) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="Benchmark">`+"\n", panelWidth, panelHeight*len(panels))
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="Benchmark">`+"\n", panelWidth, panelHeight*len(charts))
 	b.WriteString(plotStyle)
-	for i := range panels {
+	for i := range charts {
 		fmt.Fprintf(&b, `<g transform="translate(0 %d)">`+"\n", i*panelHeight)
-		panels[i].draw(&b)
+		charts[i].draw(&b)
 		b.WriteString("</g>\n")
 	}
 	b.WriteString("</svg>\n")
@@ -151,7 +136,7 @@ func (a axis) ticks() (list []float64) {
 	return list
 }
 
-func (p *panel) draw(b *strings.Builder) {
+func (p *Chart) draw(b *strings.Builder) {
 	var xs, ys []float64
 	for _, s := range p.series {
 		xs, ys = append(xs, s.x...), append(ys, s.y...)
@@ -160,14 +145,14 @@ func (p *panel) draw(b *strings.Builder) {
 		return
 	}
 	var ax, ay scale = axisOf(xs), axisOf(ys)
-	if p.linear {
+	if p.Linear {
 		ax, ay = linearAxisOf(xs), linearAxisOf(ys)
 	}
 	x := func(v float64) float64 { return panelLeft + ax.at(v)*plotWidth }
 	y := func(v float64) float64 { return panelTop + (1-ay.at(v))*plotHeight }
-	text(b, "title", panelLeft, 20, "start", p.title)
-	text(b, "", panelLeft+plotWidth/2, panelHeight-12, "middle", p.xLabel)
-	text(b, "", panelLeft, panelTop-6, "start", p.yLabel)
+	text(b, "title", panelLeft, 20, "start", p.Title)
+	text(b, "", panelLeft+plotWidth/2, panelHeight-12, "middle", p.XLabel)
+	text(b, "", panelLeft, panelTop-6, "start", p.YLabel)
 	for _, v := range ay.ticks() {
 		fmt.Fprintf(b, `<line class="grid" x1="%d" x2="%d" y1="%.1f" y2="%.1f"/>`+"\n", panelLeft, panelLeft+plotWidth, y(v), y(v))
 		text(b, "", panelLeft-8, y(v)+4, "end", fmt.Sprint(v))

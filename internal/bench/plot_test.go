@@ -35,9 +35,9 @@ func TestPlot(t *testing.T) {
 	if lines != 3+3+1 {
 		t.Errorf("%d curves, want 7", lines)
 	}
-	var p panel
+	var p Chart
 	for _, x := range []float64{5, 3, 4} {
-		p.add("a", x, 10*x)
+		p.Add("a", x, 10*x)
 	}
 	for i, x := range []float64{3, 4, 5} {
 		if p.series[0].x[i] != x || p.series[0].y[i] != 10*x {
@@ -50,9 +50,12 @@ func TestPlot(t *testing.T) {
 }
 
 // Zero rotations have no place on a logarithmic axis.
-func TestPlotRotations(t *testing.T) {
+func TestPlotWithLinearAxes(t *testing.T) {
 	var b strings.Builder
-	if err := PlotRotations(&b, []RotationsPoint{{"a", 60, 300}, {"a", 0, 1150}}); err != nil {
+	chart := Chart{Linear: true}
+	chart.Add("a", 60, 300)
+	chart.Add("a", 0, 1150)
+	if err := PlotCharts(&b, chart); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{`points="80.0,49.6 440.0,212.5 "`, ">0</text>", ">1200</text>"} {

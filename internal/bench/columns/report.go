@@ -88,14 +88,15 @@ func (r *Report) Plot(w io.Writer) error {
 	times := bench.Chart{Title: "Range query on a POPE index in " + r.Database + ": time", XLabel: rows, YLabel: "milliseconds per query"}
 	labels := bench.Chart{Title: "The same queries: work of the client", XLabel: rows, YLabel: "encrypted values compared per query"}
 	for _, s := range r.Stages {
-		point := func(a arm, total float64) bench.ChartPoint {
-			return bench.ChartPoint{Curve: a.String(), X: float64(s.Photos), Y: total / float64(s.Queries)}
+		add := func(c *bench.Chart, a arm, total float64) {
+			c.Add(a.String(), float64(s.Photos), total/float64(s.Queries))
 		}
 		for _, a := range []arm{published, ours, plaintext} {
-			times.Points = append(times.Points, point(a, *s.Seconds.of(a)*1000))
+			add(&times, a, *s.Seconds.of(a)*1000)
 		}
-		if labels.Points = append(labels.Points, point(published, float64(s.ComparedPublished))); s.Compared > 0 {
-			labels.Points = append(labels.Points, point(ours, float64(s.Compared)))
+		add(&labels, published, float64(s.ComparedPublished))
+		if s.Compared > 0 {
+			add(&labels, ours, float64(s.Compared))
 		}
 	}
 	return bench.PlotCharts(w, times, labels)

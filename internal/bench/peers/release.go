@@ -172,12 +172,12 @@ func (c *comparison) layers(ctx context.Context) error {
 	if err != nil || *plot == "" {
 		return err
 	}
-	var points []bench.RotationsPoint
+	chart := bench.Chart{Title: "Decryption of a layered file", XLabel: "rotations", YLabel: "MiB a second", Linear: true}
 	for rotations, rates := range l.rates {
-		points = append(points, bench.RotationsPoint{Curve: "to /dev/null", Rotations: rotations, Rate: stats.Median(rates)})
+		chart.Add("to /dev/null", float64(rotations), stats.Median(rates))
 	}
 	var svg bytes.Buffer
-	if err := bench.PlotRotations(&svg, points); err != nil {
+	if err := bench.PlotCharts(&svg, chart); err != nil {
 		return err
 	}
 	return os.WriteFile(*plot, svg.Bytes(), 0o644)
