@@ -6,12 +6,10 @@ import (
 	"crypto/ed25519"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -96,10 +94,8 @@ func start(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params)
 	if err != nil {
 		return nil, err
 	}
-	for _, d := range dev.NodeDirs() {
-		if err := awaitServing(ctx, d, k.ID, k.Attempt); err != nil {
-			return nil, err
-		}
+	if err := c.awaitServing(ctx, k); err != nil {
+		return nil, err
 	}
 	if err := c.open(ctx, dev.ClientConfig(), nil); err != nil {
 		return nil, err
@@ -107,23 +103,8 @@ func start(ctx context.Context, o *Options, suite protocol.Suite, p dprf.Params)
 	return c, c.openBaselines(ctx, s, dev.NodeDirs())
 }
 
-func awaitServing(ctx context.Context, dir, id string, attempt uint16) error {
-	return awaitKeyset(ctx, dir, func(k admin.KeysetInfo) bool { return k.ID == id && k.Attempt == attempt && k.Serving })
-}
-
-func awaitKeyset(ctx context.Context, dir string, match func(admin.KeysetInfo) bool) error {
-	for {
-		s, err := admin.Status(ctx, dir)
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(s.Keysets, match) {
-			return nil
-		}
-		if !ctxio.Sleep(ctx, 20*time.Millisecond) {
-			return fmt.Errorf("%s: the keyset was not ready after %v", dir, startLimit)
-		}
-	}
+func (c *cluster) awaitServing(ctx context.Context, want *admin.KeysetInfo) error {
+	return devcluster.AwaitKeyset(ctx, c.dirs, func(k admin.KeysetInfo) bool { return k.ID == want.ID && k.Attempt == want.Attempt && k.Serving })
 }
 
 // open connects to the nodes of a client.yaml as the SDK does, but counts bytes. Variables of

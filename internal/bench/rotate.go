@@ -9,10 +9,9 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/protocol"
 )
 
@@ -90,23 +89,8 @@ func (c *cluster) rotations(ctx context.Context, o *Options, size int) ([]*load,
 func (c *cluster) newEpoch(ctx context.Context, keyset string) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	k, err := admin.RotateKeyset(ctx, c.dirs[0], keyset)
-	if err != nil {
-		return err
-	}
-	for _, dir := range c.dirs {
-		for serving := false; !serving; {
-			s, err := admin.Status(ctx, dir)
-			if err != nil {
-				return err
-			}
-			for _, x := range s.Keysets {
-				serving = serving || x.ID == k.ID && x.Epoch == k.Epoch && x.Serving
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
-	}
-	return nil
+	_, err := devcluster.NewEpoch(ctx, c.dirs, keyset)
+	return err
 }
 
 // rotateLoad moves all objects of a store, over and over.

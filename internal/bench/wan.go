@@ -19,6 +19,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
@@ -138,14 +139,12 @@ func (w *wan) addKeyset(ctx context.Context, name string) error {
 	}
 	// auto_accept joins only a few keysets an hour. Where it was first, accepting may fail.
 	for _, dir := range w.dirs[1:] {
-		if awaitKeyset(ctx, dir, func(other admin.KeysetInfo) bool { return other.ID == k.ID }) == nil {
+		if devcluster.AwaitKeyset(ctx, []string{dir}, func(other admin.KeysetInfo) bool { return other.ID == k.ID }) == nil {
 			_, _ = admin.AcceptKeyset(ctx, dir, name, "", false)
 		}
 	}
-	for _, dir := range w.dirs {
-		if err := awaitServing(ctx, dir, k.ID, k.Attempt); err != nil {
-			return err
-		}
+	if err := w.awaitServing(ctx, k); err != nil {
+		return err
 	}
 	w.keysets = append(w.keysets, name)
 	return nil

@@ -17,7 +17,7 @@ import (
 
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/bench/stats"
-	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/cli/devcluster"
 )
 
 const (
@@ -71,22 +71,8 @@ func (c *comparison) withClusters(ctx context.Context, f func([versions]*cluster
 func (c *cluster) newEpoch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	next, err := admin.RotateKeyset(ctx, c.NodeDirs()[0], keyset)
-	if err != nil {
-		return err
-	}
-	for waiting := c.NodeDirs(); len(waiting) > 0; {
-		s, err := admin.Status(ctx, waiting[0])
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Epoch == next.Epoch && k.Serving }) {
-			waiting = waiting[1:]
-		} else {
-			time.Sleep(10 * time.Millisecond)
-		}
-	}
-	return nil
+	_, err := devcluster.NewEpoch(ctx, c.NodeDirs(), keyset)
+	return err
 }
 
 // epochs times the encryption of a few bytes by a new process, which has to learn all epochs.

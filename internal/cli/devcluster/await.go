@@ -1,0 +1,36 @@
+package devcluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tae/tae/internal/base/ctxio"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// AwaitKeyset waits until each of the nodes lists an epoch that matches.
+func AwaitKeyset(ctx context.Context, dirs []string, match func(admin.KeysetInfo) bool) error {
+	for len(dirs) > 0 {
+		s, err := admin.Status(ctx, dirs[0])
+		switch {
+		case err != nil:
+			return err
+		case slices.ContainsFunc(s.Keysets, match):
+			dirs = dirs[1:]
+		case !ctxio.Sleep(ctx, 10*time.Millisecond):
+			return fmt.Errorf("%s: the keyset was not ready: %w", dirs[0], ctx.Err())
+		}
+	}
+	return nil
+}
+
+// NewEpoch has the first node propose a keyset's next epoch, and waits until all of them serve it.
+func NewEpoch(ctx context.Context, dirs []string, keyset string) (epoch uint16, err error) {
+	next, err := admin.RotateKeyset(ctx, dirs[0], keyset)
+	if err != nil {
+		return 0, err
+	}
+	return next.Epoch, AwaitKeyset(ctx, dirs, func(k admin.KeysetInfo) bool { return k.ID == next.ID && k.Epoch == next.Epoch && k.Serving })
+}
