@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/tae/tae/client"
@@ -248,11 +247,5 @@ func (c *cluster) fanOutTCP(nodes int, req []byte) error {
 	if nodes == 1 {
 		return roundTrip(c.tcp[0], req, make([]byte, echoSize))
 	}
-	errs := make([]error, nodes)
-	var group sync.WaitGroup
-	for i := range nodes {
-		group.Go(func() { errs[i] = roundTrip(c.tcp[i], req, make([]byte, echoSize)) })
-	}
-	group.Wait()
-	return errors.Join(errs...)
+	return errors.Join(together(nodes, func(i int) error { return roundTrip(c.tcp[i], req, make([]byte, echoSize)) })...)
 }

@@ -1,13 +1,13 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,31 +64,23 @@ func (c *cluster) measure(ctx context.Context, l *load, d time.Duration) (s samp
 	bytes := l.bytes()
 	begin := time.Now()
 	var calls atomic.Int64
-	errs := make([]error, l.workers)
-	var group sync.WaitGroup
-	for w := range l.workers {
-		group.Go(func() {
-			for last := begin; last.Sub(begin) < d && errs[w] == nil; {
-				err := l.call(ctx)
-				if errors.Is(err, errUsedUp) {
-					return
-				}
-				errs[w] = err
-				now := time.Now()
-				if l.workers == 1 {
-					s.latencies = append(s.latencies, now.Sub(last)/time.Duration(max(l.batches, 1)))
-				}
-				last = now
-				calls.Add(1)
+	errs := together(l.workers, func(int) (err error) {
+		for last := begin; last.Sub(begin) < d && err == nil; {
+			if err = l.call(ctx); errors.Is(err, errUsedUp) {
+				return nil
 			}
-		})
-	}
-	group.Wait()
-	s.elapsed = time.Since(begin)
-	for _, err := range errs {
-		if err != nil {
-			return s, fmt.Errorf("%s: %w", l.key, err)
+			now := time.Now()
+			if l.workers == 1 {
+				s.latencies = append(s.latencies, now.Sub(last)/time.Duration(max(l.batches, 1)))
+			}
+			last = now
+			calls.Add(1)
 		}
+		return err
+	})
+	s.elapsed = time.Since(begin)
+	if err := cmp.Or(errs...); err != nil {
+		return s, fmt.Errorf("%s: %w", l.key, err)
 	}
 	if l.supply != nil {
 		l.supply.rate = float64(calls.Load()) / s.elapsed.Seconds()

@@ -41,10 +41,10 @@ func RunRotate(ctx context.Context, o Options, size int) (*Report, error) {
 	}
 	return o.runEach(ctx, func(c *cluster) ([]*load, error) {
 		loads, err := c.rotations(ctx, &o, size)
-		if err == nil {
-			err = c.ready(ctx, &o, &loads)
+		if err != nil {
+			return nil, err
 		}
-		return loads, err
+		return c.ready(ctx, &o, loads)
 	})
 }
 
@@ -52,13 +52,9 @@ func RunRotate(ctx context.Context, o Options, size int) (*Report, error) {
 func (c *cluster) rotations(ctx context.Context, o *Options, size int) ([]*load, error) {
 	k := c.client.Keyset(c.keyset)
 	batch, inFlight := o.Batches[0], o.InFlight[0]
-	results, err := k.EncryptBatch(ctx, messages(batch, o.Sizes[0]))
-	if err := check(results, err); err != nil {
+	objects, err := dataOf(k.EncryptBatch(ctx, messages(batch, o.Sizes[0])))
+	if err != nil {
 		return nil, err
-	}
-	var objects [][]byte
-	for _, r := range results {
-		objects = append(objects, r.Data)
 	}
 	s := newFixedStore(rotateRun*batch, objects...)
 	var file bytes.Buffer

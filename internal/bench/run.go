@@ -211,30 +211,27 @@ func (c *cluster) loads(ctx context.Context, o *Options) (all []*load, err error
 	if err != nil {
 		return nil, err
 	}
-	err = c.ready(ctx, o, &all)
-	return all, err
+	return c.ready(ctx, o, all)
 }
 
 // ready leaves out what is not asked for and runs the rest once.
-func (c *cluster) ready(ctx context.Context, o *Options, list *[]*load) error {
-	all := *list
+func (c *cluster) ready(ctx context.Context, o *Options, all []*load) ([]*load, error) {
 	if o.Only != nil {
 		all = slices.DeleteFunc(all, func(l *load) bool { return !o.Only.MatchString(l.key.String()) })
 	}
-	*list = all
 	if len(all) == 0 {
-		return fmt.Errorf("%w: no benchmark matches", ErrUsage)
+		return nil, fmt.Errorf("%w: no benchmark matches", ErrUsage)
 	}
 	for _, l := range all {
 		if l.supply != nil { // the first measurement says how much the next one needs
 			if _, err := c.measure(ctx, l, o.Duration); err != nil {
-				return err
+				return nil, err
 			}
 			continue
 		}
 		if err := l.call(ctx); err != nil {
-			return fmt.Errorf("%s: %w", l.key, err)
+			return nil, fmt.Errorf("%s: %w", l.key, err)
 		}
 	}
-	return nil
+	return all, nil
 }

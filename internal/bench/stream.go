@@ -31,10 +31,10 @@ func RunFile(ctx context.Context, o Options, size int) (*Report, error) {
 	return o.runEach(ctx, func(c *cluster) ([]*load, error) {
 		c.unit = "MiB"
 		loads, err := c.streams(ctx, size)
-		if err == nil {
-			err = c.ready(ctx, &o, &loads)
+		if err != nil {
+			return nil, err
 		}
-		return loads, err
+		return c.ready(ctx, &o, loads)
 	})
 }
 

@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,21 +28,17 @@ var errUsedUp = errors.New("no fresh objects are left")
 func (s *supply) refill(ctx context.Context, d time.Duration, workers int) error {
 	s.fresh = make([][]client.Item, 8*workers+int(1.3*s.rate*d.Seconds()))
 	s.next.Store(0)
-	errs := make([]error, 8)
 	var at atomic.Int64
-	var group sync.WaitGroup
-	for w := range errs {
-		group.Go(func() {
-			for errs[w] == nil {
-				i := int(at.Add(1)) - 1
-				if i >= len(s.fresh) {
-					return
-				}
-				s.fresh[i], errs[w] = s.seal(ctx)
+	errs := together(8, func(int) (err error) {
+		for err == nil {
+			i := int(at.Add(1)) - 1
+			if i >= len(s.fresh) {
+				break
 			}
-		})
-	}
-	group.Wait()
+			s.fresh[i], err = s.seal(ctx)
+		}
+		return err
+	})
 	return errors.Join(errs...)
 }
 

@@ -73,7 +73,7 @@ func RunUAE(ctx context.Context, o Options, updates int) (*Report, error) {
 		loads = append(loads, gcmLoad(size))
 	}
 	c := &cluster{unit: "message"}
-	if err := c.ready(ctx, &o, &loads); err != nil {
+	if loads, err = c.ready(ctx, &o, loads); err != nil {
 		return nil, err
 	}
 	run, err := c.measureAll(ctx, &o, loads)

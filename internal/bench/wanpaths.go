@@ -104,15 +104,15 @@ func inEpoch(epoch int, objects ...[]byte) error {
 	return nil
 }
 
-// together runs f for count callers at once.
-func together(count int, f func(i int) error) error {
+// together runs f for count callers at once, and returns the error of each.
+func together(count int, f func(i int) error) []error {
 	errs := make([]error, count)
 	var group sync.WaitGroup
 	for i := range count {
 		group.Go(func() { errs[i] = f(i) })
 	}
 	group.Wait()
-	return cmp.Or(errs...)
+	return errs
 }
 
 // request returns a function that makes one checked request with k.
@@ -190,7 +190,7 @@ func (w *wan) agentEpochs(ctx context.Context) (WANRow, error) {
 	}
 	return w.withAgent(ctx, func(t *transit) (WANRow, error) {
 		return w.best(func() error {
-			return together(wanEpochs, func(i int) error { return t.decrypt(ctx, oldKeyset, i+1, w.old[i], i) })
+			return cmp.Or(together(wanEpochs, func(i int) error { return t.decrypt(ctx, oldKeyset, i+1, w.old[i], i) })...)
 		})
 	})
 }
@@ -206,7 +206,7 @@ func (w *wan) agentMedian(ctx context.Context) (WANRow, error) {
 	const calls = 50
 	return w.withAgent(ctx, func(t *transit) (WANRow, error) {
 		seconds := make([]float64, wanCallers*calls)
-		err := together(wanCallers, func(i int) error {
+		errs := together(wanCallers, func(i int) error {
 			object, err := w.client.Keyset(w.keyset).Encrypt(ctx, numbered(i), nil)
 			time.Sleep(w.rtt * time.Duration(i) / wanCallers) // callers in step would all share one request
 			for j := 0; err == nil && j < calls; j++ {
@@ -217,7 +217,7 @@ func (w *wan) agentMedian(ctx context.Context) (WANRow, error) {
 			return err
 		})
 		median := stats.Median(seconds)
-		return WANRow{RoundTrips: math.Round(100*median/w.rtt.Seconds()) / 100, Seconds: median}, err
+		return WANRow{RoundTrips: math.Round(100*median/w.rtt.Seconds()) / 100, Seconds: median}, cmp.Or(errs...)
 	})
 }
 

@@ -135,12 +135,7 @@ func (r *run) openPostgres(ctx context.Context) (cleanup func() error, err error
 }
 
 func (r *run) exec(ctx context.Context, statements ...string) error {
-	for _, statement := range statements {
-		if _, err := r.db.ExecContext(ctx, statement); err != nil {
-			return err
-		}
-	}
-	return nil
+	return sqltable.ExecAll(ctx, r.db, statements...)
 }
 
 func (r *run) scaled(count int) int { return max(1, int(float64(count)*r.Scale)) }

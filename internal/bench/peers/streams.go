@@ -47,7 +47,7 @@ func (c *comparison) streams(ctx context.Context) error {
 	}
 	for _, to := range []medium{{"tmpfs", memory, false}, {"disk", c.dir, true}} {
 		for round := range *rounds {
-			if err := c.streamRound(ctx, nodes, to, round%2 == 0); err != nil {
+			if err := c.streamRound(ctx, nodes, to, round); err != nil {
 				return err
 			}
 		}
@@ -63,25 +63,18 @@ func resetPeakMemory() error {
 
 // streamRound measures both programs. The one that runs first may have to wait for the machine to
 // provide memory, so the rounds alternate.
-func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium, ageFirst bool) error {
-	var age, own []streamUsage
-	first := func() (err error) {
-		age, err = c.roundTrip(ctx, c.file("plain"), to.dir, func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} })
-		return err
+func (c *comparison) streamRound(ctx context.Context, nodes *cluster, to medium, round int) (err error) {
+	tools := [versions]streamTool{
+		before: func(op string) []string { return []string{"age", "--" + op, "-i", c.file("age.key")} },
+		now:    func(op string) []string { return nodes.command(op) },
 	}
-	second := func() (err error) {
-		own, err = c.roundTrip(ctx, c.file("plain"), to.dir, func(op string) []string { return nodes.command(op) })
-		return err
+	var used [versions][]streamUsage
+	for _, v := range turnOrder(round) {
+		if used[v], err = c.roundTrip(ctx, c.file("plain"), to.dir, tools[v]); err != nil {
+			return err
+		}
 	}
-	if !ageFirst {
-		first, second = second, first
-	}
-	if err := first(); err != nil {
-		return err
-	}
-	if err := second(); err != nil {
-		return err
-	}
+	age, own := used[before], used[now]
 	c.add(now, "SHA-256 alone, MiB/s", streamMiB/timeSHA256().Seconds())
 	c.add(now, "`encrypt` and `decrypt`, peak memory in MiB", max(own[0].peakMiB, own[1].peakMiB))
 	for i, op := range operations {
