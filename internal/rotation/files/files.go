@@ -30,11 +30,6 @@ func (s Source) Open(_ context.Context, path string, _ func(error)) (rotation.Ta
 	return s.OpenPaths(path)
 }
 
-// Open is OpenPaths without exclusions.
-func Open(paths ...string) (rotation.Target, error) {
-	return Source{}.OpenPaths(paths...)
-}
-
 // OpenPaths opens some files, or one directory.
 func (s Source) OpenPaths(paths ...string) (rotation.Target, error) {
 	t, err := open(paths)

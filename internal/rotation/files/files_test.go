@@ -78,7 +78,7 @@ func TestVolumesShareTheLookupOfThePass(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	target, err := Open(dir)
+	target, err := Source{}.OpenPaths(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestExcludedPathsAreReportedAndLeftAlone(t *testing.T) {
 
 func TestFirstPartNeedsTheDeclarationOfSubmitterAndWorker(t *testing.T) {
 	k, object := outdated(t)
-	target, err := Open(tree(t, map[string][]byte{"xaa": object, "xab": []byte("notes")}))
+	target, err := Source{}.OpenPaths(tree(t, map[string][]byte{"xaa": object, "xab": []byte("notes")}))
 	if err != nil {
 		t.Fatal(err)
 	}
