@@ -148,9 +148,7 @@ func (b *benchFlags) run(c *cobra.Command, g *app.Global, f func(bench.Options) 
 		return err
 	}
 	report, all, err := f(o)
-	if errors.Is(err, bench.ErrUsage) || errors.Is(err, devcluster.ErrUsage) {
-		err = exit.With(exit.Usage, err)
-	}
+	err = usageExit(err)
 	if err != nil && (report == nil || len(report.Runs) == 0) {
 		return err
 	}
@@ -158,6 +156,25 @@ func (b *benchFlags) run(c *cobra.Command, g *app.Global, f func(bench.Options) 
 		return cmp.Or(err, cli.PrintJSON(c.OutOrStdout(), all))
 	}
 	return cmp.Or(err, b.print(report, c.OutOrStdout()))
+}
+
+// usageExit gives options that cannot be measured the exit code for usage.
+func usageExit(err error) error {
+	if errors.Is(err, bench.ErrUsage) || errors.Is(err, devcluster.ErrUsage) {
+		return exit.With(exit.Usage, err)
+	}
+	return err
+}
+
+// finish prints the report of a benchmark, unless that has failed with err.
+func finish(c *cobra.Command, report interface{ Print(io.Writer) error }, err error, asJSON bool) error {
+	switch {
+	case err != nil:
+		return usageExit(err)
+	case asJSON:
+		return cli.PrintJSON(c.OutOrStdout(), report)
+	}
+	return report.Print(c.OutOrStdout())
 }
 
 func plain(r *bench.Report, err error) (*bench.Report, any, error) { return r, r, err }

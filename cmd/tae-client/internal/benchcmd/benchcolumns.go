@@ -14,7 +14,6 @@ import (
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/bench/columns"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cli/progressline"
 	"github.com/tae/tae/protocol"
@@ -80,15 +79,9 @@ func (f *benchColumnsFlags) run(c *cobra.Command, g *app.Global) error {
 		report, err = columns.Run(c.Context(), cl, keyset, f.Options)
 		return err
 	})
-	if progress.Clear(); err != nil {
-		return err
-	}
-	if asJSON, _ := c.Flags().GetBool("json"); asJSON {
-		err = cli.PrintJSON(c.OutOrStdout(), report)
-	} else {
-		err = report.Print(c.OutOrStdout())
-	}
-	if err != nil || f.plot == "" {
+	progress.Clear()
+	asJSON, _ := c.Flags().GetBool("json")
+	if err := finish(c, report, err, asJSON); err != nil || f.plot == "" {
 		return err
 	}
 	return plot.Write(report.Plot)
@@ -113,9 +106,5 @@ func withBenchCluster(c *cobra.Command, g *app.Global, run func(*client.Client, 
 	if err != nil {
 		return exit.With(exit.Usage, errors.New("--suite must be either tae1 or tae3"))
 	}
-	err = bench.WithCluster(c.Context(), o, suite, p, run)
-	if errors.Is(err, bench.ErrUsage) || errors.Is(err, devcluster.ErrUsage) {
-		return exit.With(exit.Usage, err)
-	}
-	return err
+	return bench.WithCluster(c.Context(), o, suite, p, run)
 }

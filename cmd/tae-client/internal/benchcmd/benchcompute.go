@@ -1,15 +1,11 @@
 package benchcmd
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/cli/devcluster"
-	"github.com/tae/tae/internal/cli/exit"
 )
 
 func benchComputeCommand(g *app.Global, b *benchFlags) *cobra.Command {
@@ -29,16 +25,8 @@ func benchComputeCommand(g *app.Global, b *benchFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			switch report, err := bench.RunCompute(c.Context(), o); {
-			case errors.Is(err, bench.ErrUsage), errors.Is(err, devcluster.ErrUsage):
-				return exit.With(exit.Usage, err)
-			case err != nil:
-				return err
-			case b.json:
-				return cli.PrintJSON(c.OutOrStdout(), report)
-			default:
-				return report.Print(c.OutOrStdout())
-			}
+			report, err := bench.RunCompute(c.Context(), o)
+			return finish(c, report, err, b.json)
 		},
 	}
 }

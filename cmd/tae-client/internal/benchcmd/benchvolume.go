@@ -1,7 +1,6 @@
 package benchcmd
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"time"
@@ -33,15 +32,8 @@ lukechampine.com/adiantum (XChaCha12). No cluster is started, so the inherited f
 			progress := progressline.New(c, "steps")
 			o.Progress = func(done, total int, what string) { progress.At(int64(done), int64(total), what) }
 			report, err := bench.RunVolume(c.Context(), o)
-			switch progress.Clear(); {
-			case errors.Is(err, bench.ErrUsage):
-				return exit.With(exit.Usage, err)
-			case err != nil:
-				return err
-			case asJSON:
-				return cli.PrintJSON(c.OutOrStdout(), report)
-			}
-			return report.Print(c.OutOrStdout())
+			progress.Clear()
+			return finish(c, report, err, asJSON)
 		},
 	}
 	f := c.Flags()

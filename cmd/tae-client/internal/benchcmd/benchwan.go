@@ -1,7 +1,6 @@
 package benchcmd
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -10,8 +9,6 @@ import (
 
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/bench"
-	"github.com/tae/tae/internal/cli"
-	"github.com/tae/tae/internal/cli/exit"
 )
 
 // runWAN is bench with --rtt, whose cluster and workloads are fixed.
@@ -30,13 +27,5 @@ func (b *benchFlags) runWAN(c *cobra.Command, g *app.Global, rtt time.Duration) 
 		return err
 	}
 	report, err := bench.RunWAN(c.Context(), o, rtt)
-	switch {
-	case errors.Is(err, bench.ErrUsage):
-		return exit.With(exit.Usage, err)
-	case err != nil:
-		return err
-	case b.json:
-		return cli.PrintJSON(c.OutOrStdout(), report)
-	}
-	return report.Print(c.OutOrStdout())
+	return finish(c, report, err, b.json)
 }
