@@ -58,17 +58,25 @@ func (s *Sim) Copy() *Sim {
 	return newSim(&simDisk{names: out, durable: maps.Clone(out), capacity: s.d.capacity})
 }
 
+// lookup returns what a name stands for, to an operation that only reads.
+func (d *simDisk) lookup(op, name string) (*inode, error) {
+	switch {
+	case d.crashed:
+		return nil, pathErr(op, name, ErrCrashed)
+	case d.broken != nil:
+		return nil, pathErr(op, name, d.broken)
+	case d.names[name] == nil:
+		return nil, pathErr(op, name, fs.ErrNotExist)
+	}
+	return d.names[name], nil
+}
+
 func (d *simDisk) identity(name string) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	node := d.names[name]
-	switch {
-	case d.crashed:
-		return nil, pathErr("identity", name, ErrCrashed)
-	case d.broken != nil:
-		return nil, pathErr("identity", name, d.broken)
-	case node == nil:
-		return nil, pathErr("identity", name, fs.ErrNotExist)
+	node, err := d.lookup("identity", name)
+	if err != nil {
+		return nil, err
 	}
 	return fmt.Append(nil, "inode ", node.id), nil
 }
@@ -159,10 +167,18 @@ func (d *simDisk) step(op, name string) (crash bool, err error) {
 	return false, nil
 }
 
-// set applies a change to the volatile state and remembers it as unsynced.
-func (d *simDisk) set(dir string, sets map[string]*inode) {
-	apply(d.names, sets)
-	d.pending = append(d.pending, change{dir, sets})
+// set is a step that changes the directory of name in the volatile state, and remembers that as
+// unsynced. Its error calls the operation errOp.
+func (d *simDisk) set(op, errOp, name string, sets map[string]*inode) error {
+	crash, err := d.step(op, name)
+	if err == nil || crash {
+		apply(d.names, sets)
+		d.pending = append(d.pending, change{path.Dir(name), sets})
+	}
+	if err != nil {
+		return pathErr(errOp, name, err)
+	}
+	return nil
 }
 
 func apply(names, sets map[string]*inode) {
@@ -199,13 +215,9 @@ func (d *simDisk) create(name string, _ fs.FileMode) (handle, error) {
 
 // add is the step that makes an empty file.
 func (d *simDisk) add(name string) (handle, error) {
-	crash, err := d.step("create", name)
 	node := &inode{id: nextInode.Add(1)}
-	if err == nil || crash {
-		d.set(path.Dir(name), map[string]*inode{name: node})
-	}
-	if err != nil {
-		return nil, pathErr("create", name, err)
+	if err := d.set("create", "create", name, map[string]*inode{name: node}); err != nil {
+		return nil, err
 	}
 	return &simFile{d: d, name: name, node: node}, nil
 }
@@ -243,14 +255,7 @@ func (d *simDisk) rename(from, to string) error {
 	if old := d.names[to]; old != nil && old.dir && !d.crashed {
 		return pathErr("rename", to, syscall.EISDIR)
 	}
-	crash, err := d.step("rename", to)
-	if err == nil || crash {
-		d.set(path.Dir(to), map[string]*inode{from: nil, to: node})
-	}
-	if err != nil {
-		return pathErr("rename", to, err)
-	}
-	return nil
+	return d.set("rename", "rename", to, map[string]*inode{from: nil, to: node})
 }
 
 func (d *simDisk) unlink(name string) error {
@@ -263,14 +268,7 @@ func (d *simDisk) unlink(name string) error {
 	if node != nil && node.dir && !d.crashed && len(d.children(name)) > 0 {
 		return pathErr("remove", name, syscall.ENOTEMPTY)
 	}
-	crash, err := d.step("unlink", name)
-	if err == nil || crash {
-		d.set(path.Dir(name), map[string]*inode{name: nil})
-	}
-	if err != nil {
-		return pathErr("remove", name, err)
-	}
-	return nil
+	return d.set("unlink", "remove", name, map[string]*inode{name: nil})
 }
 
 func (d *simDisk) mkdir(name string, _ fs.FileMode) error {
@@ -282,14 +280,7 @@ func (d *simDisk) mkdir(name string, _ fs.FileMode) error {
 	if d.names[name] != nil && !d.crashed {
 		return pathErr("mkdir", name, fs.ErrExist)
 	}
-	crash, err := d.step("mkdir", name)
-	if err == nil || crash {
-		d.set(path.Dir(name), map[string]*inode{name: {dir: true}})
-	}
-	if err != nil {
-		return pathErr("mkdir", name, err)
-	}
-	return nil
+	return d.set("mkdir", "mkdir", name, map[string]*inode{name: {dir: true}})
 }
 
 // syncDir makes the names of one directory durable. Crashing in it leaves that
@@ -315,14 +306,10 @@ func (d *simDisk) syncDir(dir string) error {
 func (d *simDisk) read(name string) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	node := d.names[name]
+	node, err := d.lookup("read", name)
 	switch {
-	case d.crashed:
-		return nil, pathErr("read", name, ErrCrashed)
-	case d.broken != nil:
-		return nil, pathErr("read", name, d.broken)
-	case node == nil:
-		return nil, pathErr("read", name, fs.ErrNotExist)
+	case err != nil:
+		return nil, err
 	case node.dir:
 		return nil, pathErr("read", name, syscall.EISDIR)
 	}
@@ -332,13 +319,9 @@ func (d *simDisk) read(name string) ([]byte, error) {
 func (d *simDisk) list(dir string) ([]string, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch node := d.names[dir]; {
-	case d.crashed:
-		return nil, pathErr("list", dir, ErrCrashed)
-	case d.broken != nil:
-		return nil, pathErr("list", dir, d.broken)
-	case node == nil:
-		return nil, pathErr("list", dir, fs.ErrNotExist)
+	switch node, err := d.lookup("list", dir); {
+	case err != nil:
+		return nil, err
 	case !node.dir:
 		return nil, pathErr("list", dir, syscall.ENOTDIR)
 	}
@@ -357,14 +340,9 @@ func (d *simDisk) children(dir string) (out []string) {
 func (d *simDisk) size(name string) (int64, bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	node := d.names[name]
-	switch {
-	case d.crashed:
-		return 0, false, pathErr("stat", name, ErrCrashed)
-	case d.broken != nil:
-		return 0, false, pathErr("stat", name, d.broken)
-	case node == nil:
-		return 0, false, pathErr("stat", name, fs.ErrNotExist)
+	node, err := d.lookup("stat", name)
+	if err != nil {
+		return 0, false, err
 	}
 	return int64(len(node.data)), node.dir, nil
 }
