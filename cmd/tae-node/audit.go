@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -126,12 +127,7 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 	return c
 }
 
-func needAuditFiles(_ *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return exit.With(exit.Usage, errors.New("give audit files or their directory"))
-	}
-	return nil
-}
+var needAuditFiles = argsBetween(1, math.MaxInt, "audit files or their directory")
 
 // verifyLogs needs a temporary file only if there may be something to compare.
 func verifyLogs(files []string, names map[int]string, receipts []audit.Receipt, compare bool) (*audit.Report, error) {

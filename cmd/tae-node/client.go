@@ -74,7 +74,7 @@ func mendingCommand(c *cobra.Command, mend func(dir string, args []string) (remo
 		var result clientChange
 		var text, before string
 		var denied int
-		files, err := editClients(c, dir, func(a *setup.Access) (string, error) {
+		files, err := editFiles(setup.ChangeClients, c, dir, func(a *setup.Access) (string, error) {
 			before = a.Digest()
 			result.Changed = staleWarning(c.Context(), dir, a) != "" // then the reload changes what the node enforces
 			clients := len(a.Cluster.Clients)

@@ -113,10 +113,8 @@ func (c listedClient) formatKeyUse() (text string) {
 
 // staleWarning is empty unless a running node may enforce something other than the files.
 func staleWarning(ctx context.Context, dir string, files *setup.Access) string {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	cluster, rights := config.Effective(files.Cluster, files.Policy, nil)
-	switch live, err := admin.AskPolicy(ctx, dir, "", "", ""); {
+	switch live, err := askPolicy(ctx, dir, "", "", ""); {
 	case errors.Is(err, admin.ErrNotRunning):
 	case err != nil:
 		return "cannot compare with the running node: " + err.Error()

@@ -191,8 +191,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 }
 
 func (d *demo) makeKeys(ctx context.Context) error {
-	o := devcluster.Options{Nodes: demoNodes, Threshold: demoThreshold}
-	if err := makeDefault(ctx, d.cluster, o, demoLimit); err != nil {
+	if err := makeDefault(ctx, d.cluster, demoLimit); err != nil {
 		return err
 	}
 	var err error
@@ -269,10 +268,8 @@ func (d *demo) verified(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, dir := range d.cluster.NodeDirs() {
-		if _, err := waitServing(ctx, nil, dir, k); err != nil {
-			return err
-		}
+	if err := waitAllServing(ctx, d.cluster, k); err != nil {
+		return err
 	}
 	keys := d.app.Keyset(k.Name)
 	object, err := keys.Encrypt(ctx, []byte("verified"), nil)

@@ -80,12 +80,7 @@ func (m *moved) rotate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, dir := range m.d.cluster.NodeDirs() {
-		if _, err := waitServing(ctx, nil, dir, k); err != nil {
-			return err
-		}
-	}
-	return nil
+	return waitAllServing(ctx, m.d.cluster, k)
 }
 
 func (m *moved) listHeaders(ctx context.Context) error {

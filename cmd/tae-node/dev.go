@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
 
@@ -65,7 +66,7 @@ func runDev(ctx context.Context, out io.Writer, o devcluster.Options, withConsol
 	}
 	defer cluster.Stop()
 	fmt.Fprintln(out, cluster.ClientConfig())
-	if err := makeDefault(ctx, cluster, o, time.Minute); err != nil {
+	if err := makeDefault(ctx, cluster, time.Minute); err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -88,13 +89,18 @@ func devError(err error) error {
 
 // makeDefault makes the keyset "default" if it does not exist, and waits until all nodes
 // serve it.
-func makeDefault(ctx context.Context, cluster *devcluster.Cluster, o devcluster.Options, limit time.Duration) error {
+func makeDefault(ctx context.Context, cluster *devcluster.Cluster, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	k, err := cluster.EnsureKeyset(ctx, "default")
 	if err != nil {
 		return adminExit(err)
 	}
+	return waitAllServing(ctx, cluster, k)
+}
+
+// waitAllServing waits until all nodes serve an epoch.
+func waitAllServing(ctx context.Context, cluster *devcluster.Cluster, k *admin.KeysetInfo) error {
 	for _, dir := range cluster.NodeDirs() {
 		if _, err := waitServing(ctx, nil, dir, k); err != nil {
 			return err

@@ -13,13 +13,13 @@ import (
 func TestStatedTermsApproveNoRepair(t *testing.T) {
 	keysets := []admin.KeysetInfo{{Name: "orders", Kind: keystate.Active, T: 2, Members: []string{"n1", "n2", "n3"}, RepairsAsked: []string{"n1"}}}
 	c := acceptCommand()
-	if requests, err := checkedRequests(c, keysets, "n1"); err != nil || len(requests) != 1 {
+	if requests, err := statedTerms(c).Requests(keysets, "n1"); err != nil || len(requests) != 1 {
 		t.Fatalf("without terms: got %v and error %v, want the repair", requests, err)
 	}
 	if err := c.ParseFlags([]string{"--threshold=2", "--members=n1,n2,n3"}); err != nil {
 		t.Fatal(err)
 	}
-	if requests, err := checkedRequests(c, keysets, "n1"); err == nil || !strings.Contains(err.Error(), "found a repair") {
+	if requests, err := statedTerms(c).Requests(keysets, "n1"); err == nil || !strings.Contains(err.Error(), "found a repair") {
 		t.Errorf("with terms: got %v and error %v, want a refusal", requests, err)
 	}
 }

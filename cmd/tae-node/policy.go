@@ -69,14 +69,14 @@ and the exit code are those of the running node.`,
 	return parent
 }
 
-func askPolicy(c *cobra.Command, dir, client, keyset, op string) (*admin.RunningPolicy, error) {
-	ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
+func askPolicy(ctx context.Context, dir, client, keyset, op string) (*admin.RunningPolicy, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return admin.AskPolicy(ctx, dir, client, keyset, op)
 }
 
 func testRunningPolicy(c *cobra.Command, dir, client, keyset, op string) (denied, source string, err error) {
-	live, err := askPolicy(c, dir, client, keyset, op)
+	live, err := askPolicy(c.Context(), dir, client, keyset, op)
 	return live.Denied, "the running node", err
 }
 
@@ -89,7 +89,7 @@ func testPolicyFile(c *cobra.Command, dir, client, keyset, op string) (denied, s
 	if denied, err = policy.Try(cluster, rights, client, keyset, op); err != nil {
 		return "", "", err
 	}
-	switch live, err := askPolicy(c, dir, client, keyset, op); {
+	switch live, err := askPolicy(c.Context(), dir, client, keyset, op); {
 	case errors.Is(err, admin.ErrNotRunning):
 		fmt.Fprintln(cli.Notes(c), "note: no running node was reached; only the file was tested")
 	case err != nil:

@@ -12,5 +12,3 @@ import (
 func waitServing(ctx context.Context, w io.Writer, dir string, want *admin.KeysetInfo) (*admin.KeysetInfo, error) {
 	return operator.NewStatusCache(dir).WaitServing(ctx, w, want)
 }
-
-func withMissing(k *admin.KeysetInfo) string { return operator.WithMissing(k) }
