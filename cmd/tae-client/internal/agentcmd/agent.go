@@ -271,35 +271,13 @@ func (f *agentFlags) forwarder(ctx context.Context, listeners []agent.Listener) 
 func (f *agentFlags) reloadCredentials(ctx context.Context, a *agent.Agent) error {
 	f.reloading.Lock()
 	defer f.reloading.Unlock()
-	return errors.Join(f.reloadToken(a), f.reloadTLS(a), f.reloadVault(ctx, a))
-}
-
-func (f *agentFlags) reloadVault(ctx context.Context, a *agent.Agent) error {
-	vault, err := f.forwarder(ctx, nil) // the address cannot have changed
-	if err == nil {
-		a.SetVault(vault)
+	var errs []error
+	for _, c := range f.credentials(ctx, a, agent.LoadToken) {
+		use, err := c.read()
+		if err == nil {
+			use()
+		}
+		errs = append(errs, err)
 	}
-	return err
-}
-
-func (f *agentFlags) reloadToken(a *agent.Agent) error {
-	if f.token == "" {
-		return nil
-	}
-	token, err := agent.LoadToken(f.token)
-	if err == nil {
-		a.SetToken(token)
-	}
-	return err
-}
-
-func (f *agentFlags) reloadTLS(a *agent.Agent) error {
-	if f.tlsCert == "" {
-		return nil
-	}
-	config, err := agent.LoadTLS(f.tlsCert, f.tlsKey)
-	if err == nil {
-		a.SetTLS(config)
-	}
-	return err
+	return errors.Join(errs...)
 }

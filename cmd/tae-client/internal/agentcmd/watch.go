@@ -34,10 +34,10 @@ type credential struct {
 }
 
 // credentials returns those that the flags name.
-func (f *agentFlags) credentials(ctx context.Context, user credentialUser) (list []credential) {
+func (f *agentFlags) credentials(ctx context.Context, user credentialUser, loadToken func(string) (secret.Bytes, error)) (list []credential) {
 	if f.token != "" {
 		list = append(list, credential{"token", []string{f.token}, func() (func(), error) {
-			token, err := agent.ReadToken(f.token) // a new one would race the tool that replaces the file
+			token, err := loadToken(f.token)
 			return func() { user.SetToken(token) }, err
 		}})
 	}
@@ -49,7 +49,7 @@ func (f *agentFlags) credentials(ctx context.Context, user credentialUser) (list
 	}
 	if f.vault.TokenFile != "" {
 		list = append(list, credential{"vault", f.vault.Files(), func() (func(), error) {
-			vault, err := f.forwarder(ctx, nil)
+			vault, err := f.forwarder(ctx, nil) // the address cannot have changed
 			return func() { user.SetVault(vault) }, err
 		}})
 	}
@@ -59,7 +59,7 @@ func (f *agentFlags) credentials(ctx context.Context, user credentialUser) (list
 // watch loads each credential whenever its files change, in the background until ctx ends.
 func (f *agentFlags) watch(ctx context.Context, user credentialUser, metrics *clientmetrics.Metrics) {
 	setInvalid := metrics.WatchFiles()
-	for _, c := range f.credentials(ctx, user) {
+	for _, c := range f.credentials(ctx, user, agent.ReadToken) { // a new token would race the tool that replaces the file
 		setInvalid(c.name, false)
 		load := func(s filewatch.Snapshot) error {
 			err := f.load(c, s)
