@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/protocol"
 )
 
@@ -70,16 +69,6 @@ func MustSeal(t *testing.T, k *client.Keyset) []byte {
 		t.Fatal(err)
 	}
 	return object
-}
-
-func SealRing(t *testing.T, k *client.Keyset, mode string, m []byte) []byte {
-	t.Helper()
-	return rotatetest.EncryptPipe(t, k, mode, m, nil)
-}
-
-func OpenRing(t *testing.T, k *client.Keyset, object []byte) ([]byte, error) {
-	t.Helper()
-	return rotatetest.Decrypt(t, k, object, nil)
 }
 
 // Opens reports whether an object opens for a client that has not asked before.

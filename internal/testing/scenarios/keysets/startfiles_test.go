@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/taetest"
 )
@@ -118,10 +119,10 @@ func TestLostLedgerGrantsNothing(t *testing.T) {
 	for _, remove := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := scenarios.NewCluster(t, 2, 2, taetest.WithModes("sealed", "lattice"))
-			object := scenarios.SealRing(t, c.Client("app").Keyset("default"), "lattice", []byte("m"))
+			object := rotatetest.EncryptPipe(t, c.Client("app").Keyset("default"), "lattice", []byte("m"), nil)
 			expect := func(when string, decrypts bool) {
 				t.Helper()
-				if _, err := scenarios.OpenRing(t, c.Client("app").Keyset("default"), object); (err == nil) != decrypts {
+				if _, err := rotatetest.Decrypt(t, c.Client("app").Keyset("default"), object, nil); (err == nil) != decrypts {
 					t.Fatalf("removed %v, %s: %v", remove, when, err)
 				}
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -131,9 +132,9 @@ func TestReplaceCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := scenarios.NewCluster(t, 4, 2, taetest.WithMembers(1, 2, 3), taetest.WithMinThreshold(2), taetest.WithModes("sealed", "lattice"))
 		k := c.Client("app").Keyset("default")
-		object := scenarios.SealRing(t, k, "lattice", []byte("m"))
+		object := rotatetest.EncryptPipe(t, k, "lattice", []byte("m"), nil)
 		for range 12 {
-			if _, err := scenarios.OpenRing(t, k, object); err != nil {
+			if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -144,7 +145,7 @@ func TestReplaceCounts(t *testing.T) {
 		if err != nil || len(counts) < 5+89 {
 			t.Errorf("%d bytes of counts at the newcomer: %v", len(counts), err)
 		}
-		if m, err := scenarios.OpenRing(t, k, object); err != nil || string(m) != "m" {
+		if m, err := rotatetest.Decrypt(t, k, object, nil); err != nil || string(m) != "m" {
 			t.Error(err)
 		}
 	})

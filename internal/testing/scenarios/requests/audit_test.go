@@ -10,6 +10,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/testing/clusterstate"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -72,10 +73,10 @@ func TestAuditFindsObjectAcrossRotations(t *testing.T) {
 				}
 				c := scenarios.NewCluster(t, 2, 2, taetest.WithAudit(dir), option, taetest.WithClient("app", taetest.Rights{Encrypt: true, Decrypt: true, Rotate: true}))
 				k := c.Client("app").Keyset("default")
-				store, read := &client.MemoryStore{}, scenarios.SealRing(t, k, mode, []byte("a"))
+				store, read := &client.MemoryStore{}, rotatetest.EncryptPipe(t, k, mode, []byte("a"), nil)
 				store.Put("read", read)
-				store.Put("unread", scenarios.SealRing(t, k, mode, []byte("b")))
-				if _, err := scenarios.OpenRing(t, k, read); err != nil {
+				store.Put("unread", rotatetest.EncryptPipe(t, k, mode, []byte("b"), nil))
+				if _, err := rotatetest.Decrypt(t, k, read, nil); err != nil {
 					t.Fatal(err)
 				}
 				for range 2 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/clusterstate"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
@@ -28,14 +29,14 @@ func TestLayered3Era(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := scenarios.NewCluster(t, 3, 2, withLayered3(layers), taetest.WithClient("app", taetest.Rights{Encrypt: true, Decrypt: true, Rotate: true}))
 		k, store, plain := c.Client("app").Keyset("default"), &client.MemoryStore{}, bytes.Repeat([]byte("layer"), 20000)
-		store.Put("f", scenarios.SealRing(t, k, "layered", plain))
+		store.Put("f", rotatetest.EncryptPipe(t, k, "layered", plain, nil))
 		rotates := func(o client.RotateOptions) (ok bool) {
 			before := bytes.Clone(store.Get("f"))
 			for r, err := range k.Rotate(t.Context(), store, o) {
 				ok = err == nil && r.Err == nil
 			}
 			after := store.Get("f")
-			if got, err := scenarios.OpenRing(t, k, after); err != nil || !bytes.Equal(got, plain) || len(after) != len(before) {
+			if got, err := rotatetest.Decrypt(t, k, after, nil); err != nil || !bytes.Equal(got, plain) || len(after) != len(before) {
 				t.Fatalf("%d bytes became %d: %v", len(before), len(after), err)
 			}
 			return ok && !bytes.HasSuffix(after, before[len(before)-32:])

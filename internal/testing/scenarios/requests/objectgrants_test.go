@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/policy"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -101,7 +102,7 @@ func (w *grantWorld) seal(k *client.Keyset) (object []byte) {
 	case "datakey":
 		object, err = k.WrappedDataKey(w.t.Context(), 32, nil)
 	case "pipe":
-		object = scenarios.SealRing(w.t, k, w.mode, []byte("m"))
+		object = rotatetest.EncryptPipe(w.t, k, w.mode, []byte("m"), nil)
 	case "file":
 		var f *os.File
 		f, err = os.Create(filepath.Join(w.t.TempDir(), "object"))

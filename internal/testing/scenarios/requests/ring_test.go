@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -24,12 +25,12 @@ func TestRingEpochs(t *testing.T) {
 		_, each := protocol.DecryptionLimits(3, 3)
 		s := &client.MemoryStore{}
 		for _, mode := range []string{"lattice", "recrypt"} {
-			s.Put(mode, scenarios.SealRing(t, app, mode, []byte("m "+mode)))
+			s.Put(mode, rotatetest.EncryptPipe(t, app, mode, []byte("m "+mode), nil))
 		}
 		check := func(when string) {
 			t.Helper()
 			for _, mode := range []string{"lattice", "recrypt"} {
-				if m, err := scenarios.OpenRing(t, app, s.Get(mode)); err != nil || string(m) != "m "+mode {
+				if m, err := rotatetest.Decrypt(t, app, s.Get(mode), nil); err != nil || string(m) != "m "+mode {
 					t.Errorf("%s, %s: %v", when, mode, err)
 				}
 			}
@@ -62,18 +63,18 @@ func TestRingEpochs(t *testing.T) {
 				}
 			}
 		}
-		if _, err := scenarios.OpenRing(t, c.Client("mover").Keyset("default"), s.Get("recrypt")); !errors.Is(err, client.ErrDenied) {
+		if _, err := rotatetest.Decrypt(t, c.Client("mover").Keyset("default"), s.Get("recrypt"), nil); !errors.Is(err, client.ErrDenied) {
 			t.Errorf("the right to rotate decrypts: %v", err)
 		}
 		if testing.Short() {
 			return // decryptions of lattice objects are slow
 		}
 		for ; used < each; used++ {
-			if _, err := scenarios.OpenRing(t, app, s.Get("lattice")); err != nil {
+			if _, err := rotatetest.Decrypt(t, app, s.Get("lattice"), nil); err != nil {
 				t.Fatalf("decryption %d of %d: %v", used+1, each, err)
 			}
 		}
-		if _, err := scenarios.OpenRing(t, app, s.Get("lattice")); !errors.Is(err, client.ErrSpent) {
+		if _, err := rotatetest.Decrypt(t, app, s.Get("lattice"), nil); !errors.Is(err, client.ErrSpent) {
 			t.Errorf("after %d: %v", each, err)
 		}
 	})
@@ -84,9 +85,9 @@ func TestRingRepairCounts(t *testing.T) {
 	t.Parallel()
 	c := scenarios.NewCluster(t, 3, 2, taetest.WithModes("sealed", "lattice"))
 	k := c.Client("app").Keyset("default")
-	object := scenarios.SealRing(t, k, "lattice", []byte("m"))
+	object := rotatetest.EncryptPipe(t, k, "lattice", []byte("m"), nil)
 	for range 12 {
-		if _, err := scenarios.OpenRing(t, k, object); err != nil {
+		if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,7 +108,7 @@ func TestRingRepairCounts(t *testing.T) {
 	if err != nil || len(after) < 5+89 || (len(after)-5)%89 != 0 { // a line for each member with a higher count
 		t.Errorf("%d bytes of counts after the repair: %v", len(after), err)
 	}
-	if m, err := scenarios.OpenRing(t, k, object); err != nil || string(m) != "m" {
+	if m, err := rotatetest.Decrypt(t, k, object, nil); err != nil || string(m) != "m" {
 		t.Error(err)
 	}
 }
@@ -117,10 +118,10 @@ func TestRingRepairCounts(t *testing.T) {
 func TestRingRestoredCounts(t *testing.T) {
 	c := scenarios.NewCluster(t, 3, 2, taetest.WithModes("sealed", "lattice"))
 	k := c.Client("app").Keyset("default")
-	object := scenarios.SealRing(t, k, "lattice", []byte("m"))
+	object := rotatetest.EncryptPipe(t, k, "lattice", []byte("m"), nil)
 	old := c.StoppedCopy(3)
 	for range 12 {
-		if _, err := scenarios.OpenRing(t, k, object); err != nil {
+		if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
