@@ -10,5 +10,5 @@ func (c *Cluster) StartSpare(ctx context.Context) error {
 	if err := c.StartNode(i); err != nil {
 		return err
 	}
-	return c.await(ctx, i)
+	return c.AwaitNode(ctx, i)
 }

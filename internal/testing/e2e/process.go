@@ -32,12 +32,8 @@ func CPUTime(t testing.TB, nodeDir string) time.Duration {
 // PeakMemory reads a process's largest resident memory so far, in KiB. What wait
 // reports instead would include this process's memory at the time of the fork.
 func PeakMemory(pid int) (kib int64) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
-	if _, rest, ok := strings.Cut(string(b), "VmHWM:"); ok {
-		fmt.Sscan(rest, &kib)
-	}
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // 0 without it
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	fmt.Sscan(rest, &kib)
 	return kib
 }

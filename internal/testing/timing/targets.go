@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/rand"
 	"math/big"
+	"slices"
 
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 
@@ -213,9 +214,7 @@ func evaluate() (func(int), error) {
 			// The node divides by Delta; what it works with is what counts here.
 			value.Mul(value, params.Delta())
 			b := value.FillBytes(make([]byte, 32))
-			for j := range 16 { // little endian
-				b[j], b[31-j] = b[31-j], b[j]
-			}
+			slices.Reverse(b) // little endian
 			s, err := dprf.NewDDHShare(params, 1, secret.New(b))
 			if err != nil {
 				return nil, err

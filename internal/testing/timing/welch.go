@@ -43,13 +43,8 @@ func worst(x times) (t float64) {
 	return t
 }
 
-func below(list []float64, limit float64) (out []float64) {
-	for _, v := range list {
-		if v <= limit {
-			out = append(out, v)
-		}
-	}
-	return out
+func below(list []float64, limit float64) []float64 {
+	return slices.DeleteFunc(slices.Clone(list), func(v float64) bool { return v > limit })
 }
 
 // welch is the statistic of Welch's t-test: positive when the first class takes longer.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,11 +14,10 @@ import (
 	"github.com/tae/tae/cmd/tae-client/internal/output"
 	"github.com/tae/tae/cmd/tae-client/internal/rotatecmd"
 	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 )
-
-const migrateProgressEvery = 10 * time.Second
 
 func MigrateCommand(g *app.Global) *cobra.Command {
 	c := cli.Group(&cobra.Command{Use: "migrate", Short: "Convert the ciphertexts of another system"})
@@ -109,10 +107,9 @@ func (f *migrateFlags) run(c *cobra.Command, g *app.Global, args []string) (err 
 	f.cfg.To = cl.Keyset(g.Keyset)
 	f.cfg.Failed = func(err error) { fmt.Fprintln(c.ErrOrStderr(), err) }
 	f.cfg.Warn = func(text string) { cli.Warnf(c.ErrOrStderr(), "%s", text) }
-	shown := time.Now()
+	due := bulk.Pace()
 	f.cfg.Progress = func(s migrate.Summary) {
-		if time.Since(shown) >= migrateProgressEvery {
-			shown = time.Now()
+		if due() {
 			fmt.Fprintln(cli.Notes(c), "so far:", s)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/base/longwait"
 	"github.com/tae/tae/internal/cli/exit"
 )
@@ -69,10 +70,7 @@ func (p pipeInput) Read(b []byte) (int, error) {
 	n, err := p.in.Read(b)
 	if err == io.EOF {
 		noticeSignals(p.ctx)
-		select {
-		case <-p.ctx.Done():
-		case <-time.After(p.settle):
-		}
+		ctxio.Sleep(p.ctx, p.settle)
 		if err := p.ctx.Err(); err != nil {
 			return n, err
 		}
