@@ -127,7 +127,7 @@ for clients (tae-client --receipts DIR). This detects truncated and rewritten lo
 	return c
 }
 
-var needAuditFiles = argsBetween(1, math.MaxInt, "audit files or their directory")
+var needAuditFiles = cli.ArgsBetween(1, math.MaxInt, "audit files or their directory")
 
 // verifyLogs needs a temporary file only if there may be something to compare.
 func verifyLogs(files []string, names map[int]string, receipts []audit.Receipt, compare bool) (*audit.Report, error) {

@@ -36,15 +36,6 @@ of this node whatever any file says, and other changes are refused.`,
 	return parent
 }
 
-func argsBetween(least, most int, what string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) < least || len(args) > most {
-			return exit.With(exit.Usage, errors.New("give "+what))
-		}
-		return nil
-	}
-}
-
 // objectsShown bounds the object grants that are printed after a change.
 const objectsShown = 8
 
@@ -181,7 +172,7 @@ func clientAddCommand() *cobra.Command {
 		Short:   "Add a client by its descriptor or public key",
 		Long:    "Add a client on a node without an access file. With one, as after \"tae-node setup\", list the\nclient in that file, and run \"tae-node access approve\".",
 		Example: "  tae-node client add billing.pub --grant orders=decrypt --dir /var/lib/tae    # without an access file",
-		Args:    argsBetween(1, 2, "a client's descriptor, or its name and public key"),
+		Args:    cli.ArgsBetween(1, 2, "a client's descriptor, or its name and public key"),
 	}
 	grants := c.Flags().StringArray("grant", nil, "rights on this node, as KEYSET=RIGHT,...; repeatable")
 	grant := lifetimeFlag(c)
@@ -221,7 +212,7 @@ A grant on a wrapped key discloses everything under that key, and expiry does no
 what was read. A rotated object needs a new grant.`,
 		Example: `  tae-node client grant support orders=decrypt:$ID --for 1h --dir /var/lib/tae
   tae-node client grant billing orders=decrypt --for 2h --dir /var/lib/tae    # without an access file`,
-		Args: argsBetween(2, math.MaxInt, "a client and rights, such as: billing orders=encrypt,decrypt"),
+		Args: cli.ArgsBetween(2, math.MaxInt, "a client and rights, such as: billing orders=encrypt,decrypt"),
 	}
 	grant := lifetimeFlag(c)
 	return changeCommand(c, func(a *setup.Access, args []string) (string, error) { return args[0], grant(a, args[0], args[1:]) })
@@ -240,7 +231,7 @@ With an access file, it deletes only object grants, also those of a client that 
 lists. For other rights, edit that file, and run "tae-node access approve".`,
 		Example: `  tae-node client revoke support orders=decrypt:$ID --dir /var/lib/tae
   tae-node client revoke billing orders=decrypt --dir /var/lib/tae    # without an access file`,
-		Args: argsBetween(1, math.MaxInt, "a client"),
+		Args: cli.ArgsBetween(1, math.MaxInt, "a client"),
 	}
 	c.Flags().Bool("ensure", false, "succeed if the client or a right is already gone, and say whether anything changed")
 	var grants []setup.Grant

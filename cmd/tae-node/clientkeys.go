@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/setup"
 )
@@ -33,7 +34,7 @@ Clients take the names of authors from their own cluster file, never from the no
 the output of "tae-node access export --cluster" to those that read this client's volumes and
 columns, including itself.
 For a stolen key, follow the order of docs/incidents.md.`,
-		Args: argsBetween(2, 2, "a client's name, and a descriptor or public key"),
+		Args: cli.ArgsBetween(2, 2, "a client's name, and a descriptor or public key"),
 	}
 	return changeCommand(c, func(a *setup.Access, args []string) (string, error) {
 		if err := a.CheckClient(args[0]); err != nil {

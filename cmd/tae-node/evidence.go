@@ -29,7 +29,7 @@ its archive purged. So first try to mount it, and to recall the epochs that it n
 
 "tae-node keyset usage" prints this command for each member that needs it.`
 	c.Example = "  tae-node keyset forget-store orders backups --dir /var/lib/tae"
-	c.Args = argsBetween(2, 2, "a keyset name or a quoted pattern, and the name of a store")
+	c.Args = cli.ArgsBetween(2, 2, "a keyset name or a quoted pattern, and the name of a store")
 	c.Flags().StringVar(&store.Reporter, "reporter", "", "the client that reported it, if several have a store of this name")
 	one := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -39,7 +39,7 @@ a new epoch first.`,
 		Example: "  tae-node backup open n1-backup --identity n1-backup.key --keyset orders --epoch 3 |\n" +
 			"    ssh n1 tae-node keyset recall --client shop --client rotator --for 7d --dir /var/lib/tae\n" +
 			"  tae-node keyset recall orders --epoch 3 --cancel --dir /var/lib/tae",
-		Args: argsBetween(0, 1, "a keyset name with --cancel, and otherwise none"),
+		Args: cli.ArgsBetween(0, 1, "a keyset name with --cancel, and otherwise none"),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case cancel != (len(args) == 1), !cancel && c.Flags().Changed("epoch"):

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"os"
 	"runtime/debug"
 	"strings"
@@ -20,12 +19,7 @@ func ManCommand() *cobra.Command {
 		Use:    "man DIR",
 		Short:  "Write the manual pages into a directory",
 		Hidden: true,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return exit.With(exit.Usage, errors.New("give a directory for the manual pages"))
-			}
-			return nil
-		},
+		Args:   ArgsBetween(1, 1, "a directory for the manual pages"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

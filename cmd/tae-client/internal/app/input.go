@@ -2,26 +2,19 @@ package app
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/base/longwait"
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 )
 
 // OptionalInput accepts at most one argument, an input file.
-func OptionalInput(_ *cobra.Command, args []string) error {
-	if len(args) > 1 {
-		return exit.With(exit.Usage, errors.New("give at most one input file; without one, standard input is read"))
-	}
-	return nil
-}
+var OptionalInput = cli.ArgsBetween(0, 1, "at most one input file; without one, standard input is read")
 
 // OpenInput opens the input file, or standard input.
 func OpenInput(args []string) (*os.File, error) {

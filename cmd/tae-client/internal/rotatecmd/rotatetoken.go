@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/cmd/tae-client/internal/app"
 	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/protocol"
@@ -76,12 +77,7 @@ func rotateApplyCommand() *cobra.Command {
 that is already rotated is left unchanged, and any other object is refused. So is a damaged
 token, and a file that may be only the first part of an object. The token is secret and is
 removed afterwards. For many objects, use "tae-client token".`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return exit.With(exit.Usage, errors.New("give the token's file and the object's"))
-			}
-			return nil
-		},
+		Args: cli.ArgsBetween(2, 2, "the token's file and the object's"),
 		RunE: func(c *cobra.Command, args []string) error {
 			token, err := readToken(args[0])
 			if err != nil {
