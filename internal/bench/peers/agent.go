@@ -13,18 +13,6 @@ import (
 
 var agentResult = regexp.MustCompile(`(?m)^Benchmark\w+/(\w+)/callers=(\d+)/batch=(\d+)\S*\s+1\s(.*)$`)
 
-func (c *comparison) agent(ctx context.Context) error {
-	return c.againstVault(ctx, "agent", "AgentAgainstVault")
-}
-
-func (c *comparison) agentTAE3(ctx context.Context) error {
-	return c.againstVault(ctx, "tae3 agent", "AgentTAE3")
-}
-
-func (c *comparison) fullChecks(ctx context.Context) error {
-	return c.againstVault(ctx, "2 of 4 with full checks,", "FullChecks")
-}
-
 // againstVault runs a benchmark, which fails if any request is refused.
 func (c *comparison) againstVault(ctx context.Context, subject, benchmark string) error {
 	var out strings.Builder

@@ -57,8 +57,12 @@ func compare(names []string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c := new(comparison)
+	agent := func(subject, benchmark string) func(context.Context) error {
+		return repeated(func(ctx context.Context) error { return c.againstVault(ctx, subject, benchmark) })
+	}
 	sections := map[string]func(context.Context) error{
-		"agent": repeated(c.agent), "full": repeated(c.fullChecks), "agent3": repeated(c.agentTAE3), "streams": c.streams, "files": c.files, "batch": repeated(c.batch),
+		"agent": agent("agent", "AgentAgainstVault"), "full": agent("2 of 4 with full checks,", "FullChecks"), "agent3": agent("tae3 agent", "AgentTAE3"),
+		"streams": c.streams, "files": c.files, "batch": repeated(c.batch),
 		"tae1": repeated(c.tae1), "bytes": c.bytes, "tae3": repeated(c.tae3), "rotation": repeated(c.rotation),
 	}
 	commit, report := "", c.print
