@@ -7,15 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // OrFatal ends the test if err is not nil.
-func OrFatal(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var OrFatal = must.Succeed
 
 // CPUTime returns the processor time that a node has used, in steps of 10 ms. It needs Linux.
 func CPUTime(t testing.TB, nodeDir string) time.Duration {

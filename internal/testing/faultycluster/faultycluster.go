@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/cluster/rights"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/protocol"
 )
 
@@ -85,13 +86,13 @@ func StartNodes(t testing.TB, n int) *Cluster {
 			return c.handle(ctx, node, protocol.Caller{Key: protocol.ClientKey(from.Key)}, req)
 		}
 		host, err := p2p.New(p2p.Config{Key: key, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Clients: []ed25519.PublicKey{app[:]}, Handler: handle})
-		check(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(func() { _ = host.Close() })
 		c.hosts = append(c.hosts, host)
 		file.Members = append(file.Members, config.Member{Index: node, Name: fmt.Sprint("n", node), Key: c.keyset.Load().cert.Members[i], Addrs: host.Addrs()})
 	}
-	check(t, file.Save(filepath.Join(dir, "cluster.yaml")))
-	check(t, config.SaveClientKey(filepath.Join(dir, "key"), appKey))
+	must.Succeed(t, file.Save(filepath.Join(dir, "cluster.yaml")))
+	must.Succeed(t, config.SaveClientKey(filepath.Join(dir, "key"), appKey))
 	c.Configure(t, "")
 	return c
 }
@@ -150,7 +151,7 @@ func unchecked(cert *protocol.Certificate, req []byte) bool {
 
 // Configure writes client.yaml with further settings.
 func (c *Cluster) Configure(t testing.TB, settings string) {
-	check(t, os.WriteFile(c.Config, []byte("version: 1\ncluster: cluster.yaml\nkey_file: key\n"+settings), 0o600))
+	must.Succeed(t, os.WriteFile(c.Config, []byte("version: 1\ncluster: cluster.yaml\nkey_file: key\n"+settings), 0o600))
 }
 
 // describe answers the requests that use no key, or returns nil.
@@ -191,11 +192,4 @@ func capabilities(further ...protocol.Op) []byte {
 func newKey() (config.PublicKey, ed25519.PrivateKey) {
 	public, key, _ := ed25519.GenerateKey(nil) // crypto/rand does not fail
 	return config.PublicKey(public), key
-}
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

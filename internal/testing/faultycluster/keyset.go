@@ -7,6 +7,7 @@ import (
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/protocol"
 )
 
@@ -42,7 +43,7 @@ func (k *keyset) next(t testing.TB, nodeKeys []ed25519.PrivateKey) *keyset {
 	for _, key := range nodeKeys {
 		cert.Signatures = append(cert.Signatures, cert.Sign(key))
 	}
-	check(t, cert.Prepare())
+	must.Succeed(t, cert.Prepare())
 	var keys []secret.Bytes
 	for range cert.Params().Keys() {
 		keys = append(keys, randomKey())
@@ -63,7 +64,7 @@ func (k *keyset) next(t testing.TB, nodeKeys []ed25519.PrivateKey) *keyset {
 // with returns the state of a node that has also these keys, of the new active epoch.
 func (s nodeState) with(t testing.TB, cert *protocol.Certificate, node int, held []secret.Bytes) nodeState {
 	share, err := dprf.NewShare(cert.Layout(), node, held)
-	check(t, err)
+	must.Succeed(t, err)
 	active := &protocol.Epoch{Certificate: cert, Encoded: cert.Append(nil), Share: share, State: protocol.EpochActive}
 	epochs := map[uint16]*protocol.Epoch{cert.Epoch: active}
 	for number, e := range s.epochs {

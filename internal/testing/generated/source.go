@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // inspect visits the syntax of the non-test Go files below a folder that contain marker.
@@ -31,7 +33,5 @@ func inspect(t *testing.T, folder, marker string, visit func(ast.Node)) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 }

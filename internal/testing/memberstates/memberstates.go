@@ -16,6 +16,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/protocol"
 )
 
@@ -210,10 +211,6 @@ func (c Case) AtFirst(t *testing.T) (own *admin.NodeStatus, others []admin.NodeA
 func throughJSON[T any](t *testing.T, from []client.KeysetStatus, to *[]T) {
 	t.Helper()
 	data, err := json.Marshal(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(data, to); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
+	must.Succeed(t, json.Unmarshal(data, to))
 }

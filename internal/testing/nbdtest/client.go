@@ -10,6 +10,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // Commands and their flags.
@@ -61,25 +63,18 @@ func Dial(t testing.TB, socket string, structured bool) *Client {
 	t.Helper()
 	conn, err := net.Dial("unix", socket)
 	c := &Client{Conn: conn, t: t, in: bufio.NewReader(conn), pending: map[uint64]Request{}}
-	c.check(err)
+	must.Succeed(c.t, err)
 	t.Cleanup(func() { conn.Close() })
-	c.check(conn.SetDeadline(time.Now().Add(5 * time.Minute)))
+	must.Succeed(c.t, conn.SetDeadline(time.Now().Add(5*time.Minute)))
 	_, err = io.WriteString(conn, Hello(structured))
-	c.check(err)
+	must.Succeed(c.t, err)
 	replies := 18 + 10 // greeting and export
 	if structured {
 		replies += 20
 	}
 	_, err = c.in.Discard(replies)
-	c.check(err)
+	must.Succeed(c.t, err)
 	return c
-}
-
-func (c *Client) check(err error) {
-	if err != nil {
-		c.t.Helper()
-		c.t.Fatal(err)
-	}
 }
 
 // Send sends a request without waiting for the reply.
@@ -91,7 +86,7 @@ func (c *Client) Send(r Request) {
 		message = append(message, r.Data)
 	}
 	_, err := message.WriteTo(c.Conn)
-	c.check(err)
+	must.Succeed(c.t, err)
 }
 
 // Receive waits until any request is complete, and returns it with the server's error value.

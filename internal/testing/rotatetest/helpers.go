@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/protocol"
 )
 
@@ -66,9 +67,7 @@ func Encrypt(t testing.TB, k *client.Keyset, kind string, data, aad []byte) []by
 	switch kind {
 	case "message":
 		object, err := k.Encrypt(t.Context(), data, aad)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		return object
 	case "pipe":
 		var out bytes.Buffer
@@ -76,23 +75,15 @@ func Encrypt(t testing.TB, k *client.Keyset, kind string, data, aad []byte) []by
 		if _, err := w.Write(data); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.Close(); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, w.Close())
 		return out.Bytes()
 	}
 	f, err := os.Create(filepath.Join(t.TempDir(), "object"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer f.Close()
-	if err := k.EncryptFile(t.Context(), f, bytes.NewReader(data), aad); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, k.EncryptFile(t.Context(), f, bytes.NewReader(data), aad))
 	object, err := os.ReadFile(f.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return object
 }
 
@@ -116,9 +107,7 @@ func Decrypt(t testing.TB, k *client.Keyset, object, aad []byte) ([]byte, error)
 func WithMode(t testing.TB, k *client.Keyset, mode string) *client.Keyset {
 	t.Helper()
 	k, err := k.WithMode(mode)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return k
 }
 
@@ -126,9 +115,7 @@ func WithMode(t testing.TB, k *client.Keyset, mode string) *client.Keyset {
 func HeaderSize(t testing.TB, object []byte) int {
 	t.Helper()
 	size, err := protocol.HeaderSize(object)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return size
 }
 
@@ -150,7 +137,5 @@ func StoreOf(content string) *client.MemoryStore {
 func WriteFile(t testing.TB, object []byte, path ...string) {
 	t.Helper()
 	name := filepath.Join(path...)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, object, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, object, 0o600)))
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // The settings of every server.
@@ -54,7 +56,7 @@ type Server struct {
 
 func connect(t testing.TB, addr string) Server {
 	api, err := minio.NewCore(addr, &minio.Options{Creds: Credentials(), Region: Region, MaxRetries: 30})
-	check(t, err)
+	must.Succeed(t, err)
 	return Server{"http://" + addr, api}
 }
 
@@ -80,11 +82,4 @@ func (s Server) Get(t testing.TB, key string) (data []byte) {
 		t.Errorf("get %q: %v", key, err)
 	}
 	return data
-}
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
@@ -35,10 +36,10 @@ func StartSeaweed(t testing.TB) *Seaweed {
 	t.Helper()
 	s := &Seaweed{dir: t.TempDir(), ports: freePorts(t)}
 	s.Server = connect(t, fmt.Sprint("127.0.0.1:", s.ports["s3.port"]))
-	check(t, os.WriteFile(filepath.Join(s.dir, "s3.json"), []byte(identities), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "s3.json"), []byte(identities), 0o600))
 	t.Cleanup(s.Kill)
 	s.Start(t)
-	check(t, s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}))
+	must.Succeed(t, s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}))
 	return s
 }
 
@@ -47,7 +48,7 @@ func freePorts(t testing.TB) map[string]int {
 	for _, service := range []string{"master", "volume", "filer", "s3"} {
 		for _, flag := range []string{".port", ".port.grpc"} {
 			listener, err := net.Listen("tcp", "127.0.0.1:0")
-			check(t, err)
+			must.Succeed(t, err)
 			defer listener.Close()
 			ports[service+flag] = listener.Addr().(*net.TCPAddr).Port
 		}
@@ -59,7 +60,7 @@ func freePorts(t testing.TB) map[string]int {
 func (s *Seaweed) Start(t testing.TB) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(s.dir, "log"))
-	check(t, err)
+	must.Succeed(t, err)
 	defer log.Close()
 	cmd := exec.Command(testtier.Program(t, "weed"), "-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
 		"-master.telemetry=false", "-master.peers=none", "-master.electionTimeout=1s", "-volume.max=100", "-volume.minFreeSpace=0",
@@ -69,7 +70,7 @@ func (s *Seaweed) Start(t testing.TB) {
 	}
 	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = s.dir, log, endWithParent()
 	cmd.Env = []string{"HOME=" + s.dir, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}
-	check(t, cmd.Start())
+	must.Succeed(t, cmd.Start())
 	s.process = cmd
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if conn, err := net.Dial("tcp", s.API.EndpointURL().Host); err == nil {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // StartSeaweedWithTransit is StartSeaweed with the settings of UseTransit from the first start.
@@ -17,7 +19,7 @@ func StartSeaweedWithTransit(t testing.TB, address, token string) *Seaweed {
 	s.Server = connect(t, fmt.Sprint("127.0.0.1:", s.ports["s3.port"]))
 	t.Cleanup(s.Kill)
 	s.UseTransit(t, address, token)
-	check(t, s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}))
+	must.Succeed(t, s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}))
 	return s
 }
 
@@ -28,6 +30,6 @@ func (s *Seaweed) UseTransit(t testing.TB, address, token string) {
 	config := fmt.Appendf(nil, `%s, "kms": {"default_provider": "transit", "providers": {"transit":
 		{"type": "openbao", "address": %q, "token": %q, "cache_enabled": false}}}}`, strings.TrimSuffix(identities, "}"), address, token)
 	s.Kill()
-	check(t, os.WriteFile(filepath.Join(s.dir, "s3.json"), config, 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "s3.json"), config, 0o600))
 	s.Start(t)
 }

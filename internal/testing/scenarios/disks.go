@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/internal/testing/clusterstate"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/netsim"
 )
 
@@ -19,17 +20,11 @@ import (
 func (c *Cluster) Backup(t testing.TB, i int, identity bool) []byte {
 	t.Helper()
 	sealer, err := store.OpenSealer(c.Disk(i), secret.Copy(clusterstate.Passphrase))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	b, _, err := backup.Collect(sealer, c.Nodes[i].Key, c.Config.Name, c.Config.Members[i-1].Name, identity, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	file, err := b.Seal(secret.Copy([]byte("other")), store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return file
 }
 
@@ -72,9 +67,7 @@ func (c *Cluster) WriteIdentity(t testing.TB, i int) {
 	if err == nil {
 		err = s.Write("node.key", secret.New(c.Nodes[i].Key.Seed()))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 }
 
 // Lose makes a node lose its keyset files.
@@ -86,9 +79,7 @@ func (c *Cluster) Lose(t *testing.T, i int) {
 		t.Fatal(names, err)
 	}
 	for _, name := range names {
-		if err := c.Disk(i).Remove("keysets/" + name); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, c.Disk(i).Remove("keysets/"+name))
 	}
 	c.Start(i)
 	if list := c.Node(i).List(); len(list) != len(names) || list[0].Serving || !strings.Contains(list[0].State, "keyset repair") {
@@ -100,9 +91,7 @@ func (c *Cluster) Lose(t *testing.T, i int) {
 func Files(t *testing.T, c *Cluster, i int) int {
 	t.Helper()
 	names, err := c.Disk(i).List("keysets")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return len(names)
 }
 

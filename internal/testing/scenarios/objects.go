@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/protocol"
 )
 
@@ -13,9 +14,7 @@ import (
 func EpochOfObject(t *testing.T, object []byte) uint16 {
 	t.Helper()
 	h, _, err := protocol.ParseHeader(object)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return h.Epoch
 }
 
@@ -24,9 +23,7 @@ func CheckQuorums(t *testing.T, c *Cluster) {
 	t.Helper()
 	k := c.Client("app").Keyset("default")
 	object, err := k.Encrypt(t.Context(), []byte("m"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	for down := 1; down <= c.N; down++ {
 		c.Stop(down)
 		if got, err := k.Decrypt(t.Context(), object, nil); err != nil || string(got) != "m" {
@@ -65,9 +62,7 @@ func MustOpen(t *testing.T, k *client.Keyset, object []byte, when string) {
 func MustSeal(t *testing.T, k *client.Keyset) []byte {
 	t.Helper()
 	object, err := k.Encrypt(t.Context(), []byte("m"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return object
 }
 

@@ -4,6 +4,8 @@ import (
 	"os"
 	"syscall"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // serverAccount makes the server end with the test process. PostgreSQL refuses to run as
@@ -12,7 +14,7 @@ func serverAccount(t testing.TB, dir string) *syscall.SysProcAttr {
 	const nobody = 65534
 	account := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
 	if os.Geteuid() == 0 {
-		check(t, os.Chown(dir, nobody, nobody))
+		must.Succeed(t, os.Chown(dir, nobody, nobody))
 		account.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
 	}
 	return account

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // Postgres is a PostgreSQL server on loopback with default settings. The superuser
@@ -21,7 +23,7 @@ func StartPostgres(t testing.TB) *Postgres {
 	t.Helper()
 	s := newServer(t, "postgres://postgres@%s/%s?sslmode=disable", "postgres", syscall.SIGQUIT)
 	s.initialize(t, "initdb", "-D", "data", "--username=postgres", "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync")
-	check(t, os.WriteFile(filepath.Join(s.dir, "data", "pg_hba.conf"), []byte(hostAccess), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "data", "pg_hba.conf"), []byte(hostAccess), 0o600))
 	host, port, _ := net.SplitHostPort(s.Addr)
 	s.args = []string{"postgres", "-D", "data", "-h", host, "-p", port, "-k", ""}
 	s.Start(t)
@@ -56,10 +58,10 @@ server_reset_query_always = 1
 func (p *Postgres) StartPgBouncer(t testing.TB, database string) string {
 	t.Helper()
 	direct, err := url.Parse(database)
-	check(t, err)
+	must.Succeed(t, err)
 	s := newServer(t, p.format, direct.Path[1:], syscall.SIGKILL)
 	_, port, _ := net.SplitHostPort(s.Addr)
-	check(t, os.WriteFile(filepath.Join(s.dir, "pgbouncer.ini"), fmt.Appendf(nil, pgBouncerConfig, direct.Path[1:], direct.Port(), port), 0o644))
+	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "pgbouncer.ini"), fmt.Appendf(nil, pgBouncerConfig, direct.Path[1:], direct.Port(), port), 0o644))
 	s.args = []string{"pgbouncer", "pgbouncer.ini"}
 	s.Start(t)
 	return s.URL

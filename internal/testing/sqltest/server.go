@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/sql/sqlopen"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
@@ -33,7 +34,7 @@ type Server struct {
 func newServer(t testing.TB, format, database string, crash syscall.Signal) *Server {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "tae-database-") // another account could not enter t.TempDir
-	check(t, err)
+	must.Succeed(t, err)
 	s := &Server{format: format, dir: dir, crash: crash}
 	t.Cleanup(func() {
 		s.Stop()
@@ -41,10 +42,10 @@ func newServer(t testing.TB, format, database string, crash syscall.Signal) *Ser
 	})
 	s.account = serverAccount(t, dir)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
+	must.Succeed(t, err)
 	s.Addr = listener.Addr().String()
 	s.URL = fmt.Sprintf(format, s.Addr, database)
-	check(t, listener.Close())
+	must.Succeed(t, listener.Close())
 	return s
 }
 
@@ -65,11 +66,11 @@ func (s *Server) initialize(t testing.TB, args ...string) {
 func (s *Server) Start(t testing.TB) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(s.dir, "log"))
-	check(t, err)
+	must.Succeed(t, err)
 	defer log.Close()
 	process, exited := s.command(t, s.args), make(chan struct{})
 	process.Stderr = log
-	check(t, process.Start())
+	must.Succeed(t, process.Start())
 	s.process, s.exited = process, exited
 	go func() {
 		process.Wait()

@@ -13,13 +13,14 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/tae/tae/internal/sql/sqlopen"
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // SQLite creates an empty database and returns its URL.
 func SQLite(t testing.TB) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "test.db")
-	check(t, os.WriteFile(path, nil, 0o600))
+	must.Succeed(t, os.WriteFile(path, nil, 0o600))
 	return "sqlite:" + path
 }
 
@@ -27,7 +28,7 @@ func SQLite(t testing.TB) string {
 func Open(t testing.TB, url string) *sql.DB {
 	t.Helper()
 	db, err := sqlopen.Open(t.Context(), url)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { db.Close() })
 	return db
 }
@@ -38,7 +39,7 @@ var numbered = regexp.MustCompile(`\$[1-9]`)
 // text is split at each semicolon that ends a line.
 func Exec(t testing.TB, db *sql.DB, statements string, args ...any) {
 	t.Helper()
-	check(t, Try(db, statements, args...))
+	must.Succeed(t, Try(db, statements, args...))
 }
 
 // Try is Exec for statements that may fail, and for other goroutines than the test's.
@@ -74,11 +75,4 @@ func Value[T any](t testing.TB, db *sql.DB, query string, args ...any) (value T)
 		t.Fatalf("%s: %v", query, err)
 	}
 	return value
-}
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing/iotest"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // A Factory returns a new store that holds only these items, which are ASCII text, under
@@ -53,9 +54,7 @@ type suite struct {
 
 func (s suite) list(t *testing.T, after string) (names []string) {
 	t.Helper()
-	if err := s.store.List(t.Context(), after, func(name string) bool { names = append(names, name); return true }); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, s.store.List(t.Context(), after, func(name string) bool { names = append(names, name); return true }))
 	return names
 }
 
@@ -63,9 +62,7 @@ func (s suite) list(t *testing.T, after string) (names []string) {
 func (s suite) expect(t *testing.T, i int, want string) string {
 	t.Helper()
 	r, version, err := s.store.Open(t.Context(), s.names[i])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || string(got) != want {
 		t.Errorf("%s holds %q, %v; want %q", s.names[i], got, err, want)
@@ -109,13 +106,9 @@ func (s suite) testCanceledListing(t *testing.T) {
 
 func (s suite) testReplacement(t *testing.T) {
 	old, version, err := s.store.Open(t.Context(), s.names[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer old.Close()
-	if err := s.replace(t, 0, version, io.MultiReader(strings.NewReader("new "), old)); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, s.replace(t, 0, version, io.MultiReader(strings.NewReader("new "), old)))
 	if err := s.replace(t, 0, version, strings.NewReader("stale")); !errors.Is(err, client.ErrChanged) {
 		t.Errorf("a write with a stale version: %v, want ErrChanged", err)
 	}
@@ -149,9 +142,7 @@ func (s suite) testBatch(t *testing.T) {
 		t.Fatalf("scanned %d entries: %v", len(entries), err)
 	}
 	// Only the case changes, which a collation may ignore.
-	if err := s.replace(t, changed, entries[changed-first].Version, strings.NewReader("ITEM 3")); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, s.replace(t, changed, entries[changed-first].Version, strings.NewReader("ITEM 3")))
 	errs := store.ReplaceBatch(t.Context(), entries)
 	if len(errs) != len(entries) {
 		t.Fatalf("%d results for %d entries", len(errs), len(entries))

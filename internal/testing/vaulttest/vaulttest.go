@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
@@ -46,9 +47,7 @@ func StartStoppable(t testing.TB) (s Server, stop func()) {
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	ports, release, err := devcluster.FreePorts(2) // Vault also listens on the next port
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	t.Cleanup(release)
 	return fmt.Sprint("127.0.0.1:", ports[0])
 }
@@ -64,15 +63,11 @@ func (s Server) Env(t testing.TB) []string {
 func (s Server) Launch(t testing.TB, ready string, args ...string) (stop func()) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "vault.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer log.Close()
 	cmd := exec.Command(testtier.Program(t, "vault"), append([]string{"server"}, args...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = s.Env(t), log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, cmd.Start())
 	stop = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
 	t.Cleanup(stop)
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
@@ -90,9 +85,7 @@ func (s Server) Launch(t testing.TB, ready string, args ...string) (stop func())
 func (s Server) Do(t testing.TB, method, path, body string, header map[string]string) (int, []byte) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, s.URL+"/v1/"+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	req.Header.Set("X-Vault-Token", s.Token)
 	for name, value := range header {
 		if req.Header.Set(name, value); value == "" {
@@ -100,14 +93,10 @@ func (s Server) Do(t testing.TB, method, path, body string, header map[string]st
 		}
 	}
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer resp.Body.Close()
 	response, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return resp.StatusCode, response
 }
 
