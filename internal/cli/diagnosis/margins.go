@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"slices"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -17,11 +18,12 @@ func Approvers(nodes []string, keysets []admin.KeysetInfo) []string {
 }
 
 // Rejected returns the keysets that clients reject under the cluster file's minimum threshold, and the highest
-// minimum under which they accept them. No cluster file can admit a threshold of 1.
+// minimum under which they accept them. No cluster file can admit a threshold of 1. Keys that this node does not serve
+// are no reason to lower the minimum, since they may come from a backup that precedes a reshare.
 func Rejected(keysets []admin.KeysetInfo, nodes, minimum int) (names []string, needed int) {
 	needed = minimum
 	for _, k := range keysets {
-		if k.N < nodes && k.T < minimum && k.T > 1 && !k.Leftover {
+		if k.N < nodes && k.T < minimum && k.T > 1 && !k.Leftover && k.Kind != keystate.NotServed {
 			names, needed = append(names, k.Name), min(needed, k.T)
 		}
 	}

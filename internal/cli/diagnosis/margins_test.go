@@ -20,8 +20,8 @@ func TestRejected(t *testing.T) {
 			t.Errorf("%+v: got %q and %d", c, names, needed)
 		}
 	}
-	if names, needed := Rejected([]admin.KeysetInfo{{T: 2, N: 3, Leftover: true}}, 5, 3); len(names) > 0 || needed != 3 {
-		t.Errorf("a leftover keyset: got %q and %d", names, needed)
+	if names, needed := Rejected([]admin.KeysetInfo{{T: 2, N: 3, Leftover: true}, {T: 2, N: 3, Kind: keystate.NotServed}}, 5, 3); len(names) > 0 || needed != 3 {
+		t.Errorf("a leftover and an outdated keyset: got %q and %d", names, needed)
 	}
 }
 
