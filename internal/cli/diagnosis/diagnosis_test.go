@@ -26,6 +26,16 @@ func TestMemberStates(t *testing.T) {
 	})
 }
 
+func TestOneDeleterWithdrawsLeftoverKeyset(t *testing.T) {
+	deleter := admin.NodeAnswer{Name: "n2", Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: keystate.Deleted}}}
+	for _, leftover := range []bool{false, true} {
+		k := admin.KeysetInfo{ID: "01", Epoch: 1, N: 3, T: 2, Members: []string{"n1", "n2", "n3"}, Kind: keystate.NotServed, Leftover: leftover}
+		if got := diagnose([]admin.KeysetInfo{k}, []admin.NodeAnswer{deleter}).WithdrawnBy("01"); (got != nil) != leftover {
+			t.Errorf("leftover %v: got %q", leftover, got)
+		}
+	}
+}
+
 func TestCompareEpochs(t *testing.T) {
 	peer := func(name string, epoch, attempt uint16, kind keystate.State) admin.NodeAnswer {
 		return admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "01", Epoch: epoch, Attempt: attempt, Kind: kind}}}
