@@ -16,10 +16,11 @@ func TestOrdersToRepeat(t *testing.T) {
 		{Name: "a", Epoch: 3, Kind: keystate.Retired, Destruction: &admin.Destruction{State: admin.DestructionPending}},
 		{Name: "a", Epoch: 4, Kind: keystate.Active},
 		{Name: "b", Epoch: 1, Kind: keystate.Active, Disabled: true},
-		{Name: "c", Epoch: 1, Kind: keystate.Active, Disabled: true, Deletion: wait},
+		{Name: "c", Epoch: 1, Kind: keystate.Closed, Disabled: true, Destruction: &admin.Destruction{State: admin.DestructionHeld}},
+		{Name: "c", Epoch: 2, Kind: keystate.Active, Disabled: true, Deletion: wait},
 	})
 	want := []string{"keyset destroy a --epoch 1 --after 30d", "keyset destroy a --epoch 2 --cancel", "keyset close a --epoch 2",
-		"keyset disable b", "keyset delete c --after 30d"}
+		"keyset disable b", "keyset close c --epoch 1", "keyset delete c --after 30d"}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
