@@ -28,7 +28,7 @@ func missedDeletions(own []admin.KeysetInfo, others []admin.NodeAnswer) map[stri
 // deletions, and needs none, since this node's operator has ordered its deletion too.
 func EndsByDeletion(k admin.KeysetExposure, deleted map[string]admin.KeysetInfo) bool {
 	own := deleted[k.Name]
-	return own.Deletion != nil && (k.Stage == admin.StageNoNewEpoch || own.Leftover)
+	return own.Deletion != nil && k.Stage == admin.StageNoNewEpoch || own.Leftover && own.Deletion.Proceeds()
 }
 
 // OwnKeysets returns the keysets whose keys the node has or has lost, without the deleted ones.

@@ -23,13 +23,17 @@ func TestMemberStates(t *testing.T) {
 }
 
 func TestEndsByDeletion(t *testing.T) {
-	deleted := map[string]admin.KeysetInfo{"ordered": {Deletion: new(admin.Destruction)}, "missed": {}}
+	deleted := map[string]admin.KeysetInfo{"ordered": {Deletion: new(admin.Destruction)}, "missed": {},
+		"leftover": {Leftover: true, Deletion: &admin.Destruction{State: admin.DestructionScheduled}},
+		"held":     {Leftover: true, Deletion: &admin.Destruction{State: admin.DestructionHeld}}}
 	for _, c := range []struct {
 		keyset admin.KeysetExposure
 		want   bool
 	}{
 		{admin.KeysetExposure{Name: "ordered", Stage: admin.StageNoNewEpoch}, true},
 		{admin.KeysetExposure{Name: "ordered", Stage: admin.StageHeld}, false},
+		{admin.KeysetExposure{Name: "leftover", Stage: admin.StageHeld}, true},
+		{admin.KeysetExposure{Name: "held", Stage: admin.StageHeld}, false},
 		{admin.KeysetExposure{Name: "missed", Stage: admin.StageNoNewEpoch}, false},
 		{admin.KeysetExposure{Name: "live", Stage: admin.StageNoNewEpoch}, false},
 	} {
