@@ -214,7 +214,7 @@ func (l *life) suspensions() error {
 func (l *life) lackingDeletions() error {
 	return l.everyMember(append(l.in(awaitsDeletion), l.gone()...), func(word string, epochs []admin.KeysetInfo) error {
 		scheduled := slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Deletion != nil })
-		completed := l.keysets[word].state == erased && serving.IsDeleted(statesOf(epochs))
+		completed := l.keysets[word].state == erased && l.keysets[word].isDeleted(epochs)
 		if !scheduled && !completed {
 			return errors.New("lacks a deletion")
 		}
@@ -228,16 +228,22 @@ func (l *life) unfinishedDeletions() error {
 	if len(words) == 0 || !l.complete() {
 		return nil
 	}
-	err := l.everyMember(words, func(_ string, epochs []admin.KeysetInfo) error {
-		if !serving.IsDeleted(statesOf(epochs)) {
+	err := l.everyMember(words, func(word string, epochs []admin.KeysetInfo) error {
+		if !l.keysets[word].isDeleted(epochs) {
 			return errors.New("has not completed a deletion")
 		}
 		return nil
 	})
-	if err != nil {
+	words = slices.DeleteFunc(words, func(word string) bool { return l.keysets[word].nameless })
+	if err != nil || len(words) == 0 {
 		return err
 	}
 	return l.confirmErasure(words...).err
+}
+
+// isDeleted judges a member's entries for the keyset.
+func (k *keyset) isDeleted(epochs []admin.KeysetInfo) bool {
+	return serving.IsDeleted(statesOf(epochs)) || k.nameless && len(epochs) == 0
 }
 
 // heldDeletions finds those that would not end after their wait, which no life outlasts.
