@@ -10,6 +10,19 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
+// The members' statements are for their last certificate, which a backup from before a refresh lacks.
+func TestDeletedKeysetThatNobodyConfirms(t *testing.T) {
+	for leftover, want := range map[bool]string{false: "delete k --now", true: "delete k --after 7d"} {
+		r := &Report{site: Site{MinWait: 7 * 24 * time.Hour}}
+		own := []admin.KeysetInfo{{ID: "01", Name: "k", Epoch: 1, N: 3, T: 2, Members: []string{"n1", "n2", "n3"}, Leftover: leftover,
+			Kind: keystate.NotServed, State: keystate.NotServed.Because(admin.Unconfirmed)}}
+		r.missedDeletions(r.compare(own, peersWith(keystate.Deleted, keystate.Deleted)), nil)
+		if got := printed(t, r); !strings.Contains(got, want) {
+			t.Errorf("leftover %v: got %q, want %q", leftover, got, want)
+		}
+	}
+}
+
 func TestLeftoverKeyset(t *testing.T) {
 	running := &admin.Destruction{State: admin.DestructionScheduled, Due: time.Now(), Following: true}
 	for name, c := range map[string]struct {

@@ -36,6 +36,7 @@ var givenLives = map[string]string{
 	"weeks of a deletion":                       "install:orders:following replace:n4:hasty minority:t1 erase:t2:30d stop:n2 pass start:n2 elapse:t2:operators",
 	"weeks of a destruction":                    "install:orders:following disable:t2 yearly enable:t2 restore:n2:fresh elapse:epochs:operators replace:n1:stolen",
 	"weeks without a deleter":                   "install:orders:tae3:following erase:t1:30d backup:n2 elapse:t1:operators restore:n2:older replace:n1:stolen elapse:t1:follower",
+	"restore from before a refresh":             "install:tenants:tae3:following dissent:t1:one:erase backup:n2 refresh elapse:t1:operators restore:n2:older",
 	"eviction beside a suspended tenant":        "install:orders:tae3 disable:t2 replace:n2:stolen enable:t2",
 	"restore from before an erasure":            "install:orders signup:t3 erase:t1:30d backup:n3 cancel:t1 erase:t1:2s erase:t2:2s restore:n3:older",
 	"restore from before an eviction":           "install:orders create:orders2 backup:n2 replace:n4:stolen restore:n2:older",
@@ -61,6 +62,7 @@ var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
+	"restore from before a refresh",
 }
 
 func TestLife(t *testing.T) {
