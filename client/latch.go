@@ -23,6 +23,14 @@ func (l *latch) stop(cleanUp func() error) error {
 	return cleanUp()
 }
 
+// enter begins a call. It may overtake the end of an earlier one, to which stop has left cleanUp.
+func (l *latch) enter(cleanUp func() error) {
+	l.busy.Lock()
+	if l.stopped.Load() {
+		_ = cleanUp()
+	}
+}
+
 // leave ends a call, which has locked busy.
 func (l *latch) leave(cleanUp func() error) {
 	l.busy.Unlock()

@@ -204,6 +204,20 @@ func TestReaderAsBodyOfRefusedRequest(t *testing.T) {
 	}
 }
 
+func TestReadOvertakesCleanup(t *testing.T) {
+	k := newDirect(t, protocol.SuiteTAE1, 3, 2).withFormat(1)
+	r, err := k.DecryptReader(t.Context(), bytes.NewReader(sealed(t, k, "file", plaintextOf(100), nil)), nil)
+	if err == nil {
+		err = client.CloseDuringCall(r)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err := r.Read(make([]byte, 1)); n != 0 || err != client.ErrClosed {
+		t.Errorf("got %d bytes and %v after Close", n, err)
+	}
+}
+
 func TestCloseWipesAfterTheCall(t *testing.T) {
 	k := newDirect(t, protocol.SuiteTAE1, 3, 2).withFormat(1)
 	g := &turnstile{ReadSeeker: bytes.NewReader(sealed(t, k, "pipe", plaintextOf(200_000), nil))}
