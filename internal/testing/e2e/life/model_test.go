@@ -102,7 +102,7 @@ type keyset struct {
 	// forgotten is set if a member was restored without the keyset, and too few show it as deleted for
 	// it to take over the name. That postpones the follower's wait until doctor offers --now.
 	forgotten bool
-	// nameless is set if it has lost a member, and the threshold has risen, during a follower's wait. Too few
+	// nameless is set if the threshold has risen during a follower's wait. If a member leaves, too few
 	// nodes may then show it as deleted for the newer ones to take over the name.
 	nameless bool
 	// backedUp are the members whose older backup has its keys.
@@ -345,7 +345,7 @@ func (m *model) reshare() {
 		if k.tae3 {
 			k.members = slices.Clone(m.nodes)
 		}
-		k.nameless = k.nameless || m.threshold > before && k.exposed && len(k.lagging) > 0
+		k.nameless = k.nameless || m.threshold > before && len(k.lagging) > 0
 	}
 	m.outdateBackups()
 }
