@@ -50,6 +50,16 @@ func TestLeftoverKeyset(t *testing.T) {
 	}
 }
 
+func TestPeerThatHasNotBegunToFollow(t *testing.T) {
+	for orders, want := range map[int]string{0: "fail  keyset k: at n4", 2: "warn  keyset k: n4 has not begun", 3: "fail  keyset k: at n4"} {
+		r := Report{site: Site{Orders: orders}}
+		r.holdings(peersWith(keystate.Deleted, keystate.Deleted, keystate.NotServed))
+		if got := printed(t, &r); !strings.HasPrefix(got, want) {
+			t.Errorf("order_approvals %d: got %q, want %q", orders, got, want)
+		}
+	}
+}
+
 func TestDeletionThatLacksOrders(t *testing.T) {
 	r := testSite.newReport()
 	d := &admin.Destruction{State: admin.DestructionOverdue, Unordered: []string{"n3"}, WaitSeconds: (720 * time.Hour).Seconds()}
