@@ -253,6 +253,21 @@ func (l *life) repeatOrders(word, node string) error {
 	return l.giveOrder(word, node)
 }
 
+var staysHeld = regexp.MustCompile(`^keyset tenant-(\w+): epochs? [\d, ]+ stays? held`)
+
+// onlyDisputesHold reports whether a command has failed only for epochs that a cancellation has held, and
+// that now end with their keyset's deletion.
+func (m *model) onlyDisputesHold(j *job) bool {
+	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
+	for line := range strings.SplitSeq(failed, "\n") {
+		match := staysHeld.FindStringSubmatch(line)
+		if match == nil || !slices.Contains(m.in(awaitsDeletion), match[1]) || !m.keysets[match[1]].disputed {
+			return false
+		}
+	}
+	return true
+}
+
 func (l *life) cancel(args []string) {
 	l.require(commandsWork, l.erase(args[0], l.present(args[0]), "--cancel"))
 }
@@ -345,7 +360,9 @@ func (l *life) newEpochs(pattern string) {
 
 // destroy schedules destructions, and waits for the end of the short ones. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
-	skipped := func(j *job) bool { return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 || l.failure(j) == nil }
+	skipped := func(j *job) bool {
+		return j.exitCode == exit.Partial && (len(l.in(disabled)) > 0 || l.onlyDisputesHold(j)) || l.failure(j) == nil
+	}
 	l.await(commandsWork, func() error { return failures(slices.DeleteFunc(l.together(nodes, command), skipped)) })
 	l.await(commandsWork, func() error {
 		return l.everyEpoch(nodes, func(_ string, k admin.KeysetInfo) error {

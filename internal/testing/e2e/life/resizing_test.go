@@ -37,6 +37,7 @@ func (l *life) setApprovals(nodes []string) {
 		l.stopNode(node)
 		l.startNodes(node)
 		l.await(commandsWork, func() error { return probe(l.ops[node]) })
+		l.resumeWaits(node)
 	}
 	l.monitor.close(nodeIsDown, signUpClient)
 }

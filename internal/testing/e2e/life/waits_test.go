@@ -191,6 +191,24 @@ func (l *life) repeatDestructions(node string) {
 	}
 }
 
+// resumeWaits schedules again what a restart has held on a restored node that has a leftover keyset. Nobody can
+// confirm that keyset, so the directory still counts as restored.
+func (l *life) resumeWaits(node string) {
+	keepsLeftover := func(word string) bool {
+		return l.keysets[word].restored && slices.Contains(l.keysets[word].lagging, node)
+	}
+	if !slices.ContainsFunc(l.leftover(), keepsLeftover) {
+		return
+	}
+	l.acknowledge(node)
+	l.require(commandsWork, l.everyEpoch([]string{node}, func(_ string, k admin.KeysetInfo) error {
+		if d := k.Deletion; d != nil && d.State == admin.DestructionHeld {
+			return l.try(node, d.Command+" --dir node").err
+		}
+		return nil
+	}))
+}
+
 type epochs []epoch
 
 // keptEpochs returns the retired epochs that are open on all of some nodes that have them.
