@@ -23,12 +23,19 @@ type Diagnosis struct {
 
 	names    map[string]map[string]bool // the keysets of each other node that has responded
 	complete map[string]bool            // by node; see isComplete
+	terms    map[string]Terms           // by keyset name; see StatedTerms
 }
+
+// Terms are a keyset's number of members and its threshold.
+type Terms struct{ N, T int }
+
+// StatedTerms returns the highest that any other node states for a keyset. This node's own may precede a reshare.
+func (d Diagnosis) StatedTerms(name string) Terms { return d.terms[name] }
 
 // New reads the statuses. auditFails says that this node cannot write its audit log, and so serves nothing.
 func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diagnosis {
 	d := Diagnosis{own: own.Keysets, self: serving.Report{Node: own.Node},
-		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}}
+		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}, terms: map[string]Terms{}}
 	for _, k := range own.Keysets {
 		if admin.Held(k) && k.Epoch >= d.newest[k.ID].Epoch {
 			d.newest[k.ID] = k
@@ -45,6 +52,7 @@ func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diag
 		names := map[string]bool{}
 		for _, k := range n.Keysets {
 			names[k.Name] = true
+			d.terms[k.Name] = Terms{max(d.terms[k.Name].N, k.N), max(d.terms[k.Name].T, k.T)}
 		}
 		if n.Error == "" {
 			d.names[n.Name] = names

@@ -8,17 +8,26 @@ import (
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/lifecycle"
 )
 
 // The members' statements are for their last certificate, which a backup from before a refresh lacks.
 func TestDeletedKeysetThatNobodyConfirms(t *testing.T) {
-	for leftover, want := range map[bool]string{false: "delete k --now", true: "delete k --after 7d"} {
+	for name, c := range map[string]struct {
+		leftover  bool
+		threshold int // now; the backup has 2
+		want      string
+	}{
+		"refreshed":          {false, 2, "delete k --now"},
+		"leftover":           {true, 2, "delete k --after 7d"},
+		"a higher threshold": {false, 3, "delete k --after 7d"},
+	} {
 		r := &Report{site: Site{MinWait: 7 * 24 * time.Hour}}
-		own := []admin.KeysetInfo{{ID: "01", Name: "k", Epoch: 1, N: 3, T: 2, Members: []string{"n1", "n2", "n3"}, Leftover: leftover,
+		own := []admin.KeysetInfo{{ID: "01", Name: "k", Epoch: 1, N: 3, T: 2, Members: []string{"n1", "n2", "n3"}, Leftover: c.leftover,
 			Kind: keystate.NotServed, State: keystate.NotServed.Because(admin.Unconfirmed)}}
-		r.missedDeletions(r.compare(own, peersWith(keystate.Deleted, keystate.Deleted)), nil)
-		if got := printed(t, r); !strings.Contains(got, want) {
-			t.Errorf("leftover %v: got %q, want %q", leftover, got, want)
+		r.missedDeletions(r.compare(own, statingTerms(5, c.threshold, keystate.Deleted, keystate.Deleted)), nil)
+		if got := printed(t, r); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -50,12 +59,33 @@ func TestLeftoverKeyset(t *testing.T) {
 	}
 }
 
+// statingTerms has the peers state a keyset's size and threshold.
+func statingTerms(n, t int, states ...keystate.State) []admin.NodeAnswer {
+	peers := peersWith(states...)
+	for _, p := range peers {
+		k := &p.Keysets[0]
+		k.N, k.T, k.State = n, t, k.Kind.Because("of the test")
+	}
+	return peers
+}
+
 func TestPeerThatHasNotBegunToFollow(t *testing.T) {
-	for orders, want := range map[int]string{0: "fail  keyset k: at n4", 2: "warn  keyset k: n4 has not begun", 3: "fail  keyset k: at n4"} {
-		r := Report{site: Site{Orders: orders}}
-		r.holdings(peersWith(keystate.Deleted, keystate.Deleted, keystate.NotServed))
-		if got := printed(t, &r); !strings.HasPrefix(got, want) {
-			t.Errorf("order_approvals %d: got %q, want %q", orders, got, want)
+	for name, c := range map[string]struct {
+		orders lifecycle.OrderApprovals
+		n      int
+		peer   keystate.State
+		want   string
+	}{
+		"will follow":         {2, 3, keystate.NotServed, "warn  keyset k: n4 has not begun"},
+		"without the setting": {0, 3, keystate.NotServed, "fail  keyset k: at n4"},
+		"two of four":         {2, 4, keystate.NotServed, "fail  keyset k: at n4"},
+		"damaged":             {2, 3, keystate.Damaged, "fail  keyset k: at n4"},
+	} {
+		r, peers := Report{site: Site{Orders: c.orders}}, statingTerms(c.n, 2, keystate.Deleted, keystate.Deleted, c.peer)
+		r.compare(nil, peers)
+		r.holdings(peers)
+		if got := printed(t, &r); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }

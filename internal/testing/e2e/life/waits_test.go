@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -202,7 +203,7 @@ func (l *life) resumeWaits(node string) {
 	}
 	l.acknowledge(node)
 	l.require(commandsWork, l.everyEpoch([]string{node}, func(_ string, k admin.KeysetInfo) error {
-		if d := k.Deletion; d != nil && d.State == admin.DestructionHeld {
+		if d := k.Deletion; d != nil && d.State == admin.DestructionHeld && strings.Contains(d.Reason, "directory was restored") {
 			return l.try(node, d.Command+" --dir node").err
 		}
 		return nil
