@@ -112,6 +112,7 @@ func (l *life) shrink(args []string) {
 	l.monitor.close(nodeIsDown, signUpClient)
 	if l.resized.threshold {
 		l.setApprovals(l.nodes)
+		l.approve()
 	}
 	l.run(leaver, "rm -r node passphrase")
 	if l.resized.hadKeys {
