@@ -296,7 +296,7 @@ func (m *model) grow() {
 }
 
 func (m *model) shrink(leaver string) {
-	if leaver == m.added {
+	if leaver == m.added || len(m.leftover()) > 0 { // a leftover keyset gains no members
 		m.strangers = append(m.strangers, leaver)
 	}
 	m.nodes, m.added = without(m.nodes, leaver), ""
