@@ -52,11 +52,14 @@ type Readiness struct {
 // the rest of the cluster together with the failed nodes.
 func (n *Node) readyz(w http.ResponseWriter, r *http.Request) {
 	ready := Readiness{Schema: 1, Reasons: []admin.Problem{}}
-	local, problems := r.URL.Query().Has("local"), n.confirmedProblems
+	local := r.URL.Query().Has("local")
+	var problems []admin.Problem
 	if local {
-		problems = n.Problems
+		problems = n.Problems()
+	} else {
+		problems = n.outage.confirm(n.Problems, n.monitor.askNow)
 	}
-	for _, p := range problems() {
+	for _, p := range problems {
 		if p.Local || !local {
 			ready.Reasons = append(ready.Reasons, p)
 		}

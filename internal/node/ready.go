@@ -56,22 +56,23 @@ type outage struct {
 // recheckPause is the time between two looks at an outage that is not yet confirmed.
 const recheckPause = 200 * time.Millisecond
 
-// confirmedProblems is Problems, but asks the other nodes again before it first reports any, for up to
+// confirm returns what look finds, but asks the other nodes again before it first reports any problem, for
 // serving.CompletionSpread. Their statuses are seconds old, so two nodes that restart in turn seem to be down together,
 // and a keyset that they have just deleted seems lost.
 // An outage that lasts causes no further delay and no further requests.
-func (n *Node) confirmedProblems() []admin.Problem {
-	n.outage.mu.Lock()
-	defer n.outage.mu.Unlock()
-	for deadline := time.Now().Add(serving.CompletionSpread); ; time.Sleep(recheckPause) {
-		problems := n.Problems()
-		suspected := len(problems) > 0
-		if !suspected || n.outage.confirmed || !time.Now().Before(deadline) {
-			n.outage.confirmed = suspected
-			return problems
-		}
-		n.monitor.askNow()
+func (o *outage) confirm(look func() []admin.Problem, askAgain func()) []admin.Problem {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	problems := look()
+	// The time counts from here, because a look can wait seconds for the very ceremonies that cause the problem.
+	deadline := time.Now().Add(serving.CompletionSpread)
+	for len(problems) > 0 && !o.confirmed && time.Now().Before(deadline) {
+		askAgain()
+		time.Sleep(recheckPause)
+		problems = look()
 	}
+	o.confirmed = len(problems) > 0
+	return problems
 }
 
 // keysetProblem returns why an epoch makes this node unready, or nil.
