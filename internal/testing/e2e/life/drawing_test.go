@@ -190,6 +190,21 @@ func TestReusedNameInheritsNothing(t *testing.T) {
 	}
 }
 
+func TestNameIsNotReusedWhileGrantsMayRemain(t *testing.T) {
+	for steps, want := range map[string]bool{
+		"revoke:c1":                            true,
+		"stop:n4 revoke:c1":                    false,
+		"stop:n4 revoke:c1 start:n4":           true,
+		"backup:n4 revoke:c1":                  false,
+		"backup:n4 revoke:c1 restore:n4:older": true,
+	} {
+		m := modelAfter(t, "install:orders client:c1:none grant:c1:t1 "+steps)
+		if got := m.take("client:c1:none"); got != want {
+			t.Errorf("after %s: got %v, want %v", steps, got, want)
+		}
+	}
+}
+
 func TestChoiceOfRemedy(t *testing.T) {
 	m := modelAfter(t, "install:orders signup:t3 disable:t2 erase:t3:2s")
 	offered := func(effects ...admin.Effect) (remedies []admin.Remedy) {

@@ -102,7 +102,7 @@ var procedures = []procedure{
 		},
 		intend: func(m *model, args []string) { m.install(args[0], args[1:]) }},
 	{name: "client", weight: 3, perform: (*life).addClient,
-		options: func(m *model) []string { return cross(without(clientWords(m), clients(m)...), "reads", "none") },
+		options: func(m *model) []string { return cross(freeNames(m), "reads", "none") },
 		sequels: func(m *model) []string { return cross(m.grantees(true), "none") },
 		intend:  func(m *model, args []string) { m.addClient(args[0], args[1] == "reads") }},
 	{name: "revoke", weight: 3, perform: (*life).revoke, options: clients,
@@ -253,6 +253,13 @@ func clientWords(m *model) []string {
 
 func clients(m *model) []string {
 	return slices.DeleteFunc(clientWords(m), func(client string) bool { return m.keyOf(client) == nil })
+}
+
+// freeNames returns those that a new client may get. Object grants follow a name, so one that had any
+// is free only once every node has deleted them, and no older backup can bring them back.
+func freeNames(m *model) []string {
+	mayRemain := m.down != "" || len(m.kept) > 0
+	return without(clientWords(m), append(clients(m), when(mayRemain, m.grantees(true))...)...)
 }
 
 func unused(m *model, words ...string) []string {
