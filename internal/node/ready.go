@@ -93,15 +93,10 @@ func (n *Node) keysetProblem(k keysets.Status) *admin.Problem {
 	return nil
 }
 
-// withdrawn reports whether t other members have disabled or deleted the keyset of which k is the newest
+// withdrawn reports whether enough other members have disabled or deleted the keyset of which k is the newest
 // epoch. One that is down counts with its last status, so that its restart during an erasure is no outage.
-// For a leftover keyset one suffices, since the others may have been replaced, or restored like this node.
 func (n *Node) withdrawn(k keysets.Status) bool {
-	if !k.Newest {
-		return false
-	}
-	members := serving.Of(k.ServingEpoch(), n.monitor.lastHeard(k.Members))
-	return members.Withdrawn(k.T) || k.Leftover && members.Count(serving.Deleted) > 0
+	return k.Newest && serving.Of(k.ServingEpoch(), n.monitor.lastHeard(k.Members)).WithdrawnFrom(k.T, k.Leftover)
 }
 
 // tooFew returns which members are missing for a quorum.

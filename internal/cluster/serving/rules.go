@@ -18,6 +18,12 @@ func (list Members) Withdrawn(t int) bool {
 	return list.Count(Disabled)+list.Count(Deleted) >= max(t, 1)
 }
 
+// WithdrawnFrom is Withdrawn for a node that still has keys of the keyset. If those are leftover, one deletion
+// suffices, since the other members may have been replaced, or restored like that node.
+func (list Members) WithdrawnFrom(t int, leftover bool) bool {
+	return list.Withdrawn(t) || leftover && list.Deleted(1)
+}
+
 // Stopped reports whether so many of n members have done so that no quorum remains. They may all be faulty.
 func (list Members) Stopped(n, t int) bool { return list.Withdrawn(n - t + 1) }
 
