@@ -16,7 +16,8 @@ func TestOrdersToRepeat(t *testing.T) {
 		{Name: "a", Epoch: 3, Kind: keystate.Retired, Destruction: &admin.Destruction{State: admin.DestructionPending}},
 		{Name: "a", Epoch: 4, Kind: keystate.Active},
 		{Name: "b", Epoch: 1, Kind: keystate.NotServed, Destruction: wait},
-		{Name: "b", Epoch: 2, Kind: keystate.Active, Disabled: true},
+		{Name: "b", Epoch: 2, Kind: keystate.Superseded, Destruction: wait},
+		{Name: "b", Epoch: 3, Kind: keystate.Active, Disabled: true},
 		{Name: "c", Epoch: 1, Kind: keystate.Closed, Disabled: true, Destruction: &admin.Destruction{State: admin.DestructionHeld}},
 		{Name: "c", Epoch: 2, Kind: keystate.Active, Disabled: true, Deletion: wait},
 	})

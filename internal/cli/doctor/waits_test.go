@@ -123,9 +123,9 @@ func TestGameRemedyBeginsDestruction(t *testing.T) {
 func TestNewcomerRepeatsNoOrderForLeftoverKeys(t *testing.T) {
 	wait := &admin.Destruction{State: admin.DestructionScheduled, WaitSeconds: 60}
 	got := ordersToRepeat([]admin.KeysetInfo{
-		{Name: "deleted", Epoch: 1, Leftover: true, Deletion: wait},
-		{Name: "k", Epoch: 1, Leftover: true, Destruction: wait},
-		{Name: "k", Epoch: 2, Destruction: wait},
+		{Name: "deleted", Epoch: 1, Kind: keystate.Active, Leftover: true, Deletion: wait},
+		{Name: "k", Epoch: 1, Kind: keystate.Closed, Leftover: true, Destruction: wait},
+		{Name: "k", Epoch: 2, Kind: keystate.Closed, Destruction: wait},
 	})
 	if len(got) != 1 || !strings.HasPrefix(got[0], "keyset destroy k --epoch 2 ") {
 		t.Errorf("got %q, want only the order for epoch 2", got)
