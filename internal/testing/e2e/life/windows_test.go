@@ -21,6 +21,7 @@ const (
 	nodeIsDown     window = "a node is down"
 	nodeIsReplaced window = "a node is being replaced"
 	termsDiffer    window = "the nodes have different cluster files or terms"
+	refusalLingers window = "a client waits to dial a node that has refused it"
 	firstKeyset    window = "a node gets its first keyset"
 	backupIsOld    window = "a node learns what its older backup lacks"
 )
@@ -35,6 +36,7 @@ var windows = map[window]struct {
 	nodeIsDown:     {signUpsSucceed, "", "tenants.md", "## While a node restarts"},
 	nodeIsReplaced: {signUpsSucceed, "", "spec/tenants.md", "## Creation"},
 	termsDiffer:    {signUpsSucceed, "", "spec/tenants.md", "## Creation"},
+	refusalLingers: {signUpsSucceed, "refused the connection", "spec/tenants.md", "## Creation"},
 	firstKeyset:    {nodesStayReady, "clients and rights", "spec/access.md", "## Rules"},
 	backupIsOld:    {nodesStayReady, "tae-node keyset repair", "recovery.md", "## One node is lost"},
 }
@@ -52,13 +54,20 @@ type monitor struct {
 type opening struct {
 	window  window
 	machine string    // whose calls may fail
-	closed  time.Time // zero while it lasts
+	closed  time.Time // zero while its end is unknown
 }
 
 func (m *monitor) open(w window, machine string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.openings = append(m.openings, &opening{window: w, machine: machine})
+}
+
+// openFor opens a window that closes by itself.
+func (m *monitor) openFor(w window, machine string, d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.openings = append(m.openings, &opening{window: w, machine: machine, closed: time.Now().Add(d)})
 }
 
 func (m *monitor) close(w window, machine string) {
