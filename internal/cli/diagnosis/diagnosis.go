@@ -29,7 +29,7 @@ type Diagnosis struct {
 // Terms are a keyset's number of members and its threshold.
 type Terms struct{ N, T int }
 
-// StatedTerms returns the highest that any other node states for a keyset. This node's own may precede a reshare.
+// StatedTerms returns the highest that any other node states for a keyset's last epoch. This node's own may precede a reshare.
 func (d Diagnosis) StatedTerms(name string) Terms { return d.terms[name] }
 
 // New reads the statuses. auditFails says that this node cannot write its audit log, and so serves nothing.
@@ -52,7 +52,9 @@ func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diag
 		names := map[string]bool{}
 		for _, k := range n.Keysets {
 			names[k.Name] = true
-			d.terms[k.Name] = Terms{max(d.terms[k.Name].N, k.N), max(d.terms[k.Name].T, k.T)}
+		}
+		for name, k := range lastCertified(n) {
+			d.terms[name] = Terms{max(d.terms[name].N, k.N), max(d.terms[name].T, k.T)}
 		}
 		if n.Error == "" {
 			d.names[n.Name] = names
@@ -61,6 +63,19 @@ func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diag
 		d.others = append(d.others, reportOf(n, d.newest))
 	}
 	return d
+}
+
+// lastCertified returns, by keyset name, the last sharing of which a node has or had keys. Earlier ones keep
+// their terms after a reshare, and a proposal may never complete.
+func lastCertified(n admin.NodeAnswer) map[string]admin.KeysetState {
+	last := map[string]admin.KeysetState{}
+	for _, k := range n.Keysets {
+		certified := k.Kind.Serving() || k.Kind.InUse() || serving.IsDeleted([]keystate.State{k.Kind})
+		if l := last[k.Name]; certified && cmp.Or(cmp.Compare(k.Epoch, l.Epoch), cmp.Compare(k.Attempt, l.Attempt)) >= 0 {
+			last[k.Name] = k
+		}
+	}
+	return last
 }
 
 // reportOf returns a node's entries for package serving. A node of an earlier version does not pass on the

@@ -86,3 +86,25 @@ func TestErasureNeedsTheWordOfTMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestStatedTerms(t *testing.T) {
+	row := func(epoch, attempt uint16, kind keystate.State, n, t int) admin.KeysetState {
+		return admin.KeysetState{ID: "01", Name: "k", Epoch: epoch, Attempt: attempt, Kind: kind, N: n, T: t}
+	}
+	deleted := row(2, 2, keystate.DestroyedHere, 3, 2)
+	for name, c := range map[string]struct {
+		first, second []admin.KeysetState
+		want          Terms
+	}{
+		"an epoch from before a shrink": {[]admin.KeysetState{row(1, 1, keystate.Destroyed, 5, 3), deleted}, nil, Terms{3, 2}},
+		"an earlier sharing":            {[]admin.KeysetState{deleted, row(2, 1, keystate.NotServed, 5, 3)}, nil, Terms{3, 2}},
+		"an aborted reshare":            {[]admin.KeysetState{deleted, row(2, 3, keystate.Aborted, 5, 3)}, nil, Terms{3, 2}},
+		"one node lowers nothing":       {[]admin.KeysetState{row(1, 1, keystate.Active, 5, 3)}, []admin.KeysetState{deleted}, Terms{5, 3}},
+		"only a proposal":               {[]admin.KeysetState{row(1, 1, keystate.Proposed, 5, 3)}, nil, Terms{}},
+	} {
+		d := diagnose(nil, []admin.NodeAnswer{{Name: "n2", Keysets: c.first}, {Name: "n3", Keysets: c.second}})
+		if got := d.StatedTerms("k"); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
