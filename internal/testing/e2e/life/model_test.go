@@ -15,8 +15,7 @@ type model struct {
 	keysets map[string]*keyset // by their word in a step
 	keys    []*key             // of the clients that steps have added, also the revoked ones
 
-	// strangers are the removed nodes that some keyset never had as a member.
-	strangers []string
+	strangers []stranger
 
 	suites    suites
 	following bool // the nodes have order_approvals
@@ -48,6 +47,12 @@ type model struct {
 	retired  retiredEpochs
 	reported bool // a pass has told the nodes of the stores
 	ended    bool
+}
+
+// A stranger is a removed node that a keyset may never have had as a member.
+type stranger struct {
+	node   string
+	keyset string // its name, or empty for any, since the model lacks the tenants that sign up during steps
 }
 
 // retiredEpochs has the long waits for the retired epochs of all keysets.
@@ -296,8 +301,11 @@ func (m *model) grow() {
 }
 
 func (m *model) shrink(leaver string) {
-	if leaver == m.added || len(m.leftover()) > 0 { // a leftover keyset gains no members
-		m.strangers = append(m.strangers, leaver)
+	if leaver == m.added {
+		m.strangers = append(m.strangers, stranger{node: leaver})
+	}
+	for _, word := range m.leftover() { // such a keyset gains no members
+		m.strangers = append(m.strangers, stranger{leaver, nameOf(word)})
 	}
 	m.nodes, m.added = without(m.nodes, leaver), ""
 	delete(m.kept, leaver)

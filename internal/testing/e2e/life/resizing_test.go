@@ -136,7 +136,7 @@ func (l *life) unfinishedSignUp() error {
 	})
 }
 
-var cannotTell = regexp.MustCompile(`^keyset .*: (n\d+): this node has not recorded every change of members; .* it needs no step$`)
+var cannotTell = regexp.MustCompile(`^keyset (.*): (n\d+): this node has not recorded every change of members; .* it needs no step$`)
 
 // failure returns the error of a command, unless the guide announces it: a node that joined a keyset late
 // cannot tell that a removed node never had it.
@@ -146,7 +146,9 @@ func (m *model) failure(j *job) error {
 	}
 	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
 	for line := range strings.SplitSeq(failed, "\n") {
-		if match := cannotTell.FindStringSubmatch(line); match == nil || !slices.Contains(m.strangers, match[1]) {
+		match := cannotTell.FindStringSubmatch(line)
+		announced := func(s stranger) bool { return s.node == match[2] && (s.keyset == "" || s.keyset == match[1]) }
+		if match == nil || !slices.ContainsFunc(m.strangers, announced) {
 			return j.err
 		}
 	}
