@@ -98,6 +98,7 @@ func (l *life) check() {
 		l.monitor.close(nodeIsDown, signUpClient)
 		for _, node := range l.holders() {
 			l.monitor.close(firstKeyset, node)
+			l.monitor.close(orderIsLost, node)
 		}
 	}
 }

@@ -24,6 +24,7 @@ const (
 	refusalLingers window = "a client waits to dial a node that has refused it"
 	firstKeyset    window = "a node gets its first keyset"
 	backupIsOld    window = "a node learns what its older backup lacks"
+	orderIsLost    window = "a restore has left too few members that show a keyset as disabled"
 )
 
 // windows has every exception to the invariants of running programs. There is none for reads and
@@ -39,6 +40,7 @@ var windows = map[window]struct {
 	refusalLingers: {signUpsSucceed, "refused the connection", "spec/tenants.md", "## Creation"},
 	firstKeyset:    {nodesStayReady, "clients and rights", "spec/access.md", "## Rules"},
 	backupIsOld:    {nodesStayReady, "tae-node keyset repair", "recovery.md", "## One node is lost"},
+	orderIsLost:    {nodesStayReady, "no quorum", "spec/tenants.md", "## Withdrawn keysets"},
 }
 
 // A monitor judges the calls that run beside the steps. It is safe for concurrent use.
