@@ -122,7 +122,7 @@ func (l *life) shrink(args []string) {
 				l.follow(remedy)
 			}
 		}
-		l.endExposure(leaver)
+		l.endExposure(leaver, l.nodes)
 	}
 	l.finishResizing()
 }
