@@ -44,6 +44,9 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 	if sealer.Changing() {
 		x.Damaged = append(x.Damaged, bulk.Note{Text: sealFile + ": a change of the passphrase was interrupted, and both passphrases work; run `tae-node passphrase change` again"})
 	}
+	// A running node writes a file before its entry, and removes it after that. So a file is missing only if
+	// the index lists it both before and after the files are read.
+	before, _ := LoadIndex(sealer) // RecoverIndex reports an error
 	all, err := LoadKeysets(sealer, key)
 	if err != nil {
 		return nil, err
@@ -64,6 +67,9 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 		delete(listed, s.ID)
 	}
 	for id, entry := range listed {
+		if _, listedBefore := before[id]; !listedBefore {
+			continue
+		}
 		text := fmt.Sprintf("%s: missing; `tae-node keyset repair %s` gets its keys from the other members, or restore it from a backup of this directory", FileOf(id), entry.Name)
 		x.Damaged = append(x.Damaged, bulk.Note{Keyset: entry.Name, Text: text})
 	}
