@@ -56,6 +56,7 @@ type monitor struct {
 type opening struct {
 	window  window
 	machine string    // whose calls may fail
+	about   string    // if set, the error must have this text too
 	closed  time.Time // zero while its end is unknown
 }
 
@@ -63,6 +64,13 @@ func (m *monitor) open(w window, machine string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.openings = append(m.openings, &opening{window: w, machine: machine})
+}
+
+// openAbout opens a window for the errors about one keyset.
+func (m *monitor) openAbout(w window, machine, keyset string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.openings = append(m.openings, &opening{window: w, machine: machine, about: `"keyset ` + keyset + `"`})
 }
 
 // openFor opens a window that closes by itself.
@@ -95,7 +103,8 @@ func (m *monitor) observe(i invariant, machine string, call func() error) (succe
 	allowed := slices.ContainsFunc(m.openings, func(o *opening) bool {
 		w := windows[o.window]
 		overlaps := o.closed.IsZero() || o.closed.After(began)
-		return overlaps && w.suspends == i && o.machine == machine && strings.Contains(err.Error(), w.reason)
+		matches := strings.Contains(err.Error(), w.reason) && strings.Contains(err.Error(), o.about)
+		return overlaps && w.suspends == i && o.machine == machine && matches
 	})
 	m.record(fmt.Sprintf("!! in a window: %v; %v\n", allowed, err))
 	if !allowed && m.broken == nil {
