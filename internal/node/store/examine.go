@@ -1,7 +1,9 @@
 package store
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/tae/tae/internal/base/bulk"
@@ -46,7 +48,8 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 	}
 	// A running node writes a file before its entry, and removes it after that. So a file is missing only if
 	// the index lists it both before and after the files are read.
-	before, _ := LoadIndex(sealer) // RecoverIndex reports an error
+	before, err := LoadIndex(sealer)
+	knowsBefore := err == nil || errors.Is(err, fs.ErrNotExist) // a node without keysets has no index
 	all, err := LoadKeysets(sealer, key)
 	if err != nil {
 		return nil, err
@@ -67,7 +70,7 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 		delete(listed, s.ID)
 	}
 	for id, entry := range listed {
-		if _, listedBefore := before[id]; !listedBefore {
+		if _, listedBefore := before[id]; knowsBefore && !listedBefore {
 			continue
 		}
 		text := fmt.Sprintf("%s: missing; `tae-node keyset repair %s` gets its keys from the other members, or restore it from a backup of this directory", FileOf(id), entry.Name)
