@@ -155,7 +155,11 @@ var procedures = []procedure{
 		options: func(m *model) []string { return when(m.down == "", m.in(awaitsDeletion)) },
 		intend:  func(*model, []string) {}},
 	{name: "minority", weight: 1, upsets: true, perform: (*life).eraseByTooFew,
-		options: func(m *model) []string { return when(m.following && m.down == "", dispensable(m)) },
+		options: func(m *model) []string {
+			// A cancellation that stands would keep the wait from passing, whatever the number of orders.
+			uncancelled := slices.DeleteFunc(dispensable(m), func(word string) bool { return m.keysets[word].cancelled })
+			return when(m.following && m.down == "", uncancelled)
+		},
 		intend: func(m *model, args []string) {
 			m.order(args[0], awaitsDeletion)
 			m.order(args[0], active)
