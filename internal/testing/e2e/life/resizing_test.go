@@ -165,6 +165,7 @@ func (m *model) termsFlags() string {
 
 // reshareAll has one operator propose, and the others accept until that command returns.
 func (l *life) reshareAll(heading, verb, proposer string, terms ...string) *job {
+	l.destroyUnwitnessed()
 	proposal := l.begin(proposer, l.page(resizingPage, heading, verb, append(terms, "--dir", "--json --dir")...))
 	accept := l.page(resizingPage, heading, "keyset accept", append(terms, "--from n1", "--from "+proposer)...)
 	l.await(commandsWork, func() error {

@@ -42,6 +42,7 @@ func (e epoch) command() string {
 type erasure struct {
 	holders []string                      // have its keys
 	waits   map[string]*admin.Destruction // by holder, if it has a wait or a hold
+	erasers []string                      // show an epoch as erased
 	begun   bool                          // some node has erased it
 }
 
@@ -66,6 +67,9 @@ func (l *life) erasures(nodes []string) map[epoch]*erasure {
 		whole, single := of(epoch{k.Name, 0}), of(epoch{k.Name, k.Epoch})
 		whole.begun = whole.begun || k.Deleted || k.Deletion != nil && k.Deletion.Following // the deleters may be replaced or restored
 		single.begun = single.begun || k.Erased()
+		if k.Erased() {
+			single.erasers = append(without(single.erasers, node), node)
+		}
 		if admin.Held(k) || k.Kind == keystate.Superseded {
 			hold(whole, node, k.Deletion)
 			hold(single, node, k.Destruction)
@@ -190,6 +194,25 @@ func (l *life) repeatDestructions(node string) {
 			l.run(node, e.command()+" --after 30d")
 		}
 	}
+}
+
+// destroyUnwitnessed follows what `keyset list` says of a restored node's outdated share, which would block a
+// reshare. Doctor offers no command if fewer than t members have had and destroyed that epoch.
+func (l *life) destroyUnwitnessed() {
+	wait := " --after 2s"
+	if l.longWaits {
+		wait = " --after 7d"
+	}
+	states := l.erasures(l.running())
+	l.require(commandsWork, l.everyEpoch(l.running(), func(node string, k admin.KeysetInfo) error {
+		e := epoch{k.Name, k.Epoch}
+		unordered := k.Destruction == nil && strings.Contains(k.State, "or destroy the epoch if the other members have")
+		if state := states[e]; unordered && state != nil && state.begun && len(state.erasers) < l.threshold {
+			l.Logf("following the advice of keyset list on %s: destroy %v", node, e)
+			return l.try(node, e.command()+wait).err
+		}
+		return nil
+	}))
 }
 
 // resumeWaits schedules again what a restart has held on a restored node that has a leftover keyset. Nobody can
