@@ -39,8 +39,15 @@ func StartSeaweed(t testing.TB) *Seaweed {
 	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "s3.json"), []byte(identities), 0o600))
 	t.Cleanup(s.Kill)
 	s.Start(t)
-	must.Succeed(t, s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}))
+	s.makeBucket(t)
 	return s
+}
+
+// makeBucket accepts a bucket that exists, since the client repeats a request that fails while the server starts.
+func (s *Seaweed) makeBucket(t testing.TB) {
+	if err := s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}); minio.ToErrorResponse(err).Code != minio.BucketAlreadyExists {
+		must.Succeed(t, err)
+	}
 }
 
 func freePorts(t testing.TB) map[string]int {

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
-
 	"github.com/tae/tae/internal/testing/must"
 )
 
@@ -19,7 +17,7 @@ func StartSeaweedWithTransit(t testing.TB, address, token string) *Seaweed {
 	s.Server = connect(t, fmt.Sprint("127.0.0.1:", s.ports["s3.port"]))
 	t.Cleanup(s.Kill)
 	s.UseTransit(t, address, token)
-	must.Succeed(t, s.API.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}))
+	s.makeBucket(t)
 	return s
 }
 
