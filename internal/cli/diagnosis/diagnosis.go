@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
@@ -23,19 +24,16 @@ type Diagnosis struct {
 
 	names    map[string]map[string]bool // the keysets of each other node that has responded
 	complete map[string]bool            // by node; see isComplete
-	terms    map[string]Terms           // by keyset name; see StatedTerms
+	terms    map[string]dprf.Params     // by keyset name; see StatedTerms
 }
 
-// Terms are a keyset's number of members and its threshold.
-type Terms struct{ N, T int }
-
 // StatedTerms returns the highest that any other node states for a keyset's last epoch. This node's own may precede a reshare.
-func (d Diagnosis) StatedTerms(name string) Terms { return d.terms[name] }
+func (d Diagnosis) StatedTerms(name string) dprf.Params { return d.terms[name] }
 
 // New reads the statuses. auditFails says that this node cannot write its audit log, and so serves nothing.
 func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diagnosis {
 	d := Diagnosis{own: own.Keysets, self: serving.Report{Node: own.Node},
-		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}, terms: map[string]Terms{}}
+		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}, terms: map[string]dprf.Params{}}
 	for _, k := range own.Keysets {
 		if admin.Held(k) && k.Epoch >= d.newest[k.ID].Epoch {
 			d.newest[k.ID] = k
@@ -54,7 +52,7 @@ func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diag
 			names[k.Name] = true
 		}
 		for name, k := range lastCertified(n) {
-			d.terms[name] = Terms{max(d.terms[name].N, k.N), max(d.terms[name].T, k.T)}
+			d.terms[name] = dprf.Params{N: max(d.terms[name].N, k.N), T: max(d.terms[name].T, k.T)}
 		}
 		if n.Error == "" {
 			d.names[n.Name] = names

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
@@ -94,13 +95,13 @@ func TestStatedTerms(t *testing.T) {
 	deleted := row(2, 2, keystate.DestroyedHere, 3, 2)
 	for name, c := range map[string]struct {
 		first, second []admin.KeysetState
-		want          Terms
+		want          dprf.Params
 	}{
-		"an epoch from before a shrink": {[]admin.KeysetState{row(1, 1, keystate.Destroyed, 5, 3), deleted}, nil, Terms{3, 2}},
-		"an earlier sharing":            {[]admin.KeysetState{deleted, row(2, 1, keystate.NotServed, 5, 3)}, nil, Terms{3, 2}},
-		"an aborted reshare":            {[]admin.KeysetState{deleted, row(2, 3, keystate.Aborted, 5, 3)}, nil, Terms{3, 2}},
-		"one node lowers nothing":       {[]admin.KeysetState{row(1, 1, keystate.Active, 5, 3)}, []admin.KeysetState{deleted}, Terms{5, 3}},
-		"only a proposal":               {[]admin.KeysetState{row(1, 1, keystate.Proposed, 5, 3)}, nil, Terms{}},
+		"an epoch from before a shrink": {[]admin.KeysetState{row(1, 1, keystate.Destroyed, 5, 3), deleted}, nil, dprf.Params{N: 3, T: 2}},
+		"an earlier sharing":            {[]admin.KeysetState{deleted, row(2, 1, keystate.NotServed, 5, 3)}, nil, dprf.Params{N: 3, T: 2}},
+		"an aborted reshare":            {[]admin.KeysetState{deleted, row(2, 3, keystate.Aborted, 5, 3)}, nil, dprf.Params{N: 3, T: 2}},
+		"one node lowers nothing":       {[]admin.KeysetState{row(1, 1, keystate.Active, 5, 3)}, []admin.KeysetState{deleted}, dprf.Params{N: 5, T: 3}},
+		"only a proposal":               {[]admin.KeysetState{row(1, 1, keystate.Proposed, 5, 3)}, nil, dprf.Params{}},
 	} {
 		d := diagnose(nil, []admin.NodeAnswer{{Name: "n2", Keysets: c.first}, {Name: "n3", Keysets: c.second}})
 		if got := d.StatedTerms("k"); got != c.want {
