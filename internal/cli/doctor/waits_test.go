@@ -78,6 +78,7 @@ func TestPeerThatHasNotBegunToFollow(t *testing.T) {
 	}{
 		"will follow":         {2, 3, keystate.NotServed, "warn  keyset k: n4 has not begun"},
 		"without the setting": {0, 3, keystate.NotServed, "fail  keyset k: at n4"},
+		"a higher setting":    {3, 3, keystate.NotServed, "fail  keyset k: at n4"},
 		"two of four":         {2, 4, keystate.NotServed, "fail  keyset k: at n4"},
 		"damaged":             {2, 3, keystate.Damaged, "fail  keyset k: at n4"},
 	} {
