@@ -258,8 +258,7 @@ var staysHeld = regexp.MustCompile(`^keyset tenant-(\w+): epochs? [\d, ]+ stays?
 // onlyDisputesHold reports whether a command has failed only for epochs that a cancellation has held, and
 // that now end with their keyset's deletion.
 func (m *model) onlyDisputesHold(j *job) bool {
-	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
-	for line := range strings.SplitSeq(failed, "\n") {
+	for _, line := range j.failedKeysets() {
 		match := staysHeld.FindStringSubmatch(line)
 		if match == nil || !slices.Contains(m.in(awaitsDeletion), match[1]) || !m.keysets[match[1]].disputed {
 			return false

@@ -136,6 +136,12 @@ func (l *life) unfinishedSignUp() error {
 	})
 }
 
+// failedKeysets returns the lines with which a command that has exited with 20 reports its failures.
+func (j *job) failedKeysets() []string {
+	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
+	return strings.Split(failed, "\n")
+}
+
 var cannotTell = regexp.MustCompile(`^keyset (.*): (n\d+): this node has not recorded every change of members; .* it needs no step$`)
 
 // failure returns the error of a command, unless the guide announces it: a node that joined a keyset late
@@ -144,8 +150,7 @@ func (m *model) failure(j *job) error {
 	if j.exitCode != exit.Partial {
 		return j.err
 	}
-	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
-	for line := range strings.SplitSeq(failed, "\n") {
+	for _, line := range j.failedKeysets() {
 		match := cannotTell.FindStringSubmatch(line)
 		announced := func(s stranger) bool { return s.node == match[2] && (s.keyset == "" || s.keyset == match[1]) }
 		if match == nil || !slices.ContainsFunc(m.strangers, announced) {

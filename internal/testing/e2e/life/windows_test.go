@@ -60,24 +60,24 @@ type opening struct {
 	closed  time.Time // zero while its end is unknown
 }
 
-func (m *monitor) open(w window, machine string) {
+func (m *monitor) add(o opening) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.openings = append(m.openings, &opening{window: w, machine: machine})
+	m.openings = append(m.openings, &o)
+}
+
+func (m *monitor) open(w window, machine string) {
+	m.add(opening{window: w, machine: machine})
 }
 
 // openAbout opens a window for the errors about one keyset.
 func (m *monitor) openAbout(w window, machine, keyset string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.openings = append(m.openings, &opening{window: w, machine: machine, about: `"keyset ` + keyset + `"`})
+	m.add(opening{window: w, machine: machine, about: `"keyset ` + keyset + `"`})
 }
 
 // openFor opens a window that closes by itself.
 func (m *monitor) openFor(w window, machine string, d time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.openings = append(m.openings, &opening{window: w, machine: machine, closed: time.Now().Add(d)})
+	m.add(opening{window: w, machine: machine, closed: time.Now().Add(d)})
 }
 
 func (m *monitor) close(w window, machine string) {
