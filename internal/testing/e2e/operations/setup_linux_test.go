@@ -207,8 +207,8 @@ func TestSetupRepeats(t *testing.T) {
 	s.expect("n1", " --threshold 3", 4, "access_approvals: found 2, wanted 3")
 	for _, node := range e2e.FourNodes[:3] {
 		s.Start(node, "tae-node run --dir node")
+		s.Await(node, "tae-node keyset list --dir node")
 	}
-	s.killAt("n2", "", "node/access.json")
 	s.expect("n2", " --wait 0s", 10, "waiting for n1 to propose")
 	s.killAt("n1", "", "node/keysets/*")
 	s.Start("n4", "tae-node run --dir node")
