@@ -24,7 +24,8 @@ func (s ObstacleSite) Try(script string) (string, error) {
 	const functions = `all() { for n in 1 2 3; do tae-node keyset "$@" --dir $C/n$n; done; }
 		encrypt() { echo secret | tae-client encrypt --keyset $K -o "$1"; }
 		pass() { tae-client rotate --stores stores.yaml "$@"; }
-		epoch() { tae-node keyset rotate $K --dir $C/n1; }
+		lags() { tae-node keyset list $K --dir $C/$1 | grep -q 'waiting for signatures'; }
+		epoch() { tae-node keyset rotate $K --dir $C/n1; while lags n2 || lags n3; do sleep 0.05; done; }
 		`
 	cmd := exec.CommandContext(s.Context(), "sh", "-ec", functions+script)
 	cmd.Dir = s.Dir

@@ -137,6 +137,9 @@ func (f *followers) expectSuccess(after string) {
 		f.FailNow()
 	}
 	for _, tenant := range []int{f.tenants - 1, f.tenants} { // they would have to change members too
+		for node := range f.Nodes { // a sign-up does not wait for the last member
+			f.AwaitKeysets(node, 1, func(k admin.KeysetInfo) bool { return k.Name == fmt.Sprint("tenant-", tenant) && k.Serving })
+		}
 		f.Everywhere(fmt.Sprintf("tae-node keyset delete tenant-%d --now --yes", tenant), "")
 	}
 }
