@@ -50,7 +50,7 @@ func reaches(t *testing.T, h *Host) func() bool {
 func TestLookupOutlastsDial(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, echo, nil)
-	const dial = time.Second
+	const dial = 3 * time.Second // it also bounds the real handshake
 	cl := start(t, Config{Key: c.clients[0], Nodes: c.byName(freeAddr(t)), DialTimeout: dial, lookUp: func(ctx context.Context, q query) record {
 		time.Sleep(dial * 3 / 2)
 		return serverOf("127.0.0.1")(ctx, q)
