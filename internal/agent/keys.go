@@ -10,11 +10,10 @@ import (
 	"slices"
 	"strconv"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/cluster/serving"
+	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
 )
 
@@ -185,16 +184,10 @@ func (a *Agent) certifiedKeysets(ctx context.Context) ([]string, error) {
 	reported = slices.AppendSeq(reported, maps.Keys(a.cfg.Keys))
 	slices.Sort(reported)
 	reported = slices.Compact(reported)
-	faults := make([]error, len(reported))
-	var group errgroup.Group
-	group.SetLimit(lookupsInFlight)
-	for i, name := range reported {
-		group.Go(func() error {
-			_, _, faults[i] = a.keyset(ctx, name)
-			return nil
-		})
-	}
-	_ = group.Wait()
+	faults := fanout.Errors(len(reported), lookupsInFlight, func(i int) error {
+		_, _, err := a.keyset(ctx, reported[i])
+		return err
+	})
 	var keys []string
 	for i, name := range reported {
 		if err := faults[i]; err == nil {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -58,19 +56,4 @@ func (all Summaries) within(keysets map[string]inner.Listed) (kept Summaries) {
 		}
 	}
 	return kept
-}
-
-// forEach calls f concurrently for each index, and returns the errors in that order.
-func forEach(count int, f func(i int) error) []error {
-	errs := make([]error, count)
-	var group errgroup.Group
-	group.SetLimit(keysetsAtOnce)
-	for i := range count {
-		group.Go(func() error {
-			errs[i] = f(i)
-			return nil
-		})
-	}
-	_ = group.Wait()
-	return errs
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/sdk/fanout"
 )
 
 // A Review is what the members remember against a summary of CheckNoneLeft.
@@ -21,7 +22,7 @@ type Review struct {
 // unless it is waived. The members record nothing.
 func (all Summaries) Review(ctx context.Context, c *client.Client, waived []string) []Review {
 	reviews := make([]Review, len(all))
-	forEach(len(all), func(i int) error {
+	fanout.Errors(len(all), keysetsAtOnce, func(i int) error {
 		reviews[i].Objections, reviews[i].Warnings = all[i].review(ctx, c, waived)
 		return nil
 	})

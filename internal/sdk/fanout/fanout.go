@@ -33,13 +33,9 @@ func Each(ctx context.Context, count int, limit time.Duration, ask func(ctx cont
 		}
 	}
 	var group sync.WaitGroup
-	slots := make(chan struct{}, Width)
+	slots := make(Limiter, Width)
 	for i := range count {
-		slots <- struct{}{}
-		group.Go(func() {
-			call(i)
-			<-slots
-		})
+		slots.Start(&group, func() { call(i) })
 	}
 	group.Wait()
 }
