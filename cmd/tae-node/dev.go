@@ -61,8 +61,11 @@ unless it has one.`,
 
 func runDev(ctx context.Context, out io.Writer, o devcluster.Options, withConsole bool) error {
 	cluster, err := devcluster.Start(ctx, o)
+	if errors.Is(err, devcluster.ErrUsage) {
+		return exit.With(exit.Usage, err)
+	}
 	if err != nil {
-		return devError(err)
+		return err
 	}
 	defer cluster.Stop()
 	fmt.Fprintln(out, cluster.ClientConfig())
@@ -78,13 +81,6 @@ func runDev(ctx context.Context, out io.Writer, o devcluster.Options, withConsol
 	}
 	<-ctx.Done()
 	return nil
-}
-
-func devError(err error) error {
-	if errors.Is(err, devcluster.ErrUsage) {
-		return exit.With(exit.Usage, err)
-	}
-	return err
 }
 
 // makeDefault makes the keyset "default" if it does not exist, and waits until all nodes
