@@ -25,19 +25,30 @@ import (
 // denied to this client or that neither a certificate nor t nodes confirm,
 // and adds the state "denied by policy" for single members that deny one.
 // Unless ctx has a deadline, the client's timeout applies to each keyset; after 64 have timed out,
-// the rest fail at once. It is safe for concurrent use.
+// the rest fail at once. It asks once more if the node list has changed, or if a keyset that fails
+// is being created. It is safe for concurrent use.
 func (c *Client) Check(ctx context.Context, names ...string) (nodes []NodeStatus, keysets map[string]error, err error) {
 	return c.check(ctx, inner.StatusScope{}, names)
 }
 
 func (c *Client) check(ctx context.Context, scope inner.StatusScope, names []string) (nodes []NodeStatus, keysets map[string]error, err error) {
-	for again := true; ; again = false {
+	for again, early := true, false; ; again = false {
 		r := c.view.Roster()
-		if nodes, err = c.status(ctx, scope); err != nil {
+		latest, err := c.status(ctx, scope)
+		if err != nil {
 			return nil, nil, err
 		}
-		keysets = c.checkKeysets(ctx, nodes, names)
-		if !again || c.view.Roster() == r {
+		faults := c.checkKeysets(ctx, latest, names)
+		if early && ctx.Err() != nil { // the second round would blame every node
+			return nodes, keysets, nil
+		}
+		nodes, keysets = latest, faults
+		// Members complete a new keyset one after another, so statuses from that moment show no quorum.
+		creating := func(k KeysetStatus) bool {
+			return faults[k.Name] != nil && k.Epoch == 1 && keystate.Parse(k.State).Generating()
+		}
+		early = slices.ContainsFunc(nodes, func(n NodeStatus) bool { return slices.ContainsFunc(n.Keysets, creating) })
+		if !again || c.view.Roster() == r && !early {
 			return nodes, keysets, nil
 		}
 	}

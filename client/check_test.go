@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,4 +39,45 @@ func TestCheckLimitsEachKeysetsTime(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Only n1 reports the keyset as active, until the others have been asked a number of times.
+func TestCheckAsksAgainAboutNewKeyset(t *testing.T) {
+	for _, c := range []struct {
+		state        string
+		lasts, asked int32
+		hang         bool // the second requests, until the deadline
+		want         error
+	}{
+		{state: "waiting for signatures", lasts: 0, asked: 1},
+		{state: "waiting for signatures", lasts: 1, asked: 2},
+		{state: "waiting for signatures", lasts: 9, asked: 2, want: client.ErrQuorum},
+		{state: "waiting for signatures", lasts: 1, asked: 2, hang: true, want: client.ErrQuorum},
+		{state: "damaged", lasts: 1, asked: 1, want: client.ErrQuorum},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			defer time.Sleep(time.Hour)
+			d := newDirect(t, protocol.SuiteTAE1, 3, 2)
+			cert := d.epochs[0][1].Certificate
+			var asked [4]atomic.Int32
+			d.lieOf = func(node int, req, response []byte) []byte {
+				if protocol.RequestOp(req) != protocol.OpStatus {
+					return response
+				}
+				k := protocol.KeysetStatus{ID: cert.Keyset, Name: cert.Name, Suite: cert.Suite, N: 3, T: 2, Epoch: cert.Epoch, Attempt: cert.Attempt, State: "active"}
+				if count := asked[node].Add(1); count <= c.lasts && node != 1 {
+					k.State = c.state
+				} else if count > 1 && c.hang {
+					time.Sleep(2 * time.Minute)
+				}
+				return (&protocol.NodeStatus{Keysets: []protocol.KeysetStatus{k}}).Append(nil)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			nodes, faults, err := d.open().Check(ctx)
+			if fault, checked := faults["default"]; err != nil || nodes[0].Err != nil || !checked || !errors.Is(fault, c.want) || asked[1].Load() != c.asked {
+				t.Errorf("%+v: got %v, %v after %d statuses", c, faults, err, asked[1].Load())
+			}
+		})
+	}
 }
