@@ -12,6 +12,7 @@ import (
 // A Holding says which nodes have a keyset. A node restored from an older backup cannot tell from its
 // own files that it lacks one.
 type Holding struct {
+	ID    string
 	Name  string
 	N     int             // its members, whose names a status lacks; 0 if it is active or disabled nowhere
 	Nodes serving.Members // all of the cluster
@@ -26,9 +27,9 @@ func Holdings(nodes []admin.NodeAnswer, ofClient bool) (list []Holding) {
 		reports = append(reports, reportOf(n, nil))
 		for _, k := range n.Keysets {
 			if k.Kind == keystate.Active || k.Kind == keystate.Disabled && !ofClient {
-				keysets[k.ID] = Holding{Name: k.Name, N: k.N}
+				keysets[k.ID] = Holding{ID: k.ID, Name: k.Name, N: k.N}
 			} else if _, known := keysets[k.ID]; !known {
-				keysets[k.ID] = Holding{Name: k.Name}
+				keysets[k.ID] = Holding{ID: k.ID, Name: k.Name}
 			}
 		}
 	}
@@ -39,6 +40,9 @@ func Holdings(nodes []admin.NodeAnswer, ofClient bool) (list []Holding) {
 	}
 	return list
 }
+
+// Lacked reports whether one of the nodes without the keyset must be a member.
+func (h Holding) Lacked() bool { return h.Nodes.Count(serving.Missing) > max(0, len(h.Nodes)-h.N) }
 
 // Lost reports whether every node is a member, and one of them lacks the keyset.
 func (h Holding) Lost() bool { return h.N == len(h.Nodes) && h.Nodes.Count(serving.Missing) > 0 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cli/margin"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -168,5 +169,21 @@ func TestTenantsHideNoKeysetInJointFindings(t *testing.T) {
 		if got := printed(t, r); !strings.Contains(got, "too few members serve "+want+";") || !strings.Contains(got, want+": clients cannot encrypt") {
 			t.Errorf("got %s, want %q in the findings about the quorum and full checks", got, want)
 		}
+	}
+}
+
+// Keyset a is lost at n2, b is being created, and c is newer than the first statuses.
+func TestDropNewer(t *testing.T) {
+	a, b, c := admin.KeysetState{ID: "a"}, admin.KeysetState{ID: "b"}, admin.KeysetState{ID: "c"}
+	first := diagnosis.Holdings([]admin.NodeAnswer{{Name: "n1", Keysets: []admin.KeysetState{a}}, {Name: "n2", Keysets: []admin.KeysetState{b}}}, false)
+	own := &admin.NodeStatus{Keysets: []admin.KeysetInfo{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
+	for _, status := range []*admin.NodeStatus{own, nil} {
+		others := []admin.NodeAnswer{{Name: "n2", Keysets: []admin.KeysetState{b, c}}}
+		if dropNewer(first, status, others); !slices.Equal(others[0].Keysets, []admin.KeysetState{b}) {
+			t.Errorf("n2 has %v, want b", others[0].Keysets)
+		}
+	}
+	if len(own.Keysets) != 2 || own.Keysets[0].ID != "a" || own.Keysets[1].ID != "b" {
+		t.Errorf("n1 has %v, want a and b", own.Keysets)
 	}
 }
