@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/base/bulk"
@@ -54,6 +55,7 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 	if err != nil {
 		return nil, err
 	}
+	all = slices.DeleteFunc(all, func(f KeysetFile) bool { return errors.Is(f.Err, fs.ErrNotExist) }) // removed meanwhile
 	listed, lost, err := RecoverIndex(sealer, all, time.Now())
 	if lost {
 		err = ErrIndexLost

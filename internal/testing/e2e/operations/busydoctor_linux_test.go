@@ -11,10 +11,9 @@ import (
 )
 
 // A named pipe among the keyset files stops doctor after it has listed them and has asked its node.
-func TestDoctorAcceptsKeysetCreatedMeanwhile(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	s := e2e.NewSite(t)
+// The pipe is then removed, as a node removes an outdated file. Doctor must pass, and print want.
+func expectDoctorDuring(s *e2e.Site, meanwhile func(), want string) {
+	s.Helper()
 	obstacle := s.Path("n1/keysets/" + strings.Repeat("0", 32) + "-1-1.keys")
 	s.Check(syscall.Mkfifo(obstacle, 0o600))
 	doctor := s.Start("tae-node doctor --dir n1")
@@ -24,9 +23,22 @@ func TestDoctorAcceptsKeysetCreatedMeanwhile(t *testing.T) {
 		pipe, err = os.OpenFile(obstacle, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 		return err == nil
 	})
-	s.CreateKeysets(1)
+	meanwhile()
+	s.Check(os.Remove(obstacle))
 	s.Check(pipe.Close())
-	if printed := doctor.Expect(4, "checksum mismatch"); strings.Contains(printed, "missing") {
-		t.Errorf("only the pipe is at fault, but doctor says:\n%s", printed)
-	}
+	doctor.Expect(0, want)
+}
+
+func TestDoctorAcceptsKeysetCreatedMeanwhile(t *testing.T) {
+	testtier.Slow(t)
+	t.Parallel()
+	s := e2e.NewSite(t)
+	expectDoctorDuring(s, func() { s.CreateKeysets(1) }, "are intact")
+}
+
+func TestDoctorAcceptsNodeStoppedMeanwhile(t *testing.T) {
+	testtier.Slow(t)
+	t.Parallel()
+	s := e2e.NewSite(t)
+	expectDoctorDuring(s, func() { s.StopNode("n1", syscall.SIGTERM) }, "the node is not running")
 }
