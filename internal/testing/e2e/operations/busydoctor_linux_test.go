@@ -26,7 +26,9 @@ func expectDoctorDuring(s *e2e.Site, meanwhile func(), want string) {
 	meanwhile()
 	s.Check(os.Remove(obstacle))
 	s.Check(pipe.Close())
-	doctor.Expect(0, want)
+	if printed := doctor.Expect(0, want); strings.Contains(printed, "missing") { // a warning leaves the exit code 0
+		s.Errorf("nothing is missing, but doctor says:\n%s", printed)
+	}
 }
 
 func TestDoctorAcceptsKeysetCreatedMeanwhile(t *testing.T) {
