@@ -55,7 +55,11 @@ func Examine(dir string, passphrase config.Passphrase) (*Examination, error) {
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(f KeysetFile) bool { return errors.Is(f.Err, fs.ErrNotExist) }) // removed meanwhile
+	// A file that was removed meanwhile is not damaged. A dangling link still has its name, and is.
+	all = slices.DeleteFunc(all, func(f KeysetFile) bool {
+		_, err := root.Identity(FileOf(f.ID))
+		return f.Err != nil && errors.Is(err, fs.ErrNotExist)
+	})
 	listed, lost, err := RecoverIndex(sealer, all, time.Now())
 	if lost {
 		err = ErrIndexLost

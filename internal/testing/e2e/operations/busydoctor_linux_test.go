@@ -44,3 +44,14 @@ func TestDoctorAcceptsNodeStoppedMeanwhile(t *testing.T) {
 	s := e2e.NewSite(t)
 	expectDoctorDuring(s, func() { s.StopNode("n1", syscall.SIGTERM) }, "the node is not running")
 }
+
+// A dangling link cannot be read, like a file that was just removed, but its keys may be lost.
+func TestDoctorReportsDanglingLink(t *testing.T) {
+	testtier.Slow(t)
+	t.Parallel()
+	s := e2e.NewSite(t)
+	s.StopNode("n1", syscall.SIGTERM)
+	name := strings.Repeat("0", 32) + "-1-1.keys"
+	s.Check(os.Symlink("elsewhere", s.Path("n1/keysets/"+name)))
+	s.Start("tae-node doctor --dir n1").Expect(4, name)
+}
