@@ -183,10 +183,7 @@ func (c *Cluster) makeClient(name string) (config.PublicKey, error) {
 	if name != ClientName {
 		base, file = name, c.GuestConfig(name)
 	}
-	pub, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return config.PublicKey{}, err
-	}
+	pub, key, _ := ed25519.GenerateKey(nil) // crypto/rand does not fail
 	keyFile := filepath.Join(c.o.Dir, base+".key")
 	if err := os.Remove(keyFile); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return config.PublicKey{}, err
