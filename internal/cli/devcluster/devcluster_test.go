@@ -9,8 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // clusterWithSocket returns a cluster whose only node is the handler, and has written a log.
@@ -34,6 +36,7 @@ func clusterWithSocket(t *testing.T, handler http.HandlerFunc) *Cluster {
 }
 
 func TestAwaitNodeRepeatsUnansweredRequest(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	var requests atomic.Int32
 	c := clusterWithSocket(t, func(w http.ResponseWriter, r *http.Request) {
@@ -48,13 +51,31 @@ func TestAwaitNodeRepeatsUnansweredRequest(t *testing.T) {
 	}
 }
 
-func TestAwaitNodeSaysWhyItGaveUp(t *testing.T) {
+// An endedByDeadline reports its cancellation as a timeout, so that an event can stand for the deadline.
+type endedByDeadline struct{ context.Context }
+
+func (c endedByDeadline) Err() error {
+	if c.Context.Err() != nil {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+func TestAwaitNodeReportsLastFailure(t *testing.T) {
 	t.Parallel()
-	c := clusterWithSocket(t, func(http.ResponseWriter, *http.Request) {})
-	ctx, cancel := context.WithTimeout(t.Context(), 0)
-	defer cancel()
-	err := c.AwaitNode(ctx, 1)
-	for _, want := range []string{"failed to start", context.DeadlineExceeded.Error(), "ends with: ready"} {
+	ctx, expire := context.WithTimeout(t.Context(), time.Minute)
+	defer expire()
+	var requests atomic.Int32
+	c := clusterWithSocket(t, func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		expire()
+		<-r.Context().Done()
+	})
+	err := c.AwaitNode(endedByDeadline{ctx}, 1)
+	for _, want := range []string{"failed to start", "500 Internal Server Error", "ends with: ready"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q in it", err, want)
 		}
