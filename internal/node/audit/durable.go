@@ -33,7 +33,11 @@ func (l *Log) durable(seq uint64) error {
 	running := sync.OnceValue(func() error { return syncFile(f) })
 	l.running = running
 	l.mu.Unlock()
+
+	slow := time.AfterFunc(stallAfter, func() { l.slowSync(stallAfter) })
 	err := running()
+	slow.Stop()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running = nil

@@ -7,35 +7,68 @@ import (
 	"time"
 )
 
-func TestStalledDisk(t *testing.T) {
+// hangSyncs makes every sync wait until resume is closed.
+func hangSyncs(l *Log) (resume chan struct{}) {
+	resume = make(chan struct{})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sync = func(*os.File) error { <-resume; return nil }
+	return resume
+}
+
+func TestSlowSyncIsOnlyLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		warnings := make(chan error, 10)
-		l, err := OpenWith(t.TempDir(), "n1", Options{Warn: func(err error) { warnings <- err }})
+		slow := make(chan time.Duration, 10)
+		l, err := OpenWith(t.TempDir(), "n1", Options{
+			Warn:     func(err error) { t.Errorf("got the fault %q, want none", err) },
+			SlowSync: func(elapsed time.Duration) { slow <- elapsed },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		resume := make(chan struct{})
-		l.mu.Lock()
-		l.sync = func(*os.File) error { <-resume; return nil }
-		l.mu.Unlock()
-		if err := l.Append(request(1), false); err != nil {
-			t.Error(err)
-		}
-		time.Sleep(stallAfter)
-		if err := l.Writable(); err != nil || len(warnings) > 0 {
-			t.Errorf("a slow disk: %v, and %d warnings", err, len(warnings))
-		}
-		time.Sleep(time.Hour)
-		if err := l.Writable(); err != ErrStalled || len(warnings) != 1 {
-			t.Errorf("a stalled disk: %v, and %d warnings", err, len(warnings))
-		}
-		close(resume)
-		synctest.Wait()
-		if err := l.Writable(); err != nil {
-			t.Errorf("after the stall: %v", err)
+		defer close(hangSyncs(l))
+
+		// The sync begins after a second.
+		for _, want := range []int{0, 1, 1} {
+			if err := l.Append(request(1), false); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(stallAfter)
+			if err := l.Writable(); err != nil || len(slow) != want {
+				t.Errorf("got %v and %d slow syncs, want a writable log and %d", err, len(slow), want)
+			}
 		}
 	})
+}
+
+// No line is written while a full file is synced.
+func TestSyncThatBlocksWritesIsAStall(t *testing.T) {
+	t.Parallel()
+	faults := make(chan error, 100)
+	l, err := OpenWith(t.TempDir(), "n1", Options{MaxBytes: 1, stallAfter: 100 * time.Millisecond, Warn: func(err error) { faults <- err }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	resume := hangSyncs(l)
+
+	appended := make(chan error)
+	go func() { appended <- l.Append(request(1), false) }()
+	for l.Writable() != ErrStalled {
+		time.Sleep(time.Millisecond)
+	}
+	if fault := <-faults; fault != ErrStalled {
+		t.Errorf("got the fault %v, want %v", fault, ErrStalled)
+	}
+
+	close(resume)
+	if err := <-appended; err != nil {
+		t.Error(err)
+	}
+	for l.Writable() != nil {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // A write that hangs holds the log's lock.

@@ -61,10 +61,11 @@ const (
 	probeWait = 400 * time.Millisecond
 )
 
-// ErrStalled means that an access to the disk has been under way for 10 s.
+// ErrStalled means that a write, or a sync that blocks writes, has been under way for 10 s.
 var ErrStalled = errors.New("audit: the disk has not responded for " + stallAfter.String())
 
-// watch notices if the disk stalls before done is called.
+// watch notices if the disk stalls before done is called. A stall takes the node out of service, so
+// watch only what a request would wait for too.
 func (l *Log) watch() (done func()) {
 	timer := time.AfterFunc(l.stallAfter, func() {
 		if l.stalls.Add(1) == 1 {
