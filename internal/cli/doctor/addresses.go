@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/config"
@@ -22,24 +21,19 @@ const lookupRemedy = "check this machine's name servers and the name in cluster.
 func (r *Report) addresses(ctx context.Context, cluster *config.Cluster, others []admin.NodeAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, dialLimit)
 	defer cancel()
-	closed, errs := make([]*config.Member, len(others)), make([]error, len(others))
-	var group sync.WaitGroup
-	for i, n := range others {
-		m := cluster.Member(n.Name)
-		if m == nil || n.Error != "" {
-			continue
+
+	var connected []p2p.Peer
+	for _, n := range others {
+		if m := cluster.Member(n.Name); m != nil && n.Error == "" {
+			connected = append(connected, p2p.Peer{Name: m.Name, Key: m.Key[:], Addrs: m.Addrs})
 		}
-		group.Go(func() {
-			if listens, err := p2p.Listens(ctx, m.Key, m.Addrs); err != nil || !listens {
-				closed[i], errs[i] = m, err
-			}
-		})
 	}
-	group.Wait()
-	for i, m := range closed {
-		if errors.Is(errs[i], p2p.ErrLookup) {
-			r.warn("address of "+m.Name, lookupRemedy, "it is connected, but this machine %v", errs[i])
-		} else if m != nil {
+
+	for i, reach := range p2p.Listening(ctx, connected) {
+		m := connected[i]
+		if errors.Is(reach.Err, p2p.ErrLookup) {
+			r.warn("address of "+m.Name, lookupRemedy, "it is connected, but this machine %v", reach.Err)
+		} else if !reach.Listens {
 			r.warn("address of "+m.Name, "open its port, and check listen in its node.yaml; if it has moved, run `tae-node cluster set-address`",
 				"it is connected, but cannot be reached at %s, so clients may be unable to use it", strings.Join(m.Addrs, " or "))
 		}

@@ -42,7 +42,7 @@ func Identify(ctx context.Context, key [32]byte, addrs []string) (addr string, e
 		return "", fmt.Errorf("p2p: %w", err)
 	}
 	defer st.close()
-	_, _ = newResolver(ctx, &cfg).dial(ctx, st.swarm, id, parsed)
+	_, _ = newResolver(ctx, &cfg, nil).dial(ctx, st.swarm, id, parsed)
 	select {
 	case at := <-proofs:
 		return at.String(), nil

@@ -29,8 +29,8 @@ func TestIdentify(t *testing.T) {
 			t.Errorf("another key at %s: got %q and %v, want no proof", addr, got, err)
 		}
 		for key, want := range map[[32]byte]bool{[32]byte(public): true, [32]byte(other): false} {
-			if got, err := Listens(t.Context(), key, []string{addr}); got != want || err != nil {
-				t.Errorf("Listens at %s: got %v and %v, want %v", addr, got, err, want)
+			if got := Listening(t.Context(), []Peer{{Key: key[:], Addrs: []string{addr}}}); got[0] != (Reach{Listens: want}) {
+				t.Errorf("Listening at %s: got %v, want %v", addr, got, want)
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func TestIdentify(t *testing.T) {
 	if got, err := Identify(ctx, [32]byte(public), []string{addr}); got != "" || err != nil {
 		t.Errorf("a silent port: got %q and %v, want no proof", got, err)
 	}
-	if got, err := Listens(ctx, [32]byte(public), []string{addr}); got || err != nil {
-		t.Errorf("Listens at a silent port: got %v and %v, want false", got, err)
+	if got := Listening(ctx, []Peer{{Key: public, Addrs: []string{addr}}}); got[0] != (Reach{}) {
+		t.Errorf("Listening at a silent port: got %v, want false", got)
 	}
 }

@@ -60,7 +60,7 @@ func TestLookupOutlastsDial(t *testing.T) {
 	}
 }
 
-func TestNameKeepsAddressesUntilResponse(t *testing.T) {
+func TestNameKeepsAddressesUntilOthersAreFound(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 1, echo, nil)
 	var server atomic.Value
@@ -85,12 +85,49 @@ func TestNameKeepsAddressesUntilResponse(t *testing.T) {
 	restartAfter(timedOut, "refused; cannot look up n1.test: i/o timeout")
 	eventually(t, "the last address", reaches(t, cl))
 
-	restartAfter(noSuchName, "unreachable: cannot look up n1.test: no such host")
-	if reaches(t, cl)() {
-		t.Error("an address outlives its name")
+	restartAfter(noSuchName, "refused; cannot look up n1.test: no such host")
+	eventually(t, "the last address", reaches(t, cl))
+
+	server.Store(serverOf("127.0.0.2"))
+	_ = c.hosts[0].Close()
+	l := cl.nodes.Load().byIndex[1]
+	eventually(t, "only the new address", func() bool {
+		known, _, _ := l.names.resolve(l.peer.Load().addrs)
+		return len(known) == 1 && known[0][0].Value() == "127.0.0.2"
+	})
+}
+
+// The other node has an address, so the name servers are not to blame.
+func TestSilentNameEndsAttempt(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1, echo, nil)
+	cl := start(t, Config{Key: c.clients[0], Nodes: append(c.byName(), c.nodes[1]), DialTimeout: 100 * time.Millisecond, lookUp: silentServer})
+	if _, err := cl.Call(within(t, limit), 1, nil); !errors.Is(err, ErrUnreachable) || !errors.Is(err, ErrLookup) {
+		t.Errorf("got %v, want a node that is unreachable because of its name", err)
 	}
-	server.Store(serverOf("127.0.0.1"))
-	eventually(t, "the name is back", reaches(t, cl))
+}
+
+func TestServersAreSlow(t *testing.T) {
+	v4 := query{"ip4", "n.test"}
+	begun := map[query]bool{v4: true, {"ip6", "n.test"}: true}
+	literal := &resolver{}
+	silent := &resolver{busy: begun}
+	oneFamilyFailed := &resolver{busy: begun, records: map[query]record{v4: noSuchName(t.Context(), v4)}}
+	oneFamilyFound := &resolver{busy: begun, records: map[query]record{v4: {ips: []net.IP{net.IPv4(127, 0, 0, 1)}}}}
+	for name, c := range map[string]struct {
+		group []*resolver
+		want  bool
+	}{
+		"all names":            {[]*resolver{silent, silent, silent}, true},
+		"most names":           {[]*resolver{silent, oneFamilyFailed, literal}, true},
+		"half of the names":    {[]*resolver{silent, silent, literal, literal}, false},
+		"dropped AAAA queries": {[]*resolver{silent, oneFamilyFound, oneFamilyFound}, false},
+	} {
+		r := resolver{group: func() []*resolver { return c.group }}
+		if got := r.serversAreSlow(); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
 }
 
 func TestNodeIsDialedAgainDuringFirstLookup(t *testing.T) {

@@ -60,6 +60,7 @@ func inNamespaces(t *testing.T) bool {
 type behavior struct {
 	delay            time.Duration
 	silent, dropAAAA bool
+	lose             int // so many of the first queries for each name and family
 }
 
 // serveNames resolves the names in tae.test to 127.0.0.1. The caller may change the behavior.
@@ -70,6 +71,7 @@ func serveNames(t *testing.T, ip string, first behavior) *atomic.Pointer[behavio
 	current := new(atomic.Pointer[behavior])
 	current.Store(&first)
 	go func() {
+		asked := map[string]int{}
 		for {
 			query := make([]byte, 1500)
 			_, from, err := conn.ReadFrom(query)
@@ -80,6 +82,11 @@ func serveNames(t *testing.T, ip string, first behavior) *atomic.Pointer[behavio
 			nameEnd := header + bytes.IndexByte(query[header:], 0)
 			b, isA := current.Load(), binary.BigEndian.Uint16(query[nameEnd+1:]) == typeA
 			if b.silent || b.dropAAAA && !isA {
+				continue
+			}
+			question := string(query[header : nameEnd+5])
+			asked[question]++
+			if asked[question] <= b.lose {
 				continue
 			}
 			response := query[:nameEnd+5]
@@ -183,10 +190,11 @@ func TestNewCommandWithNameServers(t *testing.T) {
 		first, second behavior
 	}{
 		"slow":              {"nameserver 127.0.0.1\n", behavior{delay: 4 * time.Second}, behavior{}},
-		"slowerThanTimeout": {"nameserver 127.0.0.1\n", behavior{delay: 6 * time.Second}, behavior{}}, // glibc accepts that too
+		"slowerThanTimeout": {"nameserver 127.0.0.1\n", behavior{delay: 8 * time.Second}, behavior{}}, // glibc accepts that too
 		"dropsAAAA":         {"nameserver 127.0.0.1\n", behavior{dropAAAA: true}, behavior{}},
 		"silentFirst":       {two + "options timeout:30\n", behavior{silent: true}, behavior{}}, // longer than the command waits
 		"silentThenSearch":  {two + "search a.test b.test\noptions ndots:5 timeout:30\n", behavior{silent: true}, behavior{}},
+		"lossyThenSilent":   {two + "options timeout:30\n", behavior{lose: 3}, behavior{silent: true}},
 		"silentThenSlow":    {two, behavior{silent: true}, behavior{delay: 2 * time.Second}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -209,6 +217,9 @@ func TestNewCommandWithNameServers(t *testing.T) {
 			}
 			if !bytes.Equal(data, plain) {
 				t.Error("the plaintext differs")
+			}
+			if _, messages, err := throughPipe(config, nil, "status"); err != nil { // it asks each node only once
+				t.Errorf("status: %v\n%s", err, messages)
 			}
 		})
 	}
