@@ -1,0 +1,107 @@
+package retirement
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/scenarios"
+	"github.com/tae/tae/taetest"
+)
+
+// An erasure is the destruction of epoch 1, or the deletion of the keyset.
+type erasure struct {
+	order   func(c *retiring, e admin.Erasure, nodes ...int)
+	finish  func(c *retiring, node int) // does what command does
+	command string
+}
+
+var erasures = map[string]erasure{
+	"epoch":  {(*retiring).order, func(c *retiring, i int) { c.destroyNow(1, i) }, "tae-node keyset destroy default --epoch 1 --now"},
+	"keyset": {(*retiring).orderDeletion, func(c *retiring, i int) { c.orderDeletion(atOnce, i) }, "tae-node keyset delete default --now"},
+}
+
+// advisesHaste has n3 erase its keys, and n4 get lost. It reports whether n1's refusal of the replacement
+// then advises --now without first saying to move the objects.
+func (c *retiring) advisesHaste(e erasure) bool {
+	c.t.Helper()
+	e.finish(c, 3)
+	c.Stop(4)
+	time.Sleep(time.Minute)
+
+	err := c.beginSwap(1)
+	if !errors.Is(err, admin.ErrUsage) || !strings.HasSuffix(err.Error(), "run on n1:\n    "+e.command) {
+		c.t.Fatalf("got %v, want a refusal that ends with %q", err, e.command)
+	}
+	return !strings.Contains(err.Error(), "first move")
+}
+
+// The faulty n3 erases keys that are still needed, so that another operator is told to do the same.
+// In the control, n1's own wait runs, and nothing speaks against it.
+func TestGameErasureProvokesHastyAdvice(t *testing.T) {
+	t.Parallel()
+	wait := admin.Erasure{After: destroyWait}
+	for situation, prepare := range map[string]func(c *retiring, e erasure){
+		"control":  func(c *retiring, e erasure) { e.order(c, wait, 1) },
+		"no order": func(*retiring, erasure) {},
+		"held by a read": func(c *retiring, e erasure) {
+			e.order(c, wait, 1)
+			c.With(func() { c.Opens(c.t, c.object) }, 2, 3)
+		},
+		"cancelled by another operator": func(c *retiring, e erasure) {
+			e.order(c, wait, 1, 2)
+			e.order(c, admin.Erasure{Cancel: true}, 2)
+		},
+	} {
+		for name, e := range erasures {
+			t.Run(situation+"/"+name, func(t *testing.T) {
+				retiringTest(t, 5, func(c *retiring) {
+					prepare(c, e)
+					if won := c.advisesHaste(e); won != (situation == "control") {
+						c.t.Errorf("the adversary has won: %v", won)
+					}
+				}, withSpare...)
+			})
+		}
+	}
+}
+
+// Only the first operator's wait has ended when n4 is lost. One more operator follows the advice.
+func TestReplacementAfterFirstErasure(t *testing.T) {
+	t.Parallel()
+	for name, e := range erasures {
+		t.Run(name, func(t *testing.T) {
+			scenarios.Suites(t, func(t *testing.T, suite ...taetest.Option) {
+				c := newRetiring(t, 5, slices.Concat(withSpare, suite)...)
+				c.Create("other")
+				c.followOrders(false)
+				e.order(c, admin.Erasure{After: destroyWait}, 1, 2)
+				if !c.advisesHaste(e) {
+					t.Error("got the advice to move objects, want only the command")
+				}
+
+				e.finish(c, 1)
+				time.Sleep(time.Minute)
+				c.swap()
+			})
+		})
+	}
+}
+
+// After a replacement, no usage record covers the epoch, so its unattended wait would never end.
+func TestEvictionTakesOverUnattendedWait(t *testing.T) {
+	t.Parallel()
+	retiringTest(t, 5, func(c *retiring) {
+		c.report(cleanReport("billing"))
+		time.Sleep(time.Minute)
+		c.wantState(1, admin.DestructionScheduled, "")
+
+		c.swap()
+		time.Sleep(time.Minute)
+		c.evict(1, false, c.all...)
+		c.wantHolders(0, 0)
+	}, slices.Concat(withSpare, []taetest.Option{unattended})...)
+}
