@@ -192,3 +192,26 @@ func TestIntegrationAlertsNameTheOneUnfinishedRotation(t *testing.T) {
 
 	c.run(t, "6h")
 }
+
+// Epoch 1 stays pending, while the later ones are reported clean at once.
+func TestIntegrationAlertsOutlastNewEpochs(t *testing.T) {
+	var c alertCases
+	for _, stuck := range []struct {
+		keysets, periodHours int
+		labels               string
+	}{
+		{1, 12, `keyset="t1"`},
+		{1, 24, `keyset="t1"`},
+		{1, 48, `keyset="t1"`},
+		{1, 75, `keyset="t1"`},
+		{bulk.Many + 1, 48, `family="t"`},
+	} {
+		fmt.Fprintf(&c, "  - name: %d keysets, every %d hours\n    interval: 1h\n    input_series:\n", stuck.keysets, stuck.periodHours)
+		c.series(1, stuck.keysets, `tae_destructions{keyset="@",state="pending"}`, "1x80")
+		for i := 0; i*stuck.periodHours < 80; i++ {
+			c.retire(1, stuck.keysets, i+1, i*stuck.periodHours)
+		}
+		c.expectLabels("TaeRotationUnfinished", "80h", stuck.labels)
+	}
+	c.run(t, "1h")
+}
