@@ -57,7 +57,7 @@ func (m *model) intends(f doctor.Finding) bool {
 		return strings.Contains(f.Remedy, "lost for good") && len(f.Remedies) == 0
 	}
 	if f.Check == "replacement" || f.Check == "members" && m.longWaits {
-		return (m.evictionOpen() || m.outdatedWait) && len(f.Remedies) == 0
+		return m.evictionOpen() && len(f.Remedies) == 0
 	}
 	k := m.keysetOf(f)
 	suspended := k != nil && (k.state == disabled || k.state == awaitsDeletion)
@@ -71,7 +71,7 @@ func (l *life) findings(j *job) []doctor.Finding {
 	if err := json.Unmarshal(j.stdout, &report); err != nil {
 		l.require(commandsWork, errors.Join(j.err, fmt.Errorf("got no report: %w", err)))
 	}
-	return slices.DeleteFunc(report.Findings, l.intends)
+	return slices.DeleteFunc(report.Findings, func(f doctor.Finding) bool { return l.intends(f) || l.describesOutdatedWait(f) })
 }
 
 // followDoctors follows the advice of every node, until none has any and all are ready. It reports
@@ -114,10 +114,7 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		for _, f := range o.findings(o.try(node, command)) {
 			remedy, _ := o.choose(f)
 			if id := fmt.Sprint(node, f.Check, remedy); due[id] {
-				o.follow(remedy)
-				destroys := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset destroy ") }
-				ofFormerMember := f.Check == "members" || f.Check == "replacement"
-				o.outdatedWait = o.outdatedWait || o.longWaits && ofFormerMember && slices.ContainsFunc(remedy.Commands, destroys)
+				o.followFinding(node, f, remedy)
 				o.rounds[id]++
 				break
 			}

@@ -20,10 +20,7 @@ type model struct {
 	suites    suites
 	following bool // the nodes have order_approvals
 	longWaits bool // they also keep the week of destroy.min_wait, so that only the step elapse ends a wait
-	// outdatedWait is set once doctor's advice has begun a week's wait for an epoch that a former member had, as
-	// after a restore or a sign-up during an eviction. No step ends it, and doctor rightly warns of that member's disk meanwhile.
-	outdatedWait bool
-	busy         bool // tenants also sign up in the middle of steps
+	busy      bool // tenants also sign up in the middle of steps
 	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
 	threshold int
 	// resized says what the last step that grew or shrank the cluster has changed.

@@ -34,6 +34,8 @@ type life struct {
 	// random makes the choices within a step. It depends only on the steps so far.
 	random *rand.Rand
 
+	outdatedWaits []outdatedWait
+
 	ordered map[string]time.Time // by keyset, when its deletion was last ordered
 	upset   bool                 // a step may have upset an order, and the doctors have not been heard since
 	// metFollower is set once a step has begun while a node waited to erase what others had.
