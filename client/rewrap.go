@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/format"
 )
 
@@ -92,7 +93,7 @@ func (s *rowStore) Open(_ context.Context, name string) (io.ReadCloser, string, 
 	if err != nil {
 		return nil, "", err
 	}
-	return io.NopCloser(bytes.NewReader(s.items[i].Data)), "given", nil
+	return ctxio.NewMemory(s.items[i].Data), "given", nil
 }
 
 // Replace implements Store.

@@ -3,10 +3,10 @@ package scalarprod
 import (
 	"crypto/subtle"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/crypto/labelhash"
 )
 
@@ -78,7 +78,7 @@ type decoder struct {
 }
 
 func newDecoder(r io.Reader, magic string) *decoder {
-	d := &decoder{r: r, name: formatNames[magic], hash: labelhash.New(checksumLabel)}
+	d := &decoder{r: &ctxio.Unbroken{Src: r}, name: formatNames[magic], hash: labelhash.New(checksumLabel)}
 	head := d.read(make([]byte, len(magic)+1))
 	switch found := formatNames[string(head[:len(magic)])]; {
 	case found == "":
@@ -105,7 +105,7 @@ func (d *decoder) read(b []byte) []byte {
 	if d.err != nil {
 		return b
 	}
-	if _, err := io.ReadFull(d.r, b); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := io.ReadFull(d.r, b); err == io.EOF || err == io.ErrUnexpectedEOF {
 		d.fail("the " + d.name + " is truncated; copy it again")
 	} else {
 		d.err = err

@@ -1,7 +1,6 @@
 package lattice
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"runtime"
@@ -71,14 +70,10 @@ func (s *Scheme) ReEncryptStream(dst io.Writer, token, header []byte, body io.Re
 	defer u.wipe()
 	count := 2 * runtime.GOMAXPROCS(0)
 	buf := make([]byte, count*s.r.blockBody())
-	errLength := fmt.Errorf("%w ciphertext: length", uae.ErrFormat)
 	left := s.r.bodySize(int(p.Length))
 	for first := 0; left > 0; first += count {
 		b := buf[:min(left, len(buf))]
-		if _, err := io.ReadFull(body, b); err != nil {
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				return nil, errLength
-			}
+		if err := frame.ReadBody(body, b); err != nil {
 			return nil, err
 		}
 		if !u.update(b, b, first) {
@@ -89,8 +84,8 @@ func (s *Scheme) ReEncryptStream(dst io.Writer, token, header []byte, body io.Re
 		}
 		left -= len(b)
 	}
-	if n, err := io.ReadFull(body, buf[:1]); n != 0 || !errors.Is(err, io.EOF) {
-		return nil, errLength
+	if err := frame.EndBody(body); err != nil {
+		return nil, err
 	}
 	return t.Header, nil
 }

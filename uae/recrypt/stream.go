@@ -1,7 +1,6 @@
 package recrypt
 
 import (
-	"errors"
 	"fmt"
 	"io"
 
@@ -63,16 +62,7 @@ func (s *Scheme) ReEncryptStream(dst io.Writer, tok, header []byte, body io.Read
 		return nil, err
 	}
 	buf := make([]byte, pointSize*chunkBlocks)
-	read := func(b []byte) error {
-		if _, err := io.ReadFull(body, b); err != nil {
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				return fmt.Errorf("%w ciphertext: length", uae.ErrFormat)
-			}
-			return err
-		}
-		return nil
-	}
-	if err := read(buf[:shareSize]); err != nil {
+	if err := frame.ReadBody(body, buf[:shareSize]); err != nil {
 		return nil, err
 	}
 	if err := t.share(buf[:shareSize], buf[:shareSize]); err != nil {
@@ -84,7 +74,7 @@ func (s *Scheme) ReEncryptStream(dst io.Writer, tok, header []byte, body io.Read
 	first := uint64(1)
 	for left := blocks(int(p.Length)); left > 0; left -= chunkBlocks {
 		b := buf[:pointSize*min(left, chunkBlocks)]
-		if err := read(b); err != nil {
+		if err := frame.ReadBody(body, b); err != nil {
 			return nil, err
 		}
 		if !updateBlocks(b, b, t.x, first) {
@@ -95,8 +85,8 @@ func (s *Scheme) ReEncryptStream(dst io.Writer, tok, header []byte, body io.Read
 		}
 		first += chunkBlocks
 	}
-	if n, err := io.ReadFull(body, buf[:1]); n != 0 || !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w ciphertext: length", uae.ErrFormat)
+	if err := frame.EndBody(body); err != nil {
+		return nil, err
 	}
 	return t.Header, nil
 }

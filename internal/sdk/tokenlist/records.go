@@ -13,6 +13,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/protocol"
 )
@@ -155,7 +156,7 @@ type recordReader struct {
 
 // newRecordReader also returns the payload of the first record.
 func newRecordReader(src io.Reader, k kind) (*recordReader, []byte, error) {
-	r := &recordReader{chain: chain{kind: k}, src: bufio.NewReaderSize(src, bufferSize)}
+	r := &recordReader{chain: chain{kind: k}, src: bufio.NewReaderSize(&ctxio.Unbroken{Src: src}, bufferSize)}
 	preamble := make([]byte, len(k.preamble()))
 	n, err := io.ReadFull(r.src, preamble)
 	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {

@@ -1,7 +1,6 @@
 package sqlcells
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
@@ -13,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
@@ -181,7 +181,7 @@ func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, string, e
 	if e.Err != nil {
 		return nil, "", e.Err
 	}
-	return io.NopCloser(bytes.NewReader(e.Data)), e.Version, nil
+	return ctxio.NewMemory(e.Data), e.Version, nil
 }
 
 // Beside returns another cell of the named entry's row: bytes as they are, all else as text.
