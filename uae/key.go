@@ -65,7 +65,8 @@ func ParseKey(b []byte) (Key, error) {
 	return Key{SchemeID(b[5]), binary.BigEndian.Uint16(b[6:]), secret.Copy(b[8:])}, nil
 }
 
-// ExposeSecret appends the encoded key, KeySize bytes, to dst.
+// ExposeSecret appends the encoded key, KeySize bytes, to dst. The encoding of a wiped key is
+// shorter, and ParseKey refuses it.
 func (k Key) ExposeSecret(dst []byte) []byte {
 	dst = append(dst, keyMagic...)
 	dst = append(dst, keyVersion, byte(k.scheme))
@@ -76,8 +77,11 @@ func (k Key) ExposeSecret(dst []byte) []byte {
 // ExposeRoot returns the 32 secret bytes, not a copy, if the key is of this scheme
 // and parameter, else ErrScheme. It is for the packages of the schemes.
 func (k Key) ExposeRoot(scheme SchemeID, param uint16) ([]byte, error) {
-	if k.scheme != scheme || k.param != param || k.root.Len() != 32 {
+	if k.scheme != scheme || k.param != param {
 		return nil, fmt.Errorf("%w: key", ErrScheme)
+	}
+	if k.root.Len() != 32 {
+		return nil, fmt.Errorf("%w: the key is empty, or it or a copy of it was wiped", ErrScheme)
 	}
 	return k.root.Expose(), nil
 }
@@ -87,7 +91,8 @@ func (k Key) String() string               { return redacted }
 func (k Key) Format(f fmt.State, _ rune)   { _, _ = f.Write([]byte(redacted)) }
 func (k Key) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
-// Wipe overwrites the key and all its copies; best effort in Go.
+// Wipe overwrites the key and all its copies; best effort in Go. Every scheme then refuses
+// them with ErrScheme.
 func (k Key) Wipe() { k.root.Wipe() }
 
 // Equal compares in constant time; scheme and parameter are public.
