@@ -70,8 +70,9 @@ var (
 // Scheme is what the three schemes share. An implementation is safe for
 // concurrent use. Every method that takes dst appends to it and returns the
 // longer slice, or nil with an error, in which case dst is as it was and no
-// plaintext is left behind it. dst must not overlap the other arguments, except
-// that ReEncrypt works in place when dst is ciphertext[:0].
+// plaintext is left behind it. An argument that overlaps the spare capacity of
+// dst is copied first, and may be overwritten even if the call fails. ReEncrypt
+// works in place, without a copy, when dst is ciphertext[:0].
 type Scheme interface {
 	// KeyGen draws a key from crypto/rand.
 	KeyGen() Key
