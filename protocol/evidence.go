@@ -13,6 +13,8 @@ import (
 // Evidence is a lie that third parties can check: the signed answer of a node whose proof
 // or partial signature does not verify. It has the values of that node only, and no mask
 // or opening.
+//
+// Do not log a struct that holds it: in an unexported field, fmt can show the node's values.
 type Evidence struct{ answer answer3 }
 
 const (

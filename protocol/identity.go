@@ -36,6 +36,8 @@ const (
 const RhoSize = 30
 
 // Rho is the secret that opens one object.
+//
+// Do not log a struct that holds it: in an unexported field, fmt can show its secrets.
 type Rho [RhoSize]byte
 
 // masked returns the value that an object carries under a mask.

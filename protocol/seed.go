@@ -16,6 +16,8 @@ const (
 )
 
 // An Author is the client that encrypts or rotates objects.
+//
+// Do not log it: JSON shows its secrets, and so can fmt if it is in an unexported field.
 type Author struct {
 	Key ClientKey
 	// KeyHash is a hash of the client's private key, or zero if the key is not readable.

@@ -11,6 +11,8 @@ import (
 
 // A Scalar is an integer modulo the group order. It implements kyber.Scalar: the
 // receiver takes the result and is returned. Operations are constant time.
+//
+// Do not log one that is a key: fmt can show it.
 type Scalar struct{ s ristretto255.Scalar }
 
 var errScalar = errors.New("ristretto: not a canonical scalar of 32 bytes")

@@ -54,6 +54,8 @@ func (KeyGroup) RandomStream() cipher.Stream { return random.New() }
 // A Scalar is an integer modulo the group order. It implements kyber.Scalar. Field
 // operations take constant time. Inversion does not; it is used only on public values and
 // on fresh random ones.
+//
+// Do not log one that is a key: fmt can show it.
 type Scalar struct{ e fr.Element }
 
 var errScalar = errors.New("bls: not a canonical scalar of 32 bytes")
