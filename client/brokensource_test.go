@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 	"testing"
 
 	"github.com/tae/tae/client"
@@ -245,17 +244,22 @@ func (o *oldObject) applyBareToken(f *breakoff.Fault) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	header, body, err := protocol.ParseHeader(o.object)
+	header, _, err := protocol.ParseHeader(o.object)
 	if err != nil {
+		return nil, err
+	}
+	src := bufio.NewReader(f.Reader(o.object)) // its WriteTo forgets an error that it has read ahead
+	if _, err := src.Discard(header.Size()); err != nil {
 		return nil, err
 	}
 	if header, _, err = token.Apply(header); err != nil {
 		return nil, err
 	}
-	if body, err = io.ReadAll(token.Body(f.Reader(body))); err != nil {
+	rotated := bytes.NewBuffer(header.Append(nil))
+	if _, err := io.Copy(rotated, token.Body(src)); err != nil {
 		return nil, err
 	}
-	return o.stored(slices.Concat(header.Append(nil), body))
+	return o.stored(rotated.Bytes())
 }
 
 func (o *oldObject) rotateWithLists(s client.Store, f *breakoff.Fault) error {

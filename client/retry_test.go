@@ -302,6 +302,11 @@ func (f failingOnce) Read(p []byte) (int, error) {
 func TestErrorWithLastBytesIsKept(t *testing.T) {
 	for _, kind := range streamKinds[:3] {
 		_, k := kind.open(t)
+		object := sealed(t, k, "file", nil, nil)
+		onlyHeader := failingOnce{bytes.NewReader(object[:headerSize(t, object)])}
+		if _, err := k.DecryptReader(t.Context(), onlyHeader, nil); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("%v, DecryptReader: %v", kind, err)
+		}
 		for _, size := range []int{1, protocol.ChunkSize, 512 << 10} {
 			err := k.EncryptFile(t.Context(), newOutput(t), failingOnce{bytes.NewReader(make([]byte, size))}, nil)
 			w := k.EncryptWriter(t.Context(), io.Discard, nil)

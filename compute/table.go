@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/wire"
 )
@@ -100,7 +101,7 @@ func (t *Table) readPart(r io.ReaderAt, at int64, head *wire.Head) (int64, error
 }
 
 func readAt(r io.ReaderAt, b []byte, offset int64) error {
-	_, err := io.ReadFull(io.NewSectionReader(r, offset, int64(len(b))), b)
+	_, err := io.ReadFull(&ctxio.Unbroken{Src: io.NewSectionReader(r, offset, int64(len(b)))}, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return invalid("the table is truncated")
 	}
