@@ -77,8 +77,11 @@ func (s *Sample) Wipe() { s.e.Wipe() }
 // no object: call Compare, and not Finish.
 func (s *Sample) Round() (*EncryptRound, error) {
 	r, err := s.e.Round(s.e.layout.All(), true)
+	if err != nil {
+		return nil, err
+	}
 	r.sample = s
-	return r, err
+	return r, nil
 }
 
 // Compare compares the responses that a round with detail has so far, which must be t or more.

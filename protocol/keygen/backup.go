@@ -18,6 +18,11 @@ func (a *Attempt) MarshalBackup() (secret.Bytes, error) {
 	if a.phase != Complete {
 		return secret.Bytes{}, fmt.Errorf("%w: %v", errBackup, a.phase)
 	}
+	for _, key := range a.keys {
+		if key.Len() == 0 {
+			return secret.Bytes{}, errors.New("keygen: a key of the attempt was wiped, so its backup could not be restored")
+		}
+	}
 	return a.Marshal(), nil
 }
 

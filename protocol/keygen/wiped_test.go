@@ -38,3 +38,16 @@ func TestWipedSeedRevealsNothing(t *testing.T) {
 		t.Errorf("got %v, want %v", err, errSeedWiped)
 	}
 }
+
+func TestWipedKeyMakesNoBackup(t *testing.T) {
+	g := newGroup(t, 3, 2)
+	if err := g.run(10); err != nil {
+		t.Fatal(err)
+	}
+	g.checkComplete(t)
+
+	g.attempts[1].Keys()[0].Wipe()
+	if _, err := g.attempts[1].MarshalBackup(); err == nil {
+		t.Error("got a backup that lacks a key, want an error")
+	}
+}
