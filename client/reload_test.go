@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -58,6 +59,35 @@ func TestReloadKey(t *testing.T) {
 	}
 }
 
+// A new field of client.yaml fails this test until it has a value here.
+func TestReloadAppliesEverySetting(t *testing.T) {
+	changed := map[string]string{
+		"timeout": "77s", "quic": "true", "require_post_quantum": "true", "min_threshold": "2", "follow": "false",
+		"keyset": "orders", "encryption_checks": "full", "file_format": "2",
+	}
+	cluster := faultycluster.Start(t)
+	cluster.Configure(t, "")
+	c := openCluster(t, cluster)
+
+	for field := range reflect.TypeFor[config.Client]().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+		switch name {
+		case "", "version", "cluster", "key_file": // the two files have their own tests
+			continue
+		}
+
+		cluster.Configure(t, name+": "+changed[name]+"\n")
+		next, err := c.Reload(t.Context())
+		if err != nil || next == c {
+			t.Fatalf("%s: got the error %v or the same client, want a new client", name, err)
+		}
+		if again, err := next.Reload(t.Context()); again != next {
+			t.Errorf("%s: a second reload got the error %v or a new client, want the same one", name, err)
+		}
+		_ = next.Close()
+	}
+}
+
 func TestReloadAppliesClusterFile(t *testing.T) {
 	cluster := faultycluster.Start(t)
 	c := openCluster(t, cluster)
@@ -70,8 +100,8 @@ func TestReloadAppliesClusterFile(t *testing.T) {
 	if err := edited.Save(file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Reload(t.Context()); err != nil || c.NameOf(c.PublicKey()) != "renamed" {
-		t.Errorf("got %v and the name %q, want the new name", err, c.NameOf(c.PublicKey()))
+	if same, err := c.Reload(t.Context()); same != c || c.NameOf(c.PublicKey()) != "renamed" {
+		t.Errorf("got %v and the name %q, want the same client with the new name", err, c.NameOf(c.PublicKey()))
 	}
 	if err := os.WriteFile(file, []byte("members: ["), 0o600); err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 func TestQueuedCallsKeepTheDefaultTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 30 * time.Second
-		g := &grouper{c: &Client{opts: options{timeout: limit}}, flights: maxFlights}
+		g := &grouper{c: &Client{opts: options{settings: settings{timeout: limit}}}, flights: maxFlights}
 		for _, delay := range []time.Duration{0, time.Millisecond, time.Second} {
 			time.Sleep(delay)
 			go func() {
