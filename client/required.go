@@ -66,9 +66,14 @@ func (c *Client) repeatAsRequired(ctx context.Context, cert *protocol.Certificat
 func (c *Client) encryptAsRequired(ctx context.Context, cert *protocol.Certificate, e *protocol.Encryption) error {
 	err := c.encryptCrossChecked(ctx, cert, e)
 	if errors.Is(err, ErrQuorum) {
-		return fmt.Errorf("%w\nhint: members of keyset %s require full checks, so encryption needs %d of them", err, cert.Name, enoughToTell(cert))
+		return fmt.Errorf("%w\n%s", err, requirementHint(cert))
 	}
 	return err
+}
+
+// requirementHint explains a missing quorum to a client that has not asked for full checks.
+func requirementHint(cert *protocol.Certificate) string {
+	return fmt.Sprintf("hint: members of keyset %s require full checks, so encryption needs %d of them", cert.Name, enoughToTell(cert))
 }
 
 // askToSettle asks the first t members that have responded to a first request whether they require

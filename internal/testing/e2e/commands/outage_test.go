@@ -54,5 +54,8 @@ func TestOutageLeavesInputToNextCommand(t *testing.T) {
 		if string(left) != "order" || !bytes.Contains(out, []byte("quorum")) || bytes.Contains(out, []byte("from its start")) {
 			t.Errorf("checks %s, %s < %s leaves %q: %s", run.checks, run.args, run.stdin.Name(), left, out)
 		}
+		if hinted := bytes.Contains(out, []byte("require full checks")); hinted != (run.checks == "auto") {
+			t.Errorf("checks %s: got %s, want the hint only if the client has not asked for full checks", run.checks, out)
+		}
 	}
 }
