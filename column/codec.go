@@ -62,6 +62,7 @@ func OpenCodec(ctx context.Context, config Config, row CatalogRow, keyTypes ...T
 		return nil, invalid("Client is required")
 	}
 	config.setKeysets()
+	config.DB = nil // printing the Codec would show its credentials
 	f := &field{wrapped: row.IndexKey, times: keyTimes{}, definition: definition{table: row.Table, name: row.Column, version: row.Version,
 		kind: row.Type, index: row.Index, generation: row.Generation, rowKey: row.RowKey, sqlType: row.SQLType, state: state(row.State)}}
 	if err := f.parse(); err != nil {

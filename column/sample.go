@@ -38,9 +38,9 @@ func (t *Table) sampleIndexes(ctx context.Context, p *plan) {
 
 // sample takes the rows with the least tokens, which the database's index finds at once.
 func (t *Table) sample(ctx context.Context, f *field) (cells []cell, tokens [][]byte, err error) {
-	var q sqltable.Querier = t.config.DB
-	if t.tx != nil {
-		q = t.tx
+	var q sqltable.Querier = t.db.Get()
+	if tx := t.tx.Get(); tx != nil {
+		q = tx
 	}
 	s, token := t.schema, f.tokenColumn().Ref()
 	query := fmt.Sprintf("SELECT %s, %s, %s FROM %s WHERE %[3]s IS NOT NULL ORDER BY %[3]s LIMIT %[5]d",

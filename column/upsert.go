@@ -78,7 +78,7 @@ func (t *Table) upsert(ctx context.Context, target []sqltable.Column, rows []Row
 	}
 	var updates []Row
 	for i, c := range changes {
-		existing, err := t.schema.insertOrLock(ctx, t.tx, target, c)
+		existing, err := t.schema.insertOrLock(ctx, t.tx.Get(), target, c)
 		if err != nil {
 			return t.schema.wrapWrite(c.key, err)
 		}
