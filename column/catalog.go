@@ -47,6 +47,8 @@ type field struct {
 	times   keyTimes
 	wrapped []byte
 	key     indexKey
+
+	migrating bool // for its Table, the plaintext is the value until the drop
 }
 
 func (f *field) valueColumn() sqltable.Column {
@@ -118,6 +120,12 @@ func (s *schema) readCatalog(ctx context.Context, q sqltable.Querier) error {
 		FROM `+s.beside(catalogTable)+` WHERE table_name = $1 ORDER BY column_name`, s.recorded)
 }
 
+// rereadCatalog returns the same table with the catalog's present rows, which are not authenticated.
+func (s *schema) rereadCatalog(ctx context.Context, q sqltable.Querier) (*schema, error) {
+	now := &schema{Table: s.Table, recorded: s.recorded, times: s.times}
+	return now, now.readCatalog(ctx, q)
+}
+
 func (s *schema) validate() error {
 	for _, f := range s.fields {
 		if !s.has(f.valueColumn().Name) {
@@ -167,6 +175,11 @@ func (s *schema) field(name string) *field {
 		return nil
 	}
 	return s.fields[at]
+}
+
+// among reports whether one of the names stands for f.
+func (s *schema) among(names []string, f *field) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return s.field(name) == f })
 }
 
 func (s *schema) requireField(name string) (*field, error) {

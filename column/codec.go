@@ -131,7 +131,8 @@ func (c *Codec) Encrypt(ctx context.Context, keys [][]any, values []any) (cipher
 	return ciphertexts, tokens, nil
 }
 
-// Decrypt is Table.DecryptCells.
+// Decrypt is Table.DecryptCells. While Info.Plaintext is set, cells and tokens may be outdated, so
+// read and search the plaintext column instead.
 func (c *Codec) Decrypt(ctx context.Context, cells []Cell) (values []any, err error) {
 	if c.field.state == copying {
 		return nil, c.field.wrap(errUnfinished)

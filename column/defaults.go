@@ -2,7 +2,6 @@ package column
 
 import (
 	"context"
-	"database/sql"
 	"database/sql/driver"
 	"fmt"
 	"maps"
@@ -19,16 +18,23 @@ import (
 // insert, because the ciphertexts are bound to them.
 func (t *Table) InsertReturning(ctx context.Context, rows ...Row) (keys []Row, err error) {
 	rows = slices.Clone(rows)
-	err = t.run(ctx, true, func(q sqltable.Querier) error {
-		if err := t.schema.generateKeys(ctx, q, rows); err != nil {
-			return err
-		}
-		return t.WithTx(q.(*sql.Tx)).Insert(ctx, rows...)
+	err = t.follow(func(t *Table) error {
+		return t.withKeys(ctx, rows, func(t *Table) error { return t.Insert(ctx, rows...) })
 	})
 	if err != nil {
 		return nil, err
 	}
 	return t.schema.keysOf(rows), nil
+}
+
+// withKeys completes the keys of the rows, and calls write in the same transaction.
+func (t *Table) withKeys(ctx context.Context, rows []Row, write func(*Table) error) error {
+	return t.run(ctx, tableUse{writes: true, atomic: true}, func(tx sqltable.Querier) error {
+		if err := t.schema.generateKeys(ctx, tx, rows); err != nil {
+			return err
+		}
+		return write(t.within(tx))
+	})
 }
 
 func (s *schema) keysOf(rows []Row) (keys []Row) {
@@ -167,7 +173,7 @@ func (t *Table) withDefaults(ctx context.Context, rows []Row) ([]Row, error) {
 			}
 			return nil
 		}
-		err := t.run(ctx, true, func(q sqltable.Querier) error {
+		err := t.run(ctx, tableUse{writes: true, atomic: true}, func(q sqltable.Querier) error {
 			return sqlschema.InSchema(ctx, q, t.schema.Table, func() error { return fill(q) })
 		})
 		if err != nil {

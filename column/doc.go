@@ -6,6 +6,7 @@
 //
 // [Encrypt] converts a column, of an empty table or a full one. [Reindex] changes its index, and
 // [Decrypt] converts it back. [Move] changes its keyset. [Check] lists the cells that do not open.
+// An application that runs during the conversion sets [Config.Migrating].
 //
 // # Writing and querying
 //
@@ -19,6 +20,7 @@
 // Every [Index] leaks something, and whoever holds an [Order] or [POPE] index key can read the
 // indexed values without a quorum; see [choosing an index]. A hostile database cannot forge or move
 // values, but it can hide rows, replace values by NULL, and return deleted rows or earlier values.
+// It can forge the columns in [Config.Migrating] until a Table has seen their plaintext dropped.
 //
 // [columns guide]: https://github.com/tae/tae/blob/main/docs/columns.md
 // [choosing an index]: https://github.com/tae/tae/blob/main/docs/columns.md#choosing-an-index

@@ -228,8 +228,8 @@ func (v *mover) swap(ctx context.Context, rows []sqltable.Row) error {
 // moveKey wraps the same index key again. A rotation may have rewrapped it since it was read.
 func (v *mover) moveKey(ctx context.Context) error {
 	for attempts := 0; ; attempts++ {
-		now := schema{Table: v.schema.Table, recorded: v.schema.recorded, times: v.schema.times}
-		if err := now.readCatalog(ctx, v.config.DB); err != nil {
+		now, err := v.schema.rereadCatalog(ctx, v.config.DB)
+		if err != nil {
 			return err
 		}
 		old := now.field(v.field.name)
@@ -245,7 +245,7 @@ func (v *mover) moveKey(ctx context.Context) error {
 		if err := v.config.rebindKey(ctx, old, &f); err != nil {
 			return err
 		}
-		err := sqltable.Retry(ctx, nil, func() error {
+		err = sqltable.Retry(ctx, nil, func() error {
 			_, err := v.config.DB.ExecContext(ctx, "UPDATE "+now.beside(catalogTable)+
 				" SET index_key = $1 WHERE table_name = $2 AND column_name = $3 AND index_key = $4", f.wrapped, f.table, f.name, old.wrapped)
 			return err

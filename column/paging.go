@@ -85,9 +85,20 @@ func (p *plan) addCursor(value driver.Value, keyFollows string) error {
 	}
 	p.cursor = &cursor{value: f.folded(encoded), keyFollows: len(p.plain)}
 	p.plain = append(p.plain, "CASE WHEN "+keyFollows+" THEN 1 ELSE 0 END")
-	if f.index != Order {
+	sorted := p.sortExpression()
+	if sorted == "" {
 		return nil
 	}
+
+	if plaintext := p.plaintexts[p.sortBy]; plaintext != nil {
+		var operand string
+		if encoded != nil {
+			operand = plaintext.operand(&p.params, encoded)
+		}
+		p.where = append(p.where, p.follows(sorted, operand, keyFollows, !plaintext.NotNull))
+		return nil
+	}
+
 	var token string
 	if encoded != nil {
 		token = p.params.add(f.token(encoded))
@@ -97,7 +108,7 @@ func (p *plan) addCursor(value driver.Value, keyFollows string) error {
 		winsTie = "1 = 1"
 	}
 	stored, err := p.schema.Column(f.valueColumn().Name)
-	p.where = append(p.where, p.follows(f.tokenColumn().Ref(), token, winsTie, !stored.NotNull))
+	p.where = append(p.where, p.follows(sorted, token, winsTie, !stored.NotNull))
 	return err
 }
 

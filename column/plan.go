@@ -20,6 +20,8 @@ type plan struct {
 	fields []*field
 	plain  []string // expressions
 
+	plaintexts []*plaintextColumn // for each of fields: what is read instead of its cells, or nil
+
 	outputs []output
 	where   []string // the conditions that need no token
 	params  params
@@ -88,8 +90,12 @@ func newPlan(s *schema, query Query) (*plan, error) {
 	if err := p.setOrder(); err != nil {
 		return nil, err
 	}
-	for _, f := range p.fields {
-		if f.state == copying {
+	for at, f := range p.fields {
+		switch {
+		case p.plaintexts[at] != nil:
+		case f.usesPlaintext():
+			return nil, f.wrap(errPlaintextMissing)
+		case f.state == copying:
 			return nil, f.wrap(errUnfinished)
 		}
 	}
@@ -99,9 +105,33 @@ func newPlan(s *schema, query Query) (*plan, error) {
 // fetch makes the statement select an encrypted column, and returns its position.
 func (p *plan) fetch(f *field) int {
 	if !slices.Contains(p.fields, f) {
+		var plaintext *plaintextColumn
+		if f.usesPlaintext() {
+			plaintext = p.schema.plaintextOf(f)
+		}
 		p.fields = append(p.fields, f)
+		p.plaintexts = append(p.plaintexts, plaintext)
 	}
 	return slices.Index(p.fields, f)
+}
+
+// read returns the expression that selects fields[at].
+func (p *plan) read(at int) string {
+	if plaintext := p.plaintexts[at]; plaintext != nil {
+		return plaintext.read()
+	}
+	return p.fields[at].valueColumn().Ref()
+}
+
+// sortExpression returns what the database can sort fields[sortBy] by, or "".
+func (p *plan) sortExpression() string {
+	switch f, plaintext := p.fields[p.sortBy], p.plaintexts[p.sortBy]; {
+	case plaintext != nil && plaintext.sortsAlike():
+		return sortKey(plaintext.Column)
+	case plaintext == nil && f.index == Order:
+		return f.tokenColumn().Ref()
+	}
+	return ""
 }
 
 func (p *plan) addOutput(name string) error {
@@ -183,7 +213,7 @@ func (p *plan) addFilter(f *field, c Condition, operands []any) error {
 	}
 	slices.SortFunc(values, bytes.Compare)
 	if p.filters = append(p.filters, filter{p.fetch(f), c.Op, values}); c.unary() {
-		p.where = append(p.where, f.valueColumn().Ref()+" "+string(c.Op))
+		p.where = append(p.where, p.read(p.fetch(f))+" "+string(c.Op))
 	}
 	return nil
 }
@@ -215,8 +245,9 @@ func (p *plan) direction() string {
 func (p *plan) setOrder() error {
 	switch f := p.schema.field(p.OrderBy); {
 	case f != nil:
-		if p.sortBy = p.fetch(f); f.index == Order && p.Limit > 0 {
-			p.order = f.tokenColumn().Ref() + p.direction() + ", " + p.keyOrder()
+		p.sortBy = p.fetch(f)
+		if sorted := p.sortExpression(); sorted != "" && p.Limit > 0 {
+			p.order = sorted + p.direction() + ", " + p.keyOrder()
 		}
 	case p.OrderBy != "":
 		column, err := p.schema.plainColumn(p.OrderBy)
@@ -259,8 +290,11 @@ func (p *plan) ranges(f *field) (ranges []bounds) {
 	return []bounds{b}
 }
 
-func (p *plan) searchesTree() bool {
-	return slices.ContainsFunc(p.fields, func(f *field) bool { return f.index == POPE && p.ranges(f) != nil })
+func (p *plan) use() tableUse {
+	searchesTree := slices.ContainsFunc(p.fields, func(f *field) bool {
+		return f.index == POPE && !f.usesPlaintext() && p.ranges(f) != nil
+	})
+	return tableUse{reads: len(p.fields) > 0, writes: searchesTree, atomic: searchesTree}
 }
 
 // statement returns the SELECT for the candidates, after any POPE searches. These take
@@ -274,7 +308,10 @@ func (p *plan) statement(ctx context.Context, q sqltable.Querier, compared *int)
 			}
 		}
 		switch ranges := p.ranges(f); {
-		case ranges == nil || f.index == None:
+		case ranges == nil:
+		case f.usesPlaintext():
+			where = append(where, p.plaintexts[p.fetch(f)].conditions(ranges, &args)...)
+		case f.index == None:
 		case f.index == POPE:
 			condition, err := p.schema.tree(q, f).search(ctx, ranges, &args, compared)
 			if err != nil {
@@ -293,8 +330,8 @@ func (p *plan) statement(ctx context.Context, q sqltable.Querier, compared *int)
 		}
 	}
 	list := []string{p.schema.KeyList(readKey)}
-	for _, f := range p.fields {
-		list = append(list, f.valueColumn().Ref())
+	for at := range p.fields {
+		list = append(list, p.read(at))
 	}
 	text := "SELECT " + strings.Join(append(list, p.plain...), ", ") + " FROM " + p.schema.From()
 	if len(where) > 0 {

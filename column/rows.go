@@ -19,25 +19,33 @@ var errStopped = errors.New("the loop has ended")
 //
 // The rows come from one statement, which holds a connection and the lock of a searched
 // POPE index until the loop ends. Memory is bounded by a batch, plus the rows that share
-// the first 16 bytes of a text or bytes column in OrderBy.
+// the first 16 bytes of a text or bytes column in OrderBy. While that column is in
+// Config.Migrating, the whole result is sorted in memory if the database would sort the plaintext
+// differently, as with case folding.
 func (t *Table) Rows(ctx context.Context, query Query) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		s := stream{yield: yield}
-		var err error
-		if s.plan, err = newPlan(t.schema, query); err == nil {
-			err = s.setOrder()
-		}
-		if err == nil {
-			err = s.addAfter(true)
-		}
-		if err == nil {
-			err = t.run(ctx, s.searchesTree(), func(q sqltable.Querier) error { return s.run(ctx, q, t.config.Keyset) })
-			t.sampleIndexes(ctx, s.plan)
-		}
+		err := t.follow(func(t *Table) error { return t.stream(ctx, query, &s) })
 		if err != nil && !s.stopped {
 			yield(nil, err)
 		}
 	}
+}
+
+func (t *Table) stream(ctx context.Context, query Query, s *stream) (err error) {
+	if s.plan, err = t.plan(query); err != nil {
+		return err
+	}
+	if err := s.setOrder(); err != nil {
+		return err
+	}
+	if err := s.addAfter(true); err != nil {
+		return err
+	}
+
+	err = t.run(ctx, s.use(), func(q sqltable.Querier) error { return s.run(ctx, q, t.config.Keyset) })
+	t.sampleIndexes(ctx, s.plan)
+	return err
 }
 
 // A stream has the database sort by token and key, and checks that each match comes
@@ -56,7 +64,9 @@ type stream struct {
 func (s *stream) setOrder() error {
 	s.order = s.schema.KeyList(func(c sqltable.Column) string { return sortKey(c) + s.direction() })
 	if s.sortBy >= 0 && s.fields[s.sortBy].index == Order {
-		s.order = s.fields[s.sortBy].tokenColumn().Ref() + s.direction() + ", " + s.order
+		if sorted := s.sortExpression(); sorted != "" {
+			s.order = sorted + s.direction() + ", " + s.order
+		}
 	} else if c, _ := s.schema.Column(s.OrderBy); s.OrderBy != "" && c.Name != s.schema.Key[0].Name {
 		return invalid("column %q: Rows sorts only by the key or by an order index; use Select", s.OrderBy)
 	}
@@ -86,10 +96,7 @@ func (s *stream) consider(c candidate) error {
 	if err != nil {
 		return err
 	}
-	var prefix []byte
-	if s.sortBy >= 0 {
-		prefix = s.fields[s.sortBy].prefix(m.sortValue)
-	}
+	prefix, shared := s.sortedPart(m.sortValue)
 	byToken := compareValues(prefix, s.lastPrefix)
 	switch order := cmp.Or(byToken, compareKeys(key, s.lastKey)); {
 	case s.lastKey == nil:
@@ -97,11 +104,26 @@ func (s *stream) consider(c candidate) error {
 		return s.schema.sharedKey(key)
 	case order < 0 != s.Descending:
 		return fmt.Errorf("table %q: the database returned row %s out of order", s.schema.Name, key)
-	case byToken != 0 || prefix == nil || !s.fields[s.sortBy].sharesToken(m.sortValue):
+	case byToken != 0 || !shared:
 		err = s.flush()
 	}
 	s.lastKey, s.lastPrefix, s.ties = key, prefix, append(s.ties, m)
 	return err
+}
+
+// sortedPart returns the part of a value by which the database has sorted, and whether other
+// values may have the same.
+func (s *stream) sortedPart(value []byte) (prefix []byte, shared bool) {
+	if s.sortBy < 0 {
+		return nil, false
+	}
+	switch f, plaintext := s.fields[s.sortBy], s.plaintexts[s.sortBy]; {
+	case plaintext == nil:
+		return f.prefix(value), value != nil && f.sharesToken(value)
+	case plaintext.sortsAlike():
+		return value, false
+	}
+	return nil, true
 }
 
 func (s *stream) flush() error {

@@ -18,7 +18,7 @@ const sampleSize = 4
 // in a transaction, and needs no right that a writer lacks.
 func (t *Table) sampleIndexes(ctx context.Context, p *plan) {
 	for at, f := range p.fields {
-		if f.index == None || p.ranges(f) == nil && at != p.sortBy {
+		if f.index == None || f.usesPlaintext() || p.ranges(f) == nil && at != p.sortBy {
 			continue
 		}
 		if _, taken := t.sampled.LoadOrStore(f, true); taken {

@@ -53,8 +53,12 @@ func (p *plan) candidates(ctx context.Context, q sqltable.Querier, keyset *clien
 	flush := func() error {
 		cells := make([]cell, 0, len(pending)*width)
 		for _, values := range pending {
-			for i, f := range p.fields {
-				cells = append(cells, cell{field: f, row: values[:keys], object: cellBytes(values[keys+i])})
+			for i := range p.fields {
+				c, err := p.cell(i, values[:keys], values[keys+i])
+				if err != nil {
+					return err
+				}
+				cells = append(cells, c)
 			}
 		}
 		if err := decryptCells(ctx, keyset, cells); err != nil {
@@ -79,6 +83,20 @@ func (p *plan) candidates(ctx context.Context, q sqltable.Querier, keyset *clien
 		return err
 	}
 	return flush()
+}
+
+// cell returns what the statement has selected for fields[at]. A plaintext has no object, so
+// decryption leaves its value as it is.
+func (p *plan) cell(at int, key sqltable.Key, stored any) (cell, error) {
+	f := p.fields[at]
+	if p.plaintexts[at] == nil {
+		return cell{field: f, row: key, object: cellBytes(stored)}, nil
+	}
+	value, err := p.plaintexts[at].encode(stored)
+	if err != nil {
+		return cell{}, f.wrapRow(key, fmt.Errorf("%w; correct its plaintext", err))
+	}
+	return cell{field: f, row: key, value: value}, nil
 }
 
 // A match shares no memory with its batch, which a single match would otherwise retain.

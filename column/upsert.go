@@ -24,16 +24,13 @@ import (
 // Use this instead of ON CONFLICT DO UPDATE, which would store cells that are bound to the
 // proposed key in a row with another, where they never decrypt.
 func (t *Table) Upsert(ctx context.Context, unique []string, rows ...Row) (keys []Row, err error) {
-	target, err := t.schema.conflictTarget(unique)
-	if err != nil {
-		return nil, err
-	}
 	rows = slices.Clone(rows)
-	err = t.run(ctx, true, func(q sqltable.Querier) error {
-		if err := t.schema.generateKeys(ctx, q, rows); err != nil {
+	err = t.follow(func(t *Table) error {
+		target, err := t.schema.conflictTarget(unique)
+		if err != nil {
 			return err
 		}
-		return t.WithTx(q.(*sql.Tx)).upsert(ctx, target, rows)
+		return t.withKeys(ctx, rows, func(t *Table) error { return t.upsert(ctx, target, rows) })
 	})
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package columncmd
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -73,16 +72,6 @@ func (q *columnQuery) run(c *cobra.Command, config column.Config) error {
 	result, err := table.Select(c.Context(), q.Query)
 	if err != nil {
 		return err
-	}
-	used := append([]string{q.OrderBy}, result.Columns...)
-	for _, condition := range q.Where {
-		used = append(used, condition.Column)
-	}
-	slices.Sort(used)
-	for _, name := range slices.Compact(used) {
-		if info, _ := table.Info(name); info.Plaintext {
-			cli.Warnf(c.ErrOrStderr(), "column %q still has its plaintext; changes to that show only after the next \"column encrypt\"", name)
-		}
 	}
 	if q.json {
 		return writeJSON(c.OutOrStdout(), table, result)
