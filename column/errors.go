@@ -25,7 +25,8 @@ var (
 	ErrStale = errors.New("the table's encrypted columns changed after it was opened")
 )
 
-var errPlaintextMissing = invalid("the plaintext column was renamed or dropped unverified; restore its name, or decrypt the column")
+var errPlaintextMissing = invalid("the plaintext column was renamed or dropped unverified; restore its name, or decrypt the column; " +
+	"do not add it again, as rolling back a schema migration does, because its new contents would replace the encrypted values")
 
 var errNameTaken = invalid("a new column has taken the name of the dropped plaintext; rename or drop it")
 

@@ -103,12 +103,18 @@ func (m *migrator) nextPage(ctx context.Context, tx *sql.Tx, p pass, previous []
 	return page, nil
 }
 
-// decryptPage decrypts the first value of each row.
-func (m *migrator) decryptPage(ctx context.Context, f *field, page []sqltable.Row) ([]cell, error) {
+// pageCells returns the first value of each row as a cell.
+func pageCells(f *field, page []sqltable.Row) []cell {
 	cells := make([]cell, len(page))
 	for i, row := range page {
 		cells[i] = cell{field: f, row: row.Key, object: cellBytes(row.Values[0])}
 	}
+	return cells
+}
+
+// decryptPage decrypts the first value of each row.
+func (m *migrator) decryptPage(ctx context.Context, f *field, page []sqltable.Row) ([]cell, error) {
+	cells := pageCells(f, page)
 	return cells, decryptCells(ctx, m.config.Keyset, cells)
 }
 
