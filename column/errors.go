@@ -25,8 +25,10 @@ var (
 	ErrStale = errors.New("the table's encrypted columns changed after it was opened")
 )
 
-var errPlaintextMissing = invalid("the plaintext column was renamed or dropped unverified; restore its name, or decrypt the column; " +
-	"do not add it again, as rolling back a schema migration does, because its new contents would replace the encrypted values")
+const plaintextMissing = "was renamed or dropped unverified; restore its name, or decrypt the column; " +
+	"do not add it again, as rolling back a schema migration does, because its new contents would replace the encrypted values"
+
+var errPlaintextMissing = invalid("the plaintext column " + plaintextMissing)
 
 var errNameTaken = invalid("a new column has taken the name of the dropped plaintext; rename or drop it")
 

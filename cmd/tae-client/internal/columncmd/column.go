@@ -92,6 +92,7 @@ func (f *columnFlags) connect(c *cobra.Command, run func(column.Config) error) (
 // columnFlagNames translates the options that the messages of package column name.
 var columnFlagNames = strings.NewReplacer(
 	"Migration.ValuesOnly", "--values-only",
+	"Migration.DropPlaintext", "--drop-plaintext",
 	"Migration.Guard", "--guard",
 	"Migration.DropGuard", "--drop-guard",
 	"Migration.Generation", "--generation",

@@ -23,7 +23,8 @@ func columnCheckCommand(f *columnFlags) *cobra.Command {
 		Short: "List the cells that do not decrypt or cannot be found",
 		Long: `Read every row, and list each cell that does not decrypt or whose index token is wrong,
 with the row's key. The table stays in use, and nothing is changed. The exit code is 20 if
-there is a fault. Lost triggers of a guard or of a pope index get a warning.
+there is a fault. Lost triggers of a guard or of a pope index get a warning. So does a
+plaintext column that was not dropped or has returned, with the number of rows that differ.
 
 "column reindex" repairs index tokens once all cells decrypt. For a cell that does not,
 write the value again, or restore the key that its row had. A guard refuses that change of
