@@ -53,29 +53,7 @@ func (s *schema) checkAdoptable(ctx context.Context, q sqltable.Querier, f *fiel
 	if filled {
 		return s.errUnlisted(f.name)
 	}
-	if exists, err := s.hasCatalog(ctx, q); err != nil || !exists {
-		return err
-	}
-	// Applications of a renamed table still use the key that is listed under its former name.
-	var tables []string
-	err := sqltable.Each(ctx, q, func(rows *sql.Rows) error {
-		tables = append(tables, "")
-		return rows.Scan(&tables[len(tables)-1])
-	}, "SELECT table_name FROM "+s.beside(catalogTable)+" WHERE column_name = $1 AND generation = $2", f.name, f.generation)
-	if err != nil {
-		return err
-	}
-	for _, former := range tables {
-		name := former
-		if s.Dialect == sqltable.Postgres {
-			name = s.beside(sqltable.Quote(former))
-		}
-		if _, err := sqltable.Describe(ctx, q, name, nil); errors.Is(err, sqltable.ErrNoTable) {
-			return f.wrap(invalid("%s lists it for table %q, which does not exist; if that is this table, set Config.RenamedFrom, "+
-				"and otherwise delete that row", catalogTable, former))
-		}
-	}
-	return nil
+	return s.checkNotRenamed(ctx, q, orphan{f.name, f.generation})
 }
 
 // adopt registers an orphan of an empty table with a new index key. If the dump was made before
@@ -117,6 +95,8 @@ func (e *encryption) adopt(ctx context.Context) error {
 	})
 }
 
+const withoutDefinition = "no default applies, decrypting restores no type or checks, and case is ignored only with Migration.FoldCase"
+
 // planAdoption also chooses the format.
 func (e *encryption) planAdoption(ctx context.Context, tx *sql.Tx) error {
 	f := e.field
@@ -129,8 +109,7 @@ func (e *encryption) planAdoption(ctx context.Context, tx *sql.Tx) error {
 		}
 		return errors.Join(f.record(plan), e.report(f, found...))
 	}
-	found.Add(sqlschema.Warning, "original definition", "is not in a schema dump, so no default applies, decrypting restores no type or checks, "+
-		"and case is ignored only with Migration.FoldCase")
+	found.Add(sqlschema.Warning, "original definition", "is not in a schema dump, so "+withoutDefinition)
 	plan, err := e.inspect(ctx, tx, f.changeTo(f.storage()))
 	if err != nil {
 		return err

@@ -117,12 +117,15 @@ func (v *mover) wrapRow(row sqltable.Key, err error) error {
 
 // outside returns the condition for the rows whose cell is not in the target keyset. The database
 // compares the headers, so that a pass reads only what is left to do.
-func (v *mover) outside(c sqltable.Column) string {
-	id := "x'" + v.cellTarget + "'"
-	if v.schema.Dialect == sqltable.Postgres {
-		id = "decode('" + v.cellTarget + "', 'hex')"
+func (v *mover) outside(c sqltable.Column) string { return v.schema.outsideKeyset(c, v.cellTarget) }
+
+// outsideKeyset returns the condition that a cell's header has another keyset ID than this hexadecimal one.
+func (s *schema) outsideKeyset(c sqltable.Column, keyset string) string {
+	id := "x'" + keyset + "'"
+	if s.Dialect == sqltable.Postgres {
+		id = "decode('" + keyset + "', 'hex')"
 	}
-	return fmt.Sprintf("substr(%s, %d, %d) <> %s", c.Ref(), format.ObjectKeysetAt+1, len(v.cellTarget)/2, id)
+	return fmt.Sprintf("substr(%s, %d, %d) <> %s", c.Ref(), format.ObjectKeysetAt+1, len(keyset)/2, id)
 }
 
 func (v *mover) remaining(ctx context.Context, c sqltable.Column) (cells int64, err error) {

@@ -93,6 +93,8 @@ func (f *columnFlags) connect(c *cobra.Command, run func(column.Config) error) (
 var columnFlagNames = strings.NewReplacer(
 	"Migration.ValuesOnly", "--values-only",
 	"Migration.DropPlaintext", "--drop-plaintext",
+	"Migration.Index", "--index",
+	"Migration.Type", "--type",
 	"Migration.Guard", "--guard",
 	"Migration.DropGuard", "--drop-guard",
 	"Migration.Generation", "--generation",
