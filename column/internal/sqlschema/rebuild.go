@@ -11,6 +11,12 @@ import (
 )
 
 func (p *sqlitePlan) replace(ctx context.Context, tx *sql.Tx) error {
+	// SQLAlchemy puts each constraint on a line of its own, and misreads their names otherwise.
+	space := " "
+	if strings.Contains(p.definition.tail.at(0).space, "\n") {
+		space = "\n\t"
+	}
+
 	for _, o := range p.create {
 		if o.isIndex() {
 			p.after = append(p.after, p.createIndex(o))
@@ -19,7 +25,7 @@ func (p *sqlitePlan) replace(ctx context.Context, tx *sql.Tx) error {
 		if o.Name != "" {
 			o.SQL = "CONSTRAINT " + sqltable.Quote(o.Name) + " " + o.SQL
 		}
-		p.definition.items, p.rebuild = append(p.definition.items, p.tokenize(" "+o.SQL)), true
+		p.definition.items, p.rebuild = append(p.definition.items, p.tokenize(space+o.SQL)), true
 	}
 	broken, err := brokenBy(ctx, tx, func() error {
 		if err := run(ctx, tx, p.before...); err != nil {
