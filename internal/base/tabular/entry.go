@@ -62,7 +62,7 @@ func (v *Vectors) scaledEntry(text string) (int64, error) {
 	if v.o.MaxEntry/v.o.Scale < 1000 { // then 1.234 is out of range unless it has decimals
 		mark = impliedMark(text)
 	}
-	units, _, err := v.r.parse(text, entryDecimals, mark)
+	units, rounded, err := v.r.parse(text, entryDecimals, mark)
 	if err != nil {
 		return 0, err
 	}
@@ -70,8 +70,21 @@ func (v *Vectors) scaledEntry(text string) (int64, error) {
 	// In two parts, because size times scale may overflow.
 	whole, fraction := size/entryUnit, size%entryUnit
 	entry := whole*scale + (fraction*scale+entryUnit/2)/entryUnit
+	nonzero := units != 0 || rounded
+	if nonzero && entry == 0 {
+		v.zeroed++
+	}
 	if units < 0 {
 		return -entry, nil
 	}
 	return entry, nil
+}
+
+// warnOfZeroed reports the entries that the scale has rounded to zero since the last call.
+func (v *Vectors) warnOfZeroed() {
+	if v.zeroed == 0 {
+		return
+	}
+	v.o.Warn(fmt.Sprintf("%v (%d in all); to keep such entries, raise `dot request --scale`", v.firstZeroed, v.zeroed))
+	v.zeroed = 0
 }

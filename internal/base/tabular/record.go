@@ -15,7 +15,13 @@ import (
 // MaxRow is the size of the longest row in bytes, give or take one line.
 const MaxRow = 16 << 20
 
+// maxCells bounds the cells of a row, and its lines. Each takes far more memory than the one byte
+// that it may have in the file. The longest vector has half as many, and a label.
+const maxCells = 1 << 21
+
 var (
+	errWideRow  = fmt.Errorf("a row has more than %d cells; remove the surplus columns, or restore the line breaks", maxCells)
+	errTallRow  = fmt.Errorf("a row has more than %d lines; is a quotation mark unclosed?", maxCells)
 	errLongRow  = fmt.Errorf("a row is longer than %d MiB; is a quotation mark unclosed?", MaxRow>>20)
 	errUnclosed = errors.New("a cell begins with a quotation mark that is not closed; remove or close it")
 )
@@ -45,6 +51,9 @@ func (s *scanner) peek(at int) (string, error) {
 		if s.size > MaxRow {
 			return "", errLongRow
 		}
+		if len(s.ahead) >= maxCells {
+			return "", errTallRow
+		}
 		s.src.read = 0
 		line, err := s.in.ReadString('\n')
 		if s.err = err; err == nil || err == io.EOF && line != "" {
@@ -67,6 +76,9 @@ func (s *scanner) record(at int, delimiter string) (cells []string, last int, er
 	padding := func(c rune) bool { return unicode.IsSpace(c) && string(c) != delimiter }
 	rest, err := s.peek(at)
 	for more := true; more && err == nil; {
+		if len(cells) == maxCells {
+			return nil, at, errWideRow
+		}
 		var cell string
 		if text := strings.TrimLeftFunc(rest, padding); strings.HasPrefix(text, `"`) {
 			cell, rest, at, err = s.quoted(text, at, delimiter)

@@ -239,3 +239,51 @@ func FuzzReader(f *testing.F) {
 		}
 	})
 }
+
+// readVectors reads a whole file, and returns its warnings.
+func readVectors(text string, o VectorOptions) (warnings []string, err error) {
+	o.MaxLength = 1 << 20
+	o.Note = func(string) {}
+	o.Warn = func(text string) { warnings = append(warnings, text) }
+	v, err := NewVectors(strings.NewReader(text), o)
+	for err == nil {
+		_, err = v.Next()
+	}
+	if err == io.EOF {
+		return warnings, nil
+	}
+	return warnings, err
+}
+
+func TestRowsOfTooManyCells(t *testing.T) {
+	widest := "1" + strings.Repeat(",", maxCells-1)
+	for _, c := range []struct {
+		text string
+		line int
+		want error
+	}{
+		{"1,0\n" + widest, 0, nil},
+		{widest + ",", 1, errWideRow},
+		{"1,0\n" + widest + ",", 2, errWideRow},
+		{"1,0\n\"" + strings.Repeat("\n", maxCells+1), 2, errTallRow},
+	} {
+		_, err := readVectors(c.text, VectorOptions{MaxEntry: 1})
+		if !errors.Is(err, c.want) || err != nil && !strings.HasPrefix(err.Error(), fmt.Sprintf("line %d:", c.line)) {
+			t.Errorf("%.10q: got %v, want %v in line %d", c.text, err, c.want, c.line)
+		}
+	}
+}
+
+func TestEntriesRoundedToZero(t *testing.T) {
+	for text, want := range map[string]string{
+		"0,0.00,-0,0.05,0.14\n": "",
+		"1,0.04\n-0.01,0\n":     "line 1, column 2: a scale of 10 rounds an entry that is not zero to zero (2 in all)",
+		"0.5\n0\n1e-30\n":       "line 3, column 1: a scale of 10 rounds an entry that is not zero to zero (1 in all)",
+	} {
+		warnings, err := readVectors(text, VectorOptions{MaxEntry: 10, Scale: 10})
+		got, _, _ := strings.Cut(strings.Join(warnings, ""), ";")
+		if err != nil || len(warnings) > 1 || got != want {
+			t.Errorf("%q: got %q and %v, want %q", text, warnings, err, want)
+		}
+	}
+}
