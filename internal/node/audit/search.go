@@ -19,6 +19,9 @@ type Query struct {
 	Keys []string // KeyIDs
 	// WithoutKey, if set, is called for each entry that is left out only because it names no key.
 	WithoutKey func()
+	// Computation, if set, is called by Search for each matching entry of a computation. Such an
+	// entry names no object, and so is no Access.
+	Computation func(*Line)
 
 	Repeated map[string]int // from a Report: these lines are left out
 }
@@ -59,6 +62,9 @@ func Search(files []string, q Query, found func(Access) error) (unidentified int
 		since = "" // earlier rotations matter
 	}
 	err = q.eachLineWith(files, `"result":"ok"`, since, func(l *Line) error {
+		if q.Computation != nil && q.matchesComputation(l) && q.selectKey(l) {
+			q.Computation(l)
+		}
 		matches := q.matches(l)
 		// Anybody's rotation may be the missing link to an earlier ID.
 		if len(l.Objects)+l.Rejected == 0 && (matches || l.Op == "rotate" && len(wanted) > 0) {
@@ -89,6 +95,19 @@ func Search(files []string, q Query, found func(Access) error) (unidentified int
 }
 
 func (q *Query) matches(l *Line) bool { return (l.Op == "decrypt" || l.Op == "rotate") && q.admits(l) }
+
+// matchesComputation counts the steps of a job as decryptions, since its reader learns the results.
+// The request for a public key, with which a source encrypts, reveals nothing.
+func (q *Query) matchesComputation(l *Line) bool {
+	ofJob := l.Op == "compute-begin" || l.Op == "compute-part"
+	if !ofJob || len(q.Objects) > 0 {
+		return false
+	}
+
+	asDecryption := *l
+	asDecryption.Op = "decrypt"
+	return q.admits(&asDecryption)
+}
 
 // admits applies the filters that all searches have.
 func (q *Query) admits(l *Line) bool {

@@ -131,3 +131,43 @@ func TestSearchByKey(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchReportsComputations(t *testing.T) {
+	l := open(t, t.TempDir(), "n1", 0)
+	defer l.Close()
+	for _, line := range []Line{
+		{Op: "compute-key", Client: "source", Key: "s", Result: "ok"},
+		{Op: "compute-begin", Client: "guest", Key: "g", Result: "denied by policy"},
+		{Op: "compute-begin", Client: "reader", Key: "r", Result: "ok"},
+		{Op: "compute-part", Client: "reader", Key: "r", Result: "ok"},
+	} {
+		line.Kind = "request"
+		line.Keyset = "pay"
+		if err := l.Append(line, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	const both = `by "reader" match too, in 2 entries`
+	for _, c := range []struct {
+		query Query
+		want  string
+	}{
+		{Query{}, both},
+		{Query{Ops: []string{"decrypt"}, Keys: []string{"r"}, Keysets: []string{"p*"}}, both},
+		{Query{Ops: []string{"rotate"}}, ""},
+		{Query{Objects: []string{"a1"}}, ""},
+		{Query{Clients: []string{"source", "guest"}}, ""},
+		{Query{Keys: []string{"s"}}, ""},
+		{Query{Keysets: []string{"other"}}, ""},
+		{Query{Until: time.Now().Add(-time.Hour)}, ""},
+	} {
+		var found Computations
+		c.query.Computation = found.Add
+		unidentified, err := Search([]string{fileName(l.dir, 1)}, c.query, func(a Access) error { return fmt.Errorf("a row: %v", a) })
+		got := strings.Join(found.Warnings(), "")
+		if err != nil || unidentified > 0 || (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %q, %d unidentified, %v; want %q", c.query, got, unidentified, err, c.want)
+		}
+	}
+}
