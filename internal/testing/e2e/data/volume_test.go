@@ -151,6 +151,22 @@ func TestVolumeServerAwaitsQuorum(t *testing.T) {
 	nbdtest.Dial(t, h.socket, true).Do(nbdtest.Request{Command: nbdtest.Flush})
 }
 
+// The first check of the key comes within a minute.
+func TestVolumeServerReportsRefusedKey(t *testing.T) {
+	testtier.Long(t)
+	testtier.Costly(t)
+	t.Parallel()
+	s := e2e.NewOrdersSite(t)
+	s.Shell("shop", "tae-client volume create --size 1MiB disk.vol")
+	s.Start("shop", "tae-client volume serve --socket disk.sock disk.vol 2>log")
+	s.Await("shop", "test -S disk.sock")
+
+	for _, node := range s.Members() {
+		s.Shell(node, "tae-node keyset disable orders --dir node")
+	}
+	s.Await("shop", "grep 'keyset enable orders' log")
+}
+
 // Writes in flight at the kill share a sector with the flushed ones.
 func (h *volumeHost) testKill() {
 	const n, stride = 10_000, 1 << 20
