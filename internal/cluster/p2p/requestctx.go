@@ -30,7 +30,23 @@ func (c *requestContext) Deadline() (time.Time, bool) {
 	return c.deadline, !c.deadline.IsZero()
 }
 
-func (c *requestContext) Value(key any) any { return c.stream.Value(key) }
+func (c *requestContext) Value(key any) any {
+	if key == (streamKey{}) {
+		return c.stream
+	}
+	return c.stream.Value(key)
+}
+
+type streamKey struct{}
+
+// Disconnected returns a channel that is closed when the stream ends on which a handler's request
+// arrived. The caller may connect again. For any other context the channel is nil.
+func Disconnected(ctx context.Context) <-chan struct{} {
+	if stream, ok := ctx.Value(streamKey{}).(context.Context); ok {
+		return stream.Done()
+	}
+	return nil
+}
 
 func (c *requestContext) Err() error {
 	c.mu.Lock()

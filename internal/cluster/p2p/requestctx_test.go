@@ -91,3 +91,29 @@ func TestRequestContextIsCheap(t *testing.T) {
 		t.Errorf("%.0f allocations", n)
 	}
 }
+
+func TestDisconnectedOutlastsTheRequest(t *testing.T) {
+	seen := make(chan (<-chan struct{}), 1)
+	c := newCluster(t, 1, 1, func(ctx context.Context, _ Caller, req []byte) []byte {
+		seen <- Disconnected(ctx)
+		return req
+	}, nil)
+	cl := c.client(0, nil)
+	if _, err := cl.Call(within(t, limit), 1, []byte("x")); err != nil {
+		t.Fatal(err)
+	}
+
+	disconnected := <-seen
+	select {
+	case <-disconnected:
+		t.Fatal("the channel is closed while the client is connected")
+	default:
+	}
+
+	cl.Close()
+	select {
+	case <-disconnected:
+	case <-within(t, limit).Done():
+		t.Error("the channel is open after the client has gone")
+	}
+}

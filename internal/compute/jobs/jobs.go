@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/plan"
 	"github.com/tae/tae/internal/compute/wire"
@@ -84,7 +85,7 @@ func (s *service) key(ctx context.Context, r *node.Request, req *wire.Request, s
 	})
 }
 
-func (s *service) begin(_ context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
+func (s *service) begin(ctx context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
 	dataset, err := openDataset(r, req)
 	if err != nil {
 		return nil, err
@@ -103,15 +104,17 @@ func (s *service) begin(_ context.Context, r *node.Request, req *wire.Request) (
 		return nil, err
 	}
 	j := newJob(r.From.Key, *req, formula)
-	return j.id[:], s.slot.take(j, func() error { return authorize(r, req, dataset.Keyset, 1) })
+	return j.id[:], s.slot.take(j, p2p.Disconnected(ctx), func() error { return authorize(r, req, dataset.Keyset, 1) })
 }
 
 // resume returns the caller's job, if the node would still let it begin.
-func (s *service) resume(r *node.Request, id wire.JobID) (*job, error) {
+func (s *service) resume(ctx context.Context, r *node.Request, id wire.JobID) (*job, error) {
 	j, err := s.slot.find(r.From.Key, id)
 	if err != nil {
 		return nil, err
 	}
+	s.slot.attach(j, p2p.Disconnected(ctx))
+
 	err = checkEpoch(r, &j.begin)
 	if err == nil {
 		err = checkSources(r, j.formula)
@@ -120,7 +123,7 @@ func (s *service) resume(r *node.Request, id wire.JobID) (*job, error) {
 }
 
 func (s *service) put(ctx context.Context, r *node.Request, req *wire.Request) ([]byte, error) {
-	j, err := s.resume(r, req.Job)
+	j, err := s.resume(ctx, r, req.Job)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +131,7 @@ func (s *service) put(ctx context.Context, r *node.Request, req *wire.Request) (
 }
 
 func (s *service) part(ctx context.Context, r *node.Request, req *wire.Request, server *protocol.Server) ([]byte, error) {
-	j, err := s.resume(r, req.Job)
+	j, err := s.resume(ctx, r, req.Job)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ const (
 )
 
 var (
-	errNoJob     = errors.New("unknown job; a job ends after 30 s idle, after 2 minutes if another client waits, and after 10 minutes")
+	errNoJob     = errors.New("unknown job; a job ends after 30 s idle, after 2 minutes or a lost connection if another client waits, and after 10 minutes")
 	errSlotTaken = &protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: 200, Text: "another compute job is running or waiting"}
 )
 
@@ -30,7 +30,8 @@ type slot struct {
 	job     *job
 	begun   time.Time
 	expiry  *time.Timer
-	waiting []waiter // at most one for each client
+	gone    <-chan struct{} // closed when the connection ends over which the job was last used
+	waiting []waiter        // at most one for each client
 }
 
 type waiter struct {
@@ -40,13 +41,14 @@ type waiter struct {
 
 // take installs j if it is its owner's turn and charge succeeds, so that waiting costs no
 // quota.
-func (s *slot) take(j *job, charge func() error) error {
+func (s *slot) take(j *job, gone <-chan struct{}, charge func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.job != nil && s.job.owner == j.owner {
+	held := s.held()
+	if held && s.job.owner == j.owner {
 		return errSlotTaken // and not queued: the holder goes behind all who ask during its turn
 	}
-	if s.enqueue(j.owner) > 0 || s.job != nil && time.Since(s.begun) < turnLimit {
+	if s.enqueue(j.owner) > 0 || held && time.Since(s.begun) < turnLimit {
 		return errSlotTaken
 	}
 	s.waiting = s.waiting[1:]
@@ -55,9 +57,30 @@ func (s *slot) take(j *job, charge func() error) error {
 	}
 	s.vacate()
 	s.job, s.begun = j, time.Now()
+	s.gone = gone
 	id := j.id // a stopped timer may linger, and must not keep the columns in memory
 	s.expiry = time.AfterFunc(idleLimit, func() { s.release(id) })
 	return nil
+}
+
+// held reports whether the slot has a job whose client is still connected. A command that abandons
+// a slow node exits before its request to end the job gets through.
+func (s *slot) held() bool {
+	select {
+	case <-s.gone:
+		return false
+	default:
+		return s.job != nil
+	}
+}
+
+// attach notes the connection over which a client goes on with its job.
+func (s *slot) attach(j *job, gone <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.job == j {
+		s.gone = gone
+	}
 }
 
 // enqueue returns the number of clients that wait ahead of this one.
