@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/jobs"
@@ -68,8 +69,9 @@ type cluster struct {
 	logged *observer.ObservedLogs
 	tamper func(node int, req *wire.Request, answer []byte) []byte
 
-	mu    sync.Mutex
-	nodes map[int]*testNode
+	mu      sync.Mutex
+	nodes   map[int]*testNode
+	latency func(node int, req *wire.Request) time.Duration // of a response
 }
 
 type testNode struct {
@@ -105,6 +107,7 @@ func withCluster(t *testing.T, n, threshold int, f func(*cluster)) {
 			c.settle(c.nodes[i].Accept("pay", false))
 		}
 		f(c)
+		time.Sleep(time.Second) // the requests that end abandoned jobs outlast a run
 	})
 }
 
@@ -193,6 +196,7 @@ func (l link) Call(ctx context.Context, to int, req []byte) ([]byte, error) {
 	time.Sleep(time.Millisecond)
 	l.c.mu.Lock()
 	n := l.c.nodes[to]
+	latency := l.c.latency
 	l.c.mu.Unlock()
 	if n == nil {
 		return nil, errDown
@@ -200,6 +204,9 @@ func (l link) Call(ctx context.Context, to int, req []byte) ([]byte, error) {
 	answer := n.Handle(ctx, protocol.Caller{Key: protocol.ClientKey(publicOf(l.name)), Node: l.node}, req)
 	if parsed, err := wire.ParseRequest(req); err == nil && l.c.tamper != nil {
 		answer = l.c.tamper(to, parsed, answer)
+	}
+	if parsed, err := wire.ParseRequest(req); err == nil && latency != nil {
+		ctxio.Sleep(ctx, latency(to, parsed))
 	}
 	if answer == nil {
 		<-ctx.Done()

@@ -10,10 +10,7 @@ import (
 	"github.com/tae/tae/internal/compute/wire"
 )
 
-const (
-	slotPatience = 5 * time.Minute // more than two turns of other clients
-	endTimeout   = 2 * time.Second
-)
+const slotPatience = 5 * time.Minute // more than two turns of other clients
 
 // A job is what each node does for one part of the tables. No node's job waits for that of
 // another, so clients cannot deadlock over the slots, and a slow node makes no other job expire.
@@ -27,22 +24,61 @@ type job struct {
 type tableError struct{ error }
 
 func (j *job) run(ctx context.Context, m *member, ballots []*ballot) error {
-	body, err := m.call(ctx, j.begin.Encode(), len(wire.JobID{}), slotPatience)
+	body, err := m.repeat(ctx, slotPatience, func() ([]byte, error) { return m.begin(ctx, j.begin.Encode()) })
 	if err != nil {
 		return err
 	}
 	id := wire.JobID(body)
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
-		defer cancel()
-		_, _ = m.callOnce(ctx, wire.Request{Op: wire.OpEnd, Job: id}.Encode(), 0) // else it expires
-	}()
+	defer m.end(ctx, id)
+
 	for _, t := range j.tables {
 		if err := j.upload(ctx, m, id, t); err != nil {
 			return err
 		}
 	}
 	return m.vote(ctx, id, ballots)
+}
+
+// begin asks once for the node's slot, and returns the job's ID. The request outlasts ctx: the
+// node may begin the job anyway, and only its response has the ID that is needed to end it.
+func (m *member) begin(ctx context.Context, req []byte) ([]byte, error) {
+	type response struct {
+		id  []byte
+		err error
+	}
+	responded := make(chan response)
+	go func() {
+		id, err := m.callOnce(context.WithoutCancel(ctx), req, len(wire.JobID{}))
+		select {
+		case responded <- response{id, err}:
+		case <-ctx.Done():
+			if err == nil {
+				m.end(ctx, wire.JobID(id))
+			}
+		}
+	}()
+
+	select {
+	case r := <-responded:
+		return r.id, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// end frees the node's slot, even if ctx has ended. On a slow link the request is queued behind an
+// abandoned upload, and a node drops a request that is cancelled. So it goes on after a short wait.
+func (m *member) end(ctx context.Context, id wire.JobID) {
+	responded := make(chan struct{})
+	go func() {
+		defer close(responded)
+		_, _ = m.callOnce(context.WithoutCancel(ctx), wire.Request{Op: wire.OpEnd, Job: id}.Encode(), 0) // else the job expires
+	}()
+
+	select {
+	case <-responded:
+	case <-time.After(grace):
+	}
 }
 
 // upload streams the used columns of a table.
