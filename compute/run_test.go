@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/description"
 	"github.com/tae/tae/internal/compute/jobs"
 	"github.com/tae/tae/internal/compute/wire"
 	"github.com/tae/tae/internal/node"
@@ -216,4 +218,31 @@ func TestByzantineNodesAreOutvoted(t *testing.T) {
 		misbehave(func([]byte) []byte { return (&protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: 1000}).Append(nil) })
 		c.wantTotal(hr, totalCSV, nil)
 	})
+}
+
+func TestRetiredKeyStopsItsTables(t *testing.T) {
+	skipShort(t)
+	withCluster(t, 3, 2, func(c *cluster) {
+		hr := c.table("hr")
+		changed := *c.config // the nodes still read the original
+		changed.Clients = maps.Clone(changed.Clients)
+		changed.Clients["hr"] = publicOf("next")
+		changed.ClientKeys = map[string]config.ClientKeys{"hr": {Retired: []config.PublicKey{publicOf("hr")}}}
+		c.config = &changed
+		c.grant("hr", c.rights["hr"])
+
+		_, err := c.run("reader", total, RunOptions{}, hr)
+		if !errors.Is(err, client.ErrDenied) || !strings.Contains(err.Error(), publicOf("hr").String()+", which is retired") {
+			c.Errorf("got %v, want a denial that names the key", err)
+		}
+	})
+}
+
+func TestEpochErrorAdvisesNoRecall(t *testing.T) {
+	for _, cause := range []string{description.Archived("pay", 1, "reader"), "epoch 1 is closed"} {
+		err := epochError{fmt.Errorf("%w: %s", client.ErrEpoch, cause), "pay", 1}
+		if text := err.Error(); !errors.Is(err, client.ErrEpoch) || strings.Contains(text, "recall") || !strings.Contains(text, "table again") {
+			t.Errorf("got %v, want the advice to encrypt again", err)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/policy"
 	"github.com/tae/tae/internal/node/setup"
 )
 
@@ -46,8 +47,12 @@ For a stolen key, follow the order of docs/incidents.md.`,
 		}
 		retired := func() bool { return slices.Contains(a.Cluster.ClientKeys[args[0]].Retired, key) }
 		wasRetired := retired()
+		before := slices.Clone(a.Cluster.ActiveKeys(args[0]))
 		if err := change(a.Cluster, args[0], key); err != nil {
 			return "", err
+		}
+		for _, text := range policy.StoppedTables(args[0], a.Policy.Clients[args[0]], before, a.Cluster.ActiveKeys(args[0])) {
+			printWarning(c, text)
 		}
 		// A descriptor keeps naming the first key, so a second change could miss the key that is to go.
 		if active := len(a.Cluster.ActiveKeys(args[0])); wasRetired && retired() && active > 1 {

@@ -29,6 +29,10 @@ func Caveats(before, after *config.Access, local *config.Policy, keysets []strin
 			}
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(after.Clients)) {
+		was := before.Clients[name]
+		texts = append(texts, StoppedTables(name, was.Rights, was.Keys, after.Clients[name].Keys)...)
+	}
 	for _, g := range local.AllObjectGrants() {
 		was, is := before.Clients[g.Client], after.Clients[g.Client]
 		loses := config.RightsFor(was.Rights, g.Keyset).Decrypt && !config.RightsFor(is.Rights, g.Keyset).Decrypt
@@ -37,6 +41,23 @@ func Caveats(before, after *config.Access, local *config.Policy, keysets []strin
 		}
 	}
 	return slices.Compact(texts)
+}
+
+// StoppedTables describes the active keys that a client loses although datasets may name them as a
+// source. A client that keeps no key is meant to stop.
+func StoppedTables(name string, rights map[string]config.PolicyRights, before, after []config.PublicKey) (texts []string) {
+	writesTables := func(r config.PolicyRights) bool { return r.Compute != nil && len(r.Compute.Write) > 0 }
+	if len(after) == 0 || !slices.ContainsFunc(slices.Collect(maps.Values(rights)), writesTables) {
+		return nil
+	}
+
+	for _, key := range before {
+		if !slices.Contains(after, key) {
+			texts = append(texts, fmt.Sprintf("any compute tables that %s encrypted with the key with fingerprint %s stop working, even if that key is "+
+				"only retired; name the new key in their datasets, grant the new hashes, and encrypt all their tables again", name, key.Fingerprint()))
+		}
+	}
+	return texts
 }
 
 // LostAuthors describes the keys that a change drops although they may have written columns and

@@ -39,3 +39,27 @@ func TestCaveats(t *testing.T) {
 		}
 	}
 }
+
+func TestCaveatsOfASourcesKeys(t *testing.T) {
+	type keys = []config.PublicKey
+	source, reader := config.ComputeRights{Write: []config.Hash{{1}}}, config.ComputeRights{Run: []config.Hash{{1}}}
+	for name, c := range map[string]struct {
+		rights          config.ComputeRights
+		active, retired keys
+		warns           bool
+	}{
+		"added":       {source, keys{{1}, {2}}, nil, false},
+		"retired":     {source, keys{{2}}, keys{{1}}, true},
+		"replaced":    {source, keys{{2}}, nil, true},
+		"of a reader": {reader, keys{{2}}, keys{{1}}, false},
+	} {
+		shop := func(active, retired keys) *config.Access {
+			rights := map[string]config.PolicyRights{"orders": {Compute: &c.rights}}
+			return &config.Access{Clients: map[string]config.AccessClient{"shop": {Keys: active, RetiredKeys: retired, Rights: rights}}}
+		}
+		got := strings.Join(Caveats(shop(keys{{1}}, nil), shop(c.active, c.retired), &config.Policy{}, nil, time.Unix(100, 0)), "\n")
+		if warns := strings.Contains(got, config.PublicKey{1}.Fingerprint()+" stop working"); warns != c.warns {
+			t.Errorf("%s: got %q, want a warning: %t", name, got, c.warns)
+		}
+	}
+}
