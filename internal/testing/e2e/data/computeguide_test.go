@@ -38,6 +38,26 @@ func TestComputeGuide(t *testing.T) {
 		}
 	}
 	s.Follow(blocks[2:]...)
+
+	s.Before = nil
+	s.Replace = append(s.Replace, "/var/invoices", s.Home("invoices"))
+	s.Shell("shop", "tae-client encrypt -o ../invoices/quantities.tae quantities.csv")
+	prepareRotation(s)
+	s.FollowOn("rotator", e2e.PageBlocks(t, "compute.md", "## Rotation and changes of keys")...)
+	if printed := s.Shell("rotator", "tae-client rotate --stores stores.yaml"); strings.Contains(printed, "supplier") {
+		t.Errorf("the inventory does not account for the supplier:\n%s", printed)
+	}
+	s.Follow(blocks[len(blocks)-1]) // the tables of a retired epoch still work
+}
+
+// prepareRotation adds the client rotator, and creates epoch 2.
+func prepareRotation(s *e2e.OrdersSite) {
+	s.Shell("rotator", "tae-client init --name rotator --keyset orders --encryption-checks full ../n?/n?.pub")
+	s.AddClient("rotator", "orders: {rotate: true}")
+	s.Shell("n1", "tae-node keyset rotate orders --no-wait --dir node")
+	s.AwaitProposal("n2", 2)
+	s.Shell("n2", "tae-node keyset accept orders --threshold 2 --members n1,n2,n3,n4 --dir node")
+	s.AwaitEpoch(2)
 }
 
 // The commands of docs/scalar-product.md run as written.
@@ -47,10 +67,18 @@ func TestScalarProductGuide(t *testing.T) {
 	e2e.NewPageReader(t).Follow(e2e.PageBlocks(t, "scalar-product.md", "## Use")...)
 
 	r := e2e.NewPageReader(t)
-	for party, names := range map[string]string{"requester": "ann\ncy\ndee\n", "responder": "eve\ndee\nann\n"} {
-		r.Save(party, "agreed", "ann\nbob\ncy\ndee\neve\n")
+	recipe := e2e.PageBlocks(t, "scalar-product.md", "## Count an intersection")[0].Text
+	for _, only := range []string{"own", "agreed"} {
+		r.Save(only, only, "ann\n")
+		if r.Command(only, recipe).Run() == nil {
+			t.Errorf("the command succeeds with only the file %s", only)
+		}
+	}
+
+	for party, names := range map[string]string{"requester": "ann\n\ncy\ndee\n", "responder": "eve\r\ndee \r\n\r\nann"} {
+		r.Save(party, "agreed", "ann\nbob\ncy\ndee\n\neve\n")
 		r.Save(party, "own", names)
-		r.Shell(party, e2e.PageBlocks(t, "scalar-product.md", "## Count an intersection")[0].Text)
+		r.Shell(party, recipe)
 	}
 	r.Shell("requester", "tae-client dot request --max 1 --state state -o ../request vector.csv")
 	r.Shell("responder", "tae-client dot respond -o ../response ../request vector.csv")

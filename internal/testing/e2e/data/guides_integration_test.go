@@ -63,6 +63,11 @@ func TestIntegrationVolumesGuide(t *testing.T) {
 	}
 	s.FollowOn("shop", e2e.PageBlocks(t, "volumes.md", "## From an empty file to a virtual machine")...)
 
+	s.Replace = append([]string{"/var/lib/tae-volume", s.Home("shop")}, s.Replace...)
+	prepareRotation(s)
+	s.FollowOn("rotator", e2e.PageBlocks(t, "volumes.md", "## Rotating and rekeying")...)
+	s.Shell("shop", "tae-client inspect disk.vol | grep -E '^epoch +2$'")
+
 	// A copy has no server to stop.
 	s.Shell("copy", "cp ../shop/disk.vol .")
 	recovery := e2e.PageBlocks(t, "volumes.md", "## Recovery")
