@@ -57,7 +57,13 @@ func TestConformanceTerms(t *testing.T) {
 	add("generation 1 in TAE1", one, false, func(terms *Terms) { terms.Generation = 1 })
 	add("generation 0 in TAE3", three, false, func(terms *Terms) { terms.Generation = 0 })
 	add("suite 2", three, false, func(terms *Terms) { terms.Suite = 2 })
-	for _, v := range conformanceVectors(t, "terms", made) {
+
+	inFirstFile := len(made)
+	add("0 items", one, false, func(terms *Terms) { terms.Limits.MaxBatch = 0 })
+	add("2^0 objects", one, false, func(terms *Terms) { terms.Limits.ObjectsLog2 = 0 })
+	add("TAE3 with mode lattice", three, false, func(terms *Terms) { terms.Modes |= ModesOf(ModeLattice) })
+
+	for _, v := range conformanceFiles(t, "terms", made[:inFirstFile], made[inFirstFile:]) {
 		if _, err := ParseTerms(v.bytes(t, "terms")); (err != nil) != (v.failure() != "") {
 			t.Errorf("%s: %v", v["what"], err)
 		}

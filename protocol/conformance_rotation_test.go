@@ -37,6 +37,16 @@ func tokenVectors(t *testing.T, from, to *conformanceEpoch, f conformanceForm) (
 	return made
 }
 
+// backwardToken has a layered token of epoch 2 that names epoch 1 as the new one.
+func backwardToken(t *testing.T, epochs conformanceEpochs) vector {
+	const newEpochAt = 27
+	object := epochs[1].write(t, layeredFile2, sequence(5))
+	token := epochs[2].token(t, epochs[1], object).Append(nil)
+	copy(token[newEpochAt:], refU16(1))
+	return vector{"what": layeredFile2.String() + ": a token to an earlier epoch", "from": epochs[1].name, "to": epochs[0].name,
+		"token": hx(token), "object": hx(object), "error": "invalid"}
+}
+
 func applyEncoded(encoded, object []byte) ([]byte, error) {
 	token, err := ParseToken(encoded)
 	if err != nil {
@@ -62,7 +72,7 @@ func TestConformanceTokens(t *testing.T) {
 			made = append(made, tokenVectors(t, epochs[0], epochs[2], f)...)
 		}
 	}
-	for _, v := range conformanceVectors(t, "tokens", made) {
+	for _, v := range conformanceFiles(t, "tokens", made, []vector{backwardToken(t, tae1), backwardToken(t, tae3)}) {
 		rotated, err := applyEncoded(v.bytes(t, "token"), v.bytes(t, "object"))
 		if (err != nil) != (v.failure() != "") || err == nil && hx(rotated) != v["rotated"] {
 			t.Errorf("%s, %s: %v", v["from"], v["what"], err)
@@ -119,8 +129,20 @@ func TestConformanceRefusals(t *testing.T) {
 	add("one layered object", first, one, CodeOK)
 	add("two layered objects", first, append(withByte(one, len(one)-dprf.IDSize-1, 2), fixed("w")...), CodeMalformed)
 
+	inFirstFile := len(made)
+	for _, f := range []conformanceForm{sealedMessage, layeredFile2} {
+		// In TAE1, only the item is refused.
+		request := rotateRequest(t, tae1[0], tae1[1], flipped(tae1[0].write(t, f, nil), 40))
+		add("a rotation of a "+f.String()+" with another identity", tae1[1], request, CodeOK)
+		made[len(made)-1]["answer"] = hx(tae1[1].servers[1].Handle(tae1[1].caller(), request))
+	}
+	for _, e := range []*conformanceEpoch{tae1[0], tae3[0]} {
+		forged := flipped(e.write(t, sealedMessage, nil), 40)
+		add("the epochs of a rotation are checked before its stamp", e, rotateRequest(t, e, e, forged), CodeUnknownEpoch)
+	}
+
 	all := slices.Concat(tae1, tae3)
-	for _, v := range conformanceVectors(t, "refusals", made) {
+	for _, v := range conformanceFiles(t, "refusals", made[:inFirstFile], made[inFirstFile:]) {
 		e := all.named(t, v["keyset"])
 		if got := codeOf(e.servers[v.int("node")].Handle(e.caller(), v.bytes(t, "request"))); int(got) != v.int("code") {
 			t.Errorf("%s, %s: got code %d, want %d", v["keyset"], v["what"], got, v.int("code"))

@@ -41,6 +41,12 @@ func conformanceVectors(t *testing.T, name string, made []vector) []vector {
 	return f.Vectors
 }
 
+// conformanceFiles is conformanceVectors for NAME.json and its continuation NAME-2.json.
+func conformanceFiles(t *testing.T, name string, first, second []vector) []vector {
+	t.Helper()
+	return append(conformanceVectors(t, name, first), conformanceVectors(t, name+"-2", second)...)
+}
+
 // A conformanceEpoch is a keyset of 2 of 4 nodes, in which this epoch is active and earlier ones are retired.
 type conformanceEpoch struct {
 	*testCluster

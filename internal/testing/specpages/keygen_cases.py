@@ -4,7 +4,7 @@ from notation import ED25519_PUBLIC, Dispute, Failure, Record, concat, fields, p
 from vectors import X, certified, error_of, named, reads
 
 
-@reads("testdata/conformance/terms.json")
+@reads("testdata/conformance/terms.json", "testdata/conformance/terms-2.json")
 def terms(spec, v):
     assert error_of(spec[1].take_terms, X(v["terms"])) == v.get("error")
 
@@ -97,38 +97,62 @@ def follow(f, run, phases):
     return None
 
 
-def check_result(f, run, receiver, group_secrets, shares, public):
-    for (g, group), secret, share, want in zip(f.GROUPS.items(), group_secrets, shares, (public.S, public.Z)):
-        secret, share = to_scalar(group, X(secret)), to_scalar(group, X(share))
-        values = {i: f.open_deal(run, g, i, receiver, secret * decode(group, run.deals[g, i, receiver][0]))
-                  for i in run.dealers if f.deals_to(run, i, receiver)}
-        if not run.base:
-            # What a dealer keeps for itself is in no payload.
-            values[receiver] = share - sum(values.values())
-            assert values[receiver] * group.generator == f.evaluate(run.polynomials[g, receiver], receiver)
-        assert f.finish_run(run, g, values) == (want, share)
+def by_group(f, scalars):
+    return {g: to_scalar(f.GROUPS[g], X(text)) for g, text in enumerate(scalars, 1)}
+
+
+def check_result(f, run, me, group_secrets, shares, public):
+    assert {g: f.group_secret(run, me, g) for g in f.GROUPS} == by_group(f, group_secrets)
+    for (g, share), polynomial in zip(by_group(f, shares).items(), (public.S, public.Z), strict=True):
+        assert f.finish_run(run, g, {i: f.received_value(run, me, g, i) for i in run.dealers}) == (polynomial, share)
+
+
+def check_sender(f, run, me, phases):
+    """An honest member's payloads follow from its seed and the others' payloads."""
+    keys, deals, responses = [list(payloads.values()) for payloads in phases[:3]]
+    assert f.make_group_keys(run, me) == phases[0][me.i]
+    assert me.i not in run.dealers or f.make_deals(run, me, keys) == phases[1][me.i]
+    assert f.make_responses(run, me, deals) == phases[2][me.i]
+    if len(phases) == 4 and me.i in phases[3]:
+        complaints = sorted((g, k) for k, payload in phases[2].items()
+                            for dealer, g in f.read_responses(run, k, f.open_payload(run, 3, k, payload, deals)) if dealer == me.i)
+        assert f.make_justifications(run, me, keys, responses, complaints) == phases[3][me.i]
+
+
+def seed_of(i):
+    """The seed of a member or helper in the conformance vectors."""
+    return bytes([i]) * 32
 
 
 @reads("protocol/dkg/testdata/run.json")
 def whole_run(spec, v):
     f = spec[3]
     run = f.start_run(X(v["Session"]), v["N"], v["T"], None, {i: i for i in range(1, v["N"] + 1)})
-    assert follow(f, run, [dict(enumerate(map(X, v["Payloads"][phase]), 1)) for phase in ("group keys", "deals", "responses")]) is None
+    phases = [dict(enumerate(map(X, v["Payloads"][phase]), 1)) for phase in ("group keys", "deals", "responses")]
+    assert follow(f, run, phases) is None
     for i in run.members:
-        check_result(f, run, i, v["GroupSecrets"][i - 1], v["Shares"][i - 1], polynomials(X(v["Public"])))
+        me = Record(i=i, seed=X(v["Seeds"][i - 1]))
+        check_sender(f, run, me, phases)
+        check_result(f, run, me, v["GroupSecrets"][i - 1], v["Shares"][i - 1], polynomials(X(v["Public"])))
 
 
-@reads("testdata/conformance/runs.json")
+@reads("testdata/conformance/runs.json", "testdata/conformance/runs-2.json")
 def runs(spec, v):
     f, base = spec[3], polynomials(X(v["base"])) if "base" in v else None
     dealers = {i: index for i, index in enumerate(v.get("old_indices", [1, 2, 3]), 1) if index}
     run = f.start_run(X(v["agreed"]), 3, 2, base, dealers)
-    assert follow(f, run, [{int(i): X(payload) for i, payload in phase.items()} for phase in v["payloads"]]) == v.get("faulty")
+    phases = [{int(i): X(payload) for i, payload in phase.items()} for phase in v["payloads"]]
+    assert follow(f, run, phases) == v.get("faulty")
     if "faulty" not in v:
-        check_result(f, run, 2, v["group_secrets"], v["shares"], polynomials(X(v["public"])))
+        me = Record(i=2, seed=seed_of(2), old_shares=by_group(f, v.get("old_shares", [])))
+        check_sender(f, run, me, phases)
+        check_result(f, run, me, v["group_secrets"], v["shares"], polynomials(X(v["public"])))
+    elif len(phases) == 4 and v["faulty"] == 3:
+        # Member 1 is honest, and has complained or justified.
+        check_sender(f, run, Record(i=1, seed=seed_of(1)), phases)
 
 
-@reads("testdata/conformance/repairs.json")
+@reads("testdata/conformance/repairs.json", "testdata/conformance/repairs-2.json")
 def repairs(spec, v):
     f, public, lost, others = spec[3], polynomials(X(v["public"])), 2, {1: 3, 3: 1}
 
@@ -149,5 +173,6 @@ def repairs(spec, v):
             shares.append(f.recover(group, polynomial, lost, stated[g], blindings))
         return computed == stated and shares
 
+    assert [f.draw_blinding(seed_of(1), X(v["session"]), g, others, lost, 1, 3) for g in f.GROUPS] == scalars(X(v["private"]["1 3"]))
     assert error_of(repair) == v.get("error")
     assert "error" in v or repair() == scalars(concat(map(X, v["shares"])))

@@ -14,11 +14,13 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from blake2x import BLAKE2XB
+
 __all__ = [
     "Invalid", "Authentication", "BadProof", "BadOpening", "Dispute", "succeeds",
     "Record", "combinations", "comb", "factorial", "prod", "fullmatch",
     "concat", "xor", "zeros", "u8", "u16", "u32", "u64", "number", "little", "split", "fields", "pieces", "equal",
-    "SHA256", "SHA512", "BLAKE3", "HKDF", "AES", "CTR", "GCM_SEAL", "GCM_OPEN",
+    "SHA256", "SHA512", "BLAKE3", "BLAKE2XB", "HKDF", "AES", "CTR", "GCM_SEAL", "GCM_OPEN",
     "ED25519_PUBLIC", "ED25519_SIGN", "ED25519_VERIFY", "valid_key",
 ]
 

@@ -57,7 +57,7 @@ def rejected_objects(spec, v):
     assert (released, error) == (b"", want)
 
 
-@reads("testdata/conformance/objects.json")
+@reads("testdata/conformance/objects.json", "testdata/conformance/objects-2.json")
 def objects(spec, v):
     cluster, obj, at = named(spec, v["keyset"]), X(v["object"]), v.get("zeros_at", 0)
     obj = obj[:at] + bytes(v.get("zeros", 0)) + obj[at:]
@@ -87,7 +87,7 @@ def encryptions(spec, v):
     assert "error" in v or encrypt() == X(v["object"])
 
 
-@reads("testdata/conformance/tokens.json")
+@reads("testdata/conformance/tokens.json", "testdata/conformance/tokens-2.json")
 def tokens(spec, v):
     old, new, token, obj = named(spec, v["from"]), named(spec, v["to"]), X(v["token"]), X(v["object"])
     assert error_of(new.apply, old, token, obj) == v.get("error")
@@ -145,7 +145,7 @@ def requests(spec, v):
             assert code != 0 or encode_tae1(f.node_decrypt(ks, share, *item)) == value
 
 
-@reads("testdata/conformance/refusals.json")
+@reads("testdata/conformance/refusals.json", "testdata/conformance/refusals-2.json")
 def refusals(spec, v):
     new, request = named(spec, v["keyset"]), X(v["request"])
     old = named(spec, f"tae{new.ks.suite}/{number(request[21:23])}")
@@ -156,6 +156,10 @@ def refusals(spec, v):
         return
     if r.op == 1:
         error = error_of(new.f.node_encrypt, new.ks, i, new.shares[i], r.mode, X(v["client"]), r.items, request, bytes(32))
+    elif (new.ks.suite, r.mode) == (3, new.f.SEALED):
+        # The client's part of ask_rotate would refuse some of these before the node does.
+        error = error_of(new.f.node_rotate, old.ks, i, old.shares[i], new.ks, new.shares[i], r.items, request, bytes(32))
     else:
         error = error_of(new.ask_rotate_layered if r.mode == new.f.LAYERED else new.ask_rotate, old, *r.items[0])
-    assert error == {0: None, 1: "invalid", 5: "invalid", 12: "badproof"}[v["code"]]
+    code = X(v["answer"])[2] if "answer" in v else v["code"]
+    assert error == {0: None, 1: "invalid", 5: "invalid", 12: "badproof"}[code]

@@ -14,6 +14,7 @@ import keygen_cases
 import notation
 import object_cases
 import tae3_cases
+from deletions import IMPLIED, Switches
 from vectors import ROOT, TESTS, load
 
 PAGES = ["tae1", "tae3", "streams", "layered", "keygen"]
@@ -34,56 +35,50 @@ def code_of(page, suite):
     return code
 
 
-def is_check(node):
-    return isinstance(node, ast.Expr) and ast.unparse(node).startswith("require(")
-
-
-class Deletion(ast.NodeTransformer):
-    def __init__(self, line):
-        self.line = line
-
-    def visit_Expr(self, node):
-        return ast.copy_location(ast.Pass(), node) if node.lineno == self.line else node
-
-
-@cache
-def compiled(page, suite, deleted_line):
-    return compile(Deletion(deleted_line).visit(ast.parse(code_of(page, suite))), page, "exec")
+def require(condition, error):
+    if not condition:
+        raise error()
 
 
 class Specification:
     """The functions of the pages, in self[1] for TAE1 and in self[3] for TAE3."""
 
-    def __init__(self, deleted=(None, None)):
+    def __init__(self):
+        self.checks = set()
         self.failed_checks = set()
+        self.deleted = None
         self.suites = {}
         for suite in (1, 3):
-            self.suites[suite] = functions = notation.Record(require=self.require)
+            self.suites[suite] = functions = notation.Record(require=require, unless_deleted=self.unless_deleted)
             for module in (notation, groups):
                 vars(functions).update((name, getattr(module, name)) for name in module.__all__)
             for page in PAGES:
-                exec(compiled(page, suite, deleted[1] if page == deleted[0] else None), vars(functions))
+                switches = Switches(page)
+                code = ast.fix_missing_locations(switches.visit(ast.parse(code_of(page, suite))))
+                exec(compile(code, f"{page}.md", "exec"), vars(functions))
+                self.checks.update(switches.checks)
 
     def __getitem__(self, suite):
         return self.suites[suite]
 
-    def require(self, condition, error):
-        if not condition:
-            caller = sys._getframe(1)
-            self.failed_checks.add((caller.f_code.co_filename, caller.f_lineno))
-            raise error(f"{caller.f_code.co_filename}.md:{caller.f_lineno}")
+    def unless_deleted(self, check, evaluate):
+        if check == self.deleted:
+            return True
+        try:
+            result = evaluate()
+        except notation.Failure:
+            self.failed_checks.add(check)
+            raise
+        if result is False:
+            self.failed_checks.add(check)
+        return result
 
 
-def checks():
-    """Returns the page and line of every require."""
-    return [(page, node.lineno) for page in PAGES for node in ast.walk(ast.parse(code_of(page, 3))) if is_check(node)]
-
-
-def table_faults():
-    """Every check has a letter, and the letters of a page are those of its table."""
-    for page, line in checks():
-        if not re.search(r"# [A-Z]$", text_of(page).split("\n")[line - 1]):
-            yield f"{page}.md:{line}: the check has no letter"
+def table_faults(checks):
+    """Every require has a letter, and the letters of a page are those of its table."""
+    for check in sorted(checks):
+        if check.kind == "require" and not re.search(r"# [A-Z]$", text_of(check.page).split("\n")[check.line - 1]):
+            yield f"{check} has no letter"
     for page in PAGES:
         rules, table = text_of(page).split("## Why each check is there")
         used = {a or b for a, b in re.findall(r"(?m)  # ([A-Z])$| \(([A-Z])\)", rules)}
@@ -100,9 +95,30 @@ def failure(spec, test, vector):
     return None
 
 
+def deletion_faults(spec, refused_by):
+    """Deletes each check in turn, which can change only the vectors that it has refused."""
+    unnoticed = []
+    for check in sorted(spec.checks):
+        spec.deleted = check
+        if not any(failure(spec, test, vector) for test, vector in refused_by[check]):
+            unnoticed.append(check)
+    spec.deleted = None
+
+    kinds = Counter(check.kind for check in spec.checks)
+    print(f"{kinds.total()} deletions: {kinds['require']} requires, {kinds['call']} calls and {kinds['part']} parts of conditions")
+    print(f"{len(unnoticed)} failed no vector, and {len(IMPLIED)} are listed as implied")
+
+    for check in unnoticed:
+        if check.name() not in IMPLIED:
+            yield f"{check}: no vector fails without it; add one to testdata/conformance"
+    for name in IMPLIED.keys() - {check.name() for check in unnoticed}:
+        yield f"{name} is gone, or a vector needs it; remove it from IMPLIED in deletions.py"
+
+
 def main():
     assert keygen_cases and object_cases and tae3_cases  # importing them has filled TESTS
-    faults, spec = list(table_faults()), Specification()
+    spec = Specification()
+    faults = list(table_faults(spec.checks))
     spec[1].example()
 
     counts, refused_by = Counter(), defaultdict(list)
@@ -119,16 +135,7 @@ def main():
     for file, count in counts.items():
         print(f"{count:4} {file}")
     print(f"{counts.total()} vectors in {len(counts)} files")
-    if faults:
-        return faults
-
-    # Deleting a check can change only the vectors that it has refused.
-    for page, line in checks():
-        weakened = Specification(deleted=(page, line))
-        if not any(failure(weakened, test, vector) for test, vector in refused_by[page, line]):
-            faults.append(f"{page}.md:{line}: no vector fails without this check; add one to testdata/conformance")
-    print(f"{len(checks())} checks deleted, of which {len(faults)} failed no vector")
-    return faults
+    return faults or list(deletion_faults(spec, refused_by))
 
 
 if __name__ == "__main__":
