@@ -31,6 +31,9 @@
 //	                                                   a coefficient can be changed
 //	recrypt  no bound  also from a holder of tokens    of the message
 //
+// With recrypt, the time of an encryption depends on the message, so whoever can
+// measure it can test guesses of the message.
+//
 // # Tokens are secret
 //
 // A token together with either of its two keys gives the other key's power over
