@@ -4,6 +4,7 @@
 Require Import Tae.Secrecy Tae.Authenticity Tae.Correctness Tae.Outvoting Tae.Keygen.
 Require Tae.lemmas.Layout Tae.lemmas.Hiding Tae.lemmas.Origin Tae.lemmas.Opening Tae.lemmas.Attacks Tae.lemmas.Rings Tae.lemmas.Votes.
 Require Tae.lemmas.Ceremony Tae.lemmas.CeremonyRuns.
+Require Tae.Dkg Tae.lemmas.Embedding.
 
 (** * Security, for both suites, both modes, and every n, t and T *)
 
@@ -240,3 +241,34 @@ Theorem two_certificates_exist : exists h cert cert',
   let ks := two_of_three TAE1 in
   valid all_checks ks [1] h /\ signed ks [1] h (Attempt 1 1) cert /\ signed ks [1] h (Attempt 1 2) cert'.
 Proof. exact CeremonyRuns.two_certificates. Qed.
+
+(** * Key generation, reshares and repair under TAE3, in every field, for any tree of attempts
+
+   Dkg.v has the statements. It is not imported, since it uses some names of the other models. *)
+
+Theorem interpolation : forall F : Dkg.field, @Dkg.interpolation F.
+Proof. exact @Embedding.interpolate. Qed.
+
+Theorem direction_is_polynomial : forall F : Dkg.field, @Dkg.direction_is_polynomial F.
+Proof. exact @Embedding.direction_poly. Qed.
+
+Theorem view_is_independent : forall F : Dkg.field, @Dkg.view_is_independent F.
+Proof. exact @Embedding.view_stays. Qed.
+
+Theorem shares_follow_the_key : forall F : Dkg.field, @Dkg.shares_follow_the_key F.
+Proof. exact @Embedding.shares_move. Qed.
+
+Theorem every_quorum_has_the_key : forall F : Dkg.field, @Dkg.every_quorum_has_the_key F.
+Proof. exact @Embedding.combined_moves. Qed.
+
+Theorem offset_is_known : forall F : Dkg.field, @Dkg.offset_is_known F.
+Proof. exact @Embedding.offset. Qed.
+
+Theorem reshare_keeps_the_key : forall F : Dkg.field, @Dkg.reshare_keeps_the_key F.
+Proof. exact @Embedding.key_stays. Qed.
+
+Theorem one_more_deal_reveals_a_share : forall F : Dkg.field, @Dkg.one_more_deal_reveals_a_share F.
+Proof. exact @Embedding.opened_deal. Qed.
+
+Theorem example_is_allowed : exists F : Dkg.field, @Dkg.example_is_allowed F.
+Proof. exists Embedding.rationals. exact Embedding.example. Qed.
