@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "3d6be5b"
+const latestRelease = "93b6ced"
 
 type version int
 

@@ -38,14 +38,13 @@ func TestReleasedFilesOfFormat2Open(t *testing.T) {
 
 var fourNodes = []string{"n1", "n2", "n3", "n4"}
 
-// recommended returns the cluster that `setup` made, with its paths and ports fitted to this copy.
-func (f fixture) recommended() fixture {
-	f = fixture{f.T, f.path("setup")}
+// recommended returns a cluster that `setup` made, with its paths and ports fitted to this copy.
+func (f fixture) recommended(dir string) fixture {
+	f = fixture{f.T, f.path(dir)}
 	ports, free, err := devcluster.FreePorts(len(fourNodes))
 	f.check(err)
 	f.Cleanup(free)
-	for _, n := range fourNodes {
-		settings := "cluster/" + n + "/node.yaml"
+	for _, settings := range f.glob("cluster/n?/node.yaml", len(fourNodes)) {
 		f.check(os.WriteFile(f.path(settings), bytes.ReplaceAll(f.read(settings), []byte("@FIXTURE@"), []byte(f.dir)), 0o600))
 	}
 	for _, file := range append(f.glob("cluster/n?/cluster.yaml", len(fourNodes)), "cluster/cluster.yaml") {
@@ -79,7 +78,7 @@ func (f fixture) runNode(name string) *admin.NodeStatus {
 
 func TestReleasedSetupRepeats(t *testing.T) {
 	v0110.onward(t, func(f fixture) {
-		f = f.recommended()
+		f = f.recommended("setup")
 		code := strings.TrimSpace(string(f.read("code")))
 		client := []string{"setup", "--name", "shop", "--keyset", "orders"}
 
@@ -113,7 +112,7 @@ func TestReleasedSetupRepeats(t *testing.T) {
 // Each node runs alone, so that it can learn nothing from the others.
 func TestReleasedCancellationsAndFollowedWaitsRemain(t *testing.T) {
 	v0110.onward(t, func(f fixture) {
-		f = f.recommended()
+		f = f.recommended("setup")
 		alone := func(node string, check func(f fixture, epoch func(string, uint16) admin.KeysetInfo)) {
 			f.Run(node, func(t *testing.T) {
 				f := fixture{t, f.dir}

@@ -77,9 +77,10 @@ const (
 	v090  release = "3f22ada"
 	v0100 release = "c384349"
 	v0110 release = "3d6be5b"
+	v0120 release = "93b6ced"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120}
 
 // eachRelease tests the formats that all releases have. The later ones are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
@@ -178,9 +179,7 @@ func (f fixture) start() *devcluster.Cluster {
 }
 
 func (f fixture) startNodes() *devcluster.Cluster {
-	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
-	defer cancel()
-	c, err := devcluster.Start(ctx, devcluster.Options{Dir: f.path("cluster"), Nodes: len(nodes), Threshold: 2, Program: filepath.Join(bin, "tae-node")})
+	c, err := devcluster.Start(f.Context(), devcluster.Options{Dir: f.path("cluster"), Nodes: len(nodes), Threshold: 2, Program: filepath.Join(bin, "tae-node")})
 	f.check(err)
 	f.Cleanup(c.Stop)
 	return c

@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,lists,objects,purges/store,queued,receipts,resized,setup,tenants,tokens,uae,volumes,waits}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,lists,objects,purges/store,queued,receipts,resized,setup,tenants,tokens,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
@@ -26,7 +26,7 @@ stop() {
 	kill $cluster
 	wait $cluster || true
 }
-trap 'kill $cluster ${running:-} 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'kill $cluster ${pid_of[*]:-} 2>/dev/null || true; rm -rf "$work"' EXIT
 start
 for file in evidence/*.evidence; do tae-client blame verify --cluster evidence/cluster.yaml "$file"; done
 
@@ -432,9 +432,11 @@ done
 sleep 5
 tae-node keyset accept reshared --from n1 --leavers-are-gone --dir cluster/n2
 sleep 10
+cp cluster/n1/index.tae "$work/index"
 tae-node keyset create unlisted --threshold 2 --dir cluster/n1
 kill -9 "$(cat cluster/n1/pid)"
 sleep 2
+cp "$work/index" cluster/n1/index.tae # the node postpones its write by 0.2 s, which the kill misses on a busy machine
 tae-client encrypt --keyset unlisted -o unlisted.tae short
 stop
 find cluster -type s -delete
@@ -444,10 +446,22 @@ cd ..
 cd setup
 cp ../short .
 four="n1 n2 n3 n4"
-for n in $four; do
-	tae-node backup keygen -o $n.key >$n.recipient
-	echo "127.0.0.1:$(free_port)" >$n.addr
-done
+declare -A pid_of
+prepare_node() {
+	tae-node backup keygen -o "$1.key" >"$1.recipient"
+	echo "127.0.0.1:$(free_port)" >"$1.addr"
+}
+run_node() {
+	TAE_NODE_MIN_EPOCH_AGE=1s tae-node run --dir "cluster/$1" 2>"$work/$1.log" &
+	pid_of[$1]=$!
+}
+stop_nodes() {
+	for n; do
+		kill "${pid_of[$n]}"
+		wait "${pid_of[$n]}"
+		unset "pid_of[$n]"
+	done
+}
 set_up() { # participant, flags
 	if [ "$1" = shop ]; then
 		tae-client setup --name shop --keyset orders --dir cluster "${@:2}"
@@ -456,27 +470,27 @@ set_up() { # participant, flags
 			--dir "cluster/$1" --passphrase-file "$1.passphrase" --backup-dir "backups/$1" "${@:2}"
 	fi
 }
-for name in $four shop; do set_up $name </dev/null || [ $? = 10 ]; done >lines
-{ set_up shop <lines || [ $? = 10 ]; } | sed -n 's/^code: //p' >code
-for name in $four shop; do set_up $name --code "$(cat code)" --wait 0s <lines || [ $? = 10 ]; done
-running=
-for n in $four; do
-	TAE_NODE_MIN_EPOCH_AGE=1s tae-node run --dir cluster/$n 2>"$work/$n.log" &
-	running+=" $!"
-done
-waiting=
-for name in $four shop; do
-	set_up $name &
-	waiting+=" $!"
-done
-for pid in $waiting; do wait "$pid"; done
-for n in $four; do tae-node backup list --dir cluster/$n; done
+set_up_all() {
+	for n in $four; do prepare_node $n; done
+	for name in $four shop; do set_up $name </dev/null || [ $? = 10 ]; done >lines
+	{ set_up shop <lines || [ $? = 10 ]; } | sed -n 's/^code: //p' >code
+	for name in $four shop; do set_up $name --code "$(cat code)" --wait 0s <lines || [ $? = 10 ]; done
+	for n in $four; do run_node $n; done
+	waiting=
+	for name in $four shop; do
+		set_up $name &
+		waiting+=" $!"
+	done
+	for pid in $waiting; do wait "$pid"; done
+	for n in $four; do tae-node backup list --dir cluster/$n; done
+}
 by_two() { # command of n1, whose keyset n2 accepts; the others follow
 	tae-node keyset "$@" --no-wait --dir cluster/n1
 	sleep 3
 	tae-node keyset accept "$2" --from n1 --dir cluster/n2
 	sleep 5
 }
+set_up_all
 by_two create kept --threshold 2
 by_two create followed --threshold 2
 by_two rotate orders
@@ -488,14 +502,46 @@ tae-node keyset destroy orders --epoch 2 --cancel --dir cluster/n1
 tae-node keyset delete kept --after 30d --yes --dir cluster/n2
 tae-node keyset destroy orders --epoch 2 --after 30d --dir cluster/n2
 # n4 follows a deletion and a destruction.
-for n in n1 n2 n3; do
-	tae-node keyset delete followed --now --yes --dir cluster/$n
-	tae-node keyset destroy orders --epoch 1 --now --yes --dir cluster/$n
-done
-until [ "$(tae-node keyset list --json --dir cluster/n4 | grep -o '"wait_seconds": *604800' | wc -l)" = 2 ]; do sleep 1; done
+erase_without_n4() {
+	for n in n1 n2 n3; do
+		tae-node keyset delete followed --now --yes --dir cluster/$n
+		tae-node keyset destroy orders --epoch 1 --now --yes --dir cluster/$n
+	done
+	until [ "$(tae-node keyset list --json --dir cluster/n4 | grep -o '"wait_seconds": *604800' | wc -l)" = 2 ]; do sleep 1; done
+}
+erase_without_n4
 for n in $four; do tae-node backup list --dir cluster/$n; done
-kill $running
-wait $running
+stop_nodes $four
+sed -i "s|$PWD|@FIXTURE@|" cluster/n?/node.yaml
+cd ..
+
+# In a second such cluster, n5 replaces n3 while n4 has leftover keys of a keyset and of an epoch.
+cd leftover
+cp ../short .
+set_up_all
+by_two create followed --threshold 2
+by_two create postponed --threshold 2
+by_two rotate orders
+tae-client encrypt --aad frozen -o orders.short.file short
+erase_without_n4
+stop_nodes n3
+rm -r cluster/n3 backups/n3
+prepare_node n5
+set_up n5 --spare
+tae-node cluster join cluster/n1/cluster.yaml n5.pub --policy cluster/n1/policy.yaml --dir cluster/n5
+run_node n5
+until tae-node keyset list --dir cluster/n5; do sleep 1; done
+four="n1 n2 n4 n5" waiting=
+for n in $four; do
+	tae-node cluster replace n3 n5.pub --from n1 --leavers-are-gone --dir cluster/$n &
+	waiting+=" $!"
+done
+for pid in $waiting; do wait "$pid"; done
+# The wait of a deletion passes without the orders of n4 and n5.
+for n in n2 n1; do tae-node keyset delete postponed --after 2s --now --yes --dir cluster/$n; done
+until tae-node keyset list --json --dir cluster/n1 | grep '"unordered"'; do sleep 1; done
+for n in $four; do tae-node backup list --dir cluster/$n; done
+stop_nodes $four
 sed -i "s|$PWD|@FIXTURE@|" cluster/n?/node.yaml
 cd ..
 

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // TestFreeze writes a bucket as tae-client has rotated it. freeze.sh adds this to the
@@ -17,7 +19,7 @@ func TestFreeze(t *testing.T) {
 	IsolateEnvironment()
 	read := func(name string) []byte {
 		b, err := os.ReadFile(name)
-		check(t, err)
+		must.Succeed(t, err)
 		return b
 	}
 	f, key := StartFake(t), base64.StdEncoding.EncodeToString(read("objects/default.key-default.datakey"))
@@ -35,6 +37,6 @@ func TestFreeze(t *testing.T) {
 		})
 	}
 	b, err := json.Marshal(objects)
-	check(t, err)
-	check(t, os.WriteFile("bucket.json", b, 0o600))
+	must.Succeed(t, err)
+	must.Succeed(t, os.WriteFile("bucket.json", b, 0o600))
 }
