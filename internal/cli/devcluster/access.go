@@ -18,9 +18,17 @@ const (
 	clientClusterFile = "client-cluster.yaml"
 )
 
+func (c *Cluster) accessFiles() []string {
+	return []string{filepath.Join(c.o.Dir, accessFile), filepath.Join(c.o.Dir, clientClusterFile)}
+}
+
 // splitClients moves the clients of a new cluster into the access file, and into the cluster file
 // of the clients.
 func (c *Cluster) splitClients(cluster *config.Cluster) error {
+	if err := c.claim(c.accessFiles()...); err != nil {
+		return err
+	}
+
 	file := config.AccessOf(cluster, devPolicy())
 	file.Serial = 1
 	text, err := file.Text()

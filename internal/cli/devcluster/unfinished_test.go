@@ -1,0 +1,48 @@
+package devcluster
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/must"
+)
+
+func unmadeCluster(t *testing.T) *Cluster {
+	c := &Cluster{o: Options{Dir: t.TempDir(), Nodes: 2, AccessApprovals: 2, Guests: []string{"guest"}}, unlock: func() {}}
+	t.Cleanup(func() { c.unlock() })
+	return c
+}
+
+func TestNewClusterKeepsForeignFiles(t *testing.T) {
+	for _, name := range []string{"n2", "client.key", "client.yaml", "guest.key", "guest.yaml", "access.yaml", "client-cluster.yaml"} {
+		for _, interrupted := range []bool{false, true} {
+			c := unmadeCluster(t)
+			if interrupted {
+				must.Succeed(t, c.claim(c.dir(1)))
+			}
+			path := filepath.Join(c.o.Dir, name)
+			must.Succeed(t, os.WriteFile(path, []byte("mine"), 0o600))
+
+			if err := c.prepare(); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), path) {
+				t.Fatalf("%s, interrupted %v: got %v, want a refusal that names it", name, interrupted, err)
+			}
+			if got, err := os.ReadFile(path); string(got) != "mine" {
+				t.Errorf("%s, interrupted %v: got %q, %v; want it unchanged", name, interrupted, got, err)
+			}
+		}
+	}
+}
+
+func TestInterruptedStartIsRepeated(t *testing.T) {
+	c := unmadeCluster(t)
+	first, err := c.makeClient(ClientName)
+	must.Succeed(t, err)
+
+	must.Succeed(t, c.checkVacant())
+	if second, err := c.makeClient(ClientName); err != nil || second == first {
+		t.Errorf("got the key %v, %v; want a new one", second, err)
+	}
+}
