@@ -78,7 +78,7 @@ func (a *Agent) ServeColumns(authors []string) {
 			}
 			return ans
 		}
-		a.mux.Handle("/v1/"+a.cfg.Mount+"/column/"+name+"/{name}", &route{a, "column-" + name, []string{http.MethodPost, http.MethodPut}, handle})
+		a.addRoute("/v1/{mount}/column/"+name+"/{name}", &route{a, "column-" + name, []string{http.MethodPost, http.MethodPut}, handle})
 	}
 }
 
