@@ -43,6 +43,25 @@ func TestIntegrationRequestsAgainstVault(t *testing.T) {
 	}
 }
 
+func TestIntegrationVaultsFieldsDrawNoWarning(t *testing.T) {
+	vault := vaulttest.Start(t)
+	for _, op := range []string{"encrypt", "decrypt", "rewrap", "datakey/wrapped"} {
+		_, help := vault.Do(t, "GET", "transit/"+op+"/default?help=1", "", nil)
+		fields := regexp.MustCompile(`\\n    (\w+) \(`).FindAllSubmatch(help, -1)
+		if len(fields) == 0 {
+			t.Fatalf("%s: found no fields in %s", op, help)
+		}
+
+		var unknown unknownFields
+		for _, field := range fields {
+			unknown.note(string(field[1]))
+		}
+		if len(unknown) > 0 {
+			t.Errorf("%s: got warnings of %q, which Vault knows", op, unknown)
+		}
+	}
+}
+
 func runClient(t *testing.T, env []string, program string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder

@@ -52,15 +52,15 @@ func (a *Agent) dataKey(ctx context.Context, c *call) answer {
 	if err != nil {
 		return answer{keyset: name, err: err}
 	}
-	return dataKeyAnswer(c, d.ExposeKey(), d.Wrapped, version)
+	return want.answer(c, d.ExposeKey(), d.Wrapped, version)
 }
 
-func dataKeyAnswer(c *call, key, wrapped []byte, version int) answer {
+func (r *dataKeyRequest) answer(c *call, key, wrapped []byte, version int) answer {
 	data := document{"ciphertext": string(transit.AppendCiphertext(nil, wrapped, version)), "key_version": version}
 	if c.PathValue("type") == "plaintext" {
 		data["plaintext"] = bytes.Clone(key)
 	}
-	return ok(c.PathValue("name"), data)
+	return ok(c.PathValue("name"), data, r.warnings...)
 }
 
 // key is what transit says of a key, as far as it has a meaning here.

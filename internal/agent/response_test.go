@@ -13,7 +13,7 @@ func TestReplyWithPlaintextFitsItsFirstBuffer(t *testing.T) {
 		"long error":        {err: errors.New(strings.Repeat(`"n1" is down; `, 100))},
 		"escaped reference": {reference: []byte(strings.Repeat("\x01<", 200))},
 	} {
-		r := &request{batch: true, items: []item{{result: []byte("secret")}, last}}
+		r := &request{batch: true, items: []item{{result: []byte("secret")}, last}, warnings: []string{strings.Repeat("<", 300)}}
 		encoded := encodeItems(decrypting, r)
 		if got, want := cap(encoded), cap(bufpool.Get(maxReplySize(r))); got != want {
 			t.Errorf("%s: the buffer grew from %d to %d bytes", name, want, got)

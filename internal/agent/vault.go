@@ -82,7 +82,7 @@ func (a *Agent) vaultDataKey(ctx context.Context, c *call, k *client.Keyset, wan
 	if err != nil {
 		return answer{keyset: c.PathValue("name"), vault: len(results), err: err}
 	}
-	ans := dataKeyAnswer(c, key.Data, results[0].Data, results[0].Version)
+	ans := want.answer(c, key.Data, results[0].Data, results[0].Version)
 	ans.vault = 1
 	return ans
 }
