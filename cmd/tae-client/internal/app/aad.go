@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -38,7 +39,7 @@ func (a *AADFlags) Read() ([]byte, error) {
 // CheckSeparate refuses an input pipe that reading --aad-file has already drained.
 func (a *AADFlags) CheckSeparate(in *os.File) error {
 	aad, _ := os.Stat(a.file)
-	if input, _ := in.Stat(); os.SameFile(aad, input) && input.Mode()&os.ModeNamedPipe != 0 {
+	if input, _ := in.Stat(); osutil.SameFile(aad, input) && input.Mode()&os.ModeNamedPipe != 0 {
 		return exit.With(exit.Usage, errors.New("--aad-file and the input are the same pipe; read one of them from a file"))
 	}
 	return nil
