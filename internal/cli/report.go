@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -16,9 +17,10 @@ type Report interface {
 
 // PrintReport prints a report as text or as one JSON object.
 func PrintReport(c *cobra.Command, r Report, asJSON bool) error {
-	print := func() error { return r.Print(c.OutOrStdout()) }
+	out := HidePasswords(c.OutOrStdout(), os.Args[1:])
+	print := func() error { return r.Print(out) }
 	if asJSON {
-		print = func() error { return PrintJSON(c.OutOrStdout(), r) }
+		print = func() error { return PrintJSON(out, r) }
 	}
 	if err := print(); err != nil {
 		return err

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+	"testing"
+)
+
+func TestHidePasswords(t *testing.T) {
+	for _, arg := range []string{
+		"postgres://app:hunter2@db/shop",
+		"--config=mysql://app:hunter2@db:3306/shop",
+		"redis://:hunter2@db",
+		"postgres://app@corp:hunter2@db/shop",
+		"postgres://app:a@b/c?d#e& hunter2@db/shop",
+		"postgres://app:a\"\\\xff hunter2@db/shop",
+		"s3://app:a//hunter2@db",
+		"postgres://db/shop?user=app&password=hunter2&sslpassword=hunter3",
+		"host=db password='a hunter2'",
+	} {
+		var out strings.Builder
+		fmt.Fprintf(HidePasswords(&out, []string{"rotate", arg}), "%s\n%[1]q\n%.20[1]q\n%s\n", arg, path.Clean(arg))
+		if got := out.String(); strings.Contains(got, "hunt") || strings.Count(got, "db") < 3 {
+			t.Errorf("got %q, want the host and no password", got)
+		}
+
+		out.Reset()
+		err := PrintJSON(HidePasswords(&out, []string{arg}), []string{arg, path.Clean(arg)})
+		if got := out.String(); err != nil || strings.Contains(got, "hunt") || !json.Valid([]byte(got)) {
+			t.Errorf("got %s, %v; want JSON without the password", got, err)
+		}
+	}
+}
+
+func TestHidePasswordsKeepsOtherText(t *testing.T) {
+	var out strings.Builder
+	const arg = "postgres://postgres:postgres@db/postgres"
+	fmt.Fprint(HidePasswords(&out, []string{arg}), arg)
+	if got, want := out.String(), "postgres://postgres:xxxxx@db/postgres"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	for _, arg := range []string{"a:b@c", "postgres://app@db:5432/shop", "s3://mail/12:00/ada@shop.test"} {
+		if HidePasswords(os.Stderr, []string{arg}) != os.Stderr {
+			t.Errorf("%s: got a mask, want none", arg)
+		}
+	}
+}
+
+func FuzzHidePasswords(f *testing.F) {
+	f.Add("app", "a@b\xff(")
+	f.Fuzz(func(t *testing.T, user, password string) {
+		if strings.ContainsAny(user, "/:") || strings.Contains(user, "hunter2") {
+			return
+		}
+		arg := "postgres://" + user + ":" + password + "hunter2@db"
+		var out strings.Builder
+		if _, err := io.WriteString(HidePasswords(&out, []string{arg}), arg); err != nil || strings.Contains(out.String(), "hunter2") {
+			t.Errorf("got %q, %v; want no password", out.String(), err)
+		}
+	})
+}
