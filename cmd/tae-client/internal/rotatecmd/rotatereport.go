@@ -226,5 +226,5 @@ func firstPartsError(count int) error {
 		return nil
 	}
 	return exit.With(exit.Partial, fmt.Errorf("%d objects in an old epoch may continue in other parts; "+
-		"join them, or pass --complete for those that are whole", count))
+		"join them, or pass --complete for those that are whole; if one is still being written, rotate again when it is finished", count))
 }
