@@ -51,6 +51,28 @@ func TestAwaitNodeRepeatsUnansweredRequest(t *testing.T) {
 	}
 }
 
+// The node responds only to the first request, and only once that has been repeated.
+func TestAwaitNodeAcceptsSlowResponse(t *testing.T) {
+	testtier.Slow(t)
+	t.Parallel()
+	var requests atomic.Int32
+	repeated := make(chan struct{})
+	c := clusterWithSocket(t, func(w http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			<-repeated
+			_, _ = w.Write([]byte("{}"))
+			return
+		case 2:
+			close(repeated)
+		}
+		<-r.Context().Done()
+	})
+	if err := c.AwaitNode(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // An endedByDeadline reports its cancellation as a timeout, so that an event can stand for the deadline.
 type endedByDeadline struct{ context.Context }
 
