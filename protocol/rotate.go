@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/base/bufpool"
@@ -28,6 +29,10 @@ func checkMove(from, to *Certificate) error {
 	case from.N != to.N || from.T != to.T || from.Generation != to.Generation:
 		// Both epochs need the same quorum and the same assignment or factors.
 		return fmt.Errorf("%w: epochs %d and %d have different nodes, thresholds or generations", ErrMove, from.Epoch, to.Epoch)
+	case from.Suite == SuiteTAE3 && !slices.Equal(from.Members, to.Members):
+		// Two reshares of one base have the same generation. Values that span both would give
+		// a corrupt node more than the difference of the masks.
+		return fmt.Errorf("%w: epochs %d and %d come from reshares among different members", ErrMove, from.Epoch, to.Epoch)
 	case from.Layers != to.Layers:
 		return fmt.Errorf("%w: epochs %d and %d have different numbers of layers", ErrMove, from.Epoch, to.Epoch)
 	}
