@@ -232,6 +232,9 @@ func TestRepairForStrangers(t *testing.T) {
 			if step == 1 {
 				req = append(req[:len(req)-3], 0)
 			}
+			if step == 4 {
+				req = append(req, make([]byte, 8)...) // two empty blindings
+			}
 			caller := protocol.Caller{Key: [32]byte(c.Config.Members[from-1].Key), Node: from}
 			_, err := protocol.OpenAnswer(c.Node(1).Handle(t.Context(), caller, req))
 			return err
@@ -250,6 +253,7 @@ func TestRepairForStrangers(t *testing.T) {
 			"index 0":                  ask(3, step, 0),
 			"the helper's own index":   ask(1, step, 1),
 			"a blinding for no helper": ask(3, 3, 3),
+			"the term for a helper":    ask(2, 4, 3),
 		} {
 			var r *protocol.Refusal
 			if !errors.As(err, &r) || r.Code != protocol.CodeDenied {
