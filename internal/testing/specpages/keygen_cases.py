@@ -124,7 +124,7 @@ def seed_of(i):
     return bytes([i]) * 32
 
 
-@reads("protocol/dkg/testdata/run.json")
+@reads("protocol/dkg/testdata/run.json", "protocol/dkg/testdata/run-3-of-4.json")
 def whole_run(spec, v):
     f = spec[3]
     run = f.start_run(X(v["Session"]), v["N"], v["T"], None, {i: i for i in range(1, v["N"] + 1)})
