@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/compute/wire"
 	"github.com/tae/tae/protocol"
 )
@@ -50,6 +51,7 @@ func TestLaggingNodes(t *testing.T) {
 
 		begun := c.delay(wire.OpPut, map[int]time.Duration{1: slow})
 		part, all := must(newJobs(total.plan, []*Table{hr}))[0], &opened{values: make([][]int64, 1)}
+		all.avoid = dprf.SetOf(2) // as after a passing failure
 		for range 2 {
 			must(0, all.run(c.Context(), c.client("reader"), part, true))
 		}
