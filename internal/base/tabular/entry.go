@@ -85,6 +85,6 @@ func (v *Vectors) warnOfZeroed() {
 	if v.zeroed == 0 {
 		return
 	}
-	v.o.Warn(fmt.Sprintf("%v (%d in all); to keep such entries, raise `dot request --scale`", v.firstZeroed, v.zeroed))
+	v.o.Warn(fmt.Sprintf("%v (%d in all); to keep such entries, the requester must choose a larger --scale", v.firstZeroed, v.zeroed))
 	v.zeroed = 0
 }
