@@ -1,12 +1,16 @@
 package filestore
 
 import (
+	"bytes"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/tae/tae/internal/cluster/format"
+	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/testing/must"
 )
 
 // typedEntry lets a file stand in for a device, which takes privileges to create.
@@ -47,5 +51,23 @@ func TestOnlyBlockDevicesWithVolumesAreListed(t *testing.T) {
 		if listed != c.listed || warned != c.warned || !listed && why.AtRisk {
 			t.Errorf("%s: got %#v and warned %t, want listed %t and warned %t", name, why, warned, c.listed, c.warned)
 		}
+	}
+}
+
+// The rest of a device, which may have terabytes, is never searched for objects.
+func TestListedDeviceOpensAsItsHeader(t *testing.T) {
+	run := NewRun(&Store{Root: t.TempDir()}, nil, nil)
+	content := make([]byte, 3*format.VolumeSlot)
+	must.Succeed(t, os.WriteFile(run.Path("damaged"), content, 0o600))
+	copy(content, format.FrameVolume(format.VolumeVersion, 0, nil))
+	must.Succeed(t, os.WriteFile(run.Path("whole"), content, 0o600))
+
+	r, _, err := run.openDevice("whole")
+	must.Succeed(t, err)
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content[:2*format.VolumeSlot]) {
+		t.Errorf("got %d bytes and %v, want both slots", len(got), err)
+	}
+	if _, _, err := run.openDevice("damaged"); err != storemeta.ErrVolume {
+		t.Errorf("without the first copy: got %v, want ErrVolume", err)
 	}
 }
