@@ -17,8 +17,8 @@
 // old one can be replayed.
 //
 // The nodes do not see a key that a program holds. So an open [Volume] does not count as a use, and
-// does not keep the operators from erasing its epoch or keyset. It then goes on working, but never
-// opens again. Only the command "tae-client volume serve" watches for an erasure, and holds it.
+// does not keep the operators from erasing its epoch or keyset. It then goes on working, but may never
+// open again. Only the command "tae-client volume serve" watches for an erasure, and holds it.
 //
 // [volumes guide]: https://github.com/tae/tae/blob/main/docs/volumes.md
 // [specification]: https://github.com/tae/tae/blob/main/docs/spec/volumes.md

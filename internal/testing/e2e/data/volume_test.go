@@ -154,7 +154,6 @@ func TestVolumeServerAwaitsQuorum(t *testing.T) {
 // The first check of the key comes within a minute.
 func TestVolumeServerReportsRefusedKey(t *testing.T) {
 	testtier.Long(t)
-	testtier.Costly(t)
 	t.Parallel()
 	s := e2e.NewOrdersSite(t)
 	s.Shell("shop", "tae-client volume create --size 1MiB disk.vol")

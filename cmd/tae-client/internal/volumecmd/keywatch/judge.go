@@ -136,8 +136,9 @@ func (f finding) warning() error {
 		return fmt.Errorf("the nodes refuse its key, since keyset %s is disabled or awaits deletion, so it would not open again now; "+
 			"ask the operators to run `tae-node keyset enable %[1]s`, or stop this server if the volume is to be deleted too", f.keyset)
 	case erased:
-		return fmt.Errorf("the nodes have erased epoch %d of keyset %s, so it will not open again; "+
-			"keep this server running, and copy the content from its socket to a new volume, as with nbdcopy", f.epoch, f.keyset)
+		return fmt.Errorf("the nodes have erased epoch %d of keyset %s, so it may never open again; "+
+			"keep this server running, and copy the content from its socket to a new volume, as with nbdcopy; "+
+			"if the keyset still exists and the operators can recall that epoch, rotating the volume is enough", f.epoch, f.keyset)
 	}
 	return fmt.Errorf("cannot check its key, so this server may not hold an erasure, but it keeps serving: %w", f.cause)
 }

@@ -37,6 +37,7 @@ type site struct {
 	volume *volume.Volume
 
 	noKeyFile atomic.Bool
+	hangs     atomic.Bool  // opening a client does not end
 	unwraps   atomic.Int64 // requests that nodes have received
 
 	mu       sync.Mutex
@@ -84,6 +85,9 @@ func (s *site) watch(d time.Duration) {
 }
 
 func (s *site) open(context.Context) (*client.Client, error) {
+	for s.hangs.Load() {
+		time.Sleep(time.Second)
+	}
 	if s.noKeyFile.Load() {
 		return nil, fs.ErrNotExist
 	}
@@ -253,6 +257,7 @@ func TestFailingChecksAreReportedOnce(t *testing.T) {
 		"silent nodes":       {func(s *site) { s.Network.Partition([]int{0}, []int{1, 2, 3, 4}) }, "0 of 4 nodes respond"},
 		"all rights revoked": {func(s *site) { s.grant(clusterstate.Rights{}) }, "lacks the right"},
 		"decryption revoked": {func(s *site) { s.grant(clusterstate.Rights{Encrypt: true}) }, "lacks the right"},
+		"key file hangs":     {func(s *site) { s.hangs.Store(true) }, "does not end"},
 		"key file removed":   {func(s *site) { s.noKeyFile.Store(true) }, "does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -262,6 +267,7 @@ func TestFailingChecksAreReportedOnce(t *testing.T) {
 					s.Network.Heal()
 					s.grant(clusterstate.Rights{Decrypt: true})
 					s.noKeyFile.Store(false)
+					s.hangs.Store(false)
 				})
 				s.watch(5 * period)
 				s.wantMessages(test.want, "serve its key again")
@@ -270,6 +276,47 @@ func TestFailingChecksAreReportedOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestLostHeaderIsReportedAndStillHolds(t *testing.T) {
+	zeros := func(*site) []byte { return make([]byte, volume.Overhead+4096) }
+	anotherVolume := func(s *site) []byte {
+		path := s.path + ".other"
+		must.Succeed(s.t, volume.Create(s.t.Context(), s.Client("app").Keyset("default"), path, volume.CreateOptions{Size: 4096}))
+		content, err := os.ReadFile(path)
+		must.Succeed(s.t, err)
+		return content
+	}
+	overwriteSoon := func(s *site, content []byte) {
+		time.AfterFunc(time.Nanosecond, func() {
+			if err := os.WriteFile(s.path, content, 0o600); err != nil {
+				s.t.Error(err)
+			}
+		})
+	}
+
+	for _, content := range []func(*site) []byte{zeros, anotherVolume} {
+		withSite(t, func(s *site) {
+			replacement := content(s)
+			s.deleteOn("default", 1, 2, 3, 4)
+			overwriteSoon(s, replacement)
+			s.watch(wait + time.Minute)
+			s.wantMessages("header cannot be read", "keyset enable default")
+			if s.erased("default") {
+				s.t.Error("the key was erased")
+			}
+		})
+	}
+	withSite(t, func(s *site) {
+		s.noKeyFile.Store(true)
+		overwriteSoon(s, zeros(s))
+		s.watch(wait)
+		s.wantMessages("header cannot be read", "cannot check")
+	})
+}
+
+type anyVolume struct{}
+
+func (anyVolume) WrappedKey() (inner.VolumeKey, error) { return inner.VolumeKey{}, nil }
 
 // 200 servers start together. With even spreading, 64 in one second have a probability below 2^-150.
 func TestChecksAreSpread(t *testing.T) {
@@ -282,7 +329,7 @@ func TestChecksAreSpread(t *testing.T) {
 			return nil, fs.ErrNotExist
 		}
 		for range servers {
-			go (&Watcher{Open: open, Warn: func(error) {}}).Run(t.Context())
+			go (&Watcher{Volume: anyVolume{}, Open: open, Warn: func(error) {}}).Run(t.Context())
 		}
 		time.Sleep(2 * time.Minute)
 
