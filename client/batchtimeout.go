@@ -1,87 +1,59 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 )
 
-// A batchProgress records when the requests of a batch succeeded. Those that the deadline cuts off look
-// as if no node responded, and only the earlier ones can tell a long batch from an outage.
-type batchProgress struct {
-	mu         sync.Mutex
-	last       time.Time     // of a success, or else the start
-	longestGap time.Duration // before a success
-	succeeded  bool
-}
-
-// note records a success. It is safe for concurrent use.
-func (p *batchProgress) note() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := time.Now()
-	p.longestGap = max(p.longestGap, now.Sub(p.last))
-	p.last = now
-	p.succeeded = true
-}
-
-// wasCutOff reports whether the deadline of ctx has passed, and requests succeeded at their usual pace until then.
-func (p *batchProgress) wasCutOff(ctx context.Context) bool {
-	deadline, limited := ctx.Deadline()
-	if !limited || time.Now().Before(deadline) {
+// timedOut reports whether the deadline of ctx has passed, and err is that of a request that it ended.
+// The transport may notice the deadline just before ctx does.
+func timedOut(ctx context.Context, err error) bool {
+	if err == nil {
 		return false
 	}
-
-	const pause = 250 * time.Millisecond // as a busy machine may cause at any pace
-	keptPace := deadline.Sub(p.last) <= 2*p.longestGap+pause
-	return p.succeeded && keptPace
+	deadline, limited := ctx.Deadline()
+	passed := limited && !time.Now().Before(deadline)
+	return passed && errors.Is(err, ErrQuorum) && errors.Is(err, context.DeadlineExceeded)
 }
 
-// explainTimeout applies batchTimeout to the errors of a batch.
-func explainTimeout(results []Result) {
+// firstTimeout returns the first error for which timedOut holds, or nil.
+func firstTimeout(ctx context.Context, results []Result) error {
+	for i := range results {
+		if timedOut(ctx, results[i].Err) {
+			return results[i].Err
+		}
+	}
+	return nil
+}
+
+// outOfTime is the advice for a batch that was cut off. Its last requests look as if the nodes did not
+// respond, even if they are healthy, and the client cannot tell that from an outage.
+func outOfTime(results []Result) error {
 	succeeded := 0
 	for _, r := range results {
-		if r.Err == nil {
+		if r.Err == nil && r.Data != nil {
 			succeeded++
 		}
 	}
+	return fmt.Errorf("the batch ran out of time after %d of %d items, so the nodes may be healthy; "+
+		"send fewer items at once, or allow more time", succeeded, len(results))
+}
 
-	reworded := map[*QuorumError]error{} // the items of one request share their error
+// explainTimeout adds outOfTime to the errors of the items that were cut off.
+func explainTimeout(ctx context.Context, results []Result) {
+	advice := outOfTime(results)
+	advised := map[*QuorumError]error{} // the items of one request share their error
 	for i, r := range results {
 		q, ok := r.Err.(*QuorumError)
 		if !ok {
 			continue
 		}
-		if reworded[q] == nil {
-			reworded[q] = batchTimeout(q, succeeded, len(results))
+		if advised[q] == nil && timedOut(ctx, q) {
+			advised[q] = withAdvice(q, advice)
 		}
-		results[i].Err = reworded[q]
+		results[i].Err = cmp.Or(advised[q], r.Err)
 	}
 }
-
-// batchTimeout rewords an error that blames the nodes for the deadline, and returns any other unchanged.
-// The result matches the same errors as err.
-func batchTimeout(err error, succeeded, items int) error {
-	if !errors.Is(err, ErrQuorum) || !errors.Is(err, context.DeadlineExceeded) {
-		return err
-	}
-
-	text := fmt.Sprintf("the batch ran out of time after %d of %d items, although the nodes were responding; "+
-		"send fewer items at once, or allow more time: %v", succeeded, items, context.DeadlineExceeded)
-	if q, ok := err.(*QuorumError); ok { // which keeps its documented type
-		reworded := *q
-		reworded.text = text
-		return &reworded
-	}
-	return &rewordedError{text, err}
-}
-
-type rewordedError struct {
-	text  string
-	cause error
-}
-
-func (e *rewordedError) Error() string { return e.text }
-func (e *rewordedError) Unwrap() error { return e.cause }

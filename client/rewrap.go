@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/format"
@@ -35,11 +34,9 @@ func (k *Keyset) Rewrap(ctx context.Context, objects [][]byte) ([]Result, error)
 
 func (k *Keyset) rewrap(ctx context.Context, items []Item) ([]Result, error) {
 	s := &rowStore{items: items, results: make([]Result, len(items))}
-	progress := batchProgress{last: time.Now()}
-	moved := 0
 	for r, err := range k.Rotate(ctx, s, RotateOptions{}) {
-		if err != nil && progress.wasCutOff(ctx) {
-			err = batchTimeout(err, moved, len(items))
+		if len(items) > 1 && timedOut(ctx, err) {
+			return nil, withAdvice(err, outOfTime(s.results))
 		}
 		if err != nil {
 			return nil, err
@@ -53,9 +50,6 @@ func (k *Keyset) rewrap(ctx context.Context, items []Item) ([]Result, error) {
 			s.results[i] = Result{Err: r.Err}
 		case r.State == RotateCurrent:
 			s.results[i].Data = bytes.Clone(items[i].Data)
-		default:
-			moved++
-			progress.note()
 		}
 	}
 	for i, r := range s.results {

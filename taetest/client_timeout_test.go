@@ -3,6 +3,7 @@ package taetest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -15,15 +16,16 @@ import (
 	"github.com/tae/tae/taetest"
 )
 
-func TestBatchTellsItsTimeoutFromAnOutage(t *testing.T) {
+func TestBatchSaysThatItRanOutOfTime(t *testing.T) {
 	for name, c := range map[string]struct {
-		checks          client.Checks
-		decrypt, outage bool
+		checks  client.Checks
+		decrypt bool
+		limit   time.Duration // a request takes 2 ms
 	}{
-		"encrypt":     {checks: client.ChecksAuto},
-		"full checks": {checks: client.ChecksFull},
-		"decrypt":     {checks: client.ChecksFull, decrypt: true},
-		"outage":      {checks: client.ChecksFull, outage: true},
+		"encrypt":     {checks: client.ChecksAuto, limit: 3 * time.Millisecond},
+		"full checks": {checks: client.ChecksFull, limit: 3 * time.Millisecond},
+		"decrypt":     {checks: client.ChecksFull, limit: 3 * time.Millisecond, decrypt: true},
+		"no success":  {checks: client.ChecksFull, limit: time.Millisecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const latency = time.Millisecond
@@ -37,27 +39,25 @@ func TestBatchTellsItsTimeoutFromAnOutage(t *testing.T) {
 			if c.decrypt {
 				run = k.DecryptBatch
 			}
-			limit := 3 * latency // enough for the first requests
-			if c.outage {
-				time.AfterFunc(limit, func() { cluster.Network.SetFaults(netsim.Faults{LoseRequest: 1}) })
-				limit = 2 * time.Second
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			ctx, cancel := context.WithTimeout(t.Context(), c.limit)
 			defer cancel()
-			results, err := run(ctx, slices.Repeat([]client.Item{{Data: object}}, 5000))
+			results, err := run(ctx, slices.Repeat([]client.Item{{Data: object}}, 50_000))
 			must.Succeed(t, err)
 
-			if results[len(results)-1].Err == nil {
-				t.Fatalf("%s: the batch ended in time", name)
-			}
+			failures := map[error]int{}
 			for _, r := range results {
-				if r.Err == nil {
-					continue
-				}
-				_, isQuorum := r.Err.(*client.QuorumError)
-				matches := isQuorum && errors.Is(r.Err, client.ErrQuorum) && errors.Is(r.Err, context.DeadlineExceeded) && client.Retryable(r.Err)
-				if blamesBatch := strings.Contains(r.Err.Error(), "ran out of time"); !matches || blamesBatch == c.outage {
-					t.Fatalf("%s: got %T: %[2]v", name, r.Err)
+				failures[r.Err]++
+			}
+			want := fmt.Sprintf("ran out of time after %d of 50000 items", failures[nil])
+			delete(failures, nil)
+			if len(failures) == 0 || len(failures) > 16 {
+				t.Errorf("%s: got %d failed requests, want only those that were under way", name, len(failures))
+			}
+			for err := range failures {
+				_, isQuorum := err.(*client.QuorumError)
+				matches := isQuorum && errors.Is(err, client.ErrQuorum) && errors.Is(err, context.DeadlineExceeded) && client.Retryable(err)
+				if text := err.Error(); !matches || !strings.HasPrefix(text, "quorum unavailable") || !strings.Contains(text, want) {
+					t.Errorf("%s: got %T: %[2]v; want the report on the nodes and %q", name, err, want)
 				}
 			}
 		})
