@@ -12,6 +12,8 @@ import (
 
 // The directory of a new cluster may hold the user's own keys, and also what an interrupted start has left.
 // To tell them apart, a start lists each name in unfinishedFile just before it makes that file or directory.
+// A script may also reset a cluster by removing only its nodes and its cluster file. So madeFile has a
+// stamp of each other file, which may be replaced as long as it is unchanged.
 
 // newPaths returns the files and directories that a new cluster needs.
 func (c *Cluster) newPaths() []string {
@@ -29,29 +31,61 @@ func (c *Cluster) newPaths() []string {
 	return paths
 }
 
-// checkVacant refuses to make a cluster that would replace anything but the work of an interrupted start.
+// checkVacant refuses to make a cluster that would replace anything but the work of an earlier start.
 func (c *Cluster) checkVacant() error {
-	list, err := os.ReadFile(filepath.Join(c.o.Dir, unfinishedFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	claimed, claimedErr := c.readList(unfinishedFile)
+	made, madeErr := c.readList(madeFile)
+	if err := errors.Join(claimedErr, madeErr); err != nil {
 		return err
 	}
-	claimed := strings.Split(string(list), "\n")
 
+	var foreign []string
 	for _, path := range c.newPaths() {
-		_, err := os.Lstat(path)
+		info, err := os.Lstat(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return err
-		case !slices.Contains(claimed, filepath.Base(path)):
-			return fmt.Errorf("%w: %s exists, but %s has no %s: it was not created by `tae-node dev`, or its cluster file was lost; "+
-				"nothing was changed; use another directory, move it away, or restore the cluster file", ErrUsage, path, c.o.Dir, clusterFile)
+		case !slices.Contains(claimed, info.Name()) && !slices.Contains(made, stamp(info)):
+			foreign = append(foreign, path)
 		}
+	}
+	if len(foreign) > 0 {
+		return fmt.Errorf("%w: %s has no %s, and a new cluster would replace %s; nothing was changed; "+
+			"use another directory, move those files away, or restore the cluster file", ErrUsage, c.o.Dir, clusterFile, strings.Join(foreign, ", "))
 	}
 	return nil
 }
 
-// claim lists some of newPaths as this package's own, and removes what an interrupted start has left of them.
+func (c *Cluster) readList(name string) ([]string, error) {
+	list, err := os.ReadFile(filepath.Join(c.o.Dir, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return strings.Split(string(list), "\n"), err
+}
+
+func stamp(info fs.FileInfo) string {
+	return fmt.Sprintf("%s %d %d", info.Name(), info.Size(), info.ModTime().UnixNano())
+}
+
+// finish ends the making of a cluster. The nodes' directories get no stamp, since they are about to
+// hold keys that nobody else has.
+func (c *Cluster) finish() error {
+	var stamps strings.Builder
+	for _, path := range c.newPaths() {
+		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
+			fmt.Fprintln(&stamps, stamp(info))
+		}
+	}
+
+	if err := os.WriteFile(filepath.Join(c.o.Dir, madeFile), []byte(stamps.String()), 0o600); err != nil {
+		return err
+	}
+	return os.Remove(filepath.Join(c.o.Dir, unfinishedFile))
+}
+
+// claim lists some of newPaths as this package's own, and removes what an earlier start has left of them.
 // checkVacant must have passed.
 func (c *Cluster) claim(paths ...string) (err error) {
 	list, err := os.OpenFile(filepath.Join(c.o.Dir, unfinishedFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)

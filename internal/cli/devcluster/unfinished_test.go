@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/internal/testing/must"
 )
@@ -44,5 +45,25 @@ func TestInterruptedStartIsRepeated(t *testing.T) {
 	must.Succeed(t, c.checkVacant())
 	if second, err := c.makeClient(ClientName); err != nil || second == first {
 		t.Errorf("got the key %v, %v; want a new one", second, err)
+	}
+}
+
+func TestResetReplacesOnlyUnchangedFiles(t *testing.T) {
+	c := unmadeCluster(t)
+	_, err := c.makeClient(ClientName)
+	must.Succeed(t, err)
+	must.Succeed(t, os.Mkdir(c.dir(1), 0o700))
+	must.Succeed(t, c.finish())
+	if err := c.checkVacant(); !errors.Is(err, ErrUsage) {
+		t.Errorf("with a node's directory: got %v, want a refusal", err)
+	}
+
+	must.Succeed(t, os.Remove(c.dir(1)))
+	must.Succeed(t, c.checkVacant())
+
+	key, _ := c.clientFiles(ClientName)
+	must.Succeed(t, os.Chtimes(key, time.Time{}, time.Now().Add(time.Minute))) // all keys have one size
+	if err := c.checkVacant(); !errors.Is(err, ErrUsage) {
+		t.Errorf("with another key: got %v, want a refusal", err)
 	}
 }
