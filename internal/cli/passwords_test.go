@@ -21,6 +21,9 @@ func TestHidePasswords(t *testing.T) {
 		"s3://app:a//hunter2@db",
 		"postgres://db/shop?user=app&password=hunter2&sslpassword=hunter3",
 		"host=db password='a hunter2'",
+		"host=db password = hunter2",
+		"Server=db;Password=hunter2",
+		"app:hunter2@tcp(db)/shop",
 	} {
 		var out strings.Builder
 		fmt.Fprintf(HidePasswords(&out, []string{"rotate", arg}), "%s\n%[1]q\n%.20[1]q\n%s\n", arg, path.Clean(arg))
