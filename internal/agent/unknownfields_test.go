@@ -27,7 +27,7 @@ func TestUnknownFieldsAreNamed(t *testing.T) {
 		{"datakey/wrapped", `"bits":128`, nil},
 		{"datakey/plaintext", `"aad":"YQ=="`, []string{"aad"}},
 		{"encrypt", `"a":1,"batch_input":[{"plaintext":"","b":1},{"plaintext":"","b":1,"c":{"d":1}}]`, []string{"a", "b", "c"}},
-		{"encrypt", `"plaintext":"","a":1,"b":1,"c":1,"d":1,"e":1,"f":1`, []string{"a", "b", "c", "d", "e"}},
+		{"encrypt", `"plaintext":"","a":1,"b":1,"c":1,"d":1,"e":1`, []string{"a", "b", "c", "d", "e"}},
 		{"encrypt", `"plaintext":"","\"\n":1,"` + long + `x":1`, []string{"\"\n", long}},
 	} {
 		code, response := ask(a, "POST", "/v1/transit/"+c.op+"/default", "{"+c.fields+"}")
@@ -41,5 +41,15 @@ func TestUnknownFieldsAreNamed(t *testing.T) {
 				t.Errorf("%s %s: got %q, want it to name %q", c.op, c.fields, got[i], name)
 			}
 		}
+	}
+}
+
+func TestWarningsAreBounded(t *testing.T) {
+	var unknown unknownFields
+	for i := range 100 {
+		unknown.note(fmt.Sprint(i))
+	}
+	if got := unknown.warnings(); len(unknown) != 6 || len(got) != 6 || !strings.Contains(got[5], "further") {
+		t.Errorf("got %q of %d names, want five names and a note on the others", got, len(unknown))
 	}
 }
