@@ -107,7 +107,7 @@ removed afterwards. For many objects, use "tae-client token".`,
 		},
 	}
 	c.Flags().BoolVar(&keep, "keep-token", false, "do not remove the token")
-	c.Flags().BoolVar(&complete, "complete", false, "rotate the file even if it looks like the first part of an object, or is a sealed header without a body")
+	c.Flags().BoolVar(&complete, "complete", false, "rotate the file even if it looks like the first part of an object or an unfinished upload, or is a sealed header without a body")
 	return c
 }
 
