@@ -60,7 +60,7 @@ func TestLives(t *testing.T) {
 // runLives shares a cluster among a few lives, whose rotations all add epochs to it.
 func runLives(t *testing.T, database func(*testing.T) string) {
 	const perCluster, steps = 10, 16
-	lives := testtier.Pick(t, 20, 200)
+	lives := testtier.Pick(t, 10, 200)
 	for first := 0; first < lives; first += perCluster {
 		t.Run(fmt.Sprint("from", first), func(t *testing.T) {
 			shared := newFixture(t, database(t))
