@@ -28,7 +28,7 @@ func (m *migrator) checkNotCleared(ctx context.Context, tx *sql.Tx, f *field) er
 		return err
 	}
 	if 2*kept < cells {
-		return f.errCleared(cells-kept, cells, "NULL")
+		return f.errCleared(fmt.Sprintf("the plaintext of %d of %d encrypted values is now NULL", cells-kept, cells))
 	}
 
 	var constant any
@@ -54,7 +54,7 @@ func (m *migrator) checkNotCleared(ctx context.Context, tx *sql.Tx, f *field) er
 	case err != nil:
 		return err
 	case o.erases():
-		return f.errCleared(o.replaced, cells, "one constant")
+		return f.errCleared(fmt.Sprintf("the plaintext is one constant in most rows, also in %d of %d whose cell holds another value", o.replaced, o.others))
 	case o.unreadable > 0:
 		return m.report(f, sqlschema.Finding{Outcome: sqlschema.Warning, Object: fmt.Sprint(o.unreadable, " cells"),
 			Detail: "do not decrypt, so they were not compared with the plaintext, which is the same in most rows"})
@@ -62,10 +62,11 @@ func (m *migrator) checkNotCleared(ctx context.Context, tx *sql.Tx, f *field) er
 	return nil
 }
 
-func (f *field) errCleared(lost, cells int64, now string) error {
-	return f.wrap(invalid("the plaintext of %d of %d encrypted values is now %s, and continuing would erase them; "+
-		"to recover them, rename the plaintext column and decrypt %q; to erase them, set %q to NULL in those rows",
-		lost, cells, now, f.name, f.valueColumn().Name))
+func (f *field) errCleared(situation string) error {
+	return f.wrap(invalid("%s, and continuing would erase them; "+
+		"if the column was cleared or added again, rename the plaintext column and decrypt %q, which recovers the cells' values; "+
+		"if the application has made these changes, set %q to NULL in the rows with that plaintext",
+		situation, f.name, f.valueColumn().Name))
 }
 
 // An overwrite counts what becomes of the cells if most rows have one plaintext.
