@@ -115,6 +115,16 @@ def test_calls_wait_for_the_drop():
     assert found.result() + reader.find("email", "new") == [{"id": 1, "email": "old"}, {"id": 2, "email": "new"}]
 
 
+def test_encryption_holds_no_lock():
+    class Probing(Table):
+        def _call(self, *arguments, **options):
+            sqlite3.connect(path, timeout=0).executescript("BEGIN EXCLUSIVE; COMMIT")
+            return super()._call(*arguments, **options)
+
+    create("unlocked")
+    Probing(connect(), "unlocked", KEY, ["email"], migrating=["email"]).insert({"id": 2, "email": "new"})
+
+
 def test_lying_state():
     create("lying")
     connection = connect(autocommit=not sqlite)  # where a read must leave no transaction open
@@ -151,5 +161,7 @@ admin = connect().cursor()
 test_plaintext_reads_as_cells()
 test_calls_wait_for_the_drop()
 test_lying_state()
-if not sqlite:
+if sqlite:
+    test_encryption_holds_no_lock()
+else:
     test_catalog_of_own_schema()
