@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 from tae_columns import Table
 
-url = os.environ["DATABASE_URL"]
+url = os.environ.pop("DATABASE_URL")  # the guide's files must ask the tool
 sqlite = url.startswith("sqlite:")
 path = url.removeprefix("sqlite:")
 raises = TestCase().assertRaisesRegex
@@ -46,7 +46,8 @@ class Django:
 
         parts = urlsplit(url)
         database = {"ENGINE": "django.db.backends.sqlite3", "NAME": path} if sqlite else {
-            "ENGINE": "django.db.backends.postgresql", "NAME": parts.path[1:], "USER": parts.username, "HOST": parts.hostname, "PORT": parts.port}
+            "ENGINE": "django.db.backends.postgresql", "NAME": parts.path[1:], "USER": parts.username, "PASSWORD": "a b@/&",
+            "HOST": parts.hostname, "PORT": parts.port}
         self.directory = Path("shop/migrations")
         for package in self.directory, self.directory.parent:
             (package / "__init__.py").touch()
@@ -67,6 +68,25 @@ class Django:
         call_command("migrate", "shop", f"{number:04}", verbosity=0)
 
     migrate_back = migrate
+
+    def drop_plaintext(self):
+        """An object that was loaded with an outdated cell is saved after the drop."""
+        from django.db import models
+        from shop.encryption import UntouchedField
+
+        class Customer(models.Model):
+            id = models.IntegerField(primary_key=True)
+            email_enc = UntouchedField(null=True)
+            email_idx1 = UntouchedField(null=True)
+
+            class Meta:
+                app_label = "application"
+                db_table = "customers"
+
+        loaded = list(Customer.objects.all())
+        self.migrate(3)
+        for customer in loaded:
+            customer.save()
 
 
 class Alembic:
@@ -94,7 +114,7 @@ class Alembic:
         self.command = alembic.command
         self.config = alembic.config.Config()
         self.config.set_main_option("script_location", ".")
-        self.engine = sqlalchemy.create_engine("sqlite:///" + path if sqlite else "postgresql:" + url.partition(":")[2])
+        self.engine = sqlalchemy.create_engine("sqlite:///" + path if sqlite else "postgresql+psycopg2:" + url.partition(":")[2])
         self.config.attributes["engine"] = self.engine
         Path("env.py").write_text(textwrap.dedent("""
             from alembic import context
@@ -120,10 +140,17 @@ class Alembic:
     def migrate_back(self, number: int):
         self.command.downgrade(self.config, f"{number:04}")
 
+    def drop_plaintext(self):
+        """A preview comes first, and changes nothing."""
+        with raises(RuntimeError, "cannot be printed"):
+            self.command.upgrade(self.config, "0002:0003", sql=True)
+        expect_plaintext()
+        self.migrate(3)
+
     def check_autogenerate(self):
         from alembic.autogenerate import compare_metadata
         from alembic.migration import MigrationContext
-        from exclude_tae import include_name
+        from alembic_encryption import include_name
         import sqlalchemy as sa
 
         model = sa.MetaData()
@@ -153,7 +180,7 @@ def sql(statement: str) -> list:
 
 
 def column(command: str) -> str:
-    arguments = f"tae-client column {command} --db env:DATABASE_URL --table customers --column email".split()
+    arguments = f"tae-client column {command} --db {url} --table customers --column email".split()
     result = subprocess.run(arguments, capture_output=True, text=True)
     if result.returncode:
         raise RuntimeError(result.stderr)
@@ -182,11 +209,12 @@ def expect_plaintext():
 
 def add_and_roll_back():
     apply(1, tool.create)
-    sql("INSERT INTO customers VALUES (1, 'old@shop.test'), (2, 'bo@shop.test')")
+    sql("INSERT INTO customers VALUES (1, 'old@shop.test'), (2, 'outdated@shop.test')")
     tool.migrate(2)
     sql("UPDATE customers SET email = 'new@shop.test' WHERE id = 1")
     use(migrating=["email"])
-    tool.migrate(3)
+    sql("UPDATE customers SET email = 'bo@shop.test' WHERE id = 2")
+    tool.drop_plaintext()
     use(migrating=["email"])
     tool.migrate_back(1)
     expect_plaintext()
