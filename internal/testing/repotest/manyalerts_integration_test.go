@@ -213,5 +213,22 @@ func TestIntegrationAlertsOutlastNewEpochs(t *testing.T) {
 		}
 		c.expectLabels("TaeRotationUnfinished", "80h", stuck.labels)
 	}
+
+	// At any time, one half of the family awaits its pass.
+	c.WriteString("  - name: daily epochs that are clean after 12 hours\n    interval: 1h\n    input_series:\n")
+	for half := range 2 {
+		first := half * (bulk.Many + 1)
+		c.series(first, first+bulk.Many, `tae_destructions{keyset="@",state="pending"}`, strings.Repeat("_ ", 12*half)+strings.Repeat("1x11 _x12 ", 4))
+		for day := range 3 {
+			c.retire(first, first+bulk.Many, day+1, 24*day+12*half)
+		}
+	}
+	c.expectLabels("TaeRotationUnfinished", "70h")
+
+	c.WriteString("  - name: a clean report ends the alert\n    interval: 1h\n    input_series:\n")
+	c.series(1, 1, `tae_destructions{keyset="@",state="pending"}`, "1x75")
+	c.retire(1, 1, 1, 0)
+	c.expectLabels("TaeRotationUnfinished", "76h")
+
 	c.run(t, "1h")
 }
