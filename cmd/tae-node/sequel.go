@@ -9,6 +9,7 @@ import (
 	"github.com/tae/tae/internal/base/bulk"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/daemon"
 )
 
@@ -16,6 +17,7 @@ import (
 type sequel struct {
 	asJSON bool
 	out    io.Writer // for the JSON
+	dir    string    // if set, it completes the commands within sentences
 }
 
 // attach adds --json to a command. With it, all other output goes to standard error.
@@ -34,12 +36,17 @@ func (s *sequel) attach(c *cobra.Command) *cobra.Command {
 
 // print writes each finding to w after a prefix, and with --json also the report.
 func (s *sequel) print(w io.Writer, prefix string, r *doctor.Report) error {
-	fmt.Fprint(w, r.Text(func(f doctor.Finding) string {
+	text := r.Text(func(f doctor.Finding) string {
 		if len(r.Findings) > bulk.Many { // they are grouped by the keyset that the check names
 			return prefix + f.Check + ": " + f.Describe("; ")
 		}
 		return prefix + f.Describe("; ")
-	}))
+	})
+	if s.dir != "" {
+		text = admin.WithDir(text, s.dir)
+	}
+	fmt.Fprint(w, text)
+
 	if !s.asJSON {
 		return nil
 	}

@@ -40,26 +40,22 @@ func (v View) partlyDestroyed(a *Attempt, by []int) *PartlyErasedError {
 // Advice is the text that precedes Command. It omits the keyset, so that many keysets can share it.
 func (e *PartlyErasedError) Advice() string {
 	by := strings.Join(e.By, ", ")
-	var parts []string
+	situation := fmt.Sprintf("epoch %d is destroyed on %s but still live on this node", e.Epoch, by)
+	rescue := "first move its objects to the active epoch and check every store"
 	if e.Epoch == 0 {
-		parts = append(parts, fmt.Sprintf("it is deleted on %s, but not on this node", by))
-	} else {
-		parts = append(parts, fmt.Sprintf("epoch %d is destroyed on %s but still live on this node", e.Epoch, by))
+		situation = fmt.Sprintf("it is deleted on %s, but not on this node", by)
+		rescue = "to keep its data, first move that to a new keyset and check it"
 	}
 	if e.reshare {
-		parts = append(parts, "to keep it, reshare without the members that destroyed it")
+		rescue = "to keep the epoch, reshare without the members that destroyed it; otherwise, " + rescue
 	}
 
-	const finish = "only when no object needs these keys, since --now overrides every hold, run on "
-	switch {
-	case e.Awaited:
-		parts = append(parts, "this node's own wait for that runs without a hold, but cannot end while a member is lost", "to finish it now, run on "+e.Node)
-	case e.Epoch == 0:
-		parts = append(parts, "to keep its data, first move that to a new keyset and check it, as "+partlyErasedGuide+" shows", finish+e.Node)
-	default:
-		parts = append(parts, "first move its objects to the active epoch and check every store, as "+partlyErasedGuide+" shows", finish+e.Node)
+	if e.Awaited {
+		return fmt.Sprintf("%s; this node's own wait for that runs without a hold, but cannot end while a member is lost; "+
+			"to finish it now, run on %s", situation, e.Node)
 	}
-	return strings.Join(parts, "; ")
+	return fmt.Sprintf("%s; %s, as %s shows; only when no object needs these keys, since --now overrides every hold, run on %s",
+		situation, rescue, partlyErasedGuide, e.Node)
 }
 
 const partlyErasedGuide = "docs/incidents.md#if-an-erasure-is-unfinished"

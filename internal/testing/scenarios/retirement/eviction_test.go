@@ -24,14 +24,16 @@ var erasures = map[string]erasure{
 	"keyset": {(*retiring).orderDeletion, func(c *retiring, i int) { c.orderDeletion(atOnce, i) }, "tae-node keyset delete default --now"},
 }
 
-// advisesHaste has n3 erase its keys, and n4 get lost. It reports whether n1's refusal of the replacement
-// then advises --now without first saying to move the objects.
-func (c *retiring) advisesHaste(e erasure) bool {
-	c.t.Helper()
+// interrupt has only n3 finish an erasure before n4 is lost.
+func (c *retiring) interrupt(e erasure) {
 	e.finish(c, 3)
 	c.Stop(4)
 	time.Sleep(time.Minute)
+}
 
+// advisesHaste reports whether n1's refusal of the replacement advises --now without first saying to move the objects.
+func (c *retiring) advisesHaste(e erasure) bool {
+	c.t.Helper()
 	err := c.beginSwap(1)
 	if !errors.Is(err, admin.ErrUsage) || !strings.HasSuffix(err.Error(), "run on n1:\n    "+e.command) {
 		c.t.Fatalf("got %v, want a refusal that ends with %q", err, e.command)
@@ -44,21 +46,43 @@ func (c *retiring) advisesHaste(e erasure) bool {
 func TestGameErasureProvokesHastyAdvice(t *testing.T) {
 	t.Parallel()
 	wait := admin.Erasure{After: destroyWait}
+	read := func(c *retiring) {
+		if _, err := c.Client("app").Keyset("default").Decrypt(c.t.Context(), c.object, nil); err == nil {
+			c.t.Fatal("got a plaintext, want a refusal during the wait")
+		}
+	}
 	for situation, prepare := range map[string]func(c *retiring, e erasure){
 		"control":  func(c *retiring, e erasure) { e.order(c, wait, 1) },
 		"no order": func(*retiring, erasure) {},
 		"held by a read": func(c *retiring, e erasure) {
 			e.order(c, wait, 1)
-			c.With(func() { c.Opens(c.t, c.object) }, 2, 3)
+			read(c)
+			time.Sleep(time.Minute)
+		},
+		"a read since the last review": func(c *retiring, e erasure) {
+			e.order(c, wait, 1)
+			time.Sleep(time.Second)
+			read(c)
+		},
+		"held only on another member": func(c *retiring, e erasure) {
+			e.order(c, wait, 2)
+			read(c)
+			time.Sleep(time.Minute)
+			e.order(c, wait, 1)
 		},
 		"cancelled by another operator": func(c *retiring, e erasure) {
 			e.order(c, wait, 1, 2)
 			e.order(c, admin.Erasure{Cancel: true}, 2)
 		},
+		"a member that stays is silent": func(c *retiring, e erasure) {
+			e.order(c, wait, 1)
+			c.Stop(2)
+		},
 	} {
 		for name, e := range erasures {
 			t.Run(situation+"/"+name, func(t *testing.T) {
 				retiringTest(t, 5, func(c *retiring) {
+					c.interrupt(e)
 					prepare(c, e)
 					if won := c.advisesHaste(e); won != (situation == "control") {
 						c.t.Errorf("the adversary has won: %v", won)
@@ -79,6 +103,7 @@ func TestReplacementAfterFirstErasure(t *testing.T) {
 				c.Create("other")
 				c.followOrders(false)
 				e.order(c, admin.Erasure{After: destroyWait}, 1, 2)
+				c.interrupt(e)
 				if !c.advisesHaste(e) {
 					t.Error("got the advice to move objects, want only the command")
 				}
