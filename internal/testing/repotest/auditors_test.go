@@ -80,13 +80,13 @@ func entryCovers(entry, file string) bool {
 	return entry == file || entry == path.Dir(file)
 }
 
-// productSources returns the Go and assembly files by path, without those of tests and benchmarks,
+// productSources returns the Go and assembly files by path, without those of tests, benchmarks and examples,
 // which make keys of their own.
 func productSources(t *testing.T) map[string][]byte {
 	t.Helper()
 	sources := map[string][]byte{}
 	for _, l := range list(t) {
-		if r, _ := regionOf(l.ImportPath); r.name == "tests" || r.name == "benchmarks" {
+		if r, _ := regionOf(l.ImportPath); r.name == "tests" || r.name == "benchmarks" || r.name == "examples" {
 			continue
 		}
 		files, err := fs.Glob(os.DirFS("."), path.Join(l.ImportPath, "*"))
