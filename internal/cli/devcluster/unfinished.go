@@ -65,8 +65,9 @@ func (c *Cluster) readList(name string) ([]string, error) {
 	return strings.Split(string(list), "\n"), err
 }
 
+// stamp returns a line of madeFile. It begins with its version, so a line of another version permits nothing.
 func stamp(info fs.FileInfo) string {
-	return fmt.Sprintf("%s %d %d", info.Name(), info.Size(), info.ModTime().UnixNano())
+	return fmt.Sprintf("v1 %s %d %d", info.Name(), info.Size(), info.ModTime().UnixNano())
 }
 
 // finish ends the making of a cluster. The nodes' directories get no stamp, since they are about to

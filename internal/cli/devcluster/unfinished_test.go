@@ -67,3 +67,21 @@ func TestResetReplacesOnlyUnchangedFiles(t *testing.T) {
 		t.Errorf("with another key: got %v, want a refusal", err)
 	}
 }
+
+func TestFrozenStamps(t *testing.T) {
+	for line, replaceable := range map[string]bool{
+		"v1 client.key 3 1700000000000000000": true,
+		"v1 client.key 3 1700000001000000000": false,
+		"v2 client.key 3 1700000000000000000": false,
+	} {
+		c := unmadeCluster(t)
+		key, modified := filepath.Join(c.o.Dir, "client.key"), time.Unix(1700000000, 0)
+		must.Succeed(t, os.WriteFile(key, []byte("key"), 0o600))
+		must.Succeed(t, os.Chtimes(key, modified, modified))
+		must.Succeed(t, os.WriteFile(filepath.Join(c.o.Dir, "dev.made"), []byte(line+"\n"), 0o600))
+
+		if err := c.checkVacant(); (err == nil) != replaceable {
+			t.Errorf("%s: got %v, want replaceable: %v", line, err, replaceable)
+		}
+	}
+}
