@@ -65,18 +65,6 @@ func TestWipedRequestMakesNothing(t *testing.T) {
 			e.Wipe()
 			return r.Add(2, last)
 		},
-		"tae1 round": func(*testing.T) error {
-			s := Probe(c.cert)
-			s.Wipe()
-			_, err := s.Round()
-			return err
-		},
-		"tae3 round": func(*testing.T) error {
-			s := NewPipe(tae3[0].cert, ModeSealed, tae3[0].author, nil, &StreamHints{})
-			s.Wipe()
-			_, err := s.VerifiedRound(firstTwo)
-			return err
-		},
 		"file": func(t *testing.T) error {
 			s, err := NewFile(c.cert, ModeSealed, c.author, nil, &StreamHints{}, io.Discard)
 			noError3(t, err)

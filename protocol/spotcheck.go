@@ -15,8 +15,6 @@ const labelSample = "tae/v1/spot-check"
 // A Sample is one item of a finished TAE1 encryption, kept to be repeated in detail (section
 // 8.13). It holds neither rho nor a mask. But with the client's key its opening secrets open
 // every object of the request, so Wipe it. Not safe for concurrent use.
-//
-// Do not log it: fmt can show its secrets.
 type Sample struct {
 	e      Encryption
 	quorum dprf.Set
@@ -77,11 +75,8 @@ func (s *Sample) Wipe() { s.e.Wipe() }
 // no object: call Compare, and not Finish.
 func (s *Sample) Round() (*EncryptRound, error) {
 	r, err := s.e.Round(s.e.layout.All(), true)
-	if err != nil {
-		return nil, err
-	}
 	r.sample = s
-	return r, nil
+	return r, err
 }
 
 // Compare compares the responses that a round with detail has so far, which must be t or more.
