@@ -139,8 +139,21 @@ func Load(dir string) (State, error) {
 	return load(file, func() ([]byte, error) { return textfile.ReadFileExact(file, maxState) })
 }
 
+// readUnerased repeats a reading that has met zeros. A running node overwrites the file that it has just
+// replaced, which a command may still have open. Zeros that stay are damage.
+func readUnerased(read func() ([]byte, error)) (text []byte, err error) {
+	const readings = 3
+	for range readings {
+		text, err = read()
+		if err != nil || !bytes.Contains(text, []byte{0}) {
+			break
+		}
+	}
+	return text, err
+}
+
 func load(name string, read func() ([]byte, error)) (State, error) {
-	text, err := read()
+	text, err := readUnerased(read)
 	if errors.Is(err, fs.ErrNotExist) {
 		return State{}, nil
 	}
