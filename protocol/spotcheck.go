@@ -15,6 +15,8 @@ const labelSample = "tae/v1/spot-check"
 // A Sample is one item of a finished TAE1 encryption, kept to be repeated in detail (section
 // 8.13). It holds neither rho nor a mask. But with the client's key its opening secrets open
 // every object of the request, so Wipe it. Not safe for concurrent use.
+//
+// Do not log it: fmt can show its secrets.
 type Sample struct {
 	e      Encryption
 	quorum dprf.Set
