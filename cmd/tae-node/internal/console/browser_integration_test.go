@@ -12,6 +12,7 @@ import (
 	"time"
 
 	cdpbrowser "github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
@@ -32,7 +33,7 @@ type browser struct {
 
 func startBrowser(t *testing.T) *browser {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(testtier.Program(t, "chromium")),
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.WSURLReadTimeout(time.Minute),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.StartTimeout(time.Minute),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
 	for _, flag := range []string{"disable-gpu", "disable-quic", "disable-background-networking", "disable-component-update", "no-proxy-server"} {
 		options = append(options, chromedp.Flag(flag, true))
@@ -44,25 +45,42 @@ func startBrowser(t *testing.T) *browser {
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	b := &browser{ctx: ctx}
-	b.do(t, emulation.SetFocusEmulationEnabled(true),
-		cdpbrowser.SetPermission(&cdpbrowser.PermissionDescriptor{Name: "clipboard-read"}, cdpbrowser.PermissionSettingGranted))
-	b.do(t, chromedp.ActionFunc(func(ctx context.Context) error {
-		_, err := page.AddScriptToEvaluateOnNewDocument(fastTimers).Do(ctx)
-		return err
-	}))
+	clipboard := &cdpbrowser.PermissionDescriptor{Name: "clipboard-read"}
+	b.do(t, command(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}),
+		command(cdpbrowser.SetPermission, cdpbrowser.SetPermissionParams{Permission: clipboard, Setting: cdpbrowser.PermissionSettingGranted}),
+		command(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: fastTimers}))
 	return b
 }
 
 // fastTimers shortens the pause between refreshes, two of which pass before a change shows.
 const fastTimers = `{ const after = setTimeout; window.setTimeout = (f, ms) => after(f, ms / 8); }`
 
-func (b *browser) do(t *testing.T, actions ...chromedp.Action) {
+// An action has no result.
+type action = chromedp.Action[chromedp.Void]
+
+// command sends a command of the DevTools protocol to the page, and discards the result.
+func command[P, R any](c cdp.Command[P, R], params P) action {
+	return chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
+		_, err := cdp.Call(ctx, target, c, params)
+		return err
+	})
+}
+
+func (b *browser) do(t *testing.T, actions ...action) {
 	t.Helper()
-	must(t, chromedp.Run(b.ctx, actions...))
+	must(t, chromedp.Do(b.ctx, actions...))
+}
+
+func resultOf[T any](t *testing.T, b *browser, a chromedp.Action[T]) T {
+	t.Helper()
+	result, err := chromedp.Run(b.ctx, a)
+	must(t, err)
+	return result
 }
 
 func (b *browser) signIn(t *testing.T, address string) {
-	b.do(t, chromedp.Navigate(address), chromedp.Location(&b.home))
+	b.do(t, chromedp.Navigate(address))
+	b.home = resultOf(t, b, chromedp.Location())
 	if strings.Contains(b.home, "token") {
 		t.Fatal("the token stays in the address bar")
 	}
@@ -71,10 +89,14 @@ func (b *browser) signIn(t *testing.T, address string) {
 func (b *browser) open(t *testing.T, path string) { b.do(t, chromedp.Navigate(b.home+path)) }
 
 // await repeats the actions and a script until its result contains want. It never reloads the page.
-func (b *browser) await(t *testing.T, script, want string, before ...chromedp.Action) (got string) {
+func (b *browser) await(t *testing.T, script, want string, before ...action) (got string) {
 	t.Helper()
 	eventually(t, func() error {
-		err := chromedp.Run(b.ctx, chromedp.Tasks(before), chromedp.Evaluate(script, &got, func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }))
+		err := chromedp.Do(b.ctx, before...)
+		if err != nil {
+			return err
+		}
+		got, err = chromedp.Run(b.ctx, chromedp.Evaluate[string](script, func(p *runtime.EvaluateParams) { p.AwaitPromise = new(true) }))
 		if err == nil && !strings.Contains(got, want) {
 			err = fmt.Errorf("%s: %q lacks %q", script, got, want)
 		}
@@ -92,7 +114,7 @@ func (b *browser) sees(t *testing.T, selector, want string) {
 func (b *browser) runCopied(t *testing.T, part string) {
 	t.Helper()
 	// A refresh may move the command between focus and key press, so both are repeated.
-	focus := chromedp.Evaluate(fmt.Sprintf(`document.querySelector('button[aria-label*=%q]').focus()`, part), nil)
+	focus := chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`document.querySelector('button[aria-label*=%q]').focus()`, part))
 	shell(t, b.await(t, "navigator.clipboard.readText()", part, focus, chromedp.KeyEvent(kb.Enter)))
 }
 
@@ -102,16 +124,14 @@ func (b *browser) checkLayout(t *testing.T, name string) {
 		scheme string
 		width  int64
 	}{{"light", 400}, {"dark", 1180}, {"light", 1180}} {
-		var overflow int
-		b.do(t, chromedp.EmulateViewport(view.width, 500),
-			emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: view.scheme}}),
-			chromedp.Evaluate("document.documentElement.scrollWidth - innerWidth", &overflow))
+		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: view.scheme}}}
+		b.do(t, chromedp.EmulateViewport(view.width, 500), command(emulation.SetEmulatedMedia, media))
+		overflow := resultOf(t, b, chromedp.Evaluate[int]("document.documentElement.scrollWidth - innerWidth"))
 		if overflow > 0 {
 			t.Errorf("%s exceeds %d px by %d", name, view.width, overflow)
 		}
 		if dir := os.Getenv("TEST_TAE_SCREENSHOTS"); dir != "" {
-			var png []byte
-			b.do(t, chromedp.FullScreenshot(&png, 100))
+			png := resultOf(t, b, chromedp.FullScreenshot(100))
 			must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s-%s-%d.png", name, view.scheme, view.width)), png, 0o644))
 		}
 	}
@@ -144,7 +164,7 @@ func TestIntegrationConsole(t *testing.T) {
 	}
 
 	step("node stops", func(t *testing.T) {
-		b.do(t, chromedp.SendKeys("input", "half-typed", chromedp.ByQuery))
+		b.do(t, chromedp.SendKeys(chromedp.CSS("input"), "half-typed"))
 		c.StopNode(1)
 		b.sees(t, "h1", "Node not responding")
 		b.sees(t, "main", "It last responded")
@@ -212,7 +232,7 @@ func TestIntegrationConsole(t *testing.T) {
 		b.open(t, "audit")
 		b.sees(t, "#entries", "payments")
 		b.checkLayout(t, "audit")
-		b.do(t, chromedp.SendKeys("[name=keyset]", "orders"+kb.Enter, chromedp.ByQuery))
+		b.do(t, chromedp.SendKeys(chromedp.CSS("[name=keyset]"), "orders"+kb.Enter))
 		b.await(t, "location.search.slice(0, 22) + document.readyState", "keyset=orderscomplete")
 		b.runCopied(t, "audit find --keyset orders")
 	})
