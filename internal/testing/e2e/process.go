@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,9 +17,21 @@ var OrFatal = must.Succeed
 
 // CPUTime returns the processor time that a node has used, in steps of 10 ms. It needs Linux.
 func CPUTime(t testing.TB, nodeDir string) time.Duration {
-	pid, err := os.ReadFile(filepath.Join(nodeDir, "pid"))
+	return ProcessCPUTime(t, NodePID(t, nodeDir))
+}
+
+// NodePID returns the process ID of a running node of a development cluster.
+func NodePID(t testing.TB, nodeDir string) int {
+	text, err := os.ReadFile(filepath.Join(nodeDir, "pid"))
 	OrFatal(t, err)
-	stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat")
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	OrFatal(t, err)
+	return pid
+}
+
+// ProcessCPUTime is CPUTime for any process.
+func ProcessCPUTime(t testing.TB, pid int) time.Duration {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	OrFatal(t, err)
 	var user, system time.Duration // in ticks of 10 ms
 	_, err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[13:], " "), &user, &system)
