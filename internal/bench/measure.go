@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/p2p"
@@ -43,11 +41,12 @@ type load struct {
 
 // A sample is one measurement of a load.
 type sample struct {
-	items     float64
-	elapsed   time.Duration
-	all, own  usage
-	bytes     int64
-	latencies []time.Duration // sorted; only with one worker
+	items    float64
+	elapsed  time.Duration
+	all, own usage
+	bytes    int64
+	// The median and the 99th percentile of the calls of all workers, in microseconds.
+	median, percentile99 float64
 }
 
 // measure runs a load for about d.
@@ -57,33 +56,17 @@ func (c *cluster) measure(ctx context.Context, l *load, d time.Duration) (s samp
 			return s, fmt.Errorf("%s: %w", l.key, err)
 		}
 	}
+	latencies := new(histogram)
 	all, own, err := c.usage(ctx)
 	if err != nil {
 		return s, err
 	}
 	bytes := l.bytes()
 	begin := time.Now()
-	var calls atomic.Int64
-	errs := together(l.workers, func(int) (err error) {
-		for last := begin; last.Sub(begin) < d && err == nil; {
-			if err = l.call(ctx); errors.Is(err, errUsedUp) {
-				return nil
-			}
-			now := time.Now()
-			if l.workers == 1 {
-				s.latencies = append(s.latencies, now.Sub(last)/time.Duration(max(l.batches, 1)))
-			}
-			last = now
-			calls.Add(1)
-		}
-		return err
-	})
+	errs := together(l.workers, func(int) error { return l.callUntil(ctx, begin.Add(d), latencies) })
 	s.elapsed = time.Since(begin)
 	if err := cmp.Or(errs...); err != nil {
 		return s, fmt.Errorf("%s: %w", l.key, err)
-	}
-	if l.supply != nil {
-		l.supply.rate = float64(calls.Load()) / s.elapsed.Seconds()
 	}
 	s.bytes = l.bytes() - bytes
 	allAfter, ownAfter, err := c.usage(ctx)
@@ -94,9 +77,35 @@ func (c *cluster) measure(ctx context.Context, l *load, d time.Duration) (s samp
 	if l.alone {
 		s.all = s.own
 	}
-	s.items = float64(calls.Load()) * float64(l.items)
-	slices.Sort(s.latencies)
+
+	s.median = latencies.quantile(0.5)
+	s.percentile99 = latencies.quantile(0.99)
+	calls := float64(latencies.count())
+	s.items = calls * float64(l.items)
+	if l.supply != nil {
+		l.supply.rate = calls / s.elapsed.Seconds()
+	}
 	return s, nil
+}
+
+// callUntil is one worker. It makes at least one call, and waits for each response before the next call.
+func (l *load) callUntil(ctx context.Context, end time.Time, latencies *histogram) error {
+	for last := time.Now(); ; {
+		err := l.call(ctx)
+		if errors.Is(err, errUsedUp) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+
+		now := time.Now()
+		latencies.add(now.Sub(last) / time.Duration(max(l.batches, 1)))
+		if !now.Before(end) {
+			return nil
+		}
+		last = now
+	}
 }
 
 func (l *load) bytes() int64 {
@@ -104,14 +113,6 @@ func (l *load) bytes() int64 {
 		return 0
 	}
 	return l.traffic.Sent.Load() + l.traffic.Received.Load()
-}
-
-// quantile of a sorted list, in microseconds.
-func quantile(sorted []time.Duration, q float64) float64 {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return micros(sorted[min(int(q*float64(len(sorted))), len(sorted)-1)])
 }
 
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }

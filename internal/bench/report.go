@@ -63,7 +63,7 @@ type Row struct {
 	ClientCPU      Stat  `json:"client_cpu_us_per_item"`
 	Allocs         Stat  `json:"allocs_per_item"` // of all processes
 	Bytes          Stat  `json:"wire_bytes_per_item"`
-	P50            *Stat `json:"p50_us,omitempty"` // with one caller: of a call, whatever its batch
+	P50            *Stat `json:"p50_us,omitempty"` // of a call, whatever its batch; each caller waits for its response
 	P99            *Stat `json:"p99_us,omitempty"`
 }
 
@@ -117,8 +117,8 @@ func (s *sample) cpu() float64       { return micros(s.all.cpu) / s.items }
 func (s *sample) clientCPU() float64 { return micros(s.own.cpu) / s.items }
 func (s *sample) allocs() float64    { return float64(s.all.allocs) / s.items }
 func (s *sample) wire() float64      { return float64(s.bytes) / s.items }
-func (s *sample) p50() float64       { return quantile(s.latencies, 0.5) }
-func (s *sample) p99() float64       { return quantile(s.latencies, 0.99) }
+func (s *sample) p50() float64       { return s.median }
+func (s *sample) p99() float64       { return s.percentile99 }
 
 func collect(samples []sample, f func(*sample) float64) Stat {
 	values := make([]float64, len(samples))
@@ -141,7 +141,7 @@ func summarise(c *cluster, loads []*load, samples [][]sample) *RunReport {
 		s := samples[i]
 		row := Row{Key: l.key, ItemsPerSecond: collect(s, (*sample).rate), CPU: collect(s, (*sample).cpu), ClientCPU: collect(s, (*sample).clientCPU),
 			Allocs: collect(s, (*sample).allocs), Bytes: collect(s, (*sample).wire)}
-		if l.workers == 1 && !l.alone {
+		if !l.alone {
 			p50, p99 := collect(s, (*sample).p50), collect(s, (*sample).p99)
 			row.P50, row.P99 = &p50, &p99
 		}
