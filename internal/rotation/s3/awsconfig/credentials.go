@@ -26,6 +26,7 @@ const (
 	globalRegion    = "aws-global" // lets STS work when no region is set
 	requestTimeout  = 20 * time.Second
 	retrieveTimeout = 2 * time.Minute
+	minValidity     = 10 * time.Second // for a signed request to reach S3
 )
 
 func envRegion() string { return cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")) }
@@ -146,14 +147,33 @@ func (p provider) RetrieveWithCredContext(c *credentials.CredContext) (credentia
 	}
 	ctx, cancel := context.WithTimeout(ctx, retrieveTimeout)
 	defer cancel()
-	v, err := p.sdk.Retrieve(ctx)
+	v, err := p.unexpired(ctx)
 	switch {
 	case err == nil:
 		return credentials.Value{AccessKeyID: v.AccessKeyID, SecretAccessKey: v.SecretAccessKey, SessionToken: v.SessionToken, SignerType: credentials.SignatureV4}, nil
 	case strings.Contains(err.Error(), "parse failed of process output"): // it quotes the secrets
 		err = errors.New("the output of credential_process is not the expected JSON")
-	case strings.Contains(err.Error(), "SSO"):
+	case strings.Contains(err.Error(), "SSO") && !strings.Contains(err.Error(), "aws sso login"):
 		err = fmt.Errorf("%w; run `aws sso login`", err)
 	}
 	return credentials.Value{}, fmt.Errorf("retrieving AWS credentials: %w", err)
+}
+
+// unexpired returns credentials that S3 will accept, or the reason why there are none. After a failed
+// renewal, the SDK returns the old credentials for a minute or more, even once they have expired. S3
+// would refuse those as wrong, which ends a rotation, whereas an unreachable token service is retried.
+func (p provider) unexpired(ctx context.Context) (aws.Credentials, error) {
+	v, err := p.sdk.Retrieve(ctx)
+	cache, cached := p.sdk.(*aws.CredentialsCache)
+	if err != nil || !cached {
+		return v, err
+	}
+
+	expiring := v.CanExpire && time.Until(v.Expires) < minValidity
+	ofInstance := v.Source == ec2rolecreds.ProviderName // AWS honors these longer while its metadata service is down
+	if !expiring || ofInstance {
+		return v, nil
+	}
+	cache.Invalidate()
+	return cache.Retrieve(ctx)
 }

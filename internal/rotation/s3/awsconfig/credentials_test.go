@@ -24,7 +24,7 @@ import (
 type mockAWS struct {
 	url                           string
 	metadataRequests, stsRequests atomic.Int64
-	shortLived                    atomic.Bool
+	shortLived, expired, down     atomic.Bool
 }
 
 func startMockAWS(t *testing.T) *mockAWS {
@@ -45,6 +45,13 @@ func (m *mockAWS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	expires := time.Now().UTC().Add(time.Hour)
 	if m.shortLived.Load() {
 		expires = time.Now().UTC().Add(30 * time.Second)
+	}
+	if m.expired.Load() {
+		expires = time.Now().UTC().Add(-time.Second)
+	}
+	if m.down.Load() {
+		http.Error(w, "down", http.StatusBadRequest) // which the SDK does not retry
+		return
 	}
 	if strings.HasPrefix(r.URL.Path, "/latest/") {
 		m.metadataRequests.Add(1)
@@ -88,6 +95,41 @@ func TestRoleIsRenewedBeforeItExpires(t *testing.T) {
 		if got := describe(s, err); !strings.Contains(got, "AssumeRole-id") || mock.stsRequests.Load() != want {
 			t.Errorf("%q after %d requests, want %d", got, mock.stsRequests.Load(), want)
 		}
+	}
+}
+
+func TestFailedRenewalYieldsNoExpiredCredentials(t *testing.T) {
+	for _, test := range []struct {
+		name, env    string
+		instanceRole bool
+		wantError    bool
+	}{
+		{"assumed role", "PROFILE=role", false, true},
+		{"web identity", "WEB_IDENTITY_TOKEN_FILE=TOKENFILE ROLE_ARN=arn:aws:iam::1:role/web", false, true},
+		{"instance role", "", true, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			mock := setEnvironment(t, test.env)
+			mock.expired.Store(true)
+			s, err := Load(t.Context(), Options{Endpoint: mock.url, InstanceRole: test.instanceRole})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := s.Credentials.RetrieveWithCredContext(nil); err != nil {
+				t.Fatal(err)
+			}
+
+			mock.down.Store(true)
+			if _, err := s.Credentials.RetrieveWithCredContext(nil); (err != nil) != test.wantError {
+				t.Errorf("while the service is down: got the error %v, want one: %v", err, test.wantError)
+			}
+
+			mock.down.Store(false)
+			mock.expired.Store(false)
+			if _, err := s.Credentials.RetrieveWithCredContext(nil); err != nil {
+				t.Errorf("once the service is back: %v", err)
+			}
+		})
 	}
 }
 
