@@ -187,6 +187,7 @@ func TestKeyFiles(t *testing.T) {
 	keys, err := LoadKeys(file)
 	must(t, err)
 	key := keys[0].(*age.HybridIdentity)
+	//lint:ignore SA1019 the test needs a key that is not post-quantum
 	classic, err := age.GenerateX25519Identity()
 	must(t, err)
 	for r, want := range map[string]string{recipient: "", recipient[:1000]: "truncated", classic.Recipient().String(): "post-quantum", key.String(): "private key"} {
