@@ -84,7 +84,8 @@ timing:
 
 # Static programs for people, with the version that git knows, an archive for each platform, and
 # packages for Linux.
-# The same commit and tags give the same bytes wherever they are built with the same Go.
+# The same commit and tags give the same bytes wherever they are built with the same Go, which
+# GO_VERSION names.
 # A node runs on Linux and macOS, a client on Windows too.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 RELEASE_BUILD = go build -trimpath -buildvcs=true -ldflags=-s
@@ -103,7 +104,8 @@ release:
 	done
 	$(RELEASE_BUILD) -o bin/host/ ./cmd/...
 	go run -trimpath ./internal/release -packages -host bin/host -o bin/release bin/release/*/
-	cd bin/release && $(SHA256) */* tae-* > SHA256SUMS
+	go env GOVERSION > bin/release/GO_VERSION
+	cd bin/release && $(SHA256) */* tae-* GO_VERSION > SHA256SUMS
 
 # The same again, from a clone in another directory and with nothing cached: the checksums agree.
 reproduce:

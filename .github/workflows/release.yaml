@@ -28,7 +28,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
           cache: false # nothing that another run wrote enters a release
       - run: make release
       - run: make reproduce
@@ -36,6 +37,6 @@ jobs:
         if: ${{ !github.event.repository.private }} # private ones have attestations only with Enterprise Cloud
         with:
           subject-checksums: bin/release/SHA256SUMS
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." bin/release/tae-* bin/release/SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "Built with $(cat bin/release/GO_VERSION). See CHANGELOG.md." bin/release/{tae-*,GO_VERSION,SHA256SUMS}
         env:
           GH_TOKEN: ${{ github.token }}

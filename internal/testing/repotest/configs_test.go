@@ -73,10 +73,6 @@ func TestComposeFile(t *testing.T) {
 			}
 		}
 	}
-	goVersion := regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(read(t, "go.mod"))
-	if goVersion == nil || !strings.Contains(image, "FROM golang:"+goVersion[1]+" ") {
-		t.Errorf("the image is not built with the Go of go.mod, %v", goVersion)
-	}
 }
 
 // The keys that the examples create in a clone enter neither the image's build nor a commit.
