@@ -145,7 +145,8 @@ func newMovingSite(t *testing.T) *movingSite {
 	for i, command := range []string{"create orders --threshold 2", "rotate orders"} {
 		epoch := uint16(i + 1)
 		s.Shell("n1", "tae-node keyset "+command+" --no-wait --dir node")
-		for _, node := range first[1:] {
+		// n3 follows the two orders for a keyset, but not those for an epoch within min_epoch_age.
+		for _, node := range first[1 : 2+i] {
 			s.AwaitProposal(node, epoch)
 			s.Shell(node, "tae-node keyset accept orders --from n1 --dir node")
 		}
@@ -166,7 +167,7 @@ func newMovingSite(t *testing.T) *movingSite {
 
 func (s *movingSite) initNode(i int) {
 	s.Shell(fmt.Sprint("n", i+1), fmt.Sprintf(`tae-node backup keygen -o backup.key > recipient
-		tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --access-approvals 2 --destroy-min-wait 7d \
+		tae-node init --dir node --cluster prod --name NAME --addr 127.0.0.1:%d --access-approvals 2 --order-approvals 2 --destroy-min-wait 7d \
 			--new-passphrase-file passphrase --backup-dir backups --backup-recipient recipient`, s.ports[i]))
 }
 
