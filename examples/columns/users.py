@@ -6,7 +6,8 @@
     $encrypt --column email --type text --index equal --fold-case
     $encrypt --column born --type date
     $encrypt --column credit --type decimal
-    tae-client agent --listen 127.0.0.1:8200 --token-file token &
+    tae-client agent --listen 127.0.0.1:8200 --token-file token & agent=$!
+    while kill -0 $agent && ! curl -so /dev/null http://127.0.0.1:8200/v1/sys/health; do sleep 1; done
     VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=$(cat token) python3 users.py
 """
 
