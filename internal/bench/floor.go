@@ -30,14 +30,20 @@ type floor struct {
 }
 
 func newFloor(suite protocol.Suite, p dprf.Params) (*floor, error) {
-	pub, priv, _ := ed25519.GenerateKey(nil) // crypto/rand does not fail
+	pub, priv, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
 	f := &floor{key: priv, author: &protocol.Author{Key: protocol.ClientKey(pub), KeyHash: protocol.HashPrivateKey(priv)},
 		caller: protocol.Caller{Key: protocol.ClientKey(pub)}, servers: make([]*protocol.Server, p.N+1), quorum: 1<<p.T - 1}
 	cert := &protocol.Certificate{Terms: protocol.Terms{Name: "floor", Suite: suite, N: p.N, T: p.T, Modes: protocol.ModesOf(protocol.ModeSealed),
 		Limits: protocol.Limits{MaxBatch: protocol.MaxBatchLimit, ObjectsLog2: protocol.ObjectsLog2}, Version: 1, Epoch: 1, Attempt: 1}}
 	_, _ = rand.Read(cert.Keyset[:])
 	for range p.N {
-		pub, priv, _ := ed25519.GenerateKey(nil)
+		pub, priv, err := ed25519.GenerateKey(nil)
+		if err != nil {
+			return nil, err
+		}
 		cert.Members = append(cert.Members, [32]byte(pub))
 		f.members = append(f.members, priv)
 	}

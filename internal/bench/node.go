@@ -91,7 +91,11 @@ func serveBaselines(s *shared, index int, dir string, reload chan<- os.Signal) (
 	}
 	go echoTCP(l)
 	stop = func() { _ = errors.Join(h.Close(), l.Close()) }
-	b, _ := json.Marshal(addrs{h.Addrs()[0], l.Addr().String()}) // strings always encode
+	b, err := json.Marshal(addrs{h.Addrs()[0], l.Addr().String()})
+	if err != nil {
+		stop()
+		return nil, err
+	}
 	// Written beside and moved, so that nobody reads half of it.
 	tmp := filepath.Join(dir, addrFile+".tmp")
 	if err := errors.Join(os.WriteFile(tmp, b, 0o600), os.Rename(tmp, filepath.Join(dir, addrFile))); err != nil {

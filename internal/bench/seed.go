@@ -29,7 +29,10 @@ type shared struct {
 func newShared(dir string, p dprf.Params) (*shared, error) {
 	s := &shared{N: p.N, T: p.T}
 	_, _ = rand.Read(s.Seed[:])
-	b, _ := json.Marshal(s) // numbers always encode
+	b, err := json.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
 	return s, os.WriteFile(filepath.Join(dir, seedFile), b, 0o600)
 }
 
