@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -136,10 +135,16 @@ func refuseUnknown(given map[string]string, list []leaf) error {
 // blame adds to an error about a configuration the names of the variables that are part
 // of it.
 func (from origins) blame(err error) error {
-	names := slices.DeleteFunc(slices.Sorted(maps.Values(from)), func(at string) bool { return !strings.HasPrefix(at, anyVariable) })
+	var names []string
+	for _, at := range from {
+		if strings.HasPrefix(at, anyVariable) {
+			names = append(names, at)
+		}
+	}
 	if len(names) == 0 {
 		return err
 	}
+	slices.Sort(names)
 	return fmt.Errorf("%w (with %s from the environment)", err, strings.Join(names, ", "))
 }
 
