@@ -1,5 +1,5 @@
-// Package osutil provides private Unix sockets, file locks, owners of files, and the notification
-// of systemd.
+// Package osutil provides private Unix sockets, file locks, owners of files, the limit on open files,
+// and the notification of systemd.
 package osutil
 
 import (
