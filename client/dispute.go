@@ -193,20 +193,13 @@ func (c *Client) named(cert *protocol.Certificate, report *protocol.DisputeError
 			suspects |= d.Holders
 		}
 	}
-	return &DisputeError{Liars: c.namesOf(cert, report.Liars()), Detail: fmt.Errorf("%w; inspect %v", report, c.namesOf(cert, suspects))}
-}
-
-func (c *Client) namesOf(cert *protocol.Certificate, nodes dprf.Set) (names []string) {
-	for _, node := range nodes.Nodes() {
-		names = append(names, c.view.Name(c.view.Places(cert)[node-1]))
-	}
-	return names
+	return &DisputeError{Liars: c.view.NamesOf(cert, report.Liars()), Detail: fmt.Errorf("%w; inspect %v", report, c.view.NamesOf(cert, suspects))}
 }
 
 // suspicion returns a *DisputeError unless the verdict of an epoch clears all of these nodes.
 func (c *Client) suspicion(cert *protocol.Certificate, nodes dprf.Set) error {
 	v := c.findings.of(cert)
-	if liars := c.namesOf(cert, v.excluded&nodes); liars != nil {
+	if liars := c.view.NamesOf(cert, v.excluded&nodes); liars != nil {
 		return &DisputeError{Liars: liars, Detail: fmt.Errorf("%v took part, and gave invalid values in another request", liars)}
 	}
 	if v.unresolved {

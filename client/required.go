@@ -87,7 +87,7 @@ func (c *Client) askToSettle(ctx context.Context, cert *protocol.Certificate, me
 	ctx, cancel := context.WithTimeout(ctx, quorum.LeavingHalf(ctx, checkWait))
 	allows := make(chan bool, members.Size())
 	var asking sync.WaitGroup
-	for _, place := range c.placesOf(cert, members) {
+	for _, place := range c.view.PlacesOf(cert, members) {
 		asking.Go(func() {
 			required, err := fullchecks.Required(ctx, c.transport, place, cert.Keyset)
 			allows <- err == nil && !required

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/protocol"
@@ -109,6 +110,24 @@ func (v *View) Places(cert *protocol.Certificate) []int {
 
 // Name returns the name of the node at a place.
 func (v *View) Name(place int) string { return v.roster.Load().members[place-1].Name }
+
+// PlacesOf returns the places of some members of an adopted certificate.
+func (v *View) PlacesOf(cert *protocol.Certificate, nodes dprf.Set) []int {
+	all := v.Places(cert)
+	places := make([]int, 0, nodes.Size())
+	for _, node := range nodes.Nodes() {
+		places = append(places, all[node-1])
+	}
+	return places
+}
+
+// NamesOf returns the names of some members of an adopted certificate, or nil for none.
+func (v *View) NamesOf(cert *protocol.Certificate, nodes dprf.Set) (names []string) {
+	for _, node := range nodes.Nodes() {
+		names = append(names, v.Name(v.Places(cert)[node-1]))
+	}
+	return names
+}
 
 // Key returns the public key of the node at a place.
 func (v *View) Key(place int) [32]byte { return v.roster.Load().members[place-1].Key }
