@@ -88,6 +88,25 @@ func TestReloadAppliesEverySetting(t *testing.T) {
 	}
 }
 
+func TestReloadKeepsNodeExcluded(t *testing.T) {
+	cluster := faultycluster.Start(t)
+	c := openCluster(t, cluster)
+	c.Exclude("default", 1)
+
+	cluster.Configure(t, "timeout: 77s\n")
+	next, err := c.Reload(t.Context())
+	if err != nil || next == c {
+		t.Fatalf("got the error %v or the same client, want a new client", err)
+	}
+	defer next.Close()
+
+	cluster.Refusing.Store(2) // so a quorum would need node 1
+	_, err = writeBatches(t, next.Keyset("default"), 2)
+	if !errors.Is(err, client.ErrQuorum) || !strings.Contains(err.Error(), "n1: excluded") {
+		t.Errorf("got %v, want no quorum because node 1 is excluded", err)
+	}
+}
+
 func TestReloadAppliesClusterFile(t *testing.T) {
 	cluster := faultycluster.Start(t)
 	c := openCluster(t, cluster)
