@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/sso"
 	"github.com/aws/aws-sdk-go-v2/service/ssooidc"
@@ -169,9 +170,13 @@ func (p provider) unexpired(ctx context.Context) (aws.Credentials, error) {
 		return v, err
 	}
 
-	expiring := v.CanExpire && time.Until(v.Expires) < minValidity
-	ofInstance := v.Source == ec2rolecreds.ProviderName // AWS honors these longer while its metadata service is down
-	if !expiring || ofInstance {
+	switch v.Source {
+	case ec2rolecreds.ProviderName: // AWS honors these longer while its metadata service is down
+		return v, nil
+	case processcreds.ProviderName: // the SDK reports a failure of the process, and keeps nothing expired
+		return v, nil
+	}
+	if !v.CanExpire || time.Until(v.Expires) >= minValidity {
 		return v, nil
 	}
 	cache.Invalidate()

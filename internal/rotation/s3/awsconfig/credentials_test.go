@@ -162,6 +162,21 @@ func TestCredentialProcess(t *testing.T) {
 	}
 }
 
+func TestCredentialProcessRunsOnceForEachRenewal(t *testing.T) {
+	mock, dir := setEnvironment(t, ""), t.TempDir()
+	program, runs := filepath.Join(dir, "keys"), filepath.Join(dir, "runs")
+	due := time.Now().UTC().Add(30 * time.Second).Format(time.RFC3339)
+	writeFile(t, program, "#!/bin/sh\necho >>"+runs+"\n"+
+		`echo '{"Version": 1, "AccessKeyId": "id", "SecretAccessKey": "s", "Expiration": "`+due+`"}'`)
+	setFile(t, "AWS_CONFIG_FILE", "[default]\ncredential_process = "+program+"\n")
+
+	description := describe(Load(t.Context(), Options{Endpoint: mock.url}))
+	lines, err := os.ReadFile(runs)
+	if err != nil || len(lines) != 1 {
+		t.Errorf("got %d runs (%v) and %q, want one run", len(lines), err, description)
+	}
+}
+
 func TestTokensDoNotGoToTheS3Server(t *testing.T) {
 	mock := setEnvironment(t, "WEB_IDENTITY_TOKEN_FILE=TOKENFILE")
 	server := mock.url + "/s3"
