@@ -124,16 +124,20 @@ func (c *cluster) singles(ctx context.Context, cl *client.Client, callers, size 
 		mk(opEncrypt, func(ctx context.Context) error { _, err := k.Encrypt(ctx, plain, nil); return err }),
 		mk(opDecrypt, func(ctx context.Context) error { _, err := k.Decrypt(ctx, sealed, nil); return err }),
 	}
-	if c.suite == protocol.SuiteTAE3 && callers == 1 {
-		first := mk(opDecrypt, nil)
-		c.supplied(first, messages(1, size), func(ctx context.Context, objects []client.Item) error {
-			_, err := k.Decrypt(ctx, objects[0].Data, nil)
-			return err
-		})
-		list[1].key.Note = noteAgain
-		list = append(list, first)
+	if c.suite != protocol.SuiteTAE3 {
+		return list, nil
 	}
-	return list, nil
+
+	first := mk(opDecrypt, nil)
+	c.supplied(first, messages(1, size), func(ctx context.Context, objects []client.Item) error {
+		_, err := k.Decrypt(ctx, objects[0].Data, nil)
+		return err
+	})
+	if callers > 1 {
+		return []*load{list[0], first}, nil
+	}
+	list[1].key.Note = noteAgain
+	return append(list, first), nil
 }
 
 // diseScheme is the baseline of a suite.

@@ -39,7 +39,7 @@ func (r *Report) printHeading(out io.Writer) {
 	fmt.Fprintf(out, "%d repetitions of %s each, in turn; GOMAXPROCS %s at the client\n", r.Reps, r.Duration, procs(r.ClientProcs))
 	fmt.Fprintln(out, "Medians; +- is half the spread between the lowest and the highest. Wire is TCP payload both ways.")
 	if len(r.Runs) > 0 && r.Runs[0].N > 0 {
-		fmt.Fprintln(out, "Latency is that of a whole call. Each caller waits for its response before it makes the next call.")
+		fmt.Fprintln(out, "Latency is that of a whole batch. Each caller waits for its response before it makes the next call.")
 	}
 	if r.NoAudit {
 		fmt.Fprintln(out, "Audit log OFF (--no-audit): nodes with default settings are slower.")

@@ -16,6 +16,8 @@ func benchRotateCommand(g *app.Global, b *benchFlags) *cobra.Command {
 		Short: "Measure rotation against encryption, and layers against AES-256-CTR",
 		Long: `Compare the rate at which one client rewraps sealed objects in memory with the rate at
 which it encrypts them. Responses are verified; tae1 is also measured with --no-verify.
+A rotation passes over all objects, so its p50 and p99 are those of the passes' mean time
+for a batch.
 For tae1, also compare the storage-side re-encryption of a layered object (one item is
 1 MiB) with AES-256-CTR over the same bytes.`,
 		Args: cli.NoArgs,
