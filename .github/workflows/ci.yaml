@@ -28,7 +28,8 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: buildpack-deps:bookworm # .ci/install needs Debian 12
-      options: --init # reaps the processes that the tests orphan
+      # --init reaps the processes that the tests orphan. SYS_NICE lets a test read a server's timer slack.
+      options: --init --cap-add SYS_NICE
     timeout-minutes: 150
     steps:
       - uses: actions/checkout@v6
