@@ -91,7 +91,6 @@ func TestReloadAppliesEverySetting(t *testing.T) {
 func TestReloadKeepsNodeExcluded(t *testing.T) {
 	cluster := faultycluster.Start(t)
 	c := openCluster(t, cluster)
-	c.Exclude("default", 1)
 
 	cluster.Configure(t, "timeout: 77s\n")
 	next, err := c.Reload(t.Context())
@@ -99,6 +98,7 @@ func TestReloadKeepsNodeExcluded(t *testing.T) {
 		t.Fatalf("got the error %v or the same client, want a new client", err)
 	}
 	defer next.Close()
+	c.Exclude("default", 1) // as the last spot check of the old client may
 
 	cluster.Refusing.Store(2) // so a quorum would need node 1
 	_, err = writeBatches(t, next.Keyset("default"), 2)
