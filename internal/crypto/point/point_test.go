@@ -51,6 +51,22 @@ func TestArithmeticEqualsPortable(t *testing.T) {
 	}
 }
 
+// recrypt compares its check values with Equal, and one element has several representations.
+func TestEqualEqualsPortable(t *testing.T) {
+	_, p, e := operands(t, 16)
+	for i := range p {
+		decoded := new(Point)
+		if err := decoded.Decode(p[i].Encode(nil)); err != nil {
+			t.Fatal(err)
+		}
+		for j := range p {
+			if got, want := decoded.Equal(p[j]), e[i].Equal(e[j]); got != want {
+				t.Errorf("points %d and %d: got %d, want %d", i, j, got, want)
+			}
+		}
+	}
+}
+
 // Builds that disagreed on an encoding would disagree on who sent an invalid response.
 func TestDecodeEqualsPortable(t *testing.T) {
 	_, points, _ := operands(t, 6)
