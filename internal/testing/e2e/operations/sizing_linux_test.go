@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -60,10 +59,7 @@ type nodeUsage struct {
 func usageOf(b *testing.B, dirs []string) (u nodeUsage) {
 	for _, dir := range dirs {
 		u.cpu += e2e.CPUTime(b, dir)
-		text, err := os.ReadFile(filepath.Join(dir, "pid"))
-		e2e.OrFatal(b, err)
-		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		e2e.OrFatal(b, err)
+		pid := e2e.NodePID(b, dir)
 		u.peakKiB = max(u.peakKiB, e2e.PeakMemory(pid))
 		files, err := audit.Files(filepath.Join(dir, "audit"))
 		e2e.OrFatal(b, err)

@@ -11,8 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -215,10 +213,7 @@ func benchmarkHealthChecks(b *testing.B, old string, keysets int) {
 func (c tenants) throttle() (end func()) {
 	var pids []int
 	for _, dir := range c.NodeDirs() {
-		text, err := os.ReadFile(filepath.Join(dir, "pid"))
-		e2e.OrFatal(c.t, err)
-		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		e2e.OrFatal(c.t, err)
+		pid := e2e.NodePID(c.t, dir)
 		pids = append(pids, pid)
 	}
 	signal := func(s syscall.Signal, then time.Duration) {
