@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "93b6ced"
+const latestRelease = "15845c5"
 
 type version int
 
