@@ -59,6 +59,8 @@ type Store struct {
 	// CostlyList asks that the store not be listed a second time, merely to show progress.
 	CostlyList bool
 
+	// Cell, if set, returns the column, with its table, and the row of the item with this name.
+	Cell func(name string) (column, row string, ok bool)
 	// Revise, if set, replaces each result before it is counted.
 	Revise func(client.Rotated) client.Rotated
 	// Volume, if set, rewraps the encrypted volume with this name in place.

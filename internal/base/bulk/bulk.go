@@ -6,6 +6,7 @@ package bulk
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -171,6 +172,20 @@ func Pace() (due func() bool) {
 		}
 		last = time.Now()
 		return true
+	}
+}
+
+// Tick calls report at that pace until ctx ends, for work that has no steps at which to ask.
+func Tick(ctx context.Context, report func()) {
+	ticker := time.NewTicker(progressEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			report()
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

@@ -171,6 +171,10 @@ type measuredCells struct {
 // rotate is Pass.Rotate, which also fails if the database was lost after the last row was
 // read. A dry run gives the warnings about side effects that a real one would.
 func rotate(ctx context.Context, p *rotation.Pass, cells *sqlcells.Store, s rotation.Store) error {
+	s.Cell = func(name string) (column, row string, ok bool) {
+		column, row, ok = cells.Cell(name)
+		return label(cells.Table().Relation) + "." + column, row, ok
+	}
 	var announceErr error
 	if s.Items = cells; p.DryRun() && !p.Checking() {
 		widths, err := cells.NewWidthCheck(ctx)

@@ -25,7 +25,9 @@ const pollInterval = 150 * time.Millisecond
 
 const (
 	reasonOpen = "a transaction from before the check holds a write lock; end it, and rotate again"
-	reasonLag  = "the standby lags; check the primary"
+	// reasonOpenInSearch is reasonOpen in a search for Vault's values, before which nothing was rotated.
+	reasonOpenInSearch = "a transaction from before the check holds a write lock; end it, and check again"
+	reasonLag          = "the standby lags; check the primary"
 )
 
 // unseenWrites keeps a check from passing over rows that were written before it began, but that
@@ -140,8 +142,12 @@ func (u *unseenWrites) report() {
 			names[x.ID] = fmt.Sprintf("%s (locked by %s)", table, x.Owner)
 		}
 	}
+	reason := reasonOpen
+	if u.pass.VaultFilter() != nil {
+		reason = reasonOpenInSearch
+	}
 	for _, name := range slices.Sorted(maps.Values(names)) {
-		u.pass.NotExamined(name, reasonOpen)
+		u.pass.NotExamined(name, reason)
 	}
 	u.earlier = slices.DeleteFunc(u.earlier, func(x sqltable.Transaction) bool { return names[x.ID] != "" })
 }

@@ -20,7 +20,10 @@ import (
 // nullKeys names all rows that have NULL in their key.
 const nullKeys = "NULL"
 
-var errMoved = errors.New("the row changed meanwhile, and the table has no unique key by which to find it; rotate again")
+// ErrMoved is the error of an entry that could not be read, since its row has no stable name.
+var ErrMoved = errors.New("the row changed meanwhile, and the table has no unique key by which to find it")
+
+var errMoved = fmt.Errorf("%w; rotate again", ErrMoved)
 
 // Scan implements client.BatchStore. It ends early if ReplaceBatch finds the table unwritable.
 func (s *Store) Scan(ctx context.Context, after string, yield func(client.Entry) bool) error {
