@@ -25,6 +25,13 @@ func (v *Vault) Probe(ctx context.Context) (warnings []error, err error) {
 	return v.probe(ctx, v.cfg.Key, false)
 }
 
+// requireKey fails unless Vault has the configured key. An encryption creates a missing key if the token may,
+// so a misspelled name would otherwise pass every test, and the application could not read the result.
+func (v *Vault) requireKey(ctx context.Context) error {
+	_, err := v.applyBatch(ctx, Decrypt, v.cfg.Key, []Item{{Data: []byte(probeCiphertext)}})
+	return err
+}
+
 func (v *Vault) probe(ctx context.Context, key string, encrypts bool) (warnings []error, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeWait)
 	defer cancel()
