@@ -78,9 +78,10 @@ const (
 	v0100 release = "c384349"
 	v0110 release = "3d6be5b"
 	v0120 release = "93b6ced"
+	v0130 release = "15845c5"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130}
 
 // eachRelease tests the formats that all releases have. The later ones are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }

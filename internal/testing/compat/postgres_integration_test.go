@@ -42,6 +42,16 @@ func TestIntegrationReleasedGuardHolds(t *testing.T) {
 	})
 }
 
+func TestIntegrationReleasedGuardKeepsKeyTypes(t *testing.T) {
+	v0130.onward(t, func(f fixture) {
+		db := sqltest.Open(f, f.restorePostgres())
+		if err := sqltest.Try(db, "ALTER TABLE accounts ALTER site TYPE text"); err == nil || !strings.Contains(err.Error(), "decrypt_before_changing_key_type") {
+			f.Errorf("got %v, want the guard's refusal", err)
+		}
+		sqltest.Exec(f, db, "ALTER TABLE accounts ALTER site TYPE bigint")
+	})
+}
+
 func TestIntegrationReleasedQueueFinishes(t *testing.T) {
 	for _, r := range releases[1:] {
 		t.Run(string(r), r.finishQueue)

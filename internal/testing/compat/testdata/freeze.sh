@@ -545,5 +545,16 @@ stop_nodes $four
 sed -i "s|$PWD|@FIXTURE@|" cluster/n?/node.yaml
 cd ..
 
+# One development cluster was reset by removing its nodes and its cluster file. The start of another was killed.
+mkdir reset
+(cd reset && start --nodes 2 --threshold 2 && stop && rm -r cluster/{n1,n2,cluster.yaml,backups,backup.key})
+tar --format=pax --owner=0 --group=0 -cf reset.tar reset/cluster/{client.key,client.yaml,dev.made} # with the exact times
+rm -r reset
+tae-node dev --nodes 3 --threshold 2 --dir killed &
+until grep -sqx n2 killed/dev.unfinished; do sleep 0.01; done
+kill -9 $!
+wait $! || true
+test ! -e killed/cluster.yaml
+
 rm {.,holds,purges,evictions,tenants,waits,late}/cluster/n?/log
 zip -qrX "$2" .
