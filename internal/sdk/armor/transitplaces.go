@@ -10,6 +10,15 @@ import (
 // signature matches what follows the payload of a signed token or cookie.
 var signature = lazyregexp.New(`^(--|[.:])[\w+/-]{20}`)
 
+// These match what precedes a value that the writer would damage unawares.
+var (
+	// It corrects no length of PHP's behind such a quote, nor in wide text.
+	escapedPHPString = lazyregexp.New(`s:\d+:(&quot;|&#0?34;|&#x22;|\\+u0022|%22)$`)
+	phpString        = lazyregexp.New(`s:\d+:\\*"$`)
+	// The old payload may have needed no escape, but a "+" in the new one would stand for a space.
+	queryParameter = lazyregexp.New(`(\?|&|&amp;)[\w.%\[\]-]+=$`)
+)
+
 // A Transit is a value in the form vault:vN:, of Vault or of tae, in a document that is to be rewritten.
 type Transit struct {
 	// Object is for Rewriter.Replace, whose convert gets the payload. Its Err is ErrEmbedded if the
@@ -41,13 +50,20 @@ func Transits(document []byte) ([]Transit, error) {
 
 		// Binary formats have lengths and checksums that a replacement would invalidate.
 		binary := content.binary || s.zeros != content.zeros
-		if binary || !alone || t.end > next {
+		if binary || !alone || t.end > next || s.needsOtherWriter(document) {
 			t = Transit{Object: Object{Err: ErrEmbedded, layout: layout{start: s.offset}}}
 		}
 		t.Vaults = s.vaults
 		list[i] = t
 	}
 	return list, err
+}
+
+// needsOtherWriter reports whether the text before the value has a syntax that a Rewriter does not keep.
+func (s sighting) needsOtherWriter(document []byte) bool {
+	const enough = 64 // characters
+	before := withoutZeros(document[max(s.offset-int64(enough*(s.zeros+1)), 0):s.offset])
+	return escapedPHPString().Match(before) || s.zeros > 0 && phpString().Match(before) || queryParameter().Match(before)
 }
 
 // delimit reads the value, and reports whether it stands alone.
