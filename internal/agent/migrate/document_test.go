@@ -65,7 +65,7 @@ var valueForms = []valueForm{
 	},
 }
 
-// These forms are not rewritten in UTF-16, where a length or a byte has another meaning.
+// These forms count or encode bytes, so programs write them only in UTF-8.
 var narrowForms = []valueForm{
 	{func(v string) string { return fmt.Sprintf(`s:%d:"%s";`, len(v), v) }, asItIs},
 	{func(v string) string { return fmt.Sprintf("*1\r\n$%d\r\n%s\r\n", len(v), v) }, asItIs},
@@ -212,7 +212,7 @@ func TestMixedLeavesWhatItCannotReplace(t *testing.T) {
 		"JWT":               {"e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"k":"`+v+`"}`)) + ".c2ln", "cannot be replaced"},
 		"signed":            {v + ".0123456789abcdef0123456789abcdef", "cannot be replaced"},
 		"netstring":         {fmt.Sprintf("%d:%s,", len(v), v), "states a length"},
-		"compressed":        {"H4sIAAAAAAAAA8vI5AIAenpv7QMAAAA=", "the input: compressed"},
+		"compressed":        {"\x28\xb5\x2f\xfd and so on", "the input: compressed"},
 		"broken into lines": {v[:len("vault:v1:")+20] + "\n" + v[len("vault:v1:")+20:], "line 1: invalid ciphertext"},
 	} {
 		m, _ := f.configured(f.vault, Config{Mixed: true})
@@ -221,6 +221,23 @@ func TestMixedLeavesWhatItCannotReplace(t *testing.T) {
 		if out != c.text || m.Summary != (Summary{Failed: 1}) || !strings.Contains(failures, c.failure) || strings.Contains(failures, "rotat") {
 			t.Errorf("%s: got %q, %v and %q; want it unchanged, and %q", name, out, m.Summary, failures, c.failure)
 		}
+	}
+}
+
+func TestCompressedDataAmongTextOnlyWarns(t *testing.T) {
+	f := newFixture(t)
+	m, warnings := f.configured(f.vault, Config{Mixed: true})
+	f.text(m, fmt.Sprintf(`{"c":%q,"image":"H4sIAAAAAAAAA8vI5AIAenpv7QMAAAA="}`, mockSeal("m", "")))
+	if m.Summary != (Summary{Migrated: 1}) || !slices.Equal(*warnings, []string{string(warnCompressed)}) {
+		t.Errorf("got %v and %q, want only a warning", m.Summary, *warnings)
+	}
+}
+
+func TestDamagedValueIsNotSentToMixed(t *testing.T) {
+	f := newFixture(t)
+	m, _ := f.configured(f.vault, Config{})
+	if v := m.classify([]byte(f.taeSeal("m")[:len("vault:v1:")+60])); v.state != failed || strings.Contains(v.err.Error(), "--mixed") {
+		t.Errorf("got %v, want a failure without that advice", v.err)
 	}
 }
 

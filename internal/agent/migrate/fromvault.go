@@ -17,7 +17,7 @@ func (m *Migration) fromVault(ctx context.Context, values []*value) error {
 	}
 	var items []client.Item
 	for _, v := range pendingOf(values) {
-		if err := m.testContext(ctx, v); err != nil {
+		if err := m.testContext(ctx, v, warnContext); err != nil {
 			return err
 		}
 		if !m.warned[warnNested] && armor.IsEncrypted(v.plaintext.Expose()) {
@@ -49,9 +49,9 @@ func (m *Migration) fromVault(ctx context.Context, values []*value) error {
 	return nil
 }
 
-// testContext warns if the first value with a context also decrypts without it. The key is then
-// not derived, and nothing confirms what the new values are bound to.
-func (m *Migration) testContext(ctx context.Context, v *value) error {
+// testContext warns if the first of Vault's values with a context also decrypts without it.
+// The key is then not derived, and Vault neither confirms nor binds the context.
+func (m *Migration) testContext(ctx context.Context, v *value, ignored warning) error {
 	if m.testedContext || len(v.Context) == 0 {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (m *Migration) testContext(ctx context.Context, v *value) error {
 	case err != nil:
 		return err
 	case without.state != failed:
-		m.warnOnce(warnContext)
+		m.warnOnce(ignored)
 	}
 	return nil
 }

@@ -111,5 +111,16 @@ func TestUnconfirmedContextWarnsOnce(t *testing.T) {
 		if _, err := f.lines(m, in, nil); err != nil || m.Summary.Migrated != 2 || len(*warnings) != c.warnings || f.decrypted.Load() != 3 {
 			t.Errorf("%s: got %v, %v and %q after %d decryptions", name, m.Summary, err, *warnings, f.decrypted.Load())
 		}
+
+		m, warnings = f.configured(func(w http.ResponseWriter, r *http.Request) {
+			if strings.Contains(r.URL.Path, "/encrypt/") {
+				f.bothWays(w, r)
+			} else {
+				c.vault(w, r)
+			}
+		}, Config{Reverse: true})
+		if _, err := f.lines(m, f.converted(in), nil); err != nil || m.Summary.Migrated != 2 || len(*warnings) != c.warnings {
+			t.Errorf("%s, reverse: got %v, %v and %q", name, m.Summary, err, *warnings)
+		}
 	}
 }

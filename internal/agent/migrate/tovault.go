@@ -31,6 +31,12 @@ func (m *Migration) toVault(ctx context.Context, values []*value) error {
 		return err
 	}
 
+	for _, r := range pendingOf(replacements) {
+		if err := m.testContext(ctx, r, warnUnbound); err != nil {
+			return err
+		}
+	}
+
 	for i, v := range values {
 		switch r := replacements[i]; {
 		case r.err != nil:
@@ -80,7 +86,7 @@ func (m *Migration) encryptAtVault(ctx context.Context, values []*value) ([]*val
 	for i, v := range values {
 		items[i] = Item{Data: v.plaintext.Expose(), Binding: v.Binding}
 	}
-	results, err := m.cfg.From.apply(ctx, Encrypt, m.cfg.From.cfg.Key, items)
+	results, err := m.cfg.From.applyToStored(ctx, Encrypt, items)
 	if err != nil {
 		return nil, err
 	}

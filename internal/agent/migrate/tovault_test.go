@@ -134,6 +134,28 @@ func TestReverseTakesOnlyAuthenticValuesOfItsKeyset(t *testing.T) {
 	}
 }
 
+func TestValueThatIsTooLargeForVaultFailsAlone(t *testing.T) {
+	f := newFixture(t)
+	small, large := oneLine+"\n", fmt.Sprintf("{\"c\":%q}\n", mockSeal(strings.Repeat("m", 2000), ""))
+	original := small + small + large + small
+	for status, reason := range map[int]string{500: "JSON string value exceeds allowed length", 413: ""} {
+		limited := func(w http.ResponseWriter, r *http.Request) {
+			if r.ContentLength > 2000 {
+				http.Error(w, fmt.Sprintf(`{"errors":[%q]}`, reason), status)
+			} else {
+				f.bothWays(w, r)
+			}
+		}
+		for in, reverse := range map[string]bool{original: false, f.converted(original): true} {
+			m, _ := f.configured(limited, Config{Reverse: reverse})
+			out, err := f.lines(m, in, nil)
+			if err != nil || m.Summary != (Summary{Migrated: 3, Failed: 1}) || f.revert(out, "") != original || f.failures[0] != "line 3: "+errOversized.Error() {
+				t.Errorf("status %d, reverse %v: got %v, %v and %q", status, reverse, m.Summary, err, f.failures)
+			}
+		}
+	}
+}
+
 func TestReverseEndsWithoutAQuorum(t *testing.T) {
 	f := newFixture(t)
 	in := f.converted(oneLine)

@@ -67,15 +67,38 @@ func (v *Vault) decrypt(ctx context.Context, values []*value) error {
 	for i, x := range values {
 		items[i] = Item{Data: x.old, Binding: x.Binding}
 	}
-	results, err := v.apply(ctx, Decrypt, v.cfg.Key, items)
+	results, err := v.applyToStored(ctx, Decrypt, items)
 	for i, r := range results {
 		if r.Err == nil {
 			values[i].plaintext = secret.New(r.Data)
-		} else if errors.Is(r.Err, ErrRejected) {
+		} else if errors.Is(r.Err, ErrRejected) || r.Err == errOversized {
 			values[i].fail(r.Err)
 		}
 	}
 	return err
+}
+
+// applyToStored is apply for a migration, with the configured key. Vault refuses a whole request for one
+// value that is too large, so such a request is halved until that value fails alone.
+func (v *Vault) applyToStored(ctx context.Context, op Operation, items []Item) ([]Result, error) {
+	results, err := v.apply(ctx, op, v.cfg.Key, items)
+	if _, oversized := errors.AsType[oversizedError](err); !oversized {
+		return results, err
+	}
+	if len(items) == 1 {
+		return []Result{{Err: errOversized}}, nil
+	}
+	for _, r := range results {
+		clear(r.Data)
+	}
+
+	half := len(items) / 2
+	first, err := v.applyToStored(ctx, op, items[:half])
+	if err != nil {
+		return first, err
+	}
+	second, err := v.applyToStored(ctx, op, items[half:])
+	return append(first, second...), err
 }
 
 // apply returns a result for each item, in order. After a request has failed it sends no other,
