@@ -26,3 +26,14 @@ func HasWriter(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Fstatfs(fd, &fs) != nil || !slices.Contains(leasedByServer, uint32(fs.Type))
 }
+
+// HidesWriters reports whether HasWriter is false for the file only because this user may not ask.
+func HidesWriters(path string) bool {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_RDLCK)
+	return err == unix.EACCES
+}

@@ -5,3 +5,6 @@ package atomicfile
 // HasWriter reports whether a process is known to have the file open for writing, which only
 // Linux reveals.
 func HasWriter(string) bool { return false }
+
+// HidesWriters reports whether another user would learn more from HasWriter.
+func HidesWriters(string) bool { return false }

@@ -44,5 +44,9 @@ func (t *Target) precommit() error {
 	if t.input != nil && atomicfile.HasWriter(t.name) {
 		cli.Warnf(t.cmd.ErrOrStderr(), "a program has %s open for writing; whatever it writes from now on is lost", t.name)
 	}
+	if t.input != nil && t.input.closed && atomicfile.HidesWriters(t.name) {
+		cli.Warnf(t.cmd.ErrOrStderr(), "only its owner and root can tell whether a program has %s open for writing; if one has, restart it now, "+
+			"since it goes on writing to the old file", t.name)
+	}
 	return nil
 }
