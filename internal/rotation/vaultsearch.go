@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/sdk/filestore"
 	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/internal/sdk/storemeta"
 )
@@ -30,6 +31,12 @@ func FindVaultValues(ctx context.Context, t Target, o Options, filter func(item 
 	p.engine = func(ctx context.Context, s *Store, o client.RotateOptions) iter.Seq2[client.Rotated, error] {
 		s.Mixed = true
 		s.Revise = markNotSearched
+		o.Ignored = func(name string, why *client.SkipError) {
+			if why.Reason == filestore.ReasonUnfinished { // only its name says so
+				why = &client.SkipError{Reason: "named like an unfinished output of tae-client; delete it, or check it by its name", AtRisk: true}
+			}
+			p.Skip(name, why)
+		}
 		return client.ListHeaders(ctx, nil, s.Items, o)
 	}
 	return p.report, cmp.Or(t.Walk(ctx, p), ctx.Err())

@@ -95,6 +95,13 @@ func TestDirectory(t *testing.T) {
 	expect(t, at(t, files.Source{}, filepath.Join(dir, "empty.br")))
 }
 
+func TestTemporaryFileIsNotPassedOver(t *testing.T) {
+	const name = ".secrets.yaml.20260101.tmp"
+	dir := directory(t, map[string]string{name: vaults})
+	expect(t, at(t, files.Source{}, dir), Finding{Name: name, State: NotExamined, Reason: "named like an unfinished output of tae-client; delete it, or check it by its name"})
+	expect(t, at(t, files.Source{}, filepath.Join(dir, name)), Finding{Name: filepath.Join(dir, name), State: Found, Values: 1})
+}
+
 func TestEmptyLocationIsNotExamined(t *testing.T) {
 	dir := t.TempDir()
 	must.Succeed(t, os.Mkdir(filepath.Join(dir, "mount point"), 0o700))
