@@ -1,8 +1,9 @@
 (* The algebra of key generation, reshares and repair under TAE3 (10.4 to 10.6), for one key of one
-   epoch. The model has only scalars: docs/design/security.md removes signatures, encryption and
-   complaints on paper. Comments name the functions and checks of docs/spec/keygen.md. *)
+   epoch, and of a rotation between two epochs (8.9). The model has only scalars:
+   docs/design/security.md removes signatures, encryption and complaints on paper. Comments name the
+   functions and checks of docs/spec/keygen.md. *)
 
-Require Import List Field.
+Require Import List Field Permutation.
 Import ListNotations.
 
 (* K are the scalars of either group. A member's index is a scalar too. *)
@@ -201,5 +202,48 @@ Definition example_is_allowed : Prop :=
   let first := Fresh (Terms 1 2 (map index [1]) (map index [1; 2; 3])) in
   let grown := Reshare (Terms 2 3 (map index [4; 5]) (map index [2; 3])) first in
   allowed (Term (Repair 0 grown (index 4) (map index [1; 2; 5])) (index 1)).
+
+(** * Rotation
+
+   An object moves from an epoch that attempt a shares to one that attempt b shares. A point is
+   written as its discrete logarithm, so a mask is the key times the point of the identity. *)
+
+(* prove_rotation in docs/spec/tae3.md: node i's new value, at the point q, minus its old one, at p. *)
+Definition rotation_response (old_share new_share p q : K) : K := new_share * q - old_share * p.
+
+(* If both epochs have the same exposed indices, a response depends on the embedded keys x and y only
+   through the difference of the masks, y * q - x * p. A rotator learns that difference anyway. *)
+Definition rotation_shows_one_difference : Prop := forall x coins sent a y coins' sent' b i p q,
+  valid a -> valid b -> Permutation (exposed (terms_of a)) (exposed (terms_of b)) ->
+  rotation_response (share (embed x coins) sent a i) (share (embed y coins') sent' b i) p q =
+  rotation_response (share coins sent a i) (share coins' sent' b i) p q + L a i * (y * q - x * p).
+
+(* The key of a has the shares f i, of which the adversary has t-1. *)
+Definition one_share_missing (a : attempt) (f : K -> K) : Prop :=
+  valid a /\ NoDup (exposed (terms_of a)) /\ S (length (exposed (terms_of a))) = threshold (terms_of a) /\
+  polynomial (threshold (terms_of a)) f.
+
+(* The part of node i's share that the adversary computes from the exposed shares. *)
+Definition known_part (a : attempt) (f : K -> K) (i : K) : K :=
+  let known := exposed (terms_of a) in sum known (fun k => lagrange (zero :: known) k i * f k).
+
+(* The attack: the adversary computes the old mask from its shares, node i's response and the difference. *)
+Definition response_reveals_the_mask (a b : attempt) (i : K) : Prop := forall f g p q,
+  one_share_missing a f -> one_share_missing b g ->
+  let response := rotation_response (f i) (g i) p q in
+  let known := rotation_response (known_part a f i) (known_part b g i) p q in
+  let difference := g zero * q - f zero * p in
+  (response - known - L b i * difference) / (L b i - L a i) = f zero * p.
+
+(* The first control, against check Q of docs/spec/tae3.md: a corrupt node has the index c in one of two
+   rival reshares, and d in the other. Then the response of any node that is not exposed reveals the mask. *)
+Definition rival_sharings_reveal_the_mask : Prop := forall a b c d others i,
+  exposed (terms_of a) = c :: others -> exposed (terms_of b) = d :: others -> c <> d ->
+  i <> zero -> ~ In i others -> response_reveals_the_mask a b i.
+
+(* The second control, which a recall can bring about: an index is exposed in only one of the two
+   generations. Then the response of the node with that index reveals the mask. *)
+Definition recall_reveals_the_mask : Prop := forall a b i,
+  is_exposed a i <> is_exposed b i -> response_reveals_the_mask a b i.
 
 End Model.

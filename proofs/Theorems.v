@@ -4,6 +4,7 @@
 Require Import Tae.Secrecy Tae.Authenticity Tae.Correctness Tae.Outvoting Tae.Keygen.
 Require Tae.lemmas.Layout Tae.lemmas.Hiding Tae.lemmas.Origin Tae.lemmas.Opening Tae.lemmas.Attacks Tae.lemmas.Rings Tae.lemmas.Votes.
 Require Tae.lemmas.Ceremony Tae.lemmas.CeremonyRuns.
+Require Tae.Replacement Tae.lemmas.Confinement.
 Require Tae.Dkg Tae.lemmas.Embedding.
 
 (** * Security, for both suites, both modes, and every n, t and T *)
@@ -242,6 +243,30 @@ Theorem two_certificates_exist : exists h cert cert',
   valid all_checks ks [1] h /\ signed ks [1] h (Attempt 1 1) cert /\ signed ks [1] h (Attempt 1 2) cert'.
 Proof. exact CeremonyRuns.two_certificates. Qed.
 
+(** * Replacement under TAE1, for every t < n, and any number of replacements
+
+   Replacement.v has the statements. It is not imported, since it uses some names of Keygen.v. *)
+
+Theorem confinement_theorem : forall ks corrupt exposed,
+  threshold ks < node_count ks -> length exposed < threshold ks ->
+  Replacement.confinement Replacement.every_check ks corrupt exposed.
+Proof. exact Confinement.confines. Qed.
+
+Theorem newcomer_gets_every_key : forall ks exposed,
+  2 * threshold ks - 1 <= node_count ks -> length exposed < threshold ks -> Replacement.keys_are_available ks exposed.
+Proof. exact Confinement.available. Qed.
+
+Theorem a_replacement_completes : Replacement.a_replacement_completes.
+Proof. exact Confinement.completes. Qed.
+
+Theorem two_indices_leak_every_key : Replacement.two_indices_leak_every_key.
+Proof. exact Confinement.two_indices. Qed.
+
+(* Without any one of the five checks, the theorem is false at 2 of 4, with node 4 corrupt. *)
+Theorem replacement_controls : forall c,
+  ~ Replacement.confinement (Replacement.every_check_but c) Replacement.two_of_four (Replacement.only [4]) [4].
+Proof. exact Confinement.control. Qed.
+
 (** * Key generation, reshares and repair under TAE3, in every field, for any tree of attempts
 
    Dkg.v has the statements. It is not imported, since it uses some names of the other models. *)
@@ -272,3 +297,14 @@ Proof. exact @Embedding.opened_deal. Qed.
 
 Theorem example_is_allowed : exists F : Dkg.field, @Dkg.example_is_allowed F.
 Proof. exists Embedding.rationals. exact Embedding.example. Qed.
+
+(** * Rotation under TAE3: which responses reveal only the difference of the masks, and two that reveal a mask *)
+
+Theorem rotation_shows_one_difference : forall F : Dkg.field, @Dkg.rotation_shows_one_difference F.
+Proof. exact @Embedding.one_difference. Qed.
+
+Theorem rival_sharings_reveal_the_mask : forall F : Dkg.field, @Dkg.rival_sharings_reveal_the_mask F.
+Proof. exact @Embedding.rivals. Qed.
+
+Theorem recall_reveals_the_mask : forall F : Dkg.field, @Dkg.recall_reveals_the_mask F.
+Proof. exact @Embedding.recall. Qed.

@@ -1,6 +1,6 @@
 (* The statements of Dkg.v. All values are linear in the coins, and L interpolates like any sharing. *)
 
-Require Import List Field Lia Arith Tae.Dkg.
+Require Import List Field Lia Arith Permutation Tae.Dkg.
 Require Qcanon.
 Import ListNotations.
 
@@ -208,6 +208,66 @@ Proof.
   intros coins sent m base d l a P V [D T]. rewrite interpolate; auto; [simpl; ring|].
   apply few in V. simpl in V, T. rewrite T. destruct (threshold m); [lia|]. destruct P as (c & g & G & E).
   exists (share coins sent base d), g. split; auto. intro. simpl. rewrite !E. ring.
+Qed.
+
+Lemma basis_order l m i X : Permutation l m -> basis l i X = basis m i X.
+Proof. induction 1; simpl; [easy|congruence|ring|congruence]. Qed.
+
+Lemma one_difference : rotation_shows_one_difference.
+Proof.
+  intros x coins sent a y coins' sent' b i p q Va Vb Same. unfold rotation_response.
+  rewrite !share_moves by auto. unfold L. rewrite (basis_order _ _ _ _ Same). ring.
+Qed.
+
+Lemma zero_is_hidden a : valid a -> ~ In zero (exposed (terms_of a)).
+Proof. destruct a; simpl; tauto. Qed.
+
+Lemma share_splits a f i : one_share_missing a f -> f i = known_part a f i + L a i * f zero.
+Proof.
+  intros (V & D & T & P). apply zero_is_hidden in V.
+  rewrite <- (interpolate (zero :: exposed (terms_of a)) f i); [|now constructor|simpl length; now rewrite T].
+  unfold known_part, L. cbn [sum]. unfold lagrange at 1. rewrite remove_cons, notin_remove by auto. ring.
+Qed.
+
+Lemma unequal_weights a b i : (valid a -> valid b -> L b i <> L a i) -> response_reveals_the_mask a b i.
+Proof.
+  intros N f g p q Hf Hg. unfold rotation_response. cbv zeta.
+  rewrite (share_splits a f i Hf), (share_splits b g i Hg). field. apply apart, N; [apply Hf|apply Hg].
+Qed.
+
+Lemma cancel a b c : c <> zero -> a * c = b * c -> a = b.
+Proof. intros N E. replace a with (a * c / c) by (field; auto). rewrite E. field; auto. Qed.
+
+Lemma opposite a : a <> zero -> neg a <> zero.
+Proof. intros N E. apply N. replace a with (neg (neg a)) by ring. rewrite E. ring. Qed.
+
+Lemma basis_nonzero l X : ~ In zero l -> ~ In X l -> basis l zero X <> zero.
+Proof.
+  induction l as [|k l IH]; simpl; intros Z N; [apply (F_1_neq_0 field_laws)|].
+  intro E. apply (apart X k); [intuition|]. apply (cancel _ _ (basis l zero X)); [tauto|].
+  replace ((X - k) * basis l zero X) with ((X - k) / (zero - k) * basis l zero X * (zero - k)).
+  - rewrite E. ring.
+  - field. apply opposite. tauto.
+Qed.
+
+Lemma rivals : rival_sharings_reveal_the_mask.
+Proof.
+  intros a b c d others i A B Differ I Honest. apply unequal_weights.
+  intros Va%zero_is_hidden Vb%zero_is_hidden. unfold L. rewrite A, B in *. simpl in *.
+  intros E%cancel; [|apply basis_nonzero; tauto]. apply Differ, (cancel _ _ i I).
+  replace (c * i) with (c * d - (i - d) / (zero - d) * (c * d)) by (field; apply opposite; tauto).
+  rewrite E. field. apply opposite. tauto.
+Qed.
+
+Lemma L_hidden a i : valid a -> is_exposed a i = false -> L a i <> zero.
+Proof. unfold is_exposed. destruct in_dec; [discriminate|]. intros V _. apply basis_nonzero; auto using zero_is_hidden. Qed.
+
+Lemma recall : recall_reveals_the_mask.
+Proof.
+  intros a b i Differ. apply unequal_weights. intros Va Vb.
+  destruct (is_exposed a i) eqn:A, (is_exposed b i) eqn:B; try easy.
+  - rewrite (L_exposed _ _ A). now apply L_hidden.
+  - rewrite (L_exposed _ _ B). now apply not_eq_sym, L_hidden.
 Qed.
 
 End Algebra.
