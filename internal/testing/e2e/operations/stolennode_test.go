@@ -50,6 +50,8 @@ func TestStolenNodeGuide(t *testing.T) {
 
 	s.startSpare()
 	s.begin(replace)()
+	s.giveClusterFile("shop", "rotator")
+	s.Shell("shop", "grep 'name: n5' cluster.yaml; if grep 'name: n4' cluster.yaml; then exit 1; fi")
 	s.expect(admin.StageNoNewEpoch, admin.StepAccept, theftKeysets[:2]...) // the tae3 shares are of a new generation
 	s.Shell("n1", "if tae-node keyset destroy --exposed-to n44 --after 7d --dir node; then exit 1; fi")
 	s.begin(accept)()
@@ -112,6 +114,7 @@ func TestStolenNodeGuideOnThreeNodes(t *testing.T) {
 	s.Shell("shop", "echo june | tae-client encrypt -o invoices/new.tae")
 	s.startSpare("n5", "n3")
 	s.begin(s.replace)()
+	s.giveClusterFile("shop", "rotator")
 	s.begin(s.accept)()
 	s.operate(s.rotate)
 	catchUp()
