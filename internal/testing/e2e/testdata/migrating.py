@@ -157,6 +157,16 @@ def test_catalog_of_own_schema():
     assert Table(admin.connection, "own", KEY, ["email"]).find("email", "old")
 
 
+def test_schema_of_views():
+    admin.execute("SET search_path = public")
+    create("viewed", "--drop-plaintext --guard")
+    admin.execute("CREATE SCHEMA api; CREATE VIEW api.viewed AS TABLE viewed; CREATE VIEW api.tae_columns AS TABLE tae_columns")
+    admin.execute("SET search_path = api")
+    table = Table(admin.connection, "viewed", KEY, ["email"])
+    table.insert({"id": 2, "email": "new"})
+    assert table.find("email", "new") == [{"id": 2, "email": "new"}]
+
+
 admin = connect().cursor()
 test_plaintext_reads_as_cells()
 test_calls_wait_for_the_drop()
@@ -165,3 +175,4 @@ if sqlite:
     test_encryption_holds_no_lock()
 else:
     test_catalog_of_own_schema()
+    test_schema_of_views()
