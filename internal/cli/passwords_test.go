@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -66,4 +67,49 @@ func FuzzHidePasswords(f *testing.F) {
 			t.Errorf("got %q, %v; want no password", out.String(), err)
 		}
 	})
+}
+
+func TestResultsMaskOnlyConnections(t *testing.T) {
+	for arg, isConnection := range map[string]bool{
+		"postgres://app:hunter2@db/shop":                   true,
+		"--output-dir=postgres://db/shop?password=hunter2": true,
+		"postgres://db/shop?user=app&sslpassword=hunter2":  true,
+		"jdbc:sqlserver://db;trustStorePassword=hunter2":   true,
+		"host=/run/db password = hunter2":                  true,
+		"--output-dir=Password=hunter2;Server=db":          true,
+		"app:hunter2@tcp(db)/shop":                         true,
+
+		"has_password=hunter2":                     false,
+		"password=hunter2/part-0.csv":              false,
+		"--output-dir=my has_password=hunter2":     false,
+		"users/year=2024/has_password=hunter2":     false,
+		"city=New York/has_password=hunter2/day=1": false,
+		"s3://bucket/users/has_password=hunter2/a": false,
+	} {
+		var result, message strings.Builder
+		fmt.Fprint(HidePasswordsInResults(&result, []string{"encrypt", arg}), arg)
+		if masked := !strings.Contains(result.String(), "hunter2"); masked != isConnection {
+			t.Errorf("got the result %q, want it masked: %v", result.String(), isConnection)
+		}
+
+		fmt.Fprint(HidePasswords(&message, []string{arg}), arg)
+		if strings.Contains(message.String(), "hunter2") {
+			t.Errorf("got the message %q, want no password", message.String())
+		}
+	}
+}
+
+func TestErrorsMaskEveryPasswordField(t *testing.T) {
+	for _, arg := range []string{"PGPASSWORD=hunter2", "host=db;trustStorePassword=hunter2", "out/db_password=hunter2"} {
+		cause := &os.PathError{Op: "open", Path: arg, Err: os.ErrNotExist}
+		var message strings.Builder
+		fmt.Fprint(HidePasswords(&message, []string{arg}), cause)
+		inResult := ErrorMask([]string{arg})(cause)
+		if strings.Contains(message.String(), "hunter2") || inResult.Error() != message.String() || !errors.Is(inResult, os.ErrNotExist) {
+			t.Errorf("got %q and %q, want the same error without the password", message.String(), inResult)
+		}
+	}
+	if err := ErrorMask([]string{"password=hunter2"})(nil); err != nil {
+		t.Errorf("got %v, want no error", err)
+	}
 }
