@@ -87,11 +87,15 @@ func lock(ctx context.Context, tx *sql.Tx, t *sqltable.Table, views []string) er
 	if err := run(ctx, tx, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"); err != nil {
 		return err
 	}
+	var timeout string // behind a pooler it is set for this transaction, so it is not the default
+	if err := tx.QueryRowContext(ctx, "SHOW lock_timeout").Scan(&timeout); err != nil {
+		return err
+	}
 	const politeAttempts, lockNotAvailable = 10, "55P03"
 	all := append(views, "LOCK TABLE "+t.SQL, "SET CONSTRAINTS ALL IMMEDIATE") // deferred checks prevent ALTER TABLE
 	for range politeAttempts {
 		err := run(ctx, tx, slices.Concat([]string{"SAVEPOINT tae_lock", "SET LOCAL lock_timeout = '200ms'"}, all,
-			[]string{"SET LOCAL lock_timeout TO DEFAULT", "RELEASE tae_lock"})...)
+			[]string{"SET LOCAL lock_timeout = " + sqltable.Quote(timeout), "RELEASE tae_lock"})...)
 		if sqltable.State(err) != lockNotAvailable {
 			return err
 		}

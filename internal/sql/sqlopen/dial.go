@@ -25,8 +25,11 @@ func (c reportingConn) Read(b []byte) (int, error) {
 	return c.socket.Read(b)
 }
 
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := new(net.Dialer).DialContext(ctx, network, address)
+// A dialer makes connections that report a silent server. The queue's LISTEN is no long wait, since River pings every 5 s.
+type dialer net.Dialer
+
+func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := (*net.Dialer)(d).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func openMySQL(ctx context.Context, address string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings.DialFunc = dial
+	settings.DialFunc = new(dialer).dial
 	connector, err := mysql.NewConnector(settings)
 	if err != nil {
 		return nil, exit.With(exit.Usage, err)

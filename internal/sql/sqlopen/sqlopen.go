@@ -65,8 +65,11 @@ func OpenPool(ctx context.Context, location string) (*pgxpool.Pool, error) {
 	if !isPostgres(address) {
 		return nil, usage("a PostgreSQL database is required: postgres://USER@HOST/DATABASE")
 	}
-	settings, err := probePostgres(ctx, address)
+	settings, err := postgresConfig(address)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := probePostgres(ctx, settings.ConnConfig); err != nil {
 		return nil, err
 	}
 	return pgxpool.NewWithConfig(ctx, settings)

@@ -1,0 +1,193 @@
+package sqlopen
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// pgx sends each parameter that it does not know to the server, as a setting. That is right for
+// search_path, but the server refuses those that are meant for libpq. This file handles the latter.
+// One that it lacks still fails by name, so no demand for protection is ever dropped.
+
+// ignoredParameters affect neither the choice of the server nor the protection of the connection.
+var ignoredParameters = []string{
+	"sslcompression", "sslkeylogfile",
+	"gsslib", "gssdelegation", // no GSSAPI is linked
+	"prepare_threshold", // of psycopg, whose options Django passes on
+}
+
+// unsupportedParameters are refused, unless their value is empty or demands nothing.
+var unsupportedParameters = map[string]struct {
+	harmless []string
+	remedy   string
+}{
+	"gssencmode":          {[]string{"disable", "prefer"}, "use TLS instead, with sslmode=verify-full"},
+	"requiressl":          {[]string{"0"}, "use sslmode=require instead"},
+	"sslcrl":              {nil, noRevocation},
+	"sslcrldir":           {nil, noRevocation},
+	"requirepeer":         {nil, "remove it if only the server's user can write to the socket's directory"},
+	"load_balance_hosts":  {[]string{"disable"}, "remove it, and the hosts are tried in their order"},
+	"scram_client_key":    {nil, otherLogin},
+	"scram_server_key":    {nil, otherLogin},
+	"oauth_issuer":        {nil, otherLogin},
+	"oauth_client_id":     {nil, otherLogin},
+	"oauth_client_secret": {nil, otherLogin},
+	"oauth_scope":         {nil, otherLogin},
+	"oauth_ca_file":       {nil, otherLogin},
+}
+
+const (
+	noRevocation = "remove it only if you can do without the check for revoked certificates"
+	otherLogin   = "log in with a password or a client certificate instead"
+)
+
+// parsePostgresURL is pgx's parser, except that hostaddr stands for the host if that has no name.
+// pgx derives the settings of TLS and the entry of the password file from the host.
+func parsePostgresURL(address string) (*pgxpool.Config, error) {
+	settings, err := pgxpool.ParseConfig(address)
+	if err != nil {
+		return nil, err
+	}
+	c := settings.ConnConfig
+	hostaddr := c.RuntimeParams["hostaddr"]
+	// Without a host, pgx takes a socket's directory or, as on Windows, localhost.
+	nameless := isSocket(c.Host) || c.Host == "localhost" && !strings.Contains(address, "localhost")
+	if hostaddr == "" || !nameless || !areIPAddresses(hostaddr) {
+		return settings, nil
+	}
+
+	address = strings.TrimRight(address, "?&")
+	separator := "?"
+	if strings.Contains(address, "?") {
+		separator = "&"
+	}
+	return pgxpool.ParseConfig(address + separator + "hostaddr=&host=" + strings.ReplaceAll(hostaddr, "%", "%25"))
+}
+
+func isSocket(host string) bool {
+	network, _ := pgconn.NetworkAddress(host, 0)
+	return network == "unix"
+}
+
+func areIPAddresses(list string) bool {
+	for address := range strings.SplitSeq(list, ",") {
+		if _, err := netip.ParseAddr(address); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// applyLibpqParameters honours, ignores or refuses libpq's parameters, and removes them from
+// c.RuntimeParams. It also sets c.DialFunc. Its errors show no value, which could be a secret.
+func applyLibpqParameters(c *pgconn.Config) error {
+	for _, name := range ignoredParameters {
+		take(c, name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(unsupportedParameters)) {
+		parameter := unsupportedParameters[name]
+		if value := take(c, name); value != "" && !slices.Contains(parameter.harmless, value) {
+			return fmt.Errorf("the PostgreSQL parameter %s asks for something that tae does not support; %s", name, parameter.remedy)
+		}
+	}
+
+	fallback := take(c, "fallback_application_name")
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], fallback)
+
+	d, err := keepaliveDialer(c)
+	if err != nil {
+		return err
+	}
+	c.DialFunc = d.dial
+	return errors.Join(applyTLSVersions(c), applyHostaddr(c))
+}
+
+// take removes a parameter from those for the server, and returns its value.
+func take(c *pgconn.Config, name string) string {
+	value := c.RuntimeParams[name]
+	delete(c.RuntimeParams, name)
+	return value
+}
+
+// keepaliveDialer leaves the times and the count to Go if they are absent or 0.
+func keepaliveDialer(c *pgconn.Config) (*dialer, error) {
+	numbers := map[string]int{"keepalives": 1}
+	for _, name := range []string{"keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count"} {
+		text := strings.TrimSpace(take(c, name))
+		if text == "" {
+			continue
+		}
+		number, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			return nil, fmt.Errorf("the PostgreSQL parameter %s must be an integer", name)
+		}
+		numbers[name] = int(number)
+	}
+
+	if numbers["keepalives"] == 0 {
+		return &dialer{KeepAlive: -1}, nil
+	}
+	return &dialer{KeepAliveConfig: net.KeepAliveConfig{
+		Enable:   true,
+		Idle:     time.Duration(numbers["keepalives_idle"]) * time.Second,
+		Interval: time.Duration(numbers["keepalives_interval"]) * time.Second,
+		Count:    numbers["keepalives_count"],
+	}}, nil
+}
+
+var tlsVersions = map[string]uint16{
+	"": 0, "tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13,
+}
+
+// applyTLSVersions never goes below TLS 1.2.
+func applyTLSVersions(c *pgconn.Config) error {
+	lowest, ok := tlsVersions[strings.ToLower(take(c, "ssl_min_protocol_version"))]
+	if !ok {
+		return errors.New("the PostgreSQL parameter ssl_min_protocol_version must be TLSv1.2 or TLSv1.3")
+	}
+	lowest = max(lowest, tls.VersionTLS12)
+	highest, ok := tlsVersions[strings.ToLower(take(c, "ssl_max_protocol_version"))]
+	if !ok || highest != 0 && highest < lowest {
+		return errors.New("the PostgreSQL parameter ssl_max_protocol_version must be TLSv1.2 or TLSv1.3, and not below the minimum")
+	}
+
+	configs := []*tls.Config{c.TLSConfig}
+	for _, fallback := range c.Fallbacks {
+		configs = append(configs, fallback.TLSConfig)
+	}
+	for _, config := range configs {
+		if config != nil { // an attempt without TLS, which sslmode allows
+			config.MinVersion = lowest
+			config.MaxVersion = highest
+		}
+	}
+	return nil
+}
+
+// applyHostaddr connects to hostaddr. The host's name still serves to verify the certificate and to find the password.
+func applyHostaddr(c *pgconn.Config) error {
+	hostaddr := take(c, "hostaddr")
+	if hostaddr == "" {
+		return nil
+	}
+	_, err := netip.ParseAddr(hostaddr)
+	otherHost := func(fallback *pgconn.FallbackConfig) bool { return fallback.Host != c.Host }
+	if err != nil || isSocket(c.Host) || slices.ContainsFunc(c.Fallbacks, otherHost) {
+		return errors.New("the PostgreSQL parameter hostaddr must be one IP address for one host; to try several servers, list them as hosts")
+	}
+	c.LookupFunc = func(context.Context, string) ([]string, error) { return []string{hostaddr}, nil }
+	return nil
+}
