@@ -140,7 +140,7 @@ func (p *plan) addOutput(name string) error {
 		return nil
 	}
 	column, err := p.schema.plainColumn(name)
-	p.outputs, p.plain = append(p.outputs, output{name, nil, len(p.plain)}), append(p.plain, column.Read())
+	p.outputs, p.plain = append(p.outputs, output{name, nil, len(p.plain)}), append(p.plain, readWidened(column))
 	return err
 }
 

@@ -71,6 +71,15 @@ func readKey(c sqltable.Column) string {
 	if c.NeedsPin() {
 		return isoText(c.Ref())
 	}
+	return readWidened(c)
+}
+
+// readWidened is Column.Read with the same type before and after an integer is widened. PostgreSQL
+// fails a prepared statement whose result has changed its type.
+func readWidened(c sqltable.Column) string {
+	if c.Kind == sqltable.Integer {
+		return c.Read() + "::bigint"
+	}
 	return c.Read()
 }
 
