@@ -2,6 +2,7 @@ package column
 
 import (
 	"cmp"
+	"database/sql"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -18,9 +19,10 @@ import (
 // and its old version use the table. There is one rule: every value and search equals that of a
 // plaintext twin, or an error or a warning names a remedy after which it does.
 //
-// The steps are in lifesteps_test.go.
+// The steps are in lifesteps_test.go. In PostgreSQL, life_integration_test.go adds two more applications.
 type life struct {
-	*fixture // config is that of the application
+	*fixture         // config is that of the application, but with the operator's connections
+	appDB    *sql.DB // whose connections stay open through every step
 	random   *rand.Rand
 	twin     map[int64]Row
 	columns  []*lifeColumn
@@ -57,8 +59,9 @@ func TestLives(t *testing.T) {
 	runLives(t, func(t *testing.T) string { return sqltest.SQLite(t) })
 }
 
-// runLives shares a cluster among a few lives, whose rotations all add epochs to it.
-func runLives(t *testing.T, database func(*testing.T) string) {
+// runLives shares a cluster among a few lives, whose rotations all add epochs to it. Each of others
+// starts a further application, and returns what that does after every step.
+func runLives(t *testing.T, database func(*testing.T) string, others ...func(*life) (use func())) {
 	const perCluster, steps = 10, 16
 	lives := testtier.Pick(t, 10, 200)
 	for first := 0; first < lives; first += perCluster {
@@ -68,10 +71,15 @@ func runLives(t *testing.T, database func(*testing.T) string) {
 			for seed := first; seed < first+perCluster; seed++ {
 				t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 					l := newLife(t, *shared, uint64(seed))
+					uses := []func(){l.useOldApplication, l.useApplication}
+					for _, start := range others {
+						uses = append(uses, start(l))
+					}
 					for range steps {
 						l.step()
-						l.useOldApplication()
-						l.useApplication()
+						for _, use := range uses {
+							use()
+						}
 					}
 					l.end()
 				})
@@ -92,6 +100,10 @@ func newLife(t *testing.T, x fixture, seed uint64) *life {
 	x.exec("CREATE TABLE staff (id integer PRIMARY KEY, mail text, pay bigint, note text); CREATE UNIQUE INDEX mail_index ON staff (mail)")
 
 	l := &life{fixture: &x, random: rand.New(rand.NewPCG(seed, 1)), twin: map[int64]Row{}, name: "staff", boundName: "staff"}
+	l.appDB = x.config.DB
+	if x.postgres {
+		l.appDB = sqltest.Open(t, x.url)
+	}
 	l.config.Warn = l.note
 	l.config.IndexKeyset = x.config.Client.Keyset(oneOf(l, "default", "index"))
 	l.columns = []*lifeColumn{
@@ -157,7 +169,7 @@ func (l *life) insertInSQL(id int64) {
 
 func (l *life) updateInSQL(c *lifeColumn, id int64) {
 	value := l.value(c, id)
-	l.exec("UPDATE "+l.config.Table+" SET "+c.Column+" = $1 WHERE id = $2", value, id)
+	sqltest.Exec(l, l.appDB, "UPDATE "+l.config.Table+" SET "+c.Column+" = $1 WHERE id = $2", value, id)
 	l.twin[id][c.Column] = value
 }
 
@@ -182,7 +194,10 @@ func (l *life) useOldApplication() {
 }
 
 // restart deploys the version of the application that the guide asks for at the columns' stages.
-func (l *life) restart() {
+func (l *life) restart() { l.table = l.openOn(l.appDB) }
+
+// openOn returns nil if the application names no encrypted column.
+func (l *life) openOn(db *sql.DB) (table *Table) {
 	var named, migrating []string
 	for _, c := range l.columns {
 		if c.stage >= deployed {
@@ -194,13 +209,15 @@ func (l *life) restart() {
 	}
 	l.config.Migrating = migrating
 
-	l.table = nil
 	if len(named) > 0 {
 		l.withRemedies(&l.config, func() (err error) {
-			l.table, err = Open(l.Context(), l.config, named...)
+			config := l.config
+			config.DB = db
+			table, err = Open(l.Context(), config, named...)
 			return err
 		})
 	}
+	return table
 }
 
 // useApplication loads, searches and saves whole rows, as an ORM does. No request may fail.
@@ -209,7 +226,8 @@ func (l *life) useApplication() {
 		return
 	}
 	rows := l.compare(l.table, Query{OrderBy: "id"}, func(Row) bool { return true })
-	l.search()
+	l.searchMail(l.table)
+	l.searchPay(l.table)
 
 	row := oneOf(l, rows...)
 	save := l.table.Update
@@ -225,19 +243,21 @@ func (l *life) useApplication() {
 	l.twin[id] = row
 }
 
-func (l *life) search() {
+func (l *life) searchMail(table *Table) {
 	if mail, ok := l.twin[oneOf(l, l.ids()...)]["mail"].(string); ok {
 		spelled := mail
 		if c := l.columns[0]; c.FoldCase && c.stage >= deployed {
 			spelled = strings.ToUpper(mail)
 		}
-		l.compare(l.table, where("mail", Eq, spelled), func(row Row) bool { return row["mail"] == mail })
+		l.compare(table, where("mail", Eq, spelled), func(row Row) bool { return row["mail"] == mail })
 	}
+}
 
+func (l *life) searchPay(table *Table) {
 	least := l.random.Int64N(20)
 	query := where("pay", Ge, least)
 	query.Limit = 3
-	l.compare(l.table, query, func(row Row) bool { return row["pay"] != nil && row["pay"].(int64) >= least })
+	l.compare(table, query, func(row Row) bool { return row["pay"] != nil && row["pay"].(int64) >= least })
 }
 
 // compare requires that a query returns the matching rows of the twin.

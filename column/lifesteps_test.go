@@ -28,7 +28,7 @@ var lifeSteps = []struct {
 	{"start an old release", dropped, finished, 1, (*life).startOldRelease},
 	{"drop the catalog", backfilled, finished, 1, (*life).dropCatalog},
 	{"rename the table", plain, finished, 1, (*life).renameTable},
-	{"change the key's type", backfilled, finished, 1, (*life).changeKeyType},
+	{"change the key's type", backfilled, finished, 2, (*life).changeKeyType},
 	{"move or rebuild the table", backfilled, finished, 1, (*life).moveOrRebuild},
 	{"archive and decrypt", dropped, finished, 1, (*life).archiveAndDecrypt},
 }
@@ -220,7 +220,7 @@ func (l *life) changeKeyType(*lifeColumn) {
 	}
 }
 
-// reconnect discards pgx's prepared statements, which fail once a column has another type.
+// reconnect stands for a new command. It discards pgx's prepared statements, which fail once a column has another type.
 func (x *fixture) reconnect() {
 	x.config.DB.SetMaxIdleConns(0)
 	x.config.DB.SetMaxIdleConns(1)
