@@ -2,8 +2,10 @@ package trust
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/tae/tae/internal/cluster/nodelist"
 	"github.com/tae/tae/internal/sdk/quorum"
 	"github.com/tae/tae/protocol"
 )
@@ -24,18 +26,23 @@ func (v *View) EpochCertificate(ctx context.Context, newest *protocol.Certificat
 		newest = now
 	}
 	votes := &recallVotes{newest: newest, epoch: epoch, counts: map[string]int{}}
+	var low *nodelist.ThresholdError
 	if epoch < newest.Epoch {
-		v.askEpoch(ctx, newest, epoch, votes)
+		low = v.askEpoch(ctx, newest, epoch, votes)
 	}
 	if cert := v.Certs.KnownEpoch(newest.Name, epoch); cert != nil {
 		return cert, nil
+	}
+	if low != nil {
+		return nil, fmt.Errorf("%w: the certificate of epoch %d is rejected: %w", v.config.Errors.Epoch, epoch, low)
 	}
 	return nil, quorum.Cause(ctx, fmt.Errorf("%w: no node returned a certificate for epoch %d of keyset %s, whose active epoch is %d; %s", v.config.Errors.Epoch, epoch, newest.Name, newest.Epoch, votes.explanation()))
 }
 
 // askEpoch asks the nodes for the certificate of one epoch. The certificates of all live
-// epochs, which askCertificate asks for, may not fit into one answer.
-func (v *View) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch uint16, votes *recallVotes) {
+// epochs, which askCertificate asks for, may not fit into one answer. If the client's own
+// minimum threshold has rejected that certificate, it returns the rejection.
+func (v *View) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch uint16, votes *recallVotes) (low *nodelist.ThresholdError) {
 	v.sender.AskAll(ctx, v.Places(newest), protocol.KeysetsRequest(newest.Name, epoch), newest.T, func(_ int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
 		if d := votes.add(err); d != nil {
@@ -47,6 +54,9 @@ func (v *View) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch
 		}
 		for _, cert := range certs {
 			err := v.vet(cert)
+			if rejection, ok := errors.AsType[*nodelist.ThresholdError](err); ok && cert.Keyset == newest.Keyset && cert.Epoch == epoch {
+				low = rejection
+			}
 			if err == nil {
 				err = cert.Prepare()
 			}
@@ -57,4 +67,5 @@ func (v *View) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch
 		}
 		return v.Certs.KnownEpoch(newest.Name, epoch) != nil, nil
 	})
+	return low
 }
