@@ -68,9 +68,10 @@ type mover struct {
 }
 
 // faultyCells adds sqlcells.ErrFaultyCells to an error, and keeps its text.
-type faultyCells struct{ error }
+type faultyCells struct{ err error }
 
-func (e faultyCells) Unwrap() []error { return []error{e.error, sqlcells.ErrFaultyCells} }
+func (e faultyCells) Error() string   { return e.err.Error() }
+func (e faultyCells) Unwrap() []error { return []error{e.err, sqlcells.ErrFaultyCells} }
 
 // keysetID returns the ID in an object's header.
 func keysetID(object []byte) string { return format.ObjectOrigin(object).Keyset.String() }

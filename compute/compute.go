@@ -30,11 +30,12 @@ var ErrInvalid = errors.New("invalid input")
 
 // A kindError matches kind without adding its text.
 type kindError struct {
-	error
+	err  error
 	kind error
 }
 
-func (e kindError) Unwrap() []error { return []error{e.kind, e.error} }
+func (e kindError) Error() string   { return e.err.Error() }
+func (e kindError) Unwrap() []error { return []error{e.kind, e.err} }
 
 func invalid(format string, args ...any) error {
 	return kindError{fmt.Errorf(format, args...), ErrInvalid}

@@ -21,7 +21,9 @@ type job struct {
 }
 
 // A tableError is a fault of the input, which asking another node cannot fix.
-type tableError struct{ error }
+type tableError struct{ err error }
+
+func (e tableError) Error() string { return e.err.Error() }
 
 func (j *job) run(ctx context.Context, m *member, ballots []*ballot) error {
 	body, err := m.repeat(ctx, slotPatience, func() ([]byte, error) { return m.begin(ctx, j.begin.Encode()) })
