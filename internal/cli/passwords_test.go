@@ -78,6 +78,10 @@ func TestResultsMaskOnlyConnections(t *testing.T) {
 		"host=/run/db password = hunter2":                  true,
 		"--output-dir=Password=hunter2;Server=db":          true,
 		"app:hunter2@tcp(db)/shop":                         true,
+		"db/shop?password=hunter2":                         true,
+		"jdbc:h2:mem:shop;PASSWORD=hunter2":                true,
+		"host=db,password=hunter2":                         true,
+		"password=hunter2&user=app":                        true,
 
 		"has_password=hunter2":                     false,
 		"password=hunter2/part-0.csv":              false,
@@ -85,6 +89,8 @@ func TestResultsMaskOnlyConnections(t *testing.T) {
 		"users/year=2024/has_password=hunter2":     false,
 		"city=New York/has_password=hunter2/day=1": false,
 		"s3://bucket/users/has_password=hunter2/a": false,
+		"a=1/has_password=hunter2/first name=Bo":   false,
+		"R&D/has_password=hunter2":                 false,
 	} {
 		var result, message strings.Builder
 		fmt.Fprint(HidePasswordsInResults(&result, []string{"encrypt", arg}), arg)
