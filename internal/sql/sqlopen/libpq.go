@@ -61,20 +61,30 @@ func parsePostgresURL(address string) (*pgxpool.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := settings.ConnConfig
-	hostaddr := c.RuntimeParams["hostaddr"]
-	// Without a host, pgx takes a socket's directory or, as on Windows, localhost.
-	nameless := isSocket(c.Host) || c.Host == "localhost" && !strings.Contains(address, "localhost")
-	if hostaddr == "" || !nameless || !areIPAddresses(hostaddr) {
+	hostaddr := settings.ConnConfig.RuntimeParams["hostaddr"]
+	if !areIPAddresses(hostaddr) || namesHost(address, settings.ConnConfig.Host) {
 		return settings, nil
 	}
+	return pgxpool.ParseConfig(withParameters(address, "hostaddr=&host="+strings.ReplaceAll(hostaddr, "%", "%25")))
+}
 
-	address = strings.TrimRight(address, "?&")
-	separator := "?"
-	if strings.Contains(address, "?") {
-		separator = "&"
+// namesHost reports whether host, which pgx has found for address, is a name that the user gave.
+// Without one, pgx takes a socket's directory or, where there is none, localhost.
+func namesHost(address, host string) bool {
+	if isSocket(host) {
+		return false
 	}
-	return pgxpool.ParseConfig(address + separator + "hostaddr=&host=" + strings.ReplaceAll(hostaddr, "%", "%25"))
+	defaults, err := pgconn.ParseConfig(withParameters(address, "host="))
+	return err != nil || host != defaults.Host || strings.Contains(address, host)
+}
+
+// withParameters appends parameters to a URL, where they override all others.
+func withParameters(address, parameters string) string {
+	address = strings.TrimRight(address, "?&")
+	if strings.Contains(address, "?") {
+		return address + "&" + parameters
+	}
+	return address + "?" + parameters
 }
 
 func isSocket(host string) bool {

@@ -106,6 +106,17 @@ func TestHostaddrChoosesTheServer(t *testing.T) {
 	}
 }
 
+func TestHostaddrKeepsAHostFromOutsideTheURL(t *testing.T) {
+	if !isSocket(parsed(t, "postgres:///?host=").Host) {
+		t.Skip("localhost is the default here")
+	}
+	t.Setenv("PGHOST", "localhost")
+	c := parsed(t, "postgres:///shop?sslmode=verify-full&hostaddr=127.0.0.2")
+	if got := c.TLSConfig.ServerName; got != "localhost" {
+		t.Errorf("got TLS for the name %q, want localhost", got)
+	}
+}
+
 func TestKeepalives(t *testing.T) {
 	c := &pgconn.Config{RuntimeParams: map[string]string{"keepalives_idle": "30", "keepalives_interval": "10", "keepalives_count": "5"}}
 	want := net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 10 * time.Second, Count: 5}
