@@ -167,6 +167,18 @@ def test_schema_of_views():
     assert table.find("email", "new") == [{"id": 2, "email": "new"}]
 
 
+def test_widened_key():
+    import psycopg
+
+    admin.execute("SET search_path = public")
+    create("widened", "--drop-plaintext --guard")
+    table = Table(psycopg.connect(url, autocommit=True, prepare_threshold=0), "widened", KEY, ["email"])
+    for key_type, key in ("integer", 2), ("bigint", 3), ("bigint", 2**40):
+        admin.execute(f"ALTER TABLE widened ALTER id TYPE {key_type}")
+        assert table.find("email", "old") == [{"id": 1, "email": "old"}]
+        table.insert({"id": key, "email": "new"})
+
+
 admin = connect().cursor()
 test_plaintext_reads_as_cells()
 test_calls_wait_for_the_drop()
@@ -176,3 +188,4 @@ if sqlite:
 else:
     test_catalog_of_own_schema()
     test_schema_of_views()
+    test_widened_key()
