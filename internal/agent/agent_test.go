@@ -179,7 +179,7 @@ func startTLS(t *testing.T, c *taetest.Cluster, cfg Config, secure *tls.Config) 
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- s.agent.Serve(ctx, Listener{l, &token, secure}) }()
+	go func() { done <- s.agent.Serve(ctx, Listener{Listener: l, Token: &token, TLS: secure}) }()
 	s.stop = sync.OnceValue(func() error {
 		cancel()
 		return <-done
