@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli/liveclient"
 )
 
@@ -120,8 +121,8 @@ func (m *Metrics) Listen(addr string, log *slog.Logger) (stop func(), err error)
 	if err != nil {
 		return nil, fmt.Errorf("--metrics-listen: %w", err)
 	}
-	if !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
-		log.Warn("the metrics port is not on loopback: anyone who can reach it can read the load and the names of keysets and nodes")
+	if osutil.ListensPublicly(l.Addr().(*net.TCPAddr)) { // probes and Prometheus need a private address
+		log.Warn("the metrics port has a public address: anyone who can reach it can read the load and the names of keysets and nodes")
 	}
 	log.Info("serving metrics", "addr", l.Addr().String())
 	server := &http.Server{Handler: m.Handler(), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute,
