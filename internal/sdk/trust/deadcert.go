@@ -17,13 +17,18 @@ import (
 // lacking asks all members, and returns how many say that they do not hold a certificate. An
 // operation's refusals do not tell: some nodes are not asked, and a rotation may be refused
 // because of the epoch that its objects leave.
-func (v *View) lacking(ctx context.Context, cert *protocol.Certificate) (count int) {
+func (v *View) lacking(ctx context.Context, cert *protocol.Certificate) int {
+	return v.showingNone(ctx, cert, func(shown *protocol.Certificate) bool { return shown.Keyset == cert.Keyset && !cert.Newer(shown) })
+}
+
+// showingNone asks all members of cert, and returns how many show no certificate for which suffices holds.
+func (v *View) showingNone(ctx context.Context, cert *protocol.Certificate, suffices func(shown *protocol.Certificate) bool) (count int) {
 	ctx, cancel := context.WithTimeout(ctx, 2*quorum.Grace)
 	defer cancel()
 	holders := 0
 	answers := v.sender.AskAll(ctx, v.Places(cert), protocol.KeysetsRequest(cert.Name, 0), cert.T, func(_ int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
-		if err == nil && !slices.ContainsFunc(certs, func(shown *protocol.Certificate) bool { return shown.Keyset == cert.Keyset && !cert.Newer(shown) }) {
+		if err == nil && !slices.ContainsFunc(certs, suffices) {
 			err = errOlder
 		}
 		if err == nil {
