@@ -11,9 +11,7 @@
   when: audit_commands.stdout is not search('(?m)^ +ship ')
 
 - name: Install rclone
-  ansible.builtin.package:
-    name: rclone
-  when: "'rclone' not in installed"
+  ansible.builtin.import_tasks: rclone.yaml
 
 - name: Install its configuration for the audit log
   ansible.builtin.copy:
