@@ -124,7 +124,7 @@ func (p linuxPackage) hasProgramOf(file string) bool {
 }
 
 var (
-	unitName   = regexp.MustCompile(`^[^/]+\.(service|timer|path)$`)
+	unitName   = regexp.MustCompile(`^[^/]+\.(service|socket|timer|path)$`)
 	unitHeader = regexp.MustCompile(`\A(#.*\n)*`)
 )
 

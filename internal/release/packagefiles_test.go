@@ -47,7 +47,7 @@ func TestPackagedFiles(t *testing.T) {
 			unitDir + "tae-node.service", unitDir + "tae-backup-ship.timer", "usr/bin/tae-audit-ship", unitDir + "tae-audit-ship.service",
 			unitDir + "tae-audit-ship.timer", "usr/share/tae-node/prometheus/alerts.yaml"},
 		"tae-client": {"usr/bin/tae-client", "usr/bin/tae-kms", "usr/share/zsh/vendor-completions/_tae-client", "usr/share/tae-client/systemd/tae-rotate.service",
-			"etc/needrestart/conf.d/tae-client.conf"},
+			"usr/share/tae-client/systemd/tae-agent.service", "usr/share/tae-client/systemd/tae-agent.socket", "etc/needrestart/conf.d/tae-client.conf"},
 	} {
 		for _, file := range files {
 			if _, found := all[name][file]; !found {
