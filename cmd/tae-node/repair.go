@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -57,8 +58,16 @@ overrides that check and is recorded in the audit log.
 
 First compare the newest epoch, its certificate and the destroyed epochs in "tae-node
 keyset list" with the other operators, out of band. A node with stale state could serve
-a destroyed epoch again.`
+a destroyed epoch again.
+
+If clients have used a newer epoch than the nodes now have, follow "The newest epoch is
+lost" in docs/recovery.md before a new epoch takes its number. Kubernetes would
+otherwise lose its Secrets.`
 	c.Example = "  tae-node keyset serve orders --dir /var/lib/tae"
+	c.PostRun = func(c *cobra.Command, _ []string) {
+		fmt.Fprintln(cli.Notes(c), `if clients have used a newer epoch than this node has, create no epoch and restart no Kubernetes API server yet; `+
+			`see "The newest epoch is lost" in docs/recovery.md`)
+	}
 	return c
 }
 

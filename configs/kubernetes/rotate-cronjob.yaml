@@ -1,5 +1,5 @@
 # A daily pass over the stores of one keyset. See docs/rotation.md. It expects two Secrets:
-#   tae-rotate: stores.yaml, client.yaml, cluster.yaml and client.key
+#   tae-rotate: stores.yaml, client.yaml, client.yaml.keysets, cluster.yaml and client.key
 #   tae-rotate-env: database URLs and AWS variables
 # Mount a volume for each path in stores.yaml.
 apiVersion: batch/v1
@@ -11,6 +11,9 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # A pass that hangs keeps the later ones from starting. To end it after 20 hours, add this.
+      # It must exceed your longest pass. An interrupted pass loses nothing.
+      # activeDeadlineSeconds: 72000
       template:
         spec:
           restartPolicy: Never

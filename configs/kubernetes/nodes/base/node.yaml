@@ -35,6 +35,8 @@ spec:
             - {name: TAE_NODE_CLUSTER, value: /config/cluster.yaml}
             - {name: TAE_NODE_POLICY, value: /config/policy.yaml}
             - {name: TAE_NODE_WATCH_CONFIG, value: "true"}
+            # For IPv6, use /ip6/::/tcp/7700, or both addresses with a comma between them.
+            # Both also need ipFamilyPolicy: PreferDualStack in the Service. The operations port listens on both already.
             - {name: TAE_NODE_LISTEN, value: /ip4/0.0.0.0/tcp/7700}
             - {name: TAE_NODE_OPS, value: "0.0.0.0:9770"}
             - {name: TAE_NODE_LIMITS_CONNECTIONS, value: "640"}

@@ -46,6 +46,9 @@ func TestKubeletGuide(t *testing.T) {
 	s.Follow(approve)
 	s.Follow(section("## Run the agent as a sidecar")...)
 	s.Shell("app", "kubectl get pods -l app=orders -o name > pods")
+	s.Shell("app", `for pod in $(cat pods); do kubectl logs $pod -c tae-agent; done > logs
+		for n in n1 n2 n3 n4; do kubectl logs tae-$n-0; done >> logs
+		if grep -i warn logs; then exit 1; fi`)
 
 	t.Log("backups")
 	s.Follow(copyOut[0])
