@@ -22,8 +22,11 @@ type systemdSite struct {
 	codes   map[string]string // by node, as backup verify printed them
 }
 
-func releaseVersion(t *testing.T) string {
-	packages, err := filepath.Glob(systemdInput(t, "TEST_TAE_RELEASE") + "/tae-node-*-linux-amd64.deb")
+func releaseVersion(t *testing.T) string { return versionIn(t, "TEST_TAE_RELEASE") }
+
+// versionIn returns the version of the packages in the directory that a variable names.
+func versionIn(t *testing.T, variable string) string {
+	packages, err := filepath.Glob(systemdInput(t, variable) + "/tae-node-*-linux-amd64.deb")
 	if err != nil || len(packages) != 1 {
 		t.Fatalf("got the packages %q, %v, want one", packages, err)
 	}
@@ -308,6 +311,7 @@ func (s *systemdSite) runAgent() {
 	s.run("app", "useradd --system --user-group app")
 	s.follow(e2e.PageBlocks(s.T, "agent.md", "### Run it as a service")[0], "app")
 	s.run("app", `curl -sS --unix-socket /run/tae-agent/transit.sock -d '{"plaintext":"bQ=="}' http://localhost/v1/transit/encrypt/orders`, `"ciphertext"`)
+	s.run("app", "systemctl is-active tae-agent.socket")
 	for host, unit := range map[string]string{"app": "tae-agent", "n2": "tae-node"} {
 		s.run(host, "cat /proc/$(systemctl show -P MainPID "+unit+")/timerslack_ns", `\A1000000\s*\z`)
 	}

@@ -32,7 +32,8 @@ type hostNetwork struct {
 type systemdHost struct {
 	*hostNetwork
 	name     string
-	init     int // the process ID of its systemd
+	disk     string // the directory with its overlay
+	init     int    // the process ID of its systemd
 	powerOff func()
 }
 
@@ -108,7 +109,7 @@ install -D -m 600 -t root/root/.ssh ../id_ed25519 ../known_hosts
 cp ../id_ed25519.pub root/root/.ssh/authorized_keys
 cp ../hosts root/etc/hosts
 echo "$3" > root/etc/hostname
-: > root/etc/machine-id
+[ -e upper/etc/machine-id ] || : > root/etc/machine-id
 
 ip -n "$5" link add "v$$" up master br0 type veth peer name eth0 netns "$2"
 ip -n "$2" address add "10.0.0.$4/24" dev eth0
@@ -121,7 +122,8 @@ for hierarchy in /sys/fs/cgroup /sys/fs/cgroup/unified /sys/fs/cgroup/systemd; d
 done
 exec systemd-nspawn --quiet --boot --register=no --keep-unit --console=passive --link-journal=no --resolv-conf=off --timezone=off \
 	--directory=root --machine="$3-$$" --network-namespace-path="/run/netns/$2" \
-	--bind-ro="$TEST_TAE_RELEASE:/release" --bind-ro="$TEST_TAE_OLD_ARCHIVE:/previous.tar.gz" systemd.show_status=false`
+	--bind-ro="$TEST_TAE_RELEASE:/release" --bind-ro="$TEST_TAE_OLD_ARCHIVE:/previous.tar.gz" --bind-ro="$TEST_TAE_OLD_PACKAGES:/upgraded" \
+	--bind=/dev/fuse systemd.show_status=false`
 
 // boot starts a new machine. One of that name is lost.
 func (n *hostNetwork) boot(name string) *systemdHost {
@@ -131,12 +133,26 @@ func (n *hostNetwork) boot(name string) *systemdHost {
 	}
 	dir, err := os.MkdirTemp(n.dir, name+"-")
 	e2e.OrFatal(n.T, err)
+	return n.powerOn(name, dir)
+}
+
+// reboot cuts a machine's power, and starts it again from its disk.
+func (n *hostNetwork) reboot(name string) *systemdHost {
+	n.Helper()
+	old := n.hosts[name]
+	old.powerOff()
+	return n.powerOn(name, old.disk)
+}
+
+// powerOn returns once the machine has reached multi-user.target.
+func (n *hostNetwork) powerOn(name, dir string) *systemdHost {
+	n.Helper()
 	namespace := fmt.Sprintf("tae-%d-%s", os.Getpid(), filepath.Base(dir))
 	n.outside(`ip netns add "$1"`, namespace)
 	// The mounts end with the process.
 	container := exec.Command("unshare", "--mount", "sh", "-ec", bootHost, "sh", dir, namespace, name, strconv.Itoa(hostNumbers[name]), n.bridge)
 	container.Stderr = n.Output()
-	h := &systemdHost{hostNetwork: n, name: name}
+	h := &systemdHost{hostNetwork: n, name: name, disk: dir}
 	h.powerOff = func() {
 		h.powerOff = func() {}
 		if h.init != 0 {

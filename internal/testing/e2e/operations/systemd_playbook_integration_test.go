@@ -43,6 +43,17 @@ tae_nodes:
     tae_clients: {}
 `
 
+// holdDpkgLock stands for an unattended upgrade. It ends once apt-get has run for three seconds.
+const holdDpkgLock = `import fcntl, subprocess, time
+lock = open("/var/lib/dpkg/lock-frontend", "w")
+fcntl.lockf(lock, fcntl.LOCK_EX)
+open("/run/locked", "w").close()
+seen = 0
+while seen < 6:
+    seen += subprocess.call("grep -qsx apt-get /proc/[0-9]*/comm", shell=True) == 0
+    time.sleep(0.5)
+`
+
 func TestSystemdPlaybook(t *testing.T) {
 	t.Parallel()
 	t.Run("oldest", func(t *testing.T) { testPlaybookOnHosts(t, testtier.Program(t, "ansible-playbook")) })
@@ -75,12 +86,21 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 		if (err == nil) != succeeds {
 			t.Fatalf("got %v, want success: %v", err, succeeds)
 		}
+		if strings.Contains(string(out), "WARNING]") {
+			t.Error("the playbook draws a warning")
+		}
 		return string(out)
 	}
 	const asksForRestart = "uses the changes only after"
 
+	n1.run("systemd-run --unit=lock python3 -c \"$(cat <<'END'\n" + holdDpkgLock + "END\n)\"")
+	n1.await("test -e /run/locked")
 	if strings.Contains(play(true), asksForRestart) {
 		t.Error("a new node needs a restart")
+	}
+	n1.run("! systemctl is-active lock")
+	if out := play(false, "--check", "--tags", "identity"); strings.Count(out, "has no check mode") != 4 || strings.Count(out, "TASK [") != 1 {
+		t.Error("the playbook does not refuse a dry run at once")
 	}
 	op.run(`apt install -y /release/tae-client-*.deb
 		for node in n1 n2 n3 n4; do scp $node:/etc/tae/$node.pub .; done
@@ -122,6 +142,9 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 		out := play(false, "-e", clients, "-e", "tae_upgrade=true", "-e", invalid, "--limit", "n2")
 		if !strings.Contains(out, "failed to validate") {
 			t.Error("an invalid setting is not refused")
+		}
+		if !strings.Contains(out, asksForRestart) {
+			t.Error("a run that has replaced the program and then failed does not ask for a restart")
 		}
 	})
 	n2.run("tae-node config validate --dir /var/lib/tae; tae-node doctor --dir /var/lib/tae || true", "warn +installed version")

@@ -15,24 +15,7 @@ func TestSystemdSetup(t *testing.T) {
 	for _, h := range s.hosts {
 		h.run("ln -s /release/* .")
 	}
-	for _, block := range e2e.PageBlocks(t, "install.md", "## 1. Install the programs") {
-		s.follow(block)
-	}
-	s.run("op", "apt install ../tae-node-VERSION-linux-amd64.deb")
-
-	blocks := e2e.PageBlocks(t, "install.md", "## 2. Set up the cluster")
-	for _, op := range blocks[0].Machines {
-		s.run(op, blocks[0].Text+"scp NAME.recipient NAME:")
-	}
-	var all []*terminal
-	for _, block := range blocks[1:] {
-		for _, machine := range block.Machines {
-			h, script := s.script(machine, block.Text)
-			all = append(all, startTerminal(t, h.command(script)))
-		}
-	}
-	confirmTogether(all)
-	awaitSetup(all)
+	blocks := s.setUp()
 	s.run("n1", "systemctl is-enabled tae-node; find /var/lib/tae /var/backups/tae ! -user tae", `\Aenabled\n\z`)
 	s.hosts["n1"].keepsNode("a repeat", func() { s.run("n1", blocks[1].Text, "is active") })
 	s.follow(e2e.PageBlocks(t, "install.md", "## 3. Encrypt and decrypt")[0])
@@ -43,4 +26,27 @@ func TestSystemdSetup(t *testing.T) {
 	s.backUp()
 	s.shipAuditLogs()
 	s.check()
+}
+
+// setUp follows the guide's first two steps, and returns the blocks of the second.
+func (s *systemdSite) setUp() []e2e.PageBlock {
+	for _, block := range e2e.PageBlocks(s.T, "install.md", "## 1. Install the programs") {
+		s.follow(block)
+	}
+	s.run("op", "apt install ../tae-node-VERSION-linux-amd64.deb")
+
+	blocks := e2e.PageBlocks(s.T, "install.md", "## 2. Set up the cluster")
+	for _, op := range blocks[0].Machines {
+		s.run(op, blocks[0].Text+"scp NAME.recipient NAME:")
+	}
+	var all []*terminal
+	for _, block := range blocks[1:] {
+		for _, machine := range block.Machines {
+			h, script := s.script(machine, block.Text)
+			all = append(all, startTerminal(s.T, h.command(script)))
+		}
+	}
+	confirmTogether(all)
+	awaitSetup(all)
+	return blocks
 }
