@@ -61,10 +61,14 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 		t.Errorf("a new snapshot has %d plaintexts", got)
 	}
 
+	t.Log("silent nodes")
+	s.silenceNodes()
+
 	t.Log("a new epoch, which a restore loses")
 	s.withNodesStopped(`for n in n1 n2 n3; do cp -a c/$n $n.copy; done`)
 	s.rotate(2, rewrite)
-	s.withNodesStopped(`for n in n1 n2 n3; do rm -r c/$n; cp -a $n.copy c/$n; done`)
+	const restore = `for n in n1 n2 n3; do rm -r c/$n; cp -a $n.copy c/$n; done`
+	s.withNodesStopped(restore)
 	s.nodes.StopNode(3)
 	s.shell("for n in n1 n2; do tae-node keyset serve --all --dir c/$n 2>&1 | grep 'The newest epoch is lost'; done")
 	s.await("the plugin's request for a restart", func() bool {
@@ -77,10 +81,16 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 	s.restart()
 	s.requireEpoch(1)
 
-	t.Log("a rotation")
+	t.Log("a lost epoch whose number is already taken")
 	s.check(s.nodes.StartNode(3))
 	s.check(s.nodes.AwaitNode(t.Context(), 3))
 	s.rotate(2, rewrite)
+	s.withNodesStopped(restore)
+	e2e.NewEpoch(t, s.nodes, "kubernetes")
+	s.restartPlugin()
+	s.rotate(3, rewrite)
+
+	t.Log("the end of a rotation")
 	guide, err := os.ReadFile("../../../../docs/kubernetes.md")
 	s.check(err)
 	for _, verb := range []string{"close", "destroy"} {
@@ -89,7 +99,7 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 		if verb == "close" {
 			s.restart()
 		}
-		s.requireEpoch(2)
+		s.requireEpoch(3)
 	}
 }
 
@@ -141,6 +151,16 @@ func (s *secretsSite) rotate(epoch int, rewrite string) {
 	s.awaitSeed(epoch)
 	s.shell(rewrite)
 	s.requireEpoch(epoch)
+}
+
+// silenceNodes freezes two nodes until the API server has named one of them.
+func (s *secretsSite) silenceNodes() {
+	s.shell("kill -STOP $(cat c/n2/pid) $(cat c/n3/pid)")
+	defer s.shell("kill -CONT $(cat c/n2/pid) $(cat c/n3/pid)")
+	s.await("the API server to name a silent node", func() bool {
+		health, _ := s.try("GET", "/readyz/kms-providers", "")
+		return strings.Contains(health, "n2: ")
+	})
 }
 
 func (s *secretsSite) withNodesStopped(script string) {
