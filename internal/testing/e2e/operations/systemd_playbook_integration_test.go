@@ -99,7 +99,7 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 		t.Error("a new node needs a restart")
 	}
 	n1.run("! systemctl is-active lock")
-	if out := play(false, "--check", "--tags", "identity"); strings.Count(out, "has no check mode") != 4 || strings.Count(out, "TASK [") != 1 {
+	if out := play(false, "--check", "--tags", "identity"); strings.Count(out, `"msg": "This playbook has no check mode`) != 4 || strings.Count(out, "TASK [") != 1 {
 		t.Error("the playbook does not refuse a dry run at once")
 	}
 	op.run(`apt install -y /release/tae-client-*.deb
