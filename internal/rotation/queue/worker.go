@@ -42,11 +42,12 @@ func (q *Queue) Work(ctx context.Context, rotate Rotator) error {
 	if err := q.install(ctx); err != nil {
 		return err
 	}
-	workers := river.NewWorkers()
-	river.AddWorker(workers, &worker{rotate: rotate, log: q.log})
 	host, _ := os.Hostname() // only a label
+	id := fmt.Sprintf("%.60s:%d:%x", host, os.Getpid(), time.Now().UnixMicro())
+	workers := river.NewWorkers()
+	river.AddWorker(workers, &worker{id: id, rotate: rotate, log: q.log})
 	runner, err := river.NewClient(riverpgxv5.New(q.pool), &river.Config{
-		ID:                  fmt.Sprintf("%.60s:%d:%x", host, os.Getpid(), time.Now().UnixMicro()),
+		ID:                  id,
 		Schema:              schema,
 		Logger:              riverLog(q.log),
 		Workers:             workers,
@@ -82,6 +83,7 @@ func (q *Queue) Work(ctx context.Context, rotate Rotator) error {
 
 type worker struct {
 	river.WorkerDefaults[Job]
+	id     string
 	rotate Rotator
 	log    *slog.Logger
 }
@@ -101,13 +103,14 @@ func (w *worker) Work(ctx context.Context, job *river.Job[Job]) error {
 	log := w.log.With("run", job.Args.RunID, "range", job.ID, "attempt", job.Attempt)
 	log.Info("range started")
 	tally, err := w.rotate(ctx, job.Args)
+	nameWorker(tally.Failures, w.id)
 	var earlier rotation.Tally
 	if json.Unmarshal(job.Output(), &earlier) == nil {
 		credit(&tally, earlier)
 	}
 	if err = errors.Join(w.outcome(ctx, job, tally, err), river.RecordOutput(ctx, tally)); err != nil {
 		log.Warn("range not finished", "error", err)
-		return err
+		return workerError{err, w.id}
 	}
 	log.Info("range done", "moved", tally.Moved, "current", tally.Current, "failed", tally.Failed)
 	return nil

@@ -72,6 +72,7 @@ func OpenPool(ctx context.Context, location string) (*pgxpool.Pool, error) {
 	if _, err := probePostgres(ctx, settings.ConnConfig); err != nil {
 		return nil, err
 	}
+	closeWhenReadOnly(&settings.ConnConfig.Config)
 	return pgxpool.NewWithConfig(ctx, settings)
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -51,17 +52,19 @@ unix_socket_dir =
 auth_type = any
 pool_mode = transaction
 server_reset_query_always = 1
+%s
 `
 
 // StartPgBouncer runs PgBouncer in transaction mode in front of one of the server's
 // databases until the test ends, and returns the URL that leads through it as the superuser.
-func (p *Postgres) StartPgBouncer(t testing.TB, database string) string {
+// Each setting is a further line of its configuration.
+func (p *Postgres) StartPgBouncer(t testing.TB, database string, settings ...string) string {
 	t.Helper()
 	direct, err := url.Parse(database)
 	must.Succeed(t, err)
 	s := newServer(t, p.format, direct.Path[1:], syscall.SIGKILL)
 	_, port, _ := net.SplitHostPort(s.Addr)
-	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "pgbouncer.ini"), fmt.Appendf(nil, pgBouncerConfig, direct.Path[1:], direct.Port(), port), 0o644))
+	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "pgbouncer.ini"), fmt.Appendf(nil, pgBouncerConfig, direct.Path[1:], direct.Port(), port, strings.Join(settings, "\n")), 0o644))
 	s.args = []string{"pgbouncer", "pgbouncer.ini"}
 	s.Start(t)
 	return s.URL
