@@ -72,7 +72,7 @@ func (r epochRecord) describes(h *head) bool {
 
 // archives reports whether an upload with these attributes cannot be read without a restore.
 func (a attributes) archives() bool {
-	class := a["X-Amz-Storage-Class"]
+	class := a[classHeader]
 	return class == "GLACIER" || class == "DEEP_ARCHIVE"
 }
 

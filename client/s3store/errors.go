@@ -57,6 +57,16 @@ func deleted(err error) bool {
 	return code == minio.NoSuchKey || code == minio.NoSuchVersion
 }
 
+// denied reports whether the server knows who sent a request, and does not allow or offer what it
+// asks for. Expired credentials and a wrong clock have the same statuses, but other codes.
+func denied(err error) bool {
+	switch responseOf(err).Code {
+	case "AccessDenied", "403 Forbidden", "AccessControlListNotSupported", "MethodNotAllowed", "NotImplemented", "InvalidArgument":
+		return true
+	}
+	return false
+}
+
 // asChanged turns a lost race into client.ErrChanged. An upload is also unknown when it was
 // completed and only the response was lost; reading the object again settles that.
 func asChanged(err error) error {

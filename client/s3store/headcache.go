@@ -14,6 +14,8 @@ const (
 // A headCache saves a request per object: Rotate opens each once for its header, and soon
 // afterwards again to rewrite it.
 type headCache struct {
+	lifetime time.Duration
+
 	mu    sync.Mutex
 	byKey map[string]*head
 	keys  [cachedHeads]string // a ring, for eviction
@@ -23,7 +25,7 @@ type headCache struct {
 func (c *headCache) get(key string) *head {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h := c.byKey[key]; h != nil && time.Since(h.fetched) < headLifetime {
+	if h := c.byKey[key]; h != nil && time.Since(h.fetched) < c.lifetime {
 		return h
 	}
 	return nil

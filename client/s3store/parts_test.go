@@ -2,6 +2,8 @@ package s3store
 
 import (
 	"bytes"
+	"encoding/base64"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -37,4 +39,35 @@ func TestRotateLeavesFirstPartAtTheEndOfARange(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	wantData(t, server.Get(t, "c.001"), first, "")
+}
+
+func TestArchivedNeighbor(t *testing.T) {
+	f := newFixture(t)
+	encrypt := func(size int) []byte {
+		var object bytes.Buffer
+		w := must(f.keyset.WithMode("layered")).EncryptWriter(t.Context(), &object, nil)
+		must(w.Write(make([]byte, size)))
+		wantError(t, w.Close(), "")
+		return object.Bytes()
+	}
+	whole := encrypt(6000)
+	dump := []byte(base64.StdEncoding.EncodeToString(whole) + "\n" + base64.StdEncoding.EncodeToString(encrypt(10)) + "\n")
+	firsts := map[string][]byte{"binary.1": whole, "cut.1": whole[:3001], "text.1": dump[:6000], "unrecorded.1": whole}
+	f.Set("binary.2", encrypt(10), restored("none"))
+	f.Set("cut.2", whole[3001:], restored(f.wrap("key"))) // its record will name no epoch
+	f.Set("text.2", dump[6000:], restored("none"))
+	f.cluster.Rotate("default")
+	f.rotate("binary.2: moved", "cut.2: moved", "text.2: moved")
+
+	f.Set("unrecorded.2", whole, http.Header{classHeader: {"DEEP_ARCHIVE"}})
+	for key, data := range firsts {
+		f.Set(key, data, nil)
+	}
+	f.rotate("binary.1: moved", "binary.2: current",
+		`cut.1: failed: "cut.2" may be its second part`, "cut.2: current",
+		`text.1: failed: "text.2" may be its second part`, "text.2: current",
+		`unrecorded.1: failed: "unrecorded.2" may be its second part`, "unrecorded.2: failed")
+	for _, key := range []string{"cut.1", "text.1", "unrecorded.1"} {
+		wantData(t, f.Get(t, key), firsts[key], "")
+	}
 }

@@ -163,7 +163,8 @@ func TestCompletionMayFailWithStatus200(t *testing.T) {
 	fake := s3test.StartFake(t)
 	fake.Set("k", randomBytes(minPartSize), nil)
 	fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
-		if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") {
+		if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") && s3test.Key(r) == "k" {
+			fake.Set("k", []byte("newer"), nil)
 			s3test.Refuse(w, http.StatusOK, "PreconditionFailed", "")
 		} else {
 			next(w, r)

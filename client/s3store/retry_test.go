@@ -149,7 +149,7 @@ func TestHungServerDoesNotCostATimeoutPerObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, requests := retrier{patience: patience, warn: func(error) {}}, 0
 		for range 100 {
-			wantError(t, r.do(t.Context(), func(context.Context) error {
+			wantError(t, r.do(t.Context(), "open", func(context.Context) error {
 				requests++
 				time.Sleep(patience)
 				return errInterrupted
@@ -159,6 +159,6 @@ func TestHungServerDoesNotCostATimeoutPerObject(t *testing.T) {
 			t.Errorf("%d requests, want 2", requests)
 		}
 		time.Sleep(patience)
-		wantError(t, r.do(t.Context(), func(context.Context) error { return nil }), "")
+		wantError(t, r.do(t.Context(), "open", func(context.Context) error { return nil }), "")
 	})
 }

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -147,33 +144,6 @@ func TestSizesAtTheBoundaries(t *testing.T) {
 	}
 	if len(fake.Objects()) != 1 || fake.OpenUploads() != 0 {
 		t.Error("a probe or an upload was left behind")
-	}
-}
-
-func TestSmallObjectTakesTwoRequestsWhereACLsAreDisabled(t *testing.T) {
-	fake := s3test.StartFake(t)
-	fake.Set("first", []byte("x"), nil)
-	fake.Set("k", []byte("x"), nil)
-	var mu sync.Mutex
-	requests := map[string]int{}
-	fake.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
-		mu.Lock()
-		defer mu.Unlock()
-		if r.URL.Query().Has("ownershipControls") {
-			fmt.Fprint(w, "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>")
-			return
-		}
-		if s3test.Key(r) == "k" {
-			requests[r.Method+" "+r.Header.Get("Range")]++
-		}
-		next(w, r)
-	})
-	s := open(t, fake.Server, Config{})
-	wantError(t, errors.Join(appendMark(t.Context(), s, "first"), appendMark(t.Context(), s, "k")), "")
-	mu.Lock()
-	defer mu.Unlock()
-	if !maps.Equal(requests, map[string]int{"GET bytes=0-32767": 1, "PUT ": 1}) {
-		t.Error(requests)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/s3store"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
@@ -148,6 +149,9 @@ func (b bucket) Divide(ctx context.Context, _ *rotation.Pass, size int, add func
 	if err != nil {
 		return err
 	}
+	if count > 0 {
+		b.WarnOfRetention(ctx) // the workers warn only in their own logs
+	}
 	return rotation.AddRanges(add, Kind, b.settings, bounds)
 }
 
@@ -161,7 +165,13 @@ func (b bucket) Walk(ctx context.Context, p *rotation.Pass) error {
 			return err
 		}
 	}
-	if err := p.Rotate(ctx, rotation.Store{Items: b.Store, Mixed: true}); err != nil {
+	warnIfWork := func(x client.Rotated) client.Rotated {
+		if x.State == client.RotateWould {
+			b.WarnOfRetention(ctx)
+		}
+		return x
+	}
+	if err := p.Rotate(ctx, rotation.Store{Items: b.Store, Mixed: true, Revise: warnIfWork}); err != nil {
 		return err
 	}
 	return b.reportOldVersions(ctx, p)
