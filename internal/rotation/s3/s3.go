@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/rotation"
 	"github.com/tae/tae/internal/rotation/s3/awsconfig"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // Kind names this source in the queue.
@@ -150,7 +151,7 @@ func (b bucket) Divide(ctx context.Context, _ *rotation.Pass, size int, add func
 		return err
 	}
 	if count > 0 {
-		b.WarnOfRetention(ctx) // the workers warn only in their own logs
+		inner.Of(b.Store).WarnOfRetention(ctx) // the workers warn only in their own logs
 	}
 	return rotation.AddRanges(add, Kind, b.settings, bounds)
 }
@@ -167,7 +168,7 @@ func (b bucket) Walk(ctx context.Context, p *rotation.Pass) error {
 	}
 	warnIfWork := func(x client.Rotated) client.Rotated {
 		if x.State == client.RotateWould {
-			b.WarnOfRetention(ctx)
+			inner.Of(b.Store).WarnOfRetention(ctx)
 		}
 		return x
 	}
