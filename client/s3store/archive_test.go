@@ -3,13 +3,16 @@ package s3store
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"net/http"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/storemeta"
+	"github.com/tae/tae/internal/testing/s3test"
 )
 
 func restored(key string) http.Header {
@@ -69,4 +72,20 @@ func FuzzEpochRecord(f *testing.F) {
 			t.Errorf("an origin of %q can be lost", text)
 		}
 	})
+}
+
+func TestArchivedObjectWithoutRecordIsRecognizable(t *testing.T) {
+	fake := s3test.StartFake(t)
+	fake.Set("none", []byte("x"), http.Header{classHeader: {"DEEP_ARCHIVE"}})
+	fake.Set("copied", []byte("x"), http.Header{classHeader: {"DEEP_ARCHIVE"}, epochsHeader: {recordV1}})
+	s := open(t, fake.Server, Config{})
+
+	_, _, err := s.Open(t.Context(), "none")
+	if !errors.Is(err, storemeta.ErrArchived) || err.Error() != "the object is archived; restore it and run again, or keep its epoch" {
+		t.Errorf("without a record: got %v, want ErrArchived with its remedy", err)
+	}
+	_, _, err = s.Open(t.Context(), "copied")
+	if _, skipped := errors.AsType[*client.SkipError](err); !skipped || errors.Is(err, storemeta.ErrArchived) {
+		t.Errorf("with another object's record: got %v, want only a SkipError", err)
+	}
 }
