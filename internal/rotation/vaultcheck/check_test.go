@@ -133,10 +133,12 @@ func TestBucket(t *testing.T) {
 	server.Set("b", []byte("deflated"), http.Header{"Content-Encoding": {"br"}})
 	server.Set("c", []byte(strings.Repeat(" ", 1<<20)+vaults), http.Header{})
 	server.Set("d", []byte(taes), http.Header{})
+	server.Set("e", []byte(vaults), http.Header{"X-Amz-Storage-Class": {"DEEP_ARCHIVE"}})
 	expect(t, at(t, s3.Source{Endpoint: server.Endpoint}, "s3://"+s3test.Bucket),
 		Finding{Name: "a", State: Found, Values: 1},
 		Finding{Name: "b", State: NotExamined, Reason: "compressed by its Content-Encoding, not searched"},
-		Finding{Name: "c", State: Found, Values: 1})
+		Finding{Name: "c", State: Found, Values: 1},
+		Finding{Name: "e", State: NotExamined, Reason: storemeta.ReasonArchived})
 }
 
 func TestInventory(t *testing.T) {
