@@ -48,6 +48,8 @@ var dialects = []dialect{
 
 	{name: "no count of tags", habit: editResponses(func(h http.Header) { h.Del(countHeader) })},
 	{name: "count of tags always 0", habit: editResponses(func(h http.Header) { h.Set(countHeader, "0") })},
+	{name: "tags counted but not served", habit: refuse(hasQuery("tagging"), 501, "NotImplemented"),
+		refusal: "reading the tags", refused: []string{subject, third}, remedy: repairServer},
 	{name: "tags denied", habit: hideTags, refusal: "s3:GetObjectTagging", remedy: repairServer},
 
 	{name: "ETag only without quotes", habit: chain(refuseQuotes(http.MethodPut), refuseQuotes(http.MethodPost))},

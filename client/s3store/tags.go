@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 	"sync"
 )
@@ -43,7 +44,10 @@ func (s *Store) tagsOf(ctx context.Context, h *head) (url.Values, error) {
 	type tagging struct {
 		Tags []struct{ Key, Value string } `xml:"TagSet>Tag"`
 	}
-	document, err := getDocument[tagging](ctx, s, h.key, "tagging")
+	document, err := queryDocument[tagging](ctx, s, h.key, "tagging", url.Values{})
+	if statusOf(err) == http.StatusNotImplemented && !announced { // the server has no tags at all
+		err = nil
+	}
 	s.tagCounts.note(announced, len(document.Tags) > 0, err)
 
 	tags := url.Values{}
