@@ -27,6 +27,7 @@ func TestIntegrationMinIO(t *testing.T) {
 			server := s3test.StartMinIO(t)
 			p := &operator{t: t, keyset: k, bucket: s3test.Bucket, source: s3.Source{Endpoint: server.Endpoint}}
 			testTierAndVersions(p, server, samples, write)
+			testOpenUploads(p, server)
 			testDefaultRetention(p, server, list[0], write)
 		})
 	}
@@ -79,14 +80,33 @@ func testTierAndVersions(p *operator, server *s3test.MinIO, samples map[string]s
 	if o = p.check(); !o.passed {
 		t.Errorf("want a check that passes without the old versions; %v", o)
 	}
+}
 
-	id, err := server.API.NewMultipartUpload(ctx, p.bucket, "open", minio.PutObjectOptions{})
-	must.Succeed(t, err)
+// MinIO lists the open uploads of all its buckets. The bucket must otherwise pass a check.
+func testOpenUploads(p *operator, server *s3test.MinIO) {
+	t, ctx := p.t, p.t.Context()
 	p.source.UploadWait = new(time.Duration)
-	if o = p.check(); o.passed || !strings.Contains(o.String(), "still open") {
-		t.Errorf("want a check that fails on an open upload; %v", o)
+	begin := func(bucket, key string) string {
+		id, err := server.API.NewMultipartUpload(ctx, bucket, key, minio.PutObjectOptions{})
+		must.Succeed(t, err)
+		return id
 	}
-	must.Succeed(t, server.API.AbortMultipartUpload(ctx, p.bucket, "open", id)) // MinIO would list it for every bucket
+	must.Succeed(t, server.API.MakeBucket(ctx, "other", minio.MakeBucketOptions{}))
+	begin("other", "open")
+	if o := p.check(); !o.passed || len(o.warnings) > 0 {
+		t.Errorf("want a check that passes beside another bucket's upload; %v", o)
+	}
+
+	const altered = "control\x01" // XML cannot carry it
+	ids := map[string]string{}
+	for _, key := range []string{"open", " a+b%41?#&/é\r\n", altered} {
+		ids[key] = begin(p.bucket, key)
+	}
+	o := p.check()
+	if o.passed || len(o.named) != len(ids) || !strings.Contains(o.named["open?uploadId="+ids["open"]], "still open") {
+		t.Errorf("want a check that fails on just the uploads %q; %v", ids, o)
+	}
+	must.Succeed(t, server.API.AbortMultipartUpload(ctx, p.bucket, altered, ids[altered])) // it counts for every bucket
 }
 
 func testDefaultRetention(p *operator, server *s3test.MinIO, s sample, write func(*operator) *outcome) {
