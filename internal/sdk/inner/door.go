@@ -1,5 +1,5 @@
 // Package inner is how the rest of this module reaches what package client does not export.
-// A client.Client, Keyset, FileStore, RotateOptions and NodeStatus each embed a Door, which Of opens:
+// A client.Client, Keyset, FileStore, RotateOptions and NodeStatus and an s3store.Store each embed a Door, which Of opens:
 //
 //	inner.Of(c).WithMembers(ctx, keyset, 0, f)
 //
