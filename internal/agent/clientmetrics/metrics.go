@@ -121,8 +121,8 @@ func (m *Metrics) Listen(addr string, log *slog.Logger) (stop func(), err error)
 	if err != nil {
 		return nil, fmt.Errorf("--metrics-listen: %w", err)
 	}
-	if osutil.ListensPublicly(l.Addr().(*net.TCPAddr)) { // probes and Prometheus need a private address
-		log.Warn("the metrics port has a public address: anyone who can reach it can read the load and the names of keysets and nodes")
+	if osutil.MayBeExposed(l.Addr().(*net.TCPAddr)) {
+		log.Warn("the metrics port is not on loopback: anyone who can reach it can read the load and the names of keysets and nodes")
 	}
 	log.Info("serving metrics", "addr", l.Addr().String())
 	server := &http.Server{Handler: m.Handler(), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute,
