@@ -139,16 +139,20 @@ func (s *upgradeSite) checkRuns(h *systemdHost, unit, program string) {
 }
 
 func (s *upgradeSite) upgrade(first bool) {
-	step := func(text string) { s.run("app", s.changelogStep("### Upgrading from 0.13.0", text)) }
+	step := func(texts ...string) { // in one shell, as an operator types them
+		var script string
+		for _, text := range texts {
+			script += s.changelogStep("### Upgrading from 0.13.0", text) + "\n"
+		}
+		s.run("app", script)
+	}
 	s.version = s.current
 	s.replaceNodes("")
 	s.failsNoRequest("the renewal of the units, and the client's package", func() {
 		if first {
-			step("RuntimeDirectoryPreserve")
-		}
-		step("apt install ./tae-client")
-		if first {
-			step("cp /usr/share/tae-client/systemd/tae-agent.socket")
+			step("RuntimeDirectoryPreserve", "apt install ./tae-client", "cp /usr/share/tae-client/systemd/tae-agent.socket")
+		} else {
+			step("apt install ./tae-client")
 		}
 	})
 	s.requestsDuring("the switch to the socket unit", func() { step("systemctl start tae-agent.socket") })
