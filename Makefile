@@ -67,7 +67,7 @@ bench-peers:
 
 # The tables of docs/reference, from the code. The programs share pages, so they take turns.
 docs:
-	go test -p 1 ./cmd/tae-node ./cmd/tae-client -run TestReferencePages -update
+	go test -p 1 ./cmd/tae-node ./cmd/tae-client ./cmd/tae-kms -run TestReferencePages -update
 
 man: build
 	bin/tae-client man bin/man

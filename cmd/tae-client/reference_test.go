@@ -16,6 +16,7 @@ func TestReferencePages(t *testing.T) {
 		codes += generated.Row(strconv.Itoa(e.Code), e.Meaning, e.Remedy)
 	}
 
+	generated.Check(t, "commands.md", "tae-client", generated.Commands(root()))
 	generated.Check(t, "settings.md", "tae-client", generated.Settings(t, "Client", empty.Settings(0)))
 	generated.Check(t, "metrics.md", "tae-client", generated.Metrics(t, "internal/agent"))
 	generated.Check(t, "exit-codes.md", "exit codes", codes)

@@ -12,6 +12,7 @@ func TestReferencePages(t *testing.T) {
 	// An empty configuration, whose empty name is that of the cluster's only member.
 	defaults := daemon.Settings(new(config.Node), &config.Cluster{Members: []config.Member{{Index: 1}}})
 
+	generated.Check(t, "commands.md", "tae-node", generated.Commands(root()))
 	generated.Check(t, "settings.md", "tae-node", generated.Settings(t, "Node", defaults))
 	generated.Check(t, "metrics.md", "tae-node", generated.Metrics(t, "internal/node"))
 }
