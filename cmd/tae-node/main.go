@@ -32,7 +32,7 @@ Every command works on a node's directory (--dir). A running node is administere
 over a Unix socket in that directory, never over the network.
 
 Start with "tae-node setup" on real machines, or with "tae-node dev" to try it on one.`,
-		Example: `  tae-node dev --nodes 4 --threshold 2 --require-full-checks --dir cluster
+		Example: `  tae-node dev --recommended --dir cluster
   tae-node status --dir cluster/n1`,
 	}
 	cli.QuietFlag(c)

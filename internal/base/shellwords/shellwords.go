@@ -13,18 +13,23 @@ var plainWord = lazyregexp.New(`^[\w./-][\w./:,=-]*$`)
 // Join quotes arguments for a POSIX shell. It replaces control characters, on which a
 // terminal acts even within quotes.
 func Join(args ...string) string {
+	var words []string
+	for _, arg := range args {
+		if !plainWord().MatchString(arg) {
+			arg = Quote(arg)
+		}
+		words = append(words, arg)
+	}
+	return strings.Join(words, " ")
+}
+
+// Quote is Join for one argument, which it quotes even if the shell does not need that.
+func Quote(arg string) string {
 	printable := func(r rune) rune {
 		if unicode.IsGraphic(r) {
 			return r
 		}
 		return unicode.ReplacementChar
 	}
-	var words []string
-	for _, arg := range args {
-		if !plainWord().MatchString(arg) {
-			arg = "'" + strings.ReplaceAll(strings.Map(printable, arg), "'", `'\''`) + "'"
-		}
-		words = append(words, arg)
-	}
-	return strings.Join(words, " ")
+	return "'" + strings.ReplaceAll(strings.Map(printable, arg), "'", `'\''`) + "'"
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // Defaulted marks the options that the user has not chosen. An existing cluster keeps its own
-// values for them: those of its cluster file, and of the keyset "default".
-type Defaulted struct{ Nodes, Threshold, Suite bool }
+// values for them: those of its files, and of the keyset "default".
+type Defaulted struct{ Nodes, Threshold, Suite, RequireFullChecks bool }
 
 // adoptNodes reports whether the directory has a cluster, and takes its size.
 func (o *Options) adoptNodes() (exists bool, err error) {
@@ -40,6 +40,9 @@ func (c *Cluster) adoptKeyset(ctx context.Context) error {
 	k, err := c.findKeyset(ctx, config.DefaultKeyset)
 	if err != nil || k == nil {
 		return err
+	}
+	if c.o.Recommended {
+		return c.checkRecommendedKeyset(k)
 	}
 	if c.o.Defaulted.Threshold {
 		c.o.Threshold = k.T
