@@ -69,6 +69,16 @@ func PageBlocks(t *testing.T, page, heading string) []PageBlock {
 	return blocks
 }
 
+// BlockWith returns the block that contains a command, or a part of one. It fails unless exactly one does.
+func BlockWith(t testing.TB, blocks []PageBlock, command string) PageBlock {
+	t.Helper()
+	found := slices.DeleteFunc(slices.Clone(blocks), func(b PageBlock) bool { return !strings.Contains(b.Text, command) })
+	if len(found) != 1 {
+		t.Fatalf("got %d blocks with %q, want 1, among %+v", len(found), command, blocks)
+	}
+	return found[0]
+}
+
 // A PageReader follows a page with real processes. Each machine is a directory.
 type PageReader struct {
 	*testing.T

@@ -94,17 +94,11 @@ func newLife(t *testing.T) *life {
 	return l
 }
 
-// page returns the first block under a heading that has a text. Each pair of words is one on the
+// page returns the only block under a heading that has a text. Each pair of words is one on the
 // page, and what stands for it.
 func (l *life) page(page, heading, text string, pairs ...string) string {
 	l.Helper()
-	for _, block := range e2e.PageBlocks(l.T, page, heading) {
-		if strings.Contains(block.Text, text) {
-			return strings.NewReplacer(pairs...).Replace(block.Text)
-		}
-	}
-	l.Fatalf("%s has no block with %q under %q", page, text, heading)
-	return ""
+	return strings.NewReplacer(pairs...).Replace(e2e.BlockWith(l.T, e2e.PageBlocks(l.T, page, heading), text).Text)
 }
 
 // A job is a script that was started on a machine.

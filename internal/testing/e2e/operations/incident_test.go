@@ -36,8 +36,10 @@ func newIncident(t *testing.T) *incident {
 func newIncidentSite(t *testing.T, absent string) *incident {
 	site := newOperatedSite(t, absent)
 	steps := site.evictionSteps("incidents.md", "## A node is stolen")
-	s := &incident{operatedSite: site, block: steps[0], replace: steps[1], accept: steps[2], rotate: steps[3],
-		destroy: steps[4], status: steps[5], shorten: steps[6], setAddress: steps[7]}
+	step := func(command string) e2e.PageBlock { return e2e.BlockWith(t, steps, command) }
+	s := &incident{operatedSite: site, block: step("cluster block"), replace: step("cluster replace"), accept: step("keyset accept"),
+		rotate: step("rotate --stores"), destroy: step("--after 7d"), status: step("cluster exposure"),
+		shorten: step("--after 1d --now"), setAddress: step("cluster set-address")}
 	ports, release, err := devcluster.FreePorts(2)
 	e2e.OrFatal(t, err)
 	t.Cleanup(release)

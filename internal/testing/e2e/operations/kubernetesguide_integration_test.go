@@ -77,7 +77,7 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 	})
 	s.restartPlugin()
 	s.awaitSeed(1)
-	s.shell(e2e.PageBlocks(t, "recovery.md", "## The newest epoch is lost")[0].Text)
+	s.shell(e2e.BlockWith(t, e2e.PageBlocks(t, "recovery.md", "## The newest epoch is lost"), "kubectl replace").Text)
 	s.restart()
 	s.requireEpoch(1)
 

@@ -28,7 +28,9 @@ func followStolenClientKeyGuide(t *testing.T, absent string) {
 	t.Parallel()
 	s := newOperatedSite(t, absent)
 	steps := s.Blocks("incidents.md", "## A client's key is stolen")
-	edit, remove, search, authors, repair := steps[0], steps[1], steps[2], steps[3], steps[4]
+	step := func(command string) e2e.PageBlock { return e2e.BlockWith(t, steps, command) }
+	edit, remove, search := step("keys: [PUBLIC_KEY]"), step("access approve"), step("audit find")
+	authors, repair := step("decrypt --json"), step("column reindex")
 	distinct := func(pattern, text string) []string {
 		return slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(pattern).FindAllString(text, -1))))
 	}

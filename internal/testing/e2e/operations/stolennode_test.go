@@ -38,7 +38,9 @@ func TestStolenNodeGuide(t *testing.T) {
 	t.Parallel()
 	s := newTheft(t)
 	steps := e2e.PageBlocks(t, "incidents.md", "## A node is stolen")
-	block, replace, accept, rotate, destroy, status, shorten := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5], steps[6]
+	step := func(command string) e2e.PageBlock { return e2e.BlockWith(t, steps, command) }
+	block, replace, accept, rotate := step("cluster block"), step("cluster replace"), step("keyset accept"), step("rotate --stores")
+	destroy, status, shorten := step("--after 7d"), step("cluster exposure"), step("--after 1d --now")
 	stopApplication := s.startApplication()
 	s.expect(admin.StageMember, admin.StepBlock, theftKeysets...)
 

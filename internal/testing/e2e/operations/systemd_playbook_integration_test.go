@@ -194,7 +194,8 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	op.run(`apt install -y /release/tae-node-*.deb
 		cp -R /srv/offsite/n4/current n4-backup
 		(umask 077; echo '` + n.outside("cat n4.key") + `' > n4-backup.key)`)
-	for _, block := range e2e.PageBlocks(t, "recovery.md", "## One node is lost")[:2] {
+	for _, command := range []string{"backup restore", "tar -C root"} {
+		block := e2e.BlockWith(t, e2e.PageBlocks(t, "recovery.md", "## One node is lost"), command)
 		op.run(strings.NewReplacer("NAME", "n4", "backup restore", "backup restore --yes").Replace(block.Text))
 	}
 	play(true, "-e", revoked, "--limit", "n4")

@@ -70,7 +70,7 @@ func followRotationGuide(t *testing.T, absent string) {
 	s.Shell("shop", "tae-client decrypt forgotten.tae | grep -x april")
 	s.Shell("shop", "mv forgotten.tae /var/invoices/april.tae")
 	s.Shell("rotator", "tae-client rotate --stores stores.yaml")
-	s.FollowOn("rotator", byHand[len(byHand)-1])
+	s.FollowOn("rotator", e2e.BlockWith(t, byHand, "keyset destroy"))
 
 	s.FollowOn("rotator", slices.DeleteFunc(s.Blocks("rotation.md", "## Unattended rotation"), e2e.InstallsUnit)...)
 	s.Shell("shop", "tae-client decrypt /var/invoices/may.tae | grep -x may")
