@@ -22,6 +22,9 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	t.Parallel()
 	s := newOperatedSite(t, absent)
 	section := func(heading string) []e2e.PageBlock { return s.Blocks("recovery.md", heading) }
+	steps := func(heading string) func(command string) e2e.PageBlock {
+		return func(command string) e2e.PageBlock { return e2e.BlockWith(t, section(heading), command) }
+	}
 	s.addClient("rotator", "orders: {rotate: true}")
 	s.secondEpoch()
 	s.destroyFirstEpoch()
@@ -33,16 +36,16 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	s.operate(section("## Fetch a backup")...)
 
 	t.Log("a rehearsal")
-	rehearsal := section("## Rehearse")
+	rehearsal := steps("## Rehearse")
 	readInDrill := func(reader string) {
-		s.operate(rehearsal[1])
+		s.operate(rehearsal("tae-client init"))
 		s.Shell("op2", "cp -R ../op1/"+reader+" .")
-		s.operate(rehearsal[2:4]...)
+		s.operate(rehearsal("client add"), rehearsal("tae-node run"))
 		s.Await("op1", "tae-client --config "+reader+"/client.yaml decrypt ../shop/old.tae | grep -x april")
-		s.operate(rehearsal[4:]...)
+		s.operate(rehearsal("decrypt order.tae"))
 	}
 	s.Shell("op1", "cp ../shop/order.tae .")
-	s.operate(rehearsal[0])
+	s.operate(rehearsal("backup restore"))
 	readInDrill("reader")
 
 	t.Log("a separate cluster")
@@ -53,50 +56,50 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	readInDrill("archivist")
 
 	t.Log("a recall")
-	recall := section("## Recall a destroyed epoch")
+	recall := steps("## Recall a destroyed epoch")
 	s.substitute("/var/restored", s.Home("restored"))
 	s.Shell("shop", "cp old.tae /var/restored; if tae-client decrypt old.tae; then exit 1; fi")
-	s.operate(recall[0])
+	s.operate(recall("backup open"))
 	s.Shell("shop", "tae-client decrypt old.tae | grep -x april")
-	s.operate(recall[1:3]...)
+	s.operate(recall("rotate /var/restored"), recall("keyset recall orders --cancel"))
 	s.Shell("shop", "tae-client decrypt /var/restored/old.tae | grep -x april")
 	s.everywhere("if tae-node doctor --dir node | grep -E 'keyset (resume|recall)'; then exit 1; fi")
 
 	t.Log("lost shares")
-	repair := section("## Repair lost shares")
+	repair := steps("## Repair lost shares")
 	s.StopNode("n3")
 	s.Shell("n3", "rm node/keysets/*")
 	s.restart("n3")
-	finish := s.begin(repair[0])
-	for _, node := range repair[1].Machines {
+	finish := s.begin(repair("keyset repair"))
+	for _, node := range repair("keyset accept").Machines {
 		s.Await(node, "tae-node keyset list --pending --dir node | grep repair")
 	}
-	s.operate(repair[1:]...)
+	s.operate(repair("keyset accept"))
 	finish()
 	s.AwaitEpoch(2)
 
 	t.Log("a dead disk")
-	oneNode := section("## One node is lost")
+	oneNode := steps("## One node is lost")
 	loseDisk := func(node string) {
 		s.StopNode(node)
 		s.Shell(node, "rm -r node backups passphrase")
 	}
 	restore := func(operator, node string) {
-		for _, block := range oneNode[:2] {
+		for _, block := range []e2e.PageBlock{oneNode("backup restore"), oneNode("tar -C root")} {
 			block.Machines = []string{operator}
 			s.operate(block)
 		}
 		s.restart(node)
 	}
 	loseDisk("n1")
-	diagnosis := section("## Find the fault")[0]
+	diagnosis := e2e.BlockWith(t, section("## Find the fault"), "tae-node doctor")
 	diagnosis.Text = strings.TrimSpace(diagnosis.Text) + " || test $? = 4"
 	s.Await("n2", "tae-node doctor --dir node | grep 'restore it'")
 	s.operate(diagnosis)
 	restore("op1", "n1")
 	s.AwaitEpoch(2)
-	s.Await("n1", oneNode[2].Text) // until it has heard from all peers
-	s.operate(oneNode[2:]...)
+	s.Await("n1", oneNode("tae-node doctor").Text) // until it has heard from all peers
+	s.operate(oneNode("tae-node doctor"), oneNode("keyset acknowledge"))
 	for _, node := range s.Members()[2:] {
 		loseDisk(node)
 	}
@@ -107,10 +110,10 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	loseDisk("n2")
 	restore("op1", "n1")
 	restore("op2", "n2")
-	allNodes := section("## All nodes are lost")
-	s.operate(allNodes[:2]...)
+	allNodes := steps("## All nodes are lost")
+	s.operate(allNodes("keyset list"), allNodes("keyset serve"))
 	s.Shell("n1", `sed "s/^serial: .*/serial: $(date +%s)/" access.yaml > ../n2/access.yaml; cp ../n2/access.yaml .`)
-	s.operate(allNodes[2:]...)
+	s.operate(allNodes("access approve"))
 	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
 	if absent == "" { // under tae3, two nodes encrypt too
 		s.Shell("shop", "if echo june | tae-client encrypt -o new.tae; then exit 1; fi")

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -128,6 +129,38 @@ func TestStolenNodeSlipWithoutReport(t *testing.T) {
 		}
 	}
 	e2e.OrFatal(t, s.readInvoices())
+}
+
+// No command notices a forgotten store whose writer has another. The page leads from the failed read to the destruction.
+func TestForgottenStoreGuide(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	s := newIncident(t)
+	const read = "tae-client decrypt forgotten/old.tae"
+	s.Shell("shop", "cp -R invoices forgotten")
+	s.StopNode("n4")
+	for _, step := range []string{"block", "spare", "replace", "accept"} {
+		s.take(step)
+	}
+	s.operate(s.rotate, s.destroy)
+	s.wantText(s.Shell("shop", "! "+read), s.quote("incidents.md", "closed for decryption"))
+
+	s.operate(e2e.BlockWith(t, s.Blocks("incidents.md", "### If reads fail"), "--cancel"))
+	s.Shell("shop", read)
+	s.Shell("rotator", "echo '  - {name: forgotten, path: ../shop/forgotten, writers: [shop]}' >> stores.yaml")
+	s.operate(s.rotate)
+	printed, _ := s.try(s.destroy)
+	s.wantText(printed, s.quote("incidents.md", "stays held"))
+
+	printed, _ = s.try(e2e.BlockWith(t, s.Blocks("incidents.md", "### If an epoch stays held"), "keyset usage"))
+	for _, command := range regexp.MustCompile(`tae-node keyset destroy .* --dir \S+/(n\d)/node`).FindAllStringSubmatch(printed, -1) {
+		s.Shell(command[1], strings.Replace(command[0], "--after 30d", "--after 7d", 1))
+	}
+	for _, node := range theftMembers {
+		s.Await(node, strings.TrimSpace(s.status.Text)+" | grep '"+s.quote("incidents.md", "wait for the scheduled destructions")+"'")
+	}
+	s.finish("n4", theftMembers...)
+	s.Shell("shop", read+" | grep -x april")
 }
 
 func TestExposedEpochInUse(t *testing.T) {

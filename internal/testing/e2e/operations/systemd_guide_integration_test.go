@@ -294,11 +294,11 @@ func (s *systemdSite) recoverNode() {
 	s.boot("n1").run("cp /release/*.deb .")
 	s.follow(e2e.PageBlocks(s.T, "install.md", "## 1. Install the programs")[0], "n1")
 	s.run("op1", "rm -r NAME-backup")
-	s.follow(e2e.PageBlocks(s.T, "recovery.md", "## Fetch a backup")[0], "op1")
+	s.follow(e2e.BlockWith(s.T, e2e.PageBlocks(s.T, "recovery.md", "## Fetch a backup"), "rclone copy"), "op1")
 	restore := e2e.PageBlocks(s.T, "recovery.md", "## One node is lost")
-	s.follow(restore[0])
-	s.follow(restore[1])
-	s.run("n1", "chown -R tae:tae /var/lib/tae /var/backups/tae; systemctl enable --now tae-node")
+	s.follow(e2e.BlockWith(s.T, restore, "backup restore"))
+	s.follow(e2e.BlockWith(s.T, restore, "tar -C root"))
+	s.follow(e2e.BlockWith(s.T, restore, "systemctl enable"))
 	s.hosts["n1"].await("curl -sf http://10.0.0.1:9770/readyz")
 	s.decrypts("n1")
 	s.follow(e2e.PageBlocks(s.T, "install.md", "## Ship the audit logs")[0], "n1")
@@ -324,9 +324,9 @@ func (s *systemdSite) runRotator() {
 		install -o app secret.tae /var/invoices
 		cd /etc/tae-rotate
 		echo '{version: 1, keyset: orders, stores: [{name: invoices, path: /var/invoices, writers: [shop]}]}' > stores.yaml
-		runuser -u app -- `+prepare[0].Text)
+		runuser -u app -- `+e2e.BlockWith(s.T, prepare, "tae-client init").Text)
 	key := regexp.MustCompile(`ed25519:\w+`).FindString(s.run("app", "cat /etc/tae-rotate/rotator.pub"))
-	entry := regexp.MustCompile(`(?m)^(.)`).ReplaceAllString(strings.Replace(prepare[1].Text, "ed25519:...", key, 1), "  $1")
+	entry := regexp.MustCompile(`(?m)^(.)`).ReplaceAllString(strings.Replace(e2e.BlockWith(s.T, prepare, "rotate: true").Text, "ed25519:...", key, 1), "  $1")
 	s.approve(strings.Replace(firstAccessFile(s.T, s.run("app", "cat shop.pub")), "serial: 1", "serial: 2", 1)+entry, "in force on n1, n2, n3, n4")
 	unattended := e2e.PageBlocks(s.T, "rotation.md", "## Unattended rotation")
 	s.follow(unattended[slices.IndexFunc(unattended, e2e.InstallsUnit)], "app")

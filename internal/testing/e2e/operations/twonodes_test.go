@@ -58,7 +58,9 @@ func TestTwoStolenNodesGuide(t *testing.T) {
 	t.Parallel()
 	s := newIncident(t)
 	steps := e2e.PageBlocks(t, "incidents.md", "## As many as t nodes are stolen")
-	replace, accept, reencrypt, report, destroy := steps[0], steps[1], steps[2], steps[3], steps[4]
+	step := func(command string) e2e.PageBlock { return e2e.BlockWith(t, steps, command) }
+	replace, accept, reencrypt := step("cluster replace"), step("keyset accept"), step("rotate --reencrypt")
+	report, destroy := step("rotate --stores"), step("keyset destroy")
 	keys, binding := s.openShop(), transit.Binding{AssociatedData: []byte("orders")}
 	db, err := sql.Open("sqlite", filepath.Join(s.Home("shop"), "shop.db"))
 	e2e.OrFatal(t, err)
@@ -75,12 +77,11 @@ func TestTwoStolenNodesGuide(t *testing.T) {
 	s.operate(s.rotate)
 	catchUp, stopReader := s.startReader()
 
-	first := []string{"n1", "n2"}
 	s.StopNode("n3")
 	s.StopNode("n4")
-	s.Follow(e2e.PageBlock{Machines: first, Text: s.block.Text + "tae-node cluster block n3 --dir node"})
+	s.Follow(step("cluster block n4"))
 	s.moveThird()
-	s.Follow(e2e.PageBlock{Machines: first, Text: "tae-node cluster block n3 --undo --dir node"})
+	s.Follow(step("cluster block n3 --undo"))
 	s.Await("shop", "echo june | tae-client encrypt -o invoices/new.tae")
 	s.startSpare("n5", "n4")
 	s.begin(s.replace)()
