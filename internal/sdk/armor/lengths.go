@@ -29,11 +29,12 @@ type output struct {
 	held   []byte
 	counts []count // the strings that have begun and not ended, outermost first
 	deep   bool    // a string was not tracked because of maxCounts
+	charset
 }
 
 // A count is a length prefix.
 type count struct {
-	at, digits int // in held; at is negative for a string beyond maxCounted
+	at, digits int // in held; at is negative for a string that is recoded or beyond maxCounted
 	length     int
 	terminator byte
 	old, new   meter
@@ -41,10 +42,15 @@ type count struct {
 
 // Write copies text that stays as it is.
 func (w *output) Write(text []byte) (int, error) {
+	endsPrefix := &plainEnds
+	if w.mayRecode(text) {
+		endsPrefix = &recodedEnds
+	}
+
 	for rest := text; len(rest) > 0; {
 		n := 1
 		if len(w.counts) == 0 {
-			for n < len(rest) && !endsPrefix(rest[n-1]) {
+			for n < len(rest) && !endsPrefix[rest[n-1]] {
 				n++
 			}
 		}
@@ -53,14 +59,18 @@ func (w *output) Write(text []byte) (int, error) {
 		if err := w.measure(c); err != nil {
 			return 0, err
 		}
-		if endsPrefix(c) {
+		if endsPrefix[c] {
 			w.open()
 		}
 	}
 	return len(text), w.release()
 }
 
-func endsPrefix(c byte) bool { return c == '"' || c == '{' || c == '\n' }
+// The bytes that may end a prefix.
+var (
+	plainEnds   = [256]bool{'"': true, '{': true, '\n': true}
+	recodedEnds = [256]bool{'"': true, '{': true, '\n': true, ';': true, '2': true}
+)
 
 // measure adds a byte to every open string, and closes those that it ends.
 func (w *output) measure(c byte) error {
@@ -96,6 +106,10 @@ var phpClass = lazyregexp.New(`C:\d+:(\\*)"[^"]*":$`)
 func (w *output) open() {
 	tail := w.held[max(len(w.held)-lookbehind, 0):]
 	opener, text := tail[len(tail)-1], tail[:len(tail)-1]
+	if w.zeros > 0 || opener == ';' || opener == '2' {
+		w.openRecoded(tail)
+		return
+	}
 	separator, backslashes := ":", 0
 	if opener == '\n' {
 		separator = "\r"
@@ -123,9 +137,15 @@ func (w *output) open() {
 	if length > maxCounted {
 		k.at = -1
 	}
+	w.track(&k, backslashes)
+}
+
+// track adds a string whose quote has so many backslashes.
+func (w *output) track(k *count, backslashes int) {
 	k.old.depth = min(bits.Len(uint(backslashes)), len(k.old.escapes))
-	if k.new = k.old; len(w.counts) < maxCounts {
-		w.counts = append(w.counts, k)
+	k.new.depth = k.old.depth
+	if len(w.counts) < maxCounts {
+		w.counts = append(w.counts, *k)
 	} else {
 		w.deep = true
 	}
@@ -224,6 +244,7 @@ type meter struct {
 	depth          int
 	escapes        [3]escapeState
 	doubled, quote bool
+	recoding       *recoding // or nil
 }
 
 type escapeState struct {
@@ -240,6 +261,17 @@ func (m *meter) addAll(text []byte) {
 
 // add returns the character that c completes, or 0.
 func (m *meter) add(c byte) byte {
+	if m.recoding != nil {
+		var size int
+		if c, size = m.recoding.add(c); size != 1 {
+			m.n += size
+			return 0
+		}
+		if m.quote && c != '"' { // quotes are not doubled after all: the string began with one
+			m.doubled, m.quote = false, false
+			m.n += len(`""`)
+		}
+	}
 	if m.doubled && c == '"' {
 		if m.quote = !m.quote; m.quote {
 			return 0

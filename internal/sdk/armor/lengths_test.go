@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"html"
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/testing/armortest"
 )
 
@@ -66,5 +69,77 @@ func TestRewriteRefusesToBreakLengths(t *testing.T) {
 		if _, _, err := moveTo(document, sample(9, 1500), sample(10, 1500)); !errors.Is(err, ErrEmbedded) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestRecodedStringKeepsItsLength(t *testing.T) {
+	php := armortest.PHPString
+	inJSON := strings.NewReplacer(`"`, `\u0022`, "/", `\/`, "é", `\u00e9`).Replace
+	for name, recode := range map[string]func(string) string{
+		"XML":            html.EscapeString,
+		"HTML":           strings.NewReplacer(`"`, "&quot;", "&", "&amp;", "é", "&eacute;", "日", "&#x65E5;").Replace,
+		"JSON":           inJSON,
+		"JSON twice":     func(s string) string { return strings.ReplaceAll(inJSON(s), `\`, `\\`) },
+		"URL":            strings.NewReplacer(`"`, "%22", "%", "%25", "é", "%C3%A9").Replace,
+		"UTF-16":         inUTF16,
+		"UTF-16BE":       func(s string) string { return string(textfile.UTF16BE.Encode([]byte("\ufeff" + s))) },
+		"XML in UTF-16":  func(s string) string { return inUTF16(html.EscapeString(s)) },
+		"JSON in UTF-16": func(s string) string { return inUTF16(inJSON(s)) },
+		"CSV in UTF-16":  func(s string) string { return inUTF16(strings.ReplaceAll(s, `"`, `""`)) },
+	} {
+		for _, text := range []string{"", "card=", strings.Repeat(`"é日🔑"; & 5% `, 5000)} {
+			inside := func(v string) string { return recode(php(text + v + " ")) }
+			if _, _, err := moveTo(inside, sample(9, 600), sample(10, 600)); err != errLength {
+				t.Errorf("%s, rotated after %.10q: got %v, want a refusal", name, text, err)
+			}
+
+			document := []byte(inside(vaultsValue))
+			list, _ := Transits(document)
+			if _, err := replaceTransits(document, list, newPayload); err != errLength {
+				t.Errorf("%s, migrated after %.10q: got %v, want a refusal", name, text, err)
+			}
+			sameLength := strings.Repeat("\xff", 33) // with more slashes to escape
+			got, err := replaceTransits(document, list, []byte(sameLength))
+			if err != nil || string(got) != inside("vault:v2:"+inBase64(sameLength)) {
+				t.Errorf("%s, the same length after %.10q: got %.100q, %v", name, text, got, err)
+			}
+
+			outside := func(v string) string { return recode(v + "," + php(text) + v) }
+			if got, want, err := moveTo(outside, sample(9, 600), sample(10, 600)); err != nil || got != want {
+				t.Errorf("%s, beside %.10q: got %.100q, %v", name, text, got, err)
+			}
+		}
+	}
+}
+
+func TestCodedQuoteAcrossWrites(t *testing.T) {
+	for _, quote := range []string{"&quot;", "&#34;", "&#034;", "&#x22;", `\u0022`, "%22"} {
+		text := "s:58:" + quote + "card="
+		for cut := range text {
+			w := output{dst: io.Discard}
+			fmt.Fprint(&w, text[:cut])
+			fmt.Fprint(&w, text[cut:])
+			if len(w.counts) != 1 {
+				t.Errorf("%s, cut at %d: got %d open strings, want 1", text, cut, len(w.counts))
+			}
+		}
+	}
+}
+
+func BenchmarkRewriterCopies(b *testing.B) {
+	for name, line := range map[string]string{
+		"JSON": `{"id":1234,"name":"an ordinary row","at":"2026-02-12T12:30:22Z"}`,
+		"CSV":  "1234;an ordinary row;2026-02-12 12:30:22;52.25",
+		"PHP":  `a:2:{s:2:"id";i:1234;s:4:"name";s:15:"an ordinary row";}`,
+	} {
+		document := strings.Repeat(line+"\n", 10_000)
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(document)))
+			for b.Loop() {
+				if err := NewRewriter(io.Discard, strings.NewReader(document)).Close(); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

@@ -37,6 +37,7 @@ func (r *Rewriter) Replace(o *Object, epoch int, convert func(dst io.Writer, old
 	if o.versionAt != 0 {
 		written = len(transitPrefix)
 	}
+	r.dst.charset = charset{zeros: o.zeros, bigEndian: from%int64(o.zeros+1) != 0}
 	if err := r.copy(&r.dst, r.src, from-r.offset); err != nil {
 		return err
 	}

@@ -10,14 +10,9 @@ import (
 // signature matches what follows the payload of a signed token or cookie.
 var signature = lazyregexp.New(`^(--|[.:])[\w+/-]{20}`)
 
-// These match what precedes a value that the writer would damage unawares.
-var (
-	// It corrects no length of PHP's behind such a quote, nor in wide text.
-	escapedPHPString = lazyregexp.New(`s:\d+:(&quot;|&#0?34;|&#x22;|\\+u0022|%22)$`)
-	phpString        = lazyregexp.New(`s:\d+:\\*"$`)
-	// The old payload may have needed no escape, but a "+" in the new one would stand for a space.
-	queryParameter = lazyregexp.New(`(\?|&|&amp;)[\w.%\[\]-]+=$`)
-)
+// queryParameter matches what precedes a value in a URL's query. The old payload may have needed no
+// escape, but a "+" in the new one would stand for a space.
+var queryParameter = lazyregexp.New(`(\?|&|&amp;)[\w.%\[\]-]+=$`)
 
 // A Transit is a value in the form vault:vN:, of Vault or of tae, in a document that is to be rewritten.
 type Transit struct {
@@ -63,7 +58,7 @@ func Transits(document []byte) ([]Transit, error) {
 func (s sighting) needsOtherWriter(document []byte) bool {
 	const enough = 64 // characters
 	before := withoutZeros(document[max(s.offset-int64(enough*(s.zeros+1)), 0):s.offset])
-	return escapedPHPString().Match(before) || s.zeros > 0 && phpString().Match(before) || queryParameter().Match(before)
+	return queryParameter().Match(before)
 }
 
 // delimit reads the value, and reports whether it stands alone.
