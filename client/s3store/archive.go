@@ -91,11 +91,19 @@ func (a attributes) addRecord(r epochRecord) bool {
 // fetchRecord completes the head of an archived object from its metadata.
 func (s *Store) fetchRecord(ctx context.Context, h *head) error {
 	response, err := s.send(ctx, http.MethodHead, h.key, h.query, nil, nil)
+	if err != nil && !storemeta.NeedsOrigins(ctx) {
+		return fmt.Errorf("reading its metadata: %w", explain(err))
+	}
 	if err != nil {
 		return fmt.Errorf("%w (reading its metadata: %w)", errArchived, explain(err))
 	}
 	response.Body.Close()
 	h.etag, h.size, h.header, h.fetched, h.data = etagOf(response), response.ContentLength, response.Header, time.Now(), nil
+	if !storemeta.NeedsOrigins(ctx) {
+		h.archived = true
+		return nil
+	}
+
 	text := h.header.Get(epochsHeader)
 	if text == "" {
 		return errArchived

@@ -80,6 +80,9 @@ func TestArchivedObjectWithoutRecordIsRecognizable(t *testing.T) {
 	fake.Set("copied", []byte("x"), http.Header{classHeader: {"DEEP_ARCHIVE"}, epochsHeader: {recordV1}})
 	s := open(t, fake.Server, Config{})
 
+	if _, _, err := s.Open(storemeta.WithoutOrigins(t.Context()), "none"); err != nil {
+		t.Errorf("for a caller that needs no record: %v", err)
+	}
 	_, _, err := s.Open(t.Context(), "none")
 	if !errors.Is(err, storemeta.ErrArchived) || err.Error() != "the object is archived; restore it and run again, or keep its epoch" {
 		t.Errorf("without a record: got %v, want ErrArchived with its remedy", err)

@@ -52,8 +52,6 @@ func markNotSearched(x client.Rotated) client.Rotated {
 	switch {
 	case skipped && why.AtRisk:
 		x.Err = NotSearched(why.Reason)
-	case errors.Is(x.Err, storemeta.ErrArchived):
-		x.Err = NotSearched(storemeta.ReasonArchived)
 	case errors.Is(x.Err, storemeta.ErrVolume):
 		x.Err = NotSearched("block device, not searched")
 	case errors.Is(x.Err, fs.ErrPermission):

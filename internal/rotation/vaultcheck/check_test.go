@@ -141,6 +141,24 @@ func TestBucket(t *testing.T) {
 		Finding{Name: "e", State: NotExamined, Reason: storemeta.ReasonArchived})
 }
 
+func TestMetadataOfArchivedObject(t *testing.T) {
+	server := s3test.StartFake(t)
+	check := at(t, s3.Source{Endpoint: server.Endpoint}, "s3://"+s3test.Bucket)
+	for _, record := range [][]string{nil, {"v1 another 1 1 end"}} {
+		server.Set("a", []byte("x"), http.Header{"X-Amz-Storage-Class": {"DEEP_ARCHIVE"}, "X-Amz-Meta-Key": {vaults}, "X-Amz-Meta-Tae-Epochs": record})
+		expect(t, check, Finding{Name: "a", State: Found, Values: 1}, Finding{Name: "a", State: NotExamined, Reason: storemeta.ReasonArchived})
+	}
+
+	server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		if r.Method == http.MethodHead && s3test.Key(r) == "a" {
+			w.WriteHeader(http.StatusBadRequest)
+		} else {
+			next(w, r)
+		}
+	})
+	expect(t, check, Finding{Name: "a", State: Failed, Reason: `reading its metadata: the server responded "400 Bad Request"`})
+}
+
 func TestInventory(t *testing.T) {
 	dir := directory(t, map[string]string{"files/a.gz": gzipped, "last/a": vaults, "list": headerList(t), "stores.yaml": `version: 1
 keyset: orders

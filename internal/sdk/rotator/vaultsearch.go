@@ -68,7 +68,7 @@ func (f *vaultFindings) addEntry(ctx context.Context, e *entry, store *runStore)
 		return f.add(ctx, bytes.NewReader(e.Data), "")
 	}
 
-	src, _, err := store.Open(ctx, e.Name)
+	src, _, err := store.Open(storemeta.WithoutOrigins(ctx), e.Name)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (f *vaultFindings) addEntry(ctx context.Context, e *entry, store *runStore)
 	}
 
 	switch {
-	case meta.Offline: // its record lists only objects
+	case meta.Offline:
 		f.hidden = storemeta.ReasonArchived
 		return nil
 	case meta.Encoded:
