@@ -89,3 +89,11 @@ func TestRandomValuesAreNotCompressed(t *testing.T) {
 		}
 	}
 }
+
+func TestVaultSearchReportsEmbeddedZip(t *testing.T) {
+	for version, want := range map[string]error{"\x14\x00": ErrCompressed, "\x2d\x00": ErrCompressed, "\x3f\x00": ErrCompressed, "PK": nil} {
+		for _, form := range []string{"#!/bin/sh\n%s", "VALUES (1,0x%x)", "VALUES (1,0x%X)"} {
+			wantVaultValues(t, fmt.Sprintf(form, "PK\x03\x04"+version), 0, want)
+		}
+	}
+}
