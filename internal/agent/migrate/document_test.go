@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"compress/zlib"
 	"context"
 	"encoding/base64"
 	"encoding/hex"
@@ -220,6 +221,26 @@ func TestMixedLeavesWhatItCannotReplace(t *testing.T) {
 		failures := strings.Join(f.failures, "\n")
 		if out != c.text || m.Summary != (Summary{Failed: 1}) || !strings.Contains(failures, c.failure) || strings.Contains(failures, "rotat") {
 			t.Errorf("%s: got %q, %v and %q; want it unchanged, and %q", name, out, m.Summary, failures, c.failure)
+		}
+	}
+}
+
+func TestEncodedCompressedDocumentFails(t *testing.T) {
+	f := newFixture(t)
+	var deflated strings.Builder
+	w := zlib.NewWriter(&deflated)
+	fmt.Fprint(w, strings.Repeat("an ordinary row ", 100))
+	f.must(w.Close())
+
+	const gzipped = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xcb\xc8\xe4\x02\x00\x7a\x7a\x6f\xed\x03\x00\x00\x00"
+	in64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
+	for _, text := range []string{
+		in64(deflated.String()), in64(gzipped), in64(in64(gzipped)), `"` + in64(gzipped) + `"`,
+		fmt.Sprintf("%x", gzipped), fmt.Sprintf(`\x%x`, gzipped), fmt.Sprintf("0x%X", gzipped),
+	} {
+		m, _ := f.configured(f.vault, Config{Mixed: true})
+		if out := f.text(m, text); out != text || m.Summary != (Summary{Failed: 1}) {
+			t.Errorf("%s: got %q and %v, want it unchanged and failed", text, out, m.Summary)
 		}
 	}
 }
