@@ -179,6 +179,18 @@ def test_widened_key():
         table.insert({"id": key, "email": "new"})
 
 
+def test_cursor_without_options():
+    import psycopg
+
+    class Cursor(psycopg.Cursor):
+        def execute(self, query, params=None):
+            return super().execute(query, params)
+
+    create("own_cursor", "--drop-plaintext --guard")
+    table = Table(psycopg.connect(url, autocommit=True, cursor_factory=Cursor), "own_cursor", KEY, ["email"])
+    assert table.find("email", "old") == [{"id": 1, "email": "old"}]
+
+
 admin = connect().cursor()
 test_plaintext_reads_as_cells()
 test_calls_wait_for_the_drop()
@@ -189,3 +201,4 @@ else:
     test_catalog_of_own_schema()
     test_schema_of_views()
     test_widened_key()
+    test_cursor_without_options()
