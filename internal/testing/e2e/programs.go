@@ -1,9 +1,13 @@
 package e2e
 
 import (
+	"debug/buildinfo"
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/tae/tae/internal/node/store"
@@ -40,7 +44,9 @@ func Main(m *testing.M) {
 	Bin = dir
 	flags := []string{workspace.CheapSeals}
 	if flag.Lookup("test.bench").Value.String() != "" {
-		flags = nil // benchmarks measure the programs as released
+		// Benchmarks measure the programs as released.
+		flags = nil
+		os.Setenv("CGO_ENABLED", "0")
 	}
 	if err := workspace.Build(dir, flags, "tae-node", "tae-client"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -49,4 +55,15 @@ func Main(m *testing.M) {
 	code := inputs.Run(m.Run)
 	os.RemoveAll(dir)
 	os.Exit(code)
+}
+
+// SkipWithCgo skips a test of what the programs do only if they are built as released, without cgo.
+// The reason says what differs with cgo.
+func SkipWithCgo(t testing.TB, reason string) {
+	t.Helper()
+	info, err := buildinfo.ReadFile(filepath.Join(Bin, "tae-client"))
+	OrFatal(t, err)
+	if slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"}) {
+		t.Skip("needs CGO_ENABLED=0: with cgo,", reason)
+	}
 }

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rogpeppe/go-internal/lockedfile"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // Build compiles the tests of the package in folder pkg, which is absolute or begins at root, into a
@@ -20,18 +20,12 @@ func Build(root, pkg, dir string, flags ...string) (program string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// go test runs packages side by side. Builds that take turns find each other's work in the cache.
-	unlock, err := lockedfile.MutexAt(filepath.Join(os.TempDir(), fmt.Sprintf("tae-transparent-%d.lock", os.Getuid()))).Lock()
-	if err != nil {
-		return "", err
-	}
-	defer unlock()
 	program = filepath.Join(dir, "transparent.test")
 	args := []string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program, "-modfile", modfile, "-tags", "transparent"}
 	build := exec.Command("go", slices.Concat(args, flags, []string{pkg})...)
 	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s with transparent groups: %w\n%s", pkg, err, out)
+	if err := workspace.BuildInTurn("transparent", build); err != nil {
+		return "", fmt.Errorf("build %s with transparent groups: %w", pkg, err)
 	}
 	return program, nil
 }

@@ -16,6 +16,8 @@ const CheapSeals = "-overlay=../testdata/cheapseal/overlay.json"
 
 // Build compiles programs of cmd into dir, which must exist and be absolute. Unlike go build, go run keeps a linked
 // program in the build cache, so the packages share one link; -exec copies it instead of running it.
+//
+// It builds in the environment of the test. With another CGO_ENABLED, most packages would be compiled a second time.
 func Build(dir string, flags []string, programs ...string) error {
 	root, err := inputs.ModuleRoot()
 	if err != nil {
@@ -25,9 +27,8 @@ func Build(dir string, flags []string, programs ...string) error {
 		args := append([]string{"run", "-ldflags=-s", "-exec=cp"}, flags...)
 		cmd := exec.Command("go", append(args, "../../../../cmd/"+program, dir)...)
 		cmd.Dir = filepath.Join(root, "internal/testing/e2e/commands") // where the overlay's paths begin
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("build %s: %w\n%s", program, err, out)
+		if err := BuildInTurn("programs", cmd); err != nil {
+			return fmt.Errorf("build %s: %w", program, err)
 		}
 	}
 	return nil

@@ -40,6 +40,7 @@ func inNamespaces(t *testing.T) bool {
 	}
 	testtier.Long(t)
 	testtier.Costly(t)
+	e2e.SkipWithCgo(t, "the C library may resolve names in place of Go")
 	t.Parallel()
 	var out bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=8m", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")

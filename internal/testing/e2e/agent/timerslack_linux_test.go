@@ -17,6 +17,7 @@ import (
 )
 
 func TestServersRelaxOnlyDefaultTimerSlack(t *testing.T) {
+	e2e.SkipWithCgo(t, "a program cannot set the timer slack of its other threads")
 	c := e2e.NewCluster(t, 3, 2)
 	for _, test := range []struct {
 		name            string
