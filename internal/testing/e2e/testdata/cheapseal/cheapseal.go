@@ -1,5 +1,6 @@
 // The end-to-end tests add this file to tae-node through overlay.json, because they start
-// hundreds of nodes and each start derives a key with Argon2id.
+// hundreds of nodes and each start derives a key with Argon2id. They add it to tae-client too,
+// whose command bench makes nodes.
 
 package main
 
