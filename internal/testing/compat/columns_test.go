@@ -6,10 +6,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The database was encrypted under the frozen cluster. Its POPE tree has been split.
 func TestColumnsVersion1Open(t *testing.T) {
+	testtier.Long(t)
 	t.Parallel()
 	f := v010.unpack(t)
 	f.start()

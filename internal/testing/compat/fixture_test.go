@@ -18,6 +18,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -34,6 +35,8 @@ func TestMain(m *testing.M) {
 		return
 	}
 	s3test.IsolateEnvironment()
+	// For the clusters that this process initializes.
+	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
 	if bin = os.Getenv("TEST_TAE_E2E_BIN"); bin != "" { // several runs share one build
 		os.Exit(inputs.Run(m.Run))
 	}
@@ -83,7 +86,7 @@ const (
 
 var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130}
 
-// eachRelease tests the formats that all releases have. The later ones are long tests.
+// eachRelease tests the formats that all releases have. All but the latest are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
 
 // onward is eachRelease for the formats that a release added.
@@ -91,7 +94,7 @@ func (first release) onward(t *testing.T, test func(fixture)) {
 	t.Parallel()
 	for _, r := range releases[slices.Index(releases, first):] {
 		t.Run(string(r), func(t *testing.T) {
-			if r != first {
+			if r != releases[len(releases)-1] {
 				testtier.Long(t)
 			}
 			t.Parallel()
