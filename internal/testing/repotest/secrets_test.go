@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/packages"
+
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // secretTypes are compared in constant time only. A comparison that stops at the first
@@ -43,9 +45,7 @@ func (h *Header) planted(tag, want [16]byte) bool { return tag == want }
 
 // Nothing compares a secret in variable time, and the check finds what is planted.
 func TestSecretsAreComparedInConstantTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("type-checks the whole module")
-	}
+	testtier.Long(t) // type-checks the whole module
 	found := variableTimeComparisons(t)
 	control := 0
 	for _, f := range found {
