@@ -3,13 +3,16 @@ package testtier
 import (
 	"os"
 	"runtime/debug"
+	"slices"
+	"strings"
 )
 
-// CollectRarely trades memory for time in the long tier and .ci/run. It is for simulations, which keep little
-// and allocate much. Unlike GOGC, it does not reach the programs that tests start and measure.
+// CollectRarely trades memory for time, except in benchmarks and with the race detector. It is for simulations,
+// which keep little and allocate much. Unlike GOGC, it does not reach the programs that tests start and measure.
 func CollectRarely() {
-	long := os.Getenv("TEST_TAE_LONG") != "" || ciRun() != ""
-	if long && !raceDetector() && os.Getenv("GOGC") == "" {
+	// Its callers run before the flags are parsed.
+	benchmarks := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.Contains(arg, "-test.bench") })
+	if !benchmarks && !raceDetector() && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(800)
 		debug.SetMemoryLimit(2 << 30)
 	}
