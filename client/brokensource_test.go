@@ -35,8 +35,9 @@ func objectShapes(t *testing.T) (shapes []objectShape) {
 	// The suites share the code that reads bodies.
 	for _, suite := range testtier.Pick(t, []protocol.Suite{protocol.SuiteTAE1}, []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3}) {
 		shapes = append(shapes, objectShape{suite, "message", "sealed", 1, client.MaxMessage})
-		for _, kind := range []string{"file", "pipe"} {
-			for _, mode := range []string{"sealed", "layered"} {
+		modes := []string{"sealed", "layered"}
+		for i, kind := range []string{"file", "pipe"} {
+			for _, mode := range testtier.Sample(t, modes[i:i+1], modes) {
 				shapes = append(shapes, objectShape{suite, kind, mode, 1, twoChunks}, objectShape{suite, kind, mode, 2, segments.Size + 100})
 			}
 		}

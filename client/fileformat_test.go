@@ -131,7 +131,7 @@ func TestGameFormerReader(t *testing.T) {
 			for _, kind := range []string{"file", "pipe"} {
 				object := sealed(t, withMode(t, writer, mode), kind, m, nil)
 				for attack, forged := range forgeries(t, writer, object) {
-					for _, honestFor := range []int{0, 1000, len(object) / 2, len(object)} {
+					for _, honestFor := range testtier.Sample(t, []int{0, len(object)}, []int{0, 1000, len(object) / 2, len(object)}) {
 						for reader, read := range streamReaders {
 							wins := func(k *client.Keyset) bool {
 								var out bytes.Buffer

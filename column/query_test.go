@@ -58,7 +58,7 @@ func testRandomOperations(x *fixture) {
 		for _, index := range allIndexes {
 			m.table = x.encrypt(string(index), d.kind, index)
 		}
-		for range testtier.Pick(x, 20, 100) {
+		for range testtier.Sample(x, 7, testtier.Pick(x, 20, 100)) {
 			for range 8 {
 				m.write()
 			}

@@ -356,6 +356,11 @@ func TestGameRingEveryBit(t *testing.T) {
 			bits := len(object) - len(refSplitRing(object).body) // of the header
 			for at := range object {
 				for bit := range 8 {
+					// The malleable bits of a lattice body are counted, so a sample has them all.
+					counted := mode == ModeLattice && at >= bits
+					if !testtier.Sample(t, counted || bit == 3, true) {
+						continue
+					}
 					object[at] ^= 1 << bit
 					m, err := opens(object)
 					switch {

@@ -155,7 +155,8 @@ func TestRotateRing(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
-	for _, p := range []dprf.Params{{N: 3, T: 2}, {N: 4, T: 3}} {
+	sizes := []dprf.Params{{N: 3, T: 2}, {N: 4, T: 3}}
+	for _, p := range testtier.Sample(t, sizes[:1], sizes) {
 		for _, mode := range ringModes {
 			e := ringCluster(t, p.N, p.T).later(t, 4)
 			lengths := ringLengths(t, mode)

@@ -221,7 +221,7 @@ func TestRotate3Lies(t *testing.T) {
 		}
 		// Every byte of it counts.
 		b := lie.Evidence.Append(nil)
-		for at := 0; at < len(b); at += 11 {
+		for at := 0; at < len(b); at += testtier.Sample(t, 47, 11) {
 			c := bytes.Clone(b)
 			c[at] ^= 1
 			if ev, err := ParseEvidence(c); err == nil {

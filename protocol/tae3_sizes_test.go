@@ -51,7 +51,7 @@ func TestTAE3Sizes(t *testing.T) {
 	if testing.Short() {
 		sizes, tries = sizes[:3], 10
 	}
-	for _, p := range sizes {
+	for _, p := range testtier.Sample(t, sizes[:3], sizes) {
 		r := rand.New(rand.NewPCG(uint64(p.N), uint64(p.T)))
 		c := newTestCluster3(t, p.N, p.T)
 		for range tries {

@@ -13,6 +13,7 @@ import (
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/dprf/ristretto"
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/sig"
 	"github.com/tae/tae/sig/bls"
 )
@@ -381,7 +382,7 @@ func TestTAE3EveryBit(t *testing.T) {
 	c := newTestCluster3(t, 3, 2)
 	objects, _ := c.encrypt3(t, []int{1, 2}, honest, Message{Plaintext: []byte("m")}, Message{Plaintext: []byte("n")})
 	object := objects[1]
-	step := 1
+	step := testtier.Sample(t, 7, 1)
 	if testing.Short() {
 		step = 13
 	}

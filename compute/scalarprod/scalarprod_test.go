@@ -74,7 +74,12 @@ func TestProductsAreExact(t *testing.T) {
 			}
 			vectors = append(vectors, v)
 		}
-		for kind, x := range vectors[:3] {
+		kinds := []int{0, 1, 2}
+		if c.n > 640 {
+			kinds = testtier.Sample(t, []int{1}, kinds) // the largest entries make the most noise
+		}
+		for _, kind := range kinds {
+			x := vectors[kind]
 			ys := vectors
 			if kind < 2 {
 				ys = vectors[:3]

@@ -63,7 +63,9 @@ func TestSignedProductsAreExact(t *testing.T) {
 			}
 		}
 		compare(vectors[0], vectors[:3]) // the most noise, and the extreme products
-		compare(vectors[3], vectors)
+		if c.n <= testtier.Sample(t, 1024, 2048) {
+			compare(vectors[3], vectors)
+		}
 	}
 }
 

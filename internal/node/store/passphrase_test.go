@@ -70,7 +70,7 @@ func crashes(from *disk.Sim, seeds uint64, change func(*disk.Sim) error, after f
 func TestChangePassphraseCrashes(t *testing.T) {
 	testtier.Slow(t)
 	count := 0
-	crashes(withPassphraseFile(t), 2, func(d *disk.Sim) error { return changeTo(d, "second") }, func(d *disk.Sim) {
+	crashes(withPassphraseFile(t), testtier.Sample[uint64](t, 1, 2), func(d *disk.Sim) error { return changeTo(d, "second") }, func(d *disk.Sim) {
 		crashes(d, 1, func(d *disk.Sim) error { return changeTo(d, "third") }, func(d *disk.Sim) {
 			count++
 			if err := errors.Join(starts(d), changeTo(d, "last"), starts(d)); err != nil {

@@ -18,6 +18,11 @@ func TestEveryUseSurvivesEveryFault(t *testing.T) {
 	testtier.Slow(t)
 	for _, u := range uses {
 		for _, f := range faults {
+			// A computation costs more than all other uses together.
+			inSample := u.name != "computation" || f.name == "lying at work"
+			if !testtier.Sample(t, inSample, true) {
+				continue
+			}
 			for _, bad := range testtier.Pick(t, []int{1}, []int{1, 2, 3}) { // a computation begins with these three
 				t.Run(fmt.Sprintf("%s/%s/n%d", u.name, f.name, bad), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { testCell(t, u, f, bad) })

@@ -24,8 +24,18 @@ func Pick[T any](t testing.TB, quick, long T) T {
 	return quick
 }
 
+// Sample returns sample in a plain go test, and whole under .ci/run, in the long tier and with the race
+// detector. It is Long for the rest of a sweep, except that the race detector's run, which is short, keeps it.
+func Sample[T any](t testing.TB, sample, whole T) T {
+	t.Helper()
+	if ciRun() != "" || raceDetector() {
+		return whole
+	}
+	return Pick(t, sample, whole)
+}
+
 // ciRun is "quick" under .ci/run, "full" under .ci/run --full, and otherwise empty.
-// It selects tests, but not their sizes.
+// It selects tests and whole sweeps, but not the long sizes.
 func ciRun() string { return os.Getenv("TEST_TAE_CI") }
 
 // Long skips the test outside the long tier and .ci/run. The latter uses the quick sizes, so the

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/scenarios"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -30,8 +31,9 @@ func TestEpochKeepsItsAge(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := scenarios.NewCluster(t, 3, 2, taetest.WithTAE3(), taetest.WithMinEpochAge(24*time.Hour))
-				time.Sleep(25 * time.Hour)
+				age := testtier.Sample(t, 2*time.Hour, 24*time.Hour) // more than the wait for the epoch below
+				c := scenarios.NewCluster(t, 3, 2, taetest.WithTAE3(), taetest.WithMinEpochAge(age))
+				time.Sleep(age + time.Hour)
 				act(t, c)
 				if _, err := c.Node(1).Rotate("default"); err != nil {
 					t.Fatal(err)
