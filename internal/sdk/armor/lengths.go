@@ -29,12 +29,14 @@ type output struct {
 	held   []byte
 	counts []count // the strings that have begun and not ended, outermost first
 	deep   bool    // a string was not tracked because of maxCounts
+
 	charset
+	recoded []recodedString // as counts
 }
 
 // A count is a length prefix.
 type count struct {
-	at, digits int // in held; at is negative for a string that is recoded or beyond maxCounted
+	at, digits int // in held; at is negative for a string beyond maxCounted
 	length     int
 	terminator byte
 	old, new   meter
@@ -49,7 +51,7 @@ func (w *output) Write(text []byte) (int, error) {
 
 	for rest := text; len(rest) > 0; {
 		n := 1
-		if len(w.counts) == 0 {
+		if len(w.counts) == 0 && len(w.recoded) == 0 {
 			for n < len(rest) && !endsPrefix[rest[n-1]] {
 				n++
 			}
@@ -58,6 +60,9 @@ func (w *output) Write(text []byte) (int, error) {
 		w.held, rest = append(w.held, rest[:n]...), rest[n:]
 		if err := w.measure(c); err != nil {
 			return 0, err
+		}
+		if len(w.recoded) > 0 && !w.measureRecoded(c) {
+			return 0, errLength
 		}
 		if endsPrefix[c] {
 			w.open()
@@ -137,15 +142,9 @@ func (w *output) open() {
 	if length > maxCounted {
 		k.at = -1
 	}
-	w.track(&k, backslashes)
-}
-
-// track adds a string whose quote has so many backslashes.
-func (w *output) track(k *count, backslashes int) {
-	k.old.depth = min(bits.Len(uint(backslashes)), len(k.old.escapes))
-	k.new.depth = k.old.depth
-	if len(w.counts) < maxCounts {
-		w.counts = append(w.counts, *k)
+	k.old.setDepth(backslashes)
+	if k.new = k.old; len(w.counts) < maxCounts {
+		w.counts = append(w.counts, k)
 	} else {
 		w.deep = true
 	}
@@ -218,6 +217,9 @@ func (r *replacement) Read(p []byte) (int, error) {
 	for i := range r.out.counts {
 		r.out.counts[i].old.addAll(p[:n])
 	}
+	for i := range r.out.recoded {
+		r.out.recoded[i].old.addAll(p[:n])
+	}
 	return n, err
 }
 
@@ -225,6 +227,9 @@ func (r *replacement) Write(p []byte) (int, error) {
 	r.new += len(p)
 	for i := range r.out.counts {
 		r.out.counts[i].new.addAll(p)
+	}
+	for i := range r.out.recoded {
+		r.out.recoded[i].new.addAll(p)
 	}
 	r.out.held = append(r.out.held, p...)
 	return len(p), r.out.release()
@@ -244,7 +249,6 @@ type meter struct {
 	depth          int
 	escapes        [3]escapeState
 	doubled, quote bool
-	recoding       *recoding // or nil
 }
 
 type escapeState struct {
@@ -252,6 +256,9 @@ type escapeState struct {
 	digits    int // that \uXXXX still has
 	code      rune
 }
+
+// setDepth prepares for a string whose quote has so many backslashes.
+func (m *meter) setDepth(backslashes int) { m.depth = min(bits.Len(uint(backslashes)), len(m.escapes)) }
 
 func (m *meter) addAll(text []byte) {
 	for _, c := range text {
@@ -261,17 +268,6 @@ func (m *meter) addAll(text []byte) {
 
 // add returns the character that c completes, or 0.
 func (m *meter) add(c byte) byte {
-	if m.recoding != nil {
-		var size int
-		if c, size = m.recoding.add(c); size != 1 {
-			m.n += size
-			return 0
-		}
-		if m.quote && c != '"' { // quotes are not doubled after all: the string began with one
-			m.doubled, m.quote = false, false
-			m.n += len(`""`)
-		}
-	}
 	if m.doubled && c == '"' {
 		if m.quote = !m.quote; m.quote {
 			return 0

@@ -72,10 +72,19 @@ func TestRewriteRefusesToBreakLengths(t *testing.T) {
 	}
 }
 
-func TestRecodedStringKeepsItsLength(t *testing.T) {
-	php := armortest.PHPString
+func inUTF32(text string, shifts ...int) string {
+	var wide []byte
+	for _, c := range "\ufeff" + text {
+		for _, shift := range shifts {
+			wide = append(wide, byte(c>>shift))
+		}
+	}
+	return string(wide)
+}
+
+func recodings() map[string]func(string) string {
 	inJSON := strings.NewReplacer(`"`, `\u0022`, "/", `\/`, "é", `\u00e9`).Replace
-	for name, recode := range map[string]func(string) string{
+	return map[string]func(string) string{
 		"XML":            html.EscapeString,
 		"HTML":           strings.NewReplacer(`"`, "&quot;", "&", "&amp;", "é", "&eacute;", "日", "&#x65E5;").Replace,
 		"JSON":           inJSON,
@@ -86,8 +95,17 @@ func TestRecodedStringKeepsItsLength(t *testing.T) {
 		"XML in UTF-16":  func(s string) string { return inUTF16(html.EscapeString(s)) },
 		"JSON in UTF-16": func(s string) string { return inUTF16(inJSON(s)) },
 		"CSV in UTF-16":  func(s string) string { return inUTF16(strings.ReplaceAll(s, `"`, `""`)) },
-	} {
-		for _, text := range []string{"", "card=", strings.Repeat(`"é日🔑"; & 5% `, 5000)} {
+		"UTF-32":         func(s string) string { return inUTF32(s, 0, 8, 16, 24) },
+		"UTF-32BE":       func(s string) string { return inUTF32(s, 24, 16, 8, 0) },
+		"only &quot;":    strings.NewReplacer(`"`, "&quot;").Replace,
+		"only %22":       strings.NewReplacer(`"`, "%22").Replace,
+	}
+}
+
+func TestRecodedStringKeepsItsLength(t *testing.T) {
+	php := armortest.PHPString
+	for name, recode := range recodings() {
+		for _, text := range []string{"", "card=", strings.Repeat(`"é日🔑"; & 5% `, 2000)} {
 			inside := func(v string) string { return recode(php(text + v + " ")) }
 			if _, _, err := moveTo(inside, sample(9, 600), sample(10, 600)); err != errLength {
 				t.Errorf("%s, rotated after %.10q: got %v, want a refusal", name, text, err)
@@ -112,6 +130,52 @@ func TestRecodedStringKeepsItsLength(t *testing.T) {
 	}
 }
 
+func TestRecodedPrefixAloneIsNoString(t *testing.T) {
+	php := armortest.PHPString
+	old, next := sample(9, 600), sample(10, 600)
+	for name, recode := range recodings() {
+		for _, text := range []string{`items:5"`, `status:200:"`, `s:5000:"cut...`, strings.Repeat(`s:90000:"cut...`, maxCounts+1)} {
+			after := func(v string) string { return recode(text + " " + v + `",` + php("x") + v) }
+			if got, want, err := moveTo(after, old, next); err != nil || got != want {
+				t.Errorf("%s, after %.20q: got %.100q, %v", name, text, got, err)
+			}
+			inside := func(v string) string { return recode(text + php(v+" "+php("x")+v)) }
+			if _, _, err := moveTo(inside, old, next); err != errLength {
+				t.Errorf("%s, in a string after %.20q: got %v, want a refusal", name, text, err)
+			}
+		}
+	}
+
+	for name, document := range map[string]func(string) string{
+		"in a plain string": func(v string) string { return php(v + " status:200:&quot;") },
+		"after NULs":        func(v string) string { return inUTF16(php(strings.Repeat("\x00*", 20)) + v) },
+	} {
+		if got, want, err := moveTo(document, old, next); err != nil || got != want {
+			t.Errorf("%s: got %.100q, %v", name, got, err)
+		}
+	}
+}
+
+func TestRecodingThatTheQuoteDoesNotShow(t *testing.T) {
+	for _, pair := range [][]string{{"/", `\/`}, {"/", `\u002F`}, {"\xe9", "é"}, {"\n", "\r\n"}, {"'", "''"}, {`"`, `""`}, {"<", "&lt;"}} {
+		for _, recode := range []func(string) string{html.EscapeString, inUTF16} {
+			inside := func(v string) string {
+				return recode(strings.ReplaceAll(armortest.PHPString(strings.Repeat(pair[0], 100)+" "+v), pair[0], pair[1]))
+			}
+			document := []byte(inside(vaultsValue))
+			list, _ := Transits(document)
+			if _, err := replaceTransits(document, list, newPayload); err != errLength {
+				t.Errorf("%q: got %v, want a refusal", pair, err)
+			}
+			sameLength := strings.Repeat("\xff", 33)
+			got, err := replaceTransits(document, list, []byte(sameLength))
+			if err != nil || string(got) != inside("vault:v2:"+inBase64(sameLength)) {
+				t.Errorf("%q, the same length: got %.100q, %v", pair, got, err)
+			}
+		}
+	}
+}
+
 func TestCodedQuoteAcrossWrites(t *testing.T) {
 	for _, quote := range []string{"&quot;", "&#34;", "&#034;", "&#x22;", `\u0022`, "%22"} {
 		text := "s:58:" + quote + "card="
@@ -119,8 +183,8 @@ func TestCodedQuoteAcrossWrites(t *testing.T) {
 			w := output{dst: io.Discard}
 			fmt.Fprint(&w, text[:cut])
 			fmt.Fprint(&w, text[cut:])
-			if len(w.counts) != 1 {
-				t.Errorf("%s, cut at %d: got %d open strings, want 1", text, cut, len(w.counts))
+			if len(w.recoded) != 1 {
+				t.Errorf("%s, cut at %d: got %d open strings, want 1", text, cut, len(w.recoded))
 			}
 		}
 	}

@@ -2,7 +2,9 @@ package armor
 
 import (
 	"bytes"
+	"cmp"
 	"html"
+	"net/url"
 	"slices"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -10,6 +12,14 @@ import (
 
 // A string of PHP's is recoded if it stands in wide text, or its quotes are entities or codes. Its
 // length counts bytes that the document no longer has, so it is never corrected, and must not change.
+// Other text may resemble its prefix, and logs cut strings short, so only its end shows that it is one.
+
+const maxRecoded = 8 // open strings
+
+type recodedString struct {
+	length   int
+	old, new recodedMeter
+}
 
 var (
 	codedQuotes   = []string{"&quot;", "&#34;", "&#034;", "&#x22;", `\u0022`, "%22"}
@@ -38,18 +48,37 @@ func (w *output) openRecoded(tail []byte) {
 			return
 		}
 
-		r := recoding{quote: quote[0], charset: w.charset}
+		m := recodedMeter{meter: meter{doubled: quote == `""`}, charset: w.charset, lead: quote[0], last: '"'}
+		m.setDepth(bytes.Count(tail[len(number):], []byte(`\`)))
 		if !w.bigEndian {
-			r.filled = 1 // the quote's zeros are still to come
+			m.skip = w.zeros
 		}
-		newMeter := func() meter { return meter{doubled: quote == `""`, recoding: new(r)} }
-		k := count{at: -1, old: newMeter(), new: newMeter()}
-		_, k.length = cutNumber(withoutZeros(number[len(before):]))
-		if k.length > 0 {
-			w.track(&k, bytes.Count(tail[len(number):], []byte(`\`)))
+		if len(w.recoded) == maxRecoded { // most will never end; keep the outermost and the latest
+			w.recoded = slices.Delete(w.recoded, maxRecoded/2, maxRecoded/2+1)
 		}
+		_, length := cutNumber(withoutZeros(number[len(before):]))
+		w.recoded = append(w.recoded, recodedString{length: length, old: m, new: m})
 		return
 	}
+}
+
+// measureRecoded is measure for such strings. It is false if c ends one whose length has changed.
+func (w *output) measureRecoded(c byte) bool {
+	for i := len(w.recoded) - 1; i >= 0; i-- {
+		k := &w.recoded[i]
+		k.old.add(c)
+		k.new.add(c)
+
+		switch excess := k.old.n - len(`";`) - k.length; {
+		case excess > k.old.slack: // it was no string
+		case excess < 0 || !k.old.terminated:
+			continue
+		case excess == 0 && k.new.n != k.old.n, excess > 0 && k.new.n-k.new.slack != k.old.n-k.old.slack:
+			return false
+		}
+		w.recoded = slices.Delete(w.recoded, i, i+1)
+	}
+	return true
 }
 
 // cutChars is bytes.CutSuffix for text that may be wide.
@@ -70,58 +99,95 @@ type charset struct {
 	bigEndian bool
 }
 
-// A recoding undoes wide characters, and entities or a URL's codes if the quote was one.
-type recoding struct {
-	quote byte // its first character
+// A recodedMeter also undoes wide characters, and entities or a URL's codes if the quote was one.
+type recodedMeter struct {
+	meter
 	charset
+	lead   byte // the quote's first character
+	skip   int  // zeros of the quote that are still to come
 	unit   rune
 	filled int    // bytes of unit
-	escape string // what has been read of an entity or a code
+	code   string // what has been read of an entity or a code
+
+	// slack is by how much n may be too high, through what the quote does not show: more escapes,
+	// converted line ends, or an original with one byte for each character.
+	slack      int
+	last       byte
+	terminated bool // the text so far ends with ";
 }
 
-// add returns how many bytes of UTF-8 c completes, and if that is one, the last character that wrote it.
-func (r *recoding) add(c byte) (last byte, size int) {
-	if r.zeros > 0 {
-		if c, size = r.addWide(c); size != 1 {
-			return 0, size
-		}
+func (m *recodedMeter) addAll(text []byte) {
+	for _, c := range text {
+		m.add(c)
 	}
-	beginsEscape := c == r.quote && (c == '&' || c == '%')
-	if r.escape == "" && !beginsEscape {
-		return c, 1
-	}
+}
 
-	r.escape += string([]byte{c})
+func (m *recodedMeter) add(c byte) {
 	switch {
-	case r.quote == '%' && len(r.escape) == len("%22"):
-		size = 1
-	case c == ';' || len(r.escape) == len("&#x10FFFF;"):
-		size = len(html.UnescapeString(r.escape))
+	case m.zeros == 0:
+		m.addNarrow(c)
+		return
+	case m.skip > 0:
+		m.skip--
+		return
+	case m.bigEndian:
+		m.unit = m.unit<<8 | rune(c)
 	default:
-		return 0, 0
+		m.unit |= rune(c) << (8 * m.filled)
 	}
-	r.escape = ""
-	return c, size
+	m.filled++
+	if m.filled <= m.zeros {
+		return
+	}
+
+	if utf16.IsSurrogate(m.unit) {
+		m.unit = utf8.RuneSelf // which takes two bytes, as half a pair does
+	}
+	for _, c := range []byte(string(m.unit)) {
+		m.addNarrow(c)
+	}
+	m.unit, m.filled = 0, 0
 }
 
-func (r *recoding) addWide(c byte) (last byte, size int) {
-	if r.bigEndian {
-		r.unit = r.unit<<8 | rune(c)
-	} else {
-		r.unit |= rune(c) << (8 * r.filled)
-	}
-	r.filled++
-	if r.filled <= r.zeros {
-		return 0, 0
+func (m *recodedMeter) addNarrow(c byte) {
+	if c == m.lead && (c == '&' || c == '%') {
+		m.endCode(m.code)
+	} else if m.code == "" {
+		m.addDecoded(c)
+		return
 	}
 
-	unit := r.unit
-	r.unit, r.filled = 0, 0
+	m.code += string([]byte{c})
 	switch {
-	case unit == 0:
-		return 0, 0
-	case utf16.IsSurrogate(unit):
-		return 0, utf8.UTFMax / 2
+	case m.lead == '%' && len(m.code) == len("%22"):
+		decoded, _ := url.PathUnescape(m.code) // an invalid code stands for itself
+		m.endCode(cmp.Or(decoded, m.code))
+	case c == ';' || len(m.code) == len("&#x10FFFF;"):
+		m.endCode(html.UnescapeString(m.code))
 	}
-	return byte(unit), len(string(unit))
+}
+
+func (m *recodedMeter) endCode(decoded string) {
+	for _, c := range []byte(decoded) {
+		m.addDecoded(c)
+	}
+	m.code = ""
+}
+
+func (m *recodedMeter) addDecoded(c byte) {
+	before := m.n
+	c = m.meter.add(c)
+	switch size := m.n - before; {
+	case size == 0:
+		return
+	case size > 1:
+		m.slack += size - 1
+	case c == '&':
+		m.slack += len("#039;")
+	case c == 'u' && m.last == '\\':
+		m.slack += len("002B")
+	case c == '\\', c == '\r', !utf8.RuneStart(c), c == m.last && (c == '"' || c == '\''):
+		m.slack++
+	}
+	m.last, m.terminated = c, m.last == '"' && c == ';'
 }
