@@ -3,6 +3,7 @@ package s3store
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -20,7 +21,7 @@ const (
 	uploadDelay = 5 * time.Minute
 )
 
-var errArchived = fmt.Errorf("%w; restore it and run again, or keep its epoch", storemeta.ErrArchived)
+var errArchived = errors.New("the object is archived; restore it and run again, or keep its epoch")
 
 // An epochRecord is metadata that says what archived content depends on, so that a check needs
 // no restore. It identifies its upload, because programs copy metadata to other content.

@@ -84,11 +84,11 @@ func TestArchivedObjectWithoutRecordIsRecognizable(t *testing.T) {
 		t.Errorf("for a caller that needs no record: %v", err)
 	}
 	_, _, err := s.Open(t.Context(), "none")
-	if !errors.Is(err, storemeta.ErrArchived) || err.Error() != "the object is archived; restore it and run again, or keep its epoch" {
-		t.Errorf("without a record: got %v, want ErrArchived with its remedy", err)
+	if !errors.Is(err, errArchived) || err.Error() != "the object is archived; restore it and run again, or keep its epoch" {
+		t.Errorf("without a record: got %v, want errArchived with its remedy", err)
 	}
 	_, _, err = s.Open(t.Context(), "copied")
-	if _, skipped := errors.AsType[*client.SkipError](err); !skipped || errors.Is(err, storemeta.ErrArchived) {
+	if _, skipped := errors.AsType[*client.SkipError](err); !skipped || errors.Is(err, errArchived) {
 		t.Errorf("with another object's record: got %v, want only a SkipError", err)
 	}
 }
