@@ -26,7 +26,7 @@ func Join(args ...string) string {
 // Quote is Join for one argument, which it quotes even if the shell does not need that.
 func Quote(arg string) string {
 	printable := func(r rune) rune {
-		if unicode.IsGraphic(r) {
+		if unicode.IsGraphic(r) || unicode.Is(unicode.Join_Control, r) { // Persian words and emoji have joiners
 			return r
 		}
 		return unicode.ReplacementChar

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/daemon"
@@ -100,16 +99,4 @@ func (c *Cluster) refuseDifferences(d config.Differences) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the cluster in %s is not the recommended one; restart it without --recommended, or use another directory:%v", ErrUsage, c.o.Dir, d)
-}
-
-// FirstSteps returns a note with the lines that a new user pastes into a POSIX shell. They work in
-// any directory, and write no file there.
-func (c *Cluster) FirstSteps() string {
-	return fmt.Sprintf(`
-The cluster runs until you press Ctrl-C. To use it, paste these lines into another terminal:
-
-  export TAE_CONFIG=%s
-  echo "my secret" | tae-client encrypt | tae-client decrypt
-
-`, shellwords.Quote(c.ClientConfig()))
 }
