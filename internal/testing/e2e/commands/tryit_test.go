@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -19,6 +20,7 @@ import (
 // The commands under "Try it" in the README work when they are pasted into the terminals that it
 // names, and print what it says. Installing is left out.
 func TestReadmeTryIt(t *testing.T) {
+	t.Parallel()
 	readme, err := os.ReadFile("../../../../README.md")
 	e2e.OrFatal(t, err)
 	_, section, _ := strings.Cut(string(readme), "\n## Try it\n")
@@ -116,6 +118,8 @@ func (u terminals) start(variables, server, ready string) (interrupt func()) {
 	e2e.OrFatal(u.t, shell.Start())
 	u.t.Cleanup(func() { _ = shell.Wait() })
 
+	limit := time.AfterFunc(2*time.Minute, func() { _ = shell.Process.Kill() })
+	defer limit.Stop()
 	var printed strings.Builder
 	lines := bufio.NewScanner(io.TeeReader(pipe, &printed))
 	for !strings.Contains(lines.Text(), ready) {
