@@ -63,12 +63,12 @@ func TestLives(t *testing.T) {
 // starts a further application, and returns what that does after every step.
 func runLives(t *testing.T, database func(*testing.T) string, others ...func(*life) (use func())) {
 	const perCluster, steps = 10, 16
-	lives := testtier.Sample(t, 3, testtier.Pick(t, 10, 200))
+	lives := testtier.Pick(t, 10, 200)
 	for first := 0; first < lives; first += perCluster {
 		t.Run(fmt.Sprint("from", first), func(t *testing.T) {
 			shared := newFixture(t, database(t))
 			keysettest.Add(shared.cluster, 3, []string{"app"}, "index")
-			for seed := first; seed < min(first+perCluster, lives); seed++ {
+			for seed := first; seed < first+perCluster; seed++ {
 				t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 					l := newLife(t, *shared, uint64(seed))
 					uses := []func(){l.useOldApplication, l.useApplication}
