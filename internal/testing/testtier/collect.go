@@ -12,7 +12,8 @@ import (
 func CollectRarely() {
 	// Its callers run before the flags are parsed.
 	benchmarks := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.Contains(arg, "-test.bench") })
-	if !benchmarks && !raceDetector() && os.Getenv("GOGC") == "" {
+	chosen := os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""
+	if !benchmarks && !chosen && !raceDetector() {
 		debug.SetGCPercent(800)
 		debug.SetMemoryLimit(2 << 30)
 	}
