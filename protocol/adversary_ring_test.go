@@ -331,6 +331,7 @@ func TestGameRingEveryBit(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	skipUnderRace(t)
+	sampling := testtier.Sampling(t)
 	for _, mode := range ringModes {
 		e := ringCluster(t, 3, 2).later(t, 2)
 		object := e.each[0].ringFile(t, mode, e.all(), false, []byte("m"), []byte("a"))
@@ -358,7 +359,7 @@ func TestGameRingEveryBit(t *testing.T) {
 				for bit := range 8 {
 					// The malleable bits of a lattice body are counted, so a sample has them all.
 					counted := mode == ModeLattice && at >= bits
-					if !testtier.Sample(t, counted || bit == 3, true) {
+					if sampling && !counted && bit != 3 {
 						continue
 					}
 					object[at] ^= 1 << bit

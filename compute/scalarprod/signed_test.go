@@ -63,9 +63,10 @@ func TestSignedProductsAreExact(t *testing.T) {
 			}
 		}
 		compare(vectors[0], vectors[:3]) // the most noise, and the extreme products
-		if c.n <= testtier.Sample(t, 1024, 2048) {
-			compare(vectors[3], vectors)
+		if testtier.Sampling(t) && c.n > 1024 {
+			continue
 		}
+		compare(vectors[3], vectors)
 	}
 }
 

@@ -19,8 +19,7 @@ func TestEveryUseSurvivesEveryFault(t *testing.T) {
 	for _, u := range uses {
 		for _, f := range faults {
 			// A computation costs more than all other uses together.
-			inSample := u.name != "computation" || f.name == "lying at work"
-			if !testtier.Sample(t, inSample, true) {
+			if testtier.Sampling(t) && u.name == "computation" && f.name != "lying at work" {
 				continue
 			}
 			for _, bad := range testtier.Pick(t, []int{1}, []int{1, 2, 3}) { // a computation begins with these three

@@ -24,14 +24,21 @@ func Pick[T any](t testing.TB, quick, long T) T {
 	return quick
 }
 
-// Sample returns sample in a plain go test, and whole under .ci/run, in the long tier and with the race
-// detector. It is Long for the rest of a sweep, except that the race detector's run, which is short, keeps it.
+// Sampling reports whether a sweep may try only a sample of its cases, which is so in a plain go test.
+// .ci/run, the long tier and the race detector's run get every case.
+func Sampling(t testing.TB) bool {
+	t.Helper()
+	plain := ciRun() == "" && !raceDetector()
+	return Pick(t, plain, false)
+}
+
+// Sample returns sample if Sampling reports true, and otherwise whole.
 func Sample[T any](t testing.TB, sample, whole T) T {
 	t.Helper()
-	if ciRun() != "" || raceDetector() {
-		return whole
+	if Sampling(t) {
+		return sample
 	}
-	return Pick(t, sample, whole)
+	return whole
 }
 
 // ciRun is "quick" under .ci/run, "full" under .ci/run --full, and otherwise empty.
