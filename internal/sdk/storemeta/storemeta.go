@@ -20,6 +20,7 @@ type Metadata struct {
 	// be recognized by their bytes.
 	Encoded bool
 	// Offline is set if the content cannot be read, but is known to depend only on Origins.
+	// Under WithoutOrigins, it says only that the content cannot be read.
 	Offline bool
 	Origins []Origin
 }
