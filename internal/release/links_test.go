@@ -25,6 +25,9 @@ func TestShippedPagesHaveNoDeadLinks(t *testing.T) {
 	if _, err := os.Stat(".git"); err != nil {
 		t.Skip("the list of shipped files comes from git")
 	}
+	if _, err := headCommit(); err != nil { // git is missing, or refuses another user's checkout
+		t.Skip("the list of shipped files comes from git:", err)
+	}
 	archived, err := trackedFiles()
 	if err != nil {
 		t.Fatal(err)
