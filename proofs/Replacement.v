@@ -72,7 +72,12 @@ Definition stays_hidden (h : history) (g : generation) (key : nat) : Prop :=
   (forall i, holder i key -> corrupt (generators g i) = false /\ In (generators g i, Sign (Original g)) h) /\
   (forall p c asker, In (p, Give c asker key) h -> origin c = g -> corrupt asker = false).
 
-(* One key stays hidden, and it is the same in all such generations, whatever happens to the others. *)
+(* A key that no exposed index holds stays hidden in all such generations, whatever happens to the others. *)
+Definition hidden_key_confinement (exposed : list nat) : Prop :=
+  forall key, In key (all_keys ks) -> (forall i, In i exposed -> ~ In key (held_keys ks i)) ->
+  forall h p c, valid h -> In (p, Use c) h -> confined h (origin c) exposed -> stays_hidden h (origin c) key.
+
+(* With fewer than t exposed indices, there is such a key. The controls refute even this weaker statement. *)
 Definition confinement (exposed : list nat) : Prop :=
   exists key, In key (all_keys ks) /\
   forall h p c, valid h -> In (p, Use c) h -> confined h (origin c) exposed -> stays_hidden h (origin c) key.

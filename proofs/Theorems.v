@@ -247,6 +247,10 @@ Proof. exact CeremonyRuns.two_certificates. Qed.
 
    Replacement.v has the statements. It is not imported, since it uses some names of Keygen.v. *)
 
+Theorem hidden_key_is_confined : forall ks corrupt exposed,
+  threshold ks < node_count ks -> Replacement.hidden_key_confinement Replacement.every_check ks corrupt exposed.
+Proof. exact Confinement.confines_hidden_key. Qed.
+
 Theorem confinement_theorem : forall ks corrupt exposed,
   threshold ks < node_count ks -> length exposed < threshold ks ->
   Replacement.confinement Replacement.every_check ks corrupt exposed.
@@ -262,7 +266,7 @@ Proof. exact Confinement.completes. Qed.
 Theorem two_indices_leak_every_key : Replacement.two_indices_leak_every_key.
 Proof. exact Confinement.two_indices. Qed.
 
-(* Without any one of the five checks, the theorem is false at 2 of 4, with node 4 corrupt. *)
+(* Without any one of the five checks, confinement_theorem is false at 2 of 4, with node 4 corrupt. *)
 Theorem replacement_controls : forall c,
   ~ Replacement.confinement (Replacement.every_check_but c) Replacement.two_of_four (Replacement.only [4]) [4].
 Proof. exact Confinement.control. Qed.

@@ -138,3 +138,9 @@ Proof.
   destruct (Made i H) as [_ Signed]. clear K Hidden Made H.
   destruct r; [cases..|now specialize (Given 1 _ 4 (or_introl eq_refl) eq_refl)|now specialize (Given 1 _ 4 (or_introl eq_refl) eq_refl)].
 Qed.
+
+Lemma confines_hidden_key ks corrupt exposed : threshold ks < node_count ks -> hidden_key_confinement every_check ks corrupt exposed.
+Proof.
+  intros T key K Lacks h p c V U Confined. eapply hidden; eauto.
+  intros q d i D O [N H]. apply not_true_is_false. intros Bad. eapply Lacks; eauto.
+Qed.
