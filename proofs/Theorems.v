@@ -1,13 +1,14 @@
 (* All results. Each proof is in lemmas/, which a reader can skip: Coq checks it, and this file
    does not import its names, so it cannot change what a statement means. *)
 
-Require Import Tae.Secrecy Tae.Authenticity Tae.Correctness Tae.Outvoting Tae.Keygen.
+Require Import Tae.Secrecy Tae.Authenticity Tae.Correctness Tae.Covers Tae.Outvoting Tae.Keygen.
 Require Tae.lemmas.Layout Tae.lemmas.Hiding Tae.lemmas.Origin Tae.lemmas.Opening Tae.lemmas.Attacks Tae.lemmas.Rings Tae.lemmas.Votes.
+Require Tae.lemmas.Covering.
 Require Tae.lemmas.Ceremony Tae.lemmas.CeremonyRuns.
 Require Tae.Replacement Tae.lemmas.Confinement.
 Require Tae.Dkg Tae.lemmas.Embedding.
 
-(** * Security, for both suites, both modes, and every n, t and T *)
+(** * Security, for both suites, the modes sealed and layered, and every n, t and T *)
 
 Theorem secrecy_theorem : forall (R : ring) (ks : keyset) (corrupt : list nat),
   threshold ks <= node_count ks -> length corrupt < threshold ks -> ring_fits R ks ->
@@ -135,6 +136,34 @@ Theorem rotation_admits_forgery : forall (s : suite) (m : mode), exists history 
   opens all_rules (two_of_three s) [1] epoch_1 history o x /\
   forall i, ~ encrypted_at all_rules (two_of_three s) history o i.
 Proof. exact Attacks.rotated_forgery_opens. Qed.
+
+(** * The modes lattice and recrypt, for every n and t *)
+
+(* With a fresh cover as the victim, this serves secrecy. With a rotated one, it serves revocation. *)
+Theorem ring_key_theorem : forall (R : ring) (ks : keyset) (corrupt : list nat) (victim : place),
+  keyset_suite ks = TAE1 -> threshold ks <= node_count ks -> length corrupt < threshold ks ->
+  key_hidden R ks corrupt victim (forbidden victim).
+Proof. exact Covering.hides. Qed.
+
+Theorem ring_authenticity_theorem : forall (ks : keyset) (corrupt : list nat) (stolen : nat -> bool),
+  threshold ks <= node_count ks -> length corrupt < threshold ks -> first_authentic ks corrupt stolen.
+Proof. exact Covering.authentic. Qed.
+
+(* To the node of Node.v, a cover is Bytes. It issues no sealed or layered tag for those. *)
+Theorem other_modes_tag_no_cover : forall ks c terms m epoch name,
+  serve all_rules ks c <> Served terms (Some (Tag m epoch (Bytes name))).
+Proof. exact Covering.apart. Qed.
+
+(* The hypotheses of authenticity can be met. *)
+Theorem some_cover_decrypts : forall m : ring_mode, exists h x,
+  let ks := two_of_three TAE1 in
+  no_ring_tag_forged ks [1] (fun _ => false) h /\ cover_decrypts ks [1] (fun _ => false) h m x.
+Proof. exact Covering.genuine. Qed.
+
+(* The control: an adversary that may decrypt nothing, but may repeat the rotation, gets the key. *)
+Theorem ring_repeated_rotation_reveals : forall R : ring, one R <> zero R ->
+  ~ key_hidden R (two_of_three TAE1) [1] (2, Cover (Bytes 0) 1 (CoverFresh (Bytes 0) 0) 0) ring_may_decrypt.
+Proof. exact Covering.repeated_rotation. Qed.
 
 (** * Outvoting under TAE1, for every n and t *)
 
