@@ -78,7 +78,7 @@ func policy(mayDecrypt bool) protocol.Gate {
 func (k keyset) epoch(node, epoch int) *protocol.Epoch {
 	cert := &protocol.Certificate{Terms: protocol.Terms{
 		Keyset: protocol.KeysetID(keysetID), Name: "model", Suite: k.suite, N: k.n, T: k.t,
-		Modes: protocol.ModesOf(protocol.ModeSealed, protocol.ModeLayered), Layers: uint8(k.layers),
+		Modes: protocol.ModesOf(protocol.ModeSealed, protocol.ModeLayered, protocol.ModeLattice, protocol.ModeRecrypt), Layers: uint8(k.layers),
 		Limits: protocol.Limits{MaxBatch: 1}, Version: 1, Epoch: uint16(epoch), Attempt: 1, Generation: k.generation()}}
 	e := &protocol.Epoch{Certificate: cert, State: protocol.EpochRetired}
 	if k.suite == protocol.SuiteTAE1 {

@@ -84,7 +84,7 @@ type tag struct {
 
 var (
 	suites = map[string]protocol.Suite{"TAE1": protocol.SuiteTAE1, "TAE3": protocol.SuiteTAE3}
-	modes  = map[string]protocol.Mode{"Sealed": protocol.ModeSealed, "Layered": protocol.ModeLayered}
+	modes  = map[string]protocol.Mode{"Sealed": protocol.ModeSealed, "Layered": protocol.ModeLayered, "Lattice": protocol.ModeLattice, "Recrypt": protocol.ModeRecrypt}
 )
 
 func keysetOf(e expression) keyset {
