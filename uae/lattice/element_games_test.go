@@ -104,3 +104,46 @@ func TestGameNoiseRevealsText(t *testing.T) {
 		t.Error("control: a guess is confirmed with the wrong noise")
 	}
 }
+
+// This game shows a limit. Once the noise is known, the body is a system of linear equations. So a known
+// end of the text gives six secret bytes of the first chunk, without a guess of them.
+// Control: the adversary is wrong about the end.
+func TestGameNoiseRevealsFirstChunk(t *testing.T) {
+	testtier.Slow(t)
+	s := Shared()
+	q, end := s.r.q, []byte("a public end")
+	filler := bytes.Repeat([]byte("k"), s.r.blockPlain()-6)
+	textWith := func(start uint64) []byte { return slices.Concat(le.AppendUint64(nil, start)[:6], filler, end) }
+	const secret = 0x5ec2e7c0ffee
+	key := elementOf(s, "key")
+	body := key.encrypted(textWith(secret))
+	noise := s.noiseOf(key, body, textWith(secret))
+
+	// What the key adds to the second chunk is an affine function of the assumed start.
+	padWith := func(start uint64) []uint64 {
+		pad := make([]uint64, s.r.n)
+		s.r.ntt.mulInverse(pad, s.r.h0(1, s.r.acquire()), s.solve(body, textWith(start), noise).v)
+		return []uint64{pad[0] % q, pad[1] % q}
+	}
+	offset := padWith(0)
+	slope := s.r.minus(padWith(1), offset)
+
+	// The first coefficient gives a candidate for each of its 43 errors, and the second selects among them.
+	solutions := func(end []byte) (found []uint64) {
+		rest := s.withoutText(slices.Concat(body[s.r.blockBody():], make([]byte, s.r.blockBody())), slices.Concat(end, filler))
+		rest = s.r.minus(rest[:2], offset)
+		for e := range uint64(2*eta + 1) {
+			start := mulMod((rest[0]+q+eta-e)%q, power(slope[0], q-2, q), q)
+			if (rest[1]+q+eta-mulMod(start, slope[1], q))%q <= 2*eta {
+				found = append(found, start)
+			}
+		}
+		return found
+	}
+	if found := solutions(end); !slices.Equal(found, []uint64{secret}) {
+		t.Errorf("the solutions are %x, want only the secret", found)
+	}
+	if found := solutions([]byte("another end!")); len(found) != 0 {
+		t.Errorf("control: a wrong end has the solutions %x", found)
+	}
+}
