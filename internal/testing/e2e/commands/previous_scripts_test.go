@@ -39,6 +39,8 @@ var exceptions = []exception{
 		"0.2.0 added --key, which names a table's key columns and is no secret"},
 	{"complete.txt", `! exec grep -rE 'fB--(([a-z-]+-)?(passphrase|password|secret|token|plaintext)|[a-z-]+-key).fP=' pages`, "",
 		"--node-key of tae-node backup takes a public key, which is no secret"},
+	{"devterms.txt", "! exec tae-node dev --dir long/" + strings.Repeat("x", 95), "",
+		"a node now runs in a directory with a long path, where earlier releases failed"},
 	{"epochs.txt", "code 2 tae-node keyset refresh three --dir c/n1", "exec tae-node keyset refresh three --no-wait --dir c/n1",
 		"0.3.0 refreshes a keyset that has several live epochs"},
 	{"epochs.txt", "exec tae-node keyset close default --epoch 1 --undo --dir c/n3", "exec tae-node keyset close default --epoch 1 --undo --dir c/n2",
