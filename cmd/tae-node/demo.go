@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -33,6 +34,9 @@ decrypts, nodes fail, and keys are rotated. Then a node is stolen: it is outvote
 and replaced, until a copy of its disk is useless. Exits 0 only if every check passes.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := devcluster.CheckSystem(runtime.GOOS); err != nil {
+				return err
+			}
 			dir, err := os.MkdirTemp("", "tae-demo-")
 			if err != nil {
 				return err
