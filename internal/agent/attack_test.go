@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/workspace"
 	"github.com/tae/tae/taetest"
 )
 
@@ -124,7 +125,7 @@ func TestHealthAfterReshare(t *testing.T) {
 
 // A live socket whose queue is full, or that does not let this user in, is not a dead one.
 func TestSocketInUse(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "s")
+	path := filepath.Join(workspace.ShortDir(t), "s")
 	l, err := osutil.ListenUnix(path)
 	if err != nil {
 		t.Fatal(err)

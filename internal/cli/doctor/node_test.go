@@ -10,10 +10,11 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 func TestUnknownReadiness(t *testing.T) {
-	dir, cluster := t.TempDir(), new(config.Cluster)
+	dir, cluster := workspace.ShortDir(t), new(config.Cluster)
 	listener, err := net.Listen("unix", filepath.Join(dir, admin.SocketFile))
 	if err != nil {
 		t.Fatal(err)

@@ -27,6 +27,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/transit"
 	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/s3test"
 	"github.com/tae/tae/internal/testing/sqltest"
@@ -186,7 +187,7 @@ func (app *shopReplicas) launch(r *shopReplica, command string) {
 	socket := filepath.Join(s.Home(r.machine), "transit.sock")
 	r.keyset = cl.Keyset(names[0]).AlsoDecrypting(names[1:]...)
 	r.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
+		return osutil.DialUnix(ctx, socket)
 	}}}
 	r.close = func() {
 		stopAgent()

@@ -19,6 +19,7 @@ import (
 	"github.com/tae/tae/internal/node/setup"
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 // unprivileged is a user without rights, for tests that root runs: root's own processes look
@@ -97,7 +98,7 @@ func TestNoCoreDumps(t *testing.T) {
 // can start.
 func world(t *testing.T) (dir, programs string) {
 	if os.Getuid() != 0 {
-		return t.TempDir(), e2e.Bin
+		return workspace.ShortDir(t), e2e.Bin
 	}
 	top, err := os.MkdirTemp("", "tae-dump-")
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/agent/transit"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/sqltest"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 func TestCheckNoneLeft(t *testing.T) {
@@ -132,6 +133,6 @@ func TestAgentKeyKeysetsUsage(t *testing.T) {
 		"--key-keysets orders=a --move-on-rewrap orders":       "needs --key-keysets orders=NEW,OLD",
 		"--key-keysets orders=a" + strings.Repeat(",more", 16): "at most 16",
 	} {
-		c.Run(2, want, nil, append([]string{"agent", "--socket", filepath.Join(t.TempDir(), "s")}, strings.Fields(flags)...)...)
+		c.Run(2, want, nil, append([]string{"agent", "--socket", filepath.Join(workspace.ShortDir(t), "s")}, strings.Fields(flags)...)...)
 	}
 }

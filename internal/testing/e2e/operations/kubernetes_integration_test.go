@@ -43,7 +43,7 @@ type controlPlane struct {
 }
 
 func newControlPlane(t *testing.T) *controlPlane {
-	k := &controlPlane{T: t, dir: t.TempDir(), token: rand.Text(), stopAPIServer: func() {}}
+	k := &controlPlane{T: t, dir: workspace.ShortDir(t), token: rand.Text(), stopAPIServer: func() {}}
 	ports, release, err := devcluster.FreePorts(3)
 	k.check(err)
 	t.Cleanup(release)
