@@ -1,0 +1,81 @@
+//go:build integration
+
+package agent
+
+import (
+	"encoding/json"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
+	"github.com/tae/tae/internal/testing/vaulttest"
+)
+
+// devDifferences has every step of application_tests.py whose result is not Vault's. docs/agent.md tells users of them.
+var devDifferences = map[string]struct{ vault, ours, remedy string }{
+	"encrypt without a key":  {"ok", "InvalidRequest", "create it first"},
+	"create a deleted key":   {"ok", "InvalidRequest", "a new name"},
+	"name with capitals":     {"ok", "InvalidRequest", "choose another name"},
+	"exportable key":         {"ok", "InvalidRequest", "use datakey"},
+	"convergent key":         {"ok", "InvalidRequest", "use an encrypted column"},
+	"signing key":            {"ok", "InvalidRequest", "keep this key in Vault"},
+	"min_encryption_version": {"ok", "InvalidRequest", "leave out"},
+	"auto_rotate_period":     {"ok", "InvalidRequest", "call rotate"},
+	"trim":                   {"ok", "UnexpectedError", "set min_decryption_version"},
+	"disable":                {"ok", "UnexpectedError", "leave it enabled"},
+	"enable at another path": {"ok", "InvalidPath", "--mount"},
+	"hmac":                   {"ok", "InvalidPath", "a second client for Vault"},
+	"KV":                     {"ok", "InvalidPath", "a second client for Vault"},
+	"child token":            {"ok", "InvalidPath", "use the agent token itself"},
+
+	"enable again":               {"InvalidRequest", "ok", ""},
+	"delete without allowing it": {"InvalidRequest", "ok", ""},
+	"read deletion_allowed":      {"ok True", "ok False", ""},
+	"derived key":                {"ok True", "ok False", ""},
+	"new key with a period":      {"ok 86400", "ok 0", ""},
+	"type":                       {"ok aes256-gcm96", "ok tae1", ""},
+}
+
+type stepOutcome struct{ Result, Error string }
+
+func runApplicationTests(t *testing.T, s vaulttest.Server) (outcomes map[string]stepOutcome) {
+	t.Helper()
+	// Debian installs hvac for its own Python only.
+	cmd := exec.CommandContext(t.Context(), testtier.Program(t, "/usr/bin/python3"), "testdata/application_tests.py")
+	cmd.Env, cmd.Stderr = s.Env(t), t.Output()
+	out, err := cmd.Output()
+	e2e.OrFatal(t, err)
+	e2e.OrFatal(t, json.Unmarshal(out, &outcomes))
+	return outcomes
+}
+
+// startDevVault runs `vault server -dev`, and enables nothing.
+func startDevVault(t testing.TB) (s vaulttest.Server, stop func()) {
+	addr := vaulttest.FreeAddress(t)
+	s = vaulttest.Server{URL: "http://" + addr, Token: devToken}
+	return s, s.Launch(t, "Root Token:", "-dev", "-dev-no-store-token", "-dev-root-token-id="+s.Token, "-dev-listen-address="+addr)
+}
+
+func TestIntegrationDevTransitAgainstVault(t *testing.T) {
+	server, _ := startDevVault(t)
+	vault := runApplicationTests(t, server)
+	ours := runApplicationTests(t, startDevServer(t, t.TempDir()).Server)
+
+	for _, step := range slices.Sorted(maps.Keys(vault)) {
+		if _, listed := devDifferences[step]; !listed && ours[step].Result != vault[step].Result {
+			t.Errorf("%s: got %+v, and %+v from Vault", step, ours[step], vault[step])
+		}
+	}
+	for _, step := range slices.Sorted(maps.Keys(devDifferences)) {
+		want := devDifferences[step]
+		if vault[step].Result != want.vault || ours[step].Result != want.ours || !strings.Contains(ours[step].Error, want.remedy) {
+			t.Errorf("%s: got %+v, and %+v from Vault; want %+v", step, ours[step], vault[step], want)
+		}
+		t.Logf("%s: Vault: %s; tae: %s %s", step, vault[step].Result, ours[step].Result, ours[step].Error)
+	}
+	t.Logf("%d of %d steps differ", len(devDifferences), len(vault))
+}

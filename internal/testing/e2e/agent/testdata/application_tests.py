@@ -1,0 +1,112 @@
+"""Runs the steps of an application's tests against $VAULT_ADDR, and prints their outcomes as JSON."""
+
+import json
+from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Callable
+
+import hvac
+
+CALLERS = 8
+PLAINTEXT = b64encode(b"4 Quai Perrache").decode()
+outcomes: dict[str, dict[str, str]] = {}
+
+
+def step(name: str, call: Callable[[], Any], *fields: str) -> Any:
+    """Records some fields of a response, or the kind and text of its error, and returns its data."""
+    try:
+        response = call()
+    except hvac.exceptions.VaultError as error:
+        outcomes[name] = {"result": type(error).__name__, "error": str(error)}
+        return None
+    data = response["data"] if isinstance(response, dict) else None
+    outcomes[name] = {"result": " ".join(["ok"] + [str(data[field]) for field in fields])}
+    return data
+
+
+def life_of_key(key: str) -> None:
+    transit = hvac.Client().secrets.transit
+    versions = "latest_version", "min_decryption_version"
+
+    def read(when: str) -> None:
+        step(f"{key}: read {when}", lambda: transit.read_key(key), *versions)
+
+    def decrypt(what: str, value: dict[str, str]) -> None:
+        step(f"{key}: decrypt {what}", lambda: transit.decrypt_data(key, value["ciphertext"]), "plaintext")
+
+    read("before creation")
+    step(f"{key}: rotate before creation", lambda: transit.rotate_key(key))
+    step(f"{key}: create", lambda: transit.create_key(key), *versions)
+    step(f"{key}: create again", lambda: transit.create_key(key, key_type="aes256-gcm96"), *versions)
+    assert key in transit.list_keys()["data"]["keys"]
+    first = step(f"{key}: encrypt", lambda: transit.encrypt_data(key, PLAINTEXT), "key_version")
+    step(f"{key}: rotate", lambda: transit.rotate_key(key), *versions)
+    step(f"{key}: encrypt after rotation", lambda: transit.encrypt_data(key, PLAINTEXT), "key_version")
+    step(f"{key}: data key", lambda: transit.generate_data_key(key, "plaintext"), "key_version")
+    decrypt("after rotation", first)
+    second = step(f"{key}: rewrap", lambda: transit.rewrap_data(key, first["ciphertext"]), "key_version")
+
+    for minimum in 2, 3, 1:
+        step(f"{key}: minimum {minimum}", lambda: transit.update_key_configuration(key, min_decryption_version=minimum), *versions)
+        read(f"with minimum {minimum}")
+        decrypt(f"version 1 with minimum {minimum}", first)
+        decrypt(f"version 2 with minimum {minimum}", second)
+
+    step(f"{key}: allow deletion", lambda: transit.update_key_configuration(key, deletion_allowed=True))
+    step(f"{key}: delete", lambda: transit.delete_key(key))
+    read("after deletion")
+    decrypt("after deletion", second)
+    step(f"{key}: delete again", lambda: transit.delete_key(key))
+    assert key not in transit.list_keys()["data"]["keys"]
+
+
+def share_key(caller: int) -> None:
+    transit = hvac.Client().secrets.transit
+    transit.create_key("shared")
+    value = transit.encrypt_data("shared", PLAINTEXT)["data"]["ciphertext"]
+    transit.rotate_key("shared")
+    step(f"shared: caller {caller}", lambda: transit.decrypt_data("shared", value), "plaintext")
+
+
+def other_habits(client: hvac.Client) -> None:
+    transit = client.secrets.transit
+    step("enable again", lambda: client.sys.enable_secrets_engine("transit"))
+    step("enable at another path", lambda: client.sys.enable_secrets_engine("transit", path="other"))
+    step("encrypt without a key", lambda: transit.encrypt_data("implicit", PLAINTEXT))
+    step("create a deleted key", lambda: transit.create_key("alone"))
+    step("name with capitals", lambda: transit.create_key("Orders"))
+    step("exportable key", lambda: transit.create_key("exportable", exportable=True))
+    step("convergent key", lambda: transit.create_key("convergent", derived=True, convergent_encryption=True))
+    step("signing key", lambda: transit.create_key("signing", key_type="ed25519"))
+    step("derived key", lambda: transit.create_key("derived", derived=True), "derived")
+    step("delete without allowing it", lambda: transit.delete_key("derived"))
+    step("type", lambda: transit.read_key("shared"), "type")
+    step("read deletion_allowed", lambda: transit.update_key_configuration("shared", deletion_allowed=True), "deletion_allowed")
+    step("min_encryption_version", lambda: transit.update_key_configuration("shared", min_decryption_version=2, min_encryption_version=3))
+    step("auto_rotate_period", lambda: client.write("transit/keys/shared/config", auto_rotate_period="24h"))
+    step("new key with a period", lambda: client.write("transit/keys/daily", auto_rotate_period="24h"), "auto_rotate_period")
+    step("trim", lambda: transit.trim_key("shared", 2))
+    step("hmac", lambda: transit.generate_hmac("shared", PLAINTEXT))
+    step("KV", lambda: client.secrets.kv.v2.create_or_update_secret("a", {"b": "c"}))
+    step("child token", client.auth.token.create)
+    step("disable", lambda: client.sys.disable_secrets_engine("transit"))
+
+
+def main() -> None:
+    client = hvac.Client()
+    assert client.is_authenticated() and not client.sys.is_sealed()
+    step("enable", lambda: client.sys.enable_secrets_engine("transit"))
+    step("create default", lambda: client.secrets.transit.create_key("default"))
+    step("wrong token", lambda: hvac.Client(token="wrong").secrets.transit.rotate_key("default"))
+    life_of_key("alone")
+
+    with ThreadPoolExecutor(CALLERS) as pool:
+        list(pool.map(life_of_key, [f"parallel-{caller}" for caller in range(CALLERS)]))
+        list(pool.map(share_key, range(CALLERS)))
+    step("shared: versions", lambda: client.secrets.transit.read_key("shared"), "latest_version")
+
+    other_habits(client)
+    print(json.dumps(outcomes))
+
+
+main()
