@@ -24,6 +24,8 @@ import pause localhost/pause:dev '{"User": "65535:65535", "Entrypoint": ["/pause
 # Keep this like the last stage of configs/docker/Dockerfile.
 install -D -m 644 -t "$tmp/tae/etc/ssl/certs" /etc/ssl/certs/ca-certificates.crt
 install -D -t "$tmp/tae/usr/local/bin" "$bin"/tae-{node,client,kms}
+install -d -m 1777 "$tmp/tae/tmp"
+install -d -m 700 -o 65532 -g 65532 "$tmp/tae/data"
 import tae localhost/tae:dev '{"User": "65532:65532", "Env": ["PATH=/usr/local/bin"], "Volumes": {"/data": {}},
   "ExposedPorts": {"7700/tcp": {}}, "StopSignal": "SIGTERM",
   "Entrypoint": ["/usr/local/bin/tae-node"], "Cmd": ["run", "--dir", "/data"]}'

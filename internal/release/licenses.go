@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +42,33 @@ func licenses(programs []string) ([]member, error) {
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// writeLicenses writes our licence and the notices for the programs in dir to out, with the names that they have in an archive.
+func writeLicenses(dir, out string) error {
+	programs, err := programsIn(dir)
+	if err != nil {
+		return err
+	}
+	others, err := licenses(programs)
+	if err != nil {
+		return err
+	}
+	own, err := os.ReadFile("LICENSE")
+	if err != nil {
+		return err
+	}
+
+	for _, m := range append(others, member{"LICENSE", plain, own}) {
+		file := filepath.Join(out, filepath.FromSlash(m.name))
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, m.data, m.mode); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // linkedModules returns the programs' dependencies as PATH@VERSION, each once.

@@ -3,6 +3,10 @@
 //
 //	go run ./internal/release [-packages] -host DIR -o DIR PLATFORM_DIR...
 //
+// For an image, it writes only the licences of one platform's programs, as files:
+//
+//	go run ./internal/release -licenses -o DIR PLATFORM_DIR
+//
 // The result depends only on the programs, their modules and the tracked files, not on the time,
 // the user or the umask.
 package main
@@ -22,13 +26,20 @@ func main() {
 	host := flag.String("host", "", "`DIR` with programs that run here, which write the manual pages and completions")
 	out := flag.String("o", "", "`DIR` for the archives")
 	withPackages := flag.Bool("packages", false, "also write packages for Linux, with nfpm")
+	onlyLicenses := flag.Bool("licenses", false, "write only the licences, as files")
 	flag.Parse()
-	if *host == "" || *out == "" || flag.NArg() == 0 {
+	if *host == "" && !*onlyLicenses || *out == "" || flag.NArg() == 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
 	for _, dir := range flag.Args() {
-		if err := pack(dir, *host, *out, *withPackages); err != nil {
+		var err error
+		if *onlyLicenses {
+			err = writeLicenses(dir, *out)
+		} else {
+			err = pack(dir, *host, *out, *withPackages)
+		}
+		if err != nil {
 			fmt.Fprintf(os.Stderr, "release: %s: %v\n", dir, err)
 			os.Exit(1)
 		}
@@ -65,14 +76,19 @@ func readBuild(program string) (build, error) {
 	return b, nil
 }
 
+func programsIn(dir string) ([]string, error) {
+	programs, err := filepath.Glob(filepath.Join(dir, "tae-*"))
+	if err == nil && len(programs) == 0 {
+		return nil, errors.New("it holds no programs")
+	}
+	return programs, err
+}
+
 // pack writes the archive of the programs in dir, and their packages.
 func pack(dir, host, out string, withPackages bool) error {
-	programs, err := filepath.Glob(filepath.Join(dir, "tae-*"))
+	programs, err := programsIn(dir)
 	if err != nil {
 		return err
-	}
-	if len(programs) == 0 {
-		return errors.New("it holds no programs")
 	}
 	b, err := readBuild(programs[0])
 	if err != nil {
