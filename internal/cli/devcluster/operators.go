@@ -173,11 +173,15 @@ func (o *operators) configure(name string, first uint16) error {
 
 		for dir, known := range listed {
 			for _, k := range known {
-				open := k.Epoch >= first
-				if open && k.Kind == keystate.Closed || !open && k.Kind == keystate.Retired {
-					if _, err := admin.CloseEpoch(ctx, dir, name, k.Epoch, open); err != nil {
-						return err
-					}
+				want := keystate.Retired
+				if k.Epoch < first {
+					want = keystate.Closed
+				}
+				if !hasKeys(k) || k.Kind == keystate.Active || k.Kind == want {
+					continue
+				}
+				if _, err := admin.CloseEpoch(ctx, dir, name, k.Epoch, want == keystate.Retired); err != nil {
+					return err
 				}
 			}
 		}
