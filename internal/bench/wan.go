@@ -19,6 +19,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/dprf"
+	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
@@ -234,7 +235,7 @@ func (t *transit) call(ctx context.Context, method, path string, in transitData)
 
 // withAgent calls f with a new agent that has served one request.
 func (w *wan) withAgent(ctx context.Context, f func(*transit) (WANRow, error)) (WANRow, error) {
-	socket := filepath.Join(w.dir, "agent") // no deeper, since the paths of sockets are limited
+	const socket = "agent.sock" // relative, since w.dir may be too long for a socket's path
 	cmd, stderr := w.command(ctx, "agent", "--socket", socket)
 	if err := cmd.Start(); err != nil {
 		return WANRow{}, err
@@ -244,7 +245,7 @@ func (w *wan) withAgent(ctx context.Context, f func(*transit) (WANRow, error)) (
 	defer func() { _ = cmd.Process.Kill(); <-ended }()
 	t := &transit{http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: wanEpochs, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		for {
-			if conn, err := new(net.Dialer).DialContext(ctx, "unix", socket); err == nil {
+			if conn, err := osutil.DialUnix(ctx, filepath.Join(w.dir, socket)); err == nil {
 				return conn, nil
 			}
 			select {
