@@ -69,9 +69,24 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - run: go test -short -vet=off ./...
-      - run: go test ./...
+      - name: go test ./..., with a TMPDIR of 49 bytes, as on macOS
+        run: TMPDIR=$(mktemp -d /tmp/as-long-as-the-directory-of-macos-XXXXXXXXXX) go test ./...
 
-  # The Dockerfile and the Compose file, which need a Docker engine.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: go run ./cmd/tae-node demo
+      - run: go test -short -vet=off ./...
+
+  # The image, the Compose file and the service for tests, which need a Docker engine.
   compose:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
