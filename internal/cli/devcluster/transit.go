@@ -111,6 +111,9 @@ func (t *Transit) Serve(ctx context.Context, c *Cluster, ready func()) error {
 	}
 	defer agent.stop()
 	if err := agent.await(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
 		return err
 	}
 

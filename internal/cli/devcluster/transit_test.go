@@ -2,10 +2,13 @@ package devcluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -133,4 +136,20 @@ func FuzzOrderFields(f *testing.F) {
 			t.Errorf("%q closes the epochs before %d", body, first)
 		}
 	})
+}
+
+// Ctrl-C while the agent starts is no failure of the agent.
+func TestTransitStoppedBeforeReady(t *testing.T) {
+	c := &Cluster{o: Options{Dir: t.TempDir(), Log: t.Output()}}
+	silentAgent := filepath.Join(c.o.Dir, "tae-client")
+	if err := errors.Join(os.Mkdir(c.dir(1), 0o700), os.WriteFile(silentAgent, []byte("#!/bin/sh\nread line\n"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+
+	transit := &Transit{clientProgram: silentAgent}
+	if err := transit.Serve(stopped, c, func() { t.Error("ready without an agent") }); err != nil {
+		t.Error(err)
+	}
 }
