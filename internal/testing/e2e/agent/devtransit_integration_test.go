@@ -36,6 +36,10 @@ var devDifferences = map[string]struct{ vault, ours, remedy string }{
 	"delete without allowing it": {"InvalidRequest", "ok", ""},
 	"read deletion_allowed":      {"ok True", "ok False", ""},
 	"derived key":                {"ok True", "ok False", ""},
+	"derived key, no context":    {"InvalidRequest", "ok", ""},
+	"rewrap below the minimum":   {"InvalidRequest", "ok", ""},
+	"versions with a minimum":    {"2", "1 2", ""},
+	"list before any creation":   {"InvalidPath", "ok ['default']", ""},
 	"new key with a period":      {"ok 86400", "ok 0", ""},
 	"type":                       {"ok aes256-gcm96", "ok tae1", ""},
 }

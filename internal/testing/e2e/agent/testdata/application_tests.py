@@ -68,6 +68,16 @@ def share_key(caller: int) -> None:
     step(f"shared: caller {caller}", lambda: transit.decrypt_data("shared", value), "plaintext")
 
 
+def below_minimum(key: str) -> None:
+    transit = hvac.Client().secrets.transit
+    transit.create_key(key)
+    value = transit.encrypt_data(key, PLAINTEXT)["data"]["ciphertext"]
+    transit.rotate_key(key)
+    transit.update_key_configuration(key, min_decryption_version=2)
+    step("rewrap below the minimum", lambda: transit.rewrap_data(key, value))
+    outcomes["versions with a minimum"] = {"result": " ".join(sorted(transit.read_key(key)["data"]["keys"]))}
+
+
 def other_habits(client: hvac.Client) -> None:
     transit = client.secrets.transit
     step("enable again", lambda: client.sys.enable_secrets_engine("transit"))
@@ -79,6 +89,7 @@ def other_habits(client: hvac.Client) -> None:
     step("convergent key", lambda: transit.create_key("convergent", derived=True, convergent_encryption=True))
     step("signing key", lambda: transit.create_key("signing", key_type="ed25519"))
     step("derived key", lambda: transit.create_key("derived", derived=True), "derived")
+    step("derived key, no context", lambda: transit.encrypt_data("derived", PLAINTEXT))
     step("delete without allowing it", lambda: transit.delete_key("derived"))
     step("type", lambda: transit.read_key("shared"), "type")
     step("read deletion_allowed", lambda: transit.update_key_configuration("shared", deletion_allowed=True), "deletion_allowed")
@@ -96,6 +107,7 @@ def main() -> None:
     client = hvac.Client()
     assert client.is_authenticated() and not client.sys.is_sealed()
     step("enable", lambda: client.sys.enable_secrets_engine("transit"))
+    step("list before any creation", client.secrets.transit.list_keys, "keys")
     step("create default", lambda: client.secrets.transit.create_key("default"))
     step("wrong token", lambda: hvac.Client(token="wrong").secrets.transit.rotate_key("default"))
     life_of_key("alone")
@@ -105,6 +117,7 @@ def main() -> None:
         list(pool.map(share_key, range(CALLERS)))
     step("shared: versions", lambda: client.secrets.transit.read_key("shared"), "latest_version")
 
+    below_minimum("closed")
     other_habits(client)
     print(json.dumps(outcomes))
 
