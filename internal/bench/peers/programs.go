@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "15845c5"
+const latestRelease = "eb430c8"
 
 type version int
 
