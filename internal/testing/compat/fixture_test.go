@@ -82,9 +82,10 @@ const (
 	v0110 release = "3d6be5b"
 	v0120 release = "93b6ced"
 	v0130 release = "15845c5"
+	v0140 release = "eb430c8"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140}
 
 // eachRelease tests the formats that all releases have. All but the latest are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
@@ -118,11 +119,11 @@ func (r release) unpack(t *testing.T) fixture {
 
 // replacePorts gives the nodes free ports. The frozen ones may belong to another program by now.
 func (f fixture) replacePorts() {
-	ports, free, err := devcluster.FreePorts(len(nodes))
-	f.check(err)
-	f.Cleanup(free)
 	cluster, err := config.LoadCluster(f.path("cluster/cluster.yaml"))
 	f.check(err)
+	ports, free, err := devcluster.FreePorts(len(cluster.Members))
+	f.check(err)
+	f.Cleanup(free)
 	for i, port := range ports {
 		cluster.Members[i].Addrs = []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", port)}
 	}

@@ -52,6 +52,32 @@ func TestIntegrationReleasedGuardKeepsKeyTypes(t *testing.T) {
 	})
 }
 
+func TestIntegrationReleasedGuardPlansAgain(t *testing.T) {
+	v0140.onward(t, func(f fixture) {
+		f.start()
+		url := f.restorePostgres()
+		db := sqltest.Open(f, url)
+		db.SetMaxOpenConns(1)
+		const version = "SELECT xmin::text FROM pg_proc WHERE proname LIKE 'tae%guard'"
+		released := sqltest.Value[string](f, db, version)
+		f.run(0, "tae-client", strings.Fields("column encrypt --table accounts --column email --type text --guard --db "+url)...)
+		if sqltest.Value[string](f, db, version) != released {
+			f.Error("the guard was taken for outdated")
+		}
+		sqltest.Exec(f, db, "UPDATE accounts SET site = site; ALTER TABLE accounts ALTER site TYPE bigint; UPDATE accounts SET site = site")
+	})
+}
+
+func TestIntegrationReleasedFailureNamesItsWorker(t *testing.T) {
+	v0140.onward(t, func(f fixture) {
+		f = fixture{f.T, f.path("recommended")}
+		status := f.run(20, "tae-client", "rotate", "status", "--wait", "--json", "--queue", f.restorePostgres(), "1")
+		if !bytes.Contains(status, []byte(`owns the file (worker frozen)"`)) {
+			f.Errorf("got %s, want a failure that names its worker once", status)
+		}
+	})
+}
+
 func TestIntegrationReleasedQueueFinishes(t *testing.T) {
 	for _, r := range releases[1:] {
 		t.Run(string(r), r.finishQueue)

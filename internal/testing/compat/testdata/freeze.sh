@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Writes the fixture of a release with that release's own code, after `make build` in its checkout:
 #   FROZEN_DB=postgres://... freeze.sh /absolute/CHECKOUT /absolute/COMMIT.zip
-# FROZEN_DB is an empty database. Extend this script with each release's new formats.
+# FROZEN_DB is an empty database, and vault must be on PATH. Extend this script with each release's new formats.
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,lists,objects,purges/store,queued,receipts,resized,setup,tenants,tokens,uae,volumes,waits}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,lists,objects,purges/store,queued,receipts,recommended/failing,resized,setup,tenants,tokens,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
@@ -556,5 +556,45 @@ kill -9 $!
 wait $! || true
 test ! -e killed/cluster.yaml
 
-rm {.,holds,purges,evictions,tenants,waits,late}/cluster/n?/log
+# The cluster of "dev --recommended" has the migrations from and to Vault, and a queued run that failed.
+cd recommended
+cp ../short .
+start --recommended
+tae-client encrypt --aad frozen -o default.short.file short
+VAULT_ADDR=http://127.0.0.1:$(free_port)
+export VAULT_ADDR VAULT_TOKEN=frozen CHECKPOINT_DISABLE=1
+vault server -dev -dev-no-store-token -dev-root-token-id=frozen -dev-listen-address="${VAULT_ADDR#*//}" &>"$work/vault.log" &
+pid_of[vault]=$!
+until vault secrets enable transit; do kill -0 $!; sleep 1; done
+vault write transit/keys/frozen exportable=true allow_plaintext_backup=true
+vault read -field=backup transit/backup/frozen >vault-key
+migrate() { # A journal is bound to Vault's address. With Vault as its own proxy, that has no port.
+	HTTP_PROXY=$VAULT_ADDR NO_PROXY='' no_proxy='' VAULT_ADDR=http://vault.invalid \
+		tae-client migrate transit --allow-http --vault-key-name frozen --keyset default "$@"
+}
+value=$(vault write -field=ciphertext transit/encrypt/frozen plaintext="$(base64 <short)")
+printf 'plain: %s\nphp: s:%d:"%s";\nwrapped: %s\n' "$value" ${#value} "$value" "$(printf %s "$value" | base64 -w0)" | migrate --mixed -o mixed.txt
+# The second line fails, so the journal stays.
+printf '{"ciphertext":"%s"}\n{}\n' "$(sed -n 's/^plain: //p' mixed.txt)" >lines.jsonl
+migrate --reverse lines.jsonl -o reversed.jsonl || [ $? = 20 ]
+test -s reversed.jsonl.journal
+
+keyset=default
+next_epoch
+{ printf '\0' && head -n 1 mixed.txt; } >failing/binary
+psql -c 'DROP SCHEMA tae_rotate CASCADE' "$FROZEN_DB"
+queue failing
+psql -c 'UPDATE tae_rotate.river_job SET max_attempts = 1' "$FROZEN_DB"
+tae-client rotate worker --queue env:FROZEN_DB --allow-store "$PWD" &
+pid_of[worker]=$!
+tae-client rotate status --wait --queue env:FROZEN_DB 1 || [ $? = 20 ]
+kill "${pid_of[worker]}"
+wait "${pid_of[worker]}" || true
+worker=$(psql -Atc 'SELECT max(attempted_by[1]) FROM tae_rotate.river_job' "$FROZEN_DB")
+pg_dump --no-owner --schema tae_rotate "$FROZEN_DB" | sed -E "/^.(un)?restrict /d; s|$PWD|@FIXTURE@|g; s|$worker|frozen|g" >postgres.sql
+grep -q '(worker frozen)' postgres.sql
+stop
+cd ..
+
+rm {.,holds,purges,evictions,tenants,waits,late,recommended}/cluster/n?/log
 zip -qrX "$2" .
