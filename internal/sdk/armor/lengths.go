@@ -29,6 +29,8 @@ type output struct {
 	held   []byte
 	counts []count // the strings that have begun and not ended, outermost first
 	deep   bool    // a string was not tracked because of maxCounts
+	fixed  bool    // no value changes its length, so no string is tracked
+	first  byte    // of the document
 
 	charset
 	recoded []recodedString // as counts
@@ -44,6 +46,14 @@ type count struct {
 
 // Write copies text that stays as it is.
 func (w *output) Write(text []byte) (int, error) {
+	if len(w.held) == 0 && len(text) > 0 {
+		w.first = text[0]
+	}
+	if w.fixed {
+		w.held = append(w.held, text...)
+		return len(text), w.release()
+	}
+
 	endsPrefix := &plainEnds
 	if w.mayRecode(text) {
 		endsPrefix = &recodedEnds
@@ -192,21 +202,29 @@ func (w *output) close() error {
 type replacement struct {
 	out      *output
 	src      io.Reader
-	stated   int // what may be the value's length, directly before it
-	lowByte  int // the same for the last byte of a binary length
-	old, new int
+	old, new int  // bytes
+	stated   bool // the old length in bytes stands directly before the value
+
+	// php is the length in a prefix directly before the value that no count corrects, or 0.
+	// Only then are the value's characters counted.
+	php                int
+	oldChars, newChars meter
 }
 
-// replace begins the replacement of a value, of which the last written bytes are a part.
-func (w *output) replace(written int, src io.Reader) *replacement {
-	r := &replacement{out: w, src: src, lowByte: -1, old: written, new: written}
-	n := max(len(w.held)-written, 0)
-	switch before := w.held[:n]; {
-	case hasSuffix(before, ":"): // a netstring, bencode, or only a field that ends in a number
-		_, r.stated = cutNumber(before[:len(before)-1])
-	case n >= 1 && before[n-1] >= utf8.RuneSelf, n >= 3 && before[n-3] >= utf8.RuneSelf:
-		// MessagePack or CBOR that happens to have no control character
-		r.lowByte = int(before[n-1])
+// replace begins the replacement of a value, which consists of the last written bytes and of src.
+func (w *output) replace(written int, src *io.LimitedReader) *replacement {
+	r := &replacement{out: w, src: src, old: written, new: written}
+	if w.fixed {
+		return r
+	}
+	start := max(len(w.held)-written, 0)
+	before := w.held[max(len(w.held)-lookbehind, 0):start]
+	r.stated = statesLength(before, w.first, written+int(src.N))
+
+	if corrected := len(w.counts) > 0 && w.counts[len(w.counts)-1].old.n == written; !corrected {
+		r.php = statedByPHP(before)
+		r.oldChars = meter{n: written / (w.zeros + 1), depth: len(r.oldChars.escapes)}
+		r.newChars = r.oldChars
 	}
 	return r
 }
@@ -214,6 +232,9 @@ func (w *output) replace(written int, src io.Reader) *replacement {
 func (r *replacement) Read(p []byte) (int, error) {
 	n, err := r.src.Read(p)
 	r.old += n
+	if r.php > 0 {
+		r.oldChars.addAll(withoutZeros(p[:n]))
+	}
 	for i := range r.out.counts {
 		r.out.counts[i].old.addAll(p[:n])
 	}
@@ -225,6 +246,9 @@ func (r *replacement) Read(p []byte) (int, error) {
 
 func (r *replacement) Write(p []byte) (int, error) {
 	r.new += len(p)
+	if r.php > 0 {
+		r.newChars.addAll(withoutZeros(p))
+	}
 	for i := range r.out.counts {
 		r.out.counts[i].new.addAll(p)
 	}
@@ -236,7 +260,8 @@ func (r *replacement) Write(p []byte) (int, error) {
 }
 
 func (r *replacement) close() error {
-	if r.new != r.old && (r.stated == r.old || r.lowByte == r.old%256 || r.out.deep) {
+	breaksPHP := r.oldChars.n == r.php && r.newChars.n != r.php
+	if breaksPHP || r.new != r.old && (r.stated || r.out.deep || r.out.fixed) {
 		return errLength
 	}
 	return nil

@@ -26,10 +26,30 @@ var (
 	recodedQuotes = append([]string{`""`, `"`}, codedQuotes...)
 )
 
-// mayRecode is a fast filter. It is false only if no such quote ends in the text that is written next.
+// mayRecode is a fast filter. It is false only if no prefix of such a string ends in the text that is written next.
 func (w *output) mayRecode(text []byte) bool {
+	if w.zeros > 0 {
+		return true
+	}
+	if !mayBeginPrefix(w.held[max(len(w.held)-lookbehind, 0):]) && !mayBeginPrefix(text) {
+		return false
+	}
 	begun := bytes.ContainsAny(w.held[max(len(w.held)-len("&quot"), 0):], `&\%`)
-	return w.zeros > 0 || begun || slices.ContainsFunc(codedQuotes, func(quote string) bool { return bytes.Contains(text, []byte(quote)) })
+	return begun || slices.ContainsFunc(codedQuotes, func(quote string) bool { return bytes.Contains(text, []byte(quote)) })
+}
+
+// mayBeginPrefix reports whether text has "s:" and a digit, or ends with a part of that.
+func mayBeginPrefix(text []byte) bool {
+	for {
+		_, after, found := bytes.Cut(text, []byte("s:"))
+		if !found {
+			return hasSuffix(text, "s")
+		}
+		if len(after) == 0 || '0' <= after[0] && after[0] <= '9' {
+			return true
+		}
+		text = after
+	}
 }
 
 // openRecoded begins such a string if tail ends with s:N: and a quote.

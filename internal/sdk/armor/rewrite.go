@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"strconv"
 )
 
 // A Rewriter copies a document and replaces objects that Scan found in it. Each keeps its
@@ -26,6 +27,39 @@ func NewRewriter(dst io.Writer, src io.Reader) *Rewriter {
 	return &Rewriter{dst: output{dst: dst, held: buf[chunk:chunk]}, src: src, buf: buf[:chunk]}
 }
 
+// KeepLengths promises that no replacement changes a length, which spares the search for length
+// prefixes. Call it before Replace, which fails if the promise is broken.
+func (r *Rewriter) KeepLengths() { r.dst.fixed = true }
+
+// KeepsLength reports whether the text of o is sure to keep its length if Replace is given this
+// epoch and an object of the same size.
+func (o *Object) KeepsLength(epoch int) bool {
+	if o.hex == hexOfObject {
+		return true
+	}
+	if o.escapes != [len(escapable)]string{} { // their number depends on the new bytes
+		return false
+	}
+
+	inBase64 := func(n int64) int64 { return (n + 2) / 3 * 4 }
+	version := int64(len(strconv.Itoa(epoch)) + len(":"))
+	chars := inBase64(o.Length)
+	if o.wrappedPrefix > 0 {
+		chars = inBase64(int64(len(transitPrefix)) + version + chars)
+	}
+	if o.width > 0 {
+		chars += (chars - 1) / int64(o.width) * int64(len(o.gap))
+	}
+	if o.versionAt != 0 {
+		chars += version
+	}
+	size := chars + (chars-1)*int64(o.zeros)
+	if o.hex == hexOfText {
+		size *= 2
+	}
+	return size == o.end-cmp.Or(o.versionAt, o.start)
+}
+
 // Replace copies the text up to o, and then what convert makes of o; convert reads and
 // writes binary objects. epoch is that of the new object, for the prefix vault:vN:.
 // Objects must be replaced in the order of the document.
@@ -35,7 +69,7 @@ func (r *Rewriter) Replace(o *Object, epoch int, convert func(dst io.Writer, old
 	}
 	from, written := cmp.Or(o.versionAt, o.start), 0
 	if o.versionAt != 0 {
-		written = len(transitPrefix)
+		written = len(transitPrefix) * (o.zeros + 1)
 	}
 	r.dst.charset = charset{zeros: o.zeros, bigEndian: from%int64(o.zeros+1) != 0}
 	if err := r.copy(&r.dst, r.src, from-r.offset); err != nil {

@@ -145,6 +145,35 @@ func BenchmarkLeavingAgainstPrevious(b *testing.B) {
 	})
 }
 
+// BenchmarkLogsAgainstPrevious rotates 32 MiB of text that resembles length prefixes, with a value at
+// each end. No length changes.
+func BenchmarkLogsAgainstPrevious(b *testing.B) {
+	old := os.Getenv(e2e.PreviousVar)
+	if old == "" {
+		b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
+	}
+	s := newLeavingBench(b)
+	e2e.NewEpoch(b, s.cluster, "default")
+	for _, kind := range []struct{ name, line string }{
+		{"access", `192.0.2.22 - - [12/Feb/2026:12:22:02 +0000] "GET /search?q=%22red%20shoes%22 HTTP/2" 200 2212 "-" "Mozilla/5.0 (X11; Linux)"`},
+		{"JSON", `{"at":"2026-02-12T12:22:02Z","body":"{\u0022id\u0022:1222,\u0022name\u0022:\u0022an ordinary row\u0022}"}`},
+		{"PHP", `<meta>a:2:{s:2:&quot;id&quot;;i:1222;s:4:&quot;name&quot;;s:15:&quot;an ordinary row&quot;;}</meta>`},
+		{"cutPHP", `miss: a:1:{i:0;s:48211:&quot;Lorem ipsum dolor sit amet...`},
+	} {
+		b.Run(kind.name, func(b *testing.B) {
+			file := filepath.Join(b.TempDir(), "log")
+			text := fmt.Appendf(nil, "%q\n%s%[1]q\n", s.taes, strings.Repeat(kind.line+"\n", 32<<20/len(kind.line)))
+			with := func(programs string) func() commandCost {
+				return func() commandCost {
+					e2e.OrFatal(b, os.WriteFile(file, text, 0o600))
+					return s.run(b, programs, exit.OK, "rotate", file)
+				}
+			}
+			compareRates(b, with(old), with(e2e.Bin))
+		})
+	}
+}
+
 // BenchmarkVaultCheck compares migrate check with rotate --check, before and after a migration.
 func BenchmarkVaultCheck(b *testing.B) {
 	s := newLeavingBench(b)
