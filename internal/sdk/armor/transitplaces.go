@@ -39,27 +39,41 @@ func Transits(document []byte) ([]Transit, error) {
 		if i+1 < len(sightings) {
 			next = sightings[i+1].offset
 		}
-		// Each reader fills a buffer, so it gets no more than it needs to judge what follows the value.
-		visible := min(next+int64(lookahead*(s.zeros+1)), int64(len(document)))
-		t, alone := s.delimit(document[:visible])
-
-		// Binary formats have lengths and checksums that a replacement would invalidate.
-		binary := content.binary || s.zeros != content.zeros
-		if binary || !alone || t.end > next || s.needsOtherWriter(document) {
-			t = Transit{Object: Object{Err: ErrEmbedded, layout: layout{start: s.offset}}}
-		}
-		t.Vaults = s.vaults
-		list[i] = t
+		from, to := s.surroundings(next, int64(len(document)))
+		list[i] = s.place(document[from:to], from, next, content)
 	}
 	return list, err
 }
 
-// needsOtherWriter reports whether the text before the value has a syntax that a Rewriter does not keep.
-func (s sighting) needsOtherWriter(document []byte) bool {
-	const enough = 64 // characters
-	before := withoutZeros(document[max(s.offset-int64(enough*(s.zeros+1)), 0):s.offset])
-	return queryParameter().Match(before)
+// surroundings returns the part of a document of this size that place needs, if the next value begins at next.
+// Each reader fills a buffer, so it gets no more than it needs to judge what follows the value.
+func (s sighting) surroundings(next, size int64) (from, to int64) {
+	const before = 64 // characters
+	charSize := int64(s.zeros + 1)
+	return max(s.offset-before*charSize, 0), min(next+lookahead*charSize, size)
 }
+
+// place returns the value, given its surroundings, which begin at the offset from.
+func (s sighting) place(surroundings []byte, from, next int64, content *textCheck) Transit {
+	within := s
+	within.offset -= from
+	t, alone := within.delimit(surroundings)
+	t.layout = t.movedBy(from)
+	if t.versionAt != 0 {
+		t.versionAt += from
+	}
+
+	// Binary formats have lengths and checksums that a replacement would invalidate.
+	binary := content.binary || s.zeros != content.zeros
+	if binary || !alone || t.end > next || needsOtherWriter(surroundings[:within.offset]) {
+		t = Transit{Object: Object{Err: ErrEmbedded, layout: layout{start: s.offset}}}
+	}
+	t.Vaults = s.vaults
+	return t
+}
+
+// needsOtherWriter reports whether the text before a value has a syntax that a Rewriter does not keep.
+func needsOtherWriter(before []byte) bool { return queryParameter().Match(withoutZeros(before)) }
 
 // delimit reads the value, and reports whether it stands alone.
 func (s sighting) delimit(document []byte) (t Transit, alone bool) {
