@@ -46,8 +46,8 @@ func migrateTransitCommand(g *app.Global) *cobra.Command {
 tae-client agent decrypts. Plaintext is never written to disk. A value that fails is
 reported and left unchanged (exit code 20). To resume, run the same command again.
 
-With --mixed, values are replaced wherever they stand in a cell, or in a text of up to
-16 MiB. A checksum or signature over that text is not renewed. With --reverse, the keyset's
+With --mixed, values are replaced wherever they stand in a cell, a text file, or a pipe of up
+to 16 MiB. A checksum or signature over that text is not renewed. With --reverse, the keyset's
 values become Vault's. Both flags require --keyset. "migrate check" finds what is left.
 
 The server is set by VAULT_ADDR, VAULT_TOKEN, VAULT_NAMESPACE, VAULT_CACERT,
@@ -145,6 +145,10 @@ func (f *migrateFlags) run(c *cobra.Command, g *app.Global, args []string) (err 
 	if !g.KeysetGiven && g.Keyset != f.vault.Key {
 		cli.Warnf(c.ErrOrStderr(), "no --keyset was given, so the values of key %s go under the configured keyset, %s, where an agent finds them "+
 			"only with --key-keysets; if that is a mistake, undo this run with --reverse --keyset %[2]s", f.vault.Key, g.Keyset)
+	}
+	if f.cfg.Reverse && g.Keyset != f.vault.Key {
+		cli.Warnf(c.ErrOrStderr(), "all values of keyset %s go under Vault's key %s, and the application can read them only with that key; "+
+			"if that is a mistake, undo this run by repeating it without --reverse", g.Keyset, f.vault.Key)
 	}
 	if !f.cfg.Reverse { // which has required the key
 		f.probe(c)

@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"os"
@@ -24,6 +25,7 @@ import (
 // The commands of docs/migration.md run as written, there and back, while an application reads and writes.
 func TestIntegrationLeavingGuide(t *testing.T) {
 	testtier.Program(t, "sops")
+	testtier.Program(t, "jq")
 	t.Parallel()
 	s := newLeavingSite(t)
 	s.prepare()
@@ -78,6 +80,8 @@ func newLeavingSite(t *testing.T) *leavingSite {
 	s.app = startLeavingApp(t, s.vault.Server, url, filepath.Join(s.Home("files"), "config.yaml"))
 	s.Shell("migrator", "echo 'password: swordfish' > secrets.yaml; VAULT_TOKEN="+s.vault.Token+
 		" sops --encrypt --hc-vault-transit https://vault.example.com:8200/v1/transit/keys/orders secrets.yaml > /srv/shop/secrets.enc.yaml")
+	value := s.vault.Post(t, "transit/encrypt/orders", `{"plaintext":"aGk="}`).Ciphertext
+	s.Save("migrator", "secret.json", fmt.Sprintf(`{"kind":"Secret","data":{"app.yaml":%q}}`, base64.StdEncoding.EncodeToString([]byte("key: "+value+"\n"))))
 	return s
 }
 
@@ -190,7 +194,7 @@ func (s *leavingSite) convert() (conversions []string) {
 			if strings.Contains(command, "--table history") && strings.Contains(command, "--keyset cards") { // the other key's values fail
 				code = exit.Partial
 			}
-			s.run(command, code)
+			s.run(strings.ReplaceAll(command, "/run/shop/token", "/run/shop/token0"), code)
 			if strings.Contains(command, "migrate transit") {
 				conversions = append(conversions, command)
 			}
@@ -198,6 +202,7 @@ func (s *leavingSite) convert() (conversions []string) {
 		s.app.awaitRounds()
 	}
 	s.requireNothingLeft(conversions)
+	s.run(`jq -r '.data["app.yaml"]' converted.json | base64 -d | cmp - app.yaml`, exit.OK)
 	return conversions
 }
 
@@ -224,7 +229,13 @@ func (s *leavingSite) returnToVault(conversions []string) {
 	}
 
 	for _, command := range reversed {
-		s.run(command, exit.OK)
+		if out := s.run(command, exit.OK); strings.Contains(out, "go under Vault's key") {
+			s.Errorf("got %s, want no warning for equal names", out)
+		}
+	}
+	mistaken := "tae-client migrate transit --vault-key-name orders --keyset cards --mixed --reverse --dry-run app.yaml"
+	if out := s.run(mistaken, exit.OK); !strings.Contains(out, "keyset cards go under Vault's key orders") {
+		s.Errorf("got %s, want a warning of the different names", out)
 	}
 	s.requireNothingLeft(reversed)
 	s.run("sed -i 's|http://127.0.0.1:8200|https://vault.example.com:8200|' /srv/shop/secrets.enc.yaml", exit.OK)
