@@ -57,9 +57,10 @@ descriptor is written again.`,
 			}
 			settings := config.Client{Keyset: g.Keyset, Timeout: config.Duration(g.Timeout), EncryptionChecks: checks, FileFormat: fileFormat}
 			_, err = os.Lstat(filepath.Join(dir, "client.yaml"))
-			changed := !ensure || err != nil
+			created := !ensure || err != nil
+			changed := created
 			var key config.PublicKey
-			if changed {
+			if created {
 				key, err = config.InitClient(dir, name, cluster, settings)
 			} else {
 				if !g.KeysetGiven {
@@ -86,9 +87,14 @@ descriptor is written again.`,
 			fmt.Fprintln(c.OutOrStdout(), name, key)
 			err = cli.PrintClusterHashes(c, cluster)
 			cli.PrintFingerprints(c, name, key)
+			if created && fileFormat == 0 {
+				fmt.Fprintln(cli.Notes(c), "this client writes file format 1, whose plaintext is released before it is verified; "+
+					"set file_format: 2 in client.yaml unless a reader is older than 0.11.0")
+			}
 			if changed {
 				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", descriptor, filepath.Join(dir, "client.yaml"))
 				fmt.Fprintf(cli.Notes(c), "if they keep an access.yaml, this is the entry under clients:\n%s", config.AccessEntry(name, key, cmp.Or(g.Keyset, config.DefaultKeyset)))
+				fmt.Fprintf(cli.Notes(c), "    # for a rotator, in place of those: rights: {%s: {rotate: true}}\n", cmp.Or(g.Keyset, config.DefaultKeyset))
 			}
 			return err
 		},
