@@ -17,7 +17,7 @@ type KeysetInfo struct {
 	Epochs []int // those whose certificates are known, ascending
 	// WrappedKeySize is the size in bytes of a wrapped data key of 32 bytes. Under tae3
 	// it grows by 32 bytes for every doubling of the number of calls that share a
-	// request.
+	// request, and by at most 224 bytes. A rotation can lengthen it to the same limit.
 	WrappedKeySize int
 }
 

@@ -65,7 +65,7 @@ func (w *WidthCheck) Advise(ctx context.Context) {
 	defer w.mu.Unlock()
 	for i, length := range w.longest {
 		if length > 0 && s.options.Warn != nil {
-			s.options.Warn(fmt.Errorf("the new values of column %q have up to %d %s; before the real run, widen it: %s",
+			s.options.Warn(fmt.Errorf("the new values of column %q can have up to %d %s; before the real run, widen it: %s",
 				s.columns[i].Name, length, w.widths[i].Unit(), s.table.Widening(ctx, s.db, s.columns[i], length)))
 		}
 	}
