@@ -76,9 +76,9 @@ func statesBigEndian(text []byte, first byte, length int) bool {
 
 // statesVarint is statesLength for Protocol Buffers. Most of their tags are printable, as in USER= or ">.
 func statesVarint(text []byte, length int) bool {
-	const wireType, delimited = 0b111, 2
+	const tagBits, delimited = 0b1000_0111, 2 // a tag of one byte, with the wire type of a string
 	before, ok := bytes.CutSuffix(text, bin.AppendUvarint(nil, uint64(length)))
-	if !ok || len(before) == 0 || before[len(before)-1]&wireType != delimited {
+	if !ok || len(before) == 0 || before[len(before)-1]&tagBits != delimited {
 		return false
 	}
 	firstField := hasSuffix(before, "\n")

@@ -59,7 +59,7 @@ func TestBinaryRecordsKeepTheirLengths(t *testing.T) {
 // Each text is tried with every length that its last bytes could state.
 func TestOrdinaryTextIsNoLength(t *testing.T) {
 	for _, text := range []string{
-		"KEY=", "PREFIX=", "USER=", "DB=", "x=", "clé=", "cl\xe9=", "año=", "密码=", "密码：", "«", "clé: ", "key: ", "KEY:\t", "key\n\"", "José\t", "Andr\xe9\t",
+		"KEY=", "PREFIX=", "USER=", "DB=", "x=", "clé=", "cl\xe9=", "año=", "密码=", "密码：", "«", "\f20 €\t", "clé: ", "key: ", "KEY:\t", "key\n\"", "José\t", "Andr\xe9\t",
 		"é,\"", "key = {cipher}", `<k a="b">`, `{"k":"`, `"k":`, "- ", "[", "a|", "a;", `"a\n`, `\u003e`, `\u0022`, "\x1b[0m", "a\r\n", "mysql -u root --password=",
 	} {
 		end := []byte(" " + text)[len(text)-1:]
