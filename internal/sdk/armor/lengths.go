@@ -17,6 +17,7 @@ const (
 	maxCounted = 64 << 20 // bytes of a counted string whose length can be corrected
 	maxCounts  = 32       // counted strings within each other
 	lookbehind = 256      // bytes that the longest prefix takes
+	maxRecord  = 16 << 10 // bytes before a value in a record of CBOR or Protocol Buffers that passes for text
 )
 
 var errLength = fmt.Errorf("%w: its length changes, and the text before it states a length that cannot be corrected; rotate it through the program that owns the data", ErrEmbedded)
@@ -30,7 +31,7 @@ type output struct {
 	counts []count // the strings that have begun and not ended, outermost first
 	deep   bool    // a string was not tracked because of maxCounts
 	fixed  bool    // no value changes its length, so no string is tracked
-	first  byte    // of the document
+	cut    bool    // held no longer has the start of the document
 
 	charset
 	recoded []recodedString // as counts
@@ -46,9 +47,6 @@ type count struct {
 
 // Write copies text that stays as it is.
 func (w *output) Write(text []byte) (int, error) {
-	if len(w.held) == 0 && len(text) > 0 {
-		w.first = text[0]
-	}
 	if w.fixed {
 		w.held = append(w.held, text...)
 		return len(text), w.release()
@@ -183,7 +181,7 @@ func (w *output) release() error {
 		return nil
 	}
 	_, err := w.dst.Write(w.held[:n])
-	w.held = append(w.held[:0], w.held[n:]...)
+	w.held, w.cut = append(w.held[:0], w.held[n:]...), true
 	for i := range w.counts {
 		w.counts[i].at -= min(n, max(w.counts[i].at, 0))
 	}
@@ -219,7 +217,11 @@ func (w *output) replace(written int, src *io.LimitedReader) *replacement {
 	}
 	start := max(len(w.held)-written, 0)
 	before := w.held[max(len(w.held)-lookbehind, 0):start]
-	r.stated = statesLength(before, w.first, written+int(src.N))
+	var document []byte
+	if !w.cut && start <= maxRecord {
+		document = w.held[:start]
+	}
+	r.stated = statesLength(before, document, written+int(src.N))
 
 	if corrected := len(w.counts) > 0 && w.counts[len(w.counts)-1].old.n == written; !corrected {
 		r.php = statedByPHP(before)

@@ -2,8 +2,9 @@ package armor
 
 import (
 	"bytes"
-	bin "encoding/binary"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/tae/tae/internal/base/lazyregexp"
 )
@@ -39,21 +40,21 @@ func statedByPHP(text []byte) int {
 }
 
 // statesLength reports whether text ends with this length, as a netstring or a binary format writes it.
-// first is the document's first byte.
+// document is all that precedes the value, or nil if that is more than a short record has.
 //
 // A short binary record may have no control character, and so pass for text. Conversely, any text ends
 // with some length: "=" is 61, and ": " is 14,880. Such bytes count only with a further sign of a format.
-func statesLength(text []byte, first byte, length int) bool {
+func statesLength(text, document []byte, length int) bool {
 	if number, ok := bytes.CutSuffix(text, []byte(":")); ok {
 		if _, stated := cutNumber(number); stated == length {
 			return true
 		}
 	}
-	return statesBigEndian(text, first, length) || statesVarint(text, length)
+	return statesBigEndian(text, document, length) || statesVarint(document, length)
 }
 
 // statesBigEndian is statesLength for one or two bytes. A longer length makes the document binary.
-func statesBigEndian(text []byte, first byte, length int) bool {
+func statesBigEndian(text, document []byte, length int) bool {
 	stated := []byte{byte(length)}
 	messagePack, cbor := "\xd9\xc4", "\x78\x58" // the types of a string and of bytes
 	if length > 0xff {
@@ -65,25 +66,60 @@ func statesBigEndian(text []byte, first byte, length int) bool {
 		return false
 	}
 
-	// CBOR's types are letters, as in PREFIX=. But no text begins as its arrays, maps and tags do.
-	beginsCBOR := !utf8.RuneStart(first) || first == 0xd8 || first == 0xd9
-	if endsWithOneOf(before, messagePack) || endsWithOneOf(before, cbor) && beginsCBOR {
+	// CBOR's types are letters, as in PREFIX=.
+	if endsWithOneOf(before, messagePack) || endsWithOneOf(before, cbor) && beginsCBOR(document) {
 		return true
 	}
 	last, _ := utf8.DecodeLastRune(text)
 	return last == utf8.RuneError || len(stated) == 1 && !endsWithSeparator().Match(text)
 }
 
-// statesVarint is statesLength for Protocol Buffers. Most of their tags are printable, as in USER= or ">.
-func statesVarint(text []byte, length int) bool {
-	const tagBits, delimited = 0b1000_0111, 2 // a tag of one byte, with the wire type of a string
-	before, ok := bytes.CutSuffix(text, bin.AppendUvarint(nil, uint64(length)))
-	if !ok || len(before) == 0 || before[len(before)-1]&tagBits != delimited {
+// beginsCBOR reports whether a document begins as an array, a map or a tag does, and as no text in UTF-8 can.
+func beginsCBOR(document []byte) bool {
+	first, size := utf8.DecodeRune(document)
+	return first == utf8.RuneError && size == 1 && (!utf8.RuneStart(document[0]) || document[0] == 0xd8 || document[0] == 0xd9)
+}
+
+// The tags with which a message of Protocol Buffers is taken to begin. Those of field 2 make a document binary.
+const (
+	innerTags = "\b\n\x1a"       // a number in field 1, or a string in field 1 or 3
+	outerTags = innerTags + `"*` // or in field 4 or 5; within a message, that would match "k":
+)
+
+// statesVarint is statesLength for Protocol Buffers. Most of their tags are printable, as in USER= or ">,
+// so all of the document before the value must read as a message.
+func statesVarint(document []byte, length int) bool {
+	if !bytes.HasSuffix(document, protowire.AppendVarint(nil, uint64(length))) {
 		return false
 	}
-	firstField := hasSuffix(before, "\n")
-	assignsNoName := length == '=' && endsWithOneOf(before, `"*`)
-	return firstField || assignsNoName || bytes.ContainsAny(text, "\a\b\v\f\x1a\x1c\x1d\x1e\x1f")
+	_, n := protowire.ConsumeVarint(document) // in a stream, each message follows its size
+	return leadsToString(document, outerTags, length) || n > 0 && leadsToString(document[n:], innerTags, length)
+}
+
+// leadsToString reports whether message consists of fields in ascending order, as libraries write them,
+// and ends where a string of this length begins.
+func leadsToString(message []byte, firstTags string, length int) bool {
+	if len(message) == 0 || !endsWithOneOf(message[:1], firstTags) {
+		return false
+	}
+	for previous := protowire.MinValidNumber; ; {
+		field, kind, n := protowire.ConsumeTag(message)
+		if n != 1 || field < previous {
+			return false
+		}
+		message, previous = message[n:], field
+		if n = protowire.ConsumeFieldValue(field, kind, message); n >= 0 {
+			message = message[n:]
+			continue
+		}
+
+		// The field goes on, so it is the string, or a message that holds it.
+		size, n := protowire.ConsumeVarint(message)
+		if kind != protowire.BytesType || n < 0 {
+			return false
+		}
+		return n == len(message) && size == uint64(length) || leadsToString(message[n:], innerTags, length)
+	}
 }
 
 func endsWithOneOf(text []byte, set string) bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/tae/tae/internal/testing/armortest"
 )
@@ -38,11 +39,13 @@ func TestBinaryRecordsKeepTheirLengths(t *testing.T) {
 			messagePack, cbor = string([]byte{0xda, byte(n >> 8), byte(n)}), string([]byte{0x79, byte(n >> 8), byte(n)})
 		}
 		varint := string(bin.AppendUvarint(nil, uint64(n)))
+		outer := string(bin.AppendUvarint(nil, uint64(1+len(varint)+n)))
 		note := "\x78\xc8" + strings.Repeat("a line.\n", 25)
 		for _, before := range []string{
 			messagePack, "\x81\xa4card" + messagePack,
 			"\xa1dcard" + cbor, "\xd9\xd9\xf7" + cbor, "\x83" + note + note + cbor,
 			"\n" + varint, "\n\tsome name\x1a" + varint, "\b\x2a\x42" + varint,
+			"\n\tsome name2" + varint, "\n\tsome name(c:" + varint, "*" + outer + "\n" + varint, outer + "\n" + varint,
 		} {
 			if migrateOne(t, before+valueOfLength(n)) == nil {
 				t.Errorf("%d bytes after %.40q were replaced", n, before)
@@ -61,10 +64,11 @@ func TestOrdinaryTextIsNoLength(t *testing.T) {
 	for _, text := range []string{
 		"KEY=", "PREFIX=", "USER=", "DB=", "x=", "clé=", "cl\xe9=", "año=", "密码=", "密码：", "«", "\f20 €\t", "clé: ", "key: ", "KEY:\t", "key\n\"", "José\t", "Andr\xe9\t",
 		"é,\"", "key = {cipher}", `<k a="b">`, `{"k":"`, `"k":`, "- ", "[", "a|", "a;", `"a\n`, `\u003e`, `\u0022`, "\x1b[0m", "a\r\n", "mysql -u root --password=",
+		`"msg"="paid" "card"=`, "db.*=", "- USER=", "\x1e{\"msg\":\"user=", "page\f\nUSER=", "quoted\n>", "payer\n\xe0 ",
 	} {
 		end := []byte(" " + text)[len(text)-1:]
 		lengths := []int{int(end[1]), int(end[1]) + 0x100, int(bin.BigEndian.Uint16(end)), int(end[0]&0x7f) | int(end[1])<<7}
-		for _, start := range []string{"", "\n# a\n ", "\ufeff", "\xc9t\xe9 \xa9\n "} {
+		for _, start := range []string{"", "\n# keys\n", "اسم\n", "\n# a\n ", "\ufeff", "\xc9t\xe9 \xa9\n "} {
 			for _, n := range lengths {
 				if err := migrateOne(t, start+text+valueOfLength(max(n, 49))); err != nil {
 					t.Errorf("%d bytes after %q: %v", n, start+text, err)
@@ -72,6 +76,23 @@ func TestOrdinaryTextIsNoLength(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A rotation's values are longer than 255 bytes. No text in UTF-8 is taken for such a length
+// in two bytes, as CBOR or Protocol Buffers write it.
+func FuzzUTF8StatesNoLongLength(f *testing.F) {
+	for _, seed := range []string{"\n\xe0 ", "\nà ", "\n\tsome name2\xe1\t", "*\xe4\t\n\xe1\t", "\xa1akey\t=", "اسم y\t="} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if len(text) < 2 {
+			return
+		}
+		length := int(text[len(text)-2]&0x7f) | int(text[len(text)-1]&0x7f)<<7
+		if (statesVarint(text, length) && length > 0xff || beginsCBOR(text)) && utf8.Valid(text) {
+			t.Errorf("%q was taken for a record", text)
+		}
+	})
 }
 
 func TestPHPPrefixWithAnyQuote(t *testing.T) {
