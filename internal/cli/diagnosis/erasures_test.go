@@ -26,3 +26,16 @@ func TestDeletionAfterShrinking(t *testing.T) {
 		}
 	}
 }
+
+// The members that signed the destruction of epoch 1 were restored from earlier backups, and the third was replaced.
+func TestLeftoverEpochNeedsNoWitness(t *testing.T) {
+	for _, leftover := range []bool{false, true} {
+		obsolete, needed, _ := diagnose([]admin.KeysetInfo{
+			{ID: "01", Name: "k", Epoch: 1, N: 3, T: 2, Kind: keystate.NotServed, Members: []string{"n1", "n2", "member 3"}, Leftover: leftover},
+			{ID: "01", Name: "k", Epoch: 2, N: 3, T: 2, Kind: keystate.Active, Members: []string{"n1", "n2", "n4"}},
+		}, nil).FormerEpochs()
+		if (len(obsolete) == 1) != leftover || (len(needed) == 1) == leftover {
+			t.Errorf("leftover %v: got %d obsolete and %d needed epochs", leftover, len(obsolete), len(needed))
+		}
+	}
+}

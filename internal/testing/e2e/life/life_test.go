@@ -43,6 +43,7 @@ var givenLives = map[string]string{
 	"restore among newcomers":                   "install:orders backup:n2 replace:n4:lost replace:n5:lost replace:n3:lost restore:n2:older",
 	"restore with a purged archive":             "install:orders yearly backup:n1 erase:t1:2s restore:n1:older",
 	"restore from before a rotation":            "install:orders:tae3 backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
+	"two restores from before a destruction":    "install:orders:tae3:following yearly backup:n1 backup:n2 elapse:epochs:operators restore:n2:older restore:n1:older stop:n3 replace:n3:lost",
 	"restore during a deletion":                 "install:tenants:tae3 erase:t2:30d restore:n3:fresh cancel:t2",
 	"eviction after an erasure":                 "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
 	"erasure among newcomers":                   "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
@@ -62,7 +63,7 @@ var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
-	"restore from before a refresh",
+	"restore from before a refresh", "two restores from before a destruction",
 }
 
 func TestLife(t *testing.T) {
