@@ -60,3 +60,20 @@ func ToRepair(own []admin.KeysetInfo, others []admin.NodeAnswer, matches func(st
 	}
 	return slices.Sorted(maps.Keys(wanted)), deleted
 }
+
+// ToAbort divides the keysets with a proposal, an attempt or a repair into those for admin.AbortEarly, and the others.
+func ToAbort(own []admin.KeysetInfo) (names, leftOut []string) {
+	early := func(k admin.KeysetInfo) bool {
+		return k.Kind == keystate.Proposed || k.Kind == keystate.AwaitApproval || k.Kind == keystate.AwaitCommits
+	}
+	leftOut = admin.Names(own, func(k admin.KeysetInfo) bool {
+		if early(k) {
+			return k.Epoch == 1
+		}
+		return k.Kind.Generating() || k.Kind == keystate.AwaitKeys
+	})
+	names = admin.Names(own, func(k admin.KeysetInfo) bool {
+		return (early(k) || k.Kind == keystate.Repairing) && !slices.Contains(leftOut, k.Name)
+	})
+	return names, leftOut
+}

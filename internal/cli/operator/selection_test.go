@@ -1,8 +1,10 @@
 package operator
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/memberstates"
 )
@@ -40,5 +42,20 @@ func TestEndsByDeletion(t *testing.T) {
 		if got := EndsByDeletion(c.keyset, deleted); got != c.want {
 			t.Errorf("%s at stage %s: got %v", c.keyset.Name, c.keyset.Stage, got)
 		}
+	}
+}
+
+func TestToAbort(t *testing.T) {
+	names, leftOut := ToAbort([]admin.KeysetInfo{
+		{Name: "idle", Epoch: 1, Kind: keystate.Active},
+		{Name: "proposed", Epoch: 2, Kind: keystate.Proposed},
+		{Name: "joined", Epoch: 2, Kind: keystate.AwaitCommits},
+		{Name: "repair", Kind: keystate.Repairing},
+		{Name: "sign-up", Epoch: 1, Kind: keystate.AwaitCommits},
+		{Name: "revealed", Epoch: 2, Kind: keystate.AwaitReveals},
+		{Name: "revealed", Kind: keystate.Repairing},
+	})
+	if !slices.Equal(names, []string{"joined", "proposed", "repair"}) || !slices.Equal(leftOut, []string{"revealed", "sign-up"}) {
+		t.Errorf("got %q, and left out %q", names, leftOut)
 	}
 }
