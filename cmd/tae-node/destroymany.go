@@ -94,7 +94,7 @@ func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order 
 	var failures []operator.Outcome
 	epochs, skipped := map[string][]uint16{}, false
 	batch := admin.Batch{Order: order.Erasure}
-	given := operator.BulkOrder{Erasure: order.Erasure, ExposedTo: s.c.Flag(exposedTo).Value.String(), IgnoreStores: s.flag(ignoreStores)}
+	given := operator.BulkOrder{Erasure: order.Erasure, ExposedTo: s.c.Flag(exposedTo).Value.String(), IgnoreStores: s.flag(ignoreStores), Again: order.again}
 	for _, t := range targets {
 		plan := operator.Destruction{Epochs: t.epochs}
 		if !order.Cancel {
@@ -126,6 +126,9 @@ func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order 
 		}
 	}
 	out.flush()
+	if err := s.confirmWaits(batch.Targets, order); err != nil {
+		return err
+	}
 	var outcomes []operator.Outcome
 	ordered, progress := map[string]bool{}, bulk.Progress(cli.Notes(s.c), "giving the orders")
 	admin.OrderAll(s.c.Context(), s.dir, batch, func(t admin.Target, info *admin.KeysetInfo, err error) {
@@ -135,7 +138,9 @@ func (s *selection) destroyAll(out *keysetNotes, targets []destroyTarget, order 
 	})
 	err := s.report(append(outcomes, failures...))
 	explainCancellation(s.c, order.Erasure, outcomes...)
-	warnOfEndedHolds(s.c, s.keysets, outcomes)
+	if !order.again {
+		warnOfEndedHolds(s.c, s.keysets, outcomes)
+	}
 	if s.c.Context().Err() != nil {
 		return errors.Join(s.c.Context().Err(), err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +44,7 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if order.After == 0 && !order.Cancel {
 		return exit.With(exit.Usage, errors.New("--exposed-to requires --after or --cancel"))
 	}
-	order.KeepHold = !order.Cancel
+	order.KeepHold = !order.Cancel && !order.again
 	s, err := selectKeysets(c, args, false)
 	if err != nil {
 		return err
@@ -72,5 +73,27 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	if !slices.ContainsFunc(targets, open) {
 		fmt.Fprintf(cli.Notes(c), "this node has no retired epoch left that %s had\n", e.Node)
 	}
+	if order.again {
+		waits, running := operator.SchedulesOf(s.keysets), 0
+		for i, t := range targets {
+			targets[i].epochs = waits.Stopped(t.name, t.epochs)
+			running += len(t.epochs) - len(targets[i].epochs)
+		}
+		if running > 0 {
+			fmt.Fprintf(cli.Notes(c), "running waits that stay as they are: %d\n", running)
+		}
+	}
 	return s.destroyAll(newKeysetNotes(c, len(targets)), targets, order)
+}
+
+// confirmWaits asks before an order for exposed epochs ends a hold, or ends a wait at once.
+func (s *selection) confirmWaits(targets []admin.Target, order *erasureFlags) error {
+	waits, terminal := operator.SchedulesOf(s.keysets), operator.StandardTerminal(s.c.ErrOrStderr())
+	switch {
+	case order.again:
+		return waits.ConfirmRestart(terminal, targets, order.yes)
+	case order.KeepHold: // every other order starts its waits anew
+		return waits.ConfirmShortening(terminal, targets, order.After, time.Now(), order.yes)
+	}
+	return nil
 }
