@@ -15,24 +15,17 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/recall"
+	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/protocol"
 )
 
 // Recall serves an erased epoch to the named clients, besides those of an earlier recall of it.
 func (b *Backups) Recall(ctx context.Context, o admin.RecallOrder) (admin.Recall, error) {
-	predecessor, err := b.checkOrder(o)
-	if err != nil {
-		return admin.Recall{}, &admin.Error{Kind: admin.ErrUsage, Text: err.Error()}
+	terms, errs := b.recall(o, []secret.Bytes{o.File})
+	if errs[0] != nil {
+		return admin.Recall{}, errs[0]
 	}
-	file, err := backupdir.ParseEpoch(o.File)
-	if err != nil {
-		return admin.Recall{}, &admin.Error{Kind: admin.ErrUsage, Text: err.Error()}
-	}
-	t := file.Attempt.Terms()
-	if err := b.add(file, predecessor, o); err != nil {
-		file.Attempt.Forget()
-		return admin.Recall{}, err
-	}
+	t := terms[0]
 	b.AskMembers(ctx, CensusWait)
 	for _, r := range b.recalls.List(b.keysets.Server())[t.Keyset] {
 		if r.Epoch == t.Epoch {
@@ -41,6 +34,63 @@ func (b *Backups) Recall(ctx context.Context, o admin.RecallOrder) (admin.Recall
 		}
 	}
 	return admin.Recall{}, errors.New("the recall has already ended; give a longer --for")
+}
+
+// RecallAll is Recall for each of the files, in place of o.File, but asks no other member. It returns one epoch and one error for each.
+func (b *Backups) RecallAll(o admin.RecallOrder, files []secret.Bytes) ([]admin.Target, []error) {
+	terms, errs := b.recall(o, files)
+	targets := make([]admin.Target, len(files))
+	for i, t := range terms {
+		if errs[i] == nil {
+			targets[i] = admin.Target{Keyset: t.Name, Epoch: t.Epoch}
+		}
+	}
+	return targets, errs
+}
+
+// recall checks and logs each file by itself. It stores the holds of all at once, and only then serves any.
+func (b *Backups) recall(o admin.RecallOrder, plain []secret.Bytes) ([]*protocol.Terms, []error) {
+	files, terms, errs := make([]*backupdir.Epoch, len(plain)), make([]*protocol.Terms, len(plain)), make([]error, len(plain))
+	recalled := map[protocol.KeysetID]admin.Target{}
+	for i := range plain {
+		if files[i], errs[i] = b.admit(o, plain[i]); errs[i] == nil {
+			terms[i] = files[i].Attempt.Terms()
+			recalled[terms[i].Keyset] = admin.Target{Keyset: terms[i].Name, Epoch: terms[i].Epoch}
+		}
+	}
+	if len(recalled) == 0 {
+		return terms, errs
+	}
+	unheld := b.keeper.HoldForRecalls(recalled)
+	for i, file := range files {
+		if file == nil {
+			continue
+		}
+		if errs[i] = unheld; unheld == nil {
+			errs[i] = b.recalls.Add(file, o.Clients, o.For)
+		}
+		if errs[i] != nil {
+			file.Attempt.Forget()
+		}
+	}
+	return terms, errs
+}
+
+// admit returns a file that the node may serve, once that is in the audit log.
+func (b *Backups) admit(o admin.RecallOrder, plain secret.Bytes) (*backupdir.Epoch, error) {
+	predecessor, err := b.checkOrder(o)
+	if err != nil {
+		return nil, &admin.Error{Kind: admin.ErrUsage, Text: err.Error()}
+	}
+	file, err := backupdir.ParseEpoch(plain)
+	if err != nil {
+		return nil, &admin.Error{Kind: admin.ErrUsage, Text: err.Error()}
+	}
+	if err := b.checkAndLog(file, predecessor, o); err != nil {
+		defer file.Attempt.Forget()
+		return nil, fmt.Errorf("keyset %s: %w", file.Attempt.Terms().Name, err)
+	}
+	return file, nil
 }
 
 func (b *Backups) checkOrder(o admin.RecallOrder) (predecessor config.PublicKey, err error) {
@@ -61,7 +111,7 @@ func (b *Backups) checkOrder(o admin.RecallOrder) (predecessor config.PublicKey,
 	return predecessor, err
 }
 
-func (b *Backups) add(file *backupdir.Epoch, predecessor config.PublicKey, o admin.RecallOrder) error {
+func (b *Backups) checkAndLog(file *backupdir.Epoch, predecessor config.PublicKey, o admin.RecallOrder) error {
 	if err := b.recalls.Check(file, predecessor, b.keysets.Server()); err != nil {
 		return err
 	}
@@ -81,10 +131,7 @@ func (b *Backups) add(file *backupdir.Epoch, predecessor config.PublicKey, o adm
 	if err := b.cfg.Audit("recall", t.Name, int(t.Epoch), detail); err != nil {
 		return fmt.Errorf("command refused: cannot write the audit log: %w", err)
 	}
-	if err := b.keeper.HoldForRecall(t.Keyset, t.Name, t.Epoch); err != nil {
-		return err
-	}
-	return b.recalls.Add(file, o.Clients, o.For)
+	return nil
 }
 
 // countRecalls fills in how many members recall an epoch for each of this node's clients.

@@ -23,7 +23,7 @@ import (
 // Limits of recalls.
 const (
 	Longest = 90 * 24 * time.Hour
-	most    = 4096
+	most    = 1 << 16
 )
 
 // A Config describes a node's recalls.
@@ -44,6 +44,7 @@ type Set struct {
 
 	mu      sync.Mutex
 	recalls map[target]*recall
+	epochs  map[protocol.KeysetID]int // how many of them each keyset has
 }
 
 type target struct {
@@ -67,7 +68,7 @@ type end struct{ date, running time.Time }
 
 // New returns an empty Set.
 func New(cfg Config) *Set {
-	return &Set{cfg: cfg, self: [32]byte(cfg.Key[ed25519.SeedSize:]), recalls: map[target]*recall{}}
+	return &Set{cfg: cfg, self: [32]byte(cfg.Key[ed25519.SeedSize:]), recalls: map[target]*recall{}, epochs: map[protocol.KeysetID]int{}}
 }
 
 func refusal(format string, args ...any) error {
@@ -127,6 +128,7 @@ func (s *Set) Add(file *backupdir.Epoch, clients []string, d time.Duration) erro
 		return refusal("%d epochs are recalled, which is the limit; cancel some", most)
 	} else {
 		s.count.Add(1)
+		s.epochs[t.keyset]++
 	}
 	for _, client := range clients {
 		r.ends[client] = end{date: s.cfg.Wall().Add(d).UTC(), running: time.Now().Add(d)}
@@ -136,7 +138,11 @@ func (s *Set) Add(file *backupdir.Epoch, clients []string, d time.Duration) erro
 		longest = max(longest, time.Until(e.running))
 	}
 	r.timer = time.AfterFunc(longest, func() {
-		s.Cancel(func(_ protocol.KeysetID, _ uint16, other *backupdir.Epoch) bool { return other == file })
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.recalls[t] == r {
+			s.end(t)
+		}
 	})
 	s.recalls[t] = r
 	return nil
@@ -162,6 +168,7 @@ func (s *Set) end(t target) {
 		r.file.Attempt.Forget()
 		delete(s.recalls, t)
 		s.count.Add(-1)
+		s.epochs[t.keyset]--
 		s.cfg.OnEnd("recall-ended", r.file.Attempt.Terms().Name, int(t.epoch))
 	}
 }
@@ -180,12 +187,7 @@ func (s *Set) Has(keyset protocol.KeysetID, epoch uint16) bool {
 func (s *Set) HasKeyset(keyset protocol.KeysetID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for t := range s.recalls {
-		if t.keyset == keyset {
-			return true
-		}
-	}
-	return false
+	return s.epochs[keyset] > 0
 }
 
 // Serve returns a recalled epoch and a server that has it besides the keyset's epochs in base,
