@@ -91,12 +91,16 @@ func parseRecipients(b config.Backup) (r recipients, err error) {
 		}
 		r.keys = append(r.keys, key)
 	}
+	r.id = recipientsID(b.Recipients)
+	return r, nil
+}
+
+func recipientsID(list []string) string {
 	h := labelhash.New(labelRecipients)
-	for _, text := range slices.Compact(slices.Sorted(slices.Values(b.Recipients))) {
+	for _, text := range slices.Compact(slices.Sorted(slices.Values(list))) {
 		h.Var([]byte(text))
 	}
-	r.id = fmt.Sprintf("%.16x", h.Sum())
-	return r, nil
+	return fmt.Sprintf("%.16x", h.Sum())
 }
 
 func (r recipients) encrypt(plain secret.Bytes) ([]byte, error) {

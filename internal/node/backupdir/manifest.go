@@ -90,7 +90,13 @@ func parseManifest(text []byte) (manifest, error) {
 }
 
 // deleted reports whether the manifest names a file as deleted.
-func (m manifest) deleted(name string) bool {
+func (m manifest) deleted(name string) bool { return m.roleOf(name) == roleDeleted }
+
+// roleOf returns "" for a file that the manifest does not name.
+func (m manifest) roleOf(name string) role {
 	i, found := slices.BinarySearchFunc(m.entries, name, func(e manifestEntry, name string) int { return strings.Compare(e.name, name) })
-	return found && m.entries[i].role == roleDeleted
+	if !found {
+		return ""
+	}
+	return m.entries[i].role
 }

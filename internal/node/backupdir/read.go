@@ -26,8 +26,10 @@ const maxFile = 64 << 20
 type Copy struct {
 	Node    *NodeFile
 	Keysets []*Keyset // by name
-	// Progress is called by Verify and Install before each keyset.
+	// Progress is called by Verify, Install and EachArchived before each keyset.
 	Progress func(done, total int)
+	// KeepCode makes Install keep the backup's code valid, while the node has the backup's recipients.
+	KeepCode bool
 
 	fsys     fs.FS
 	keys     []age.Identity
