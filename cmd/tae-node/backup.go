@@ -26,9 +26,9 @@ func backupCommand() *cobra.Command {
 		Long: `With the backup setting, a node keeps an encrypted copy of its keys and configuration in a
 directory, including the epochs that it has destroyed. The node cannot read that copy.
 
-The backup key must never be on a node. Run keygen, verify, open and restore on your own
+The backup key must never be on a node. Run keygen, verify, open, send and restore on your own
 machine, with a copy of the directory. Run the other commands on the node.`})
-	parent.AddCommand(backupKeygenCommand(), backupVerifyCommand(), backupOpenCommand(), backupRestoreCommand(),
+	parent.AddCommand(backupKeygenCommand(), backupVerifyCommand(), backupOpenCommand(), backupSendCommand(), backupReceiveCommand(), backupRestoreCommand(),
 		backupConfirmCommand(), backupListCommand(), backupPurgeCommand(), backupResetCommand())
 	return parent
 }
@@ -201,7 +201,6 @@ func (f *epochFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.keyset, "keyset", "", "the keyset's name or ID")
 	c.Flags().Uint16Var(&f.epoch, "epoch", 0, "the epoch")
 	c.Flags().Uint16Var(&f.attempt, "attempt", 0, "an earlier generation of the epoch: the last number in its file's name")
-	c.MarkFlagsRequiredTogether("keyset", "epoch")
 }
 
 func (f *epochFlags) find(backup *backupdir.Copy) (keygen.ID, error) {
@@ -213,16 +212,27 @@ func (f *epochFlags) find(backup *backupdir.Copy) (keygen.ID, error) {
 func backupOpenCommand() *cobra.Command {
 	var flags copyFlags
 	var which epochFlags
+	var within time.Duration
 	c := &cobra.Command{
-		Use:   "open DIR --identity KEY --keyset NAME --epoch N",
-		Short: "Decrypt one epoch for \"tae-node keyset recall\"",
+		Use:   "open DIR --identity KEY --keyset {NAME | PATTERN} {--epoch N | --destroyed-within DURATION}",
+		Short: "Decrypt epochs for \"tae-node keyset recall\"",
 		Long: `Decrypt and verify the file of one epoch, and write it to standard output. It contains the
-node's key share in the clear: pipe it to the node, and do not store it.`,
+node's key share in the clear: pipe it to the node, and do not store it.
+
+With a quoted pattern or --destroyed-within, it writes every archived epoch that matches, and
+leaves out disabled keysets. Tenants of different ages have different epoch numbers, so give
+the age of the dump that you need to read. If a file fails, the others are still written, and
+the recall exits with 20.`,
 		Example: "  tae-node backup open n1-backup --identity n1-backup.key --keyset orders --epoch 3 |\n" +
+			"    ssh n1 tae-node keyset recall --client shop --for 7d --dir /var/lib/tae\n" +
+			"  tae-node backup open n1-backup --identity n1-backup.key --keyset 'tenant-*' --destroyed-within 45d |\n" +
 			"    ssh n1 tae-node keyset recall --client shop --for 7d --dir /var/lib/tae",
 		RunE: func(c *cobra.Command, args []string) error {
 			if cli.IsTerminal(c.OutOrStdout()) {
 				return exit.With(exit.Usage, errors.New("the output is a key share; pipe it to `tae-node keyset recall`"))
+			}
+			if isPattern(which.keyset) || c.Flags().Changed(destroyedWithin) {
+				return backupDirExit(openBundle(c, args[0], flags, which, within))
 			}
 			backup, err := flags.open(args[0])
 			if err != nil {
@@ -241,7 +251,11 @@ node's key share in the clear: pipe it to the node, and do not store it.`,
 	}
 	flags.add(c)
 	which.add(c)
-	_ = c.MarkFlagRequired("epoch")
+	c.Flags().DurationVar(&within, destroyedWithin, 0, "in place of --epoch: the epochs that were destroyed this recently, such as 45d")
+	c.Flag("keyset").Usage = "the keyset's name or ID, or a quoted pattern such as 'tenant-*' (required)"
+	_ = c.MarkFlagRequired("keyset")
+	c.MarkFlagsOneRequired("epoch", destroyedWithin)
+	c.MarkFlagsMutuallyExclusive("epoch", destroyedWithin)
 	return c
 }
 

@@ -32,6 +32,7 @@ type restoreOptions struct {
 	newPassphrase string
 	addresses     []string
 	rehearsal     bool
+	sending       bool // to `backup receive`
 	partial, yes  bool
 	next          sequel
 }
@@ -46,7 +47,7 @@ epochs, with the retired ones held. The backup directory is copied to --backup-d
 signature does not prove that a backup is the latest, so check what is shown.
 
 Run it on your own machine, and move the result to the node. Relative paths are stored
-relative to --dir, so they can move together.
+relative to --dir, so they can move together. "tae-node backup send" does both in one pipeline.
 
 The restored node serves once other members confirm its state. If too few are left, see
 "tae-node keyset serve".
@@ -63,6 +64,7 @@ epoch. Use this where "tae-node keyset recall" cannot: after a change of n, t or
 	}
 	o.add(c)
 	o.which.add(c)
+	c.MarkFlagsRequiredTogether("keyset", "epoch")
 	f := c.Flags()
 	f.StringVar(&o.to.PassphraseFile, "passphrase-file", "", "file with the new directory's passphrase")
 	f.StringVar(&o.newPassphrase, "new-passphrase-file", "", "generate a passphrase and write it to this new file")
@@ -100,7 +102,7 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	}
 	defer backup.Close()
 	backup.Progress = bulk.Progress(cli.Notes(c), "verifying")
-	r, invalid, err := o.plan(c, backup)
+	r, results, err := o.plan(c, backup)
 	if err != nil {
 		return err
 	}
@@ -124,6 +126,7 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 	if err := o.next.print(cli.Notes(c), "", left); err != nil {
 		return err
 	}
+	invalid, _ := failures(results)
 	if invalid > 0 && o.rehearsal {
 		return exit.With(exit.Partial, fmt.Errorf("invalid files left out: %d", invalid))
 	}
@@ -134,9 +137,9 @@ func (o *restoreOptions) run(c *cobra.Command, dir string) error {
 }
 
 // plan verifies what is to be restored, and shows it.
-func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setup.Restoration, invalid int, err error) {
+func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setup.Restoration, results []backupdir.Verified, err error) {
 	if r, err = setup.NewRestoration(backup); err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	if o.which.keyset != "" {
 		id, err := o.which.find(backup)
@@ -144,15 +147,21 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 			err = r.Separate(id)
 		}
 		if err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 	} else {
-		results := backup.Verify()
+		results = backup.Verify()
 		if err := printVerified(c, backup.Node, results, "", false); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
-		if invalid, _ = failures(results); invalid > 0 && !o.partial {
-			return nil, 0, exit.With(exit.Authentication, fmt.Errorf("invalid files: %d; nothing was restored; use another copy, or give --partial", invalid))
+		if invalid, _ := failures(results); invalid > 0 && !o.partial {
+			return nil, nil, exit.With(exit.Authentication, fmt.Errorf("invalid files: %d; nothing was restored; use another copy, or give --partial", invalid))
+		}
+		if o.partial {
+			if names := backup.TakeUnlisted(); len(names) > 0 {
+				printWarning(c, "a shipment seems to have been interrupted, so the unlisted epoch is restored as the active one in "+bulk.Keysets(names)+
+					"; repeat any `tae-node keyset close` and `disable` that the older list may lack")
+			}
 		}
 		warnOfBudgets(c, results)
 	}
@@ -162,13 +171,15 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 		}
 	}
 	if err := r.SetAddresses(o.addresses); err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	printRestoration(c.OutOrStdout(), r)
-	if dropped := r.Dropped(); len(dropped) > 0 {
+	// The service that `backup receive` starts sets this one itself.
+	dropped := slices.DeleteFunc(r.Dropped(), func(setting string) bool { return o.sending && setting == "passphrase.credential: tae" })
+	if len(dropped) > 0 {
 		printWarning(c, "these settings are not restored; set them again if they apply on the new machine: "+strings.Join(dropped, "; "))
 	}
-	return r, invalid, nil
+	return r, results, nil
 }
 
 // warnOfBudgets names the keysets in which the operator may have raised a decryption budget.

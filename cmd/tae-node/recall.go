@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -26,7 +28,7 @@ func recallCommand() *cobra.Command {
 	var cancel, asJSON bool
 	var epoch uint16
 	c := &cobra.Command{
-		Use:   "recall {--client NAME --for DURATION | NAME --cancel} --dir DIR",
+		Use:   "recall {--client NAME --for DURATION | {NAME | PATTERN} --cancel} --dir DIR",
 		Short: "Serve a destroyed epoch again, from the backup",
 		Long: `Read the output of "tae-node backup open" from standard input, and serve that epoch as a
 retired one to the named clients, with their present rights. The node keeps it in memory
@@ -35,7 +37,11 @@ clients, each with its own end.
 
 Decryption needs the recall on t members, and a checked rotation under tae1 on 2t-1. A
 recall holds the keyset's scheduled destructions. If the epoch's keys were stolen, create
-a new epoch first.`,
+a new epoch first.
+
+The input may have many epochs, up to 65,536 on a node. The exit code is then 20 if one of them
+fails, or if "tae-node backup open" has failed; the others stay recalled. --cancel succeeds if
+the keysets have no recall, unless you give --epoch.`,
 		Example: "  tae-node backup open n1-backup --identity n1-backup.key --keyset orders --epoch 3 |\n" +
 			"    ssh n1 tae-node keyset recall --client shop --client rotator --for 7d --dir /var/lib/tae\n" +
 			"  tae-node keyset recall orders --epoch 3 --cancel --dir /var/lib/tae",
@@ -45,11 +51,7 @@ a new epoch first.`,
 			case cancel != (len(args) == 1), !cancel && c.Flags().Changed("epoch"):
 				return exit.With(exit.Usage, errors.New("a keyset name and --epoch go with --cancel; a recall takes both from its input"))
 			case cancel:
-				if err := admin.CancelRecall(c.Context(), dir, args[0], epoch); err != nil {
-					return adminExit(err)
-				}
-				fmt.Fprintln(cli.Notes(c), "the recall has ended on this node")
-				return nil
+				return cancelRecalls(c, args, epoch)
 			case term.IsTerminal(int(os.Stdin.Fd())):
 				return exit.With(exit.Usage, errors.New("pipe the output of `tae-node backup open` to this command"))
 			}
@@ -67,7 +69,13 @@ a new epoch first.`,
 				}
 				o.Former[i] = key.String()
 			}
-			file, err := textfile.ReadExact(c.InOrStdin(), admin.MaxRecallFile)
+			head := make([]byte, len(admin.BundlePrefix))
+			n, _ := io.ReadFull(c.InOrStdin(), head) // the next read reports an error
+			in := io.MultiReader(bytes.NewReader(head[:n]), c.InOrStdin())
+			if string(head) == admin.BundlePrefix {
+				return recallBundle(c, dir, o, in, asJSON)
+			}
+			file, err := textfile.ReadExact(in, admin.MaxRecallFile)
 			if err == nil && len(file) == 0 {
 				err = errors.New("empty; `tae-node backup open` may have failed")
 			}
@@ -97,7 +105,7 @@ a new epoch first.`,
 	f.StringArrayVar(&o.Former, "former-member", nil, "the public key or descriptor file of another member of that epoch whom this node never knew; repeatable")
 	f.BoolVar(&cancel, "cancel", false, "end the recall")
 	f.Uint16Var(&epoch, "epoch", 0, "with --cancel: the epoch (default: all)")
-	f.BoolVar(&asJSON, "json", false, "print one JSON object")
+	f.BoolVar(&asJSON, "json", false, "print one JSON object, or an array if \"backup open\" had a pattern or --destroyed-within")
 	c.MarkFlagsMutuallyExclusive("cancel", "client")
 	c.MarkFlagsMutuallyExclusive("cancel", "for")
 	return dirFlag(c, &dir)

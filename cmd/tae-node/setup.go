@@ -52,9 +52,9 @@ prints the command that runs the node. It writes NAME.pub, which you need for a 
 	})
 }
 
-// resolveSetupFlags makes the paths absolute, reads the recipient, and checks the flags that init has too.
-func resolveSetupFlags(c *cobra.Command, n *bootstrap.Node) (err error) {
-	for _, path := range []*string{&n.Dir, &n.Passphrase, &n.Backups} {
+// resolvePaths makes a node's paths absolute.
+func resolvePaths(c *cobra.Command, p *bootstrap.Paths) (err error) {
+	for _, path := range []*string{&p.Dir, &p.Passphrase, &p.Backups} {
 		if *path == "" {
 			return errors.New("--dir, --passphrase-file and --backup-dir must not be empty")
 		}
@@ -62,8 +62,16 @@ func resolveSetupFlags(c *cobra.Command, n *bootstrap.Node) (err error) {
 			return err
 		}
 	}
-	if given := c.Flags().Changed; n.Dir != bootstrap.ServicePaths.Dir && (!given("passphrase-file") || !given("backup-dir")) {
+	if given := c.Flags().Changed; p.Dir != bootstrap.ServicePaths.Dir && (!given("passphrase-file") || !given("backup-dir")) {
 		return errors.New("another --dir requires --passphrase-file and --backup-dir, so that no two nodes share them")
+	}
+	return nil
+}
+
+// resolveSetupFlags makes the paths absolute, reads the recipient, and checks the flags that init has too.
+func resolveSetupFlags(c *cobra.Command, n *bootstrap.Node) error {
+	if err := resolvePaths(c, &n.Paths); err != nil {
+		return err
 	}
 	o := initOptions{dir: n.Dir, newPassphrase: n.Passphrase, backup: config.Backup{Dir: n.Backups, Recipients: []string{n.Recipient}}}
 	if err := o.checkBackup(); err != nil {
