@@ -162,9 +162,10 @@ func ShownLine(line string) *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[ \t]*` + pattern + `[ \t]*$`)
 }
 
-// WithDefaultPaths spells out the system paths that a page's `tae-node setup` implies, so that a test replaces them too.
+// WithDefaultPaths spells out the system paths that a page's `tae-node setup` or `backup receive` implies, so that a test replaces them too.
 func WithDefaultPaths(text string) string {
-	return strings.ReplaceAll(text, "tae-node setup --name", "tae-node setup --dir /var/lib/tae --passphrase-file /etc/tae/passphrase --backup-dir /var/backups/tae --name")
+	const paths = " --dir /var/lib/tae --passphrase-file /etc/tae/passphrase --backup-dir /var/backups/tae"
+	return strings.NewReplacer("tae-node setup --name", "tae-node setup"+paths+" --name", "tae-node backup receive", "tae-node backup receive"+paths).Replace(text)
 }
 
 func (r *PageReader) Localize(machine, text string) string {

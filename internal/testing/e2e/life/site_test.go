@@ -68,11 +68,9 @@ func newLife(t *testing.T) *life {
 	l.Dir, l.Ctx, l.Prelude = dir, ctx, standIns
 	l.Env = append(l.Env, "TAE_CONFIG=client.yaml", "GOMAXPROCS=1", "GOGC=400") // many small processes share the processors
 	l.Replace = []string{
-		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
 		"/var/lib/tae", "node", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase", ".example.org", "",
-		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ",
 	}
-	for _, asks := range []string{"backup restore ", "backup purge ", "keyset acknowledge ", "keyset accept --all ", "--now ", "access approve "} { // a person confirms on the terminal
+	for _, asks := range []string{"backup send ", "backup purge ", "keyset acknowledge ", "keyset accept --all ", "--now ", "access approve "} { // a person confirms on the terminal
 		l.Replace = append(l.Replace, asks, asks+"--yes ")
 	}
 	l.kill = func() {

@@ -155,7 +155,6 @@ func TestIntegrationAllNodesLost(t *testing.T) {
 		dir := func(name string) string { return name + "/var/lib/tae" }
 		for _, name := range firstNodes[:2] {
 			s.Check(os.Mkdir(s.Path(name), 0o700)) // the root of the new machine
-			// The commands of docs/recovery.md.
 			s.shell(fmt.Sprintf("rclone --config %s.remote.conf copy offsite:current %[1]s.copy", name)).Expect(0, "")
 			s.Exec(fmt.Sprintf("tae-node backup restore %s.copy --identity %[1]s.key --node-key %[1]s.pub --dir root/var/lib/tae "+
 				"--new-passphrase-file root/etc/tae/passphrase --backup-dir root/var/backups/tae --yes%s", name, addresses))

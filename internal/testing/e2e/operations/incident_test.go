@@ -38,7 +38,7 @@ func newIncidentSite(t *testing.T, absent string) *incident {
 	steps := site.evictionSteps("incidents.md", "## A node is stolen")
 	step := func(command string) e2e.PageBlock { return e2e.BlockWith(t, steps, command) }
 	s := &incident{operatedSite: site, block: step("cluster block"), replace: step("cluster replace"), accept: step("keyset accept"),
-		rotate: step("rotate --stores"), destroy: step("--after 7d"), status: step("cluster exposure"),
+		rotate: step("rotate --stores"), destroy: step("--after 7d --dir"), status: step("cluster exposure"),
 		shorten: step("--after 1d --now"), setAddress: step("cluster set-address")}
 	ports, release, err := devcluster.FreePorts(2)
 	e2e.OrFatal(t, err)

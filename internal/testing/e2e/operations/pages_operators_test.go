@@ -18,7 +18,7 @@ type operatedSite struct{ *e2e.OrdersSite }
 // operatorTools stand for the programs that reach other machines. A remote is a directory in
 // offsite, and the test itself starts and stops the nodes.
 const operatorTools = `systemctl() { :; }
-rclone() { rm -rf "$3"; cp -R "../offsite/${3%-backup}" "$3"; }
+rclone() { rm -rf "$3"; cp -R "../offsite/${3%%-*}" "$3"; }
 scp() { cp "../$(echo "${1#root@}" | tr : /)" "$2"; }
 ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done; "$@")`
 
@@ -32,10 +32,8 @@ func newOperatedSite(t *testing.T, absent string) operatedSite {
 	for i, address := range spare {
 		s.Replace = append(s.Replace, address, fmt.Sprint("127.0.0.1:", ports[i]))
 	}
-	s.Replace = append(s.Replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase",
-		"root/var/lib/tae", "root/node", "root/var/backups/tae", "root/backups", "root/etc/tae/passphrase", "root/passphrase",
-		"var/lib/tae var/backups/tae etc/tae", "node backups passphrase", "tar -C / ", "tar -C . ")
-	for _, asks := range []string{"backup restore ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all ", "access approve access.yaml "} { // a person confirms on the terminal
+	s.Replace = append(s.Replace, ".example.org", "", "PRIVATE_IP:9770", "127.0.0.1:0", "/var/backups/tae", "backups", "/etc/tae/passphrase", "passphrase")
+	for _, asks := range []string{"backup restore ", "backup send ", "backup purge ", "keyset accept --all ", "keyset acknowledge --all ", "access approve access.yaml "} { // a person confirms on the terminal
 		s.Replace = append(s.Replace, asks, asks+"--yes ")
 	}
 	s.Prelude = operatorTools

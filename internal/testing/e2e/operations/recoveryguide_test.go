@@ -1,7 +1,6 @@
 package operations
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -28,12 +27,7 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	s.addClient("rotator", "orders: {rotate: true}")
 	s.secondEpoch()
 	s.destroyFirstEpoch()
-	s.Home("offsite")
-	for i, node := range s.Members() { // a copy that is taken while the node writes may not verify
-		s.Await(node, fmt.Sprintf(`rm -rf ../offsite/NAME; cp -R backups ../offsite/NAME
-			tae-node backup verify ../offsite/NAME --identity ../op%d/NAME-backup.key`, i+1))
-	}
-	s.operate(section("## Fetch a backup")...)
+	s.shipAndFetch(s.Members()...)
 
 	t.Log("a rehearsal")
 	rehearsal := steps("## Rehearse")
@@ -42,7 +36,7 @@ func followRecoveryGuide(t *testing.T, absent string) {
 		s.Shell("op2", "cp -R ../op1/"+reader+" .")
 		s.operate(rehearsal("client add"), rehearsal("tae-node run"))
 		s.Await("op1", "tae-client --config "+reader+"/client.yaml decrypt ../shop/old.tae | grep -x april")
-		s.operate(rehearsal("decrypt order.tae"))
+		s.operate(rehearsal("order.tae"))
 	}
 	s.Shell("op1", "cp ../shop/order.tae .")
 	s.operate(rehearsal("backup restore"))
@@ -59,7 +53,7 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	recall := steps("## Recall a destroyed epoch")
 	s.substitute("/var/restored", s.Home("restored"))
 	s.Shell("shop", "cp old.tae /var/restored; if tae-client decrypt old.tae; then exit 1; fi")
-	s.operate(recall("backup open"))
+	s.operate(recall("--epoch 1 |"))
 	s.Shell("shop", "tae-client decrypt old.tae | grep -x april")
 	s.operate(recall("rotate /var/restored"), recall("keyset recall orders --cancel"))
 	s.Shell("shop", "tae-client decrypt /var/restored/old.tae | grep -x april")
@@ -80,36 +74,20 @@ func followRecoveryGuide(t *testing.T, absent string) {
 
 	t.Log("a dead disk")
 	oneNode := steps("## One node is lost")
-	loseDisk := func(node string) {
-		s.StopNode(node)
-		s.Shell(node, "rm -r node backups passphrase")
-	}
-	restore := func(operator, node string) {
-		for _, block := range []e2e.PageBlock{oneNode("backup restore"), oneNode("tar -C root")} {
-			block.Machines = []string{operator}
-			s.operate(block)
-		}
-		s.restart(node)
-	}
-	loseDisk("n1")
+	s.loseDisks("n1")
 	diagnosis := e2e.BlockWith(t, section("## Find the fault"), "tae-node doctor")
 	diagnosis.Text = strings.TrimSpace(diagnosis.Text) + " || test $? = 4"
 	s.Await("n2", "tae-node doctor --dir node | grep 'restore it'")
 	s.operate(diagnosis)
-	restore("op1", "n1")
-	s.AwaitEpoch(2)
-	s.Await("n1", oneNode("tae-node doctor").Text) // until it has heard from all peers
-	s.operate(oneNode("tae-node doctor"), oneNode("keyset acknowledge"))
-	for _, node := range s.Members()[2:] {
-		loseDisk(node)
-	}
+	s.restoreNode("n1", "", "", 0)
+	s.operate(oneNode("keyset acknowledge"))
+	s.loseDisks(s.Members()[2:]...)
 	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
 
 	t.Log("all disks")
-	loseDisk("n1")
-	loseDisk("n2")
-	restore("op1", "n1")
-	restore("op2", "n2")
+	s.loseDisks("n1", "n2")
+	s.restoreNode("n1", "", "--wait 2s", 20)
+	s.restoreNode("n2", "", "--wait 2s", 20)
 	allNodes := steps("## All nodes are lost")
 	s.operate(allNodes("keyset list"), allNodes("keyset serve"))
 	s.Shell("n1", `sed "s/^serial: .*/serial: $(date +%s)/" access.yaml > ../n2/access.yaml; cp ../n2/access.yaml .`)
@@ -118,6 +96,6 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	if absent == "" { // under tae3, two nodes encrypt too
 		s.Shell("shop", "if echo june | tae-client encrypt -o new.tae; then exit 1; fi")
 	}
-	restore("op3", "n3")
+	s.restoreNode("n3", "", "--no-start", 0)
 	s.Await("shop", "echo june | tae-client encrypt -o new.tae")
 }

@@ -2,7 +2,6 @@ package operations
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -152,10 +151,7 @@ func TestForgottenStoreGuide(t *testing.T) {
 	printed, _ := s.try(s.destroy)
 	s.wantText(printed, s.quote("incidents.md", "stays held"))
 
-	printed, _ = s.try(e2e.BlockWith(t, s.Blocks("incidents.md", "### If an epoch stays held"), "keyset usage"))
-	for _, command := range regexp.MustCompile(`tae-node keyset destroy .* --dir \S+/(n\d)/node`).FindAllStringSubmatch(printed, -1) {
-		s.Shell(command[1], strings.Replace(command[0], "--after 30d", "--after 7d", 1))
-	}
+	s.operate(e2e.BlockWith(t, s.Blocks("incidents.md", "### If an epoch stays held"), "--again"))
 	for _, node := range theftMembers {
 		s.Await(node, strings.TrimSpace(s.status.Text)+" | grep '"+s.quote("incidents.md", "wait for the scheduled destructions")+"'")
 	}

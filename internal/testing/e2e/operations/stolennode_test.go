@@ -40,7 +40,7 @@ func TestStolenNodeGuide(t *testing.T) {
 	steps := e2e.PageBlocks(t, "incidents.md", "## A node is stolen")
 	step := func(command string) e2e.PageBlock { return e2e.BlockWith(t, steps, command) }
 	block, replace, accept, rotate := step("cluster block"), step("cluster replace"), step("keyset accept"), step("rotate --stores")
-	destroy, status, shorten := step("--after 7d"), step("cluster exposure"), step("--after 1d --now")
+	destroy, status, shorten := step("--after 7d --dir"), step("cluster exposure"), step("--after 1d --now")
 	stopApplication := s.startApplication()
 	s.expect(admin.StageMember, admin.StepBlock, theftKeysets...)
 

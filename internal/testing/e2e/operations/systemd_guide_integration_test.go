@@ -37,7 +37,7 @@ func versionIn(t *testing.T, variable string) string {
 func (s *systemdSite) script(machine, text string) (*systemdHost, string) {
 	node := nodeOf(machine)
 	text = strings.NewReplacer("NAME", node, "VERSION", s.version, "CODE", s.codes[node], "PRIVATE_IP", fmt.Sprint("10.0.0.", hostNumbers[node]),
-		"apt install", "apt install -y", "backup restore", "backup restore --yes",
+		"apt install", "apt install -y", "backup send", "backup send --yes",
 		"audit-rclone.conf config", "audit-rclone.conf config create audit webdav url=http://op:8080/audit/"+node,
 		"rclone.conf config", "rclone.conf config create offsite webdav url=http://op:8080/"+node).Replace(text)
 	if strings.HasPrefix(machine, "op") {
@@ -296,9 +296,11 @@ func (s *systemdSite) recoverNode() {
 	s.run("op1", "rm -r NAME-backup")
 	s.follow(e2e.BlockWith(s.T, e2e.PageBlocks(s.T, "recovery.md", "## Fetch a backup"), "rclone copy"), "op1")
 	restore := e2e.PageBlocks(s.T, "recovery.md", "## One node is lost")
-	s.follow(e2e.BlockWith(s.T, restore, "backup restore"))
-	s.follow(e2e.BlockWith(s.T, restore, "tar -C root"))
-	s.follow(e2e.BlockWith(s.T, restore, "systemctl enable"))
+	if out := s.follow(e2e.BlockWith(s.T, restore, "backup send")); strings.Contains(out, "warning:") {
+		s.Error("the restore has warnings")
+	}
+	s.run("n1", "systemctl is-enabled tae-node; find /var/lib/tae /var/backups/tae ! -user tae; stat -c '%U %a' /etc/tae/passphrase", `\Aenabled\nroot 600\n\z`)
+	s.follow(e2e.PageBlocks(s.T, "install.md", "## Ship the backups")[0], "n1")
 	s.hosts["n1"].await("curl -sf http://10.0.0.1:9770/readyz")
 	s.decrypts("n1")
 	s.follow(e2e.PageBlocks(s.T, "install.md", "## Ship the audit logs")[0], "n1")

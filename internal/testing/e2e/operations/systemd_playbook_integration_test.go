@@ -194,10 +194,8 @@ func testPlaybookOnHosts(t *testing.T, ansible string) {
 	op.run(`apt install -y /release/tae-node-*.deb
 		cp -R /srv/offsite/n4/current n4-backup
 		(umask 077; echo '` + n.outside("cat n4.key") + `' > n4-backup.key)`)
-	for _, command := range []string{"backup restore", "tar -C root"} {
-		block := e2e.BlockWith(t, e2e.PageBlocks(t, "recovery.md", "## One node is lost"), command)
-		op.run(strings.NewReplacer("NAME", "n4", "backup restore", "backup restore --yes").Replace(block.Text))
-	}
+	block := e2e.BlockWith(t, e2e.PageBlocks(t, "recovery.md", "## One node is lost"), "backup send")
+	op.run(strings.NewReplacer("NAME", "n4", "backup send", "backup send --yes", "backup receive", "backup receive --no-start").Replace(block.Text))
 	play(true, "-e", revoked, "--limit", "n4")
 	n4.await("curl -sf http://10.0.0.4:9770/readyz")
 	n4.run("tae-node policy test rotator orders decrypt --running --dir /var/lib/tae || echo exit $?", "exit 11")
