@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,12 +76,14 @@ The input may have up to 1,000,000 files of 64 MiB each, and 16 GiB in all.`,
 // catchUp brings a restored node as far as it gets without an operator's decision, and prints the rest.
 func catchUp(c *cobra.Command, dir, code string, wait time.Duration) error {
 	fmt.Fprintf(cli.Notes(c), "Waiting up to %s for the other members.\n", units.FormatDuration(wait))
-	requested, err := operator.CatchUp(c.Context(), dir, code, wait)
+	err := operator.CatchUp(c.Context(), dir, code, wait)
 	report := doctor.Node(c.Context(), dir, cli.Software())
-	failed := report.Err()
-	report.Findings = slices.DeleteFunc(report.Findings, func(f doctor.Finding) bool { return f.Level == doctor.OK })
-	err = errors.Join(err, failed, report.Print(c.OutOrStdout()))
+	requested, rest := report.Remaining()
+	if err = errors.Join(err, rest.Print(c.OutOrStdout())); rest.Err() != nil {
+		err = errors.Join(err, report.Err())
+	}
 	if len(requested) > 0 {
+		err = errors.Join(err, errors.New("it has requested keys, which the other operators must approve"))
 		fmt.Fprintf(c.OutOrStdout(), "next step: the backup lacks keys of %s; call the other operators, who run `tae-node keyset accept --all --from %s --dir DIR`\n",
 			bulk.Keysets(requested), siteOf(dir).Node)
 	}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -45,9 +46,16 @@ func (r *Report) awaitRepair() bool {
 		return false
 	}
 	f.Text, _, _ = strings.Cut(f.Text, "; run `tae-node keyset repair ") // the node's own advice
-	f.Command = nil
+	f.Command, f.awaitsRepair = nil, true
 	f.Remedy = "its repair is requested; the other members' operators confirm that out of band, and run `tae-node keyset accept " + f.Keyset + " --from " + r.site.Node +
 		"`; `tae-node keyset list` shows what it waits for"
 	r.takesAll("accept")
 	return true
+}
+
+// Remaining returns the keysets whose repair is requested, and the warnings and failures that those repairs will not end.
+func (r *Report) Remaining() (repairing []string, rest *Report) {
+	rest = r.site.newReport()
+	rest.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return f.Level == OK || f.awaitsRepair })
+	return slices.Sorted(maps.Keys(r.repairing)), rest
 }

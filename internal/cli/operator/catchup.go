@@ -15,29 +15,28 @@ import (
 )
 
 // CatchUp takes the steps after a restore that need no judgement, at the running node in dir. It confirms the backup
-// key with code, waits for the members, and requests the keys that came after the backup. It returns the keysets of
-// those requests. It overrides no confirmation, ends no hold, orders no erasure and approves nothing.
-func CatchUp(ctx context.Context, dir, code string, wait time.Duration) (requested []string, _ error) {
+// key with code, waits for the members, and requests the keys that came after the backup.
+// It overrides no confirmation, ends no hold, orders no erasure and approves nothing.
+func CatchUp(ctx context.Context, dir, code string, wait time.Duration) error {
 	unconfirmed := admin.ConfirmBackup(ctx, dir, code)
 	if unconfirmed != nil {
 		unconfirmed = fmt.Errorf("the backup key is not confirmed: %w", unconfirmed)
 	}
 	own, others, err := awaitMembers(ctx, dir, wait)
 	if err != nil {
-		return nil, errors.Join(unconfirmed, err)
+		return errors.Join(unconfirmed, err)
 	}
 	for _, name := range lacking(own, others) {
 		if _, err := admin.RepairKeyset(ctx, dir, name); err != nil {
-			return requested, errors.Join(unconfirmed, fmt.Errorf("keyset %s: %w", name, err))
+			return errors.Join(unconfirmed, fmt.Errorf("keyset %s: %w", name, err))
 		}
-		requested = append(requested, name)
 	}
 	_, err = admin.CheckBackup(ctx, dir) // or doctor would report what the node is about to write
 	if names := unsettled(own, others); len(names) > 0 {
 		err = errors.Join(err, fmt.Errorf("too few members have confirmed this node's state of %s; it keeps asking them; "+
 			"if they are lost too, see \"All nodes are lost\" in docs/recovery.md", bulk.Keysets(names)))
 	}
-	return requested, errors.Join(unconfirmed, err)
+	return errors.Join(unconfirmed, err)
 }
 
 // awaitMembers returns the statuses once the node has heard from all members, or after wait.

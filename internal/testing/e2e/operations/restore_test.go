@@ -111,8 +111,11 @@ func TestRestoreWithTenants(t *testing.T) {
 	s.Shell("n1", "rm -r node backups passphrase")
 
 	out := s.restoreNode("n1", "--partial", "", 20)
-	if !strings.Contains(out, "lacks keys of keyset tenant-c;") || !strings.Contains(out, "its repair is requested") || strings.Contains(out, "keyset repair") {
-		t.Error("want a request for only tenant-c, and no advice to repeat it")
+	if !strings.Contains(out, "lacks keys of keyset tenant-c;") || strings.Count(out, "keyset accept") != 1 {
+		t.Error("want one step, for only tenant-c")
+	}
+	if out := s.exits(4, "n1", "tae-node doctor --dir node", "its repair is requested"); strings.Contains(out, "keyset repair") {
+		t.Error("doctor advises the repair again")
 	}
 	s.exits(0, "n1", "tae-node backup list --json --dir node", `"confirmed": true`)
 	s.exits(0, "n1", "tae-node keyset list --dir node", "destruction held", "deletion held", "repairing")
