@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
@@ -32,7 +31,8 @@ func TestSystemdRestore(t *testing.T) {
 
 	// ssh asks about an unknown host on the same terminal. setsid makes that its controlling one.
 	op, script := s.script("op1", strings.Replace(pipeline, "ssh ", "ssh -o UserKnownHostsFile=new_hosts ", 1))
-	screen := startTerminal(t, op.command("exec setsid --wait --ctty sh -ec "+shellwords.Join(strings.Replace(script, " --yes", "", 1))))
+	op.run("cat > restore.sh <<'END'\n" + strings.Replace(script, " --yes", "", 1) + "END")
+	screen := startTerminal(t, op.command("exec setsid --wait --ctty sh -e restore.sh"))
 	screen.answer("continue connecting", "yes\n")
 	screen.answer("to confirm: ", "n1\n")
 	shown := screen.await("docs/recovery.md.\n")
