@@ -11,7 +11,7 @@ import (
 )
 
 // handshakes is the largest number of connections whose peers have not proven their
-// identity yet. Anybody can open such a connection and keep it until the dial timeout.
+// identity yet. Anybody can open such a connection and keep it until its time is over.
 // There are so many places that idle strangers do not keep configured peers out, and one
 // address can take at most perAddress of them.
 const (
@@ -99,9 +99,12 @@ func (p *unproven) succeed(remote ma.Multiaddr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	list := p.begun[block]
-	if i := slices.IndexFunc(list, func(h handshake) bool { return h.from == whole }); i >= 0 {
-		p.begun[block] = slices.Delete(list, i, i+1)
-		p.count--
+	for i, h := range slices.Backward(list) { // the earlier places of a slow handshake have expired
+		if h.from == whole {
+			p.begun[block] = slices.Delete(list, i, i+1)
+			p.count--
+			return
+		}
 	}
 }
 
