@@ -46,6 +46,9 @@ type Client[Status any] struct {
 	// Transport returns the connections, in which a node has the Index of its status.
 	Transport func() capability.Transport
 
+	// HeldBack returns the number of calls that have had to wait because of an overload.
+	HeldBack func() uint64
+
 	// FileFormat is the setting file_format.
 	FileFormat int
 	// Level is the client's own level of checks, as encryption_checks names it.
