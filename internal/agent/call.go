@@ -20,6 +20,9 @@ type call struct {
 
 func (c *call) finish() {
 	clear(c.body)
+	if c.Context().Err() != nil {
+		c.noteLoss()
+	}
 	c.release()
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tae/tae/internal/base/osutil"
 	"github.com/tae/tae/internal/cli/liveclient"
+	"github.com/tae/tae/internal/sdk/inner"
 )
 
 // A Result is the outcome of a request.
@@ -67,8 +68,18 @@ func New(live *liveclient.Holder, scope Scope, ops ...string) *Metrics {
 		}
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		m.requests, m.seconds, m.vault, m.vaultUse, &gauges{live: live, scope: scope}, checks{live})
+		m.requests, m.seconds, m.vault, m.vaultUse, &gauges{live: live, scope: scope}, checks{live}, heldBack(live))
 	return m
+}
+
+// heldBack counts the calls that have waited for the client's window.
+func heldBack(live *liveclient.Holder) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "tae_client_held_back_total",
+		Help: "Calls that had to wait in this process, because earlier ones were timing out at the nodes."}, func() float64 {
+		cl, release := live.Acquire()
+		defer release()
+		return float64(inner.Of(cl).HeldBack())
+	})
 }
 
 // Note counts a request. op must come from a fixed set, never from a caller.
