@@ -379,6 +379,22 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{instance="n1"}', value: 1}
+  - name: n1 is overloaded, n2 serves many requests quickly, n3 has one burst, and n4 gets only queries
+    interval: 1m
+    input_series:
+      - {series: 'tae_request_wait_seconds_total{instance="n1"}', values: 0+6000x20}
+      - {series: 'tae_request_seconds_count{instance="n1",op="decrypt"}', values: 0+6000x20}
+      - {series: 'tae_request_wait_seconds_total{instance="n2"}', values: 0+600x20}
+      - {series: 'tae_request_seconds_count{instance="n2",op="decrypt"}', values: 0+600000x20}
+      - {series: 'tae_request_wait_seconds_total{instance="n3"}', values: 0x4 60000x15}
+      - {series: 'tae_request_seconds_count{instance="n3",op="decrypt"}', values: 0+6000x20}
+      - {series: 'tae_request_wait_seconds_total{instance="n4"}', values: 0+1x20}
+      - {series: 'tae_request_seconds_count{instance="n4",op="decrypt"}', values: 0x20}
+    promql_expr_test:
+      - expr: group by (instance) (max_over_time(ALERTS{alertstate="firing",alertname="TaeOverloaded"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{instance="n1"}', value: 1}
   - name: the first shipment of an old audit log
     interval: 1m
     input_series:
