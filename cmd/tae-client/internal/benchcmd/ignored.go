@@ -29,6 +29,7 @@ var unusedFlags = map[string][]string{
 	"columns":  {"no-audit", "full-checks"},
 	"compute":  slices.Concat(listFlags, []string{"singles", "duration"}),
 	"file":     slices.Concat(listFlags, []string{"singles"}),
+	"overload": {"singles", "only", "reps"},
 	"paradise": {"singles", "only"},
 	"rotate":   {"singles"},
 	"sweep":    {"n", "t", "threshold", "matrix", "singles", "only"},
@@ -37,7 +38,7 @@ var unusedFlags = map[string][]string{
 }
 
 // firstValueOnly lists, by command, the lists of which it measures one value.
-var firstValueOnly = map[string][]string{"paradise": listFlags, "rotate": listFlags, "sweep": {"inflight", "size"}}
+var firstValueOnly = map[string][]string{"overload": listFlags, "paradise": listFlags, "rotate": listFlags, "sweep": {"inflight", "size"}}
 
 // checkFlags refuses flags that contradict each other, and warns of what the command ignores.
 func (b *benchFlags) checkFlags(c *cobra.Command, g *app.Global) error {
