@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 )
 
 var errUnreadable = fmt.Errorf("%w: the body could not be read", errInput)
@@ -24,6 +25,16 @@ func (c *call) finish() {
 		c.noteLoss()
 	}
 	c.release()
+}
+
+// callerHasGone reports whether the caller has closed its connection. Call it after readBody. In an overload,
+// decoding and preparing the requests of such callers would take all processors.
+func (c *call) callerHasGone() bool {
+	if !c.admission.losesCallers() {
+		return false
+	}
+	runtime.Gosched() // net/http notices it in a goroutine that it has started at the end of the body
+	return c.Context().Err() != nil
 }
 
 // readBody reads at most limit bytes, once there is memory for them.
