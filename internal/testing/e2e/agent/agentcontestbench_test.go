@@ -3,7 +3,6 @@
 package agent
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -127,7 +126,7 @@ func medianLatency(b *testing.B, s vaulttest.Server, perSecond int) float64 {
 		time.Sleep(time.Until(begun.Add(time.Duration(i) * time.Second / time.Duration(perSecond))))
 		requests.Go(func() error {
 			sent := time.Now()
-			err := postEncrypt(b.Context(), web, s, body)
+			err := postEncrypt(web, s, body)
 			latencies[i] = 1000 * time.Since(sent).Seconds()
 			return err
 		})
@@ -136,8 +135,8 @@ func medianLatency(b *testing.B, s vaulttest.Server, perSecond int) float64 {
 	return stats.Median(latencies)
 }
 
-func postEncrypt(ctx context.Context, web *http.Client, s vaulttest.Server, body string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL+"/v1/transit/encrypt/default", strings.NewReader(body))
+func postEncrypt(web *http.Client, s vaulttest.Server, body string) error {
+	request, err := http.NewRequest(http.MethodPost, s.URL+"/v1/transit/encrypt/default", strings.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -3,11 +3,16 @@
 package agent
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"flag"
+	"io"
+	"net"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,12 +61,15 @@ func BenchmarkPastCapacity(b *testing.B) {
 
 func curveOf(b *testing.B, s vaulttest.Server) bench.Curve {
 	const connections = 16_000
-	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1000}}
-	defer web.CloseIdleConnections()
-	body := wrkLoad{"encrypt", 1, *capacityBatch}.body(b, s)
+	request, err := http.NewRequest(http.MethodPost, s.URL+"/v1/transit/encrypt/default", strings.NewReader(wrkLoad{"encrypt", 1, *capacityBatch}.body(b, s)))
+	e2e.OrFatal(b, err)
+	request.Header.Set("X-Vault-Token", s.Token)
+	caller := &leanCaller{address: request.Host, idle: make(chan net.Conn, 64)}
+	e2e.OrFatal(b, request.Write(&caller.request))
+	defer caller.close()
 
 	curve, err := bench.OpenLoop{
-		Call:     func(ctx context.Context) error { return postEncrypt(ctx, web, s, body) },
+		Call:     caller.call,
 		Expected: func(error) bool { return true }, // a server may also refuse, or close a connection
 		Callers:  32,
 		MaxCalls: connections,
@@ -71,4 +79,58 @@ func curveOf(b *testing.B, s vaulttest.Server) bench.Curve {
 	}.Measure(b.Context())
 	e2e.OrFatal(b, err)
 	return curve
+}
+
+// A leanCaller repeats one request. With thousands of connections, http.Client would take the cores from the server.
+type leanCaller struct {
+	address string
+	request bytes.Buffer
+	idle    chan net.Conn
+}
+
+// call closes its connection if the deadline of ctx passes, as any HTTP client does.
+func (c *leanCaller) call(ctx context.Context) (err error) {
+	var conn net.Conn
+	select {
+	case conn = <-c.idle:
+	default:
+		if conn, err = new(net.Dialer).DialContext(ctx, "tcp", c.address); err != nil {
+			return err
+		}
+		// Thousands of closed connections would otherwise keep their ports for a minute.
+		_ = conn.(*net.TCPConn).SetLinger(0)
+	}
+
+	deadline, _ := ctx.Deadline()
+	if err := errors.Join(conn.SetDeadline(deadline), c.exchange(conn)); err != nil {
+		return errors.Join(err, conn.Close())
+	}
+	select {
+	case c.idle <- conn:
+		return nil
+	default:
+		return conn.Close()
+	}
+}
+
+func (c *leanCaller) exchange(conn net.Conn) error {
+	if _, err := conn.Write(c.request.Bytes()); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	_, err = io.Copy(io.Discard, response.Body)
+	return err
+}
+
+func (c *leanCaller) close() {
+	for range len(c.idle) {
+		_ = (<-c.idle).Close()
+	}
 }
