@@ -92,8 +92,14 @@ func statesVarint(document []byte, length int) bool {
 	if !bytes.HasSuffix(document, protowire.AppendVarint(nil, uint64(length))) {
 		return false
 	}
-	_, n := protowire.ConsumeVarint(document) // in a stream, each message follows its size
-	return leadsToString(document, outerTags, length) || n > 0 && leadsToString(document[n:], innerTags, length)
+	return leadsToString(document, outerTags, length) || holdsString(document, length) // alone, or the first of a stream
+}
+
+// holdsString is leadsToString for a message behind its size, which must have room for the string.
+func holdsString(sized []byte, length int) bool {
+	size, n := protowire.ConsumeVarint(sized)
+	short := n == 1 || n == 2 // a byte order mark reads as a longer size
+	return short && size >= uint64(len(sized)-n+length) && leadsToString(sized[n:], innerTags, length)
 }
 
 // leadsToString reports whether message consists of fields in ascending order, as libraries write them,
@@ -118,7 +124,7 @@ func leadsToString(message []byte, firstTags string, length int) bool {
 		if kind != protowire.BytesType || n < 0 {
 			return false
 		}
-		return n == len(message) && size == uint64(length) || leadsToString(message[n:], innerTags, length)
+		return n == len(message) && size == uint64(length) || holdsString(message, length)
 	}
 }
 

@@ -64,7 +64,7 @@ func TestOrdinaryTextIsNoLength(t *testing.T) {
 	for _, text := range []string{
 		"KEY=", "PREFIX=", "USER=", "DB=", "x=", "clé=", "cl\xe9=", "año=", "密码=", "密码：", "«", "\f20 €\t", "clé: ", "key: ", "KEY:\t", "key\n\"", "José\t", "Andr\xe9\t",
 		"é,\"", "key = {cipher}", `<k a="b">`, `{"k":"`, `"k":`, "- ", "[", "a|", "a;", `"a\n`, `\u003e`, `\u0022`, "\x1b[0m", "a\r\n", "mysql -u root --password=",
-		`"msg"="paid" "card"=`, "db.*=", "- USER=", "\x1e{\"msg\":\"user=", "page\f\nUSER=", "quoted\n>", "payer\n\xe0 ",
+		`"msg"="paid" "card"=`, "db.*=", "- USER=", "\x1e{\"msg\":\"user=", "page\f\nUSER=", "quoted\n>", "#\n#" + strings.Repeat("-", '#') + "R=", "payer\n\xe0 ",
 	} {
 		end := []byte(" " + text)[len(text)-1:]
 		lengths := []int{int(end[1]), int(end[1]) + 0x100, int(bin.BigEndian.Uint16(end)), int(end[0]&0x7f) | int(end[1])<<7}
