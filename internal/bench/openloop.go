@@ -156,7 +156,7 @@ func (l OpenLoop) offer(ctx context.Context, rate float64) (CurvePoint, error) {
 
 	return CurvePoint{
 		Offered:    float64(offered.Load()) / l.Duration.Seconds(),
-		NotOffered: float64(offered.Load()) < leastOffered*float64(planned),
+		NotOffered: float64(offered.Load()) < leastOffered*min(float64(planned), rate*l.Duration.Seconds()),
 		Successes:  float64(successes.count()) / l.Duration.Seconds(),
 		P99:        successes.quantile(0.99) / 1e6,
 	}, context.Cause(ctx)

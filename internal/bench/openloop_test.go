@@ -60,6 +60,24 @@ func TestOpenLoopSaysWhatItCouldNotOffer(t *testing.T) {
 	})
 }
 
+func TestOpenLoopSaysIfItsCallersWereTooFew(t *testing.T) {
+	for distance, tooFew := range map[time.Duration]bool{0: false, 300 * time.Millisecond: true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := fifoLoop(1000)
+			serve := l.Call
+			l.Call = func(ctx context.Context) error {
+				time.Sleep(distance)
+				return serve(ctx)
+			}
+			curve, err := l.Measure(t.Context())
+			var out strings.Builder
+			if err := errors.Join(err, OverloadRun{Curve: curve}.Print(&out)); err != nil || strings.Contains(out.String(), "Raise --inflight") != tooFew {
+				t.Errorf("at a distance of %v: %v\n%s", distance, err, &out)
+			}
+		})
+	}
+}
+
 func TestOpenLoopEndsAtAnotherError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, denied := fifoLoop(1000), errors.New("denied")

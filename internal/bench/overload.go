@@ -23,6 +23,10 @@ const (
 	itemOverhead = 1 << 10
 )
 
+// understated is the multiple of the measured capacity above which successes show that its callers have not
+// kept the cluster busy, as happens with distant nodes.
+const understated = 1.5
+
 // An OverloadReport is the result of RunOverload, the JSON form included.
 type OverloadReport struct {
 	SchemaVersion int           `json:"schema_version"`
@@ -132,6 +136,9 @@ func (r OverloadRun) Print(out io.Writer) error {
 		if p.NotOffered {
 			fmt.Fprintf(w, "This process could not offer %g times the capacity, only %.1f times.\n", p.Multiple, p.Offered/r.Capacity)
 		}
+	}
+	if slices.ContainsFunc(r.Loads, func(p CurvePoint) bool { return p.Successes > understated*r.Capacity }) {
+		fmt.Fprintln(w, "Far more calls succeeded than the measured capacity, so the true one is higher. Raise --inflight or --duration.")
 	}
 	return w.Flush()
 }
