@@ -36,7 +36,7 @@ If a shipment was interrupted, the copy can have a keyset's next epoch without i
 --partial then restores that epoch as the active one.`,
 		Example: transferExample,
 		RunE: func(c *cobra.Command, args []string) error {
-			signal.Ignore(syscall.SIGPIPE) // which would leave the temporary files
+			signal.Ignore(syscall.SIGPIPE) // which would end the command without a message
 			err := o.send(c, args[0], ops)
 			if errors.Is(err, syscall.EPIPE) {
 				return exit.With(exit.Input, errors.New("the other end has closed the pipe; see its error"))
@@ -92,7 +92,7 @@ func (o *restoreOptions) send(c *cobra.Command, dir, ops string) error {
 	}
 	invalid, _ := failures(results)
 	backup.Progress = bulk.Progress(cli.Notes(c), "restoring")
-	if err := r.Send(stream, transfer.Summary{Code: backup.CodeForRestore(results), Invalid: invalid}, store.DefaultSealCost); err != nil {
+	if err := r.Send(c.Context(), stream, transfer.Summary{Code: backup.CodeForRestore(results), Invalid: invalid}, store.DefaultSealCost); err != nil {
 		return err
 	}
 	return partialBackup(invalid)

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -94,7 +95,7 @@ func (w *watchedStream) Write(p []byte) (int, error) {
 	return w.Buffer.Write(p)
 }
 
-func TestTransferHasNoArchivedKey(t *testing.T) {
+func frozenRestoration(t *testing.T) *Restoration {
 	keyFile, err := os.ReadFile("../backupdir/testdata/v1.key")
 	must(t, err)
 	identities, err := age.ParseIdentities(bytes.NewReader(keyFile))
@@ -107,11 +108,32 @@ func TestTransferHasNoArchivedKey(t *testing.T) {
 	must(t, err)
 	r, err := NewRestoration(from)
 	must(t, err)
+	return r
+}
+
+var sendCost = store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1}
+
+func TestInterruptedSendInstallsNothing(t *testing.T) {
+	var out bytes.Buffer
+	w, err := transfer.Begin(&out, false)
+	must(t, err)
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	r := frozenRestoration(t)
+	r.from.Progress = func(int, int) { interrupt() }
+	sent := r.Send(ctx, w, transfer.Summary{Code: r.from.Node.Code}, sendCost)
+	if _, err := Receive(&out, destinationIn(t.TempDir())); !errors.Is(sent, context.Canceled) || !errors.Is(err, transfer.ErrInvalid) {
+		t.Errorf("the sender got %v, and the receiver %v", sent, err)
+	}
+}
+
+func TestTransferHasNoArchivedKey(t *testing.T) {
+	r := frozenRestoration(t)
 	out := &watchedStream{t: t, dir: t.TempDir(), seen: map[string]string{}}
 	t.Setenv("TMPDIR", out.dir)
 	w, err := transfer.Begin(out, false)
 	must(t, err)
-	must(t, r.Send(w, transfer.Summary{Code: from.Node.Code}, store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1}))
+	must(t, r.Send(t.Context(), w, transfer.Summary{Code: r.from.Node.Code}, sendCost))
 
 	for _, mark := range []string{"AGE-SECRET-KEY", "TAEG\x01"} { // of a backup key, and of a decrypted file
 		if strings.Contains(out.String(), mark) {
@@ -122,8 +144,8 @@ func TestTransferHasNoArchivedKey(t *testing.T) {
 	_, keys, err := transfer.Read(out, func(transfer.Place, string, []byte) error { return nil })
 	must(t, err)
 	for name, content := range out.seen {
-		if strings.Contains(content, string(keys.Passphrase.Expose())) {
-			t.Errorf("%s had the passphrase", name)
+		if filepath.Ext(name) != ".yaml" || strings.Contains(content, string(keys.Passphrase.Expose())) {
+			t.Errorf("%s has put more than settings on the sender's disk", name)
 		}
 	}
 	if left := filesIn(t, out.dir); len(left) > 0 || len(out.seen) == 0 {
