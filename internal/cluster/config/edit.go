@@ -52,6 +52,18 @@ func (p *Policy) EditClients(file string) (*Edit, error) {
 // EditNode prepares a change of a node's settings.
 func EditNode(file string, change func(*Node)) (*Edit, error) { return prepareEdit(file, change) }
 
+// EditNodeText changes settings, in UTF-8, that are yet to be written to file.
+func EditNodeText(file string, text []byte, change func(*Node)) ([]byte, error) {
+	if len(text) > maxYAML {
+		return nil, fail(file, "is larger than %d bytes", maxYAML)
+	}
+	edited, err := editText(text, change)
+	if err != nil {
+		return nil, fail(file, "%v", err)
+	}
+	return edited, nil
+}
+
 func prepareEdit[T Cluster | Policy | Node](file string, change func(*T)) (*Edit, error) {
 	raw, err := textfile.ReadFileExact(file, maxYAML)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/tae/tae/internal/base/atomicfile"
+	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node/daemon"
@@ -32,7 +34,12 @@ func Receive(in io.Reader, d Destination) (_ transfer.Summary, err error) {
 		}
 	}()
 	dirs := map[transfer.Place]string{transfer.Node: d.Dir, transfer.Backups: d.BackupDir}
-	save := func(place transfer.Place, name string, content []byte) error {
+	save := func(place transfer.Place, name string, content []byte) (err error) {
+		if place == transfer.Node && name == daemon.ConfigFile { // an edit of the written file would follow a link
+			if content, err = config.EditNodeText(name, content, d.enterPaths); err != nil {
+				return err
+			}
+		}
 		top, _, _ := strings.Cut(name, "/")
 		written[filepath.Join(dirs[place], top)] = true
 		return writeInside(dirs[place], name, content)
@@ -42,7 +49,7 @@ func Receive(in io.Reader, d Destination) (_ transfer.Summary, err error) {
 		return summary, err
 	}
 	defer keys.Passphrase.Wipe()
-	if err := d.enterPaths(); err != nil {
+	if _, err := daemon.Load(d.Dir); err != nil {
 		return summary, err
 	}
 	if err := atomicfile.WriteBytes(d.PassphraseFile, keys.Passphrase.Expose(), atomicfile.Options{Exclusive: true, Secret: true}); err != nil {
@@ -72,7 +79,22 @@ func (d Destination) prepareToReceive() error {
 		return usageError("this machine has files of a node; if it is the right machine, stop that node, and move aside %s; "+
 			"do not delete them, since they may hold the only copy of its audit log", strings.Join(found, " and "))
 	}
-	return cmp.Or(os.MkdirAll(d.Dir, 0o700), MakePrivate(d.Dir), CreateBackupDir(d.Dir, d.BackupDir), os.MkdirAll(filepath.Dir(d.PassphraseFile), 0o700))
+	return cmp.Or(os.MkdirAll(d.Dir, 0o700), MakePrivate(d.Dir), CreateBackupDir(d.Dir, d.BackupDir), d.checkOwners(), os.MkdirAll(filepath.Dir(d.PassphraseFile), 0o700))
+}
+
+// checkOwners refuses a backup directory whose files the node could not read, such as a newly mounted disk that belongs to root.
+func (d Destination) checkOwners() error {
+	node, err1 := os.Stat(d.Dir)
+	backups, err2 := os.Stat(d.BackupDir)
+	if err := cmp.Or(err1, err2); err != nil || os.Geteuid() != 0 {
+		return err
+	}
+	want, _ := osutil.OwnerOf(node)
+	got, _ := osutil.OwnerOf(backups)
+	if want.UID == 0 || got.UID == want.UID || backups.Mode()&0o002 != 0 { // some mounts have no owners, and let everybody write
+		return nil
+	}
+	return usageError("%s %s, so the node could not use it; run `chown %d:%d %s`", d.BackupDir, osutil.DescribeOwner(backups), want.UID, want.GID, shellwords.Join(d.BackupDir))
 }
 
 // writeInside follows no link out of dir, whose owner may be less privileged than this process.
@@ -90,18 +112,8 @@ func writeInside(dir, name string, content []byte) error {
 	return root.WriteFileAtomic(name, content, 0o600)
 }
 
-// enterPaths sets every path in the received settings, so that the sender chooses none, and checks the configuration.
-func (d Destination) enterPaths() error {
-	edit, err := config.EditNode(filepath.Join(d.Dir, daemon.ConfigFile), func(n *config.Node) {
-		useOwnFiles(n)
-		n.Passphrase, n.Backup.Dir = config.Passphrase{File: d.PassphraseFile}, d.BackupDir
-	})
-	if err != nil {
-		return err
-	}
-	if err := edit.Apply(); err != nil {
-		return err
-	}
-	_, err = daemon.Load(d.Dir)
-	return err
+// enterPaths sets every path in the received settings, so that the sender chooses none.
+func (d Destination) enterPaths(n *config.Node) {
+	useOwnFiles(n)
+	n.Passphrase, n.Backup.Dir = config.Passphrase{File: d.PassphraseFile}, d.BackupDir
 }
