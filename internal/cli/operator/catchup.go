@@ -36,7 +36,15 @@ func CatchUp(ctx context.Context, dir, code string, wait time.Duration) error {
 		err = errors.Join(err, fmt.Errorf("too few members have confirmed this node's state of %s; it keeps asking them; "+
 			"if they are lost too, see \"All nodes are lost\" in docs/recovery.md", bulk.Keysets(names)))
 	}
+	if i := slices.IndexFunc(others, stillStarting); i >= 0 {
+		err = errors.Join(err, fmt.Errorf("%s is still starting, and may have keys that this node lacks; run `tae-node doctor` once it serves", others[i].Name))
+	}
 	return errors.Join(unconfirmed, err)
+}
+
+// stillStarting reports whether a member responds, but does not yet show which keys it will serve.
+func stillStarting(n admin.NodeAnswer) bool {
+	return slices.ContainsFunc(n.Keysets, func(k admin.KeysetState) bool { return k.Kind == keystate.Starting })
 }
 
 // awaitMembers returns the statuses once the node has heard from all members, or after wait.
@@ -49,7 +57,7 @@ func awaitMembers(ctx context.Context, dir string, wait time.Duration) (own []ad
 			return false, err
 		}
 		status, err := admin.Status(ctx, dir)
-		if own = status.Keysets; err != nil || len(unsettled(own, others)) > 0 || slices.ContainsFunc(others, silent) {
+		if own = status.Keysets; err != nil || len(unsettled(own, others)) > 0 || slices.ContainsFunc(others, silent) || slices.ContainsFunc(others, stillStarting) {
 			return false, err
 		}
 		access, err := admin.AskAccess(ctx, dir, AccessWait)

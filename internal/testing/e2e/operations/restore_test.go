@@ -108,7 +108,18 @@ func TestRestoreWithTenants(t *testing.T) {
 	s.exits(12, "op1", "tae-node backup verify n1-backup --identity n1-backup.key", "it is older than")
 	s.exits(3, "op1", s.pipeline("n1", "", ""), "give --partial", "ends early")
 	s.exits(20, "op1", s.pipeline("n1", "--partial", "--no-start"), "invalid files in the backup: 1", "backup confirm")
-	s.Shell("n1", "rm -r node backups passphrase")
+	others := s.Members()[1:]
+	for _, node := range others {
+		s.StopNode(node)
+	}
+	s.restart("n1")
+	s.AwaitKeyset("n1", func(k admin.KeysetInfo) bool { // the unlisted epoch
+		return k.Name == "tenant-a" && k.Epoch == 2 && admin.AwaitsConfirmation(k) && !k.Serving
+	})
+	s.loseDisks("n1")
+	for _, node := range others { // they will still be starting when n1 asks for their keysets
+		s.restart(node)
+	}
 
 	out := s.restoreNode("n1", "--partial", "", 20)
 	if !strings.Contains(out, "lacks keys of keyset tenant-c;") || strings.Count(out, "keyset accept") != 1 {
