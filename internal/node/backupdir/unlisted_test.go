@@ -96,3 +96,14 @@ func TestTakeUnlisted(t *testing.T) {
 		installed(t, backup)
 	}
 }
+
+// A member's file is valid by itself, and has the same name in the backups of all members.
+func TestUnlistedEpochOfAnotherMember(t *testing.T) {
+	s := newShipment(t)
+	s.setList(ListedEpoch{Epoch: 1, Attempt: 1, State: Active})
+	backup := s.open()
+	backup.Node.Key[0] ^= 1 // the fixture has one member's files, so the node becomes the other one
+	if names := backup.TakeUnlisted(); len(names) > 0 {
+		t.Errorf("got %q", names)
+	}
+}
