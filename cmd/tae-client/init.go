@@ -94,7 +94,7 @@ descriptor is written again.`,
 			if changed {
 				fmt.Fprintf(cli.Notes(c), "give %s to the operators, then use --config %s or set TAE_CONFIG\n", descriptor, filepath.Join(dir, "client.yaml"))
 				fmt.Fprintf(cli.Notes(c), "if they keep an access.yaml, this is the entry under clients:\n%s", config.AccessEntry(name, key, cmp.Or(g.Keyset, config.DefaultKeyset)))
-				fmt.Fprintf(cli.Notes(c), "    # for a rotator, in place of those: rights: {%s: {rotate: true}}\n", cmp.Or(g.Keyset, config.DefaultKeyset))
+				fmt.Fprintf(cli.Notes(c), "# for a rotator, in place of those: rights: {%s: {rotate: true}}\n", cmp.Or(g.Keyset, config.DefaultKeyset))
 			}
 			return err
 		},
