@@ -20,7 +20,7 @@ func TestLengthsInReference(t *testing.T) {
 		row   string
 		n, th int
 		opts  []taetest.Option
-	}{{"| tae1, 2 of 3 | %d |", 3, 2, nil}, {"| tae1, 3 of 5 | %d |", 5, 3, nil}, {"| tae3, any | %d |", 3, 2, []taetest.Option{taetest.WithTAE3()}}} {
+	}{{"| tae1, 2 of 3 | %d |", 3, 2, nil}, {"| tae1, 3 of 5 | %d |", 5, 3, nil}, {"| tae3, any | %d to 681 |", 3, 2, []taetest.Option{taetest.WithTAE3()}}} {
 		a := newAgent(t, taetest.NewCluster(t, c.n, c.th, c.opts...), Config{})
 		_, v := ask(a, "POST", "/v1/transit/encrypt/default", `{"plaintext":"`+plaintext+`"}`)
 		data, _ := v["data"].(map[string]any)
