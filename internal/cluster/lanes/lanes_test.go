@@ -120,3 +120,17 @@ func TestKeysTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// Each rewrap begins with a query, so the reserve alone would limit their rate.
+func TestWaitingQueryTakesAnyWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := flood(t.Context(), NewWorkers(8, 1).NewAllowance(), Query)
+		for range 10 {
+			(<-got).Release()
+			synctest.Wait()
+			if len(got) != 7 {
+				t.Fatalf("%d queries run", len(got))
+			}
+		}
+	})
+}
