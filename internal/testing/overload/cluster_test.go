@@ -76,6 +76,7 @@ func (f fault) speed() float64 {
 
 // A machine has the real queues of a node in front of a modelled core.
 type machine struct {
+	distance   time.Duration // the round trip of every request; set it before the first
 	fault      atomic.Pointer[fault]
 	allowances map[string]*lanes.Allowance           // by key
 	inFlight   map[string]*[lanes.Count]atomic.Int64 // likewise
@@ -230,7 +231,7 @@ func (l *link) Call(ctx context.Context, to int, request []byte) ([]byte, error)
 		f.waits = true
 	}
 	switch {
-	case !ctxio.Sleep(ctx, time.Millisecond+f.delay+m.draw(f.jitter)), f.hung:
+	case !ctxio.Sleep(ctx, time.Millisecond+m.distance+f.delay+m.draw(f.jitter)), f.hung:
 		<-ctx.Done()
 		return nil, ctx.Err()
 	case f.dead:
