@@ -79,7 +79,20 @@ func (d Destination) prepareToReceive() error {
 		return usageError("this machine has files of a node; if it is the right machine, stop that node, and move aside %s; "+
 			"do not delete them, since they may hold the only copy of its audit log", strings.Join(found, " and "))
 	}
-	return cmp.Or(os.MkdirAll(d.Dir, 0o700), MakePrivate(d.Dir), CreateBackupDir(d.Dir, d.BackupDir), d.checkOwners(), os.MkdirAll(filepath.Dir(d.PassphraseFile), 0o700))
+
+	if err := os.MkdirAll(d.Dir, 0o700); err != nil {
+		return err
+	}
+	if err := MakePrivate(d.Dir); err != nil {
+		return err
+	}
+	if err := CreateBackupDir(d.Dir, d.BackupDir); err != nil {
+		return err
+	}
+	if err := d.checkOwners(); err != nil {
+		return err
+	}
+	return os.MkdirAll(filepath.Dir(d.PassphraseFile), 0o700)
 }
 
 // checkOwners refuses a backup directory whose files the node could not read, such as a newly mounted disk that belongs to root.
