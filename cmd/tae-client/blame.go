@@ -26,7 +26,11 @@ func blameCommand(g *app.Global) *cobra.Command {
 		Short: "Verify offline that a node sent an invalid response",
 		Long: `Verify offline that a node signed a response with an invalid proof or partial signature.
 The nodes' public keys are taken from your own cluster file. The exit code is 0 if the
-evidence proves misbehavior and 12 if it does not. FILE may have up to 4 MiB.`,
+evidence proves misbehavior and 12 if it does not. FILE may have up to 4 MiB.
+
+There is one exception. After the nodes were restored from older backups, a new epoch or
+generation can get the number of a lost one. Evidence with the lost certificate then convicts
+an honest node, and this command cannot tell. Clients up to 0.14.0 store such evidence.`,
 		Example: "  tae-client blame verify --cluster cluster.yaml n2-0a1b2c3d4e5f.evidence",
 		Args:    cli.OneArg("evidence file"),
 		RunE: func(c *cobra.Command, args []string) error {
