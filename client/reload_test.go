@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/testing/faultycluster"
+	"github.com/tae/tae/protocol"
 )
 
 func openCluster(t *testing.T, cluster *faultycluster.Cluster) *client.Client {
@@ -148,5 +149,66 @@ func TestReloadAppliesPostQuantumDespiteRefusals(t *testing.T) {
 		if !errors.Is(n.Err, p2p.ErrExchange) {
 			t.Errorf("%s: %v", n.Name, n.Err)
 		}
+	}
+}
+
+// With one of three nodes away, full checks are impossible.
+func TestReloadForgetsRequiredChecks(t *testing.T) {
+	cluster := faultycluster.Start(t)
+	cluster.Requiring.Store(true)
+	c := openCluster(t, cluster)
+	encryptNumbers(t, c.Keyset("default"), 2)
+	cluster.Stop(3)
+	for _, step := range []struct {
+		name                        string
+		requiring, reload, encrypts bool
+	}{
+		{"still required", true, true, false},
+		{"no reload", false, false, false},
+		{"reload", false, true, true},
+	} {
+		cluster.Requiring.Store(step.requiring)
+		if step.reload {
+			if same, err := c.Reload(t.Context()); same != c {
+				t.Fatal(err)
+			}
+		}
+		_, err := c.Keyset("default").Encrypt(t.Context(), nil, nil)
+		if step.encrypts && err != nil || !step.encrypts && !strings.Contains(fmt.Sprint(err), "require full checks") {
+			t.Errorf("%s: got the error %v", step.name, err)
+		}
+	}
+}
+
+// An operation of the old client may fail after the reload.
+func TestReloadKeepsLocks(t *testing.T) {
+	cluster := faultycluster.Start(t)
+	c := openCluster(t, cluster)
+	cluster.Configure(t, "timeout: 77s\n")
+	next, err := c.Reload(t.Context())
+	if err != nil || next == c {
+		t.Fatalf("got the error %v or the same client, want a new client", err)
+	}
+	defer next.Close()
+	var object protocol.Identity
+	c.LockObject(object)
+	if err := next.AwaitObject(t.Context(), object); !errors.Is(err, client.ErrLocked) {
+		t.Errorf("got %v, want ErrLocked", err)
+	}
+}
+
+// An operation has got a certificate of strangers, as before a new cluster file.
+func TestOperationLeavesDiscardedCertificate(t *testing.T) {
+	c := openCluster(t, faultycluster.Start(t))
+	genuine := c.Certificates().Known("default")
+	forged := *genuine
+	forged.Members = [][32]byte{genuine.Members[0], {2}, {3}}
+	var used *protocol.Certificate
+	err := c.Keyset("default").FollowFrom(t.Context(), &forged, func(cert *protocol.Certificate) error {
+		used = cert
+		return nil
+	})
+	if err != nil || used != genuine {
+		t.Errorf("got the error %v, or another certificate than the genuine one", err)
 	}
 }

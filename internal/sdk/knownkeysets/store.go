@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -42,6 +43,7 @@ type Store struct {
 	seen     fs.FileInfo // of stored; nil if there is no file
 
 	unwritten map[string]renewal // by name; see Renew
+	discarded map[string]record  // by name; see Discard
 }
 
 // Open reads the records of a client whose cluster file has nodes with these keys. A damaged
@@ -67,6 +69,30 @@ func (s *Store) SetNodes(nodes [][32]byte) {
 	s.handled.Clear()
 }
 
+// Discard makes this process ignore the present records whose members are untrusted. Their lines stay
+// until Remember replaces them, since other processes may trust other nodes.
+func (s *Store) Discard(untrusted func(members [][32]byte) bool) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	records, _ := s.current() // every use reports a damaged file
+	s.discarded = map[string]record{}
+	for name, r := range records {
+		if untrusted(r.members) {
+			s.discarded[name] = r
+		}
+	}
+	maps.DeleteFunc(s.unwritten, func(_ string, r renewal) bool { return untrusted(r.record.members) })
+}
+
+// isDiscarded reports whether Discard has ruled out a stored record. The caller holds mu.
+func (s *Store) isDiscarded(name string, r record) bool {
+	discarded, ok := s.discarded[name]
+	return ok && slices.Equal(discarded.members, r.members)
+}
+
 // current returns the records that apply, and reads the file if it has changed. The caller holds mu.
 func (s *Store) current() (map[string]record, error) {
 	if err := s.read(); err != nil {
@@ -85,7 +111,7 @@ func (s *Store) lookup(name string) (r record, known bool, err error) {
 	if renewed, ok := s.unwritten[name]; ok && known && renewed.former == r.id {
 		return renewed.record, true, nil
 	}
-	return r, known, err
+	return r, known && !s.isDiscarded(name, r), err
 }
 
 func (s *Store) read() error {
@@ -170,7 +196,7 @@ func (s *Store) Threshold(nodes [][32]byte) (t int, keyset string, err error) {
 	defer s.mu.Unlock()
 	records, err := s.current()
 	for name, r := range records {
-		if r.t > t && r.quorumIn(nodes) {
+		if r.t > t && r.quorumIn(nodes) && !s.isDiscarded(name, r) {
 			t, keyset = r.t, name
 		}
 	}
@@ -202,6 +228,9 @@ func (s *Store) Remember(cert *protocol.Certificate) error {
 	err := s.store(certs)
 	for _, cert := range certs {
 		s.handled.Store(cert.Name, recordOf(cert))
+		if s.isDiscarded(cert.Name, recordOf(cert)) { // the client has come to trust these members again
+			delete(s.discarded, cert.Name)
+		}
 	}
 	return err
 }
@@ -255,7 +284,7 @@ func (s *Store) with(certs []*protocol.Certificate) (next map[string]record, err
 		}
 	}
 	for _, cert := range certs {
-		if r, known := records[cert.Name]; !known || !r.describes(cert) && r.precedes(cert) {
+		if r, known := records[cert.Name]; !known || s.isDiscarded(cert.Name, r) || !r.describes(cert) && r.precedes(cert) {
 			set(cert.Name, recordOf(cert))
 		}
 	}

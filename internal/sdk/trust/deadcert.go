@@ -74,14 +74,20 @@ func (c *Cache) giveUp(cert *protocol.Certificate, lacking int) bool {
 	if k == nil || k.newest != cert || k.served {
 		return false
 	}
+	c.markDead(cert)
+	// Without one to return to, the next certificate that nodes show replaces it; see follow.
+	if k.before != nil {
+		_ = c.setNewest(k.before)
+	}
+	return true
+}
+
+// markDead makes the client ignore a certificate until t members show it. The caller holds mu.
+func (c *Cache) markDead(cert *protocol.Certificate) {
 	if len(c.dead) >= maxDead {
 		clear(c.dead)
 	}
 	c.dead[cert.Digest()] = map[int]bool{}
-	if k.before != nil {
-		c.keysets[cert.Name] = k.before
-	} // otherwise the next certificate that nodes show replaces it; see follow
-	return true
 }
 
 // Reconsider forgets which certificates are dead. A rotation must not take an epoch for the

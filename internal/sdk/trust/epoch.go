@@ -43,7 +43,7 @@ func (v *View) EpochCertificate(ctx context.Context, newest *protocol.Certificat
 // epochs, which askCertificate asks for, may not fit into one answer. If the client's own
 // minimum threshold has rejected that certificate, it returns the rejection.
 func (v *View) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch uint16, votes *recallVotes) (low *nodelist.ThresholdError) {
-	v.sender.AskAll(ctx, v.Places(newest), protocol.KeysetsRequest(newest.Name, epoch), newest.T, func(_ int, answer []byte) (bool, error) {
+	v.sender.AskAll(ctx, v.Places(newest), protocol.KeysetsRequest(newest.Name, epoch), newest.T, func(node int, answer []byte) (bool, error) {
 		certs, err := protocol.ParseKeysetsAnswer(answer)
 		if d := votes.add(err); d != nil {
 			v.Certs.keepDescription(newest, d)
@@ -63,6 +63,7 @@ func (v *View) askEpoch(ctx context.Context, newest *protocol.Certificate, epoch
 			if err != nil {
 				return false, err
 			}
+			v.Certs.held(cert, v.Places(newest)[node-1]) // t members bring back one that was given up
 			v.Certs.keepOlder(cert)
 		}
 		return v.Certs.KnownEpoch(newest.Name, epoch) != nil, nil
