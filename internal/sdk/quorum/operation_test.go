@@ -45,7 +45,6 @@ type bareClient struct{ Transport }
 func (bareClient) Places(cert *protocol.Certificate) []int                    { return cert.Params().All().Nodes() }
 func (bareClient) Sent(context.Context, []byte) bool                          { return false }
 func (bareClient) Responded(context.Context, int)                             {}
-func (bareClient) Accuse(*protocol.Certificate, int, error)                   {}
 func (bareClient) Learn(int, error)                                           {}
 func (bareClient) Remember(*protocol.Certificate)                             {}
 func (bareClient) MembersChanged(context.Context, *protocol.Certificate) bool { return false }
