@@ -196,7 +196,8 @@ func TestJointRetiredCertificateInRefusal(t *testing.T) {
 	t.Parallel()
 	jointTest(t, func(c *retiring) {
 		k := c.Client("app").Keyset("default")
-		scenarios.MustSeal(c.t, k)
+		_, err := k.Info(c.t.Context()) // no operation, since a client would not leave a served epoch anyway
+		c.must(err)
 		c.Reshare("default", 2, 1, 2, 3)
 		refusal := protocol.Refusal{Code: protocol.CodeDenied, Certificate: c.CertificatesAt(c.t, 3)[1].Append(nil)}
 		var shown atomic.Bool
