@@ -76,6 +76,8 @@ func recordSpan(ctx context.Context, tracer trace.Tracer, call client.Call) cont
 type callMetrics struct {
 	duration metric.Float64Histogram
 	items    metric.Int64Counter
+	// failures has no keyset. The SDK keeps 2,000 series of an instrument, and drops the attributes of further ones.
+	failures metric.Int64Counter
 }
 
 func newCallMetrics(meter metric.Meter) (*callMetrics, error) {
@@ -83,7 +85,9 @@ func newCallMetrics(meter metric.Meter) (*callMetrics, error) {
 		metric.WithDescription("Duration of calls on objects."), metric.WithExplicitBucketBoundaries(durationBounds...))
 	items, itemsErr := meter.Int64Counter("tae.client.operation.items", metric.WithUnit("{item}"),
 		metric.WithDescription("Objects in calls."))
-	return &callMetrics{duration, items}, errors.Join(durationErr, itemsErr)
+	failures, failuresErr := meter.Int64Counter("tae.client.operation.failures", metric.WithUnit("{call}"),
+		metric.WithDescription("Calls that failed in whole or in part, under any keyset."))
+	return &callMetrics{duration, items, failures}, errors.Join(durationErr, itemsErr, failuresErr)
 }
 
 func (m *callMetrics) record(ctx context.Context, call client.Call) {
@@ -94,6 +98,7 @@ func (m *callMetrics) record(ctx context.Context, call client.Call) {
 	outcome := slices.Clone(common)
 	if call.Result != "ok" {
 		outcome = append(outcome, errorType(call))
+		m.failures.Add(ctx, 1, metric.WithAttributes(keyOperation.String(call.Op), errorType(call)))
 	}
 	m.duration.Record(ctx, call.Duration.Seconds(), metric.WithAttributes(outcome...))
 	if call.Failed > 0 {

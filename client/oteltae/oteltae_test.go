@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http/httptest"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -168,4 +169,18 @@ func TestDisputedUntilNextEpoch(t *testing.T) {
 	second.OnDispute(client.Dispute{Keyset: "orders", Epoch: 1})
 	second.OnSpotCheck(client.SpotCheck{Keyset: "orders", Epoch: 1, Result: "unchecked"})
 	o.scrape(t, "tae_client_disputes_total 2", `tae_client_keyset_disputed{keyset="orders"} 1`, `tae_client_spot_checks_total{result="unchecked"} 1`)
+}
+
+func TestFailuresAreCountedBeyondTheLimitOfSeries(t *testing.T) {
+	o := open(t, faultycluster.Start(t), client.ChecksNone)
+	for _, call := range []client.Call{{Op: "encrypt", Result: "ok"}, {Op: "decrypt", Result: "ok"}, {Op: "decrypt", Result: "unavailable", Failed: 2}} {
+		for i := range 1000 {
+			call.Keyset, call.Epoch, call.Items = "tenant-"+strconv.Itoa(i), 1, 3
+			o.hook.OnCall(t.Context(), call)
+		}
+	}
+	metrics := o.scrape(t, `tae_client_operation_failures_total{error_type="unavailable",tae_operation_name="decrypt"} 1000`)
+	if !strings.Contains(metrics, "otel_metric_overflow") || strings.Count(metrics, "\ntae_client_operation_failures_total") != 1 {
+		t.Error("want an overflow of the other instruments, and one series of failures")
+	}
 }
