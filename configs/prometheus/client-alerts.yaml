@@ -1,6 +1,7 @@
 # Alert rules for the agent and tae-kms (docs/agent.md), and for the disk of a node's audit log.
 # They expect a scrape job named tae-client that collects the ports of --metrics-listen.
 # TaeClientNodesDisagree and TaeClientUnchecked also apply to Go programs (docs/observability.md).
+# Every rule keeps the target label tae_cluster, which tells clusters apart.
 # Test changes with: promtool test rules client-alerts_test.yaml
 groups:
   - name: tae-client
@@ -154,13 +155,13 @@ groups:
         expr: |-
           label_replace(label_replace(sum without () (count without (keyset) (label_replace(
               tae_client_margin == 0
-              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0),
+              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (tae_cluster, job, instance) tae_client_node_up == 0),
           "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
               tae_client_margin == 0
-              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0),
+              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (tae_cluster, job, instance) tae_client_node_up == 0),
           "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
               tae_client_margin == 0
-              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (job, instance) tae_client_node_up == 0),
+              and (tae_client_margin < max_over_time(tae_client_margin[1d]) or tae_client_margin and on (tae_cluster, job, instance) tae_client_node_up == 0),
           "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
         for: 5m
         labels: {severity: warn}
@@ -173,13 +174,13 @@ groups:
         expr: |-
           label_replace(label_replace(sum without () (count without (keyset) (label_replace(
               tae_client_write_margin == 0
-              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0),
+              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (tae_cluster, job, instance) tae_client_node_up == 0),
           "family", "$1#", "keyset", "([a-z]*).*")) > 20) or ignoring (keyset) (sum without () (sum without (family) (count without (keyset) (label_replace(
               tae_client_write_margin == 0
-              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0),
+              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (tae_cluster, job, instance) tae_client_node_up == 0),
           "family", "$1#", "keyset", "([a-z]*).*")) <= 20) > 100) or ignoring (keyset, family) label_replace(
               tae_client_write_margin == 0
-              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (job, instance) tae_client_node_up == 0),
+              and (tae_client_write_margin < max_over_time(tae_client_write_margin[1d]) or tae_client_write_margin and on (tae_cluster, job, instance) tae_client_node_up == 0),
           "family", "$1#", "keyset", "([a-z]*).*")), "family", "$1", "family", "(.+)#"), "family", "", "keyset", ".+")
         for: 5m
         labels: {severity: warn}

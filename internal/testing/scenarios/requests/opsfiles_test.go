@@ -49,7 +49,7 @@ var histogramPart = regexp.MustCompile(`_(bucket|sum|count)$`)
 // missingMetrics are the metrics that a text names and no node has.
 func missingMetrics(text string, names []string) (missing []string) {
 	for _, name := range metricName.FindAllString(text, -1) {
-		if !slices.Contains(names, name) {
+		if !slices.Contains(names, name) && name != "tae_cluster" { // which is a label
 			missing = append(missing, name)
 		}
 	}
