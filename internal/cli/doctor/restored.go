@@ -5,11 +5,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/protocol"
 )
 
 // This file corrects advice that would not work during a recovery.
+
+// presumedMembers returns, for severalLost, the keysets of which a client misses two or more members.
+// A status does not name the members, so it lists every unreachable node as one.
+func presumedMembers(nodes []client.NodeStatus) (keysets []admin.KeysetInfo) {
+	var unreachable []string
+	holders := map[client.KeysetStatus]int{}
+	for _, n := range nodes {
+		if n.Err != nil {
+			unreachable = append(unreachable, n.Name)
+		}
+		for _, k := range n.Keysets {
+			if keystate.Parse(k.State) == keystate.Active {
+				holders[client.KeysetStatus{ID: k.ID, Name: k.Name, Suite: k.Suite, N: k.N}]++
+			}
+		}
+	}
+	for k, count := range holders {
+		if k.N-count > 1 {
+			keysets = append(keysets, admin.KeysetInfo{Name: k.Name, Suite: k.Suite, Kind: keystate.Active, Members: unreachable})
+		}
+	}
+	return keysets
+}
 
 // severalLost gives another remedy for the unreachable members of a tae1 keyset that lacks two or more.
 // Replacing one of them would wait for the others.
