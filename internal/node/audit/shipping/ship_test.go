@@ -415,3 +415,16 @@ func BenchmarkShipment(b *testing.B) {
 		b.Error("a shipment takes over three times as long after ten times as many entries")
 	}
 }
+
+func TestStatusKnowsWhetherAnUploadHasSucceeded(t *testing.T) {
+	s := newSite(t)
+	refusing := bucket(func(context.Context, string) error { return errors.New("denied") })
+	for _, never := range []bool{true, false} {
+		s.serve(3)
+		_, err := Ship(t.Context(), s.dir, s.name, refusing)
+		if status := s.status(); err == nil || !status.SetUp || status.NeverSucceeded != never {
+			t.Errorf("got %v and %+v, want an error and NeverSucceeded = %v", err, status, never)
+		}
+		s.ship("")
+	}
+}
