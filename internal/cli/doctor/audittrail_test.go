@@ -2,10 +2,16 @@ package doctor
 
 import (
 	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/node/audit/shipping"
 )
 
@@ -19,6 +25,7 @@ func TestAuditShipping(t *testing.T) {
 		"not set up":      {shipping.Status{Oldest: ago(9000)}, []Level{OK}},
 		"all shipped":     {shipping.Status{SetUp: true}, []Level{OK}},
 		"the usual delay": {shipping.Status{SetUp: true, Unshipped: ago(5)}, []Level{OK}},
+		"never succeeded": {shipping.Status{SetUp: true, Unshipped: ago(1), NeverSucceeded: true}, []Level{Warn}},
 		"stopped":         {shipping.Status{SetUp: true, Unshipped: ago(61)}, []Level{Warn}},
 		"overtaken":       {shipping.Status{SetUp: true, Unshipped: ago(5), Break: errors.New("deleted")}, []Level{Warn}},
 		"a recent break":  {shipping.Status{SetUp: true, Broken: ago(600)}, []Level{Warn}},
@@ -32,6 +39,72 @@ func TestAuditShipping(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %+v", name, r.Findings)
+		}
+	}
+}
+
+func TestLogThatIsNotShipped(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "audit log")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	warnings := func(cfg config.Audit, want int) []Finding {
+		t.Helper()
+		var r Report
+		cfg.Dir = dir
+		r.auditTrail(cfg)
+		found := slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return f.Level != Warn })
+		if len(found) != want || r.Err() != nil {
+			t.Fatalf("%+v: want %d warnings and no failure: %+v", cfg, want, r.Findings)
+		}
+		return found
+	}
+	warnings(config.Audit{}, 0)
+	warnings(config.Audit{RetainAge: config.Duration(time.Hour)}, 1)
+	bounded := config.Audit{RetainBytes: 1 << 30}
+	remedy := warnings(bounded, 1)[0].Remedy
+
+	// The remedy works with unchanged settings, which an earlier release thus still accepts.
+	if out, err := exec.Command("sh", "-c", strings.Split(remedy, "`")[1]).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", remedy, err, out)
+	}
+	warnings(bounded, 0)
+
+	// The marker does not excuse shipping that fails.
+	if err := os.Mkdir(filepath.Join(dir, "shipped"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	warnings(bounded, 1)
+}
+
+func TestPermissionsForCollector(t *testing.T) {
+	const shared = os.ModeSetgid | 0o750
+	for name, c := range map[string]struct {
+		node, audit, log os.FileMode
+		want             Level
+	}{
+		"private":              {0o700, 0o700, 0o600, OK},
+		"shared":               {0o700, shared, 0o640, OK},
+		"an older log":         {0o700, shared, 0o600, OK},
+		"private again":        {0o700, os.ModeSetgid | 0o700, 0o640, OK},
+		"without setgid":       {0o700, 0o750, 0o640, Fail},
+		"sticky":               {0o700, shared | os.ModeSticky, 0o640, Fail},
+		"a writable directory": {0o700, shared | 0o020, 0o640, Fail},
+		"open to all":          {0o700, shared | 0o005, 0o640, Fail},
+		"a writable log":       {0o700, shared, 0o660, Fail},
+		"the node's directory": {0o710, shared, 0o640, Fail},
+	} {
+		dir, cfg := t.TempDir(), new(config.Node)
+		cfg.Audit.Dir = filepath.Join(dir, "audit")
+		log := filepath.Join(cfg.Audit.Dir, audit.FileName(1))
+		if err := errors.Join(os.Mkdir(cfg.Audit.Dir, 0o700), os.WriteFile(log, nil, 0o600),
+			os.Chmod(log, c.log), os.Chmod(cfg.Audit.Dir, c.audit), os.Chmod(dir, c.node)); err != nil {
+			t.Fatal(err)
+		}
+		var r Report
+		r.permissions(dir, cfg)
+		if len(r.Findings) != 1 || r.Findings[0].Level != c.want {
+			t.Errorf("%s: want %s: %+v", name, c.want, r.Findings)
 		}
 	}
 }

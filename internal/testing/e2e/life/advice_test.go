@@ -53,6 +53,9 @@ func (m *model) intends(f doctor.Finding) bool {
 	if f.Level != doctor.Warn {
 		return f.Level == doctor.OK
 	}
+	if f.Check == "audit shipping" { // these operators do not set it up
+		return strings.HasPrefix(f.Text, "the log is not shipped")
+	}
 	if f.Check == "backup" { // a lost or restored node has cost an archive one copy, and the others stay
 		return strings.Contains(f.Remedy, "lost for good") && len(f.Remedies) == 0
 	}

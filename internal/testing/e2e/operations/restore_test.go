@@ -200,7 +200,7 @@ func TestTwoBackupsGuide(t *testing.T) {
 	done`)
 	for _, node := range []string{"n1", "n2", "n5", "n6"} {
 		s.Await(node, "tae-node doctor --dir node")
-		s.Shell(node, "! tae-node doctor --dir node | grep ^warn | grep -v '^warn *backup'") // nothing ships here
+		s.Shell(node, "! tae-node doctor --dir node | grep ^warn | grep -Ev '^warn *(backup|audit shipping)'") // nothing ships here
 	}
 
 	t.Log("an old dump")
