@@ -2,9 +2,12 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/base/shellwords"
+	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/audit"
 )
 
@@ -24,6 +27,11 @@ func (s *Server) audit(r *http.Request, now snapshot) auditPage {
 		if p.Form[name] = strings.TrimSpace(r.FormValue(name)); p.Form[name] != "" {
 			flags = append(flags, "--"+name, p.Form[name])
 		}
+	}
+	p.Form["result"] = r.FormValue("result") // which `audit find` has no flag for
+	if result := p.Form["result"]; result != "" && result != "refused" {
+		p.Error = "result: must be empty or refused"
+		return p
 	}
 	if now.Config == nil || now.Config.Audit.Off {
 		p.Error = "The audit log is disabled, or the configuration is invalid."
@@ -46,8 +54,28 @@ func (s *Server) audit(r *http.Request, now snapshot) auditPage {
 		p.Oldest = lines[len(lines)-1]
 	}
 	if len(flags) > 0 {
-		lines = p.Tail.Find(q)
+		lines = matching(p.Tail, q)
+	}
+	if p.Form["result"] != "" {
+		lines = slices.DeleteFunc(slices.Clone(lines), func(l *audit.Line) bool { return !refused(l) })
 	}
 	p.Lines, p.Command = first(lines), "tae-node audit find "+shellwords.Join(append(flags, now.Config.Audit.Dir)...)
 	return p
+}
+
+func refused(l *audit.Line) bool { return l.Result != "" && l.Result != "ok" }
+
+// matching returns the decryptions, rotations and refusals that match q. A client without any right
+// is refused before it can ask for a decryption, so its entries are of another operation.
+func matching(tail audit.Tail, q audit.Query) []*audit.Line {
+	if len(q.Ops) > 0 || len(q.Objects) > 0 { // only decryptions and rotations can match
+		return tail.Find(q)
+	}
+	return slices.DeleteFunc(slices.Clone(tail.Lines), func(l *audit.Line) bool {
+		at, err := time.Parse(time.RFC3339Nano, l.Time)
+		return l.Op != "decrypt" && l.Op != "rotate" && !refused(l) ||
+			err == nil && (at.Before(q.Since) || !q.Until.IsZero() && !at.Before(q.Until)) ||
+			len(q.Clients) > 0 && !slices.Contains(q.Clients, l.Client) ||
+			len(q.Keysets) > 0 && !config.AnyCovers(q.Keysets, l.Keyset)
+	})
 }

@@ -163,6 +163,20 @@ func TestIntegrationConsole(t *testing.T) {
 		}
 	}
 
+	step("backups fail", func(t *testing.T) {
+		b.sees(t, "#nodes", "slow checks: the audit log's hash chain")
+		dir := c.BackupDir(1)
+		must(t, os.Rename(dir, dir+".away"))
+		must(t, os.WriteFile(dir, nil, 0o600))
+		_, _ = admin.CheckBackup(t.Context(), c.NodeDirs()[0]) // the page must show the fault
+		b.sees(t, "#tasks", "backup failed check")
+		b.sees(t, "h1", "Degraded")
+		must(t, os.Remove(dir))
+		must(t, os.Rename(dir+".away", dir))
+		_, err := admin.CheckBackup(t.Context(), c.NodeDirs()[0])
+		must(t, err)
+		b.sees(t, "h1", "Healthy")
+	})
 	step("node stops", func(t *testing.T) {
 		b.do(t, chromedp.SendKeys(chromedp.CSS("input"), "half-typed"))
 		c.StopNode(1)
@@ -235,6 +249,14 @@ func TestIntegrationConsole(t *testing.T) {
 		b.do(t, chromedp.SendKeys(chromedp.CSS("[name=keyset]"), "orders"+kb.Enter))
 		b.await(t, "location.search.slice(0, 22) + document.readyState", "keyset=orderscomplete")
 		b.runCopied(t, "audit find --keyset orders")
+	})
+	step("a peer loses its keysets", func(t *testing.T) {
+		c.StopNode(4)
+		must(t, os.RemoveAll(filepath.Join(c.NodeDirs()[3], "keysets")))
+		must(t, c.StartNode(4))
+		b.open(t, "")
+		b.sees(t, "#tasks", "This concerns orders, payments")
+		b.checkLayout(t, "alike")
 	})
 	step("one peer stops and one hangs", func(t *testing.T) {
 		b.open(t, "")

@@ -260,3 +260,45 @@ func TestMemberStates(t *testing.T) {
 		return health(now).Level != doctor.Fail
 	})
 }
+
+func TestAuditFiltersKeepRefusals(t *testing.T) {
+	get := pages(showing(t, withLog(t, 3, 0,
+		audit.Line{Kind: "request", Client: "billing", Keyset: "cards", Result: "denied by policy", Detail: "certificate request"},
+		audit.Line{Kind: "request", Op: "encrypt", Client: "billing", Keyset: "orders", Result: "denied by policy"},
+		audit.Line{Kind: "request", Op: "encrypt", Client: "app", Keyset: "orders", Result: "ok"},
+		audit.Line{Kind: "request", Op: "decrypt", Client: "app", Keyset: "orders", Result: "denied by policy"})))
+	for query, want := range map[string]int{"client=billing": 2, "client=app": 4, "keyset=card*": 1, "since=1d": 6, "until=1d": 0, "since=2999-01-01": 0,
+		"op=decrypt": 4, "result=refused": 3, "result=refused&client=app": 1, "result=refused&op=rotate": 0, "object=" + objectID(1): 1} {
+		if got := strings.Count(get(t, "audit?"+query), `data-label="Event"`); got != want {
+			t.Errorf("%q: %d rows, want %d", query, got, want)
+		}
+	}
+	get(t, "audit?result=denied", "must be empty or refused")
+}
+
+func TestOneCardForOneFault(t *testing.T) {
+	for _, tenants := range []int{0, 1000} {
+		names := []string{"a", "orders", "7"}
+		for i := range tenants {
+			names = append(names, fmt.Sprint("tenant-", i))
+		}
+		o := healthyNode(t)
+		o.Others[0].Name, o.Others[1].Name = "2nd", "3rd"
+		fault := func(keyset, node string, epoch int) {
+			o.Findings = append(o.Findings, doctor.Finding{Level: doctor.Fail, Check: "keyset " + keyset, Keyset: keyset,
+				Text: fmt.Sprintf("at %s: epoch %d of %s is damaged in file e%031x.tae", node, epoch, keyset, epoch)})
+		}
+		for i, name := range names {
+			fault(name, "2nd", i)
+			o.Status.Keysets = append(o.Status.Keysets, admin.KeysetInfo{Name: name, ID: name, RepairsAsked: []string{"2nd"}})
+		}
+		fault("orders", "3rd", 1)
+		o.Findings = append(o.Findings, doctor.Finding{Level: doctor.Warn, Check: "backup", Text: "another fault"})
+		get := pages(showing(t, o))
+		page := get(t, "", fmt.Sprint("<span>", len(names), " keysets"), "This concerns 7, a, orders", "at 3rd", "another fault", "keyset accept a --from 2nd")
+		if got := strings.Count(page, "<li><h3>"); got != 4 {
+			t.Errorf("%d tenants: %d cards, want one for each peer, the repairs and the backup", tenants, got)
+		}
+		get(t, "keyset?name=orders", "at 2nd: epoch 1 of orders", "keyset accept orders --from 2nd")
+	}
+}

@@ -42,7 +42,7 @@ func (s *Server) keyset(r *http.Request, now snapshot) keysetPage {
 		return p
 	}
 	p.Keyset, p.Epochs, p.Command = &now.keysets[i], first(timeline(now, p.Name)), s.command("keyset", "usage", p.Name)
-	p.Tasks = slices.DeleteFunc(s.tasks(now), func(t task) bool { return t.Subject != "keyset "+p.Name })
+	p.Tasks = slices.DeleteFunc(s.tasks(now), func(t task) bool { return t.Keyset != p.Name && t.Subject != "keyset "+p.Name })
 	if now.Status == nil {
 		p.Error = "no current data from the node"
 		return p

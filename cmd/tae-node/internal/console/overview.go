@@ -18,6 +18,7 @@ type overviewPage struct {
 	Keysets    excerpt[keysetRow]
 	Total      int // keysets before filtering
 	Filter     string
+	Unchecked  []string
 }
 
 // A nodeMark is a node in the picture. The first is this node.
@@ -28,8 +29,9 @@ type nodeMark struct {
 }
 
 func (s *Server) overview(r *http.Request, now snapshot) overviewPage {
-	p := overviewPage{Nodes: nodeMarks(now), Tasks: first(s.tasks(now)), Total: len(now.keysets), Filter: strings.TrimSpace(r.FormValue("q"))}
+	p := overviewPage{Nodes: nodeMarks(now), Tasks: first(mergeAlike(s.tasks(now))), Total: len(now.keysets), Filter: strings.TrimSpace(r.FormValue("q"))}
 	p.Keysets = first(slices.DeleteFunc(slices.Clone(now.keysets), func(k keysetRow) bool { return !strings.Contains(k.Name, strings.ToLower(p.Filter)) }))
+	p.Unchecked = doctor.SlowChecks()
 	const rowHeight = 64
 	p.Height = max(len(p.Nodes)-1, 1) * rowHeight
 	for i := range p.Nodes {

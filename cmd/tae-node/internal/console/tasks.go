@@ -18,6 +18,12 @@ const expiryNotice = 3 * 24 * time.Hour
 type task struct {
 	Kind                           badge
 	Subject, Text, Remedy, Command string
+
+	Keyset string // set if the task concerns only that one
+	Alike  string // all keysets that have such a task, if this one stands for them
+
+	form    string              // equal in the tasks of different keysets that are alike
+	forMany func(string) string // if set, it rewrites commands so that they cover all those keysets
 }
 
 func (s *Server) tasks(now snapshot) []task {
@@ -27,11 +33,22 @@ func (s *Server) tasks(now snapshot) []task {
 }
 
 func (s *Server) findings(now snapshot) (tasks []task) {
+	var nodes []string
+	for _, n := range nodeMarks(now) {
+		nodes = append(nodes, n.Name)
+	}
 	for _, f := range now.Findings {
 		if f.Level == doctor.OK || f.Check == doctor.Approvals {
 			continue
 		}
-		t := task{badge{f.Level, "warning"}, f.Check, f.Text, f.Remedy, s.command("doctor")}
+		t := task{Kind: badge{f.Level, "warning"}, Subject: f.Check, Text: f.Text, Remedy: f.Remedy, Command: s.command("doctor")}
+		if f.Keyset != "" {
+			t.Keyset, t.forMany = f.Keyset, f.ForMany
+			t.form = generalize(fmt.Sprintln(f.Level, f.Check, f.Text), f.Keyset, nodes)
+		}
+		if f.Check == doctor.InstalledVersion { // unlike doctor, the console can outlive an upgrade
+			t.Remedy = "restart this console; if the warning stays, " + t.Remedy
+		}
 		if f.Level == doctor.Fail {
 			t.Kind.Text = "failed check"
 		}
@@ -62,7 +79,9 @@ func (s *Server) approvals(now snapshot) (tasks []task) {
 	}
 	for _, k := range now.epochs {
 		for _, r := range admin.Requests(k) {
-			t := task{badge{notice, "approval"}, "keyset " + r.Keyset, r.Text, "", s.command("keyset", "accept", r.Keyset, "--from", r.From)}
+			t := task{Kind: badge{notice, "approval"}, Subject: "keyset " + r.Keyset, Text: r.Text, Command: s.command("keyset", "accept", r.Keyset, "--from", r.From)}
+			// Figures matter in a request, so only equal ones are merged. The command still approves just one.
+			t.Keyset, t.form = r.Keyset, fmt.Sprintln(r.From, r.Sensitive, r.Text)
 			contested := slices.ContainsFunc(proposals[r.Keyset], func(proposer string) bool { return proposer != r.From })
 			if r.Sensitive {
 				t.Kind.Level, t.Remedy = doctor.Warn, "confirm this with the operator of "+r.From+" first"
@@ -81,9 +100,9 @@ func (s *Server) expiries(now snapshot) (tasks []task) {
 		for _, r := range g.Rights {
 			if r.Expires != 0 && !r.Expired && r.Expires.Reached(now.At.Add(expiryNotice)) {
 				left := time.Unix(int64(r.Expires), 0).Sub(now.At)
-				t := task{badge{notice, "expiring grant"}, "client " + g.Client.Name,
-					fmt.Sprintf("%s on %s expires in %s", r.Right, g.Keyset, span(left)), "if it is still needed, renew it on each node:",
-					s.command("client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")}
+				t := task{Kind: badge{notice, "expiring grant"}, Subject: "client " + g.Client.Name,
+					Text: fmt.Sprintf("%s on %s expires in %s", r.Right, g.Keyset, span(left)), Remedy: "if it is still needed, renew it on each node:",
+					Command: s.command("client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")}
 				if now.Approved {
 					t.Remedy, t.Command = "if it is still needed, change its expiry in the access file:", s.command("access", "approve", "access.yaml")
 				}
