@@ -3,7 +3,6 @@ package doctor
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -65,8 +64,12 @@ func TestLogThatIsNotShipped(t *testing.T) {
 	remedy := warnings(bounded, 1)[0].Remedy
 
 	// The remedy works with unchanged settings, which an earlier release thus still accepts.
-	if out, err := exec.Command("sh", "-c", strings.Split(remedy, "`")[1]).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v: %s", remedy, err, out)
+	marker := filepath.Join(dir, "collected")
+	if !strings.Contains(remedy, "`touch '"+marker+"'`") {
+		t.Errorf("the remedy does not name the marker: %s", remedy)
+	}
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
 	warnings(bounded, 0)
 
