@@ -38,6 +38,7 @@ func parsePlain(b []byte) *Line {
 	}
 	l.ExpiredHash = r.stringField(`,"expired_hash":`)
 	l.Key = r.stringField(`,"key":`)
+	l.Address = r.stringField(`,"address":`)
 	l.Prev = r.stringField(`,"prev":`)
 	if string(r.rest) != "}" {
 		return nil

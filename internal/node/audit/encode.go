@@ -32,6 +32,7 @@ func (l *Line) appendJSON(b []byte) []byte {
 	}
 	b = appendOptional(b, `,"expired_hash":`, l.ExpiredHash, plainjson.AppendString)
 	b = appendOptional(b, `,"key":`, l.Key, plainjson.AppendString)
+	b = appendOptional(b, `,"address":`, l.Address, plainjson.AppendString)
 	return append(plainjson.AppendString(append(b, `,"prev":`...), l.Prev), '}')
 }
 

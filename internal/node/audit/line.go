@@ -53,6 +53,8 @@ type Line struct {
 
 	// Key is the KeyID of a request's caller. It is far from Client because scripts match adjacent fields.
 	Key string `json:"key,omitempty"`
+	// Address is the IP address from which that caller has connected.
+	Address string `json:"address,omitempty"`
 
 	Prev string `json:"prev"` // hash of the line before, in hexadecimal
 }

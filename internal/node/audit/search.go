@@ -38,6 +38,7 @@ type Access struct {
 	Object    string `json:"object"`
 	RotatedTo string `json:"rotated_to,omitempty"`
 	Key       string `json:"key,omitempty"`
+	Address   string `json:"address,omitempty"`
 }
 
 // Search passes the matching accesses to found, in the order of the files, which it reads
@@ -81,7 +82,7 @@ func Search(files []string, q Query, found func(Access) error) (unidentified int
 			if !isWanted(id) {
 				continue
 			}
-			a := Access{Time: l.Time, Node: l.Node, Seq: l.Seq, Client: l.Client, Op: l.Op, Keyset: l.Keyset, Epoch: l.Epoch, Object: id, Key: l.Key}
+			a := Access{Time: l.Time, Node: l.Node, Seq: l.Seq, Client: l.Client, Op: l.Op, Keyset: l.Keyset, Epoch: l.Epoch, Object: id, Key: l.Key, Address: l.Address}
 			if i < len(l.RotatedTo) {
 				a.RotatedTo = l.RotatedTo[i]
 			}
