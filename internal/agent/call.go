@@ -14,9 +14,10 @@ var errUnreadable = fmt.Errorf("%w: the body could not be read", errInput)
 type call struct {
 	*http.Request
 	ticket
-	body   []byte
-	id     string // the request_id
-	hashes requestHashes
+	body    []byte
+	id      string // the request_id
+	hashes  requestHashes
+	objects *objectLog
 }
 
 func (c *call) finish() {

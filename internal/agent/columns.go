@@ -28,6 +28,8 @@ type columnRequest struct {
 	WritePlaintext bool              `json:"write_plaintext"`
 	NoVerify       bool              `json:"no_verify"`
 	Items          []columnItem      `json:"batch_input"`
+
+	decrypted *objectLog
 }
 
 // A columnItem keeps its fields raw, so that a forgotten one does not pass for NULL.
@@ -106,6 +108,8 @@ func (a *Agent) processColumn(ctx context.Context, c *call, routes *columnRoutes
 	if err != nil {
 		return answer{keyset: name, err: err}
 	}
+	r.decrypted = c.objects
+	r.decrypted.add(r.Catalog.IndexKey)
 	results, err := operation(r, ctx, codec)
 	if err != nil {
 		return answer{keyset: name, items: len(r.Items), err: err}
@@ -209,7 +213,10 @@ func (r *columnRequest) decrypt(ctx context.Context, codec *column.Codec) (resul
 		cells[i] = column.Cell{Key: key, Data: data.([]byte)}
 	}
 	values, err := codec.Decrypt(ctx, cells)
-	for _, value := range values {
+	for i, value := range values {
+		if cells[i].Data != nil {
+			r.decrypted.add(cells[i].Data)
+		}
 		if day, ok := value.(time.Time); ok && r.Catalog.Type == column.Date {
 			value = day.Format(time.DateOnly)
 		}

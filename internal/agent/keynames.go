@@ -109,7 +109,7 @@ func (r *request) markMoves(target *client.KeysetInfo) {
 }
 
 // move gives each marked item a new object in the keyset that encrypts, or its error.
-func (r *request) move(ctx context.Context, k *client.Keyset, target *client.KeysetInfo) {
+func (r *request) move(ctx context.Context, k *client.Keyset, target *client.KeysetInfo, decrypted *objectLog) {
 	var items []*item
 	var objects []client.Item
 	for i := range r.items {
@@ -126,6 +126,9 @@ func (r *request) move(ctx context.Context, k *client.Keyset, target *client.Key
 		err = fmt.Errorf("%w: %v", client.ErrFewNodes, err)
 	} else {
 		results, err = transit.Decrypt(ctx, k, objects)
+	}
+	if err == nil {
+		decrypted.addDecrypted(objects, results)
 	}
 	for i, it := range items {
 		if it.err = err; err == nil {
