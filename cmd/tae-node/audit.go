@@ -47,7 +47,8 @@ is reported, with exit code 12. The chain alone cannot show that the log was tru
 compare it with audit_head from an earlier ` + "`tae-node status --json`" + `, or use receipts.
 
 With --cluster, a request that is missing from the log of a node it was addressed to is
-reported as a note, since it may never have been delivered.
+reported as a note, since it may never have been delivered. Encryptions that went only to
+a spare node, in place of a slow one, are counted in one last note.
 
 With --receipts and --cluster, the logs are checked against the receipts that nodes signed
 for clients (tae-client --receipts DIR). This detects truncated and rewritten logs.`,

@@ -60,7 +60,7 @@ func TestComparisonStreams(t *testing.T) {
 	for _, dir := range []string{temp, filepath.Join(temp, "missing")} {
 		t.Setenv("TMPDIR", dir)
 		r, err := Verify(files, map[int]string{1: "n1", 2: "n2"})
-		if err != nil || len(r.Notes) != 2 || !strings.Contains(r.Notes[0], "missing from the log of n2") || !strings.Contains(r.Notes[1], "of 4 items") {
+		if err != nil || len(r.Notes) != 2 || !strings.Contains(r.Notes[1], "missing from the log of n2") || !strings.Contains(r.Notes[0], "of 4 items") {
 			t.Errorf("%s: %+v, %v", dir, r, err)
 		}
 	}

@@ -32,6 +32,7 @@ type Report struct {
 	// whose record covers the time and does not have the request: the node was not
 	// reached, or its record is not complete. Or two nodes describe a request
 	// differently: one of them recorded something else than it was asked.
+	// A last note counts the requests that went to spare nodes.
 	Notes    []string
 	Receipts Receipts
 
@@ -73,12 +74,14 @@ func Verify(files []string, names map[int]string, receipts ...Receipt) (*Report,
 	entries := newSpool(files)
 	defer entries.close()
 	cited := citedLines(receipts)
+	quorums := quorumsByEpoch{}
 	r, err := survey(files, Query{}, names, func(l *Line) {
 		if _, ok := cited[l.Node][l.Seq]; ok {
 			cited[l.Node][l.Seq] = l
 		}
 		if l.Request != "" || l.leftOut() > 0 {
 			entries.add(l)
+			quorums.add(l)
 		}
 	})
 	if err != nil {
@@ -88,7 +91,7 @@ func Verify(files []string, names map[int]string, receipts ...Receipt) (*Report,
 		return r, err
 	}
 	if len(r.Records) > 1 {
-		if err := r.compare(entries, names); err != nil {
+		if err := r.compare(entries, names, quorums); err != nil {
 			return nil, err
 		}
 	}
