@@ -254,7 +254,7 @@ func TestIntegrationAuditSIEM(t *testing.T) {
 		}
 	}
 	serve()
-	start := fmt.Sprintf("%s -n -i NONE -f %s/tae.conf", rsyslog, dir)
+	start := fmt.Sprintf("%s -n -i NONE -f %s/%s", rsyslog, dir, recipe[0].File)
 	first := r.Command("n1", "exec "+start)
 	e2e.OrFatal(t, first.Start())
 	written, _ := log.Head()
@@ -285,7 +285,7 @@ func TestIntegrationAuditSIEM(t *testing.T) {
 		export = slices.Concat([]byte(line), export, []byte(line)) // in another order, and twice
 	}
 	e2e.OrFatal(t, os.WriteFile(filepath.Join(r.Home("auditor"), "export"), export, 0o600))
-	if out := r.Shell("auditor", recipe[1].Text); !strings.Contains(out, fmt.Sprintf(" 1 to %d ", lines)) || !strings.Contains(out, head[:16]) {
+	if out := r.Shell("auditor", e2e.BlockWith(t, recipe, "audit verify").Text); !strings.Contains(out, fmt.Sprintf(" 1 to %d ", lines)) || !strings.Contains(out, head[:16]) {
 		t.Errorf("want %d lines and the head %s", lines, head)
 	}
 }
