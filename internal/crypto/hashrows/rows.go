@@ -1,8 +1,9 @@
-// Package hashrows hashes many short inputs of one length with SHA-256, two at a time.
+// Package hashrows hashes many short inputs of one length with SHA-256, several at a time.
 //
 // The SHA instructions of a processor wait for their own results: two inputs that do not
-// depend on each other take little longer than one. Elsewhere, and for the last of an odd
-// number, it is crypto/sha256; the hashes are the same.
+// depend on each other take little longer than one. A processor that lacks them but has AVX-512
+// hashes eight at a time. Elsewhere, and for a single last input, it is crypto/sha256; the
+// hashes are the same.
 package hashrows
 
 import "crypto/sha256"
@@ -63,6 +64,8 @@ func (r *Rows) Sum(out [][Size]byte) {
 		for ; i+1 < r.count; i += 2 {
 			sumTwo(&out[i], &out[i+1], &r.buf[i*r.stride], &r.buf[(i+1)*r.stride], r.stride/block)
 		}
+	} else if hasAVX512 && r.count > 1 {
+		i = r.sumByEights(out, new([lanes][Size]byte))
 	}
 	for ; i < r.count; i++ {
 		out[i] = sha256.Sum256(r.Row(i))

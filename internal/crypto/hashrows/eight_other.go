@@ -1,0 +1,7 @@
+//go:build !amd64 || purego
+
+package hashrows
+
+const hasAVX512 = false
+
+func sumEight(*[lanes][Size]byte, *[lanes]*byte, int) { panic("internal error: no AVX-512") }
