@@ -31,6 +31,7 @@ type startup struct {
 	starts       map[protocol.KeysetID]*starting // keysets that are not served before other members were asked
 	marked       bool                            // the directory is marked as this node's own
 	copied       bool                            // it was not marked when this node started
+	doubted      bool                            // some ceremony is old, or was
 	askingOthers bool                            // a goroutine asks the other members
 }
 
@@ -96,6 +97,7 @@ func (su *startup) holdKeyset(keyset protocol.KeysetID) {
 // that this node has abandoned is never completed.
 func (su *startup) doubt(id keygen.ID, c *ceremony) {
 	c.old = (su.copied || su.strict) && c.running() && !c.over() && su.table.newest(id.Keyset) == nil
+	su.doubted = su.doubted || c.old
 }
 
 // holdCompleted is holdKeyset for a keyset that was being made in an old directory, and is
@@ -122,9 +124,11 @@ func (su *startup) markOwn() error {
 			return nil
 		}
 	}
-	for _, c := range su.table.attempts {
-		if c.old && !c.over() {
-			return nil
+	if su.doubted { // with many keysets, the search costs an erasure more than its writes
+		for _, c := range su.table.attempts {
+			if c.old && !c.over() {
+				return nil
+			}
 		}
 	}
 	if su.marked {
