@@ -109,6 +109,17 @@ func (d *donor) asking(t *protocol.Terms) (names []string) {
 	return names
 }
 
+// withoutConsent returns the keysets for which asking may name a member.
+func (d *donor) withoutConsent() (keysets []protocol.KeysetID) {
+	now := time.Now()
+	for key, h := range d.helps {
+		if !now.Before(h.allowed) && now.Sub(h.asked) < helpFor {
+			keysets = append(keysets, key.keyset)
+		}
+	}
+	return keysets
+}
+
 // repairSeed returns the seed of this node's blindings in a run. It is only in memory: if
 // this node restarts, the other member begins another run. Only the member that lost its
 // keys can begin a run. Otherwise another helper could invent runs and use up that

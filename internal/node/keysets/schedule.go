@@ -1,6 +1,7 @@
 package keysets
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -43,6 +44,10 @@ func (s schedule) due(now time.Time, all bool) (keysets []protocol.KeysetID) {
 	}
 	return keysets
 }
+
+// unfinishedKeysets returns every keyset with an attempt that is running or awaits its keys, and some
+// that have just finished.
+func (tb *table) unfinishedKeysets() []protocol.KeysetID { return slices.Collect(maps.Keys(tb.polls)) }
 
 // dueAttempts returns the running attempts of the keysets that are due, and begins to fetch
 // the keys that those lack. It takes the finished keysets off the schedule.

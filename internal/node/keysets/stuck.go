@@ -62,7 +62,7 @@ func (p *proposal) madeBy(keys [][32]byte) bool { return slices.Contains(keys, o
 // Keys that this node has signed for stay. agreed says that all operators are running the swap.
 func (s *Swapper) abortStuck(notes byReason, agreed bool) error {
 	s.m.proposals.drop(func(p *proposal) bool { return p.madeBy(s.order.Leavers()) })
-	for _, keyset := range s.m.table.keysets() {
+	for _, keyset := range s.m.table.unfinishedKeysets() {
 		v := s.m.table.view(keyset)
 		for _, id := range lifecycle.Stuck(v, s.order.Leavers()) {
 			if err := s.abort(notes, v.Find(id)); err != nil {

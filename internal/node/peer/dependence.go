@@ -13,7 +13,7 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// OpDependence asks how many of a node's keysets still need another node. The response is
+// OpDependence asks whether any of a node's keysets still need another node. The response is
 // advisory: it decides when a node acts on its operator's order, never what it approves.
 const OpDependence = protocol.OpMember + 7
 
@@ -22,7 +22,7 @@ const maxLeavers = 64
 // A Dependence is the response to OpDependence.
 type Dependence struct {
 	Swap    admin.Swap // the replacement that the node's operator is running, or zero
-	Keysets uint32
+	Keysets uint32     // 0 only if none needs the node; a node may stop counting at 1
 }
 
 // Answer encodes the response.
