@@ -28,11 +28,13 @@ import (
 type chores struct {
 	*devcluster.Cluster
 	b         *testing.B
+	bin       string // the directory of the programs
 	dir       string
 	keysets   int
 	live      []int          // the nodes in service
 	previous  [6]atomic.Bool // by node: it and its operator use the earlier programs
 	epochTook time.Duration
+	last      struct{ elapsed, cpu time.Duration } // of the chore that was measured last
 
 	ended    cost         // of the nodes' processes that have ended
 	commands atomic.Int64 // CPU time of the commands, in nanoseconds
@@ -46,10 +48,13 @@ type cost struct {
 
 func (a cost) plus(b cost) cost { return cost{a.cpu + b.cpu, a.written + b.written} }
 
-func newChores(b *testing.B, keysets int) *chores {
-	c := &chores{b: b, dir: b.TempDir(), keysets: keysets, live: []int{1, 2, 3, 4}}
+func newChores(b *testing.B, keysets int) *chores { return newChoresWith(b, keysets, e2e.Bin) }
+
+// newChoresWith is newChores with the programs in the directory bin.
+func newChoresWith(b *testing.B, keysets int, bin string) *chores {
+	c := &chores{b: b, bin: bin, dir: b.TempDir(), keysets: keysets, live: []int{1, 2, 3, 4}}
 	var err error
-	c.Cluster, err = devcluster.Start(c.patient(), devcluster.Options{Dir: c.dir, Nodes: 4, Threshold: 2, Backups: true, Program: filepath.Join(e2e.Bin, "tae-node")})
+	c.Cluster, err = devcluster.Start(c.patient(), devcluster.Options{Dir: c.dir, Nodes: 4, Threshold: 2, Backups: true, Program: filepath.Join(bin, "tae-node")})
 	e2e.OrFatal(b, err)
 	b.Cleanup(c.Stop)
 	for _, i := range c.live {
@@ -95,7 +100,7 @@ func (c *chores) programs(i int) string {
 	if c.previous[i].Load() {
 		return os.Getenv(e2e.PreviousVar)
 	}
-	return e2e.Bin
+	return c.bin
 }
 
 func (c *chores) start(nodes ...int) {
@@ -313,6 +318,7 @@ func (c *chores) measure(name string, chore func()) {
 	took := time.Since(begun)
 	c.settle()
 	after := c.spent()
+	c.last.elapsed, c.last.cpu = took, after.cpu-before.cpu
 	perKeyset := func(d time.Duration) float64 { return d.Seconds() * 1000 / float64(c.keysets) }
 	millis, commands := perKeyset(after.cpu-before.cpu), perKeyset(time.Duration(c.commands.Load()-commandsBefore))
 	kib := float64(after.written-before.written) / 1024 / float64(c.keysets)
