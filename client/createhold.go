@@ -22,7 +22,7 @@ func (c *Client) holdDeletion(ctx context.Context, name string) {
 	var group sync.WaitGroup
 	for _, n := range nodes {
 		if req := holdRequest(n, name); req != nil {
-			group.Go(func() { _, _ = c.transport.Call(ctx, n.Index, req) })
+			group.Go(func() { _, _ = c.queued().Call(ctx, n.Index, req) })
 		}
 	}
 	group.Wait()

@@ -179,7 +179,7 @@ func (r *receipts) ask(n *nodeReceipts, list []noted) NodeReceipt {
 	for i := range list {
 		requests[i] = list[i].request
 	}
-	answer, err := r.c.transport.Call(ctx, n.place, protocol.ReceiptRequestOf(requests))
+	answer, err := r.c.queued().Call(ctx, n.place, protocol.ReceiptRequestOf(requests))
 	if err != nil {
 		out.Err = err
 		return out
@@ -239,10 +239,10 @@ func (r *receipts) close() {
 // call sends a request to a node, and notes it for a receipt when it is answered.
 func (c *Client) call(ctx context.Context, place int, req []byte) ([]byte, error) {
 	if c.receipts == nil {
-		return c.queues.Send(ctx, c.transport, place, req)
+		return c.queued().Call(ctx, place, req)
 	}
 	floor := c.receipts.floor(place)
-	answer, err := c.queues.Send(ctx, c.transport, place, req)
+	answer, err := c.queued().Call(ctx, place, req)
 	if err == nil {
 		c.receipts.note(place, floor, req, answer)
 	}

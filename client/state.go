@@ -236,14 +236,14 @@ func (c *Client) grantedUnder(ctx context.Context, pattern string) bool {
 
 // grantsUnder asks one node. One of an earlier release cannot tell, and counts as granting.
 func (c *Client) grantsUnder(ctx context.Context, place int, pattern string) bool {
-	node, err := capability.Ask(ctx, c.transport, place)
+	node, err := capability.Ask(ctx, c.queued(), place)
 	if err != nil {
 		return false
 	}
 	if !node.Supports(capability.Operation(rights.OpPattern)) {
 		return true
 	}
-	response, err := c.transport.Call(ctx, place, rights.PatternRequest(pattern))
+	response, err := c.queued().Call(ctx, place, rights.PatternRequest(pattern))
 	if err != nil {
 		return false
 	}

@@ -122,6 +122,7 @@ type cluster struct {
 
 	// A test may change these before it makes its clients.
 	itemCost, requestCost time.Duration
+	oneLane               bool // at the nodes, as before 0.15.0
 }
 
 // simulate runs a test on a virtual clock, with a new cluster.
@@ -215,9 +216,10 @@ type link struct {
 
 func (l *link) Call(ctx context.Context, to int, request []byte) ([]byte, error) {
 	lane := lanes.Of(request)
+	slots := l.slots[to-1][lane]
 	select {
-	case l.slots[to-1][lane] <- struct{}{}:
-		defer func() { <-l.slots[to-1][lane] }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -240,6 +242,9 @@ func (l *link) Call(ctx context.Context, to int, request []byte) ([]byte, error)
 		return (&protocol.Refusal{Code: protocol.CodeBusy, RetryAfter: 300}).Append(nil), nil
 	}
 
+	if l.oneLane {
+		lane = lanes.Ordinary
+	}
 	inFlight := &m.inFlight[l.key][lane]
 	if inFlight.Add(1) > p2p.DefaultInFlight {
 		inFlight.Add(-1)
