@@ -57,8 +57,13 @@ func awaitMembers(ctx context.Context, dir string, wait time.Duration) (own []ad
 			return false, err
 		}
 		status, err := admin.Status(ctx, dir)
-		if own = status.Keysets; err != nil || len(unsettled(own, others)) > 0 || slices.ContainsFunc(others, silent) || slices.ContainsFunc(others, stillStarting) {
+		if err != nil {
 			return false, err
+		}
+		own = status.Keysets
+		heardAll := !slices.ContainsFunc(others, silent) && !slices.ContainsFunc(others, stillStarting)
+		if !heardAll || len(unsettled(own, others)) > 0 {
+			return false, nil
 		}
 		access, err := admin.AskAccess(ctx, dir, AccessWait)
 		return err != nil || !access.Unconfirmed, nil // doctor reports an error

@@ -25,7 +25,9 @@ func (c *Copy) TakeUnlisted() (names []string) {
 			}
 			list.Name = e.Attempt.Terms().Name
 			list.Epochs = append(list.Epochs, ListedEpoch{Epoch: id.Epoch, Attempt: id.Attempt, State: Active})
-			k.List, k.Unlisted, k.Err = list, nil, nil
+			k.List = list
+			k.Unlisted = nil
+			k.Err = nil
 			names = append(names, list.Name)
 			return nil
 		})

@@ -113,9 +113,10 @@ func leadsToString(message []byte, firstTags string, length int) bool {
 		if n != 1 || field < previous {
 			return false
 		}
-		message, previous = message[n:], field
-		if n = protowire.ConsumeFieldValue(field, kind, message); n >= 0 {
-			message = message[n:]
+		previous = field
+		message = message[n:]
+		if valueSize := protowire.ConsumeFieldValue(field, kind, message); valueSize >= 0 {
+			message = message[valueSize:]
 			continue
 		}
 
@@ -124,7 +125,8 @@ func leadsToString(message []byte, firstTags string, length int) bool {
 		if kind != protowire.BytesType || n < 0 {
 			return false
 		}
-		return n == len(message) && size == uint64(length) || holdsString(message, length)
+		isString := n == len(message) && size == uint64(length)
+		return isString || holdsString(message, length)
 	}
 }
 
