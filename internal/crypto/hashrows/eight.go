@@ -15,5 +15,6 @@ func (r *Rows) sumByEights(out [][Size]byte, state *[lanes][Size]byte) (done int
 		sumEight(state, &rows, r.stride)
 		done += copy(out[done:], state[:])
 	}
+	wipeLowRegisters() // the copy has loaded the hashes again
 	return done
 }

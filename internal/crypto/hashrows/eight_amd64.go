@@ -11,3 +11,6 @@ var hasAVX512 = cpuid.CPU.Supports(cpuid.AVX, cpuid.AVX2, cpuid.AVX512F, cpuid.A
 //
 //go:noescape
 func sumEight(out *[lanes][Size]byte, rows *[lanes]*byte, size int)
+
+// wipeLowRegisters wipes the first 16 vector registers, through which Go copies memory.
+func wipeLowRegisters()

@@ -194,3 +194,9 @@ rounds:
 	VPXORD Y31, Y31, Y31
 	VZEROALL
 	RET
+
+// func wipeLowRegisters()
+// Requires: AVX
+TEXT ·wipeLowRegisters(SB), NOSPLIT, $0-0
+	VZEROALL
+	RET

@@ -3,6 +3,7 @@
 package hashrows
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"math/rand/v2"
 	"runtime"
@@ -101,6 +102,24 @@ func TestEightWipesRegisters(t *testing.T) {
 	for i, content := range left {
 		if content != [64]byte{} {
 			t.Errorf("Z%d is left: %x", i, content)
+		}
+	}
+}
+
+// The hashes pass through registers once more, when they are copied to the caller.
+func TestEightLeavesNoHashInRegisters(t *testing.T) {
+	forceEight(t)
+	for _, count := range []int{2, lanes - 1, lanes, lanes + 3, 2 * lanes} {
+		rows, sums := randomRows(rand.NewChaCha8([32]byte{5, byte(count)}), count, 100), make([][Size]byte, count)
+		var left [32][64]byte
+		rows.Sum(sums)
+		registers.Read(&left)
+		for i, content := range left {
+			for _, sum := range sums {
+				if bytes.Contains(content[:], sum[:Size/2]) || bytes.Contains(content[:], sum[Size/2:]) {
+					t.Errorf("%d inputs: Z%d has part of a hash", count, i)
+				}
+			}
 		}
 	}
 }
