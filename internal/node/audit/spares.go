@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 )
@@ -11,45 +12,55 @@ import (
 // A fully checked encryption goes to 2t-1 members. If one of them is slow, the client sends a spare
 // member a second request, which names all members. The first 2t-1 never get that one.
 
+// probeDetail marks an encryption that only tests the nodes.
+const probeDetail = "probe"
+
 type keysetEpoch struct {
 	keyset string
 	epoch  int
 }
 
-// quorumSizes says how many nodes the served requests of an epoch name, since no entry has its threshold.
-type quorumSizes struct {
-	leastDecrypt int    // the threshold; 0 without a decryption
-	encrypt      uint64 // bit i is set if an encryption names i nodes
+// A writing stands for the encryptions of one client in one epoch that name so many nodes.
+type writing struct {
+	keysetEpoch
+	client string
+	nodes  int
 }
 
-type quorumsByEpoch map[keysetEpoch]quorumSizes
-
-func (q quorumsByEpoch) add(l *Line) {
-	size := len(l.Quorum)
-	if l.Result != "ok" || size < minQuorum {
-		return
-	}
-	key := keysetEpoch{l.Keyset, l.Epoch}
-	sizes := q[key]
-	switch l.Op {
-	case "decrypt":
-		sizes.leastDecrypt = min(cmp.Or(sizes.leastDecrypt, size), size)
-	case "encrypt":
-		sizes.encrypt |= 1 << size
-	}
-	q[key] = sizes
+// quorums is what the requests of all logs show about who may have been a spare.
+type quorums struct {
+	thresholds map[keysetEpoch]int  // the smallest quorum of a served decryption, since no entry has t
+	passedOver map[writing]indexSet // the nodes that one of these encryptions does not name
 }
 
-// wentToSpare decides about a request that so many nodes have logged, and that so many others are
+func newQuorums() quorums { return quorums{map[keysetEpoch]int{}, map[writing]indexSet{}} }
+
+func (q quorums) add(l *Line) {
+	epoch, size := keysetEpoch{l.Keyset, l.Epoch}, len(l.Quorum)
+	switch {
+	case size < minQuorum:
+	case l.Op == "decrypt" && l.Result == "ok":
+		q.thresholds[epoch] = min(cmp.Or(q.thresholds[epoch], size), size)
+	case l.writes():
+		q.passedOver[writing{epoch, l.Client, size}] |= ^indexSetOf(l.Quorum...)
+	}
+}
+
+// writes leaves out probes, which go to all nodes that they name.
+func (l *Line) writes() bool { return l.Op == "encrypt" && l.Detail != probeDetail }
+
+// wentToSpare decides about a request that some nodes have logged, and that so many others are
 // known to lack. It demands t of the latter, so that fewer cannot pass off their omission as this.
-func (q quorumsByEpoch) wentToSpare(l *Line, logged, lacking int) bool {
-	sizes, n := q[keysetEpoch{l.Keyset, l.Epoch}], len(l.Quorum)
-	t := cmp.Or(sizes.leastDecrypt, (n+1)/2) // or else the highest that allows full checks
-	if l.Op != "encrypt" || t < minQuorum {
+// A spot check names all members too, but goes to all, so the client must have made full checks.
+func (q quorums) wentToSpare(l *Line, logged indexSet, lacking int) bool {
+	epoch, n := keysetEpoch{l.Keyset, l.Epoch}, len(l.Quorum)
+	t := cmp.Or(q.thresholds[epoch], (n+1)/2) // or else the highest that allows full checks
+	if !l.writes() || t < minQuorum || logged == 0 {
 		return false
 	}
 	askedFirst := 2*t - 1
-	return sizes.encrypt&(1<<askedFirst) != 0 && logged <= n-askedFirst && lacking >= t
+	spares := q.passedOver[writing{epoch, l.Client, askedFirst}]
+	return logged&^spares == 0 && bits.OnesCount64(uint64(logged)) <= n-askedFirst && lacking >= t
 }
 
 // spareSummary takes the numbers of requests by spare node. It returns one note, or none.

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -11,7 +12,8 @@ import (
 	"github.com/tae/tae/internal/testing/must"
 )
 
-// A sentRequest has a digit for each node that it names, and for each that logs it.
+// A sentRequest has a digit for each node that it names, and for each that logs it. Its op
+// may be "probe", and may go on with " by " and a client.
 type sentRequest struct{ op, named, logged string }
 
 // notesOn verifies the logs of the given nodes, which cover the time of all requests.
@@ -25,7 +27,11 @@ func notesOn(t *testing.T, given string, requests []sentRequest) []string {
 		lines := []Line{{Kind: "open"}}
 		for i, r := range requests {
 			l := request(i)
-			l.Op, l.Quorum = r.op, nil
+			op, client, _ := strings.Cut(r.op, " by ")
+			l.Op, l.Client, l.Quorum = op, cmp.Or(client, l.Client), nil
+			if op == "probe" {
+				l.Op, l.Detail = "encrypt", op
+			}
 			for _, named := range r.named {
 				l.Quorum = append(l.Quorum, int(named-'0'))
 			}
@@ -65,6 +71,10 @@ func TestSpareRequests(t *testing.T) {
 		"2 of 4, too few logs":    {"14", []sentRequest{write("123"), {"encrypt", "1234", "4"}}, 1, ""},
 		"2 of 4, two omit":        {"1234", []sentRequest{write("123"), {"encrypt", "1234", "34"}}, 2, ""},
 		"2 of 4, no full checks":  {"1234", []sentRequest{write("12"), {"encrypt", "1234", "4"}}, 3, ""},
+		"2 of 4, a spot check":    {"1234", []sentRequest{write("123"), {"encrypt by other", "1234", "4"}}, 3, ""},
+		"2 of 4, a probe":         {"1234", []sentRequest{write("123"), {"probe", "1234", "4"}}, 3, ""},
+		"2 of 4, never a spare":   {"1234", []sentRequest{write("123"), {"encrypt", "1234", "1"}}, 3, ""},
+		"2 of 5, one is no spare": {"12345", []sentRequest{read("12"), write("123"), {"encrypt", "12345", "15"}}, 3, ""},
 		"2 of 4, a rotation":      {"1234", []sentRequest{write("123"), {"rotate", "1234", "4"}}, 3, ""},
 		"2 of 4, a decryption":    {"1234", []sentRequest{read("12"), write("123"), {"decrypt", "1234", "4"}}, 3, ""},
 		"2 of 3":                  {"123", []sentRequest{{"encrypt", "123", "3"}}, 2, ""},

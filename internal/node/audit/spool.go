@@ -66,7 +66,7 @@ func (s *spool) close() {
 func (s *spool) add(l *Line) {
 	kept := Line{Seq: l.Seq, Time: l.Time, Node: l.Node, Op: l.Op, Client: l.Client, Keyset: l.Keyset,
 		Epoch: l.Epoch, Quorum: l.Quorum, Items: l.Items, Request: l.Request}
-	if l.leftOut() > 0 {
+	if l.Detail == probeDetail || l.leftOut() > 0 {
 		kept.Kind, kept.Detail = l.Kind, l.Detail
 	}
 	p := &s.partitions[crc32.ChecksumIEEE([]byte(l.Request))%uint32(len(s.partitions))]

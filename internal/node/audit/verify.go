@@ -74,7 +74,7 @@ func Verify(files []string, names map[int]string, receipts ...Receipt) (*Report,
 	entries := newSpool(files)
 	defer entries.close()
 	cited := citedLines(receipts)
-	quorums := quorumsByEpoch{}
+	quorums := newQuorums()
 	r, err := survey(files, Query{}, names, func(l *Line) {
 		if _, ok := cited[l.Node][l.Seq]; ok {
 			cited[l.Node][l.Seq] = l

@@ -75,11 +75,7 @@ func (w *witnesses) add(l *Line) {
 		return
 	}
 	x := witness{group: group{node: l.Node}, request: l.Request, at: parseTime(l.Time)}
-	for _, index := range l.Quorum {
-		if index > 0 {
-			x.quorum |= 1 << (index - 1)
-		}
-	}
+	x.quorum = indexSetOf(l.Quorum...)
 	if !x.at.Before(w.period.Since) {
 		w.fromSince |= x.quorum
 	}
