@@ -92,8 +92,11 @@ func TestSpareRequests(t *testing.T) {
 
 func TestOmissionIsNotCrowdedOut(t *testing.T) {
 	n1IsSlow := slices.Repeat([]sentRequest{{"encrypt", "123", "23"}, {"encrypt", "1234", "4"}}, 150)
-	notes := notesOn(t, "1234", append(n1IsSlow, sentRequest{"rotate", "23", "2"}))
-	if !strings.HasSuffix(notes[0], "missing from the log of n3") || !strings.HasSuffix(notes[len(notes)-1], ": 150 at n4") {
-		t.Errorf("got %q", notes)
+	for node, omitted := range map[string]sentRequest{"n3": {"rotate", "23", "2"}, "n1": {"rotate", "12", "2"}} {
+		notes := notesOn(t, "1234", append(n1IsSlow, omitted))
+		first, last := notes[0], notes[len(notes)-1]
+		if !strings.HasPrefix(first, "rotate") || !strings.HasSuffix(first, "missing from the log of "+node) || !strings.HasSuffix(last, ": 150 at n4") {
+			t.Errorf("%s omits a rotation: the notes go from %q to %q", node, first, last)
+		}
 	}
 }
