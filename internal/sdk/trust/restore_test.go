@@ -274,3 +274,19 @@ func TestCensusJudges(t *testing.T) {
 		}
 	}
 }
+
+// Three of four nodes serve the old client under epoch 2 while the new one is being tried.
+func TestHandOver(t *testing.T) {
+	for least, want := range map[int]uint16{2: 2, 4: 1} {
+		first, second := shape{epoch: 1, generation: 1}.sign(t), shape{epoch: 2, generation: 2, members: "123"}.sign(t)
+		old, nodes := holding(t, first)
+		next := reloaded(t, old, least)
+		old.Remember(second)
+		old.Certs.HandOver(next.Certs)
+		nodes.set(shows{"1234": first})
+		leadsTo(t, next, first)
+		if got := next.Certs.Known("orders").Epoch; got != want {
+			t.Errorf("minimum %d: the new client has epoch %d, want %d", least, got, want)
+		}
+	}
+}

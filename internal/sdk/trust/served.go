@@ -56,16 +56,46 @@ func (f floor) check(cert *protocol.Certificate) error {
 func (c *Cache) Served(cert *protocol.Certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.floors[cert.Name] = c.floors[cert.Name].with(cert)
-	k := c.keysets[cert.Name]
-	switch {
-	case k == nil:
-	case k.newest == cert:
+	c.raiseFloor(cert)
+	if k := c.keysets[cert.Name]; k != nil && k.newest == cert {
 		k.before, k.served = nil, true
-	case k.newest.Keyset == cert.Keyset && k.newest.Epoch < cert.Epoch:
-		// The client gave cert up while this operation was under way. On an error, a later epoch has been served.
+	}
+}
+
+// raiseFloor adds cert to the floor, here and in the heir. The caller holds mu.
+func (c *Cache) raiseFloor(cert *protocol.Certificate) {
+	c.floors[cert.Name] = c.floors[cert.Name].with(cert)
+	if newest := c.newest(cert.Name); newest != nil && newest.Keyset == cert.Keyset && newest.Epoch < cert.Epoch {
+		// The client gave cert up, or was reloaded, while the operation was under way. On an error, a later epoch has been served.
 		delete(c.dead, cert.Digest())
 		_ = c.setNewest(&keysetCerts{newest: cert, served: true, older: map[uint16]*olderCert{}})
+	}
+	if c.heir != nil {
+		c.heir.inheritFloor(cert)
+	}
+}
+
+// HandOver binds the cache of a reloaded client to the epochs under which this one has been served, and will
+// be. Operations go on during a reload and after it, so the copy that the heir began with is not enough.
+func (c *Cache) HandOver(heir *Cache) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.heir = heir
+	for _, f := range c.floors {
+		for _, cert := range f {
+			heir.inheritFloor(cert)
+		}
+	}
+}
+
+// inheritFloor is raiseFloor for a certificate of the previous client, unless this one's files rule it out.
+func (c *Cache) inheritFloor(cert *protocol.Certificate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.roster.Load()
+	neverListed := func(key [32]byte) bool { return r.place(key) == 0 }
+	if r.vouches(cert.Members) && !slices.ContainsFunc(cert.Members, neverListed) {
+		c.raiseFloor(cert)
 	}
 }
 
