@@ -2,6 +2,7 @@ package trust
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/tae/tae/internal/cluster/nodelist"
@@ -72,6 +73,23 @@ func (c *Cache) discardUnvouched() (newest []*protocol.Certificate) {
 // holds it, and too few of the listed nodes have signed it.
 func (c *Cache) Discarded(cert *protocol.Certificate) bool {
 	return !c.roster.Load().vouches(cert.Members) && !c.has(cert)
+}
+
+// Disowned reports whether the client's files have ruled out a certificate, and the nodes show no other with its
+// keys, as they would after a reshare. An object that was made under it may then be open to forgers alone.
+func (v *View) Disowned(ctx context.Context, cert *protocol.Certificate) bool {
+	if !v.Certs.Discarded(cert) || !v.Certs.everDiscarded(cert.Name) {
+		return false
+	}
+	now, err := v.EpochCertificate(ctx, cert, cert.Epoch)
+	return err != nil || !sameKeys(now, cert)
+}
+
+// everDiscarded reports whether files, and not just a learned list, have ruled out a certificate of the keyset.
+func (c *Cache) everDiscarded(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.discarded[name] != nil
 }
 
 // Last is Known for an operation under way. Once it has returned a certificate it never returns nil, so the
