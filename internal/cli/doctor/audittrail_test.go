@@ -77,7 +77,14 @@ func TestLogThatIsNotShipped(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "shipped"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	warnings(bounded, 1)
+	remedy = warnings(bounded, 1)[0].Remedy
+
+	// A site that has given up shipping for a collector can end the warning by its remedy.
+	_, state, _ := strings.Cut(remedy, "and delete ")
+	if err := os.Remove(state); err != nil {
+		t.Fatalf("%s: %v", remedy, err)
+	}
+	warnings(bounded, 0)
 }
 
 func TestPermissionsForCollector(t *testing.T) {
