@@ -302,3 +302,10 @@ func TestOneCardForOneFault(t *testing.T) {
 		get(t, "keyset?name=orders", "at 2nd: epoch 1 of orders", "keyset accept orders --from 2nd")
 	}
 }
+
+// Each word is a box, so a line break within one would show the words of two commands out of order.
+func TestCommandsKeepTheirLines(t *testing.T) {
+	o := healthyNode(t)
+	o.Findings = []doctor.Finding{{Level: doctor.Warn, Check: "client app", Commands: []string{"a b", "c d"}}}
+	pages(showing(t, o))(t, "", "<span>a</span> <span>b</span>\n<span>c</span> <span>d</span>")
+}
