@@ -50,6 +50,9 @@ func (r *Report) partlyDeleted() {
 
 // willFollow reports whether order_approvals takes care of a keyset that other members are deleting.
 func (r *Report) willFollow(keyset string) bool {
+	if r.usages == nil { // that check is slow, and was left out
+		return slices.Contains(r.following, keyset)
+	}
 	return r.usages[keyset] != nil && r.usages[keyset].WillFollow
 }
 

@@ -68,3 +68,13 @@ func TestOrderApprovalsWithoutEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestFreshUsageOverridesTheNodesExpectation(t *testing.T) {
+	r := Report{following: []string{"k"}}
+	if !r.willFollow("k") || r.willFollow("other") {
+		t.Error("without usages, want the node's answer")
+	}
+	if r.usages = map[string]*admin.Usage{"k": {}}; r.willFollow("k") {
+		t.Error("an outdated answer hides a cancellation")
+	}
+}

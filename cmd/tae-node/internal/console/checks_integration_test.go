@@ -4,6 +4,8 @@ package console
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -25,6 +27,39 @@ func TestIntegrationConsoleOmitsOnlySlowChecks(t *testing.T) {
 		want := verdicts(doctor.Node(t.Context(), dir, ""), "audit record", "passphrase", "keyset files", "identity")
 		got := verdicts(&doctor.Observe(t.Context(), dir, "", peerWait).Report)
 		if !slices.Equal(got, want) || !slices.Contains(got, "ok node n2") {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+}
+
+// After setup, t operators erase a tenant, and the other nodes follow days later. That needs nobody's attention.
+func TestIntegrationConsoleAcceptsDeletionThatTheNodeWillFollow(t *testing.T) {
+	c := startCluster(t, 3)
+	c.run(t, 1, "keyset create erased --threshold 2 --no-wait")
+	c.run(t, 1, "keyset create disabled --threshold 2 --no-wait")
+	c.awaitEpochs(t, 2)
+	for node := 1; node <= 2; node++ {
+		c.run(t, node, "keyset delete erased --after 30d")
+		c.run(t, node, "keyset disable disabled")
+	}
+	dir := c.NodeDirs()[2]
+	file := filepath.Join(dir, "node.yaml")
+	settings, err := os.ReadFile(file)
+	must(t, err)
+	must(t, os.WriteFile(file, append(settings, "order_approvals: 2\ndestroy: {min_wait: 7d}\n"...), 0o600))
+	c.run(t, 3, "config validate")
+	c.StopNode(3)
+	must(t, c.StartNode(3))
+	eventually(t, func() error {
+		var got []string
+		for _, f := range doctor.Observe(t.Context(), dir, "", peerWait).Findings {
+			if f.Keyset != "" {
+				got = append(got, fmt.Sprint(f.Level, " ", f.Keyset))
+			}
+		}
+		slices.Sort(got)
+		if want := []string{"ok erased", "warn disabled"}; !slices.Equal(got, want) {
 			return fmt.Errorf("got %q, want %q", got, want)
 		}
 		return nil
