@@ -28,7 +28,7 @@ func root() *cobra.Command {
 		Short: "Run and administer one node of a threshold encryption cluster",
 		Long: `Run and administer one node of a threshold encryption cluster.
 
-Every command works on a node's directory (--dir). A running node is administered
+Most commands work on a node's directory (--dir). A running node is administered
 over a Unix socket in that directory, never over the network.
 
 Start with "tae-node setup" on real machines, or with "tae-node dev" to try it on one.`,
