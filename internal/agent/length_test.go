@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,17 +17,31 @@ func TestLengthsInReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	plaintext := strings.Repeat("A", 43) + "=" // 32 bytes
+	tae3 := []taetest.Option{taetest.WithTAE3()}
 	for _, c := range []struct {
-		row   string
-		n, th int
-		opts  []taetest.Option
-	}{{"| tae1, 2 of 3 | %d |", 3, 2, nil}, {"| tae1, 3 of 5 | %d |", 5, 3, nil}, {"| tae3, any | %d to 681 |", 3, 2, []taetest.Option{taetest.WithTAE3()}}} {
+		text         string
+		n, th, items int
+		opts         []taetest.Option
+	}{
+		{"| tae1, 2 of 3 | %d |", 3, 2, 1, nil},
+		{"| tae1, 2 of 4 | %d |", 4, 2, 1, nil},
+		{"| tae1, 3 of 5 | %d |", 5, 3, 1, nil},
+		{"| tae3, any | %d to 681 |", 3, 2, 1, tae3},
+		{"Under tae3, allow %d characters", 3, 2, 256, tae3}, // more than one request to the nodes holds
+	} {
 		a := newAgent(t, taetest.NewCluster(t, c.n, c.th, c.opts...), Config{})
-		_, v := ask(a, "POST", "/v1/transit/encrypt/default", `{"plaintext":"`+plaintext+`"}`)
+		items := slices.Repeat([]string{`{"plaintext":"` + plaintext + `"}`}, c.items)
+		_, v := ask(a, "POST", "/v1/transit/encrypt/default", `{"batch_input":[`+strings.Join(items, ",")+`]}`)
 		data, _ := v["data"].(map[string]any)
-		text, _ := data["ciphertext"].(string)
-		if row := fmt.Sprintf(c.row, len(text)); text == "" || !strings.Contains(string(guide), row) {
-			t.Errorf("not in the reference: %s", row)
+		results, _ := data["batch_results"].([]any)
+		longest := 0
+		for _, result := range results {
+			fields, _ := result.(map[string]any)
+			ciphertext, _ := fields["ciphertext"].(string)
+			longest = max(longest, len(ciphertext))
+		}
+		if text := fmt.Sprintf(c.text, longest); !strings.Contains(string(guide), text) {
+			t.Errorf("not in the reference: %s", text)
 		}
 	}
 }
