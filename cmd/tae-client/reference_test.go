@@ -21,3 +21,7 @@ func TestReferencePages(t *testing.T) {
 	generated.Check(t, "metrics.md", "tae-client", generated.Metrics(t, "internal/agent"))
 	generated.Check(t, "exit-codes.md", "exit codes", codes)
 }
+
+func TestJSONFieldsInReference(t *testing.T) {
+	generated.CheckFields[statusOutput](t, "tae-client status")
+}
