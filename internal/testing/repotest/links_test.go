@@ -122,6 +122,7 @@ func TestLinksFromReleases(t *testing.T) {
 	for _, link := range []string{
 		"agent.md", "install.md", "kubernetes.md", "migration.md", "operations.md", "recovery.md",
 		"rotation.md", "scalar-product.md", "uae.md", "volumes.md#recovery", "reference/inputs.md#policy",
+		"concepts.md#spot-checks",
 	} {
 		page, anchor, _ := strings.Cut(link, "#")
 		if err := checkLink("docs/"+page, anchor); err != nil {

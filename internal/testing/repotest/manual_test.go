@@ -7,6 +7,23 @@ import (
 	"testing"
 )
 
+func TestIndexListsEveryPage(t *testing.T) {
+	index, pages := read(t, "docs/README.md"), 0
+	for _, file := range ownFiles(t) {
+		page, inDocs := strings.CutPrefix(file, "docs/")
+		if !inDocs || !strings.HasSuffix(page, ".md") || page == "README.md" {
+			continue
+		}
+		pages++
+		if !regexp.MustCompile(`\]\(` + regexp.QuoteMeta(page) + `\) \| [^|\s]`).MatchString(index) {
+			t.Errorf("docs/README.md has no row with %s and its purpose", page)
+		}
+	}
+	if pages < 50 {
+		t.Errorf("only %d pages found", pages)
+	}
+}
+
 // Readers search the page for their error, so it must follow a message that is reworded.
 func TestTroubleshootingQuotesMessages(t *testing.T) {
 	var quotes []string
