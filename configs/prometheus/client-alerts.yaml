@@ -28,7 +28,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Nodes gave {{ $labels.instance }} conflicting or invalid responses; new objects may not decrypt"
-          remedy: Inspect the nodes that its log names, repair or replace the faulty one, and run tae-node keyset rotate. Do not just stop one.
+          remedy: Inspect the nodes that its log names, repair or evict the faulty one, and run tae-node keyset rotate. Do not just stop one.
           runbook_url: https://github.com/tae/tae/blob/main/docs/operations/alerts.md#nodes-disagree
       - alert: TaeClientUnchecked
         # Single windows go unchecked with every new epoch or restart of a node.
