@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/base/ctxio"
+	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -24,6 +25,24 @@ func AwaitKeyset(ctx context.Context, dirs []string, match func(admin.KeysetInfo
 		}
 	}
 	return nil
+}
+
+// settledEpochs returns what a node lists for a keyset. Just after a restart, that does not show which
+// epoch is active and which are closed, so it waits until the node has asked the others.
+func settledEpochs(ctx context.Context, dir, name string) (epochs, error) {
+	for {
+		s, err := admin.Status(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		known := slices.DeleteFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Name != name })
+		if !slices.ContainsFunc(known, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Starting }) {
+			return known, nil
+		}
+		if !ctxio.Sleep(ctx, 10*time.Millisecond) {
+			return nil, fmt.Errorf("it is still starting: %w", ctx.Err())
+		}
+	}
 }
 
 // NewEpoch has the first node propose a keyset's next epoch, and waits until all of them serve it.

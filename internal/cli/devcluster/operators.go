@@ -57,11 +57,11 @@ func (o *operators) carryOut(name string, do func(ctx context.Context, listed ma
 
 	listed := map[string]epochs{}
 	for _, dir := range o.cluster.NodeDirs() {
-		status, err := admin.Status(ctx, dir)
+		known, err := settledEpochs(ctx, dir, name)
 		if err != nil {
 			return fmt.Errorf("changes to keys need every node, and %s does not respond: %w", filepath.Base(dir), err)
 		}
-		listed[dir] = slices.DeleteFunc(status.Keysets, func(k admin.KeysetInfo) bool { return k.Name != name })
+		listed[dir] = known
 	}
 	return do(ctx, listed)
 }
