@@ -12,9 +12,9 @@ import (
 // new file, and must never read bytes that the node takes back.
 
 const (
-	// sharedDirMode is how an operator lets the directory's group read the log. No other mode counts,
+	// SharedDirMode is how an operator lets the directory's group read the log. No other mode counts,
 	// since Kubernetes' fsGroup and a careless umask open a directory to its group too.
-	sharedDirMode  = fs.ModeDir | fs.ModeSetgid | 0o750
+	SharedDirMode  = fs.ModeDir | fs.ModeSetgid | 0o750
 	sharedFileMode = 0o640
 	// unnamedFile is a new, empty file that does not have sharedFileMode yet.
 	unnamedFile = ".new"
@@ -26,7 +26,7 @@ const (
 // createFile creates a file of the log, which must not exist, and opens it for appending.
 func createFile(name string) (*os.File, error) {
 	dir, err := os.Stat(filepath.Dir(name))
-	if err != nil || dir.Mode() != sharedDirMode {
+	if err != nil || dir.Mode() != SharedDirMode {
 		return os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY|os.O_APPEND, 0o600)
 	}
 	if err := createShared(name); err != nil {
