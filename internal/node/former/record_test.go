@@ -1,58 +1,48 @@
 package former
 
 import (
-	"crypto/ed25519"
-	"runtime"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
-	"github.com/tae/tae/protocol"
+	"github.com/tae/tae/internal/disk"
+	"github.com/tae/tae/internal/node/store"
+	"github.com/tae/tae/internal/secret"
 )
 
-// memberKeys are valid public keys, which parse demands.
-var memberKeys = func() (keys [4][32]byte) {
-	for i := range keys {
-		seed := [ed25519.SeedSize]byte{byte(i)}
-		keys[i] = [32]byte(ed25519.NewKeyFromSeed(seed[:])[ed25519.SeedSize:])
+func TestRecordAboveLimitIsNotRead(t *testing.T) {
+	dir, err := disk.OS(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
-	return keys
-}()
-
-// tenantTerms returns the terms of one of many keysets, in which each version replaces a member.
-func tenantTerms(tenant int, version uint32) *protocol.Terms {
-	return &protocol.Terms{Keyset: protocol.KeysetID{byte(tenant), byte(tenant >> 8)}, Suite: protocol.SuiteTAE1, N: 2, T: 1,
-		Version: version, Epoch: 1, Members: [][32]byte{memberKeys[0], memberKeys[version]}}
+	defer dir.Close()
+	sealer, err := store.NewSealer(dir, secret.New([]byte("made up")), store.DefaultSealCost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := Save(sealer.Records(), replaced.Text()); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(filepath.Join(dir.Path(), File), maxBytes+1); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Load(sealer.Records()); err == nil || !strings.Contains(err.Error(), "the limit is") {
+		t.Error(err)
+	}
 }
 
-func TestRecordOfManyKeysets(t *testing.T) {
-	const tenants = 30
-	var r Record
-	for version := uint32(1); version <= 2; version++ {
-		for i := range tenants {
-			before, text := r, r.Text()
-			r = r.With(tenantTerms(i, version), tenantTerms(i, version+1), nameOf)
-			read, err := parse([]byte(r.Text()))
-			if err != nil || before.Text() != text || len(r.Nodes()) != int(version) {
-				t.Fatalf("change %d of keyset %d: %v; the former nodes are %v, and the record before is %s", version, i, err, r.Nodes(), before.Text())
-			}
-			for k := range tenants {
-				if next, want := tenantTerms(k, version+1), k <= i; r.Reaches(next) != want || read.Reaches(next) != want {
-					t.Fatalf("after change %d of keyset %d, the record is wrong about keyset %d: %s", version, i, k, r.Text())
-				}
-			}
+func FuzzRecord(f *testing.F) {
+	f.Add([]byte(replaced.Text()))
+	f.Add([]byte(`{"version":1,"keysets":{"":{"former":[{}]}}}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		r, err := parse(text)
+		if err != nil {
+			return
 		}
-	}
-}
-
-func TestChangeDoesNotCopyTheRecord(t *testing.T) {
-	const tenants = 2000
-	var before, after runtime.MemStats
-	var r Record
-	runtime.ReadMemStats(&before)
-	for i := range tenants {
-		r = r.With(tenantTerms(i, 1), tenantTerms(i, 2), nameOf)
-	}
-	runtime.ReadMemStats(&after)
-	if each := (after.TotalAlloc - before.TotalAlloc) / tenants; each > 10*tenants {
-		t.Errorf("a change among %d keysets allocates %d bytes", tenants, each)
-	}
+		next := r.With(termsOf(2, 3, 5), termsOf(3, 3, 6), nameOf)
+		if m, known := next.Had(termsOf(3, 3, 6), nodeOf(5)); !known || m.Epoch != 3 || len(next.Nodes()) == 0 {
+			t.Errorf("the node that has just left is %+v, known: %v", m, known)
+		}
+	})
 }
