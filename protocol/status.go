@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"slices"
 	"strings"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -40,12 +41,20 @@ func StatusRequest() []byte { return []byte{wireVersion, byte(OpStatus)} }
 
 const maxStatusText = 512
 
+// The sizes of an encoded KeysetStatus in bytes: with empty texts, and with usual ones.
+const (
+	minStatusRow   = len(KeysetID{}) + 11
+	usualStatusRow = minStatusRow + 32
+)
+
 // Append appends the encoding of the status as an answer. The format holds at most 65,535 Keysets.
 func (n *NodeStatus) Append(b []byte) []byte {
+	b = slices.Grow(b, len(n.Keysets)*usualStatusRow)
 	c := cryptobyte.NewBuilder(append(b, wireVersion, byte(CodeOK)))
 	text := func(s string) {
 		s = s[:min(len(s), maxStatusText)]
-		c.AddUint16LengthPrefixed(func(c *cryptobyte.Builder) { c.AddBytes([]byte(s)) })
+		c.AddUint16(uint16(len(s))) // AddUint16LengthPrefixed would allocate for each text
+		c.AddBytes([]byte(s))
 	}
 	text(n.Node)
 	text(n.Software)
@@ -76,15 +85,18 @@ func ParseStatus(answer []byte) (*NodeStatus, error) {
 	text := func(out *string) bool {
 		var t cryptobyte.String
 		ok := s.ReadUint16LengthPrefixed(&t) && len(t) <= maxStatusText
-		*out = printable(t)
+		if *out != string(t) {
+			*out = printable(t)
+		}
 		return ok
 	}
 	var count uint16
 	if !text(&n.Node) || !text(&n.Software) || !s.CopyBytes(n.ClusterHash[:]) || !s.ReadUint16(&count) {
 		return nil, ErrAnswer
 	}
+	n.Keysets = slices.Grow(n.Keysets, min(int(count), len(s)/minStatusRow))
+	var k KeysetStatus // a row shares the texts that it repeats from the one before
 	for range count {
-		var k KeysetStatus
 		var suite uint8
 		if !s.CopyBytes(k.ID[:]) || !text(&k.Name) || !s.ReadUint8(&suite) || !s.ReadUint8(&k.N) || !s.ReadUint8(&k.T) ||
 			!s.ReadUint16(&k.Epoch) || !s.ReadUint16(&k.Attempt) || !text(&k.State) {

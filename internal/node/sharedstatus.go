@@ -2,8 +2,8 @@ package node
 
 import (
 	"crypto/subtle"
+	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 	"weak"
@@ -20,12 +20,11 @@ type sharedStatus struct {
 	mu       sync.Mutex
 	basis    statusBasis
 	expires  time.Time
-	rows     []protocol.KeysetStatus
+	rows     rowsByName
 	response []byte
 
-	// What the rows describe. The pointers are weak, since these have keys that may be destroyed.
+	// What the rows describe. The pointer is weak, since the server has keys that may be destroyed.
 	server weak.Pointer[protocol.Server]
-	served map[protocol.KeysetID]weak.Pointer[protocol.ServedKeyset]
 }
 
 // A statusBasis is what may change the rows of a keyset whose keys stay as they are.
@@ -57,36 +56,55 @@ func (n *Node) statusForNode(caller protocol.Caller) []byte {
 		return slices.Clone(s.response)
 	}
 	if outdated {
-		s.rows, s.served = nil, map[protocol.KeysetID]weak.Pointer[protocol.ServedKeyset]{}
+		s.rows = make(rowsByName, len(s.rows))
 	}
-	kept := s.dropChanged(server)
-	status := n.statusOf(n.keysets.Select(func(name string) bool { return !kept[name] && n.gate.Visible(caller, name) }))
-	for _, k := range status.Keysets {
-		s.served[k.ID] = weak.Make(server.Keyset(k.ID))
-	}
-	s.rows = append(s.rows, status.Keysets...)
-	slices.SortStableFunc(s.rows, func(a, b protocol.KeysetStatus) int { return strings.Compare(a.Name, b.Name) })
-	status.Keysets = slices.Clone(s.rows)
-	s.server, s.response = weak.Make(server), statusResponse(status)
+	s.rows.dropChanged(server)
+	status := n.statusOf(n.keysets.Select(func(name string) bool { return s.rows[name] == nil && n.gate.Visible(caller, name) }))
+	s.rows.add(status.Keysets, server)
+	status.Keysets = s.rows.all()
 	if outdated {
-		s.basis, s.expires = basis, time.Now().Add(6*pace.Pause(len(s.rows)))
+		s.basis, s.expires = basis, time.Now().Add(6*pace.Pause(len(status.Keysets)))
 	}
+	s.server, s.response = weak.Make(server), statusResponse(status)
 	return slices.Clone(s.response)
 }
 
-// dropChanged keeps the rows of the names whose keysets are all served as before, and returns those
-// names. Nothing would show the change of a keyset that is not served. A name that is served gets no
-// second keyset.
-func (s *sharedStatus) dropChanged(server *protocol.Server) (kept map[string]bool) {
-	kept = map[string]bool{}
-	for _, k := range s.rows {
-		kept[k.Name] = true
-	}
-	for _, k := range s.rows {
-		if now := server.Keyset(k.ID); now == nil || now != s.served[k.ID].Value() {
-			delete(kept, k.Name)
+// rowsByName has the rows of a status by the name of their keyset.
+type rowsByName map[string]*namedRows
+
+type namedRows struct {
+	rows   []protocol.KeysetStatus
+	served weak.Pointer[protocol.ServedKeyset] // what they describe; zero unless that is one served keyset
+}
+
+// add takes all rows of further names.
+func (m rowsByName) add(rows []protocol.KeysetStatus, server *protocol.Server) {
+	for _, k := range rows {
+		named := m[k.Name]
+		if named == nil {
+			named = &namedRows{served: weak.Make(server.Keyset(k.ID))}
+			m[k.Name] = named
+		} else if named.rows[0].ID != k.ID {
+			named.served = weak.Pointer[protocol.ServedKeyset]{}
 		}
+		named.rows = append(named.rows, k)
 	}
-	s.rows = slices.DeleteFunc(s.rows, func(k protocol.KeysetStatus) bool { return !kept[k.Name] })
-	return kept
+}
+
+// dropChanged keeps the names whose keyset is served as before. Nothing would show the change of a
+// keyset that is not served. A name that is served gets no second keyset.
+func (m rowsByName) dropChanged(server *protocol.Server) {
+	maps.DeleteFunc(m, func(_ string, named *namedRows) bool {
+		now := server.Keyset(named.rows[0].ID)
+		return now == nil || now != named.served.Value()
+	})
+}
+
+// all returns a copy of the rows, sorted by name.
+func (m rowsByName) all() []protocol.KeysetStatus {
+	parts := make([][]protocol.KeysetStatus, 0, len(m))
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		parts = append(parts, m[name].rows)
+	}
+	return slices.Concat(parts...)
 }

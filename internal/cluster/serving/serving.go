@@ -36,6 +36,26 @@ type Report struct {
 	entries map[string][]Entry // by keyset
 }
 
+// NewReport returns the report that Add would make of the entries, with far fewer allocations if those
+// of a keyset are adjacent. The caller must not modify them afterwards.
+func NewReport(node string, entries []Entry) Report {
+	r := Report{Node: node, entries: make(map[string][]Entry, len(entries)/2)}
+	for len(entries) > 0 {
+		keyset := entries[0].Epoch.Keyset
+		end := 1
+		for end < len(entries) && entries[end].Epoch.Keyset == keyset {
+			end++
+		}
+		run := slices.Clip(entries[:end])
+		if earlier := r.entries[keyset]; earlier != nil {
+			run = append(earlier, run...)
+		}
+		r.entries[keyset] = run
+		entries = entries[end:]
+	}
+	return r
+}
+
 // Add records an entry of the node's status.
 func (r *Report) Add(e Entry) {
 	if r.entries == nil {

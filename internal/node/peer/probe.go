@@ -51,12 +51,22 @@ func Reprobe(ctx context.Context, t Transport, peer int, name string, last Repor
 	s.Err = err
 	s.Serving = serving.Report{Node: name, Silent: err != nil}
 	if err == nil {
-		for _, k := range s.Status.Keysets {
-			epoch := serving.Epoch{Keyset: k.ID.String(), Number: int(k.Epoch), Attempt: int(k.Attempt)}
-			s.Serving.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State})
-		}
+		s.Serving = serving.NewReport(name, entriesOf(s.Status.Keysets))
 	}
 	return s
+}
+
+func entriesOf(rows []protocol.KeysetStatus) []serving.Entry {
+	entries := make([]serving.Entry, len(rows))
+	var id string
+	for i, k := range rows {
+		if i == 0 || k.ID != rows[i-1].ID {
+			id = k.ID.String()
+		}
+		epoch := serving.Epoch{Keyset: id, Number: int(k.Epoch), Attempt: int(k.Attempt)}
+		entries[i] = serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State}
+	}
+	return entries
 }
 
 // AskCapabilities asks a node for its clock and its functions.

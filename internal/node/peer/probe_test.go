@@ -3,8 +3,12 @@ package peer
 import (
 	"context"
 	"errors"
+	"fmt"
+	"reflect"
 	"testing"
 
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/protocol"
 )
 
@@ -30,5 +34,34 @@ func TestReprobeParsesOnlyAChange(t *testing.T) {
 	member.status.Keysets[0].State = "closed"
 	if changed := Reprobe(t.Context(), member, 1, "n1", first); changed.Status.Keysets[0].State != "closed" {
 		t.Errorf("the change is missed: %+v", changed.Status)
+	}
+}
+
+func TestProbeKeepsRowsInAnyOrder(t *testing.T) {
+	status := new(protocol.NodeStatus)
+	var want serving.Report
+	for i, id := range []protocol.KeysetID{{}, {}, {1}, {}, {2}, {2}, {1}, {1}, {}} {
+		state := []keystate.State{keystate.Active, keystate.Active, keystate.Retired}[i%3]
+		status.Keysets = append(status.Keysets, protocol.KeysetStatus{ID: id, Name: id.String()[:2*id[0]], Epoch: uint16(i), State: state.String()})
+		want.Add(serving.Entry{Epoch: serving.Epoch{Keyset: id.String(), Number: i}, State: state, Text: state.String()})
+	}
+	got := Probe(t.Context(), statusMember{status}, 1, "")
+	if !reflect.DeepEqual(got.Status, status) || !reflect.DeepEqual(got.Serving, want) {
+		t.Errorf("the status is %+v, and its entries are %+v", got.Status, got.Serving)
+	}
+}
+
+// During a chore, each node sends a changed status to each other node every few seconds.
+func TestStatusOfManyKeysetsAllocatesLittle(t *testing.T) {
+	const keysets = 200
+	status := new(protocol.NodeStatus)
+	for i := range keysets {
+		for _, state := range []string{"destroyed", "retired", "retired", "active"} {
+			status.Keysets = append(status.Keysets, protocol.KeysetStatus{ID: protocol.KeysetID{byte(i)}, Name: fmt.Sprint("tenant-", i), State: state})
+		}
+	}
+	each := testing.AllocsPerRun(3, func() { Probe(t.Context(), statusMember{status}, 1, "n1") }) / keysets
+	if each > 12 {
+		t.Errorf("encoding and parsing a status take %.1f allocations for each keyset", each)
 	}
 }
