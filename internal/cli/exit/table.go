@@ -24,7 +24,7 @@ var Table = []Entry{
 	{Epoch, "unknown keyset, or closed or destroyed epoch", "Check `--keyset`, and the epoch's state in `tae-node keyset list`."},
 	{Throttled, "the nodes are busy, or a rate limit or daily quota is exhausted", "Retry later."},
 	{Version, "unsupported version, or a feature that the keyset does not offer", "The message says what is missing or needs an upgrade."},
-	{Dispute, "invalid responses from nodes", "Restart nothing yet. See docs/operations/alerts.md#nodes-disagree."},
+	{Dispute, "invalid responses from nodes", "Restart nothing yet, and follow [Nodes disagree](../operations/alerts.md#nodes-disagree)."},
 	{Partial, "some items failed, or a rotation check found a problem", "See the error for each item."},
 	{Interrupted, "interrupted by a signal", ""},
 }
