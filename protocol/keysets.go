@@ -17,7 +17,27 @@ func (k *ServedKeyset) name() string {
 func nameIndex(keysets map[KeysetID]*ServedKeyset) map[string][]KeysetID {
 	index := make(map[string][]KeysetID, len(keysets))
 	for id, k := range keysets {
-		index[k.name()] = append(index[k.name()], id)
+		if name := k.name(); name != "" {
+			index[name] = append(index[name], id)
+		}
+	}
+	return index
+}
+
+// renamed returns a copy of a nameIndex in which one keyset has another name, or with "" none. Building
+// the index anew for each new tenant would read the certificates of all others.
+func renamed(index map[string][]KeysetID, id KeysetID, before, after string) map[string][]KeysetID {
+	index = maps.Clone(index)
+	if index == nil {
+		index = map[string][]KeysetID{}
+	}
+	// Earlier servers still use the slices.
+	index[before] = slices.DeleteFunc(slices.Clone(index[before]), func(other KeysetID) bool { return other == id })
+	if len(index[before]) == 0 {
+		delete(index, before)
+	}
+	if after != "" {
+		index[after] = append(slices.Clone(index[after]), id)
 	}
 	return index
 }
