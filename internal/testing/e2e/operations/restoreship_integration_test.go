@@ -46,6 +46,7 @@ func TestIntegrationRestoredNodeShips(t *testing.T) {
 	}
 	finish := func() {
 		s.Shell("n1", "tae-node keyset delete tenant-a --now --yes --dir node")
+		s.Await("n1", "test ! -e backups/"+erased) // a deletion does not wait for the backup
 		s.Await("n1", ship)
 		s.Shell("n1", "test ! -e remote/current/"+erased)
 	}
