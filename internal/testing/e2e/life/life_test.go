@@ -45,6 +45,7 @@ var givenLives = map[string]string{
 	"restore from before a rotation":            "install:orders:tae3 backup:n3 signup:t3 yearly disable:t1 restore:n3:older",
 	"two restores from before a destruction":    "install:orders:tae3:following yearly backup:n1 backup:n2 elapse:epochs:operators restore:n2:older restore:n1:older stop:n3 replace:n3:lost",
 	"restore during a deletion":                 "install:tenants:tae3 erase:t2:30d restore:n3:fresh cancel:t2",
+	"restore of one of three deleters":          "install:orders:following erase:t1:30d backup:n2 restore:n3:fresh elapse:t1:rotating restore:n2:older",
 	"eviction after an erasure":                 "install:orders erase:t2:2s restore:n2:fresh replace:n4:stolen signup:t3",
 	"erasure among newcomers":                   "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
 	"eviction that ends an erasure":             "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",
@@ -63,7 +64,7 @@ var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
-	"restore from before a refresh", "two restores from before a destruction",
+	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters",
 }
 
 func TestLife(t *testing.T) {
