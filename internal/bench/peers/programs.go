@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "eb430c8"
+const latestRelease = "67e843f"
 
 type version int
 

@@ -83,9 +83,10 @@ const (
 	v0120 release = "93b6ced"
 	v0130 release = "15845c5"
 	v0140 release = "eb430c8"
+	v0150 release = "67e843f"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140, v0150}
 
 // eachRelease tests the formats that all releases have. All but the latest are long tests.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }

@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,lists,objects,purges/store,queued,receipts,recommended/failing,resized,setup,tenants,tokens,uae,volumes,waits}
+mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,lists,objects,purges/store,queued,receipts,received,recommended/failing,resized,setup,tenants,tokens,transit,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
 	read -r name package <<<"$entry"
@@ -550,11 +550,13 @@ mkdir reset
 (cd reset && start --nodes 2 --threshold 2 && stop && rm -r cluster/{n1,n2,cluster.yaml,backups,backup.key})
 tar --format=pax --owner=0 --group=0 -cf reset.tar reset/cluster/{client.key,client.yaml,dev.made} # with the exact times
 rm -r reset
-tae-node dev --nodes 3 --threshold 2 --dir killed &
-until grep -sqx n2 killed/dev.unfinished; do sleep 0.01; done
-kill -9 $!
-wait $! || true
-test ! -e killed/cluster.yaml
+until [ -e killed/dev.unfinished ] && [ ! -e killed/cluster.yaml ]; do # with cheap seals, the kill can come too late
+	rm -rf killed
+	tae-node dev --nodes 3 --threshold 2 --dir killed &
+	until [ -d killed/n2 ]; do kill -0 $!; done
+	kill -9 $!
+	wait $! || true
+done
 
 # The cluster of "dev --recommended" has the migrations from and to Vault, and a queued run that failed.
 cd recommended
@@ -596,5 +598,46 @@ grep -q '(worker frozen)' postgres.sql
 stop
 cd ..
 
-rm {.,holds,purges,evictions,tenants,waits,late,recommended}/cluster/n?/log
+# A third cluster of "setup" has bundles of recalls, a cancelled wait, a collected log and a received node.
+cd received
+cp ../short .
+four="n1 n2 n3 n4"
+set_up_all
+for epoch in 1 2 3; do
+	tae-client encrypt --aad frozen -o orders.short.$epoch short
+	by_two rotate orders
+done
+for n in $four; do tae-node keyset destroy orders --before 3 --now --yes --dir cluster/$n; done
+tae-node keyset destroy orders --epoch 3 --after 9d --dir cluster/n2
+tae-node keyset destroy orders --epoch 3 --cancel --dir cluster/n2
+tae-client decrypt --aad frozen orders.short.3
+touch cluster/n1/audit/collected
+for n in $four; do tae-node backup list --dir cluster/$n; done
+stop_nodes $four
+for n in n1 n2; do
+	tae-node backup open backups/$n --identity $n.key --keyset '*' --destroyed-within 45d | cat >$n.bundle
+done
+tae-node backup send backups/n3 --identity n3.key --node-key n3.pub --yes | cat >n3.stream
+rm -r cluster/n3 backups/n3 n3.passphrase
+tae-node audit find --json --op decrypt cluster/n?/audit >decryptions.json
+tae-node backup receive --no-start --dir cluster/n3 --passphrase-file n3.passphrase --backup-dir backups/n3 <n3.stream |
+	awk '$3 == "confirm" { print $4 }' >n3.code
+test -s n3.code
+sed -i "s|$PWD|@FIXTURE@|" cluster/n?/node.yaml
+cd ..
+
+# The server for tests has made, rotated and deleted keys. Its nodes have the cheapest seals.
+cd transit
+cp ../short .
+VAULT_DEV_ROOT_TOKEN_ID=frozen start --recommended --transit 127.0.0.1:0
+VAULT_ADDR=$(grep ^http "$work/log")
+for key in kept deleted; do vault write -f transit/keys/$key; done
+vault write -field=ciphertext transit/encrypt/kept plaintext="$(base64 <short)" >value
+vault write -f transit/keys/kept/rotate
+vault write transit/keys/deleted/config deletion_allowed=true
+vault delete transit/keys/deleted
+stop
+cd ..
+
+rm {.,holds,purges,evictions,tenants,waits,late,recommended,transit}/cluster/n?/log
 zip -qrX "$2" .
