@@ -14,3 +14,12 @@ func allocate(f *os.File, offset, length int64) error {
 		}
 	}
 }
+
+// allocationEndsCompression reports whether dir is on btrfs, which never compresses a file that was given blocks in advance.
+func allocationEndsCompression(dir string) (bool, error) {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return false, err
+	}
+	return uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC, nil
+}

@@ -106,7 +106,7 @@ func (l *Log) probe() error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(l.dir, "probe-*")
+	f, err := os.CreateTemp(l.dir, probePattern)
 	if err != nil {
 		return fmt.Errorf("audit: %w", err)
 	}
