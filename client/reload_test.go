@@ -180,6 +180,30 @@ func TestReloadForgetsRequiredChecks(t *testing.T) {
 	}
 }
 
+// The nodes drop the requirement only after the reload, so an unchecked request would show by succeeding without n3.
+func TestReloadKeepsRequiredChecks(t *testing.T) {
+	for name, settings := range map[string]string{"same client": "", "new client": "file_format: 2\n"} {
+		cluster := faultycluster.Start(t)
+		cluster.Requiring.Store(true)
+		c := openCluster(t, cluster)
+		encryptNumbers(t, c.Keyset("default"), 2)
+
+		cluster.Configure(t, settings)
+		next, err := c.Reload(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = next.Close() })
+
+		cluster.Requiring.Store(false)
+		cluster.Stop(3)
+		_, err = next.Keyset("default").Encrypt(t.Context(), nil, nil)
+		if !strings.Contains(fmt.Sprint(err), "require full checks") {
+			t.Errorf("%s: got the error %v, want too few nodes for full checks", name, err)
+		}
+	}
+}
+
 // An operation of the old client may fail after the reload.
 func TestReloadKeepsLocks(t *testing.T) {
 	cluster := faultycluster.Start(t)
