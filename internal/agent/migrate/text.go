@@ -98,6 +98,15 @@ func (m *Migration) stream(ctx context.Context, dst io.Writer, text *io.SectionR
 	if err != nil {
 		return err
 	}
+	if s.converted {
+		content, err := contentOfStream(fromStart(), head)
+		if err != nil {
+			return err
+		}
+		if content == doubtfulText {
+			m.warnOnce(warnNotText)
+		}
+	}
 	for _, v := range m.unplacedValues(head, hidden, found) {
 		m.count("the input", v)
 	}
@@ -110,6 +119,7 @@ type textStream struct {
 	out       *armor.Rewriter
 	lines     *lineFinder
 	where     string // the line of the latest value
+	converted bool   // some value was replaced
 }
 
 func (s *textStream) write(ctx context.Context, places []armor.Transit) error {
@@ -127,6 +137,7 @@ func (s *textStream) write(ctx context.Context, places []armor.Transit) error {
 			if err := replace(s.out, &places[i].Object, v.replacement); err != nil {
 				return s.explain(err)
 			}
+			s.converted = true
 		}
 		s.migration.count(s.where, v)
 	}
