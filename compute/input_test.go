@@ -71,7 +71,7 @@ func TestInvalidTable(t *testing.T) {
 		var other bytes.Buffer
 		must(Encrypt(c.Context(), c.client("time"), &other, pay, "may", &Rows{"time", []string{"b", "c"}, map[string][]int64{"hours": {1, 2}}}))
 		_, err = c.run("reader", gross, RunOptions{}, must(open(file)), must(open(other.Bytes())))
-		wantInvalid(c.T, err, `row "c" is in table time but not in table hr`)
+		wantInvalid(c.T, err, `row "c" is in table time but not in table hr (rows only in time: 1, only in hr: 1)`)
 	})
 }
 
