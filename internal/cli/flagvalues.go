@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/pflag"
+)
+
+// expectedValues describes the values of each type of flag that package strconv parses.
+var expectedValues = map[string]string{
+	"bool":         "true or false",
+	"float64":      "a number such as 0.5",
+	"float64Slice": "numbers such as 0.5, separated by commas",
+	"int":          "a whole number of at most 18 digits",
+	"int64":        "a whole number of at most 18 digits",
+	"intSlice":     "whole numbers, separated by commas",
+	"uint":         "a whole number of at most 19 digits, without a sign",
+	"uint8":        "a whole number from 0 to 255",
+	"uint16":       "a whole number from 0 to 65535",
+	"uint32":       "a whole number from 0 to 4294967295",
+	"uint64":       "a whole number of at most 19 digits, without a sign",
+}
+
+// explainValue says what a flag takes, in place of an error of package strconv. It returns other errors as they are.
+func explainValue(err error) error {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return err
+	}
+	if _, ok := errors.AsType[*strconv.NumError](err); !ok {
+		return err
+	}
+
+	flag := invalid.GetFlag()
+	expected, ok := expectedValues[flag.Value.Type()]
+	if !ok {
+		expected = "a number"
+	}
+	return fmt.Errorf("invalid argument %.80q for \"--%s\" flag: expected %s", invalid.GetValue(), flag.Name, expected)
+}
