@@ -18,7 +18,7 @@ func DialUnix(ctx context.Context, path string) (net.Conn, error) {
 		return nil, err
 	}
 	defer release()
-	return new(net.Dialer).DialContext(ctx, "unix", short)
+	return new(net.Dialer).DialContext(ctx, "unix", socketAddress(short))
 }
 
 // ListenUnixAnywhere is ListenUnix in a directory whose path may have any length. It suits only a

@@ -43,6 +43,21 @@ func TestSocketPathsOfAnyLength(t *testing.T) {
 	}
 }
 
+func TestSocketPathsThatBeginWithAt(t *testing.T) {
+	t.Chdir(shortDir(t))
+	for length := range 120 {
+		dir := "@" + strings.Repeat("x", length)
+		checkSocketAt(t, filepath.Join(dir, "admin.sock"), dir)
+	}
+
+	l, err := ListenUnix("@.sock")
+	orFatal(t, err)
+	defer l.Close()
+	if _, err := ListenUnix("@.sock"); err == nil {
+		t.Error("a socket in use was replaced")
+	}
+}
+
 func TestLongSocketPathFromLinkedDirectory(t *testing.T) {
 	long := strings.Repeat("x", maxSocketPath)
 	top := filepath.Join(t.TempDir(), long)
