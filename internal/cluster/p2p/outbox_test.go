@@ -170,17 +170,27 @@ func (s *stamp) Write(p []byte) (int, error) { s.at = time.Now(); return len(p),
 func TestWriterInBusyProcess(t *testing.T) {
 	var stop atomic.Bool
 	defer stop.Store(true)
+	var started sync.WaitGroup
 	for range 20 * runtime.GOMAXPROCS(0) {
+		started.Add(1)
 		go func() {
+			started.Done()
 			for !stop.Load() {
 			}
 		}()
 	}
+	started.Wait() // until then, a processor may have none of them
 	w := new(stamp)
 	o := newOutbox(w, new(sync.Pool), func(error) {})
-	o.add(&frame{kind: kindRequest, id: 1}, callerOfAll)
+	// The scheduler now and then resumes a goroutine that yields ahead of the waiting ones.
+	for tries := 0; o.busy.IsZero(); tries++ {
+		if tries == 20 {
+			t.Fatal("no request has found out that the process is busy")
+		}
+		o.add(&frame{kind: kindRequest, id: 1}, callerOfAll)
+	}
 	if !o.busy.After(time.Now()) {
-		t.Skip("the machine has processors to spare")
+		t.Fatal("the finding has expired at once")
 	}
 	before, written := o.busy, w.at
 	for id := range uint64(20) {
