@@ -2,7 +2,6 @@ package column
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -94,7 +93,10 @@ func (m *migrator) upgradeCatalog(ctx context.Context, f *field) error {
 	}
 	if err := m.pinned(ctx, func(tx *sql.Tx) error {
 		found, err := sqlschema.Publications(ctx, tx, s.Dialect, s.beside(catalogTable), "stop until their "+catalogTable+" has the column "+keyTypesColumn+", of type text")
-		return cmp.Or(err, m.report(f, found...))
+		if err != nil {
+			return err
+		}
+		return m.report(f, found...)
 	}); err != nil {
 		return err
 	}

@@ -223,7 +223,10 @@ func (g *growth) writeZeros(ctx context.Context, start, end int64) error {
 	buf := make([]byte, growthChunk)
 	for offset := start; offset < end; {
 		chunk := buf[:min(end-offset, growthChunk-offset%growthChunk)]
-		if err := cmp.Or(ctx.Err(), g.encryptZeros(chunk, offset)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := g.encryptZeros(chunk, offset); err != nil {
 			return err
 		}
 		if _, err := g.storage.WriteAt(chunk, Overhead+offset); err != nil {

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +40,10 @@ func (t *tail) eachSector(ctx context.Context, end int64, skipHoles bool, f func
 			return err
 		}
 		clear(stored[read:n])
-		if err := cmp.Or(ctx.Err(), t.encryptZeros(encryptedZeros[:n], offset)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := t.encryptZeros(encryptedZeros[:n], offset); err != nil {
 			return err
 		}
 		for i := int64(0); i < n; i += t.sector() {

@@ -85,7 +85,7 @@ func RunOverload(ctx context.Context, o Options, deadline time.Duration) (*Overl
 		}.Measure(ctx)
 		o.progress(1, 1, "")
 		report.Runs = append(report.Runs, OverloadRun{Name: strings.TrimSuffix(c.title(), ": "), Curve: curve})
-		return new(RunReport), cmp.Or(err, stop())
+		return new(RunReport), cmp.Or(err, stop()) // it stops after an error too
 	})
 	if err != nil {
 		return nil, err

@@ -151,7 +151,10 @@ func (w *wan) oldObjects(ctx context.Context) error {
 	for i := range wanEpochs {
 		object, err := w.client.Keyset(oldKeyset).Encrypt(ctx, numbered(i), nil)
 		if err == nil {
-			err = cmp.Or(inEpoch(i+1, object), w.newEpoch(ctx, oldKeyset))
+			err = inEpoch(i+1, object)
+		}
+		if err == nil {
+			err = w.newEpoch(ctx, oldKeyset)
 		}
 		if err != nil {
 			return err
@@ -181,7 +184,13 @@ func (w *wan) rewrapEpochs(ctx context.Context) (WANRow, error) {
 			return err
 		})
 	})
-	return row, cmp.Or(err, inEpoch(wanEpochs+1, moved...), opens(ctx, w.client.Keyset(oldKeyset), moved, wanEpochs))
+	if err != nil {
+		return row, err
+	}
+	if err := inEpoch(wanEpochs+1, moved...); err != nil {
+		return row, err
+	}
+	return row, opens(ctx, w.client.Keyset(oldKeyset), moved, wanEpochs)
 }
 
 func (w *wan) agentEpochs(ctx context.Context) (WANRow, error) {
@@ -256,13 +265,18 @@ func (w *wan) batchLines(ctx context.Context) (WANRow, error) {
 		return WANRow{}, err
 	}
 	out, row, err := w.measureCommand(ctx, "batch", "encrypt", "lines")
+	if err != nil {
+		return row, err
+	}
 	var objects [][]byte
 	for line := range bytes.Lines(out) {
 		var result struct{ Ciphertext []byte }
-		err = cmp.Or(err, json.Unmarshal(line, &result))
+		if err := json.Unmarshal(line, &result); err != nil {
+			return row, err
+		}
 		objects = append(objects, result.Ciphertext)
 	}
-	return row, cmp.Or(err, opens(ctx, w.client.Keyset(w.keyset), objects, wanLines))
+	return row, opens(ctx, w.client.Keyset(w.keyset), objects, wanLines)
 }
 
 // writeFiles makes a directory of numbered files, which are encrypted unless keyset is empty.
@@ -322,7 +336,10 @@ func (w *wan) encryptFiles(ctx context.Context) (WANRow, error) {
 		return WANRow{}, err
 	}
 	files, row, err := w.overFiles(ctx, "encrypted", "encrypt", "--output-dir", "encrypted", "plain")
-	return row, cmp.Or(err, w.filesOpen(ctx, w.keyset, files))
+	if err != nil {
+		return row, err
+	}
+	return row, w.filesOpen(ctx, w.keyset, files)
 }
 
 func (w *wan) decryptFiles(ctx context.Context) (WANRow, error) {
@@ -341,11 +358,20 @@ func (w *wan) reencryptFiles(ctx context.Context) (WANRow, error) {
 	if err := w.addKeyset(ctx, name); err != nil {
 		return WANRow{}, err
 	}
-	if err := cmp.Or(w.writeFiles(ctx, name, wanFiles, name), w.newEpoch(ctx, name)); err != nil {
+	if err := w.writeFiles(ctx, name, wanFiles, name); err != nil {
+		return WANRow{}, err
+	}
+	if err := w.newEpoch(ctx, name); err != nil {
 		return WANRow{}, err
 	}
 	files, row, err := w.overFiles(ctx, name, "rotate", "--reencrypt", "--keyset", name, name)
-	return row, cmp.Or(err, inEpoch(2, files...), w.filesOpen(ctx, name, files))
+	if err != nil {
+		return row, err
+	}
+	if err := inEpoch(2, files...); err != nil {
+		return row, err
+	}
+	return row, w.filesOpen(ctx, name, files)
 }
 
 func (w *wan) forgottenConnections(ctx context.Context) (WANRow, error) {

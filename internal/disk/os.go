@@ -177,7 +177,7 @@ func (p osPrimitives) syncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(d.Sync(), d.Close())
+	return cmp.Or(d.Sync(), d.Close()) // it closes after an error too
 }
 
 func (p osPrimitives) identity(name string) ([]byte, error) {

@@ -38,7 +38,7 @@ func (f *File) WriteBehind(write func(*Behind) error) error {
 	}()
 	defer close(b.full)
 	err := write(b)
-	err = cmp.Or(err, b.flush())
+	err = cmp.Or(err, b.flush()) // also after an error, since the buffers must return to be wiped
 	for _, data := range b.spare {
 		clear(data[:cap(data)])
 	}

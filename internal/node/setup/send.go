@@ -50,7 +50,10 @@ func (r *Restoration) sendConfiguration(send func(name string, content []byte) e
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
 	// Only Dir is created. Receive replaces the other paths in the settings.
 	d := Destination{Dir: filepath.Join(temp, "node"), BackupDir: filepath.Join(temp, "backups"), PassphraseFile: filepath.Join(temp, "passphrase")}
-	if err := cmp.Or(os.Mkdir(d.Dir, 0o700), r.writeConfiguration(d)); err != nil {
+	if err := os.Mkdir(d.Dir, 0o700); err != nil {
+		return err
+	}
+	if err := r.writeConfiguration(d); err != nil {
 		return err
 	}
 	for _, name := range []string{daemon.ConfigFile, r.Settings.Cluster, r.Settings.Policy} {

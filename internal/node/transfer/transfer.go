@@ -4,7 +4,6 @@ package transfer
 
 import (
 	"archive/tar"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -89,8 +88,13 @@ func (w *Writer) Add(place Place, name string, content []byte) error {
 
 // End completes the stream.
 func (w *Writer) End(k Keys) error {
-	// After an error, a tar.Writer writes nothing more.
-	return cmp.Or(w.write(passphraseName, k.Passphrase.Expose()), w.write(identityName, k.Identity), w.archive.Close())
+	if err := w.write(passphraseName, k.Passphrase.Expose()); err != nil {
+		return err
+	}
+	if err := w.write(identityName, k.Identity); err != nil {
+		return err
+	}
+	return w.archive.Close()
 }
 
 func (w *Writer) write(name string, content []byte) error {

@@ -98,7 +98,10 @@ var errUnread = fmt.Errorf("%w: the object was not read to its end", ErrArmor)
 func (r *Rewriter) convertText(dst io.Writer, old io.Reader, o *Object, version int64, epoch int, convert func(io.Writer, io.Reader) error) error {
 	lines := &lineWriter{dst: dst, layout: o.layout}
 	if version != 0 {
-		if err := cmp.Or(lines.put(fmt.Appendf(nil, "%d:", epoch)), r.copy(io.Discard, old, version)); err != nil {
+		if err := lines.put(fmt.Appendf(nil, "%d:", epoch)); err != nil {
+			return err
+		}
+		if err := r.copy(io.Discard, old, version); err != nil {
 			return err
 		}
 	}

@@ -158,7 +158,7 @@ func (t *Table) run(ctx context.Context, q Querier, query Query, statement strin
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(read(rows), rows.Close()); err != nil {
+		if err := cmp.Or(read(rows), rows.Close()); err != nil { // it closes after an error too
 			return err
 		}
 		return t.Dialect.checkResult(ctx, q, query)

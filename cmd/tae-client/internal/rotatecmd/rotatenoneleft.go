@@ -65,7 +65,7 @@ func (s *storesRotation) checkNoneLeft(ctx context.Context, cl *client.Client, i
 		for _, text := range review.Objections {
 			problems = append(problems, fmt.Sprintf("keyset %s: %s", summary.Keyset, text))
 		}
-		printErr = cmp.Or(printErr, s.printNoneLeft(summary, review))
+		printErr = cmp.Or(printErr, s.printNoneLeft(summary, review)) // an error hides no later keyset
 		for _, store := range summary.Stores {
 			if store.Verdict != storereport.Clean {
 				problems = append(problems, fmt.Sprintf("keyset %s: store %q: %s", summary.Keyset, store.Name, store.Error))
