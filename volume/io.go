@@ -7,14 +7,16 @@ import (
 	"sync"
 )
 
-// A stripe is the unit of locking. Without a lock, a read that meets a write could decrypt
-// half of each, and two writes to parts of one sector could undo each other.
+// A stripe is the most that is read or written at once. Stripes are aligned, so none spans two extents.
 const stripeSize = 128 << 10
 
 var buffers = sync.Pool{New: func() any { return new([stripeSize]byte) }}
 
-func (v *Volume) stripe(offset int64) *sync.RWMutex {
-	return &v.stripes[offset/stripeSize%int64(len(v.stripes))]
+// lockSectors locks the sectors that a range touches. Without that, a read that meets a write
+// could decrypt half of each, and two writes to parts of one sector could undo each other.
+func (v *Volume) lockSectors(offset, length int64, writes bool) ticket {
+	sector := int64(v.SectorSize())
+	return v.ranges.lock(claim{start: offset - offset%sector, end: roundUp(offset+length, sector), writes: writes})
 }
 
 // ReadAt implements io.ReaderAt, for any offset and length.
@@ -48,10 +50,11 @@ func (v *Volume) Zero(offset, length int64) error {
 	if start >= end {
 		return writeZeros(v, offset, length)
 	}
-	if err := writeZeros(v, offset, start-offset); err != nil {
+	// Release first: on a full disk, the partial sectors may need that space.
+	if err := v.release(start, end); err != nil {
 		return err
 	}
-	if err := v.release(start, end); err != nil {
+	if err := writeZeros(v, offset, start-offset); err != nil {
 		return err
 	}
 	return writeZeros(v, end, offset+length-end)
@@ -74,16 +77,18 @@ func (v *Volume) releasable(offset, length int64) (start, end int64) {
 	return roundUp(offset, sector), (offset + length) / sector * sector
 }
 
-// release excludes all other calls, since a range may span every stripe.
 func (v *Volume) release(start, end int64) error {
 	if start >= end {
 		return nil
 	}
-	v.inUse.Lock()
-	defer v.inUse.Unlock()
+	v.inUse.RLock()
+	defer v.inUse.RUnlock()
 	if v.closed {
 		return fs.ErrClosed
 	}
+
+	held := v.lockSectors(start, end-start, true)
+	defer v.ranges.unlock(held)
 	return v.storage.punch(Overhead+start, end-start)
 }
 
@@ -124,9 +129,8 @@ func (v *Volume) eachPiece(p []byte, offset int64, f func(piece []byte, offset i
 }
 
 func (v *Volume) readPiece(p []byte, offset int64) error {
-	lock := v.stripe(offset)
-	lock.RLock()
-	defer lock.RUnlock()
+	held := v.lockSectors(offset, int64(len(p)), false)
+	defer v.ranges.unlock(held)
 	if len(p) >= v.SectorSize() {
 		return v.readSectors(p, offset)
 	}
@@ -137,9 +141,8 @@ func (v *Volume) readPiece(p []byte, offset int64) error {
 }
 
 func (v *Volume) writePiece(p []byte, offset int64) error {
-	lock := v.stripe(offset)
-	lock.Lock()
-	defer lock.Unlock()
+	held := v.lockSectors(offset, int64(len(p)), true)
+	defer v.ranges.unlock(held)
 	if len(p) >= v.SectorSize() {
 		buf := buffers.Get().(*[stripeSize]byte)
 		defer buffers.Put(buf)
