@@ -67,6 +67,8 @@ func newSimDisk(length int64) *simDisk {
 func (d *simDisk) size() int64                 { return d.length }
 func (d *simDisk) Close() error                { return nil }
 func (d *simDisk) nextData(offset int64) int64 { return offset }
+func (d *simDisk) nextHole(int64) int64        { return d.length }
+func (d *simDisk) detached() bool              { return false }
 func (d *simDisk) room() (uint64, bool)        { return 0, true }
 func (d *simDisk) extend(int64) error          { return nil }
 

@@ -26,6 +26,14 @@ func (f *file) nextData(offset int64) int64 {
 	return max(offset, next)
 }
 
+func (f *file) nextHole(offset int64) int64 {
+	next, err := f.Seek(offset, unix.SEEK_HOLE)
+	if err != nil {
+		return f.length
+	}
+	return next
+}
+
 // freeSpace returns the bytes available in dir, or the maximum if they are unknown.
 func freeSpace(dir string) uint64 {
 	var s unix.Statfs_t

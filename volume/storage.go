@@ -28,6 +28,10 @@ type storage interface {
 	punch(offset, length int64) error
 	// nextData skips any number of zero bytes from offset on.
 	nextData(offset int64) int64
+	// nextHole returns where the data at offset ends, or any later offset.
+	nextHole(offset int64) int64
+	// detached reports whether the file was deleted, or its path now leads to another.
+	detached() bool
 }
 
 // growable is storage for a volume that is being resized.
@@ -73,6 +77,22 @@ func (f *file) extend(length int64) error {
 	}
 	f.length = length
 	return nil
+}
+
+func (f *file) detached() bool {
+	if f.device { // its content does not depend on a name
+		return false
+	}
+	opened, err := f.Stat()
+	if err != nil {
+		return false
+	}
+
+	named, err := os.Stat(f.Name())
+	if err != nil {
+		return unlinked(opened) // a file that was only renamed loses nothing
+	}
+	return !os.SameFile(opened, named)
 }
 
 func isDevice(info fs.FileInfo) bool { return info.Mode().Type() == fs.ModeDevice }

@@ -314,7 +314,7 @@ func TestLostHeaderIsReportedAndStillHolds(t *testing.T) {
 	})
 }
 
-type anyVolume struct{}
+type anyVolume struct{ inner.Volume }
 
 func (anyVolume) WrappedKey() (inner.VolumeKey, error) { return inner.VolumeKey{}, nil }
 
