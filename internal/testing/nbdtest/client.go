@@ -16,8 +16,8 @@ import (
 
 // Commands and their flags.
 const (
-	Read, Write, Disconnect, Flush, Trim, WriteZeroes = 0, 1, 2, 3, 4, 6
-	FUA, NoHole                                       = 1, 2
+	Read, Write, Disconnect, Flush, Trim, WriteZeroes, BlockStatus = 0, 1, 2, 3, 4, 6, 7
+	FUA, NoHole, OneExtent                                         = 1, 2, 8
 )
 
 var be = binary.BigEndian

@@ -28,7 +28,7 @@ func TestIntegrationVolumeKeepsAFileSystem(t *testing.T) {
 	server := h.serveCommand()
 	uri := h.serve(server)
 	info := h.run("nbdinfo", "--list", uri)
-	for _, want := range []string{"newstyle-fixed", "export-size: 67108864", "can_flush: true", "can_fua: true", "can_multi_conn: true", "can_trim: true", "can_zero: true", "block_size_preferred: 4096"} {
+	for _, want := range []string{"newstyle-fixed", "export-size: 67108864", "can_flush: true", "can_fua: true", "can_multi_conn: true", "can_trim: false", "can_zero: true", "block_size_preferred: 4096"} {
 		if !strings.Contains(info, want) {
 			t.Errorf("no %q in:\n%s", want, info)
 		}
@@ -166,23 +166,44 @@ func (l nbdLoad) rate(c *nbdtest.Client) float64 {
 	return rate
 }
 
-// BenchmarkVolumeNBD measures both servers in turn, and reports medians.
+// BenchmarkVolumeNBD compares the server with qemu-nbd on a LUKS image.
 func BenchmarkVolumeNBD(b *testing.B) {
 	h := newVolumeHost(b)
 	h.run("tae-client", "volume", "create", "--size", fmt.Sprint(benchVolumeSize), "disk.vol")
 	h.serve(h.serveCommand())
 	tae, luks := nbdtest.Dial(b, h.socket, true), nbdtest.Dial(b, h.serveLUKS(), true)
 	nbdLoad{nbdtest.Write, false, 1 << 20, 4}.rate(luks) // allocates the image
+	compareServers(b, tae, luks, "luks")
+}
+
+// BenchmarkNBDAgainstPrevious compares the server with that of TEST_TAE_E2E_OLD. Run it with -benchtime 15x.
+func BenchmarkNBDAgainstPrevious(b *testing.B) {
+	previous := os.Getenv(e2e.PreviousVar)
+	if previous == "" {
+		b.Skip("set", e2e.PreviousVar)
+	}
+	h := newVolumeHost(b)
+	serve := func(programs, name string) *nbdtest.Client {
+		socket := filepath.Join(h.dir, name+".sock")
+		h.run("tae-client", "volume", "create", "--size", fmt.Sprint(benchVolumeSize), name)
+		h.serve(h.command(filepath.Join(programs, "tae-client"), "volume", "serve", "--quiet", "--socket", socket, name))
+		return nbdtest.Dial(b, socket, true)
+	}
+	compareServers(b, serve(e2e.Bin, "ours"), serve(previous, "previous"), "previous")
+}
+
+// compareServers measures two servers in turn, and reports medians.
+func compareServers(b *testing.B, tae, other *nbdtest.Client, otherName string) {
 	for _, load := range []nbdLoad{{size: 1 << 20, depth: 4}, {random: true, size: 4096, depth: 1}, {random: true, size: 4096, depth: 16}} {
 		for command, name := range []string{nbdtest.Read: "read", nbdtest.Write: "write"} {
 			load.command = uint16(command)
 			b.Run(fmt.Sprintf("%s/random=%v/size=%d/depth=%d", name, load.random, load.size, load.depth), func(b *testing.B) {
 				var ours, theirs, ratios []float64
 				for b.Loop() {
-					our, their := load.rate(tae), load.rate(luks)
+					our, their := load.rate(tae), load.rate(other)
 					ours, theirs, ratios = append(ours, our), append(theirs, their), append(ratios, our/their)
 				}
-				for unit, samples := range map[string][]float64{"tae-MB/s": ours, "luks-MB/s": theirs, "ratio": ratios} {
+				for unit, samples := range map[string][]float64{"tae-MB/s": ours, otherName + "-MB/s": theirs, "ratio": ratios} {
 					slices.Sort(samples)
 					b.ReportMetric(samples[len(samples)/2], unit)
 				}

@@ -54,6 +54,9 @@ func (c *connection) exportByName(nameLength, clientFlags uint32) error {
 
 // option reports whether transmission begins.
 func (c *connection) option(option, length uint32) (done bool, err error) {
+	if option == optSetContexts {
+		c.allocation = false // even a selection that fails replaces the previous one
+	}
 	if length > maxOption {
 		if _, err = io.CopyN(io.Discard, c.in, int64(length)); err == nil {
 			c.replyOption(option, repErrTooBig, []byte("an option is limited to 16 KiB"))
@@ -70,6 +73,8 @@ func (c *connection) option(option, length uint32) (done bool, err error) {
 		return false, io.EOF
 	case option == optInfo || option == optGo:
 		return c.describe(option, data) && option == optGo, nil
+	case option == optListContexts || option == optSetContexts:
+		c.contexts(option, data)
 	case option != optList && option != optStructuredReply:
 		c.replyOption(option, repErrUnsupported, nil)
 	case length != 0:
@@ -114,10 +119,13 @@ func parseInfoRequest(data []byte) (name []byte, ok bool) {
 
 func (c *connection) appendExport(b []byte) []byte {
 	flags := uint16(exportHasFlags | exportFlush | exportFUA | exportMultiConn)
-	if c.ReadOnly {
+	switch {
+	case c.ReadOnly:
 		flags |= exportReadOnly
-	} else {
-		flags |= exportTrim | exportWriteZeroes
+	case c.Device.Sparse():
+		flags |= exportWriteZeroes | exportTrim
+	default: // a trim would release nothing, and write its whole range
+		flags |= exportWriteZeroes
 	}
 	return be.AppendUint16(be.AppendUint64(b, uint64(c.Device.Size())), flags)
 }

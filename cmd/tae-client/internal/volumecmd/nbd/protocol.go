@@ -19,10 +19,13 @@ const (
 	optInfo            = 6
 	optGo              = 7
 	optStructuredReply = 8
+	optListContexts    = 9
+	optSetContexts     = 10
 
 	repAck            = 1
 	repServer         = 2
 	repInfo           = 3
+	repContext        = 4
 	repErrUnsupported = 1<<31 + 1
 	repErrInvalid     = 1<<31 + 3
 	repErrUnknown     = 1<<31 + 6
@@ -54,14 +57,20 @@ const (
 	cmdFlush       = 3
 	cmdTrim        = 4
 	cmdWriteZeroes = 6
+	cmdBlockStatus = 7
 
-	cmdFlagFUA    = 1 << 0
-	cmdFlagNoHole = 1 << 1
+	cmdFlagFUA       = 1 << 0
+	cmdFlagNoHole    = 1 << 1
+	cmdFlagOneExtent = 1 << 3
 
-	chunkFlagDone = 1 << 0
-	chunkNone     = 0
-	chunkData     = 1
-	chunkError    = 1<<15 + 1
+	chunkFlagDone    = 1 << 0
+	chunkNone        = 0
+	chunkData        = 1
+	chunkBlockStatus = 5
+	chunkError       = 1<<15 + 1
+
+	stateHole = 1 << 0
+	stateZero = 1 << 1
 )
 
 // An errno is an error value on the wire, where it is the same for all systems.

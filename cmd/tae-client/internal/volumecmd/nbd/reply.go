@@ -31,6 +31,12 @@ func appendChunk(b []byte, r *request, kind uint16, length int) []byte {
 	return be.AppendUint32(be.AppendUint64(b, r.cookie), uint32(length))
 }
 
+func appendErrorChunk(b []byte, r *request) []byte {
+	b = appendChunk(b, r, chunkError, 6)
+	b = be.AppendUint32(b, uint32(r.status))
+	return be.AppendUint16(b, 0) // the length of a message
+}
+
 // join returns header followed by the piece that is in the buffer.
 func (b *buffer) join(header, piece []byte) []byte {
 	start := headroom - len(header)
@@ -45,7 +51,7 @@ func (c *connection) readStructured(r *request, buf *buffer) {
 		var header []byte
 		switch {
 		case r.status != success:
-			header = be.AppendUint16(be.AppendUint32(appendChunk(buf[:0], r, chunkError, 6), uint32(r.status)), 0)
+			header = appendErrorChunk(buf[:0], r)
 		case piece == nil:
 			header = appendChunk(buf[:0], r, chunkNone, 0)
 		default:

@@ -13,7 +13,10 @@ type request struct {
 	status         errno
 }
 
-var commandNames = [...]string{cmdRead: "read", cmdWrite: "write", cmdFlush: "flush", cmdTrim: "trim", cmdWriteZeroes: "write-zeroes"}
+var commandNames = [...]string{
+	cmdRead: "read", cmdWrite: "write", cmdFlush: "flush", cmdTrim: "trim",
+	cmdWriteZeroes: "write-zeroes", cmdBlockStatus: "block-status",
+}
 
 func parseRequest(b []byte) (request, error) {
 	if be.Uint32(b) != requestMagic {
@@ -38,27 +41,34 @@ func (r *request) pieceLength() int64 { return min(r.length, pieceSize-r.offset&
 func (r *request) advance(n int) { r.offset, r.length = r.offset+int64(n), r.length-int64(n) }
 
 // validate fails a request that must not reach the device.
-func (s *Server) validate(r *request) {
+func (c *connection) validate(r *request) {
 	allowed := uint16(cmdFlagFUA)
-	if r.command == cmdWriteZeroes {
+	switch r.command {
+	case cmdWriteZeroes:
 		allowed |= cmdFlagNoHole
+	case cmdBlockStatus:
+		allowed |= cmdFlagOneExtent
 	}
-	switch size := s.Device.Size(); {
+	switch size := c.Device.Size(); {
 	case !r.known():
-		s.fail(r, errInvalid, fmt.Errorf("unsupported command %d", r.command))
+		c.fail(r, errInvalid, fmt.Errorf("unsupported command %d", r.command))
 	case r.flags&^allowed != 0:
-		s.fail(r, errInvalid, fmt.Errorf("unsupported flags %#x", r.flags))
+		c.fail(r, errInvalid, fmt.Errorf("unsupported flags %#x", r.flags))
+	case r.command == cmdBlockStatus && !c.allocation:
+		c.fail(r, errInvalid, errors.New("the client has not selected the context "+allocationContext))
+	case r.command == cmdBlockStatus && r.length == 0:
+		c.fail(r, errInvalid, errors.New("an empty range has no status"))
 	case r.command == cmdFlush: // has no range
-	case r.changes() && s.ReadOnly:
-		s.fail(r, errPermission, errors.New("the export is read-only"))
+	case r.changes() && c.ReadOnly:
+		c.fail(r, errPermission, errors.New("the export is read-only"))
 	case (r.command == cmdRead || r.command == cmdWrite) && r.length > maxPayload:
-		s.fail(r, errInvalid, errors.New("a request is limited to 32 MiB"))
+		c.fail(r, errInvalid, errors.New("a request is limited to 32 MiB"))
 	case r.offset < 0 || r.length > size-r.offset:
 		status := errInvalid
 		if r.stores() {
 			status = errNoSpace
 		}
-		s.fail(r, status, fmt.Errorf("the export has %d bytes", size))
+		c.fail(r, status, fmt.Errorf("the export has %d bytes", size))
 	}
 }
 

@@ -35,9 +35,13 @@ type Device interface {
 	Size() int64
 	SectorSize() int
 	Sync() error
-	// Trim may discard a range. Zero makes it read as zeros, and may release its space.
-	Trim(offset, length int64) error
+	// Zero makes a range read as zeros.
 	Zero(offset, length int64) error
+	// Sparse reports whether Zero releases space. Only then are trim and block status offered.
+	Sparse() bool
+	// Extent returns the positive length of the run that begins at an offset within the device,
+	// and whether that run is a hole, which reads as zeros.
+	Extent(offset int64) (length int64, hole bool)
 }
 
 // A Server exports a device under the default name, which is empty.
@@ -107,6 +111,7 @@ func (s *Server) serveSocket(ctx context.Context, socket net.Conn) {
 type connection struct {
 	*Server
 	structured bool   // replies
+	allocation bool   // the client has selected allocationContext
 	stop       func() // makes blocked reads and writes return
 
 	reading sync.Mutex

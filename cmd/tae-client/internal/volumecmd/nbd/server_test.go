@@ -23,6 +23,7 @@ import (
 type memory struct {
 	mu     sync.Mutex
 	data   []byte
+	sparse bool
 	calls  []string
 	before func(call string, offset int64) error
 }
@@ -56,8 +57,22 @@ func (m *memory) clear(call string, offset, n int64) error {
 func (m *memory) Size() int64                { return int64(len(m.data)) }
 func (m *memory) SectorSize() int            { return 4096 }
 func (m *memory) Sync() error                { return m.clear("sync", 0, 0) }
-func (m *memory) Trim(offset, n int64) error { return m.clear("trim", offset, n) }
+func (m *memory) Sparse() bool               { return m.sparse }
 func (m *memory) Zero(offset, n int64) error { return m.clear("zero", offset, n) }
+
+// Extent takes every zero byte for a hole.
+func (m *memory) Extent(offset int64) (length int64, hole bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	hole = m.data[offset] == 0
+	for _, b := range m.data[offset:] {
+		if (b == 0) != hole {
+			break
+		}
+		length++
+	}
+	return length, hole
+}
 
 func (m *memory) ReadAt(p []byte, offset int64) (int, error) {
 	return m.do("read", offset, int64(len(p)), func(b []byte) { copy(p, b) })
@@ -134,6 +149,7 @@ func TestRequests(t *testing.T) {
 			{request{Flags: nbdtest.NoHole, Length: 1}, 22, ""},
 			{request{Command: 5}, 22, ""},
 			{request{Command: 999}, 22, ""},
+			{request{Command: nbdtest.BlockStatus, Length: 1}, 22, ""},
 			{request{Command: nbdtest.Write, Offset: 1, Data: make([]byte, deviceSize)}, 28, ""},
 			{request{Command: nbdtest.Write, Offset: 1<<64 - 1, Data: make([]byte, deviceSize)}, 28, ""},
 			{request{Command: nbdtest.Write, Data: make([]byte, maxPayload+1)}, 22, ""},
@@ -142,7 +158,7 @@ func TestRequests(t *testing.T) {
 			{request{Command: nbdtest.WriteZeroes, Offset: deviceSize, Length: 1}, 28, ""},
 			{request{Command: nbdtest.Write, Data: []byte{1}}, 0, "write"},
 			{request{Command: nbdtest.Write, Flags: nbdtest.FUA, Data: []byte{1}}, 0, "write sync"},
-			{request{Command: nbdtest.Trim, Flags: nbdtest.FUA, Length: 1}, 0, "trim sync"},
+			{request{Command: nbdtest.Trim, Flags: nbdtest.FUA, Length: 1}, 0, "zero sync"},
 			{request{Command: nbdtest.WriteZeroes, Flags: nbdtest.FUA, Length: 1}, 0, "zero sync"},
 			{request{Command: nbdtest.WriteZeroes, Flags: nbdtest.NoHole, Length: 1}, 0, "write"},
 			{request{Command: nbdtest.Flush}, 0, "sync"},
@@ -151,6 +167,30 @@ func TestRequests(t *testing.T) {
 			c.Await(step.errno)
 			if calls := m.takeCalls(); calls != step.calls {
 				t.Errorf("step %d: the device saw %q, want %q", i, calls, step.calls)
+			}
+		}
+	}
+}
+
+func TestTrimmedRangeReadsAsZeros(t *testing.T) {
+	for _, sparse := range []bool{false, true} {
+		socket, _ := serve(t, &memory{sparse: sparse}, false)
+		c := nbdtest.Dial(t, socket, true)
+		c.Do(nbdtest.Request{Command: nbdtest.Write, Data: []byte{1, 2, 3, 4}})
+		c.Do(nbdtest.Request{Command: nbdtest.Trim, Offset: 1, Length: 2})
+		if got := c.Do(nbdtest.Request{Data: make([]byte, 4)}); !bytes.Equal(got, []byte{1, 0, 0, 4}) {
+			t.Errorf("sparse %v: got %v after a trim of the middle", sparse, got)
+		}
+	}
+}
+
+func TestTrimIsOfferedOnlyIfItReleasesSpace(t *testing.T) {
+	for _, sparse := range []bool{false, true} {
+		for _, readOnly := range []bool{false, true} {
+			c := &connection{Server: &Server{Device: &memory{sparse: sparse}, ReadOnly: readOnly}}
+			flags := be.Uint16(c.appendExport(nil)[8:])
+			if offered := flags&exportTrim != 0; offered != (sparse && !readOnly) {
+				t.Errorf("sparse %v, read-only %v: got the flags %#x", sparse, readOnly, flags)
 			}
 		}
 	}
@@ -271,8 +311,11 @@ func FuzzConnection(f *testing.F) {
 		header := string(nbdtest.Request{Command: command / 2, Offset: 1, Length: requestSize}.Header(1))
 		f.Add(nbdtest.Hello(command%2 == 0)+header+header, command%4 == 0)
 	}
+	status := nbdtest.Request{Command: nbdtest.BlockStatus, Offset: 1, Length: 100}
+	trim := nbdtest.Request{Command: nbdtest.Trim, Offset: 10, Length: 10}
+	f.Add(statusHello+string(trim.Header(1))+string(status.Header(2)), false)
 	f.Fuzz(func(t *testing.T, client string, readOnly bool) {
-		m := &memory{data: bytes.Repeat([]byte{1}, 8192)}
+		m := &memory{sparse: true, data: bytes.Repeat([]byte{1}, 8192)}
 		c := (&Server{m, readOnly, func(error) {}}).newConnection(strings.NewReader(client), io.Discard, func() {})
 		if c.negotiate() == nil && c.transmit() == nil {
 			t.Error("the connection ended without a reason")

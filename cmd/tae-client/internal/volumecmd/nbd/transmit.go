@@ -99,6 +99,8 @@ func (c *connection) execute(r *request, buf *buffer) {
 		c.readStructured(r, buf)
 	case r.command == cmdRead:
 		c.readSimple(r, buf)
+	case r.command == cmdBlockStatus && c.structured:
+		c.blockStatus(r, buf)
 	default:
 		c.change(r, buf)
 		if r.status == success && (r.command == cmdFlush || r.flags&cmdFlagFUA != 0) {
@@ -114,7 +116,9 @@ func (c *connection) change(r *request, buf *buffer) {
 	case r.command == cmdWrite:
 		c.writePiece(r, buf)
 	case r.command == cmdTrim:
-		c.record(r, c.Device.Trim(r.offset, r.length))
+		// The protocol would let the data stay, but nbdfuse sends a trim for a punched hole, which must
+		// read as zeros. It is served even if it was not offered, as a client that reconnects may not notice.
+		c.record(r, c.Device.Zero(r.offset, r.length))
 	case r.command == cmdWriteZeroes && r.flags&cmdFlagNoHole == 0:
 		c.record(r, c.Device.Zero(r.offset, r.length))
 	case r.command == cmdWriteZeroes:
