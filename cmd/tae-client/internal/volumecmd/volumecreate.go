@@ -144,19 +144,14 @@ func (f *volumeCreateFlags) measure(in *os.File, path string) error {
 	if target, err := os.Stat(path); err == nil && os.SameFile(stat, target) {
 		return exit.With(exit.Usage, fmt.Errorf("%s is also the input; an image cannot be encrypted in place", path))
 	}
-	start, err := in.Seek(0, io.SeekCurrent)
+	length, err := remainingLength(in)
 	if err != nil {
 		return err
 	}
-	end, err := in.Seek(0, io.SeekEnd)
-	if err != nil {
-		return err
+	if f.Size = cmp.Or(f.Size, length); f.Size < length {
+		return exit.With(exit.Usage, fmt.Errorf("%s has %s, which is more than --size", in.Name(), units.FormatSize(length)))
 	}
-	if f.Size = cmp.Or(f.Size, end-start); f.Size < end-start {
-		return exit.With(exit.Usage, fmt.Errorf("%s has %s, which is more than --size", in.Name(), units.FormatSize(end-start)))
-	}
-	_, err = in.Seek(start, io.SeekStart)
-	return err
+	return nil
 }
 
 // containerFormat names what is often mistaken for a raw image.
