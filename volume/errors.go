@@ -16,7 +16,8 @@ var (
 	// ErrLocked means that the volume is open elsewhere.
 	ErrLocked = errors.New("the volume is in use; stop the server or command that has it open")
 	// ErrRekeying means that Rekey must finish before the volume can be opened.
-	ErrRekeying = errors.New("a rekey was interrupted; run `tae-client volume rekey` to finish it")
+	ErrRekeying = errors.New("a rekey was interrupted; run `tae-client volume rekey` to finish it, " +
+		"unless this is a copy that was made while the rekey ran")
 	// ErrAuthor means that a key was wrapped by a client that Options.Author rejects.
 	ErrAuthor = errors.New("the volume key was wrapped by an unexpected client")
 	// ErrReadOnly is returned for a change to a volume opened with Options.ReadOnly.

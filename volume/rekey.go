@@ -23,7 +23,8 @@ type RekeyOptions struct {
 // ErrBeyondEnd if it finds content that a header from before a Resize hides.
 //
 // After an error, a cancellation or a crash, call Rekey again: it resumes where it stopped.
-// Until it has finished, Open returns ErrRekeying.
+// Until it has finished, Open returns ErrRekeying. Do not resume a copy that was made while
+// Rekey ran, unless it is an atomic snapshot: it is partly noise, and nothing can detect that.
 func Rekey(ctx context.Context, k *client.Keyset, path string, o RekeyOptions) error {
 	f, err := openFile(path, exclusive)
 	if err == nil {
