@@ -78,6 +78,8 @@ func (r *VolumeReport) Print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s, %s/%s, %s\nEncryption in place on one core; medians of %d repetitions of %s each, in turn.\n", m.CPU, m.OS, m.Arch, m.Go, r.Reps, r.Duration)
 	fmt.Fprintln(w, "Rates count the message, not the tweaks. Volumes use FAST-BRW AES-256.")
+	fmt.Fprintln(w, "This XTS is portable Go, and much slower than the optimized XTS that LUKS runs.")
+	fmt.Fprintln(w, "To measure an optimized one, run: openssl speed -evp aes-256-xts -bytes 4096")
 	for i, row := range r.Rows {
 		if i == 0 || row.Size != r.Rows[i-1].Size {
 			fmt.Fprintf(w, "\n%d bytes\ttweak bytes\tns/byte\tMB/s\tx Adiantum\n", row.Size)

@@ -22,7 +22,10 @@ func benchVolumeCommand(*app.Global) *cobra.Command {
 		Use:   "volume",
 		Short: "Measure the sector cipher FAST against XTS and Adiantum",
 		Long: `Measure the four instantiations of FAST on one core, against golang.org/x/crypto/xts and
-lukechampine.com/adiantum (XChaCha12). No cluster is started, so the inherited flags do not apply.`,
+lukechampine.com/adiantum (XChaCha12). No cluster is started, so the inherited flags do not apply.
+
+That XTS is portable Go, and much slower than the optimized XTS that LUKS runs. To measure an
+optimized one, run "openssl speed -evp aes-256-xts -bytes 4096".`,
 		Example: "  tae-client bench volume\n  tae-client bench volume --size 4096 --only FAST-BRW --json",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
