@@ -129,12 +129,7 @@ func (h *volumeHost) serveLUKS() (socket string) {
 	socket = filepath.Join(h.dir, "luks.sock")
 	h.run("qemu-img", "create", secret, "-f", "luks", "-o", "key-secret=s,iter-time=10", "disk.luks", fmt.Sprint(benchVolumeSize))
 	h.start(h.command("qemu-nbd", secret, "--socket", socket, "--pid-file", "ready", "--image-opts", "driver=luks,key-secret=s,file.filename=disk.luks"))
-	for range 1000 {
-		if _, err := os.Stat(filepath.Join(h.dir, "ready")); err == nil {
-			break
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	h.awaitFile("ready")
 	return socket
 }
 
