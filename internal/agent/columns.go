@@ -98,7 +98,7 @@ func (a *Agent) processColumn(ctx context.Context, c *call, routes *columnRoutes
 	if err != nil {
 		return answer{keyset: name, err: invalid(err)}
 	}
-	indexKeyset, indexInfo, err := a.keyset(ctx, cmp.Or(r.IndexKeyset, name))
+	indexKeyset, indexInfo, err := a.find(ctx, cmp.Or(r.IndexKeyset, name))
 	if err != nil {
 		return answer{keyset: name, err: err}
 	}

@@ -24,6 +24,7 @@ type exchange struct {
 	Body    json.RawMessage
 	Status  int               // Vault's
 	Expect  map[string]string // JSON values by path; "*" is any
+	Begins  map[string]string // the starts of JSON strings by path
 	// AgentStatus and Omits are the intended differences, and Documented is how docs/reference/http-api.md
 	// introduces their reason.
 	AgentStatus int
@@ -105,6 +106,11 @@ func play(t *testing.T, s vaulttest.Server, derived string, status func(exchange
 		for path, want := range e.Expect {
 			if got[path] == "" || want != "*" && strings.Trim(got[path], `"`) != fill(want) {
 				t.Errorf("%s: %s is %.100s, want %s", e.Name, path, got[path], want)
+			}
+		}
+		for path, want := range e.Begins {
+			if !strings.HasPrefix(got[path], `"`+want) {
+				t.Errorf("%s: %s is %.100s, want it to begin with %s", e.Name, path, got[path], want)
 			}
 		}
 		responses[e.Name], values["${"+e.Name+"}"] = got, strings.Trim(got["data.ciphertext"], `"`)

@@ -2,12 +2,10 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
-	"strings"
+
+	"github.com/tae/tae/internal/base/vaultapi"
 )
 
 // KeyTypes are the values of Config.KeyType: those of Vault's types that only encrypt, as a keyset does.
@@ -16,8 +14,8 @@ var KeyTypes = []string{"aes256-gcm96", "aes128-gcm96", "chacha20-poly1305"}
 // configureKey succeeds if the key has the requested settings already. Terraform sends them
 // with every key that it creates.
 func (a *Agent) configureKey(ctx context.Context, c *call) answer {
-	var requested map[string]json.RawMessage
-	if json.Unmarshal(c.body, &requested) != nil {
+	requested, err := vaultapi.ParseFields(c.body)
+	if err != nil {
 		return answer{err: errOperatorsOnly}
 	}
 	described, err := a.describeKey(ctx, c.PathValue("name"))
@@ -33,21 +31,32 @@ func (a *Agent) configureKey(ctx context.Context, c *call) answer {
 	return ok(described.Name, described)
 }
 
-// checkUnchanged ignores unknown fields, as Vault does. A value may be a string, as the vault command sends it.
-func (k key) checkUnchanged(requested map[string]json.RawMessage) error {
-	present := map[string]string{
-		"min_decryption_version": fmt.Sprint(k.MinDecrypt),
-		"min_encryption_version": fmt.Sprint(k.MinEncrypt),
-		"deletion_allowed":       fmt.Sprint(k.Deletable),
-		"exportable":             fmt.Sprint(k.Exportable),
-		"allow_plaintext_backup": fmt.Sprint(k.Backup),
-		"auto_rotate_period":     fmt.Sprint(k.AutoRotate),
-	}
-	for _, name := range slices.Sorted(maps.Keys(present)) {
-		value, given := requested[name]
-		if given && string(value) != "null" && strings.Trim(string(value), `"`) != present[name] {
-			return fmt.Errorf("%w; %s is %s, and the request must leave it so", errOperatorsOnly, name, present[name])
+// checkUnchanged compares values, however they are spelled. It ignores unknown fields, as Vault does.
+func (k key) checkUnchanged(requested vaultapi.Fields) error {
+	for _, s := range []struct {
+		name    string
+		present any
+		matches func(text string) bool
+	}{
+		{"allow_plaintext_backup", k.Backup, means(k.Backup, vaultapi.ParseBool)},
+		{"auto_rotate_period", k.AutoRotate, means(int64(k.AutoRotate), vaultapi.ParseSeconds)},
+		{"deletion_allowed", k.Deletable, means(k.Deletable, vaultapi.ParseBool)},
+		{"exportable", k.Exportable, means(k.Exportable, vaultapi.ParseBool)},
+		{"min_decryption_version", k.MinDecrypt, means(int64(k.MinDecrypt), vaultapi.ParseMinDecryption)},
+		{"min_encryption_version", k.MinEncrypt, means(int64(k.MinEncrypt), vaultapi.ParseInt)},
+	} {
+		text, given := requested[s.name]
+		if given && !s.matches(text) {
+			return fmt.Errorf("%w; %s is %v, and the request must leave it so", errOperatorsOnly, s.name, s.present)
 		}
 	}
 	return nil
+}
+
+// means returns a function that reports whether a text stands for a value.
+func means[T comparable](want T, parse func(string) (T, bool)) func(text string) bool {
+	return func(text string) bool {
+		value, ok := parse(text)
+		return ok && value == want
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tae/tae/internal/base/vaultapi"
 	"github.com/tae/tae/taetest"
 )
 
@@ -31,6 +32,12 @@ func TestKeyConfigChangesNothing(t *testing.T) {
 		text      string
 	}{
 		{"default", `{"min_decryption_version": 1, "exportable": "false", "deletion_allowed": null, "note": 7}`, 200, "latest_version"},
+		{"default", `{"min_decryption_version": 0, "auto_rotate_period": "0s", "exportable": "False"}`, 200, "latest_version"},
+		{"default", `{"min_decryption_version": "0x1", "min_encryption_version": "", "deletion_allowed": 0}`, 200, "latest_version"},
+		{"default", ``, 200, "latest_version"},
+		{"default", "\ufeff{}\r\n", 200, "latest_version"},
+		{"default", `{"min_decryption_version":-1}`, 405, "min_decryption_version is 1"},
+		{"default", `{"auto_rotate_period":"never"}`, 405, "auto_rotate_period is 0"},
 		{"default", `{"min_decryption_version":2}`, 405, "min_decryption_version is 1"},
 		{"default", `{"min_encryption_version":1}`, 405, "min_encryption_version is 0"},
 		{"default", `{"deletion_allowed":true}`, 405, "deletion_allowed is false"},
@@ -42,6 +49,24 @@ func TestKeyConfigChangesNothing(t *testing.T) {
 	} {
 		if code, v := ask(a, "POST", "/v1/transit/keys/"+c.key+"/config", c.body); code != c.status || !strings.Contains(fmt.Sprint(v), c.text) {
 			t.Errorf("%s: got %d %v, want %d and %q", c.body, code, v, c.status, c.text)
+		}
+	}
+}
+
+func TestSettingsOfRotatedKeyAreComparedByValue(t *testing.T) {
+	k := key{MinDecrypt: 2, AutoRotate: 30 * 24 * 60 * 60}
+	for setting, unchanged := range map[string]bool{
+		"auto_rotate_period=2592000": true,
+		"auto_rotate_period=720h":    true,
+		"auto_rotate_period=30d":     true,
+		"auto_rotate_period=721h":    false,
+		"auto_rotate_period=":        false,
+		"min_decryption_version=2":   true,
+		"min_decryption_version=0":   false,
+	} {
+		name, value, _ := strings.Cut(setting, "=")
+		if err := k.checkUnchanged(vaultapi.Fields{name: value}); (err == nil) != unchanged {
+			t.Errorf("%s: got %v", setting, err)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
-	"github.com/tae/tae/internal/base/lazyregexp"
+	"github.com/tae/tae/internal/base/vaultapi"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -24,12 +24,6 @@ type Key struct {
 	// MoveOnRewrap makes rewrap re-encrypt the values of AlsoDecrypt under Keyset.
 	MoveOnRewrap bool
 }
-
-// maxKeyName is in bytes. Vault states no limit, and the name must fit in maxHeader.
-const maxKeyName = 4096
-
-// vaultKeyName matches the names that transit's routes accept.
-var vaultKeyName = lazyregexp.New(`^\w([\w.-]*\w)?$`)
 
 // checkKeyName accepts the names that callers may use: those of Keys, and those that a keyset can have.
 func (c *Config) checkKeyName(name string) error {
@@ -56,9 +50,8 @@ func (c *Config) checkServed(name string) error {
 func (c *Config) checkKeys() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Keys)) {
 		key := c.Keys[name]
-		fitsVault := len(name) <= maxKeyName && vaultKeyName().MatchString(name)
-		if !fitsVault && protocol.CheckName(name) != nil {
-			return fmt.Errorf("key %q: a key name has 1 to %d letters, digits and '_', with '-' and '.' between them", name, maxKeyName)
+		if !vaultapi.IsKeyName(name) && protocol.CheckName(name) != nil {
+			return fmt.Errorf("key %q: a key name has 1 to %d letters, digits and '_', with '-' and '.' between them", name, vaultapi.MaxKeyName)
 		}
 		for _, each := range append([]string{key.Keyset}, key.AlsoDecrypt...) {
 			if err := protocol.CheckName(each); err != nil {

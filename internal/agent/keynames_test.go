@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/column"
+	"github.com/tae/tae/internal/base/vaultapi"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/testing/keysettest"
 	"github.com/tae/tae/internal/testing/sqltest"
@@ -96,7 +97,7 @@ func TestKeyNames(t *testing.T) {
 func TestVaultsKeyNames(t *testing.T) {
 	c := taetest.NewCluster(t, 4, 2)
 	c.Stop(4)
-	for _, name := range []string{"myShop_Users", "_x", "A", "a.b-C", "keyset-", strings.Repeat("x", maxKeyName)} {
+	for _, name := range []string{"myShop_Users", "_x", "A", "a.b-C", "keyset-", strings.Repeat("x", vaultapi.MaxKeyName)} {
 		a := newAgent(t, c, Config{Keys: map[string]Key{name: {Keyset: "default"}}, Keysets: []string{name}})
 		_, sealed := ask(a, "POST", "/v1/transit/encrypt/"+name, `{"plaintext":"bQ=="}`)
 		_, opened := ask(a, "POST", "/v1/transit/decrypt/"+name, fmt.Sprintf(`{"ciphertext":%q}`, dataField(sealed, "ciphertext")))
@@ -115,7 +116,7 @@ func TestVaultsKeyNames(t *testing.T) {
 			t.Errorf("%s: got %d %v, want %d and the flag", path, code, v, want)
 		}
 	}
-	for _, name := range []string{"", "-a", "A.", "a/b", "a b", "A\n", "é", "..", strings.Repeat("x", maxKeyName+1)} {
+	for _, name := range []string{"", "-a", "A.", "a/b", "a b", "A\n", "é", "..", strings.Repeat("x", vaultapi.MaxKeyName+1)} {
 		if _, err := New(Config{Client: a.client(), Keys: map[string]Key{name: {Keyset: "default"}}}); err == nil {
 			t.Errorf("accepted %.20q", name)
 		}

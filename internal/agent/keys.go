@@ -12,6 +12,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
+	"github.com/tae/tae/internal/base/vaultapi"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/sdk/fanout"
 	"github.com/tae/tae/internal/sdk/inner"
@@ -45,7 +46,7 @@ func (a *Agent) dataKey(ctx context.Context, c *call) answer {
 	}
 	d, err := k.DataKey(ctx, want.size, want.aad)
 	if err != nil {
-		return answer{keyset: name, err: err}
+		return answer{keyset: name, err: aboutKey(err)}
 	}
 	defer d.Wipe()
 	version, err := transit.Version(d.Wrapped)
@@ -164,8 +165,12 @@ func describe(info *client.KeysetInfo, state serving.Verdict) key {
 const lookupsInFlight = 100
 
 // listKeys lists the served keysets.
-func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
-	keys, err := a.certifiedKeysets(ctx)
+func (a *Agent) listKeys(ctx context.Context, c *call) answer {
+	page, err := vaultapi.ParsePage(c.URL.Query())
+	if err != nil {
+		return answer{err: invalid(err)}
+	}
+	keys, err := a.certifiedKeysets(ctx, page)
 	if err != nil {
 		return answer{err: err}
 	}
@@ -175,28 +180,43 @@ func (a *Agent) listKeys(ctx context.Context, _ *call) answer {
 	return ok("", document{"keys": keys})
 }
 
-// certifiedKeysets returns the served key names. A name that a node reports counts only with a certificate.
-func (a *Agent) certifiedKeysets(ctx context.Context) ([]string, error) {
+// certifiedKeysets returns a page of the served key names. A name that a node reports counts only with a
+// certificate. A page is short only at the end of the list, since callers may stop there.
+func (a *Agent) certifiedKeysets(ctx context.Context, page vaultapi.Page) ([]string, error) {
 	reported, err := a.reportedKeysets(ctx)
 	if err != nil {
 		return nil, err
 	}
 	reported = slices.AppendSeq(reported, maps.Keys(a.cfg.Keys))
 	slices.Sort(reported)
-	reported = slices.Compact(reported)
-	faults := fanout.Errors(len(reported), lookupsInFlight, func(i int) error {
-		_, _, err := a.keyset(ctx, reported[i])
+	rest := page.Rest(slices.Compact(reported))
+
+	var keys []string
+	for len(rest) > 0 && len(keys) < page.Limit {
+		candidates := rest[:min(len(rest), page.Limit-len(keys))]
+		rest = rest[len(candidates):]
+		served, err := a.servedAmong(ctx, candidates)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, served...)
+	}
+	return keys, nil
+}
+
+func (a *Agent) servedAmong(ctx context.Context, names []string) (served []string, err error) {
+	faults := fanout.Errors(len(names), lookupsInFlight, func(i int) error {
+		_, _, err := a.find(ctx, names[i])
 		return err
 	})
-	var keys []string
-	for i, name := range reported {
+	for i, name := range names {
 		if err := faults[i]; err == nil {
-			keys = append(keys, name)
+			served = append(served, name)
 		} else if code := statusOf(err); code != http.StatusBadRequest && code != http.StatusForbidden {
 			return nil, err
 		}
 	}
-	return keys, nil
+	return served, nil
 }
 
 // reportedKeysets returns the sorted names of the keysets that are active.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/agent/migrate"
+	"github.com/tae/tae/internal/base/vaultapi"
 )
 
 // probeVault logs what would otherwise show only when an old value is read, perhaps weeks later.
@@ -62,7 +63,7 @@ func (a *Agent) servedKeysets(ctx context.Context) ([]string, error) {
 	defer release()
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 	defer cancel()
-	return a.certifiedKeysets(ctx)
+	return a.certifiedKeysets(ctx, vaultapi.WholeList())
 }
 
 func (c *Config) servesNamesOnly() bool {

@@ -1,0 +1,160 @@
+package agent
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tae/tae/internal/base/vaultapi"
+)
+
+// value returns the body of a request to decrypt a new value.
+func (s shop) value(a *Agent, key string) string {
+	s.t.Helper()
+	return fmt.Sprintf(`{"ciphertext":%q}`, s.expect(a, 200, "POST", "transit/encrypt/"+key, smallItem)["ciphertext"])
+}
+
+func batch(items ...string) string { return `{"batch_input":[` + strings.Join(items, ",") + `]}` }
+
+// expectWords requires the status 400 from a POST, and words at the start of the request's error.
+func (s shop) expectWords(a *Agent, path, body, words string) {
+	s.t.Helper()
+	code, response := ask(a, "POST", "/v1/transit/"+path, body)
+	if code != 400 || !strings.HasPrefix(fmt.Sprint(response["errors"]), "["+words+": ") {
+		s.t.Errorf("%s: got %d %.400s, want %q", path, code, fmt.Sprint(response), words)
+	}
+}
+
+// expectItemWords requires that only the second of two items fails, and with these words.
+func (s shop) expectItemWords(a *Agent, path, good, bad, words string) {
+	s.t.Helper()
+	results, _ := s.expect(a, 400, "POST", "transit/"+path, batch(good, bad))["batch_results"].([]any)
+	errorOfItem := func(i int) string {
+		text, _ := results[i].(map[string]any)["error"].(string)
+		return text
+	}
+	if len(results) != 2 || errorOfItem(0) != "" || !strings.HasPrefix(errorOfItem(1), words+": ") {
+		s.t.Errorf("%s: got %v, want a result and %q", path, results, words)
+	}
+}
+
+func TestLivingKeyIsNeverMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		for _, name := range []string{"orders", "before", "other"} {
+			s.Create(name)
+		}
+		plain := newAgent(t, s.Cluster, Config{})
+		own, earlier, foreign := s.value(plain, "orders"), s.value(plain, "before"), s.value(plain, "other")
+		agents := []*Agent{plain}
+		for _, moves := range []bool{false, true} {
+			a := newAgent(t, s.Cluster, Config{Keys: map[string]Key{"orders": {Keyset: "orders", AlsoDecrypt: []string{"before"}, MoveOnRewrap: moves}}})
+			s.expect(a, 200, "POST", "transit/decrypt/orders", earlier)
+			agents = append(agents, a)
+		}
+		s.everywhere('X', "before")
+
+		for _, a := range agents {
+			for _, path := range []string{"decrypt/orders", "rewrap/orders"} {
+				for _, bad := range []string{foreign, earlier} {
+					s.expectWords(a, path, bad, vaultapi.NotAuthentic)
+					s.expectItemWords(a, path, own, bad, vaultapi.NotAuthentic)
+				}
+			}
+		}
+	})
+}
+
+func TestNewKeyIsNotMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("other")
+		a := newAgent(t, s.Cluster, Config{})
+		foreign := s.value(a, "other")
+		a.state("orders")
+		s.Create("orders")
+		s.expectWords(a, "decrypt/orders", foreign, vaultapi.NotAuthentic)
+	})
+}
+
+func TestMissingIndexKeysetIsNoMissingKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		a := newAgent(t, s.Cluster, Config{})
+		a.ServeColumns(nil)
+		const body = `{"table":"t","column":"c","catalog":{"table_name":"t","column_name":"c"},"index_keyset":"absent","batch_input":[]}`
+		s.expectWords(a, "column/tokens/orders", body, "unknown keyset")
+		s.expectWords(a, "column/tokens/absent", body, vaultapi.KeyNotFound)
+	})
+}
+
+func TestDeletedKeyFailsWholeRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		s.Create("other")
+		old := newAgent(t, s.Cluster, Config{})
+		own, foreign := s.value(old, "orders"), s.value(old, "other")
+		s.everywhere('X', "orders")
+
+		for _, a := range []*Agent{old, newAgent(t, s.Cluster, Config{})} {
+			for _, body := range []string{own, foreign, batch(own), batch(foreign), batch(`{"ciphertext":""}`, own, foreign)} {
+				s.expectWords(a, "decrypt/orders", body, vaultapi.KeyNotFound)
+				s.expectWords(a, "rewrap/orders", body, vaultapi.KeyNotFound)
+			}
+			s.expectWords(a, "encrypt/orders", batch(smallItem, "{}"), vaultapi.KeyNotFound)
+			s.expectWords(a, "datakey/wrapped/orders", "", vaultapi.KeyNotFound)
+		}
+	})
+}
+
+func TestEveryAlteredByteFailsAuthentication(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		a := newAgent(t, s.Cluster, Config{})
+		text := s.expect(a, 200, "POST", "transit/encrypt/orders", smallItem)["ciphertext"].(string)
+		object, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(text, "vault:v1:"))
+		s.must(err)
+
+		for i := range object {
+			object[i] ^= 1
+			s.expectWords(a, "decrypt/orders", fmt.Sprintf(`{"ciphertext":"vault:v1:%s"}`, base64.StdEncoding.EncodeToString(object)), vaultapi.NotAuthentic)
+			object[i] ^= 1
+		}
+		s.expectWords(a, "decrypt/orders", `{"ciphertext":"junk"}`, "invalid request")
+	})
+}
+
+func TestValueBelowMinimumIsTooOld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		old := newAgent(t, s.Cluster, Config{})
+		first := s.value(old, "orders")
+		s.Rotate("orders")
+		second := s.value(old, "orders")
+
+		old.state("orders") // which will not show the closed epoch yet
+		for i := 1; i <= 4; i++ {
+			_, err := s.Node(i).CloseEpoch("orders", 1, false)
+			s.must(err)
+		}
+		s.expectWords(old, "decrypt/orders", first, vaultapi.TooOld)
+		s.expectItemWords(old, "decrypt/orders", second, first, vaultapi.TooOld)
+
+		for i := 1; i <= 4; i++ {
+			_, err := s.Node(i).Destroy("orders", 1)
+			s.must(err)
+		}
+		time.Sleep(10 * time.Second)
+		for _, a := range []*Agent{old, newAgent(t, s.Cluster, Config{})} {
+			s.expectWords(a, "decrypt/orders", first, vaultapi.TooOld)
+			s.expectWords(a, "rewrap/orders", first, vaultapi.TooOld)
+		}
+	})
+}
