@@ -13,12 +13,28 @@ import (
 
 // AwaitKeyset waits until each of the nodes lists an epoch that matches.
 func AwaitKeyset(ctx context.Context, dirs []string, match func(admin.KeysetInfo) bool) error {
+	return awaitListed(ctx, dirs, match, func(dir string) ([]admin.KeysetInfo, error) {
+		s, err := admin.Status(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		return s.Keysets, nil
+	})
+}
+
+// awaitNamed is AwaitKeyset for one keyset. Its cost does not grow with the keysets that earlier tests have
+// deleted, which a node's status lists for ever.
+func awaitNamed(ctx context.Context, dirs []string, name string, match func(admin.KeysetInfo) bool) error {
+	return awaitListed(ctx, dirs, match, func(dir string) ([]admin.KeysetInfo, error) { return admin.Epochs(ctx, dir, name) })
+}
+
+func awaitListed(ctx context.Context, dirs []string, match func(admin.KeysetInfo) bool, list func(dir string) ([]admin.KeysetInfo, error)) error {
 	for len(dirs) > 0 {
-		s, err := admin.Status(ctx, dirs[0])
+		listed, err := list(dirs[0])
 		switch {
 		case err != nil:
 			return err
-		case slices.ContainsFunc(s.Keysets, match):
+		case slices.ContainsFunc(listed, match):
 			dirs = dirs[1:]
 		case !ctxio.Sleep(ctx, 10*time.Millisecond):
 			return fmt.Errorf("%s: the keyset was not ready: %w", dirs[0], ctx.Err())
@@ -31,11 +47,10 @@ func AwaitKeyset(ctx context.Context, dirs []string, match func(admin.KeysetInfo
 // epoch is active and which are closed, so it waits until the node has asked the others.
 func settledEpochs(ctx context.Context, dir, name string) (epochs, error) {
 	for {
-		s, err := admin.Status(ctx, dir)
+		known, err := admin.Epochs(ctx, dir, name)
 		if err != nil {
 			return nil, err
 		}
-		known := slices.DeleteFunc(s.Keysets, func(k admin.KeysetInfo) bool { return k.Name != name })
 		if !slices.ContainsFunc(known, func(k admin.KeysetInfo) bool { return k.Kind == keystate.Starting }) {
 			return known, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -22,7 +23,15 @@ const orderLimit = 30 * time.Second
 // every node has carried it out. Safe for concurrent use; orders take turns.
 type operators struct {
 	cluster *Cluster
+	log     io.Writer // gets a line for each change
 	turn    sync.Mutex
+}
+
+func newOperators(c *Cluster) *operators {
+	if c.o.Quiet {
+		return &operators{cluster: c, log: io.Discard}
+	}
+	return &operators{cluster: c, log: c.o.Log}
 }
 
 // epochs is what one node lists for a keyset, the newest last.
@@ -70,9 +79,7 @@ func (o *operators) carryOut(name string, do func(ctx context.Context, listed ma
 func (o *operators) proposer() string { return o.cluster.dir(1) }
 
 func (o *operators) logDone(name, change string) {
-	if !o.cluster.o.Quiet {
-		fmt.Fprintf(o.cluster.o.Log, "key %s: %s; in production, this needs the operators\n", name, change)
-	}
+	fmt.Fprintf(o.log, "key %s: %s; in production, this needs the operators\n", name, change)
 }
 
 // create makes a keyset unless it exists. It has only the mode sealed, which is the one that the agent uses.
@@ -140,7 +147,7 @@ func (o *operators) accept(ctx context.Context, proposal *admin.KeysetInfo) erro
 	var acceptErr error // harmless if the node has accepted by itself meanwhile
 	for _, dir := range o.cluster.NodeDirs()[1:] {
 		var pending bool
-		err := AwaitKeyset(ctx, []string{dir}, func(k admin.KeysetInfo) bool {
+		err := awaitNamed(ctx, []string{dir}, proposal.Name, func(k admin.KeysetInfo) bool {
 			pending = k.Kind == keystate.Proposed
 			return isProposal(k)
 		})
@@ -153,7 +160,7 @@ func (o *operators) accept(ctx context.Context, proposal *admin.KeysetInfo) erro
 		}
 	}
 
-	if err := AwaitKeyset(ctx, o.cluster.NodeDirs(), func(k admin.KeysetInfo) bool { return isProposal(k) && k.Serving }); err != nil {
+	if err := awaitNamed(ctx, o.cluster.NodeDirs(), proposal.Name, func(k admin.KeysetInfo) bool { return isProposal(k) && k.Serving }); err != nil {
 		return errors.Join(err, acceptErr)
 	}
 	return nil
@@ -206,7 +213,7 @@ func (o *operators) delete(name string) error {
 				return err
 			}
 		}
-		if err := AwaitKeyset(ctx, holders, func(k admin.KeysetInfo) bool { return k.Name == name && isDeleted(k) }); err != nil {
+		if err := awaitNamed(ctx, holders, name, isDeleted); err != nil {
 			return err
 		}
 		o.logDone(name, "deleted")

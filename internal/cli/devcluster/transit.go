@@ -32,6 +32,8 @@ type TransitOptions struct {
 	Token secret.Bytes
 	// Mount and KeyType are the agent's flags, and the agent checks them.
 	Mount, KeyType string
+	// LikeVault follows Vault's development server where production would refuse; see likeVault.
+	LikeVault bool
 }
 
 func (o TransitOptions) check() error {
@@ -110,14 +112,16 @@ func (t *Transit) Serve(ctx context.Context, c *Cluster, ready func()) error {
 		return err
 	}
 	defer agent.stop()
-	if err := agent.await(ctx); err != nil {
+
+	handler, err := t.awaitHandler(ctx, c, agent)
+	if err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}
 		return err
 	}
 
-	server := &http.Server{Handler: newTransitHandler(c, agent.transport, t.o), ReadHeaderTimeout: time.Minute}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
 	defer server.Close()
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(t.listener) }()
@@ -131,4 +135,16 @@ func (t *Transit) Serve(ctx context.Context, c *Cluster, ready func()) error {
 	case err := <-failed:
 		return err
 	}
+}
+
+// awaitHandler waits for the agent first, since that checks the mount of which the routes are made.
+func (t *Transit) awaitHandler(ctx context.Context, c *Cluster, agent *agentProcess) (*transitHandler, error) {
+	if err := agent.await(ctx); err != nil {
+		return nil, err
+	}
+	handler := newTransitHandler(c, agent.transport, t.o)
+	if !t.o.LikeVault {
+		return handler, nil
+	}
+	return handler, handler.followVault(ctx)
 }

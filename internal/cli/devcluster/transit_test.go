@@ -104,6 +104,7 @@ func TestFieldsOfKeySettings(t *testing.T) {
 		{`{"min_decryption_version":2,"min_encryption_version":0,"auto_rotate_period":"0s"}`, 2, ""},
 		{`{"min_decryption_version":"3"}`, 3, ""},
 		{`{"min_decryption_version":0}`, 1, ""},
+		{`{"min_decryption_version":"+2","auto_rotate_period":"0d","exportable":""}`, 2, ""},
 		{`{"min_decryption_version":-1}`, 0, "whole number"},
 		{`{"min_decryption_version":65537}`, 0, "whole number"},
 		{`{"min_decryption_version":2,"exportable":true}`, 0, "exportable"},

@@ -1,9 +1,12 @@
 package devcluster
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os/exec"
@@ -103,9 +106,17 @@ func (a *agentProcess) stop() {
 type response struct {
 	status int
 	body   []byte
+	header http.Header // the agent's, if it has responded to the caller's own request
+}
+
+func encoded(status int, value any) response {
+	body, _ := json.Marshal(value) // callers pass strings, and JSON that they have parsed
+	return response{status: status, body: append(body, '\n')}
 }
 
 func (r response) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	maps.Copy(w.Header(), r.header)
+	w.Header().Del("Content-Length") // the body may have changed
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(r.status)
@@ -122,11 +133,31 @@ func askAgent(ctx context.Context, agent http.RoundTripper, path string, header 
 		request.Header = header
 	}
 
+	result, err := exchange(agent, request)
+	result.header = nil
+	return result, err
+}
+
+// forwardToAgent sends a caller's request to another path under /v1/.
+func forwardToAgent(r *http.Request, agent http.RoundTripper, path string) (response, error) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return response{}, err
+	}
+	request, err := http.NewRequestWithContext(r.Context(), r.Method, "http://"+agentHost+"/v1/"+path, bytes.NewReader(body))
+	if err != nil {
+		return response{}, err
+	}
+	request.Header = r.Header
+	return exchange(agent, request)
+}
+
+func exchange(agent http.RoundTripper, request *http.Request) (response, error) {
 	received, err := agent.RoundTrip(request)
 	if err != nil {
 		return response{}, err
 	}
 	defer received.Body.Close()
 	body, err := io.ReadAll(received.Body)
-	return response{received.StatusCode, body}, err
+	return response{received.StatusCode, body, received.Header}, err
 }

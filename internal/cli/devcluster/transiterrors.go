@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/tae/tae/internal/base/vaultapi"
 )
 
 // What a test can do in place of a request that Vault's development server would serve.
@@ -41,8 +43,7 @@ type errorBody struct {
 }
 
 func failure(status int, text string) response {
-	body, _ := json.Marshal(errorBody{[]string{text}}) // strings always encode
-	return response{status, append(body, '\n')}
+	return encoded(status, errorBody{[]string{text}})
 }
 
 // explainMissingKey adds a remedy to the agent's error, for tests that count on Vault to create a key
@@ -56,11 +57,16 @@ func explainMissingKey(r *http.Response) error {
 		return err
 	}
 
-	var decoded errorBody
-	if json.Unmarshal(body, &decoded) == nil && len(decoded.Errors) == 1 && strings.HasPrefix(decoded.Errors[0], "encryption key not found") {
-		body = failure(r.StatusCode, decoded.Errors[0]+"\n"+remedyCreate).body
-		r.Header.Del("Content-Length")
-	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.Header.Del("Content-Length")
+	r.Body = io.NopCloser(bytes.NewReader(withRemedy(body, vaultapi.KeyNotFound, remedyCreate)))
 	return nil
+}
+
+// withRemedy adds a line to the error in a response's body, if that begins with these words.
+func withRemedy(body []byte, words, remedy string) []byte {
+	var decoded errorBody
+	if json.Unmarshal(body, &decoded) != nil || len(decoded.Errors) != 1 || !strings.HasPrefix(decoded.Errors[0], words) {
+		return body
+	}
+	return failure(http.StatusBadRequest, decoded.Errors[0]+"\n"+remedy).body
 }

@@ -26,12 +26,13 @@ type transitHandler struct {
 	o         TransitOptions
 	agent     http.RoundTripper
 	operators *operators
+	proxy     http.Handler // to the agent
 	mux       *http.ServeMux
 }
 
 func newTransitHandler(c *Cluster, agent http.RoundTripper, o TransitOptions) *transitHandler {
-	h := &transitHandler{o: o, agent: agent, operators: &operators{cluster: c}, mux: http.NewServeMux()}
-	proxy := &httputil.ReverseProxy{
+	h := &transitHandler{o: o, agent: agent, operators: newOperators(c), mux: http.NewServeMux()}
+	h.proxy = &httputil.ReverseProxy{
 		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: agentHost}) },
 		Transport:      agent,
 		ModifyResponse: explainMissingKey,
@@ -58,8 +59,8 @@ func newTransitHandler(c *Cluster, agent http.RoundTripper, o TransitOptions) *t
 	// The agent refuses these too, but its remedies are for its own flags.
 	write("/v1/sys/mounts/", failure(http.StatusNotFound, remedyMount))
 	h.mux.Handle("/v1/auth/", failure(http.StatusNotFound, remedyToken))
-	h.mux.Handle("/v1/auth/token/", proxy)
-	h.mux.Handle("/", proxy)
+	h.mux.Handle("/v1/auth/token/", h.proxy)
+	h.mux.Handle("/", h.proxy)
 	return h
 }
 
@@ -83,14 +84,19 @@ func (h *transitHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // An order is a request that would need the operators in production. name is that of its key, if it has one.
 type order func(ctx context.Context, name string, f fields) (response, error)
 
-func (h *transitHandler) order(do order) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		result, err := h.checkAndDo(r, do)
-		if err != nil {
-			result = responseTo(err)
-		}
-		result.ServeHTTP(w, r)
+func (h *transitHandler) order(do order) responder {
+	return func(r *http.Request) (response, error) { return h.checkAndDo(r, do) }
+}
+
+// A responder is a handler that returns its response, or an error in its place.
+type responder func(*http.Request) (response, error)
+
+func (respond responder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	result, err := respond(r)
+	if err != nil {
+		result = responseTo(err)
 	}
+	result.ServeHTTP(w, r)
 }
 
 func (h *transitHandler) checkAndDo(r *http.Request, do order) (response, error) {

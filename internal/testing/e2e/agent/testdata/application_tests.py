@@ -1,7 +1,11 @@
-"""Runs the steps of an application's tests against $VAULT_ADDR, and prints their outcomes as JSON."""
+"""Runs the steps of an application's tests against $VAULT_ADDR, and prints their outcomes as JSON.
+
+With the argument "suite", it also sets up and tears down as the suites of Vault's client libraries do.
+"""
 
 import json
-from base64 import b64encode
+import sys
+from base64 import b64decode, b64encode
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable
 
@@ -9,6 +13,13 @@ import hvac
 
 CALLERS = 8
 PLAINTEXT = b64encode(b"4 Quai Perrache").decode()
+# The errors that applications recognize by their first words.
+WORDS = {
+    "encryption key not found": "no key",
+    "cipher: message authentication failed": "not authentic",
+    "ciphertext or signature version is disallowed by policy (too old)": "too old",
+    "path is already in use": "in use",
+}
 outcomes: dict[str, dict[str, str]] = {}
 
 
@@ -17,7 +28,8 @@ def step(name: str, call: Callable[[], Any], *fields: str) -> Any:
     try:
         response = call()
     except hvac.exceptions.VaultError as error:
-        outcomes[name] = {"result": type(error).__name__, "error": str(error)}
+        meanings = [meaning for words, meaning in WORDS.items() if str(error).startswith(words)]
+        outcomes[name] = {"result": " ".join([type(error).__name__] + meanings), "error": str(error)}
         return None
     data = response["data"] if isinstance(response, dict) else None
     outcomes[name] = {"result": " ".join(["ok"] + [str(data[field]) for field in fields])}
@@ -56,6 +68,9 @@ def life_of_key(key: str) -> None:
     step(f"{key}: delete", lambda: transit.delete_key(key))
     read("after deletion")
     decrypt("after deletion", second)
+    step(f"{key}: rewrap after deletion", lambda: transit.rewrap_data(key, second["ciphertext"]))
+    batch = [{"ciphertext": second["ciphertext"]}, {"ciphertext": ""}]
+    step(f"{key}: batch after deletion", lambda: hvac.Client().write(f"transit/decrypt/{key}", batch_input=batch))
     step(f"{key}: delete again", lambda: transit.delete_key(key))
     assert key not in transit.list_keys()["data"]["keys"]
 
@@ -76,6 +91,62 @@ def below_minimum(key: str) -> None:
     transit.update_key_configuration(key, min_decryption_version=2)
     step("rewrap below the minimum", lambda: transit.rewrap_data(key, value))
     outcomes["versions with a minimum"] = {"result": " ".join(sorted(transit.read_key(key)["data"]["keys"]))}
+
+
+def wrong_values(client: hvac.Client) -> None:
+    transit = client.secrets.transit
+    for key in "own", "foreign":
+        transit.create_key(key)
+    value = transit.encrypt_data("foreign", PLAINTEXT)["data"]["ciphertext"]
+    step("decrypt a foreign value", lambda: transit.decrypt_data("own", value))
+    step("rewrap a foreign value", lambda: transit.rewrap_data("own", value))
+
+    for position in 0, 20, -1:
+        payload = bytearray(b64decode(value.removeprefix("vault:v1:")))
+        payload[position] ^= 1
+        step(f"decrypt with byte {position} altered", lambda: transit.decrypt_data("foreign", "vault:v1:" + b64encode(payload).decode()))
+    step("unchanged settings", lambda: client.write("transit/keys/own/config", min_decryption_version=0, auto_rotate_period="0d"), "min_decryption_version")
+
+
+def suite(client: hvac.Client) -> None:
+    transit = client.secrets.transit
+    values: dict[str, str] = {}
+
+    def first_encryption(test: str, path: str) -> None:
+        value = step(f"{test}: first encryption", lambda: transit.encrypt_data("Cards", PLAINTEXT, mount_point=path), "key_version")
+        values[test] = value["ciphertext"]
+        for origin, ciphertext in values.items():
+            step(f"{test}: decrypt the value of {origin}", lambda: transit.decrypt_data("Cards", ciphertext, mount_point=path), "plaintext")
+
+    def engines(when: str) -> None:
+        listed = client.sys.list_mounted_secrets_engines()["data"]
+        outcomes[f"engines {when}"] = {"result": " ".join(sorted(path for path in listed if listed[path]["type"] == "transit"))}
+
+    step("enable a second path", lambda: client.sys.enable_secrets_engine("transit", path="credit-secrets"))
+    first_encryption("second path", "credit-secrets")
+    path = "team/transit"
+    for test in "test 1", "test 2":
+        step(f"{test}: encrypt before enabling", lambda: transit.encrypt_data("Cards", PLAINTEXT, mount_point=path))
+        step(f"{test}: enable", lambda: client.sys.enable_secrets_engine("transit", path=path))
+        step(f"{test}: enable above", lambda: client.sys.enable_secrets_engine("transit", path="team"))
+        engines(f"during {test}")
+        step(f"{test}: list no key", lambda: transit.list_keys(mount_point=path))
+        step(f"{test}: data key without a key", lambda: transit.generate_data_key("Cards", "plaintext", mount_point=path))
+        step(f"{test}: nothing to encrypt", lambda: client.write(f"{path}/encrypt/empty"))
+        first_encryption(test, path)
+        step(f"{test}: rotate", lambda: transit.rotate_key("Cards", mount_point=path), "name", "latest_version")
+
+        transit.update_key_configuration("Cards", deletion_allowed=True, mount_point=path)
+        step(f"{test}: delete", lambda: transit.delete_key("Cards", mount_point=path))
+        first_encryption(f"{test} after the deletion", path)
+
+        step(f"{test}: RSA key", lambda: transit.create_key("rsa", key_type="rsa-2048", mount_point=path), "name", "latest_version")
+        value = transit.encrypt_data("rsa", PLAINTEXT, mount_point=path)["data"]["ciphertext"]
+        step(f"{test}: decrypt with RSA", lambda: transit.decrypt_data("rsa", value, mount_point=path), "plaintext")
+        step(f"{test}: list", lambda: transit.list_keys(mount_point=path), "keys")
+        for attempt in "disable", "disable again":
+            step(f"{test}: {attempt}", lambda: client.sys.disable_secrets_engine(path))
+        engines(f"after {test}")
 
 
 def other_habits(client: hvac.Client) -> None:
@@ -118,7 +189,10 @@ def main() -> None:
     step("shared: versions", lambda: client.secrets.transit.read_key("shared"), "latest_version")
 
     below_minimum("closed")
+    wrong_values(client)
     other_habits(client)
+    if sys.argv[1:] == ["suite"]:
+        suite(client)
     print(json.dumps(outcomes))
 
 
