@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -16,7 +17,7 @@ func TestClaimsConflict(t *testing.T) {
 		{claim{start: 0, end: 9, writes: true}, claim{start: 4, end: 5, writes: true}, true},
 		{claim{start: 0, end: 2, writes: true}, claim{start: 2, end: 4, writes: true}, false},
 	} {
-		if test.a.conflictsWith(test.b) != test.want || test.b.conflictsWith(test.a) != test.want {
+		if test.a.conflictsWith(&test.b) != test.want || test.b.conflictsWith(&test.a) != test.want {
 			t.Errorf("%+v and %+v: want a conflict: %v", test.a, test.b, test.want)
 		}
 	}
@@ -24,7 +25,7 @@ func TestClaimsConflict(t *testing.T) {
 
 func TestLaterReaderDoesNotOvertakeAWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newRangeLock()
+		var l rangeLock
 		first := l.lock(claim{end: 1})
 		var order []bool // guarded by l
 		for _, writes := range []bool{true, false} {
@@ -45,6 +46,38 @@ func TestLaterReaderDoesNotOvertakeAWriter(t *testing.T) {
 			t.Errorf("got the order %v and %d claims, want the writer first and none", order, len(l.claims))
 		}
 	})
+}
+
+// Claims arrive and leave at random. A claim must be granted exactly if no earlier one conflicts.
+func TestClaimsAreGrantedInOrder(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	granted := func(c claim) bool {
+		select {
+		case <-c.granted:
+			return true
+		default:
+			return c.granted == nil
+		}
+	}
+
+	var l rangeLock
+	var queue []claim
+	for step := range 5000 {
+		if i := rng.IntN(20); i >= len(queue) {
+			start := rng.Int64N(16)
+			queue = append(queue, l.enqueue(claim{start: start, end: start + 1 + rng.Int64N(4), writes: rng.IntN(2) == 0}))
+		} else if granted(queue[i]) {
+			l.unlock(queue[i].ticket)
+			queue = slices.Delete(queue, i, i+1)
+		}
+
+		for i, c := range queue {
+			blocked := slices.ContainsFunc(queue[:i], func(earlier claim) bool { return c.conflictsWith(&earlier) })
+			if granted(c) == blocked {
+				t.Fatalf("step %d: claim %d of %+v is granted: %v", step, i, queue, granted(c))
+			}
+		}
+	}
 }
 
 // slowStorage makes one kind of call wait until its channel is closed.
