@@ -151,8 +151,9 @@ func TestIntegrationVolumeBackupExcludesARekey(t *testing.T) {
 	h.check(os.WriteFile(filepath.Join(h.dir, "image.raw"), image, 0o600))
 	h.run("tae-client", "volume", "import", "image.raw", "disk.vol")
 	h.check(os.Mkdir(filepath.Join(h.dir, "backups"), 0o700))
-	recipe := e2e.PageBlocks(t, "volumes.md", "## Back up a volume")[0].Text
-	recipe = strings.ReplaceAll(recipe, "/var/backups/volumes", "backups")
+	blocks := e2e.PageBlocks(t, "volumes.md", "## Back up a volume")
+	local := strings.NewReplacer("/var/backups/volumes", "backups", "DATE", "*")
+	recipe, restore := local.Replace(blocks[0].Text), local.Replace(blocks[1].Text)
 	wantBackups := func(want int) []string {
 		t.Helper()
 		backups, err := filepath.Glob(filepath.Join(h.dir, "backups", "*"))
@@ -180,6 +181,20 @@ func TestIntegrationVolumeBackupExcludesARekey(t *testing.T) {
 	}
 
 	h.run("tae-client", "volume", "rekey", "disk.vol")
-	h.run("tae-client", "volume", "export", wantBackups(1)[0], "restored.raw")
+	backup := wantBackups(1)[0]
+
+	// A restore must not overwrite a volume that is served.
+	h.run("cp", "disk.vol", "rekeyed.vol")
+	server = h.serveCommand()
+	h.serve(server)
+	if out, err := h.command("sh", "-c", restore).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("lock")) {
+		t.Errorf("a restore of a served volume: %v, %s", err, out)
+	}
+	h.stop(server)
+	h.run("cmp", "rekeyed.vol", "disk.vol")
+
+	h.run("sh", "-c", restore)
+	h.run("cmp", backup, "disk.vol")
+	h.run("tae-client", "volume", "export", "disk.vol", "restored.raw")
 	h.run("cmp", "image.raw", "restored.raw")
 }
