@@ -16,7 +16,7 @@ var (
 		"to save that, keep this server running, stop the guest, serve a new volume of the same size, " +
 		"and copy the content with `nbdcopy --flush` (docs/volumes.md#save-the-content-of-a-running-server)")
 	errStoppedDetached = errors.New("its file was deleted or replaced while it was served, " +
-		"so a restart will not find what this server has written")
+		"so a restart will not find the content that this server held")
 )
 
 // A fileWatcher warns when a served volume has lost its file's name. Writes still succeed then,
