@@ -76,10 +76,12 @@ func (m *Manager) askStart(ctx context.Context, t peer.Transport, q startQuestio
 		m.log.Warn("invalid response to the startup query", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
 		return
 	}
-	// A backup has old counts. So a member's agreement counts only when its counts were
-	// taken over.
+	// A backup has old counts. So a member's agreement counts only when it has reported its own.
 	if q.counts != nil && a.Known {
-		if err := m.ledger.FetchCountsOf(ctx, t, q.counts, q.peer); err != nil && !errors.Is(err, ledger.ErrTooManyCounts) {
+		err := q.counts.Fetch(ctx, t, q.peer)
+		if errors.Is(err, ledger.ErrTooManyCounts) {
+			m.log.Warn("decryption counts ignored", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
+		} else if err != nil {
 			m.log.Warn("cannot merge decryption counts; retrying", zap.String("member", m.roster.Name(q.peer)), zap.Error(err))
 			return
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/ledger"
 	"github.com/tae/tae/internal/node/lifecycle"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/node/store"
@@ -25,6 +26,7 @@ type startup struct {
 	table  *table
 	roster peer.Roster
 	sealer *store.Sealer
+	ledger *ledger.Ledger
 	strict bool
 	log    *zap.Logger
 
@@ -37,7 +39,7 @@ type startup struct {
 
 func newStartup(cfg Config, tb *table) *startup {
 	return &startup{
-		table: tb, roster: cfg.Roster, sealer: cfg.Sealer, strict: cfg.StrictStart, log: cfg.Logger,
+		table: tb, roster: cfg.Roster, sealer: cfg.Sealer, ledger: cfg.Ledger, strict: cfg.StrictStart, log: cfg.Logger,
 		starts: map[protocol.KeysetID]*starting{},
 	}
 }
@@ -49,7 +51,8 @@ type starting struct {
 	// node wrote last, or strict_start is set.
 	proof   bool
 	answers map[int]peer.StartAnswer // by place
-	counted map[int]bool             // by place, whose counts of decryptions were taken over
+	counts  *ledger.Reports          // nil unless the keyset has mode lattice and needs proof
+	counted map[int]bool             // by place, who has reported its counts of decryptions
 	asked   map[int]bool             // by place, who has not answered yet
 }
 
@@ -57,8 +60,8 @@ type starting struct {
 type startQuestion struct {
 	keyset protocol.KeysetID
 	peer   int
-	counts *protocol.Certificate // if not nil, first ask for its counts of decryptions
-	shows  []show                // certificates of complete epochs; the member answers with newer ones, and with who has destroyed them
+	counts *ledger.Reports // if not nil, first ask for its counts of decryptions
+	shows  []show          // certificates of complete epochs; the member answers with newer ones, and with who has destroyed them
 }
 
 // holdBack keeps this node's keysets from being served until the other members were
@@ -178,14 +181,17 @@ func (su *startup) startQuestions() (list []startQuestion) {
 			continue
 		}
 		cert := newest.attempt.Certificate()
+		if start.counts == nil && start.proof && cert.Modes.Has(protocol.ModeLattice) {
+			start.counts = su.ledger.NewReports(cert)
+		}
 		for _, peer := range su.roster.Peers(newest.attempt.Terms()) {
 			if start.asked[peer] {
 				continue
 			}
 			start.asked[peer] = true
 			q := startQuestion{keyset: keyset, peer: peer}
-			if start.proof && !start.counted[peer] && cert.Modes.Has(protocol.ModeLattice) {
-				q.counts = cert
+			if !start.counted[peer] {
+				q.counts = start.counts
 			}
 			for _, c := range su.table.byKeyset[keyset] {
 				if c.attempt.Phase() == keygen.Complete {
@@ -229,7 +235,12 @@ func (su *startup) releaseAgreed() (changed bool) {
 	return changed
 }
 
-func (su *startup) release(keyset protocol.KeysetID) { delete(su.starts, keyset) }
+func (su *startup) release(keyset protocol.KeysetID) {
+	if s := su.starts[keyset]; s != nil && s.counts != nil {
+		s.counts.Close()
+	}
+	delete(su.starts, keyset)
+}
 
 // maySettle reports whether a keyset may be served now.
 func (su *startup) maySettle(keyset protocol.KeysetID, s *starting) bool {

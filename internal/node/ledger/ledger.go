@@ -28,7 +28,7 @@ const (
 
 	ledgerCount   = 1 // the client has made count more decryptions
 	ledgerGrant   = 2 // the operator allows count more decryptions, for all clients
-	ledgerAtLeast = 3 // the client has made at least count decryptions, as another member reports
+	ledgerAtLeast = 3 // the client has made at least count decryptions, as other members report
 )
 
 // counted identifies an object in the ledger. A rotation changes neither field.
@@ -81,14 +81,14 @@ type Ledger struct {
 	// before the first use.
 	OtherKeys func(protocol.ClientKey) []protocol.ClientKey
 
-	fs disk.FS
+	fs   disk.FS
+	held heldCounts
 
-	mu       sync.Mutex
-	objects  map[counted]*tally
-	reported map[reporter]int // entries that came from other members
-	err      error            // set if the file is lost or cannot be read
-	marked   bool             // ledgerMark exists
-	mend     bool             // the end of the file is not known: write the file anew before adding to it
+	mu      sync.Mutex
+	objects map[counted]*tally
+	err     error // set if the file is lost or cannot be read
+	marked  bool  // ledgerMark exists
+	mend    bool  // the end of the file is not known: write the file anew before adding to it
 }
 
 // Open reads the ledger. If it is damaged, the node refuses to decrypt lattice
@@ -275,9 +275,8 @@ func (l *Ledger) Grant(keyset protocol.KeysetID, first protocol.Identity, count 
 	return l.add([]entry{{kind: ledgerGrant, object: counted{keyset, first}, count: count}})
 }
 
-// merge takes over counts that another member reports, if they are higher. It returns how many
-// it has stored.
-func (l *Ledger) merge(reported []entry) (int, error) {
+// merge takes over counts that other members vouch for, if they are higher.
+func (l *Ledger) merge(reported []entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var higher []entry
@@ -294,10 +293,10 @@ func (l *Ledger) merge(reported []entry) (int, error) {
 		for i := range higher {
 			l.take(&higher[i])
 		}
-		return len(higher), nil
+		return nil
 	}
 	if len(higher) == 0 {
-		return 0, l.err
+		return l.err
 	}
-	return len(higher), l.add(higher)
+	return l.add(higher)
 }

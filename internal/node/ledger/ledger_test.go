@@ -161,8 +161,7 @@ func TestLedgerShrinks(t *testing.T) {
 	}
 }
 
-// A member that lost its counts takes the highest that others report, and never a lower
-// one.
+// A member that lost its counts takes higher ones, and never a lower one.
 func TestLedgerMerge(t *testing.T) {
 	_, each := protocol.DecryptionLimits(3, 2)
 	other, l := Open(disk.NewSim()), Open(disk.NewSim())
@@ -179,7 +178,7 @@ func TestLedgerMerge(t *testing.T) {
 		if len(page) == 0 || pages > 3 {
 			break
 		}
-		if _, err := l.merge(page); err != nil {
+		if err := l.merge(page); err != nil {
 			t.Fatal(err)
 		}
 		after = page[len(page)-1].place()

@@ -13,8 +13,8 @@ import (
 )
 
 // A member that has lost its keys has also lost its counts of decryptions, and one that
-// was restored from a backup has old counts. Such a member takes over the highest counts
-// that the others report. Otherwise a loss or a restore would allow more decryptions.
+// was restored from a backup has old counts. Such a member takes over the counts that t
+// others vouch for (see Reports), so that a loss or a restore allows few more decryptions.
 
 // ledgerPage bounds the number of entries in one answer.
 const ledgerPage = 32 << 10
@@ -59,23 +59,6 @@ func (l *Ledger) AnswerCounts(body []byte, isMember func(protocol.KeysetID) bool
 	return peer.OK(out)
 }
 
-// ledgerReport bounds the entries that are accepted from one member at a time, and those that
-// are stored from it, however often it is asked. A lying member must not be able to fill the
-// disk or to keep this node busy for ever.
-const ledgerReport = 1 << 20
-
-// reporter is a member that reports counts of a keyset.
-type reporter struct {
-	keyset protocol.KeysetID
-	place  int
-}
-
-var (
-	errLedger = errors.New("cannot store decryption counts")
-	// ErrTooManyCounts reports a member that exceeds the limit on reported counts.
-	ErrTooManyCounts = fmt.Errorf("it reported more than %d decryption counts; the rest were ignored", ledgerReport)
-)
-
 // readCounts parses a page of counts. They must be in order, and all after the given
 // place.
 func readCounts(body []byte, keyset protocol.KeysetID, after []byte) (page []entry, err error) {
@@ -93,12 +76,14 @@ func readCounts(body []byte, keyset protocol.KeysetID, after []byte) (page []ent
 	return page, nil
 }
 
-// FetchCounts takes over the counts of the other members of a keyset. If a member does
+// FetchCounts takes over the counts that t other members of a keyset vouch for. If a member does
 // not answer, or answers wrongly, it is reported in problems, and the others are still
 // asked.
 func (l *Ledger) FetchCounts(ctx context.Context, t peer.Transport, nodes peer.Roster, cert *protocol.Certificate, problems map[string]string) error {
+	reports := l.NewReports(cert)
+	defer reports.Close()
 	for _, place := range nodes.Peers(&cert.Terms) {
-		err := l.FetchCountsOf(ctx, t, cert, place)
+		err := reports.Fetch(ctx, t, place)
 		if errors.Is(err, errLedger) {
 			return err
 		}
@@ -109,33 +94,9 @@ func (l *Ledger) FetchCounts(ctx context.Context, t peer.Transport, nodes peer.R
 	return nil
 }
 
-// FetchCountsOf takes over the counts of one member. It keeps counts that came before an
-// error.
-func (l *Ledger) FetchCountsOf(ctx context.Context, t peer.Transport, cert *protocol.Certificate, place int) error {
-	var after []byte
-	for taken := 0; ; {
-		body, err := peer.Ask(ctx, t, place, countsRequest(cert.Keyset, after))
-		if err != nil || len(body) == 0 {
-			return err
-		}
-		page, err := readCounts(body, cert.Keyset, after)
-		if err != nil {
-			return err
-		}
-		if taken += len(page); taken > ledgerReport || l.stored(cert.Keyset, place, 0) > ledgerReport {
-			return ErrTooManyCounts
-		}
-		after = page[len(page)-1].place()
-		count, err := l.merge(page)
-		l.stored(cert.Keyset, place, count)
-		if err != nil {
-			return fmt.Errorf("%w: %w", errLedger, err)
-		}
-	}
-}
-
 // RecoverCounts rebuilds a lost ledger from the counts of the other members of these
-// keysets. Each decryption was counted by t members, so n-t+1 of them have seen all.
+// keysets. It needs the t reports that can vouch for a count, but at most n-t+1. To wait for more
+// would let a faulty member block it, and gain nothing: that member may as well report zeros.
 func (l *Ledger) RecoverCounts(ctx context.Context, t peer.Transport, nodes peer.Roster, certs []*protocol.Certificate, problems map[string]string) error {
 	if !errors.Is(l.Err(), errCountsLost) {
 		return nil
@@ -146,7 +107,7 @@ func (l *Ledger) RecoverCounts(ctx context.Context, t peer.Transport, nodes peer
 			return err
 		}
 		maps.Copy(problems, failed)
-		if have, need := len(nodes.Peers(&cert.Terms))-len(failed), cert.N-cert.T+1; have < need {
+		if have, need := len(nodes.Peers(&cert.Terms))-len(failed), min(cert.T, cert.N-cert.T+1); have < need {
 			return fmt.Errorf("%d of the %d members needed reported their decryption counts of keyset %s; to accept incomplete counts, stop the node, remove %s and %s, start it and repair again",
 				have, need, cert.Name, ledgerFile, ledgerMark)
 		}
@@ -154,15 +115,4 @@ func (l *Ledger) RecoverCounts(ctx context.Context, t peer.Transport, nodes peer
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rewrite()
-}
-
-// stored adds to the number of entries that were stored from a member, and returns it.
-func (l *Ledger) stored(keyset protocol.KeysetID, place, more int) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.reported == nil {
-		l.reported = map[reporter]int{}
-	}
-	l.reported[reporter{keyset, place}] += more
-	return l.reported[reporter{keyset, place}]
 }

@@ -133,11 +133,13 @@ func TestReplaceCounts(t *testing.T) {
 		c := scenarios.NewCluster(t, 4, 2, taetest.WithMembers(1, 2, 3), taetest.WithMinThreshold(2), taetest.WithModes("sealed", "lattice"))
 		k := c.Client("app").Keyset("default")
 		object := rotatetest.EncryptPipe(t, k, "lattice", []byte("m"), nil)
-		for range 12 {
-			if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
-				t.Fatal(err)
+		c.With(func() {
+			for range 12 {
+				if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
+					t.Fatal(err)
+				}
 			}
-		}
+		}, 1, 2) // t members must vouch for a count
 		c.Stop(3)
 		c.Replace(t, 1, 3, 4, 2, 4)
 		c.Serves(t, 2, 2, 1, 2, 4)

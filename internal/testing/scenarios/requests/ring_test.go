@@ -86,11 +86,13 @@ func TestRingRepairCounts(t *testing.T) {
 	c := scenarios.NewCluster(t, 3, 2, taetest.WithModes("sealed", "lattice"))
 	k := c.Client("app").Keyset("default")
 	object := rotatetest.EncryptPipe(t, k, "lattice", []byte("m"), nil)
-	for range 12 {
-		if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
-			t.Fatal(err)
+	c.With(func() {
+		for range 12 {
+			if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+	}, 1, 2) // t members must vouch for a count
 	c.Stop(3)
 	if err := c.Disk(3).Remove(scenarios.LedgerName); err != nil && !errors.Is(err, fs.ErrNotExist) { // it may never have been asked
 		t.Fatal(err)
@@ -114,17 +116,19 @@ func TestRingRepairCounts(t *testing.T) {
 }
 
 // A node that is restored from an old backup takes over the counts of the others before
-// it serves. So a backup does not allow more decryptions.
+// it serves.
 func TestRingRestoredCounts(t *testing.T) {
 	c := scenarios.NewCluster(t, 3, 2, taetest.WithModes("sealed", "lattice"))
 	k := c.Client("app").Keyset("default")
 	object := rotatetest.EncryptPipe(t, k, "lattice", []byte("m"), nil)
 	old := c.StoppedCopy(3)
-	for range 12 {
-		if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
-			t.Fatal(err)
+	c.With(func() {
+		for range 12 {
+			if _, err := rotatetest.Decrypt(t, k, object, nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+	}, 1, 2) // t members must vouch for a count
 	c.Swap(3, old)
 	if err := c.Await(3, "default", time.Minute); err != nil {
 		t.Fatal(err)
