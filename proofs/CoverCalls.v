@@ -8,7 +8,7 @@ Require Import Tae.Covers.
 Inductive tags_sent := NoTags | Tags (t : ring_tag) (junk : option nat).
 
 Inductive row :=
-  Row (ks : keyset) (node active_epoch caller : nat) (may_decrypt : bool) (m : ring_mode) (tags : tags_sent) (r : ring_request) (answer : ring_response).
+  Row (ks : keyset) (node active_epoch caller : nat) (may_decrypt : bool) (m : ring_mode) (seeds : bool) (tags : tags_sent) (r : ring_request) (answer : ring_response).
 
 Definition shown (tags : tags_sent) (key : nat) : option ring_tag :=
   match tags with
@@ -20,11 +20,11 @@ Definition shown (tags : tags_sent) (key : nat) : option ring_tag :=
 Notation "'each' x 'of' l , rows" := (flat_map (fun x => rows) l) (at level 61, x pattern, right associativity).
 
 Section Node.
-Variables (ks : keyset) (i : nat) (m : ring_mode).
+Variables (ks : keyset) (i : nat) (m : ring_mode) (seeds : bool).
 
 (* Epoch 4 is active. With two layers it begins an era, which does not stop these modes. *)
 Definition ask client allowed tags r :=
-  [Row ks i 4 client allowed m tags r (ring_serve ks (RingCall i 4 client allowed m (shown tags) r))].
+  [Row ks i 4 client allowed m seeds tags r (ring_serve ks (RingCall i 4 client allowed m seeds (shown tags) r))].
 
 Let openings := seq 11 (node_count ks).
 Let first := Fresh 7 openings 9.
@@ -69,4 +69,5 @@ End Node.
 Unset Printing Records.
 Set Printing Depth 1000000.
 Set Printing Width 1000000.
-Compute each m of [Lattice; Recrypt], everything (Keyset TAE1 4 2 2) 1 m ++ everything (Keyset TAE1 4 3 2) 3 m.
+Compute each m of [Lattice; Recrypt], each seeds of [false; true],
+  everything (Keyset TAE1 4 2 2) 1 m seeds ++ everything (Keyset TAE1 4 3 2) 3 m seeds.

@@ -48,13 +48,15 @@ Record ring_call := RingCall {
   ring_caller : nat;
   ring_may_decrypt : bool;
   mode_of : ring_mode;
+  wants_seeds : bool;                   (* flag bit 2; every call has detail *)
   tags_of : nat -> option ring_tag;     (* by key; None is any other bytes, such as a sealed tag *)
   request_of : ring_request
 }.
 
 (* The value of a place is the triple of its mask "dec", its lattice element and its recrypt
-   scalar. A real response has the mask and the part for its mode. *)
-Inductive ring_term := NoValue | ValueAt (p : place) | DifferenceOf (old new : place).
+   scalar. A real response has the mask and the part for its mode. SeedsAt has the mask and the seed,
+   from which both other parts follow. *)
+Inductive ring_term := NoValue | ValueAt (p : place) | SeedsAt (p : place) | DifferenceOf (old new : place).
 
 (* rot is the place whose masks "rot" the node returns. *)
 Inductive ring_response :=
@@ -94,14 +96,20 @@ Definition passes (ks : keyset) (c : ring_call) : bool :=
       verifies ks c epoch x && is_opening epoch x opening && (new_epoch =? ring_active c) && (epoch <? new_epoch)
   end.
 
+Definition flags_defined (c : ring_call) : bool :=
+  match request_of c, mode_of c with
+  | RingDecrypt _ _ _, Lattice => true
+  | _, _ => negb (wants_seeds c)
+  end.
+
 Definition ring_serve (ks : keyset) (c : ring_call) : ring_response :=
   let p := target c in
   let new_tag := Some (RingTag (mode_of c) p) in
-  if passes ks c then
+  if flags_defined c && passes ks c then
     match request_of c with
     | RingEncrypt _ _ _ _ _ => RingServed (ValueAt p) (Some p) new_tag
     | RingOpen _ _ => RingServed NoValue (Some p) None
-    | RingDecrypt _ _ _ => RingServed (ValueAt p) None None
+    | RingDecrypt _ _ _ => RingServed (if wants_seeds c then SeedsAt p else ValueAt p) None None
     | RingRotate epoch _ x _ _ => RingServed (DifferenceOf (epoch, x) p) (Some p) new_tag
     end
   else RingRefused.
@@ -134,6 +142,10 @@ Definition forbidden (c : ring_call) : bool :=
   | RingRotate _ _ _ _ _ => is_yes (same_place (target c) victim)
   end.
 
+(* The adversary gets no seed of a version, so those leave a node only through G. *)
+Definition seeds_confined : Prop := forall c p rot issued,
+  forbidden c = false -> ring_serve ks c = RingServed (SeedsAt p) rot issued -> descends (fst p) (snd p) = false.
+
 (* As in Secrecy.v, the adversary has all tags, the corrupt nodes' shares, and all shares of earlier
    epochs. It also has all masks "rot", so an observation leaves them out. *)
 Inductive ring_query := RingAsk (c : ring_call) | RingSteal (i : nat) (p : place).
@@ -145,7 +157,7 @@ Definition ring_observe (F : ring_table) (q : ring_query) : list R :=
   | RingAsk c =>
       if excluded c then [] else
       match ring_serve ks c with
-      | RingServed (ValueAt p) _ _ => share R ks (ring_node c) (F p)
+      | RingServed (ValueAt p | SeedsAt p) _ _ => share R ks (ring_node c) (F p)
       | RingServed (DifferenceOf old new) _ _ => share R ks (ring_node c) (fun k => F new k - F old k)
       | _ => []
       end
@@ -160,10 +172,16 @@ Fixpoint ring_view (A : list (list R) -> ring_query) (F : ring_table) (s : R) (q
   | S earlier => let seen := ring_view A F s earlier in ring_observe F (A seen) :: seen
   end.
 
+Definition masks_alike (s s' : R) (shift : ring_table) : Prop := forall F A queries,
+  ring_view A F s queries = ring_view A (fun p k => F p k + shift p k) s' queries.
+
 (* With s = 0 and a uniform s': the adversary cannot tell the victim's value from a uniform one. *)
-Definition key_hidden : Prop :=
-  forall s s', exists shift : ring_table, forall F A queries,
-    ring_view A F s queries = ring_view A (fun p k => F p k + shift p k) s' queries.
+Definition key_hidden : Prop := forall s s', exists shift, masks_alike s s' shift.
+
+(* That holds even if only the values of the versions are uniform. All others may be any function
+   of seeds that the adversary knows, since the shift leaves them as they are. *)
+Definition key_hidden_by_versions : Prop := forall s s', exists shift,
+  (forall p k, descends (fst p) (snd p) = false -> shift p k = zero R) /\ masks_alike s s' shift.
 End Hidden.
 
 (** * The first identity is authentic *)

@@ -142,8 +142,11 @@ Proof. exact Attacks.rotated_forgery_opens. Qed.
 (* With a fresh cover as the victim, this serves secrecy. With a rotated one, it serves revocation. *)
 Theorem ring_key_theorem : forall (R : ring) (ks : keyset) (corrupt : list nat) (victim : place),
   keyset_suite ks = TAE1 -> threshold ks <= node_count ks -> length corrupt < threshold ks ->
-  key_hidden R ks corrupt victim (forbidden victim).
+  key_hidden_by_versions R ks corrupt victim (forbidden victim).
 Proof. exact Covering.hides. Qed.
+
+Theorem ring_seed_theorem : forall (ks : keyset) (victim : place), seeds_confined ks victim.
+Proof. exact Covering.confined. Qed.
 
 Theorem ring_authenticity_theorem : forall (ks : keyset) (corrupt : list nat) (stolen : nat -> bool),
   threshold ks <= node_count ks -> length corrupt < threshold ks -> first_authentic ks corrupt stolen.

@@ -19,6 +19,7 @@ import (
 func TestCoverReplay(t *testing.T) {
 	type outcome struct {
 		mode                protocol.Mode
+		seeds               bool
 		operation, response string
 	}
 	outcomes := map[outcome]bool{}
@@ -26,10 +27,15 @@ func TestCoverReplay(t *testing.T) {
 		row := parse(line).args
 		k, node, active := keysetOf(row[0]), row[1].number(), row[2].number()
 		caller, mayDecrypt := protocol.Caller{Key: protocol.ClientKey(named(row[3].name))}, row[4].name == "true"
-		mode, tags, request, response := modes[row[5].name], row[6], row[7], row[8]
+		mode, seeds := modes[row[5].name], row[6].name == "true"
+		tags, request, response := row[7], row[8], row[9]
 
 		server := k.server(node, active).WithGate(policy(mayDecrypt)).WithLedger(lastDecryption)
-		got := server.Handle(caller, k.ringRequest(mode, request, k.ringProof(tags)))
+		encoded := k.ringRequest(mode, request, k.ringProof(tags))
+		if seeds {
+			encoded[4] |= 4
+		}
+		got := server.Handle(caller, encoded)
 		agrees := refuses(got)
 		if response.name == "RingServed" {
 			agrees = bytes.Equal(got, k.ringResponse(node, mode, request.name, response))
@@ -37,9 +43,10 @@ func TestCoverReplay(t *testing.T) {
 		if !agrees {
 			t.Fatalf("the server differs from the model\nmodel: %sserver: %.200x", line, got)
 		}
-		outcomes[outcome{mode, request.name, response.name}] = true
+		outcomes[outcome{mode, seeds, request.name, response.name}] = true
 	}
-	if len(outcomes) != 2*4*2 {
+	// With seeds, each operation is refused, and one is served too.
+	if len(outcomes) != 2*4*2+2*4+1 {
 		t.Errorf("each mode must serve and refuse each operation, but the calls have only %v", outcomes)
 	}
 }
@@ -207,7 +214,7 @@ type bodyKey interface {
 	Append(b []byte) []byte
 }
 
-// ringValue returns one key's share of a term: the mask "dec" and the encoded element.
+// ringValue returns one key's share of a term: the mask "dec" and the encoded element, or its seed.
 func (k keyset) ringValue(mode protocol.Mode, key int, term expression) (mask, element []byte) {
 	if term.name == "NoValue" {
 		return nil, nil
@@ -218,7 +225,11 @@ func (k keyset) ringValue(mode protocol.Mode, key int, term expression) (mask, e
 	}
 	at := k.place(term.args[len(term.args)-1])
 	mask = at.maskOfKey(key)
-	sum.AddSeed((*[32]byte)(at.valueOfKey(key, purposeRing, 0)))
+	seed := at.valueOfKey(key, purposeRing, 0)
+	if term.name == "SeedsAt" {
+		return mask, seed
+	}
+	sum.AddSeed((*[32]byte)(seed))
 	if term.name == "DifferenceOf" {
 		old := k.place(term.args[0])
 		subtle.XORBytes(mask, mask, old.maskOfKey(key))

@@ -287,6 +287,12 @@ func (m *spanModel) ringAnswer(e *epochs, node int, req []byte) []byte {
 			parts = m.ringRotate(moveRules{}, t.mode, node, t.quorum, t.detail, of, next)
 		}
 		value, code := encodeParts(t.mode, keys, parts), byte(CodeOK)
+		if req[4]&4 != 0 {
+			if t.op != OpDecrypt || t.mode != ModeLattice || !t.detail {
+				return nil
+			}
+			value = refSeeds(keys[t.epoch], m.layout.HeldBy(node), x)
+		}
 		if !good {
 			clear(value)
 			code = byte(CodeBadProof)

@@ -283,6 +283,7 @@ func FuzzRingRequest(f *testing.F) {
 		addSeedLists(f, []vector{v}, "encrypt_requests")
 		addSeeds(f, movesOfVectors([]vector{v}), "request")
 	}
+	addSeeds(f, loadVectors(f, "ring-seeds"), "request")
 	all := fixedRing(f)
 	e := serveEpochs(f, all.each[0], all.each[1])
 	m := newSpanModel(f, 3, 2, spanRules{})

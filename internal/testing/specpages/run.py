@@ -11,13 +11,14 @@ from functools import cache
 
 import groups
 import keygen_cases
+import lattice_cases
 import notation
 import object_cases
 import tae3_cases
 from deletions import IMPLIED, Switches
 from vectors import ROOT, TESTS, load
 
-PAGES = ["tae1", "tae3", "streams", "layered", "keygen"]
+PAGES = ["tae1", "tae3", "streams", "layered", "keygen", "lattice-reads"]
 
 
 @cache
@@ -116,7 +117,7 @@ def deletion_faults(spec, refused_by):
 
 
 def main():
-    assert keygen_cases and object_cases and tae3_cases  # importing them has filled TESTS
+    assert keygen_cases and lattice_cases and object_cases and tae3_cases  # importing them has filled TESTS
     spec = Specification()
     faults = list(table_faults(spec.checks))
     spec[1].example()
