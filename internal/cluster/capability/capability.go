@@ -13,8 +13,9 @@
 //
 //   - A new operation needs nothing here. A node lists every operation that it has a handler for,
 //     and Operation makes a Feature of its code.
-//   - A change to an existing operation needs an optional field in protocol.Capabilities, which the
-//     node sets in its capabilities method, and a Feature below that reads the field.
+//   - A change to an existing operation needs an optional field in the response. The earlier ones are
+//     in protocol.Capabilities, each with a Feature below. Add a new one to statement.go, which exports nothing
+//     from the module.
 //
 // Capabilities are not signed. They decide what a node is asked, never what is trusted.
 package capability
@@ -58,6 +59,7 @@ type Transport interface {
 // A Node is what a node has said about itself.
 type Node struct {
 	stated *protocol.Capabilities // nil if the node predates the request for capabilities
+	seeds  bool                   // it has fieldSeeds
 	skew   time.Duration
 }
 
@@ -77,14 +79,20 @@ func Ask(ctx context.Context, t Transport, node int) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
-	return Node{stated: stated, skew: time.UnixMilli(stated.Clock).Sub(midway)}, nil
+	return Node{stated: stated, seeds: hasField(response, fieldSeeds), skew: time.UnixMilli(stated.Clock).Sub(midway)}, nil
 }
 
 // Supports reports whether the node has a feature.
 func (n Node) Supports(has Feature) bool { return n.stated != nil && has(n.stated) }
 
 // Lacks names, for people, the functions of this program that do not work with the node.
-func (n Node) Lacks() []string { return n.stated.Lacks() }
+func (n Node) Lacks() []string {
+	names := n.stated.Lacks()
+	if !n.seeds {
+		names = append(names, "the protection of lattice reads from a faulty node")
+	}
+	return names
+}
 
 // Skew returns how far the node's clock is ahead of this machine's, with an error of up to half the
 // round trip. known is false if the node predates the request for capabilities.

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/fullchecks"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -183,7 +184,7 @@ func (c *Cluster) describe(cert *protocol.Certificate, node int, req []byte) []b
 func Capabilities() []byte { return capabilities() }
 
 func capabilities(further ...protocol.Op) []byte {
-	stated := protocol.Capabilities{Wire: protocol.SupportedWire(), Objects: protocol.ObjectFormats(),
+	stated := capability.Statement{Wire: protocol.SupportedWire(), Objects: protocol.ObjectFormats(),
 		Operations: append(protocol.Operations(), rights.Op, rights.OpDailyLimit)}
 	stated.Operations = append(stated.Operations, further...)
 	return stated.Append(nil)
