@@ -7,8 +7,9 @@ import (
 )
 
 // DecryptionBudget is how many decryptions of one lattice object all nodes together
-// answer. Whoever can alter the body and see whether it decrypts learns its key in some
-// 20,000 decryptions (docs/spec/uae.md section 6.4).
+// answer. Whoever can alter the body and see whether it decrypts gradually learns its
+// key. By estimate, 1,000 decryptions leave it about 200 bits of security, and about 4,400
+// less than 128 (docs/spec/uae.md section 6.4).
 const DecryptionBudget = 1000
 
 // DecryptionLimits returns the share of one node in the budget, in all and for one

@@ -77,15 +77,19 @@ func allowDecryptionsCommand() *cobra.Command {
 	c := verbCommand("allow-decryptions", "Raise the decryption budget of a lattice object on this node", func(ctx context.Context, dir, name string) (*node.KeysetInfo, error) {
 		return admin.AllowDecryptions(ctx, dir, name, object, more)
 	})
-	c.Long = `Raise the decryption budget of a lattice object on this node; n-t+1 nodes must do so.
-The client's error message gives the object's ID when the budget is exhausted.
+	c.Long = `Raise the decryption budget of a lattice object on this node. A decryption needs t nodes
+that allow it. The client's error message gives the object's ID when the budget is
+exhausted. The further decryptions count from now, even if the node's counts are far
+above the budget.
 
-The budget exists because an attacker who modifies the object and observes whether some
-20,000 decryptions succeed can recover its key. Find out why it was exhausted before you
-raise it. Re-encrypting the object in mode layered is safer.`
-	c.Example = "  tae-node keyset allow-decryptions archive --object 1f0c... --more 100 --dir /var/lib/tae"
+The budget exists because an attacker who modifies the object, and observes whether its
+decryptions succeed, gradually learns its key. After about 4,400 decryptions, the key's
+estimated strength is below 128 bits. What the nodes allow adds up: the budget is 1,000,
+and --more 1000 on three nodes makes 4,000. Find out why it was exhausted, and allow
+only enough to encrypt the object anew, preferably in mode layered.`
+	c.Example = "  tae-node keyset allow-decryptions archive --object 1f0c... --more 5 --dir /var/lib/tae"
 	c.Flags().StringVar(&object, "object", "", "the object's ID, 64 hexadecimal digits (required)")
-	c.Flags().Uint32Var(&more, "more", 0, "number of additional decryptions (required)")
+	c.Flags().Uint32Var(&more, "more", 0, "number of additional decryptions, 1 to 1000 (required)")
 	_ = c.MarkFlagRequired("object")
 	_ = c.MarkFlagRequired("more")
 	return c

@@ -39,9 +39,11 @@ func (m *Manager) AllowDecryptions(name, object string, more uint32) (admin.Keys
 		return admin.KeysetInfo{}, fmt.Errorf("%w: the object ID must be 64 hexadecimal digits, and the number of decryptions 1 to %d", admin.ErrUsage, protocol.DecryptionBudget)
 	}
 	for _, k := range m.Snapshot() {
-		if k.Name == name && slices.Contains(k.Modes, protocol.ModeLattice.String()) {
+		// An aborted attempt may belong to another keyset, which gave the name up.
+		if k.Name == name && !k.Kind.Aborted() && slices.Contains(k.Modes, protocol.ModeLattice.String()) {
 			m.log.Info("decryption budget increased", zap.String("keyset", name), zap.Uint32("more", more))
-			return k.KeysetInfo, m.ledger.Grant(k.Keyset, protocol.Identity(b), more)
+			terms := &protocol.Terms{Keyset: k.Keyset, N: k.N, T: k.T}
+			return k.KeysetInfo, m.ledger.Grant(terms, protocol.Identity(b), more)
 		}
 	}
 	return admin.KeysetInfo{}, fmt.Errorf("%w: %s, with mode lattice", admin.ErrUnknownKeyset, name)

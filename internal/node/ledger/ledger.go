@@ -40,10 +40,10 @@ type counted struct {
 // tally has the counts of one object.
 type tally struct {
 	clients map[protocol.ClientKey]uint32
-	granted uint32
+	granted int
 }
 
-// ledgerMost bounds a single count, so that sums cannot overflow.
+// ledgerMost bounds a client's count and a record's, so that sums cannot overflow.
 const ledgerMost = 1 << 20
 
 func (t *tally) all() (sum int) {
@@ -185,7 +185,7 @@ func (l *Ledger) take(e *entry) {
 	case ledgerCount:
 		t.clients[e.client] = min(t.clients[e.client]+min(e.count, ledgerMost), ledgerMost)
 	case ledgerGrant:
-		t.granted = min(t.granted+min(e.count, ledgerMost), ledgerMost)
+		t.granted += int(min(e.count, ledgerMost))
 	case ledgerAtLeast:
 		t.clients[e.client] = max(t.clients[e.client], min(e.count, ledgerMost))
 	}
@@ -197,9 +197,7 @@ func (l *Ledger) entries() (list []entry) {
 		for client, n := range t.clients {
 			list = append(list, entry{ledgerAtLeast, o, client, n})
 		}
-		if t.granted > 0 {
-			list = append(list, entry{kind: ledgerGrant, object: o, count: t.granted})
-		}
+		list = append(list, grantEntries(o, t.granted)...)
 	}
 	return list
 }
@@ -253,7 +251,7 @@ func (l *Ledger) Spend(cert *protocol.Certificate, client protocol.ClientKey, it
 		for _, key := range others {
 			used += int(t.clients[key])
 		}
-		rest := min(all+int(t.granted)-t.all(), each+int(t.granted)-used) - more[o]
+		rest := min(all+t.granted-t.all(), each+t.granted-used) - more[o]
 		if rest <= 0 {
 			left[i] = -1
 			continue
@@ -266,13 +264,6 @@ func (l *Ledger) Spend(cert *protocol.Certificate, client protocol.ClientKey, it
 		return left, l.err
 	}
 	return left, l.add(entries)
-}
-
-// Grant allows more decryptions of an object at this node.
-func (l *Ledger) Grant(keyset protocol.KeysetID, first protocol.Identity, count uint32) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.add([]entry{{kind: ledgerGrant, object: counted{keyset, first}, count: count}})
 }
 
 // merge takes over counts that other members vouch for, if they are higher.

@@ -54,7 +54,7 @@ func TestLedgerCounts(t *testing.T) {
 	if left := spendOne(t, l, 5, 8); left != each-1 {
 		t.Errorf("another object: %d left", left)
 	}
-	if err := l.Grant(ledgerCert.Keyset, protocol.Identity{7}, 2); err != nil {
+	if err := l.Grant(&ledgerCert.Terms, protocol.Identity{7}, 2); err != nil {
 		t.Fatal(err)
 	}
 	l = Open(d)
@@ -140,7 +140,7 @@ func TestLedgerDamaged(t *testing.T) {
 	if _, err := l.Spend(ledgerCert, clientNumber(1), []protocol.Identity{{7}}); !errors.Is(err, store.ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
-	if err := l.Grant(protocol.KeysetID{}, protocol.Identity{}, 1); !errors.Is(err, store.ErrDamaged) {
+	if err := l.Grant(&ledgerCert.Terms, protocol.Identity{}, 1); !errors.Is(err, store.ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -204,7 +204,7 @@ func FuzzLedger(f *testing.F) {
 			f.Fatal(err)
 		}
 	}
-	if err := l.Grant(ledgerCert.Keyset, protocol.Identity{7}, 3); err != nil {
+	if err := l.Grant(&ledgerCert.Terms, protocol.Identity{7}, 3); err != nil {
 		f.Fatal(err)
 	}
 	b, err := d.ReadFile(ledgerFile)
