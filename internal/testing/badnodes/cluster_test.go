@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/compute/jobs"
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/node"
@@ -41,15 +43,30 @@ func publicOf(name string) config.PublicKey { return config.PublicKey(keyOf(name
 // A cluster is at 2 of 4 and requires full checks. It is no taetest.Cluster, whose nodes do not compute.
 type cluster struct {
 	members []client.Member
-	nodes   []*node.Node
+	config  node.Config // what all nodes have in common
+	adjust  []func(*node.Config)
+	hosts   []*host
 
 	bad      int                   // the node that gets the fault
 	fault    atomic.Pointer[fault] // nil while that node is healthy
 	affected atomic.Int64          // requests that have met the fault
+
+	lie  atomic.Pointer[teller] // nil while that node tells the others the truth
+	told sync.Map               // has the operations of which a message has passed lie
 }
 
-func newCluster(t *testing.T, bad int) *cluster {
-	c := &cluster{bad: bad}
+// A host is the machine of one node.
+type host struct {
+	disk *disk.Sim
+	node atomic.Pointer[node.Node] // nil while it is stopped
+	stop func()
+}
+
+var passphrase = []byte("passphrase")
+
+// newCluster returns a cluster that serves the keyset. adjust changes a node's settings at each start.
+func newCluster(t *testing.T, bad int, adjust ...func(*node.Config)) *cluster {
+	c := &cluster{bad: bad, adjust: adjust}
 	file := &config.Cluster{Version: 1, Name: "test", Clients: map[string]config.PublicKey{clientName: publicOf(clientName)}}
 	for i := 1; i <= nodeCount; i++ {
 		name := fmt.Sprint("n", i)
@@ -61,29 +78,64 @@ func newCluster(t *testing.T, bad int) *cluster {
 	computing := &config.ComputeRights{Write: []config.Hash{dataset.Hash()}, Run: []config.Hash{formula.Hash()}}
 	rights := config.PolicyRights{Encrypt: true, Decrypt: true, Compute: computing}
 	policy := &config.Policy{Clients: map[string]map[string]config.PolicyRights{clientName: {keysetName: rights}}}
-	for _, m := range file.Members {
-		sealer, err := store.NewSealer(disk.NewSim(), secret.New([]byte("passphrase")), store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1})
+	c.config = node.Config{Cluster: file, Policy: policy, AutoAccept: true, RequireFullChecks: []string{config.AnyKeyset}, Logger: zap.NewNop()}
+	for range nodeCount {
+		h := &host{disk: disk.NewSim(), stop: func() {}}
+		_, err := store.NewSealer(h.disk, secret.Copy(passphrase), store.SealCost{Time: 1, MemoryKiB: 8, Threads: 1})
 		must.Succeed(t, err)
-		n, err := node.New(node.Config{Cluster: file, Policy: policy, Self: m.Index, Key: keyOf(m.Name), Sealer: sealer, AutoAccept: true,
-			RequireFullChecks: []string{config.AnyKeyset}, Logger: zap.NewNop(), Operations: jobs.Operations()})
-		must.Succeed(t, err)
-		c.nodes = append(c.nodes, n)
+		c.hosts = append(c.hosts, h)
 	}
 
-	var running sync.WaitGroup
-	for i, n := range c.nodes {
-		running.Go(func() { n.Run(t.Context(), link{c, protocol.Caller{Key: c.members[i].Key, Node: i + 1}}) })
-	}
 	t.Cleanup(func() {
-		running.Wait()
+		for _, h := range c.hosts {
+			h.stop()
+		}
 		time.Sleep(time.Hour) // abandoned requests time out
 	})
+	for i := 1; i <= nodeCount; i++ {
+		c.start(t, i)
+	}
 
 	modes := []string{"sealed", "layered", "lattice", "recrypt"}
-	_, err := c.nodes[0].Create(node.NewKeyset{Name: keysetName, Suite: protocol.SuiteTAE1, Threshold: 2, Modes: modes, Layers: 20})
+	_, err := c.node(1).Create(node.NewKeyset{Name: keysetName, Suite: protocol.SuiteTAE1, Threshold: 2, Modes: modes, Layers: 20})
 	must.Succeed(t, err)
 	time.Sleep(10 * time.Second)
 	return c
+}
+
+// start starts a stopped node from its disk.
+func (c *cluster) start(t *testing.T, i int) {
+	h, cfg := c.hosts[i-1], c.config
+	sealer, err := store.OpenSealer(h.disk, secret.Copy(passphrase))
+	must.Succeed(t, err)
+	cfg.Self, cfg.Key = i, keyOf(c.members[i-1].Name)
+	cfg.Sealer = sealer
+	cfg.Operations = jobs.Operations()
+	for _, adjust := range c.adjust {
+		adjust(&cfg)
+	}
+	n, err := node.New(cfg)
+	must.Succeed(t, err)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	h.node.Store(n)
+	h.stop = func() {
+		h.node.Store(nil)
+		cancel()
+		running.Wait()
+	}
+	running.Go(func() { n.Run(ctx, c.linkOf(i)) })
+	running.Go(func() { node.ControlOf(n).FollowDeletions(ctx, c.linkOf(i)) })
+	if cfg.Metrics != nil {
+		running.Go(func() { n.Watch(ctx, c.linkOf(i)) })
+	}
+}
+
+func (c *cluster) node(i int) *node.Node { return c.hosts[i-1].node.Load() }
+
+func (c *cluster) linkOf(i int) link {
+	return link{c, protocol.Caller{Key: c.members[i-1].Key, Node: i}}
 }
 
 func (c *cluster) client(t *testing.T, options ...client.Option) *client.Client {
@@ -111,7 +163,16 @@ func (l link) Call(ctx context.Context, to int, request []byte) ([]byte, error) 
 		return nil, ctx.Err()
 	}
 
-	handle := func() []byte { return l.nodes[to-1].Handle(ctx, l.from, request) }
+	n := l.node(to)
+	if n == nil {
+		return nil, p2p.ErrUnreachable
+	}
+	handle := func() []byte { return n.Handle(ctx, l.from, request) }
+	if tell := l.lie.Load(); tell != nil && l.from.Node != 0 && to == l.bad {
+		l.told.Store(protocol.RequestOp(request), true)
+		return (*tell)(request, slices.Clone(handle())), nil
+	}
+
 	f := l.fault.Load()
 	if f == nil || to != l.bad || l.from.Node != 0 || !f.affects(request) {
 		return handle(), nil

@@ -35,23 +35,26 @@ func testCell(t *testing.T, u use, f fault, bad int) {
 	c := newCluster(t, bad)
 	call := u.prepare(t, c)
 	c.fault.Store(&f)
+	runCallers(t, u, call)
 
+	if c.affected.Load() == 0 {
+		t.Error("no request has met the fault")
+	}
+}
+
+func runCallers(t *testing.T, u use, call func(caller int) error) {
 	var callers sync.WaitGroup
 	for caller := range u.callers {
 		callers.Go(func() {
 			began := time.Now()
 			if err := call(caller); err != nil {
-				t.Errorf("caller %d: %v", caller, err)
+				t.Errorf("%s, caller %d: %v", u.name, caller, err)
 			}
 			if took := time.Since(began); took > patience {
-				t.Errorf("caller %d took %v, want at most %v", caller, took, patience)
+				t.Errorf("%s, caller %d took %v, want at most %v", u.name, caller, took, patience)
 			}
 		})
 		time.Sleep(3 * time.Millisecond) // less than a round trip, so the callers overlap in every phase
 	}
 	callers.Wait()
-
-	if c.affected.Load() == 0 {
-		t.Error("no request has met the fault")
-	}
 }
