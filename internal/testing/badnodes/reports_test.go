@@ -45,7 +45,11 @@ func trusting(cfg *node.Config) {
 // must then work without that node, which takes all three honest ones.
 func TestEveryUseSurvivesEveryReport(t *testing.T) {
 	testtier.Slow(t)
-	for _, l := range testtier.Sample(t, sampleOfLies(), lies) {
+	tried := lies
+	if testtier.Sampling(t) || testing.Short() { // the race detector's run is short
+		tried = sampleOfLies()
+	}
+	for _, l := range tried {
 		t.Run(l.subject+"/"+l.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testLie(t, l) })
 		})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/ledger"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/testing/must"
@@ -268,6 +269,21 @@ func TestAllowanceOvercomesFalseCounts(t *testing.T) {
 
 		if got := c.read(2*more, 2, 3); got != more {
 			t.Errorf("got %d reads, want %d", got, more)
+		}
+	})
+}
+
+// Another keyset may take the name of an aborted one, and must then get the allowance.
+func TestAbortedKeysetGetsNoAllowance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := scenarios.NewCluster(t, 3, 2, taetest.WithoutKeyset(), taetest.WithManualAccept(), taetest.WithModes("sealed", "lattice"))
+		must.Succeed(t, c.Propose("default"))
+		_, err := c.Node(1).Abort("default")
+		must.Succeed(t, err)
+
+		_, err = c.Node(1).AllowDecryptions("default", hex.EncodeToString(make([]byte, 32)), 1)
+		if !errors.Is(err, admin.ErrUnknownKeyset) {
+			t.Errorf("got %v, want %v", err, admin.ErrUnknownKeyset)
 		}
 	})
 }
