@@ -60,6 +60,12 @@ func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diag
 		d.complete[n.Name] = isComplete(n)
 		d.others = append(d.others, reportOf(n, d.newest))
 	}
+	for id, k := range d.newest {
+		if k.Leftover && d.mayLiveOn(k) {
+			k.Leftover = false
+			d.newest[id] = k
+		}
+	}
 	return d
 }
 

@@ -26,12 +26,17 @@ func CatchUp(ctx context.Context, dir, code string, wait time.Duration) error {
 	if err != nil {
 		return errors.Join(unconfirmed, err)
 	}
-	for _, name := range lacking(own, others) {
+	requested := lacking(own, others)
+	for _, name := range requested {
 		if _, err := admin.RepairKeyset(ctx, dir, name); err != nil {
 			return errors.Join(unconfirmed, fmt.Errorf("keyset %s: %w", name, err))
 		}
 	}
 	_, err = admin.CheckBackup(ctx, dir) // or doctor would report what the node is about to write
+	if err == nil && len(requested) > 0 && len(unsettled(own, others)) == 0 {
+		// Under auto_accept the keys may have come already, and now await the members' confirmation.
+		own, others, err = awaitMembers(ctx, dir, wait)
+	}
 	if names := unsettled(own, others); len(names) > 0 {
 		err = errors.Join(err, fmt.Errorf("too few members have confirmed this node's state of %s; it keeps asking them; "+
 			"if they are lost too, see \"All nodes are lost\" in docs/recovery.md", bulk.Keysets(names)))
