@@ -169,6 +169,16 @@ func printVerified(c *cobra.Command, f *backupdir.NodeFile, results []backupdir.
 			Code    string               `json:"code,omitempty"`
 		}{1, f.Name, f.Key, f.Written, results, code})
 	}
+	if err := printVerifiedRows(c, f, results, nil); err != nil || code == "" {
+		return err
+	}
+	_, err := fmt.Fprintf(out, "on the node, run: tae-node backup confirm %s\n", code)
+	return err
+}
+
+// printVerifiedRows prints a table of results, and then the lines that stand for the others.
+func printVerifiedRows(c *cobra.Command, f *backupdir.NodeFile, results []backupdir.Verified, summary []string) error {
+	out := c.OutOrStdout()
 	fmt.Fprintf(out, "node %s with key %v, written %s\n", f.Name, f.Key, f.Written.Format(time.RFC3339))
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "KEYSET\tEPOCH\tSTATE\tRESULT")
@@ -181,14 +191,13 @@ func printVerified(c *cobra.Command, f *backupdir.NodeFile, results []backupdir.
 			fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", r.Keyset, r.Epoch, r.State, cmp.Or(r.Error, "ok"))
 		}
 	}
-	if len(results) == 0 {
+	for _, line := range summary {
+		fmt.Fprintln(t, line)
+	}
+	if len(results)+len(summary) == 0 {
 		printWarning(c, "this copy has no keys; if the node has keysets, copy its directory again")
 	}
-	if err := t.Flush(); err != nil || code == "" {
-		return err
-	}
-	_, err := fmt.Fprintf(out, "on the node, run: tae-node backup confirm %s\n", code)
-	return err
+	return t.Flush()
 }
 
 // epochFlags select one epoch of a backup.

@@ -151,7 +151,11 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 		}
 	} else {
 		results = backup.Verify()
-		if err := printVerified(c, backup.Node, results, "", false); err != nil {
+		shown, summary := results, []string(nil)
+		if o.sending {
+			shown, summary = operator.SumUpBackup(results)
+		}
+		if err := printVerifiedRows(c, backup.Node, shown, summary); err != nil {
 			return nil, nil, err
 		}
 		if invalid, _ := failures(results); invalid > 0 && !o.partial {
@@ -173,7 +177,7 @@ func (o *restoreOptions) plan(c *cobra.Command, backup *backupdir.Copy) (r *setu
 	if err := r.SetAddresses(o.addresses); err != nil {
 		return nil, nil, err
 	}
-	printRestoration(c.OutOrStdout(), r)
+	printRestoration(c.OutOrStdout(), r, o.sending)
 	// The service that `backup receive` starts sets this one itself.
 	dropped := slices.DeleteFunc(r.Dropped(), func(setting string) bool { return o.sending && setting == "passphrase.credential: tae" })
 	if len(dropped) > 0 {
@@ -196,7 +200,8 @@ func warnOfBudgets(c *cobra.Command, results []backupdir.Verified) {
 	}
 }
 
-func printRestoration(out io.Writer, r *setup.Restoration) {
+// printRestoration shows what the operator confirms. If grouped is set, many keysets with the same rights take one line.
+func printRestoration(out io.Writer, r *setup.Restoration, grouped bool) {
 	for _, m := range r.Cluster.Members {
 		fmt.Fprintf(out, "member %s: %v at %s\n", m.Name, m.Key, strings.Join(m.Addrs, ", "))
 	}
@@ -205,8 +210,16 @@ func printRestoration(out io.Writer, r *setup.Restoration) {
 	}
 	rights := r.Rights()
 	for _, client := range slices.Sorted(maps.Keys(rights.Clients)) {
+		var notes []bulk.Note
 		for _, keyset := range slices.Sorted(maps.Keys(rights.Clients[client])) {
-			fmt.Fprintf(out, "client %s on %s: %v\n", client, keyset, rights.Clients[client][keyset].At(time.Now).List())
+			note := bulk.Note{Text: fmt.Sprintf("%s: %v", keyset, rights.Clients[client][keyset].At(time.Now).List())}
+			if grouped && !isPattern(keyset) {
+				note.Keyset = keyset
+			}
+			notes = append(notes, note)
+		}
+		for _, text := range bulk.Prompt(notes, "") {
+			fmt.Fprintf(out, "client %s on %s\n", client, text)
 		}
 	}
 	for _, g := range rights.AllObjectGrants() {

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/config"
@@ -30,7 +32,8 @@ backup receive". The output has the node's identity, its live shares and a new p
 it must be a pipe or a socket. It has neither the backup key nor a decrypted archived epoch.
 
 A signature does not prove that a backup is the latest, so check what is shown. The command
-asks only once the other end is reading, and so after any question of ssh.
+asks only once the other end is reading, and so after any question of ssh. It sums up large
+families of keysets whose files are all valid; "tae-node backup verify" lists each.
 
 If a shipment was interrupted, the copy can have a keyset's next epoch without its list.
 --partial then restores that epoch as the active one.`,
@@ -86,6 +89,9 @@ func (o *restoreOptions) send(c *cobra.Command, dir, ops string) error {
 	if len(o.addresses) > 0 {
 		printWarning(c, movedNodeWarning)
 	}
+	written := backup.Node.Written
+	fmt.Fprintf(c.OutOrStdout(), "check the date: this backup was written %s, %s ago, and lacks whatever has changed since\n",
+		written.Format(time.RFC3339), units.FormatDuration(max(time.Since(written), 0).Round(time.Minute)))
 	const question = "Is the old node off, is this the latest backup, and are these the right recipients and rights?"
 	if err := cmp.Or(confirmByTyping(c, o.yes, question, backup.Node.Name), c.Context().Err()); err != nil {
 		return err
