@@ -23,13 +23,9 @@ func (inv *Inventory) HasPattern() bool { return strings.HasSuffix(inv.Keyset, c
 // is to follow the others would hold their deletion.
 func (inv *Inventory) keysets(ctx context.Context, c *client.Client, o Options) (map[string]inner.Listed, error) {
 	if !inv.HasPattern() {
-		info, err := c.Keyset(inv.Keyset).Info(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return map[string]inner.Listed{inv.Keyset: {Epoch: info.Epoch}}, nil
+		return inv.namedKeyset(ctx, c, o)
 	}
-	listing, err := inner.Of(c).List(ctx, inner.StatusScope{})
+	listing, err := inner.Of(c).List(ctx, inner.StatusScope{RefusedWithin: o.refusedWithin})
 	if err != nil {
 		return nil, err
 	}
@@ -44,6 +40,23 @@ func (inv *Inventory) keysets(ctx context.Context, c *client.Client, o Options) 
 		return nil, fmt.Errorf("%w: no enabled keyset on which this client has a right matches %s", client.ErrUnknownKeyset, inv.Keyset)
 	}
 	return listing.Keysets, nil
+}
+
+// namedKeyset is keysets for an inventory without a pattern. Its reports spare no member, so the result
+// has only Epoch and Refused.
+func (inv *Inventory) namedKeyset(ctx context.Context, c *client.Client, o Options) (map[string]inner.Listed, error) {
+	scope := inner.StatusScope{Keysets: []string{inv.Keyset}, RefusedWithin: o.refusedWithin}
+	listing, err := inner.Of(c).List(ctx, scope)
+	listed := listing.Keysets[inv.Keyset]
+	if err == nil && listed.Epoch > 0 {
+		return map[string]inner.Listed{inv.Keyset: {Epoch: listed.Epoch, Refused: listed.Refused}}, nil
+	}
+
+	info, err := c.Keyset(inv.Keyset).Info(ctx) // its error says why no status has the keyset as active
+	if err != nil {
+		return nil, err
+	}
+	return map[string]inner.Listed{inv.Keyset: {Epoch: info.Epoch}}, nil
 }
 
 // within returns the summaries of the keysets, which then spare the members that have disabled
