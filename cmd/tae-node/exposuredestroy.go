@@ -86,10 +86,12 @@ func destroyExposed(c *cobra.Command, args []string, order *erasureFlags) error 
 	return s.destroyAll(newKeysetNotes(c, len(targets)), targets, order)
 }
 
-// confirmWaits asks before an order for exposed epochs ends a hold, or ends a wait at once.
+// confirmWaits asks before an order for exposed or held epochs ends a hold, or ends a wait at once.
 func (s *selection) confirmWaits(targets []admin.Target, order *erasureFlags) error {
 	waits, terminal := operator.SchedulesOf(s.keysets), operator.StandardTerminal(s.c.ErrOrStderr())
 	switch {
+	case order.held:
+		return s.confirmHeld(terminal, targets, order)
 	case order.again:
 		return waits.ConfirmRestart(terminal, targets, order.yes)
 	case order.KeepHold: // every other order starts its waits anew

@@ -13,7 +13,13 @@ import (
 // An operator's commands. keysets.Manager documents each in full.
 
 // List describes all keysets that this node knows, sorted by name.
-func (n *Node) List() []admin.KeysetInfo { return n.backups.List() }
+func (n *Node) List() []admin.KeysetInfo {
+	list := n.backups.List()
+	for i := range list {
+		n.markFollowed(&list[i])
+	}
+	return list
+}
 
 // Create proposes a keyset.
 func (n *Node) Create(k admin.NewKeyset) (admin.KeysetInfo, error) {

@@ -60,12 +60,18 @@ func absolute(path string) string {
 
 // recallArchived takes the epoch from the shipped copy, or without one from the node.
 func (s archiveScripts) recallArchived(a admin.NeededArchive) []string {
-	to := s.node + "-backup"
-	fetch := []string{"rclone copy offsite:current " + to}
+	fetch, from := s.fetchCurrent()
+	return s.recall(fetch, from, []admin.Need{a.Need}, "--keyset", a.Keyset, "--epoch", fmt.Sprint(a.Epoch))
+}
+
+// fetchCurrent returns the commands that copy the backup directory, and where to.
+func (s archiveScripts) fetchCurrent() (fetch []string, to string) {
+	to = s.node + "-backup"
+	fetch = []string{"rclone copy offsite:current " + to}
 	if s.backup.Shipped.IsZero() {
 		fetch = []string{"mkdir -p " + to, s.ssh("tar", "-C", absolute(s.backup.Dir), "-cf", "-", ".") + " | tar -C " + to + " -xf -"}
 	}
-	return s.recall(fetch, to, a.Keyset, a.Epoch, a.Need)
+	return fetch, to
 }
 
 // recallPurged takes the latest version of the epoch's files from the folder "removed". They are still
@@ -77,17 +83,21 @@ func (s archiveScripts) recallPurged(p admin.PurgedEpoch) []string {
 		"rclone lsf -R --files-only --include " + files + " offsite:removed | sort | xargs -I{} rclone copy offsite:removed/{} " + to,
 		"rclone copy offsite:current " + to,
 	}
-	return s.recall(fetch, to, p.Keyset, p.Epoch, p.Need)
+	return s.recall(fetch, to, []admin.Need{p.Need}, "--keyset", p.Keyset, "--epoch", fmt.Sprint(p.Epoch))
 }
 
-// recall names the client whose read was refused, and the reporters that will rotate the objects.
-func (s archiveScripts) recall(fetch []string, from, keyset string, epoch uint16, need admin.Need) []string {
-	clients := slices.Collect(maps.Keys(need.Inventories))
-	for _, store := range need.FoundIn { // 0.6.0 names no inventories
-		clients = append(clients, store.Reporter)
+// recall names the clients whose reads were refused, and the reporters that will rotate the objects. which has
+// the flags that select the epochs.
+func (s archiveScripts) recall(fetch []string, from string, needs []admin.Need, which ...string) []string {
+	var clients []string
+	for _, need := range needs {
+		clients = slices.AppendSeq(append(clients, need.ReadBy), maps.Keys(need.Inventories))
+		for _, store := range need.FoundIn { // 0.6.0 names no inventories
+			clients = append(clients, store.Reporter)
+		}
 	}
 	var named []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(clients, need.ReadBy)))) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(clients))) {
 		if s.isClient(name) {
 			named = append(named, "--client", name)
 		}
@@ -95,7 +105,7 @@ func (s archiveScripts) recall(fetch []string, from, keyset string, epoch uint16
 	if len(named) == 0 { // all were removed
 		named = []string{"--client", "CLIENT"}
 	}
-	open := shellwords.Join("tae-node", "backup", "open", from, "--identity", s.node+"-backup.key", "--keyset", keyset, "--epoch", fmt.Sprint(epoch))
+	open := shellwords.Join(append([]string{"tae-node", "backup", "open", from, "--identity", s.node + "-backup.key"}, which...)...)
 	recall := s.ssh(slices.Concat([]string{"tae-node", "keyset", "recall"}, named, []string{"--for", "7d", "--dir", absolute(s.dir)})...)
 	return slices.Concat([]string{onOwnMachine}, fetch, []string{open + " | " + recall})
 }

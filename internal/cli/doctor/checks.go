@@ -67,7 +67,9 @@ var nodeChecks = []nodeCheck{
 	{run: func(e *exam) { e.orderApprovals(e.cfg.OrderApprovals, len(e.cluster.Members)) }},
 	{run: func(e *exam) { e.running(e.dir, e.cluster, e.own) }},
 	{when: nodeRuns, run: func(e *exam) { e.installedVersion(e.software, e.own.status.Software) }},
+	{when: nodeRuns, run: func(e *exam) { e.askSettings(e.ctx, e.dir) }},
 	{when: nodeRuns, run: func(e *exam) { e.rotatedKeysets(e.cfg.Rotation, e.own.status.Keysets) }},
+	{when: nodeRuns, run: func(e *exam) { e.quotas(e.policy, e.own.status.Keysets) }},
 	{slow: slowErasures, when: nodeRuns, run: func(e *exam) {
 		askAboutSuspensions(e.ctx, e.dir, e.own.status)
 		e.askUsages(e.ctx, e.dir)

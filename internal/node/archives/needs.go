@@ -23,7 +23,7 @@ func (b *Backups) needed(files []admin.BackupFile) (needed []admin.NeededArchive
 		keyset := protocol.KeysetID(id)
 		switch need := b.keeper.Need(keyset, f.Epoch); {
 		case need.Stands():
-			needed = append(needed, admin.NeededArchive{Keyset: f.Keyset, ID: f.ID, Epoch: f.Epoch, Need: need, PurgeDelayed: f.KeepPassed})
+			needed = append(needed, admin.NeededArchive{Keyset: f.Keyset, ID: f.ID, Epoch: f.Epoch, Need: need, PurgeDelayed: f.KeepPassed, Destroyed: f.Since})
 		case f.Delayed && !b.recalls.Has(keyset, f.Epoch):
 			delayed = append(delayed, admin.DelayedPurge{Keyset: f.Keyset, ID: f.ID, Epoch: f.Epoch, Until: f.Until})
 		}

@@ -150,6 +150,7 @@ func (w *Writer) Files() []admin.BackupFile {
 	for keyset, r := range w.records {
 		for _, f := range r.Files {
 			b := admin.BackupFile{Keyset: r.Name, ID: keyset.String(), Epoch: f.Epoch, Attempt: f.Attempt, File: epochName(f.id(keyset)), State: f.State, Damaged: f.Damaged, Key: w.keyOf(f)}
+			b.Since = f.Since.Date
 			if due, limited := w.remaining(f, now); limited {
 				b.Until = now.Date.Add(due).Round(time.Second)
 			}

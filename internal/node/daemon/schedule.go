@@ -12,6 +12,7 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/peer"
 )
@@ -61,10 +62,33 @@ func (d *process) proposeEpoch(active admin.KeysetInfo, look func() []admin.Node
 			return fmt.Errorf("%s is unreachable", answer.Name)
 		}
 	}
+	// The node finds out only every ten minutes that it will follow a deletion.
+	if d.cfg.OrderApprovals > 0 && withdrawn(active, look()) {
+		return errors.New("other members have disabled or deleted the keyset")
+	}
 	if err := d.control.RecordCommand("rotate", active.Name, 0, "scheduled"); err != nil {
 		return err
 	}
 	return d.control.Keysets.RotateAfter(active.Name, active.Epoch)
+}
+
+// withdrawn reports whether t other members have disabled or deleted the keyset of an active epoch.
+func withdrawn(active admin.KeysetInfo, others []admin.NodeAnswer) bool {
+	var reports []serving.Report
+	for _, n := range others {
+		if !slices.Contains(active.Members, n.Name) {
+			continue
+		}
+		report := serving.Report{Node: n.Name, Silent: n.Error != ""}
+		for _, k := range n.Keysets {
+			if k.ID == active.ID {
+				epoch := serving.Epoch{Keyset: k.ID, Number: int(k.Epoch), Attempt: int(k.Attempt)}
+				report.Add(serving.Entry{Epoch: epoch, State: k.Kind, Text: k.State})
+			}
+		}
+		reports = append(reports, report)
+	}
+	return serving.Of(active.ServingEpoch(), reports).Withdrawn(active.T)
 }
 
 func (s *schedule) interval() time.Duration { return min(time.Duration(s.Period)/8, time.Minute) }
@@ -100,7 +124,7 @@ func (s *schedule) check(ctx context.Context, all []admin.KeysetInfo) {
 // due staggers the members, so that one proposes even if all have the same schedule.
 func (s *schedule) due(k admin.KeysetInfo) bool {
 	delay := 2 * s.interval() * time.Duration(slices.Index(k.Members, s.self))
-	return k.Kind == keystate.Active && !k.Disabled && s.Applies(k.Name) &&
+	return k.Kind == keystate.Active && !k.OutOfUse() && s.Applies(k.Name) &&
 		time.Duration(k.AgeSeconds)*time.Second-delay >= time.Duration(s.Period)
 }
 

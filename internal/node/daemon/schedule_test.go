@@ -78,3 +78,30 @@ func TestScheduleAsksTheNodesOncePerCheck(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowerStartsNoEpoch(t *testing.T) {
+	due := admin.KeysetInfo{Name: "k", ID: "01", T: 2, Members: []string{"n1", "n2", "n3", "n4"}, Epoch: 1, LastEpoch: 63, Kind: keystate.Active, AgeSeconds: 3600}
+	s := &schedule{Rotation: config.Rotation{Period: config.Duration(time.Hour)}, self: "n1"}
+	following := due
+	following.WillFollow = true
+	if !s.due(due) || s.due(following) {
+		t.Errorf("due: %t, and as a follower: %t", s.due(due), s.due(following))
+	}
+
+	// Before the node knows that it will follow, it goes by the statuses.
+	at := func(node string, state keystate.State) admin.NodeAnswer {
+		return admin.NodeAnswer{Name: node, Keysets: []admin.KeysetState{{ID: "01", Epoch: 1, Kind: state}}}
+	}
+	for name, c := range map[string]struct {
+		others []admin.NodeAnswer
+		want   bool
+	}{
+		"t members":    {[]admin.NodeAnswer{at("n2", keystate.Disabled), at("n3", keystate.Destroyed), at("n4", keystate.Active)}, true},
+		"one member":   {[]admin.NodeAnswer{at("n2", keystate.Disabled), at("n3", keystate.Active)}, false},
+		"a non-member": {[]admin.NodeAnswer{at("n2", keystate.Disabled), at("n5", keystate.Disabled)}, false},
+	} {
+		if got := withdrawn(due, c.others); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

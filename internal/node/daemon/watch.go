@@ -7,12 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/base/filewatch"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/policy"
 )
 
@@ -196,12 +198,26 @@ func (d *process) watchSettings(ctx context.Context, dir string, running *config
 			return err
 		}
 		d.cfg.Metrics.SetConfig(node.NodeFile, stateOf(err, len(changed) == 0))
+		d.noteChangedSettings(changed)
 		if err != nil || len(changed) == 0 {
 			return err
 		}
 		return fmt.Errorf("%s %w in %s; restart the node", file, errDiffers, strings.Join(changed, ", "))
 	}
 	filewatch.Watcher{Files: []string{file}, Settle: filewatch.Settle, Load: compare, Report: d.reportFile}.Run(ctx)
+}
+
+// noteChangedSettings keeps the date of the first change through further edits, as the alert does.
+func (d *process) noteChangedSettings(names []string) {
+	if len(names) == 0 {
+		d.notLoaded.Store(nil)
+		return
+	}
+	changed := &admin.ChangedSettings{Names: names, Since: time.Now().UTC()}
+	if before := d.notLoaded.Load(); before != nil {
+		changed.Since = before.Since
+	}
+	d.notLoaded.Store(changed)
 }
 
 // changedSettings returns the names of the settings that differ. Writing out a default changes none.

@@ -23,15 +23,7 @@ func (m *Manager) Ceremonies(otherName string) map[string]int {
 	states := map[string]int{otherName: ceremonyNone}
 	for v := range m.table.views {
 		for _, a := range v.Attempts {
-			state := ceremonyNone
-			switch {
-			case a.Phase == keygen.Destroyed, a.Aborted, a.Over(), v.Newest != nil && !lifecycle.Later(a.ID, v.Newest.Terms):
-			case m.table.attempts[a.ID].attempt.Fault() != nil:
-				state = ceremonyFailed
-			case a.Running():
-				state = ceremonyRunning
-			}
-			states[a.Terms.Name] = max(states[a.Terms.Name], state)
+			states[a.Terms.Name] = max(states[a.Terms.Name], m.ceremonyState(v, a))
 		}
 	}
 	for _, p := range m.proposals.pending {
@@ -47,4 +39,16 @@ func (m *Manager) Ceremonies(otherName string) map[string]int {
 		}
 	}
 	return states
+}
+
+// ceremonyState returns the value of tae_ceremony_state for one attempt. Callers hold mu.
+func (m *Manager) ceremonyState(v lifecycle.View, a *lifecycle.Attempt) int {
+	switch {
+	case a.Phase == keygen.Destroyed, a.Aborted, a.Over(), v.Newest != nil && !lifecycle.Later(a.ID, v.Newest.Terms):
+	case m.table.attempts[a.ID].attempt.Fault() != nil:
+		return ceremonyFailed
+	case a.Running():
+		return ceremonyRunning
+	}
+	return ceremonyNone
 }

@@ -34,6 +34,8 @@ func (k *Keeper) named(name string) (keysets.Holding, error) {
 // CheckWait returns why this node does not accept an order's wait.
 func (k *Keeper) CheckWait(e admin.Erasure) error {
 	switch {
+	case e.Restart && (e.After == 0 || e.Cancel):
+		return fmt.Errorf("%w: a restart requires a wait", admin.ErrUsage)
 	case e.Cancel:
 	case e.After != 0 && (e.After < shortestWait || e.After > longestWait):
 		return fmt.Errorf("%w: --after must be between %v and %s", admin.ErrUsage, shortestWait, units.FormatDuration(longestWait))

@@ -1,0 +1,92 @@
+package operator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/storereport"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/usage"
+)
+
+func heldWait(d *admin.Destruction) time.Duration {
+	return time.Duration(d.HeldWaitSeconds * float64(time.Second))
+}
+
+// HeldByReads returns, by keyset, the epochs of a node whose destruction a read has held, and the shortest of their waits.
+func HeldByReads(own []admin.KeysetInfo) (epochs map[string][]uint16, shortest time.Duration) {
+	epochs = map[string][]uint16{}
+	for _, k := range own {
+		if !k.HeldByRead() {
+			continue
+		}
+		if wait := heldWait(k.Destruction); shortest == 0 || wait < shortest {
+			shortest = wait
+		}
+		epochs[k.Name] = slices.Compact(append(epochs[k.Name], k.Epoch)) // an epoch may have several generations
+	}
+	return epochs, shortest
+}
+
+// ConfirmHeld lists the waits that an order with admin.Erasure.Restart would begin, and the keysets in which
+// no clean pass has followed the last read. It then asks, unless yes is set. If nobody can be asked, it
+// succeeds only if there are no such keysets. usages are by keyset, and may be incomplete.
+func (s Schedules) ConfirmHeld(t Terminal, targets []admin.Target, after time.Duration, usages map[string]*admin.Usage, yes bool) error {
+	if len(targets) == 0 {
+		return nil
+	}
+	var waits []bulk.Note
+	var unpassed []string
+	for _, target := range targets {
+		wait := units.FormatDuration(max(after, heldWait(s[target])))
+		note := bulk.About(target.Keyset, fmt.Sprintf("a read has held epoch %d; its wait of %s begins anew", target.Epoch, wait))
+		note.ForMany = "keyset " + target.Keyset + ": a read has held an epoch; its wait of " + wait + " begins anew"
+		waits = append(waits, note)
+		if !passFollowedReads(usages[target.Keyset], target.Epoch) {
+			unpassed = append(unpassed, target.Keyset)
+		}
+	}
+
+	fmt.Fprintln(t.Out, strings.Join(bulk.Prompt(waits, "`tae-node keyset list` shows each hold"), "\n"))
+	if len(unpassed) > 0 {
+		fmt.Fprintf(t.Out, "No clean pass has followed the last read in %s, so those reads may still be failing.\n", bulk.Keysets(slices.Compact(unpassed)))
+	} else if !t.Attended() {
+		return nil
+	}
+	return t.Confirm(Question{
+		Prompt:     "Objects that are still in these epochs are lost with them. Do the applications' reads succeed again? [y/N] ",
+		Unattended: "nothing was changed; make a pass with `tae-client rotate --stores` first, or pass --yes if those objects are not needed",
+		Declined:   "not confirmed; nothing was changed",
+	}, yes)
+}
+
+// passFollowedReads reports whether each reporter has found its stores clean in a pass that began after
+// the last read of an epoch. u may be nil.
+func passFollowedReads(u *admin.Usage, epoch uint16) bool {
+	if u == nil || len(u.Reporters) == 0 {
+		return false
+	}
+	var lastRead time.Time
+	for _, m := range u.Members {
+		record := usage.Record{Entries: m.Entries}
+		if last := record.Activity(epoch).Holding.Last; last.After(lastRead) {
+			lastRead = last
+		}
+	}
+
+	passed := map[string]bool{}
+	for _, store := range u.Stores {
+		if !slices.Contains(u.Reporters, store.Reporter) || !store.Checked.After(lastRead) {
+			continue
+		}
+		if store.Verdict != storereport.Clean {
+			return false
+		}
+		passed[store.Reporter] = true
+	}
+	return !slices.ContainsFunc(u.Reporters, func(reporter string) bool { return !passed[reporter] })
+}
