@@ -50,6 +50,7 @@ var givenLives = map[string]string{
 	"erasure among newcomers":                   "install:orders replace:n2:lost replace:n4:lost erase:t1:2s replace:n3:lost replace:n7:stolen",
 	"eviction that ends an erasure":             "install:orders create:orders2 add stop:n4 erase:t1:2s replace:n4:stolen",
 	"rotation beside a suspended tenant":        "install:orders:both disable:t2 yearly enable:t2",
+	"restored store":                            "install:orders:following dump elapse:epochs:operators",
 	"late operator of an erasure":               "install:orders late:n3 erase:t2:30d",
 	"sign-ups on nodes without a keyset":        "install:tenants add signup:t3",
 	"revocation on an added node":               "install:orders client:c1:reads add create:orders2 revoke:c1",
@@ -64,7 +65,7 @@ var costlyLives = []string{
 	"restore from before an erasure", "restore from before an eviction", "restore among newcomers", "restore with a purged archive",
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
-	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters",
+	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters", "restored store",
 }
 
 func TestLife(t *testing.T) {
