@@ -64,7 +64,7 @@ func TestSystemdCollector(t *testing.T) {
 	n1.run(doctor, "ok +permissions", "ok +audit shipping")
 	n1.run("earlier/usr/bin/"+doctor, "fail +permissions")
 
-	s.follow(e2e.PageBlocks(t, "operations/upgrade.md", "## Roll back a collector")[0])
+	s.follow(e2e.PageBlocks(t, "../CHANGELOG.md", "### Rolling back to 0.14.0")[0])
 	n1.run("stat -c %a /var/lib/tae/audit; earlier/usr/bin/"+doctor, `\A700\n`, "ok +permissions", "ok +audit record")
 	feedsNewFiles("600 tae")
 	n1.run("systemctl start tae-audit-ship")
