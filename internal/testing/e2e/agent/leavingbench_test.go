@@ -117,6 +117,7 @@ func compareRates(b *testing.B, baseline, candidate func() commandCost) {
 }
 
 // BenchmarkLeavingAgainstPrevious compares what shares code with the search for Vault's values.
+// Run it with -benchtime 5x.
 func BenchmarkLeavingAgainstPrevious(b *testing.B) {
 	old := os.Getenv(e2e.PreviousVar)
 	if old == "" {
@@ -146,7 +147,7 @@ func BenchmarkLeavingAgainstPrevious(b *testing.B) {
 }
 
 // BenchmarkLogsAgainstPrevious rotates 32 MiB of text that resembles length prefixes, with a value at
-// each end. No length changes.
+// each end. No length changes. Run it with -benchtime 5x.
 func BenchmarkLogsAgainstPrevious(b *testing.B) {
 	old := os.Getenv(e2e.PreviousVar)
 	if old == "" {

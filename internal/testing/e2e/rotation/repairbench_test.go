@@ -12,7 +12,7 @@ import (
 )
 
 // BenchmarkRepair compares repair with decrypt -o of its result, in turn, for 256 MiB in parts of
-// 10 MiB whose first was rotated once, or as often as a keyset allows.
+// 10 MiB whose first was rotated once, or as often as a keyset allows. Run it with -benchtime 4x.
 func BenchmarkRepair(b *testing.B) {
 	const size = 256 << 20
 	for _, rotations := range []int{1, 62} {

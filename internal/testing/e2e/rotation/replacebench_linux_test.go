@@ -20,6 +20,8 @@ var replaceKeysets = flag.Int("replace-keysets", 200, "BenchmarkReplaceAgainstPr
 // then in a second cluster with those of an earlier release. To save most of the preparation, the tenants'
 // keysets are made in this process, each with one live and one destroyed epoch. x-previous is how many times
 // as fast the present programs are. Run it with -benchtime 1x -timeout 0 -v.
+//
+// With -replace-keysets 5000, each of the two measurements takes ten minutes, so a machine's drift enters the ratios.
 func BenchmarkReplaceAgainstPrevious(b *testing.B) {
 	old := os.Getenv(e2e.PreviousVar)
 	if old == "" {
