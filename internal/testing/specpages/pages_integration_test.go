@@ -11,6 +11,7 @@ import (
 )
 
 // The pages reproduce or refuse every vector, and fail one when any of their checks is deleted.
+// Calls and parts of conditions count as checks. The step lint of .ci/run checks the runner with pyflakes.
 func TestIntegrationSpecPages(t *testing.T) {
 	testtier.Program(t, "b3sum")
 	// Debian's Python sees Debian's packages. With -E, no variable can switch its assertions off.

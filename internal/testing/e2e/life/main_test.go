@@ -1,5 +1,34 @@
 // Package life tests a cluster's whole life: it follows the manual's procedures in a drawn order,
 // and compares the cluster with a model after each. A new feature adds a row to procedures.
+//
+// A seed selects the set-up: tae1 at 2 of 4, tae3 at 2 of 3, or both suites. Where a command prints the
+// guide's next step as a remedy, each operator picks one of the two at random.
+//
+// # Waits
+//
+// Seven lives in eight have order_approvals. They keep destroy.min_wait at 7d, and one operator leaves each
+// erasure to that setting. The step elapse ends a wait with --now, first on the operators' nodes and later on
+// the node that follows them, so every other step can fall inside either wait. Only an eviction shortens its
+// own wait at once. The waits themselves must need no remedy, no outage or pass may hold an order, and promtool
+// must find that none of the shipped alerts would fire if the nodes' metrics stayed as they are. The other
+// lives have waits of seconds, which end by themselves, and so does a life with following:brief.
+//
+// A run with -life-seeds ends with a count of each kind of step, and of the lives with a step inside the wait
+// of a node that follows. Those are about four in five.
+//
+// # Checks
+//
+// After each step, the test follows the remedies of doctor, and compares the cluster with a model of what the
+// operators intend. It also looks for the keys of erased keysets in the nodes' directories and backup
+// directories. A life from a seed ends with the loss of one node, after which reads, writes, a revocation and
+// the node's replacement must work. The replacement is left out if doctor still warns of an earlier one.
+// invariants_test.go names what must hold.
+//
+// An application runs throughout with the first cluster file, writes and reads messages and files, and starts
+// a second instance every few seconds. Another client only creates tenants' keysets, in half of the lives also
+// in the middle of a step. One failed request fails the life, and so does one failed /readyz of a node that has
+// been ready. windows_test.go lists the exceptions, each with the page that allows it. There is none for reads
+// and writes.
 package life
 
 import (
