@@ -3,12 +3,16 @@ package agent
 import (
 	"encoding/base64"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/tae/tae/internal/base/vaultapi"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/taetest"
 )
 
 // value returns the body of a request to decrypt a new value.
@@ -90,6 +94,42 @@ func TestMissingIndexKeysetIsNoMissingKey(t *testing.T) {
 		s.expectWords(a, "column/tokens/orders", body, "unknown keyset")
 		s.expectWords(a, "column/tokens/absent", body, vaultapi.KeyNotFound)
 	})
+}
+
+// Vault lacks the key if --vault-key-name is wrong, or if its copy was deleted after a migration.
+func TestKeyThatVaultLacksIsNotMissing(t *testing.T) {
+	a := newAgent(t, taetest.NewCluster(t, 3, 2), Config{})
+	vault, own, old := withVault(t, a), ownValue(t, a), vaultValue("old", "")
+	vault.replace(func(w http.ResponseWriter, _ *http.Request) { fail(w, http.StatusBadRequest, vaultapi.KeyNotFound) })
+
+	for _, path := range []string{"decrypt/default", "rewrap/default"} {
+		for _, body := range []string{old, batch(old), batch(own, old)} {
+			code, response := ask(a, "POST", "/v1/transit/"+path, body)
+			text := fmt.Sprint(response)
+			if code != 503 || strings.Contains(text, vaultapi.KeyNotFound) || !strings.Contains(text, "check --vault-key-name") {
+				t.Errorf("%s: got %d %s", path, code, text)
+			}
+		}
+	}
+}
+
+func TestDeletedKeyIsMissingForVaultsValues(t *testing.T) {
+	c := taetest.NewCluster(t, 3, 2)
+	c.Create("orders")
+	a := newAgent(t, c, Config{})
+	vault, s := withVault(t, a), shop{c, t}
+	s.value(a, "orders")
+	for i := 1; i <= 3; i++ {
+		s.must(node.ControlOf(c.Node(i)).Keeper.Delete(t.Context(), "orders", admin.Erasure{Now: true}))
+	}
+
+	for _, body := range []string{vaultValue("old", ""), batch(vaultValue("old", ""))} {
+		s.expectWords(a, "decrypt/orders", body, vaultapi.KeyNotFound)
+		s.expectWords(a, "rewrap/orders", body, vaultapi.KeyNotFound)
+	}
+	if n := vault.requests.Load(); n != 0 {
+		t.Errorf("Vault got %d requests", n)
+	}
 }
 
 func TestDeletedKeyFailsWholeRequest(t *testing.T) {
