@@ -59,9 +59,10 @@ func openEngines(ctx context.Context, o *operators, n *notes, mount string) (*en
 	return e, e.compareWithNodes(ctx)
 }
 
-// compareWithNodes finishes the deletions that were interrupted, and warns of keysets that no key has.
+// compareWithNodes finishes the deletions that were interrupted, and warns of the keysets that were made
+// without the flag. One that an interrupted creation has left was never used, and needs no warning.
 func (e *engines) compareWithNodes(ctx context.Context) error {
-	deleted, unmapped := map[string]bool{}, map[string]bool{}
+	deleted, foreign := map[string]bool{}, map[string]bool{}
 	for _, dir := range e.operators.cluster.NodeDirs() {
 		status, err := admin.Status(ctx, dir)
 		if err != nil {
@@ -70,15 +71,14 @@ func (e *engines) compareWithNodes(ctx context.Context) error {
 		for _, k := range status.Keysets {
 			if isDeleted(k) {
 				deleted[k.Name] = true
-			} else if hasKeys(k) && k.Name != config.DefaultKeyset {
-				unmapped[k.Name] = true
+			} else if hasKeys(k) && k.Name != config.DefaultKeyset && !mappedKeyset().MatchString(k.Name) {
+				foreign[k.Name] = true
 			}
 		}
 	}
 
 	for mount, keysets := range e.keys() {
 		for name, keyset := range keysets {
-			delete(unmapped, keyset)
 			if !deleted[keyset] {
 				continue
 			}
@@ -88,7 +88,7 @@ func (e *engines) compareWithNodes(ctx context.Context) error {
 		}
 	}
 
-	if names := slices.Sorted(maps.Keys(unmapped)); len(names) > 0 {
+	if names := slices.Sorted(maps.Keys(foreign)); len(names) > 0 {
 		cli.Warnf(e.operators.cluster.o.Log, "--like-vault serves only the keys that it has created, and so not the keyset %s (%d such in all); "+
 			"leave out the flag to use those", names[0], len(names))
 	}

@@ -189,6 +189,7 @@ func TestLikeVaultRestarts(t *testing.T) {
 	s.expect("POST transit/encrypt/orders", anyPlaintext, 400, "create it first")
 	s.expect("POST transit/keys/orders", `{"type":"rsa-2048"}`, 400, "keep this key in Vault")
 	s.expect("POST transit/keys/orders", "", 200, "")
+	s.expect("POST transit/keys/key-"+strings.Repeat("0", 32), "", 200, "") // as after an interrupted creation
 	e2e.OrFatal(t, s.stop(syscall.SIGTERM))
 
 	s = startDevServer(t, dir, likeVault)
@@ -197,9 +198,9 @@ func TestLikeVaultRestarts(t *testing.T) {
 	s.expect("POST sys/mounts/cards", transitType, 204, "")
 	s.expect("POST sys/mounts/cards", transitType, 400, "path is already in use")
 	s.expect("LIST cards/keys", "", 200, `"keys":["kept"]`)
-	s.expectKeysets(3)
+	s.expectKeysets(4)
 	if !strings.Contains(s.log(), "not the keyset orders (1 such") {
-		t.Errorf("nothing warns of the keyset that was made without the flag:\n%s", s.log())
+		t.Errorf("want a warning of only the keyset that was made without the flag:\n%s", s.log())
 	}
 	e2e.OrFatal(t, s.stop(syscall.SIGTERM))
 
