@@ -100,6 +100,23 @@ func TestEncryptionWaitsOnlyToCreateMissingKey(t *testing.T) {
 	}
 }
 
+// The search for a missing key waits for a node that hangs, and can leave no time to create the key.
+func TestEncryptionCanBeRepeatedAfterHungNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 3)
+		a := newAgent(t, s.Cluster, Config{CreateOnEncrypt: true, Timeout: 3 * time.Second})
+		s.value(a, "tenant-1")
+		s.everywhere('X', "tenant-1")
+
+		s.Network.Slow(4, time.Hour)
+		s.expect(a, 503, "POST", "transit/encrypt/tenant-2", smallItem)
+		s.expectWords(newAgent(t, s.Cluster, a.cfg), "encrypt/tenant-1", smallItem, vaultapi.KeyNotFound)
+
+		s.Network.Slow(4, 0)
+		s.value(a, "tenant-2")
+	})
+}
+
 // encryptTogether starts the callers of these agents a step apart, and requires that they share one new keyset.
 func (s shop) encryptTogether(agents []*Agent, step time.Duration) {
 	s.t.Helper()
