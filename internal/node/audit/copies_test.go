@@ -315,6 +315,21 @@ func TestCheckBySpareLacksNothing(t *testing.T) {
 	}
 }
 
+// Only n1 sends seeds, so the reader takes elements, and no other log has the request for seeds.
+func TestLatticeReadAmongOldNodesLacksNothing(t *testing.T) {
+	opening := read(1, 1, 2)
+	opening.Op = "open"
+	n1 := madeLog{}.with("n1", 0, Line{Kind: "open"}).with("n1", 1000, opening).with("n1", 1010, read(2))
+	n2 := madeLog{}.with("n2", 0, Line{Kind: "open"}).with("n2", 1003, opening)
+
+	if r, _ := find(t, saved(t, n1, n2), Query{}); len(r.Lacks) > 0 {
+		t.Errorf("whole logs: %q", r.Lacks)
+	}
+	if r, _ := find(t, saved(t, n1, n2[:1]), Query{}); len(r.Lacks) == 0 {
+		t.Error("got no warning of a copy that ends before the read")
+	}
+}
+
 func TestListInputs(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"live/audit-1.jsonl", "live/audit-2.jsonl.gz", "live/audit-3.jsonl.zst", "live/probe-1", "live/shipped/position.json",

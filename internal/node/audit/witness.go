@@ -27,6 +27,7 @@ const (
 type witness struct {
 	group
 	request     string
+	keyset      string
 	at          time.Time
 	own, others int // entries of the request around that time
 }
@@ -63,18 +64,25 @@ type witnesses struct {
 	// A short period may have too few requests to show the nodes' indices, so others help.
 	outside   map[string]witness // by node, its latest request that is not in the period
 	fromSince indexSet           // named in the period or after it
+
+	tae1 map[string]bool // the keysets of which some entry has a quorum
 }
 
 func newWitnesses(period Query) *witnesses {
-	return &witnesses{period: period, groups: map[group]*[2]witness{}, outside: map[string]witness{}}
+	return &witnesses{period: period, groups: map[group]*[2]witness{}, outside: map[string]witness{}, tae1: map[string]bool{}}
 }
 
 func (w *witnesses) add(l *Line) {
-	onObjects := l.Op == "encrypt" || l.Op == "decrypt" || l.Op == "rotate"
+	if len(l.Quorum) > 0 {
+		w.tae1[l.Keyset] = true
+	}
+
+	writes := l.Op == "encrypt" || l.Op == "rotate"
+	onObjects := writes || l.Op == "decrypt" || l.Op == "open"
 	if !onObjects || l.Result != "ok" || l.Request == "" {
 		return
 	}
-	x := witness{group: group{node: l.Node}, request: l.Request, at: parseTime(l.Time)}
+	x := witness{group: group{node: l.Node}, request: l.Request, keyset: l.Keyset, at: parseTime(l.Time)}
 	x.quorum = indexSetOf(l.Quorum...)
 	if !x.at.Before(w.period.Since) {
 		w.fromSince |= x.quorum
@@ -88,7 +96,7 @@ func (w *witnesses) add(l *Line) {
 	if l.Detail == "probe" {
 		return
 	}
-	x.maybeSpare = x.quorum != 0 && l.Op != "decrypt"
+	x.maybeSpare = x.quorum != 0 && writes
 	w.keep(x, func(a, b witness) int { return a.at.Compare(b.at) })
 	if x.quorum == 0 {
 		x.sample = 1 + x.request[len(x.request)-1]%samples
@@ -119,6 +127,7 @@ func (w *witnesses) unmatched(r *Report) ([]*witness, error) {
 	for _, ends := range w.groups {
 		all = append(all, &ends[0], &ends[1])
 	}
+	all = slices.DeleteFunc(all, w.askedForSeeds)
 	for _, s := range r.segments {
 		if err := w.countEntries(s, all); err != nil {
 			return nil, err
@@ -128,6 +137,10 @@ func (w *witnesses) unmatched(r *Report) ([]*witness, error) {
 	slices.SortFunc(all, func(a, b *witness) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.node, b.node)) })
 	return all, nil
 }
+
+// askedForSeeds reports whether x is the second request of a lattice read. Nodes up to 0.15.0 refuse that
+// unlogged, so it may be in one log alone. The request to open, which precedes it, is the witness of such a read.
+func (w *witnesses) askedForSeeds(x *witness) bool { return x.quorum == 0 && w.tae1[x.keyset] }
 
 func (x *witness) matched() bool {
 	partners := 1 // under tae3, at least
