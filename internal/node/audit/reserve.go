@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -62,6 +63,19 @@ func allocationIsHarmless(dir string, allocate allocator) (bool, error) {
 		return false, err
 	}
 	return info.Size() == 0, nil
+}
+
+// withoutReservedZeros removes the zeros before a line that opens a file, where 0.15.0 has reserved space. They cannot
+// stand for lines that a power cut has lost, since all that precedes such a line is durable before it is written.
+func withoutReservedZeros(b []byte) []byte {
+	text := bytes.TrimLeft(b, "\x00")
+	if len(text) == len(b) {
+		return b
+	}
+	if line, err := parse(text); err != nil || line.Kind != "open" {
+		return b
+	}
+	return text
 }
 
 // removeProbes removes the probes that a crash has left in dir.

@@ -137,23 +137,48 @@ func TestLogWithZerosStopsNoNode(t *testing.T) {
 	}
 }
 
-// This is the remedy in the advisory.
+// The node may have been upgraded and started before its operator follows the advisory.
 func TestLogVerifiesWithoutItsZeros(t *testing.T) {
-	dir := logWithZeros(t, false)
-	files, err := Files(dir)
-	must.Succeed(t, err)
-	for _, name := range files {
-		content, err := os.ReadFile(name)
-		must.Succeed(t, err)
-		must.Succeed(t, os.WriteFile(name, bytes.ReplaceAll(content, []byte{0}, nil), 0o600))
-	}
+	for _, startsFirst := range []bool{false, true} {
+		dir := logWithZeros(t, false)
+		start := func(from, to int) {
+			l := open(t, dir, "n1", 0)
+			fill(t, l, from, to)
+			must.Succeed(t, l.Close())
+		}
+		if startsFirst {
+			start(5, 10)
+		}
 
-	l := open(t, dir, "n1", 0)
-	fill(t, l, 5, 10)
-	must.Succeed(t, l.Close())
-	report, err := verify(t, dir)
-	must.Succeed(t, err)
-	if len(report.Records) != 1 || report.Records[0].First != 1 {
-		t.Errorf("got %+v, want one chain from the first line", report.Records)
+		files, err := Files(dir)
+		must.Succeed(t, err)
+		for _, name := range files {
+			content, err := os.ReadFile(name)
+			must.Succeed(t, err)
+			must.Succeed(t, os.WriteFile(name, bytes.ReplaceAll(content, []byte{0}, nil), 0o600))
+		}
+
+		start(10, 15)
+		report, err := verify(t, dir)
+		must.Succeed(t, err)
+		if len(report.Records) != 1 || report.Records[0].First != 1 {
+			t.Errorf("got %+v, want one chain from the first line", report.Records)
+		}
+	}
+}
+
+func TestOnlyReservedZerosAreSkipped(t *testing.T) {
+	const opening = `{"kind":"open"}` + "\n"
+	for text, zeros := range map[string]int{
+		opening:                        0,
+		"\x00\x00" + opening:           2,
+		"\x00" + opening[3:]:           0,
+		"{\x00" + opening:              0,
+		"\x00{\"kind\":\"request\"}\n": 0,
+		"\x00\x00":                     0,
+	} {
+		if got := string(withoutReservedZeros([]byte(text))); got != text[zeros:] {
+			t.Errorf("%q: got %q", text, got)
+		}
 	}
 }
