@@ -8,6 +8,8 @@ import (
 
 	"github.com/tae/tae/internal/base/textfile"
 	"github.com/tae/tae/internal/sdk/armor"
+	"github.com/tae/tae/internal/sql/sqlcells"
+	"github.com/tae/tae/internal/testing/sqltest"
 )
 
 // value61 has the length of Vault's value for 11 bytes. As a length, that is the character =.
@@ -84,6 +86,29 @@ func TestMixedRefusesRecords(t *testing.T) {
 		if got := f.text(m, record); got != record || m.Summary != (Summary{Failed: 1}) || len(*warnings) > 0 {
 			t.Errorf("%q: got %q, %v and %q; want it unchanged and failed", head, got, m.Summary, *warnings)
 		}
+	}
+}
+
+// In CBOR, the head of a string is a letter. So a value without padding seems to go on into the next item.
+func TestMixedRefusesRecordsWhoseValuesRunOn(t *testing.T) {
+	f, db := newFixture(t), sqltest.Open(t, sqltest.SQLite(t))
+	plaintext := strings.Repeat("m", 32)
+	runsOn := mockSeal(plaintext, "other") // the mock has no tag, so only a context makes it refuse, as Vault would
+	record := "\x84" + withLength("x", "card="+runsOn) + "cada\xf5" + withLength("x", "card="+mockSeal(plaintext, ""))
+
+	m, _ := f.configured(f.vault, Config{Mixed: true})
+	if got := f.text(m, record); got != record || m.Summary != (Summary{Failed: 2}) {
+		t.Errorf("in a file: got %q and %v; want it unchanged and failed", got, m.Summary)
+	}
+
+	sqltest.Exec(t, db, `CREATE TABLE t (id INTEGER PRIMARY KEY, data BLOB)`)
+	sqltest.Exec(t, db, `INSERT INTO t VALUES (1, $1)`, []byte(record))
+	store, err := sqlcells.Column(t.Context(), db, "t", nil, "data", sqlcells.Options{})
+	f.must(err)
+	m, _ = f.configured(f.vault, Config{Mixed: true})
+	f.must(m.Column(t.Context(), Column{Store: store}))
+	if m.Summary != (Summary{Failed: 2}) {
+		t.Errorf("in a cell: got %v, want both values failed", m.Summary)
 	}
 }
 

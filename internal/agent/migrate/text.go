@@ -46,6 +46,7 @@ func (m *Migration) Text(ctx context.Context, dst io.Writer, src io.Reader) erro
 	if err := m.convert(ctx, d.values); err != nil {
 		return err
 	}
+	m.judgeContent(d)
 	if rewritten := d.rewrite(); rewritten != nil {
 		text = rewritten
 	}
