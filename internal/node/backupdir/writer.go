@@ -213,7 +213,7 @@ func (w *Writer) pass(ctx context.Context, thorough bool) error {
 	}
 	if err != nil || behind != nil { // a need may come and go before the directory works again
 		for _, keyset := range w.keysets() {
-			err = cmp.Or(err, w.inTurn(func() error { return w.saveNeeds(keyset) }))
+			err = cmp.Or(err, w.inTurn(func() error { return w.saveNeeds(keyset) })) // an error stops no later keyset
 		}
 	}
 	w.note(err, behind)

@@ -110,7 +110,7 @@ func (l *faultList) finish(rows int64, checkErr error) error {
 	default:
 		fmt.Fprintf(l.out, "rows checked: %d, faults: %d\n", rows, l.count)
 	}
-	if err := cmp.Or(checkErr, l.out.Flush()); err != nil || l.count == 0 {
+	if err := cmp.Or(checkErr, l.out.Flush()); err != nil || l.count == 0 { // the faults so far are printed
 		return err
 	}
 	return exit.With(exit.Partial, errors.New(`the table has faults; "tae-client column check --help" says how to repair them`))
