@@ -33,35 +33,51 @@ func HeldByReads(own []admin.KeysetInfo) (epochs map[string][]uint16, shortest t
 }
 
 // ConfirmHeld lists the waits that an order with admin.Erasure.Restart would begin, and the keysets in which
-// no clean pass has followed the last read. It then asks, unless yes is set. If nobody can be asked, it
-// succeeds only if there are no such keysets. usages are by keyset, and may be incomplete.
+// reads may still be failing. It then asks, unless yes is set. If nobody can be asked, it succeeds only if
+// there are no such keysets. usages are by keyset, and may be incomplete.
 func (s Schedules) ConfirmHeld(t Terminal, targets []admin.Target, after time.Duration, usages map[string]*admin.Usage, yes bool) error {
 	if len(targets) == 0 {
 		return nil
 	}
 	var waits []bulk.Note
-	var unpassed []string
+	var unpassed, unfound []string
 	for _, target := range targets {
 		wait := units.FormatDuration(max(after, heldWait(s[target])))
 		note := bulk.About(target.Keyset, fmt.Sprintf("a read has held epoch %d; its wait of %s begins anew", target.Epoch, wait))
 		note.ForMany = "keyset " + target.Keyset + ": a read has held an epoch; its wait of " + wait + " begins anew"
 		waits = append(waits, note)
-		if !passFollowedReads(usages[target.Keyset], target.Epoch) {
+
+		switch u := usages[target.Keyset]; {
+		case !passFollowedReads(u, target.Epoch):
 			unpassed = append(unpassed, target.Keyset)
+		case !rotatedSince(u, target.Epoch, s[target].HeldWaitOrdered):
+			unfound = append(unfound, target.Keyset)
 		}
 	}
 
 	fmt.Fprintln(t.Out, strings.Join(bulk.Prompt(waits, "`tae-node keyset list` shows each hold"), "\n"))
 	if len(unpassed) > 0 {
 		fmt.Fprintf(t.Out, "No clean pass has followed the last read in %s, so those reads may still be failing.\n", bulk.Keysets(slices.Compact(unpassed)))
-	} else if !t.Attended() {
+	}
+	if len(unfound) > 0 {
+		fmt.Fprintf(t.Out, "No pass has found an object of the held epoch in %s, so what was read is probably in a store that the inventory lacks.\n"+
+			"`tae-node keyset usage NAME` says how to reopen that epoch, which this command then leaves alone.\n", bulk.Keysets(slices.Compact(unfound)))
+	}
+	if len(unpassed)+len(unfound) == 0 && !t.Attended() {
 		return nil
 	}
 	return t.Confirm(Question{
 		Prompt:     "Objects that are still in these epochs are lost with them. Do the applications' reads succeed again? [y/N] ",
-		Unattended: "nothing was changed; make a pass with `tae-client rotate --stores` first, or pass --yes if those objects are not needed",
+		Unattended: "nothing was changed; first rotate what was read with `tae-client rotate --stores`, or pass --yes if those objects are not needed",
 		Declined:   "not confirmed; nothing was changed",
 	}, yes)
+}
+
+// rotatedSince reports whether an object has left an epoch since a time. A clean pass alone proves little: the
+// rotator makes one after every refused read, also if the object is in none of its stores.
+func rotatedSince(u *admin.Usage, epoch uint16, since time.Time) bool {
+	left := func(e usage.Entry) bool { return e.Epoch == epoch && e.RotatedOut.Last.After(since) }
+	return slices.ContainsFunc(u.Members, func(m admin.MemberUsage) bool { return slices.ContainsFunc(m.Entries, left) })
 }
 
 // passFollowedReads reports whether each reporter has found its stores clean in a pass that began after

@@ -32,20 +32,29 @@ func TestHeldByReadsSelectsNothingElse(t *testing.T) {
 
 func TestConfirmHeld(t *testing.T) {
 	read := time.Unix(1e9, 0)
+	ordered := read.Add(-time.Hour)
 	after := func(d time.Duration, verdict storereport.Verdict, reporters ...string) *admin.Usage {
+		// Under load, the last read can fail between an object's rotation and its storing.
+		rotated := usage.Counter{Items: 1, Last: read.Add(-time.Millisecond)}
 		return &admin.Usage{
-			Members:   []admin.MemberUsage{{Entries: []usage.Entry{{Epoch: 1, Refused: usage.Counter{Items: 1, Last: read}}}}},
+			Members:   []admin.MemberUsage{{Entries: []usage.Entry{{Epoch: 1, Refused: usage.Counter{Items: 1, Last: read}, RotatedOut: rotated}}}},
 			Reporters: append(reporters, "rotator"),
 			Stores:    []admin.RememberedStore{{Reporter: "rotator", Checked: read.Add(d), Verdict: verdict}},
 		}
 	}
 	passed := after(time.Second, storereport.Clean)
+	unlisted := after(time.Second, storereport.Clean)
+	unlisted.Members[0].Entries[0].RotatedOut.Last = ordered.Add(-time.Second)
+	unlisted.Members[0].Entries = append(unlisted.Members[0].Entries, usage.Entry{Epoch: 2, RotatedOut: usage.Counter{Items: 1, Last: read}})
 	for name, c := range map[string]struct {
 		usage        *admin.Usage
 		typed        string // empty without a terminal
 		yes          bool
 		ends, warned bool
+		unfound      bool
 	}{
+		"a pass that found nothing": {usage: unlisted, unfound: true},
+		"the same, with --yes":      {usage: unlisted, yes: true, ends: true, unfound: true},
 		"a script, after a pass":    {usage: passed, ends: true},
 		"a script, before a pass":   {usage: after(-time.Second, storereport.Clean), warned: true},
 		"a pass that failed":        {usage: after(time.Second, storereport.Failed), warned: true},
@@ -62,11 +71,13 @@ func TestConfirmHeld(t *testing.T) {
 		}
 		target := admin.Target{Keyset: "k", Epoch: 1}
 		schedules := Schedules{target: heldFor(48 * time.Hour)}
+		schedules[target].HeldWaitOrdered = ordered
 		err := schedules.ConfirmHeld(terminal, []admin.Target{target}, time.Hour, map[string]*admin.Usage{"k": c.usage}, c.yes)
 
 		shown := strings.Contains(out.String(), "keyset k: a read has held epoch 1; its wait of 2d begins anew")
 		warned := strings.Contains(out.String(), "No clean pass has followed the last read in keyset k")
-		if (err == nil) != c.ends || !shown || warned != c.warned {
+		unfound := strings.Contains(out.String(), "No pass has found an object of the held epoch in keyset k")
+		if (err == nil) != c.ends || !shown || warned != c.warned || unfound != c.unfound {
 			t.Errorf("%s: got %v after %q", name, err, out.String())
 		}
 	}

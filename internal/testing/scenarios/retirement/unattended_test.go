@@ -61,7 +61,11 @@ func TestRestartEndsOnlyTheHoldOfARead(t *testing.T) {
 			c.t.Error("it has restarted a running wait")
 		}
 
+		ordered := time.Now().Add(-time.Duration(c.destruction(1).OrderedSeconds) * time.Second)
 		c.holdByRead()
+		if got := c.destruction(1).HeldWaitOrdered; got.Sub(ordered).Abs() > time.Second {
+			c.t.Errorf("the held wait began at %v, want %v", got, ordered)
+		}
 		c.order(admin.Erasure{Cancel: true}, 3)
 		if restart(3, destroyWait) == nil || c.destruction(3).HeldWaitSeconds != 0 {
 			c.t.Errorf("it has ended a cancellation: %v", c.destruction(3))
