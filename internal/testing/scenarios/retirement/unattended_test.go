@@ -14,6 +14,7 @@ import (
 	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/testing/clusterstate"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/taetest"
@@ -91,6 +92,42 @@ func TestRestartedWaitStaysUnattended(t *testing.T) {
 		c.wantHolders(2*destroyWait, 3) // no report has followed the wait
 		c.report(cleanReport("billing"))
 		c.wantHolders(time.Minute, 0)
+	}, unattended)
+}
+
+// holdRestoredByRead closes epoch 1 without ordering its destruction. A read then follows a restore of all nodes.
+func (c *retiring) holdRestoredByRead() {
+	c.t.Helper()
+	for _, i := range c.all {
+		c.mustAct(node.ControlOf(c.Node(i)).Keysets.CloseEpoch("default", 1, false))
+	}
+	time.Sleep(backupPass)
+	c.restoreAll(map[int]*backupdir.Copy{1: c.shipped(1), 2: c.shipped(2), 3: c.shipped(3)})
+	time.Sleep(time.Minute)
+	c.holdByRead()
+}
+
+func TestRestartBeginsNoDestruction(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.holdRestoredByRead()
+		offered := c.Node(1).List()[0].HeldByRead()
+		err := c.keeper(1).Schedule(c.t.Context(), "default", 1, admin.Erasure{After: destroyWait, Restart: true})
+		if offered || err == nil {
+			c.t.Errorf("offered: %t; got %v and %v, want the hold to stay", offered, err, c.destruction(1))
+		}
+	})
+}
+
+// A backup has no unattended waits.
+func TestRestartAfterARestoreIsUnattended(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.holdRestoredByRead()
+		c.order(admin.Erasure{After: destroyWait, Restart: true}, 1)
+		if d := c.destruction(1); !d.Unattended || d.WaitSeconds == 0 {
+			c.t.Errorf("got %+v, want an unattended wait", d)
+		}
 	}, unattended)
 }
 
