@@ -1,13 +1,25 @@
 package inventory
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// firstReadPause follows the first pass that a refused read has started.
-const firstReadPause = 8 * time.Second
+const (
+	// firstReadPause follows the first pass that a refused read has started.
+	firstReadPause = 8 * time.Second
+	// One unlisted store can have objects of thousands of keysets, whose own pauses would let passes run back to
+	// back. So after manyReadPasses in one interval, every keyset's pause is at least busyReadPause.
+	manyReadPasses = 32
+	busyReadPause  = 15 * time.Minute
+)
 
-// readPauses limits the passes that refused reads start, by keyset. The object that is read may be in no
-// listed store, so that no pass helps.
-type readPauses map[string]readPause
+// readPauses limits the passes that refused reads start. The object that is read may be in no listed
+// store, so that no pass helps. The zero value has seen no refused read.
+type readPauses struct {
+	byKeyset map[string]readPause
+	started  []time.Time // the passes of the last interval
+}
 
 type readPause struct {
 	length  time.Duration // from the end of a pass to the next
@@ -17,25 +29,35 @@ type readPause struct {
 // due takes a poll, in which some keysets had a refused read since the last pass began, and reports whether
 // a pass begins now. That quadruples the pause of each of them, since it is for all. A pause of interval leaves
 // only the regular passes, until the keyset has had no refused read for that long.
-func (p readPauses) due(refused []string, lastPass, now time.Time, interval time.Duration) (due bool) {
+func (p *readPauses) due(refused []string, lastPass, now time.Time, interval time.Duration) (due bool) {
+	if p.byKeyset == nil {
+		p.byKeyset = map[string]readPause{}
+	}
+	var least time.Duration
+	p.started = slices.DeleteFunc(p.started, func(at time.Time) bool { return now.Sub(at) >= interval })
+	if len(p.started) >= manyReadPasses {
+		least = busyReadPause
+	}
+
 	for _, keyset := range refused {
-		length := p[keyset].length
-		p[keyset] = readPause{length, now}
-		if length < interval && now.Sub(lastPass) >= length {
+		length := p.byKeyset[keyset].length
+		p.byKeyset[keyset] = readPause{length, now}
+		if length < interval && now.Sub(lastPass) >= max(length, least) {
 			due = true
 		}
 	}
-	for keyset, pause := range p {
+	for keyset, pause := range p.byKeyset {
 		if now.Sub(pause.refused) >= interval {
-			delete(p, keyset)
+			delete(p.byKeyset, keyset)
 		}
 	}
 	if !due {
 		return false
 	}
 
+	p.started = append(p.started, now)
 	for _, keyset := range refused {
-		p[keyset] = readPause{min(max(4*p[keyset].length, firstReadPause), interval), now}
+		p.byKeyset[keyset] = readPause{min(max(4*p.byKeyset[keyset].length, firstReadPause), interval), now}
 	}
 	return true
 }
