@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -21,6 +20,9 @@ const (
 	settlingDeadlines = 4
 	// leastOffered is the part of the planned calls below which a load counts as not offered.
 	leastOffered = 0.95
+	// The callers that measure the capacity are multiplied by callersGrowth while the rate grows by leastGain.
+	callersGrowth = 4
+	leastGain     = 1.05
 )
 
 // An OpenLoop measures a service with callers that arrive at random, whether or not earlier ones have returned.
@@ -29,7 +31,7 @@ type OpenLoop struct {
 	// Expected reports whether an overload may cause an error. Any other ends the measurement.
 	Expected func(error) bool
 
-	Callers  int           // that measure the capacity, each in a closed loop
+	Callers  int           // that measure the capacity at first, each in a closed loop
 	MaxCalls int           // under way at once; further ones are not offered
 	Deadline time.Duration // of each call, from its planned start
 	Duration time.Duration // of each measurement
@@ -75,15 +77,41 @@ func (l OpenLoop) Measure(ctx context.Context) (Curve, error) {
 	return curve, nil
 }
 
-// capacity returns the rate of callers that wait for each response.
+// capacity returns the highest rate of callers that wait for each response. Too few would leave the service idle,
+// and it may work more efficiently with many. So their number grows for as long as that raises the rate.
 func (l OpenLoop) capacity(ctx context.Context) (float64, error) {
 	if err := l.Call(ctx); err != nil { // which connects
 		return 0, err
 	}
 
+	var best float64
+	for callers := l.Callers; ; callers = min(callersGrowth*callers, l.MaxCalls) {
+		rate, err := l.closedLoop(ctx, callers)
+		if err != nil {
+			return 0, err
+		}
+		gained := rate > leastGain*best
+		best = max(best, rate)
+
+		// By Little's law, a call has taken callers/rate. With more callers, it would miss its deadline.
+		slow := float64(callers) > rate*l.Deadline.Seconds()/2
+		if !gained || slow || callers >= l.MaxCalls {
+			return best, nil
+		}
+	}
+}
+
+// closedLoop returns the rate of so many callers, once all are under way.
+func (l OpenLoop) closedLoop(ctx context.Context, callers int) (float64, error) {
+	// Each caller's first call pays for connections and cold caches.
+	errs := together(callers, func(int) error { return l.Call(ctx) })
+	if err := l.unexpected(errs, callers); err != nil {
+		return 0, err
+	}
+
 	var calls atomic.Int64
 	begun := time.Now()
-	errs := together(l.Callers, func(int) error {
+	errs = together(callers, func(int) error {
 		for {
 			if err := l.Call(ctx); err != nil {
 				return err
@@ -94,7 +122,18 @@ func (l OpenLoop) capacity(ctx context.Context) (float64, error) {
 			}
 		}
 	})
-	return float64(calls.Load()) / time.Since(begun).Seconds(), cmp.Or(errs...)
+	return float64(calls.Load()) / time.Since(begun).Seconds(), l.unexpected(errs, callers)
+}
+
+// unexpected returns the first error of a closed loop that ends the measurement. More callers than l.Callers may
+// overload the service.
+func (l OpenLoop) unexpected(errs []error, callers int) error {
+	for _, err := range errs {
+		if err != nil && (callers == l.Callers || !l.Expected(err)) {
+			return err
+		}
+	}
+	return nil
 }
 
 // offer lets calls arrive as a Poisson process. It counts the successes that end within the measurement,

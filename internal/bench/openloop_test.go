@@ -60,21 +60,28 @@ func TestOpenLoopSaysWhatItCouldNotOffer(t *testing.T) {
 	})
 }
 
-func TestOpenLoopSaysIfItsCallersWereTooFew(t *testing.T) {
-	for distance, tooFew := range map[time.Duration]bool{0: false, 300 * time.Millisecond: true} {
-		synctest.Test(t, func(t *testing.T) {
-			l := fifoLoop(1000)
-			serve := l.Call
-			l.Call = func(ctx context.Context) error {
-				time.Sleep(distance)
-				return serve(ctx)
-			}
-			curve, err := l.Measure(t.Context())
-			var out strings.Builder
-			if err := errors.Join(err, OverloadRun{Curve: curve}.Print(&out)); err != nil || strings.Contains(out.String(), "Raise --inflight") != tooFew {
-				t.Errorf("at a distance of %v: %v\n%s", distance, err, &out)
-			}
-		})
+// The first four callers would keep a distant server busy for an eighth of the time.
+func TestOpenLoopFindsTheCapacityOfADistantServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := fifoLoop(1000)
+		serve := l.Call
+		l.Call = func(ctx context.Context) error {
+			time.Sleep(300 * time.Millisecond)
+			return serve(ctx)
+		}
+		if curve, err := l.Measure(t.Context()); err != nil || math.Abs(curve.Capacity-100) > 3 {
+			t.Errorf("%+v, %v", curve, err)
+		}
+	})
+}
+
+func TestOverloadRunSaysIfTheCapacityIsTooLow(t *testing.T) {
+	for successes, tooLow := range map[float64]bool{100: false, 200: true} {
+		var out strings.Builder
+		err := OverloadRun{Curve: Curve{Capacity: 100, Loads: []CurvePoint{{Successes: successes}}}}.Print(&out)
+		if err != nil || strings.Contains(out.String(), "Raise --inflight") != tooLow {
+			t.Errorf("with %v successes: %v\n%s", successes, err, &out)
+		}
 	}
 }
 

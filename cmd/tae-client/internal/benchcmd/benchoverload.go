@@ -16,8 +16,9 @@ func benchOverloadCommand(g *app.Global, b *benchFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "overload",
 		Short: "Measure how many calls succeed past a cluster's capacity",
-		Long: `Measure the capacity with --inflight callers that wait for each response. Then offer 0.5, 1, 2
-and 5 times that, with callers that arrive at random and do not wait for one another.
+		Long: `Measure the capacity with --inflight callers that wait for each response, and with four times as
+many for as long as that raises their rate. Then offer 0.5, 1, 2 and 5 times the highest rate, with
+callers that arrive at random and do not wait for one another.
 
 A call encrypts --batch messages, and shares its request with no other call, as if each were
 for another tenant. It succeeds if it returns within --deadline of its planned start, from
