@@ -116,7 +116,7 @@ func (c *cluster) offer(l load, phases ...phase) []tally {
 		}
 	}
 
-	random := rand.New(rand.NewPCG(1, uint64(l.patience)))
+	random := rand.New(rand.NewPCG(1+c.seed, uint64(l.patience)))
 	for i, p := range phases {
 		if p.begin != nil {
 			p.begin()
