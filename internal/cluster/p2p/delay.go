@@ -38,16 +38,6 @@ func (m *delayMeter) heard() {
 	}
 }
 
-// silence returns for how long a request has been without any sign of life.
-func (m *delayMeter) silence() time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.waiting.IsZero() {
-		return 0
-	}
-	return time.Since(m.waiting)
-}
-
 // note counts a wait that may not have ended yet.
 func (m *delayMeter) note(wait time.Duration) {
 	m.mu.Lock()

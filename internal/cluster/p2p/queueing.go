@@ -40,6 +40,13 @@ func (c *session) noteStatement(id uint64) {
 	}
 }
 
+// silent reports whether the node has replied to no request for too long. Pongs do not count, since they need no worker.
+func (c *session) silent() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.unreplied.IsZero() && time.Since(c.unreplied) >= lanes.MaxSilence
+}
+
 // Queueing returns how long the requests of a lane queue for a node: here for a place in flight, and then
 // there, as the node states. It returns false if the node is not connected, or hangs. It is safe for concurrent use.
 func (h *Host) Queueing(node int, lane lanes.Lane) (queueing time.Duration, responsive bool) {
@@ -51,8 +58,13 @@ func (h *Host) Queueing(node int, lane lanes.Lane) (queueing time.Duration, resp
 	s := l.cur
 	l.mu.Unlock()
 
-	if s == nil || s.delay.silence() >= lanes.MaxSilence {
+	if s == nil {
 		return 0, false
 	}
-	return l.forSlots[lane].Queueing() + s.stated[lane].Queueing(), true
+
+	stated := s.stated[lane].Queueing()
+	if stated == 0 && s.silent() { // a stated queue explains a silence
+		return 0, false
+	}
+	return l.forSlots[lane].Queueing() + stated, true
 }

@@ -80,6 +80,30 @@ func TestHandlersQueueOnlyOnACrowdedNode(t *testing.T) {
 	}
 }
 
+// The node states a deep queue, and then needs longer for a reply than a node without one may be silent.
+func TestDeepQueueIsNoSilence(t *testing.T) {
+	c := fakeNode(t, func(s network.Stream, in *frameReader) {
+		for {
+			f, err := in.next()
+			if err != nil {
+				return
+			}
+			if f.kind == kindRequest {
+				send(t, s, frame{kind: kindPong, id: statementID(lanes.Ordinary, time.Minute)})
+			}
+		}
+	})
+	cl := c.client(0, neverProbes)
+	go func() { _, _ = cl.Call(t.Context(), 1, nil) }()
+	eventually(t, "the queue is known", func() bool { return queueingOf(cl, lanes.Ordinary) > 0 })
+	eventually(t, "the node is silent", cl.nodes.Load().byIndex[1].cur0().silent)
+
+	if queueing, responsive := cl.Queueing(1, lanes.Ordinary); !responsive || queueing != time.Minute {
+		t.Errorf("queueing for %v, responsive: %t", queueing, responsive)
+	}
+}
+
+// The node answers pings, but not every request.
 func TestSilentNodeHasNoQueueingTime(t *testing.T) {
 	c := fakeNode(t, func(s network.Stream, in *frameReader) {
 		for {
@@ -89,10 +113,12 @@ func TestSilentNodeHasNoQueueingTime(t *testing.T) {
 			}
 			if f.kind == kindRequest && len(f.body) == 0 {
 				send(t, s, frame{kind: kindAnswer, id: f.id})
+			} else if f.kind == kindPing {
+				send(t, s, frame{kind: kindPong, id: f.id})
 			}
 		}
 	})
-	cl := c.client(0, neverProbes)
+	cl := c.client(0, nil)
 	responsive := func() bool {
 		_, responsive := cl.Queueing(1, lanes.Ordinary)
 		return responsive
