@@ -14,7 +14,13 @@ import (
 // keeps checks the part of the capacity that succeeds at three times the capacity.
 func (c *cluster) keeps(part, capacity float64, l load) {
 	c.t.Helper()
-	got := c.offer(l, phase{rate: 3 * capacity, seconds: onset}, phase{rate: 3 * capacity, seconds: 30})[1]
+	c.keepsFor(30, part, capacity, l)
+}
+
+// keepsFor is keeps over so many seconds.
+func (c *cluster) keepsFor(seconds int, part, capacity float64, l load) {
+	c.t.Helper()
+	got := c.offer(l, phase{rate: 3 * capacity, seconds: onset}, phase{rate: 3 * capacity, seconds: seconds})[1]
 	c.t.Logf("%.2f of the capacity succeeded", got.served/capacity)
 	if got.served < part*capacity {
 		c.t.Errorf("want %.2f of %.1f calls a second", part, capacity)
@@ -45,12 +51,12 @@ func TestDistantNodesKeepServing(t *testing.T) {
 	}
 }
 
-// Nodes up to 0.15.0 state nothing.
+// Nodes up to 0.15.0 state nothing. One node of each quorum is enough, but the rate varies widely.
 func TestUpgradingHalfTheNodesIsEnough(t *testing.T) {
 	testtier.Slow(t)
 	simulate(t, tae1, func(c *cluster) {
 		c.setFault(fault{mute: true}, 1, 2)
-		c.keeps(0.5, c.capacity(), load{calls: c.calls(c.processes(processes), 1, "default")})
+		c.keepsFor(900, 0.5, c.capacity(), load{calls: c.calls(c.processes(processes), 1, "default")})
 	})
 }
 

@@ -51,8 +51,8 @@ func TestLoads(t *testing.T) {
 func sweep(c *cluster, keysets ...string) {
 	capacity := c.capacity()
 	span := 15
-	if c.machines[0].fault.Load().slowdown > 0 { // clients try a slow node again every ten seconds, so the rate varies more
-		span = 30
+	if c.machines[0].fault.Load().speed() > 0 { // clients have a choice of nodes, so the rate varies more
+		span = 45
 	}
 	got := c.offer(load{calls: c.calls(c.processes(processes), 1, keysets...)},
 		phase{rate: capacity / 2, seconds: 5},
@@ -79,11 +79,22 @@ func pause(c *cluster) phase {
 func recovers(c *cluster, retries int, disturbances ...phase) {
 	l := load{calls: c.calls(c.processes(processes), 1, "default"), retries: retries}
 	rate := normal * c.capacity()
+	rounds := 1
+	if c.machines[0].fault.Load().slowdown > 0 { // clients try a slow node again every ten seconds, so the rate varies more
+		rounds = 3
+	}
+
 	for _, disturbance := range disturbances {
-		got := c.offer(l, phase{rate: rate, seconds: 3}, disturbance, phase{rate: rate, seconds: settling},
-			phase{rate: rate, seconds: 8}, phase{rate: rate, seconds: 5})
-		c.isNormal("afterwards", got[3])
-		c.servesAll("in the end", got[4])
+		var afterwards tally
+		for round := range rounds {
+			c.seed = uint64(round)
+			got := c.offer(l, phase{rate: rate, seconds: 3}, disturbance, phase{rate: rate, seconds: settling},
+				phase{rate: rate, seconds: 8}, phase{rate: rate, seconds: 5})
+			afterwards.arrived += got[3].arrived
+			afterwards.failed += got[3].failed
+			c.servesAll("in the end", got[4])
+		}
+		c.isNormal("afterwards", afterwards)
 	}
 }
 
