@@ -88,7 +88,7 @@ func TestMixedVersions(t *testing.T) {
 			}
 			for _, s := range list {
 				early := s.Index <= before
-				if s.Err != nil || early != (len(s.Lacks) == 3) || early != (s.Skew == nil) {
+				if s.Err != nil || early != (len(s.Lacks) == 4) || early != (s.Skew == nil) {
 					t.Errorf("%d of the version before: %s lacks %v, skew %v, %v", before, s.Name, s.Lacks, s.Skew, s.Err)
 				}
 			}
