@@ -13,6 +13,10 @@ import (
 	"github.com/tae/tae/internal/node/usage"
 )
 
+// storingTime is how long a pass may take to store the objects that the nodes have rotated. Reads of those
+// objects fail meanwhile, so on a busy store the last read comes just after the rotation that ends the failures.
+const storingTime = time.Minute
+
 func heldWait(d *admin.Destruction) time.Duration {
 	return time.Duration(d.HeldWaitSeconds * float64(time.Second))
 }
@@ -50,7 +54,7 @@ func (s Schedules) ConfirmHeld(t Terminal, targets []admin.Target, after time.Du
 		switch u := usages[target.Keyset]; {
 		case !passFollowedReads(u, target.Epoch):
 			unpassed = append(unpassed, target.Keyset)
-		case !rotatedSince(u, target.Epoch, s[target].HeldWaitOrdered):
+		case !rotationFollowedReads(u, target.Epoch, s[target].HeldWaitOrdered):
 			unfound = append(unfound, target.Keyset)
 		}
 	}
@@ -60,7 +64,7 @@ func (s Schedules) ConfirmHeld(t Terminal, targets []admin.Target, after time.Du
 		fmt.Fprintf(t.Out, "No clean pass has followed the last read in %s, so those reads may still be failing.\n", bulk.Keysets(slices.Compact(unpassed)))
 	}
 	if len(unfound) > 0 {
-		fmt.Fprintf(t.Out, "No pass has found an object of the held epoch in %s, so what was read is probably in a store that the inventory lacks.\n"+
+		fmt.Fprintf(t.Out, "Since the last read, no pass has found an object of the held epoch in %s, so what was read is probably in a store that the inventory lacks.\n"+
 			"`tae-node keyset usage NAME` says how to reopen that epoch, which this command then leaves alone.\n", bulk.Keysets(slices.Compact(unfound)))
 	}
 	if len(unpassed)+len(unfound) == 0 && !t.Attended() {
@@ -73,9 +77,26 @@ func (s Schedules) ConfirmHeld(t Terminal, targets []admin.Target, after time.Du
 	}, yes)
 }
 
-// rotatedSince reports whether an object has left an epoch since a time. A clean pass alone proves little: the
-// rotator makes one after every refused read, also if the object is in none of its stores.
-func rotatedSince(u *admin.Usage, epoch uint16, since time.Time) bool {
+// lastRead returns when any member last saw a read of an epoch, or zero.
+func lastRead(u *admin.Usage, epoch uint16) (last time.Time) {
+	for _, m := range u.Members {
+		record := usage.Record{Entries: m.Entries}
+		if read := record.Activity(epoch).Holding.Last; read.After(last) {
+			last = read
+		}
+	}
+	return last
+}
+
+// rotationFollowedReads reports whether an object has left an epoch during the wait that began at ordered, and may
+// have been stored after the last read. A clean pass alone proves little: the rotator makes one after every refused
+// read, also if the object is in none of its stores. Nor does an earlier rotation, since the read failed despite it.
+func rotationFollowedReads(u *admin.Usage, epoch uint16, ordered time.Time) bool {
+	since := lastRead(u, epoch).Add(-storingTime)
+	if ordered.After(since) {
+		since = ordered
+	}
+
 	left := func(e usage.Entry) bool { return e.Epoch == epoch && e.RotatedOut.Last.After(since) }
 	return slices.ContainsFunc(u.Members, func(m admin.MemberUsage) bool { return slices.ContainsFunc(m.Entries, left) })
 }
@@ -86,17 +107,11 @@ func passFollowedReads(u *admin.Usage, epoch uint16) bool {
 	if u == nil || len(u.Reporters) == 0 {
 		return false
 	}
-	var lastRead time.Time
-	for _, m := range u.Members {
-		record := usage.Record{Entries: m.Entries}
-		if last := record.Activity(epoch).Holding.Last; last.After(lastRead) {
-			lastRead = last
-		}
-	}
 
+	read := lastRead(u, epoch)
 	passed := map[string]bool{}
 	for _, store := range u.Stores {
-		if !slices.Contains(u.Reporters, store.Reporter) || !store.Checked.After(lastRead) {
+		if !slices.Contains(u.Reporters, store.Reporter) || !store.Checked.After(read) {
 			continue
 		}
 		if store.Verdict != storereport.Clean {

@@ -76,8 +76,47 @@ func TestConfirmHeld(t *testing.T) {
 
 		shown := strings.Contains(out.String(), "keyset k: a read has held epoch 1; its wait of 2d begins anew")
 		warned := strings.Contains(out.String(), "No clean pass has followed the last read in keyset k")
-		unfound := strings.Contains(out.String(), "No pass has found an object of the held epoch in keyset k")
+		unfound := strings.Contains(out.String(), "no pass has found an object of the held epoch in keyset k")
 		if (err == nil) != c.ends || !shown || warned != c.warned || unfound != c.unfound {
+			t.Errorf("%s: got %v after %q", name, err, out.String())
+		}
+	}
+}
+
+func TestOnlyARotationAfterTheReadEndsAHold(t *testing.T) {
+	const day = 24 * time.Hour
+	ordered := time.Unix(1e9, 0)
+	at := func(d time.Duration) usage.Counter { return usage.Counter{Items: 1, Last: ordered.Add(d)} }
+	for name, c := range map[string]struct {
+		rotated time.Duration   // since the order
+		reads   []time.Duration // likewise, each at another member
+		ends    bool
+	}{
+		"after the read":          {day + time.Second, []time.Duration{day}, true},
+		"stored after the read":   {day - 10*time.Second, []time.Duration{day}, true},
+		"minutes before the read": {day - 2*time.Minute, []time.Duration{day}, false},
+		"weeks before the read":   {day, []time.Duration{20 * day}, false},
+		"between two reads":       {day + time.Second, []time.Duration{2 * day, day}, false},
+		"just before the order":   {-time.Second, []time.Duration{time.Second}, false},
+		"after a forgotten read":  {day, nil, true},
+	} {
+		u := &admin.Usage{
+			Members:   []admin.MemberUsage{{Entries: []usage.Entry{{Epoch: 1, Client: "rotator", RotatedOut: at(c.rotated)}}}},
+			Reporters: []string{"rotator"},
+			Stores:    []admin.RememberedStore{{Reporter: "rotator", Checked: ordered.Add(21 * day), Verdict: storereport.Clean}},
+		}
+		for _, read := range c.reads {
+			refusal := usage.Entry{Epoch: 1, Client: "app", Refused: at(read)}
+			u.Members = append(u.Members, admin.MemberUsage{Entries: []usage.Entry{refusal}})
+		}
+		target := admin.Target{Keyset: "k", Epoch: 1}
+		schedules := Schedules{target: heldFor(30 * day)}
+		schedules[target].HeldWaitOrdered = ordered
+
+		var out strings.Builder
+		err := schedules.ConfirmHeld(Terminal{Out: &out}, []admin.Target{target}, time.Hour, map[string]*admin.Usage{"k": u}, false)
+		warned := strings.Contains(out.String(), "a store that the inventory lacks")
+		if (err == nil) != c.ends || warned == c.ends {
 			t.Errorf("%s: got %v after %q", name, err, out.String())
 		}
 	}
