@@ -27,7 +27,7 @@ func destroyHeld(c *cobra.Command, args []string, order *erasureFlags) error {
 		if s.status.Software != cli.Software() {
 			printWarning(c, "the running node has another version, and one up to 0.15.0 does not say which holds come from reads; restart it with this version")
 		}
-		fmt.Fprintln(cli.Notes(c), "no read holds a destruction of these keysets on this node")
+		fmt.Fprintln(cli.Notes(c), "these keysets have no wait on this node that --held restarts; `tae-node keyset list` shows any other holds")
 		return nil
 	}
 
