@@ -37,7 +37,7 @@ func SearchRequests(files []string, q Query, found func(*Line) error) (missing [
 		matched[hash] = false
 	}
 	err = q.eachLineWith(files, `"request":"`, newCutoff(q.Since), func(l *Line) error {
-		if _, wanted := matched[l.Request]; !wanted || !q.admits(l) {
+		if _, wanted := matched[l.Request]; !wanted || !q.Admits(l) {
 			return nil
 		}
 		if !q.selectKey(l) {

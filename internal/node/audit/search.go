@@ -95,7 +95,7 @@ func Search(files []string, q Query, found func(Access) error) (unidentified int
 	return unidentified, err
 }
 
-func (q *Query) matches(l *Line) bool { return (l.Op == "decrypt" || l.Op == "rotate") && q.admits(l) }
+func (q *Query) matches(l *Line) bool { return (l.Op == "decrypt" || l.Op == "rotate") && q.Admits(l) }
 
 // matchesComputation counts the steps of a job as decryptions, since its reader learns the results.
 // The request for a public key, with which a source encrypts, reveals nothing.
@@ -107,11 +107,11 @@ func (q *Query) matchesComputation(l *Line) bool {
 
 	asDecryption := *l
 	asDecryption.Op = "decrypt"
-	return q.admits(&asDecryption)
+	return q.Admits(&asDecryption)
 }
 
-// admits applies the filters that all searches have.
-func (q *Query) admits(l *Line) bool {
+// Admits applies the filters that all searches have: time, keyset, operation and client.
+func (q *Query) Admits(l *Line) bool {
 	at, err := time.Parse(time.RFC3339Nano, l.Time)
 	if err == nil && (at.Before(q.Since) || !q.Until.IsZero() && !at.Before(q.Until)) {
 		return false

@@ -4,10 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tae/tae/internal/base/shellwords"
-	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/audit"
 )
 
@@ -72,10 +70,7 @@ func matching(tail audit.Tail, q audit.Query) []*audit.Line {
 		return tail.Find(q)
 	}
 	return slices.DeleteFunc(slices.Clone(tail.Lines), func(l *audit.Line) bool {
-		at, err := time.Parse(time.RFC3339Nano, l.Time)
-		return l.Op != "decrypt" && l.Op != "rotate" && !refused(l) ||
-			err == nil && (at.Before(q.Since) || !q.Until.IsZero() && !at.Before(q.Until)) ||
-			len(q.Clients) > 0 && !slices.Contains(q.Clients, l.Client) ||
-			len(q.Keysets) > 0 && !config.AnyCovers(q.Keysets, l.Keyset)
+		shown := l.Op == "decrypt" || l.Op == "rotate" || refused(l)
+		return !shown || !q.Admits(l)
 	})
 }
