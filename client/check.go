@@ -180,11 +180,13 @@ func reportsOf(nodes []NodeStatus) map[int]serving.Report {
 func reportsBy(nodes []NodeStatus, identify func(KeysetStatus) string) map[int]serving.Report {
 	reports := map[int]serving.Report{}
 	for _, n := range nodes {
-		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
-		for _, k := range n.Keysets {
+		entries := make([]serving.Entry, len(n.Keysets))
+		for i, k := range n.Keysets {
 			epoch := serving.Epoch{Keyset: identify(k), Number: k.Epoch, Attempt: k.Attempt}
-			r.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State, T: k.T})
+			entries[i] = serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State, T: k.T}
 		}
+		r := serving.NewReport(n.Name, entries)
+		r.Silent = n.Err != nil
 		reports[n.Index] = r
 	}
 	return reports

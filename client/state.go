@@ -195,8 +195,8 @@ func (s *survey) judge(name string, denials []NodeResult) inner.KeysetState {
 		case !asked: // it has left the cluster
 			report = serving.Report{Node: s.c.view.Name(place), Silent: true}
 		case slices.ContainsFunc(denials, func(n NodeResult) bool { return n.Index == place }):
-			report = serving.Report{Node: report.Node}
-			report.Add(serving.Entry{Epoch: serving.Epoch{Keyset: facts.Keyset}, State: keystate.Denied, Text: keystate.Denied.String()})
+			denied := serving.Entry{Epoch: serving.Epoch{Keyset: facts.Keyset}, State: keystate.Denied, Text: keystate.Denied.String()}
+			report = serving.NewReport(report.Node, []serving.Entry{denied})
 		}
 		facts.Reports = append(facts.Reports, report)
 	}

@@ -32,9 +32,10 @@ func (d Diagnosis) StatedTerms(name string) dprf.Params { return d.terms[name] }
 
 // New reads the statuses. auditFails says that this node cannot write its audit log, and so serves nothing.
 func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diagnosis {
-	d := Diagnosis{own: own.Keysets, self: serving.Report{Node: own.Node},
+	d := Diagnosis{own: own.Keysets,
 		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}, terms: map[string]dprf.Params{}}
-	for _, k := range own.Keysets {
+	entries := make([]serving.Entry, len(own.Keysets))
+	for i, k := range own.Keysets {
 		if admin.Held(k) && k.Epoch >= d.newest[k.ID].Epoch {
 			d.newest[k.ID] = k
 		}
@@ -44,8 +45,9 @@ func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diag
 		} else if state == keystate.Active && auditFails {
 			state = keystate.NotServed
 		}
-		d.self.Add(serving.Entry{Epoch: k.ServingEpoch(), State: state, Text: k.State})
+		entries[i] = serving.Entry{Epoch: k.ServingEpoch(), State: state, Text: k.State}
 	}
+	d.self = serving.NewReport(own.Node, entries)
 	for _, n := range others {
 		names := map[string]bool{}
 		for _, k := range n.Keysets {
@@ -85,15 +87,17 @@ func lastCertified(n admin.NodeAnswer) map[string]admin.KeysetState {
 // reportOf returns a node's entries for package serving. A node of an earlier version does not pass on the
 // epochs or attempts of its peers, so their active ones are taken to be its own newest.
 func reportOf(n admin.NodeAnswer, newest map[string]admin.KeysetInfo) serving.Report {
-	r := serving.Report{Node: n.Name, Silent: n.Error != ""}
-	for _, k := range n.Keysets {
+	entries := make([]serving.Entry, len(n.Keysets))
+	for i, k := range n.Keysets {
 		if k.Kind == keystate.Active {
 			k.Epoch = cmp.Or(k.Epoch, newest[k.ID].Epoch)
 			k.Attempt = cmp.Or(k.Attempt, newest[k.ID].Attempt)
 		}
 		epoch := serving.Epoch{Keyset: k.ID, Number: int(k.Epoch), Attempt: int(k.Attempt)}
-		r.Add(serving.Entry{Epoch: epoch, State: k.Kind, Text: k.State})
+		entries[i] = serving.Entry{Epoch: epoch, State: k.Kind, Text: k.State}
 	}
+	r := serving.NewReport(n.Name, entries)
+	r.Silent = n.Error != ""
 	return r
 }
 

@@ -56,11 +56,13 @@ func WithdrawnNames(nodes []client.NodeStatus) map[string]bool {
 
 func reportsBy(nodes []client.NodeStatus, identify func(client.KeysetStatus) string) (reports []serving.Report) {
 	for _, n := range nodes {
-		r := serving.Report{Node: n.Name, Silent: n.Err != nil}
-		for _, k := range n.Keysets {
+		entries := make([]serving.Entry, len(n.Keysets))
+		for i, k := range n.Keysets {
 			epoch := serving.Epoch{Keyset: identify(k), Number: k.Epoch, Attempt: k.Attempt}
-			r.Add(serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State, T: k.T})
+			entries[i] = serving.Entry{Epoch: epoch, State: keystate.Parse(k.State), Text: k.State, T: k.T}
 		}
+		r := serving.NewReport(n.Name, entries)
+		r.Silent = n.Err != nil
 		reports = append(reports, r)
 	}
 	return reports

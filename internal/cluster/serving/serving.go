@@ -36,8 +36,8 @@ type Report struct {
 	entries map[string][]Entry // by keyset
 }
 
-// NewReport returns the report that Add would make of the entries, with far fewer allocations if those
-// of a keyset are adjacent. The caller must not modify them afterwards.
+// NewReport returns the report of a node whose status has these entries. They may be in any order, but it
+// copies none if those of each keyset are adjacent. The caller must not modify them afterwards.
 func NewReport(node string, entries []Entry) Report {
 	r := Report{Node: node, entries: make(map[string][]Entry, len(entries)/2)}
 	for len(entries) > 0 {
@@ -54,14 +54,6 @@ func NewReport(node string, entries []Entry) Report {
 		entries = entries[end:]
 	}
 	return r
-}
-
-// Add records an entry of the node's status.
-func (r *Report) Add(e Entry) {
-	if r.entries == nil {
-		r.entries = map[string][]Entry{}
-	}
-	r.entries[e.Epoch.Keyset] = append(r.entries[e.Epoch.Keyset], e)
 }
 
 // Entries returns what the node says about a keyset. The caller must not modify it.

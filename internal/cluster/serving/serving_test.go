@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -10,11 +11,20 @@ func at(number int, state keystate.State) Entry {
 	return Entry{Epoch: Epoch{Keyset: "k", Number: number, Attempt: 1}, State: state, Text: state.String()}
 }
 
-func reportOf(entries ...Entry) (r Report) {
-	for _, e := range entries {
-		r.Add(e)
+func reportOf(entries ...Entry) Report { return NewReport("", entries) }
+
+func TestReportKeepsEntriesInAnyOrder(t *testing.T) {
+	var entries []Entry
+	want := map[string][]Entry{}
+	for i, keyset := range []string{"a", "a", "b", "a", "c", "c", "b", "b", "a"} {
+		e := Entry{Epoch: Epoch{Keyset: keyset, Number: i}}
+		entries = append(entries, e)
+		want[keyset] = append(want[keyset], e)
 	}
-	return r
+
+	if got := NewReport("n1", entries).entries; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }
 
 func TestReasons(t *testing.T) {

@@ -31,10 +31,12 @@ var words = map[string][]keystate.State{
 
 func saying(t int, list ...string) (reports []Report) {
 	for i, word := range list {
-		r := Report{Node: fmt.Sprint("n", i+1), Silent: word == "silent"}
+		var entries []Entry
 		for epoch, state := range words[word] {
-			r.Add(Entry{Epoch: Epoch{"k", epoch + 1, 1}, State: state, T: t})
+			entries = append(entries, Entry{Epoch: Epoch{"k", epoch + 1, 1}, State: state, T: t})
 		}
+		r := NewReport(fmt.Sprint("n", i+1), entries)
+		r.Silent = word == "silent"
 		reports = append(reports, r)
 	}
 	return reports

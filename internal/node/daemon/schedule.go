@@ -79,13 +79,15 @@ func withdrawn(active admin.KeysetInfo, others []admin.NodeAnswer) bool {
 		if !slices.Contains(active.Members, n.Name) {
 			continue
 		}
-		report := serving.Report{Node: n.Name, Silent: n.Error != ""}
+		var entries []serving.Entry
 		for _, k := range n.Keysets {
 			if k.ID == active.ID {
 				epoch := serving.Epoch{Keyset: k.ID, Number: int(k.Epoch), Attempt: int(k.Attempt)}
-				report.Add(serving.Entry{Epoch: epoch, State: k.Kind, Text: k.State})
+				entries = append(entries, serving.Entry{Epoch: epoch, State: k.Kind, Text: k.State})
 			}
 		}
+		report := serving.NewReport(n.Name, entries)
+		report.Silent = n.Error != ""
 		reports = append(reports, report)
 	}
 	return serving.Of(active.ServingEpoch(), reports).Withdrawn(active.T)

@@ -39,12 +39,13 @@ func TestReprobeParsesOnlyAChange(t *testing.T) {
 
 func TestProbeKeepsRowsInAnyOrder(t *testing.T) {
 	status := new(protocol.NodeStatus)
-	var want serving.Report
+	var entries []serving.Entry
 	for i, id := range []protocol.KeysetID{{}, {}, {1}, {}, {2}, {2}, {1}, {1}, {}} {
 		state := []keystate.State{keystate.Active, keystate.Active, keystate.Retired}[i%3]
 		status.Keysets = append(status.Keysets, protocol.KeysetStatus{ID: id, Name: id.String()[:2*id[0]], Epoch: uint16(i), State: state.String()})
-		want.Add(serving.Entry{Epoch: serving.Epoch{Keyset: id.String(), Number: i}, State: state, Text: state.String()})
+		entries = append(entries, serving.Entry{Epoch: serving.Epoch{Keyset: id.String(), Number: i}, State: state, Text: state.String()})
 	}
+	want := serving.NewReport("", entries)
 	got := Probe(t.Context(), statusMember{status}, 1, "")
 	if !reflect.DeepEqual(got.Status, status) || !reflect.DeepEqual(got.Serving, want) {
 		t.Errorf("the status is %+v, and its entries are %+v", got.Status, got.Serving)

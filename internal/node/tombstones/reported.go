@@ -16,11 +16,13 @@ func Reported(statuses []*protocol.NodeStatus, need int) Names {
 		if status == nil {
 			continue
 		}
+		entries := make([]serving.Entry, len(status.Keysets))
 		for j, row := range status.Keysets {
 			key := string(row.ID[:]) + row.Name
 			keysets[key] = &status.Keysets[j]
-			reports[i].Add(serving.Entry{Epoch: serving.Epoch{Keyset: key}, State: keystate.Parse(row.State)})
+			entries[j] = serving.Entry{Epoch: serving.Epoch{Keyset: key}, State: keystate.Parse(row.State)}
 		}
+		reports[i] = serving.NewReport("", entries)
 	}
 	names := Names{}
 	for key, k := range keysets {
