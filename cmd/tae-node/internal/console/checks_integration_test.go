@@ -51,17 +51,27 @@ func TestIntegrationConsoleAcceptsDeletionThatTheNodeWillFollow(t *testing.T) {
 	c.run(t, 3, "config validate")
 	c.StopNode(3)
 	must(t, c.StartNode(3))
-	eventually(t, func() error {
-		var got []string
-		for _, f := range doctor.Observe(t.Context(), dir, "", peerWait).Findings {
-			if f.Keyset != "" {
-				got = append(got, fmt.Sprint(f.Level, " ", f.Keyset))
+	await := func(want ...string) {
+		t.Helper()
+		eventually(t, func() error {
+			var got []string
+			for _, f := range doctor.Observe(t.Context(), dir, "", peerWait).Findings {
+				if f.Keyset != "" {
+					got = append(got, fmt.Sprint(f.Level, " ", f.Keyset))
+				}
 			}
-		}
-		slices.Sort(got)
-		if want := []string{"ok erased", "warn disabled"}; !slices.Equal(got, want) {
-			return fmt.Errorf("got %q, want %q", got, want)
-		}
-		return nil
-	})
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				return fmt.Errorf("got %q, want %q", got, want)
+			}
+			return nil
+		})
+	}
+	await("ok erased", "warn disabled")
+
+	// The node has just asked about both keysets. The warning must not last until it does so again.
+	for node := 1; node <= 2; node++ {
+		c.run(t, node, "keyset delete disabled --after 30d")
+	}
+	await("ok disabled", "ok erased")
 }
