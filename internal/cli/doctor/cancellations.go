@@ -22,7 +22,8 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 	}
 	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
 	again.Commands = r.site.on(d.CancelledBy, slices.Concat(order, []string{"--after", units.FormatDuration(wait)})...)
-	r.keyset(k.Name).warn("agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
+	check := r.keyset(k.Name).variant(k.Deletion != nil).naming(d.CancelledBy...)
+	check.warn("agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
 		what, strings.Join(d.CancelledBy, " and "))
 	r.offerHere(admin.Undoes, "to keep the keys", append(order, "--cancel")...)
 	r.offer(afterPass(again))
@@ -32,7 +33,7 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 func (r *Report) unordered(k *admin.KeysetInfo) {
 	d := k.Deletion
 	const advice = "a member that is down may have ordered it, so start that first; otherwise ask the other operators whether they want it deleted"
-	r.keyset(k.Name).warn(advice, "deletion %v", d)
+	r.keyset(k.Name).naming(d.Unordered...).warn(advice, "deletion %v", d)
 	r.offerHere(admin.Undoes, "to keep the keyset", "keyset", "delete", k.Name, "--cancel")
 	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
 	orders := r.site.on(d.Unordered, "keyset", "delete", k.Name, "--after", units.FormatDuration(wait))
@@ -43,7 +44,7 @@ func (r *Report) unordered(k *admin.KeysetInfo) {
 func (r *Report) partlyDeleted() {
 	deleters := r.Diagnosis.PartlyDeleted()
 	for _, name := range slices.Sorted(maps.Keys(deleters)) {
-		r.keyset(name).warn("ask the other operators whether it is still needed; "+admin.PartlyDeletedAdvice,
+		r.keyset(name).naming(deleters[name]...).warn("ask the other operators whether it is still needed; "+admin.PartlyDeletedAdvice,
 			"deleted only on %s; it gets no new epoch, and keeps its other members from being replaced", strings.Join(deleters[name], ", "))
 	}
 }

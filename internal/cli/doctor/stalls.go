@@ -15,7 +15,7 @@ import (
 
 // unfinishedRotations reports the retired epochs for which no clean pass has come. all has the epochs of the active one's keyset.
 func (r *Report) unfinishedRotations(active *admin.KeysetInfo, all []admin.KeysetInfo) {
-	check := keysetCheck{r, "rotation", active.Name}
+	check := r.checkOf("rotation", active.Name)
 	for _, k := range all {
 		if !active.Rotation.Unfinished(&k, all, time.Now()) {
 			continue
@@ -37,7 +37,7 @@ func (r *Report) lateEpoch(active *admin.KeysetInfo, all []admin.KeysetInfo) {
 		aborted = aborted || k.Epoch > active.Epoch
 	}
 	if aborted {
-		check := keysetCheck{r, "rotation", active.Name}
+		check := r.checkOf("rotation", active.Name)
 		check.warn("", "keyset %s: the next epoch is due, but an attempt at it was aborted, so the schedule waits for an operator", active.Name)
 		r.offerHere(admin.Completes, "propose it, and have the other operators accept it", "keyset", "rotate", active.Name)
 	}
@@ -49,7 +49,8 @@ func (r *Report) openChange(k *admin.KeysetInfo, all []admin.KeysetInfo) {
 	if why == "" {
 		return
 	}
-	r.keyset(k.Name).warn("start those members, or ask their operators to approve it with `tae-node keyset accept "+k.Name+"`",
+	check := r.keyset(k.Name).variant(k.Kind, refusersOf(k)).naming(k.Missing...)
+	check.warn("start those members, or ask their operators to approve it with `tae-node keyset accept "+k.Name+"`",
 		"a change to epoch %d %s", k.Epoch, why)
 	r.offerHere(admin.Undoes, "or, to end the attempt", "keyset", "abort", k.Name)
 }
@@ -59,9 +60,7 @@ func whyStuck(k *admin.KeysetInfo, all []admin.KeysetInfo) string {
 	scheduled := slices.ContainsFunc(all, func(active admin.KeysetInfo) bool {
 		return active.Kind == keystate.Active && !active.OutOfUse() && active.Rotation != nil && active.Rotation.PeriodSeconds > 0
 	})
-	refusers := slices.DeleteFunc(slices.Clone(k.Missing), func(member string) bool {
-		return !strings.Contains(k.Problems[member], admin.ProposalRefused)
-	})
+	refusers := refusersOf(k)
 
 	switch open := time.Duration(k.OpenSeconds) * time.Second; {
 	case open > 0 && scheduled && len(refusers) > 0:
@@ -72,4 +71,11 @@ func whyStuck(k *admin.KeysetInfo, all []admin.KeysetInfo) string {
 		return fmt.Sprintf("has been open for over %s: %s", units.FormatDuration(admin.StuckAfter), k.State)
 	}
 	return fmt.Sprintf("has been open for over %s, and waits for %s", units.FormatDuration(admin.StuckAfter), strings.Join(k.Missing, ", "))
+}
+
+// refusersOf returns the members that have refused an attempt.
+func refusersOf(k *admin.KeysetInfo) []string {
+	return slices.DeleteFunc(slices.Clone(k.Missing), func(member string) bool {
+		return !strings.Contains(k.Problems[member], admin.ProposalRefused)
+	})
 }

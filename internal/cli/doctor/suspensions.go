@@ -52,7 +52,8 @@ func (r *Report) suspensions() {
 		} else if s.MayBeDeletion(r.usages[s.Keyset]) {
 			remedy += ", and repeat their `tae-node keyset disable` or `delete` here"
 		}
-		r.keyset(s.Keyset).warn(remedy, "%s %s disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), have, lossTexts[s.Loss])
+		check := r.keyset(s.Keyset).variant(s.Loss).naming(s.By...)
+		check.warn(remedy, "%s %s disabled or deleted it, but this node still serves it%s", strings.Join(s.By, ", "), have, lossTexts[s.Loss])
 		if onlyDisabled {
 			r.offer(admin.Remedy{Effect: admin.Undoes, Advice: "to use it again", Commands: r.site.on(s.By, "keyset", "enable", s.Keyset)})
 		}

@@ -286,7 +286,8 @@ func TestOneCardForOneFault(t *testing.T) {
 		o.Others[0].Name, o.Others[1].Name = "2nd", "3rd"
 		fault := func(keyset, node string, epoch int) {
 			o.Findings = append(o.Findings, doctor.Finding{Level: doctor.Fail, Check: "keyset " + keyset, Keyset: keyset,
-				Text: fmt.Sprintf("at %s: epoch %d of %s is damaged in file e%031x.tae", node, epoch, keyset, epoch)})
+				Fault: doctor.Fault{Kind: "damaged", Peers: node},
+				Text:  fmt.Sprintf("at %s: epoch %d of %s is damaged in file e%031x.tae", node, epoch, keyset, epoch)})
 		}
 		for i, name := range names {
 			fault(name, "2nd", i)

@@ -22,7 +22,7 @@ type task struct {
 	Keyset string // set if the task concerns only that one
 	Alike  string // all keysets that have such a task, if this one stands for them
 
-	form    string              // equal in the tasks of different keysets that are alike
+	fault   doctor.Fault        // set with Keyset
 	forMany func(string) string // if set, it rewrites commands so that they cover all those keysets
 }
 
@@ -33,10 +33,6 @@ func (s *Server) tasks(now snapshot) []task {
 }
 
 func (s *Server) findings(now snapshot) (tasks []task) {
-	var nodes []string
-	for _, n := range nodeMarks(now) {
-		nodes = append(nodes, n.Name)
-	}
 	for _, f := range now.Findings {
 		if f.Level == doctor.OK || f.Check == doctor.Approvals {
 			continue
@@ -44,7 +40,7 @@ func (s *Server) findings(now snapshot) (tasks []task) {
 		t := task{Kind: badge{f.Level, "warning"}, Subject: f.Check, Text: f.Text, Remedy: f.Remedy, Command: s.command("doctor")}
 		if f.Keyset != "" {
 			t.Keyset, t.forMany = f.Keyset, f.ForMany
-			t.form = generalize(fmt.Sprintln(f.Level, f.Check, f.Text), f.Keyset, nodes)
+			t.fault = f.Fault
 		}
 		if f.Check == doctor.InstalledVersion { // unlike doctor, the console can outlive an upgrade
 			t.Remedy = "restart this console; if the warning stays, " + t.Remedy
@@ -81,7 +77,7 @@ func (s *Server) approvals(now snapshot) (tasks []task) {
 		for _, r := range admin.Requests(k) {
 			t := task{Kind: badge{notice, "approval"}, Subject: "keyset " + r.Keyset, Text: r.Text, Command: s.command("keyset", "accept", r.Keyset, "--from", r.From)}
 			// Figures matter in a request, so only equal ones are merged. The command still approves just one.
-			t.Keyset, t.form = r.Keyset, fmt.Sprintln(r.From, r.Sensitive, r.Text)
+			t.Keyset, t.fault = r.Keyset, doctor.Fault{Kind: r.Text, Peers: r.From}
 			contested := slices.ContainsFunc(proposals[r.Keyset], func(proposer string) bool { return proposer != r.From })
 			if r.Sensitive {
 				t.Kind.Level, t.Remedy = doctor.Warn, "confirm this with the operator of "+r.From+" first"
