@@ -38,7 +38,8 @@ func TestPinnedOperationsThatServeEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		want := op < 16
+		unassigned := op == 30 || op >= 42 && op <= 46 || op >= 50 // which no client sends
+		want := op < 16 || unassigned
 		if got := g.served.Load() != 0; got != want {
 			t.Errorf("operation %d counts: got %v, want %v", op, got, want)
 		}

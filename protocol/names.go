@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+
+	"github.com/tae/tae/internal/wireop"
 )
 
 // Suite is the set of functions that a keyset uses (section 3).
@@ -149,12 +151,12 @@ type Op uint8
 
 // Operations on objects. The answer to one operation does not help with another.
 const (
-	OpEncrypt Op = 1
-	OpDecrypt Op = 2
-	OpRotate  Op = 3
+	OpEncrypt Op = wireop.Encrypt
+	OpDecrypt Op = wireop.Decrypt
+	OpRotate  Op = wireop.Rotate
 	// OpOpen asks for the openings of objects of a ring mode. Decryption and rotation
 	// both need them first, so the right to either includes the right to open.
-	OpOpen Op = 4
+	OpOpen Op = wireop.Open
 )
 
 func (o Op) String() string {

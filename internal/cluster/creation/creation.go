@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // Op asks a node for one Step.
-const Op protocol.Op = 28
+const Op protocol.Op = wireop.Create
 
 const wireVersion = 1
 

@@ -10,12 +10,13 @@ import (
 
 	"github.com/tae/tae/internal/cluster/capability"
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 const (
 	// OpTerms lets a member ask another for the terms of the keysets that clients create.
-	OpTerms = protocol.OpMember + 17
+	OpTerms protocol.Op = wireop.CompareTerms
 	// maxPatterns bounds a response, since each pattern is compared with all others.
 	maxPatterns = 256
 )

@@ -9,14 +9,15 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 const (
 	// OpAccess lets a member ask another for its Summary, or with a client's name for that client's Access.
-	OpAccess = protocol.OpMember + 15
+	OpAccess protocol.Op = wireop.CompareClients
 	// OpKeys lets a client ask a node which of some keys belong to its clients.
-	OpKeys protocol.Op = 31
+	OpKeys protocol.Op = wireop.CompareKeys
 )
 
 const (

@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/tae/tae/internal/cluster/capability"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // Op asks a node under which keysets it requires full checks. The body is one keyset ID, or empty
 // for all keysets that the caller may see. Only a node with the setting has this operation.
-const Op protocol.Op = 26
+const Op protocol.Op = wireop.RequiredChecks
 
 const (
 	wireVersion = 1

@@ -15,12 +15,13 @@ import (
 
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/crypto/labelhash"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/sig"
 )
 
 // Op asks a node for its node list.
-const Op protocol.Op = 22
+const Op protocol.Op = wireop.NodeList
 
 const (
 	wireVersion = 1

@@ -3,12 +3,13 @@ package rights
 import (
 	"fmt"
 
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // OpDailyLimit asks a node whether it limits the caller's encryptions per day under a keyset.
 // Spot checks count against that limit.
-const OpDailyLimit protocol.Op = 25
+const OpDailyLimit protocol.Op = wireop.DailyLimit
 
 // DailyLimitRequest returns the request.
 func DailyLimitRequest(keyset protocol.KeysetID) []byte {

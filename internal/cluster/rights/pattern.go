@@ -3,12 +3,13 @@ package rights
 import (
 	"fmt"
 
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // OpPattern asks a node whether the caller has any right under a pattern. Unlike Op, it needs no
 // keyset to exist.
-const OpPattern protocol.Op = 29
+const OpPattern protocol.Op = wireop.PatternRights
 
 // PatternRequest returns the request.
 func PatternRequest(pattern string) []byte {

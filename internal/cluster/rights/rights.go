@@ -10,11 +10,12 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // Op asks a node for the caller's rights.
-const Op protocol.Op = 24
+const Op protocol.Op = wireop.Rights
 
 const wireVersion = 1
 

@@ -5,11 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // OpPeriod asks a node how often it proposes a new epoch of a keyset.
-const OpPeriod protocol.Op = 23
+const OpPeriod protocol.Op = wireop.RotationPeriod
 
 // PeriodRequest returns that request.
 func PeriodRequest(keyset protocol.KeysetID) []byte {

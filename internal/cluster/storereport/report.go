@@ -14,15 +14,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // Op is the operation that carries a report.
-const Op protocol.Op = 21
+const Op protocol.Op = wireop.Report
 
 // OpReview carries a report of a keyset that is to be deleted. A node responds as to Op, also
 // while the keyset is disabled, but records nothing.
-const OpReview protocol.Op = 27
+const OpReview protocol.Op = wireop.Review
 
 // Limits of a report.
 const (

@@ -8,19 +8,20 @@ import (
 
 	"github.com/tae/tae/internal/compute/he"
 	"github.com/tae/tae/internal/compute/plan"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // The operations.
 const (
-	OpKey protocol.Op = 5 + iota
-	OpBegin
-	OpPut
-	OpPart
-	OpEnd
+	OpKey   protocol.Op = wireop.ComputeKey
+	OpBegin protocol.Op = wireop.ComputeBegin
+	OpPut   protocol.Op = wireop.ComputePut
+	OpPart  protocol.Op = wireop.ComputePart
+	OpEnd   protocol.Op = wireop.ComputeEnd
 	// OpBeginExtended is OpBegin under a second number. A node that lists it in its
 	// capabilities reads extended formulas and datasets, and tables in parts.
-	OpBeginExtended
+	OpBeginExtended protocol.Op = wireop.ComputeBeginExtended
 )
 
 const requestVersion = 1

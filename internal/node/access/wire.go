@@ -5,11 +5,12 @@ import (
 
 	"github.com/tae/tae/internal/node/access/rules"
 	"github.com/tae/tae/internal/node/peer"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // Op is the operation by which members exchange reports and files (docs/spec/access.md).
-const Op = protocol.OpMember + 16
+const Op protocol.Op = wireop.AccessFile
 
 // The first byte of a request says what it asks for.
 const (

@@ -10,12 +10,13 @@ import (
 
 	"github.com/tae/tae/internal/crypto/labelhash"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // OpDependence asks whether any of a node's keysets still need another node. The response is
 // advisory: it decides when a node acts on its operator's order, never what it approves.
-const OpDependence = protocol.OpMember + 7
+const OpDependence protocol.Op = wireop.Dependence
 
 const maxLeavers = 64
 

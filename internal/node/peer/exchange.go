@@ -9,6 +9,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/tae/tae/internal/secret"
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
 )
@@ -16,13 +17,13 @@ import (
 // Requests between members (docs/spec.md section 10.3). Request and answer begin with the
 // same two bytes as in package protocol.
 const (
-	OpExchange = protocol.OpMember + 0 // statements of one attempt, both ways
-	OpReveal   = protocol.OpMember + 1 // contributions to the keys that both hold
+	OpExchange protocol.Op = wireop.Exchange // statements of one attempt, both ways
+	OpReveal   protocol.Op = wireop.Reveal   // contributions to the keys that both hold
 
-	OpCertificate = protocol.OpMember + 2 // the certificates of a keyset's live epochs
-	OpRepair      = protocol.OpMember + 3 // one step of a repair
-	OpCounts      = protocol.OpMember + 4 // counts of decryptions
-	OpStart       = protocol.OpMember + 5 // the questions of a member that starts
+	OpCertificate protocol.Op = wireop.LiveCertificates // the certificates of a keyset's live epochs
+	OpRepair      protocol.Op = wireop.Repair           // one step of a repair
+	OpCounts      protocol.Op = wireop.Counts           // counts of decryptions
+	OpStart       protocol.Op = wireop.Start            // the questions of a member that starts
 
 	Version = 1
 )

@@ -4,12 +4,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/tae/tae/internal/wireop"
 	"github.com/tae/tae/protocol"
 )
 
 // OpSettled asks which certificates a member holds without a destroy statement, so that they need
 // not be shown to it (docs/spec.md section 10.7). Nodes up to 0.9.0 lack it.
-const OpSettled = protocol.OpMember + 9
+const OpSettled protocol.Op = wireop.Settled
 
 // MaxSettled bounds the digests of one such request.
 const MaxSettled = 4096
