@@ -69,6 +69,10 @@ func TestPreviousClientBesideRefusedReads(t *testing.T) {
 	watch.AwaitOutput("pass finished")
 	stop(watch)
 
+	if !strings.Contains(released("agent --help").Expect(0, ""), "/readyz") {
+		t.Log("agents up to 0.7.0 do not report their readiness")
+		return
+	}
 	address := s.FreeAddress()
 	agent := released("agent --listen " + s.FreeAddress() + " --token-file token --metrics-listen " + address)
 	s.Await("the agent to be ready", func() bool { return ready("http://" + address + "/readyz") })
