@@ -58,7 +58,7 @@ type CurvePoint struct {
 func (l OpenLoop) Measure(ctx context.Context) (Curve, error) {
 	steps := 1 + len(multiples)
 	l.Progress(0, steps, "capacity")
-	capacity, err := l.capacity(ctx)
+	capacity, err := l.Capacity(ctx)
 	if err != nil {
 		return Curve{}, fmt.Errorf("measuring the capacity: %w", err)
 	}
@@ -67,7 +67,7 @@ func (l OpenLoop) Measure(ctx context.Context) (Curve, error) {
 	for i, multiple := range multiples {
 		what := fmt.Sprintf("%g times the capacity", multiple)
 		l.Progress(1+i, steps, what)
-		point, err := l.offer(ctx, multiple*capacity)
+		point, err := l.Offer(ctx, multiple*capacity)
 		if err != nil {
 			return Curve{}, fmt.Errorf("at %s: %w", what, err)
 		}
@@ -77,9 +77,9 @@ func (l OpenLoop) Measure(ctx context.Context) (Curve, error) {
 	return curve, nil
 }
 
-// capacity returns the highest rate of callers that wait for each response. Too few would leave the service idle,
+// Capacity returns the highest rate of callers that wait for each response. Too few would leave the service idle,
 // and it may work more efficiently with many. So their number grows for as long as that raises the rate.
-func (l OpenLoop) capacity(ctx context.Context) (float64, error) {
+func (l OpenLoop) Capacity(ctx context.Context) (float64, error) {
 	if err := l.Call(ctx); err != nil { // which connects
 		return 0, err
 	}
@@ -136,9 +136,9 @@ func (l OpenLoop) unexpected(errs []error, callers int) error {
 	return nil
 }
 
-// offer lets calls arrive as a Poisson process. It counts the successes that end within the measurement,
+// Offer lets rate calls a second arrive as a Poisson process. It counts the successes that end within the measurement,
 // since a queue that grows would otherwise seem to exceed the capacity.
-func (l OpenLoop) offer(ctx context.Context, rate float64) (CurvePoint, error) {
+func (l OpenLoop) Offer(ctx context.Context, rate float64) (CurvePoint, error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	from := time.Now().Add(settlingDeadlines * l.Deadline)

@@ -8,15 +8,18 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/internal/bench"
+	"github.com/tae/tae/internal/bench/stats"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )
@@ -43,7 +46,9 @@ func BenchmarkPastCapacity(b *testing.B) {
 		b.Run(s.name, func(b *testing.B) {
 			run := bench.OverloadRun{Name: s.name}
 			for b.Loop() {
-				run.Curve = curveOf(b, *s.server)
+				curve, err := openLoop(b, *s.server).Measure(b.Context())
+				e2e.OrFatal(b, err)
+				run.Curve = curve
 			}
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(run.Capacity, "calls/s")
@@ -59,16 +64,49 @@ func BenchmarkPastCapacity(b *testing.B) {
 	}
 }
 
-func curveOf(b *testing.B, s vaulttest.Server) bench.Curve {
+// BenchmarkOverloadAgainstPrevious offers the same overloads to the agent and to that of TEST_TAE_E2E_OLD. They take
+// turns, since the successes of a single run differ by a factor of two. Run it with -benchtime 6x.
+func BenchmarkOverloadAgainstPrevious(b *testing.B) {
+	c := startContest(b, 4, fullChecks)
+	if c.previous == nil {
+		b.Skip("set", e2e.PreviousVar)
+	}
+	current, previous := openLoop(b, c.agent), openLoop(b, *c.previous)
+	capacity, err := current.Capacity(b.Context())
+	e2e.OrFatal(b, err)
+
+	for _, multiple := range []float64{2, 5} {
+		b.Run(fmt.Sprint("load=", multiple), func(b *testing.B) {
+			turns := []*bench.OpenLoop{current, previous}
+			successes := map[*bench.OpenLoop][]float64{}
+			for b.Loop() {
+				for _, loop := range turns {
+					point, err := loop.Offer(b.Context(), multiple*capacity)
+					e2e.OrFatal(b, err)
+					successes[loop] = append(successes[loop], point.Successes)
+				}
+				slices.Reverse(turns)
+			}
+
+			b.Logf("capacity %.0f calls/s; successes %.0f, previous %.0f", capacity, successes[current], successes[previous])
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(stats.Median(successes[current])/capacity, "of-capacity")
+			b.ReportMetric(medianRatio(successes[current], successes[previous]), "x-previous")
+		})
+	}
+}
+
+// openLoop returns callers that encrypt batches through a server, until b ends.
+func openLoop(b *testing.B, s vaulttest.Server) *bench.OpenLoop {
 	const connections = 16_000
 	request, err := http.NewRequest(http.MethodPost, s.URL+"/v1/transit/encrypt/default", strings.NewReader(wrkLoad{"encrypt", 1, *capacityBatch}.body(b, s)))
 	e2e.OrFatal(b, err)
 	request.Header.Set("X-Vault-Token", s.Token)
 	caller := &leanCaller{address: request.Host, idle: make(chan net.Conn, 64)}
 	e2e.OrFatal(b, request.Write(&caller.request))
-	defer caller.close()
+	b.Cleanup(caller.close)
 
-	curve, err := bench.OpenLoop{
+	return &bench.OpenLoop{
 		Call:     caller.call,
 		Expected: func(error) bool { return true }, // a server may also refuse, or close a connection
 		Callers:  32,
@@ -76,9 +114,7 @@ func curveOf(b *testing.B, s vaulttest.Server) bench.Curve {
 		Deadline: 2 * time.Second,
 		Duration: 10 * time.Second,
 		Progress: func(int, int, string) {},
-	}.Measure(b.Context())
-	e2e.OrFatal(b, err)
-	return curve
+	}
 }
 
 // A leanCaller repeats one request. With thousands of connections, http.Client would take the cores from the server.
