@@ -1,7 +1,7 @@
 # The common habits. .ci/run is everything that must hold before a change lands.
 export CGO_ENABLED = 0
 
-.PHONY: release reproduce build test test-long test-integration test-systemd test-kubernetes compat fuzz model proofs short interop ci demo bench bench-peers docs man completions timing
+.PHONY: release reproduce build test test-system test-integration test-systemd test-kubernetes compat fuzz model proofs short interop ci demo bench bench-peers docs man completions timing
 
 build:
 	go build -o bin/ ./cmd/...
@@ -10,9 +10,13 @@ build:
 test:
 	go test -timeout 1h ./...
 
-# Every test, at its long size: with sweeps, mutants and repetitions.
-test-long:
-	TEST_TAE_LONG=1 go test -count=1 -timeout 1h ./...
+# The tests with the build tag system, except e2e/upgrade, which is part of compat. The second command has those
+# that compile the module again, and lie beside a package's own tests. Without --full, .ci/run leaves them out.
+test-system:
+	go test -tags system -timeout 1h $(addprefix ./internal/testing/,badnodes compat e2e/agent e2e/commands e2e/data e2e/life e2e/operations e2e/rotation overload scenarios/...)
+ifneq ($(TEST_TAE_CI),quick)
+	go test -tags system -timeout 1h -run '^Test(EveryFaultWithTransparentGroups|GameControls|Mutants|Transparent)$$' ./client ./compute ./netsim
+endif
 
 # Against outside programs; .ci/install installs them.
 test-integration:

@@ -8,8 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,9 +15,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/testtier"
-	"github.com/tae/tae/internal/testing/transparent"
 	"github.com/tae/tae/protocol"
 )
 
@@ -388,24 +384,6 @@ func TestOneFaultyNodeFailsNoCall(t *testing.T) {
 				})
 			})
 		}
-	}
-}
-
-// The long tier tries every fault too, in a build with transparent groups, which takes about half the time.
-func TestEveryFaultWithTransparentGroups(t *testing.T) {
-	testtier.Costly(t)
-	testtier.Long(t)
-	t.Parallel()
-	const sweep = "TestOneFaultyNodeFailsNoCall"
-	inputs.Declare(t)
-	program, err := transparent.Build("..", "./client", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.run=^"+sweep+"$")
-	cmd.Env = append(os.Environ(), "TEST_TAE_FULL_SIZE=1", "GOGC=400")
-	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: "+sweep+" ")) {
-		t.Errorf("%v: %s", err, out)
 	}
 }
 

@@ -150,7 +150,7 @@ func TestEpochs(t *testing.T) {
 }
 
 func TestPartsSurviveRecovery(t *testing.T) {
-	testtier.Long(t)
+	skipShort(t)
 	withCluster(t, 3, 2, func(c *cluster) {
 		hr := c.table("hr")
 		parts := func(node int) []byte {

@@ -1,11 +1,11 @@
+//go:build system
+
 package netsim_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"maps"
 	"os"
 	"os/exec"
@@ -15,11 +15,48 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/inputs"
+	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/transparent"
 )
 
-// mutantVar names the one mutant that is active in a program of mutantBuilds.
-const mutantVar = "TEST_TAE_MUTANT"
+// Scenarios and tests detect deliberate faults.
+func TestMutants(t *testing.T) {
+	testtier.Costly(t)
+	if testing.Short() {
+		t.Skip("compiles the module again")
+	}
+	root, all := readMutants(t)
+	builds := newMutantBuilds(t, root, all)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		t.Run(name, func(t *testing.T) {
+			m := all[name]
+			detector := "TestScenarios/" + m.scenario
+			if m.test != "" {
+				_, detector, _ = strings.Cut(m.test, " ")
+			}
+			out, err := builds.run(t, m, name)
+			switch {
+			case err == nil:
+				t.Errorf("%s %s does not find it.", m.why, detector)
+			case !bytes.Contains(out, []byte("--- FAIL: "+detector)):
+				t.Errorf("%v: %s", err, out)
+			}
+		})
+	}
+	// A detector that failed in this build anyway would seem to find its mutants.
+	t.Run("control", func(t *testing.T) {
+		tried := map[string]bool{}
+		for _, m := range all {
+			if m.test == "" || tried[m.test] {
+				continue // a scenario's 200 seeds would take minutes
+			}
+			tried[m.test] = true
+			if out, err := builds.run(t, m, "none"); err != nil {
+				t.Errorf("%s fails although no mutant is active: %v: %s", m.test, err, out)
+			}
+		}
+	})
+}
 
 // mutantBuilds are test programs that contain all mutants, so that the module is compiled once.
 // The mutants exist only in an overlay.
@@ -52,59 +89,6 @@ func newMutantBuilds(t *testing.T, root string, all map[string]*mutant) *mutantB
 	}
 	b.overlay = write("overlay.json", overlay)
 	return b
-}
-
-// mutatedSources returns the overlay's files by path. In them, a function with a mutant begins with
-// a changed copy of its body, which runs in its place if mutantVar says so.
-func mutatedSources(t *testing.T, root string, all map[string]*mutant) map[string]string {
-	sources := map[string]string{}
-	copies := map[string]map[int]string{} // by file and offset
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		file, source := all[name].source(t, root)
-		parsed, err := parser.ParseFile(token.NewFileSet(), file, source, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		offset, call, ok := all[name].changedBody(parsed, source)
-		if !ok {
-			t.Fatalf("mutant %s must change only the body of one function", name)
-		}
-		if copies[file] == nil {
-			copies[file] = map[int]string{}
-		}
-		copies[file][offset] += fmt.Sprintf("\nif activeMutant == %q { %s }\n", name, call)
-		sources[file] = source
-		sources[filepath.Join(filepath.Dir(file), "activemutant.go")] =
-			fmt.Sprintf("package %s\nimport \"os\"\nvar activeMutant = os.Getenv(%q)\n", parsed.Name, mutantVar)
-	}
-	for file, byOffset := range copies {
-		for _, offset := range slices.Backward(slices.Sorted(maps.Keys(byOffset))) {
-			sources[file] = sources[file][:offset] + byOffset[offset] + sources[file][offset:]
-		}
-	}
-	return sources
-}
-
-// changedBody returns where the body of the mutated function begins, and statements that run the
-// changed body and return.
-func (m *mutant) changedBody(file *ast.File, source string) (offset int, call string, ok bool) {
-	at := func(p token.Pos) int { return int(p - file.FileStart) }
-	start := strings.Index(source, m.old)
-	for _, decl := range file.Decls {
-		f, isFunc := decl.(*ast.FuncDecl)
-		if !isFunc || f.Body == nil || start < at(f.Pos()) || start+len(m.old) > at(f.End()) {
-			continue
-		}
-		// The passage may quote the function's first line, but not change it.
-		changed := strings.Replace(source[at(f.Pos()):at(f.End())], m.old, m.new, 1)
-		body, sameSignature := strings.CutPrefix(changed, source[at(f.Pos()):at(f.Body.Lbrace)])
-		call = "func() " + body + "(); return"
-		if results := f.Type.Results; results != nil {
-			call = "return func() " + source[at(results.Pos()):at(results.End())] + " " + body + "()"
-		}
-		return at(f.Body.Lbrace) + 1, call, sameSignature
-	}
-	return 0, "", false
 }
 
 // run runs m's test, or its scenario until a seed fails, with the mutant of that name active.
@@ -140,7 +124,7 @@ func (b *mutantBuilds) build(t *testing.T, p mutantProgram) (path string) {
 		return path
 	}
 	path = filepath.Join(dir, "mutants.test")
-	build := exec.CommandContext(t.Context(), "go", slices.Concat([]string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", path}, flags, []string{p.pkg})...)
+	build := exec.CommandContext(t.Context(), "go", slices.Concat([]string{"test", "-c", "-vet=off", "-tags=system", "-ldflags=-s", "-o", path}, flags, []string{p.pkg})...)
 	build.Dir = b.root
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

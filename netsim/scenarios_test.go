@@ -105,8 +105,8 @@ func TestScenarios(t *testing.T) {
 	testtier.Slow(t)
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
-			if s.tae3 && s.name != "everything-tae3" && *seeds == 0 {
-				testtier.Long(t) // group operations are slow, and that scenario combines the others
+			if s.tae3 && s.name != "everything-tae3" && *seeds == 0 && (testtier.Sampling(t) || testing.Short()) {
+				t.Skip("not in the sample") // group operations are slow, and that scenario combines the others
 			}
 			if s.epochs > 1 && *seeds == 0 && !testtier.FullSize() {
 				t.Skip("slow with real groups; TestTransparent runs it")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/inner"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // judgeChecks closes the client, and fails if honest nodes raised an alarm.
@@ -29,7 +28,9 @@ func (w *world) judgeChecks() {
 // than without. The runs share seeds, but not the order of goroutines, hence the margin. No caller
 // gives up, because the number of those who do would vary by more than that.
 func TestScenariosFailNoMoreWithChecks(t *testing.T) {
-	testtier.Long(t)
+	if testing.Short() {
+		t.Skip("too slow with the race detector")
+	}
 	const margin = 0.01
 	failures := func(level client.Checks) (share float64, total *tally) {
 		total = newTally()

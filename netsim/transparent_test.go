@@ -1,3 +1,5 @@
+//go:build system
+
 package netsim_test
 
 import (
@@ -21,8 +23,8 @@ func scenarioArgs(scenario string, seeds int) []string {
 // security of the groups.
 func TestTransparent(t *testing.T) {
 	testtier.Costly(t)
-	if *seeds == 0 {
-		testtier.Long(t) // builds the program once more
+	if testing.Short() {
+		t.Skip("compiles the module again")
 	}
 	inputs.Declare(t)
 	program, err := transparent.Build("..", "./netsim", t.TempDir())

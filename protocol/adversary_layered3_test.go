@@ -232,7 +232,9 @@ func TestLayered3ChangedLastSlot(t *testing.T) {
 }
 
 func TestLayered3Age(t *testing.T) {
-	testtier.Long(t)
+	if testing.Short() {
+		t.Skip("too slow with the race detector")
+	}
 	l := newLayered3(t, 3)
 	var seen, bare [2][][]byte
 	for i := range 60 {

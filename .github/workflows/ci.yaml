@@ -56,10 +56,10 @@ jobs:
             /tmp/tae-life-*/transcript
             /tmp/tae-life-*/n*/log
 
-  # The README's command, on a machine that has only Go.
+  # The README's commands, on a machine that has only Go.
   quick:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
@@ -69,8 +69,10 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - run: go test -short -vet=off ./...
-      - name: go test ./..., with a TMPDIR of 49 bytes, as on macOS
-        run: TMPDIR=$(mktemp -d /tmp/as-long-as-the-directory-of-macos-XXXXXXXXXX) go test ./...
+      - name: Use a TMPDIR of 49 bytes, as on macOS
+        run: echo "TMPDIR=$(mktemp -d /tmp/as-long-as-the-directory-of-macos-XXXXXXXXXX)" >>"$GITHUB_ENV"
+      - run: go test ./...
+      - run: make test-system
 
   macos:
     runs-on: macos-15

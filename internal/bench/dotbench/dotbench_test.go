@@ -2,12 +2,9 @@ package dotbench
 
 import (
 	"testing"
-
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestRunChecksProductsInBoundedMemory(t *testing.T) {
-	testtier.Long(t)
 	r, err := Run(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ var agentResult = regexp.MustCompile(`(?m)^Benchmark\w+/(\w+)/callers=(\d+)/batc
 // againstVault runs a benchmark, which fails if any request is refused.
 func (c *comparison) againstVault(ctx context.Context, subject, benchmark string) error {
 	var out strings.Builder
-	if _, err := run(ctx, &out, "go", "test", "-tags=integration", "-run=^$", "-bench="+benchmark, "-benchtime=1x", "./internal/testing/e2e/agent"); err != nil {
+	if _, err := run(ctx, &out, "go", "test", "-tags=system,integration", "-run=^$", "-bench="+benchmark, "-benchtime=1x", "./internal/testing/e2e/agent"); err != nil {
 		return fmt.Errorf("%w%s", err, &out)
 	}
 	matches := agentResult.FindAllStringSubmatch(out.String(), -1)

@@ -84,7 +84,9 @@ func TestOverflowGame(t *testing.T) {
 }
 
 func TestLargestNoiseDecrypts(t *testing.T) {
-	testtier.Long(t)
+	if testing.Short() {
+		t.Skip("too slow with the race detector")
+	}
 	shares, k := sharesOf(dprf.Params{N: 7, T: 3}, he.KeyID{}), int64(he.MaxValue/he.MaxTerms)
 	columns := []he.Column{he.ColumnOf(he.KeyOf(shares).Encrypt([]int64{1, -1}))}
 	terms := slices.Repeat([]he.Term{{Coefficient: k, Factors: []int{0, 0, 0}}}, he.MaxTerms)

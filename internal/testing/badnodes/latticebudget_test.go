@@ -1,3 +1,5 @@
+//go:build system
+
 package badnodes
 
 import (
@@ -72,7 +74,6 @@ func TestGameFaultyNodeSpendsNoBudget(t *testing.T) {
 	for _, size := range testtier.Pick(t, sizes[:1], sizes) {
 		for name, trick := range budgetTricks {
 			t.Run(fmt.Sprintf("%d of %d, %s", size.t, size.n, name), func(t *testing.T) {
-				testtier.Slow(t)
 				synctest.Test(t, func(t *testing.T) {
 					c := newLatticeCluster(t, size.n, size.t)
 					for node := size.t + 2; node <= size.n; node++ {

@@ -1,3 +1,5 @@
+//go:build system
+
 package badnodes
 
 import (
@@ -17,9 +19,8 @@ import (
 // A node that lies only at times has passed a client's first checks, and responds correctly to a
 // request that is repeated.
 func TestEveryUseSurvivesOccasionalLies(t *testing.T) {
-	testtier.Slow(t)
 	for row, u := range uses {
-		seeds := testtier.Sample(t, 2, testtier.Pick(t, 6, 60))
+		seeds := testtier.Pick(t, 6, 60)
 		if u.name == "computation" { // it costs more than all other uses together
 			seeds /= 4
 		}

@@ -1,3 +1,5 @@
+//go:build system
+
 package badnodes
 
 import (
@@ -44,9 +46,8 @@ func trusting(cfg *node.Config) {
 // One node lies to the others while they run, restart, are restored and are repaired. Every use
 // must then work without that node, which takes all three honest ones.
 func TestEveryUseSurvivesEveryReport(t *testing.T) {
-	testtier.Slow(t)
 	tried := lies
-	if testtier.Sampling(t) || testing.Short() { // the race detector's run is short
+	if testing.Short() { // the race detector's run is short
 		tried = sampleOfLies()
 	}
 	for _, l := range tried {
@@ -54,7 +55,7 @@ func TestEveryUseSurvivesEveryReport(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testLie(t, l) })
 		})
 	}
-	for seed := range uint64(testtier.Sample(t, 1, testtier.Pick(t, 2, 20))) {
+	for seed := range uint64(testtier.Pick(t, 2, 20)) {
 		t.Run(fmt.Sprint("garbled/seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testLie(t, garbled(seed)) })
 		})

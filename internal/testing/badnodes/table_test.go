@@ -1,3 +1,5 @@
+//go:build system
+
 package badnodes
 
 import (
@@ -15,13 +17,8 @@ import (
 const patience = 10 * time.Second
 
 func TestEveryUseSurvivesEveryFault(t *testing.T) {
-	testtier.Slow(t)
 	for _, u := range uses {
 		for _, f := range faults {
-			// A computation costs more than all other uses together.
-			if testtier.Sampling(t) && u.name == "computation" && f.name != "lying at work" {
-				continue
-			}
 			for _, bad := range testtier.Pick(t, []int{1}, []int{1, 2, 3}) { // a computation begins with these three
 				t.Run(fmt.Sprintf("%s/%s/n%d", u.name, f.name, bad), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { testCell(t, u, f, bad) })

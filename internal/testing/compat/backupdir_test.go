@@ -8,12 +8,10 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // All nodes are lost, and only their backup directories and the backup key remain.
 func TestReleasedBackupDirectoriesRestore(t *testing.T) {
-	testtier.Long(t)
 	v040.onward(t, func(f fixture) {
 		cluster, err := config.LoadCluster(f.path("cluster/cluster.yaml"))
 		f.check(err)

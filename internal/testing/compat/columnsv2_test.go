@@ -1,3 +1,5 @@
+//go:build system
+
 package compat
 
 import (
@@ -6,12 +8,10 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/sqltest"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The dump was encrypted under the frozen cluster of 0.2.0.
 func TestColumnsVersion2Open(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	f := v020.unpack(t)
 	f.start()

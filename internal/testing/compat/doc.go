@@ -3,4 +3,6 @@
 //
 // testdata/COMMIT.zip was written by that release's programs through testdata/freeze.sh, and
 // testdata/COMMIT.txt lists its command lines. Neither is ever regenerated.
+//
+// Without the build tag system, the tests open only the data of the latest release.
 package compat

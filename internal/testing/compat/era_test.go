@@ -1,3 +1,5 @@
+//go:build system
+
 package compat
 
 import (
@@ -6,13 +8,11 @@ import (
 
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The release's default keyset ended at epoch 63. Here its sealed and layered objects follow
 // every epoch through two new eras, and each epoch behind them is destroyed.
 func TestReleasedKeysetOutlivesItsLastEpoch(t *testing.T) {
-	testtier.Long(t)
 	f := v010.unpack(t)
 	dirs := f.start().NodeDirs()
 	objects := f.glob("objects/default.*", 11)

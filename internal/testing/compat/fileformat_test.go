@@ -1,3 +1,5 @@
+//go:build system
+
 package compat
 
 import (
@@ -6,14 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The objects were made under the frozen cluster, and are named KEYSET.MODE.KIND.LINES. Their plaintext
 // repeats one line, and their associated data are their name. The longest has two segments.
 func TestFileFormat2Opens(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	f := v010.unpack(t)
 	f.start()

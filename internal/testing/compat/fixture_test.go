@@ -21,7 +21,6 @@ import (
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/inputs"
 	"github.com/tae/tae/internal/testing/s3test"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/workspace"
 )
 
@@ -30,10 +29,6 @@ var bin string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if testing.Short() {
-		fmt.Println("skipped: -short builds no programs")
-		return
-	}
 	s3test.IsolateEnvironment()
 	// For the clusters that this process initializes.
 	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64
@@ -88,17 +83,18 @@ const (
 
 var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140, v0150}
 
-// eachRelease tests the formats that all releases have. All but the latest are long tests.
+// oldestOpened is where eachRelease and onward begin at the earliest. The tag system lowers it to the first release.
+var oldestOpened = releases[len(releases)-1]
+
+// eachRelease tests the formats that all releases have.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
 
 // onward is eachRelease for the formats that a release added.
 func (first release) onward(t *testing.T, test func(fixture)) {
 	t.Parallel()
-	for _, r := range releases[slices.Index(releases, first):] {
+	start := max(slices.Index(releases, first), slices.Index(releases, oldestOpened))
+	for _, r := range releases[start:] {
 		t.Run(string(r), func(t *testing.T) {
-			if r != releases[len(releases)-1] {
-				testtier.Long(t)
-			}
 			t.Parallel()
 			test(r.unpack(t))
 		})

@@ -144,3 +144,23 @@ func (f fixture) openDescriptors() {
 	f.run(0, "tae-node", "client", "add", "descriptors/app.pub", "--grant", "ring=decrypt", "--dir", "cluster/n1")
 	f.run(0, "tae-node", "policy", "test", "app", "ring", "decrypt", "--dir", "cluster/n1")
 }
+
+// openColumns queries the table staff through every index, then reindexes one column and decrypts another.
+func (f fixture) openColumns(db string) {
+	column := func(args string) string {
+		return string(f.run(0, "tae-client", strings.Fields("column "+args+" --table staff --db "+db)...))
+	}
+	const want = "id,n,pay,day,seen,name\n2,-38,2.25,2024-02-29,2024-02-29T00:00:00.5Z,Zoë 2\n"
+	for _, where := range []string{"n=-38", "pay=2.25", "day=2024-02-29", "seen=2024-02-29T00:00:00.5Z", "name>'Z'"} {
+		if got := column("query --where " + where); got != want {
+			f.Errorf("%s: got %q", where, got)
+		}
+	}
+	column("reindex --column pay")
+	if got := column("query --where pay=2.25"); got != want {
+		f.Errorf("after reindex: got %q", got)
+	}
+	if got := column("decrypt --column n"); got != "rows decrypted: 80\n" {
+		f.Error(got)
+	}
+}

@@ -23,13 +23,9 @@ var Bin string
 // this one must get along (docs/design/testing.md).
 const PreviousVar = "TEST_TAE_E2E_OLD"
 
-// Main is the TestMain of the packages below this one.
+// Main is the TestMain of a package whose tests run the programs.
 func Main(m *testing.M) {
 	flag.Parse()
-	if testing.Short() {
-		fmt.Println("skipped: -short builds no programs")
-		return
-	}
 	s3test.IsolateEnvironment()
 	// For the clusters that this process initializes.
 	store.DefaultSealCost.Time, store.DefaultSealCost.MemoryKiB = 1, 64

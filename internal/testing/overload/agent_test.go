@@ -1,3 +1,5 @@
+//go:build system
+
 package overload
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent"
 	"github.com/tae/tae/internal/testing/must"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func httpCall(h http.Handler, method, path, body string) call {
@@ -33,7 +34,6 @@ func httpCall(h http.Handler, method, path, body string) call {
 
 // With few places, the queue forms in the agent, and with many at the nodes.
 func TestAgentKeepsServing(t *testing.T) {
-	testtier.Slow(t)
 	for _, places := range []int{4, 24, agent.DefaultInFlight} {
 		t.Run(fmt.Sprint(places, " places"), func(t *testing.T) {
 			simulate(t, tae1, func(c *cluster) {

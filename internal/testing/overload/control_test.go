@@ -1,3 +1,5 @@
+//go:build system
+
 package overload
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/inner"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // These tests compare a client with a control that has no windows, on the same arrivals.
@@ -201,7 +202,6 @@ func (tr trial) run(c *cluster, cl *client.Client) []tally {
 
 // A seeded search over the delays and false statements of one node, with near and distant spares.
 func TestOneFaultyNodeFailsNoMoreCalls(t *testing.T) {
-	testtier.Slow(t)
 	for _, s := range suites {
 		count := *trials
 		if s.name == tae3.name { // whose arithmetic takes far longer

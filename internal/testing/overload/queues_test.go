@@ -1,3 +1,5 @@
+//go:build system
+
 package overload
 
 import (
@@ -6,7 +8,6 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // In these tests the queues are real, and hard to judge.
@@ -38,7 +39,6 @@ func TestHungNodeIsNotFree(t *testing.T) {
 }
 
 func TestDistantNodesKeepServing(t *testing.T) {
-	testtier.Slow(t)
 	for _, distance := range []time.Duration{100 * ms, 300 * ms, 600 * ms} {
 		t.Run(fmt.Sprint(distance), func(t *testing.T) {
 			simulate(t, tae1, func(c *cluster) {
@@ -53,7 +53,6 @@ func TestDistantNodesKeepServing(t *testing.T) {
 
 // Nodes up to 0.15.0 state nothing. One node of each quorum is enough, but the rate varies widely.
 func TestUpgradingHalfTheNodesIsEnough(t *testing.T) {
-	testtier.Slow(t)
 	simulate(t, tae1, func(c *cluster) {
 		c.setFault(fault{mute: true}, 1, 2)
 		c.keepsFor(900, 0.5, c.capacity(), load{calls: c.calls(c.processes(processes), 1, "default")})
@@ -62,7 +61,6 @@ func TestUpgradingHalfTheNodesIsEnough(t *testing.T) {
 
 // All nodes are 30 times slower for 50 s. A few callers are patient.
 func TestSlowdownLeavesNoFailures(t *testing.T) {
-	testtier.Slow(t)
 	for _, l := range []struct {
 		retries, seconds int
 	}{
@@ -102,7 +100,6 @@ func TestStaleStatementHelpsNoLiar(t *testing.T) {
 
 // A caller that waits for 15 s is lost in a pause, with which an overload begins.
 func TestLostPatientCallerStarvesNobody(t *testing.T) {
-	testtier.Slow(t)
 	simulate(t, tae1, func(c *cluster) {
 		calls := c.calls(c.processes(1), 1, "default")
 		c.pause(16 * time.Second)
@@ -120,7 +117,6 @@ func TestLostPatientCallerStarvesNobody(t *testing.T) {
 
 // Some callers hang up before even an idle cluster could serve them.
 func TestHastyCallersEndNoProtection(t *testing.T) {
-	testtier.Slow(t)
 	simulate(t, tae1, func(c *cluster) {
 		calls := c.calls(c.processes(1), 1, "default")
 		wait := c.beside(load{calls: calls, patience: 30 * ms, hangsUp: true}, phase{rate: 3, seconds: onset + 30})
@@ -131,7 +127,6 @@ func TestHastyCallersEndNoProtection(t *testing.T) {
 
 // No large batch can succeed in its time, so the queues are real.
 func TestHopelessBatchesFailNoSmallOnes(t *testing.T) {
-	testtier.Slow(t)
 	noWorseThanWithout(t, tae1, func(c *cluster, cl *client.Client) []tally {
 		c.itemCost = 5 * ms
 		clients := []*client.Client{cl}
@@ -144,7 +139,6 @@ func TestHopelessBatchesFailNoSmallOnes(t *testing.T) {
 
 // Batches queue for seconds in their lane. The single calls are lost only because the nodes are distant.
 func TestQueueOfBatchesHoldsNoSingleCallBack(t *testing.T) {
-	testtier.Slow(t)
 	noWorseThanWithout(t, tae1, func(c *cluster, cl *client.Client) []tally {
 		c.itemCost = ms
 		for _, m := range c.machines {

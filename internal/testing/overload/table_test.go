@@ -1,10 +1,10 @@
+//go:build system
+
 package overload
 
 import (
 	"testing"
 	"time"
-
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 const (
@@ -17,7 +17,6 @@ const (
 
 // TestLoads crosses the suites, the loads and the faults of one node.
 func TestLoads(t *testing.T) {
-	testtier.Slow(t)
 	loads := []struct {
 		name string
 		run  func(*cluster)

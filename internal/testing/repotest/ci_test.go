@@ -1,26 +1,21 @@
 package repotest
 
 import (
-	"bytes"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-func TestCIRunsTestCommandOfReadme(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	script, err := os.ReadFile(".ci/run")
-	if err != nil {
-		t.Fatal(err)
-	}
-	command := bytes.TrimSpace(regexp.MustCompile(`(?m)^    go test [^#\n]*`).Find(readme))
-	if len(command) == 0 || !bytes.Contains(script, []byte("\t"+string(command)+"\n")) {
-		t.Errorf("got the test command %q in the README, want one that is a line of .ci/run", command)
+func TestCIRunsTestCommandsOfReadme(t *testing.T) {
+	readme, script := read(t, "README.md"), read(t, ".ci/run")
+	for _, command := range []string{"go test ./...", "make test-system"} {
+		if !strings.Contains(readme, command) {
+			t.Errorf("the README lacks %q", command)
+		}
+		if !strings.Contains(script, "\t"+command+" || code=1\n") {
+			t.Errorf(".ci/run does not run %q", command)
+		}
 	}
 }
 

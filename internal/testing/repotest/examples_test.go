@@ -18,7 +18,7 @@ import (
 
 // Inside this module, an example can use internal packages and the helpers of other tests. Its readers cannot.
 func TestExamplesWorkInAnotherModule(t *testing.T) {
-	testtier.Long(t)
+	testtier.Slow(t)
 	outside := outsideModule(t)
 	var runnable []string
 	want := 0

@@ -45,7 +45,7 @@ func (h *Header) planted(tag, want [16]byte) bool { return tag == want }
 
 // Nothing compares a secret in variable time, and the check finds what is planted.
 func TestSecretsAreComparedInConstantTime(t *testing.T) {
-	testtier.Long(t) // type-checks the whole module
+	testtier.Slow(t) // type-checks the whole module
 	found := variableTimeComparisons(t)
 	control := 0
 	for _, f := range found {

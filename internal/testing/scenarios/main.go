@@ -17,7 +17,7 @@ import (
 
 // Main is the TestMain of the packages below this one. It gives all tests but withRealGroups to a
 // second build with transparent groups, because real ones would take half of the time. A run that
-// selects tests, or is instrumented, uses real groups throughout. Otherwise, -short omits the second build.
+// selects tests, or is instrumented, uses real groups throughout.
 //
 // Each ceremony runs once with real groups. The file that calls Main must be left out of the second
 // build, whose tag is transparent.
@@ -30,11 +30,6 @@ func Main(m *testing.M, withRealGroups ...func(*testing.T)) {
 	kept := patternOf(withRealGroups)
 	if err := flag.Set("test.run", kept); err != nil {
 		panic(err)
-	}
-	if testing.Short() {
-		fmt.Println("-short runs only", kept)
-		m.Run()
-		return
 	}
 	os.Exit(inputs.Run(func() int {
 		code := m.Run()
@@ -64,8 +59,12 @@ func instrumented() bool {
 	}
 	for _, setting := range info.Settings {
 		switch setting.Key {
-		case "-race", "-msan", "-asan", "-tags":
+		case "-race", "-msan", "-asan":
 			return true
+		case "-tags":
+			if setting.Value != "system" {
+				return true
+			}
 		case "-gcflags":
 			// The second build inherits GOFLAGS.
 			if !strings.Contains(os.Getenv("GOFLAGS"), "-gcflags="+setting.Value) {

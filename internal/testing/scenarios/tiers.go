@@ -23,19 +23,19 @@ func BothSuites(t *testing.T, f func(t *testing.T, opts ...taetest.Option)) {
 }
 
 // Suites is for behaviour that the suites share. Generating tae3 keys costs ten times as
-// much, so only the long tier and .ci/run repeat f under tae3.
+// much, so the race detector's run does not repeat f under tae3.
 func Suites(t *testing.T, f func(t *testing.T, opts ...taetest.Option)) {
 	t.Run("tae1", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { f(t) }) })
 	t.Run("tae3", func(t *testing.T) {
-		testtier.Long(t)
+		SkipIfShort(t)
 		synctest.Test(t, func(t *testing.T) { f(t, taetest.WithTAE3()) })
 	})
 }
 
-// SkipIfShort keeps a test that is mostly group arithmetic out of the race detector's run.
+// SkipIfShort keeps a test that mostly computes out of the race detector's run.
 func SkipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("mostly group arithmetic")
+		t.Skip("too slow with the race detector")
 	}
 }

@@ -45,16 +45,6 @@ func Sample[T any](t testing.TB, sample, whole T) T {
 // It selects tests and whole sweeps, but not the long sizes.
 func ciRun() string { return os.Getenv("TEST_TAE_CI") }
 
-// Long skips the test outside the long tier and .ci/run. The latter uses the quick sizes, so the
-// test must check something at those too.
-func Long(t testing.TB) {
-	t.Helper()
-	inCI := ciRun() != "" && !testing.Short()
-	if !Pick(t, inCI, true) {
-		t.Skip("runs under .ci/run and make test-long")
-	}
-}
-
 // SkipsCostly reports whether Costly skips, for a test of which only a part is costly.
 func SkipsCostly() bool { return ciRun() == "quick" }
 
@@ -91,4 +81,15 @@ func Program(t testing.TB, name string) string {
 		t.Fatalf("%v; run .ci/install, then make test-integration", err)
 	}
 	return path
+}
+
+// Installed reports whether an outside program that only a part of a test needs is there. Under .ci/run, a missing
+// one fails the test, as with Program.
+func Installed(t testing.TB, name string) bool {
+	t.Helper()
+	_, err := exec.LookPath(name)
+	if err != nil && ciRun() != "" {
+		t.Fatalf("%v; run .ci/install", err)
+	}
+	return err == nil
 }

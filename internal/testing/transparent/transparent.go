@@ -21,7 +21,7 @@ func Build(root, pkg, dir string, flags ...string) (program string, err error) {
 		return "", err
 	}
 	program = filepath.Join(dir, "transparent.test")
-	args := []string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program, "-modfile", modfile, "-tags", "transparent"}
+	args := []string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program, "-modfile", modfile, "-tags", "system,transparent"}
 	build := exec.Command("go", slices.Concat(args, flags, []string{pkg})...)
 	build.Dir = root
 	if err := workspace.BuildInTurn("transparent", build); err != nil {

@@ -1,3 +1,5 @@
+//go:build system
+
 package agent
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/vaulttest"
 	"github.com/tae/tae/internal/testing/workspace"
 )
@@ -215,7 +216,6 @@ func TestDevTransitRefusalsChangeNothing(t *testing.T) {
 
 // By themselves, nodes accept only 32 new keysets in an hour, and no epoch that begins an era.
 func TestDevTransitBeyondAutoAccept(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := startDevServer(t, t.TempDir())
 	for i := range 34 {

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package agent tests and measures the agent, and the move from Vault to it.
 package agent
 

@@ -1,3 +1,5 @@
+//go:build system
+
 package agent
 
 import (
@@ -38,7 +40,6 @@ func inNamespaces(t *testing.T) bool {
 		e2e.OrFatal(t, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback))
 		return true
 	}
-	testtier.Long(t)
 	testtier.Costly(t)
 	e2e.SkipWithCgo(t, "the C library may resolve names in place of Go")
 	t.Parallel()

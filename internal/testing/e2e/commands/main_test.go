@@ -1,5 +1,7 @@
+//go:build system
+
 // Package commands tests the command scripts of this tree and of each release, pipes, the
-// README and the release archive.
+// Compose file and the release archive.
 package commands
 
 import (

@@ -1,3 +1,5 @@
+//go:build system
+
 package data
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/sqltest"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // columnClient runs commands on the table "staff".
@@ -140,7 +141,6 @@ func TestColumnPlan(t *testing.T) {
 type stall func(table, condition string) (reached func() bool, release func())
 
 func TestColumnKill9(t *testing.T) {
-	testtier.Long(t)
 	c := newColumnClient(t, sqltest.SQLite(t))
 	c.survivesKills(func(table, condition string) (func() bool, func()) {
 		c.exec("CREATE TRIGGER " + e2e.StallTrigger + " AFTER UPDATE ON " + table + " WHEN " + condition + ` BEGIN

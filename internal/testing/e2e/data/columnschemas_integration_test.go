@@ -1,4 +1,4 @@
-//go:build integration && unix
+//go:build system && integration && unix
 
 package data
 

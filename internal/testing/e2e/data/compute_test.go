@@ -1,3 +1,5 @@
+//go:build system
+
 package data
 
 import (
@@ -10,11 +12,9 @@ import (
 
 	"github.com/tae/tae/internal/bench"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestPayrollExample(t *testing.T) {
-	testtier.Long(t)
 	var log strings.Builder
 	cmd := exec.Command("../../../../examples/payroll/run.sh")
 	cmd.Env, cmd.Stderr = append(os.Environ(), "PATH="+e2e.Bin+string(os.PathListSeparator)+os.Getenv("PATH")), &log
@@ -26,7 +26,6 @@ func TestPayrollExample(t *testing.T) {
 }
 
 func TestEncryptionIsServedDuringLargestJob(t *testing.T) {
-	testtier.Long(t)
 	out, err := exec.Command(filepath.Join(e2e.Bin, "tae-client"), "bench", "compute", "--only", "payroll|largest", "--reps", "1", "--json").CombinedOutput()
 	var r bench.ComputeReport
 	if err != nil || json.Unmarshal(out, &r) != nil || r.Payroll == nil || r.Largest.Encryptions < 10 || r.Largest.NodePeak > 512<<20 {

@@ -1,3 +1,5 @@
+//go:build system
+
 package data
 
 import (
@@ -7,12 +9,10 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The commands of docs/compute.md run as written.
 func TestComputeGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewOrdersSite(t)
 	publicKey := regexp.MustCompile(`ed25519:\w+`)
@@ -62,7 +62,6 @@ func prepareRotation(s *e2e.OrdersSite) {
 
 // The commands of docs/scalar-product.md run as written.
 func TestScalarProductGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	e2e.NewPageReader(t).Follow(e2e.PageBlocks(t, "scalar-product.md", "## Use")...)
 

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package data tests encrypted columns, volumes and computation.
 package data
 

@@ -1,3 +1,5 @@
+//go:build system
+
 package data
 
 import (
@@ -109,7 +111,6 @@ func TestVolumeServerAwaitsQuorum(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the unit is for Linux")
 	}
-	testtier.Long(t)
 	t.Parallel()
 	h := newVolumeHost(t)
 	h.run("tae-client", "volume", "create", "--size", "1MiB", "disk.vol")
@@ -153,7 +154,6 @@ func TestVolumeServerAwaitsQuorum(t *testing.T) {
 
 // The first check of the key comes within a minute.
 func TestVolumeServerReportsRefusedKey(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewOrdersSite(t)
 	s.Shell("shop", "tae-client volume create --size 1MiB disk.vol")

@@ -1,3 +1,5 @@
+//go:build system
+
 package life
 
 import (
@@ -20,6 +22,10 @@ import (
 // checkAlerts applies during a long wait, once the cluster is healthy.
 func (l *life) checkAlerts() {
 	if !l.inWait() || !l.complete() {
+		return
+	}
+	if !testtier.Installed(l.T, "promtool") {
+		l.Log("the alerts are not checked without promtool")
 		return
 	}
 	l.await(waitsAreQuiet, l.alerts)

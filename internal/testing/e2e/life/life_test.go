@@ -1,3 +1,5 @@
+//go:build system
+
 package life
 
 import (
@@ -91,7 +93,6 @@ func TestLife(t *testing.T) {
 			run(fmt.Sprint("seed ", seed), format(draw(seed, *lifeLength)))
 		}
 	default:
-		testtier.Long(t)
 		for _, seed := range fixedSeeds {
 			run(fmt.Sprint("seed ", seed), format(draw(seed, fixedLength)))
 		}
@@ -103,7 +104,6 @@ func TestLife(t *testing.T) {
 
 // TestFailingClientFailsLife is the control of the application.
 func TestFailingClientFailsLife(t *testing.T) {
-	testtier.Long(t)
 	l := newLife(t)
 	l.failEvery = 10
 	_, v := l.live(split("install:orders:tae3 write:t1"))
@@ -172,7 +172,7 @@ func judge(t *testing.T, steps []step) outcome {
 		})
 		t.Logf("shrunk, for givenLives: %q", format(shrunk))
 	} else {
-		t.Logf("to replay and shrink it:\ngo test ./internal/testing/e2e/life -run TestLife -timeout 0 -life-shrink -life-steps '%s'", format(failing))
+		t.Logf("to replay and shrink it:\ngo test -tags system ./internal/testing/e2e/life -run TestLife -timeout 0 -life-shrink -life-steps '%s'", format(failing))
 	}
 	return outcome{steps: steps[:done]}
 }

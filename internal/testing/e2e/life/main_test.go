@@ -1,3 +1,5 @@
+//go:build system
+
 // Package life tests a cluster's whole life: it follows the manual's procedures in a drawn order,
 // and compares the cluster with a model after each. A new feature adds a row to procedures.
 //

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // An accessSite is a cluster whose clients are in access.yaml.
@@ -23,7 +24,6 @@ type accessSite struct{ *e2e.Site }
 // A node that has missed a change catches up with no command: one that was down, one that is
 // restored from an older backup, and a replacement. Meanwhile no request of the application fails.
 func TestAccessFileSurvivesAbsence(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := accessSite{e2e.NewRecommendedSite(t, e2e.Bin)}
 	s.Write("plain", "secret")
@@ -104,7 +104,6 @@ func (s accessSite) expectCaughtUp(node string) {
 // Two nodes are recovered from share backups, which have no access file, and a client is revoked as the
 // manual says. It stays revoked when the other two return with their later serial.
 func TestRevocationSurvivesRecovery(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := accessSite{e2e.NewRecommendedSite(t, e2e.Bin)}
 	s.Write("plain", "secret")

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -6,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // wantSoundAdvice fails if a text advises to readmit or restore a node, or to copy keys.
@@ -34,7 +35,6 @@ func (s *incident) awaitHealthy() {
 }
 
 func TestAdviceWithBlockedMember(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newReportedIncident(t)
 	s.operate(s.block)
@@ -59,7 +59,6 @@ func TestAdviceWithBlockedMember(t *testing.T) {
 // The node comes back before the new epoch, and with its old cluster file. A life does neither: its
 // replacement is one step, and the advice to copy a file has no command.
 func TestAdviceAfterRestoreDuringReplacement(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newReportedIncident(t)
 	s.Await("n3", "rm -rf earlier; cp -R backups earlier; tae-node backup verify earlier --identity ../op3/n3-backup.key | grep 'orders  *2 '")

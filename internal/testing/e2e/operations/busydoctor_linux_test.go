@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -7,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A named pipe among the keyset files stops doctor after it has listed them and has asked its node.
@@ -32,14 +33,12 @@ func expectDoctorDuring(s *e2e.Site, meanwhile func(), want string) {
 }
 
 func TestDoctorAcceptsKeysetCreatedMeanwhile(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	s := e2e.NewSite(t)
 	expectDoctorDuring(s, func() { s.CreateKeysets(1) }, "are intact")
 }
 
 func TestDoctorAcceptsNodeStoppedMeanwhile(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	s := e2e.NewSite(t)
 	expectDoctorDuring(s, func() { s.StopNode("n1", syscall.SIGTERM) }, "the node is not running")
@@ -47,7 +46,6 @@ func TestDoctorAcceptsNodeStoppedMeanwhile(t *testing.T) {
 
 // A dangling link cannot be read, like a file that was just removed, but its keys may be lost.
 func TestDoctorReportsDanglingLink(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	s := e2e.NewSite(t)
 	s.StopNode("n1", syscall.SIGTERM)

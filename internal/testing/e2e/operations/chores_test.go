@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -9,7 +11,6 @@ import (
 
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestRecallForAllTenants(t *testing.T) {
@@ -67,7 +68,6 @@ func TestMistakesWithTenants(t *testing.T) {
 }
 
 func TestEvictionAgain(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newReportedIncident(t)
 	s.Shell("shop", "cp invoices/order.tae forgotten.tae")

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // followers has one running client for each kind of request, so that none learns of a change by another kind.
@@ -173,7 +174,6 @@ func (f *followers) expectProposer(proposer, former string) {
 
 // It takes more than 5 s, since the clients follow only real nodes.
 func TestEvictionUnderBothSuites(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	f := newFollowers(t, "2", "k-tae1", "k-tae3")
 	f.StopNode("n2", os.Kill)
@@ -192,7 +192,6 @@ func TestEvictionUnderBothSuites(t *testing.T) {
 
 // It takes more than 5 s, since the clients follow only real nodes.
 func TestRequestsFollowResizing(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	f := newFollowers(t, "3", "k-tae3")
 	for _, name := range []string{"n4", "n5"} {

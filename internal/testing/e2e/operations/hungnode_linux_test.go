@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -11,7 +13,6 @@ import (
 
 // Questions to a node that hangs end. An order says what it waits for, and succeeds when the node resumes.
 func TestCommandsWhileNodeHangs(t *testing.T) {
-	testtier.Long(t)
 	testtier.Costly(t)
 	t.Parallel()
 	s := e2e.NewSite(t)

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -23,7 +25,6 @@ import (
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // A standing is what one operator has made of a keyset.
@@ -95,7 +96,6 @@ const undeletedRows = 13
 // One cluster of 2 of 4 with full checks has a keyset in every state. TestIntegrationErasureIsNoOutage
 // crosses the states with the agent's probes and with the alerts, also beside faulty nodes.
 func TestEveryStateInBulk(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	s := newStateSite(t)
 	s.checkProbes()

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package operations tests installation, membership changes, backups and recovery, and nodes
 // under faults.
 package operations

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -89,7 +91,6 @@ func (l *steadyLoad) survives(name string, step func()) {
 
 // An agent whose configuration nobody edits serves every request while the cluster changes.
 func TestMembershipUnderLoad(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	keysets := 4
 	if testtier.FullSize() {
@@ -181,7 +182,6 @@ func changeClientKey(s *e2e.Site, agent *e2e.SiteProcess) {
 
 // Operators disagree, and one is interrupted halfway. A second run finishes.
 func TestMembershipReplaceResumes(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewSite(t)
 	s.CreateKeysets(2)
@@ -223,7 +223,6 @@ func TestMembershipReplaceResumes(t *testing.T) {
 
 // The client's files are never edited while a cluster grows, loses two nodes and raises its threshold.
 func TestMembershipTwoLostNodes(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewSite(t)
 	add := func(name string) {

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -19,7 +21,6 @@ func TestOperationsGuidesOnThreeNodes(t *testing.T) {
 }
 
 func followOperationsGuides(t *testing.T, absent string) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newOperatedSite(t, absent)
 	section := func(page, heading string) []e2e.PageBlock { return s.Blocks("operations/"+page, heading) }

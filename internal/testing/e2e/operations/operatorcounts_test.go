@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -21,7 +23,6 @@ type countedSite struct {
 // Each task is unfinished with one operator fewer than the table says. The tests of the guides restore and replace a node.
 func TestOperatorCounts(t *testing.T) {
 	testtier.Costly(t)
-	testtier.Long(t)
 	t.Parallel()
 	for name, absent := range map[string]string{"four nodes": "", "three nodes": "n4"} {
 		t.Run(name, func(t *testing.T) {

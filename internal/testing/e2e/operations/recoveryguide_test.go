@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -17,7 +19,6 @@ func TestRecoveryGuideOnThreeNodes(t *testing.T) {
 }
 
 func followRecoveryGuide(t *testing.T, absent string) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newOperatedSite(t, absent)
 	section := func(heading string) []e2e.PageBlock { return s.Blocks("recovery.md", heading) }

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -138,7 +140,9 @@ func TestRestoreWithTenants(t *testing.T) {
 
 // The commands of "Only two backups survive" run as written.
 func TestTwoBackupsGuide(t *testing.T) {
-	testtier.Long(t)
+	if !testtier.Installed(t, "curl") {
+		t.Skip("the guide calls the agent with curl")
+	}
 	t.Parallel()
 	s := newIncidentSite(t, "")
 	step := func(command string) e2e.PageBlock {

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build system && linux
 
 package operations
 
@@ -12,12 +12,10 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // Root sets up a node in a directory of the service's user, and later renames a policy into it.
 func TestRootOperatesServiceOfAnotherUser(t *testing.T) {
-	testtier.Long(t)
 	if os.Geteuid() != 0 {
 		t.Skip("only root can act as another user")
 	}

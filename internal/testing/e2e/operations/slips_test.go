@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -8,7 +10,6 @@ import (
 
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 var stolenNodeSteps = []string{"block", "spare", "replace", "accept", "rotate", "destroy", "confirm"}
@@ -33,7 +34,6 @@ func newReportedIncident(t *testing.T) *incident {
 
 // With any step left out, or any two neighbours swapped, no read fails, and `cluster exposure` leads to the wait.
 func TestStolenNodeSlips(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	orders := map[string][]string{}
 	for i, step := range stolenNodeSteps {
@@ -96,7 +96,6 @@ func (s *incident) followAdvice() {
 // Without any report, the destruction skips the epochs in which objects were written. If the operators
 // override that, reads fail until the printed remedy is run.
 func TestStolenNodeSlipWithoutReport(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newIncident(t)
 	s.StopNode("n4")
@@ -132,7 +131,6 @@ func TestStolenNodeSlipWithoutReport(t *testing.T) {
 
 // No command notices a forgotten store whose writer has another. The page leads from the failed read to the destruction.
 func TestForgottenStoreGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newIncident(t)
 	const read = "tae-client decrypt forgotten/old.tae"
@@ -160,7 +158,6 @@ func TestForgottenStoreGuide(t *testing.T) {
 }
 
 func TestExposedEpochInUse(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newReportedIncident(t)
 	for _, step := range []string{"block", "spare", "replace", "accept"} {

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -24,7 +26,6 @@ func TestStolenClientKeyGuideOnThreeNodes(t *testing.T) {
 }
 
 func followStolenClientKeyGuide(t *testing.T, absent string) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newOperatedSite(t, absent)
 	steps := s.Blocks("incidents.md", "## A client's key is stolen")

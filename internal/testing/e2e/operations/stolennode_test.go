@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -34,7 +36,6 @@ type theft struct {
 
 // The page's steps make the stolen disk useless while an application runs, and no all-clear comes earlier.
 func TestStolenNodeGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newTheft(t)
 	steps := e2e.PageBlocks(t, "incidents.md", "## A node is stolen")
@@ -106,7 +107,6 @@ func TestStolenNodeGuide(t *testing.T) {
 // Of three nodes, n3 is stolen. The application reads throughout.
 func TestStolenNodeGuideOnThreeNodes(t *testing.T) {
 	testtier.Costly(t)
-	testtier.Long(t)
 	t.Parallel()
 	s := newIncidentSite(t, "n4")
 	s.secondEpoch()

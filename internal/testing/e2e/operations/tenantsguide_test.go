@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -17,7 +19,9 @@ func TestTenantsGuideOnThreeNodes(t *testing.T) {
 }
 
 func followTenantsGuide(t *testing.T, absent string) {
-	testtier.Long(t)
+	if !testtier.Installed(t, "curl") {
+		t.Skip("the guide calls the agent with curl")
+	}
 	t.Parallel()
 	s := newOperatedSite(t, absent)
 	section := func(heading string) []e2e.PageBlock { return s.Blocks("tenants.md", heading) }

@@ -1,3 +1,5 @@
+//go:build system
+
 package operations
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/tae/tae/client/transit"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // moveThird follows "If a second node is lost", and returns once clients can write again.
@@ -30,7 +31,6 @@ func (s *incident) moveThird() {
 }
 
 func TestSecondLostNodeGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newIncident(t)
 	catchUp, stopReader := s.startReader()
@@ -54,7 +54,6 @@ func TestSecondLostNodeGuide(t *testing.T) {
 }
 
 func TestTwoStolenNodesGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := newIncident(t)
 	steps := e2e.PageBlocks(t, "incidents.md", "## As many as t nodes are stolen")

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package rotation tests the rotation of stored data, tokens, the retirement of epochs, and
 // clusters with many keysets.
 package rotation

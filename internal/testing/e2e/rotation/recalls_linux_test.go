@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // newArchivedTenants returns a running cluster in which n1 has archived each tenant's first epoch, and waits to destroy the second.
@@ -73,7 +74,6 @@ func (c tenants) recallAndCancel() (recall, cancel time.Duration) {
 }
 
 func TestRecallOfManyTenants(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	newArchivedTenants(t, 1, scale(t, admin.MaxBatch+1, admin.MaxBatch+1, 5000)).recallAndCancel()
 }

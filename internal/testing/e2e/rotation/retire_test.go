@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -7,13 +9,11 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/vaulttest"
 )
 
 // At 2 of 4, only n1 and n2 see the forgotten store's writer, and later its only read.
 func TestForgottenStore(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s, all := e2e.NewRetireSite(t, 4, 2), []int{1, 2, 3, 4}
 	s.Configure("rotation: {destroy_after: 4s, reporters: [dev]}")

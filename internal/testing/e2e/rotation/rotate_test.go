@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -210,7 +212,6 @@ func TestKill9DuringRotation(t *testing.T) {
 
 // So does one of small files, which are written together.
 func TestKill9DuringRotationOfSmallFiles(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	killRotations(t, scale(t, 4, 15, 200), 150, []int{0, 1, 1000})
 }

@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // addFiles adds objects to dir as an application would, one at least, until ctx ends. The
@@ -92,7 +93,6 @@ func startEncryption(c e2e.FilesClient) (finish func(code int, want string)) {
 
 // Files that fail when they are written together are written again one by one.
 func TestRotateWithFewFileDescriptors(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	tr := newTree(t, 150, []int{1000})
 	tr.epoch = e2e.NewEpoch(t, tr.c, "files")

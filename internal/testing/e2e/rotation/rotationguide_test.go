@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -22,7 +24,6 @@ func TestRotationGuideOnThreeNodes(t *testing.T) {
 }
 
 func followRotationGuide(t *testing.T, absent string) {
-	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewOrdersSiteWithout(t, absent)
 	invoices, home, database := s.Home("invoices"), s.Home("rotator"), filepath.Join(s.Dir, "shop.db")

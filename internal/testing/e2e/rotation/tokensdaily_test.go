@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 )
 
@@ -107,7 +108,6 @@ func (s *dailySite) destroyed(epochs int) bool {
 
 // The nodes make and destroy epochs by themselves, and the owner only repeats the guide's script.
 func TestDailyTokenScript(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	const epochs, objects = 3, 60
 	s := newDailySite(t)

@@ -1,16 +1,16 @@
+//go:build system
+
 package rotation
 
 import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // The commands of docs/uae.md run as written. In place of ssh, a shell function runs its
 // command without the owner's configuration.
 func TestTokenGuide(t *testing.T) {
-	testtier.Long(t)
 	t.Parallel()
 	s := e2e.NewOrdersSite(t)
 	s.Replace = append(s.Replace, "/data", s.Home("objects"))

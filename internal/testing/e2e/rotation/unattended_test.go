@@ -1,3 +1,5 @@
+//go:build system
+
 package rotation
 
 import (
@@ -10,11 +12,9 @@ import (
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/testing/e2e"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func TestClusterOfOneNodeRotates(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	c := e2e.StartDev(t, devcluster.Options{Dir: filepath.Join(t.TempDir(), "c"), Nodes: 1, Threshold: 1, AllowOne: true}, "default")
 	if epoch := e2e.NewEpoch(t, c, "default"); epoch != 2 {
@@ -23,7 +23,6 @@ func TestClusterOfOneNodeRotates(t *testing.T) {
 }
 
 func TestStalledReceiveEndsAtTheFirstSignal(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	top := &e2e.Site{T: t, Dir: t.TempDir()}
 	e2e.StartDev(t, devcluster.Options{Dir: top.Path("c"), Nodes: 3, Threshold: 2, Backups: true}, "default")

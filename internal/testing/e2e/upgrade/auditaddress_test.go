@@ -1,3 +1,5 @@
+//go:build system
+
 package upgrade
 
 import (
@@ -14,9 +16,6 @@ import (
 // notices a changed address. TestFrozenAddresses shows that today's nodes write this file.
 func TestPreviousClientAddresses(t *testing.T) {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	frozen, err := os.ReadFile("../../../node/audit/testdata/addresses.jsonl")
 	e2e.OrFatal(t, err)
 	for _, test := range []struct {

@@ -1,3 +1,5 @@
+//go:build system
+
 package upgrade
 
 import (
@@ -20,9 +22,6 @@ import (
 // 0.6.0 or later, whose full checks outvote a node.
 func previousClient(t *testing.T) string {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	return filepath.Join(old, "tae-client")
 }
 

@@ -1,3 +1,5 @@
+//go:build system
+
 package upgrade
 
 import (
@@ -46,9 +48,6 @@ func (s *latticeSite) run(programs, line string) string {
 // reads at every step, also while a node is down. So does today's, against the guide, whenever 2t-1 nodes run.
 func TestPreviousVersionLattice(t *testing.T) {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	for _, nodes := range []int{4, 3} {
 		t.Run(fmt.Sprint("2 of ", nodes), func(t *testing.T) { upgradeLattice(t, old, nodes) })
 	}
@@ -113,9 +112,6 @@ func upgradeLattice(t *testing.T, old string, nodes int) {
 func BenchmarkLatticeAgainstPrevious(b *testing.B) {
 	const objects = 500
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 
 	type side struct {
 		*latticeSite

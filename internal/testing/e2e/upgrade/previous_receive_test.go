@@ -1,3 +1,5 @@
+//go:build system
+
 package upgrade
 
 import (
@@ -14,9 +16,6 @@ import (
 // the length of a cancelled wait. It would take a record that it cannot read for a lost one.
 func TestPreviousRunsReceivedNode(t *testing.T) {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	top := &e2e.Site{T: t, Dir: t.TempDir()}
 	c := e2e.StartDev(t, devcluster.Options{Dir: top.Path("c"), Nodes: 3, Threshold: 2, Backups: true}, "default")
 	s := e2e.ObstacleSite{Site: top, Cluster: top.Path("c"), Keyset: "default"}

@@ -1,3 +1,5 @@
+//go:build system
+
 package upgrade
 
 import (
@@ -14,9 +16,6 @@ import (
 // the release.
 func TestPreviousMembersReplace(t *testing.T) {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	for _, behind := range []string{"n1", "n2", "n4"} {
 		t.Run(behind, func(t *testing.T) {
 			s := e2e.NewSite(t)

@@ -1,3 +1,5 @@
+//go:build system
+
 package upgrade
 
 import (
@@ -17,9 +19,6 @@ import (
 // A tae3 keyset of the release has three live epochs, one closed, and loses a node.
 func TestPreviousVersionReshare(t *testing.T) {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	s, first := e2e.NewSite(t), []string{"n1", "n2", "n3"}
 	restart := func(name, programs string) {
 		s.StopNode(name, syscall.SIGTERM)
@@ -87,9 +86,6 @@ func TestPreviousVersionReshare(t *testing.T) {
 // remedy that works.
 func TestPreviousVersionClusterFile(t *testing.T) {
 	old := os.Getenv(e2e.PreviousVar)
-	if old == "" {
-		t.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
-	}
 	s := e2e.NewSite(t)
 	s.CreateKeysets(2)
 	s.Write("plain", "secret")

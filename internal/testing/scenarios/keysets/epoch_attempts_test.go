@@ -1,3 +1,5 @@
+//go:build system
+
 package keysets
 
 import (
@@ -9,7 +11,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -31,7 +32,7 @@ func TestEpochKeepsItsAge(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				age := testtier.Sample(t, 2*time.Hour, 24*time.Hour) // more than the wait for the epoch below
+				age := 24 * time.Hour // more than the wait for the epoch below
 				c := scenarios.NewCluster(t, 3, 2, taetest.WithTAE3(), taetest.WithMinEpochAge(age))
 				time.Sleep(age + time.Hour)
 				act(t, c)

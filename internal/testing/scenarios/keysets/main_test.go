@@ -1,4 +1,4 @@
-//go:build !transparent
+//go:build system && !transparent
 
 package keysets
 

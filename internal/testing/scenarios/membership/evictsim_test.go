@@ -1,3 +1,5 @@
+//go:build system
+
 package membership
 
 import (
@@ -78,7 +80,7 @@ func TestEvictionScenario(t *testing.T) {
 		for seed := range max(seeds, *evictionSeeds) {
 			t.Run(fmt.Sprintf("%dof%d/%v/%s/%v/%d", row.threshold, row.n, row.suite, row.ceremony, row.kind, seed), func(t *testing.T) {
 				if row.kind != keygen.Certify && *evictionSeeds == 0 {
-					testtier.Long(t)
+					scenarios.SkipIfShort(t)
 				}
 				if row.suite == protocol.SuiteTAE3 {
 					scenarios.SkipIfShort(t)

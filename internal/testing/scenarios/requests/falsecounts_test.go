@@ -1,3 +1,5 @@
+//go:build system
+
 package requests
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -177,7 +178,6 @@ func (c *countedCluster) takeCounts(way string, node int) (taker int) {
 // t-1 members report that the object's budget is exhausted. They win if a node that takes counts
 // then leaves the client less than its share. Control: t members do so.
 func TestGameFalseCountsTakeReads(t *testing.T) {
-	testtier.Slow(t)
 	const reads = 3
 	for _, size := range [][2]int{{4, 2}, {3, 2}, {5, 3}} {
 		n, threshold := size[0], size[1]
@@ -205,7 +205,6 @@ func TestGameFalseCountsTakeReads(t *testing.T) {
 
 // All honest nodes take counts in turn, again and again, and the client then reads its whole share.
 func TestFalseCountsDoNotSpread(t *testing.T) {
-	testtier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCountedCluster(t, 4, 2)
 		c.report(c.falseCounts(1), 1)

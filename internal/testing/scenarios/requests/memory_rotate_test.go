@@ -1,3 +1,5 @@
+//go:build system
+
 package requests
 
 import (
@@ -14,7 +16,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
 )
@@ -24,7 +25,7 @@ import (
 func TestMemoryRotate(t *testing.T) {
 	t.Run("layered", func(t *testing.T) { memoryRotate(t, "sealed", "layered") })
 	t.Run("rings", func(t *testing.T) {
-		testtier.Long(t)
+		scenarios.SkipIfShort(t)
 		memoryRotate(t, "sealed", "lattice", "recrypt")
 	})
 }

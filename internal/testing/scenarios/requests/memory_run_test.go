@@ -1,3 +1,5 @@
+//go:build system
+
 package requests
 
 import (
@@ -15,7 +17,6 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -209,7 +210,7 @@ func (m *memory) rotateSome(ctx context.Context, r *rand.Rand) {
 
 func TestMemoryTAE1(t *testing.T) { runMemory(t, 5, 2) }
 func TestMemoryTAE1Big(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	runMemory(t, 5, 3)
 }
 

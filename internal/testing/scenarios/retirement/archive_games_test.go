@@ -1,3 +1,5 @@
+//go:build system
+
 package retirement
 
 import (
@@ -25,7 +27,6 @@ import (
 	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/secret"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
@@ -104,7 +105,7 @@ func TestGamePurgedArchive(t *testing.T) {
 
 // A thief gets the backup and its key after the node has left, or its shares were refreshed.
 func TestGameEarlierGeneration(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	archiveGame(t, func(c *retiring, control bool) bool {
 		staying, leaving := c.share(1), c.share(3)
 		c.changeMembers()
@@ -237,7 +238,7 @@ func TestGameBareMountPoint(t *testing.T) {
 
 // A hung backup disk stops a destruction, which is the control, and nothing else.
 func TestGameHungBackupDisk(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	archiveGame(t, func(c *retiring, control bool) bool {
 		defer c.backupDisk(1).hang()()
 		erased := make(chan error, 1)
@@ -259,7 +260,7 @@ func TestGameHungBackupDisk(t *testing.T) {
 
 // A Byzantine node completes a refresh alone, and shows it to n2 only. n1 and n2 then erase the epoch.
 func TestGameErasureDuringReshare(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	archiveGame(t, func(c *retiring, control bool) bool {
 		app := protocol.Caller{Key: [32]byte(c.Config.Clients["app"])}
 		c.Withhold(3, 3, 1, 2)
@@ -435,7 +436,7 @@ func TestGameForgedDescription(t *testing.T) {
 // n2 has moved to the index of n3, which has left. With that node's file it would have seen t
 // shares. In the control, the newcomer n4 is at that index.
 func TestGameSecondShareByRecall(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	archiveGame(t, func(c *retiring, control bool) bool {
 		c.wantRefusal(second(c.recallFrom(1, 1, "app")), "not destroyed here")
 		c.eraseEverywhere()

@@ -1,3 +1,5 @@
+//go:build system
+
 package retirement
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/tae/tae/internal/rotation/inventory"
 	"github.com/tae/tae/internal/testing/clusterstate"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/taetest"
 )
@@ -47,7 +48,7 @@ func TestGameNeededArchive(t *testing.T) {
 
 // The store is in no inventory, so only its reader shows that the epoch is needed.
 func TestRefusedReadDelaysThePurge(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
 		c.eraseEverywhere()
@@ -89,7 +90,7 @@ func TestGameNeedEndsEarly(t *testing.T) {
 // n1 restarts during the delay, and n2 has no backup disk while it is needed. At n3, a recall is
 // the last need, and a crash ends it.
 func TestPurgeDelayOutlastsRestarts(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
 		c.eraseEverywhere()
@@ -186,7 +187,7 @@ func TestPurgedEpochInAStore(t *testing.T) {
 }
 
 func TestNeededArchiveIsShown(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
 		want := func(needed, delayed int, text string) {
@@ -235,7 +236,7 @@ func TestArchiveScenario(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("files have places only on Linux")
 	}
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	reporter := scenarios.WithState(func(s *clusterstate.State) { s.Rotation.Reporters = []string{"rotator"} })
 	for _, control := range []bool{false, true} {

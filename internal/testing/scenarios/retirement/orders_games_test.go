@@ -1,3 +1,5 @@
+//go:build system
+
 package retirement
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/protocol"
 	"github.com/tae/tae/protocol/keygen"
@@ -268,7 +269,7 @@ func TestGameOrdersHandOutShares(t *testing.T) {
 // The liar, n4, signs the destruction of every epoch and says that it has deleted the keyset.
 func TestGameLiarErases(t *testing.T) {
 	epochAndKeyset(t, func(t *testing.T, order orderFunc) {
-		for _, honest := range testtier.Sample(t, [][]int{{3}}, [][]int{nil, {3}}) {
+		for _, honest := range [][]int{nil, {3}} {
 			ordersGame(t, func(c *retiring, control bool) bool {
 				c.orderDeletion(atOnce, 4)
 				c.claimDeletion(c.all...) // statuses alone must not suffice

@@ -1,3 +1,5 @@
+//go:build system
+
 package retirement
 
 import (
@@ -86,7 +88,7 @@ func TestJointReshare(t *testing.T) {
 }
 
 func TestJointReshareKeepsSchedule(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	jointTest(t, func(c *retiring) {
 		c.schedule()
@@ -144,7 +146,7 @@ func TestJointReshareRefusals(t *testing.T) {
 // n3 completes a reshare alone, and later shows only the certificate of the retired epoch.
 // Clients ignore it. Nodes complete all epochs by it, except one that was destroyed meanwhile.
 func TestJointReshareWithheldSignature(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	for _, destroy := range []bool{false, true} {
 		jointTest(t, func(c *retiring) {
@@ -219,7 +221,7 @@ func TestJointRetiredCertificateInRefusal(t *testing.T) {
 // Each run crashes a node at the first kind of write that no run has crashed at, until none is
 // left. At full size, each run crashes at the next storage step instead.
 func TestJointReshareCrashAtEveryStorageStep(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	for role, c := range map[string]struct {
 		who  int
@@ -448,7 +450,7 @@ func TestJointBackupOfRivalAttempt(t *testing.T) {
 
 // The limit of live epochs holds at nodes, and a keyset at the limit is reshared.
 func TestJointReshareLimit(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	retiringTest(t, 2, func(c *retiring) {
 		for c.Rotate("default") <= protocol.MaxJointEpochs {

@@ -1,3 +1,5 @@
+//go:build system
+
 package retirement
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/tae/tae/internal/node/backupdir"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/internal/testing/scenarios"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 func (c *retiring) review(i int) admin.Review {
@@ -177,7 +178,7 @@ func TestAcknowledgingAFullRestore(t *testing.T) {
 }
 
 func TestAcknowledgingARestoreLeavesEarlierHolds(t *testing.T) {
-	testtier.Long(t)
+	scenarios.SkipIfShort(t)
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
 		c.order(admin.Erasure{Cancel: true}, 3)

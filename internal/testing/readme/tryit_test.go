@@ -1,4 +1,5 @@
-package commands
+// Package readme follows the README's tutorial with real programs.
+package readme
 
 import (
 	"bufio"
@@ -12,16 +13,19 @@ import (
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/tae/tae/internal/testing/e2e"
+	"github.com/tae/tae/internal/testing/testtier"
 )
+
+func TestMain(m *testing.M) {
+	e2e.Main(m)
+}
 
 // The commands under "Try it" in the README work when they are pasted into the terminals that it
 // names, and print what it says. Installing is left out.
 func TestReadmeTryIt(t *testing.T) {
 	t.Parallel()
-	readme, err := os.ReadFile("../../../../README.md")
+	readme, err := os.ReadFile("../../../README.md")
 	e2e.OrFatal(t, err)
 	_, section, _ := strings.Cut(string(readme), "\n## Try it\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -44,10 +48,10 @@ func TestReadmeTryIt(t *testing.T) {
 
 	stopAgent := user.start(variables, next("tae-client agent"), "serving")
 	call := next("curl")
-	if _, err := exec.LookPath("curl"); err == nil {
+	if testtier.Installed(t, "curl") {
 		checkPrinted(t, user.paste(call), `"ciphertext":...`)
 	} else {
-		t.Log("the agent is not called:", err)
+		t.Log("the agent is not called without curl")
 	}
 
 	stopAgent()
@@ -136,29 +140,4 @@ func (u terminals) start(variables, server, ready string) (interrupt func()) {
 			u.t.Fatalf("%s%v\n%s", server, err, &printed)
 		}
 	}
-}
-
-// The commands at the top of the Compose file make nodes that can be opened under another path,
-// as in their containers.
-func TestComposePreparation(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("../../../../configs/docker/compose.yaml")
-	e2e.OrFatal(t, err)
-	var compose struct {
-		Services map[string]struct{ Environment map[string]string }
-	}
-	e2e.OrFatal(t, yaml.Unmarshal(text, &compose))
-	r := e2e.NewPageReader(t)
-	preparation, _, _ := strings.Cut(string(text), "#   chown")
-	_, preparation, _ = strings.Cut(preparation, "as root:\n")
-	r.Shell("host", strings.ReplaceAll(preparation, "#", ""))
-
-	mounted := filepath.Join(r.Home("container"), "volume")
-	e2e.OrFatal(t, os.Rename(filepath.Join(r.Home("host"), "data", "n4"), mounted))
-	for name, value := range compose.Services["n4"].Environment {
-		r.Env = append(r.Env, name+"="+strings.Replace(value, "/data", mounted, 1))
-	}
-	r.Shell("container", `tae-node config validate --dir volume
-		tae-node descriptor --cluster trial --addr n4:7700 --dir volume
-		cmp n4.pub ../host/data/n4.pub`)
 }

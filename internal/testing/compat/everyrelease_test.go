@@ -1,0 +1,5 @@
+//go:build system
+
+package compat
+
+func init() { oldestOpened = releases[0] }
