@@ -45,6 +45,8 @@ func TestFaultsFollowCauses(t *testing.T) {
 		"not served at 2nd": stalledAt("2nd", keystate.NotServed),
 		"held":              erasing(keystate.Retired, held, false),
 		"held and closed":   erasing(keystate.Closed, held, false),
+		"held by shop":      erasing(keystate.Retired, admin.Destruction{State: admin.DestructionHeld, HeldBy: "shop"}, false),
+		"held by export":    erasing(keystate.Retired, admin.Destruction{State: admin.DestructionHeld, HeldBy: "export"}, false),
 		"held deletion":     erasing(keystate.Active, held, true),
 		"precaution":        erasing(keystate.Retired, admin.Destruction{State: admin.DestructionHeld, Precautionary: true}, false),
 		"blocked":           erasing(keystate.Retired, admin.Destruction{State: admin.DestructionBlocked}, false),
