@@ -18,7 +18,7 @@ import (
 	"github.com/tae/tae/internal/testing/faultycluster"
 )
 
-// previousClient returns the tae-client of an earlier release, or skips the test. These tests need
+// previousClient returns the tae-client of an earlier release. These tests need
 // 0.6.0 or later, whose full checks outvote a node.
 func previousClient(t *testing.T) string {
 	old := os.Getenv(e2e.PreviousVar)
