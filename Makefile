@@ -12,8 +12,10 @@ test:
 
 # The tests with the build tag system, except e2e/upgrade, which is part of compat. The second command has those
 # that compile the module again, and lie beside a package's own tests. Without --full, .ci/run leaves them out.
+SYSTEM_PACKAGES = testing/compat testing/e2e/agent testing/e2e/commands testing/e2e/data testing/e2e/life testing/e2e/operations \
+	testing/e2e/rotation testing/overload testing/scenarios/... testing/badnodes testing/repotest testing/inputs bench/dotbench
 test-system:
-	go test -tags system -timeout 1h $(addprefix ./internal/testing/,badnodes compat e2e/agent e2e/commands e2e/data e2e/life e2e/operations e2e/rotation overload scenarios/...)
+	go test -tags system -timeout 1h $(addprefix ./internal/,$(SYSTEM_PACKAGES))
 ifneq ($(TEST_TAE_CI),quick)
 	go test -tags system -timeout 1h -run '^Test(EveryFaultWithTransparentGroups|GameControls|Mutants|Transparent)$$' ./client ./compute ./netsim
 endif

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/sdk/inner"
+	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // judgeChecks closes the client, and fails if honest nodes raised an alarm.
@@ -28,8 +29,8 @@ func (w *world) judgeChecks() {
 // than without. The runs share seeds, but not the order of goroutines, hence the margin. No caller
 // gives up, because the number of those who do would vary by more than that.
 func TestScenariosFailNoMoreWithChecks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow with the race detector")
+	if testtier.Sampling(t) || testing.Short() {
+		t.Skip("needs the whole sweep, since a sample would vary by more than the margin")
 	}
 	const margin = 0.01
 	failures := func(level client.Checks) (share float64, total *tally) {

@@ -1,3 +1,5 @@
+//go:build system
+
 package compat
 
 import (
@@ -9,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tae/tae/internal/testing/must"
+	"github.com/tae/tae/internal/testing/workspace"
 )
 
 var freeze = flag.String("freeze", "", "directory with the latest release's programs, whose command lines are written to testdata")
@@ -66,6 +71,9 @@ func TestReleasedCommandLinesRemain(t *testing.T) {
 		if err := os.WriteFile(file(releases[len(releases)-1]), []byte(strings.Join(all(*freeze), "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if os.Getenv("TEST_TAE_E2E_BIN") == "" { // no other test needs this program
+		must.Succeed(t, workspace.Build(bin, nil, "tae-kms"))
 	}
 	current := all(bin)
 	for _, r := range releases {

@@ -28,7 +28,7 @@ func TestIntegrationReleasedDjangoValuesAreFound(t *testing.T) {
 
 func findDjangoRow(t *testing.T, first release, script string, searches int) {
 	first.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("evictions")}
+		f = f.within("evictions")
 		f.replacePorts()
 		f.startNodes()
 		f.serve("default", 1)

@@ -21,7 +21,7 @@ func TestFormatsOfEighthReleaseOpen(t *testing.T) {
 		f.logTombstones()
 		f.findByKey()
 
-		f = fixture{f.T, f.path("evictions")}
+		f = f.within("evictions")
 		f.replacePorts()
 		f.requireEviction("cluster/n1")
 		f.run(0, "tae-node", "backup", "restore", "cluster/backups/n1", "--identity", "cluster/backup.key", "--node-key", "n1.pub", "--yes",

@@ -40,7 +40,7 @@ var fourNodes = []string{"n1", "n2", "n3", "n4"}
 
 // recommended returns a cluster that `setup` made, with its paths and ports fitted to this copy.
 func (f fixture) recommended(dir string) fixture {
-	f = fixture{f.T, f.path(dir)}
+	f = f.within(dir)
 	ports, free, err := devcluster.FreePorts(len(fourNodes))
 	f.check(err)
 	f.Cleanup(free)
@@ -115,7 +115,7 @@ func TestReleasedCancellationsAndFollowedWaitsRemain(t *testing.T) {
 		f = f.recommended("setup")
 		alone := func(node string, check func(f fixture, epoch func(string, uint16) admin.KeysetInfo)) {
 			f.Run(node, func(t *testing.T) {
-				f := fixture{t, f.dir}
+				f := fixture{t, f.dir, f.release}
 				list := f.runNode(node).Keysets
 				check(f, func(name string, epoch uint16) admin.KeysetInfo {
 					at := slices.IndexFunc(list, func(k admin.KeysetInfo) bool { return k.Name == name && k.Epoch == epoch })

@@ -135,7 +135,7 @@ func (f fixture) startTransit() (url string) {
 
 func TestReleasedTransitServerRestarts(t *testing.T) {
 	v0150.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("transit")}
+		f = f.within("transit")
 		f.replacePorts()
 		url := f.startTransit()
 

@@ -31,7 +31,7 @@ func TestFormatsOfFifthReleaseOpen(t *testing.T) {
 			{"addresses", func(f fixture) { f.findOriginal(addresses) }},
 			{"records of inputs", fixture.honourInputRecords},
 		} {
-			f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir}) })
+			f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir, f.release}) })
 		}
 	})
 }

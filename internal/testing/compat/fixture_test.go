@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,7 +41,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	// The overlay lowers the cost of new seals only. Frozen ones state their own.
-	if err := workspace.Build(bin, []string{workspace.CheapSeals}, "tae-node", "tae-client", "tae-kms"); err != nil {
+	if err := workspace.Build(bin, []string{workspace.CheapSeals}, "tae-node", "tae-client"); err != nil {
 		os.RemoveAll(bin)
 		panic(err)
 	}
@@ -57,7 +58,8 @@ var (
 // fixture is a private copy of what the release stored. Names are relative to dir.
 type fixture struct {
 	*testing.T
-	dir string
+	dir     string
+	release release
 }
 
 // A release is named by its commit.
@@ -101,17 +103,43 @@ func (first release) onward(t *testing.T, test func(fixture)) {
 	}
 }
 
+// onDemand are the directories of an archive that only a few tests read. They have most of its files and bytes.
+var onDemand = strings.Fields("evictions holds late leftover purges received recommended resized setup tenants transit volumes waits")
+
+// unpack returns a copy of the release's archive, without the directories that are onDemand.
 func (r release) unpack(t *testing.T) fixture {
-	f := fixture{t, workspace.ShortDir(t)}
-	archive, err := zip.OpenReader("testdata/" + string(r) + ".zip")
+	f := fixture{t, workspace.ShortDir(t), r}
+	f.extract(func(top string) bool { return !slices.Contains(onDemand, top) })
+	f.replacePorts()
+	return f
+}
+
+// add unpacks a directory that is onDemand.
+func (f fixture) add(dir string) {
+	f.extract(func(top string) bool { return top == dir })
+}
+
+// within adds a directory, and returns it as a fixture.
+func (f fixture) within(dir string) fixture {
+	f.add(dir)
+	f.dir = f.path(dir)
+	return f
+}
+
+// extract copies the entries of the archive whose path begins with a wanted name.
+func (f fixture) extract(wanted func(top string) bool) {
+	archive, err := zip.OpenReader("testdata/" + string(f.release) + ".zip")
 	f.check(err)
 	defer archive.Close()
+	archive.File = slices.DeleteFunc(archive.File, func(entry *zip.File) bool {
+		top, _, _ := strings.Cut(entry.Name, "/")
+		return !wanted(top)
+	})
+
 	f.check(os.CopyFS(f.dir, archive))
 	for _, entry := range archive.File {
 		f.check(os.Chmod(f.path(entry.Name), entry.Mode().Perm()))
 	}
-	f.replacePorts()
-	return f
 }
 
 // replacePorts gives the nodes free ports. The frozen ones may belong to another program by now.

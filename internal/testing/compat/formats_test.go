@@ -28,7 +28,7 @@ func (f fixture) openSecondFormats() {
 		{"scalar products", fixture.openScalarProducts},
 		{"descriptors", fixture.openDescriptors},
 	} {
-		f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir}) })
+		f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir, f.release}) })
 	}
 }
 
@@ -85,6 +85,7 @@ func (f fixture) openBucket() {
 }
 
 func (f fixture) openVolumes() {
+	f.add("volumes")
 	export := func() {
 		for _, volume := range f.glob("volumes/*", 2) {
 			if !bytes.Equal(f.run(0, "tae-client", "volume", "export", volume, "-"), f.read("image")) {

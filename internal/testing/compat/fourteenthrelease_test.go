@@ -14,7 +14,7 @@ import (
 
 // startRecommended runs the cluster that "dev --recommended" made, which must still pass for such a one.
 func (f fixture) startRecommended() fixture {
-	f = fixture{f.T, f.path("recommended")}
+	f = f.within("recommended")
 	f.replacePorts()
 	c, err := devcluster.Start(f.Context(), devcluster.Options{Dir: f.path("cluster"), Recommended: true, Nodes: 4, Threshold: 2, RequireFullChecks: true,
 		Program: filepath.Join(bin, "tae-node")})

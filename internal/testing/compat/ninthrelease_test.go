@@ -18,7 +18,7 @@ func TestFormatsOfNinthReleaseOpen(t *testing.T) {
 		f.glob("marks/audit-*", 3)
 		f.requireExpired("marks")
 
-		f = fixture{f.T, f.path("tenants")}
+		f = f.within("tenants")
 		f.glob("shipped/n1/*/*.jsonl.gz", 2)
 		f.run(0, "tae-node", "audit", "verify", "shipped")
 		f.requireDeletedName("cluster/n3", "tenant-erased")

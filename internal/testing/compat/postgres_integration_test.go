@@ -70,7 +70,7 @@ func TestIntegrationReleasedGuardPlansAgain(t *testing.T) {
 
 func TestIntegrationReleasedFailureNamesItsWorker(t *testing.T) {
 	v0140.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("recommended")}
+		f = f.within("recommended")
 		status := f.run(20, "tae-client", "rotate", "status", "--wait", "--json", "--queue", f.restorePostgres(), "1")
 		if !bytes.Contains(status, []byte(`owns the file (worker frozen)"`)) {
 			f.Errorf("got %s, want a failure that names its worker once", status)

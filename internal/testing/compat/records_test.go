@@ -25,7 +25,7 @@ func TestFormatsOfFourthReleaseOpen(t *testing.T) {
 			{"archived epochs", fixture.recallArchivedEpochs},
 			{"backup directories", fixture.continueBackups},
 		} {
-			f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir}) })
+			f.Run(format.name, func(t *testing.T) { format.open(fixture{t, f.dir, f.release}) })
 		}
 	})
 }

@@ -24,7 +24,7 @@ import (
 // Epoch 4 was needed, and epoch 5 never was.
 func TestReleasedPurgesAndChecksRemain(t *testing.T) {
 	v070.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("purges")}
+		f = f.within("purges")
 		f.replacePorts()
 		// A running node shows a purge for only seven days, so these records are read without one.
 		sealer, keyset := f.openCopyOfNode()

@@ -16,7 +16,7 @@ import (
 func TestIntegrationReleasedShipmentContinues(t *testing.T) {
 	testtier.Program(t, "rclone")
 	v090.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("tenants")}
+		f = f.within("tenants")
 		ship := f.command("tae-node", "audit", "ship", "cluster/n1/audit", "audit:n1")
 		ship.Env = append(ship.Env, "RCLONE_CONFIG="+os.DevNull, "RCLONE_CONFIG_AUDIT_TYPE=alias", "RCLONE_CONFIG_AUDIT_REMOTE="+f.path("shipped"))
 		if out, err := ship.CombinedOutput(); err != nil {
@@ -32,7 +32,7 @@ func TestIntegrationReleasedShipmentContinues(t *testing.T) {
 func TestIntegrationReleasedBackupDestinationIsKnown(t *testing.T) {
 	testtier.Program(t, "rclone")
 	v0100.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("waits")}
+		f = f.within("waits")
 		const record = "cluster/backups/n1/shipped-to"
 		f.check(os.WriteFile(f.path(record), bytes.ReplaceAll(f.read(record), []byte("@FIXTURE@"), []byte(f.dir)), 0o600))
 		ship := func() ([]byte, error) {
@@ -56,6 +56,7 @@ func TestIntegrationReleasedBackupDestinationIsKnown(t *testing.T) {
 func TestIntegrationReleasedMarkersAreKnown(t *testing.T) {
 	testtier.Program(t, "rclone")
 	v0110.onward(t, func(f fixture) {
+		f.add("waits")
 		const record = "waits/cluster/backups/n1/shipped-to"
 		f.check(os.WriteFile(f.path(record), bytes.ReplaceAll(f.read(record), []byte("@FIXTURE@"), []byte(f.path("waits"))), 0o600))
 		for destination, command := range map[string][]string{

@@ -27,6 +27,7 @@ func TestFormatsOfSixthReleaseOpen(t *testing.T) {
 		f.start()
 		f.useGuardedColumn("sqlite:" + f.path("columns.db"))
 		grown := append(f.read("image"), make([]byte, 16<<10)...)
+		f.add("resized")
 		if !bytes.Equal(f.run(0, "tae-client", "volume", "export", "resized/volume", "-"), grown) {
 			f.Error("the resized volume differs from its image followed by zeros")
 		}
@@ -103,7 +104,7 @@ func (f fixture) frozenHold(node string) string {
 
 func TestReleasedHoldsAndNeedsRemain(t *testing.T) {
 	v060.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("holds")}
+		f = f.within("holds")
 		f.replacePorts()
 		f.check(os.WriteFile(f.path("cluster/n3/cluster.yaml"), f.read("cluster/cluster.yaml"), 0o600)) // its own, since the restore
 		f.readAcknowledgement()

@@ -15,7 +15,7 @@ import (
 
 func TestFormatsOfTenthReleaseOpen(t *testing.T) {
 	v0100.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("waits")}
+		f = f.within("waits")
 		state, err := access.Load(f.path("cluster/n1"))
 		f.check(err)
 		if state.InForce.Serial != 1000 || state.Waiting.Serial != 2000 {
@@ -64,7 +64,7 @@ func (f fixture) interruptedWaits(dir string, length time.Duration) (count int) 
 // n1 was killed while its index lacked a key file, and while its record of members had an unfinished reshare.
 func TestReleasedLateWritesAreCompleted(t *testing.T) {
 	v0100.onward(t, func(f fixture) {
-		f = fixture{f.T, f.path("late")}
+		f = f.within("late")
 		sealer := f.sealer("cluster/n1")
 		require := func(wantUnlisted, wantDepartures int) {
 			f.Helper()

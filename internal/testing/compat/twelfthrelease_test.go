@@ -47,7 +47,7 @@ func TestReleasedLackedOrdersRemain(t *testing.T) {
 	v0120.onward(t, func(f fixture) {
 		f = f.recommended("leftover")
 		frozen := f.read("cluster/n1/" + retire.ScheduleFile)
-		f.Run("n1", func(t *testing.T) { fixture{t, f.dir}.runNode("n1") })
+		f.Run("n1", func(t *testing.T) { fixture{t, f.dir, f.release}.runNode("n1") })
 		if bytes.Equal(frozen, f.read("cluster/n1/"+retire.ScheduleFile)) {
 			f.Fatal("the node has not rewritten its schedules")
 		}

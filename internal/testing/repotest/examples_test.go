@@ -1,3 +1,5 @@
+//go:build system
+
 package repotest
 
 import (
@@ -13,12 +15,10 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/testing/must"
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // Inside this module, an example can use internal packages and the helpers of other tests. Its readers cannot.
 func TestExamplesWorkInAnotherModule(t *testing.T) {
-	testtier.Slow(t)
 	outside := outsideModule(t)
 	var runnable []string
 	want := 0

@@ -1,3 +1,5 @@
+//go:build system
+
 package repotest
 
 import (
@@ -12,8 +14,6 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/packages"
-
-	"github.com/tae/tae/internal/testing/testtier"
 )
 
 // secretTypes are compared in constant time only. A comparison that stops at the first
@@ -45,7 +45,6 @@ func (h *Header) planted(tag, want [16]byte) bool { return tag == want }
 
 // Nothing compares a secret in variable time, and the check finds what is planted.
 func TestSecretsAreComparedInConstantTime(t *testing.T) {
-	testtier.Slow(t) // type-checks the whole module
 	found := variableTimeComparisons(t)
 	control := 0
 	for _, f := range found {

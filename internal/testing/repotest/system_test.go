@@ -14,7 +14,7 @@ import (
 
 // The commands of make test-system: one for whole packages, and one for single tests.
 var (
-	wholePackages = regexp.MustCompile(`(?m)^\tgo test -tags system .*\$\(addprefix \./(\S+),(.*)\)$`)
+	wholePackages = regexp.MustCompile(`(?m)^SYSTEM_PACKAGES = ((?:.*\\\n)*.*)$`)
 	singleTests   = regexp.MustCompile(`(?m)^\tgo test -tags system .* -run '(.*)\$' (.*)$`)
 )
 
@@ -32,8 +32,8 @@ func runsTest(t *testing.T, makefile, dir, test string) bool {
 		t.Fatal("the Makefile lacks a command of test-system")
 	}
 
-	for pattern := range strings.FieldsSeq(whole[2]) {
-		parent, below := strings.CutSuffix(whole[1]+pattern, "...")
+	for pattern := range strings.FieldsSeq(whole[1]) {
+		parent, below := strings.CutSuffix("internal/"+pattern, "...")
 		if dir == parent || below && strings.HasPrefix(dir, parent) {
 			return true
 		}
