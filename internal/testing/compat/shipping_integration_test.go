@@ -56,6 +56,7 @@ func TestIntegrationReleasedBackupDestinationIsKnown(t *testing.T) {
 func TestIntegrationReleasedMarkersAreKnown(t *testing.T) {
 	testtier.Program(t, "rclone")
 	v0110.onward(t, func(f fixture) {
+		f.add("tenants")
 		f.add("waits")
 		const record = "waits/cluster/backups/n1/shipped-to"
 		f.check(os.WriteFile(f.path(record), bytes.ReplaceAll(f.read(record), []byte("@FIXTURE@"), []byte(f.path("waits"))), 0o600))
