@@ -32,6 +32,7 @@ func TestFrozenSentences(t *testing.T) {
 		{state, "NotAutomatic", "its operator must approve: "},
 		{state, "Unconfirmed", "this directory was restored or copied"},
 		{"internal/node/retire/holds.go", "holdRead", "used by client "},
+		{holds, "holdReadAt", " at "},
 		{"internal/rotation/queue/worker.go", "timedOut", "the range timed out"},
 	} {
 		declaration := regexp.MustCompile(`(?m)^(const |\t)` + s.constant + ` += ` + regexp.QuoteMeta(fmt.Sprintf("%q", s.text)) + `$`)
