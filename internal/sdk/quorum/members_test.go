@@ -19,15 +19,22 @@ type laggingContext struct {
 
 func (c laggingContext) Deadline() (time.Time, bool) { return c.deadline, true }
 
-// failsAfter is a transport whose node 1 fails each request after so long. The others respond at once.
-type failsAfter time.Duration
+// A lateTransport has a node 1 that fails each request after a delay. The others respond at once. Like the real
+// transport, it sends nothing after the deadline.
+type lateTransport struct {
+	delay time.Duration
+	err   error
+}
 
-func (d failsAfter) Call(_ context.Context, node int, _ []byte) ([]byte, error) {
-	if node != 1 {
+func (l lateTransport) Call(ctx context.Context, node int, _ []byte) ([]byte, error) {
+	switch {
+	case expired(ctx):
+		return nil, context.DeadlineExceeded
+	case node != 1:
 		return nil, nil
 	}
-	time.Sleep(time.Duration(d))
-	return nil, p2p.ErrFailed
+	time.Sleep(l.delay)
+	return nil, l.err
 }
 
 type emptyExchange struct{}
@@ -35,34 +42,60 @@ type emptyExchange struct{}
 func (emptyExchange) Request(int) []byte    { return nil }
 func (emptyExchange) Add(int, []byte) error { return nil }
 
-func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
-	const timeout = time.Second
-	cert := &protocol.Certificate{Terms: protocol.Terms{N: 2, T: 2}}
-	for name, ask := range map[string]func(context.Context, *Sender) error{
-		"collector": func(ctx context.Context, s *Sender) error {
-			return NewCollector(ctx, s, cert, Pace{}, emptyExchange{}).Collect(ctx, cert.T)
-		},
-		"operation": func(ctx context.Context, s *Sender) error {
-			start := func(q dprf.Set) (*askedRound, error) { return &askedRound{q}, nil }
-			_, err := NewOperation(s, cert, Pace{}, start, func(*askedRound, int) []byte { return nil }).Run(ctx)
-			return err
-		},
-	} {
-		for _, took := range []time.Duration{timeout - time.Millisecond, timeout} {
-			synctest.Test(t, func(t *testing.T) {
-				s := NewSender(bareClient{failsAfter(took)})
-				if ask(laggingContext{t.Context(), time.Now().Add(timeout)}, s) == nil {
-					t.Fatalf("%s: one response was enough", name)
-				}
+// An emptyRound is done once its quorum has responded.
+type emptyRound struct{ quorum, missing dprf.Set }
 
-				n := s.Health.node(1)
-				inTime := took < timeout
-				if penalized := !n.failed.IsZero(); penalized != inTime {
-					t.Errorf("%s, failure after %v: penalized is %t", name, took, penalized)
-				}
-				if !inTime && n.rtt < took {
-					t.Errorf("%s: the late node seems to take only %v", name, n.rtt)
-				}
+func (r *emptyRound) Quorum() dprf.Set  { return r.quorum }
+func (r *emptyRound) Missing() dprf.Set { return r.missing }
+func (r *emptyRound) Done() bool        { return r.missing == 0 }
+
+func (r *emptyRound) Add(node int, _ []byte) error {
+	r.missing &^= dprf.SetOf(node)
+	return nil
+}
+
+func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
+	const (
+		timeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
+		usual   = time.Millisecond
+	)
+	cert := &protocol.Certificate{Terms: protocol.Terms{N: 3, T: 2}}
+	askers := map[string]func(context.Context, *Sender){
+		"collector": func(ctx context.Context, s *Sender) {
+			_ = NewCollector(ctx, s, cert, Pace{}, emptyExchange{}).Collect(ctx, cert.T)
+		},
+		"operation": func(ctx context.Context, s *Sender) {
+			start := func(q dprf.Set) (*emptyRound, error) { return &emptyRound{quorum: q, missing: q}, nil }
+			_, _ = NewOperation(s, cert, Pace{}, start, func(*emptyRound, int) []byte { return nil }).Run(ctx)
+		},
+	}
+	for asker, ask := range askers {
+		for _, c := range []struct {
+			name            string
+			transport       lateTransport
+			penalized, late bool
+		}{
+			{"a failure in time", lateTransport{timeout - time.Millisecond, p2p.ErrFailed}, true, false},
+			{"a failure at the deadline", lateTransport{timeout, p2p.ErrFailed}, false, true},
+			{"a lie at the deadline", lateTransport{timeout, &protocol.LieError{}}, true, false},
+		} {
+			t.Run(asker+"/"+c.name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := NewSender(bareClient{c.transport})
+					s.Health.note(1, usual, nil)
+					s.Health.note(2, usual, nil)
+					ask(laggingContext{t.Context(), time.Now().Add(timeout)}, s)
+
+					for node := 1; node <= cert.N; node++ {
+						n := s.Health.node(node)
+						if penalized := !n.failed.IsZero(); penalized != (c.penalized && node == 1) {
+							t.Errorf("node %d: penalized is %t", node, penalized)
+						}
+						if late := n.rtt > usual; late != (c.late && node == 1) {
+							t.Errorf("node %d seems to take %v", node, n.rtt)
+						}
+					}
+				})
 			})
 		}
 	}

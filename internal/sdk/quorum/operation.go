@@ -242,7 +242,7 @@ func (o *Operation[R]) take(ctx context.Context, e event) bool {
 	}
 	if err != nil {
 		o.failed |= dprf.SetOf(e.node)
-		o.reject(ctx, e.node, err)
+		o.reject(ctx, e.node, e.took, err)
 		return false
 	}
 	o.loan.Add(e.answer) // not a refusal, to which its error may refer
