@@ -97,7 +97,7 @@ func (c *cluster) afterFault(calls []call, begin func()) tally {
 func TestDelayIsNoQueue(t *testing.T) {
 	besideDistantSpare := func(f fault) func(*cluster, []call) tally {
 		return func(c *cluster, calls []call) tally {
-			c.machines[3].distance = 300 * ms
+			c.machines[3].setDistance(300 * ms)
 			return c.afterFault(calls, func() { c.setFault(f, 1) })
 		}
 	}
@@ -180,7 +180,7 @@ func drawFault(random *rand.Rand, tr trial) fault {
 
 // run returns what became of both populations, from the first fault on.
 func (tr trial) run(c *cluster, cl *client.Client) []tally {
-	c.machines[c.suite.nodes-1].distance = tr.spare
+	c.machines[c.suite.nodes-1].setDistance(tr.spare)
 	c.itemCost = time.Duration(tr.usage * float64(time.Second) / (2 * trialRate))
 	calls := c.calls([]*client.Client{cl}, 1, "default")
 

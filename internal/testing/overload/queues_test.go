@@ -43,7 +43,7 @@ func TestDistantNodesKeepServing(t *testing.T) {
 		t.Run(fmt.Sprint(distance), func(t *testing.T) {
 			simulate(t, tae1, func(c *cluster) {
 				for _, m := range c.machines {
-					m.distance = distance
+					m.setDistance(distance)
 				}
 				c.keeps(0.75, c.capacity(), load{calls: c.calls(c.processes(processes), 1, "default")})
 			})
@@ -88,7 +88,7 @@ func TestSlowdownLeavesNoFailures(t *testing.T) {
 func TestStaleStatementHelpsNoLiar(t *testing.T) {
 	simulate(t, tae1, func(c *cluster) {
 		c.itemCost = ms
-		c.machines[3].distance = 700 * ms
+		c.machines[3].setDistance(700 * ms)
 		c.setFault(fault{delay: 250 * ms, claims: time.Hour}, 1)
 		got := c.offer(load{calls: c.calls(c.processes(1), 1, "default"), hangsUp: true},
 			phase{rate: 20, seconds: 3},
@@ -142,7 +142,7 @@ func TestQueueOfBatchesHoldsNoSingleCallBack(t *testing.T) {
 	noWorseThanWithout(t, tae1, func(c *cluster, cl *client.Client) []tally {
 		c.itemCost = ms
 		for _, m := range c.machines {
-			m.distance = 600 * ms
+			m.setDistance(600 * ms)
 		}
 		clients := []*client.Client{cl}
 		singles := c.calls(clients, 1, "default")
