@@ -80,7 +80,7 @@ func TestIntegrationReleaseArchive(t *testing.T) {
 	}
 
 	// That test runs the README's commands in an empty directory.
-	example := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestReadmeTryIt$", "-test.v")
+	example := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-v", "-run", "^TestReadmeTryIt$", "../../readme")
 	example.Env = append(os.Environ(), "TEST_TAE_E2E_BIN="+filepath.Join(root, "bin"))
 	out, err := example.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestReadmeTryIt")) {
