@@ -60,13 +60,14 @@ func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
 		usual   = time.Millisecond
 	)
 	cert := &protocol.Certificate{Terms: protocol.Terms{N: 3, T: 2}}
-	askers := map[string]func(context.Context, *Sender){
-		"collector": func(ctx context.Context, s *Sender) {
-			_ = NewCollector(ctx, s, cert, Pace{}, emptyExchange{}).Collect(ctx, cert.T)
+	askers := map[string]func(context.Context, *Sender) error{
+		"collector": func(ctx context.Context, s *Sender) error {
+			return NewCollector(ctx, s, cert, Pace{}, emptyExchange{}).Collect(ctx, cert.T)
 		},
-		"operation": func(ctx context.Context, s *Sender) {
+		"operation": func(ctx context.Context, s *Sender) error {
 			start := func(q dprf.Set) (*emptyRound, error) { return &emptyRound{quorum: q, missing: q}, nil }
-			_, _ = NewOperation(s, cert, Pace{}, start, func(*emptyRound, int) []byte { return nil }).Run(ctx)
+			_, err := NewOperation(s, cert, Pace{}, start, func(*emptyRound, int) []byte { return nil }).Run(ctx)
+			return err
 		},
 	}
 	for asker, ask := range askers {
@@ -82,9 +83,16 @@ func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
 			t.Run(asker+"/"+c.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := NewSender(bareClient{c.transport})
+					s.Health.Seed(1) // some seeds would explore node 3 first
 					s.Health.note(1, usual, nil)
 					s.Health.note(2, usual, nil)
-					ask(laggingContext{t.Context(), time.Now().Add(timeout)}, s)
+					err := ask(laggingContext{t.Context(), time.Now().Add(timeout)}, s)
+					if spareInTime := c.transport.delay < timeout; (err == nil) != spareInTime {
+						t.Errorf("the call returned %v", err)
+					}
+					if rtt := s.Health.node(1).rtt; c.late && rtt < timeout {
+						t.Errorf("the late node seems to take only %v", rtt)
+					}
 
 					for node := 1; node <= cert.N; node++ {
 						n := s.Health.node(node)
