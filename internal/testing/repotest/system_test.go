@@ -19,9 +19,10 @@ var (
 )
 
 var (
-	systemTag      = regexp.MustCompile(`^//go:build .*\bsystem\b`)
-	integrationTag = regexp.MustCompile(`^//go:build .*\bintegration\b`)
-	testName       = regexp.MustCompile(`(?m)^func (Test\w+)\(t `)
+	systemTag      = regexp.MustCompile(`(?m)^//go:build .*\bsystem\b`)
+	integrationTag = regexp.MustCompile(`(?m)^//go:build .*\bintegration\b`)
+	testName       = regexp.MustCompile(`(?m)^func (Test\w+)\(\w+ \*testing\.T\)`)
+	testPattern    = regexp.MustCompile(`(\^Test[^'\s]*)'`) // in a script
 )
 
 // runsTest reports whether make test-system runs a test of the package in dir.
@@ -41,27 +42,44 @@ func runsTest(t *testing.T, makefile, dir, test string) bool {
 	return slices.Contains(strings.Fields(single[2]), "./"+dir) && regexp.MustCompile(single[1]).MatchString(test)
 }
 
-// go test ./... leaves out a file with the tag system without a word, so only the Makefile can run it.
+// selectsTest reports whether one of the scripts has a pattern that matches the test's name.
+func selectsTest(t *testing.T, test string, scripts ...string) bool {
+	t.Helper()
+	for _, script := range scripts {
+		for _, pattern := range testPattern.FindAllStringSubmatch(read(t, script), -1) {
+			if regexp.MustCompile(pattern[1]).MatchString(test) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// go test ./... leaves out a file with a tag without a word, so only the Makefile or a script can run it.
 func TestEverySystemTestIsRun(t *testing.T) {
 	makefile := read(t, "Makefile")
+	integrationScripts := []string{".ci/test-integration", ".ci/test-kubernetes", ".ci/test-systemd"}
 	found := 0
 	must.Succeed(t, filepath.WalkDir(".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, "_test.go") {
 			return err
 		}
-		source := read(t, name)
-		if !systemTag.MatchString(source) || integrationTag.MatchString(source) {
-			return nil
-		}
-		dir := path.Dir(filepath.ToSlash(name))
-		if dir == "internal/testing/e2e/upgrade" { // make compat runs it
-			return nil
-		}
-
-		for _, test := range testName.FindAllStringSubmatch(source, -1) {
-			found++
-			if !runsTest(t, makefile, dir, test[1]) {
-				t.Errorf("%s: make test-system does not run %s; add it to the Makefile", name, test[1])
+		source, dir := read(t, name), path.Dir(filepath.ToSlash(name))
+		for _, match := range testName.FindAllStringSubmatch(source, -1) {
+			switch test := match[1]; {
+			case integrationTag.MatchString(source):
+				if !selectsTest(t, test, integrationScripts...) {
+					t.Errorf("%s: make test-integration does not run %s; begin its name with TestIntegration", name, test)
+				}
+			case dir == "internal/testing/e2e/upgrade":
+				if !selectsTest(t, test, ".ci/compat") {
+					t.Errorf("%s: make compat does not run %s; add it to .ci/compat", name, test)
+				}
+			case systemTag.MatchString(source):
+				found++
+				if !runsTest(t, makefile, dir, test) {
+					t.Errorf("%s: make test-system does not run %s; add it to the Makefile", name, test)
+				}
 			}
 		}
 		return nil
@@ -70,6 +88,9 @@ func TestEverySystemTestIsRun(t *testing.T) {
 		t.Error("found no system test")
 	}
 
+	if selectsTest(t, "TestPreviousVersionOther", append(integrationScripts, ".ci/compat")...) {
+		t.Error("control: a test that no script names counts as run")
+	}
 	for dir, test := range map[string]string{"netsim": "TestOther", "volume": "TestMutants", "internal/testing/other": "TestOther"} {
 		if runsTest(t, makefile, dir, test) {
 			t.Errorf("control: %s in %s counts as run", test, dir)
