@@ -2,12 +2,14 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/tae/tae/dprf"
 	"github.com/tae/tae/internal/cluster/p2p"
+	"github.com/tae/tae/internal/sdk/window"
 	"github.com/tae/tae/protocol"
 )
 
@@ -54,13 +56,10 @@ func (r *emptyRound) Add(node int, _ []byte) error {
 	return nil
 }
 
-func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
-	const (
-		timeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
-		usual   = time.Millisecond
-	)
+// askersOfTwoOfThree returns both ways to ask a quorum, by name.
+func askersOfTwoOfThree() map[string]func(context.Context, *Sender) error {
 	cert := &protocol.Certificate{Terms: protocol.Terms{N: 3, T: 2}}
-	askers := map[string]func(context.Context, *Sender) error{
+	return map[string]func(context.Context, *Sender) error{
 		"collector": func(ctx context.Context, s *Sender) error {
 			return NewCollector(ctx, s, cert, Pace{}, emptyExchange{}).Collect(ctx, cert.T)
 		},
@@ -70,7 +69,14 @@ func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
 			return err
 		},
 	}
-	for asker, ask := range askers {
+}
+
+func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
+	const (
+		timeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
+		usual   = time.Millisecond
+	)
+	for asker, ask := range askersOfTwoOfThree() {
 		for _, c := range []struct {
 			name            string
 			transport       lateTransport
@@ -94,7 +100,7 @@ func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
 						t.Errorf("the late node seems to take only %v", rtt)
 					}
 
-					for node := 1; node <= cert.N; node++ {
+					for node := 1; node <= 3; node++ {
 						n := s.Health.node(node)
 						if penalized := !n.failed.IsZero(); penalized != (c.penalized && node == 1) {
 							t.Errorf("node %d: penalized is %t", node, penalized)
@@ -102,6 +108,54 @@ func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
 						if late := n.rtt > usual; late != (c.late && node == 1) {
 							t.Errorf("node %d seems to take %v", node, n.rtt)
 						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// A silentSpare is a lateTransport whose node 3 responds only once the channel is closed.
+type silentSpare struct {
+	lateTransport
+	released <-chan struct{}
+}
+
+func (s silentSpare) Call(ctx context.Context, node int, req []byte) ([]byte, error) {
+	if node == 3 {
+		<-s.released
+	}
+	return s.lateTransport.Call(ctx, node, req)
+}
+
+func TestSpareIsLateOnlyIfItHadTime(t *testing.T) {
+	const (
+		timeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
+		usual   = time.Millisecond
+	)
+	for asker, ask := range askersOfTwoOfThree() {
+		for left, late := range map[time.Duration]bool{
+			time.Millisecond:       false,
+			window.MinQueueing - 1: false,
+			window.MinQueueing:     true,
+		} {
+			t.Run(asker+"/"+left.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					defer time.Sleep(timeout) // until a repeated request to node 1 has failed
+					released := make(chan struct{})
+					defer close(released)
+					s := NewSender(bareClient{silentSpare{lateTransport{timeout - left, p2p.ErrFailed}, released}})
+					s.Health.Seed(1) // some seeds would explore node 3 first
+					s.Health.note(1, usual, nil)
+					s.Health.note(2, usual, nil)
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					defer cancel()
+
+					if err := ask(ctx, s); err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+						t.Fatalf("the call returned %v before its deadline", err)
+					}
+					if rtt := s.Health.node(3).rtt; (rtt > usual) != late {
+						t.Errorf("the spare seems to take %v", rtt)
 					}
 				})
 			})

@@ -210,6 +210,7 @@ func (o *Operation[R]) suspectsFirst(q dprf.Set) dprf.Set {
 
 // send sends a round's request to the nodes of q.
 func (o *Operation[R]) send(ctx context.Context, index int, q dprf.Set) {
+	o.noteAsked(ctx, q&^o.pending())
 	o.attempts[index].pending |= q
 	o.asked |= q
 	o.failed &^= q
@@ -242,7 +243,7 @@ func (o *Operation[R]) take(ctx context.Context, e event) bool {
 	}
 	if err != nil {
 		o.failed |= dprf.SetOf(e.node)
-		o.reject(ctx, e.node, e.took, err)
+		o.reject(ctx, e.node, err)
 		return false
 	}
 	o.loan.Add(e.answer) // not a refusal, to which its error may refer
