@@ -71,32 +71,39 @@ func askersOfTwoOfThree() map[string]func(context.Context, *Sender) error {
 	}
 }
 
+const (
+	unhedgedTimeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
+	usualRTT        = time.Millisecond
+)
+
+// senderWithSpare returns a sender that asks nodes 1 and 2 first.
+func senderWithSpare(transport Transport) *Sender {
+	s := NewSender(bareClient{transport})
+	s.Health.Seed(1) // some seeds would explore node 3 first
+	s.Health.note(1, usualRTT, nil)
+	s.Health.note(2, usualRTT, nil)
+	return s
+}
+
 func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
-	const (
-		timeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
-		usual   = time.Millisecond
-	)
 	for asker, ask := range askersOfTwoOfThree() {
 		for _, c := range []struct {
 			name            string
 			transport       lateTransport
 			penalized, late bool
 		}{
-			{"a failure in time", lateTransport{timeout - time.Millisecond, p2p.ErrFailed}, true, false},
-			{"a failure at the deadline", lateTransport{timeout, p2p.ErrFailed}, false, true},
-			{"a lie at the deadline", lateTransport{timeout, &protocol.LieError{}}, true, false},
+			{"a failure in time", lateTransport{unhedgedTimeout - time.Millisecond, p2p.ErrFailed}, true, false},
+			{"a failure at the deadline", lateTransport{unhedgedTimeout, p2p.ErrFailed}, false, true},
+			{"a lie at the deadline", lateTransport{unhedgedTimeout, &protocol.LieError{}}, true, false},
 		} {
 			t.Run(asker+"/"+c.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					s := NewSender(bareClient{c.transport})
-					s.Health.Seed(1) // some seeds would explore node 3 first
-					s.Health.note(1, usual, nil)
-					s.Health.note(2, usual, nil)
-					err := ask(laggingContext{t.Context(), time.Now().Add(timeout)}, s)
-					if spareInTime := c.transport.delay < timeout; (err == nil) != spareInTime {
+					s := senderWithSpare(c.transport)
+					err := ask(laggingContext{t.Context(), time.Now().Add(unhedgedTimeout)}, s)
+					if spareInTime := c.transport.delay < unhedgedTimeout; (err == nil) != spareInTime {
 						t.Errorf("the call returned %v", err)
 					}
-					if rtt := s.Health.node(1).rtt; c.late && rtt < timeout {
+					if rtt := s.Health.node(1).rtt; c.late && rtt < unhedgedTimeout {
 						t.Errorf("the late node seems to take only %v", rtt)
 					}
 
@@ -105,7 +112,7 @@ func TestExpiredRequestEarnsNoPenalty(t *testing.T) {
 						if penalized := !n.failed.IsZero(); penalized != (c.penalized && node == 1) {
 							t.Errorf("node %d: penalized is %t", node, penalized)
 						}
-						if late := n.rtt > usual; late != (c.late && node == 1) {
+						if late := n.rtt > usualRTT; late != (c.late && node == 1) {
 							t.Errorf("node %d seems to take %v", node, n.rtt)
 						}
 					}
@@ -129,10 +136,6 @@ func (s silentSpare) Call(ctx context.Context, node int, req []byte) ([]byte, er
 }
 
 func TestSpareIsLateOnlyIfItHadTime(t *testing.T) {
-	const (
-		timeout = firstHedge - time.Millisecond // so node 3 is asked only after node 1 has failed
-		usual   = time.Millisecond
-	)
 	for asker, ask := range askersOfTwoOfThree() {
 		for left, late := range map[time.Duration]bool{
 			time.Millisecond:       false,
@@ -141,20 +144,17 @@ func TestSpareIsLateOnlyIfItHadTime(t *testing.T) {
 		} {
 			t.Run(asker+"/"+left.String(), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					defer time.Sleep(timeout) // until a repeated request to node 1 has failed
+					defer time.Sleep(unhedgedTimeout) // until a repeated request to node 1 has failed
 					released := make(chan struct{})
 					defer close(released)
-					s := NewSender(bareClient{silentSpare{lateTransport{timeout - left, p2p.ErrFailed}, released}})
-					s.Health.Seed(1) // some seeds would explore node 3 first
-					s.Health.note(1, usual, nil)
-					s.Health.note(2, usual, nil)
-					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					s := senderWithSpare(silentSpare{lateTransport{unhedgedTimeout - left, p2p.ErrFailed}, released})
+					ctx, cancel := context.WithTimeout(t.Context(), unhedgedTimeout)
 					defer cancel()
 
 					if err := ask(ctx, s); err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 						t.Fatalf("the call returned %v before its deadline", err)
 					}
-					if rtt := s.Health.node(3).rtt; (rtt > usual) != late {
+					if rtt := s.Health.node(3).rtt; (rtt > usualRTT) != late {
 						t.Errorf("the spare seems to take %v", rtt)
 					}
 				})
