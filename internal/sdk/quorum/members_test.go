@@ -162,3 +162,21 @@ func TestSpareIsLateOnlyIfItHadTime(t *testing.T) {
 		}
 	}
 }
+
+// A node can have requests of two rounds under way. A response to one of them shows that it keeps up.
+func TestNodeThatHasRespondedIsNotLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := senderWithSpare(lateTransport{})
+		m := newMembers(s, &protocol.Certificate{Terms: protocol.Terms{N: 3, T: 2}}, Pace{})
+		ctx := laggingContext{t.Context(), time.Now().Add(unhedgedTimeout)}
+		m.accept(event{node: 1, took: usualRTT})
+		time.Sleep(unhedgedTimeout)
+
+		for _, node := range []int{2, 1} {
+			m.reject(ctx, node, p2p.ErrFailed)
+			if rtt := s.Health.node(node).rtt; (rtt > usualRTT) != (node == 2) {
+				t.Errorf("node %d seems to take %v", node, rtt)
+			}
+		}
+	})
+}

@@ -108,7 +108,7 @@ func (o *Operation[R]) Run(ctx context.Context) (none R, _ error) {
 		woken = false
 		select {
 		case <-ctx.Done():
-			o.noteLate(o.pending() &^ o.replied)
+			o.noteLate(o.pending())
 			return none, o.abandon(ctx, ctx.Err())
 		case <-o.recheck:
 			// One member responded before it switched, and the awaited one may be the node that was lost.
