@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "67e843f"
+const latestRelease = "6772f6a"
 
 type version int
 

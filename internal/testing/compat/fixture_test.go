@@ -81,9 +81,10 @@ const (
 	v0130 release = "15845c5"
 	v0140 release = "eb430c8"
 	v0150 release = "67e843f"
+	v0160 release = "6772f6a"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140, v0150}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140, v0150, v0160}
 
 // oldestOpened is where eachRelease and onward begin at the earliest. The tag system lowers it to the first release.
 var oldestOpened = releases[len(releases)-1]
