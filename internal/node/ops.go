@@ -21,14 +21,15 @@ const (
 	checkHangs = `{"schema_version":1,"ready":false,"reasons":[{"about":"process","reason":"the check hangs; see the node's log, and check its disks","local":true}]}`
 )
 
-// OpsHandler answers /livez, /readyz, /statusz and, with Config.Metrics, /metrics.
+// OpsHandler answers /livez, /readyz, /statusz and, with Config.Metrics, /metrics. It shows only the public
+// fields of the status.
 func (n *Node) OpsHandler(status func() admin.NodeStatus) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		opsReply(w, http.StatusOK, map[string]bool{"alive": true})
 	})
 	mux.Handle("GET /readyz", http.TimeoutHandler(http.HandlerFunc(n.readyz), readyLimit, checkHangs))
-	mux.HandleFunc("GET /statusz", func(w http.ResponseWriter, _ *http.Request) { opsReply(w, http.StatusOK, status()) })
+	mux.HandleFunc("GET /statusz", func(w http.ResponseWriter, _ *http.Request) { opsReply(w, http.StatusOK, status().Public()) })
 	if m := n.cfg.Metrics; m != nil {
 		mux.Handle("GET /metrics", m.Handler())
 	}
