@@ -1,0 +1,212 @@
+package inventory
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/node"
+	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/sdk/inner"
+)
+
+func TestWhichFilesWait(t *testing.T) {
+	const day, large = 24 * time.Hour, onePiece + 1
+	now := time.Now()
+	cleanSince := func(age time.Duration) history {
+		return history{firstClean: map[string]cleanPass{"k": {epoch: 3, began: now.Add(-age)}}}
+	}
+	file := func(size int64, idle time.Duration, edits ...func(*inner.OldFile)) inner.OldFile {
+		f := inner.OldFile{Size: size, Modified: now.Add(-idle), Binary: true, Keyset: "k", Epoch: 2}
+		for _, edit := range edits {
+			edit(&f)
+		}
+		return f
+	}
+	text := func(f *inner.OldFile) { f.Binary = false }
+	lastActive := func(f *inner.OldFile) { f.Epoch = 3 }
+
+	for name, c := range map[string]struct {
+		history history
+		kind    passKind
+		file    inner.OldFile
+		waits   bool
+	}{
+		"large":                         {cleanSince(day), extraPass, file(large, 11*time.Hour), true},
+		"large and idle":                {cleanSince(day), extraPass, file(large, 13*time.Hour), false},
+		"a clock that is ahead":         {cleanSince(day), extraPass, file(large, -time.Hour), true},
+		"small":                         {cleanSince(day), extraPass, file(onePiece, 0), true},
+		"small and idle":                {cleanSince(day), extraPass, file(onePiece, time.Minute), false},
+		"text":                          {cleanSince(day), extraPass, file(large, time.Hour, text), true},
+		"its former time is back":       {cleanSince(time.Minute), extraPass, file(large, time.Hour), false},
+		"no pass was clean":             {history{}, extraPass, file(large, time.Hour), true},
+		"it was there when clean":       {cleanSince(time.Minute), extraPass, file(large, time.Hour, lastActive), true},
+		"regular, it has come back":     {cleanSince(day), regularPass, file(large, time.Hour), true},
+		"regular, text has come back":   {cleanSince(day), regularPass, file(large, time.Hour, text), false},
+		"regular, after a new epoch":    {cleanSince(day), regularPass, file(large, 0, lastActive), false},
+		"regular, at the start":         {history{}, regularPass, file(large, 0), false},
+		"regular, started in a restore": {history{startedInRestore: now}, regularPass, file(large, 0), true},
+		"regular, a day after that":     {history{startedInRestore: now.Add(-day)}, regularPass, file(large, 0), false},
+		"requested":                     {cleanSince(day), requestedPass, file(large, 0), false},
+	} {
+		a := arrivals{history: &c.history, kind: c.kind, written: map[string]bool{}}
+		if got := a.holds(c.file); got != c.waits {
+			t.Errorf("%s: got %v, want %v", name, got, c.waits)
+		}
+	}
+}
+
+// restore writes over the start of a file, as a backup program does. It needs a time, since the file system does
+// not follow the test's clock.
+func (s *watched) restore(path string, start []byte, modified time.Time) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
+	check(s.t, err)
+	_, err = f.Write(start)
+	check(s.t, err)
+	check(s.t, f.Close())
+	check(s.t, os.Chtimes(path, time.Time{}, modified))
+}
+
+// beginRestore leaves the large object half written over other content, and returns its path.
+func (s *watched) beginRestore() string {
+	path := s.path(2)
+	check(s.t, os.WriteFile(path, bytes.Repeat([]byte{1}, len(s.large)), 0o600))
+	s.restore(path, s.large[:len(s.large)/2], time.Now())
+	return path
+}
+
+// endRestore writes only the second half.
+func (s *watched) endRestore(path string, modified time.Time) {
+	content, err := os.ReadFile(path)
+	check(s.t, err)
+	half := len(s.large) / 2
+	s.restore(path, append(content[:half], s.large[half:]...), modified)
+}
+
+func (s *watched) readFile(path string) error {
+	f, err := os.Open(path)
+	check(s.t, err)
+	defer f.Close()
+	plaintext, err := s.Client("app").Keyset("tenant-0").DecryptReader(s.t.Context(), f, nil)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, plaintext)
+	return err
+}
+
+func (s *watched) usage() admin.Usage {
+	u, err := node.ControlOf(s.Node(1)).Keeper.AskUsage(s.t.Context(), "tenant-0")
+	check(s.t, err)
+	return u
+}
+
+func TestExtraPassAwaitsTheFormerTime(t *testing.T) {
+	backedUp := time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+	watchTest(t, func(s *watched) {
+		s.closeEpoch(1, 2, 3)
+		path := s.beginRestore()
+		s.refuseRead()
+		s.wantPasses(10*time.Minute, 1)
+
+		s.endRestore(path, backedUp)
+		s.wantPasses(20*time.Minute, 2)
+		check(s.t, s.readFile(path))
+	})
+}
+
+func TestReloadEndsTheWaitThatTheLogNames(t *testing.T) {
+	watchTest(t, func(s *watched) {
+		s.closeEpoch(1, 2, 3)
+		path := s.path(2)
+		s.restore(path, s.large, time.Now())
+		s.refuseRead()
+		s.wantPasses(time.Minute, 1)
+
+		log, err := os.ReadFile(s.log.Name())
+		check(s.t, err)
+		if !strings.Contains(string(log), "systemctl reload tae-rotate") || !strings.Contains(string(log), path) {
+			s.t.Errorf("the log lacks the file or the remedy:\n%s", log)
+		}
+
+		s.wake <- struct{}{}
+		s.wantPasses(time.Second, 2)
+		check(s.t, s.readFile(path))
+	})
+}
+
+func TestRegularPassLeavesFileThatHasComeBack(t *testing.T) {
+	watchTest(t, func(s *watched) {
+		path := s.beginRestore()
+		s.rotate()
+		s.wantPasses(time.Minute, 1)
+
+		s.endRestore(path, time.Now())
+		s.wake <- struct{}{}
+		s.wantPasses(time.Second, 2)
+		check(s.t, s.readFile(path))
+	})
+}
+
+// A node destroys an epoch only after a report that began after the wait.
+func TestExtraPassReportsWithTheAgeOfTheRegularOne(t *testing.T) {
+	watchTest(t, func(s *watched) {
+		s.closeEpoch(1, 2, 3)
+		regular := s.usage().Reports[0].Began
+		read := time.Now()
+		s.refuseRead()
+		s.wantPasses(time.Minute, 2)
+
+		u := s.usage()
+		if began := u.Reports[0].Began; began.After(regular) {
+			s.t.Errorf("the report dates from %v, after the regular pass of %v", began, regular)
+		}
+		if checked := u.Stores[0].Checked; checked.Before(read) {
+			s.t.Errorf("the store was checked at %v, before the read at %v", checked, read)
+		}
+	})
+}
+
+func TestOnlyRotationsWithinAPassCount(t *testing.T) {
+	watchTest(t, func(s *watched) {
+		lastInPass := func() (last time.Time) {
+			for _, m := range s.usage().Members {
+				for _, e := range m.Entries {
+					if e.Epoch == 1 && e.RotatedInPass.After(last) {
+						last = e.RotatedInPass
+					}
+				}
+			}
+			return last
+		}
+		first := lastInPass()
+		if first.IsZero() {
+			s.t.Fatal("the first pass has rotated nothing")
+		}
+
+		// The rotator's own key rotates an object by hand. A repeated report and a pass follow.
+		unlisted := new(client.MemoryStore)
+		unlisted.Put("object", s.dump[0])
+		for x, err := range s.Client("app").Keyset("tenant-0").Rotate(s.t.Context(), unlisted, client.RotateOptions{}) {
+			check(s.t, err)
+			check(s.t, x.Err)
+		}
+		s.wantPasses(repeatEvery+time.Minute, 1)
+		s.wake <- struct{}{}
+		s.wantPasses(time.Second, 2)
+		if last := lastInPass(); !last.Equal(first) {
+			s.t.Errorf("a rotation by hand at %v counts as a pass's", last)
+		}
+
+		s.restore(s.path(0), s.dump[0], time.Now())
+		s.wake <- struct{}{}
+		s.wantPasses(time.Second, 3)
+		if last := lastInPass(); !last.After(first) {
+			s.t.Error("the rotation of a later pass does not count")
+		}
+	})
+}
