@@ -113,8 +113,8 @@ func TestReleasedAuditAddressesAndMarkerAreRead(t *testing.T) {
 }
 
 // startTransit runs the server for tests until the test ends, and returns its URL.
-func (f fixture) startTransit() (url string) {
-	dev := f.command("tae-node", "dev", "--recommended", "--dir", "cluster", "--transit", "127.0.0.1:0")
+func (f fixture) startTransit(flags ...string) (url string) {
+	dev := f.command("tae-node", append([]string{"dev", "--recommended", "--dir", "cluster", "--transit", "127.0.0.1:0"}, flags...)...)
 	dev.Env = append(dev.Env, "VAULT_DEV_ROOT_TOKEN_ID=frozen")
 	dev.Stderr = f.Output()
 	dev.Cancel = func() error { return dev.Process.Signal(syscall.SIGTERM) }
@@ -133,39 +133,49 @@ func (f fixture) startTransit() (url string) {
 	return ""
 }
 
+// transitData has the fields of the server's responses that the tests compare.
+type transitData struct {
+	Plaintext     []byte
+	LatestVersion int `json:"latest_version"`
+}
+
+// callTransit requires a status of the server for tests.
+func (f fixture) callTransit(status int, method, url, body string) transitData {
+	f.Helper()
+	request, err := http.NewRequestWithContext(f.Context(), method, url, strings.NewReader(body))
+	f.check(err)
+	request.Header.Set("X-Vault-Token", "frozen")
+	got, err := http.DefaultClient.Do(request)
+	f.check(err)
+	defer got.Body.Close()
+	if got.StatusCode != status {
+		f.Fatalf("%s %s: got %s, want %d", method, url, got.Status, status)
+	}
+
+	var response struct{ Data transitData }
+	f.check(json.NewDecoder(got.Body).Decode(&response))
+	return response.Data
+}
+
+// decryptTransit requires a status for the value in a file, and with 200 its plaintext.
+func (f fixture) decryptTransit(status int, url, file string) {
+	f.Helper()
+	got := f.callTransit(status, http.MethodPost, url, fmt.Sprintf(`{"ciphertext":%q}`, f.read(file)))
+	if status == http.StatusOK && !bytes.Equal(got.Plaintext, f.read("short")) {
+		f.Errorf("%s decrypts to %q", file, got.Plaintext)
+	}
+}
+
 func TestReleasedTransitServerRestarts(t *testing.T) {
 	v0150.onward(t, func(f fixture) {
 		f = f.within("transit")
 		f.replacePorts()
-		url := f.startTransit()
+		engine := f.startTransit() + "/v1/transit/"
 
-		var response struct {
-			Data struct {
-				Plaintext     []byte
-				LatestVersion int `json:"latest_version"`
-			}
+		f.decryptTransit(http.StatusOK, engine+"decrypt/kept", "value")
+		if got := f.callTransit(http.StatusOK, http.MethodGet, engine+"keys/kept", ""); got.LatestVersion != 2 {
+			f.Errorf("got version %d, want 2", got.LatestVersion)
 		}
-		call := func(status int, method, path, body string) {
-			request, err := http.NewRequestWithContext(f.Context(), method, url+"/v1/transit/"+path, strings.NewReader(body))
-			f.check(err)
-			request.Header.Set("X-Vault-Token", "frozen")
-			got, err := http.DefaultClient.Do(request)
-			f.check(err)
-			defer got.Body.Close()
-			if got.StatusCode != status {
-				f.Fatalf("%s %s: got %s, want %d", method, path, got.Status, status)
-			}
-			f.check(json.NewDecoder(got.Body).Decode(&response))
-		}
-
-		call(http.StatusOK, http.MethodPost, "decrypt/kept", fmt.Sprintf(`{"ciphertext":%q}`, f.read("value")))
-		if !bytes.Equal(response.Data.Plaintext, f.read("short")) {
-			f.Errorf("the value decrypts to %q", response.Data.Plaintext)
-		}
-		call(http.StatusOK, http.MethodGet, "keys/kept", "")
-		if response.Data.LatestVersion != 2 {
-			f.Errorf("got version %d, want 2", response.Data.LatestVersion)
-		}
-		call(http.StatusNotFound, http.MethodGet, "keys/deleted", "")
+		f.callTransit(http.StatusNotFound, http.MethodGet, engine+"keys/deleted", "")
 	})
 }

@@ -105,7 +105,7 @@ func (first release) onward(t *testing.T, test func(fixture)) {
 }
 
 // onDemand are the directories of an archive that only a few tests read. They have most of its files and bytes.
-var onDemand = strings.Fields("evictions holds late leftover purges received recommended resized setup tenants transit volumes waits")
+var onDemand = strings.Fields("allowed evictions holds late leftover likevault purges received recommended resized setup tenants transit volumes waits")
 
 // unpack returns a copy of the release's archive, without the directories that are onDemand.
 func (r release) unpack(t *testing.T) fixture {

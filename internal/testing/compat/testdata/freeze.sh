@@ -5,9 +5,9 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,lists,objects,purges/store,queued,receipts,received,recommended/failing,resized,setup,tenants,tokens,transit,uae,volumes,waits}
+mkdir -p "$work"/fixture/{allowed,backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,likevault,lists,objects,purges/store,queued,receipts,received,recommended/failing,resized,setup,tenants,tokens,transit,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
-for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit"; do
+for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit" "ledger internal/node/ledger"; do
 	read -r name package <<<"$entry"
 	echo "{\"Replace\": {\"$1/$package/freeze_test.go\": \"$here/freeze_$name.go\"}}" >"$work/overlay"
 	(cd "$1" && go test -c -vet=off -overlay "$work/overlay" -o "$work/$name" "./$package")
@@ -639,5 +639,52 @@ vault delete transit/keys/deleted
 stop
 cd ..
 
-rm {.,holds,purges,evictions,tenants,waits,late,recommended,transit}/cluster/n?/log
+# With --like-vault, two engines each have a key of one name, and a third was disabled.
+cd likevault
+cp ../short .
+VAULT_DEV_ROOT_TOKEN_ID=frozen start --recommended --transit 127.0.0.1:0 --like-vault
+VAULT_ADDR=$(grep ^http "$work/log")
+for engine in cards/eu disabled; do vault secrets enable -path=$engine transit; done
+for engine in transit cards/eu disabled; do
+	vault write -field=ciphertext $engine/encrypt/Numbers plaintext="$(base64 <short)" >"${engine%/*}.value"
+done
+vault secrets disable disabled
+stop
+cd ..
+
+# Only n1 and n2 have counted a lattice object, falsely, and then allowed three more reads of it.
+# A read has also held the destruction of an epoch.
+cd allowed
+cp ../short .
+start
+keyset=default
+message >default.short.message
+next_epoch
+everywhere keyset destroy default --epoch 1 --after 9d
+tae-client decrypt --aad frozen default.short.message || [ $? = 13 ]
+for n in n1 n2 n3; do
+	until tae-node keyset list --dir cluster/$n | grep 'held (used by'; do sleep 1; done
+done
+keyset=ring
+tae-node keyset create ring --threshold 2 --modes sealed,lattice --dir cluster/n1
+sleep 2
+client encrypt --aad frozen --mode lattice -o ring.short.file short
+stop
+start_two() {
+	start
+	kill "$(cat cluster/n3/pid)"
+	sleep 2
+}
+start_two
+client decrypt --aad frozen ring.short.file
+stop
+for n in n1 n2; do (cd cluster/$n && "$work/ledger" -test.run '^TestFreeze$'); done
+start_two
+if client decrypt --aad frozen ring.short.file 2>"$work/refusal"; then exit 1; fi
+object=$(grep -oE '[0-9a-f]{64}' "$work/refusal" | sed -n 1p)
+for n in n1 n2; do tae-node keyset allow-decryptions ring --object "$object" --more 3 --dir cluster/$n; done
+stop
+cd ..
+
+rm {.,holds,purges,evictions,tenants,waits,late,recommended,transit,likevault,allowed}/cluster/n?/log
 zip -qrX "$2" .
