@@ -8,14 +8,18 @@ import (
 )
 
 func TestIndexListsEveryPage(t *testing.T) {
-	index, pages := read(t, "docs/README.md"), 0
+	index, specification, pages := read(t, "docs/README.md"), read(t, "docs/spec.md"), 0
 	for _, file := range ownFiles(t) {
 		page, inDocs := strings.CutPrefix(file, "docs/")
 		if !inDocs || !strings.HasSuffix(page, ".md") || page == "README.md" {
 			continue
 		}
 		pages++
-		if !regexp.MustCompile(`\]\(` + regexp.QuoteMeta(page) + `\) \| [^|\s]`).MatchString(index) {
+		if strings.HasPrefix(page, "spec/") {
+			if !strings.Contains(specification, "]("+page+") ") {
+				t.Errorf("docs/spec.md does not list %s with its purpose", page)
+			}
+		} else if !regexp.MustCompile(`\]\(` + regexp.QuoteMeta(page) + `\) \| [^|\s]`).MatchString(index) {
 			t.Errorf("docs/README.md has no row with %s and its purpose", page)
 		}
 	}
