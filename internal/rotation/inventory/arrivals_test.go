@@ -99,10 +99,22 @@ func (s *watched) readFile(path string) error {
 	return err
 }
 
-func (s *watched) usage() admin.Usage {
-	u, err := node.ControlOf(s.Node(1)).Keeper.AskUsage(s.t.Context(), "tenant-0")
-	check(s.t, err)
+func (s *tenants) usage(t *testing.T) admin.Usage {
+	u, err := node.ControlOf(s.Node(1)).Keeper.AskUsage(t.Context(), "tenant-0")
+	check(t, err)
 	return u
+}
+
+// lastRotationInPass returns when, according to any member, a pass last rotated an object of tenant-0 out of epoch 1.
+func (s *tenants) lastRotationInPass(t *testing.T) (last time.Time) {
+	for _, m := range s.usage(t).Members {
+		for _, e := range m.Entries {
+			if e.Epoch == 1 && e.RotatedInPass.After(last) {
+				last = e.RotatedInPass
+			}
+		}
+	}
+	return last
 }
 
 func TestExtraPassAwaitsTheFormerTime(t *testing.T) {
@@ -156,12 +168,12 @@ func TestRegularPassLeavesFileThatHasComeBack(t *testing.T) {
 func TestExtraPassReportsWithTheAgeOfTheRegularOne(t *testing.T) {
 	watchTest(t, func(s *watched) {
 		s.closeEpoch(1, 2, 3)
-		regular := s.usage().Reports[0].Began
+		regular := s.usage(s.t).Reports[0].Began
 		read := time.Now()
 		s.refuseRead()
 		s.wantPasses(time.Minute, 2)
 
-		u := s.usage()
+		u := s.usage(s.t)
 		if began := u.Reports[0].Began; began.After(regular) {
 			s.t.Errorf("the report dates from %v, after the regular pass of %v", began, regular)
 		}
@@ -173,17 +185,7 @@ func TestExtraPassReportsWithTheAgeOfTheRegularOne(t *testing.T) {
 
 func TestOnlyRotationsWithinAPassCount(t *testing.T) {
 	watchTest(t, func(s *watched) {
-		lastInPass := func() (last time.Time) {
-			for _, m := range s.usage().Members {
-				for _, e := range m.Entries {
-					if e.Epoch == 1 && e.RotatedInPass.After(last) {
-						last = e.RotatedInPass
-					}
-				}
-			}
-			return last
-		}
-		first := lastInPass()
+		first := s.lastRotationInPass(s.t)
 		if first.IsZero() {
 			s.t.Fatal("the first pass has rotated nothing")
 		}
@@ -198,14 +200,14 @@ func TestOnlyRotationsWithinAPassCount(t *testing.T) {
 		s.wantPasses(repeatEvery+time.Minute, 1)
 		s.wake <- struct{}{}
 		s.wantPasses(time.Second, 2)
-		if last := lastInPass(); !last.Equal(first) {
+		if last := s.lastRotationInPass(s.t); !last.Equal(first) {
 			s.t.Errorf("a rotation by hand at %v counts as a pass's", last)
 		}
 
 		s.restore(s.path(0), s.dump[0], time.Now())
 		s.wake <- struct{}{}
 		s.wantPasses(time.Second, 3)
-		if last := lastInPass(); !last.After(first) {
+		if last := s.lastRotationInPass(s.t); !last.After(first) {
 			s.t.Error("the rotation of a later pass does not count")
 		}
 	})
