@@ -21,6 +21,7 @@ const (
 const (
 	maxCiphertext = 1<<10 - 1
 	maxOverflow   = 32<<10 - 1 - len(overflowKey)
+	maxObject     = maxCiphertext + maxOverflow
 )
 
 // keyID names the keyset and epoch of an object.
@@ -35,9 +36,9 @@ func keyID(object []byte) (string, error) {
 // pack fits an object into the API's fields. A tae1 object has a tag for each of
 // C(n, t-1) keys, so in large clusters its end goes into an annotation.
 func pack(object []byte) (*kmsapi.EncryptResponse, error) {
-	if len(object) > maxCiphertext+maxOverflow {
+	if len(object) > maxObject {
 		return nil, fmt.Errorf("this keyset's ciphertext has %d bytes, and Kubernetes stores at most %d; use a tae3 keyset or fewer members",
-			len(object), maxCiphertext+maxOverflow)
+			len(object), maxObject)
 	}
 	id, err := keyID(object)
 	if err != nil {
