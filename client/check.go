@@ -199,3 +199,6 @@ func (c *Client) ofMembers(reports map[int]serving.Report, cert *protocol.Certif
 	}
 	return list
 }
+
+// Record implements inner.Group, for a keyset that Check has found usable.
+func (g *memberGroup) Record() { g.c.view.Record(g.cert) }
