@@ -40,6 +40,7 @@ type controlPlane struct {
 	port             int
 	http             *http.Client
 	stopAPIServer    func()
+	reloads          bool // the API server follows changes of encryption.yaml
 }
 
 func newControlPlane(t *testing.T) *controlPlane {
@@ -101,7 +102,7 @@ func (k *controlPlane) restart() {
 		"--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1", "--secure-port", fmt.Sprint(k.port),
 		"--endpoint-reconciler-type", "none", "--token-auth-file", "tokens.csv", "--disable-admission-plugins", "ServiceAccount",
 		"--service-account-issuer", "test", "--service-account-key-file", "accounts.key", "--service-account-signing-key-file", "accounts.key",
-		"--encryption-provider-config", "encryption.yaml")
+		"--encryption-provider-config", "encryption.yaml", fmt.Sprint("--encryption-provider-config-automatic-reload=", k.reloads))
 	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		if _, err := k.try("GET", "/readyz", ""); err == nil {
 			return

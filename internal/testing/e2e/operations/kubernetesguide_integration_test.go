@@ -4,6 +4,7 @@ package operations
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,48 +28,72 @@ type secretsSite struct {
 	*controlPlane
 	nodes      *devcluster.Cluster
 	stopPlugin func()
+	guide      []e2e.PageBlock // of "Encrypt Secrets in etcd"
+}
+
+const (
+	backUpNodes  = `for n in n1 n2 n3; do cp -a c/$n $n.copy; done`
+	restoreNodes = `for n in n1 n2 n3; do rm -r c/$n; cp -a $n.copy c/$n; done`
+)
+
+func newSecretsSite(t *testing.T, suite protocol.Suite) *secretsSite {
+	s := &secretsSite{controlPlane: newControlPlane(t), stopPlugin: func() {}}
+	s.check(workspace.Build(s.dir, nil, "tae-kms"))
+	s.nodes = e2e.StartDev(t, devcluster.Options{Dir: filepath.Join(s.dir, "c"), Nodes: 3, Threshold: 2, Suite: suite}, "kubernetes")
+	s.guide = e2e.PageBlocks(t, "kubernetes.md", "## Encrypt Secrets in etcd")
+	return s
 }
 
 // The guides' steps for encrypting, for rotating and for a lost epoch run on a real API server and etcd.
 func TestIntegrationKubernetesSecrets(t *testing.T) {
 	testtier.Costly(t)
-	s := &secretsSite{controlPlane: newControlPlane(t), stopPlugin: func() {}}
-	s.check(workspace.Build(s.dir, nil, "tae-kms"))
-	s.nodes = e2e.StartDev(t, devcluster.Options{Dir: filepath.Join(s.dir, "c"), Nodes: 3, Threshold: 2, Suite: protocol.SuiteTAE3}, "kubernetes")
-	encrypt := e2e.PageBlocks(t, "kubernetes.md", "## Encrypt Secrets in etcd")
-	rewrite, discardHistory := encrypt[0].Text, encrypt[1].Text
+	s := newSecretsSite(t, protocol.SuiteTAE3)
+	const header = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
+	presentKey := base64.StdEncoding.EncodeToString(make([]byte, 32))
 
-	t.Log("Secrets in plaintext")
-	s.write("encryption.yaml", "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: [{resources: [secrets], providers: [identity: {}]}]")
+	t.Log("Secrets in plaintext, and later ones under aescbc")
+	s.write("encryption.yaml", header+"resources: [{resources: [secrets], providers: [identity: {}]}]")
 	s.restart()
 	s.call("POST", "/api/v1/namespaces", "metadata: {name: test}")
-	for i := range guideSecrets {
-		s.call("POST", kubeNamespace+"secrets", fmt.Sprintf("metadata: {name: s%d}\nstringData: {password: %s}", i, kubePassword))
-	}
-	s.kubectl("version") // which writes the kubeconfig
+	s.createSecrets(1, guideSecrets/2)
+	s.write("encryption.yaml", header+"resources: [{resources: [secrets], providers: [aescbc: {keys: [{name: key1, secret: "+presentKey+"}]}, identity: {}]}]")
+	s.restart()
+	s.createSecrets(guideSecrets/2, guideSecrets)
+	applied := s.applyAndPatch()
 
 	t.Log("their encryption")
 	s.restartPlugin()
-	s.write("encryption.yaml", strings.ReplaceAll(s.example("encryption.yaml"), "/run/tae-kms", s.dir))
+	s.write("encryption.yaml", strings.NewReplacer("# - aescbc", "- aescbc", "PRESENT_KEY", presentKey).Replace(s.encryptionExample()))
 	s.restart()
-	s.shell(rewrite)
+	if got := s.runGuide("uniq -c"); strings.Count(got, "\n") != 2 || !strings.Contains(got, "k8s:enc:aescbc:") {
+		t.Errorf("before the rewrite, the count by provider is %q, want two lines", got)
+	}
+	s.rewrite()
 	s.requireEpoch(1)
-	if got := s.plaintextsInSnapshot(); got < guideSecrets {
+	if got := s.plaintextsInSnapshot(); got < guideSecrets/2-1 {
 		t.Errorf("got %d plaintexts before the compaction, want all, or the next check shows nothing", got)
 	}
-	s.shell(discardHistory)
+	s.runGuide("etcdctl defrag")
 	if got := s.plaintextsInSnapshot(); got != 0 {
 		t.Errorf("a new snapshot has %d plaintexts", got)
 	}
+
+	t.Log("the end of the earlier providers")
+	if got, want := strings.TrimSpace(s.runGuide("uniq -c")), fmt.Sprint(guideSecrets, " k8s:enc:kms:v2:tae:"); got != want {
+		t.Errorf("the count by provider is %q, want %q", got, want)
+	}
+	s.write("encryption.yaml", strings.Replace(s.encryptionExample(), "- identity", "# - identity", 1))
+	s.restart()
+	s.requireEpoch(1)
 
 	t.Log("silent nodes")
 	s.silenceNodes()
 
 	t.Log("a new epoch, which a restore loses")
-	s.withNodesStopped(`for n in n1 n2 n3; do cp -a c/$n $n.copy; done`)
-	s.rotate(2, rewrite)
-	const restore = `for n in n1 n2 n3; do rm -r c/$n; cp -a $n.copy c/$n; done`
-	s.withNodesStopped(restore)
+	s.withNodesStopped(backUpNodes)
+	s.rotate(2)
+	s.requireUnchanged(applied)
+	s.withNodesStopped(restoreNodes)
 	s.nodes.StopNode(3)
 	s.shell("for n in n1 n2; do tae-node keyset serve --all --dir c/$n 2>&1 | grep 'The newest epoch is lost'; done")
 	s.await("the plugin's request for a restart", func() bool {
@@ -77,20 +102,14 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 	})
 	s.restartPlugin()
 	s.awaitSeed(1)
-	s.shell(e2e.BlockWith(t, e2e.PageBlocks(t, "recovery.md", "## The newest epoch is lost"), "kubectl replace").Text)
+	s.rewrite()
 	s.restart()
 	s.requireEpoch(1)
 
-	t.Log("a lost epoch whose number is already taken")
+	t.Log("a whole rotation")
 	s.check(s.nodes.StartNode(3))
 	s.check(s.nodes.AwaitNode(t.Context(), 3))
-	s.rotate(2, rewrite)
-	s.withNodesStopped(restore)
-	e2e.NewEpoch(t, s.nodes, "kubernetes")
-	s.restartPlugin()
-	s.rotate(3, rewrite)
-
-	t.Log("the end of a rotation")
+	s.rotate(2)
 	guide, err := os.ReadFile("../../../../docs/kubernetes.md")
 	s.check(err)
 	for _, verb := range []string{"close", "destroy"} {
@@ -99,8 +118,104 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 		if verb == "close" {
 			s.restart()
 		}
-		s.requireEpoch(3)
+		s.requireEpoch(2)
 	}
+	s.requireUnchanged(applied)
+}
+
+// The nodes lose the epoch of the seed in use, and the next epoch gets its number.
+func TestIntegrationKubernetesLostSeed(t *testing.T) {
+	testtier.Costly(t)
+	for _, suite := range []protocol.Suite{protocol.SuiteTAE1, protocol.SuiteTAE3} {
+		t.Run(suite.String(), func(t *testing.T) { rescueSecrets(newSecretsSite(t, suite)) })
+	}
+}
+
+func rescueSecrets(s *secretsSite) {
+	s.withNodesStopped(backUpNodes)
+	e2e.NewEpoch(s.T, s.nodes, "kubernetes")
+	s.restartPlugin()
+	s.write("encryption.yaml", s.encryptionExample())
+	s.reloads = true
+	s.restart()
+	s.call("POST", "/api/v1/namespaces", "metadata: {name: test}")
+	s.createSecrets(1, guideSecrets)
+	applied := s.applyAndPatch()
+	s.requireEpoch(2)
+
+	s.Log("the loss")
+	s.stopPlugin() // or the API server could take a seed of epoch 1 meanwhile
+	s.withNodesStopped(restoreNodes)
+	e2e.NewEpoch(s.T, s.nodes, "kubernetes")
+	s.restartPlugin()
+	s.await("the API server to name the loss", func() bool {
+		health, _ := s.try("GET", "/readyz/kms-providers", "")
+		return strings.Contains(health, "restart no API server")
+	})
+	for probe, safe := range map[string]bool{"/livez": true, "/livez?exclude=kms-providers": true, "/healthz": false, "/readyz": false} {
+		if _, err := s.try("GET", probe, ""); (err == nil) != safe {
+			s.Errorf("%s: got %v, but the guide says that it is safe: %v", probe, err, safe)
+		}
+	}
+
+	s.Log("the rescue")
+	e2e.NewEpoch(s.T, s.nodes, "kubernetes")
+	s.awaitSeed(3)
+	// A reload drops the seeds and keeps the watch cache, as the end of their 24 hours does.
+	s.write("encryption.yaml", s.encryptionExample()+"# changed\n")
+	s.await("the API server to drop its seeds", func() bool {
+		body, _ := s.try("GET", kubeNamespace+"secrets/s1", "")
+		return strings.Contains(body, "failed to decrypt DEK")
+	})
+	s.rewrite()
+	s.restart()
+	s.requireEpoch(3)
+	s.requireUnchanged(applied)
+}
+
+func (s *secretsSite) encryptionExample() string {
+	return strings.ReplaceAll(s.example("encryption.yaml"), "/run/tae-kms", s.dir)
+}
+
+// createSecrets creates the Secrets with the numbers from first to end-1. The first of each ten is immutable.
+func (s *secretsSite) createSecrets(first, end int) {
+	for i := first; i < end; i++ {
+		s.call("POST", kubeNamespace+"secrets", fmt.Sprintf("metadata: {name: s%d}\nimmutable: %v\nstringData: {password: %s}", i, i%10 == 0, kubePassword))
+	}
+}
+
+// applyAndPatch deploys the Secret s0, adds a key as a controller would, and returns its state.
+func (s *secretsSite) applyAndPatch() string {
+	s.write("s0.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: s0}, stringData: {password: "+kubePassword+"}}")
+	s.kubectl("apply", "-f", filepath.Join(s.dir, "s0.yaml"))
+	s.kubectl("patch", "secret", "s0", "-p", `{"stringData": {"tls.key": "generated"}}`)
+	return s.appliedState()
+}
+
+func (s *secretsSite) appliedState() string {
+	return s.kubectl("get", "secret", "s0", "-o", `go-template={{.data}} {{index .metadata.annotations "kubectl.kubernetes.io/last-applied-configuration"}}`)
+}
+
+// requireUnchanged checks the state of s0, before and after its next deployment.
+func (s *secretsSite) requireUnchanged(want string) {
+	s.Helper()
+	before := s.appliedState()
+	s.kubectl("apply", "-f", filepath.Join(s.dir, "s0.yaml"))
+	after := s.appliedState()
+	if before != want || after != want || !strings.Contains(want, "tls.key:") {
+		s.Errorf("got %s, and after kubectl apply %s, want %s", before, after, want)
+	}
+}
+
+// runGuide runs the block of the guide that has this text.
+func (s *secretsSite) runGuide(text string) string {
+	s.Helper()
+	return s.shell(e2e.BlockWith(s, s.guide, text).Text)
+}
+
+func (s *secretsSite) rewrite() {
+	s.Helper()
+	s.runGuide("tae/rewritten")
 }
 
 // shell runs commands of the guides in the site's directory.
@@ -141,15 +256,19 @@ func (s *secretsSite) await(what string, done func() bool) {
 
 func (s *secretsSite) awaitSeed(epoch int) {
 	s.Helper()
-	s.await("a new seed", func() bool { return s.logged(fmt.Sprintf(`wrapped a seed.* key_id=tae:v1:\w+:%d\n`, epoch)) })
+	s.await("a new seed", func() bool {
+		// The probe makes the API server ask sooner, and passes only once the server has taken the seed.
+		_, err := s.try("GET", "/readyz/kms-providers", "")
+		return err == nil && s.logged(fmt.Sprintf(`wrapped a seed.* key_id=tae:v1:\w+:%d\n`, epoch))
+	})
 }
 
-func (s *secretsSite) rotate(epoch int, rewrite string) {
+func (s *secretsSite) rotate(epoch int) {
 	s.Helper()
 	s.write("kms.log", "")
 	e2e.NewEpoch(s.T, s.nodes, "kubernetes")
 	s.awaitSeed(epoch)
-	s.shell(rewrite)
+	s.rewrite()
 	s.requireEpoch(epoch)
 }
 
