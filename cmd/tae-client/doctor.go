@@ -15,7 +15,8 @@ func doctorCommand(g *app.Global) *cobra.Command {
 		Short: "Diagnose the client's configuration, key and connections",
 		Long: `Check the client's configuration and key, its connection to every node, and that the
 nodes serve their keysets. Each check prints ok, warn or fail, with a remedy. Like any
-client, it stores a node list that it learns. The exit code is 4 if a check fails.`,
+client, it stores a node list that it learns. It also records every usable keyset beside
+client.yaml. The exit code is 4 if a check fails.`,
 		Args: cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			file, err := g.NeedConfigFile()
