@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -47,4 +48,45 @@ func TestAuditGauges(t *testing.T) {
 		want["unshipped_seconds"], want["shipping_gap"] = 60, 0
 		check()
 	})
+}
+
+func TestUnshippedGaugeOutlastsTheDisk(t *testing.T) {
+	const absent = -1
+	for name, c := range map[string]struct {
+		change func(dir string) error
+		want   float64
+	}{
+		"the directory is gone": {func(dir string) error { return os.Rename(dir, dir+".disk") }, 7200},
+		"a bare mount point":    {func(dir string) error { return errors.Join(os.Rename(dir, dir+".disk"), os.Mkdir(dir, 0o700)) }, 7200},
+		"shipping was ended":    {func(dir string) error { return os.Remove(filepath.Join(dir, "shipped")) }, absent},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, dir := NewMetrics("test"), filepath.Join(t.TempDir(), "audit")
+			log, err := audit.Open(dir, "n1", 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(log.Close(), os.Mkdir(filepath.Join(dir, "shipped"), 0o700)); err != nil {
+				t.Fatal(err)
+			}
+			m.WatchAuditLog(dir, 0)
+
+			if err := c.change(dir); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Hour)
+			for range 2 {
+				families, err := m.registry.Gather()
+				got := float64(absent)
+				for _, f := range families {
+					if f.GetName() == "tae_audit_unshipped_seconds" {
+						got = f.Metric[0].Gauge.GetValue()
+					}
+				}
+				if err != nil || got != c.want {
+					t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
+				}
+			}
+		})
+	}
 }
