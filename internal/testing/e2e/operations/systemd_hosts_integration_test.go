@@ -22,6 +22,7 @@ import (
 // joined by a bridge in a network namespace that has no other link, so they reach nothing else.
 type hostNetwork struct {
 	*testing.T
+	owner  *testing.T // with which the hosts end; within a step, T is a subtest
 	ctx    context.Context
 	dir    string
 	bridge string // the name of its namespace
@@ -59,7 +60,7 @@ func newHostNetwork(t *testing.T, names ...string) *hostNetwork {
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Minute))
 		t.Cleanup(cancel)
 	}
-	n := &hostNetwork{T: t, ctx: ctx, dir: t.TempDir(), hosts: map[string]*systemdHost{}}
+	n := &hostNetwork{T: t, owner: t, ctx: ctx, dir: t.TempDir(), hosts: map[string]*systemdHost{}}
 	n.bridge = fmt.Sprintf("tae-%d-%s", os.Getpid(), filepath.Base(filepath.Dir(n.dir)))
 	n.outside(`ip netns add "$1"`, n.bridge)
 	t.Cleanup(func() { n.outside(`ip netns delete "$1"`, n.bridge) })
@@ -144,6 +145,25 @@ func (n *hostNetwork) reboot(name string) *systemdHost {
 	return n.powerOn(name, old.disk)
 }
 
+// restart shuts a machine down in order, and starts it again from its disk.
+func (n *hostNetwork) restart(name string) *systemdHost {
+	n.Helper()
+	old := n.hosts[name]
+	_ = old.command("systemctl --no-block poweroff").Run() // the shutdown may end this command too
+	n.eventually("the shutdown of "+name, func() bool { return syscall.Kill(old.init, 0) != nil })
+	old.init = 0
+	return n.reboot(name)
+}
+
+// step runs a subtest on the same hosts, so that it can be selected, and so that its failure does not end the test.
+func (n *hostNetwork) step(name string, run func()) {
+	n.owner.Run(name, func(t *testing.T) {
+		n.T = t
+		defer func() { n.T = n.owner }()
+		run()
+	})
+}
+
 // powerOn returns once the machine has reached multi-user.target.
 func (n *hostNetwork) powerOn(name, dir string) *systemdHost {
 	n.Helper()
@@ -151,7 +171,7 @@ func (n *hostNetwork) powerOn(name, dir string) *systemdHost {
 	n.outside(`ip netns add "$1"`, namespace)
 	// The mounts end with the process.
 	container := exec.Command("unshare", "--mount", "sh", "-ec", bootHost, "sh", dir, namespace, name, strconv.Itoa(hostNumbers[name]), n.bridge)
-	container.Stderr = n.Output()
+	container.Stderr = n.owner.Output()
 	h := &systemdHost{hostNetwork: n, name: name, disk: dir}
 	h.powerOff = func() {
 		h.powerOff = func() {}
@@ -167,7 +187,7 @@ func (n *hostNetwork) powerOn(name, dir string) *systemdHost {
 			done`, namespace)
 	}
 	e2e.OrFatal(n.T, container.Start())
-	n.Cleanup(func() { h.powerOff() })
+	n.owner.Cleanup(func() { h.powerOff() })
 	n.hosts[name] = h
 
 	n.eventually("systemd on "+name, func() bool {
