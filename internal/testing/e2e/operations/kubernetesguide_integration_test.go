@@ -68,7 +68,7 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 	if got := s.runGuide("uniq -c"); strings.Count(got, "\n") != 2 || !strings.Contains(got, "k8s:enc:aescbc:") {
 		t.Errorf("before the rewrite, the count by provider is %q, want two lines", got)
 	}
-	s.rewrite()
+	s.rewriteDuringADeletion()
 	s.requireEpoch(1)
 	if got := s.plaintextsInSnapshot(); got < guideSecrets/2-1 {
 		t.Errorf("got %d plaintexts before the compaction, want all, or the next check shows nothing", got)
@@ -216,6 +216,21 @@ func (s *secretsSite) runGuide(text string) string {
 func (s *secretsSite) rewrite() {
 	s.Helper()
 	s.runGuide("tae/rewritten")
+}
+
+// rewriteDuringADeletion deletes the first Secret after the rewrite has listed it.
+func (s *secretsSite) rewriteDuringADeletion() {
+	s.Helper()
+	s.call("POST", kubeNamespace+"secrets", "metadata: {name: gone}")
+	s.await("the watch cache to have the Secret", func() bool {
+		_, err := s.try("GET", kubeNamespace+"secrets/gone?resourceVersion=0", "")
+		return err == nil
+	})
+	list, patch, _ := strings.Cut(e2e.BlockWith(s, s.guide, "tae/rewritten").Text, "|")
+	got := s.shell(list + "> list; kubectl delete secret gone > /dev/null; exec < list > /dev/null; ! (" + patch + ")")
+	if strings.Count(got, "\n") != 1 || !strings.Contains(got, `"gone" not found`) {
+		s.Errorf("got the errors %q, want only the one that the guide calls harmless", got)
+	}
 }
 
 // shell runs commands of the guides in the site's directory.
