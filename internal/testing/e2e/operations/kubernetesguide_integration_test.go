@@ -65,7 +65,7 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 	s.restartPlugin()
 	s.write("encryption.yaml", strings.NewReplacer("# - aescbc", "- aescbc", "PRESENT_KEY", presentKey).Replace(s.encryptionExample()))
 	s.restart()
-	if got := s.runGuide("uniq -c"); strings.Count(got, "\n") != 2 || !strings.Contains(got, "k8s:enc:aescbc:") {
+	if got := s.runGuide("cut -c"); strings.Count(got, "\n") != 2 || !strings.Contains(got, "k8s:enc:aescbc:") {
 		t.Errorf("before the rewrite, the count by provider is %q, want two lines", got)
 	}
 	s.rewriteDuringADeletion()
@@ -79,7 +79,7 @@ func TestIntegrationKubernetesSecrets(t *testing.T) {
 	}
 
 	t.Log("the end of the earlier providers")
-	if got, want := strings.TrimSpace(s.runGuide("uniq -c")), fmt.Sprint(guideSecrets, " k8s:enc:kms:v2:tae:"); got != want {
+	if got, want := strings.TrimSpace(s.runGuide("cut -c")), fmt.Sprint(guideSecrets, " k8s:enc:kms:v2:tae:"); got != want {
 		t.Errorf("the count by provider is %q, want %q", got, want)
 	}
 	s.write("encryption.yaml", strings.Replace(s.encryptionExample(), "- identity", "# - identity", 1))
@@ -167,7 +167,9 @@ func rescueSecrets(s *secretsSite) {
 		body, _ := s.try("GET", kubeNamespace+"secrets/s1", "")
 		return strings.Contains(body, "failed to decrypt DEK")
 	})
+	s.requireStoredUnder(2)
 	s.rewrite()
+	s.requireStoredUnder(3)
 	s.restart()
 	s.requireEpoch(3)
 	s.requireUnchanged(applied)
@@ -315,9 +317,18 @@ func (s *secretsSite) withNodesStopped(script string) {
 func (s *secretsSite) requireEpoch(epoch int) {
 	s.Helper()
 	readable := strings.Count(s.kubectl("get", "secrets", "-o", "go-template={{range .items}}{{base64decode .data.password}} {{end}}"), kubePassword)
-	stored := regexp.MustCompile(fmt.Sprintf(`tae:v1:\w+:%d`, epoch)).FindAllString(s.shell("etcdctl get --prefix /registry/secrets/test/"), -1)
-	if readable != guideSecrets || len(stored) != guideSecrets {
-		s.Fatalf("got %d readable Secrets, and %d under epoch %d, want %d", readable, len(stored), epoch, guideSecrets)
+	if readable != guideSecrets {
+		s.Fatalf("got %d readable Secrets, want %d", readable, guideSecrets)
+	}
+	s.requireStoredUnder(epoch)
+}
+
+// requireStoredUnder checks the guide's count by key ID, which needs no API server.
+func (s *secretsSite) requireStoredUnder(epoch int) {
+	s.Helper()
+	got := s.shell(e2e.BlockWith(s, e2e.PageBlocks(s.T, "kubernetes.md", "### Rotate"), "tae:v1:").Text)
+	if !regexp.MustCompile(fmt.Sprintf(`^ *%d tae:v1:\w+:%d\n$`, guideSecrets, epoch)).MatchString(got) {
+		s.Fatalf("the count by key ID is %q, want %d Secrets under epoch %d", got, guideSecrets, epoch)
 	}
 }
 
