@@ -86,7 +86,7 @@ func TestSearchMatchesPlaintext(t *testing.T) {
 			case 2:
 				high, upper = c.domain, nil
 			}
-			ids, err := (&search{store: m, oracle: m, size: c.size}).run(t.Context(), lower, upper)
+			ids, err := (&search{store: m, oracle: m, size: c.size}).run(t.Context(), [][2]Label{{lower, upper}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -108,6 +108,78 @@ func TestSearchMatchesPlaintext(t *testing.T) {
 			if len(node.Separators) > c.size {
 				t.Fatalf("%+v: a node has %d separators", c, len(node.Separators))
 			}
+		}
+	}
+}
+
+// An importingTree calls a function before each read of a buffer.
+type importingTree struct {
+	*memoryTree
+	meanwhile func()
+}
+
+func (i importingTree) Buffer(ctx context.Context, id NodeID, after Label, limit int) ([]Label, error) {
+	i.meanwhile()
+	return i.memoryTree.Buffer(ctx, id, after, limit)
+}
+
+func TestSearchBesideInsertions(t *testing.T) {
+	const domain, size = 400, 3
+	for _, weakened := range []bool{false, true} {
+		m, random, values := newTree(t), rand.New(rand.NewPCG(5, 6)), map[string]int{}
+		insert := func(value int) {
+			label := m.Label(number(value))
+			values[string(label)] = value
+			m.put(label, Root)
+		}
+		for value := range domain {
+			insert(value)
+		}
+
+		missed := 0
+		for range 60 {
+			low, imports := random.IntN(domain), 3
+			s := search{oracle: m, size: size, store: importingTree{m, func() {
+				if imports > 0 && random.IntN(8) == 0 {
+					imports--
+					for range 4 * size {
+						insert(low + random.IntN(8))
+					}
+				}
+			}}}
+
+			var ranges [][2]Label
+			var wanted []string
+			for _, from := range []int{low, low + 2, low + 4, random.IntN(domain)} {
+				to := from + random.IntN(2)
+				ranges = append(ranges, [2]Label{m.Lower(number(from)), m.Upper(number(to))})
+				for label, value := range values {
+					if from <= value && value <= to {
+						wanted = append(wanted, label)
+					}
+				}
+			}
+
+			perSearch := len(ranges)
+			if weakened {
+				perSearch = 1
+			}
+			var ids []NodeID
+			for part := range slices.Chunk(ranges, perSearch) {
+				found, err := s.run(t.Context(), part)
+				if err != nil {
+					t.Fatal(err)
+				}
+				ids = append(ids, found...)
+			}
+			for _, label := range wanted {
+				if !slices.Contains(ids, m.location[label]) {
+					missed++
+				}
+			}
+		}
+		if (missed > 0) != weakened {
+			t.Errorf("with a search for each range: %t; %d labels were missed", weakened, missed)
 		}
 	}
 }
