@@ -138,12 +138,17 @@ func (m *migrator) derive(ctx context.Context, tx *sql.Tx, name string, f *field
 
 // withoutTriggers calls update, which sets the columns, unless that would fire a trigger.
 func (m *migrator) withoutTriggers(ctx context.Context, tx *sql.Tx, f *field, update func() error, columns ...string) error {
-	rewrite, err := m.schema.PlanRewrite(ctx, tx, sqltable.SuppressLocking, columns...)
-	if err == nil {
-		err = m.report(f, triggerFindings(rewrite)...)
-	}
+	rewrite, err := m.planWithoutTriggers(ctx, tx, f, columns...)
 	if err != nil {
 		return err
 	}
 	return rewrite.Run(ctx, tx, update)
+}
+
+func (m *migrator) planWithoutTriggers(ctx context.Context, tx *sql.Tx, f *field, columns ...string) (*sqltable.Rewrite, error) {
+	rewrite, err := m.schema.PlanRewrite(ctx, tx, sqltable.SuppressLocking, columns...)
+	if err != nil {
+		return nil, err
+	}
+	return rewrite, m.report(f, triggerFindings(rewrite)...)
 }

@@ -10,12 +10,8 @@ import (
 	"strings"
 )
 
-// A batch holds locks while it waits for more. It gives way well before PostgreSQL's
-// deadlock_timeout of 1 s could abort the application. A single row holds none.
-const (
-	batchLockTimeout = "SET LOCAL lock_timeout = '100ms'"
-	rowLockTimeout   = "SET LOCAL lock_timeout = '5s'"
-)
+// A single row holds no lock while it waits, so it need not GiveWay.
+const rowLockTimeout = "SET LOCAL lock_timeout = '5s'"
 
 func (d postgres) swap(ctx context.Context, tx Tx, t *Table, c Column, batch []Swap) error {
 	if c.NeedsPin() {
@@ -23,11 +19,13 @@ func (d postgres) swap(ctx context.Context, tx Tx, t *Table, c Column, batch []S
 			return err
 		}
 	}
-	timeout := batchLockTimeout
+	var err error
 	if len(batch) == 1 {
-		timeout = rowLockTimeout
+		err = ExecAll(ctx, tx, rowLockTimeout)
+	} else {
+		err = GiveWay(ctx, tx)
 	}
-	if _, err := tx.ExecContext(ctx, timeout); err != nil {
+	if err != nil {
 		return err
 	}
 	// Drivers keep each distinct statement prepared, which costs the server memory. So
@@ -123,6 +121,14 @@ func (g postgresTrigger) alter(action string) string {
 	return fmt.Sprintf("ALTER TABLE ONLY %s %s %s %s", g.table, action, g.kind, Quote(g.name))
 }
 
+// lock returns a statement that takes the same lock as alter.
+func (g postgresTrigger) lock() string {
+	if g.kind == "RULE" {
+		return "LOCK TABLE ONLY " + g.table + " IN ACCESS EXCLUSIVE MODE"
+	}
+	return "LOCK TABLE ONLY " + g.table + " IN SHARE ROW EXCLUSIVE MODE"
+}
+
 func (postgres) triggers(ctx context.Context, q Querier, t *Table, how Suppression, columns []string) (ts triggers, err error) {
 	names, err := json.Marshal(append([]string{}, columns...))
 	if err != nil {
@@ -169,8 +175,10 @@ func disableTriggers(found []postgresTrigger) (ts triggers) {
 	for _, g := range found {
 		if ts.add(g.String(), g.owned); g.owned {
 			ts.off, ts.on = append(ts.off, g.alter("DISABLE")), append(ts.on, g.alter(enable[g.mode]))
+			ts.Locks = append(ts.Locks, g.lock())
 		}
 	}
+	ts.Locks = slices.Compact(ts.Locks)
 	if ts.alters = ts.off != nil; ts.alters { // ALTER TABLE refuses a table with deferred checks
 		ts.off = slices.Insert(ts.off, 0, "SET CONSTRAINTS ALL IMMEDIATE")
 	}

@@ -31,6 +31,7 @@ type triggers struct {
 	Suppressed, Fired []string // such as: trigger "touch"
 	Remedy            string   // what would suppress more, or ""
 	HiddenColumns     bool     // MySQL hides some from the account, so their ON UPDATE takes effect
+	Locks             []string // statements that take PostgreSQL's table locks for SuppressLocking in advance
 	off, on           []string // statements
 	alters            bool     // the statements restore definitions, so they must be fresh
 }
