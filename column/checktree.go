@@ -1,0 +1,73 @@
+package column
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+
+	"github.com/tae/tae/column/pope"
+	"github.com/tae/tae/internal/sql/sqltable"
+)
+
+// checkTree compares a POPE tree as a whole with its table. The pass finds rows without a label.
+func (c *checker) checkTree(ctx context.Context, f *field, hasKey bool) error {
+	tree := c.schema.tree(c.config.DB, f)
+	failed := func(err error) error { return f.wrap(fmt.Errorf("reading its pope index: %w", err)) }
+	fault := func(problem string) error {
+		return c.fault(Fault{Column: f.name, Err: fmt.Errorf("%w: %s; reindex the column", ErrToken, problem)})
+	}
+
+	switch present, err := tree.hasTriggers(ctx); {
+	case err != nil:
+		return failed(err)
+	case !present: // the table may also be a copy, whose tree belongs to the original
+		c.config.warn(f, "pope index", "its triggers are missing or disabled, so searches fail; "+treeTriggersRemedy)
+		return nil
+	}
+
+	switch root, err := tree.Node(ctx, pope.Root); {
+	case errors.Is(err, sql.ErrNoRows):
+		return fault("the pope index has lost its root, so searches fail")
+	case sqltable.Denied(err):
+		c.config.warn(f, "pope index", "was not checked as a whole, because this role may not read "+tree.nodes)
+		return nil
+	case err != nil:
+		return failed(err)
+	case hasKey && f.key.pope.Sort(ctx, root.Separators) != nil:
+		return fault("the pope index was sorted under another index key, so searches fail")
+	}
+
+	unreachable, rowless, err := tree.countStrayLabels(ctx)
+	if err != nil {
+		return failed(err)
+	}
+	if rowless > 0 {
+		c.config.warn(f, "pope index", fmt.Sprintf("still holds the encrypted values of %d removed rows, "+
+			"as after TRUNCATE or the drop of a partition; reindex the column to remove them", rowless))
+	}
+	if unreachable > 0 {
+		return fault(fmt.Sprintf("no search of the pope index reaches %d rows", unreachable))
+	}
+	return nil
+}
+
+// strayLabels is one statement, so that it sees neither a search nor a write half done.
+const strayLabels = `
+WITH RECURSIVE tae_reached (id) AS (
+	SELECT CAST(0 AS bigint) UNION SELECT CAST(child.value AS bigint) FROM tae_reached r JOIN %s n ON n.id = r.id, %s)
+SELECT count(CASE WHEN l.node NOT IN (SELECT id FROM tae_reached) THEN 1 END), (SELECT count(*) FROM %[3]s) - count(*)
+FROM %[3]s l WHERE l.label IN (SELECT %s FROM %s)`
+
+// countStrayLabels counts the rows whose label is in a node that does not descend from the root,
+// and the labels that have no row.
+func (t *tree) countStrayLabels(ctx context.Context) (unreachable, rowless int64, err error) {
+	// The body of the row that searches lock is empty.
+	children := "json_array_elements_text(nullif(n.body, '')::json -> 'children') child (value)"
+	if t.sqlite() {
+		children = "json_each(nullif(n.body, ''), '$.children') child"
+	}
+	query := fmt.Sprintf(strayLabels, t.nodes, children, t.labels, t.field.tokenColumn().Ref(), t.schema.From())
+	err = t.tx.QueryRowContext(ctx, query).Scan(&unreachable, &rowless)
+	return unreachable, rowless, err
+}

@@ -1,0 +1,190 @@
+package column
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+
+	"github.com/tae/tae/internal/sql/sqltable"
+)
+
+// create empties existing tables instead of replacing them, which keeps their grants.
+func (t *tree) create() []string {
+	empty := "TRUNCATE "
+	if t.sqlite() {
+		empty = "DELETE FROM "
+	}
+	return append([]string{
+		"CREATE TABLE IF NOT EXISTS " + t.nodes + " (id bigint PRIMARY KEY, body text NOT NULL)",
+		"CREATE TABLE IF NOT EXISTS " + t.labels + " (label " + t.schema.Dialect.BlobType() + " PRIMARY KEY, node bigint NOT NULL)",
+		"CREATE INDEX IF NOT EXISTS " + t.field.objectName("buffers") + " ON " + t.labels + " (node, label)",
+		empty + t.nodes,
+		empty + t.labels,
+		"INSERT INTO " + t.nodes + " VALUES (0, '{}'), (-1, '')",
+		fmt.Sprintf("INSERT INTO %s SELECT %s, 0 FROM %s WHERE %[2]s IS NOT NULL", t.labels, t.field.tokenColumn().Ref(), t.schema.From()),
+	}, t.createTriggers()...)
+}
+
+func (t *tree) createTriggers() []string {
+	token, name, on := quotedName(t.field.tokenColumn()), t.field.objectName, " ON "+t.schema.SQL
+	if !t.sqlite() {
+		return append(t.defineFunctions(),
+			"CREATE TRIGGER "+name("sync")+" AFTER INSERT OR DELETE OR UPDATE OF "+token+on+" FOR EACH ROW EXECUTE FUNCTION "+t.function("sync"))
+	}
+	add := "INSERT INTO " + t.labels + " SELECT NEW." + token + ", 0 WHERE NEW." + token + " IS NOT NULL; "
+	remove := "DELETE FROM " + t.labels + " WHERE label = OLD." + token + "; "
+	return []string{
+		"CREATE TRIGGER " + name("insert") + " AFTER INSERT" + on + " BEGIN " + add + "END",
+		"CREATE TRIGGER " + name("update") + " AFTER UPDATE OF " + token + on + " BEGIN " + remove + add + "END",
+		"CREATE TRIGGER " + name("delete") + " AFTER DELETE" + on + " BEGIN " + remove + "END",
+	}
+}
+
+func (t *tree) function(suffix string) string {
+	return t.schema.beside(t.field.objectName(suffix)) + "()"
+}
+
+// syncBody looks for the labels in the function's own schema, which may have been renamed
+// or copied.
+//
+// A new row's label exists already if TRUNCATE has left it, or a restore has loaded it first. It then
+// returns to the root, since its node may not have been restored. If another row has the same token, the
+// last insert fails, because deleting either row would take the label from both.
+const syncBody = `DECLARE labels text; written bigint; BEGIN
+SELECT pronamespace::regnamespace || '.%s' INTO STRICT labels
+FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE tgrelid = TG_RELID AND tgname = TG_NAME;
+IF OLD.%[2]s IS NOT NULL THEN EXECUTE 'DELETE FROM ' || labels || ' WHERE label = $1' USING OLD.%[2]s; END IF;
+IF NEW.%[2]s IS NULL THEN RETURN NULL; END IF;
+EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0) ON CONFLICT DO NOTHING' USING NEW.%[2]s;
+GET DIAGNOSTICS written = ROW_COUNT;
+IF written > 0 THEN RETURN NULL; END IF;
+EXECUTE 'UPDATE ' || labels || ' SET node = 0 WHERE label = $1 AND (SELECT count(*) FROM '
+	|| coalesce(pg_partition_root(TG_RELID), TG_RELID::regclass) || ' WHERE ' || %[3]s || ' = $1) < 2' USING NEW.%[2]s;
+GET DIAGNOSTICS written = ROW_COUNT;
+IF written = 0 THEN EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0)' USING NEW.%[2]s; END IF;
+RETURN NULL; END`
+
+// loadBody skips a label that a restore loads after its row, which has already added it. The lock
+// makes a parallel restore load the two in turn.
+const loadBody = `DECLARE present boolean; BEGIN
+EXECUTE 'LOCK TABLE ' || TG_RELID::regclass || ' IN SHARE ROW EXCLUSIVE MODE';
+EXECUTE 'SELECT EXISTS (SELECT FROM ' || TG_RELID::regclass || ' WHERE label = $1)' INTO present USING NEW.label;
+IF present THEN RETURN NULL; END IF;
+RETURN NEW; END`
+
+// defineFunctions creates or replaces PostgreSQL's functions, and the trigger on the labels. The
+// function sync uses its owner's rights, so that writers need none on the tree. It can serve no
+// second trigger, because older clients could then not drop it.
+func (t *tree) defineFunctions() []string {
+	define := func(suffix, security, body string) string {
+		return "CREATE OR REPLACE FUNCTION " + t.function(suffix) + " RETURNS trigger LANGUAGE plpgsql SECURITY " + security +
+			" SET search_path = pg_catalog, pg_temp AS " + t.schema.literal(body)
+	}
+	name, token := t.field.objectName, quotedName(t.field.tokenColumn())
+	return []string{
+		define("sync", "DEFINER", fmt.Sprintf(syncBody, name("labels"), token, t.schema.literal(token))),
+		define("load", "INVOKER", loadBody),
+		"DROP TRIGGER IF EXISTS " + name("load") + " ON " + t.labels,
+		"CREATE TRIGGER " + name("load") + " BEFORE INSERT ON " + t.labels +
+			" FOR EACH ROW WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION " + t.function("load"),
+	}
+}
+
+// postgresHandover returns the statements that give the functions $2 and $3 and the tables $4 and $5
+// to the role $1. Nobody else may execute the functions, not even by default privileges: with a
+// trigger on a table of its own, a reader could change the tree.
+const postgresHandover = `
+WITH functions AS (SELECT * FROM pg_proc WHERE oid IN (to_regprocedure($2), to_regprocedure($3)))
+SELECT statement FROM (
+	SELECT 1, format('REVOKE ALL ON FUNCTION %s FROM %s CASCADE', f.oid::regprocedure, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+	FROM functions f, aclexplode(coalesce(proacl, acldefault('f', proowner))) WHERE grantee <> proowner
+	UNION SELECT 2, format('ALTER FUNCTION %s OWNER TO %s', oid::regprocedure, $1::text) FROM functions WHERE proowner <> $1::text::regrole
+	UNION SELECT 3, format('ALTER TABLE %s OWNER TO %s', oid::regclass, $1::text)
+	FROM pg_class WHERE oid IN (to_regclass($4), to_regclass($5)) AND relowner <> $1::text::regrole
+) s (step, statement) ORDER BY step, statement`
+
+// install runs statements that define the functions. It then gives functions and tree to the
+// table's owner, so that the trigger never runs with the rights of a migrating superuser.
+func (t *tree) install(ctx context.Context, statements ...string) error {
+	if err := sqltable.ExecAll(ctx, t.tx, statements...); err != nil {
+		return err
+	}
+	if !t.sqlite() {
+		if err := t.handOver(ctx); err != nil {
+			return err
+		}
+	}
+	return t.checkTriggers(ctx)
+}
+
+func (t *tree) handOver(ctx context.Context) error {
+	owner, err := t.schema.tableOwner(ctx, t.tx)
+	if err != nil {
+		return err
+	}
+	var statements []string
+	err = sqltable.Each(ctx, t.tx, func(rows *sql.Rows) error {
+		var statement string
+		err := rows.Scan(&statement)
+		statements = append(statements, statement)
+		return err
+	}, postgresHandover, owner, t.function("sync"), t.function("load"), t.nodes, t.labels)
+	if err != nil {
+		return err
+	}
+	return sqltable.ExecAll(ctx, t.tx, statements...)
+}
+
+// outdated reports whether the function is that of a release up to 0.16.0, which fails for a label
+// that exists, and whether this role may replace it.
+func (t *tree) outdated(ctx context.Context) (outdated, owned bool, err error) {
+	if !t.sqlite() {
+		err = t.tx.QueryRowContext(ctx, `SELECT count(*) > 0, coalesce(bool_or(pg_has_role(proowner, 'USAGE')), false)
+			FROM pg_proc WHERE oid = to_regprocedure($1) AND strpos(prosrc, 'ON CONFLICT') = 0`, t.function("sync")).Scan(&outdated, &owned)
+	}
+	return outdated, owned, err
+}
+
+func (t *tree) dropTriggers() []string {
+	const drop = "DROP TRIGGER IF EXISTS "
+	name := t.field.objectName
+	if t.sqlite() {
+		return []string{drop + name("insert"), drop + name("update"), drop + name("delete")}
+	}
+	return []string{
+		drop + name("sync") + " ON " + t.schema.SQL, "DROP FUNCTION IF EXISTS " + t.function("sync"),
+		drop + name("load") + " ON " + t.labels, "DROP FUNCTION IF EXISTS " + t.function("load"),
+	}
+}
+
+func (t *tree) dropTables() []string {
+	return []string{"DROP TABLE IF EXISTS " + t.nodes, "DROP TABLE IF EXISTS " + t.labels}
+}
+
+const (
+	sqliteTriggers   = `SELECT count(*) = 3 FROM sqlite_master WHERE type = 'trigger' AND tbl_name = $1 COLLATE NOCASE AND name IN ($2, $3, $4)`
+	postgresTriggers = `
+SELECT bool_and(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = r.id AND tgname = $2 AND tgenabled IN ('O', 'A')))
+FROM (SELECT to_regclass($1)::oid UNION ALL SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)) r (id)`
+)
+
+// hasTriggers is false if rows can bypass the tree, where no search would find them. Schema
+// migration tools lose the triggers when they rebuild a table.
+func (t *tree) hasTriggers(ctx context.Context) (present bool, err error) {
+	name := t.field.objectName
+	query, args := postgresTriggers, []any{t.schema.SQL, name("sync")}
+	if t.sqlite() {
+		query, args = sqliteTriggers, []any{t.schema.Name, name("insert"), name("update"), name("delete")}
+	}
+	err = t.tx.QueryRowContext(ctx, query, args...).Scan(&present)
+	return present, err
+}
+
+const treeTriggersRemedy = "reindex the column or, if other tables inherit from this one, choose another index"
+
+func (t *tree) checkTriggers(ctx context.Context) error {
+	if present, err := t.hasTriggers(ctx); err != nil || present {
+		return err
+	}
+	return invalid("the triggers of the pope index are missing or disabled, so queries could miss rows; %s", treeTriggersRemedy)
+}
