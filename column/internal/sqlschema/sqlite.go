@@ -157,7 +157,7 @@ func (p *sqlitePlan) inspectColumn(c sqltable.Column, item tokens) {
 	if item.find("not", "null") > 0 {
 		p.moveClause(item, p.successor(c.Name), "NOT", "NULL")
 	}
-	if item.find("unique") > 0 && p.canBeUnique("UNIQUE"+of, false) {
+	if item.find("unique") > 0 && p.canBeUnique(Unique{object: "UNIQUE" + of}, false) {
 		p.moveClause(item, p.To.Token, "UNIQUE")
 	}
 	for _, clause := range []string{"CHECK", "REFERENCES"} {
