@@ -33,3 +33,20 @@ func TestIntegrationReleasedPOPETriggerIsRepaired(t *testing.T) {
 		t.Error("the repair changed the catalog")
 	}
 }
+
+func TestIntegrationReleasedPOPETriggerLearnsToReload(t *testing.T) {
+	f := v0150.unpack(t)
+	f.start()
+	url := f.restorePostgres()
+	db := sqltest.Open(t, url)
+	const reload = "CREATE TEMP TABLE saved ON COMMIT DROP AS TABLE staff; TRUNCATE staff; INSERT INTO staff TABLE saved"
+	if sqltest.Try(db, reload) == nil {
+		t.Fatal("the released trigger needs no upgrade")
+	}
+
+	for _, column := range []string{"pay --type decimal", "name --type text"} {
+		f.run(0, "tae-client", strings.Fields("column encrypt --table staff --db "+url+" --column "+column)...)
+	}
+	sqltest.Exec(t, db, reload)
+	f.openColumns(url)
+}

@@ -93,6 +93,14 @@ func (s *Server) Start(t testing.TB) {
 	}
 }
 
+// Log returns what the server has logged since Start.
+func (s *Server) Log(t testing.TB) string {
+	t.Helper()
+	log, err := os.ReadFile(filepath.Join(s.dir, "log"))
+	must.Succeed(t, err)
+	return string(log)
+}
+
 // Stop ends the server without a checkpoint, so that Start goes through crash recovery.
 func (s *Server) Stop() {
 	if s.process != nil {
