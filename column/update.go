@@ -12,7 +12,7 @@ import (
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
-// updateRows sets columns of a page of rows to their Values.
+// updateRows sets columns to the Values of rows, which must be in the order of their page.
 func (s *schema) updateRows(ctx context.Context, tx *sql.Tx, rows []sqltable.Row, set []sqltable.Column) error {
 	if s.Dialect == sqltable.SQLite {
 		// There is no round trip to save, and after ANALYZE a join takes time in proportion to the table.
@@ -20,7 +20,8 @@ func (s *schema) updateRows(ctx context.Context, tx *sql.Tx, rows []sqltable.Row
 	}
 	p := params{dialect: s.Dialect}
 	update := "UPDATE " + s.From() + " SET " + s.assignments(set, valuesColumn) + " FROM " + s.valuesOf(rows, set, &p)
-	_, err := tx.ExecContext(ctx, update+" WHERE "+s.matchesKey(valuesColumn), p.args...)
+	update += " WHERE " + s.matchesKey(valuesColumn) + " AND " + s.spans(rows, &p)
+	_, err := tx.ExecContext(ctx, update, p.args...)
 	return err
 }
 
@@ -44,9 +45,9 @@ func (s *schema) lockUnchanged(ctx context.Context, tx *sql.Tx, rows []sqltable.
 	p := params{dialect: s.Dialect}
 	position := valuesColumn(len(s.Key) + 1)
 	query := "SELECT " + position + ", " + source.Read() + " FROM " + s.From() + ", " + s.valuesOf(rows, nil, &p) +
-		" WHERE " + s.matchesKey(valuesColumn) + " FOR NO KEY UPDATE OF t"
+		" WHERE " + s.matchesKey(valuesColumn) + " AND " + s.spans(rows, &p) + " FOR NO KEY UPDATE OF t"
 
-	seen := make([]bool, len(rows))
+	seen, same := make([]bool, len(rows)), make([]bool, len(rows))
 	err = sqltable.Each(ctx, tx, func(locked *sql.Rows) error {
 		var at int
 		var present any
@@ -63,14 +64,25 @@ func (s *schema) lockUnchanged(ctx context.Context, tx *sql.Tx, rows []sqltable.
 		if _, ok := present.([]byte); ok { // a driver may return a nil slice for empty bytes
 			present = cellBytes(present)
 		}
-		row := rows[at]
-		last := len(row.Values) - 1
-		if reflect.DeepEqual(present, row.Values[last]) {
-			unchanged = append(unchanged, sqltable.Row{Key: row.Key, Values: row.Values[:last]})
-		}
+		values := rows[at].Values
+		same[at] = reflect.DeepEqual(present, values[len(values)-1])
 		return nil
 	}, query, p.args...)
+
+	for i, row := range rows {
+		if same[i] {
+			unchanged = append(unchanged, sqltable.Row{Key: row.Key, Values: row.Values[:len(row.Values)-1]})
+		}
+	}
 	return unchanged, err
+}
+
+// spans returns the condition that a key lies between those of the first and the last row. Without
+// it, PostgreSQL often joins a batch by scanning the whole table.
+func (s *schema) spans(rows []sqltable.Row, p *params) string {
+	first := len(p.args) + 1
+	p.args = slices.Concat(p.args, rows[0].Key, rows[len(rows)-1].Key)
+	return s.CompareKey(">=", first) + " AND " + s.CompareKey("<=", first+len(s.Key))
 }
 
 // valuesOf returns a table with each row's key, its first Values for the columns, and its position.
