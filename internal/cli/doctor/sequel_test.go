@@ -28,3 +28,22 @@ func TestOrdersToRepeat(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestUnattendedWaitBecomesNoOrder(t *testing.T) {
+	for state, want := range map[admin.DestructionState][]string{
+		admin.DestructionScheduled: nil,
+		admin.DestructionPostponed: nil,
+		admin.DestructionOverdue:   nil,
+		admin.DestructionHeld:      {"keyset close a --epoch 1"},
+	} {
+		wait := &admin.Destruction{State: state, Unattended: true}
+		if state != admin.DestructionHeld {
+			wait.WaitSeconds = 30 * 86400
+		}
+
+		got := ordersToRepeat([]admin.KeysetInfo{{Name: "a", Epoch: 1, Kind: keystate.Closed, Destruction: wait}})
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", state, got, want)
+		}
+	}
+}
