@@ -125,6 +125,23 @@ func Retired(v View) map[uint16]*Attempt {
 	return retired
 }
 
+// PossiblyActive returns, ascending, the active epoch and those that an unfinished attempt or a damaged file may make active here.
+func (v View) PossiblyActive() (epochs []uint16) {
+	for _, a := range v.Attempts {
+		ended := a.Phase == keygen.Destroyed || a.Phase == keygen.Left || a.Over()
+		if !ended {
+			epochs = append(epochs, a.Epoch)
+		}
+	}
+	for _, id := range v.Damaged {
+		epochs = append(epochs, id.Epoch)
+	}
+
+	slices.Sort(epochs)
+	retired := func(epoch uint16) bool { return v.Newest != nil && epoch < v.Newest.Epoch }
+	return slices.DeleteFunc(slices.Compact(epochs), retired)
+}
+
 // Erased returns the epochs that this node has destroyed, and those that all members have.
 func Erased(v View) (here, everywhere []uint16) {
 	retired := Retired(v)
