@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/protocol/keygen"
@@ -54,6 +55,48 @@ func TestMayFollowDestruction(t *testing.T) {
 		}
 		wantActions(t, Settle(v))
 	}
+}
+
+// n1 has joined a reshare in which n4 takes the place of n2. It covers epochs 2 and 3, and leaves out epoch 1.
+func TestDestructionOvertakesReshare(t *testing.T) {
+	const destroyed, deleted = "propose it again", "deleted the keyset"
+	for name, c := range map[string]struct {
+		epoch, signer int
+		phase         keygen.Phase
+		want          string // the reason for the abort, if any
+	}{
+		"a retired epoch":           {2, 3, keygen.AwaitCommits, destroyed},
+		"the active epoch":          {3, 3, keygen.AwaitCommits, deleted},
+		"an epoch that is left out": {1, 3, keygen.AwaitCommits, ""},
+		"a departing member":        {2, 2, keygen.AwaitCommits, ""},
+		"its deletion":              {3, 2, keygen.AwaitCommits, ""},
+		"all have joined":           {2, 3, keygen.AwaitReveals, ""},
+		"this node has signed":      {2, 3, keygen.AwaitCertificates, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			epochs := []*Attempt{complete(generated(1, 1)), complete(generated(2, 1)), complete(generated(3, 1))}
+			epochs[c.epoch-1].DestroyedBy = []int{c.signer}
+			p, _ := reshare(2, 4, epochs[1].Cert, epochs[2].Cert)
+			change := &Attempt{ID: keygen.IDOf(p.Terms), Terms: p.Terms, Base: p.Base, Phase: c.phase, Joint: []uint16{2, 3}}
+			v := viewOf(1, append(epochs, change)...)
+			if c.want == "" {
+				wantActions(t, Settle(v))
+				return
+			}
+
+			wantActions(t, Settle(v), change.action(OpAbort, Overtaken))
+			change.Phase, change.Aborted = keygen.Abandoned, true
+			wantActions(t, Settle(v))
+			if got := v.WhyOvertaken(change); !strings.Contains(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestDestructionOvertakesNoNextEpoch(t *testing.T) {
+	active, next := complete(generated(1, 1), 3), generated(2, 1)
+	wantActions(t, Settle(viewOf(1, active, &Attempt{ID: keygen.IDOf(&next.Terms), Terms: &next.Terms, Base: active.Cert, Phase: keygen.AwaitCommits})))
 }
 
 func TestDiscard(t *testing.T) {

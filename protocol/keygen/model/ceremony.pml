@@ -5,8 +5,9 @@
  *
  * Invariants: an epoch that nobody destroyed keeps its honest shares, an epoch number has one key,
  * an epoch does not return at a node that destroyed it, and members archive the same generation.
+ * A node that has heard of a destruction waits for no reshare that this has doomed, and aborts no other.
  * The keyset is 2 of 3. Signatures are ideal, and writes are atomic. The model omits clients,
- * restores, repair, closed epochs, destroy statements, a next epoch after a reshare, and liveness.
+ * restores, repair, closed epochs, deletion, a next epoch after a reshare, and any other liveness.
  *
  * Nodes 0 to 2 are honest. A fourth is a Byzantine member of every attempt: it chooses the
  * proposals, and holds a certificate as soon as the honest members have signed. It shows
@@ -35,6 +36,9 @@
 #define ERASE_LAST    9 /* erase the previous generation only after the switch */
 #define ARCHIVE_SETTLED 10 /* archive no epoch that an incomplete, certified reshare holds */
 #define RECALL_APART    11 /* no ceremony uses a recalled share */
+#define OVERTAKEN 12 /* abort a reshare once a member has destroyed one of its epochs */
+#define STAYING   13 /* only if that member is in the new terms */
+#define UNJOINED  14 /* and only while the reshare waits for members to join */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -47,7 +51,10 @@ typedef Node {
 	byte staged;    /* mask of reshares whose retired epoch has its own file */
 	bool destroyed; /* epoch 1 */
 	byte archived;  /* 1 + the attempt that made its archived share, or 0 */
-	bool recalled
+	bool recalled;
+	byte joined;    /* mask of reshares that it has joined, and neither certified nor aborted */
+	byte overtaken; /* mask of reshares that a destroy statement has made it abort */
+	bool heard      /* the destroy statement of the other one of nodes 0 and 1 */
 };
 Node node[3];
 byte base[5], epochs[5];
@@ -70,7 +77,16 @@ bool collides[5]; /* the reshare has the attempt number of epoch 1 */
 #define unsettled ((me.follows < 3 && (me.shares[3] & 1)) || (me.follows < 4 && (me.shares[4] & 1)))
 #define fit(m, n) (!node[m].archived || !node[n].archived || node[m].archived == node[n].archived)
 
-hidden byte k, no_epoch_lost, one_key_per_epoch, destroyed_stays_gone, archives_fit;
+/* These are for nodes 0 and 1, which hold epoch 1 before a reshare. The fellow is the other honest member. */
+#define fellow(n, a) ((n) == 0 -> partner(a) : 0)
+#define began(n, a) has(node[n].joined | node[n].certified, a)
+#define waits(n, a) (has(node[n].joined, a) && epochs[a] == 3)
+#define doomed(n, a) (node[fellow(n, a)].destroyed && !began(fellow(n, a), a))
+#define stuck(n, a) (waits(n, a) && doomed(n, a) && node[n].heard && member(1 - (n), a))
+#define spoiled(n, a) (has(node[n].overtaken, a) && !doomed(n, a))
+#define counts(a) (me.heard && epochs[a] == 3 && (OFF == STAYING || member(1 - _pid, a)))
+
+hidden byte k, no_epoch_lost, one_key_per_epoch, destroyed_stays_gone, archives_fit, nobody_waits_in_vain, only_doomed_aborted;
 
 #define mayRotate (me.follows == 0 && (OFF == ONE_KEY || !(me.certified & 6)) && (OFF == EXCLUSIVE || !(me.certified & 24)))
 #define mayDeal(a) (me.follows == base[a] && (me.certified >> a) == 0 && \
@@ -81,8 +97,9 @@ hidden byte k, no_epoch_lost, one_key_per_epoch, destroyed_stays_gone, archives_
 inline act(a) {
 	if
 	:: d_step { /* certify */
-		member(_pid, a) && !has(me.certified, a) && epochs[a] && (a < 3 -> mayRotate : _pid == 2 || mayDeal(a));
+		member(_pid, a) && !has(me.certified | me.overtaken, a) && epochs[a] && (a < 3 -> mayRotate : _pid == 2 || mayDeal(a));
 		me.certified = me.certified | 1 << a;
+		me.joined = me.joined & ~(1 << a);
 		me.shares[a] = epochs[a];
 		me.unstored = me.unstored | (OFF == STORE_FIRST) << a
 	}
@@ -111,6 +128,23 @@ inline act(a) {
 	fi
 }
 
+/* Certifying needs no join in the model, which only adds behaviors. */
+inline join(a) {
+	d_step {
+		_pid < 2 && member(_pid, a) && epochs[a] == 3 && !began(_pid, a) && mayDeal(a) && !counts(a);
+		me.joined = me.joined | 1 << a
+	}
+}
+
+inline overtake(a) {
+	if
+	:: OFF != OVERTAKEN && waits(_pid, a) && counts(a) && (OFF == UNJOINED || !began(fellow(_pid, a), a)) ->
+		me.joined = me.joined & ~(1 << a);
+		me.overtaken = me.overtaken | 1 << a
+	:: else -> skip
+	fi
+}
+
 inline destroy() {
 	me.destroyed = true;
 	for (k : 0 .. 4) {
@@ -126,12 +160,20 @@ end:	do
 	:: act(2)
 	:: act(3)
 	:: act(4)
-	:: d_step { /* the operator destroys epoch 1 without a backup */
-		held(_pid, me.follows) == 3;
+	:: join(3)
+	:: join(4)
+	:: d_step { /* a destroy statement arrives */
+		_pid < 2 && !me.heard && node[1 - _pid].destroyed;
+		me.heard = true;
+		overtake(3);
+		overtake(4)
+	}
+	:: d_step { /* the operator destroys epoch 1 without a backup; a reshare that the node has only joined postpones that */
+		held(_pid, me.follows) == 3 && !me.joined;
 		destroy()
 	}
 	:: d_step { /* or archives it first */
-		held(_pid, me.follows) == 3 && (OFF == ARCHIVE_SETTLED || !unsettled);
+		held(_pid, me.follows) == 3 && !me.joined && (OFF == ARCHIVE_SETTLED || !unsettled);
 		me.archived = 1 + (me.follows < 3 -> 0 : me.follows);
 		destroy()
 	}
@@ -176,10 +218,14 @@ end:	do
 		one_key_per_epoch = !(complete(1) && complete(2));
 		destroyed_stays_gone = !(returned(0) || returned(1) || returned(2));
 		archives_fit = fit(0, partner(k));
+		nobody_waits_in_vain = !(stuck(0, 3) || stuck(1, 3) || stuck(0, 4));
+		only_doomed_aborted = !(spoiled(0, 3) || spoiled(1, 3) || spoiled(0, 4));
 		assert(no_epoch_lost);
 		assert(one_key_per_epoch);
 		assert(destroyed_stays_gone);
-		assert(archives_fit)
+		assert(archives_fit);
+		assert(nobody_waits_in_vain);
+		assert(only_doomed_aborted)
 	}
 	od
 }
