@@ -33,6 +33,20 @@ func (r *record) behind(keyset protocol.KeysetID, v lifecycle.View, confirmed bo
 	return ""
 }
 
+// lostOnBothSides reports whether the node has no keys of a keyset, and its newest file here is lost too.
+func (r *record) lostOnBothSides(v lifecycle.View) bool {
+	hasKeys := v.Newest != nil || v.Lost() || len(lifecycle.Epochs(v)) > 0
+	return !hasKeys && len(r.Files) > 0 && r.Files[len(r.Files)-1].Damaged
+}
+
+// giveUp marks all files of a deleted keyset for deletion. The node can never catch up with the one that is lost.
+func (r *record) giveUp(v lifecycle.View, now moment) {
+	r.Member = v.Deleted()
+	for i := range r.Files {
+		r.Files[i].enter(admin.FilePurged, now)
+	}
+}
+
 // deleted reports whether the node has destroyed the active epoch. A view with only destroyed
 // epochs is no proof: a former member can have that too.
 func (r *record) deleted(v lifecycle.View) bool { return r.Member && v.Deleted() }

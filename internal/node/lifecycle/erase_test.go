@@ -99,6 +99,26 @@ func TestDestructionOvertakesNoNextEpoch(t *testing.T) {
 	wantActions(t, Settle(viewOf(1, active, &Attempt{ID: keygen.IDOf(&next.Terms), Terms: &next.Terms, Base: active.Cert, Phase: keygen.AwaitCommits})))
 }
 
+func TestDeleteWithLost(t *testing.T) {
+	earlier, lost := complete(generated(1, 1)), keygen.ID{Epoch: 2, Attempt: 1}
+	discard := Action{OpDiscard, lost, 2, GivenUp}
+	with := func(attempts ...*Attempt) View { return NewView(keyOf(1), fourNodes{}, attempts, []keygen.ID{lost}) }
+
+	_, err := Delete(with(earlier))
+	wantError(t, err, "damaged")
+	actions, err := DeleteWithLost(with(earlier))
+	wantError(t, err, "")
+	wantActions(t, actions, earlier.action(OpDestroy, Deleted), discard)
+
+	// A crash has come before the last action.
+	actions, err = DeleteWithLost(with(stored(earlier.Cert, keygen.Destroyed, 1)))
+	wantError(t, err, "")
+	wantActions(t, actions, discard)
+
+	_, err = DeleteWithLost(with(stored(earlier.Cert, keygen.AwaitKeys)))
+	wantError(t, err, "damaged")
+}
+
 func TestDiscard(t *testing.T) {
 	active, lost := generated(2, 1), keygen.ID{Epoch: 1, Attempt: 2}
 	v := NewView(keyOf(1), fourNodes{}, []*Attempt{complete(active)}, []keygen.ID{lost})
