@@ -187,3 +187,23 @@ func TestDropNewer(t *testing.T) {
 		t.Errorf("n1 has %v, want a and b", own.Keysets)
 	}
 }
+
+// After a power cut, n1 and n2 wait for n3. The tenants' epochs differ.
+func TestOneCommandEndsTheWaitOfAllKeysets(t *testing.T) {
+	for tenants, lines := range map[int]int{1: 2, 200: 3} {
+		nodes := []admin.NodeAnswer{{Name: "n1"}, {Name: "n2"}, {Name: "n3", Error: "unreachable"}}
+		for i := range tenants {
+			name := fmt.Sprint("tenant-", i)
+			why := fmt.Sprintf("%s. Or compare epoch %d, and run `tae-node keyset serve %s`", admin.Unconfirmed, i+1, name)
+			k := admin.KeysetState{ID: name, Name: name, N: 3, Kind: keystate.NotServed, State: keystate.NotServed.Because(why)}
+			nodes[0].Keysets, nodes[1].Keysets = append(nodes[0].Keysets, k), append(nodes[1].Keysets, k)
+		}
+
+		r := testSite.newReport()
+		r.holdings(nodes)
+		got := printed(t, r)
+		if strings.Count(got, "\n") != lines || strings.Count(got, "keyset serve ") != strings.Count(got, "keyset serve --all") || r.Err() == nil {
+			t.Errorf("%d tenants: got\n%swant %d lines with one command", tenants, got, lines)
+		}
+	}
+}
