@@ -145,6 +145,15 @@ tests:
       - expr: group by (alertname, severity) (ALERTS{alertstate="firing"})
         eval_time: 1h
         exp_samples: []
+  - name: a bound that fits, and then the process dies
+    interval: 1m
+    input_series:
+      - {series: 'tae_audit_disk_free_bytes{instance="n1"}', values: 12e9-60e6x40 stale}
+      - {series: 'tae_audit_growth_left_bytes{instance="n1"}', values: 8e9-60e6x40 stale}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS[2h]))
+        eval_time: 90m
+        exp_samples: []
   - name: 16 GB a day, 2 GB left, and a bound that does not fit
     interval: 1m
     input_series:
