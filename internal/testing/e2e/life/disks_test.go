@@ -65,16 +65,21 @@ func (l *life) backedUpKeys(node, word string) []string {
 	return l.glob(node, "backups/"+l.ids[word]+"-[0-9]*")
 }
 
+func (l *life) openSealer(node string) (sealer *store.Sealer, closeDirectory func()) {
+	root, err := disk.OS(l.directory(node))
+	e2e.OrFatal(l.T, err)
+	passphrase, err := config.Passphrase{File: filepath.Join(l.Home(node), "passphrase")}.Read()
+	e2e.OrFatal(l.T, err)
+	sealer, err = store.OpenSealer(root, passphrase)
+	e2e.OrFatal(l.T, err)
+	return sealer, func() { root.Close() }
+}
+
 // storedKeys returns the files of a keyset in a node's directory that have keys.
 func (l *life) storedKeys(node, word string) (files []string) {
 	dir := filepath.Join(l.Home(node), "node")
-	root, err := disk.OS(dir)
-	e2e.OrFatal(l.T, err)
-	defer root.Close()
-	passphrase, err := config.Passphrase{File: filepath.Join(l.Home(node), "passphrase")}.Read()
-	e2e.OrFatal(l.T, err)
-	sealer, err := store.OpenSealer(root, passphrase)
-	e2e.OrFatal(l.T, err)
+	sealer, closeDirectory := l.openSealer(node)
+	defer closeDirectory()
 	identity, err := store.LoadIdentity(sealer)
 	e2e.OrFatal(l.T, err)
 	for _, file := range l.glob(node, "node/keysets/"+l.ids[word]+"-*.keys") {

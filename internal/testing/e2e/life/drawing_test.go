@@ -4,6 +4,7 @@ package life
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/internal/cli/doctor"
@@ -31,8 +32,13 @@ func TestDrawnLives(t *testing.T) {
 			t.Errorf("%v: ended with %+v", steps, m)
 		}
 		drawn[string(modelAfter(t, string(steps[0])).suites)]++
-		if !modelAfter(t, string(steps[0])).following {
+		if m := modelAfter(t, string(steps[0])); m.unattended {
+			drawn["unattended"]++
+		} else if !m.following {
 			drawn["without order_approvals"]++
+		}
+		if slices.ContainsFunc(steps, func(s step) bool { return strings.HasSuffix(string(s), ":overtaken") }) {
+			drawn["overtaken"]++
 		}
 		if meetsFollower(steps) {
 			drawn["inside a follower's wait"]++
@@ -65,8 +71,11 @@ func TestDrawnLives(t *testing.T) {
 	if older := drawn["restore:older"]; older < 40 {
 		t.Errorf("got %d restores from an older backup, want at least 40", older)
 	}
-	if inside, without := drawn["inside a follower's wait"], drawn["without order_approvals"]; inside < 80 || without < 8 {
-		t.Errorf("got %d lives with a step inside a follower's wait and %d without order_approvals, want at least 80 and 8", inside, without)
+	if inside, without := drawn["inside a follower's wait"], drawn["without order_approvals"]; inside < 70 || without < 5 {
+		t.Errorf("got %d lives with a step inside a follower's wait and %d without order_approvals, want at least 70 and 5", inside, without)
+	}
+	if unattended, overtaken := drawn["unattended"], drawn["overtaken"]; unattended < 5 || overtaken < 3 {
+		t.Errorf("got %d lives with unattended rotation and %d with an overtaken step, want at least 5 and 3", unattended, overtaken)
 	}
 }
 

@@ -45,6 +45,8 @@ const (
 	usesHold      invariant = "a use holds a deletion"
 	followersWait invariant = "a follower keeps its keys until its wait ends"
 	waitsAreQuiet invariant = "no alert fires during a wait"
+
+	scheduleProceeds invariant = "unattended rotation creates and destroys epochs without an operator"
 )
 
 // A violation ends a life. It is thrown by require, and caught by live.
@@ -106,6 +108,7 @@ func (l *life) check() {
 }
 
 func (l *life) checkKeysets() {
+	l.checkKept()
 	l.checkData()
 	l.checkDenials()
 	l.checkUnused()

@@ -60,6 +60,9 @@ var givenLives = map[string]string{
 	"restore from before a reshare":             "install:tenants:tae3 erase:t2:30d backup:n2 replace:n3:stolen restore:n2:older",
 	"removal of a node that a keyset never had": "install:tenants:tae3 refresh grow add signup:t3 shrink:n5",
 	"resizing beside a deletion":                "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
+	"wait that ends during a reshare":           "install:tenants:tae3:unattended epoch grow:overtaken",
+	"wait that ends during a replacement":       "install:tenants:unattended epoch replace:n4:lost:overtaken",
+	"new member late in a period":               "install:tenants:tae3:unattended weeks grow weeks",
 }
 
 // costlyLives are the given lives that wait for .ci/run --full. The others still restore, evict and erase.
@@ -68,6 +71,7 @@ var costlyLives = []string{
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
 	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters", "restored store",
+	"wait that ends during a replacement", "new member late in a period",
 }
 
 func TestLife(t *testing.T) {

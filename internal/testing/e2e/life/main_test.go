@@ -8,7 +8,7 @@
 //
 // # Waits
 //
-// Seven lives in eight have order_approvals. They keep destroy.min_wait at 7d, and one operator leaves each
+// Most lives have order_approvals. They keep destroy.min_wait at 7d, and one operator leaves each
 // erasure to that setting. The step elapse ends a wait with --now, first on the operators' nodes and later on
 // the node that follows them, so every other step can fall inside either wait. Only an eviction shortens its
 // own wait at once. The waits themselves must need no remedy, no outage or pass may hold an order, and promtool
@@ -16,7 +16,15 @@
 // lives have waits of seconds, which end by themselves, and so does a life with following:brief.
 //
 // A run with -life-seeds ends with a count of each kind of step, and of the lives with a step inside the wait
-// of a node that follows. Those are about four in five.
+// of a node that follows. Those are about seven in ten.
+//
+// # Unattended rotation
+//
+// One life in eight has the guide's settings for unattended rotation instead, and mostly changes members. The step
+// weeks restarts each node with its epochs and waits 20 days older, and then waits for the schedule, which looks
+// once a minute. In a step that is overtaken, a wait ends between the proposal and its approvals. Such a life fails
+// if an epoch or a destruction that is due does not come, or if an epoch gets an order or is destroyed before its
+// wait has passed. Only an eviction may do that.
 //
 // # Checks
 //

@@ -23,6 +23,10 @@ type model struct {
 	following bool // the nodes have order_approvals
 	longWaits bool // they also keep the week of destroy.min_wait, so that only the step elapse ends a wait
 	busy      bool // tenants also sign up in the middle of steps
+	// unattended is set if the nodes create and destroy epochs by themselves.
+	unattended bool
+	// waiting is set if every member is known to have an unattended wait for each old epoch of overtakenTenant, and there is one.
+	waiting bool
 	// threshold is that of the tae3 keysets and of all new ones, and also access_approvals.
 	threshold int
 	// resized says what the last step that grew or shrank the cluster has changed.
@@ -235,6 +239,7 @@ func (m *model) mayRead(k *key, word string) bool {
 func (m *model) install(first string, options []string) {
 	m.following, m.busy = slices.Contains(options, "following"), slices.Contains(options, "busy")
 	m.longWaits = m.following && !slices.Contains(options, "brief")
+	m.unattended = slices.Contains(options, "unattended")
 	m.suites, m.threshold = onlyTAE1, 2
 	size := 4
 	switch {
@@ -278,6 +283,25 @@ func (m *model) add() {
 
 // mayResize reports whether the operators can follow the guide to growing and shrinking.
 func (m *model) mayResize() bool { return m.suites != onlyTAE1 && m.down == "" }
+
+// orOvertaken adds to each option of a change of members the one in which a wait ends after the proposal.
+func (m *model) orOvertaken(options []string) []string {
+	return slices.Concat(options, m.overtaken(options))
+}
+
+func (m *model) overtaken(options []string) (variants []string) {
+	for _, option := range when(m.waiting && m.down == "", options) {
+		variants = append(variants, strings.TrimPrefix(option+":overtaken", ":"))
+	}
+	return variants
+}
+
+// noteOvertaken uses up the wait if a step's arguments say so.
+func (m *model) noteOvertaken(args []string) {
+	m.waiting = m.waiting && !isOvertaken(args)
+}
+
+func isOvertaken(args []string) bool { return slices.Contains(args, "overtaken") }
 
 // leavers returns the nodes without which the cluster can do. A tae1 keyset keeps its members.
 func (m *model) leavers() []string {
@@ -340,6 +364,7 @@ func (m *model) evict() {
 		}
 	}
 	m.retired, m.reported = retiredEpochs{}, true
+	m.waiting = false
 	m.beforeEviction = slices.Sorted(maps.Keys(m.kept))
 }
 

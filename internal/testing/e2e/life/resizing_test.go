@@ -55,7 +55,7 @@ func (l *life) setTerms(nodes []string) {
 	l.monitor.close(termsDiffer, signUpClient)
 }
 
-func (l *life) grow([]string) {
+func (l *life) grow(args []string) {
 	const heading = "## Grow"
 	newcomer := l.resized.newcomer
 	members, isListed := without(l.nodes, newcomer), l.processes[newcomer] != nil
@@ -72,6 +72,7 @@ func (l *life) grow([]string) {
 	if !isListed {
 		l.enlist()
 	}
+	first := l.overtakeReshare(args, heading, members[0], "--members n1,n2,n3,n4,n5 --threshold 3")
 	reshare := func() *job {
 		reshared := l.reshareAll(heading, "keyset reshare", members[0], "--members n1,n2,n3,n4,n5 --threshold 3", l.termsFlags())
 		l.followNotes(reshared)
@@ -79,6 +80,9 @@ func (l *life) grow([]string) {
 	}
 	if reshare().exitCode == exit.Partial && slices.ContainsFunc(l.suspended(), l.hasFollower) {
 		reshare() // the follower may have had to disable the keyset first
+	}
+	if first != nil {
+		l.followNotes(first)
 	}
 	l.confirmBackups(newcomer)
 	l.finishResizing()
@@ -92,6 +96,7 @@ func (l *life) shrink(args []string) {
 	if l.resized.threshold {
 		l.setTerms(listed)
 	}
+	l.overtakeReshare(args, heading, l.nodes[0], "--members n1,n2,n3,n4 --threshold 2")
 	remove := func(nodes []string) (failed []string, err error) {
 		reshared := l.reshareAll(heading, "keyset reshare", l.nodes[0], "--members n1,n2,n3,n4 --threshold 2", l.termsFlags())
 		l.monitor.open(termsDiffer, signUpClient)
@@ -118,6 +123,7 @@ func (l *life) shrink(args []string) {
 	}
 	l.run(leaver, "rm -r node passphrase")
 	if l.resized.hadKeys {
+		l.evictEpochs(true)
 		renewal := l.try(l.nodes[0], "tae-node doctor --json --dir node")
 		for _, f := range l.findings(renewal) {
 			if remedy, found := l.choose(f); found && f.Check == "replacement" {
@@ -127,6 +133,18 @@ func (l *life) shrink(args []string) {
 		l.endExposure(leaver, l.nodes)
 	}
 	l.finishResizing()
+}
+
+// overtakeReshare returns the proposer's first command if the step is overtaken, and otherwise nil. flags are those on the page.
+func (l *life) overtakeReshare(args []string, heading, proposer, flags string) (first *job) {
+	if !isOvertaken(args) {
+		return nil
+	}
+	l.overtake(func() {
+		first = l.try(proposer, l.page(resizingPage, heading, "keyset reshare", flags, l.termsFlags(), "--dir", "--no-wait --json --dir"))
+		l.require(commandsWork, first.err)
+	})
+	return first
 }
 
 func (l *life) unfinishedSignUp() error {
@@ -210,6 +228,8 @@ func (l *life) finishResizing() {
 	for _, node := range l.nodes {
 		l.insist(commandsWork, node, l.page(resizingPage, "## Finish", "keyset acknowledge"))
 	}
+	l.checkKept()
+	l.keepSchedule()
 	if len(l.keys) > 0 { // as after a replacement
 		l.giveClusterFile(l.keyMachines()...)
 	}

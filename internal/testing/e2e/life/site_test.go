@@ -37,6 +37,8 @@ type life struct {
 	random *rand.Rand
 
 	outdatedWaits []outdatedWait
+	// ending has the epochs whose unattended wait has passed on some node, or that an eviction ends.
+	ending map[epochByID]bool
 
 	ordered map[string]time.Time // by keyset, when its deletion was last ordered
 	upset   bool                 // a step may have upset an order, and the doctors have not been heard since
@@ -64,6 +66,7 @@ func newLife(t *testing.T) *life {
 	l := &life{PageReader: e2e.NewPageReader(t), model: newModel(), processes: map[string]*exec.Cmd{}, ops: map[string]string{}}
 	l.ids, l.probes, l.monitor = map[string]string{}, map[string]func(){}, &monitor{record: l.record}
 	l.ordered = map[string]time.Time{}
+	l.ending = map[epochByID]bool{}
 	dir, err := os.MkdirTemp("", "tae-life-") // short enough for sockets
 	e2e.OrFatal(t, err)
 	ctx, cancel := context.WithCancel(context.Background()) // each wait has its own deadline

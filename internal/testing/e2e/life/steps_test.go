@@ -79,6 +79,8 @@ type procedure struct {
 	// upsets is set if it may hold an order, or leave a node without one. After any other step, the
 	// long waits must need no remedy.
 	upsets bool
+	// unattended is set if it also applies while rotation runs unattended.
+	unattended bool
 	// lasts is roughly how long it takes, if a sign-up may get in its way.
 	lasts time.Duration
 	// options returns the arguments with which it applies, each joined by colons.
@@ -99,15 +101,16 @@ var procedures = []procedure{
 	{name: "install", perform: (*life).install,
 		options: func(m *model) []string {
 			options := []string{"orders", "tenants", "orders:tae3", "tenants:tae3", "orders:both"}
+			unattended := cross(options, "unattended")
 			options = append(options, cross(options, "following")...)
-			return slices.Concat(options, cross(options, "busy"), []string{"orders:following:brief"})
+			return slices.Concat(options, cross(options, "busy"), unattended, []string{"orders:following:brief"})
 		},
 		intend: func(m *model, args []string) { m.install(args[0], args[1:]) }},
-	{name: "client", weight: 3, perform: (*life).addClient,
+	{name: "client", weight: 3, unattended: true, perform: (*life).addClient,
 		options: func(m *model) []string { return cross(freeNames(m), "reads", "none") },
 		sequels: func(m *model) []string { return cross(m.grantees(true), "none") },
 		intend:  func(m *model, args []string) { m.addClient(args[0], args[1] == "reads") }},
-	{name: "revoke", weight: 3, perform: (*life).revoke, options: clients,
+	{name: "revoke", weight: 3, unattended: true, perform: (*life).revoke, options: clients,
 		sequels: func(m *model) []string { return m.grantees(false) },
 		intend:  func(m *model, args []string) { m.keyOf(args[0]).revoked = true }},
 	{name: "grant", weight: 3, perform: (*life).grantObject,
@@ -119,10 +122,10 @@ var procedures = []procedure{
 	{name: "create", weight: 1, perform: (*life).create,
 		options: func(m *model) []string { return when(m.down == "", unused(m, "orders", "orders2")) },
 		intend:  func(m *model, args []string) { m.create(args[0]) }},
-	{name: "signup", weight: 3, perform: (*life).signUp,
+	{name: "signup", weight: 3, unattended: true, perform: (*life).signUp,
 		options: func(m *model) []string { return when(m.down == "", unused(m, tenantWords...)) },
 		intend:  func(m *model, args []string) { m.create(args[0]) }},
-	{name: "write", weight: 2, perform: (*life).write,
+	{name: "write", weight: 2, unattended: true, perform: (*life).write,
 		options: func(m *model) []string { return m.in(active) },
 		intend:  func(m *model, args []string) { m.keysets[args[0]].objects++ }},
 	{name: "disable", weight: 3, missable: true, perform: (*life).disable, options: dispensable,
@@ -189,17 +192,23 @@ var procedures = []procedure{
 	{name: "yearly", weight: 2, risky: true, lasts: 3 * time.Second, perform: (*life).rotateAll,
 		options: func(m *model) []string { return when(m.down == "", noArguments) },
 		intend:  func(m *model, args []string) { m.rotateAll() }},
-	{name: "pass", weight: 1, perform: (*life).routinePass,
+	{name: "epoch", weight: 5, unattended: true, perform: (*life).earlyEpoch,
+		options: func(m *model) []string { return when(m.unattended && m.down == "" && !m.waiting, noArguments) },
+		intend:  func(m *model, args []string) { m.waiting = true }},
+	{name: "weeks", weight: 6, unattended: true, perform: (*life).passWeeks,
+		options: func(m *model) []string { return when(m.unattended && m.down == "", noArguments) },
+		intend:  func(m *model, args []string) { m.waiting = false }},
+	{name: "pass", weight: 1, unattended: true, perform: (*life).routinePass,
 		options: func(m *model) []string { return noArguments },
 		sequels: func(m *model) []string { return when(m.down != "" && m.inWait(), noArguments) },
 		intend:  func(m *model, args []string) { m.reported = true }},
 	{name: "dump", weight: 1, risky: true, upsets: true, lasts: 5 * time.Second, perform: (*life).restoreDump,
 		options: func(m *model) []string { return when(m.mayRestoreDump(), noArguments) },
 		intend:  func(m *model, args []string) { m.rotateAll() }},
-	{name: "stop", weight: 2, perform: (*life).stop,
+	{name: "stop", weight: 2, unattended: true, perform: (*life).stop,
 		options: func(m *model) []string { return when(m.down == "", m.nodes) },
 		intend:  func(m *model, args []string) { m.down = args[0] }},
-	{name: "start", weight: 6, perform: (*life).bringBack,
+	{name: "start", weight: 6, unattended: true, perform: (*life).bringBack,
 		options: func(m *model) []string { return when(m.down != "", []string{m.down}) },
 		intend:  func(m *model, args []string) { m.down = "" }},
 	{name: "backup", weight: 3, perform: (*life).keepBackup,
@@ -217,25 +226,35 @@ var procedures = []procedure{
 			return when(m.down == "" && m.added == "" && len(m.nodes) < maxNodes, noArguments)
 		},
 		intend: func(m *model, args []string) { m.add() }},
-	{name: "grow", weight: 4, risky: true, upsets: true, lasts: 5 * time.Second, perform: (*life).grow,
-		options: func(m *model) []string { return when(m.mayResize() && m.threshold == 2, noArguments) },
-		intend:  func(m *model, args []string) { m.grow() }},
-	{name: "shrink", weight: 3, risky: true, upsets: true, lasts: 5 * time.Second, perform: (*life).shrink,
-		options: func(m *model) []string { return when(m.mayResize(), m.leavers()) },
-		intend:  func(m *model, args []string) { m.shrink(args[0]) }},
-	{name: "refresh", weight: 1, risky: true, lasts: time.Second, perform: (*life).refresh,
+	{name: "grow", weight: 4, risky: true, upsets: true, lasts: 5 * time.Second, unattended: true, perform: (*life).grow,
+		options: func(m *model) []string { return when(m.mayResize() && m.threshold == 2, m.orOvertaken(noArguments)) },
+		sequels: func(m *model) []string { return m.overtaken(noArguments) },
+		intend: func(m *model, args []string) {
+			m.grow()
+			m.noteOvertaken(args)
+		}},
+	{name: "shrink", weight: 3, risky: true, upsets: true, lasts: 5 * time.Second, unattended: true, perform: (*life).shrink,
+		options: func(m *model) []string { return when(m.mayResize(), m.orOvertaken(m.leavers())) },
+		sequels: func(m *model) []string { return m.overtaken(m.leavers()) },
+		intend: func(m *model, args []string) {
+			m.shrink(args[0])
+			m.noteOvertaken(args)
+		}},
+	{name: "refresh", weight: 1, risky: true, lasts: time.Second, unattended: true, perform: (*life).refresh,
 		options: func(m *model) []string { return when(m.down == "" && len(m.resharable()) > 0, noArguments) },
 		intend:  func(m *model, args []string) { m.outdateBackups() }},
-	{name: "replace", weight: 2, risky: true, upsets: true, lasts: 10 * time.Second, perform: (*life).replace,
+	{name: "replace", weight: 2, risky: true, upsets: true, lasts: 10 * time.Second, unattended: true, perform: (*life).replace,
 		options: func(m *model) []string {
 			hasty := when(m.longWaits && !m.reported && !m.ended, []string{"hasty"})
-			return when(!m.evictionOpen(), cross(losable(m), append(hasty, "lost", "stolen")...))
+			overtaken := when(m.suites == onlyTAE1, m.overtaken(cross(losable(m), "lost")))
+			return when(!m.evictionOpen(), append(cross(losable(m), append(hasty, "lost", "stolen")...), overtaken...))
 		},
-		intend: func(m *model, args []string) { m.replace(args[0]) }},
+		sequels: func(m *model) []string { return m.overtaken(cross(losable(m), "lost")) },
+		intend:  func(m *model, args []string) { m.replace(args[0]) }},
 	{name: "late", weight: 1, perform: func(*life, []string) {},
 		options: func(m *model) []string { return when(m.complete(), m.founders()) },
 		intend:  func(m *model, args []string) { m.late = args[0] }},
-	{name: "end", upsets: true, perform: (*life).end,
+	{name: "end", upsets: true, unattended: true, perform: (*life).end,
 		options: func(m *model) []string { return when(!m.ended, noArguments) },
 		intend:  func(m *model, args []string) { m.end() }},
 }
@@ -298,7 +317,7 @@ func losable(m *model) []string {
 // possible returns the steps of a procedure that apply now.
 func (m *model) possible(p *procedure) (steps []step) {
 	installed := len(m.nodes) > 0
-	if installed == (p.name == "install") {
+	if installed == (p.name == "install") || m.unattended && !p.unattended {
 		return nil
 	}
 	return p.steps(p.options(m))
@@ -350,6 +369,10 @@ func draw(seed uint64, length int) []step {
 		delete(omitted, "yearly")
 		delete(omitted, "elapse")
 	}
+	if m.unattended { // nothing else moves the schedule on
+		delete(omitted, "weeks")
+		delete(omitted, "epoch")
+	}
 	for len(steps) <= length {
 		omitted["late"] = omitted["late"] || len(steps) == length // no step would follow
 		var lots [][]step
@@ -371,7 +394,8 @@ func draw(seed uint64, length int) []step {
 	return steps
 }
 
-// drawInstallation gives three lives in four tae3 keysets from their start, and seven in eight order_approvals.
+// drawInstallation gives three lives in four tae3 keysets from their start, and six in eight followers of orders.
+// One in eight has unattended rotation.
 func drawInstallation(random *rand.Rand) step {
 	s := step("install:orders")
 	suite := []step{"", ":tae3", ":tae3", ":both"}[random.IntN(4)]
@@ -379,7 +403,11 @@ func drawInstallation(random *rand.Rand) step {
 		s = "install:tenants"
 	}
 	s += suite
-	if random.IntN(8) > 0 {
+	switch random.IntN(8) {
+	case 0:
+	case 1:
+		return s + ":unattended"
+	default:
 		s += ":following"
 	}
 	if random.IntN(2) == 0 {
