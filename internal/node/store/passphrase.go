@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/secret"
@@ -76,7 +77,7 @@ func (s *Sealer) reseal(names []string, keep slot) error {
 func SealedFiles(dir fs.FS) (names, copies []string, err error) {
 	err = fs.WalkDir(dir, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
-			if path == "lost+found" {
+			if strings.HasSuffix("/"+path, "/lost+found") { // root's, on the node's disk or on that of its log
 				return nil
 			}
 			return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
+	"io/fs"
 	"os"
 	"slices"
 	"syscall"
@@ -151,6 +152,27 @@ func TestSealedFiles(t *testing.T) {
 	names, copies, err := SealedFiles(fstest.MapFS{"x/y/any": {Data: fileHead("x/y/any")}, "old": {Data: fileHead("gone")}, "node.yaml": {Data: []byte("version: 1")}, "empty": {}})
 	if err != nil || !slices.Equal(names, []string{"x/y/any"}) || !slices.Equal(copies, []string{"old"}) {
 		t.Error(names, copies, err)
+	}
+}
+
+// closedDir is a file system with one directory that cannot be listed.
+type closedDir struct {
+	fstest.MapFS
+	name string
+}
+
+func (c closedDir) ReadDir(name string) ([]fs.DirEntry, error) {
+	if name == c.name {
+		return nil, fs.ErrPermission
+	}
+	return c.MapFS.ReadDir(name)
+}
+
+func TestSealedFilesSkipsOnlyLostAndFound(t *testing.T) {
+	for name, want := range map[string]error{"lost+found": nil, "audit/lost+found": nil, "keysets": fs.ErrPermission} {
+		if _, _, err := SealedFiles(closedDir{fstest.MapFS{name: {Mode: fs.ModeDir}}, name}); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
 	}
 }
 
