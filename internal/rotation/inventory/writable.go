@@ -5,9 +5,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/tae/tae/internal/base/osutil"
+	"github.com/tae/tae/internal/sql/sqlopen"
 )
 
 var checkWritable = osutil.CheckWritable
@@ -15,16 +15,32 @@ var checkWritable = osutil.CheckWritable
 // warnIfUnwritable foresees a failure that would otherwise first show in the next epoch: until then
 // there is nothing to write, and the store is clean.
 func (v *visit) warnIfUnwritable() {
-	path := v.store.Path
-	if file, isFile := strings.CutPrefix(v.store.DB, "sqlite:"); isFile {
-		path = file
-	}
-	if path == "" || v.options.Delegate != nil { // a queue's workers write, and not this process
+	if v.options.Delegate != nil { // a queue's workers write, and not this process
 		return
 	}
-	if err := writableSomewhere(path); err != nil {
-		v.warn(fmt.Errorf("cannot write %s: %w, so it cannot be rotated to a new epoch; let this user write it, and under systemd add it to ReadWritePaths", path, err))
+	if path, err := v.store.unwritable(); err != nil {
+		v.warn(fmt.Errorf("cannot write %s: %w, so the store cannot be rotated to a new epoch; let this user write it, and under systemd add it to ReadWritePaths", path, err))
 	}
+}
+
+// unwritable returns the path that keeps this process from rotating a local store, and why.
+func (s *Store) unwritable() (path string, err error) {
+	if s.Path != "" {
+		return s.Path, writableSomewhere(s.Path)
+	}
+	file, _ := sqlopen.File(s.DB) // the pass reports a database that it cannot open
+	if file == "" {
+		return "", nil
+	}
+	if target, err := filepath.EvalSymlinks(file); err == nil {
+		file = target
+	}
+
+	dir := filepath.Dir(file) // SQLite creates its journal there
+	if err := checkWritable(dir); err != nil {
+		return dir, err
+	}
+	return file, checkWritable(file)
 }
 
 // writableSomewhere returns an error only if nothing at path can be written. A store may keep its objects

@@ -3,7 +3,6 @@ package inventory
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,7 +14,11 @@ func onlyWritable(t *testing.T, paths ...string) {
 	original := checkWritable
 	t.Cleanup(func() { checkWritable = original })
 	checkWritable = func(path string) error {
-		if slices.Contains(paths, filepath.ToSlash(path)) {
+		given, _ := os.Stat(path)
+		if slices.ContainsFunc(paths, func(listed string) bool {
+			info, err := os.Stat(listed)
+			return err == nil && os.SameFile(given, info)
+		}) {
 			return nil
 		}
 		return syscall.EROFS
@@ -24,21 +27,26 @@ func onlyWritable(t *testing.T, paths ...string) {
 
 func TestUnwritableStores(t *testing.T) {
 	t.Chdir(t.TempDir())
+	t.Setenv("SHOP_DB", "sqlite:data/file")
 	check(t, errors.Join(os.MkdirAll("data/2026/03", 0o700), os.WriteFile("data/file", nil, 0o600)))
 	for name, c := range map[string]struct {
 		store    Store
 		writable string
 		warnings int
 	}{
-		"a listed directory":     {Store{Path: "data"}, "data", 0},
-		"a forgotten directory":  {Store{Path: "data"}, "other", 1},
-		"objects further down":   {Store{Path: "data"}, "data/2026/03", 0},
-		"a listed volume":        {Store{Path: "data/file"}, "data/file", 0},
-		"a file to be replaced":  {Store{Path: "data/file"}, "data", 0},
-		"a forgotten database":   {Store{DB: "sqlite:data/file"}, "other", 1},
-		"a database on a server": {Store{DB: "postgres://localhost/shop"}, "other", 0},
+		"a listed directory":       {Store{Path: "data"}, "data", 0},
+		"a forgotten directory":    {Store{Path: "data"}, "other", 1},
+		"objects further down":     {Store{Path: "data"}, "data/2026/03", 0},
+		"a listed volume":          {Store{Path: "data/file"}, "data/file", 0},
+		"a file to be replaced":    {Store{Path: "data/file"}, "data", 0},
+		"a forgotten database":     {Store{DB: "sqlite:data/file"}, "other", 1},
+		"a listed database":        {Store{DB: "sqlite:data/file"}, "data data/file", 0},
+		"no room for its journal":  {Store{DB: "sqlite:data/file"}, "data/file", 1},
+		"another user's database":  {Store{DB: "sqlite:data/file"}, "data", 1},
+		"a database in a variable": {Store{DB: "env:SHOP_DB"}, "other", 1},
+		"a database on a server":   {Store{DB: "postgres://localhost/shop"}, "other", 0},
 	} {
-		onlyWritable(t, c.writable)
+		onlyWritable(t, strings.Fields(c.writable)...)
 		var warnings []error
 		v := visit{store: &c.store}
 		v.options.Warn = func(err error) { warnings = append(warnings, err) }
