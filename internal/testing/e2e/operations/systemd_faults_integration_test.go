@@ -120,6 +120,8 @@ func (s *systemdSite) shutDownApplication() {
 	for _, block := range e2e.PageBlocks(s.T, "agent.md", "### Run it as a service") {
 		app.run(strings.ReplaceAll(block.Text, "APP", "shop"))
 	}
+	// An application with After=multi-user.target needs no such step.
+	app.run("systemctl show -P After multi-user.target | grep -ow tae-agent.service")
 
 	app = s.restart("app")
 	app.run(`grep -o '"ciphertext"' /var/lib/shop/last | wc -l; grep curl: /var/lib/shop/last || true`, `\A20\n\z`)
