@@ -41,6 +41,26 @@ func (s *systemdSite) withAuditDisk(node string) *systemdHost {
 	return h
 }
 
+// mistypeAuditDisk expects that the guide's commands lose nothing, and leave no log in the bare mount point.
+func (s *systemdSite) mistypeAuditDisk() {
+	n4 := s.hosts["n4"]
+	recipe := e2e.PageBlocks(s.T, "operations/audit.md", "## Give the log its own disk")[0].Text
+	n4.run("set +e\n"+strings.Replace(recipe, "DEVICE", "/dev/mistyped", 1)+"true", "is not a mountpoint") // as pasted into a terminal
+	n4.run("stat -c %U /var/lib/tae/audit; ls -A /var/lib/tae/audit", `\Aroot\n\z`)
+	n4.run("sed -i /mistyped/d /etc/fstab; systemctl daemon-reload; mv -T /var/lib/tae/audit.old /var/lib/tae/audit; systemctl start tae-node")
+}
+
+func (s *systemdSite) restoreBesideAuditDisk() {
+	n1 := s.withAuditDisk("n1")
+	s.follow(e2e.PageBlocks(s.T, "install.md", "## Ship the backups")[0], "n1")
+	s.run("op1", "scp NAME:NAME.pub .; scp -r NAME:/var/backups/tae NAME-backup")
+
+	s.follow(e2e.PageBlocks(s.T, "operations/audit.md", "## Give the log its own disk")[1])
+	s.follow(e2e.PageBlocks(s.T, "recovery.md", "## A machine was rolled back")[0])
+	s.follow(e2e.BlockWith(s.T, e2e.PageBlocks(s.T, "recovery.md", "## One node is lost"), "backup send"))
+	n1.run("tae-node audit verify /srv/disk; tae-node audit verify /var/lib/tae/audit")
+}
+
 func (s *systemdSite) delayAuditDisk() {
 	// Only the unit protects a mount point that the node may write.
 	s.withAuditDisk("n1").run(underAuditDisk("chown tae .") + "; touch /disk-is-late")

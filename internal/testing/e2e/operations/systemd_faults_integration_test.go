@@ -27,11 +27,13 @@ func TestSystemdHostFaults(t *testing.T) {
 	s.step("journal", s.readJournalByPriority)
 	s.step("shutdown", s.shutDownApplication)
 	s.step("new address", s.loseOpsAddress)
+	s.step("mistyped audit disk", s.mistypeAuditDisk)
 	s.step("late audit disk", s.delayAuditDisk)
 	s.step("forked log", s.separateForkedLog)
 	s.step("vanished audit disk", s.unmountAuditDisk)
 	s.step("backup disk on the network", s.mountBackupDiskFromNetwork)
 	s.step("late backup disk", s.delayBackupDisk)
+	s.step("restore beside an audit disk", s.restoreBesideAuditDisk)
 }
 
 const nodeDoctor = "tae-node doctor --dir /var/lib/tae || true"
