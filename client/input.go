@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"io"
+
+	"github.com/tae/tae/internal/base/ctxio"
 )
 
 var errReadOnce = errors.New("client: the source cannot be read again")
@@ -22,6 +24,7 @@ func (in *input) Read(p []byte) (n int, _ error) {
 	if in.err == nil {
 		n, in.err = in.src.Read(p)
 		in.at += int64(n)
+		in.err = ctxio.EndOrFailure(in.err)
 	}
 	return n, in.err
 }

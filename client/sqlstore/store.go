@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/sql/sqlcells"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
@@ -51,7 +52,9 @@ var (
 //
 // The index keys of package column depend on an epoch too, and need a Store of their own. If
 // the table's schema has any, New warns of them, through package log if Config.Warn is nil.
-func New(ctx context.Context, db *sql.DB, c Config) (*Store, error) {
+func New(ctx context.Context, db *sql.DB, c Config) (_ *Store, err error) {
+	defer ctxio.ApplyNoEOF(&err)
+	c.Warn = ctxio.WarnNoEOF(c.Warn)
 	cells, err := sqlcells.Column(ctx, db, c.Table, c.Key, c.Column, sqlcells.Options{After: c.After, Through: c.Through, Timeout: c.Timeout, Warn: c.Warn})
 	if err != nil {
 		return nil, err
@@ -79,29 +82,37 @@ func (s *Store) Concurrency() int { return s.cells.Concurrency() }
 // Scan implements client.BatchStore. A NULL cell is skipped. Rows whose key is NULL or not
 // unique come with an error. Scan ends early if ReplaceBatch finds the table unwritable.
 func (s *Store) Scan(ctx context.Context, after string, yield func(client.Entry) bool) error {
-	return s.cells.Scan(ctx, after, yield)
+	return ctxio.NoEOF(s.cells.Scan(ctx, after, func(e client.Entry) bool {
+		e.Err = ctxio.NoEOF(e.Err)
+		return yield(e)
+	}))
 }
 
 // List implements client.Store.
 func (s *Store) List(ctx context.Context, after string, yield func(string) bool) error {
-	return s.cells.List(ctx, after, yield)
+	return ctxio.NoEOF(s.cells.List(ctx, after, yield))
 }
 
 // Open implements client.Store. The error for a missing row is fs.ErrNotExist.
 func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, string, error) {
-	return s.cells.Open(ctx, name)
+	r, version, err := s.cells.Open(ctx, name)
+	return r, version, ctxio.NoEOF(err)
 }
 
 // Replace implements client.Store.
 func (s *Store) Replace(ctx context.Context, name, version string, write func(io.Writer) error) error {
-	return s.cells.Replace(ctx, name, version, write)
+	return ctxio.NoEOF(s.cells.Replace(ctx, name, version, write))
 }
 
 // ReplaceBatch implements client.BatchStore, in transactions of up to 128 rows. A row that
 // the database rejects fails alone. client.ErrChanged is also the result for a deleted
 // row, and for one whose commit succeeded just as the connection was lost.
 func (s *Store) ReplaceBatch(ctx context.Context, entries []client.Entry) []error {
-	return s.cells.ReplaceBatch(ctx, entries)
+	errs := s.cells.ReplaceBatch(ctx, entries)
+	for i := range errs {
+		errs[i] = ctxio.NoEOF(errs[i])
+	}
+	return errs
 }
 
 // Split returns the name of every nth row. As Config.After and Config.Through, with "" at
@@ -110,5 +121,6 @@ func (s *Store) Split(ctx context.Context, n int) (names []string, err error) {
 	if n < 1 {
 		return nil, fmt.Errorf("sqlstore: a range needs at least one row, not %d", n)
 	}
-	return s.cells.Split(ctx, n)
+	names, err = s.cells.Split(ctx, n)
+	return names, ctxio.NoEOF(err)
 }
