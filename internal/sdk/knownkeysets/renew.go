@@ -27,6 +27,7 @@ func (s *Store) Renew(name string, claims []Claim) (*protocol.Certificate, error
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.writeBacklog() // a renewal replaces a line of the file
 	r, known, err := s.lookup(name)
 	if !known {
 		return nil, err
