@@ -198,3 +198,39 @@ func TestValueBelowMinimumIsTooOld(t *testing.T) {
 		}
 	})
 }
+
+// Reading the key is how a caller waits for its deletion, and the agent may have seen it active a moment before.
+func TestKeyIsMissingEverywhereOnceItReadsAsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		s.Create("orders")
+		a := newAgent(t, s.Cluster, Config{})
+		own := s.value(a, "orders")
+		s.expect(a, 200, "GET", "transit/keys/orders", "")
+		for i := 1; i <= 4; i++ {
+			s.act(i, 'X', "orders")
+		}
+
+		s.expect(a, 404, "GET", "transit/keys/orders", "")
+		s.expectWords(a, "datakey/wrapped/orders", "", vaultapi.KeyNotFound)
+		s.expectWords(a, "encrypt/orders", smallItem, vaultapi.KeyNotFound)
+		s.expectWords(a, "decrypt/orders", own, vaultapi.KeyNotFound)
+		s.expectWords(a, "rewrap/orders", own, vaultapi.KeyNotFound)
+	})
+}
+
+func TestDeletedKeyIsMissingForRequestsWithVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 1)
+		for path, body := range map[string]string{"datakey/wrapped/": `{"key_version":1}`, "encrypt/": `{"plaintext":"YQ==","key_version":1}`} {
+			name := path[:7]
+			s.Create(name)
+			a := newAgent(t, s.Cluster, Config{})
+			s.expect(a, 200, "GET", "transit/keys/"+name, "")
+			for i := 1; i <= 4; i++ {
+				s.act(i, 'X', name)
+			}
+			s.expectWords(a, path+name, body, vaultapi.KeyNotFound)
+		}
+	})
+}
