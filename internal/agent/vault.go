@@ -19,6 +19,9 @@ import (
 // Vault's 403, which is about the agent's token.
 var errVault = errors.New("the value needs Vault, which is unavailable")
 
+// errForwardedTwice refuses to pass on a request that another agent has passed on.
+var errForwardedTwice = fmt.Errorf("%w: the address that was given as Vault's leads to an agent; check VAULT_ADDR", errVault)
+
 // vaultUse is what the agent remembers of one keyset for the values that it passes to Vault.
 type vaultUse struct {
 	permits  map[string]*permit // by right; the map does not change
@@ -89,7 +92,7 @@ func (a *Agent) vaultDataKey(ctx context.Context, c *call, k *client.Keyset, wan
 
 func (a *Agent) askVault(ctx context.Context, op migrate.Operation, c *call, k *client.Keyset, list []migrate.Item) ([]migrate.Result, error) {
 	if c.Header.Get(migrate.ForwardedHeader) != "" {
-		return nil, fmt.Errorf("%w: the address that was given as Vault's leads to an agent; check VAULT_ADDR", errVault)
+		return nil, errForwardedTwice
 	}
 	// A Vault that hangs must not take the places of requests that do not need it.
 	if err := c.exchange(ctx, places, vaultPlaces); err != nil {
