@@ -234,3 +234,13 @@ func TestDeletedKeyIsMissingForRequestsWithVersion(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedAuthenticationNamesContext(t *testing.T) {
+	s := shop{taetest.NewCluster(t, 3, 2), t}
+	a := newAgent(t, s.Cluster, Config{})
+	value := s.expect(a, 200, "POST", "transit/encrypt/default", `{"plaintext":"YQ==","context":"ZXU="}`)["ciphertext"]
+	_, response := ask(a, "POST", "/v1/transit/decrypt/default", fmt.Sprintf(`{"ciphertext":%q}`, value))
+	if text := fmt.Sprint(response["errors"]); !strings.HasPrefix(text, "["+vaultapi.NotAuthentic) || !strings.Contains(text, "context") {
+		t.Errorf("got %s, want Vault's words, and the word context", text)
+	}
+}

@@ -19,7 +19,6 @@ const (
 	remedyMount   = "this server has one engine, transit, at the path that `tae-node dev --mount` sets; use Vault beside it for other engines"
 	remedyDisable = "the engine cannot be disabled or emptied; leave it enabled, and " + remedyNewName
 	remedyTrim    = "versions cannot be trimmed; set min_decryption_version to make the earlier ones unusable"
-	remedyCreate  = "as in production, no request with data creates a key; create it first, with POST to keys/NAME"
 )
 
 // A refusal is an error that the caller can correct. Nothing has been changed.
@@ -46,9 +45,9 @@ func failure(status int, text string) response {
 	return encoded(status, errorBody{[]string{text}})
 }
 
-// explainMissingKey adds a remedy to the agent's error, for tests that count on Vault to create a key
-// with its first encryption.
-func explainMissingKey(r *http.Response) error {
+// noteMissingKey logs a remedy for tests that count on Vault to create a key with its first encryption.
+// The response stays the agent's, so that no test comes to depend on words that production lacks.
+func (n *notes) noteMissingKey(r *http.Response) error {
 	if r.StatusCode != http.StatusBadRequest {
 		return nil
 	}
@@ -56,17 +55,11 @@ func explainMissingKey(r *http.Response) error {
 	if err := errors.Join(err, r.Body.Close()); err != nil {
 		return err
 	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
 
-	r.Header.Del("Content-Length")
-	r.Body = io.NopCloser(bytes.NewReader(withRemedy(body, vaultapi.KeyNotFound, remedyCreate)))
-	return nil
-}
-
-// withRemedy adds a line to the error in a response's body, if that begins with these words.
-func withRemedy(body []byte, words, remedy string) []byte {
 	var decoded errorBody
-	if json.Unmarshal(body, &decoded) != nil || len(decoded.Errors) != 1 || !strings.HasPrefix(decoded.Errors[0], words) {
-		return body
+	if json.Unmarshal(body, &decoded) == nil && len(decoded.Errors) == 1 && strings.HasPrefix(decoded.Errors[0], vaultapi.KeyNotFound) {
+		n.add(fmt.Sprintf("%.200s", r.Request.URL.EscapedPath()), noteMissing)
 	}
-	return failure(http.StatusBadRequest, decoded.Errors[0]+"\n"+remedy).body
+	return nil
 }

@@ -26,16 +26,18 @@ type transitHandler struct {
 	o         TransitOptions
 	agent     http.RoundTripper
 	operators *operators
+	notes     *notes
 	proxy     http.Handler // to the agent
 	mux       *http.ServeMux
 }
 
 func newTransitHandler(c *Cluster, agent http.RoundTripper, o TransitOptions) *transitHandler {
 	h := &transitHandler{o: o, agent: agent, operators: newOperators(c), mux: http.NewServeMux()}
+	h.notes = &notes{log: h.operators.log}
 	h.proxy = &httputil.ReverseProxy{
 		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: agentHost}) },
 		Transport:      agent,
-		ModifyResponse: explainMissingKey,
+		ModifyResponse: h.notes.noteMissingKey,
 		ErrorHandler:   func(w http.ResponseWriter, r *http.Request, err error) { responseTo(err).ServeHTTP(w, r) },
 	}
 	write := func(path string, handler http.Handler) {

@@ -20,7 +20,7 @@ type difference struct{ vault, ours, remedy string }
 
 // plainDifferences has the steps whose result is Vault's only with --like-vault.
 var plainDifferences = map[string]difference{
-	"encrypt without a key":    {"ok", "InvalidRequest no key", "create it first"},
+	"encrypt without a key":    {"ok", "InvalidRequest no key", "encryption key not found"},
 	"create a deleted key":     {"ok", "InvalidRequest", "a new name"},
 	"name with capitals":       {"ok", "InvalidRequest", "choose another name"},
 	"disable":                  {"ok", "UnexpectedError", "leave it enabled"},

@@ -139,7 +139,10 @@ func TestDevTransitLifeOfKey(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), strings.Repeat("long ", 20)+"path")
 	s := startDevServer(t, dir)
 	s.expect("POST sys/mounts/transit", `{"type":"transit"}`, 204, "")
-	s.expect("POST transit/encrypt/a", anyPlaintext, 400, "create it first")
+	s.expect("POST transit/encrypt/a", anyPlaintext, 400, "encryption key not found")
+	if log := s.log(); !strings.Contains(log, "/v1/transit/encrypt/a: the key was not found") || !strings.Contains(log, "create it first") {
+		t.Errorf("the log lacks the remedy for a missing key:\n%s", log)
+	}
 	s.expectEpochs("a", "")
 	s.expect("POST transit/keys/a", "", 200, `"latest_version":1`)
 	s.expectEpochs("a", "active")

@@ -103,7 +103,7 @@ func TestLikeVaultRunsSuite(t *testing.T) {
 	s.expectKeysets(2)
 
 	for _, part := range []string{"was enabled", "path other than", "was disabled", "key was created", "an encryption created", "used again",
-		"--key-keysets", "ordinary keyset", "was rotated", "settings were changed", "was deleted"} {
+		"same key at every mount path", "needs the agent's --key-keysets", "ordinary keyset", "was rotated", "settings were changed", "was deleted"} {
 		if count := strings.Count(s.log(), part); count != 1 {
 			t.Errorf("got %q %d times in the log:\n%s", part, count, s.log())
 		}
@@ -188,7 +188,7 @@ func TestLikeVaultRestarts(t *testing.T) {
 
 	s = startDevServer(t, dir)
 	s.expect("POST cards/decrypt/kept", value, 404, "")
-	s.expect("POST transit/encrypt/orders", anyPlaintext, 400, "create it first")
+	s.expect("POST transit/encrypt/orders", anyPlaintext, 400, "encryption key not found")
 	s.expect("POST transit/keys/orders", `{"type":"rsa-2048"}`, 400, "keep this key in Vault")
 	s.expect("POST transit/keys/orders", "", 200, "")
 	s.expect("POST transit/keys/key-"+strings.Repeat("0", 32), "", 200, "") // as after an interrupted creation
