@@ -79,10 +79,11 @@ func (s *Store) postpone(certs []*protocol.Certificate) bool {
 
 	further := map[string]*protocol.Certificate{}
 	for _, cert := range certs {
-		if r, known := records[cert.Name]; known && r.describes(cert) { // it needs no write at all
+		if r, known, _ := s.lookup(cert.Name); known && r.describes(cert) { // it is in the file or the backlog already
 			continue
 		}
-		if !s.mayWait(cert, records) || further[cert.Name] != nil {
+		twin := further[cert.Name]
+		if !s.mayWait(cert, records) || twin != nil && !recordOf(twin).describes(cert) {
 			return false
 		}
 		further[cert.Name] = cert

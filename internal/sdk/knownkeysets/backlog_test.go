@@ -43,6 +43,8 @@ func TestLargeFileIsWrittenInIntervals(t *testing.T) {
 			check(t, s.Remember(cert(fmt.Sprint("tenant-", i), 2, 1, 2, "123")))
 		}
 		check(t, s.Remember(cert("earlier-7", 1, 1, 2, "123")))
+		s.handled.Delete("tenant-7") // as for a concurrent call
+		check(t, s.Remember(cert("tenant-7", 2, 1, 2, "123")))
 		if !os.SameFile(before, must(os.Stat(File(file)))) {
 			t.Fatal("the file was written before the interval had passed")
 		}
