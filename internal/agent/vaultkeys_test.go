@@ -45,7 +45,6 @@ func TestKeyThatOnlyVaultHasIsNotMissing(t *testing.T) {
 	s := shop{taetest.NewCluster(t, 3, 2), t}
 	a := newAgent(t, s.Cluster, Config{})
 	a.ServeColumns(nil)
-	a.vaultKeys.limit.SetBurst(100)
 	var keys sync.Map
 	withVault(t, a).holdKeys(&keys)
 
