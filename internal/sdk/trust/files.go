@@ -55,7 +55,7 @@ func (c *Cache) discardUnvouched() (newest []*protocol.Certificate) {
 	}
 	for name, k := range c.keysets {
 		if unvouched(k.newest) {
-			delete(c.keysets, name)
+			c.put(name, nil)
 			delete(c.notAdopted, name)
 			c.discarded[name] = k.newest
 			newest = append(newest, k.newest)

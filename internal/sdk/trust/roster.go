@@ -141,11 +141,5 @@ func (v *View) Roster() *Roster { return v.roster.Load() }
 // Witnesses returns how many responses it takes to stop waiting for slower nodes, where the
 // threshold is not known: the smallest one that the client has seen, or else 2.
 func (v *View) Witnesses() int {
-	smallest := 0
-	for _, cert := range v.Certs.all() {
-		if smallest == 0 || cert.T < smallest {
-			smallest = cert.T
-		}
-	}
-	return min(cmp.Or(smallest, 2), len(v.Listed()))
+	return min(cmp.Or(v.Certs.smallestThreshold(), 2), len(v.Listed()))
 }

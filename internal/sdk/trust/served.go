@@ -109,7 +109,7 @@ func (c *Cache) setNewest(k *keysetCerts) error {
 	if slices.ContainsFunc(f, func(served *protocol.Certificate) bool { return sameKeys(cert, served) }) {
 		c.floors[cert.Name] = f.with(cert) // which outlasts a cluster file without the former members
 	}
-	c.keysets[cert.Name] = k
+	c.put(cert.Name, k)
 	return nil
 }
 
