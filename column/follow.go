@@ -39,7 +39,8 @@ func (t *Table) current() *Table {
 
 // follow makes a call, and makes it again if it has met a drop. That happens at most once for
 // each column. Planning ahead of the lock lets a write wait for the nodes without holding it.
-func (t *Table) follow(call func(*Table) error) error {
+func (t *Table) follow(call func(*Table) error) (err error) {
+	defer hideEOF(&err)
 	for {
 		if err := call(t.current()); !errors.Is(err, errDropped) {
 			return err

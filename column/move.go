@@ -31,6 +31,7 @@ const movePasses = 3
 // It fails with ErrInvalid until Encrypt has dropped the plaintext. While cells of another keyset
 // remain it fails too, and leaves the index key as it is.
 func Move(ctx context.Context, config Config, migration Migration) (moved int64, err error) {
+	defer hideEOF(&err)
 	if migration.Copies != nil {
 		return moveCopies(ctx, config, migration)
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/base/lazyregexp"
 )
 
@@ -70,7 +71,7 @@ func Transient(err error) bool {
 	var network net.Error
 	var connection interface{ SafeToRetry() bool } // pgx gives this method to connection errors
 	return errors.As(err, &network) || errors.As(err, &connection) || errors.Is(err, ErrTimeout) ||
-		errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, ctxio.ErrCutOff) ||
 		mentions(err, "database is locked", "invalid connection", "Too many connections")
 }
 
