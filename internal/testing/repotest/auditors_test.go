@@ -223,7 +223,7 @@ func TestAuditorsListSizes(t *testing.T) {
 			}
 		}
 		t.Logf("%s: %d lines", p.name, lines)
-		if tolerance := p.lines / 5; lines < p.lines-tolerance || lines > p.lines+tolerance {
+		if tolerance := p.lines / 10; lines < p.lines-tolerance || lines > p.lines+tolerance {
 			t.Errorf("%s: got %d lines, but docs/ARCHITECTURE.md says %d", p.name, lines, p.lines)
 		}
 	}
