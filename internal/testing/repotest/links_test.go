@@ -122,7 +122,8 @@ func TestLinksFromReleases(t *testing.T) {
 	for _, link := range []string{
 		"agent.md", "install.md", "kubernetes.md", "migration.md", "operations.md", "recovery.md",
 		"rotation.md", "scalar-product.md", "uae.md", "volumes.md#recovery", "reference/inputs.md#policy",
-		"concepts.md#spot-checks",
+		"concepts.md#spot-checks", "operations/backups.md", "operations/upgrade.md#move-from-an-archive-to-the-package",
+		"install.md#ship-the-audit-logs", "install.md#ship-the-backups", "install.md#what-the-packages-contain", "install.md#with-ansible",
 	} {
 		page, anchor, _ := strings.Cut(link, "#")
 		if err := checkLink("docs/"+page, anchor); err != nil {

@@ -99,7 +99,7 @@ func followOperationsGuides(t *testing.T, absent string) {
 	s.destroyFirstEpoch()
 	s.operate(section("backups.md", "## Purge an epoch")...)
 	s.Shell("n2", "umask 077; echo 'a passphrase for the share backup' > backup-passphrase")
-	s.operate(section("backups.md", "## Share backups")...)
+	s.operate(section("backup-tasks.md", "## Share backups")...)
 	s.StopNode("n2")
 	s.Shell("shop", "echo june | tae-client encrypt --keyset invoices -o invoice.tae")
 	s.operate(section("backups.md", "### Change it")...)

@@ -59,7 +59,7 @@ func (s *systemdSite) shipToSpool() {
 }
 
 func (s *systemdSite) shipBySFTP() {
-	recipe := e2e.PageBlocks(s.T, "operations/backups.md", "### Ship by SFTP")[0]
+	recipe := e2e.PageBlocks(s.T, "operations/backup-tasks.md", "## Ship by SFTP")[0]
 	s.run("n4", strings.ReplaceAll(recipe.Text, "sftp.example.org", "op.example.org"))
 	s.hosts["op"].run(`for user in n4-backup n4-audit; do
 			useradd --create-home --password '*' $user

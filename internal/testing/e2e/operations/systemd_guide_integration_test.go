@@ -114,7 +114,7 @@ func (s *systemdSite) install() {
 		s.Error("a package warns on a new machine")
 	}
 	s.run("n2", "systemctl list-units --state=active --no-legend 'tae-*'; systemctl list-unit-files --state=enabled --no-legend 'tae-*' || true", `\A\z`)
-	s.follow(guide("## Without packages")[0], "n3")
+	s.follow(e2e.PageBlocks(s.T, "install-other.md", "## Without packages")[0], "n3")
 	s.run("n1", "tar -xzf /previous.tar.gz --strip-components 1; install -m 755 bin/tae-node /usr/local/bin/")
 	s.run("op", "tar -xzf ../tae-VERSION-linux-amd64.tar.gz --strip-components 1; install -m 755 bin/tae-node /usr/local/bin/")
 
@@ -212,7 +212,7 @@ func (s *systemdSite) check() {
 }
 
 func (s *systemdSite) moveToPackage() {
-	install, rest, _ := strings.Cut(e2e.PageBlocks(s.T, "operations/upgrade.md", "## Move from an archive to the package")[0].Text, "\n")
+	install, rest, _ := strings.Cut(e2e.PageBlocks(s.T, "install-other.md", "## Move from an archive to the package")[0].Text, "\n")
 	s.hosts["n1"].keepsNode("the package", func() {
 		s.run("n1", install, "/usr/local/bin/tae-node shadows", "/etc/systemd/system/tae-node.service shadows .* drop-in")
 		s.run("n1", "apt purge -y tae-node; systemctl is-enabled tae-node") // the unit is not the package's

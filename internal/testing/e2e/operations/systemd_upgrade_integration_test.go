@@ -255,7 +255,7 @@ func (s *upgradeSite) checkBackupDirectories() {
 	n1.run(mountDead + "; ! systemctl restart tae-node")
 	n1.await("journalctl -u tae-node | grep 226/NAMESPACE")
 
-	s.follow(e2e.PageBlocks(s.T, "operations/backups.md", "## Back up to a mount")[0])
+	s.follow(e2e.PageBlocks(s.T, "operations/backup-tasks.md", "## Back up to a mount")[0])
 	n1.run("systemctl reset-failed tae-node; systemctl restart tae-node")
 	h, check := s.script("n1", e2e.PageBlocks(s.T, "operations/upgrade.md", "## Upgrade a node")[1].Text)
 	h.await("curl -fsS http://10.0.0.1:9770/readyz")
