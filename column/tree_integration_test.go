@@ -140,6 +140,21 @@ func TestIntegrationPOPEAdministration(t *testing.T) {
 		})
 	}
 
+	// The trigger runs as the owner, and a restore refuses any query to which a policy would apply.
+	t.Run("PoliciesBindTheOwner", func(t *testing.T) {
+		x, dump := sorted(t, "users", "")
+		x.exec(`CREATE ROLE bound; ALTER TABLE users OWNER TO bound, ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+			CREATE POLICY some_rows ON users USING (id < 900)`)
+		x.check(errorOf(Reindex(t.Context(), x.config, Migration{Column: "pay"}))) // which gives the tree to the new owner
+		x.tool("pg_dump", "--format=custom", "--file", dump, x.url)
+		withSchemaOf(x, dump)
+		x.tool("pg_restore", "--data-only", "--dbname", x.url, dump)
+		search(x)
+
+		token := quotedName(x.open().schema.field("pay").tokenColumn())
+		x.refused(sqltest.Try(x.config.DB, "INSERT INTO users SELECT 800, pay_enc, "+token+" FROM users WHERE id = 100"), "duplicate key")
+	})
+
 	t.Run("TruncateAndReload", func(t *testing.T) {
 		x, dump := sorted(t, "staff", "")
 		warnings := x.watch()

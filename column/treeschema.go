@@ -49,8 +49,10 @@ func (t *tree) function(suffix string) string {
 //
 // A new row's label exists already if TRUNCATE has left it, or a restore has loaded it first. It then
 // returns to the root, since its node may not have been restored. If another row has the same token, the
-// last insert fails, because deleting either row would take the label from both.
-const syncBody = `DECLARE labels text; written bigint; BEGIN
+// last insert fails, because deleting either row would take the label from both. A restore turns
+// row_security off, so it cannot look for such a row if policies bind the owner.
+const syncBody = `DECLARE labels text; written bigint; holders bigint;
+whole regclass := coalesce(pg_partition_root(TG_RELID), TG_RELID::regclass); BEGIN
 SELECT pronamespace::regnamespace || '.%s' INTO STRICT labels
 FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE tgrelid = TG_RELID AND tgname = TG_NAME;
 IF OLD.%[2]s IS NOT NULL THEN EXECUTE 'DELETE FROM ' || labels || ' WHERE label = $1' USING OLD.%[2]s; END IF;
@@ -58,10 +60,10 @@ IF NEW.%[2]s IS NULL THEN RETURN NULL; END IF;
 EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0) ON CONFLICT DO NOTHING' USING NEW.%[2]s;
 GET DIAGNOSTICS written = ROW_COUNT;
 IF written > 0 THEN RETURN NULL; END IF;
-EXECUTE 'UPDATE ' || labels || ' SET node = 0 WHERE label = $1 AND (SELECT count(*) FROM '
-	|| coalesce(pg_partition_root(TG_RELID), TG_RELID::regclass) || ' WHERE ' || %[3]s || ' = $1) < 2' USING NEW.%[2]s;
-GET DIAGNOSTICS written = ROW_COUNT;
-IF written = 0 THEN EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0)' USING NEW.%[2]s; END IF;
+IF row_security_active(whole) AND NOT current_setting('row_security')::boolean THEN holders := 1;
+ELSE EXECUTE 'SELECT count(*) FROM ' || whole || ' WHERE ' || %[3]s || ' = $1' INTO holders USING NEW.%[2]s; END IF;
+EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0)'
+	|| CASE holders WHEN 1 THEN ' ON CONFLICT (label) DO UPDATE SET node = 0' ELSE '' END USING NEW.%[2]s;
 RETURN NULL; END`
 
 // loadBody skips a label that a restore loads after its row, which has already added it. The lock
