@@ -230,6 +230,26 @@ func TestIntegrationPOPEAdministration(t *testing.T) {
 		x.same("the warnings", warnings(), `pope index of column "pay"`)
 	})
 
+	// Such a restore lets everybody execute the trigger's function.
+	t.Run("RestoreWithoutPrivileges", func(t *testing.T) {
+		x, dump := sorted(t, "staff", partitions)
+		x.url = server.NewDatabase(t)
+		x.config.DB = sqltest.Open(t, x.url)
+		x.tool("pg_restore", "--no-acl", "--dbname", x.url, dump)
+		reader := x.asRole("analyst", "SELECT ON staff")
+		tree := x.open().schema.tree(nil, x.open().schema.field("pay"))
+		x.refused(sqltest.Try(reader.DB, "CREATE TEMP TABLE own AS TABLE staff; "+
+			"CREATE TRIGGER own AFTER DELETE ON own FOR EACH ROW EXECUTE FUNCTION "+tree.function("sync")+"; DELETE FROM own"), "serves another table")
+		search(x)
+
+		// The table itself may still get another owner, and a partition another schema.
+		x.exec(`CREATE ROLE heir; ALTER TABLE staff OWNER TO heir; ALTER TABLE up OWNER TO heir;
+			CREATE SCHEMA archive; ALTER TABLE up SET SCHEMA archive; DELETE FROM staff WHERE id IN (1, 500)`)
+		warnings := x.watch()
+		x.equal(x.faults(), "")
+		x.same("the warnings", warnings(), "")
+	})
+
 	// With the index key, the labels give the values of all rows.
 	t.Run("ReaderOfSomeRows", func(t *testing.T) {
 		x := newFixture(t, server.NewDatabase(t))

@@ -45,7 +45,8 @@ func (t *tree) function(suffix string) string {
 }
 
 // syncBody looks for the labels in the function's own schema, which may have been renamed
-// or copied.
+// or copied. It refuses another role's table in another schema, because a restore without privileges
+// lets a reader execute it.
 //
 // A new row's label exists already if TRUNCATE has left it, or a restore has loaded it first. It then
 // returns to the root, since its node may not have been restored. If another row has the same token, the
@@ -53,8 +54,10 @@ func (t *tree) function(suffix string) string {
 // row_security off, so it cannot look for such a row if policies bind the owner.
 const syncBody = `DECLARE labels text; written bigint; holders bigint;
 whole regclass := coalesce(pg_partition_root(TG_RELID), TG_RELID::regclass); BEGIN
-SELECT pronamespace::regnamespace || '.%s' INTO STRICT labels
-FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE tgrelid = TG_RELID AND tgname = TG_NAME;
+SELECT pronamespace::regnamespace || '.%s' INTO labels
+FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid JOIN pg_class c ON c.oid = whole
+WHERE tgrelid = TG_RELID AND tgname = TG_NAME AND (relnamespace = pronamespace OR relowner = proowner);
+IF NOT FOUND THEN RAISE insufficient_privilege USING MESSAGE = 'the function of trigger ' || TG_NAME || ' serves another table'; END IF;
 IF OLD.%[2]s IS NOT NULL THEN EXECUTE 'DELETE FROM ' || labels || ' WHERE label = $1' USING OLD.%[2]s; END IF;
 IF NEW.%[2]s IS NULL THEN RETURN NULL; END IF;
 EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0) ON CONFLICT DO NOTHING' USING NEW.%[2]s;
