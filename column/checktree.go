@@ -22,7 +22,7 @@ func (c *checker) checkTree(ctx context.Context, f *field, hasKey bool) error {
 	case err != nil:
 		return failed(err)
 	case !present: // the table may also be a copy, whose tree belongs to the original
-		c.config.warn(f, "pope index", "its triggers are missing or disabled, so searches fail; "+treeTriggersRemedy)
+		c.config.warn(f, "pope index", treeTriggersLost)
 		return nil
 	}
 

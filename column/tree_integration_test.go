@@ -199,6 +199,14 @@ func TestIntegrationPOPEAdministration(t *testing.T) {
 		x.equal(x.column("SELECT proname FROM pg_proc WHERE proname LIKE 'tae%'"), "")
 	})
 
+	// Deployments repeat their migrations, and the upgrade must not make that fail.
+	t.Run("OutdatedFunctionWithoutTrigger", func(t *testing.T) {
+		x, _ := sorted(t, "staff", "")
+		function := x.open().schema.tree(nil, x.open().schema.field("pay")).function("sync")
+		x.exec("DROP FUNCTION " + function + " CASCADE; CREATE FUNCTION " + function + " RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'")
+		x.contains(x.warningsOf(Encrypt, Migration{Column: "pay", Type: Int, Guard: true}), "reindex the column")
+	})
+
 	t.Run("ReaderDumpsButChangesNothing", func(t *testing.T) {
 		x := newFixture(t, server.NewDatabase(t))
 		x.fill(200)

@@ -185,7 +185,10 @@ func (t *tree) hasTriggers(ctx context.Context) (present bool, err error) {
 	return present, err
 }
 
-const treeTriggersRemedy = "reindex the column or, if other tables inherit from this one, choose another index"
+const (
+	treeTriggersRemedy = "reindex the column or, if other tables inherit from this one, choose another index"
+	treeTriggersLost   = "its triggers are missing or disabled, so searches fail; " + treeTriggersRemedy
+)
 
 func (t *tree) checkTriggers(ctx context.Context) error {
 	if present, err := t.hasTriggers(ctx); err != nil || present {
