@@ -10,6 +10,9 @@ import (
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
+// queryCanceled is the SQLSTATE of PostgreSQL's statement_timeout.
+const queryCanceled = "57014"
+
 // checkTree compares a POPE tree as a whole with its table. The pass finds rows without a label.
 func (c *checker) checkTree(ctx context.Context, f *field, hasKey bool) error {
 	tree := c.schema.tree(c.config.DB, f)
@@ -39,6 +42,10 @@ func (c *checker) checkTree(ctx context.Context, f *field, hasKey bool) error {
 	}
 
 	unreachable, rowless, err := tree.countStrayLabels(ctx)
+	if sqltable.State(err) == queryCanceled && ctx.Err() == nil { // the rest of the check reads in pages
+		c.config.warn(f, "pope index", "was not checked as a whole, which takes one long statement; raise statement_timeout: "+err.Error())
+		return nil
+	}
 	if err != nil {
 		return failed(err)
 	}

@@ -207,6 +207,17 @@ func TestIntegrationPOPEAdministration(t *testing.T) {
 		x.contains(x.warningsOf(Encrypt, Migration{Column: "pay", Type: Int, Guard: true}), "reindex the column")
 	})
 
+	// The rest of a check reads in pages, which a statement_timeout allows.
+	t.Run("CheckTimesOut", func(t *testing.T) {
+		x, _ := sorted(t, "staff", "")
+		labels := x.open().schema.field("pay").objectName("labels")
+		x.exec(`CREATE FUNCTION late() RETURNS bigint STABLE LANGUAGE plpgsql AS 'BEGIN RAISE query_canceled; END';
+			ALTER TABLE ` + labels + ` RENAME TO stored; CREATE VIEW ` + labels + ` AS SELECT label, late() AS node FROM stored`)
+		warnings := x.watch()
+		x.equal(x.faults(), "")
+		x.same("the warnings", warnings(), `pope index of column "pay"`)
+	})
+
 	t.Run("ReaderDumpsButChangesNothing", func(t *testing.T) {
 		x := newFixture(t, server.NewDatabase(t))
 		x.fill(200)
