@@ -222,11 +222,14 @@ func TestKeyIsMissingEverywhereOnceItReadsAsDeleted(t *testing.T) {
 func TestDeletedKeyIsMissingForRequestsWithVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 1)
+		s.Create("other")
+		foreign := s.value(newAgent(t, s.Cluster, Config{}), "other")
 		for path, body := range map[string]string{"datakey/wrapped/": `{"key_version":1}`, "encrypt/": `{"plaintext":"YQ==","key_version":1}`} {
 			name := path[:7]
 			s.Create(name)
 			a := newAgent(t, s.Cluster, Config{})
 			s.expect(a, 200, "GET", "transit/keys/"+name, "")
+			s.expectWords(a, "decrypt/"+name, foreign, vaultapi.NotAuthentic) // so the key was plainly active a moment ago
 			for i := 1; i <= 4; i++ {
 				s.act(i, 'X', name)
 			}
