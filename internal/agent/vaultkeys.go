@@ -102,12 +102,15 @@ func (c *Config) mayBeInVault(name string) bool {
 
 // unlessInVault returns missing, which calls the request's key not found, if the keyset is deleted or Vault lacks
 // the key too. Otherwise it returns an error without those words.
-func (a *Agent) unlessInVault(ctx context.Context, c *call, missing error) error {
+//
+// Its waits have limits of their own, since the search for the keyset may have spent Config.Timeout on a hung node.
+func (a *Agent) unlessInVault(c *call, missing error) error {
+	ctx := c.Context()
 	name, vault := c.PathValue("name"), a.vault.Load()
 	if vault == nil || !a.cfg.mayBeInVault(name) {
 		return missing
 	}
-	if errors.Is(ctx.Err(), context.Canceled) { // its caller has gone
+	if ctx.Err() != nil { // its caller has gone
 		return ctx.Err()
 	}
 	keyset := a.handleOf(name).Name()

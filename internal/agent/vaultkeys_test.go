@@ -103,6 +103,17 @@ func TestKeyIsNotMissingUnlessVaultSaysSo(t *testing.T) {
 	}
 }
 
+// The search for an unknown keyset waits for a hung node until the request's time is up.
+func TestVaultIsAskedAlthoughNodeHangs(t *testing.T) {
+	s := shop{taetest.NewCluster(t, 3, 2), t}
+	a := newAgent(t, s.Cluster, Config{Timeout: time.Second})
+	var keys sync.Map
+	withVault(t, a).holdKeys(&keys)
+	s.Network.Slow(3, time.Hour)
+
+	s.expectWords(a, "decrypt/tenant-new", vaultValue("old", ""), vaultapi.KeyNotFound)
+}
+
 func TestUnknownNamesDoNotFloodVault(t *testing.T) {
 	const callers = 1000
 	flood := func(t *testing.T, nameOf func(caller int) string) (questions, refused int64) {
