@@ -21,6 +21,10 @@ func TestCloseEndsCallsWithErrClosed(t *testing.T) {
 		_, err := k.State(ctx)
 		return err
 	}
+	calls["Info"] = func(ctx context.Context, _ *client.Client, k *client.Keyset) error {
+		_, err := k.Info(ctx)
+		return err
+	}
 	calls["CreateKeyset"] = func(ctx context.Context, c *client.Client, _ *client.Keyset) error {
 		_, err := c.CreateKeyset(ctx, "default")
 		return err
