@@ -151,6 +151,7 @@ func (s *upgradeSite) upgrade(first bool) {
 	s.failsNoRequest("the renewal of the units, and the client's package", func() {
 		if first {
 			step("RuntimeDirectoryPreserve", "apt install ./tae-client", "cp /usr/share/tae-client/systemd/tae-agent.socket")
+			s.run("app", s.changelogStep("### Upgrading from 0.16.0", "tae-rotate.service"))
 		} else {
 			step("apt install ./tae-client")
 		}
