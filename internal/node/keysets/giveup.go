@@ -2,6 +2,7 @@ package keysets
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/tae/tae/internal/node/lifecycle"
@@ -35,8 +36,8 @@ func (m *Manager) Irreparable(ctx context.Context, name string) ([]keygen.ID, er
 
 	for _, id := range lost {
 		if m.cfg.Backups != nil && m.cfg.Backups.Has(id) {
-			return nil, refusal("the file of epoch %d is damaged, but this node's backup directory has its keys; "+
-				"restore the node from that directory first, as \"One node is lost\" in docs/recovery.md shows", id.Epoch)
+			return nil, fmt.Errorf("%w, or if too few members are left for that, restore the node from its backup directory, which has epoch %d, "+
+				"as \"One node is lost\" in docs/recovery.md shows", lifecycle.ErrDamaged, id.Epoch)
 		}
 	}
 	return lost, nil

@@ -8,9 +8,13 @@ import (
 	"io/fs"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/testing/must"
+	"github.com/tae/tae/internal/testing/scenarios"
 )
 
 // loseEpochs takes a stopped node's files of the epochs from first on, and if asked also those in its backup directory.
@@ -38,7 +42,7 @@ func TestDeletionGivesUpLostFiles(t *testing.T) {
 		"the newest epoch":  {2, true, true, ""},
 		"every epoch":       {1, true, true, ""},
 		"t members have it": {2, true, false, "keyset repair"},
-		"its backup has it": {2, false, true, "restore the node"},
+		"its backup has it": {2, false, true, "keyset repair` first, or if too few members are left for that, restore the node"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			archiveTest(t, func(c *retiring) {
@@ -74,6 +78,34 @@ func TestDeletionGivesUpLostFiles(t *testing.T) {
 					}
 				}
 			})
+		})
+	}
+}
+
+// The only file of n2 is unreadable, and it has no backup directory. That file may still hold keys, so n2 must not
+// count as a member that has nothing. Control: n2 has a new disk.
+func TestExposureCountsDamagedFiles(t *testing.T) {
+	t.Parallel()
+	for _, damaged := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := scenarios.NewCluster(t, 3, 2)
+			keyset := c.CertificateAt(t, 1, "default").Keyset
+			c.Stop(2)
+			if damaged {
+				must.Succeed(t, c.Disk(2).WriteFileAtomic(fmt.Sprintf("keysets/%v-1-1.keys", keyset), []byte("unreadable"), 0o600))
+			} else {
+				c.NewDisk(t, 2, true)
+			}
+			c.Start(2)
+			for _, i := range []int{1, 3} {
+				must.Succeed(t, node.ControlOf(c.Node(i)).Keysets.Delete(keyset))
+			}
+
+			e, err := node.ControlOf(c.Node(1)).Backups.Exposure(t.Context(), "n3")
+			must.Succeed(t, err)
+			if len(e.Keysets) != 1 || (e.Keysets[0].Stage == admin.StageNone) == damaged {
+				t.Errorf("damaged: %v; got %+v", damaged, e.Keysets)
+			}
 		})
 	}
 }
