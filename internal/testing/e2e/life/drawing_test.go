@@ -71,8 +71,8 @@ func TestDrawnLives(t *testing.T) {
 	if older := drawn["restore:older"]; older < 40 {
 		t.Errorf("got %d restores from an older backup, want at least 40", older)
 	}
-	if inside, without := drawn["inside a follower's wait"], drawn["without order_approvals"]; inside < 70 || without < 5 {
-		t.Errorf("got %d lives with a step inside a follower's wait and %d without order_approvals, want at least 70 and 5", inside, without)
+	if inside, without := drawn["inside a follower's wait"], drawn["without order_approvals"]; inside < 70 || without < 8 {
+		t.Errorf("got %d lives with a step inside a follower's wait and %d without order_approvals, want at least 70 and 8", inside, without)
 	}
 	if unattended, overtaken := drawn["unattended"], drawn["overtaken"]; unattended < 5 || overtaken < 3 {
 		t.Errorf("got %d lives with unattended rotation and %d with an overtaken step, want at least 5 and 3", unattended, overtaken)
