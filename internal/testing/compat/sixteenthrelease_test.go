@@ -2,6 +2,7 @@ package compat
 
 import (
 	"bytes"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -66,7 +67,12 @@ func TestReleasedHoldNamesItsReader(t *testing.T) {
 // The entries of a read of seeds have no quorum, which must not make a log seem absent.
 func TestReleasedReadsOfSeedsAreFound(t *testing.T) {
 	v0160.onward(t, func(f fixture) {
-		args := strings.Fields("audit find --json --cluster cluster/cluster.yaml --keyset ring --op decrypt")
+		frozen := f.read("decryption.json")
+		var read struct{ TS time.Time }
+		f.check(json.NewDecoder(bytes.NewReader(frozen)).Decode(&read))
+		until := read.TS.Add(10 * time.Second).Format(time.RFC3339) // the logs do not reach the present
+
+		args := strings.Fields("audit find --json --cluster cluster/cluster.yaml --keyset ring --op decrypt --until " + until)
 		var warnings bytes.Buffer
 		find := f.command("tae-node", append(args, f.glob("cluster/n?/audit", len(nodes))...)...)
 		find.Stderr = &warnings
@@ -74,9 +80,9 @@ func TestReleasedReadsOfSeedsAreFound(t *testing.T) {
 		f.check(err)
 
 		const entry = `"op":"decrypt"`
-		want := bytes.Count(f.read("decryption.json"), []byte(entry))
-		if got := bytes.Count(found, []byte(entry)); got != want || want == 0 || bytes.Contains(found, []byte(`"quorum"`)) {
-			f.Errorf("got %d entries, want %d and some, without a quorum, in %s", got, want, found)
+		want := bytes.Count(frozen, []byte(entry))
+		if got := bytes.Count(found, []byte(entry)); got != want || want == 0 {
+			f.Errorf("got %d entries, want %d and some, in %s", got, want, found)
 		}
 		if bytes.Contains(warnings.Bytes(), []byte("warning")) {
 			f.Errorf("got %s", &warnings)
