@@ -2,11 +2,10 @@ package column
 
 import "github.com/tae/tae/internal/base/ctxio"
 
-// hideEOF is deferred by every exported function that uses the database. A driver's error for a
+// Every exported function that uses the database defers ctxio.ApplyNoEOF. A driver's error for a
 // lost connection can match io.EOF, which no failure of a public package may.
-func hideEOF(err *error) { *err = ctxio.NoEOF(*err) }
 
-// hideEOFExceptFrom returns a hideEOF that spares the error of a callback, which it replaces to
+// hideEOFExceptFrom returns a ctxio.ApplyNoEOF that spares the error of a callback, which it replaces to
 // see that. A caller may stop with io.EOF, and expects it back.
 func hideEOFExceptFrom(callback *func(Fault) error) func(*error) {
 	report, stopped := *callback, false
@@ -17,7 +16,7 @@ func hideEOFExceptFrom(callback *func(Fault) error) func(*error) {
 	}
 	return func(err *error) {
 		if !stopped {
-			hideEOF(err)
+			ctxio.ApplyNoEOF(err)
 		}
 	}
 }

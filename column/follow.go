@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/sql/sqltable"
 )
 
@@ -40,7 +41,7 @@ func (t *Table) current() *Table {
 // follow makes a call, and makes it again if it has met a drop. That happens at most once for
 // each column. Planning ahead of the lock lets a write wait for the nodes without holding it.
 func (t *Table) follow(call func(*Table) error) (err error) {
-	defer hideEOF(&err)
+	defer ctxio.ApplyNoEOF(&err)
 	for {
 		if err := call(t.current()); !errors.Is(err, errDropped) {
 			return err

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/ctxio"
 	"github.com/tae/tae/internal/cluster/format"
 	"github.com/tae/tae/internal/sql/sqlcells"
 	"github.com/tae/tae/internal/sql/sqltable"
@@ -31,7 +32,7 @@ const movePasses = 3
 // It fails with ErrInvalid until Encrypt has dropped the plaintext. While cells of another keyset
 // remain it fails too, and leaves the index key as it is.
 func Move(ctx context.Context, config Config, migration Migration) (moved int64, err error) {
-	defer hideEOF(&err)
+	defer ctxio.ApplyNoEOF(&err)
 	if migration.Copies != nil {
 		return moveCopies(ctx, config, migration)
 	}
