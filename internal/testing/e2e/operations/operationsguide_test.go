@@ -102,7 +102,7 @@ func followOperationsGuides(t *testing.T, absent string) {
 	s.operate(section("backup-tasks.md", "## Share backups")...)
 	s.StopNode("n2")
 	s.Shell("shop", "echo june | tae-client encrypt --keyset invoices -o invoice.tae")
-	s.operate(section("backups.md", "### Change it")...)
+	s.operate(section("backup-tasks.md", "## Change the node's passphrase")...)
 	s.restart("n2")
 	s.AwaitEpoch(2)
 	s.Shell("n2", "mv passphrase offline") // as when it is bound to the TPM

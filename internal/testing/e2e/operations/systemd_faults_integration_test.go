@@ -53,7 +53,7 @@ func (s *systemdSite) startShipping(node string) {
 }
 
 func (s *systemdSite) shipToSpool() {
-	s.follow(e2e.PageBlocks(s.T, "operations/backups.md", "### Ship to a spool")[0], "n3")
+	s.follow(e2e.PageBlocks(s.T, "operations/backup-tasks.md", "## Ship to a spool")[0], "n3")
 	s.startShipping("n3")
 	s.run("n3", "cmp /var/spool/tae-backup/current/node-*.age /var/backups/tae/node-*.age; tae-node audit verify /var/spool/tae-audit")
 }
