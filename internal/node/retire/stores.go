@@ -274,9 +274,14 @@ func (s *remembered) unseenDoubt(epoch uint16) string {
 	return ""
 }
 
+// fromList reports whether the verdict is that of a header list. After a failure, Listed only bounds the next list.
+func (s *remembered) fromList() bool {
+	return s.Listed != 0 && s.Verdict != storereport.Failed && !s.Missing
+}
+
 // checked returns the date of what the node last heard about the store.
 func (s *remembered) checked() time.Time {
-	if s.Listed != 0 && s.Verdict != storereport.Failed && !s.Missing {
+	if s.fromList() {
 		return time.UnixMilli(min(s.Listed, s.Began.UnixMilli())).UTC()
 	}
 	return s.Began
