@@ -91,7 +91,7 @@ func TestIntegrationColumnNoteClearsFiles(t *testing.T) {
 		return exposed
 	}
 
-	const vacuum = `VACUUM FULL "staff", pg_statistic, pg_statistic_ext_data`
+	const vacuum = `VACUUM FULL "public"."staff", pg_statistic, pg_statistic_ext_data`
 	c.run(0, vacuum+"\n", "column encrypt --column email --type text --drop-plaintext")
 	if filesAfter("VACUUM FULL staff") == 0 {
 		t.Error("the statistics held no value")
