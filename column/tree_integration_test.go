@@ -153,6 +153,10 @@ func TestIntegrationPOPEAdministration(t *testing.T) {
 
 		token := quotedName(x.open().schema.field("pay").tokenColumn())
 		x.refused(sqltest.Try(x.config.DB, "INSERT INTO users SELECT 800, pay_enc, "+token+" FROM users WHERE id = 100"), "duplicate key")
+
+		// The trigger sees no row with the token, not even the new one.
+		x.exec(`DROP POLICY some_rows ON users; CREATE TABLE saved AS TABLE users; TRUNCATE users; INSERT INTO users TABLE saved`)
+		search(x)
 	})
 
 	t.Run("TruncateAndReload", func(t *testing.T) {

@@ -66,7 +66,7 @@ IF written > 0 THEN RETURN NULL; END IF;
 IF row_security_active(whole) AND NOT current_setting('row_security')::boolean THEN holders := 1;
 ELSE EXECUTE 'SELECT count(*) FROM ' || whole || ' WHERE ' || %[3]s || ' = $1' INTO holders USING NEW.%[2]s; END IF;
 EXECUTE 'INSERT INTO ' || labels || ' VALUES ($1, 0)'
-	|| CASE holders WHEN 1 THEN ' ON CONFLICT (label) DO UPDATE SET node = 0' ELSE '' END USING NEW.%[2]s;
+	|| CASE WHEN holders < 2 THEN ' ON CONFLICT (label) DO UPDATE SET node = 0' ELSE '' END USING NEW.%[2]s;
 RETURN NULL; END`
 
 // loadBody skips a label that a restore loads after its row, which has already added it. The lock
