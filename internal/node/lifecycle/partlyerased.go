@@ -42,12 +42,14 @@ func (e *PartlyErasedError) Advice() string {
 	by := strings.Join(e.By, ", ")
 	situation := fmt.Sprintf("epoch %d is destroyed on %s but still live on this node", e.Epoch, by)
 	rescue := "first move its objects to the active epoch and check every store"
+	keep := "to keep the epoch, reshare without the members that destroyed it"
 	if e.Epoch == 0 {
 		situation = fmt.Sprintf("it is deleted on %s, but not on this node", by)
 		rescue = "to keep its data, first move that to a new keyset and check it"
+		keep = "to keep the keyset, reshare without the members that deleted it"
 	}
 	if e.reshare {
-		rescue = "to keep the epoch, reshare without the members that destroyed it; otherwise, " + rescue
+		rescue = keep + "; otherwise, " + rescue
 	}
 
 	if e.Awaited {
