@@ -81,8 +81,8 @@ func TestReleasedReadsOfSeedsAreFound(t *testing.T) {
 
 		const entry = `"op":"decrypt"`
 		want := bytes.Count(frozen, []byte(entry))
-		if got := bytes.Count(found, []byte(entry)); got != want || want == 0 {
-			f.Errorf("got %d entries, want %d and some, in %s", got, want, found)
+		if got := bytes.Count(found, []byte(entry)); got != want || want == 0 || bytes.Contains(found, []byte(`"quorum"`)) {
+			f.Errorf("got %d entries, want %d and some, without a quorum, in %s", got, want, found)
 		}
 		if bytes.Contains(warnings.Bytes(), []byte("warning")) {
 			f.Errorf("got %s", &warnings)
