@@ -6,7 +6,7 @@ policy: policy.yaml
 listen: [/ip4/0.0.0.0/tcp/7700] # default: the addresses in the cluster file
 passphrase: {credential: tae}   # or {file: PATH}, or {fd_env: VARIABLE}
 auto_accept: false              # true: accept every valid proposal of a member
-min_epoch_age: 24h              # auto_accept takes part in no new epoch before the last is as old as this
+min_epoch_age: 24h              # auto_accept joins no new epoch before the last is this old, if the node knows its age
 # rotation: {period: 90d, keysets: ['tenant-*'], close_after: 1d, destroy_after: 30d, reporters: [rotator]} # see docs/rotation.md
 require_full_checks: ["*"]      # keysets whose tae1 encryptions must be cross-checked; default: none
 watch_config: true              # load a changed policy or cluster file within 10 s; false: only at SIGHUP
