@@ -92,7 +92,8 @@ func TestIntegrationColumnNoteClearsFiles(t *testing.T) {
 	}
 
 	const vacuum = `VACUUM FULL "public"."staff", pg_statistic, pg_statistic_ext_data`
-	c.run(0, vacuum+"\n", "column encrypt --column email --type text --drop-plaintext")
+	inAnotherCase := append(c.args("column encrypt --column email --type text --drop-plaintext"), "--table", "Staff")
+	e2e.FilesClient{T: t, Config: c.cluster.ClientConfig()}.Run(0, vacuum+"\n", nil, inAnotherCase...)
 	if filesAfter("VACUUM FULL staff") == 0 {
 		t.Error("the statistics held no value")
 	}
