@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -43,13 +44,19 @@ func StartStoppable(t testing.TB) (s Server, stop func()) {
 	return Server{s.URL, "periodic"}, stop
 }
 
-// FreeAddress reserves a loopback address until the test ends.
+// FreeAddress reserves a loopback address until the test ends. It also reserves the next port, on which Vault
+// listens too, in the way of devcluster.FreePorts.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
-	ports, release, err := devcluster.FreePorts(2) // Vault also listens on the next port
-	must.Succeed(t, err)
-	t.Cleanup(release)
-	return fmt.Sprint("127.0.0.1:", ports[0])
+	for {
+		ports, release, err := devcluster.FreePorts(1)
+		must.Succeed(t, err)
+		t.Cleanup(release)
+		if next, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", ports[0]+1)); err == nil {
+			t.Cleanup(func() { next.Close() })
+			return fmt.Sprint("127.0.0.1:", ports[0])
+		}
+	}
 }
 
 // Env returns an environment that points clients at s, without the user's own settings.
