@@ -81,19 +81,24 @@ func (s *Sender) AskAll(ctx context.Context, places []int, req []byte, need int,
 
 // Outlasting is the context of requests that may go on for a while after their operation.
 type Outlasting struct {
-	Context context.Context
-	cancel  context.CancelFunc
-	detach  func() bool
+	Context   context.Context
+	operation context.Context
+	cancel    context.CancelFunc
+	detach    func() bool
 }
 
 // Outlast returns a context that ends with ctx, until EndAfter is called.
 func Outlast(ctx context.Context) Outlasting {
 	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	return Outlasting{Context: calls, cancel: cancel, detach: context.AfterFunc(ctx, cancel)}
+	return Outlasting{Context: calls, operation: ctx, cancel: cancel, detach: context.AfterFunc(ctx, cancel)}
 }
 
-// EndAfter ends the context after d, whatever becomes of the operation's.
+// EndAfter ends the context after d, whatever becomes of the operation's, or at once if that has ended already.
 func (o Outlasting) EndAfter(d time.Duration) {
 	o.detach()
+	if o.operation.Err() != nil { // a context is done before it starts its AfterFunc, so detach may have stopped that
+		o.cancel()
+		return
+	}
 	time.AfterFunc(d, o.cancel)
 }
