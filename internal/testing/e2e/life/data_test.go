@@ -269,6 +269,23 @@ func (m *model) onlyDisputesHold(j *job) bool {
 	return true
 }
 
+var scheduleAgain = regexp.MustCompile("each operator schedules it again with `([^`]*)`")
+
+// endCancellationHolds follows a command's advice for the epochs that a cancelled deletion has held. The doctors
+// give that advice too, but the operators do not consult them while a node is down.
+func (l *life) endCancellationHolds(node string, j *job) {
+	if j.exitCode != exit.Partial {
+		return
+	}
+	for _, line := range j.failedKeysets() {
+		held, advice := staysHeld.FindStringSubmatch(line), scheduleAgain.FindStringSubmatch(line)
+		if held != nil && advice != nil && slices.Contains(l.in(active), held[1]) && l.keysets[held[1]].cancelled {
+			l.Logf("following the advice of keyset destroy on %s: %s", node, advice[1])
+			l.run(node, advice[1]+" --dir node")
+		}
+	}
+}
+
 func (l *life) cancel(args []string) {
 	l.require(commandsWork, l.erase(args[0], l.present(args[0]), "--cancel"))
 }
@@ -364,7 +381,13 @@ func (l *life) destroy(nodes []string, command string) {
 	skipped := func(j *job) bool {
 		return j.exitCode == exit.Partial && (len(l.in(disabled)) > 0 || l.onlyDisputesHold(j)) || l.failure(j) == nil
 	}
-	l.await(commandsWork, func() error { return failures(slices.DeleteFunc(l.together(nodes, command), skipped)) })
+	l.await(commandsWork, func() error {
+		jobs := l.together(nodes, command)
+		for i, j := range jobs {
+			l.endCancellationHolds(nodes[i], j)
+		}
+		return failures(slices.DeleteFunc(jobs, skipped))
+	})
 	l.await(commandsWork, func() error {
 		return l.everyEpoch(nodes, func(_ string, k admin.KeysetInfo) error {
 			if d := k.Destruction; d != nil && d.State == admin.DestructionScheduled && d.WaitSeconds < patience.Seconds() {

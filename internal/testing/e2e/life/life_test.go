@@ -62,6 +62,7 @@ var givenLives = map[string]string{
 	"resizing beside a deletion":                "install:tenants:tae3 erase:t2:30d grow grow shrink:n2 cancel:t2",
 	"wait that ends during a reshare":           "install:tenants:tae3:unattended epoch grow:overtaken",
 	"wait that ends during a replacement":       "install:tenants:unattended epoch replace:n4:lost:overtaken",
+	"replacement after a cancelled deletion":    "install:tenants:tae3:following grow erase:t2:30d yearly stop:n2 cancel:t2 replace:n2:lost",
 	"new member late in a period":               "install:tenants:tae3:unattended weeks grow weeks",
 }
 
@@ -71,7 +72,7 @@ var costlyLives = []string{
 	"restore from before a rotation", "erasure among newcomers", "eviction that ends an erasure", "eviction after an erasure",
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
 	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters", "restored store",
-	"wait that ends during a replacement", "new member late in a period",
+	"wait that ends during a replacement", "new member late in a period", "replacement after a cancelled deletion",
 }
 
 func TestLife(t *testing.T) {
