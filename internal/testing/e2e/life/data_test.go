@@ -269,7 +269,9 @@ func (m *model) onlyDisputesHold(j *job) bool {
 	return true
 }
 
-var scheduleAgain = regexp.MustCompile("each operator schedules it again with `([^`]*)`")
+// cancellationHold matches the advice for such a hold. A new member copies it as its operator's cancellation.
+var cancellationHold = regexp.MustCompile(`stays held \((?:the keyset's deletion was cancelled|cancelled or reopened by the operator|on another member)\)` +
+	".* each operator schedules it again with `([^`]*)`")
 
 // endCancellationHolds follows a command's advice for the epochs that a cancelled deletion has held. The doctors
 // give that advice too, but the operators do not consult them while a node is down.
@@ -278,7 +280,7 @@ func (l *life) endCancellationHolds(node string, j *job) {
 		return
 	}
 	for _, line := range j.failedKeysets() {
-		held, advice := staysHeld.FindStringSubmatch(line), scheduleAgain.FindStringSubmatch(line)
+		held, advice := staysHeld.FindStringSubmatch(line), cancellationHold.FindStringSubmatch(line)
 		if held != nil && advice != nil && slices.Contains(l.in(active), held[1]) && l.keysets[held[1]].cancelled {
 			l.Logf("following the advice of keyset destroy on %s: %s", node, advice[1])
 			l.run(node, advice[1]+" --dir node")
