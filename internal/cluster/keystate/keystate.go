@@ -38,7 +38,7 @@ const (
 	Repairing
 	NothingToRepair
 	RepairAborted
-	Disabled // in a status for clients and peers only, in place of Active
+	Disabled // in a status for clients and peers only, in place of the state of the newest epoch
 	Denied   // set by a client for a member that hides the keyset from it
 	Deleted  // of the whole keyset, at a node that has only its name
 )

@@ -285,6 +285,22 @@ func TestRestoredNodeIsReadyBesideFollower(t *testing.T) {
 	})
 }
 
+// At 2 of 3, the member without an order needs both others to show theirs.
+func TestFollowerIsReadyWhileAMemberAwaitsRepair(t *testing.T) {
+	t.Parallel()
+	for orders, ready := range map[int]bool{1: false, 2: true} {
+		retiringTest(t, 3, func(c *retiring) {
+			c.orderDeletion(afterWait, c.all[:orders]...)
+			c.loseEpochs(2, 2, false)
+			scenarios.OpsOf(c.t, c.Cluster, 3)
+			time.Sleep(time.Minute)
+			if problems := c.Node(3).Problems(); (len(problems) == 0) != ready {
+				c.t.Errorf("after %d orders: got the problems %+v", orders, problems)
+			}
+		}, taetest.WithMetrics())
+	}
+}
+
 // The poll lacks the departed member, so this node's response is not at its index.
 func TestOrderForLeftoverKeysetAfterDeparture(t *testing.T) {
 	t.Parallel()
