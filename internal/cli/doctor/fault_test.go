@@ -31,12 +31,6 @@ func TestFaultsFollowCauses(t *testing.T) {
 			r.retirement("dir", &k)
 		}
 	}
-	disabledAndHeldBy := func(client string) cause {
-		return func(r *Report, keyset string, epoch uint16) {
-			d := admin.Destruction{State: admin.DestructionHeld, HeldBy: client}
-			r.retirement("dir", &admin.KeysetInfo{Name: keyset, Epoch: epoch, Kind: keystate.Retired, Disabled: true, Destruction: &d})
-		}
-	}
 	waitingFor := func(node string) cause {
 		return func(r *Report, keyset string, epoch uint16) {
 			r.openChange(&admin.KeysetInfo{Name: keyset, Epoch: epoch, OpenSeconds: 1e6, Missing: []string{node}}, nil)
@@ -53,8 +47,6 @@ func TestFaultsFollowCauses(t *testing.T) {
 		"held and closed":   erasing(keystate.Closed, held, false),
 		"held by shop":      erasing(keystate.Retired, admin.Destruction{State: admin.DestructionHeld, HeldBy: "shop"}, false),
 		"held by export":    erasing(keystate.Retired, admin.Destruction{State: admin.DestructionHeld, HeldBy: "export"}, false),
-		"disabled, shop":    disabledAndHeldBy("shop"),
-		"disabled, export":  disabledAndHeldBy("export"),
 		"held deletion":     erasing(keystate.Active, held, true),
 		"precaution":        erasing(keystate.Retired, admin.Destruction{State: admin.DestructionHeld, Precautionary: true}, false),
 		"blocked":           erasing(keystate.Retired, admin.Destruction{State: admin.DestructionBlocked}, false),

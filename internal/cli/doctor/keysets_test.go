@@ -62,6 +62,25 @@ func TestDisabledKeyset(t *testing.T) {
 	}
 }
 
+func TestHoldInDisabledKeyset(t *testing.T) {
+	held := &admin.Destruction{State: admin.DestructionHeld}
+	for name, c := range map[string]struct {
+		keyset admin.KeysetInfo
+		want   Level
+	}{
+		"epoch in use":      {admin.KeysetInfo{Destruction: held}, Warn},
+		"disabled epoch":    {admin.KeysetInfo{Destruction: held, Disabled: true}, OK},
+		"precaution":        {admin.KeysetInfo{Destruction: &admin.Destruction{State: admin.DestructionHeld, Precautionary: true}, Disabled: true}, Warn},
+		"disabled deletion": {admin.KeysetInfo{Deletion: held, Disabled: true}, Warn},
+	} {
+		var r Report
+		r.retirement("dir", &c.keyset)
+		if len(r.Findings) != 1 || r.Findings[0].Level != c.want {
+			t.Errorf("%s: got %+v, want one finding that is %s", name, r.Findings, c.want)
+		}
+	}
+}
+
 func TestWithdrawnKeysetOnlyWarns(t *testing.T) {
 	var nodes []admin.NodeAnswer
 	for name, kind := range map[string]keystate.State{"n1": keystate.Destroyed, "n2": keystate.Destroyed, "n3": keystate.NotServed} {

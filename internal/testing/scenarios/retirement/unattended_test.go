@@ -183,6 +183,43 @@ func TestFollowerRaisesNoAlertOnRotation(t *testing.T) {
 	}
 }
 
+func TestHeldEpochOfKeysetOutOfUse(t *testing.T) {
+	t.Parallel()
+	read := (*retiring).holdByRead
+	move := func(c *retiring) { c.move(1) }
+	keep := func(*retiring) {}
+	disable := func(c *retiring) { c.must(c.keeper(1).SetDisabled("default", true)) }
+	order := func(c *retiring) { c.orderDeletion(afterWait, c.all...) }
+	cancel := func(c *retiring) {
+		order(c)
+		c.orderDeletion(admin.Erasure{Cancel: true}, c.all...)
+	}
+	for name, test := range map[string]struct {
+		hold, then       func(c *retiring)
+		held, precaution bool
+	}{
+		"read":                     {read, keep, true, false},
+		"read, disabled":           {read, disable, false, false},
+		"read, deleted":            {read, order, false, false},
+		"read, deletion cancelled": {read, cancel, true, false},
+		"move, disabled":           {move, disable, true, true},
+		"move, deleted":            {move, order, false, false},
+		"move, deletion cancelled": {move, cancel, true, true},
+	} {
+		retiringTest(t, 3, func(c *retiring) {
+			c.schedule()
+			test.hold(c)
+			test.then(c)
+			_, metrics := scenarios.OpsOf(c.t, c.Cluster, 1)("/metrics")
+			held := strings.Contains(metrics, `tae_destructions{keyset="default",state="held"} 1`)
+			precaution := strings.Contains(metrics, `tae_precautionary_holds{keyset="default"} 1`)
+			if held != test.held || precaution != test.precaution {
+				c.t.Errorf("%s: a hold counts: %t; a precaution counts: %t", name, held, precaution)
+			}
+		}, taetest.WithMetrics())
+	}
+}
+
 func TestUploadThatOutlivesItsEpochIsNoRead(t *testing.T) {
 	t.Parallel()
 	retiringTest(t, 3, func(c *retiring) {
