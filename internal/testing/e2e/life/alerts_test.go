@@ -67,8 +67,7 @@ func (m *model) excusedAlerts() []string {
 	// A node finds out only every ten minutes that it will follow others, and the alert waits a day.
 	restored := func(word string) bool { return m.keysets[word].restored }
 	expected := slices.ContainsFunc(m.suspended(), m.hasFollower) || slices.ContainsFunc(m.leftover(), restored)
-	disputed := slices.ContainsFunc(m.suspended(), func(word string) bool { return m.keysets[word].disputed })
-	return append(when(expected, []string{"TaeWithdrawalMissed"}), when(disputed, []string{"TaeDestructionHeld"})...)
+	return when(expected, []string{"TaeWithdrawalMissed"})
 }
 
 // A constant counter or histogram raises no alert, and each series costs promtool time.

@@ -255,35 +255,22 @@ func (l *life) repeatOrders(word, node string) error {
 	return l.giveOrder(word, node)
 }
 
-var staysHeld = regexp.MustCompile(`^keyset tenant-(\w+): epochs? [\d, ]+ stays? held`)
-
-// onlyDisputesHold reports whether a command has failed only for epochs that a cancellation has held, and
-// that now end with their keyset's deletion.
-func (m *model) onlyDisputesHold(j *job) bool {
-	for _, line := range j.failedKeysets() {
-		match := staysHeld.FindStringSubmatch(line)
-		if match == nil || !slices.Contains(m.in(awaitsDeletion), match[1]) || !m.keysets[match[1]].disputed {
-			return false
-		}
-	}
-	return true
-}
-
-// cancellationHold matches the advice for such a hold. A new member copies it as its operator's cancellation.
-var cancellationHold = regexp.MustCompile(`stays held \((?:the keyset's deletion was cancelled|cancelled or reopened by the operator|on another member)\)` +
+// cancellationHold matches the advice for an epoch that a cancelled deletion has held. A new member copies that hold
+// as its operator's cancellation.
+var cancellationHold = regexp.MustCompile(`^keyset tenant-(\w+): epoch \d+ stays held \((?:the keyset's deletion was cancelled|cancelled or reopened by the operator|on another member)\)` +
 	".* each operator schedules it again with `([^`]*)`")
 
 // endCancellationHolds follows a command's advice for the epochs that a cancelled deletion has held. The doctors
-// give that advice too, but the operators do not consult them while a node is down.
+// give that advice too, but not for a disabled keyset, and the operators do not consult them while a node is down.
 func (l *life) endCancellationHolds(node string, j *job) {
 	if j.exitCode != exit.Partial {
 		return
 	}
 	for _, line := range j.failedKeysets() {
-		held, advice := staysHeld.FindStringSubmatch(line), cancellationHold.FindStringSubmatch(line)
-		if held != nil && advice != nil && slices.Contains(l.in(active), held[1]) && l.keysets[held[1]].cancelled {
-			l.Logf("following the advice of keyset destroy on %s: %s", node, advice[1])
-			l.run(node, advice[1]+" --dir node")
+		match := cancellationHold.FindStringSubmatch(line)
+		if match != nil && slices.Contains(l.unerased(), match[1]) && l.keysets[match[1]].cancelled {
+			l.Logf("following the advice of keyset destroy on %s: %s", node, match[2])
+			l.run(node, match[2]+" --dir node")
 		}
 	}
 }
@@ -381,7 +368,7 @@ func (l *life) newEpochs(pattern string) {
 // destroy schedules destructions, and waits for the end of the short ones. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
 	skipped := func(j *job) bool {
-		return j.exitCode == exit.Partial && (len(l.in(disabled)) > 0 || l.onlyDisputesHold(j)) || l.failure(j) == nil
+		return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 || l.failure(j) == nil
 	}
 	l.await(commandsWork, func() error {
 		jobs := l.together(nodes, command)

@@ -63,6 +63,9 @@ var givenLives = map[string]string{
 	"wait that ends during a reshare":           "install:tenants:tae3:unattended epoch grow:overtaken",
 	"wait that ends during a replacement":       "install:tenants:unattended epoch replace:n4:lost:overtaken",
 	"replacement after a cancelled deletion":    "install:tenants:tae3:following grow erase:t2:30d yearly stop:n2 cancel:t2 replace:n2:lost",
+	"restore of a deleter that lacks an epoch":  "install:orders:tae3:following erase:t1:30d backup:n1 refresh yearly restore:n1:older",
+	"held epoch of a deleted tenant":            "install:orders:both:following signup:t5 grow yearly erase:t5:30d backup:n2 elapse:t5:operators restore:n2:older",
+	"rotation after a disputed deletion":        "install:orders:following yearly dissent:t1:one:erase yearly",
 	"new member late in a period":               "install:tenants:tae3:unattended weeks grow weeks",
 }
 
@@ -73,6 +76,7 @@ var costlyLives = []string{
 	"restore from before a reshare", "removal of a node that a keyset never had", "weeks of a destruction", "weeks without a deleter",
 	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters", "restored store",
 	"wait that ends during a replacement", "new member late in a period", "replacement after a cancelled deletion",
+	"restore of a deleter that lacks an epoch", "held epoch of a deleted tenant", "rotation after a disputed deletion",
 }
 
 func TestLife(t *testing.T) {

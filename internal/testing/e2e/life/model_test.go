@@ -94,9 +94,6 @@ type keyset struct {
 	objects int
 	// cancelled is set once a deletion was cancelled.
 	cancelled bool
-	// disputed is set if a member cancelled its deletion and then ordered it again. The cancellation has held
-	// that member's retired epochs, and no remedy applies while the keyset is disabled.
-	disputed bool
 	// exposed is set if it awaited deletion when a member has left. If that is cancelled, the
 	// advised wait for the member's epochs outlasts any life.
 	exposed bool

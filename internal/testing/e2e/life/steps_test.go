@@ -184,7 +184,6 @@ var procedures = []procedure{
 				m.order(args[0], active)
 			case m.longWaits:
 				m.order(args[0], awaitsDeletion)
-				m.keysets[args[0]].disputed = true
 			default:
 				m.order(args[0], erased)
 			}
