@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -45,14 +44,14 @@ func StartStoppable(t testing.TB) (s Server, stop func()) {
 }
 
 // FreeAddress reserves a loopback address until the test ends. It also reserves the next port, on which Vault
-// listens too, in the way of devcluster.FreePorts.
+// listens too.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for {
 		ports, release, err := devcluster.FreePorts(1)
 		must.Succeed(t, err)
 		t.Cleanup(release)
-		if next, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", ports[0]+1)); err == nil {
+		if next, err := devcluster.ReservePort(ports[0] + 1); err == nil {
 			t.Cleanup(func() { next.Close() })
 			return fmt.Sprint("127.0.0.1:", ports[0])
 		}
