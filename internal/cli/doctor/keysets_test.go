@@ -96,6 +96,17 @@ func TestWithdrawnKeysetOnlyWarns(t *testing.T) {
 	}
 }
 
+func TestNodeThatAwaitsRepairHasDisabledTheKeyset(t *testing.T) {
+	node := admin.NodeAnswer{Name: "n2", Keysets: []admin.KeysetState{
+		{Name: "k", Epoch: 1, Kind: keystate.NotServed}, {Name: "k", Epoch: 2, Kind: keystate.Disabled}, {Name: "k", Epoch: 3, Kind: keystate.Damaged},
+	}}
+	r := Report{ending: map[string]bool{"k": true}}
+	r.withdrawn([]admin.NodeAnswer{node}, nil, client.ChecksAuto)
+	if len(r.Findings) > 0 {
+		t.Errorf("got %v, want no finding", r.Findings)
+	}
+}
+
 func TestClientLearnsThatPartlyDisabledKeysetStopsWrites(t *testing.T) {
 	margins := map[string]margin.Margin{"k": {Writes: margin.Writes{T: 2, Able: 2}}}
 	for level, want := range map[client.Checks]bool{client.ChecksFull: true, client.ChecksAuto: false} {
