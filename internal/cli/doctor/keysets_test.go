@@ -63,15 +63,23 @@ func TestDisabledKeyset(t *testing.T) {
 }
 
 func TestHoldInDisabledKeyset(t *testing.T) {
-	held := &admin.Destruction{State: admin.DestructionHeld}
+	held := func(d admin.Destruction) *admin.Destruction {
+		d.State = admin.DestructionHeld
+		return &d
+	}
+	read := held(admin.Destruction{HeldBy: "shop"})
+	disabled := func(d *admin.Destruction) admin.KeysetInfo { return admin.KeysetInfo{Destruction: d, Disabled: true} }
 	for name, c := range map[string]struct {
 		keyset admin.KeysetInfo
 		want   Level
 	}{
-		"epoch in use":      {admin.KeysetInfo{Destruction: held}, Warn},
-		"disabled epoch":    {admin.KeysetInfo{Destruction: held, Disabled: true}, OK},
-		"precaution":        {admin.KeysetInfo{Destruction: &admin.Destruction{State: admin.DestructionHeld, Precautionary: true}, Disabled: true}, Warn},
-		"disabled deletion": {admin.KeysetInfo{Deletion: held, Disabled: true}, Warn},
+		"read of a keyset in use": {admin.KeysetInfo{Destruction: read}, Warn},
+		"read":                    {disabled(read), OK},
+		"cancelled destruction":   {disabled(held(admin.Destruction{Reason: admin.HoldCancelled})), OK},
+		"cancelled deletion":      {disabled(held(admin.Destruction{Reason: admin.HoldDeletionCancelled})), OK},
+		"precaution":              {disabled(held(admin.Destruction{Precautionary: true})), Warn},
+		"lost schedules":          {disabled(held(admin.Destruction{Reason: "schedules.tae was missing or damaged"})), Warn},
+		"held deletion":           {admin.KeysetInfo{Deletion: read, Disabled: true}, Warn},
 	} {
 		var r Report
 		r.retirement("dir", &c.keyset)
