@@ -275,15 +275,27 @@ func (l *life) endCancellationHolds(node string, j *job) {
 	}
 }
 
+// cancel also enables the keyset where the command advises that. A reshare's advice may have disabled it there.
 func (l *life) cancel(args []string) {
-	l.require(commandsWork, l.erase(args[0], l.present(args[0]), "--cancel"))
+	word := args[0]
+	nodes := l.present(word)
+	for i, j := range l.deleteOn(word, nodes, "--cancel") {
+		l.require(commandsWork, j.err)
+		if strings.Contains(string(j.stderr), "run `tae-node keyset enable NAME`") {
+			l.require(commandsWork, l.giveOrder(word, nodes[i]))
+		}
+	}
 }
 
 func (l *life) erase(word string, nodes []string, flags string) error {
+	return failures(l.deleteOn(word, nodes, flags))
+}
+
+func (l *life) deleteOn(word string, nodes []string, flags string) []*job {
 	for _, node := range nodes {
 		l.list(node, word)
 	}
-	return failures(l.together(nodes, l.page("tenants.md", "## Erase tenants", "keyset delete", "--after 30d", flags)))
+	return l.together(nodes, l.page("tenants.md", "## Erase tenants", "keyset delete", "--after 30d", flags))
 }
 
 var inventoryFile = regexp.MustCompile(`--stores \S+`)

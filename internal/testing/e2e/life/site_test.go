@@ -108,6 +108,7 @@ func (l *life) page(page, heading, text string, pairs ...string) string {
 type job struct {
 	done     chan struct{}
 	stdout   []byte
+	stderr   []byte
 	exitCode int
 	err      error // with the script and its output
 }
@@ -145,7 +146,7 @@ func (l *life) begin(machine, script string) *job {
 		defer close(j.done)
 		err := cmd.Wait()
 		limit.Stop()
-		j.stdout, j.exitCode = stdout.Bytes(), cmd.ProcessState.ExitCode()
+		j.stdout, j.stderr, j.exitCode = stdout.Bytes(), stderr.Bytes(), cmd.ProcessState.ExitCode()
 		transcript := fmt.Sprintf("%s$ %s\n%s%s", machine, script, &stdout, &stderr)
 		if err != nil {
 			j.err = fmt.Errorf("%s%w", transcript, err)
