@@ -85,6 +85,8 @@ func TestStages(t *testing.T) {
 		"only reshared":          {Facts{Terms: termsOf(2, 2, 5)}, admin.StageNoNewEpoch, admin.StepAccept, true},
 		"to be deleted":          {Facts{Terms: termsOf(2, 2, 5), Deletion: scheduled}, admin.StageNoNewEpoch, admin.StepWait, true},
 		"deleted only here":      {Facts{Terms: termsOf(1, 3, 4), Deleted: true, Reports: []Report{clean}}, admin.StageHeld, admin.StepAwaitHolders, true},
+		"leftover":               {Facts{Terms: termsOf(2, 2, 5), Leftover: true, Reports: []Report{{Oldest: &Oldest{Held: 2}}}}, admin.StageHeld, admin.StepDestroy, true},
+		"leftover, but renewed":  {Facts{Terms: termsOf(2, 3, 5), Leftover: true, Reports: []Report{clean}}, admin.StageNone, admin.StepFinished, false},
 		"not scheduled":          {own(nil), admin.StageHeld, admin.StepDestroy, true},
 		"scheduled":              {own(scheduled), admin.StageHeld, admin.StepWait, true},
 		"overdue":                {own(&admin.Destruction{State: admin.DestructionOverdue}), admin.StageHeld, admin.StepResolve, true},

@@ -67,6 +67,7 @@ var givenLives = map[string]string{
 	"held epoch of a deleted tenant":            "install:orders:both:following signup:t5 grow yearly erase:t5:30d backup:n2 elapse:t5:operators restore:n2:older",
 	"rotation after a disputed deletion":        "install:orders:following yearly dissent:t1:one:erase yearly",
 	"cancellation after a reshare's advice":     "install:orders:tae3:following erase:t1:30d grow replace:n1:lost shrink:n4 stop:n5 cancel:t1",
+	"leftover keyset after an eviction":         "install:orders:tae3:following replace:n2:hasty backup:n3 erase:t2:30d elapse:t2:rotating restore:n3:older",
 	"new member late in a period":               "install:tenants:tae3:unattended weeks grow weeks",
 }
 
@@ -78,7 +79,7 @@ var costlyLives = []string{
 	"restore from before a refresh", "two restores from before a destruction", "restore of one of three deleters", "restored store",
 	"wait that ends during a replacement", "new member late in a period", "replacement after a cancelled deletion",
 	"restore of a deleter that lacks an epoch", "held epoch of a deleted tenant", "rotation after a disputed deletion",
-	"cancellation after a reshare's advice",
+	"cancellation after a reshare's advice", "leftover keyset after an eviction",
 }
 
 func TestLife(t *testing.T) {
