@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/node/admin"
@@ -123,7 +124,7 @@ func (b *breakIn) tryDisks(ctx context.Context, want error, nodes ...string) err
 }
 
 func (b *breakIn) startSpare(ctx context.Context) error {
-	ports, release, err := devcluster.FreePorts(1)
+	ports, release, err := loopback.FreePorts(1)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/testtier"
 )
 
@@ -48,7 +48,7 @@ func findDjangoRow(t *testing.T, first release, script string, searches int) {
 
 // startAgent returns the address of an agent once it listens.
 func (f fixture) startAgent() string {
-	ports, free, err := devcluster.FreePorts(1)
+	ports, free, err := loopback.FreePorts(1)
 	f.check(err)
 	f.Cleanup(free)
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])

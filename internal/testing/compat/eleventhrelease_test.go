@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/retire"
@@ -41,7 +41,7 @@ var fourNodes = []string{"n1", "n2", "n3", "n4"}
 // recommended returns a cluster that `setup` made, with its paths and ports fitted to this copy.
 func (f fixture) recommended(dir string) fixture {
 	f = f.within(dir)
-	ports, free, err := devcluster.FreePorts(len(fourNodes))
+	ports, free, err := loopback.FreePorts(len(fourNodes))
 	f.check(err)
 	f.Cleanup(free)
 	for _, settings := range f.glob("cluster/n?/node.yaml", len(fourNodes)) {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
@@ -147,7 +148,7 @@ func (f fixture) extract(wanted func(top string) bool) {
 func (f fixture) replacePorts() {
 	cluster, err := config.LoadCluster(f.path("cluster/cluster.yaml"))
 	f.check(err)
-	ports, free, err := devcluster.FreePorts(len(cluster.Members))
+	ports, free, err := loopback.FreePorts(len(cluster.Members))
 	f.check(err)
 	f.Cleanup(free)
 	for i, port := range ports {

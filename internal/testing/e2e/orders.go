@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -30,7 +30,7 @@ func NewOrdersSite(t *testing.T) *OrdersSite { return NewOrdersSiteWithout(t, ""
 
 // NewOrdersSiteWithout has only three of the OrdersNodes, unless absent is empty.
 func NewOrdersSiteWithout(t *testing.T, absent string) *OrdersSite {
-	ports, release, err := devcluster.FreePorts(len(OrdersNodes) + 1)
+	ports, release, err := loopback.FreePorts(len(OrdersNodes) + 1)
 	OrFatal(t, err)
 	t.Cleanup(release)
 	s := &OrdersSite{NewPageReader(t), map[string]*exec.Cmd{}}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/workspace"
 )
@@ -116,7 +116,7 @@ func (s *Site) Await(what string, done func() bool) {
 }
 
 func (s *Site) FreeAddress() string {
-	ports, release, err := devcluster.FreePorts(1)
+	ports, release, err := loopback.FreePorts(1)
 	s.Check(err)
 	s.Cleanup(release)
 	return fmt.Sprint("127.0.0.1:", ports[0])

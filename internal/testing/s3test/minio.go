@@ -2,7 +2,6 @@ package s3test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -26,10 +26,10 @@ func minioProgram(name string) string { return filepath.Join(os.Getenv("TEST_TAE
 // StartMinIO runs a new server until the test ends.
 func StartMinIO(t testing.TB) *MinIO {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, release, err := loopback.FreePorts(1)
 	must.Succeed(t, err)
-	addr, dir := listener.Addr().String(), t.TempDir()
-	must.Succeed(t, listener.Close())
+	t.Cleanup(release)
+	addr, dir := fmt.Sprint("127.0.0.1:", ports[0]), t.TempDir()
 	log, err := os.Create(filepath.Join(dir, "log"))
 	must.Succeed(t, err)
 	defer log.Close()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -54,10 +55,10 @@ func freePorts(t testing.TB) map[string]int {
 	ports := map[string]int{}
 	for _, service := range []string{"master", "volume", "filer", "s3"} {
 		for _, flag := range []string{".port", ".port.grpc"} {
-			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			free, release, err := loopback.FreePorts(1)
 			must.Succeed(t, err)
-			defer listener.Close()
-			ports[service+flag] = listener.Addr().(*net.TCPAddr).Port
+			t.Cleanup(release)
+			ports[service+flag] = free[0]
 		}
 	}
 	return ports

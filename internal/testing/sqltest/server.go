@@ -2,7 +2,6 @@ package sqltest
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/sql/sqlopen"
 	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
@@ -41,11 +41,11 @@ func newServer(t testing.TB, format, database string, crash syscall.Signal) *Ser
 		os.RemoveAll(dir)
 	})
 	s.account = serverAccount(t, dir)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, release, err := loopback.FreePorts(1)
 	must.Succeed(t, err)
-	s.Addr = listener.Addr().String()
+	t.Cleanup(release)
+	s.Addr = fmt.Sprint("127.0.0.1:", ports[0])
 	s.URL = fmt.Sprintf(format, s.Addr, database)
-	must.Succeed(t, listener.Close())
 	return s
 }
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/testtier"
 )
@@ -48,10 +48,10 @@ func StartStoppable(t testing.TB) (s Server, stop func()) {
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for {
-		ports, release, err := devcluster.FreePorts(1)
+		ports, release, err := loopback.FreePorts(1)
 		must.Succeed(t, err)
 		t.Cleanup(release)
-		if next, err := devcluster.ReservePort(ports[0] + 1); err == nil {
+		if next, err := loopback.ReservePort(ports[0] + 1); err == nil {
 			t.Cleanup(func() { next.Close() })
 			return fmt.Sprint("127.0.0.1:", ports[0])
 		}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/agent/transit"
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/s3test"
@@ -105,7 +105,7 @@ func TestIntegrationMovingGuide(t *testing.T) {
 }
 
 func newMovingSite(t *testing.T) *movingSite {
-	ports, release, err := devcluster.FreePorts(5)
+	ports, release, err := loopback.FreePorts(5)
 	e2e.OrFatal(t, err)
 	t.Cleanup(release)
 	s := &movingSite{OrdersSite: &e2e.OrdersSite{PageReader: e2e.NewPageReader(t), Nodes: map[string]*exec.Cmd{}}, ports: ports}

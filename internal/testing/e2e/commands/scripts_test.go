@@ -17,6 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
 
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
@@ -89,7 +90,7 @@ func clusterCommand(ts *testscript.TestScript, neg bool, args []string) {
 
 // portsCommand sets variables to ports of loopback that stay free: ports NAME...
 func portsCommand(ts *testscript.TestScript, _ bool, args []string) {
-	ports, release, err := devcluster.FreePorts(len(args))
+	ports, release, err := loopback.FreePorts(len(args))
 	ts.Check(err)
 	ts.Defer(release)
 	for i, name := range args {

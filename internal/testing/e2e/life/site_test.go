@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 )
@@ -218,7 +218,7 @@ func (l *life) insist(i invariant, machine, script string) {
 }
 
 func (l *life) freeAddress() string {
-	ports, release, err := devcluster.FreePorts(1)
+	ports, release, err := loopback.FreePorts(1)
 	e2e.OrFatal(l.T, err)
 	l.Cleanup(release)
 	return fmt.Sprint("127.0.0.1:", ports[0])

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/audit"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/s3test"
@@ -230,13 +231,13 @@ func TestIntegrationAuditTrail(t *testing.T) {
 func TestIntegrationAuditSIEM(t *testing.T) {
 	t.Parallel()
 	rsyslog := testtier.Program(t, "rsyslogd")
-	collector, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, release, err := loopback.FreePorts(1)
 	e2e.OrFatal(t, err)
-	e2e.OrFatal(t, collector.Close())
+	t.Cleanup(release)
 	r := e2e.NewPageReader(t)
 	r.Env = append(r.Env, "RSYSLOG_DFLT_LOG_INTERNAL=1") // or its own messages go to this machine's syslog
 	dir := r.Home("n1")
-	r.Replace = []string{"/var/lib/tae", dir, "/var/spool/rsyslog", r.Home("spool"), "5140", fmt.Sprint(collector.Addr().(*net.TCPAddr).Port)}
+	r.Replace = []string{"/var/lib/tae", dir, "/var/spool/rsyslog", r.Home("spool"), "5140", fmt.Sprint(ports[0])}
 	recipe := e2e.PageBlocks(t, "operations/audit.md", "## Feed a SIEM")
 	hostLog := fmt.Sprintf("input(type=\"imfile\" file=\"%[1]s/host\" tag=\"host\")\n*.* %[1]s/syslog\n", dir)
 	r.Save("n1", recipe[0].File, recipe[0].Text+hostLog)
@@ -264,7 +265,7 @@ func TestIntegrationAuditSIEM(t *testing.T) {
 	e2e.OrFatal(t, first.Process.Signal(syscall.SIGTERM))
 	e2e.OrFatal(t, first.Wait())
 
-	collector, err = net.Listen("tcp", collector.Addr().String())
+	collector, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", ports[0]))
 	e2e.OrFatal(t, err)
 	defer collector.Close()
 	defer context.AfterFunc(r.Ctx, func() { collector.Close() })()

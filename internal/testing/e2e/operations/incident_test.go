@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 )
@@ -42,7 +42,7 @@ func newIncidentSite(t *testing.T, absent string) *incident {
 	s := &incident{operatedSite: site, block: step("cluster block"), replace: step("cluster replace"), accept: step("keyset accept"),
 		rotate: step("rotate --stores"), destroy: step("--after 7d --dir"), status: step("cluster exposure"),
 		shorten: step("--after 1d --now"), setAddress: step("cluster set-address")}
-	ports, release, err := devcluster.FreePorts(2)
+	ports, release, err := loopback.FreePorts(2)
 	e2e.OrFatal(t, err)
 	t.Cleanup(release)
 	s.substitute("n3.example.net:7700", fmt.Sprint("127.0.0.1:", ports[0]))

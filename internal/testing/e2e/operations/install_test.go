@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 )
@@ -103,7 +103,7 @@ type installSite struct {
 }
 
 func newInstallSite(t *testing.T) *installSite {
-	ports, release, err := devcluster.FreePorts(4)
+	ports, release, err := loopback.FreePorts(4)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tae/tae/internal/agent/kms"
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/testtier"
 	"github.com/tae/tae/internal/testing/workspace"
@@ -45,7 +45,7 @@ type controlPlane struct {
 
 func newControlPlane(t *testing.T) *controlPlane {
 	k := &controlPlane{T: t, dir: workspace.ShortDir(t), token: rand.Text(), stopAPIServer: func() {}}
-	ports, release, err := devcluster.FreePorts(3)
+	ports, release, err := loopback.FreePorts(3)
 	k.check(err)
 	t.Cleanup(release)
 	k.port, k.etcd = ports[0], fmt.Sprintf("http://127.0.0.1:%d", ports[1])

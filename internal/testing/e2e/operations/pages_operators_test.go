@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
@@ -28,7 +28,7 @@ ssh() (cd "../${1#root@}"; shift; for word; do test "$word" != / || exit 1; done
 func newOperatedSite(t *testing.T, absent string) operatedSite {
 	s := operatedSite{e2e.NewOrdersSiteWithout(t, absent)}
 	spare := []string{"op1.example.org:7701", "op2.example.org:7701", "op1.example.org:7702", "op2.example.org:7702", "n5.example.org:7700"}
-	ports, release, err := devcluster.FreePorts(len(spare))
+	ports, release, err := loopback.FreePorts(len(spare))
 	e2e.OrFatal(t, err)
 	t.Cleanup(release)
 	for i, address := range spare {

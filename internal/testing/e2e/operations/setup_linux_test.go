@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/testing/e2e"
 	"github.com/tae/tae/internal/testing/workspace"
 )
@@ -174,7 +174,7 @@ func TestSetupRepeats(t *testing.T) {
 	t.Parallel()
 	s := setupSite{e2e.NewPageReader(t), map[string]string{"app": "tae-client setup --name app --keyset orders"}}
 	s.Dir = workspace.ShortDir(t)
-	ports, release, err := devcluster.FreePorts(5)
+	ports, release, err := loopback.FreePorts(5)
 	e2e.OrFatal(t, err)
 	t.Cleanup(release)
 	unused := ports[4]

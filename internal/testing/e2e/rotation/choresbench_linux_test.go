@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tae/tae/client"
-	"github.com/tae/tae/internal/cli/devcluster"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
@@ -247,7 +247,7 @@ func (c *chores) replace() {
 // exchangeNode stops n4, and starts n5 with the settings of the others.
 func (c *chores) exchangeNode() {
 	c.stop(4)
-	ports, release, err := devcluster.FreePorts(1)
+	ports, release, err := loopback.FreePorts(1)
 	e2e.OrFatal(c.b, err)
 	c.b.Cleanup(release)
 	e2e.OrFatal(c.b, c.command(fmt.Sprintf("init --cluster dev --name n5 --addr 127.0.0.1:%d --new-passphrase-file n5/passphrase", ports[0]), 5)())

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/base/pace"
 	"github.com/tae/tae/internal/cli/devcluster"
 	"github.com/tae/tae/internal/node/admin"
@@ -84,7 +85,7 @@ func (c *chores) appendTo(i int, name, text string) {
 }
 
 func (c *chores) opsAddr() string {
-	ports, release, err := devcluster.FreePorts(1)
+	ports, release, err := loopback.FreePorts(1)
 	e2e.OrFatal(c.b, err)
 	c.b.Cleanup(release)
 	return fmt.Sprint("127.0.0.1:", ports[0])

@@ -7,13 +7,13 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/loopback"
 	"github.com/tae/tae/internal/cluster/p2p"
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/testing/scenarios"
@@ -29,12 +29,12 @@ func TestMemoryTransport(t *testing.T) {
 	var peers []p2p.Peer
 	var members []client.Member
 	for i := 1; i <= n; i++ {
-		l, err := net.Listen("tcp4", "127.0.0.1:0")
+		ports, release, err := loopback.FreePorts(1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		addr := fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", l.Addr().(*net.TCPAddr).Port)
-		l.Close()
+		t.Cleanup(release)
+		addr := fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", ports[0])
 		m := c.Config.Members[i-1]
 		peers = append(peers, p2p.Peer{Index: i, Name: m.Name, Key: ed25519.PublicKey(m.Key[:]), Addrs: []string{addr}})
 		members = append(members, client.Member{Name: m.Name, Key: m.Key, Addrs: []string{addr}})
