@@ -119,13 +119,38 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 		for _, f := range o.findings(o.try(node, command)) {
 			remedy, _ := o.choose(f)
 			if id := fmt.Sprint(node, f.Check, remedy); due[id] {
-				o.followFinding(node, f, remedy)
+				if keyset, futile := o.futileRepair(node, f, remedy); futile {
+					o.deleteOutdatedShares(node, keyset)
+				} else {
+					o.followFinding(node, f, remedy)
+				}
 				o.rounds[id]++
 				break
 			}
 		}
 	}
 	return errors.Join(open...)
+}
+
+// futileRepair returns the erased keyset whose repair a remedy advises while another member still waits. Too few
+// may then show it as deleted for doctor to advise the deletion, as "Leftover keys" in docs/spec/retirement.md says.
+func (m *model) futileRepair(node string, f doctor.Finding, remedy admin.Remedy) (keyset string, futile bool) {
+	k := m.keysetOf(f)
+	repairs := func(c admin.Command) bool { return strings.HasPrefix(c.Line, "tae-node keyset repair ") }
+	futile = k != nil && k.state == erased && len(without(k.lagging, node)) > 0 && slices.ContainsFunc(remedy.Commands, repairs)
+	return strings.TrimPrefix(f.Check, "keyset "), futile
+}
+
+// deleteOutdatedShares follows step 3 of "One node is lost" in docs/recovery.md, once a repair has printed what that names.
+func (l *life) deleteOutdatedShares(node, keyset string) {
+	l.await(adviceHeals, func() error {
+		repair := l.try(node, "tae-node keyset repair "+keyset+" --timeout 2s --dir node")
+		if !strings.Contains(string(repair.stderr), "no member sent its certificate") {
+			return errors.Join(errors.New("the repair does not print what the guide names"), repair.err)
+		}
+		return nil
+	})
+	l.run(node, "tae-node keyset delete "+keyset+" --now --dir node")
 }
 
 // needsNoRemedy reports whether a finding must pass by itself, since it can only come from a long wait

@@ -255,21 +255,3 @@ func TestShrink(t *testing.T) {
 		t.Errorf("got %v, want %s", got, want)
 	}
 }
-
-func TestOutdatedSharesNeedWitnesses(t *testing.T) {
-	for steps, want := range map[string]bool{
-		"backup:n1 refresh elapse:t2:operators":                    true,
-		"backup:n1 grow elapse:t2:operators":                       true,
-		"backup:n1 elapse:t2:operators":                            false,
-		"refresh backup:n1 elapse:t2:operators":                    false,
-		"backup:n1 refresh":                                        false,
-		"backup:n1 refresh elapse:t2:operators elapse:t2:follower": false,
-		"backup:n3 refresh elapse:t2:operators":                    false, // the follower's own backup
-		"grow backup:n1 refresh elapse:t2:operators":               false,
-	} {
-		m, _ := rehearse(split("install:orders:tae3:following erase:t2:30d " + steps))
-		if got := slices.ContainsFunc(m.nodes, m.lacksWitnesses); got != want {
-			t.Errorf("%s: got %t, want %t", steps, got, want)
-		}
-	}
-}

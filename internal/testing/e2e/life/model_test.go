@@ -3,7 +3,6 @@
 package life
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -113,8 +112,6 @@ type keyset struct {
 	nameless bool
 	// backedUp are the members whose older backup has its keys.
 	backedUp []string
-	// outdatedShares has, for those of them whose backup precedes a reshare, the number of members at that time.
-	outdatedShares map[string]int
 }
 
 // A key is one that a client has, or had.
@@ -268,7 +265,7 @@ func (m *model) lastName() string { return fmt.Sprint("n", m.named) }
 // create gives the second of the operators' keysets tae3 in every set-up.
 func (m *model) create(word string) {
 	tae3 := m.suites == onlyTAE3 || m.suites == bothSuites && isTenant(word) || word == "orders2"
-	m.keysets[word] = &keyset{tae3: tae3, members: slices.Clone(m.nodes), objects: 1, outdatedShares: map[string]int{}}
+	m.keysets[word] = &keyset{tae3: tae3, members: slices.Clone(m.nodes), objects: 1}
 }
 
 // resharable returns the tae3 keysets.
@@ -370,7 +367,6 @@ func (m *model) evict() {
 
 // reshare gives the tae3 keysets to all nodes: at 2 of 3, 2 of 4 or 3 of 5.
 func (m *model) reshare() {
-	m.outdateShares()
 	before := m.threshold
 	m.threshold = (len(m.nodes) + 1) / 2
 	m.resized.threshold = m.threshold != before
@@ -463,32 +459,10 @@ func (m *model) keepBackup(node string) {
 	for _, k := range m.keysets {
 		hasKeys := k.state != erased || slices.Contains(k.lagging, node)
 		k.backedUp = append(without(k.backedUp, node), when(hasKeys, []string{node})...)
-		delete(k.outdatedShares, node)
 	}
 }
 
 func (m *model) outdateBackups() { m.outdated = slices.Sorted(maps.Keys(m.kept)) }
-
-// outdateShares precedes a reshare of the tae3 keysets.
-func (m *model) outdateShares() {
-	for _, word := range m.resharable() {
-		k := m.keysets[word]
-		for _, node := range k.backedUp {
-			k.outdatedShares[node] = cmp.Or(k.outdatedShares[node], len(k.members))
-		}
-	}
-}
-
-// lacksWitnesses reports whether a node's older backup has outdated shares of a keyset that too few of its members
-// show as deleted. Doctor then cannot advise the deletion, as "Leftover keys" in docs/spec/retirement.md says.
-func (m *model) lacksWitnesses(node string) bool {
-	return slices.ContainsFunc(m.leftover(), func(word string) bool {
-		k := m.keysets[word]
-		members, outdated := k.outdatedShares[node]
-		deleters := min(members, len(k.members)) - 1 - len(without(k.lagging, node))
-		return outdated && deleters < (members+1)/2
-	})
-}
 
 // restore leaves the node's operator with the orders that came after the backup. A finished erasure
 // is not among them, since doctor must name that.
@@ -523,7 +497,6 @@ func (m *model) bringBackErased(node string) {
 }
 
 func (m *model) replace(old string) {
-	m.outdateShares()
 	successor := m.nextName()
 	m.nodes = append(without(m.nodes, old), successor)
 	for _, k := range m.keysets { // of an erased one, the successor takes over the name

@@ -216,7 +216,6 @@ var procedures = []procedure{
 	{name: "restore", weight: 2, risky: true, upsets: true, lasts: 3 * time.Second, perform: (*life).restore,
 		options: func(m *model) []string {
 			older := slices.DeleteFunc(losable(m), func(node string) bool { _, kept := m.kept[node]; return !kept })
-			older = slices.DeleteFunc(older, m.lacksWitnesses)
 			return append(cross(older, "older"), cross(losable(m), "fresh")...)
 		},
 		sequels: func(m *model) []string { return cross(m.outdated, "older") },
@@ -242,10 +241,7 @@ var procedures = []procedure{
 		}},
 	{name: "refresh", weight: 1, risky: true, lasts: time.Second, unattended: true, perform: (*life).refresh,
 		options: func(m *model) []string { return when(m.down == "" && len(m.resharable()) > 0, noArguments) },
-		intend: func(m *model, args []string) {
-			m.outdateShares()
-			m.outdateBackups()
-		}},
+		intend:  func(m *model, args []string) { m.outdateBackups() }},
 	{name: "replace", weight: 2, risky: true, upsets: true, lasts: 10 * time.Second, unattended: true, perform: (*life).replace,
 		options: func(m *model) []string {
 			hasty := when(m.longWaits && !m.reported && !m.ended, []string{"hasty"})
