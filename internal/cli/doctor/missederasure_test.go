@@ -70,6 +70,34 @@ func TestMissedDeletions(t *testing.T) {
 	}
 }
 
+// A restored node that hears of a later reshare counts that file as damaged, which stops the wait for a deletion.
+func TestNoWaitIsAdvisedBesideDamagedFile(t *testing.T) {
+	const now, wait = "delete k --now --dir /d\n", "delete k --after 7d --dir /d\n"
+	for name, c := range map[string]struct {
+		damaged   string // the keyset
+		threshold int    // as the others state it
+		want      string
+	}{
+		"t have deleted it":       {damaged: "k", threshold: 2, want: now},
+		"the threshold has risen": {damaged: "k", threshold: 3, want: wait},
+		"another keyset's file":   {damaged: "other", threshold: 2, want: wait},
+	} {
+		others := peersWith(keystate.Destroyed, keystate.Deleted)
+		for _, n := range others {
+			n.Keysets[0].T = c.threshold
+		}
+		r := testSite.newReport()
+		p := r.compare([]admin.KeysetInfo{
+			{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes},
+			{Name: c.damaged, Epoch: 1, Kind: keystate.Damaged},
+		}, others)
+		r.missedDeletions(p, nil)
+		if got := printed(t, r); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%s: got %q, want advice that ends in %q", name, got, c.want)
+		}
+	}
+}
+
 func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
 	first := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes}
 	deleted := admin.KeysetInfo{ID: "01", Name: "k", Epoch: 1, Kind: keystate.DestroyedHere, Deleted: true}
