@@ -72,14 +72,16 @@ func TestMissedDeletions(t *testing.T) {
 
 // A restored node that hears of a later reshare counts that file as damaged, which stops the wait for a deletion.
 func TestNoWaitIsAdvisedBesideDamagedFile(t *testing.T) {
-	const now, wait = "delete k --now --dir /d\n", "delete k --after 7d --dir /d\n"
+	const now, wait, repair = "delete k --now --dir /d", "delete k --after 7d --dir /d", "repair k --dir /d"
 	for name, c := range map[string]struct {
 		damaged   string // the keyset
 		threshold int    // as the others state it
+		leftover  bool
 		want      string
 	}{
 		"t have deleted it":       {damaged: "k", threshold: 2, want: now},
-		"the threshold has risen": {damaged: "k", threshold: 3, want: wait},
+		"the threshold has risen": {damaged: "k", threshold: 3, want: repair},
+		"an earlier epoch's file": {damaged: "k", threshold: 2, leftover: true, want: repair},
 		"another keyset's file":   {damaged: "other", threshold: 2, want: wait},
 	} {
 		others := peersWith(keystate.Destroyed, keystate.Deleted)
@@ -88,12 +90,12 @@ func TestNoWaitIsAdvisedBesideDamagedFile(t *testing.T) {
 		}
 		r := testSite.newReport()
 		p := r.compare([]admin.KeysetInfo{
-			{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes},
+			{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes, Leftover: c.leftover},
 			{Name: c.damaged, Epoch: 1, Kind: keystate.Damaged},
 		}, others)
 		r.missedDeletions(p, nil)
-		if got := printed(t, r); !strings.HasSuffix(got, c.want) {
-			t.Errorf("%s: got %q, want advice that ends in %q", name, got, c.want)
+		if got := printed(t, r); strings.Count(got, "remedy:") != 1 || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want one remedy, with %q", name, got, c.want)
 		}
 	}
 }
