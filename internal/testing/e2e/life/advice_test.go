@@ -141,15 +141,17 @@ func (m *model) futileRepair(node string, f doctor.Finding, remedy admin.Remedy)
 	return strings.TrimPrefix(f.Check, "keyset "), futile
 }
 
-// deleteOutdatedShares follows step 3 of "One node is lost" in docs/recovery.md, once a repair has printed what that names.
+// deleteOutdatedShares follows step 3 of "One node is lost" in docs/recovery.md, for a repair that asks no operator.
 func (l *life) deleteOutdatedShares(node, keyset string) {
-	l.await(adviceHeals, func() error {
-		repair := l.try(node, "tae-node keyset repair "+keyset+" --timeout 2s --dir node")
-		if !strings.Contains(string(repair.stderr), "no member sent its certificate") {
-			return errors.Join(errors.New("the repair does not print what the guide names"), repair.err)
+	if l.try(node, "tae-node keyset repair "+keyset+" --timeout 3s --dir node").err == nil {
+		return
+	}
+	l.require(adviceHeals, l.everyEpoch(l.running(), func(_ string, k admin.KeysetInfo) error {
+		if k.Name == keyset && len(k.RepairsAsked) > 0 {
+			return errors.New("is asked for a repair, so the guide advises no deletion")
 		}
 		return nil
-	})
+	}))
 	l.run(node, "tae-node keyset delete "+keyset+" --now --dir node")
 }
 
