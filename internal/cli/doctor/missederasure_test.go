@@ -100,6 +100,29 @@ func TestNoWaitIsAdvisedBesideDamagedFile(t *testing.T) {
 	}
 }
 
+// A repair that no member can help with stays requested.
+func TestRepairOfDeletedKeysetNamesTheWayOut(t *testing.T) {
+	for _, requested := range []bool{false, true} {
+		r := testSite.newReport()
+		p := r.compare([]admin.KeysetInfo{
+			{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes, Leftover: true},
+			{Name: "k", Epoch: 1, Kind: keystate.Damaged},
+		}, peersWith(keystate.Destroyed, keystate.Deleted))
+		r.repairing = map[string]bool{"k": requested}
+		r.missedDeletions(p, nil)
+		if got := printed(t, r); !strings.Contains(got, `"One node is lost"`) {
+			t.Errorf("requested %v: got %q, want the guide's section", requested, got)
+		}
+		for _, remedy := range r.last().Remedies {
+			for _, c := range remedy.Commands {
+				if strings.Contains(c.Line, "keyset accept") {
+					t.Errorf("requested %v: a member that has deleted the keyset is to run %q", requested, c.Line)
+				}
+			}
+		}
+	}
+}
+
 func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
 	first := admin.KeysetInfo{ID: "01", Name: "k", T: 2, Epoch: 1, Kind: keystate.NotServed, Members: testSite.Nodes}
 	deleted := admin.KeysetInfo{ID: "01", Name: "k", Epoch: 1, Kind: keystate.DestroyedHere, Deleted: true}
