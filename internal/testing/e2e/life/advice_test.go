@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/node/admin"
 )
 
@@ -143,7 +144,10 @@ func (m *model) futileRepair(node string, f doctor.Finding, remedy admin.Remedy)
 
 // deleteOutdatedShares follows step 3 of "One node is lost" in docs/recovery.md, for a repair that asks no operator.
 func (l *life) deleteOutdatedShares(node, keyset string) {
-	if l.try(node, "tae-node keyset repair "+keyset+" --timeout 3s --dir node").err == nil {
+	switch repair := l.try(node, "tae-node keyset repair "+keyset+" --timeout 3s --dir node"); repair.exitCode {
+	case exit.Quorum, exit.Epoch: // it timed out, or found nothing to repair
+	default:
+		l.require(adviceHeals, repair.err)
 		return
 	}
 	l.require(adviceHeals, l.everyEpoch(l.running(), func(_ string, k admin.KeysetInfo) error {
