@@ -110,6 +110,23 @@ func TestWhoStillWaits(t *testing.T) {
 	}
 }
 
+func TestWhenNameMayBeLost(t *testing.T) {
+	const ended = "signup:t4 erase:t4:30d elapse:t4:operators "
+	for steps, want := range map[string]bool{
+		ended + "replace:n1:lost":                                   false,
+		ended + "grow grow":                                         false,
+		ended + "grow grow shrink:n1":                               true,
+		ended + "replace:n1:lost grow shrink:n3":                    true,
+		ended + "elapse:t4:follower replace:n1:lost grow shrink:n3": false,
+		"backup:n1 " + ended + "restore:n1:older":                   false,
+		"backup:n1 " + ended + "restore:n1:older replace:n3:lost":   true,
+	} {
+		if got := modelAfter(t, "install:orders:tae3:following "+steps).keysets["t4"].nameless(); got != want {
+			t.Errorf("%s: got %v, want %v", steps, got, want)
+		}
+	}
+}
+
 func TestEveryListedStepApplies(t *testing.T) {
 	for _, steps := range givenLives {
 		modelAfter(t, steps)

@@ -240,7 +240,7 @@ func (l *life) unfinishedDeletions() error {
 		}
 		return nil
 	})
-	words = slices.DeleteFunc(words, func(word string) bool { return l.keysets[word].nameless })
+	words = slices.DeleteFunc(words, func(word string) bool { return l.keysets[word].nameless() })
 	if err != nil || len(words) == 0 {
 		return err
 	}
@@ -249,7 +249,7 @@ func (l *life) unfinishedDeletions() error {
 
 // isDeleted judges a member's entries for the keyset.
 func (k *keyset) isDeleted(epochs []admin.KeysetInfo) bool {
-	return serving.IsDeleted(statesOf(epochs)) || k.nameless && len(epochs) == 0
+	return serving.IsDeleted(statesOf(epochs)) || k.nameless() && len(epochs) == 0
 }
 
 // heldDeletions finds those that would not end after their wait, which no life outlasts.

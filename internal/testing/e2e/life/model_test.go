@@ -107,9 +107,9 @@ type keyset struct {
 	// forgotten is set if a member was restored without the keyset, and too few show it as deleted for
 	// it to take over the name. That postpones the follower's wait until doctor offers --now.
 	forgotten bool
-	// nameless is set if the threshold has risen during a follower's wait. If a member leaves, too few
-	// nodes may then show it as deleted for the newer ones to take over the name.
-	nameless bool
+	// setbacks counts, during a follower's wait, the members that left or were restored without
+	// the keyset, and the rises of the threshold.
+	setbacks int
 	// backedUp are the members whose older backup has its keys.
 	backedUp []string
 }
@@ -339,7 +339,18 @@ func (m *model) shrink(leaver string) {
 	m.reshare()
 }
 
+func (k *keyset) noteSetback(happened bool) {
+	if happened && len(k.lagging) > 0 {
+		k.setbacks++
+	}
+}
+
+// nameless reports whether too few nodes may show the keyset as deleted for the others to take over
+// its name, as "Deleted names" in docs/spec/tenants.md says. One setback always leaves enough.
+func (k *keyset) nameless() bool { return k.setbacks > 1 }
+
 func (k *keyset) loseMember(node string) {
+	k.noteSetback(slices.Contains(k.members, node))
 	k.lagging = without(k.lagging, node)
 	if k.follower == node { // its successor is told to repeat the order
 		k.follower = ""
@@ -374,7 +385,7 @@ func (m *model) reshare() {
 		if k.tae3 {
 			k.members = slices.Clone(m.nodes)
 		}
-		k.nameless = k.nameless || m.threshold > before && len(k.lagging) > 0
+		k.noteSetback(m.threshold > before)
 	}
 	m.outdateBackups()
 }
@@ -489,6 +500,7 @@ func (m *model) bringBackErased(node string) {
 	m.retired.exposed = m.retired.exposed || exposed
 	for _, word := range m.in(erased) {
 		k := m.keysets[word]
+		k.noteSetback(!slices.Contains(k.backedUp, node))
 		k.lagging = append(without(k.lagging, node), when(slices.Contains(k.backedUp, node), []string{node})...)
 		k.exposed = k.exposed || exposed
 		deleters := without(k.members, append(slices.Clone(k.lagging), node)...)
