@@ -72,6 +72,8 @@ var givenLives = map[string]string{
 	"outdated shares beside a restored member":  "install:orders:tae3:following backup:n1 grow backup:n4 dissent:t1:one:erase elapse:t1:operators restore:n4:older restore:n1:older",
 	"outdated shares below a new threshold":     "install:orders:tae3:following grow backup:n1 grow backup:n5 erase:t1:30d elapse:t1:operators restore:n5:older restore:n1:older",
 	"one member left to report a deletion":      "install:orders:tae3:following erase:t1:30d elapse:t1:operators replace:n1:lost grow shrink:n3",
+	"leaver with only a disabled tenant":        "install:orders:both:following add signup:t4 disable:t4 shrink:n5",
+	"leaver with only a leaving tenant":         "install:orders:both:following add signup:t4 erase:t4:30d shrink:n5",
 	"new member late in a period":               "install:tenants:tae3:unattended weeks grow weeks",
 }
 
@@ -85,6 +87,7 @@ var costlyLives = []string{
 	"restore of a deleter that lacks an epoch", "held epoch of a deleted tenant", "rotation after a disputed deletion",
 	"cancellation after a reshare's advice", "leftover keyset after an eviction", "outdated shares in a follower's wait",
 	"outdated shares beside a restored member", "outdated shares below a new threshold", "one member left to report a deletion",
+	"leaver with only a disabled tenant", "leaver with only a leaving tenant",
 }
 
 func TestLife(t *testing.T) {

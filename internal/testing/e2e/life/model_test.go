@@ -33,7 +33,7 @@ type model struct {
 	resized struct {
 		newcomer  string
 		threshold bool
-		hadKeys   bool // the node that has left
+		hadKeys   bool // the node that has left, of a keyset that is to stay
 	}
 
 	down string // the node that is stopped
@@ -329,10 +329,11 @@ func (m *model) shrink(leaver string) {
 	}
 	m.nodes, m.added = without(m.nodes, leaver), ""
 	delete(m.kept, leaver)
-	m.resized.hadKeys = slices.ContainsFunc(m.in(active), func(word string) bool { return slices.Contains(m.keysets[word].members, leaver) })
+	m.resized.hadKeys = slices.ContainsFunc(m.in(active, disabled), func(word string) bool { return slices.Contains(m.keysets[word].members, leaver) })
 	for _, k := range m.keysets {
 		k.loseMember(leaver)
 	}
+	m.oweDeletions()
 	if m.resized.hadKeys {
 		m.evict()
 	}
@@ -359,9 +360,9 @@ func (k *keyset) loseMember(node string) {
 	k.exposed = k.exposed || remains && slices.Contains(k.members, node)
 }
 
-// evict ends the waits for retired epochs, since every operator orders their destruction and shortens the wait.
-// A follower's operator then owes the awaited deletions too, since that node would serve the exposed epochs.
-func (m *model) evict() {
+// oweDeletions has a follower's operator repeat the awaited deletions, since that node would serve
+// the epochs that a former member had.
+func (m *model) oweDeletions() {
 	for _, word := range m.in(awaitsDeletion) {
 		if k := m.keysets[word]; k.follower != "" {
 			m.owed[k.follower] = append(m.owed[k.follower], word)
@@ -371,6 +372,10 @@ func (m *model) evict() {
 			k.follower = ""
 		}
 	}
+}
+
+// evict ends the waits for retired epochs, since every operator orders their destruction and shortens the wait.
+func (m *model) evict() {
 	m.retired, m.reported = retiredEpochs{}, true
 	m.waiting = false
 	m.beforeEviction = slices.Sorted(maps.Keys(m.kept))
@@ -517,6 +522,7 @@ func (m *model) replace(old string) {
 	}
 	delete(m.owed, old)
 	delete(m.kept, old)
+	m.oweDeletions()
 	m.evict()
 	m.outdateBackups()
 	m.down = ""
