@@ -333,7 +333,9 @@ func (m *model) shrink(leaver string) {
 	for _, k := range m.keysets {
 		k.loseMember(leaver)
 	}
-	m.oweDeletions()
+	if m.resized.hadKeys || m.evictionOpen() {
+		m.oweDeletions()
+	}
 	if m.resized.hadKeys {
 		m.evict()
 	}
