@@ -91,20 +91,30 @@ func TestHoldInDisabledKeyset(t *testing.T) {
 	}
 }
 
-func TestInterruptedDestructionIsOrderedOnlyInEnabledKeyset(t *testing.T) {
+func TestInterruptedDestructionIsOrderedOnlyIfAccepted(t *testing.T) {
+	const order = "tae-node keyset destroy k --epoch 1 --after 1d"
 	interrupted := &admin.Destruction{State: admin.DestructionHeld, Reason: admin.HoldInterrupted, WaitSeconds: 86400}
-	k := admin.KeysetInfo{ID: "01", Name: "k", Epoch: 1, Kind: keystate.Closed, Members: []string{"n1", "n2", "n3"}, Destruction: interrupted}
-	for state, want := range map[keystate.State]string{
-		keystate.Active:   "tae-node keyset destroy k --epoch 1 --after 1d",
-		keystate.Disabled: "the keyset is disabled on n3",
+	for name, c := range map[string]struct {
+		disabledHere bool
+		peer         keystate.State
+		repeatable   bool
+		want         string
+	}{
+		"enabled":                     {false, keystate.Active, false, order},
+		"disabled on a peer":          {false, keystate.Disabled, false, "the keyset is disabled on n3"},
+		"disabled on a peer, cleaned": {false, keystate.Disabled, true, order},
+		"disabled here":               {true, keystate.Disabled, false, "stays while the keyset is disabled"},
+		"disabled here, cleaned":      {true, keystate.Disabled, true, order},
 	} {
+		k := admin.KeysetInfo{ID: "01", Name: "k", Epoch: 1, Kind: keystate.Closed, Members: []string{"n1", "n2", "n3"}, Destruction: interrupted, Disabled: c.disabledHere}
 		r := testSite.newReport()
-		r.compare([]admin.KeysetInfo{k}, peersWith(keystate.Active, state))
+		r.compare([]admin.KeysetInfo{k}, peersWith(keystate.Active, c.peer))
+		r.repeatable = map[admin.Target]bool{targetOf(&k): c.repeatable}
 		r.retirement("/d", &k)
 
 		got := printed(t, r)
-		if !strings.Contains(got, want) || strings.Contains(got, "--after") != (state == keystate.Active) {
-			t.Errorf("n3 is %v: got %s, want %q, and an order only if it is active", state, got, want)
+		if !strings.Contains(got, c.want) || strings.Contains(got, "--after") != (c.want == order) {
+			t.Errorf("%s: got %s, want %q and no other order", name, got, c.want)
 		}
 	}
 }
