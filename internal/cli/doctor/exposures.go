@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/tae/tae/internal/base/bulk"
+	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -48,9 +50,31 @@ func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
 	if i < 0 {
 		return // another finding says why none is active
 	}
-	k := keysets[i]
-	r.offer(admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch",
-		Commands: waiting(r.site.on(k.Members, "keyset", "accept", "--all", "--from", e.Proposer, "--exposed-to", e.Node))})
+	commands := waiting(r.site.on(keysets[i].Members, "keyset", "accept", "--all", "--from", e.Proposer, "--exposed-to", e.Node))
+	if e.NeedsPlainRotation() {
+		commands = r.site.rotations(e.Proposer, due, keysets)
+	}
+	r.offer(admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch", Commands: commands})
+}
+
+// rotations returns the commands that give the named keysets a new epoch. If they are many, all keysets get one.
+func (s Site) rotations(proposer string, names []string, epochs []admin.KeysetInfo) (commands []admin.Command) {
+	for _, k := range epochs {
+		if k.Kind != keystate.Active || !slices.Contains(names, k.Name) {
+			continue
+		}
+		rotate := func(selection string) []admin.Command {
+			others := diagnosis.Without(k.Members, []string{proposer})
+			return slices.Concat(
+				waiting(s.on([]string{proposer}, "keyset", "rotate", selection)),
+				s.on(others, "keyset", "accept", selection, "--from", proposer))
+		}
+		if len(names) > bulk.Many {
+			return rotate("--all")
+		}
+		commands = append(commands, rotate(k.Name)...)
+	}
+	return commands
 }
 
 // awaitsPass reports whether a pass and a destruction are due, and cancel no member's deletion.

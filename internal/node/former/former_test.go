@@ -148,3 +148,18 @@ func TestProposer(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterMemberNeedsPlainRotation(t *testing.T) {
+	joined := replaced.With(termsOf(2, 2, 5), termsOf(3, 2, 6), nameOf)
+	for leaver, want := range map[byte]string{
+		4: "run `tae-node keyset rotate` for keyset orders on n6",
+		5: "run `tae-node keyset accept --all --from n6 --exposed-to n5`",
+	} {
+		k, _ := joined.Assess(Facts{Terms: termsOf(3, 2, 6)}, nodeOf(leaver))
+		e := admin.Exposure{Node: nodeOf(leaver).Name, Key: "k", Proposer: "n6", Keysets: []admin.KeysetExposure{k}}
+		e.Advise(0)
+		if !strings.Contains(e.Advice, want) {
+			t.Errorf("%s: got %q, want %q", e.Node, e.Advice, want)
+		}
+	}
+}
