@@ -96,7 +96,11 @@ func (n *Node) keysetProblem(k keysets.Status) *admin.Problem {
 
 // withdrawn reports whether enough other members have disabled or deleted the keyset of which k is the newest
 // epoch. One that is down counts with its last status, so that its restart during an erasure is no outage.
+// Leftover keys that this node is going to erase need no such status, which a restore of the deleters takes away.
 func (n *Node) withdrawn(k keysets.Status) bool {
+	if k.Newest && k.Leftover && n.follows(&k.KeysetInfo) {
+		return true
+	}
 	return k.Newest && serving.Of(k.ServingEpoch(), n.monitor.lastHeard(k.Members)).WithdrawnFrom(k.T, k.Leftover)
 }
 
