@@ -77,6 +77,10 @@ var givenLives = map[string]string{
 	"new member late in a period":               "install:tenants:tae3:unattended weeks grow weeks",
 	"restored wait of a suspended tenant":       "install:orders:tae3:following yearly backup:n1 backup:n2 disable:t2 restore:n2:older restore:n1:older enable:t2",
 	"restored wait of a leaving tenant":         "install:orders:following yearly backup:n1 backup:n2 backup:n3 erase:t1:30d restore:n2:older restore:n3:older restore:n1:older",
+	"eviction beside a restored wait":           "install:tenants:tae3:following grow yearly erase:t2:30d restore:n2:fresh replace:n1:lost",
+	"member that joined after a leaver":         "install:orders:tae3:following add signup:t4 erase:t4:30d shrink:n4 grow cancel:t4",
+	"follower of restored deleters":             "install:orders:following erase:t2:30d backup:n1 backup:n2 backup:n3 backup:n4 elapse:t2:operators restore:n2:older restore:n3:older restore:n1:older restore:n4:older",
+	"higher threshold after a sign-up":          "install:tenants:tae3 grow add signup:t4 grow",
 }
 
 // costlyLives are the given lives that wait for .ci/run --full. The others still restore, evict and erase.
@@ -90,6 +94,7 @@ var costlyLives = []string{
 	"cancellation after a reshare's advice", "leftover keyset after an eviction", "outdated shares in a follower's wait",
 	"outdated shares beside a restored member", "outdated shares below a new threshold", "one member left to report a deletion",
 	"leaver with only a disabled tenant", "leaver with only a leaving tenant", "restored wait of a suspended tenant", "restored wait of a leaving tenant",
+	"eviction beside a restored wait", "member that joined after a leaver", "follower of restored deleters", "higher threshold after a sign-up",
 }
 
 func TestLife(t *testing.T) {
