@@ -21,22 +21,24 @@ func targetOf(k *admin.KeysetInfo) admin.Target { return admin.Target{Keyset: k.
 // again. For the others it demands a pass, and passes leave those keysets out. The question goes to all members,
 // so the console does without it.
 func (r *Report) askAboutInterruptions(ctx context.Context, dir string, epochs []admin.KeysetInfo) {
-	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
-	defer cancel()
-
-	r.repeatable = map[admin.Target]bool{}
+	var doubtful []*admin.KeysetInfo
 	for i := range epochs {
 		k := &epochs[i]
-		if k.Destruction == nil || !k.Destruction.Interrupted() {
-			continue
+		if k.Destruction != nil && k.Destruction.Interrupted() && (k.OutOfUse() || r.Diagnosis.Members(k).Count(serving.Disabled) > 0) {
+			doubtful = append(doubtful, k)
 		}
-		if !k.OutOfUse() && r.Diagnosis.Members(k).Count(serving.Disabled) == 0 {
-			continue
-		}
-		if uses, err := admin.AskEpochUses(ctx, dir, k.Name); err == nil { // otherwise no order is advised
-			plan := operator.Destruction{}.PlanEpochs(k.Name, []uint16{k.Epoch}, uses[k.ID])
-			r.repeatable[targetOf(k)] = len(plan.Epochs) > 0
-		}
+	}
+	if len(doubtful) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
+	defer cancel()
+	uses, _ := admin.AskEpochUses(ctx, dir, "*") // without an answer the order is advised, and says itself if it needs a pass
+	r.repeatable = map[admin.Target]bool{}
+	for _, k := range doubtful {
+		plan := operator.Destruction{}.PlanEpochs(k.Name, []uint16{k.Epoch}, uses[k.ID])
+		r.repeatable[targetOf(k)] = len(plan.Epochs) > 0
 	}
 }
 
