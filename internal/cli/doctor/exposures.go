@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/tae/tae/internal/base/bulk"
@@ -50,31 +51,36 @@ func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
 	if i < 0 {
 		return // another finding says why none is active
 	}
-	commands := waiting(r.site.on(keysets[i].Members, "keyset", "accept", "--all", "--from", e.Proposer, "--exposed-to", e.Node))
 	if e.NeedsPlainRotation() {
-		commands = r.site.rotations(e.Proposer, due, keysets)
+		r.offer(r.site.rotations(e.Proposer, due, keysets))
+		return
 	}
-	r.offer(admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch", Commands: commands})
+	r.offer(admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch",
+		Commands: waiting(r.site.on(keysets[i].Members, "keyset", "accept", "--all", "--from", e.Proposer, "--exposed-to", e.Node))})
 }
 
-// rotations returns the commands that give the named keysets a new epoch. If they are many, all keysets get one.
-func (s Site) rotations(proposer string, names []string, epochs []admin.KeysetInfo) (commands []admin.Command) {
+// rotations returns the remedy that gives the named keysets a new epoch. If they are many, all keysets get one.
+// The approvals have no --from, which would let them approve a repair or a change of members too.
+func (s Site) rotations(proposer string, names []string, epochs []admin.KeysetInfo) admin.Remedy {
+	members := map[string][]string{} // by the argument that selects their keysets
 	for _, k := range epochs {
-		if k.Kind != keystate.Active || !slices.Contains(names, k.Name) {
+		if k.Kind != keystate.Active {
 			continue
 		}
-		rotate := func(selection string) []admin.Command {
-			others := diagnosis.Without(k.Members, []string{proposer})
-			return slices.Concat(
-				waiting(s.on([]string{proposer}, "keyset", "rotate", selection)),
-				s.on(others, "keyset", "accept", selection, "--from", proposer))
-		}
 		if len(names) > bulk.Many {
-			return rotate("--all")
+			members["--all"] = append(members["--all"], diagnosis.Without(k.Members, members["--all"])...)
+		} else if slices.Contains(names, k.Name) {
+			members[k.Name] = k.Members
 		}
-		commands = append(commands, rotate(k.Name)...)
 	}
-	return commands
+
+	remedy := admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch; repeat each `keyset accept` until the command on " + proposer + " returns"}
+	for _, selection := range slices.Sorted(maps.Keys(members)) {
+		remedy.Commands = slices.Concat(remedy.Commands,
+			waiting(s.on([]string{proposer}, "keyset", "rotate", selection)),
+			s.on(diagnosis.Without(members[selection], []string{proposer}), "keyset", "accept", selection))
+	}
+	return remedy
 }
 
 // awaitsPass reports whether a pass and a destruction are due, and cancel no member's deletion.

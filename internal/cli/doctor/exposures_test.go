@@ -20,12 +20,14 @@ func TestRotations(t *testing.T) {
 		names, epochs = append(names, k.Name), append(epochs, retired, k)
 	}
 
+	epochs[1].Members = []string{"n3"} // --all must not take the members of the first keyset alone
+
 	for selection, due := range map[string][]string{"k1": {"k1"}, "--all": names} {
 		want := []admin.Command{
 			{Node: "n3", Line: "tae-node keyset rotate " + selection + " --dir DIR", Waits: true},
-			{Node: "n2", Line: "tae-node keyset accept " + selection + " --from n3 --dir DIR"},
+			{Node: "n2", Line: "tae-node keyset accept " + selection + " --dir DIR"},
 		}
-		if got := (Site{Node: "n1"}).rotations("n3", due, epochs); !slices.Equal(got, want) {
+		if got := (Site{Node: "n1"}).rotations("n3", due, epochs).Commands; !slices.Equal(got, want) {
 			t.Errorf("%d keysets: got %v, want %v", len(due), got, want)
 		}
 	}
