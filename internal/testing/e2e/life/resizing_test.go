@@ -202,13 +202,32 @@ func (l *life) tryReshareAll(heading, verb, proposer string, terms ...string) *j
 	l.destroyUnwitnessed()
 	proposal := l.begin(proposer, l.page(resizingPage, heading, verb, append(terms, "--dir", "--json --dir")...))
 	accept := l.page(resizingPage, heading, "keyset accept", append(terms, "--from n1", "--from "+proposer)...)
+	refusals := map[string]int{} // by node
 	l.await(commandsWork, func() error {
 		if proposal.finished() {
 			return nil
 		}
-		return errors.Join(errors.New("the proposer still waits"), failures(l.together(l.asked(), accept)))
+		asked := l.asked()
+		jobs := l.together(asked, accept)
+		for i, j := range jobs {
+			l.rejectStrandedSignUp(asked[i], j, refusals)
+		}
+		return errors.Join(errors.New("the proposer still waits"), failures(jobs))
 	})
 	return proposal
+}
+
+// rejectStrandedSignUp takes the remedy of an approval that a sign-up with other terms keeps failing. That
+// sign-up awaits the operator if the node has restarted since the client asked it. One that is under way ends by itself.
+func (l *life) rejectStrandedSignUp(node string, approval *job, refusals map[string]int) {
+	abort := "tae-node keyset abort " + l.walkIns.waiting
+	if approval.err == nil || !strings.Contains(approval.err.Error(), "`"+abort+"`") {
+		return
+	}
+	if refusals[node]++; refusals[node] == maxRounds {
+		l.Logf("following the advice on %s: %s", node, abort)
+		l.try(node, abort+" --dir node")
+	}
 }
 
 func (l *life) requireReshared(proposal *job) *job {
