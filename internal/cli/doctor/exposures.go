@@ -60,7 +60,6 @@ func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
 }
 
 // rotations returns the remedy that gives the named keysets a new epoch. If they are many, all keysets get one.
-// The approvals have no --from, which would let them approve a repair or a change of members too.
 func (s Site) rotations(proposer string, names []string, epochs []admin.KeysetInfo) admin.Remedy {
 	members := map[string][]string{} // by the argument that selects their keysets
 	for _, k := range epochs {
@@ -76,9 +75,15 @@ func (s Site) rotations(proposer string, names []string, epochs []admin.KeysetIn
 
 	remedy := admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch; repeat each `keyset accept` until the command on " + proposer + " returns"}
 	for _, selection := range slices.Sorted(maps.Keys(members)) {
+		// With a name, --from would also approve a repair or a change of members. With --all, those need a
+		// confirmation, and --from keeps out the other members' proposals.
+		accept := []string{"keyset", "accept", selection}
+		if selection == "--all" {
+			accept = append(accept, "--from", proposer)
+		}
 		remedy.Commands = slices.Concat(remedy.Commands,
 			waiting(s.on([]string{proposer}, "keyset", "rotate", selection)),
-			s.on(diagnosis.Without(members[selection], []string{proposer}), "keyset", "accept", selection))
+			s.on(diagnosis.Without(members[selection], []string{proposer}), accept...))
 	}
 	return remedy
 }

@@ -22,13 +22,19 @@ func TestRotations(t *testing.T) {
 
 	epochs[1].Members = []string{"n3"} // --all must not take the members of the first keyset alone
 
-	for selection, due := range map[string][]string{"k1": {"k1"}, "--all": names} {
+	for _, c := range []struct {
+		due            []string
+		rotate, accept string
+	}{
+		{[]string{"k1"}, "k1", "k1"},
+		{names, "--all", "--all --from n3"},
+	} {
 		want := []admin.Command{
-			{Node: "n3", Line: "tae-node keyset rotate " + selection + " --dir DIR", Waits: true},
-			{Node: "n2", Line: "tae-node keyset accept " + selection + " --dir DIR"},
+			{Node: "n3", Line: "tae-node keyset rotate " + c.rotate + " --dir DIR", Waits: true},
+			{Node: "n2", Line: "tae-node keyset accept " + c.accept + " --dir DIR"},
 		}
-		if got := (Site{Node: "n1"}).rotations("n3", due, epochs).Commands; !slices.Equal(got, want) {
-			t.Errorf("%d keysets: got %v, want %v", len(due), got, want)
+		if got := (Site{Node: "n1"}).rotations("n3", c.due, epochs).Commands; !slices.Equal(got, want) {
+			t.Errorf("%d keysets: got %v, want %v", len(c.due), got, want)
 		}
 	}
 }
