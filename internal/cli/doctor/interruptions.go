@@ -32,9 +32,13 @@ func (r *Report) askAboutInterruptions(ctx context.Context, dir string, epochs [
 		return
 	}
 
+	pattern := doubtful[0].Name
+	if slices.ContainsFunc(doubtful, func(k *admin.KeysetInfo) bool { return k.Name != pattern }) {
+		pattern = "*" // one request, so that a hung member delays it only once
+	}
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
-	uses, _ := admin.AskEpochUses(ctx, dir, "*") // without an answer the order is advised, and says itself if it needs a pass
+	uses, _ := admin.AskEpochUses(ctx, dir, pattern) // without an answer the order is advised, and says itself if it needs a pass
 	r.repeatable = map[admin.Target]bool{}
 	for _, k := range doubtful {
 		plan := operator.Destruction{}.PlanEpochs(k.Name, []uint16{k.Epoch}, uses[k.ID])
