@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -51,8 +50,6 @@ func cancelsDeletion(r admin.Remedy) bool {
 	return r.Effect == admin.Undoes && slices.ContainsFunc(r.Commands, deletes)
 }
 
-var onlyWalkIns = regexp.MustCompile(`valid keys of tenant-w\d(, tenant-w\d)*$`)
-
 // intends reports whether a finding only describes what the operators want.
 func (m *model) intends(f doctor.Finding) bool {
 	if f.Level != doctor.Warn {
@@ -63,9 +60,6 @@ func (m *model) intends(f doctor.Finding) bool {
 	}
 	if f.Check == "backup" { // a lost or restored node has cost an archive one copy, and the others stay
 		return strings.Contains(f.Remedy, "lost for good") && len(f.Remedies) == 0
-	}
-	if f.Check == "replacement" && m.longWaits && onlyWalkIns.MatchString(f.Text) && strings.HasPrefix(f.Remedy, "wait for the scheduled destructions") {
-		return true // the model cannot know that an added node got their keys before it left
 	}
 	if f.Check == "replacement" || f.Check == "members" && m.longWaits {
 		return m.evictionOpen() && len(f.Remedies) == 0

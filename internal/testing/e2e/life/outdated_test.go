@@ -3,6 +3,8 @@
 package life
 
 import (
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -82,5 +84,23 @@ func explains(waits []outdatedWait, node string, k admin.KeysetExposure) bool {
 // describesOutdatedWait reports whether a finding only warns of what outdated waits will end.
 func (l *life) describesOutdatedWait(f doctor.Finding) bool {
 	ofFormerMember := f.Check == "replacement" || f.Check == "members" && strings.Contains(f.Text, "a former member had")
-	return f.Level == doctor.Warn && ofFormerMember && len(f.Remedies) == 0 && l.onlyOutdatedWaitsRemain()
+	return f.Level == doctor.Warn && ofFormerMember && len(f.Remedies) == 0 && (l.awaitsWalkIns(f) || l.onlyOutdatedWaitsRemain())
+}
+
+var exposedWalkIns = regexp.MustCompile(`valid keys of (tenant-w\d(, tenant-w\d)*)$`)
+
+// awaitsWalkIns reports whether a finding advises waiting, and names only walk-ins for which a wait runs. The model
+// cannot know that an added node got their keys before it left, and another eviction may be open beside that.
+func (l *life) awaitsWalkIns(f doctor.Finding) bool {
+	match := exposedWalkIns.FindStringSubmatch(f.Text)
+	if !l.longWaits || match == nil || !strings.HasPrefix(f.Remedy, "wait for the scheduled destructions") {
+		return false
+	}
+	waits := l.scheduled(slices.Collect(maps.Keys(l.processes))...)
+	for name := range strings.SplitSeq(match[1], ", ") {
+		if !slices.ContainsFunc(waits, func(w outdatedWait) bool { return w.epoch.keyset == name }) {
+			return false
+		}
+	}
+	return true
 }

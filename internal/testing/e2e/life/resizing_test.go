@@ -226,7 +226,7 @@ func (l *life) rejectStrandedSignUp(node string, approval *job, refusals map[str
 	}
 	if refusals[node]++; refusals[node] == maxRounds {
 		l.Logf("following the advice on %s: %s", node, abort)
-		l.try(node, abort+" --dir node")
+		l.run(node, abort+" --dir node")
 	}
 }
 
