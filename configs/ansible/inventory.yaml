@@ -26,7 +26,7 @@ tae_nodes:
     # Further settings of node.yaml, also for nodes that exist. Deleting one here leaves it on the nodes.
     # A new node has the safeguards of `tae-node setup` for a threshold of 2.
     tae_settings:
-      # With a higher threshold, or for nodes that lack them; see docs/operations/upgrade-from-0.17.md.
+      # With a higher threshold, or for nodes that lack them; see "Upgrading from 0.17.0" in CHANGELOG.md.
       # access_approvals: 3
       # order_approvals: 3
       # Metrics, given a variable private_ip for each host; see docs/operations/monitoring.md.

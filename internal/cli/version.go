@@ -11,7 +11,7 @@ import (
 
 // lastRelease is the latest release in the history of this source. It is a constant because
 // a build from a module proxy or a shallow clone has no history.
-const lastRelease = "0.17.0"
+const lastRelease = "0.18.0"
 
 // releaseTag matches the version that Go records for an unmodified, tagged release. Any other
 // build has a pseudo-version, a suffix such as +dirty, or "(devel)".

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const latestRelease = "45b798e"
+const latestRelease = "cbb1990"
 
 type version int
 

@@ -117,14 +117,15 @@ func TestLinksFromCode(t *testing.T) {
 	}
 }
 
-// The programs of 0.17.0 print these links, so they cannot move.
+// The programs of 0.18.0 print these links, so they cannot move.
 func TestLinksFromReleases(t *testing.T) {
 	for _, link := range []string{
-		"agent.md", "columns.md", "incidents.md#if-an-erasure-is-unfinished", "install.md", "kubernetes.md", "migration.md",
-		"moving.md", "operations.md#routine-tasks", "operations/alerts.md#nodes-disagree",
-		"operations/alerts.md#the-nodes-are-overloaded", "operations/clients.md", "operations/resizing.md", "operations/upgrade.md",
-		"recovery.md#the-newest-epoch-is-lost", "reference/exit-codes.md", "reference/files.md#eras", "reference/http-api.md",
-		"rotation.md#programs-that-keep-their-own-key", "scalar-product.md", "tenants.md", "uae.md", "volumes.md#back-up-a-volume",
+		"agent.md", "columns.md", "design/threat-model.md", "incidents.md#if-an-erasure-is-unfinished", "install.md",
+		"kubernetes.md", "migration.md", "moving.md", "operations.md#routine-tasks", "operations/alerts.md#nodes-disagree",
+		"operations/alerts.md#the-nodes-are-overloaded", "operations/backups.md", "operations/clients.md", "operations/resizing.md",
+		"operations/upgrade.md", "recovery.md#the-newest-epoch-is-lost", "reference/exit-codes.md", "reference/files.md#eras",
+		"reference/files.md#when-fewer-than-2t-1-nodes-respond", "reference/operations.md", "reference/test-server.md",
+		"rotation.md#programs-that-keep-their-own-key", "scalar-product.md", "tenants.md", "uae.md",
 		"volumes.md#save-the-content-of-a-running-server",
 	} {
 		page, anchor, _ := strings.Cut(link, "#")
