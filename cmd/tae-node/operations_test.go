@@ -118,13 +118,9 @@ func (n *fullNode) request(t *testing.T, op protocol.Op) []byte {
 		req := slices.Concat(head, []byte{byte(cert.Suite), byte(protocol.ModeSealed), 0}, cert.Keyset[:])
 		req = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(req, cert.Epoch), cert.Attempt)
 		return append(req, make([]byte, 64)...)
-	case wire.OpKey, wire.OpBegin, wire.OpPut, wire.OpPart, wire.OpEnd, wire.OpBeginExtended:
+	case wire.OpKey, wire.OpBegin, wire.OpPut, wire.OpPart, wire.OpEnd:
 		r := wire.Request{Op: op, Scope: wire.Scope{Keyset: cert.Keyset, Epoch: cert.Epoch, Batch: "b"}, Attempt: cert.Attempt,
 			Dataset: someDataset, Formula: someFormula, Piece: make([]byte, he.PieceSize)}
-		if op == wire.OpBeginExtended {
-			r.Op = wire.OpBegin
-			return slices.Concat(head, r.Encode()[len(head):])
-		}
 		return r.Encode()
 	case protocol.RequestOp(protocol.KeysetsRequest("", 0)):
 		return protocol.KeysetsRequest(cert.Name, 0)

@@ -12,12 +12,12 @@ const (
 	Rotate  = 3
 	Open    = 4
 
-	ComputeKey           = 5
-	ComputeBegin         = 6
-	ComputePut           = 7
-	ComputePart          = 8
-	ComputeEnd           = 9
-	ComputeBeginExtended = 10
+	ComputeKey   = 5
+	ComputeBegin = 6
+	ComputePut   = 7
+	ComputePart  = 8
+	ComputeEnd   = 9
+	// 10 is retired.
 
 	Certificates   = 16
 	Status         = 17
@@ -82,12 +82,11 @@ var rows = [256]Row{
 	Rotate:  {Name: "rotate", Lane: LaneByItems},
 	Open:    {Name: "open", Lane: LaneByItems},
 
-	ComputeKey:           {Name: "compute-key"},
-	ComputeBegin:         {Name: "compute-begin"},
-	ComputePut:           {Name: "compute-put"},
-	ComputePart:          {Name: "compute-part"},
-	ComputeEnd:           {Name: "compute-end"},
-	ComputeBeginExtended: {Name: "compute-begin, extended"},
+	ComputeKey:   {Name: "compute-key"},
+	ComputeBegin: {Name: "compute-begin"},
+	ComputePut:   {Name: "compute-put"},
+	ComputePart:  {Name: "compute-part"},
+	ComputeEnd:   {Name: "compute-end"},
 
 	Certificates:   {Name: "certificates", Keyless: true, Lane: LaneQuery},
 	Status:         {Name: "status", Keyless: true, Lane: LaneQuery},

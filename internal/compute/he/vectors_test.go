@@ -97,10 +97,8 @@ func TestVectorsOfParts(t *testing.T) {
 		heads, file = append(heads, head), append(binary.BigEndian.AppendUint32(file, uint32(len(ids))), ids...)
 	}
 	wire.SignTable(heads, func(label string, digest [32]byte) [sig.Size]byte { return sig.Sign(sourceKey("hr"), label, digest) })
-	req := wire.Request{Op: wire.OpBegin, Scope: scope, Attempt: 1, Dataset: d.Text, Formula: f.Text, Heads: heads[1:]}.Encode()
-	req[1] = byte(wire.OpBeginExtended)
-	got := fmt.Appendf(nil, "%s%sds %x\nfh %x\nd_0 %x\nd_1 %x\ndigest %x\nrequest_10 %x\n",
-		d.Text, f.Text, d.Hash, f.Hash, heads[0].Parts[0], heads[0].Parts[1], heads[0].Digest(), wire.PartHash(req))
+	got := fmt.Appendf(nil, "%s%sds %x\nfh %x\nd_0 %x\nd_1 %x\ndigest %x\n",
+		d.Text, f.Text, d.Hash, f.Hash, heads[0].Parts[0], heads[0].Parts[1], heads[0].Digest())
 	wantFiles(t, map[string][]byte{"testdata/vectors-v2.txt": got, "testdata/table-v2.head": append(file, wire.Trailer(heads)...)})
 }
 

@@ -30,7 +30,6 @@ func Operations() []node.Operation {
 	return []node.Operation{
 		{Code: wire.OpKey, Callers: node.Clients, Rule: policy.ComputeWrite, HandleWithShares: withShares(s.key), Audit: s.describe},
 		{Code: wire.OpBegin, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.begin), Audit: s.describe},
-		{Code: wire.OpBeginExtended, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.begin), Audit: s.describe},
 		{Code: wire.OpPut, Callers: node.Clients, Rule: policy.ComputeRun, Handle: handler(s.put), Unaudited: keyless},
 		{Code: wire.OpPart, Callers: node.Clients, Rule: policy.ComputeRun, HandleWithShares: withShares(s.part), Audit: s.describe},
 		{Code: wire.OpEnd, Callers: node.Clients, Handle: handler(s.end), Unaudited: keyless},

@@ -19,8 +19,6 @@ const (
 	OpPut   protocol.Op = wireop.ComputePut
 	OpPart  protocol.Op = wireop.ComputePart
 	OpEnd   protocol.Op = wireop.ComputeEnd
-	// OpBeginExtended is OpBegin under a second number, which only clients of 0.17.0 send.
-	OpBeginExtended protocol.Op = wireop.ComputeBeginExtended
 )
 
 const requestVersion = 1
@@ -77,9 +75,6 @@ func (r Request) Encode() []byte {
 // ParseRequest reads what Encode wrote. The result refers to b.
 func ParseRequest(b []byte) (*Request, error) {
 	r, in := &Request{Op: protocol.RequestOp(b)}, cryptobyte.String(b)
-	if r.Op == OpBeginExtended {
-		r.Op = OpBegin
-	}
 	if !in.Skip(2) || b[0] != requestVersion || !r.read(&in) || !in.Empty() {
 		return nil, errors.New("invalid compute request")
 	}
