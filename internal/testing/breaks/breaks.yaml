@@ -1,3 +1,8 @@
 # The accepted breaks of programs that were written for the previous release. Each needs a gain for users,
 # and an upgrade step in CHANGELOG.md. breaks.go explains the fields, and .ci/record-release empties the list.
 
+- reason: The hidden flag --token-version accepted only its default, for the scripts of 0.17.0.
+  scripts:
+    - script: tokens.txt
+      line: exec tae-client $OWNER rotate --token-only named --token-version 2 single.tae
+      instead: exec tae-client $OWNER rotate --token-only named single.tae

@@ -24,14 +24,6 @@ import (
 // tokenSuffix is the end of the names of token files.
 const tokenSuffix = ".token"
 
-// checkTokenVersion lets the scripts of 0.17.0 pass that name the default.
-func (r *rotateRun) checkTokenVersion(*cobra.Command, []string) error {
-	if r.tokenVersion != 2 {
-		return exit.With(exit.Usage, errors.New("every token now has a checksum; omit --token-version, and upgrade the storage side"))
-	}
-	return nil
-}
-
 // saveToken writes a token to its own file, which only its owner can read. It replaces that of
 // a run that was interrupted, but not that of another object with the same name.
 func (r *rotateRun) saveToken(ctx context.Context, name string, token []byte) error {
