@@ -45,7 +45,7 @@ func (c *comparison) startCluster(ctx context.Context, v version) (*cluster, err
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: 3, Threshold: 2, Program: c.path(v, "tae-node"), NeedArchives: true})
+	nodes, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: 3, Threshold: 2, Program: c.path(v, "tae-node")})
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@
 package agent
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -36,7 +35,6 @@ func startContest(b *testing.B, nodes int, settings string) *contest {
 	c := &contest{config: startConfigured(b, e2e.Bin, nodes, settings), vault: startAuditedVault(b), empty: startEmptyHandler(b)}
 	c.agent, c.pid = startLoopbackAgent(b, c.config)
 	if old := os.Getenv(e2e.PreviousVar); old != "" {
-		settings = cmp.Or(settings, fullChecks) // the previous release does not check by default
 		previous, _ := startAgentFrom(b, old, startConfigured(b, old, nodes, settings))
 		c.previous = &previous
 	}

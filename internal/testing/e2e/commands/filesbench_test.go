@@ -15,9 +15,9 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
-// BenchmarkFilesAgainstPrevious times the commands on a layered file of 256 MiB in $TMPDIR: the present program with its
-// defaults, and that of an earlier release with file_format: 2. They take turns in going first. Each metric is the
-// median of how many times as fast the present program is. Run it with -benchtime 15x.
+// BenchmarkFilesAgainstPrevious times the commands on a layered file of 256 MiB in $TMPDIR, with the present program and
+// that of an earlier release. They take turns in going first. Each metric is the median of how many times as fast
+// the present program is. Run it with -benchtime 15x.
 func BenchmarkFilesAgainstPrevious(b *testing.B) {
 	old := os.Getenv(e2e.PreviousVar)
 	if old == "" {
@@ -30,10 +30,7 @@ func BenchmarkFilesAgainstPrevious(b *testing.B) {
 	e2e.OrFatal(b, err)
 	e2e.OrFatal(b, f.Close())
 
-	programs := [2]struct {
-		bin, dir string
-		env      []string
-	}{{bin: e2e.Bin, dir: b.TempDir()}, {bin: old, dir: b.TempDir(), env: []string{"TAE_CLIENT_FILE_FORMAT=2"}}}
+	programs := [2]struct{ bin, dir string }{{e2e.Bin, b.TempDir()}, {old, b.TempDir()}}
 	ratios, round := map[string][]float64{}, 0
 	compare := func(args ...string) {
 		var elapsed, cpu [2]time.Duration
@@ -41,7 +38,6 @@ func BenchmarkFilesAgainstPrevious(b *testing.B) {
 			i := (turn + round) % len(programs)
 			cmd := exec.Command(filepath.Join(programs[i].bin, "tae-client"), append(args, "--config", nodes.ClientConfig())...)
 			cmd.Dir = programs[i].dir
-			cmd.Env = append(os.Environ(), programs[i].env...)
 			began := time.Now()
 			if out, err := cmd.CombinedOutput(); err != nil {
 				b.Fatalf("%q: %v\n%s", cmd.Args, err, out)

@@ -19,14 +19,14 @@ import (
 
 // BenchmarkSmallFilesAgainstPrevious encrypts and decrypts 10,000 files of 1 KiB with --output-dir, and reports the
 // CPU time of the client and the nodes together. Each release runs on its own nodes, at 2 of 4 with full checks.
-// Ours writes its default format, and the previous one format 2. Run it with -benchtime 3x.
+// Run it with -benchtime 3x.
 func BenchmarkSmallFilesAgainstPrevious(b *testing.B) {
 	old := os.Getenv(e2e.PreviousVar)
 	if old == "" {
 		b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
 	}
 	plain := smallFiles(b, 10_000, 1<<10)
-	ours, previous := startTreeRig(b, e2e.Bin), startTreeRig(b, old, "TAE_CLIENT_FILE_FORMAT=2")
+	ours, previous := startTreeRig(b, e2e.Bin), startTreeRig(b, old)
 
 	order := []*treeRig{ours, previous}
 	for b.Loop() {
@@ -69,9 +69,9 @@ type treeRig struct {
 	seconds  map[string][]float64 // by command, for each round
 }
 
-func startTreeRig(b *testing.B, programs string, env ...string) *treeRig {
+func startTreeRig(b *testing.B, programs string) *treeRig {
 	cluster := e2e.StartDev(b, devcluster.Options{Nodes: 4, Threshold: 2, Program: filepath.Join(programs, "tae-node")}, "default")
-	env = append(env, "TAE_CONFIG="+cluster.ClientConfig(), "TAE_CLIENT_ENCRYPTION_CHECKS=full")
+	env := []string{"TAE_CONFIG=" + cluster.ClientConfig()}
 	return &treeRig{programs: programs, env: env, cluster: cluster, seconds: map[string][]float64{}}
 }
 

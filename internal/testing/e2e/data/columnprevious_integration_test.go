@@ -54,13 +54,7 @@ func TestIntegrationPOPEOfPreviousVersion(t *testing.T) {
 	current("rows encrypted: 200", encrypt)
 	current("id\n7\n", "column query --select id --where pay=70")
 
-	// The earlier release refuses a new column, and changes nothing.
-	for _, words := range []string{"column query", "column reindex --column pay", "column decrypt --column pay", encrypt} {
-		args := c.args(words, "--config", c.cluster.ClientConfig(), "--keyset", "files")
-		out, err := exec.CommandContext(t.Context(), filepath.Join(programs, "tae-client"), args...).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "upgrade this program") {
-			t.Errorf("%s: %v:\n%s", words, err, out)
-		}
-	}
+	previous("id\n7\n", "column query --select id --where pay=70")
+	previous("rows reindexed: 200", "column reindex --column pay")
 	current("faults: 0", "column check")
 }

@@ -124,9 +124,7 @@ func (s *systemdSite) install() {
 	for _, op := range initialize[0].Machines {
 		s.run(op, "scp NAME.recipient NAME:")
 	}
-	s.follow(initialize[1], "n2", "n3", "n4")
-	const safeguards = "--require-full-checks --access-approvals 2 --order-approvals 2 --watch-config --destroy-min-wait 7d --audit-retain-bytes 8GiB"
-	s.run("n1", strings.Replace(initialize[1].Text, "--ensure", "--ensure "+safeguards, 1)) // the previous release has no such defaults
+	s.follow(initialize[1], "n1", "n2", "n3", "n4")
 	for _, machine := range []string{"app", "n1", "n2", "n3", "n4", "op1", "op2", "op3", "op4"} {
 		s.run(machine, "for node in n1 n2 n3 n4; do [ -e $node.pub ] || scp $node:$node.pub .; done")
 	}

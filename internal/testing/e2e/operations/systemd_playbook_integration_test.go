@@ -15,7 +15,7 @@ import (
 )
 
 // hostInventory takes the package. Node n2 gets the program beside the inventory instead, which
-// is of the previous release, so the inventory gives the settings that its init does not write.
+// is of the previous release.
 const hostInventory = `
 tae_nodes:
   hosts:

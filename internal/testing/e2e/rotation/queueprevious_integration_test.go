@@ -26,7 +26,6 @@ func TestIntegrationQueueOfPreviousVersion(t *testing.T) {
 	t.Parallel()
 	cluster, _ := e2e.RotateCluster(t, 3)
 	postgres, c := sqltest.StartPostgres(t), e2e.FilesClient{T: t, Config: cluster.ClientConfig()}
-	writeNoTrailers(t, c.Config) // which the previous release cannot rotate
 	object := c.Run(0, "", []byte("secret"), "encrypt")
 	e2e.NewEpoch(t, cluster, "files")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // "status --wait" outlasts a worker that has failed

@@ -15,9 +15,5 @@ func TestMain(m *testing.M) {
 	if os.Getenv(e2e.PreviousVar) == "" {
 		log.Fatalf("%s must name the programs of the previous release; make compat sets it", e2e.PreviousVar)
 	}
-	// The upgrade step for writers, while clients of the previous release read their objects.
-	if err := os.Setenv("TAE_CLIENT_FILE_FORMAT", "2"); err != nil {
-		log.Fatal(err)
-	}
 	e2e.Main(m)
 }

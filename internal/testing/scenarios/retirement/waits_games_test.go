@@ -23,7 +23,7 @@ func withoutWait(response []byte) []byte {
 	return bytes.ReplaceAll(waitingField.ReplaceAll(response, nil), []byte(",}"), []byte("}"))
 }
 
-// hideWaits makes some nodes respond as those of 0.17.0 do.
+// hideWaits makes some nodes leave their waits out of their responses.
 func (c *retiring) hideWaits(nodes ...int) {
 	for _, i := range nodes {
 		c.forgeUsage(i, withoutWait)
