@@ -89,7 +89,7 @@ func TestRotateOverRate(t *testing.T) {
 			begun := time.Now()
 			list, err := rotateAll(t, d.client(), &s, client.RotateOptions{NoVerify: c.noVerify})
 			for _, r := range list {
-				if err != nil || r.Err != nil { // where one node has no time, the old object is kept
+				if err != nil || r.Err != nil {
 					t.Errorf("%s: after %v: %v %+v", name, time.Since(begun), err, r)
 					break
 				}

@@ -269,7 +269,7 @@ func TestHookChecked(t *testing.T) {
 				t.Error("want only the default rotation checked")
 			}
 			s.set(func() { s.down[3] = true })
-			if checked(client.RotateOptions{}) {
+			if checked(client.RotateOptions{MinResponses: 2}) {
 				t.Error("a rotation with two nodes is reported as checked")
 			}
 		})

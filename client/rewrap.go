@@ -21,9 +21,8 @@ import (
 // store Data in place of the object. An object that is in the active epoch already comes
 // back unchanged.
 //
-// Rewrap cannot keep old objects beside the new ones. So under tae1, 2t-1 nodes must
-// answer; otherwise the results have ErrFewAnswers, or ErrFewNodes if there are not so many. The returned error concerns the whole
-// call; there are no results then.
+// Under tae1, 2t-1 nodes must answer; otherwise the results have ErrFewAnswers, or ErrFewNodes if there are not so many.
+// The returned error concerns the whole call; there are no results then.
 func (k *Keyset) Rewrap(ctx context.Context, objects [][]byte) ([]Result, error) {
 	items := make([]Item, len(objects))
 	for i, object := range objects {

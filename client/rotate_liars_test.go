@@ -74,8 +74,7 @@ func (l *liars) sameValue(node int, out []byte) {
 }
 
 // Up to t-1 nodes lie in a rotation, together or each by itself, and others are down.
-// Every object decrypts afterwards, or its old state is kept and the result says that it
-// was not checked. Control: with NoVerify, objects are lost.
+// Every object decrypts afterwards. Control: with NoVerify, objects are lost.
 func TestRotateNeverDestroys(t *testing.T) {
 	testtier.Slow(t)
 	trials := testtier.Pick(t, 8, 24)
@@ -137,7 +136,7 @@ func newLiarGame(t *testing.T, d *direct) *liarGame {
 }
 
 // play rotates each object, twice in one request. It returns for each whether it was
-// moved, kept, old or lost.
+// moved, old or lost.
 func (g *liarGame) play(seed uint64, o client.RotateOptions) (out []string) {
 	d, r := g.d, rand.New(rand.NewPCG(seed, 7))
 	order := r.Perm(d.n)
@@ -181,9 +180,6 @@ func (g *liarGame) judge(s *client.MemoryStore, r client.Rotated, old []byte) st
 		return "old"
 	case g.opens(now):
 		return "moved"
-	}
-	if r.Unchecked && r.Kept != "" && bytes.Equal(s.Kept(r.Kept), old) && g.opens(old) {
-		return "kept"
 	}
 	return "lost"
 }

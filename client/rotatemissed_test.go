@@ -226,7 +226,7 @@ func TestRotateSmallerLimitOfOne(t *testing.T) {
 			for i, o := range objects {
 				s.Put(fmt.Sprintf("%03d", i), o.Data)
 			}
-			list, err := rotateAll(t, d.client(), &s, client.RotateOptions{})
+			list, err := rotateAll(t, d.client(), &s, client.RotateOptions{MinResponses: 2})
 			for _, r := range list {
 				if err != nil || r.Err != nil || r.Unchecked != (limit == 0) {
 					t.Fatalf("limit %d: %v %+v", limit, err, r)

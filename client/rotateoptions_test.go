@@ -39,7 +39,7 @@ func TestEveryOptionReachesTheEngine(t *testing.T) {
 	o := filled[RotateOptions]()
 	got := reflect.ValueOf(o.internal())
 	for field := range reflect.TypeOf(o).Fields() {
-		if field.Name == "Reencrypt" {
+		if field.Name == "Reencrypt" || field.Name == "NoKeep" { // the latter is deprecated
 			continue
 		}
 		if v := got.FieldByName(field.Name); !v.IsValid() || v.IsZero() {

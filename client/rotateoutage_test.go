@@ -58,7 +58,7 @@ func TestPinnedRotationsShareOneLookup(t *testing.T) {
 	}
 }
 
-// A directory keeps copies, so its rotation continues without the node, until that is back.
+// A rotation that can do without the node continues, and compares it again once it is back.
 func TestRotateDirectoryPastHungNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const objects = 20
@@ -76,8 +76,8 @@ func TestRotateDirectoryPastHungNode(t *testing.T) {
 				return answer
 			}
 		})
-		begun, moved, kept := time.Now(), 0, 0
-		for x, err := range d.client().Rotate(t.Context(), client.NewDirectory(dir), client.RotateOptions{Rate: objects}) {
+		begun, moved, unchecked := time.Now(), 0, 0
+		for x, err := range d.client().Rotate(t.Context(), client.NewDirectory(dir), client.RotateOptions{Rate: objects, MinResponses: 2}) {
 			if err != nil || x.Err != nil {
 				t.Errorf("%+v, %v", x, err)
 			}
@@ -85,12 +85,12 @@ func TestRotateDirectoryPastHungNode(t *testing.T) {
 				close(released)
 				synctest.Wait()
 			}
-			if x.Kept != "" {
-				kept++
+			if x.Unchecked {
+				unchecked++
 			}
 		}
-		if took := time.Since(begun); moved != objects || kept != objects/2 || took > 5*time.Second {
-			t.Errorf("%d moved and %d kept after %v", moved, kept, took)
+		if took := time.Since(begun); moved != objects || unchecked != objects/2 || took > 5*time.Second {
+			t.Errorf("%d moved and %d unchecked after %v", moved, unchecked, took)
 		}
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// A sharedStore is a ConcurrentStore, and no Keeper, that an application writes to.
+// A sharedStore is a ConcurrentStore that an application writes to.
 type sharedStore struct {
 	client.Store
 	concurrency   int

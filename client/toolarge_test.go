@@ -34,7 +34,7 @@ func TestTooLargeLiar(t *testing.T) {
 		}
 		var s client.MemoryStore
 		s.Put("a", object)
-		mustRotate(t, d.client(), &s, client.RotateOptions{}, "a moved 1>2")
+		mustRotate(t, d.client(), &s, client.RotateOptions{MinResponses: 2}, "a moved 1>2")
 	})
 }
 

@@ -719,9 +719,6 @@ func (w *world) moveAll(ctx context.Context) {
 			return
 		}
 		w.note("move " + string(r.State))
-		if len(w.ill) == 0 { // nobody lies: the old object is not needed
-			w.store.Discard(r.Name)
-		}
 	}
 }
 
@@ -794,21 +791,6 @@ func (w *world) heal() {
 	}
 }
 
-// isKept reports whether the copy of an object that a rotation kept is good, or has died
-// with its epoch. A rotation keeps a copy when too few nodes answer to find a liar.
-func (w *world) isKept(k *client.Keyset, name, want string) bool {
-	object := w.store.Kept(name)
-	if object == nil || len(w.ill) == 0 {
-		return false
-	}
-	info, err := client.Inspect(bytes.NewReader(object))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	got, err := k.Decrypt(w.t.Context(), object, nil)
-	return err == nil && string(got) == want || info.Epoch <= int(w.destroy) && errors.Is(err, client.ErrEpoch)
-}
-
 // newestMembers are those under the newest version that any node serves.
 func (w *world) newestMembers() []int {
 	at, newest := 1, uint32(0)
@@ -860,8 +842,6 @@ func (w *world) judge() {
 			w.t.Errorf("object %s decrypts to %q", name, got)
 		case info.Epoch <= int(w.destroy) && errors.Is(err, client.ErrEpoch):
 			w.note("died with its epoch")
-		case w.isKept(fresh, name, want):
-			w.note("saved by the copy that was kept")
 		default:
 			w.t.Errorf("object %s of epoch %d, destroyed up to %d, is lost: %v", name, info.Epoch, w.destroy, err)
 		}

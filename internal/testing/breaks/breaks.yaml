@@ -6,3 +6,5 @@
     - script: tokens.txt
       line: exec tae-client $OWNER rotate --token-only named --token-version 2 single.tae
       instead: exec tae-client $OWNER rotate --token-only named single.tae
+
+- reason: Keyset.Rotate fails an object that fewer than 2t-1 nodes have confirmed. It kept a copy instead, which nobody checked, while a faulty node could spoil the object.

@@ -36,11 +36,17 @@ func CheckQuorums(t *testing.T, c *Cluster) {
 // MoveAll moves objects to the active epoch.
 func (c *Cluster) MoveAll(t *testing.T, objects [][]byte) (moved [][]byte) {
 	t.Helper()
+	return c.MoveAllWith(t, objects, client.RotateOptions{})
+}
+
+// MoveAllWith is MoveAll with options.
+func (c *Cluster) MoveAllWith(t *testing.T, objects [][]byte, o client.RotateOptions) (moved [][]byte) {
+	t.Helper()
 	store := &client.MemoryStore{}
 	for i, object := range objects {
 		store.Put(fmt.Sprint(i), object)
 	}
-	for r, err := range c.Client("app").Keyset("default").Rotate(t.Context(), store, client.RotateOptions{}) {
+	for r, err := range c.Client("app").Keyset("default").Rotate(t.Context(), store, o) {
 		if err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}

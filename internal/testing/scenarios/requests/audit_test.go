@@ -83,11 +83,10 @@ func TestAuditFindsObjectAcrossRotations(t *testing.T) {
 				}
 				for range 2 {
 					c.Rotate("default")
-					for r, err := range k.Rotate(t.Context(), store, client.RotateOptions{}) {
+					for r, err := range k.Rotate(t.Context(), store, client.RotateOptions{MinResponses: 2}) {
 						if err != nil || r.State != client.RotateMoved {
 							t.Fatal(r, err)
 						}
-						store.Discard(r.Name)
 					}
 				}
 				for name, want := range map[string]map[string]bool{"read": {"decrypt": true, "rotate": true}, "unread": {"rotate": true}} {

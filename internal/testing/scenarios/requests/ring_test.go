@@ -41,7 +41,7 @@ func TestRingEpochs(t *testing.T) {
 		for epoch := uint16(2); epoch <= 3; epoch++ {
 			c.Rotate("default")
 			check("before the move")
-			for r, err := range c.Client("mover").Keyset("default").Rotate(t.Context(), s, client.RotateOptions{}) {
+			for r, err := range c.Client("mover").Keyset("default").Rotate(t.Context(), s, client.RotateOptions{MinResponses: 3}) {
 				if err != nil || r.State != client.RotateMoved || r.Unchecked { // all of n answer, and 2t-1 is more
 					if err != nil || r.State != client.RotateMoved {
 						t.Fatalf("%v %+v", err, r)
@@ -51,8 +51,6 @@ func TestRingEpochs(t *testing.T) {
 			c.Destroy(t, epoch-1, 1, 2, 3)
 			check("after the move")
 			used += 2
-			s.Discard("lattice")
-			s.Discard("recrypt")
 			for i := 1; i <= 3; i++ {
 				c.Stop(i)
 			}
