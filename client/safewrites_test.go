@@ -101,9 +101,14 @@ func (c *connection) call(f func([]byte) (int, error), p []byte) (int, error) {
 	return f(p)
 }
 
-func TestDefaultStreamsTakeTurns(t *testing.T) {
+func TestStreamsOnOneConnectionTakeTurns(t *testing.T) {
+	t.Run("default", func(t *testing.T) { testStreamsTakeTurns(t) })
+	t.Run("file_format", func(t *testing.T) { testStreamsTakeTurns(t, client.WithFileFormat(3)) })
+}
+
+func testStreamsTakeTurns(t *testing.T, options ...client.Option) {
 	withSpotStage(t, 3, 2, func(t *testing.T, s *spotStage) {
-		k := s.open().Keyset("default")
+		k := s.open(options...).Keyset("default")
 		plaintext := plaintextOf(4 << 20)
 		var shared connection
 		stream := func(content []byte) connectionStream {

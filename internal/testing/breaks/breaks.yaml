@@ -8,3 +8,5 @@
       instead: exec tae-client $OWNER rotate --token-only named single.tae
 
 - reason: Keyset.Rotate fails an object that fewer than 2t-1 nodes have confirmed. It kept a copy instead, which nobody checked, while a faulty node could spoil the object.
+
+- reason: A stream uses several cores if one end is a file or a pipe, and otherwise takes turns. file_format decided that, so the default was slow, and the setting unsafe on one connection.
