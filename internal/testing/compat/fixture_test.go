@@ -85,9 +85,10 @@ const (
 	v0150 release = "67e843f"
 	v0160 release = "6772f6a"
 	v0170 release = "45b798e"
+	v0180 release = "cbb1990"
 )
 
-var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140, v0150, v0160, v0170}
+var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v0100, v0110, v0120, v0130, v0140, v0150, v0160, v0170, v0180}
 
 // oldestOpened is where eachRelease and onward begin at the earliest. The tag system lowers it to the first release.
 var oldestOpened = releases[len(releases)-1]
@@ -108,7 +109,7 @@ func (first release) onward(t *testing.T, test func(fixture)) {
 }
 
 // onDemand are the directories of an archive that only a few tests read. They have most of its files and bytes.
-var onDemand = strings.Fields("allowed evictions holds late leftover likevault passes plain purges received recommended resized setup tenants transit volumes waits")
+var onDemand = strings.Fields("allowed evictions holds late leftover likevault passes plain purges received recommended rekeyed resized setup tenants transit volumes waits")
 
 // unpack returns a copy of the release's archive, without the directories that are onDemand.
 func (r release) unpack(t *testing.T) fixture {

@@ -5,7 +5,7 @@
 # All keys and passphrases in it are generated here and protect nothing else.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd) work=$(mktemp -d)
-mkdir -p "$work"/fixture/{allowed,backups,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,likevault,lists,objects,passes/store,plain/objects,purges/store,queued,receipts,received,recommended/failing,resized,setup,tenants,tokens,transit,uae,volumes,waits}
+mkdir -p "$work"/fixture/{allowed,closed,descriptors,destroyed,dot,eras,evictions,evidence,format2,holds/store,inventory/{dropped,kept},late,layers3,leftover,likevault,lists,objects,passes/store,plain/objects,purges/store,queued,receipts,received,recommended/failing,rekeyed,resized,setup,tenants,tokens,transit,uae,volumes,waits}
 (cd "$1" && go run "$here/freeze_uae.go" "$work/fixture/uae")
 (cd "$1" && go build -o "$work/datakey" "$here/freeze_datakey.go")
 for entry in "evidence protocol" "bucket internal/testing/s3test" "audit internal/node/audit" "ledger internal/node/ledger"; do
@@ -18,6 +18,7 @@ cd "$work/fixture"
 "$work/audit" -test.run '^TestFreeze$'
 export PATH=$1/bin:$PATH TAE_CONFIG=cluster/client.yaml
 start() { # flags
+	[ "${1:-}" = --recommended ] || set -- --nodes 3 "$@"
 	: >"$work/log"
 	tae-node dev --dir cluster "$@" >"$work/log" &
 	cluster=$!
@@ -75,7 +76,7 @@ databases() {
 	sqlite3 columns.db "$accounts"
 	psql -c "$accounts" "$FROZEN_DB"
 	for db in sqlite:columns.db env:FROZEN_DB; do
-		client column encrypt --db $db --table accounts --column email --type text --index equal --fold-case --guard --generation 1 --drop-plaintext
+		client column encrypt --db $db --table accounts --column email --type text --index equal --fold-case --generation 1 --drop-plaintext
 	done
 }
 
@@ -115,6 +116,10 @@ for entry in "default sealed layered" "ring lattice recrypt" "verified sealed"; 
 		client volume import --sparse --sector-size 512 image volumes/sparse
 		client volume import image resized/volume
 		client volume resize --size 32KiB resized/volume
+		# The third header overrules the first two, as a backup from before the rekey has them.
+		client volume import image rekeyed/volume
+		head -c 2M rekeyed/volume >rekeyed/earlier-headers
+		client volume rekey rekeyed/volume
 	fi
 	next_epoch
 	client rotate --token-only tokens "objects/$keyset".*
@@ -246,7 +251,7 @@ remove_client dismissed
 everywhere keyset acknowledge default --yes
 remove_client removed
 # A pass finds an object of the destroyed epoch 1.
-everywhere keyset destroy default --epoch 1 --yes
+everywhere keyset destroy default --epoch 1 --ignore-stores --yes
 everywhere keyset destroy default --epoch 2 --after 30d
 cp "$work/dump" store/default.short.message
 printf 'version: 1\nkeyset: default\nstores:\n- {name: dumps, path: store, writers: [dev]}\n' >stores.yaml
@@ -274,7 +279,7 @@ for epoch in 1 2 3 4 5 6; do
 	TAE_CLIENT_ENCRYPTION_CHECKS=full message >store/default.short.$epoch
 	[ $epoch = 6 ] || next_epoch
 done
-everywhere keyset destroy default --before 6 --yes
+everywhere keyset destroy default --before 6 --ignore-stores --yes
 cp ../holds/stores.yaml .
 check_store() {
 	tae-client rotate --stores stores.yaml --check || [ $? = 20 ]
@@ -289,7 +294,7 @@ check_store
 everywhere backup purge default --epoch 1 --yes
 everywhere keyset acknowledge default --yes
 everywhere backup purge default --epoch 2 --yes
-for level in auto full; do
+for level in none full; do
 	seq -f '{"text":"%g"}' 50 | TAE_CLIENT_ENCRYPTION_CHECKS=$level tae-client batch encrypt >/dev/null
 done
 tae-node keyset checks --json --dir cluster/n1 >checks.json
@@ -434,7 +439,7 @@ tae-node keyset create unlisted --threshold 2 --dir cluster/n1
 kill -9 "$(cat cluster/n1/pid)"
 sleep 2
 cp "$work/index" cluster/n1/index.tae # the node postpones its write by 0.2 s, which the kill misses on a busy machine
-tae-client encrypt --keyset unlisted -o unlisted.tae short
+TAE_CLIENT_ENCRYPTION_CHECKS=none tae-client encrypt --keyset unlisted -o unlisted.tae short
 stop
 find cluster -type s -delete
 cd ..
@@ -497,12 +502,12 @@ by_two rotate orders
 tae-node keyset delete kept --cancel --dir cluster/n1
 tae-node keyset destroy orders --epoch 2 --cancel --dir cluster/n1
 tae-node keyset delete kept --after 30d --yes --dir cluster/n2
-tae-node keyset destroy orders --epoch 2 --after 30d --dir cluster/n2
+tae-node keyset destroy orders --epoch 2 --after 30d --ignore-stores --dir cluster/n2
 # n4 follows a deletion and a destruction.
 erase_without_n4() {
 	for n in n1 n2 n3; do
 		tae-node keyset delete followed --now --yes --dir cluster/$n
-		tae-node keyset destroy orders --epoch 1 --now --yes --dir cluster/$n
+		tae-node keyset destroy orders --epoch 1 --now --ignore-stores --yes --dir cluster/$n
 	done
 	until [ "$(tae-node keyset list --json --dir cluster/n4 | grep -o '"wait_seconds": *604800' | wc -l)" = 2 ]; do sleep 1; done
 }
@@ -604,8 +609,8 @@ for epoch in 1 2 3; do
 	tae-client encrypt --aad frozen -o orders.short.$epoch short
 	by_two rotate orders
 done
-for n in $four; do tae-node keyset destroy orders --before 3 --now --yes --dir cluster/$n; done
-tae-node keyset destroy orders --epoch 3 --after 9d --dir cluster/n2
+for n in $four; do tae-node keyset destroy orders --before 3 --now --ignore-stores --yes --dir cluster/$n; done
+tae-node keyset destroy orders --epoch 3 --after 9d --ignore-stores --dir cluster/n2
 tae-node keyset destroy orders --epoch 3 --cancel --dir cluster/n2
 tae-client decrypt --aad frozen orders.short.3
 touch cluster/n1/audit/collected
@@ -657,7 +662,7 @@ start
 keyset=default
 message >default.short.message
 next_epoch
-everywhere keyset destroy default --epoch 1 --after 9d
+everywhere keyset destroy default --epoch 1 --after 9d --ignore-stores
 tae-client decrypt --aad frozen default.short.message || [ $? = 13 ]
 for n in n1 n2 n3; do
 	until tae-node keyset list --dir cluster/$n | grep 'held (used by'; do sleep 1; done
@@ -702,17 +707,18 @@ create_on_two() { # flags
 	until tae-node keyset accept "$keyset" --from n1 --dir cluster/n2; do sleep 1; done
 	for n in n1 n2; do await $n "^$keyset .*active"; done
 }
-reshare() { # members
-	tae-node keyset reshare "$keyset" --members "$1" --threshold 2 --leavers-are-gone --no-wait --dir cluster/n1
+reshare() { # members, threshold
+	local threshold=${2:-2}
+	tae-node keyset reshare "$keyset" --members "$1" --threshold "$threshold" --leavers-are-gone --no-wait --dir cluster/n1
 	for n in $(tr , ' ' <<<"${1#n1,}"); do
 		until tae-node keyset accept "$keyset" --from n1 --leavers-are-gone --dir cluster/$n; do sleep 1; done
 	done
-	for n in $(tr , ' ' <<<"$1"); do await $n "^$keyset +tae3 +2 of . +$1 .* active"; done
+	for n in $(tr , ' ' <<<"$1"); do await $n "^$keyset +tae3 +$threshold of . +$1 .* active"; done
 }
 # The archive of epoch 1 takes three members, and only two remain.
 keyset=former
-tae-node keyset create former --threshold 3 --suite tae3 --dir cluster/n1
-sleep 2
+create_on_two --suite tae3 # a new keyset cannot have a threshold above a majority
+reshare n1,n2,n3 3
 next_epoch
 everywhere keyset destroy former --epoch 1 --yes
 reshare n1,n2,n3
@@ -747,7 +753,7 @@ for n in n1 n2 n3; do tae-node backup list --dir cluster/$n || true; done
 stop
 cd ..
 
-# Three nodes and two clients rely on every default.
+# Three nodes and two clients set nothing, not even the safeguards that init writes.
 cd plain
 cp ../short ../long ../image .
 three="n1 n2 n3"
@@ -784,9 +790,9 @@ client column encrypt --db sqlite:columns.db --table people --column email --typ
 client volume import image volume
 grant orders.short.message
 by_all rotate orders
-# Nothing demands a longer wait, an archive, or the orders of all members.
-everywhere keyset destroy orders --epoch 1 --after 2d
-tae-node keyset delete leaving --after 2d --yes --dir cluster/n1
+# Both waits are shorter than the default minimum, and the destruction has no archive.
+everywhere keyset destroy orders --epoch 1 --after 2d --now --without-backup --yes
+tae-node keyset delete leaving --after 2d --now --yes --dir cluster/n1
 stop_nodes $three
 sed -i "s|$PWD|@FIXTURE@|" cluster/n?/node.yaml
 cd ..
