@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/rotation"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/rotatetest"
 	"github.com/tae/tae/taetest"
 	"github.com/tae/tae/volume"
@@ -141,5 +143,36 @@ func TestFirstPartNeedsTheDeclarationOfSubmitterAndWorker(t *testing.T) {
 	}
 	if r := throughRanges(t, k, target, declared, declared); r.Moved != 1 {
 		t.Errorf("declared by both: %+v", r)
+	}
+}
+
+func TestTimesOfVolumesAndRanges(t *testing.T) {
+	longAgo := time.Unix(1e9, 0)
+	for _, newTimes := range []bool{false, true} {
+		cluster := taetest.NewCluster(t, 3, 2)
+		k := cluster.Client("app").Keyset("default")
+		dir := tree(t, map[string][]byte{"object": rotatetest.Encrypt(t, k, "pipe", nil, nil)})
+		must.Succeed(t, volume.Create(t.Context(), k, filepath.Join(dir, "volume"), volume.CreateOptions{Size: 1 << 20}))
+		paths := []string{filepath.Join(dir, "object"), filepath.Join(dir, "volume")}
+		for _, path := range paths {
+			must.Succeed(t, os.Chtimes(path, time.Time{}, longAgo))
+		}
+		cluster.Rotate("default")
+
+		target, err := Source{NewTimes: newTimes}.OpenPaths(dir)
+		must.Succeed(t, err)
+		if r := throughRanges(t, k, target, rotation.Options{}, rotation.Options{}); r.Moved != 2 {
+			t.Fatalf("got %+v, want 2 moved", r.Tally)
+		}
+
+		for _, path := range paths {
+			info, err := os.Stat(path)
+			must.Succeed(t, err)
+			keptAge := info.ModTime().Equal(longAgo.Add(4 * time.Second))
+			isNew := time.Since(info.ModTime()) < time.Hour
+			if keptAge == newTimes || isNew != newTimes {
+				t.Errorf("new times %t: %s has the time %v", newTimes, path, info.ModTime())
+			}
+		}
 	}
 }

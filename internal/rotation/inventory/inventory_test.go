@@ -67,6 +67,7 @@ func TestInvalidInventories(t *testing.T) {
 		{with(`{name: a, path: p, exclude: [""]}`), "exclude: a pattern is empty"},
 		{with(`{name: a, db: d, complete: ["/"]}`), "complete: a pattern is empty"},
 		{with("{name: a, db: d, no_acl: true}"), "no_acl: requires s3"},
+		{with("{name: a, s3: b, new_times: true}"), "new_times: requires path"},
 		{with("{name: a, db: d, table: t, column: [x, y]}"), "one column"},
 		{with(`{name: a, path: p, writers: "x, y"}`), "writers[0]"},
 		{with(`{name: a, path: "postgres://u:hunter2@h/d"}`), "is a URL"},

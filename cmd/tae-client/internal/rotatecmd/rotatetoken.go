@@ -52,7 +52,7 @@ func sameObject(a, b []byte) bool {
 }
 
 func rotateApplyCommand() *cobra.Command {
-	var keep, complete, damaged bool
+	var keep, complete, damaged, newTimes bool
 	c := &cobra.Command{
 		Use:   "apply TOKEN FILE",
 		Short: "Apply a token of rotate --token-only to its object",
@@ -67,7 +67,9 @@ removed afterwards. For many objects, use "tae-client token".`,
 				return err
 			}
 			o := rotator.Options{Complete: func(string) bool { return complete }, Damaged: func(string) bool { return damaged }}
-			changed, err := rotator.ApplyToken(c.Context(), filestore.OfFiles(args[1]), args[1], token, o)
+			file := filestore.OfFiles(args[1])
+			file.NewTimes = newTimes
+			changed, err := rotator.ApplyToken(c.Context(), file, args[1], token, o)
 			if errors.Is(err, protocol.ErrToken) {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -94,6 +96,7 @@ removed afterwards. For many objects, use "tae-client token".`,
 	c.Flags().BoolVar(&keep, "keep-token", false, "do not remove the token")
 	c.Flags().BoolVar(&complete, "complete", false, "rotate the file even if it may still be written, looks like the first part of an older object, or is a sealed header without a body")
 	c.Flags().BoolVar(&damaged, "damaged", false, "rotate the file although its trailer is missing or wrong, to save what is left of it")
+	c.Flags().BoolVar(&newTimes, "new-times", false, newTimesUsage)
 	return c
 }
 
