@@ -62,7 +62,7 @@ node alone can decrypt.`,
 	return c
 }
 
-// wrapCommands makes the commands below c close their clients, and explain an unknown
+// wrapCommands makes the commands below c refuse URLs as files, close their clients, and explain an unknown
 // keyset: if the user has named none, it is the default.
 func wrapCommands(c *cobra.Command, g *app.Global) {
 	for _, sub := range c.Commands() {
@@ -73,6 +73,9 @@ func wrapCommands(c *cobra.Command, g *app.Global) {
 		return
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := app.CheckOperands(c, args); err != nil {
+			return err
+		}
 		g.KeysetGiven = c.Flags().Changed("keyset")
 		g.Quiet = cli.Quiet(c)
 		err := run(c, args)

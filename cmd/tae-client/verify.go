@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,7 +64,7 @@ func (f *decryptFlags) checkArgs(c *cobra.Command, args []string) error {
 	case c.Flags().Changed("sample") && f.verify.sample < 1:
 		return usage("--sample must be at least 1")
 	case !slices.ContainsFunc(args, rotatecmd.IsBucket):
-		return app.RejectFlags(c, "requires s3://BUCKET/PREFIX", bucketFlags...)
+		return cmp.Or(app.RejectFlags(c, "requires s3://BUCKET/PREFIX", bucketFlags...), app.CheckLocal(args))
 	case len(args) > 1:
 		return usage("give one s3://BUCKET/PREFIX, and no files")
 	case f.tree.keepNames:

@@ -33,6 +33,7 @@ func addRotateS3(r *rotateRun, c, worker *cobra.Command) {
 }
 
 func (r *rotateRun) addS3Source(c *cobra.Command) *s3Flags {
+	app.AcceptURLs(c)
 	f := new(s3Flags)
 	f.add(c)
 	addRegionFlag(c, &f.Source)
