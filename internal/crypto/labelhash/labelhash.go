@@ -8,6 +8,7 @@
 package labelhash
 
 import (
+	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
@@ -32,6 +33,11 @@ func New(label string) Hash {
 		return h.Fixed(Prefix(h.buf[:0], label))
 	}
 	return h.Fixed(Prefix(nil, label))
+}
+
+// Keyed is New with HMAC-SHA-256 under key in the place of SHA-256.
+func Keyed(key []byte, label string) Hash {
+	return Hash{&state{h: hmac.New(sha256.New, key)}}.Fixed(Prefix(nil, label))
 }
 
 // Of continues a hash input that begins with b: an encoded label and fields.
