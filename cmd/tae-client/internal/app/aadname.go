@@ -2,8 +2,11 @@ package app
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -35,4 +38,22 @@ func (a *AADFlags) For(aad []byte, object string) ([]byte, error) {
 	// Some file systems and copying programs decompose the accents of a name.
 	name := norm.NFC.String(strings.TrimSuffix(object, ".tae"))
 	return slices.Concat(aad, []byte(name)), nil
+}
+
+var errOpenPrefix = errors.New("the prefix of --aad-from-name ends with a letter or digit, so it does not keep trees apart, as with customer-1 and customer-12")
+
+// CheckPrefix refuses the result of Read as the prefix of a new tree in dir, if a path could continue its last word.
+// A tree that has entries gets only a warning, since no command could decrypt one with two prefixes.
+func (a *AADFlags) CheckPrefix(prefix []byte, dir string, warn func(error)) error {
+	last, _ := utf8.DecodeLastRune(prefix)
+	endsInWord := unicode.In(last, unicode.Letter, unicode.Mark, unicode.Number)
+	if !a.FromName || !endsInWord {
+		return nil
+	}
+
+	if existing, _ := os.ReadDir(dir); len(existing) > 0 {
+		warn(fmt.Errorf("%w; encrypt into a new directory with a prefix that ends with /", errOpenPrefix))
+		return nil
+	}
+	return exit.With(exit.Usage, fmt.Errorf("%w; end it with /", errOpenPrefix))
 }

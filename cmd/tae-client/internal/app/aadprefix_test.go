@@ -1,0 +1,36 @@
+package app
+
+import (
+	"os"
+	"testing"
+
+	"github.com/tae/tae/internal/cli/exit"
+	"github.com/tae/tae/internal/testing/must"
+)
+
+func TestPrefixOfANewTreeEndsItsLastWord(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must.Succeed(t, os.MkdirAll("tree/empty", 0o700))
+	for _, c := range []struct {
+		prefix, dir    string
+		fromName       bool
+		code, warnings int
+	}{
+		{"customer-1", "missing", true, exit.Usage, 0},
+		{"shop", "tree/empty", true, exit.Usage, 0},
+		{"caf\u00e9", "missing", true, exit.Usage, 0},
+		{"cafe\u0301", "missing", true, exit.Usage, 0},
+		{"customer-1", "tree", true, exit.OK, 1},
+		{"customer-1", "missing", false, exit.OK, 0},
+		{"customer-1/", "missing", true, exit.OK, 0},
+		{"customer-1\n", "missing", true, exit.OK, 0},
+		{"", "missing", true, exit.OK, 0},
+	} {
+		warnings := 0
+		flags := AADFlags{FromName: c.fromName}
+		err := flags.CheckPrefix([]byte(c.prefix), c.dir, func(error) { warnings++ })
+		if exit.Code(err) != c.code || warnings != c.warnings {
+			t.Errorf("%+v: got %v and %d warnings", c, err, warnings)
+		}
+	}
+}
