@@ -168,3 +168,14 @@ func TestInvalidConfig(t *testing.T) {
 		}
 	}
 }
+
+// A mirror may copy the temporary file of a rotation, which is a part of an object.
+func TestListLeavesOutTemporaryFiles(t *testing.T) {
+	fake := s3test.StartFake(t)
+	for _, key := range []string{"d/.a.tae.tae-part.7.tmp", "d/.notes.2026.tmp", "d/a.tae"} {
+		fake.Set(key, []byte("object"), nil)
+	}
+	if got, want := names(t, open(t, fake.Server, Config{})), []string{"d/.notes.2026.tmp", "d/a.tae"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
@@ -97,4 +98,18 @@ func TestEachDirectoryWithoutFilesIsPointedOut(t *testing.T) {
 	if want := []string{"share" + text, "disk" + text}; !slices.Equal(warnings, want) {
 		t.Errorf("got the warnings %q, want %q", warnings, want)
 	}
+}
+
+func TestTemporaryFilesAreSkippedAndSwept(t *testing.T) {
+	const ours, users = ".a.tae-part.7.tmp", ".notes.2026.tmp"
+	create(t, "in/sub/"+ours, "in/"+users, "in/link/deep/b", "out/"+ours, "out/sub/"+ours, "out/"+users, "elsewhere/deep/"+ours)
+	check(t, os.Symlink("../elsewhere", "out/link"))
+	synctest.Test(t, func(t *testing.T) {
+		expect(t, Job{}, exit.Partial, map[string]string{
+			"in/sub/" + ours: "skipped", "in/" + users: "encrypted", "in/link": "failed", "in/link/deep": "failed", "in/link/deep/b": "failed",
+		})
+	})
+
+	wantContents(t, "out", map[string]string{users: "out/" + users, users + suffix: "in/" + users})
+	wantContents(t, "elsewhere", map[string]string{"deep/" + ours: "elsewhere/deep/" + ours})
 }
