@@ -1,10 +1,12 @@
 package atomicfile
 
 import (
+	"encoding/hex"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -14,7 +16,7 @@ import (
 // exchange of its number. It returns what the file holds afterwards, or "" if it is gone.
 func replaceDuring(t *testing.T, actions ...func(path string)) (content string, err error) {
 	path := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(path, []byte("old"), 0o600))
+	must(t, os.WriteFile(path, []byte("old"), 0o600), os.Chmod(path, 0o640))
 	before, err := os.Stat(path)
 	must(t, err)
 
@@ -93,5 +95,40 @@ func TestSwapRenamesWithoutExchange(t *testing.T) {
 	remove := func(path string) { must(t, os.Remove(path)) }
 	if content, err := replaceDuring(t, remove); content != "" || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("deleted: got %q and %v, want no file", content, err)
+	}
+}
+
+// Otherwise a rotation would give back the access that an administrator has just taken away.
+func TestSwapUndoesNoChangeOfAccess(t *testing.T) {
+	// This ACL denies one user all access, and leaves the mode 0640 as it is.
+	acl, err := hex.DecodeString("02000000" + "01000600ffffffff" + "0200000067120000" + "04000400ffffffff" + "10000400ffffffff" + "20000000ffffffff")
+	must(t, err)
+	for name, change := range map[string]func(path string) error{
+		"mode":  func(path string) error { return os.Chmod(path, 0o600) },
+		"owner": func(path string) error { return os.Chown(path, 4711, -1) },
+		"group": func(path string) error { return os.Chown(path, -1, 4711) },
+		"ACL":   func(path string) error { return unix.Setxattr(path, aclAttribute, acl, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			content, err := replaceDuring(t, func(path string) {
+				if err := change(path); err != nil {
+					t.Skipf("cannot make this change: %v", err)
+				}
+			})
+			if content != "old" || !errors.Is(err, ErrChanged) {
+				t.Errorf("got %q and %v, want the old file and ErrChanged", content, err)
+			}
+		})
+	}
+}
+
+func TestLongAttributeIsRead(t *testing.T) {
+	path, want := filepath.Join(t.TempDir(), "file"), strings.Repeat("v", 1000)
+	must(t, os.WriteFile(path, nil, 0o600))
+	if err := unix.Setxattr(path, "user.long", []byte(want), 0); err != nil {
+		t.Skipf("cannot set an attribute: %v", err)
+	}
+	if got, err := attribute(path, "user.long"); string(got) != want {
+		t.Errorf("got %d bytes and %v, want %d", len(got), err, len(want))
 	}
 }

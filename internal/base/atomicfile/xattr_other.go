@@ -3,3 +3,5 @@
 package atomicfile
 
 func (f *File) copyAttributes() error { return nil }
+
+func accessAttributes(string) string { return "" }
