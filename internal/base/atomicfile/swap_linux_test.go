@@ -1,6 +1,7 @@
 package atomicfile
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"io/fs"
@@ -130,5 +131,56 @@ func TestLongAttributeIsRead(t *testing.T) {
 	}
 	if got, err := attribute(path, "user.long"); string(got) != want {
 		t.Errorf("got %d bytes and %v, want %d", len(got), err, len(want))
+	}
+}
+
+// lsyncd deletes its copy of a file whose last event is a departure.
+func TestTargetsLastEventIsItsArrival(t *testing.T) {
+	watch, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
+	must(t, err)
+	defer unix.Close(watch)
+	_, err = replaceDuring(t, func(path string) {
+		_, err := unix.InotifyAddWatch(watch, filepath.Dir(path), unix.IN_MOVE|unix.IN_DELETE)
+		must(t, err)
+	})
+	must(t, err)
+
+	events := make([]byte, 4096)
+	size, err := unix.Read(watch, events)
+	must(t, err)
+	var last uint32
+	for events = events[:size]; len(events) > 0; {
+		mask, nameSize := binary.NativeEndian.Uint32(events[4:]), binary.NativeEndian.Uint32(events[12:])
+		if unix.ByteSliceToString(events[unix.SizeofInotifyEvent:][:nameSize]) == "file" {
+			last = mask
+		}
+		events = events[unix.SizeofInotifyEvent+nameSize:]
+	}
+	if last != unix.IN_MOVED_TO {
+		t.Errorf("the last event is %#x, want IN_MOVED_TO", last)
+	}
+}
+
+// FUSE hides a file that is open before it renames another onto it.
+func TestOldFileIsClosedBeforeARename(t *testing.T) {
+	original := exchange
+	defer func() { exchange = original }()
+	exchange = func(string, string) error { return unix.EINVAL }
+	path := filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(path, []byte("old"), 0o600))
+
+	var open bool // at the last check
+	unchanged := func(fs.FileInfo) bool {
+		old, err := os.Open(path)
+		must(t, err)
+		defer old.Close()
+		release, alone := HoldAlone(old)
+		release()
+		open = !alone
+		return true
+	}
+	must(t, WriteBytes(path, []byte("new"), Options{Unchanged: unchanged}))
+	if open {
+		t.Error("the old file is still open")
 	}
 }
