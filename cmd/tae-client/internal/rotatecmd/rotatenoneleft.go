@@ -56,6 +56,7 @@ func (s *storesRotation) checkNoneLeft(ctx context.Context, cl *client.Client, i
 	all, leftOut := inv.CheckNoneLeft(ctx, cl, o)
 	finished()
 	s.printListDates(all)
+	s.printDataCounts(s.cmd, o.Warn)
 	var problems []string
 	var printErr error
 	for i, review := range all.Review(ctx, cl, s.waived) {

@@ -68,7 +68,7 @@ func (r *rotateRun) listHeaders(c *cobra.Command, args []string, out *listOutput
 	fmt.Fprintf(cli.Notes(c), "%d objects listed, %d failed\n", report.Moved, report.Failed)
 	report.summarizeSkipped()
 	report.warnOfRisk()
-	report.summarizeData()
+	report.run.printDataCounts(report.cmd, report.warn)
 	return report.verdict(err)
 }
 
