@@ -10,3 +10,30 @@
 - reason: Keyset.Rotate fails an object that fewer than 2t-1 nodes have confirmed. It kept a copy instead, which nobody checked, while a faulty node could spoil the object.
 
 - reason: A stream uses several cores if one end is a file or a pipe, and otherwise takes turns. file_format decided that, so the default was slow, and the setting unsafe on one connection.
+
+- reason: A rotated file keeps its age, since a cleanup deleted newer backups in its place. A mirror that compares with the time of its last copy needs --new-times.
+
+- reason: The output of a failed producer, or an empty file, replaced the last good backup.
+  scripts:
+    - script: emptyinput.txt
+      line: "exec tae-client encrypt -o dump.tae empty"
+      instead: "exec tae-client encrypt --overwrite -o dump.tae empty"
+    - script: emptyinput.txt
+      line: "exec sh -c 'tae-client encrypt -o dump.tae </dev/null'"
+      instead: "exec sh -c 'tae-client encrypt --overwrite -o dump.tae </dev/null'"
+    - script: emptyinput.txt
+      line: "exec sh -c 'true | tae-client encrypt -o new.tae'"
+      instead: "exec sh -c 'rm -f new.tae; true | tae-client encrypt -o new.tae'"
+    - script: emptyinput.txt
+      line: "exec sh -c 'echo | tae-client encrypt -o dump.tae'"
+      instead: "exec sh -c 'echo | tae-client encrypt -o dump.tae.new && mv dump.tae.new dump.tae'"
+
+- reason: A tree kept outputs of another keyset, mode or associated data, and outputs that could not be restored together.
+  scripts:
+    - script: tree.txt
+      line: exec tae-client encrypt --skip-existing --json --output-dir out in
+      instead: exec tae-client encrypt --aad-file aad --mode sealed --skip-existing --json --output-dir out in
+
+- reason: The prefix customer-1 of --aad-from-name opened objects of customer-12.
+
+- reason: A URL in the place of a path named a local directory, so that objects and plaintext never reached their bucket.
