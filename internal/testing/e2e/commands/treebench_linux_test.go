@@ -17,7 +17,7 @@ import (
 	"github.com/tae/tae/internal/testing/e2e"
 )
 
-// BenchmarkSmallFilesAgainstPrevious encrypts and decrypts 10,000 files of 1 KiB with --output-dir, and reports the
+// BenchmarkSmallFilesAgainstPrevious encrypts and decrypts 10,000 files of 1 KiB with --output-dir, and rotates them. It reports the
 // CPU time of the client and the nodes together. Each release runs on its own nodes, at 2 of 4 with full checks.
 // Run it with -benchtime 3x.
 func BenchmarkSmallFilesAgainstPrevious(b *testing.B) {
@@ -32,8 +32,11 @@ func BenchmarkSmallFilesAgainstPrevious(b *testing.B) {
 	for b.Loop() {
 		for _, rig := range order {
 			dir := b.TempDir()
-			rig.run(b, "encrypt", plain, filepath.Join(dir, "objects"))
-			rig.run(b, "decrypt", filepath.Join(dir, "objects"), filepath.Join(dir, "back"))
+			objects := filepath.Join(dir, "objects")
+			rig.run(b, "encrypt", "--output-dir", objects, plain)
+			rig.run(b, "decrypt", "--output-dir", filepath.Join(dir, "back"), objects)
+			e2e.NewEpoch(b, rig.cluster, "default")
+			rig.run(b, "rotate", objects)
 			e2e.OrFatal(b, os.RemoveAll(dir))
 		}
 		slices.Reverse(order)
@@ -75,8 +78,8 @@ func startTreeRig(b *testing.B, programs string) *treeRig {
 	return &treeRig{programs: programs, env: env, cluster: cluster, seconds: map[string][]float64{}}
 }
 
-func (r *treeRig) run(b *testing.B, command, input, output string) {
-	cmd := exec.CommandContext(b.Context(), filepath.Join(r.programs, "tae-client"), command, "--output-dir", output, input)
+func (r *treeRig) run(b *testing.B, command string, args ...string) {
+	cmd := exec.CommandContext(b.Context(), filepath.Join(r.programs, "tae-client"), append([]string{command}, args...)...)
 	cmd.Env = append(os.Environ(), r.env...)
 	before := r.nodesCPU(b)
 	e2e.OrFatal(b, cmd.Run())
