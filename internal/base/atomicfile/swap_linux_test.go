@@ -45,12 +45,12 @@ func replaceDuring(t *testing.T, actions ...func(path string)) (content string, 
 func TestSwapUndoesNothing(t *testing.T) {
 	type actions = []func(string)
 	remove := func(path string) { must(t, os.Remove(path)) }
-	// The other file has the same size and time, so that only its identity tells.
+	// The other file has the same size, time and mode, so that only its identity tells.
 	replaceBy := func(content string) func(string) {
 		return func(path string) {
 			before, err := os.Stat(path)
 			must(t, err)
-			must(t, os.WriteFile(path+"2", []byte(content), 0o600))
+			must(t, os.WriteFile(path+"2", []byte(content), 0o600), os.Chmod(path+"2", before.Mode()))
 			must(t, os.Chtimes(path+"2", before.ModTime(), before.ModTime()))
 			must(t, os.Rename(path+"2", path))
 		}
