@@ -41,7 +41,7 @@ func TestOutageLeavesInputToNextCommand(t *testing.T) {
 	for _, checks := range []string{"none", "full"} {
 		in := pipe()
 		defer in.Close()
-		if out, err := encrypt(checks, in, "-o", "out"); err != nil {
+		if out, err := encrypt(checks, in, "-o", checks+".tae"); err != nil {
 			t.Errorf("checks %s, with three nodes: %v: %s", checks, err, out)
 		}
 	}
