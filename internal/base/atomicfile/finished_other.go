@@ -16,3 +16,5 @@ func IsMarkedFinished(*os.File, fs.FileInfo) bool { return false }
 
 // ChangedSinceFinished cannot tell without extended attributes.
 func ChangedSinceFinished(string, fs.FileInfo) bool { return false }
+
+func (f *File) writeRecords() {}

@@ -173,3 +173,15 @@ func TestOriginNeedsTheClientsKey(t *testing.T) {
 		t.Errorf("two clients have the tag %s", tags[0])
 	}
 }
+
+// Only root can change the attributes of a read-only file.
+func TestReadOnlyOutputGetsNewRecords(t *testing.T) {
+	requireStamps(t)
+	app := taetest.NewCluster(t, 3, 2).Client("app")
+	create(t, "in/a")
+	expect(t, encryption(t, app, options{aad: "shop/"}), exit.OK, map[string]string{"in/a": "encrypted"})
+	check(t, os.Chmod("out/a.tae", 0o400))
+
+	expectRuns(t, encryption(t, app, options{aad: "mall/"}), "in/a", "other associated data", "encrypted")
+	expectRuns(t, encryption(t, app, options{aad: "shop/"}), "in/a", "other associated data", "encrypted")
+}
