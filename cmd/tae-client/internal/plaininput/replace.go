@@ -43,9 +43,10 @@ func (in *Input) CheckBeforeReading(d Destination) error {
 }
 
 // CheckAfterReading fails if the input was empty, and its object, which written holds, would
-// replace a larger file. Overwrite admits that, but not for a pipe, which needs the flag on every night.
+// replace a larger file. Overwrite admits that, but not from a producer, whose script may pass the flag on every night.
 func (in *Input) CheckAfterReading(d Destination, written io.Seeker) error {
-	accepted := d.Overwrite && !in.pipe
+	produced := in.pipe || in.file == nil
+	accepted := d.Overwrite && !produced
 	if !in.wasEmpty() || accepted {
 		return nil
 	}

@@ -82,7 +82,8 @@ func TestEmptyInputReplacesNoLargerFile(t *testing.T) {
 		{"device", "", backup, false, exit.Input},
 		{"device", "", backup, true, exit.OK},
 		{"program", "", backup, false, exit.Input},
-		{"program", "", backup, true, exit.OK},
+		{"program", "", backup, true, exit.Input},
+		{"program", "", object, true, exit.OK},
 	} {
 		in := input(t, c.kind, c.content)
 		_, err := io.Copy(io.Discard, in.Reader)
