@@ -20,6 +20,7 @@ func TestOnlySuccessEndsAProgramsOutput(t *testing.T) {
 		{[]string{"sh", "-c", "echo dump", "hunter2"}, "dump\n", ""},
 		{[]string{"sh", "-c", "echo du; exit 7", "hunter2"}, "du\n", "exit status 7"},
 		{[]string{"sh", "-c", "echo du; exec >&-; kill -KILL $$", "hunter2"}, "du\n", "killed"},
+		{[]string{"pg_dunp", "hunter2"}, "", `"pg_dunp": executable file not found`},
 		{[]string{"PASSWORD=hunter2", "pg_dump"}, "", "not found"},
 		{[]string{"/bin/mysqldump -phunter2"}, "", "no such file"},
 	} {
