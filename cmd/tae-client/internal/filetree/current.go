@@ -22,6 +22,7 @@ type finding struct {
 	input        inputMatch
 	inputIsNewer bool   // than the output
 	difference   string // a known one between the object and the job's options
+	closedEpoch  bool   // the object no longer decrypts
 	inDoubt      bool   // it is not known to be what the job would write, even from the same input
 }
 
@@ -33,13 +34,14 @@ const (
 	keepWithWarning
 	replace
 	refuseDifferent
+	refuseClosed
 	refuseOutdated
 )
 
 // judge implements the table in docs/spec/outputs.md. --overwrite replaces an output in doubt, which costs
 // only time, whereas --skip-existing fails only for what is known.
 func (f finding) judge(overwrite bool) verdict {
-	current := f.input == sameInput && f.difference == "" && !f.inDoubt
+	current := f.input == sameInput && f.difference == "" && !f.closedEpoch && !f.inDoubt
 	switch {
 	case current:
 		return keep
@@ -47,6 +49,8 @@ func (f finding) judge(overwrite bool) verdict {
 		return replace
 	case f.difference != "":
 		return refuseDifferent
+	case f.closedEpoch:
+		return refuseClosed
 	case f.input == sameInput:
 		return keep
 	case f.input == otherContent || f.inputIsNewer:
@@ -85,7 +89,12 @@ func (j *Job) examine(e entry, p plan, output fs.FileInfo) (f finding) {
 
 	meetsTerms := true
 	if j.Terms != nil {
-		f.difference, meetsTerms = j.Terms.compare(readHeader(e.out), made, j.Terms.origin(p.inode, stamp, p.aad))
+		h := readHeader(e.out)
+		f.difference, meetsTerms = j.Terms.compare(h, made, j.Terms.origin(p.inode, stamp, p.aad))
+
+		closed, err := j.Terms.isClosed(h)
+		f.closedEpoch = closed
+		meetsTerms = meetsTerms && err == nil
 	}
 	// No single command could decrypt a tree with objects that are bound to their names, and others.
 	boundOtherwise := !j.Decrypt && stamp != "" && strings.HasSuffix(stamp, namedSuffix) != j.BindsNames

@@ -11,7 +11,6 @@ import (
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/sdk/armor"
-	"github.com/tae/tae/internal/sdk/inner"
 	"github.com/tae/tae/taetest"
 )
 
@@ -23,6 +22,7 @@ func TestJudge(t *testing.T) {
 		{finding{input: sameInput}, keep, keep},
 		{finding{input: sameInput, inDoubt: true}, keep, replace},
 		{finding{input: sameInput, difference: "mode sealed"}, refuseDifferent, replace},
+		{finding{input: sameInput, closedEpoch: true}, refuseClosed, replace},
 		{finding{input: otherContent}, refuseOutdated, replace},
 		{finding{input: otherStatus}, keepWithWarning, replace},
 		{finding{input: otherStatus, inputIsNewer: true}, refuseOutdated, replace},
@@ -50,14 +50,14 @@ type options struct {
 // encryption returns a job that encrypts as the command does.
 func encryption(t *testing.T, cl *client.Client, o options) Job {
 	k := cl.Keyset("default")
-	info, err := k.Info(t.Context())
+	terms, err := NewTerms(t.Context(), cl, "default", o.mode)
 	check(t, err)
 	if o.mode != "" {
 		k, err = k.WithMode(o.mode)
 		check(t, err)
 	}
 
-	terms := &Terms{Keyset: info, Mode: o.mode, Armored: o.armored, KeyedHash: inner.Of(cl).KeyedHash}
+	terms.Armored = o.armored
 	terms.AAD = func(object string) ([]byte, error) { return []byte(o.aad + object), nil }
 	convert := func(ctx context.Context, dst client.File, src *os.File, in Input) (Author, error) {
 		aad := []byte(o.aad + in.Object)
@@ -105,8 +105,9 @@ func TestOutputMustMeetTheTerms(t *testing.T) {
 	expectRuns(t, encryption(t, app, options{aad: "shop/"}), input, "other associated data", "encrypted")
 	expectRuns(t, encryption(t, other, options{}), input, "skipped", "encrypted")
 
-	j := encryption(t, other, options{})
 	cluster.Rotate("default")
+	j := encryption(t, other, options{})
+	expectRuns(t, j, input, "skipped", "skipped")
 	for r, err := range app.Keyset("default").Rotate(t.Context(), client.NewDirectory("out"), client.RotateOptions{}) {
 		check(t, err, r.Err)
 	}
