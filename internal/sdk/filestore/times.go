@@ -37,12 +37,22 @@ func KeepAge(path string, before fs.FileInfo) error {
 	return nil
 }
 
-// noteDirectory remembers the time of a file's directory, before the first replacement there changes it.
-func (s *Run) noteDirectory(name string) {
+// clockTick is how far the time of a file may lag behind the clock.
+const clockTick = 20 * time.Millisecond
+
+// noteReplacement remembers a file whose rotated time would pass for a change during the run. The caller holds s.mu.
+func (s *Run) noteReplacement(name string, old fs.FileInfo) {
+	if rotated := s.rotatedTime(old); rotated.After(s.began) {
+		s.advanced[filepath.Clean(s.Path(name))] = rotated
+	}
+}
+
+// noteDirectory remembers the time of a file's directory, before the run first changes it.
+func (s *Run) noteDirectory(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	dir := filepath.Dir(s.Path(name))
+	dir := filepath.Dir(path)
 	if _, noted := s.directories[dir]; noted || s.NewTimes {
 		return
 	}
@@ -51,11 +61,11 @@ func (s *Run) noteDirectory(name string) {
 	}
 }
 
-// RestoreDirectoryTimes keeps the directories in which the run has replaced files from looking new.
+// RestoreDirectoryTimes keeps the directories in which the run has replaced or removed files from looking new.
 func (s *Run) RestoreDirectoryTimes() {
 	var failures []error
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(s.directories))) { // a directory before its parent
-		err := restoreDirectoryTime(dir, s.directories[dir])
+		err := s.restoreDirectoryTime(dir)
 		if err != nil && !os.IsNotExist(err) {
 			failures = append(failures, fmt.Errorf("%s: %w", dir, err))
 		}
@@ -66,22 +76,22 @@ func (s *Run) RestoreDirectoryTimes() {
 	}
 }
 
-func restoreDirectoryTime(path string, former time.Time) error {
+func (s *Run) restoreDirectoryTime(path string) error {
 	dir, err := os.Open(path + string(filepath.Separator)) // it must still be a directory
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
 
-	newest, err := newestEntry(dir)
+	newest, err := s.newestChange(dir)
 	if err != nil {
 		return err
 	}
-	return atomicfile.SetModTime(dir, directoryTime(former, newest, time.Now()))
+	return atomicfile.SetModTime(dir, directoryTime(s.directories[path], newest, time.Now()))
 }
 
-// newestEntry returns the latest modification time in a directory, or zero if that is empty.
-func newestEntry(dir *os.File) (newest time.Time, _ error) {
+// newestChange returns the latest time of the entries that others have modified during the run, or zero.
+func (s *Run) newestChange(dir *os.File) (newest time.Time, _ error) {
 	const batch = 1024 // bounds the memory
 	for {
 		entries, err := dir.Readdir(batch)
@@ -93,15 +103,23 @@ func newestEntry(dir *os.File) (newest time.Time, _ error) {
 		}
 
 		for _, e := range entries {
-			if e.ModTime().After(newest) {
+			if e.ModTime().After(newest) && s.modifiedByOthers(dir.Name(), e) {
 				newest = e.ModTime()
 			}
 		}
 	}
 }
 
-// directoryTime returns the time for a directory after a rotation. It is no older than an entry, which an
-// application may have added meanwhile, and which a cleanup would delete with the directory. It is not in the
+func (s *Run) modifiedByOthers(dir string, entry fs.FileInfo) bool {
+	if !entry.ModTime().After(s.began) {
+		return false
+	}
+	rotated := s.advanced[filepath.Join(dir, entry.Name())]
+	return entry.ModTime().Sub(rotated).Abs() > time.Microsecond // the precision of SetModTime
+}
+
+// directoryTime returns the time for a directory after a rotation. It is no older than an entry that an
+// application has written meanwhile, which a cleanup would delete with the directory. It is not in the
 // future either, where one wrong entry or many short runs would take it.
 func directoryTime(former, newestEntry, now time.Time) time.Time {
 	result := former.Add(timeStep)

@@ -88,3 +88,29 @@ func TestNewTimes(t *testing.T) {
 		}
 	}
 }
+
+// A cleanup goes by the time of a dated directory, whatever the times of its entries.
+func TestDirectoryKeepsItsAgeBesideNewerEntries(t *testing.T) {
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	oldBackup(t, d.Outdated())
+	write(t, nil, "backups/monday/log")
+	write(t, nil, "backups/sunday/.db.tae-part.7.tmp")
+	for path, modified := range map[string]time.Time{
+		"monday/db": time.Now().Add(-time.Second), "monday/log": time.Now().Add(-time.Hour), "monday": longAgo, "sunday": longAgo,
+	} {
+		must.Succeed(t, os.Chtimes("backups/"+path, time.Time{}, modified))
+	}
+	complete := func(string) bool { return true }
+	for r, err := range d.Keyset().Rotate(t.Context(), client.NewDirectory("backups"), client.RotateOptions{Complete: complete}) {
+		must.Succeed(t, err)
+		if r.Name == "monday/db" && r.State != client.RotateMoved {
+			t.Errorf("got %+v", r)
+		}
+	}
+
+	for _, dir := range []string{"backups/monday", "backups/sunday"} {
+		if got := advance(t, dir); got != 4*time.Second {
+			t.Errorf("the time of %s has advanced by %v", dir, got)
+		}
+	}
+}
