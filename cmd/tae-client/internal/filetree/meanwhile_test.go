@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -28,6 +29,7 @@ func TestOnlyADeletedFileIsSkipped(t *testing.T) {
 		written, verifying Status
 	}{
 		"deleted file":        {"in", remove(file), Skipped, Skipped},
+		"renamed file":        {"in", func() error { return os.Rename(file, "in/sub/b.tae") }, Failed, Skipped},
 		"deleted directory":   {"in", remove("in/sub"), Failed, Skipped},
 		"unmounted directory": {"in", unmount("in/sub"), Failed, Failed},
 		"deleted tree":        {"in", remove("in"), Failed, Failed},
@@ -75,6 +77,17 @@ func TestRestoreReadsAReplacedObjectAgain(t *testing.T) {
 	}
 	expect(t, Job{Decrypt: true, Convert: convert}, exit.OK, map[string]string{"in/a.tae": "decrypted"})
 	wantContents(t, "out", map[string]string{"a": "rotated"})
+}
+
+func TestAtomicSaveFailsNoTree(t *testing.T) {
+	create(t, "in/a", "in/a.new")
+	var save sync.Once
+	j := Job{Convert: func(ctx context.Context, dst client.File, src *os.File, in Input) (Author, error) {
+		save.Do(func() { check(t, os.Rename("in/a.new", "in/a")) })
+		return plainCopy(ctx, dst, src, in)
+	}}
+	expect(t, j, exit.OK, map[string]string{"in/a": "encrypted", "in/a.new": "deleted meanwhile"})
+	wantContents(t, "out", map[string]string{"a.tae": "in/a.new"})
 }
 
 func TestSocketIsSkippedUnlessItIsNamed(t *testing.T) {

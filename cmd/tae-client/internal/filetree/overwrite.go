@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 )
 
 // A fileSet finds a file under any of its names.
@@ -22,13 +21,19 @@ func (s fileSet) add(info fs.FileInfo) {
 	s[key] = append(s[key], info)
 }
 
-func (s fileSet) contains(info fs.FileInfo) bool {
-	return slices.ContainsFunc(s[keyOf(info)], func(other fs.FileInfo) bool { return os.SameFile(info, other) })
+// find returns nil if the set lacks the file.
+func (s fileSet) find(info fs.FileInfo) fs.FileInfo {
+	for _, other := range s[keyOf(info)] {
+		if os.SameFile(info, other) {
+			return other
+		}
+	}
+	return nil
 }
 
 // checkReplaceable returns nil if the job does not need the outdated output of e.
 func (r *run) checkReplaceable(e entry, existing fs.FileInfo) error {
-	if r.inputs.contains(existing) {
+	if r.inputs.find(existing) != nil {
 		return fmt.Errorf("%s is also an input, so it is not replaced; choose another --output-dir", quote(e.out))
 	}
 	if r.Protect == nil {
