@@ -20,8 +20,14 @@ import (
 func (f fixture) honourInputRecords() {
 	const attribute = "user.tae.input"
 	frozen := f.unpackTar("stamps.tar")
+
+	// With its own content, the plaintext would be skipped without a record too.
+	const opened = "stamps/opened/short"
+	f.check(os.WriteFile(f.path(opened), make([]byte, frozen[opened].Size), 0o600))
+	f.check(os.Chtimes(f.path(opened), frozen[opened].ModTime, frozen[opened].ModTime))
+
 	for _, c := range []struct{ command, input, output string }{
-		{"decrypt", "stamps/sealed/short.tae", "stamps/opened/short"}, // first, since an attribute changes the input
+		{"decrypt", "stamps/sealed/short.tae", opened}, // first, since an attribute changes the input
 		{"encrypt", "stamps/plain/short", "stamps/sealed/short.tae"},
 	} {
 		skip := func(code int) {

@@ -186,3 +186,26 @@ func TestReadOnlyOutputGetsNewRecords(t *testing.T) {
 	expectRuns(t, encryption(t, app, options{aad: "mall/"}), "in/a", "other associated data", "encrypted")
 	expectRuns(t, encryption(t, app, options{aad: "shop/"}), "in/a", "other associated data", "encrypted")
 }
+
+// A rotation replaces an object by another file with the same plaintext.
+func TestRestoreResumesAfterARotation(t *testing.T) {
+	requireStamps(t)
+	create(t)
+	check(t, os.Mkdir("in", 0o700))
+	want := map[string]string{}
+	after := map[string]string{"rotated": "april", "edited": "march", "longer": "april 1", "shorter": "apr"}
+	for name := range after {
+		check(t, os.WriteFile("in/"+name+suffix, []byte("april"), 0o600))
+		want["in/"+name+suffix] = "decrypted"
+	}
+	expect(t, Job{Decrypt: true}, exit.OK, want)
+
+	for name, content := range after {
+		check(t, os.WriteFile("new", []byte(content), 0o600), os.Rename("new", "in/"+name+suffix))
+		touch(t, "in/"+name+suffix, 7)
+		want["in/"+name+suffix] = "older than the input"
+	}
+	want["in/rotated.tae"] = "skipped"
+	expect(t, Job{Decrypt: true, SkipExisting: true}, exit.Partial, want)
+	wantContents(t, "out", map[string]string{"rotated": "april", "edited": "april", "longer": "april", "shorter": "april"})
+}
