@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/client/rotate"
+	"github.com/tae/tae/internal/testing/must"
 	"github.com/tae/tae/internal/testing/sqltest"
 	"github.com/tae/tae/taetest"
 )
@@ -51,6 +53,24 @@ func TestRunOnDirectory(t *testing.T) {
 	}
 	c.Rotate("default")
 	expect(rotate.Options{}, rotate.Report{Rotated: 1, Current: 1, Free: 1, NotExamined: 2}, rotate.ErrCheckFailed)
+}
+
+func TestNewTimes(t *testing.T) {
+	c, k, object := setup(t)
+	c.Rotate("default")
+	for _, newTimes := range []bool{false, true} {
+		path := filepath.Join(t.TempDir(), "object")
+		must.Succeed(t, os.WriteFile(path, object, 0o600))
+		must.Succeed(t, os.Chtimes(path, time.Time{}, time.Unix(1e9, 0)))
+		_, err := rotate.Run(t.Context(), k, rotate.Path(path), rotate.Options{NewTimes: newTimes})
+		must.Succeed(t, err)
+
+		info, err := os.Stat(path)
+		must.Succeed(t, err)
+		if isNew := time.Since(info.ModTime()) < time.Hour; isNew != newTimes {
+			t.Errorf("new times %t: the file has the time %v", newTimes, info.ModTime())
+		}
+	}
 }
 
 func TestRunOnDatabaseIncludesIndexKeys(t *testing.T) {
