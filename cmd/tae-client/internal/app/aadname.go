@@ -3,7 +3,8 @@ package app
 import (
 	"errors"
 	"fmt"
-	"os"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"unicode"
@@ -43,7 +44,7 @@ func (a *AADFlags) For(aad []byte, object string) ([]byte, error) {
 var errOpenPrefix = errors.New("the prefix of --aad-from-name ends with a letter or digit, so it does not keep trees apart, as with customer-1 and customer-12")
 
 // CheckPrefix refuses the result of Read as the prefix of a new tree in dir, if a path could continue its last word.
-// A tree that has entries gets only a warning, since no command could decrypt one with two prefixes.
+// A tree that has objects gets only a warning, since no command could decrypt one with two prefixes.
 func (a *AADFlags) CheckPrefix(prefix []byte, dir string, warn func(error)) error {
 	last, _ := utf8.DecodeLastRune(prefix)
 	endsInWord := unicode.In(last, unicode.Letter, unicode.Mark, unicode.Number)
@@ -51,9 +52,20 @@ func (a *AADFlags) CheckPrefix(prefix []byte, dir string, warn func(error)) erro
 		return nil
 	}
 
-	if existing, _ := os.ReadDir(dir); len(existing) > 0 {
+	if hasObjects(dir) {
 		warn(fmt.Errorf("%w; encrypt into a new directory with a prefix that ends with /", errOpenPrefix))
 		return nil
 	}
 	return exit.With(exit.Usage, fmt.Errorf("%w; end it with /", errOpenPrefix))
+}
+
+// hasObjects reports whether a tree was begun in dir. Other entries, such as lost+found, do not show that.
+func hasObjects(dir string) (found bool) {
+	_ = filepath.WalkDir(dir+string(filepath.Separator), func(_ string, d fs.DirEntry, err error) error {
+		if found = err == nil && !d.IsDir() && strings.HasSuffix(d.Name(), ".tae"); found {
+			return fs.SkipAll
+		}
+		return nil // what cannot be read is no tree of this user
+	})
+	return found
 }

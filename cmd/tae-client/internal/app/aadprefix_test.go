@@ -11,6 +11,10 @@ import (
 func TestPrefixOfANewTreeEndsItsLastWord(t *testing.T) {
 	t.Chdir(t.TempDir())
 	must.Succeed(t, os.MkdirAll("tree/empty", 0o700))
+	must.Succeed(t, os.MkdirAll("tree/2026", 0o700))
+	must.Succeed(t, os.WriteFile("tree/2026/a.tae", nil, 0o600))
+	must.Succeed(t, os.MkdirAll("disk/lost+found", 0o700))
+	must.Succeed(t, os.WriteFile("disk/.DS_Store", nil, 0o600))
 	for _, c := range []struct {
 		prefix, dir    string
 		fromName       bool
@@ -18,6 +22,7 @@ func TestPrefixOfANewTreeEndsItsLastWord(t *testing.T) {
 	}{
 		{"customer-1", "missing", true, exit.Usage, 0},
 		{"shop", "tree/empty", true, exit.Usage, 0},
+		{"shop", "disk", true, exit.Usage, 0},
 		{"caf\u00e9", "missing", true, exit.Usage, 0},
 		{"cafe\u0301", "missing", true, exit.Usage, 0},
 		{"customer-1", "tree", true, exit.OK, 1},
