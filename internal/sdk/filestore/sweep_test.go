@@ -39,3 +39,13 @@ func TestLeftoverStopsNoRotation(t *testing.T) {
 		}
 	}
 }
+
+// A shell pattern or find passes them along with the objects.
+func TestListOfFilesLeavesOutTemporaryFiles(t *testing.T) {
+	d := rotatetest.New(t, protocol.SuiteTAE1)
+	const temp = "backups/.other.tae-part.7.tmp"
+	object := d.Outdated()
+	oldBackup(t, object)
+	write(t, object, temp)
+	mustRotate(t, d.Keyset(), client.NewFiles("backups/monday/db", temp), client.RotateOptions{}, "backups/monday/db moved 1>2")
+}

@@ -126,3 +126,9 @@ func TestTemporaryFilesAreSkippedAndSwept(t *testing.T) {
 	wantContents(t, "out", map[string]string{users: "out/" + users, users + suffix: "in/" + users})
 	wantContents(t, "elsewhere", map[string]string{"deep/" + ours: "elsewhere/deep/" + ours})
 }
+
+func TestTemporaryFileIsSkippedAsAnArgument(t *testing.T) {
+	const temp = "in/.a.tae-part.7.tmp"
+	create(t, "in/a", temp)
+	expect(t, Job{Inputs: []string{"in/a", temp}}, exit.OK, map[string]string{"in/a": "encrypted", temp: "unfinished"})
+}
