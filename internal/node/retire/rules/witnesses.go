@@ -1,0 +1,19 @@
+package rules
+
+// Witnessed reports whether the responses together show every write in the epoch. A witness has been a member
+// with the same usage record, at the same n and t, since it generated that epoch or an earlier one. Each write
+// has reached t of the n members, so it has reached one of any n-t+1 witnesses.
+func (f Facts) Witnessed() bool {
+	witnesses := f.count(func(m Member) bool { return m.Witness })
+	return f.N > 0 && witnesses > f.N-f.T
+}
+
+// count returns how many of the responding members meet a condition.
+func (f Facts) count(meets func(Member) bool) (count int) {
+	for _, m := range f.Members {
+		if m.Err == nil && meets(m) {
+			count++
+		}
+	}
+	return count
+}
