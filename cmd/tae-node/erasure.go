@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,6 +48,10 @@ func reportErasure(c *cobra.Command, e operator.Erasure, r operator.Receipt, sin
 	if len(r.Unkept) > 0 {
 		cli.Warnf(c.ErrOrStderr(), "this order has ended a cancellation or a hold in keyset %s; to keep those keys, give their names to `tae-node keyset %s --cancel`",
 			strings.Join(r.Unkept, ", "), c.Name())
+	}
+
+	if r.Inventory != "" {
+		fmt.Fprintln(cli.Notes(c), r.Inventory)
 	}
 
 	switch {

@@ -87,7 +87,7 @@ func printExposure(out io.Writer, e *admin.Exposure) error {
 			fmt.Fprintf(w, "keyset %s: %s\n", k.Name, use.Reason)
 		}
 		if len(k.Unvisited) > 0 {
-			fmt.Fprintf(w, "keyset %s: %s\n", k.Name, admin.UnvisitedReason)
+			fmt.Fprintf(w, "keyset %s: %s\n", k.Name, k.UnvisitedReason())
 		}
 	}
 	fmt.Fprintf(w, "\nnodes cannot see: %s\nnext step: %s\n", strings.Join(e.Unseen, ", "), e.Advice)

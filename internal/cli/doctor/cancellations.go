@@ -21,7 +21,7 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 		again = admin.Remedy{Effect: admin.Completes, Advice: "to erase the keys after all, rotate what was missed, and order it again"}
 	}
 	wait := max(time.Duration(d.WaitSeconds*float64(time.Second)), r.site.MinWait)
-	again.Commands = r.site.on(d.CancelledBy, slices.Concat(order, []string{"--after", units.FormatDuration(wait)})...)
+	again.Commands = r.site.on(d.CancelledBy, slices.Concat(order, admin.RepeatFlags(wait, d.IgnoreStores))...)
 	check := r.keyset(k.Name).fault("cancelled", k.Deletion != nil).naming(d.CancelledBy...)
 	check.warn("agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
 		what, strings.Join(d.CancelledBy, " and "))

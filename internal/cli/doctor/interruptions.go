@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/base/units"
 	"github.com/tae/tae/internal/cli/operator"
 	"github.com/tae/tae/internal/cluster/serving"
 	"github.com/tae/tae/internal/node/admin"
@@ -41,20 +40,20 @@ func (r *Report) askAboutInterruptions(ctx context.Context, dir string, epochs [
 	uses, _ := admin.AskEpochUses(ctx, dir, pattern) // without an answer the order is advised, and says itself if it needs a pass
 	r.repeatable = map[admin.Target]bool{}
 	for _, k := range doubtful {
-		plan := operator.Destruction{}.PlanEpochs(k.Name, []uint16{k.Epoch}, uses[k.ID])
+		plan := operator.Destruction{IgnoreStores: k.Destruction.IgnoreStores}.PlanEpochs(k.Name, []uint16{k.Epoch}, uses[k.ID])
 		r.repeatable[targetOf(k)] = len(plan.Epochs) > 0
 	}
 }
 
 // interrupted reports a wait that a restore has stopped. The epoch is 0 for a deletion.
-func (r *Report) interrupted(keyset string, epoch uint16, wait time.Duration) {
+func (r *Report) interrupted(keyset string, epoch uint16, wait time.Duration, ignoreStores bool) {
 	what, effect, order := "deletion", admin.GivesUp, []string{"keyset", "delete", keyset}
 	if epoch > 0 {
 		what, effect = fmt.Sprint("destruction of epoch ", epoch), admin.Completes
 		order = []string{"keyset", "destroy", keyset, "--epoch", fmt.Sprint(epoch)}
 	}
 	r.keyset(keyset).fault("interrupted", epoch == 0).warn("", "%s held (%s)", what, admin.HoldInterrupted)
-	r.offerHere(effect, "if the other members have not cancelled it", slices.Concat(order, []string{"--after", units.FormatDuration(wait)})...)
+	r.offerHere(effect, "if the other members have not cancelled it", slices.Concat(order, admin.RepeatFlags(wait, ignoreStores))...)
 	r.offerHere(admin.Undoes, "if they have", append(order, "--cancel")...)
 }
 

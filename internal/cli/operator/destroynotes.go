@@ -43,7 +43,7 @@ func (d Destruction) describe(ctx context.Context, out *KeysetNotes, targets []a
 		}
 		d.describeEpochs(out, rows[t.Keyset], epochs[t.Keyset])
 		if err == nil && !d.atOnce() { // the order reports the same errors
-			warnAboutUsage(out, u, epochs[t.Keyset])
+			WarnAboutStores(out, u)
 		}
 	})
 	return usages, ctx.Err()
@@ -88,16 +88,6 @@ func showArchive(out *KeysetNotes, k *admin.KeysetInfo) {
 		out.Warnf(k.Name, "epoch %d will be %s", k.Epoch, a.Describe(k.T))
 	default:
 		out.notef(k.Name, "epoch %d will be %s", k.Epoch, a.Describe(k.T))
-	}
-}
-
-// warnAboutUsage shows what may still use the epochs.
-func warnAboutUsage(out *KeysetNotes, u *admin.Usage, epochs []uint16) {
-	WarnAboutStores(out, u)
-	if names := u.Uncovered(slices.Max(epochs)); len(names) > 0 {
-		out.Warnf(u.Keyset, "no report covers these writers of keyset %s: %s; a program that caches its key, such as Vault with auto-unseal, "+
-			"reads nothing during the wait and will not hold it: first follow docs/rotation.md#programs-that-keep-their-own-key, "+
-			"since a restart does not rewrite the Secrets of Kubernetes", u.Keyset, strings.Join(names, ", "))
 	}
 }
 

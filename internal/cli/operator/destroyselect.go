@@ -19,6 +19,7 @@ type selectedEpochs struct {
 	keyset     string
 	epochs     []uint16
 	aborted    []uint16 // see EpochRange.Named
+	overridden []uint16 // those whose order, which --held restarts, had --ignore-stores
 	use        admin.EpochUse
 	unfinished error // why destroying them is not enough
 }
@@ -103,8 +104,11 @@ func (d Destruction) selectHeld(own []admin.KeysetInfo) (selected []selectedEpoc
 		return nil, NoMatch(d.Keysets)
 	}
 	held, _ := HeldByReads(own)
+	waits := SchedulesOf(own)
 	for _, name := range slices.Sorted(maps.Keys(held)) {
-		selected = append(selected, selectedEpochs{keyset: name, epochs: held[name]})
+		guarded := func(epoch uint16) bool { return !waits[admin.Target{Keyset: name, Epoch: epoch}].IgnoreStores }
+		overridden := slices.DeleteFunc(slices.Clone(held[name]), guarded)
+		selected = append(selected, selectedEpochs{keyset: name, epochs: held[name], overridden: overridden})
 	}
 	if len(selected) == 0 {
 		fmt.Fprintln(d.Notes, "these keysets have no wait on this node that --held restarts; `tae-node keyset list` shows any other holds")

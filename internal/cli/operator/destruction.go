@@ -83,6 +83,7 @@ func (d Destruction) Run(ctx context.Context) (Receipt, error) {
 func (d Destruction) completeOrder(own []admin.KeysetInfo) admin.Erasure {
 	order := d.Order
 	order.KeepHold = d.ExposedTo != "" && !order.Cancel && !d.Again
+	order.IgnoreStores = d.IgnoreStores && order.After != 0
 	if d.Held {
 		_, shortest := HeldByReads(own)
 		order.Restart = true
@@ -96,7 +97,9 @@ func (d Destruction) plan(out *KeysetNotes, selected []selectedEpochs) (targets 
 	for _, s := range selected {
 		plan := EpochPlan{Epochs: s.epochs}
 		if !d.Order.Cancel {
-			plan = d.PlanEpochs(s.keyset, s.epochs, s.use)
+			guarded := slices.DeleteFunc(slices.Clone(s.epochs), func(epoch uint16) bool { return slices.Contains(s.overridden, epoch) })
+			plan = d.PlanEpochs(s.keyset, guarded, s.use)
+			plan.Epochs = slices.Sorted(slices.Values(slices.Concat(plan.Epochs, s.overridden)))
 		}
 
 		prefix := "keyset " + s.keyset + ": "
@@ -114,6 +117,9 @@ func (d Destruction) plan(out *KeysetNotes, selected []selectedEpochs) (targets 
 
 		for _, epoch := range plan.Epochs {
 			targets = append(targets, admin.Target{Keyset: s.keyset, Epoch: epoch})
+		}
+		if plan.NeedsInventory && r.Inventory == "" {
+			r.Inventory = firstInventory(s.keyset, s.use.UnlistedWriters)
 		}
 		for _, err := range plan.Skipped {
 			r.Skipped = true

@@ -25,6 +25,8 @@ type Receipt struct {
 	Outcomes []Outcome
 	Skipped  bool     // something was left alone to protect its objects, and is among the failures
 	Unkept   []string // see NoLongerKept; only for an order whose operator may not have thought of each keyset
+	// Inventory is advice on the first keyset that was skipped because no pass has covered it.
+	Inventory string
 }
 
 // atOnce reports whether the order cannot be cancelled.

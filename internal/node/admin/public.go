@@ -93,6 +93,7 @@ func (d *Destruction) public() *Destruction {
 		State:           d.State,
 		Due:             d.Due,
 		Unattended:      d.Unattended,
+		IgnoreStores:    d.IgnoreStores,
 		Precautionary:   d.Precautionary,
 		WaitSeconds:     d.WaitSeconds,
 		OrderedSeconds:  d.OrderedSeconds,

@@ -20,6 +20,8 @@ type PartlyErasedError struct {
 	Node   string   // this node, since other members show its refusals too
 	// Awaited says that this node's own wait for the same erasure runs, and nothing speaks against it.
 	Awaited bool
+	// IgnoreStores says that this node's own order had that flag, without which Command would skip the epoch.
+	IgnoreStores bool
 
 	reshare bool // the members in By could be left out instead
 }
@@ -67,7 +69,11 @@ func (e *PartlyErasedError) Command() string {
 	if e.Epoch == 0 {
 		return fmt.Sprintf("tae-node keyset delete %s --now", e.Keyset)
 	}
-	return fmt.Sprintf("tae-node keyset destroy %s --epoch %d --now", e.Keyset, e.Epoch)
+	command := fmt.Sprintf("tae-node keyset destroy %s --epoch %d --now", e.Keyset, e.Epoch)
+	if e.IgnoreStores {
+		command += " " + admin.IgnoreStoresFlag
+	}
+	return command
 }
 
 func (e *PartlyErasedError) Error() string { return e.Advice() + ": `" + e.Command() + "`" }

@@ -1,15 +1,14 @@
 package retire
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/tae/tae/internal/cluster/storereport"
-	"github.com/tae/tae/internal/node/usage"
 )
 
-// This file tells the other members what this node last heard to be in each store. inuse.go judges
+// This file tells the other members what this node has heard from the reporters. inuse.go judges
 // their responses.
 
 // maxListedStores bounds the stores in a listing.
@@ -24,16 +23,26 @@ type listedStore struct {
 	// Lost is set while it looks unmounted, which a member that has seen only the last pass cannot know.
 	Lost bool `json:"lost,omitempty"`
 	// Vanished is set if it lost objects, even if it may be empty.
-	Vanished bool      `json:"vanished,omitempty"`
-	Contents []content `json:"contents,omitempty"`
+	Vanished bool `json:"vanished,omitempty"`
 }
 
-// A content is what a store last had in one old epoch.
-type content struct {
-	Epoch   uint16 `json:"epoch"`
-	Objects uint64 `json:"objects"`
-	// Rotated is set if objects have left the epoch since, in a rotation that its reporter has not described.
-	Rotated bool `json:"rotated,omitempty"`
+// A listedInventory names the clients that a reporter's last report accounts for.
+type listedInventory struct {
+	Clients []string `json:"clients,omitempty"`
+	// Before is the epoch from which on the report says nothing, since later writes may have gone there.
+	Before uint16 `json:"before_epoch"`
+}
+
+// covers reports whether a pass has dealt with an epoch after its last write.
+func (l *listing) covers(epoch uint16) bool {
+	return slices.ContainsFunc(l.Inventories, func(inv listedInventory) bool { return epoch < inv.Before })
+}
+
+// coversWriter is covers for a pass whose inventory has the writer.
+func (l *listing) coversWriter(epoch uint16, writer string) bool {
+	return slices.ContainsFunc(l.Inventories, func(inv listedInventory) bool {
+		return epoch < inv.Before && slices.Contains(inv.Clients, writer)
+	})
 }
 
 func validStores(stores []listedStore) bool {
@@ -43,100 +52,69 @@ func validStores(stores []listedStore) bool {
 	return len(stores) <= maxListedStores && !slices.ContainsFunc(stores, invalid)
 }
 
-// countByEpoch returns remembered.LastFound after a pass that began in an epoch.
-func countByEpoch(found storereport.Store, epoch uint16) map[uint16]uint64 {
-	counts := map[uint16]uint64{}
-	for _, old := range found.OldEpochs(epoch) {
-		counts[old] = max(found.LeftBehind, 1)
-	}
-	if found.Current > 0 {
-		counts[epoch] = found.Current
-	}
-	if len(counts) == 0 {
-		return nil // as it is read from the file
-	}
-	return counts
-}
-
-// objectsIn returns how many objects the store last had in an epoch, or 0 if it is not known to have any.
-func (s *remembered) objectsIn(epoch uint16) uint64 {
-	switch {
-	case !s.includes(epoch):
-		return 0
-	case s.LastFound[epoch] > 0:
-		return s.LastFound[epoch]
-	case slices.Contains(s.Contains, epoch):
-		return max(s.Objects, 1)
-	case s.LastFound == nil && epoch == s.From: // a node up to 0.8.0 has kept only the sum
-		return max(s.Objects, s.LostOwn)
-	}
-	return 0
-}
-
-// reported returns when the last pass over the store ended, or else the latest time before that.
-func (s *remembered) reported() time.Time {
-	if s.Reported.IsZero() {
-		return s.Began
-	}
-	return s.Reported
-}
-
-// listStores describes the stores with regard to some old epochs. If there are too many, it
-// prefers those that had objects in them, and one entry that may need every epoch stands for the rest.
-func (e evidence) listStores(epochs []uint16, entries []usage.Entry) (list []listedStore) {
+// listStores describes the stores. If there are too many, it prefers those that may need one of the epochs, and
+// one entry stands for the rest.
+func (e evidence) listStores(epochs []uint16) []listedStore {
 	if len(epochs) == 0 {
 		return nil
 	}
-	rotations := e.unreportedRotations(entries)
+	var needing, clean []listedStore
 	for _, s := range e.Stores {
 		if s.Reporter == "" || s.abandoned() {
 			continue // nothing is known of its objects
 		}
-		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: s.needs, Lost: s.lost() > 0, Vanished: s.Vanished > 0}
-		for _, epoch := range epochs {
-			if objects := s.objectsIn(epoch); objects > 0 {
-				rotated := rotations[epoch].After(s.reported()) || e.clearedByAnother(s, epoch)
-				listed.Contents = append(listed.Contents, content{Epoch: epoch, Objects: objects, Rotated: rotated})
-			}
+		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: e.needsOf(s), Lost: s.lost() > 0, Vanished: s.Vanished > 0}
+		if slices.ContainsFunc(epochs, listed.includes) {
+			needing = append(needing, listed)
+		} else {
+			clean = append(clean, listed)
 		}
-		list = append(list, listed)
 	}
-	slices.SortStableFunc(list, func(a, b listedStore) int { return cmp.Compare(len(b.Contents), len(a.Contents)) })
-	if len(list) > maxListedStores {
-		last := maxListedStores - 1
-		list = append(list[:last], listedStore{Reporter: list[last].Reporter, Name: overflowStore})
+
+	list := slices.Concat(needing, clean)
+	if len(list) <= maxListedStores {
+		return list
 	}
-	return list
+	last := maxListedStores - 1
+	rest := listedStore{Reporter: list[last].Reporter, Name: overflowStore, needs: list[last].needs}
+	for _, s := range list[last:] {
+		rest.needs = rest.union(s.needs)
+	}
+	return append(list[:last], rest)
 }
 
-// clearedByAnother reports whether a later pass of another reporter found no object of an epoch in the
-// store's place. That is no proof, since a clone has the same place.
-func (e evidence) clearedByAnother(s remembered, epoch uint16) bool {
+// needsOf returns what a store needs by the last pass over its place, which another reporter may have made.
+// Otherwise one trial of an inventory would keep every later epoch.
+func (e evidence) needsOf(s remembered) needs {
 	if s.Place == "" || s.lost() > 0 {
-		return false
+		return s.needs
 	}
-	return slices.ContainsFunc(e.Stores, func(other remembered) bool {
-		samePlace := other.Place == s.Place && other.Reporter != s.Reporter
-		return samePlace && other.Began.After(s.Began) && !other.includes(epoch)
-	})
+	latest := s
+	for _, other := range e.Stores {
+		clean := other.Verdict == storereport.Clean && !other.Missing
+		if clean && other.Place == s.Place && other.Began.After(latest.Began) {
+			latest = other
+		}
+	}
+	return latest.needs
 }
 
-// unreportedRotations returns, by epoch, when objects were last rotated out of it other than in a
-// pass. A pass reports what it has rotated, so its rotations say nothing about any other store.
-func (e evidence) unreportedRotations(entries []usage.Entry) map[uint16]time.Time {
-	lastReport := map[string]time.Time{} // by reporter and worker
+// listInventories returns the inventories with a remembered store, and all clients that have rotated in a pass.
+func (e evidence) listInventories() (list []listedInventory, rotators []string) {
+	before := map[string]uint16{} // by reporter
 	for _, s := range e.Stores {
-		for _, client := range append([]string{s.Reporter}, e.Inventories[s.Reporter].Workers...) {
-			if s.reported().After(lastReport[client]) {
-				lastReport[client] = s.reported()
-			}
+		earliest, known := before[s.Reporter]
+		if !s.Missing && (!known || s.allFrom() < earliest) {
+			before[s.Reporter] = s.allFrom()
 		}
 	}
-	rotations := map[uint16]time.Time{}
-	for _, entry := range entries {
-		if last := entry.RotatedOut.Last; last.After(lastReport[entry.Client]) && last.After(rotations[entry.Epoch]) {
-			rotations[entry.Epoch] = last
+
+	for _, reporter := range slices.Sorted(maps.Keys(e.Inventories)) {
+		inv := e.Inventories[reporter]
+		rotators = slices.Concat(rotators, []string{reporter}, inv.Workers)
+		if before[reporter] > 0 {
+			list = append(list, listedInventory{Clients: sortedSet(slices.Concat(inv.Writers, inv.Transient)), Before: before[reporter]})
 		}
 	}
-	return rotations
+	return list, sortedSet(rotators)
 }

@@ -46,6 +46,8 @@ type Wait struct {
 	After   time.Duration `json:"after_ns"`
 	WasOpen bool          `json:"was_open,omitempty"` // so a cancellation opens it again
 	Hold    string        `json:"hold,omitempty"`     // the reason, unless it is precautionary
+
+	IgnoreStores bool `json:"ignore_stores,omitempty"` // for advice that repeats the order
 	// Cancelled is set, alone, if the last order was to keep the keyset.
 	Cancelled bool `json:"cancelled,omitempty"`
 }
