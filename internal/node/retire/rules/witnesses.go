@@ -8,6 +8,15 @@ func (f Facts) Witnessed() bool {
 	return f.N > 0 && witnesses > f.N-f.T
 }
 
+// CoveredByWitnesses reports whether the epoch needs no acknowledgement of the records that lack some of it.
+func (f Facts) CoveredByWitnesses() bool { return f.recallable() && f.Witnessed() }
+
+// recallable reports whether every member says that it would archive the epoch. Only then do the nodes settle
+// anything by themselves, since a recall can undo a wrong destruction.
+func (f Facts) recallable() bool {
+	return f.N > 0 && f.count(func(m Member) bool { return m.Archives }) == f.N
+}
+
 // count returns how many of the responding members meet a condition.
 func (f Facts) count(meets func(Member) bool) (count int) {
 	for _, m := range f.Members {
