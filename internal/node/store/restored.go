@@ -17,8 +17,7 @@ type Pending string
 
 // The tasks.
 const (
-	// HoldRetired: the holds that were set since the backup are unknown, so the node must hold
-	// every retired epoch.
+	// HoldRetired: a share backup has no holds and no cancellations, so the node must hold every retired epoch.
 	HoldRetired Pending = "restored.holds"
 	// ReviewDisabled: a release up to 0.17.0 has restored a share backup, and disabled no keyset.
 	ReviewDisabled Pending = "restored.disabled"
