@@ -104,6 +104,7 @@ func (d *Destruction) public() *Destruction {
 		Following:       d.Following,
 		HeldWaitSeconds: d.HeldWaitSeconds,
 		HeldWaitOrdered: d.HeldWaitOrdered,
+		AwaitsPass:      d.AwaitsPass,
 		PendingSince:    d.PendingSince,
 		Command:         d.Command,
 	}
