@@ -63,7 +63,7 @@ func (e evidence) listStores(epochs []uint16) []listedStore {
 		if s.Reporter == "" || s.abandoned() {
 			continue // nothing is known of its objects
 		}
-		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: e.needsOf(s), Lost: s.lost() > 0, Vanished: s.Vanished > 0}
+		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: e.needsOf(s), Lost: s.lost() > 0, Vanished: s.Vanished > 0 && !s.Gone}
 		if slices.ContainsFunc(epochs, listed.includes) {
 			needing = append(needing, listed)
 		} else {
@@ -91,7 +91,7 @@ func (e evidence) needsOf(s remembered) needs {
 	}
 	latest := s
 	for _, other := range e.Stores {
-		clean := other.Verdict == storereport.Clean && !other.Missing
+		clean := other.Gone || other.Verdict == storereport.Clean && !other.Missing
 		if clean && other.Place == s.Place && other.Began.After(latest.Began) {
 			latest = other
 		}

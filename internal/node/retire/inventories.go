@@ -24,7 +24,9 @@ type inventory struct {
 func (inv inventory) after(r *storereport.Report, gate *policy.Gate) inventory {
 	var writers []string
 	for _, s := range r.Stores {
-		writers = append(writers, s.Writers...)
+		if !s.Gone {
+			writers = append(writers, s.Writers...)
+		}
 	}
 	workers := slices.Clone(inv.Workers)
 	for _, text := range r.Workers {
