@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tae/tae/internal/sdk/storemeta"
 )
@@ -22,7 +23,7 @@ func (s *Store) requireNoExpiry(ctx context.Context, h *head, tags url.Values) e
 	case s.config.RestartExpiry:
 		return nil
 	case strings.Contains(h.header.Get("X-Amz-Expiration"), "expiry-date"):
-		return errExpires
+		return expiryError(announcedExpiry(h.header))
 	case s.isAmazon(h):
 		return nil
 	}
@@ -31,10 +32,36 @@ func (s *Store) requireNoExpiry(ctx context.Context, h *head, tags url.Values) e
 	if err != nil {
 		return fmt.Errorf("reading the lifecycle rules: %w", err)
 	}
-	if slices.ContainsFunc(rules, func(r lifecycleRule) bool { return r.expires(h.key, h.size, tags) }) {
+	var days []int
+	for _, r := range rules {
+		if r.expires(h.key, h.size, tags) {
+			days = append(days, r.Days)
+		}
+	}
+	if len(days) == 0 {
+		return nil
+	}
+	return expiryError(expiryAfter(h.header, slices.Min(days)))
+}
+
+// expiryError has the date, unless that could not be read.
+func expiryError(date time.Time, err error) error {
+	if err != nil {
 		return errExpires
 	}
-	return nil
+	return storemeta.ExpiryRefusal{Refusal: errExpires, Date: date}
+}
+
+func announcedExpiry(header http.Header) (time.Time, error) {
+	_, rest, _ := strings.Cut(header.Get("X-Amz-Expiration"), `expiry-date="`)
+	date, _, _ := strings.Cut(rest, `"`)
+	return http.ParseTime(date)
+}
+
+// expiryAfter counts the days of a rule from the upload, and rounds up to midnight in UTC, as S3 does.
+func expiryAfter(header http.Header, days int) (time.Time, error) {
+	uploaded, err := http.ParseTime(header.Get("Last-Modified"))
+	return uploaded.AddDate(0, 0, days+1).Truncate(24 * time.Hour), err
 }
 
 // lifecycleRules returns none if the server does not show them. It may still announce each expiry.

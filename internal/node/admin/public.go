@@ -65,10 +65,11 @@ func (k KeysetInfo) public() KeysetInfo {
 		NotAutomatic:   k.NotAutomatic,
 		RepairsAsked:   k.RepairsAsked,
 
-		AgeSeconds:  k.AgeSeconds,
-		OpenSeconds: k.OpenSeconds,
-		Uses:        k.Uses,
-		LastUse:     k.LastUse,
+		AgeSeconds:    k.AgeSeconds,
+		OpenSeconds:   k.OpenSeconds,
+		Uses:          k.Uses,
+		LastUse:       k.LastUse,
+		ExpirySeconds: k.ExpirySeconds,
 
 		Disabled:          k.Disabled,
 		Deleted:           k.Deleted,

@@ -23,7 +23,8 @@ type listedStore struct {
 	// Lost is set while it looks unmounted, which a member that has seen only the last pass cannot know.
 	Lost bool `json:"lost,omitempty"`
 	// Vanished is set if it lost objects, even if it may be empty.
-	Vanished bool `json:"vanished,omitempty"`
+	Vanished bool     `json:"vanished,omitempty"`
+	Expiring []uint16 `json:"expiring_epochs,omitempty"`
 }
 
 // A listedInventory names the clients that a reporter's last report accounts for.
@@ -64,6 +65,7 @@ func (e evidence) listStores(epochs []uint16) []listedStore {
 			continue // nothing is known of its objects
 		}
 		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: e.needsOf(s), Lost: s.lost() > 0, Vanished: s.Vanished > 0 && !s.Gone}
+		listed.Expiring = s.Expiring
 		if slices.ContainsFunc(epochs, listed.includes) {
 			needing = append(needing, listed)
 		} else {

@@ -18,10 +18,14 @@ type inventory struct {
 	Transient []string `json:"transient,omitempty"`
 	// Workers has those of all reports, since usage records keep their rotations for good.
 	Workers []string `json:"workers,omitempty"`
+	// Expiries has, by epoch, the first date of expiry that was reported, in Unix milliseconds. The map is replaced,
+	// never modified.
+	Expiries map[uint16]int64 `json:"expiries_ms,omitempty"`
 }
 
 // after returns the inventory after a report.
-func (inv inventory) after(r *storereport.Report, gate *policy.Gate) inventory {
+func (inv inventory) after(p pass, gate *policy.Gate) inventory {
+	r := p.Report
 	var writers []string
 	for _, s := range r.Stores {
 		if !s.Gone {
@@ -35,7 +39,7 @@ func (inv inventory) after(r *storereport.Report, gate *policy.Gate) inventory {
 			workers = append(workers, name)
 		}
 	}
-	return inventory{File: r.Inventory, Writers: sortedSet(writers), Transient: sortedSet(r.Transient), Workers: sortedSet(workers)}
+	return inventory{File: r.Inventory, Writers: sortedSet(writers), Transient: sortedSet(r.Transient), Workers: sortedSet(workers), Expiries: inv.expiriesAfter(p)}
 }
 
 // file returns the path for the commands that nodes print.

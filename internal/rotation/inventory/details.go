@@ -146,6 +146,7 @@ func (all Summaries) withholdEpochs() {
 	for _, s := range all {
 		for i := range s.Stores {
 			s.Stores[i].Epochs = nil
+			s.Stores[i].Expiries = nil
 		}
 	}
 }
