@@ -16,7 +16,7 @@ func acceptExposed(s *selection) error {
 	if from == "" || statedTerms(s.c).Stated() {
 		return exit.With(exit.Usage, errors.New("--exposed-to requires --from with the proposer that `tae-node cluster exposure` names, and takes neither --threshold nor --members, which a new epoch keeps"))
 	}
-	e, err := operator.AskExposure(s.c.Context(), s.dir, s.c.Flag(exposedTo).Value.String(), s.pattern)
+	e, err := operator.AskExposureToRenew(s.c.Context(), s.dir, s.c.Flag(exposedTo).Value.String(), s.pattern)
 	if err != nil {
 		return err
 	}

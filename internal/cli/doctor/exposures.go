@@ -2,11 +2,8 @@ package doctor
 
 import (
 	"context"
-	"maps"
 	"slices"
 
-	"github.com/tae/tae/internal/base/bulk"
-	"github.com/tae/tae/internal/cli/diagnosis"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -51,48 +48,8 @@ func (r *Report) offerRenewal(e admin.Exposure, keysets []admin.KeysetInfo) {
 	if i < 0 {
 		return // another finding says why none is active
 	}
-	if e.NeedsPlainRotation() {
-		r.offer(r.site.rotations(e.Proposer, due, keysets))
-		return
-	}
 	r.offer(admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch",
 		Commands: waiting(r.site.on(keysets[i].Members, "keyset", "accept", "--all", "--from", e.Proposer, "--exposed-to", e.Node))})
-}
-
-// rotations returns the remedy that gives the named keysets a new epoch. If they are many, all keysets get one.
-func (s Site) rotations(proposer string, names []string, epochs []admin.KeysetInfo) admin.Remedy {
-	remedy := admin.Remedy{Effect: admin.Completes, Advice: "give each keyset a new epoch; repeat each `keyset accept` until the command on " + proposer + " returns"}
-	active := slices.DeleteFunc(slices.Clone(epochs), func(k admin.KeysetInfo) bool { return k.Kind != keystate.Active })
-
-	if len(names) > bulk.Many {
-		var members []string
-		for _, k := range active {
-			members = append(members, diagnosis.Without(k.Members, members)...)
-		}
-		// --from keeps out the other members' proposals. A repair or a change of members still needs a confirmation.
-		remedy.Commands = s.rotation("--all", proposer, members, "--from", proposer)
-		return remedy
-	}
-
-	members := map[string][]string{} // by name, which two keysets can share
-	for _, k := range active {
-		if slices.Contains(names, k.Name) {
-			members[k.Name] = k.Members
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		// With a name, --from would also approve a repair or a change of members.
-		remedy.Commands = append(remedy.Commands, s.rotation(name, proposer, members[name])...)
-	}
-	return remedy
-}
-
-// rotation returns the proposal of a new epoch for the selected keysets, and the other members' approvals.
-func (s Site) rotation(selection, proposer string, members []string, acceptFlags ...string) []admin.Command {
-	accept := append([]string{"keyset", "accept", selection}, acceptFlags...)
-	return slices.Concat(
-		waiting(s.on([]string{proposer}, "keyset", "rotate", selection)),
-		s.on(diagnosis.Without(members, []string{proposer}), accept...))
 }
 
 // awaitsPass reports whether a pass and a destruction are due, and cancel no member's deletion.

@@ -118,7 +118,8 @@ func (d Destruction) selectHeld(own []admin.KeysetInfo) (selected []selectedEpoc
 
 func (d Destruction) selectExposed(ctx context.Context, own []admin.KeysetInfo) (selected []selectedEpochs, err error) {
 	d.announceSurvey(own)
-	e, err := AskExposure(ctx, d.Dir, d.ExposedTo, d.Keysets)
+	e, err := admin.AskExposure(ctx, d.Dir, d.ExposedTo)
+	e, err = exposureOf(d.Keysets, e, err)
 	if err != nil {
 		return nil, err
 	}
@@ -161,9 +162,15 @@ func (d Destruction) leaveRunningWaits(selected []selectedEpochs, waits Schedule
 	}
 }
 
-// AskExposure returns the keysets that match a valid pattern, and of which a node may have shares.
-func AskExposure(ctx context.Context, dir, node, pattern string) (*admin.Exposure, error) {
-	e, err := admin.AskExposure(ctx, dir, node)
+// AskExposureToRenew returns the keysets that match a valid pattern, and of which a node may have shares. Where
+// this node has no record of that, it takes the other members' word.
+func AskExposureToRenew(ctx context.Context, dir, node, pattern string) (*admin.Exposure, error) {
+	e, err := admin.AskExposureToRenew(ctx, dir, node)
+	return exposureOf(pattern, e, err)
+}
+
+// exposureOf narrows a node's response to the keysets that match a valid pattern.
+func exposureOf(pattern string, e *admin.Exposure, err error) (*admin.Exposure, error) {
 	if errors.Is(err, admin.ErrUsage) {
 		return nil, exit.With(exit.Usage, err)
 	}
