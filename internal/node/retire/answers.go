@@ -7,12 +7,16 @@ import (
 	"time"
 
 	"github.com/tae/tae/internal/base/units"
+	"github.com/tae/tae/internal/cluster/storereport"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/retire/rules"
 )
 
 // A refused read holds a wait. This file gathers the facts by which a pass ends that hold.
+
+// reasonAnswered is why the wait has begun anew then.
+const reasonAnswered = "a pass has rotated what was read"
 
 // passes is the part of an observation that shows what the reporters have done about an epoch.
 type passes struct {
@@ -45,6 +49,9 @@ func (k *Keeper) cleanSince(t target) (oldest time.Time) {
 		if s.Missing {
 			continue
 		}
+		if s.Verdict != storereport.Clean && s.Verdict != storereport.LeftBehind { // the pass saw nothing of it
+			return time.Time{}
+		}
 
 		unheard = without(unheard, []string{s.Reporter})
 		if oldest.IsZero() || s.checked().Before(oldest) {
@@ -60,6 +67,9 @@ func (k *Keeper) cleanSince(t target) (oldest time.Time) {
 
 // awaitsPass reports whether a pass can still end the schedule's hold.
 func (s *schedule) awaitsPass() bool { return s.Hold.kind == byRead && !s.FirstRead.IsZero() }
+
+// answered reports whether the wait runs since a pass has ended its hold. s may be nil.
+func (s *schedule) answered() bool { return s != nil && !s.held() && s.Restarted == reasonAnswered }
 
 // refusedRead describes the hold of a read, after a poll that began at now.
 func (s *schedule) refusedRead(t target, p poll, now instant) rules.RefusedRead {
@@ -88,7 +98,7 @@ func (k *Keeper) afterPasses(ctx context.Context, pl *poller, h keysets.Holding,
 		next.WasOpen = held.WasOpen
 		next.IgnoreStores = held.IgnoreStores
 		next.Copied = held.Copied
-		next.Restarted = "a pass has rotated what was read"
+		next.Restarted = reasonAnswered
 		return next
 	}
 	return nil
@@ -109,7 +119,10 @@ func (k *Keeper) endHold(h keysets.Holding, t target, next *schedule) error {
 func (k *Keeper) askAboutReads(ctx context.Context, pl *poller, h keysets.Holding) (list []admin.RefusedRead) {
 	for _, epoch := range slices.Sorted(maps.Keys(h.Retired)) {
 		t := target{h.Terms.Keyset, epoch}
-		if s := k.schedules.get(t); k.restartable(h.Terms.Name, t, s) {
+		switch s := k.schedules.get(t); {
+		case s.answered(): // perhaps since the command that asks has seen the hold
+			list = append(list, admin.RefusedRead{Epoch: epoch, Answer: rules.Answered})
+		case k.restartable(h.Terms.Name, t, s):
 			now := k.now()
 			read := s.refusedRead(t, pl.pollForWait(ctx, h, epoch), now)
 			list = append(list, admin.RefusedRead{Epoch: epoch, Answer: read.Answer()})

@@ -30,7 +30,7 @@ type listedStore struct {
 // A listedInventory names the clients that a reporter's last report accounts for.
 type listedInventory struct {
 	Clients []string `json:"clients,omitempty"`
-	// Before is the epoch from which on the report says nothing, since later writes may have gone there.
+	// Before is the epoch in which its pass began. It says nothing of that one, to which later writes may have gone.
 	Before uint16 `json:"before_epoch"`
 }
 
@@ -64,7 +64,7 @@ func (e evidence) listStores(epochs []uint16) []listedStore {
 		if s.Reporter == "" || s.abandoned() {
 			continue // nothing is known of its objects
 		}
-		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: e.needsOf(s), Lost: s.lost() > 0, Vanished: s.Vanished > 0 && !s.Gone}
+		listed := listedStore{Reporter: s.Reporter, Name: s.Name, Began: s.Began, needs: s.needs, Lost: s.lost() > 0, Vanished: s.Vanished > 0 && !s.Gone}
 		listed.Expiring = s.Expiring
 		if slices.ContainsFunc(epochs, listed.includes) {
 			needing = append(needing, listed)
@@ -85,38 +85,12 @@ func (e evidence) listStores(epochs []uint16) []listedStore {
 	return append(list[:last], rest)
 }
 
-// needsOf returns what a store needs by the last pass over its place, which another reporter may have made.
-// Otherwise one trial of an inventory would keep every later epoch.
-func (e evidence) needsOf(s remembered) needs {
-	if s.Place == "" || s.lost() > 0 {
-		return s.needs
-	}
-	latest := s
-	for _, other := range e.Stores {
-		clean := other.Gone || other.Verdict == storereport.Clean && !other.Missing
-		if clean && other.Place == s.Place && other.Began.After(latest.Began) {
-			latest = other
-		}
-	}
-	return latest.needs
-}
-
-// listInventories returns the inventories with a remembered store, and all clients that have rotated in a pass.
+// listInventories returns what the reporters' last reports account for, and all clients that have rotated in a pass.
 func (e evidence) listInventories() (list []listedInventory, rotators []string) {
-	before := map[string]uint16{} // by reporter
-	for _, s := range e.Stores {
-		earliest, known := before[s.Reporter]
-		if !s.Missing && (!known || s.allFrom() < earliest) {
-			before[s.Reporter] = s.allFrom()
-		}
-	}
-
 	for _, reporter := range slices.Sorted(maps.Keys(e.Inventories)) {
 		inv := e.Inventories[reporter]
+		list = append(list, listedInventory{Clients: sortedSet(slices.Concat(inv.Writers, inv.Transient)), Before: inv.Epoch})
 		rotators = slices.Concat(rotators, []string{reporter}, inv.Workers)
-		if before[reporter] > 0 {
-			list = append(list, listedInventory{Clients: sortedSet(slices.Concat(inv.Writers, inv.Transient)), Before: before[reporter]})
-		}
 	}
 	return list, sortedSet(rotators)
 }

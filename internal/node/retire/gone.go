@@ -12,8 +12,8 @@ import (
 // An inventory can say that a store is gone. That gives up what its writers have written so far, and nothing later.
 // Only the members that serve a write see it, so each leaves these writers out of its own responses.
 
-// noteGone completes the update of a store. place is the one that it had before.
-func (s *remembered) noteGone(found storereport.Store, place string, p pass) {
+// noteGone completes the update of a store.
+func (s *remembered) noteGone(found storereport.Store, p pass) {
 	known := s.GoneWrites
 	s.Gone = found.Gone
 	s.GoneWrites = nil
@@ -22,7 +22,6 @@ func (s *remembered) noteGone(found storereport.Store, place string, p pass) {
 	}
 
 	s.needs = needs{From: math.MaxUint16} // so the entry may leave the inventory
-	s.Place = place                       // which other reporters may still remember
 	if p.trial || len(found.Writers) == 0 {
 		return
 	}

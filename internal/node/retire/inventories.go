@@ -14,6 +14,7 @@ import (
 // An inventory is what a node remembers of a reporter's reports, apart from the stores.
 type inventory struct {
 	File      string   `json:"file,omitempty"`
+	Epoch     uint16   `json:"epoch,omitempty"` // in which the last pass began
 	Writers   []string `json:"writers,omitempty"`
 	Transient []string `json:"transient,omitempty"`
 	// Workers has those of all reports, since usage records keep their rotations for good.
@@ -28,7 +29,7 @@ func (inv inventory) after(p pass, gate *policy.Gate) inventory {
 	r := p.Report
 	var writers []string
 	for _, s := range r.Stores {
-		if !s.Gone {
+		if !s.Gone && !p.ignores(s) {
 			writers = append(writers, s.Writers...)
 		}
 	}
@@ -39,7 +40,10 @@ func (inv inventory) after(p pass, gate *policy.Gate) inventory {
 			workers = append(workers, name)
 		}
 	}
-	return inventory{File: r.Inventory, Writers: sortedSet(writers), Transient: sortedSet(r.Transient), Workers: sortedSet(workers), Expiries: inv.expiriesAfter(p)}
+	return inventory{
+		File: r.Inventory, Epoch: r.Epoch, Writers: sortedSet(writers), Transient: sortedSet(r.Transient),
+		Workers: sortedSet(workers), Expiries: inv.expiriesAfter(p),
+	}
 }
 
 // file returns the path for the commands that nodes print.

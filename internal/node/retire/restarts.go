@@ -2,11 +2,14 @@ package retire
 
 import (
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/tae/tae/internal/node/admin"
+	"github.com/tae/tae/internal/node/keysets"
 	"github.com/tae/tae/internal/node/retire/rules"
+	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/protocol"
 )
 
@@ -20,6 +23,10 @@ const reasonRecalling = "an epoch is recalled"
 func (k *Keeper) restartCopiedWaits() error {
 	for t, s := range k.schedules.all() {
 		switch {
+		case s.awaitsPass():
+			held := *s
+			held.Copied = true // for the wait that follows
+			k.schedules.set(t, &held)
 		case s.held():
 		case t.whole(): // it may have been held or cancelled since
 			held := *s
@@ -32,6 +39,41 @@ func (k *Keeper) restartCopiedWaits() error {
 		}
 	}
 	return k.schedules.save()
+}
+
+// restartRestoredWaits follows the restore of a backup directory.
+func (k *Keeper) restartRestoredWaits() error {
+	fsys := k.cfg.Records.FS()
+	if !store.RestartWaits.In(fsys) {
+		return nil
+	}
+
+	for _, h := range k.keys.Holdings() {
+		for epoch := range h.Retired {
+			t := target{h.Terms.Keyset, epoch}
+			if wait := k.restoredWait(h, t, k.now().wall); wait != nil && !k.bound(t) {
+				k.schedules.set(t, wait)
+			}
+		}
+	}
+	if err := k.schedules.save(); err != nil {
+		return err
+	}
+	return store.RestartWaits.Done(fsys)
+}
+
+// restoredWait returns the unattended wait that a closed epoch probably had, or nil. It begins before the conditions
+// of such a wait hold, so that a read from since on sets a hold. Its end still needs them all.
+func (k *Keeper) restoredWait(h keysets.Holding, t target, since time.Time) *schedule {
+	if k.open(h, t) || !k.unattended(h.Terms.Name) {
+		return nil
+	}
+	wait := newSchedule(time.Duration(k.cfg.Rotation.DestroyAfter), poll{members: membersID(h.Terms)}, k.now())
+	wait.Unattended = true
+	wait.WasOpen = true
+	wait.Ordered = since
+	wait.obstacles = nil
+	return wait
 }
 
 // NoteRecalls restarts the waits of the keysets with these recalled epochs, since a store that the inventory has missed

@@ -19,6 +19,8 @@ type Pending string
 const (
 	// HoldRetired: a share backup has no holds and no cancellations, so the node must hold every retired epoch.
 	HoldRetired Pending = "restored.holds"
+	// RestartWaits: a backup directory has no unattended waits, so the node must begin those of its closed epochs anew.
+	RestartWaits Pending = "restored.waits"
 	// ReviewDisabled: a release up to 0.17.0 has restored a share backup, and disabled no keyset.
 	ReviewDisabled Pending = "restored.disabled"
 )

@@ -36,13 +36,7 @@ const (
 // Answer goes by t members, of which one is honest. A clean pass alone proves nothing: the rotator makes one after
 // every refused read, also if the object is in none of its stores.
 func (r RefusedRead) Answer() Answer {
-	lastRead := r.FirstRead
-	for _, m := range r.Members {
-		if m.Err == nil {
-			lastRead = min(lastRead, m.Ages.Read-r.PollTime)
-		}
-	}
-
+	lastRead := r.lastRead()
 	passed := func(m Member) bool { return m.Ages.Clean < lastRead }
 	answered := func(m Member) bool { return passed(m) && r.rotatedFor(m, lastRead) }
 	switch {
@@ -52,6 +46,17 @@ func (r RefusedRead) Answer() Answer {
 		return NoRotation
 	}
 	return Answered
+}
+
+// lastRead returns the lowest age that the last read at any member may have.
+func (r RefusedRead) lastRead() int64 {
+	age := r.FirstRead
+	for _, m := range r.Members {
+		if m.Err == nil {
+			age = min(age, m.Ages.Read-r.PollTime)
+		}
+	}
+	return age
 }
 
 // rotatedFor reports whether a member has seen a pass rotate what a read of this age may have asked for. An earlier
@@ -64,11 +69,13 @@ func (r RefusedRead) rotatedFor(m Member, read int64) bool {
 // EndsHold reports whether the node begins the wait anew by itself.
 func (r RefusedRead) EndsHold() bool { return r.recallable() && r.Answer() == Answered }
 
-// NeedsOperator reports whether no later pass may end the hold. If the passes since the first read have found nothing
-// to rotate, a later one that does has found other objects. That takes so many members that fewer than t are left,
-// since a member sees only the rotations of its own quorums.
+// NeedsOperator reports whether no later pass may end the hold. If the passes since a read have found nothing to
+// rotate, a later one that does has found other objects. That takes so many members that fewer than t are left, since
+// a member sees only the rotations of its own quorums. The last read alone would not do, since reads may go on.
 func (r RefusedRead) NeedsOperator() bool {
+	foundNothing := func(read int64) bool {
+		return r.count(func(m Member) bool { return m.Ages.Clean < read && !r.rotatedFor(m, read) }) > r.N-r.T
+	}
 	withoutArchive := r.count(func(m Member) bool { return !m.Archives })
-	foundNothing := r.count(func(m Member) bool { return m.Ages.Clean < r.FirstRead && !r.rotatedFor(m, r.FirstRead) })
-	return withoutArchive > 0 || foundNothing > r.N-r.T
+	return withoutArchive > 0 || foundNothing(r.FirstRead) || foundNothing(r.lastRead())
 }
