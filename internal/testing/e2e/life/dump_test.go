@@ -11,7 +11,7 @@ import (
 	"github.com/tae/tae/internal/node/admin"
 )
 
-const restoredStoreHeals invariant = "a refused read of a restored store starts a pass, and holds the destruction"
+const restoredStoreHeals invariant = "a refused read of a restored store starts a pass, which restarts the wait"
 
 // mayRestoreDump requires waits that outlast the step, nodes that have every keyset, and nothing else
 // that keeps an epoch open or held.
@@ -21,9 +21,8 @@ func (m *model) mayRestoreDump() bool {
 }
 
 // restoreDump rotates all keysets, and then puts back the tenants' store from before. The rotator's
-// service must end the failing reads by itself, and one command of each operator the holds.
+// service must end the failing reads and their holds without an operator.
 func (l *life) restoreDump([]string) {
-	const page, heading = "recovery.md", "## Restore a store"
 	l.run("shop", "rm -rf dump; cp -a tenant dump")
 	l.rotateAll(nil)
 
@@ -37,6 +36,7 @@ func (l *life) restoreDump([]string) {
 	for _, word := range tenants {
 		l.await(restoredStoreHeals, func() error { return l.read("shop", word, 0).err })
 	}
+	l.await(restoredStoreHeals, func() error { return l.lacksRestart(without(l.holders(), l.retired.follower), tenants[0]) })
 	l.run("rotator", "kill $(cat watch.pid); rm watch.log")
 	l.await(commandsWork, func() error {
 		if !service.finished() {
@@ -44,24 +44,22 @@ func (l *life) restoreDump([]string) {
 		}
 		return nil
 	})
-
-	operators := without(l.holders(), l.retired.follower)
-	l.await(restoredStoreHeals, func() error { return l.lacksHold(operators, tenants[0]) })
-	l.routinePass(nil) // a read may have failed during the last one
-	l.runAll(operators, l.page(page, heading, "--held"))
 }
 
-// lacksHold names the nodes at which no read has held an epoch of a keyset.
-func (l *life) lacksHold(nodes []string, word string) error {
+// lacksRestart names the nodes at which no pass has restarted a wait in a keyset, or at which a read holds any.
+func (l *life) lacksRestart(nodes []string, word string) error {
 	lacking := nodes
 	err := l.everyEpoch(nodes, func(node string, k admin.KeysetInfo) error {
-		if k.Name == nameOf(word) && k.HeldByRead() {
+		if k.HeldByRead() {
+			return fmt.Errorf("its destruction is %v", k.Destruction)
+		}
+		if k.Name == nameOf(word) && k.Destruction != nil && strings.Contains(k.Destruction.Reason, "a pass has rotated what was read") {
 			lacking = without(lacking, node)
 		}
 		return nil
 	})
 	if err == nil && len(lacking) > 0 {
-		err = fmt.Errorf("no read holds an epoch of %s on %s", nameOf(word), strings.Join(lacking, ", "))
+		err = fmt.Errorf("no pass has restarted a wait of %s on %s", nameOf(word), strings.Join(lacking, ", "))
 	}
 	return err
 }

@@ -257,9 +257,8 @@ func (l *life) asked() []string {
 }
 
 func (l *life) finishResizing() {
-	for _, node := range l.nodes {
-		l.insist(commandsWork, node, l.page(resizingPage, "## Finish", "keyset acknowledge"))
-	}
+	l.acknowledge(l.nodes...)
+	l.resized = true
 	l.checkKept()
 	l.keepSchedule()
 	if len(l.keys) > 0 { // as after a replacement

@@ -40,6 +40,10 @@ type life struct {
 	// ending has the epochs whose unattended wait has passed on some node, or that an eviction ends.
 	ending map[epochByID]bool
 
+	// The nodes may have too few witnesses after a resize, or t restores.
+	resized     bool
+	lostRecords int
+
 	ordered map[string]time.Time // by keyset, when its deletion was last ordered
 	upset   bool                 // a step may have upset an order, and the doctors have not been heard since
 	// metFollower is set once a step has begun while a node waited to erase what others had.

@@ -213,7 +213,7 @@ var procedures = []procedure{
 	{name: "backup", weight: 3, perform: (*life).keepBackup,
 		options: func(m *model) []string { return without(m.founders(), slices.Collect(maps.Keys(m.kept))...) },
 		intend:  func(m *model, args []string) { m.keepBackup(args[0]) }},
-	{name: "restore", weight: 2, risky: true, upsets: true, lasts: 3 * time.Second, perform: (*life).restore,
+	{name: "restore", weight: 2, risky: true, upsets: true, lasts: 3 * time.Second, unattended: true, perform: (*life).restore,
 		options: func(m *model) []string {
 			older := slices.DeleteFunc(losable(m), func(node string) bool { _, kept := m.kept[node]; return !kept })
 			return append(cross(older, "older"), cross(losable(m), "fresh")...)

@@ -217,7 +217,7 @@ func (l *life) destroyUnwitnessed() {
 	}))
 }
 
-// resumeWaits schedules again what a restart has held on a restored node that has a leftover keyset. Nobody can
+// resumeWaits orders again the deletions that a restart has held on a restored node that has a leftover keyset. Nobody can
 // confirm that keyset, so the directory still counts as restored.
 func (l *life) resumeWaits(node string) {
 	keepsLeftover := func(word string) bool {
@@ -226,7 +226,6 @@ func (l *life) resumeWaits(node string) {
 	if !slices.ContainsFunc(l.leftover(), keepsLeftover) {
 		return
 	}
-	l.acknowledge(node)
 	l.require(commandsWork, l.everyEpoch([]string{node}, func(_ string, k admin.KeysetInfo) error {
 		if d := k.Deletion; d != nil && d.State == admin.DestructionHeld && strings.Contains(d.Reason, "directory was restored") {
 			return l.try(node, d.Command+" --dir node").err
