@@ -54,14 +54,14 @@ func collectFields(fields map[string][]string, path string, value any) {
 
 // No field may leave this list, and none may join it that can name a client or a store.
 func TestPublicFields(t *testing.T) {
-	const wait = "cancelled_by command due following held_wait_ordered held_wait_seconds ordered_seconds pending_since " +
+	const wait = "awaits_pass cancelled_by command due following held_wait_ordered held_wait_seconds ignore_stores ordered_seconds pending_since " +
 		"precautionary state unattended unordered wait_seconds waiting_for waiting_until"
 	want := map[string]string{
 		"": "addrs audit_head audit_lines cluster cluster_hash index keysets node peers require_full_checks " +
 			"require_post_quantum schema_version software",
 		".peers": "addr blocked connected error index key_exchange name rtt_ms",
 		".keysets": "age_seconds archive attempt changes_holders deleted deletion deletion_cancelled destruction disabled epoch " +
-			"erased_reads exposed generation id last_epoch last_use leftover members missing modes n name new_era newcomer " +
+			"erased_reads expiry_seconds exposed generation id last_epoch last_use leftover members missing modes n name new_era newcomer " +
 			"not_automatic open_seconds problems proposal proposer recall repairs_asked replaced rotation serving state suite " +
 			"t unscheduled upgrade_clients uses version will_follow",
 		".keysets.archive":           "here holders lost purged_by unconfirmed unknown until",

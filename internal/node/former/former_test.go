@@ -149,17 +149,26 @@ func TestProposer(t *testing.T) {
 	}
 }
 
-func TestLaterMemberNeedsPlainRotation(t *testing.T) {
-	joined := replaced.With(termsOf(2, 2, 5), termsOf(3, 2, 6), nameOf)
-	for leaver, want := range map[byte]string{
-		4: "run `tae-node keyset rotate` for keyset orders on n6",
-		5: "run `tae-node keyset accept --all --from n6 --exposed-to n5`",
+// This node joined in epoch 2, after n4 had left. It has no record of that.
+func TestHeardEpochIsLimited(t *testing.T) {
+	joined := Record{}.With(termsOf(2, 2, 5), termsOf(3, 2, 6), nameOf)
+	grown := Record{}.With(termsOf(2, 2, 5), termsOf(3, 2, 5), nameOf)
+	for name, c := range map[string]struct {
+		record Record
+		active uint16
+		heard  *uint16
+		want   admin.Stage
+	}{
+		"nobody knows":                 {joined, 2, nil, admin.StageUnknown},
+		"it had the active epoch":      {joined, 2, new(uint16(2)), admin.StageNoNewEpoch},
+		"it had an earlier one":        {joined, 2, new(uint16(1)), admin.StageNone},
+		"a liar names a later one":     {joined, 3, new(uint16(9)), admin.StageNone},
+		"the same, if nobody has left": {grown, 3, new(uint16(9)), admin.StageNone},
+		"the record is lost":           {Record{}, 3, new(uint16(3)), admin.StageNoNewEpoch},
 	} {
-		k, _ := joined.Assess(Facts{Terms: termsOf(3, 2, 6)}, nodeOf(leaver))
-		e := admin.Exposure{Node: nodeOf(leaver).Name, Key: "k", Proposer: "n6", Keysets: []admin.KeysetExposure{k}}
-		e.Advise(0)
-		if !strings.Contains(e.Advice, want) {
-			t.Errorf("%s: got %q, want %q", e.Node, e.Advice, want)
+		got, _ := c.record.Assess(Facts{Terms: termsOf(3, c.active, 6), Heard: c.heard}, nodeOf(4))
+		if got.Stage != c.want {
+			t.Errorf("%s: got %v, want %v", name, got.Stage, c.want)
 		}
 	}
 }

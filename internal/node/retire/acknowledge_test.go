@@ -1,8 +1,6 @@
 package retire
 
 import (
-	"runtime"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,8 +11,8 @@ import (
 	"github.com/tae/tae/internal/secret"
 )
 
-// Of the holds that are released during another write, one had no wait, and one changes meanwhile.
-func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
+// Of the holds that were shown, one had no wait, and one has changed since.
+func TestReleasesShareOneWrite(t *testing.T) {
 	const holds, withoutWait, cancelled = 10, 1, 2
 	s := newScene(t)
 	k, keyset := s.k, s.target.keyset
@@ -35,20 +33,15 @@ func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
 	}
 	k.schedules.set(target{keyset, withoutWait}, &schedule{Hold: holdFor(holdRestored)})
 
-	var group sync.WaitGroup
-	var errs [holds + 1]error
-	k.acting.Lock()
-	for epoch := uint16(1); epoch <= holds; epoch++ {
-		group.Go(func() {
-			errs[epoch] = k.release(t.Context(), k.poller(), s.holding, admin.Hold{Epoch: epoch, Reason: holdRestored})
-		})
-	}
-	for len(k.releases) < holds {
-		runtime.Gosched()
-	}
 	k.schedules.set(target{keyset, cancelled}, &schedule{Hold: holdFor("cancelled")})
-	k.acting.Unlock()
-	group.Wait()
+
+	var errs [holds + 1]error
+	for epoch := uint16(1); epoch <= holds; epoch++ {
+		errs[epoch] = k.release(s.holding, admin.Hold{Epoch: epoch, Reason: holdRestored})
+	}
+	for range holds {
+		must(t, k.saveSchedules())
+	}
 
 	if writes != 1 {
 		t.Errorf("%d writes", writes)
@@ -57,8 +50,8 @@ func TestSimultaneousReleasesShareOneWrite(t *testing.T) {
 		got := k.schedules.get(target{keyset, epoch})
 		var ok bool
 		switch epoch {
-		case withoutWait:
-			ok = errs[epoch] == nil && got == nil
+		case withoutWait: // it is closed, so a read since the hold must still count
+			ok = errs[epoch] == nil && got.Unattended && !got.held() && got.Ordered.IsZero()
 		case cancelled:
 			ok = errs[epoch] != nil && got.Hold.reason == "cancelled"
 		default:

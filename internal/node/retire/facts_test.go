@@ -139,7 +139,7 @@ func TestEveryFactIsGathered(t *testing.T) {
 		"turned off":   {start | end, "", func(s *scene) { s.k.cfg.Rotation.Keysets = []string{"other"} }},
 		"draining":     {start, "open until 30m", func(s *scene) { s.k.cfg.Rotation.CloseAfter = nil }},
 		"read":         {wait | end, "used by client", func(s *scene) { s.peer.Holding.Items++ }},
-		"recall":       {start, "", func(s *scene) { s.k.cfg.Recalling = func(protocol.KeysetID) bool { return true } }},
+		"recall":       {start | wait | end | archive, "", func(s *scene) { s.k.cfg.Recalling = func(protocol.KeysetID) bool { return true } }},
 		"deletion":     {start, "", hold(usage.AllEpochs)},
 		"own hold":     {start | wait | end | archive, "cancelled", hold(1)},
 		"own alarm":    {wait | end | archive, "held epoch 3", own(evidence{Alarms: []alarm{{Epoch: 3, Client: "shop"}}})},

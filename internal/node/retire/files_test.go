@@ -41,7 +41,10 @@ func openFrozen(t *testing.T) *Keeper {
 	must(t, sealer.Write(usage.Dir+"/"+frozenKeyset.String(), secret.New(fixture(t, "usage-v1.json"))))
 	must(t, sealer.Write(ScheduleFile, secret.New(fixture(t, "schedules-v1.json"))))
 	must(t, store.Mark(sealer))
-	k, err := Open(Config{Records: sealer.Records(), Logger: zap.NewNop(), Wall: func() time.Time { return time.Date(2026, 1, 6, 0, 0, 0, 0, time.UTC) }})
+	k, err := Open(Config{
+		Records: sealer.Records(), Logger: zap.NewNop(), Wall: func() time.Time { return time.Date(2026, 1, 6, 0, 0, 0, 0, time.UTC) },
+		Archives: func() bool { return false }, Recalling: func(protocol.KeysetID) bool { return false },
+	})
 	must(t, err)
 	return k
 }
@@ -171,10 +174,11 @@ func TestFrozenListing(t *testing.T) {
 func FuzzObservation(f *testing.F) {
 	f.Add(fixture(f, "observation.json"))
 	f.Add(fixture(f, "observation-listing.json"))
+	f.Add(fixture(f, "observation-passes.json"))
 	f.Add(fmt.Appendf(nil, `{"id":"a","listing":%s}`, fixture(f, "listing-stores.json")))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		o, err := parseObservation(body)
-		for _, use := range storesInUse(poll{responses: []response{{"aa", "n2", err, o}}}, 2, []uint16{1, 2}) {
+		for _, use := range judgeUse(poll{n: 1, t: 1, responses: []response{{"aa", "n2", err, o}}}, "aa", []uint16{1, 2}).InUse {
 			if !storereport.IsRemark(use.Reason) {
 				t.Errorf("the reason %q is not safe to print", use.Reason)
 			}
@@ -185,4 +189,33 @@ func FuzzObservation(f *testing.F) {
 			t.Errorf("%+v, %v", s, err)
 		}
 	})
+}
+
+// These files have every field by which nodes settle a destruction.
+func TestFrozenSettlements(t *testing.T) {
+	var record usage.Record
+	must(t, json.Unmarshal(fixture(t, "usage-v1-witness.json"), &record))
+	e, err := parseEvidence(fixture(t, "evidence-v1-gone-expiring.json"))
+	must(t, err)
+	o, err := parseObservation(fixture(t, "observation-passes.json"))
+	must(t, err)
+	for name, value := range map[string]any{"usage-v1-witness.json": record, "evidence-v1-gone-expiring.json": e, "observation-passes.json": o} {
+		if got, _ := json.Marshal(value); !bytes.Equal(got, fixture(t, name)) {
+			t.Errorf("%s: got %s", name, got)
+		}
+	}
+	remaining := withoutGoneWriters(record, e.Stores)
+	if !record.Witness.Saw(1, 4, 2) || !e.onlyExpiring(1) || !slices.Equal(remaining.Writers(1), []string{"app"}) {
+		t.Errorf("got %+v and %+v, want a witness, an expiring epoch, and app as its only writer", remaining, e)
+	}
+
+	frozen, ss := fixture(t, "schedules-v1-copied.json"), openFrozen(t).schedules
+	if !ss.decode(frozen) || !ss.get(target{frozenKeyset, 1}).Copied || !ss.get(target{frozenKeyset, 2}).awaitsPass() {
+		t.Fatal("the marks were not read")
+	}
+	must(t, ss.save())
+	got, err := ss.records.Read(ScheduleFile)
+	if err != nil || !bytes.Equal(got.Expose(), frozen) {
+		t.Errorf("got %s, %v", got.Expose(), err)
+	}
 }

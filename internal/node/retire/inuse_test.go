@@ -1,9 +1,9 @@
 package retire
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -33,6 +33,8 @@ func storeWith(current uint64, place string) storereport.Store {
 func TestStoresInUse(t *testing.T) {
 	full, bare := storeWith(10, "a"), storeWith(1, "b")
 	behind := storereport.Store{Name: "invoices", Verdict: storereport.LeftBehind, Current: 8, LeftBehind: 2, Details: storereport.Details{Epochs: []uint16{1}}}
+	behindInPlace := behind
+	behindInPlace.Place = "a"
 	failed := storereport.Store{Name: "invoices", Verdict: storereport.Failed}
 	unreadable := storereport.Store{Name: "invoices", Verdict: storereport.NotExamined, NotExamined: 1}
 	odd := storereport.Store{Name: "invoices", Verdict: storereport.NotExamined, Current: 10, NotExamined: 1}
@@ -45,67 +47,53 @@ func TestStoresInUse(t *testing.T) {
 		p.Reporter = "shop"
 		return p
 	}
-	repeated := first
-	repeated.now = minuteOfTest(15)
-	rotation := func(client string, minute int) []usage.Entry {
-		return []usage.Entry{{Epoch: 1, Client: client, RotatedOut: usage.Counter{Items: 10, Last: minuteOfTest(minute)}}}
-	}
-	// Each of the four members has served half of the requests.
-	copying := func(reader, writer string, items uint64) []usage.Entry {
-		return []usage.Entry{{Epoch: 1, Client: reader, Decrypted: usage.Counter{Items: items / 2}}, {Epoch: 3, Client: writer, Encrypted: usage.Counter{Items: items / 2}}}
-	}
+	besideConfigured := byAnother(full)
+	besideConfigured.configured = []string{"app"}
+	gone := storereport.Store{Name: "invoices", Verdict: storereport.Clean, Gone: true}
 	type passes = []pass
 	for name, c := range map[string]struct {
-		passes  passes         // at n1 to n3; n4 is new
-		at      map[int]passes // in place of those, by member from 0
-		entries []usage.Entry
-		old     bool // stored by 0.8.0
-		want    string
+		passes passes         // at n1 to n3; n4 is new
+		at     map[int]passes // in place of those, by member from 0
+		want   string
 	}{
-		"never reported":                {},
-		"no pass since":                 {passes: passes{first}, want: "skip [1 2]"},
-		"no pass since an upgrade":      {passes: passes{first}, old: true, want: "skip [1 2]"},
-		"only one member remembers":     {at: map[int]passes{2: {first}}, want: "skip [1 2]"},
-		"a clean pass":                  {passes: passes{first, clean}},
-		"a pass in the second epoch":    {passes: passes{first, shortPass(5, 2, full)}, want: "skip [2]"},
-		"it was empty":                  {passes: passes{shortPass(0, 1, storeWith(0, "a"))}, want: "warn [1 2]"},
-		"left behind":                   {passes: passes{first, shortPass(10, 3, behind)}, entries: rotation("app", 10), want: "skip [1]"},
-		"failed beside another store":   {passes: passes{first, shortPass(10, 3, failed, other)}, entries: rotation("app", 10), want: "skip [1 2]"},
-		"dropped from the inventory":    {passes: passes{first, shortPass(10, 3, other)}, entries: rotation("app", 10), want: "skip [1 2]"},
-		"unmounted":                     {passes: passes{first, shortPass(10, 3, bare)}, at: map[int]passes{1: {shortPass(11, 3, bare)}, 2: {shortPass(11, 3, bare)}}, want: "skip [1 2]"},
-		"unmounted, may be empty":       {passes: passes{shortPass(0, 1, spool), shortPass(10, 3, bareSpool)}, want: "warn [1 2]"},
-		"drained, may be empty":         {passes: passes{shortPass(0, 1, spool), shortPass(10, 3, drainedSpool)}},
-		"another reporter's pass":       {passes: passes{first, byAnother(full)}, entries: rotation("shop", 10), want: "warn [1 2]"},
-		"over another place":            {passes: passes{first, byAnother(storeWith(10, "b"))}, entries: rotation("shop", 10), want: "skip [1 2]"},
-		"unreadable":                    {passes: passes{first, shortPass(10, 3, unreadable)}, want: "skip [1 2]"},
-		"rotated but for an odd item":   {passes: passes{first, shortPass(10, 3, odd)}, want: "warn [1 2]"},
-		"one member missed the pass":    {passes: passes{first, clean}, at: map[int]passes{2: {first}}},
-		"one member claims a pass":      {passes: passes{first}, at: map[int]passes{2: {first, clean}}, want: "skip [1 2]"},
-		"rotated by hand":               {passes: passes{first}, entries: rotation("app", 5), want: "warn [1 2]"},
-		"and the old report repeated":   {passes: passes{first, repeated}, entries: rotation("app", 5), want: "warn [1 2]"},
-		"rotated before the last pass":  {passes: passes{first, shortPass(10, 3, behind)}, entries: rotation("shop", 5), want: "skip [1]"},
-		"re-encrypted":                  {passes: passes{first}, entries: copying("shop", "shop", 10), want: "warn [1 2]"},
-		"the rest re-encrypted":         {passes: passes{shortPass(10, 3, behind)}, entries: copying("shop", "shop", 2), want: "warn [1]"},
-		"too few re-encrypted":          {passes: passes{first}, entries: copying("shop", "shop", 8), want: "skip [1 2]"},
-		"one reads, and another writes": {passes: passes{first}, entries: copying("shop", "billing", 10), want: "skip [1 2]"},
+		"never reported":                        {},
+		"no pass since":                         {passes: passes{first}, want: "skip [1 2]"},
+		"only one member remembers":             {at: map[int]passes{2: {first}}, want: "skip [1 2]"},
+		"a clean pass":                          {passes: passes{first, clean}},
+		"a pass in the second epoch":            {passes: passes{first, shortPass(5, 2, full)}, want: "skip [2]"},
+		"it was empty":                          {passes: passes{shortPass(0, 1, storeWith(0, "a"))}, want: "skip [1 2]"},
+		"left behind":                           {passes: passes{first, shortPass(10, 3, behind)}, want: "skip [1]"},
+		"failed beside another store":           {passes: passes{first, shortPass(10, 3, failed, other)}, want: "skip [1 2]"},
+		"dropped from the inventory":            {passes: passes{first, shortPass(10, 3, other)}, want: "skip [1 2]"},
+		"gone":                                  {passes: passes{first, shortPass(10, 1, gone)}},
+		"gone, and then dropped":                {passes: passes{first, shortPass(5, 1, gone), shortPass(10, 3, other)}},
+		"gone, and then back":                   {passes: passes{first, shortPass(5, 1, gone), shortPass(10, 2, full)}, want: "skip [2]"},
+		"gone, while another has objects there": {passes: passes{first, byAnother(behindInPlace), shortPass(20, 3, gone)}, want: "skip [1]"},
+		"unmounted":                             {passes: passes{first, shortPass(10, 3, bare)}, at: map[int]passes{1: {shortPass(11, 3, bare)}, 2: {shortPass(11, 3, bare)}}, want: "skip [1 2]"},
+		"unmounted, may be empty":               {passes: passes{shortPass(0, 1, spool), shortPass(10, 3, bareSpool)}, want: "warn [1 2]"},
+		"drained, may be empty":                 {passes: passes{shortPass(0, 1, spool), shortPass(10, 3, drainedSpool)}},
+		"another reporter's pass":               {passes: passes{first, byAnother(full)}},
+		"after objects were found":              {passes: passes{shortPass(0, 3, behindInPlace), byAnother(full)}},
+		"by a configured reporter":              {passes: passes{shortPass(0, 3, behindInPlace), besideConfigured}, want: "skip [1]"},
+		"over another place":                    {passes: passes{first, byAnother(storeWith(10, "b"))}, want: "skip [1 2]"},
+		"before objects were found":             {passes: passes{byAnother(full), shortPass(20, 3, behindInPlace)}, want: "skip [1]"},
+		"unreadable":                            {passes: passes{first, shortPass(10, 3, unreadable)}, want: "skip [1 2]"},
+		"rotated but for an odd item":           {passes: passes{first, shortPass(10, 3, odd)}, want: "skip [1 2]"},
+		"one member missed the pass":            {passes: passes{first, clean}, at: map[int]passes{2: {first}}},
+		"one member claims a pass":              {passes: passes{first}, at: map[int]passes{2: {first, clean}}, want: "skip [1 2]"},
 	} {
 		epochs := []uint16{1, 2}
-		var p poll
+		p := poll{t: 2}
 		for member := range 4 {
 			seen, differs := c.at[member]
 			if !differs && member < 3 {
 				seen = c.passes
 			}
 			e := evidence{Stores: rememberAll(nil, seen...)}
-			for i := range e.Stores {
-				if c.old {
-					e.Stores[i].LastFound, e.Stores[i].Reported = nil, time.Time{}
-				}
-			}
-			p.responses = append(p.responses, response{observation: observation{Entries: c.entries, Listing: &listing{Stores: e.listStores(epochs, c.entries)}}})
+			p.responses = append(p.responses, response{observation: observation{Listing: &listing{Stores: e.listStores(epochs)}}})
 		}
 		var got []string
-		for _, use := range storesInUse(p, 2, epochs) {
+		for _, use := range storesInUse(p, epochs) {
 			got = append(got, fmt.Sprint(map[bool]string{true: "skip ", false: "warn "}[use.Certain], use.Epochs))
 		}
 		if strings.Join(got, ", ") != c.want {
@@ -114,39 +102,85 @@ func TestStoresInUse(t *testing.T) {
 	}
 }
 
-func TestSuspension(t *testing.T) {
-	full, empty := storeWith(10, "a"), storeWith(0, "a")
-	first, second, clean := shortPass(0, 1, full), shortPass(5, 2, full), shortPass(10, 3, full)
-	type passes = []pass
-	for name, c := range map[string]struct {
-		disabled int      // so many members have disabled the keyset
-		seen     []passes // by member; the others have no report
-		want     []uint16
-	}{
-		"enabled":                    {},
-		"never reported":             {disabled: 4, want: []uint16{1, 2}},
-		"disabled on one member":     {disabled: 1, want: []uint16{1, 2}},
-		"no pass since":              {disabled: 4, seen: []passes{{first}, {first}}, want: []uint16{1, 2}},
-		"empty while it was active":  {disabled: 4, seen: []passes{{shortPass(0, 1, empty)}, {shortPass(0, 1, empty)}}, want: []uint16{1, 2}},
-		"a pass in the second epoch": {disabled: 4, seen: []passes{{first, second}, {first, second}}, want: []uint16{2}},
-		"clean":                      {disabled: 4, seen: []passes{{first, clean}, {first, clean}}},
-		"one member claims a pass":   {disabled: 4, seen: []passes{{clean}}, want: []uint16{1, 2}},
-	} {
-		epochs := []uint16{1, 2}
-		p := poll{responses: []response{{err: errUnreachable}}}
-		for member := range 4 {
-			l := &listing{Disabled: member < c.disabled}
-			if member < len(c.seen) {
-				l.Stores = evidence{Stores: rememberAll(nil, c.seen[member]...)}.listStores(epochs, nil)
+// The poll is that of n1, at 2 of 4. Epoch 3 is active, and app has written in epoch 1.
+func TestJudgeUse(t *testing.T) {
+	one := usage.Counter{Items: 1}
+	wrote := func(m *response, entry usage.Entry) {
+		m.Entries = append(m.Entries, entry)
+		record := usage.Record{Entries: m.Entries}
+		m.Writers, m.Rotators = record.Writers(usage.AllEpochs), record.Rotators(usage.AllEpochs)
+	}
+	reported := func(epoch uint16, members ...int) func([]response) {
+		return func(all []response) {
+			e := evidence{Stores: rememberAll(nil, shortPass(0, epoch, storeWith(10, "a")))}
+			e.Inventories = map[string]inventory{"app": {Epoch: epoch, Writers: []string{"app"}, Transient: []string{"ci"}, Workers: []string{"worker"}}}
+			for _, i := range members {
+				all[i].Listing.Stores = e.listStores([]uint16{1, 2})
+				all[i].Listing.Inventories, all[i].Listing.Rotators = e.listInventories()
 			}
-			p.responses = append(p.responses, response{observation: observation{Listing: l}})
 		}
-		var got []uint16
-		if s := suspension(p, 2, epochs, storesInUse(p, 2, epochs)); s != nil {
-			got = s.Epochs
+	}
+	atN4 := func(entry usage.Entry) func([]response) { return func(all []response) { wrote(&all[3], entry) } }
+	clean := reported(3, 0, 1, 2, 3)
+	billing := atN4(usage.Entry{Epoch: 1, Client: "billing", Encrypted: one})
+	disabled := func(all []response) { all[2].Listing.Disabled = true }
+	restored := func(i int) func([]response) { return func(all []response) { all[i].Witness = usage.Witness{} } }
+	silent := func(i int) func([]response) { return func(all []response) { all[i] = response{err: errUnreachable} } }
+	namesWorker := func(all []response) { all[3].Listing.Rotators = []string{"billing"} }
+
+	type steps = []func([]response)
+	for name, c := range map[string]struct {
+		steps steps
+		want  string
+	}{
+		"no pass":                       {nil, "unvisited [1] [app]"},
+		"a rotation by hand":            {steps{atN4(usage.Entry{Epoch: 1, Client: "app", RotatedOut: one})}, "unvisited [1] [app]"},
+		"a rotation into the second":    {steps{atN4(usage.Entry{Epoch: 2, Client: "app", RotatedIn: one})}, "unvisited [1 2] [app]"},
+		"one record is lost":            {steps{restored(1)}, "unvisited [1] [app]"},
+		"two records are lost":          {steps{restored(1), restored(2)}, "unvisited [1 2] [app]"},
+		"a clean pass":                  {steps{clean}, ""},
+		"a pass before the last write":  {steps{reported(1, 0, 1, 2, 3)}, "in use [1]"},
+		"only this node has the report": {steps{reported(3, 0)}, ""},
+		"t others have it":              {steps{reported(3, 1, 2)}, ""},
+		"one other has it":              {steps{reported(3, 3)}, "unvisited [1] [app]"},
+		"an unlisted writer":            {steps{clean, billing}, "unvisited [1] [billing]"},
+		"which was dismissed":           {steps{clean, billing, func(all []response) { all[3].Writers = nil }}, ""},
+		"one of the active epoch":       {steps{clean, atN4(usage.Entry{Epoch: 3, Client: "billing", Encrypted: one})}, ""},
+		"one of a destroyed epoch":      {steps{clean, atN4(usage.Entry{Client: "billing", Encrypted: one})}, "unvisited [1] [billing]"},
+		"a transient writer":            {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "ci", Encrypted: one})}, ""},
+		"an unlisted rotator":           {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "billing", RotatedIn: one})}, "unvisited [1] [billing]"},
+		"a worker":                      {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "worker", RotatedIn: one})}, ""},
+		"one that one member names":     {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "billing", RotatedIn: one}), namesWorker}, "unvisited [1] [billing]"},
+		"one member is silent":          {steps{clean, silent(3)}, ""},
+		"t members are":                 {steps{clean, silent(1), silent(3)}, "unvisited [1 2] []"},
+		"disabled without a pass":       {steps{disabled}, "unvisited [1] [app], suspended [1]"},
+		"disabled after an early pass":  {steps{disabled, reported(1, 0)}, "in use [1], suspended [1]"},
+		"disabled after a clean pass":   {steps{disabled, clean}, ""},
+	} {
+		p := poll{n: 4, t: 2}
+		for i := range p.n {
+			m := response{key: fmt.Sprint("n", i+1), observation: observation{Listing: new(listing)}}
+			m.Witness = usage.Witness{FromEpoch: 1, N: p.n, T: p.t}
+			p.responses = append(p.responses, m)
 		}
-		if fmt.Sprint(got) != fmt.Sprint(c.want) {
-			t.Errorf("%s: got the epochs %v, want %v", name, got, c.want)
+		wrote(&p.responses[2], usage.Entry{Epoch: 1, Client: "app", Encrypted: one})
+		for _, step := range c.steps {
+			step(p.responses)
+		}
+
+		use := judgeUse(p, "n1", []uint16{1, 2})
+		var got []string
+		for _, store := range use.InUse {
+			got = append(got, fmt.Sprint("in use ", store.Epochs))
+		}
+		if len(use.Unvisited) > 0 {
+			got = append(got, fmt.Sprint("unvisited ", use.Unvisited, use.UnlistedWriters))
+		}
+		if use.Suspended != nil {
+			got = append(got, fmt.Sprint("suspended ", use.Suspended.Epochs))
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -154,30 +188,36 @@ func TestSuspension(t *testing.T) {
 func TestUseNamesTheMembersThatClaimIt(t *testing.T) {
 	first, clean := shortPass(0, 1, storeWith(10, "a")), shortPass(10, 3, storeWith(10, "a"))
 	listed := func(passes ...pass) []listedStore {
-		return evidence{Stores: rememberAll(nil, passes...)}.listStores([]uint16{1}, nil)
+		return evidence{Stores: rememberAll(nil, passes...)}.listStores([]uint16{1})
 	}
 	honest, faulty := listed(first, clean), listed(first)
 	faulty[0].Lost = true
-	p := poll{responses: []response{
+	p := poll{t: 2, responses: []response{
 		{name: "n1", observation: observation{Listing: &listing{Stores: honest}}},
 		{name: "n2", observation: observation{Listing: &listing{Stores: faulty}}},
 		{name: "n3", observation: observation{Listing: &listing{Stores: honest}}},
 	}}
-	uses := storesInUse(p, 2, []uint16{1})
+	uses := storesInUse(p, []uint16{1})
 	if len(uses) != 1 || !strings.HasSuffix(uses[0].Remedy(), "forget-store` on n2") {
 		t.Errorf("got %+v, want a remedy that names n2 alone", uses)
 	}
 }
 
-func TestStoresBeyondTheListingAreAWarning(t *testing.T) {
-	var e evidence
-	for i := range maxListedStores + 1 {
-		e.Stores = append(e.Stores, remembered{Reporter: "app", Name: fmt.Sprint("store ", i), needs: needs{From: 3}})
-	}
-	l := &listing{Stores: e.listStores([]uint16{1}, nil)}
-	uses := storesInUse(poll{responses: []response{{observation: observation{Listing: l}}}}, 2, []uint16{1})
-	if !l.valid() || len(uses) != 1 || uses[0].Name != overflowStore || uses[0].Certain {
-		t.Errorf("got %+v, want one warning for the stores that were left out", uses)
+func TestStoresBeyondTheListingStillCount(t *testing.T) {
+	for _, unclean := range []int{0, 1, maxListedStores + 1} {
+		var e evidence
+		for i := range maxListedStores + 1 {
+			e.Stores = append(e.Stores, remembered{Reporter: "app", Name: fmt.Sprint("store ", i), needs: needs{From: 3}})
+		}
+		for i := range unclean {
+			e.Stores[maxListedStores-i].From = 1
+		}
+
+		l := &listing{Stores: e.listStores([]uint16{1})}
+		uses := storesInUse(poll{t: 2, responses: []response{{observation: observation{Listing: l}}}}, []uint16{1})
+		if want := min(unclean, maxListedStores); !l.valid() || len(uses) != want {
+			t.Errorf("%d stores need the epoch: got %d entries, want %d", unclean, len(uses), want)
+		}
 	}
 }
 
@@ -214,16 +254,13 @@ func TestReviewRemembersVanishedObjects(t *testing.T) {
 }
 
 func TestFrozenEvidenceWithCounts(t *testing.T) {
-	frozen := fixture(t, "evidence-v1-counts.json")
-	e, err := parseEvidence(frozen)
+	e, err := parseEvidence(fixture(t, "evidence-v1-counts.json"))
 	must(t, err)
-	if got, _ := json.Marshal(e); !bytes.Equal(got, frozen) {
-		t.Errorf("got %s", got)
-	}
-	rotation := []usage.Entry{{Epoch: 1, Client: "shop", RotatedOut: usage.Counter{Items: 1, Last: minuteOfTest(2)}}}
-	l := listing{Dir: "/var/lib/tae", Stores: e.listStores([]uint16{1, 2}, rotation)}
-	if got, _ := json.Marshal(l); !bytes.Equal(got, fixture(t, "listing-stores.json")) || !l.valid() {
-		t.Errorf("got %s", got)
+	l := listing{Dir: "/var/lib/tae", Stores: e.listStores([]uint16{1, 2})}
+	var frozen listing
+	must(t, json.Unmarshal(fixture(t, "listing-stores.json"), &frozen))
+	if !reflect.DeepEqual(l, frozen) || !l.valid() {
+		t.Errorf("got %+v, want %+v", l, frozen)
 	}
 	for name, stores := range map[string][]listedStore{
 		"a control character": {{Reporter: "app", Name: "\x1b[2J"}},

@@ -104,7 +104,7 @@ func TestStolenNodeSlipWithoutReport(t *testing.T) {
 	}
 	s.wantText(s.exposure("n4").Advice, "no pass has covered the objects of keyset orders")
 	printed, codes := s.try(s.destroy)
-	if slices.Min(codes) != 20 || strings.Count(printed, "skipped epochs 1, 2: "+admin.UnvisitedReason) != len(codes) {
+	if slices.Min(codes) != 20 || strings.Count(printed, "skipped epochs 1, 2: "+"no pass has covered") != len(codes) {
 		t.Fatalf("got the exit codes %v, want 20 and the reason from every member:\n%s", codes, printed)
 	}
 	e2e.OrFatal(t, s.readInvoices())

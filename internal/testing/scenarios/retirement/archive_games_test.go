@@ -289,7 +289,6 @@ func TestGameRestoreKeepsHolds(t *testing.T) {
 				c.order(admin.Erasure{Cancel: true}, 3)
 				if time.Sleep(backupPass); kind == "directory" {
 					c.install(3, c.shipped(3), nil)
-					c.must(retire.RestoreHolds(c.sealer(3).Records(), nil)) // as if the hold were later than the copy
 				} else {
 					file := c.Backup(c.t, 3, true)
 					c.Stop(3)
@@ -299,6 +298,7 @@ func TestGameRestoreKeepsHolds(t *testing.T) {
 				}
 				if control {
 					c.must(store.HoldRetired.Done(c.Disk(3)))
+					c.must(retire.RestoreHolds(c.sealer(3).Records(), nil))
 				}
 				c.Start(3)
 				time.Sleep(backupPass)
@@ -356,7 +356,7 @@ func TestGameRepairOfRecalledEpoch(t *testing.T) {
 	})
 }
 
-func TestRecallHoldsWaitsAndEndsAtRestart(t *testing.T) {
+func TestRecallRestartsWaitsAndEndsAtRestart(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
 		c.eraseEverywhere()
@@ -370,8 +370,8 @@ func TestRecallHoldsWaitsAndEndsAtRestart(t *testing.T) {
 		c.Stop(3)
 		c.Stop(1)
 		c.Start(1)
-		if d := c.Node(1).List()[1].Destruction; d == nil || d.State != admin.DestructionHeld || c.Opens(c.t, c.object) {
-			c.t.Fatalf("got destruction %v, want it held and the recall over", d)
+		if d := c.Node(1).List()[1].Destruction; d == nil || !strings.Contains(d.Reason, "epoch 1 was recalled") || c.Opens(c.t, c.object) {
+			c.t.Fatalf("got destruction %v, want it restarted and the recall over", d)
 		}
 	})
 }

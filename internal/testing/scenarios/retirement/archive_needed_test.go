@@ -164,7 +164,7 @@ func TestPurgedEpochInAStore(t *testing.T) {
 		want(1, 1, 1)
 		want(3, 0, 0) // it still has the archive
 
-		c.must(c.keeper(1).Acknowledge(c.t.Context(), "default", admin.Precautions{Losses: c.backupsOf(1).Losses("default")}))
+		c.must(c.keeper(1).Acknowledge("default", admin.Precautions{Losses: c.backupsOf(1).Losses("default")}))
 		restart()
 		c.report(withStore(2, foundEpochOne))
 		want(1, 0, 1)

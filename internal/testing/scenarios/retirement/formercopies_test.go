@@ -54,7 +54,7 @@ func TestAcknowledgedFormerCopies(t *testing.T) {
 		c.wantFormerCopies(1, true)
 
 		shown := admin.Precautions{FormerCopies: c.backupsOf(1).FormerCopies("default")}
-		c.must(c.keeper(1).Acknowledge(c.t.Context(), "default", shown))
+		c.must(c.keeper(1).Acknowledge("default", shown))
 		c.Stop(1)
 		c.Start(1)
 		time.Sleep(backupPass)

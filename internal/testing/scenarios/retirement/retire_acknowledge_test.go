@@ -11,6 +11,7 @@ import (
 
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/node/retire"
 	"github.com/tae/tae/internal/node/usage"
 	"github.com/tae/tae/internal/testing/scenarios"
 )
@@ -25,7 +26,7 @@ func (c *retiring) review(i int) admin.Review {
 func (c *retiring) acknowledge(nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
-		c.must(c.keeper(i).Acknowledge(c.t.Context(), "default", c.review(i).Precautions))
+		c.must(c.keeper(i).Acknowledge("default", c.review(i).Precautions))
 	}
 }
 
@@ -35,10 +36,21 @@ func (c *retiring) move(i int) {
 	time.Sleep(30 * time.Second)
 }
 
+// holdAsCopied gives nodes the holds that releases up to 0.18.0 have stored after a move.
+func (c *retiring) holdAsCopied(nodes ...int) {
+	const hold = `"hold":"the node directory was restored, copied, or used by an earlier version",`
+	c.offline(func(i int) {
+		if slices.Contains(nodes, i) {
+			c.editFile(i, retire.ScheduleFile, `"after_ns"`, hold+`"after_ns"`)
+		}
+	})
+}
+
 func TestAcknowledgingAMoveRestartsTheCycle(t *testing.T) {
 	t.Parallel()
 	retiringTest(t, 3, func(c *retiring) {
 		c.report(cleanReport("billing"))
+		c.holdAsCopied(3)
 		c.move(3)
 		c.cycle(cleanReport("billing"))
 		c.wantHolders(time.Minute, 3)
@@ -71,9 +83,7 @@ func TestGameReadDuringPrecautionaryHold(t *testing.T) {
 	lossGame(t, 3, func(c *retiring, control bool) {
 		c.schedule()
 		shown := map[int]admin.Precautions{}
-		for _, i := range c.all {
-			c.move(i)
-		}
+		c.holdAsCopied(c.all...)
 		for _, i := range c.all {
 			shown[i] = c.review(i).Precautions
 		}
@@ -81,9 +91,7 @@ func TestGameReadDuringPrecautionaryHold(t *testing.T) {
 			c.Opens(c.t, c.object)
 		}
 		for _, i := range c.all {
-			if err := c.keeper(i).Acknowledge(c.t.Context(), "default", shown[i]); (err == nil) != control {
-				c.t.Errorf("control %v, n%d: %v", control, i, err)
-			}
+			c.must(c.keeper(i).Acknowledge("default", shown[i]))
 		}
 		time.Sleep(2 * destroyWait)
 	})
@@ -102,7 +110,7 @@ func TestPrecautionaryHoldSaysThatReadsFailOnlyAfterOne(t *testing.T) {
 		c.Opens(c.t, c.object) // before the wait, so it does not count
 		time.Sleep(time.Minute)
 		c.schedule()
-		c.move(3)
+		c.holdAsCopied(3)
 		if time.Sleep(time.Minute); readsFail() {
 			c.t.Error("no read was refused")
 		}
@@ -126,7 +134,7 @@ func TestAcknowledgementLeavesOtherHolds(t *testing.T) {
 			c.t.Errorf("got %+v, want no hold to acknowledge, and a held deletion", r)
 		}
 		for _, hold := range []admin.Hold{{Epoch: 1, Reason: c.destruction(3).Reason}, {Epoch: usage.AllEpochs, Reason: r.Deletion.Reason}} {
-			if err := c.keeper(3).Acknowledge(c.t.Context(), "default", admin.Precautions{Holds: []admin.Hold{hold}}); err == nil {
+			if err := c.keeper(3).Acknowledge("default", admin.Precautions{Holds: []admin.Hold{hold}}); err == nil {
 				c.t.Errorf("%+v was acknowledged", hold)
 			}
 		}
@@ -165,13 +173,11 @@ func TestAcknowledgingAFullRestore(t *testing.T) {
 		c.restoreAll(map[int]*backupdir.Copy{1: c.shipped(1), 2: c.shipped(2), 3: c.shipped(3)})
 		time.Sleep(time.Minute)
 		for _, i := range c.all {
-			c.wantState(i, admin.DestructionHeld, "restored from a backup")
 			c.must(c.writer(i).Confirm(c.shipped(i).Node.Code))
 		}
-		c.acknowledge(c.all...)
-		c.report(cleanReport("billing"))
-		c.wantHolders(destroyWait/2, 3)
 		c.cycle(cleanReport("billing"))
+		c.wantState(1, admin.DestructionPostponed, "writers are unknown")
+		c.acknowledge(c.all...)
 		c.wantHolders(time.Minute, 0)
 		c.wantFiles(1, "1 archived", "2 live")
 	}, unattended)
@@ -191,7 +197,7 @@ func TestAcknowledgingARestoreLeavesEarlierHolds(t *testing.T) {
 	})
 }
 
-func TestAcknowledgingARecall(t *testing.T) {
+func TestRecallRestartsTheWaitWithAnArchive(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
 		c.eraseEverywhere()
@@ -200,13 +206,8 @@ func TestAcknowledgingARecall(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.must(c.keeper(1).Schedule(c.t.Context(), "default", 2, admin.Erasure{After: destroyWait, WithoutBackup: true}))
 		c.recall(1)
-		if r := c.review(1); len(r.Holds) > 0 {
-			c.t.Fatalf("during the recall: got %+v, want no hold to acknowledge", r)
-		}
 		c.must(c.backupsOf(1).CancelRecall("default", 0))
-		c.acknowledge(1)
 
-		// The new wait does not go without an archive.
 		c.backupDisk(1).mounted().Break(syscall.EIO)
 		time.Sleep(destroyWait + time.Minute)
 		if d := c.Node(1).List()[1].Destruction; d == nil || !strings.Contains(d.Reason, "cannot archive") {

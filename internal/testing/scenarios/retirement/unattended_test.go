@@ -17,6 +17,7 @@ import (
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/backupdir"
+	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/clusterstate"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/taetest"
@@ -97,14 +98,18 @@ func TestRestartedWaitStaysUnattended(t *testing.T) {
 	}, unattended)
 }
 
-// holdRestoredByRead closes epoch 1 without ordering its destruction. A read then follows a restore of all nodes.
-func (c *retiring) holdRestoredByRead() {
+// holdRestoredByRead closes epoch 1 without ordering its destruction. A read then follows a restore of all nodes,
+// which has left them this task.
+func (c *retiring) holdRestoredByRead(task store.Pending) {
 	c.t.Helper()
 	for _, i := range c.all {
 		c.mustAct(node.ControlOf(c.Node(i)).Keysets.CloseEpoch("default", 1, false))
 	}
 	time.Sleep(backupPass)
 	c.restoreAll(map[int]*backupdir.Copy{1: c.shipped(1), 2: c.shipped(2), 3: c.shipped(3)})
+	if task == store.HoldRetired {
+		c.offline(func(i int) { c.must(store.MarkRestored(c.Disk(i), task)) })
+	}
 	time.Sleep(time.Minute)
 	c.holdByRead()
 }
@@ -112,7 +117,7 @@ func (c *retiring) holdRestoredByRead() {
 func TestRestartBeginsNoDestruction(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
-		c.holdRestoredByRead()
+		c.holdRestoredByRead(store.HoldRetired)
 		offered := c.Node(1).List()[0].HeldByRead()
 		err := c.keeper(1).Schedule(c.t.Context(), "default", 1, admin.Erasure{After: destroyWait, Restart: true})
 		if offered || err == nil {
@@ -125,7 +130,7 @@ func TestRestartBeginsNoDestruction(t *testing.T) {
 func TestRestartAfterARestoreIsUnattended(t *testing.T) {
 	t.Parallel()
 	archiveTest(t, func(c *retiring) {
-		c.holdRestoredByRead()
+		c.holdRestoredByRead(store.RestartWaits)
 		c.order(admin.Erasure{After: destroyWait, Restart: true}, 1)
 		if d := c.destruction(1); !d.Unattended || d.WaitSeconds == 0 {
 			c.t.Errorf("got %+v, want an unattended wait", d)
@@ -186,7 +191,7 @@ func TestFollowerRaisesNoAlertOnRotation(t *testing.T) {
 func TestHeldEpochOfKeysetOutOfUse(t *testing.T) {
 	t.Parallel()
 	read := (*retiring).holdByRead
-	move := func(c *retiring) { c.move(1) }
+	move := func(c *retiring) { c.holdAsCopied(1) }
 	keep := func(*retiring) {}
 	disable := func(c *retiring) { c.must(c.keeper(1).SetDisabled("default", true)) }
 	order := func(c *retiring) { c.orderDeletion(afterWait, c.all...) }
