@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
+	"github.com/tae/tae/internal/sdk/storemeta"
 	"github.com/tae/tae/internal/testing/s3test"
 )
 
@@ -52,5 +54,21 @@ func TestExpiryThatTheServerDoesNotAnnounce(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", rule, got, want)
 		}
 		wantError(t, appendMark(t.Context(), open(t, fake.Server, Config{RestartExpiry: true}), "logs/a"), "")
+	}
+}
+
+func TestDatesOfExpiry(t *testing.T) {
+	header := http.Header{
+		"Last-Modified":    {"Wed, 15 Jan 2014 10:30:00 GMT"},
+		"X-Amz-Expiration": {`expiry-date="Sun, 19 Jan 2014 00:00:00 GMT", rule-id="three days"`},
+	}
+	want := time.Date(2014, 1, 19, 0, 0, 0, 0, time.UTC)
+	for name, err := range map[string]error{"announced": expiryError(announcedExpiry(header)), "by a rule": expiryError(expiryAfter(header, 3))} {
+		if got, _ := errors.AsType[storemeta.ExpiryRefusal](err); !got.Date.Equal(want) {
+			t.Errorf("%s: got %v, want %v", name, got.Date, want)
+		}
+	}
+	if got := expiryError(announcedExpiry(http.Header{"X-Amz-Expiration": {`expiry-date="soon"`}})); got != errExpires {
+		t.Errorf("without a date: got %#v, want the plain refusal", got)
 	}
 }

@@ -88,7 +88,7 @@ func (k *Keeper) afterPasses(ctx context.Context, pl *poller, h keysets.Holding,
 	read := held.refusedRead(t, p, now)
 
 	switch {
-	case read.NeedsOperator(), !k.restartable(h.Terms.Name, t, held), len(k.reporters(t.keyset)) == 0:
+	case read.NeedsOperator(), !k.restartable(h.Terms.Name, t, held):
 		next := *held
 		next.FirstRead = time.Time{}
 		return &next

@@ -2,12 +2,13 @@ package inventory
 
 import (
 	"bytes"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -105,9 +106,15 @@ func TestExpiringObjectHoldsItsEpochUntilThatIsAccepted(t *testing.T) {
 	var o Options
 	o.Warn = func(err error) { warnings = append(warnings, err.Error()) }
 	_, all := s.pass(t, s.Client("app"), o)
-	if got := all[0].Stores[0]; got.Rotated != 0 || !slices.Equal(got.Epochs, []uint16{1}) || !strings.Contains(strings.Join(warnings, ""), "restart_expiry") {
-		t.Errorf("got %+v and %q, want an object that is left in epoch 1, with the remedy", got, warnings)
+	got := all[0].Stores[0]
+	dates := map[uint16]int64{1: time.Date(2999, 12, 23, 0, 0, 0, 0, time.UTC).UnixMilli()}
+	if got.Verdict != Expiring || got.Rotated != 0 || !got.reported().MayNeed(1) || !maps.Equal(got.Expiries, dates) {
+		t.Errorf("got %+v, want an object that keeps epoch 1 until it expires", got)
 	}
+	if problems := all[0].Problems(); len(problems) > 0 || len(warnings) > 0 || len(all[0].Expiries()) != 1 {
+		t.Errorf("got the problems %q, the warnings %q and the dates %q, want only one date", problems, warnings, all[0].Expiries())
+	}
+	s.expectPass(t, s.Client("app"), Options{CheckOnly: true}, "left_behind 0/0/1;")
 
 	target, err := s.inv.Stores[0].Open(t.Context(), o.Warn)
 	check(t, err)
@@ -128,4 +135,20 @@ func TestOnlyARotationAbortsLeftovers(t *testing.T) {
 	s.inv.Stores[0].WaitUploads = new(config.Duration)
 	s.expectPass(t, s.Client("app"), Options{CheckOnly: true}, "not_examined 0/1/0;")
 	s.expectPass(t, s.Client("app"), Options{}, "clean 0/1/0;")
+}
+
+func TestExpiringObjectsExcuseNoOthers(t *testing.T) {
+	s, fake := newBucket(t, 1, http.Header{"X-Amz-Expiration": {`expiry-date="Fri, 23 Dec 2999 00:00:00 GMT", rule-id="r"`}})
+	object, err := os.ReadFile(s.path(0))
+	check(t, err)
+	fake.Set("replica", object, http.Header{"X-Amz-Replication-Status": {"REPLICA"}})
+	s.rotate()
+	s.expectPass(t, s.Client("app"), Options{}, "left_behind 0/0/2;")
+}
+
+func TestGoneStoreIsReportedAsCleanAndEmpty(t *testing.T) {
+	s := newTenants(t, tenantCluster(t), "tenant", 1, 1)
+	s.rotate()
+	s.inv.Stores = append(s.inv.Stores, Store{Name: "old", Gone: true, Writers: []string{"app"}})
+	s.expectPass(t, s.Client("app"), Options{}, "clean 1/1/0;clean 0/0/0;")
 }

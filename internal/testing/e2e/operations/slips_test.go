@@ -104,13 +104,13 @@ func TestStolenNodeSlipWithoutReport(t *testing.T) {
 	}
 	s.wantText(s.exposure("n4").Advice, "no pass has covered the objects of keyset orders")
 	printed, codes := s.try(s.destroy)
-	if slices.Min(codes) != 20 || strings.Count(printed, "skipped epochs 1, 2: "+"no pass has covered") != len(codes) {
+	if slices.Min(codes) != 20 || strings.Count(printed, "skipped epochs 1, 2: no pass has covered the objects of shop") != len(codes) {
 		t.Fatalf("got the exit codes %v, want 20 and the reason from every member:\n%s", codes, printed)
 	}
 	e2e.OrFatal(t, s.readInvoices())
 	s.destroy.Text = strings.Replace(s.destroy.Text, "7d", "7d --ignore-stores", 1)
 	printed, _ = s.try(s.destroy)
-	s.wantText(printed, "no report covers these writers")
+	s.wantText(printed, "no pass has covered the objects of shop")
 	if s.readInvoices() == nil {
 		t.Fatal("the closed epochs are still read")
 	}
