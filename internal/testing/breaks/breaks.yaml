@@ -37,3 +37,7 @@
 - reason: The prefix customer-1 of --aad-from-name opened objects of customer-12.
 
 - reason: A URL in the place of a path named a local directory, so that objects and plaintext never reached their bucket.
+
+- reason: keyset destroy closed an epoch after one of its objects was rotated, and with a writer that no report covered. It now needs clean reports that cover every writer.
+
+- reason: A pass failed for months over objects that a lifecycle rule will delete. It now exits with 0, and keyset destroy skips their epoch.
