@@ -139,9 +139,7 @@ func TestOnlyARotationAbortsLeftovers(t *testing.T) {
 
 func TestExpiringObjectsExcuseNoOthers(t *testing.T) {
 	s, fake := newBucket(t, 1, http.Header{"X-Amz-Expiration": {`expiry-date="Fri, 23 Dec 2999 00:00:00 GMT", rule-id="r"`}})
-	object, err := os.ReadFile(s.path(0))
-	check(t, err)
-	fake.Set("replica", object, http.Header{"X-Amz-Replication-Status": {"REPLICA"}})
+	fake.Set("replica", fake.Objects()["tenant-0"].Data, http.Header{"X-Amz-Replication-Status": {"REPLICA"}})
 	s.rotate()
 	s.expectPass(t, s.Client("app"), Options{}, "left_behind 0/0/2;")
 }
