@@ -39,5 +39,60 @@
 - reason: A URL in the place of a path named a local directory, so that objects and plaintext never reached their bucket.
 
 - reason: keyset destroy closed an epoch after one of its objects was rotated, and with a writer that no report covered. It now needs clean reports that cover every writer.
+  scripts:
+    - script: whole-object.txt
+      line: "tae-node keyset destroy default --epoch 1 --yes --dir $node"
+      instead: "tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir $node"
+    - script: volume.txt
+      line: "exec tae-node keyset destroy default --epoch 1 --yes --dir c/n1"
+      instead: "exec tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir c/n1"
+    - script: volume.txt
+      line: "exec tae-node keyset destroy default --epoch 1 --yes --dir c/n2"
+      instead: "exec tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir c/n2"
+    - script: rotate.txt
+      line: "exec tae-node keyset destroy default --epoch 1 --yes --dir c/n1"
+      instead: "exec tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir c/n1"
+    - script: ring.txt
+      line: "exec tae-node keyset destroy archive --epoch 1 --yes --dir c/n1"
+      instead: "exec tae-node keyset destroy archive --epoch 1 --yes --ignore-stores --dir c/n1"
+    - script: rotate.txt
+      line: "exec tae-node keyset destroy default --epoch 1 --yes --dir c/n2"
+      instead: "exec tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir c/n2"
+    - script: ring.txt
+      line: "exec tae-node keyset destroy archive --epoch 1 --yes --dir c/n2"
+      instead: "exec tae-node keyset destroy archive --epoch 1 --yes --ignore-stores --dir c/n2"
+    - script: rotate.txt
+      line: "exec tae-node keyset destroy default --epoch 1 --yes --dir c/n3"
+      instead: "exec tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir c/n3"
+    - script: ring.txt
+      line: "exec tae-node keyset destroy archive --epoch 1 --yes --dir c/n3"
+      instead: "exec tae-node keyset destroy archive --epoch 1 --yes --ignore-stores --dir c/n3"
+    - script: schedule.txt
+      line: "exec tae-node keyset destroy short --before 3 --yes --json --dir c/n1"
+      instead: "exec tae-node keyset destroy short --before 3 --yes --json --ignore-stores --dir c/n1"
+    - script: replace.txt
+      line: "exec sh -c 'for n in n1 n2 n4; do tae-node keyset destroy orders --epoch 1 --yes --dir c/$n || exit 1; done'"
+      instead: "exec sh -c 'for n in n1 n2 n4; do tae-node keyset destroy orders --epoch 1 --yes --ignore-stores --dir c/$n || exit 1; done'"
+    - script: guide.txt
+      line: "exec tae-node keyset destroy orders --epoch 1 --dir c/n1 --yes"
+      instead: "exec sh -c 'echo \"{version: 1, keyset: orders, stores: [{name: files, path: 7.tae, writers: [dev]}]}\" >stores.yaml; tae-client rotate --stores stores.yaml'\nexec tae-node keyset destroy orders --epoch 1 --dir c/n1 --yes"
+    - script: readme.txt
+      line: "code 2 tae-node keyset destroy orders --epoch 1 --after 30d --dir n1"
+      instead: "exec sh -c 'echo \"{version: 1, keyset: orders, stores: [{name: files, path: backups, writers: [app]}]}\" >stores.yaml; tae-client rotate --stores stores.yaml'\ncode 2 tae-node keyset destroy orders --epoch 1 --after 30d --dir n1"
+    - script: epochs.txt
+      line: "stderr 'skipped epoch 1: objects were written.*none was rotated'"
+      instead: "stderr 'skipped epoch 1: no pass has covered the objects of dev'"
+    - script: evidence.txt
+      line: "stderr 'no report covers these writers of keyset tenant-2: dev; a program that caches its key.*first follow docs/rotation.md#programs-that-keep-their-own-key'"
+      instead: "stderr 'keyset tenant-2: epoch 1: no pass has covered the objects of dev.*docs/rotation.md#programs-that-keep-their-own-key'"
+    - script: destroypattern.txt
+      line: "stderr 'tenant-on: skipped epoch 1: store \"files\" of dev last had objects'"
+      instead: "stderr 'tenant-on: skipped epoch 1: store \"files\" of dev may have objects'"
+    - script: destroypattern.txt
+      line: "stderr 'skipped epoch 1: store \"files\" of dev last had objects'"
+      instead: "stderr 'skipped epoch 1: store \"files\" of dev may have objects'"
+    - script: destroypattern.txt
+      line: "stderr 'warning: store \"files\" of dev last had objects in epoch 1'"
+      instead: "stderr 'warning: store \"files\" of dev may have objects in epoch 1'"
 
 - reason: A pass failed for months over objects that a lifecycle rule will delete. It now exits with 0, and keyset destroy skips their epoch.

@@ -177,13 +177,13 @@ func TestExposedEpochInUse(t *testing.T) {
 		}
 	}
 	expect(s.destroy, 20, `keyset orders: skipped epoch 2: store "invoices" of rotator`, true)
-	expect(with("7d", "7d --ignore-stores"), 0, "last had objects in epoch 2", false)
+	expect(with("7d", "7d --ignore-stores"), 0, "may have objects in epoch 2", false)
 	expect(with("--after 7d", "--cancel"), 0, "held", true)
 
-	t.Log("a re-encryption is less certain evidence")
+	t.Log("a re-encryption stands for no report")
 	s.Shell("shop", "tae-client rotate --reencrypt invoices")
-	if uses := s.exposure("n4").Keysets[0].InUse; len(uses) != 1 || uses[0].Certain {
-		t.Errorf("got %+v, want one uncertain use", uses)
+	if uses := s.exposure("n4").Keysets[0].InUse; len(uses) != 1 || !uses[0].Certain {
+		t.Errorf("got %+v, want the store to keep the epoch", uses)
 	}
 	s.operate(s.rotate)
 	if uses := s.exposure("n4").Keysets[0].InUse; len(uses) != 0 {

@@ -24,7 +24,7 @@ func newArchivedTenants(t testing.TB, nodes, keysets int) tenants {
 		_, err := admin.DestroyEpoch(t.Context(), c.NodeDirs()[0], fmt.Sprintf("tenant-%05d", i), 1)
 		e2e.OrFatal(t, err)
 	}
-	c.atFirstNode(`tae-node keyset destroy 'tenant-*' --epoch 2 --after 30d --dir "$DIR"`)
+	c.atFirstNode(`tae-node keyset destroy 'tenant-*' --epoch 2 --after 30d --ignore-stores --dir "$DIR"`)
 	for _, dir := range c.NodeDirs() {
 		_, err := admin.CheckBackup(t.Context(), dir)
 		e2e.OrFatal(t, err)
