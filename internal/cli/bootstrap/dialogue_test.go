@@ -142,9 +142,12 @@ func TestFirstApproval(t *testing.T) {
 
 func TestClientNeedsEveryNode(t *testing.T) {
 	node := func(name, keyset, state string, err error) client.NodeStatus {
-		return client.NodeStatus{NodeResult: client.NodeResult{Name: name, Err: err}, Keysets: []client.KeysetStatus{{Name: keyset, State: state}}}
+		return client.NodeStatus{NodeResult: client.NodeResult{Name: name, Err: err}, Keysets: []client.KeysetStatus{{Name: keyset, State: state}},
+			Rights: map[string][]string{}}
 	}
-	for _, last := range []client.NodeStatus{node("n3", "", "", io.EOF), node("n3", "other", "active", nil), node("n3", "orders", "disabled", nil)} {
+	slow := node("n3", "orders", "active", nil)
+	slow.Rights = nil
+	for _, last := range []client.NodeStatus{slow, node("n3", "", "", io.EOF), node("n3", "other", "active", nil), node("n3", "orders", "disabled", nil)} {
 		got := absentNodes([]client.NodeStatus{node("n1", "orders", "active", nil), node("n2", "orders", "active", nil), last}, "orders")
 		if !strings.HasPrefix(got, "\n  n3: ") {
 			t.Errorf("%+v: got %q", last, got)
