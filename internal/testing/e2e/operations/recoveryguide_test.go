@@ -56,7 +56,7 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	s.Shell("shop", "cp old.tae /var/restored; if tae-client decrypt old.tae; then exit 1; fi")
 	s.operate(recall("--epoch 1 |"))
 	s.Shell("shop", "tae-client decrypt old.tae | grep -x april")
-	s.operate(recall("rotate /var/restored"), recall("keyset recall orders --cancel"), recall("keyset resume"))
+	s.operate(recall("rotate /var/restored"), recall("keyset recall orders --cancel"), recall("keyset resume orders"))
 	s.Shell("shop", "tae-client decrypt /var/restored/old.tae | grep -x april")
 	s.everywhere("if tae-node doctor --dir node | grep -E 'keyset (resume|recall)'; then exit 1; fi")
 

@@ -51,15 +51,17 @@ func (c tenants) atFirstNode(script string) (output string, cpu time.Duration) {
 	return string(out), nodes() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 }
 
-// recallAndCancel checks that every tenant is recalled and held, and returns the CPU time of both commands.
+// recallAndCancel checks that every tenant is recalled and keeps its order, and returns the CPU time of both commands.
 func (c tenants) recallAndCancel() (recall, cancel time.Duration) {
 	want := func(recalls int) {
 		status, err := admin.Status(c.t.Context(), c.NodeDirs()[0])
 		e2e.OrFatal(c.t, err)
 		recalled := admin.Names(status.Keysets, func(k admin.KeysetInfo) bool { return k.Recall != nil })
-		held := admin.Names(status.Keysets, func(k admin.KeysetInfo) bool { return k.Destruction != nil && k.Destruction.Precautionary })
-		if len(recalled) != recalls || len(held) != c.keysets {
-			c.t.Fatalf("got %d recalls and %d holds, want %d and %d", len(recalled), len(held), recalls, c.keysets)
+		ordered := admin.Names(status.Keysets, func(k admin.KeysetInfo) bool {
+			return k.Destruction != nil && k.Destruction.State != admin.DestructionHeld
+		})
+		if len(recalled) != recalls || len(ordered) != c.keysets {
+			c.t.Fatalf("got %d recalls and %d orders, want %d and %d", len(recalled), len(ordered), recalls, c.keysets)
 		}
 	}
 	out, recall := c.atFirstNode(`tae-node backup open "$BACKUP.copy" --identity "$KEY" --keyset 'tenant-*' --destroyed-within 1d --quiet |
@@ -79,7 +81,7 @@ func TestRecallOfManyTenants(t *testing.T) {
 }
 
 // BenchmarkRecall measures the CPU time of one operator's pipeline and of all four nodes. The recall also
-// holds a wait of each tenant. Run it with -benchtime 1x.
+// stops a wait of each tenant. Run it with -benchtime 1x.
 func BenchmarkRecall(b *testing.B) {
 	var each []float64
 	for _, keysets := range []int{200, 2000} {
