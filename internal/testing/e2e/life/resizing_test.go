@@ -258,7 +258,7 @@ func (l *life) asked() []string {
 
 func (l *life) finishResizing() {
 	l.acknowledge(l.nodes...)
-	l.resized = true
+	l.everResized = true
 	l.checkKept()
 	l.keepSchedule()
 	if len(l.keys) > 0 { // as after a replacement

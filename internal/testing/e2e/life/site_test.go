@@ -41,7 +41,7 @@ type life struct {
 	ending map[epochByID]bool
 
 	// The nodes may have too few witnesses after a resize, or t restores.
-	resized     bool
+	everResized bool
 	lostRecords int
 
 	ordered map[string]time.Time // by keyset, when its deletion was last ordered
