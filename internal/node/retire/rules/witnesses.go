@@ -8,6 +8,22 @@ func (f Facts) Witnessed() bool {
 	return f.N > 0 && witnesses > f.N-f.T
 }
 
+// WritersKnown reports whether n-t+1 responding members are witnesses of the epoch or cover it. Otherwise a
+// writer may have used only the t others.
+func (f Facts) WritersKnown() bool {
+	return f.count(func(m Member) bool { return m.Witness || m.Covers }) > f.N-f.T
+}
+
+// Uncovered returns the responding members that are no witnesses of the epoch, and do not cover it.
+func (f Facts) Uncovered() (names []string) {
+	for _, m := range f.Members {
+		if m.Err == nil && !m.Witness && !m.Covers {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // CoveredByWitnesses reports whether the epoch needs no acknowledgement of the records that lack some of it.
 func (f Facts) CoveredByWitnesses() bool { return f.recallable() && f.Witnessed() }
 

@@ -40,7 +40,7 @@ type life struct {
 	// ending has the epochs whose unattended wait has passed on some node, or that an eviction ends.
 	ending map[epochByID]bool
 
-	// The nodes may have too few witnesses after a resize, or t restores.
+	// The nodes may have too few witnesses after a resize, or t lost records.
 	everResized bool
 	lostRecords int
 
