@@ -96,3 +96,5 @@
       instead: "stderr 'warning: store \"files\" of dev may have objects in epoch 1'"
 
 - reason: A pass failed for months over objects that a lifecycle rule will delete. It now exits with 0, and keyset destroy skips their epoch.
+
+- reason: After --no-vacuum and another tool's VACUUM, column check passed while the files could hold the plaintext. It now needs --drop-plaintext again.
