@@ -1,5 +1,7 @@
 package rules
 
+import "strings"
+
 // Witnessed reports whether the responses together show every write in the epoch. A witness has been a member
 // with the same usage record, at the same n and t, since it generated that epoch or an earlier one. Each write
 // has reached t of the n members, so it has reached one of any n-t+1 witnesses.
@@ -31,6 +33,20 @@ func (f Facts) CoveredByWitnesses() bool { return f.recallable() && f.Witnessed(
 // anything by themselves, since a recall can undo a wrong destruction.
 func (f Facts) recallable() bool {
 	return f.N > 0 && f.count(func(m Member) bool { return m.Archives }) == f.N
+}
+
+// awaitedArchives returns a clause that names the members for whose backups the witnesses do not count, if any.
+func (f Facts) awaitedArchives() string {
+	var names []string
+	for _, m := range f.Members {
+		if m.Err == nil && !m.Archives {
+			names = append(names, m.Name)
+		}
+	}
+	if len(names) == 0 || !f.Witnessed() {
+		return ""
+	}
+	return "; the other records suffice once the backup key is confirmed on " + strings.Join(names, ", ")
 }
 
 // count returns how many of the responding members meet a condition.

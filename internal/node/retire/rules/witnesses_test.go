@@ -2,6 +2,7 @@ package rules
 
 import (
 	"errors"
+	"strings"
 	"testing"
 )
 
@@ -32,5 +33,13 @@ func TestWitnessesCoverAnEpoch(t *testing.T) {
 		if got := recordsCover(f); (len(got) == 0) != c.covered {
 			t.Errorf("%s: got the obstacles %v, want it covered: %v", name, got, c.covered)
 		}
+	}
+}
+
+func TestUncoveredEpochNamesTheMissingBackup(t *testing.T) {
+	witness := Member{Witness: true, Covers: true, Archives: true}
+	got := recordsCover(Facts{N: 3, T: 2, Members: []Member{witness, witness, {Name: "n3"}}})
+	if len(got) != 1 || !strings.HasSuffix(got[0].Reason, "confirmed on n3") {
+		t.Errorf("got %v, want one obstacle that names the backup of n3", got)
 	}
 }
