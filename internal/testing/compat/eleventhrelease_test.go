@@ -144,22 +144,27 @@ func TestReleasedCancellationsAndFollowedWaitsRemain(t *testing.T) {
 		alone("restored", hasCancelled)
 		alone("n1", hasCancelled)
 
-		// In a copy, every wait is held. Its length shows in the command that resumes it.
+		// In a copy, the wait of a deletion is held. Its length shows in the command that resumes it.
 		requireWait := func(f fixture, d *admin.Destruction, length string) {
 			if d == nil || d.State != admin.DestructionHeld || !strings.Contains(d.Command, "--after "+length) {
 				f.Errorf("got %+v, want a held wait of %s", d, length)
 			}
 		}
+		requireRestart := func(f fixture, d *admin.Destruction, length time.Duration) {
+			if d == nil || d.State != admin.DestructionScheduled || d.WaitSeconds != length.Seconds() {
+				f.Errorf("got %+v, want a restarted wait of %s", d, length)
+			}
+		}
 		alone("n4", func(f fixture, epoch func(string, uint16) admin.KeysetInfo) {
 			requireWait(f, epoch("followed", 1).Deletion, "7d")
-			requireWait(f, epoch("orders", 1).Destruction, "7d")
+			requireRestart(f, epoch("orders", 1).Destruction, 7*24*time.Hour)
 		})
 
 		// A held wait does not show who has stopped it, so look at what the node has written back.
 		frozen := f.read("cluster/n2/" + retire.ScheduleFile)
 		alone("n2", func(f fixture, epoch func(string, uint16) admin.KeysetInfo) {
 			requireWait(f, epoch("kept", 1).Deletion, "30d")
-			requireWait(f, epoch("orders", 2).Destruction, "30d")
+			requireRestart(f, epoch("orders", 2).Destruction, 30*24*time.Hour)
 		})
 		f.check(os.Rename(f.path("n2.passphrase"), f.path("cluster/n2/passphrase")))
 		schedules, err := f.sealer("cluster/n2").Records().Read(retire.ScheduleFile)

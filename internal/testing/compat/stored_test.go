@@ -58,7 +58,7 @@ func TestReleasedClusterOpens(t *testing.T) {
 		for _, keyset := range keysets {
 			f.run(0, "tae-client", "rotate", "--keyset", keyset, "closed/"+keyset+".short.message")
 			for _, n := range nodes {
-				f.run(0, "tae-node", "keyset", "destroy", keyset, "--epoch", "3", "--now", "--without-backup", "--yes", "--dir", "cluster/"+n)
+				f.run(0, "tae-node", "keyset", "destroy", keyset, "--epoch", "3", "--now", "--ignore-stores", "--without-backup", "--yes", "--dir", "cluster/"+n)
 			}
 		}
 		f.decrypt(0, objects)
