@@ -78,7 +78,7 @@
       instead: "exec sh -c 'echo \"{version: 1, keyset: orders, stores: [{name: files, path: 7.tae, writers: [dev]}]}\" >stores.yaml; tae-client rotate --stores stores.yaml'\nexec tae-node keyset destroy orders --epoch 1 --dir c/n1 --yes"
     - script: readme.txt
       line: "code 2 tae-node keyset destroy orders --epoch 1 --after 30d --dir n1"
-      instead: "exec sh -c 'echo \"{version: 1, keyset: orders, stores: [{name: files, path: backups, writers: [app]}]}\" >stores.yaml; tae-client rotate --stores stores.yaml'\ncode 2 tae-node keyset destroy orders --epoch 1 --after 30d --dir n1"
+      instead: "exec sh -c 'echo \"{version: 1, keyset: orders, stores: [{name: files, path: backups, writers: [app]}]}\" >stores.yaml; tae-client rotate --stores stores.yaml; for n in n1 n2 n3 n4; do tae-node keyset acknowledge orders --yes --dir $n; done'\ncode 2 tae-node keyset destroy orders --epoch 1 --after 30d --dir n1"
     - script: epochs.txt
       line: "stderr 'skipped epoch 1: objects were written.*none was rotated'"
       instead: "stderr 'skipped epoch 1: no pass has covered the objects of dev'"

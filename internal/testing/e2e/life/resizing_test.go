@@ -128,6 +128,7 @@ func (l *life) shrink(args []string) {
 	}
 	l.run(leaver, "rm -r node passphrase")
 	if l.resized.hadKeys {
+		l.acknowledge(l.nodes...) // the guide has that before the destructions
 		l.evictEpochs(true)
 		renewal := l.try(l.nodes[0], "tae-node doctor --json --dir node")
 		for _, f := range l.findings(renewal) {
