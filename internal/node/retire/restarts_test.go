@@ -77,29 +77,76 @@ func TestEndOfAStopRestartsAnUnattendedWait(t *testing.T) {
 	})
 }
 
-// 0.18.0 has stored the hold of a read without first_read.
+// read has the peer refuse a read, which no poll has seen yet.
+func (s *scene) read() {
+	s.pass(time.Minute)
+	s.peer.Holding = usage.Counter{Items: 1, Last: time.Now()}
+	s.peer.Now = time.Now()
+}
+
+// answer has the peer, as the only member, show a clean pass that has rotated an object.
+func (s *scene) answer() {
+	s.holding.Terms.N, s.holding.Terms.T = 1, 1
+	s.pass(time.Minute)
+	s.peer.Now = time.Now()
+	s.peer.passes = passes{RotatedInPass: time.Now(), CleanSince: time.Now()}
+}
+
+func TestReadBeforeARestartHoldsTheNewWait(t *testing.T) {
+	inScene(t, "copy", func(s *scene) {
+		s.start()
+		s.read()
+		s.pass(time.Minute)
+		must(s.t, s.k.restartCopiedWaits())
+
+		s.peer.Now = time.Now()
+		s.review()
+		s.wantReason(holdRead)
+	})
+}
+
+// 0.18.0 has stored the hold of a read without first_read, and a precautionary one after each copy.
 func TestPassEndsNoStoredHold(t *testing.T) {
-	for name, stored := range map[string]bool{"stored": true, "control": false} {
+	for name, stored := range map[string]string{"a read": holdRead + "app", "a precaution": holdCopied, "control": ""} {
 		inScene(t, name, func(s *scene) {
-			s.holding.Terms.N, s.holding.Terms.T = 1, 1
 			s.peer.Archives = true
 			s.start()
-			s.pass(time.Minute)
-			s.peer.Holding = usage.Counter{Items: 1, Last: time.Now()}
-			s.peer.Now = time.Now()
+			s.k.schedules.get(s.target).Hold = holdFor(stored)
+			s.read()
 			s.review()
-			if stored {
-				s.k.schedules.get(s.target).FirstRead = time.Time{}
-			}
+			s.wantReason(holdRead)
 
-			s.pass(time.Minute)
-			s.peer.Now = time.Now()
-			s.peer.passes = passes{RotatedInPass: time.Now(), CleanSince: time.Now()}
+			s.answer()
 			s.review()
-			if got := s.k.schedules.get(s.target); got.held() != stored {
-				s.t.Errorf("got the hold %q, want one: %v", got.Hold.reason, stored)
+			if got, want := s.k.schedules.get(s.target), stored != ""; got.held() != want {
+				s.t.Errorf("got the hold %q, want one: %v", got.Hold.reason, want)
 			}
 		})
+	}
+}
+
+func TestWaitAfterAnAnswerNeedsAnArchiveAndStaysCopied(t *testing.T) {
+	inScene(t, "copied while held", func(s *scene) {
+		s.peer.Archives = true
+		must(s.t, s.k.Schedule(s.t.Context(), "orders", 1, admin.Erasure{After: time.Hour, WithoutBackup: true}))
+		s.read()
+		s.review()
+		must(s.t, s.k.restartCopiedWaits())
+
+		s.answer()
+		s.review()
+		if got := s.k.schedules.get(s.target); !got.answered() || got.WithoutBackup || got.step() != rules.DestroyCopied {
+			s.t.Errorf("got %+v, want the new wait of a copy, which ends with an archive", got)
+		}
+	})
+}
+
+func TestAcknowledgementMakesNoWitness(t *testing.T) {
+	s := newScene(t)
+	terms := s.holding.Terms
+	must(t, s.k.Acknowledge("orders", admin.Precautions{Uncovered: []uint16{1, 2}}))
+	if got := s.k.Usage.Record(terms.Keyset).Coverage; !got.Covers(1, membersID(terms)) || got.Witness != (usage.Witness{}) {
+		t.Errorf("got %+v, want epoch 1 covered, and no witness", got)
 	}
 }
 

@@ -113,6 +113,36 @@ func TestResizeEndsWitnesses(t *testing.T) {
 	}, unattended, taetest.WithTAE3())
 }
 
+// n3 keeps its record while n4 has its place, so it misses the writes of that time.
+func TestReturningMemberIsNoWitness(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.Reshare("default", 2, 1, 2, 4)
+		c.Reshare("default", 2, 1, 2, 3)
+		for i, want := range map[int]bool{1: true, 3: false} {
+			if got := c.keeper(i).Usage.Record(c.id).Witness; got.Saw(2, 3, 2) != want {
+				c.t.Errorf("n%d: got %+v, want a witness: %v", i, got, want)
+			}
+		}
+	}, taetest.WithTAE3())
+}
+
+func TestWitnessesAwaitAConfirmedBackupKey(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		c.install(3, c.shipped(3), nil)
+		c.Start(3)
+		time.Sleep(time.Minute)
+		c.cycle(cleanReport("billing"))
+		c.wantHolders(time.Minute, 3)
+		c.wantState(1, admin.DestructionBlocked, "backup key is confirmed on n3")
+
+		c.must(c.writer(3).Confirm(c.shipped(3).Node.Code))
+		c.cycle(cleanReport("billing"))
+		c.wantHolders(time.Minute, 0)
+	}, unattended)
+}
+
 func TestNothingIsSettledWithoutArchives(t *testing.T) {
 	t.Parallel()
 	for name, event := range map[string]func(c *retiring){
@@ -317,6 +347,38 @@ func TestGoneStoreMayLeaveTheInventory(t *testing.T) {
 		c.cycle(r)
 		c.wantHolders(time.Minute, 0)
 	}, unattended)
+}
+
+func TestRevokedWriterKeepsItsEpoch(t *testing.T) {
+	t.Parallel()
+	retiringTest(t, 3, func(c *retiring) {
+		c.removeClient("billing")
+		c.cycle(cleanReport("app"))
+		c.wantHolders(time.Minute, 3)
+		c.wantState(1, admin.DestructionBlocked, "billing")
+		if plan := c.planEviction(1, 1, false); len(plan.Epochs) > 0 {
+			c.t.Errorf("got %+v, want the epoch skipped", plan)
+		}
+	}, unattended)
+}
+
+// A reshare leaves no mark on the certificate, so only the record of former members tells.
+func TestExposedEpochNeverDrains(t *testing.T) {
+	t.Parallel()
+	archiveTest(t, func(c *retiring) {
+		r := cleanReport("billing")
+		logs := &r.Stores[0]
+		logs.Verdict, logs.LeftBehind, logs.Oldest = storereport.LeftBehind, 1, 1
+		logs.Epochs = []uint16{1}
+		logs.Expiries = map[uint16]int64{1: time.Now().Add(90 * 24 * time.Hour).UnixMilli()}
+		c.report(r)
+		c.wantState(1, admin.DestructionDraining, "expire")
+
+		c.all = []int{1, 2, 4}
+		c.Reshare("default", 2, c.all...)
+		c.report(r)
+		c.wantState(1, admin.DestructionPending, "expire")
+	}, unattended, taetest.WithTAE3())
 }
 
 // n4 replaces n3, and n5 then replaces n2. So n5 has no record of n3.
