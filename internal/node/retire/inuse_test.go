@@ -128,6 +128,10 @@ func TestJudgeUse(t *testing.T) {
 	silent := func(i int) func([]response) { return func(all []response) { all[i] = response{err: errUnreachable} } }
 	namesWorker := func(all []response) { all[3].Listing.Rotators = []string{"billing"} }
 	vanished := func(all []response) { all[0].Listing.Stores[0].Vanished = true }
+	foundInSecond := func(all []response) {
+		found := storereport.Store{Name: "invoices", Verdict: storereport.LeftBehind, LeftBehind: 1, Details: storereport.Details{Epochs: []uint16{2}}}
+		all[0].Listing.Stores = evidence{Stores: rememberAll(nil, shortPass(10, 3, found))}.listStores([]uint16{1, 2})
+	}
 	billingReports := func(epoch uint16, gone bool) func([]response) {
 		return func(all []response) {
 			p := shortPass(0, epoch, storereport.Store{Name: "bills", Writers: []string{"billing"}, Verdict: storereport.Clean, Gone: gone})
@@ -149,6 +153,7 @@ func TestJudgeUse(t *testing.T) {
 		"two records are lost":           {steps{restored(1), restored(2)}, "unvisited [1 2] [app]"},
 		"a clean pass":                   {steps{clean}, ""},
 		"a pass before the last write":   {steps{reported(1, 0, 1, 2, 3)}, "in use [1]"},
+		"objects that no record shows":   {steps{clean, foundInSecond}, "in use [2]"},
 		"only this node has the report":  {steps{reported(3, 0)}, ""},
 		"t others have it":               {steps{reported(3, 1, 2)}, ""},
 		"one other has it":               {steps{reported(3, 3)}, "unvisited [1] [app]"},
