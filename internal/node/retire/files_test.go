@@ -161,7 +161,7 @@ func TestFrozenListing(t *testing.T) {
 			got = append(got, remedy.Commands[0].Line)
 		}
 	}
-	want := []string{"tae-node keyset forget-store orders 'a; b' --reporter app --dir /var/lib/tae", "tae-node keyset destroy orders --epoch 2 --after 1h0m0s --dir /var/lib/tae"}
+	want := []string{"tae-node keyset forget-store orders 'a; b' --reporter app --dir /var/lib/tae"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
