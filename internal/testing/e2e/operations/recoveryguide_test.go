@@ -74,14 +74,12 @@ func followRecoveryGuide(t *testing.T, absent string) {
 	s.AwaitEpoch(2)
 
 	t.Log("a dead disk")
-	oneNode := steps("## One node is lost")
 	s.loseDisks("n1")
 	diagnosis := e2e.BlockWith(t, section("## Find the fault"), "tae-node doctor")
 	diagnosis.Text = strings.TrimSpace(diagnosis.Text) + " || test $? = 4"
 	s.Await("n2", "tae-node doctor --dir node | grep 'restore it'")
 	s.operate(diagnosis)
 	s.restoreNode("n1", "", "", 0)
-	s.operate(oneNode("keyset acknowledge"))
 	s.loseDisks(s.Members()[2:]...)
 	s.Shell("shop", "tae-client decrypt order.tae | grep -x may")
 

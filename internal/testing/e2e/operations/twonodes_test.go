@@ -24,10 +24,15 @@ func (s *incident) moveThird() {
 		s.Error("writes go on with two nodes, but the page says that they stop")
 	}
 	s.wantText(s.restoreThird("backups", "--address n3=n3.example.net:7700"), warning)
-	s.Shell("n3", s.block.Text+"tae-node keyset acknowledge --all --dir node") // the restore has held the retired epoch
+	s.Shell("n3", s.block.Text)
 	printed, _ := s.try(s.setAddress)
 	s.wantText(printed, warning)
 	s.giveClusterFile("shop", "rotator")
+}
+
+func (s *incident) acknowledgeLostRecords(nodes []string) {
+	s.Helper()
+	s.Follow(e2e.PageBlock{Machines: nodes, Text: "tae-node keyset acknowledge --all --dir node"})
 }
 
 func TestSecondLostNodeGuide(t *testing.T) {
@@ -44,6 +49,7 @@ func TestSecondLostNodeGuide(t *testing.T) {
 	s.begin(s.accept)()
 	s.operate(s.rotate)
 	catchUp()
+	s.acknowledgeLostRecords(s.destroy.Machines)
 	s.operate(s.destroy)
 	s.finish("n4", theftMembers...)
 	stopReader()
@@ -103,6 +109,7 @@ func TestTwoStolenNodesGuide(t *testing.T) {
 	}
 	s.operate(report)
 	catchUp()
+	s.acknowledgeLostRecords(destroy.Machines)
 	printed, codes := s.try(destroy)
 	if s.wantText(printed, "only re-encryption helps"); slices.Max(codes) != 0 {
 		t.Errorf("got the exit codes %v, want 0", codes)
