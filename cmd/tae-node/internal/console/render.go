@@ -49,7 +49,7 @@ const (
 var unknown = badge{neutral, "unknown"}
 
 func pageHandler[T any](s *Server, name string, build func(*http.Request, snapshot) T) http.HandlerFunc {
-	t := template.Must(template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/"+name+".html"))
+	t := template.Must(template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/tasks.html", "templates/"+name+".html"))
 	return func(w http.ResponseWriter, r *http.Request) {
 		now := s.source.get()
 		var page bytes.Buffer
