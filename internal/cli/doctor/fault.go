@@ -32,6 +32,12 @@ func (c faultCheck) naming(peers ...string) faultCheck {
 	return c
 }
 
+// inform adds a finding that is in order, but that the operator must know of.
+func (c faultCheck) inform(format string, args ...any) {
+	c.r.ok(c.check, format, args...)
+	c.mark()
+}
+
 func (c faultCheck) warn(remedy, format string, args ...any) {
 	c.r.warn(c.check, remedy, format, args...)
 	c.mark()

@@ -36,6 +36,10 @@ func (r *Report) askUsages(ctx context.Context, dir string) {
 func (r *Report) suspensions() {
 	r.partlyDeleted()
 	for _, s := range r.suspended {
+		if k := r.othersDeletions[s.Keyset]; k != nil {
+			r.othersDeletion(k, s)
+			continue
+		}
 		are, have := "are", "have"
 		if len(s.By) == 1 {
 			are, have = "is", "has"
