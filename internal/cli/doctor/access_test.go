@@ -67,7 +67,7 @@ func TestAccessVersions(t *testing.T) {
 		var got []string
 		for _, f := range r.Findings {
 			if f.Level != OK {
-				got = append(got, f.Text+"; "+f.Remedy)
+				got = append(got, f.Text+"; "+f.Advice())
 			}
 		}
 		if want := min(1, len(c.want)); len(got) != want || !strings.Contains(strings.Join(got, ""), c.want) {

@@ -28,23 +28,23 @@ func (r *Report) advise(p diagnosis.Problem, repair string) (repairsHere bool) {
 	f.Fault.Details += fmt.Sprint(remedy)
 	switch remedy {
 	case diagnosis.Repair:
-		f.Remedy = repair
+		r.say(repair)
 		r.takesAll("repair")
 	case diagnosis.ApproveRepair:
 		r.awaitRepair(nameInCommand(p.Keyset))
 	case diagnosis.RestoreHolders:
-		f.Remedy = diagnosis.StrandedRemedy
+		r.say(diagnosis.StrandedRemedy)
 		r.strandedShown[p.Keyset] = true
 	case diagnosis.AskAboutDeletion:
-		f.Remedy = DeletedRemedy
+		r.say(DeletedRemedy)
 	case diagnosis.AskThere:
-		f.Remedy = "some members have deleted it, so run `tae-node doctor` on " + nodes
+		r.say("some members have deleted it, so run `tae-node doctor` on " + nodes)
 	case diagnosis.AwaitFollowing:
-		f.Remedy = "if that lasts, run `tae-node doctor` on " + nodes
+		r.say("if that lasts, run `tae-node doctor` on " + nodes)
 	case diagnosis.ConfirmState: // which holds for all the node's keysets at once
-		f.Remedy = "start the other members; or compare `tae-node keyset list` on " + nodes + " with their operators, and run `tae-node keyset serve --all` there"
+		r.say("start the other members; or compare `tae-node keyset list` on " + nodes + " with their operators, and run `tae-node keyset serve --all` there")
 	case diagnosis.Inspect:
-		f.Remedy = "see `tae-node keyset list` on " + nodes
+		r.say("see `tae-node keyset list` on " + nodes)
 	}
 	return remedy == diagnosis.Repair && p.Here
 }
@@ -59,11 +59,10 @@ func (r *Report) offerRepair(keyset string) {
 // awaitRepair has the last finding advise the approval of the repair that this node has requested.
 func (r *Report) awaitRepair(keyset string) {
 	const advice = "its repair is requested; the other members' operators confirm that out of band"
-	f := r.last()
-	f.awaitsRepair = true
-	f.Remedy = advice + ", and run `tae-node keyset accept " + keyset + " --from " + r.site.Node + "`; `tae-node keyset list` shows what it waits for"
+	r.say(advice + ", and run `tae-node keyset accept " + keyset + " --from " + r.site.Node + "`; `tae-node keyset list` shows what it waits for")
 	r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: r.acceptRepair(keyset)})
 	r.takesAll("accept")
+	r.lastRemedy().requested = true
 }
 
 // acceptRepair returns the commands with which the other members approve this node's repair.

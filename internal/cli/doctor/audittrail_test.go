@@ -61,7 +61,7 @@ func TestLogThatIsNotShipped(t *testing.T) {
 	warnings(config.Audit{}, 0)
 	warnings(config.Audit{RetainAge: config.Duration(time.Hour)}, 1)
 	bounded := config.Audit{RetainBytes: new(int64(1 << 30))}
-	remedy := warnings(bounded, 1)[0].Remedy
+	remedy := warnings(bounded, 1)[0].Advice()
 
 	// The remedy works with unchanged settings.
 	marker := filepath.Join(dir, "collected")
@@ -81,11 +81,11 @@ func TestLogThatIsNotShipped(t *testing.T) {
 	if err := os.Remove(marker); err != nil {
 		t.Fatal(err)
 	}
-	if remedy = warnings(bounded, 1)[0].Remedy; !strings.Contains(remedy, marker) || !strings.Contains(remedy, "audit.drop_unshipped") {
+	if remedy = warnings(bounded, 1)[0].Advice(); !strings.Contains(remedy, marker) || !strings.Contains(remedy, "audit.drop_unshipped") {
 		t.Errorf("got the remedy %q, want both ways out", remedy)
 	}
 	warnings(config.Audit{RetainBytes: new(int64(1 << 30)), DropUnshipped: true}, 0)
-	if remedy = warnings(config.Audit{DropUnshipped: true}, 1)[0].Remedy; !strings.Contains(remedy, "audit.retain_bytes") {
+	if remedy = warnings(config.Audit{DropUnshipped: true}, 1)[0].Advice(); !strings.Contains(remedy, "audit.retain_bytes") {
 		t.Errorf("without a limit, got the remedy %q", remedy)
 	}
 
@@ -94,7 +94,7 @@ func TestLogThatIsNotShipped(t *testing.T) {
 	if err := errors.Join(os.WriteFile(marker, nil, 0o600), os.WriteFile(filepath.Join(dir, "shipped", "position.json"), []byte(begun), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	remedy = warnings(bounded, 1)[0].Remedy
+	remedy = warnings(bounded, 1)[0].Advice()
 
 	// A site that has given up shipping for a collector can end the warning by its remedy.
 	_, state, _ := strings.Cut(remedy, "and delete ")

@@ -16,7 +16,7 @@ func TestCancelledWait(t *testing.T) {
 		"destroy k --epoch 2": {Name: "k", Epoch: 2, Disabled: true, Destruction: d},
 	} {
 		r := testSite.newReport()
-		r.retirement("/d", &k)
+		r.retirement(&k)
 		for _, want := range []string{"warn", "n3 has cancelled", "on n1: tae-node keyset " + order + " --cancel", "on n3: tae-node keyset " + order + " --after 30d"} {
 			if got := printed(t, r); !strings.Contains(got, want) {
 				t.Errorf("got %s, want %q", got, want)

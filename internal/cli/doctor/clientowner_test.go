@@ -36,7 +36,7 @@ func TestClientFilesThatTheirOwnerCannotRead(t *testing.T) {
 		}
 		var r Report
 		r.readableByOwner("client.yaml", "client.key")
-		warns := len(r.Findings) == 1 && r.Findings[0].Level == Warn && r.Findings[0].Remedy == "chown 54321 client.key"
+		warns := len(r.Findings) == 1 && r.Findings[0].Level == Warn && r.Findings[0].Advice() == "chown 54321 client.key"
 		if warns != c.warns || !warns && len(r.Findings) > 0 {
 			t.Errorf("%s: got %+v", name, r.Findings)
 		}

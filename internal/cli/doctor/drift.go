@@ -179,5 +179,5 @@ func (r *Report) adviseOnClient(dir string, files *setup.Access, o drift.Outvote
 	for _, step := range steps {
 		commands = append(commands, step.Command(dir))
 	}
-	r.commands(commands...)
+	r.script(commands...)
 }

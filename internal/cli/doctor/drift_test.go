@@ -32,12 +32,12 @@ func TestAdviceThatAddsSaysSo(t *testing.T) {
 	} {
 		var r Report
 		r.adviseOnClients("n4", files, []drift.Outvoted{{Client: test.client, By: []string{"n1", "n2"}, Theirs: &test.theirs}})
-		if len(r.Findings) != 1 || len(r.Findings[0].Commands) != 1 || r.Err() != nil {
+		if len(r.Findings) != 1 || len(r.Findings[0].JSON().Commands) != 1 || r.Err() != nil {
 			t.Fatalf("%s: got %+v, want one warning with one command", name, r.Findings)
 		}
 		f := r.Findings[0]
-		cautions := strings.Contains(f.Remedy, "if you removed this on purpose, the others must do so too")
-		if cautions != test.adds || !strings.HasPrefix(f.Commands[0], "tae-node client "+test.verb+" "+test.client) {
+		cautions := strings.Contains(f.Advice(), "if you removed this on purpose, the others must do so too")
+		if cautions != test.adds || !strings.HasPrefix(f.JSON().Commands[0], "tae-node client "+test.verb+" "+test.client) {
 			t.Errorf("%s: got %+v, want %s, and a caution: %v", name, f, test.verb, test.adds)
 		}
 	}
@@ -59,7 +59,7 @@ func TestNodeIsNeverToldToCopyAFile(t *testing.T) {
 		r.nodes(clusterWithShop(), list, "")
 		r.explainClusterFile(clusterWithShop(), list, drift.Result{Peers: test.peers})
 		f := r.done().Findings[0]
-		if f.Level != test.level || !strings.Contains(f.Text, test.text) || strings.Contains(f.Remedy, "copy") || r.Findings[1].Check == clusterFile {
+		if f.Level != test.level || !strings.Contains(f.Text, test.text) || strings.Contains(f.Advice(), "copy") || r.Findings[1].Check == clusterFile {
 			t.Errorf("%s: got %+v, want only %s with %q", name, r.Findings, test.level, test.text)
 		}
 	}

@@ -28,7 +28,7 @@ func TestFaultsFollowCauses(t *testing.T) {
 			} else {
 				k.Destruction = &d
 			}
-			r.retirement("dir", &k)
+			r.retirement(&k)
 		}
 	}
 	waitingFor := func(node string) cause {

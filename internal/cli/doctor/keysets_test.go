@@ -84,7 +84,7 @@ func TestHoldInDisabledKeyset(t *testing.T) {
 		"interrupted deletion":    {admin.KeysetInfo{Deletion: held(admin.Destruction{Reason: admin.HoldInterrupted}), Disabled: true}, Warn},
 	} {
 		var r Report
-		r.retirement("dir", &c.keyset)
+		r.retirement(&c.keyset)
 		if len(r.Findings) != 1 || r.Findings[0].Level != c.want {
 			t.Errorf("%s: got %+v, want one finding that is %s", name, r.Findings, c.want)
 		}
@@ -110,7 +110,7 @@ func TestInterruptedDestructionIsOrderedOnlyIfAccepted(t *testing.T) {
 		r := testSite.newReport()
 		r.compare([]admin.KeysetInfo{k}, peersWith(keystate.Active, c.peer))
 		r.repeatable = map[admin.Target]bool{targetOf(&k): c.repeatable}
-		r.retirement("/d", &k)
+		r.retirement(&k)
 
 		got := printed(t, r)
 		if !strings.Contains(got, c.want) || strings.Contains(got, "--after") != (c.want == order) {
@@ -167,8 +167,8 @@ func TestInvalidNameStaysOutOfRemedies(t *testing.T) {
 			t.Fatalf("%q: %v", name, r.Findings)
 		}
 		for _, f := range r.Findings {
-			if strings.Contains(f.Remedy+strings.Join(f.Command, " "), name) {
-				t.Errorf("%q reaches %q, %q", name, f.Remedy, f.Command)
+			if got := spellOut(f.Remedies); strings.Contains(got, name) {
+				t.Errorf("%q reaches %q", name, got)
 			}
 		}
 	}
@@ -212,12 +212,12 @@ func TestStalledDestructionsGetCommands(t *testing.T) {
 		admin.DestructionPending: true, admin.DestructionBlocked: true, admin.DestructionPostponed: true, admin.DestructionHeld: true,
 		admin.DestructionOverdue: true, admin.DestructionDraining: false, admin.DestructionScheduled: false,
 	} {
-		r, k := new(Report), &admin.KeysetInfo{Destruction: &admin.Destruction{State: state}}
-		r.retirement("my node", k)
+		r, k := Site{Node: "n1", Dir: "my node"}.newReport(), &admin.KeysetInfo{Destruction: &admin.Destruction{State: state}}
+		r.retirement(k)
 		if got := len(r.stalls) > 0; got != stalled {
 			t.Errorf("%s: asks for its obstacles: got %v, want %v", state, got, stalled)
 		}
-		if remedy := r.Findings[0].Remedy; remedy != "" && !strings.Contains(remedy, "--dir 'my node'") {
+		if remedy := spellOut(r.Findings[0].Remedies); remedy != "" && !strings.Contains(remedy, "--dir 'my node'") {
 			t.Errorf("%s: the directory is not quoted: %s", state, remedy)
 		}
 	}

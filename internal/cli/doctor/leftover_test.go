@@ -59,8 +59,8 @@ func TestRestoreAndDoctorRepeatTheSameOrders(t *testing.T) {
 	const day = 24 * time.Hour
 	stopped := &admin.Destruction{State: admin.DestructionHeld, Reason: admin.HoldInterrupted, WaitSeconds: (30 * day).Seconds()}
 	running := Site{Node: "n1", Dir: "DIR"}.newReport()
-	running.retirement("DIR", &admin.KeysetInfo{Name: "a", Epoch: 2, Kind: keystate.Active, Disabled: true, Deletion: stopped})
-	running.retirement("DIR", &admin.KeysetInfo{Name: "b", Epoch: 1, Kind: keystate.Closed, Destruction: stopped})
+	running.retirement(&admin.KeysetInfo{Name: "a", Epoch: 2, Kind: keystate.Active, Disabled: true, Deletion: stopped})
+	running.retirement(&admin.KeysetInfo{Name: "b", Epoch: 1, Kind: keystate.Closed, Destruction: stopped})
 	restored := AfterRestore("n1", "root", 30*day, []store.SavedWait{
 		{Name: "a", Wait: store.Wait{After: 30 * day}},
 		{Name: "b", Epoch: 1, Wait: store.Wait{After: day}}, // destroy.min_wait would refuse that

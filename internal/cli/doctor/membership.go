@@ -70,8 +70,8 @@ func (r *Report) rejectedKeysets(level Level, keysets []admin.KeysetInfo, least 
 
 func (r *Report) minThreshold(level Level, t int, advice, text string) {
 	args := []string{"cluster", "set-min-threshold", fmt.Sprint(t)}
-	r.Findings = append(r.Findings, Finding{Level: level, Check: "minimum threshold", Text: text, Command: args,
-		Remedy: fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", t)})
+	r.Findings = append(r.Findings, Finding{Level: level, Check: "minimum threshold", Text: text})
+	r.say(fmt.Sprintf("run `tae-node cluster set-min-threshold %d` on every node", t))
 	r.offer(admin.Remedy{Effect: admin.Completes, Advice: advice, Commands: r.site.on(r.site.Nodes, args...)})
 }
 

@@ -37,43 +37,21 @@ func (r *Report) obstacles(ctx context.Context, dir, self string) {
 	}
 }
 
-// advise sets the remedy and the commands for one node from an epoch's obstacles, if they have any.
+// advise takes the remedies from an epoch's obstacles, if they have any. A referral to the command for many keysets stays.
 func (f *Finding) advise(node string, epoch uint16, obstacles []admin.Obstacle) {
 	steps := stepsFor(epoch, obstacles)
 	if len(steps) == 0 {
 		return
 	}
-	f.Remedy = remedyFor(epoch, obstacles)
+	advice, script := describeSteps(steps), commandsOf(node, steps)
+	if f.Advice() == seeHeld {
+		advice, script = seeHeld, nil
+	}
 	f.Remedies = nil
-	f.takingAll = nil
 	for _, step := range steps {
-		f.Remedies = append(f.Remedies, afterPass(step))
+		f.Remedies = append(f.Remedies, Remedy{Remedy: afterPass(step)})
 	}
-	f.advice = describeSteps(steps)
-	f.Commands = commandsOf(node, steps)
-}
-
-// remedyFor puts the remedies of an epoch on one line, with the commands of all members. Scripts
-// take them from there, so it omits an acknowledgement, which asks for confirmation.
-func remedyFor(epoch uint16, obstacles []admin.Obstacle) string {
-	var remedies []string
-	for _, o := range obstacles {
-		if !slices.Contains(o.Epochs, epoch) {
-			continue
-		}
-		others, _ := splitRemedies(o)
-		for i, remedy := range others {
-			text := remedy.Advice
-			if i == 0 {
-				text = "[" + o.String() + "] " + text
-			}
-			for _, c := range remedy.Commands {
-				text += ", " + c.Who() + ": `" + c.Line + "`"
-			}
-			remedies = append(remedies, text)
-		}
-	}
-	return strings.Join(remedies, "; ")
+	f.sumUp(advice, script)
 }
 
 // splitRemedies sets an obstacle's acknowledgement, if it has one, apart from its other remedies.

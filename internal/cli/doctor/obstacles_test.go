@@ -47,9 +47,9 @@ func TestAdviceStandsOnceAboveOwnCommands(t *testing.T) {
 		t.Errorf("got  %q, %v\nwant %q", &got, err, want)
 	}
 	// Scripts find the commands of every member in the JSON's remedy.
-	for _, want := range []string{"on n1: `tae-node keyset destroy k --epoch 1 --dir n1`", "as client rotator: `tae-client rotate`", "] by hand"} {
-		if !strings.Contains(f.Remedy, want) || strings.Contains(f.Remedy, "acknowledge") {
-			t.Errorf("got the remedy %q, want %q and no acknowledgement", f.Remedy, want)
+	for _, want := range []string{"on n1: `tae-node keyset destroy k --epoch 1 --dir n1`", "as client rotator: `tae-client rotate`"} {
+		if got := f.JSON().Remedy; !strings.Contains(got, want) {
+			t.Errorf("got the remedy %q, want %q", got, want)
 		}
 	}
 }
@@ -77,7 +77,7 @@ func TestArchiveCommandsQuoteNamesAndOmitRemovedClients(t *testing.T) {
 	backup.Needed = append(backup.Needed, admin.NeededArchive{Keyset: "k", Epoch: 2, Need: admin.Need{Doubted: need.FoundIn}, PurgeDelayed: true})
 	var r Report
 	r.destroyedEpochs("/a b", cluster, &admin.NodeStatus{Node: "n1", Backup: backup})
-	got := slices.DeleteFunc(slices.Concat(r.Findings[0].Commands, r.Findings[1].Commands), func(line string) bool { return strings.HasPrefix(line, "#") })
+	got := slices.DeleteFunc(slices.Concat(r.Findings[0].JSON().Commands, r.Findings[1].JSON().Commands), func(line string) bool { return strings.HasPrefix(line, "#") })
 	want := []string{
 		"rclone copy offsite:current n1-backup",
 		"tae-node backup open n1-backup --identity n1-backup.key --keyset k --epoch 3 | " +

@@ -39,7 +39,7 @@ func TestTextGroupsManyKeysets(t *testing.T) {
 		r.keyset(name).fault("damaged").fail("run `tae-node keyset repair "+name+"`", "keysets/%032x-1-1.keys: damaged", i)
 		r.compare(nil, others)
 		r.offerRepair(name)
-		r.retirement("/d", &admin.KeysetInfo{Name: name, Kind: keystate.Active, Disabled: true})
+		r.retirement(&admin.KeysetInfo{Name: name, Kind: keystate.Active, Disabled: true})
 	}
 	// A pattern would also enable keysets that are meant to stay disabled.
 	want := `fail  each of 30 keysets (t00, t01, t02, ...): keysets/ID-1-1.keys: damaged; remedy: run ` + "`tae-node keyset repair --all`" + `
@@ -70,7 +70,7 @@ func TestRemediesOfHolds(t *testing.T) {
 		"a held deletion": {admin.KeysetInfo{Deletion: deletion, Members: []string{"n1"}}, "[undoes [keyset delete --cancel] gives_up [keyset delete]]"},
 	} {
 		r := testSite.newReport()
-		r.retirement(testSite.Dir, &c.k)
+		r.retirement(&c.k)
 		var got []string
 		for _, remedy := range r.Findings[0].Remedies {
 			var names []string
@@ -97,7 +97,7 @@ func TestDestructionEnablesKeysetsOnlyForThePass(t *testing.T) {
 as client ROTATOR: tae-client rotate --stores FILE
 on n2: tae-node keyset disable b --dir DIR
 on n1: tae-node keyset destroy --exposed-to n4 --after 7d --dir /d`
-	if got := strings.Join(Finding{Remedies: []admin.Remedy{remedy}}.lines()[1:], "\n"); got != want {
+	if got := strings.Join(Finding{Remedies: []Remedy{{Remedy: remedy}}}.lines(), "\n"); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
@@ -105,7 +105,7 @@ on n1: tae-node keyset destroy --exposed-to n4 --after 7d --dir /d`
 func TestClientGetsNoNodesCommands(t *testing.T) {
 	var r Report
 	r.holdings([]admin.NodeAnswer{{Name: "n2", Keysets: []admin.KeysetState{{Name: "k", N: 2, Kind: keystate.Active}}}, {Name: "n1"}})
-	if len(r.Findings) != 1 || len(r.Findings[0].Remedies) > 0 {
+	if len(r.Findings) != 1 || len(r.Findings[0].JSON().Remedies) > 0 {
 		t.Errorf("got %+v, want one finding without commands", r.Findings)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestRemedyOmitsInvalidNameFromPeer(t *testing.T) {
 	r := testSite.newReport()
 	r.holdings([]admin.NodeAnswer{{Name: "n2", Keysets: []admin.KeysetState{{Name: "x; echo", N: 2, Kind: keystate.Active}}}, {Name: "n1"}})
-	if f := r.Findings[0]; strings.Contains(f.Remedy, "echo") || strings.Join(f.Command, " ") != "keyset repair NAME" {
-		t.Errorf("%+v", f)
+	if got := spellOut(r.Findings[0].Remedies); strings.Contains(got, "echo") || !strings.Contains(got, "on n1: `tae-node keyset repair NAME") {
+		t.Errorf("got %q, want a repair of NAME", got)
 	}
 }

@@ -67,7 +67,7 @@ func (r *Report) ReshareWarnings() []string {
 func (r *Report) Preconditions() (steps []string) {
 	for _, f := range r.Findings {
 		if f.Level == Fail {
-			steps = append(steps, f.Remedy)
+			steps = append(steps, f.Advice())
 		}
 	}
 	return steps

@@ -55,7 +55,7 @@ func (r *Report) rehearsals(s archiveScripts, own []admin.KeysetInfo) (covered m
 			"clients or stores need those of %s, which were shared %d of %d before a resize, and cannot be recalled",
 			bulk.Keysets(admin.Names(sharings[sharing], admin.KeysetInfo.Erased)), first.T, first.N)
 		fetch, from := s.fetchCurrent()
-		r.commands(s.separate(fetch, from, "--rehearsal", "--keyset", first.Name, "--epoch", fmt.Sprint(first.Epoch))...)
+		r.script(s.separate(fetch, from, "--rehearsal", "--keyset", first.Name, "--epoch", fmt.Sprint(first.Epoch))...)
 	}
 	return covered
 }

@@ -25,7 +25,7 @@ func TestOneCommandForTheHoldsOfReads(t *testing.T) {
 		var status admin.NodeStatus
 		for i := range tenants {
 			held := &admin.Destruction{State: admin.DestructionHeld, HeldWaitSeconds: 60}
-			status.Keysets = append(status.Keysets, admin.KeysetInfo{Name: fmt.Sprint("tenant-", i), Epoch: 1, Kind: keystate.Closed, Destruction: held})
+			status.Keysets = append(status.Keysets, admin.KeysetInfo{Name: fmt.Sprint("tenant-", i), Epoch: 1, Members: []string{"n1"}, Kind: keystate.Closed, Destruction: held})
 		}
 
 		got := printedFor(t, &status)

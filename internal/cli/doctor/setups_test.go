@@ -27,7 +27,7 @@ func TestOnlyExistingMembersAreMissed(t *testing.T) {
 	for members, want := range map[int]bool{4: false, 5: true} {
 		r := new(Report)
 		r.encryptionChecks("full", map[string]margin.Margin{"orders": {Writes: margin.Writes{N: members, T: 3, Able: 4}}})
-		if got := r.Findings[len(r.Findings)-1].Remedy == writesRemedy; got != want {
+		if got := r.Findings[len(r.Findings)-1].Advice() == writesRemedy; got != want {
 			t.Errorf("3 of %d: got %v", members, r.Findings)
 		}
 	}

@@ -22,7 +22,6 @@ func (r *Report) unfinishedRotations(active *admin.KeysetInfo, all []admin.Keyse
 		}
 		check.warn("check that the rotator runs, and read its log; `tae-node keyset usage "+k.Name+"` names what is missing",
 			"keyset %s: the rotation out of epoch %d is unfinished: %s", k.Name, k.Epoch, k.Destruction.Reason)
-		r.command("keyset", "usage", k.Name)
 		r.offer(admin.Remedy{Effect: admin.Completes, Advice: "make a pass, and resolve what it names", Commands: []admin.Command{anyPass}})
 	}
 }

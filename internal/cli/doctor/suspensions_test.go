@@ -38,7 +38,7 @@ func TestPartlyDisabledKeyset(t *testing.T) {
 		var remedies []string
 		for _, f := range r.Findings {
 			text += f.Text
-			for _, remedy := range f.Remedies {
+			for _, remedy := range f.JSON().Remedies {
 				remedies = append(remedies, commandName(remedy.Commands[0].Line))
 			}
 		}

@@ -94,7 +94,7 @@ func TestPeerThatHasNotBegunToFollow(t *testing.T) {
 func TestDeletionThatLacksOrders(t *testing.T) {
 	r := testSite.newReport()
 	d := &admin.Destruction{State: admin.DestructionOverdue, Unordered: []string{"n3"}, WaitSeconds: (720 * time.Hour).Seconds()}
-	r.retirement("/d", &admin.KeysetInfo{Name: "k", Kind: keystate.Active, Disabled: true, Deletion: d})
+	r.retirement(&admin.KeysetInfo{Name: "k", Kind: keystate.Active, Disabled: true, Deletion: d})
 	got := printed(t, r)
 	if !strings.Contains(got, "delete k --cancel") || !strings.Contains(got, "on n3: tae-node keyset delete k --after 30d") || strings.Contains(got, "--now") {
 		t.Errorf("got %q, want the advice to cancel or to ask n3", got)
@@ -110,11 +110,11 @@ func TestGameRemedyBeginsDestruction(t *testing.T) {
 	destroy := admin.Remedy{Effect: admin.Completes, Advice: "schedule it", Commands: testSite.on([]string{"n2"}, "keyset", "destroy", "k")}
 	for kind, control := range map[keystate.State]bool{keystate.Retired: false, keystate.NotServed: false, keystate.Closed: true} {
 		r := testSite.newReport()
-		r.retirement("/d", &admin.KeysetInfo{Name: "k", Epoch: 1, Kind: kind, Destruction: &admin.Destruction{State: admin.DestructionHeld, Precautionary: true}})
+		r.retirement(&admin.KeysetInfo{Name: "k", Epoch: 1, Kind: kind, Destruction: &admin.Destruction{State: admin.DestructionHeld, Precautionary: true}})
 		for _, s := range r.stalls {
 			r.Findings[s.finding].advise("n1", s.epoch, []admin.Obstacle{{Epochs: []uint16{1}, Remedies: []admin.Remedy{destroy}}})
 		}
-		won := slices.ContainsFunc(r.Findings[0].Remedies, func(offered admin.Remedy) bool { return offered.Advice == destroy.Advice })
+		won := slices.ContainsFunc(r.Findings[0].Remedies, func(offered Remedy) bool { return offered.Advice == destroy.Advice })
 		if won != control {
 			t.Errorf("%v: a remedy begins a destruction: %v", kind, won)
 		}

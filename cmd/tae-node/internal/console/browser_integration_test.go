@@ -233,7 +233,7 @@ func TestIntegrationConsole(t *testing.T) {
 	})
 	step("held destruction", func(t *testing.T) {
 		for node := 4; node > 0; node-- {
-			c.run(t, node, "keyset destroy orders --epoch 1 --after 1h")
+			c.run(t, node, "keyset destroy orders --epoch 1 --after 1h --ignore-stores")
 		}
 		if _, err := app.Keyset("orders").Decrypt(t.Context(), forgotten, nil); err == nil {
 			t.Fatal("a closed epoch decrypts")

@@ -164,16 +164,20 @@ func TestArchivedEpoch(t *testing.T) {
 	pages(showing(t, o))(t, "keyset?name=orders", "archived by 1 member, here until 2030-01-02", "a recall needs 2", "recalled for shop")
 }
 
+func scripted(advice string, lines ...string) []doctor.Remedy {
+	return []doctor.Remedy{{Remedy: admin.Remedy{Advice: advice}, Script: lines}}
+}
+
 func TestTaskShowsTheCommandsOfAFinding(t *testing.T) {
 	o := healthyNode(t)
-	o.Findings = []doctor.Finding{{Level: doctor.Warn, Check: "keyset orders", Text: "epoch 1 is destroyed", Remedy: "recall it", Commands: []string{"open | recall"}}}
+	o.Findings = []doctor.Finding{{Level: doctor.Warn, Check: "keyset orders", Text: "epoch 1 is destroyed", Remedies: scripted("recall it", "open | recall")}}
 	pages(showing(t, o))(t, "", "epoch 1 is destroyed", "open | recall")
 }
 
 func TestTextStaysText(t *testing.T) {
 	o := healthyNode(t)
 	o.Others[0].Software = markup
-	o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: markup, Text: markup, Remedy: "`" + markup + "`", Command: []string{markup}}}
+	o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: markup, Text: markup, Remedies: scripted("`"+markup+"`", markup)}}
 	get := pages(showing(t, o))
 	for _, path := range []string{"?q=", "keyset?name=", "clients?q=", "audit?client=", "audit?since="} {
 		if strings.Contains(get(t, path+url.QueryEscape(markup), "&lt;img id"), "<img id") {
@@ -307,6 +311,6 @@ func TestOneCardForOneFault(t *testing.T) {
 // Each word is a box, so a line break within one would show the words of two commands out of order.
 func TestCommandsKeepTheirLines(t *testing.T) {
 	o := healthyNode(t)
-	o.Findings = []doctor.Finding{{Level: doctor.Warn, Check: "client app", Commands: []string{"a b", "c d"}}}
+	o.Findings = []doctor.Finding{{Level: doctor.Warn, Check: "client app", Remedies: scripted("", "a b", "c d")}}
 	pages(showing(t, o))(t, "", "<span>a</span> <span>b</span>\n<span>c</span> <span>d</span>")
 }

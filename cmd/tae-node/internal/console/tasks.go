@@ -3,7 +3,6 @@ package console
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tae/tae/internal/cli/doctor"
@@ -16,8 +15,10 @@ const expiryNotice = 3 * 24 * time.Hour
 
 // A task is something that needs the operator.
 type task struct {
-	Kind                           badge
-	Subject, Text, Remedy, Command string
+	Kind          badge
+	Subject, Text string
+	Remedies      []remedy
+	Due           time.Time // set if keys are erased then
 
 	Keyset string // set if the task concerns only that one
 	Alike  string // all keysets that have such a task, if this one stands for them
@@ -34,33 +35,35 @@ func (s *Server) tasks(now snapshot) []task {
 
 func (s *Server) findings(now snapshot) (tasks []task) {
 	for _, f := range now.Findings {
-		if f.Level == doctor.OK || f.Check == doctor.Approvals {
+		if f.Check == doctor.Approvals || f.Level == doctor.OK && f.Due.IsZero() {
 			continue
 		}
-		t := task{Kind: badge{f.Level, "warning"}, Subject: f.Check, Text: f.Text, Remedy: f.Remedy, Command: s.command("doctor")}
+		t := task{Kind: kindOf(f), Subject: f.Check, Text: f.Text, Remedies: s.remediesOf(f, now), Due: f.Due}
 		if f.Keyset != "" {
 			t.Keyset, t.forMany = f.Keyset, f.ForMany
 			t.fault = f.Fault
 		}
-		if f.Check == doctor.InstalledVersion { // unlike doctor, the console can outlive an upgrade
-			t.Remedy = "restart this console; if the warning stays, " + t.Remedy
-		}
-		if f.Level == doctor.Fail {
-			t.Kind.Text = "failed check"
-		}
-		switch {
-		case len(f.Commands) > 0:
-			t.Command = strings.Join(f.Commands, "\n")
-			t.Remedy += ":"
-		case len(f.Command) > 0:
-			t.Command = s.command(f.Command...)
-			t.Remedy = strings.TrimSuffix(f.Remedy, t.Command)
-		default:
-			t.Remedy += "; then check again:"
-		}
 		tasks = append(tasks, t)
 	}
 	return tasks
+}
+
+func kindOf(f doctor.Finding) badge {
+	switch f.Level {
+	case doctor.OK:
+		return badge{notice, "scheduled"}
+	case doctor.Fail:
+		return badge{f.Level, "failed check"}
+	}
+	return badge{f.Level, "warning"}
+}
+
+// TimeLeft says how long an operator can still cancel.
+func (t task) TimeLeft() string {
+	if left := time.Until(t.Due); left > 0 {
+		return span(left) + " left, until " + utc(t.Due)
+	}
+	return "the wait has passed, so the keys can go at any moment"
 }
 
 func (s *Server) approvals(now snapshot) (tasks []task) {
@@ -75,15 +78,18 @@ func (s *Server) approvals(now snapshot) (tasks []task) {
 	}
 	for _, k := range now.epochs {
 		for _, r := range admin.Requests(k) {
-			t := task{Kind: badge{notice, "approval"}, Subject: "keyset " + r.Keyset, Text: r.Text, Command: s.command("keyset", "accept", r.Keyset, "--from", r.From)}
+			t := task{Kind: badge{notice, "approval"}, Subject: "keyset " + r.Keyset, Text: r.Text}
 			// Figures matter in a request, so only equal ones are merged. The command still approves just one.
 			t.Keyset, t.fault = r.Keyset, doctor.Fault{Kind: r.Text, Peers: r.From}
 			contested := slices.ContainsFunc(proposals[r.Keyset], func(proposer string) bool { return proposer != r.From })
-			if r.Sensitive {
-				t.Kind.Level, t.Remedy = doctor.Warn, "confirm this with the operator of "+r.From+" first"
-			} else if !contested {
-				// --from would also approve a sensitive request that replaces this one.
-				t.Command = s.command("keyset", "accept", r.Keyset)
+			switch {
+			case r.Sensitive:
+				t.Kind.Level = doctor.Warn
+				t.Remedies = s.here("confirm this with the operator of "+r.From+" first, then approve it", "keyset", "accept", r.Keyset, "--from", r.From)
+			case contested:
+				t.Remedies = s.here("to approve it", "keyset", "accept", r.Keyset, "--from", r.From)
+			default: // --from would also approve a sensitive request that replaces this one
+				t.Remedies = s.here("to approve it", "keyset", "accept", r.Keyset)
 			}
 			tasks = append(tasks, t)
 		}
@@ -97,10 +103,10 @@ func (s *Server) expiries(now snapshot) (tasks []task) {
 			if r.Expires != 0 && !r.Expired && r.Expires.Reached(now.At.Add(expiryNotice)) {
 				left := time.Unix(int64(r.Expires), 0).Sub(now.At)
 				t := task{Kind: badge{notice, "expiring grant"}, Subject: "client " + g.Client.Name,
-					Text: fmt.Sprintf("%s on %s expires in %s", r.Right, g.Keyset, span(left)), Remedy: "if it is still needed, renew it on each node:",
-					Command: s.command("client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")}
+					Text:     fmt.Sprintf("%s on %s expires in %s", r.Right, g.Keyset, span(left)),
+					Remedies: s.here("if it is still needed, renew it on each node", "client", "grant", g.Client.Name, g.Keyset+"="+string(r.Right), "--for", "7d")}
 				if now.Approved {
-					t.Remedy, t.Command = "if it is still needed, change its expiry in the access file:", s.command("access", "approve", "access.yaml")
+					t.Remedies = s.here("if it is still needed, change its expiry in the access file", "access", "approve", "access.yaml")
 				}
 				tasks = append(tasks, t)
 			}

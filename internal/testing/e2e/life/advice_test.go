@@ -18,7 +18,7 @@ import (
 const maxRounds = 3
 
 // keysetOf returns the keyset that a finding is about, or nil.
-func (m *model) keysetOf(f doctor.Finding) *keyset {
+func (m *model) keysetOf(f doctor.JSONFinding) *keyset {
 	for word, k := range m.keysets {
 		if f.Check == "keyset "+nameOf(word) {
 			return k
@@ -28,7 +28,7 @@ func (m *model) keysetOf(f doctor.Finding) *keyset {
 }
 
 // choose returns the first remedy with commands that agrees with the model.
-func (m *model) choose(f doctor.Finding) (remedy admin.Remedy, found bool) {
+func (m *model) choose(f doctor.JSONFinding) (remedy admin.Remedy, found bool) {
 	k := m.keysetOf(f)
 	ending := k != nil && (k.state == awaitsDeletion || k.state == erased)
 	// A deletion was cancelled before the keyset was disabled. The operator repeats that order too.
@@ -51,7 +51,7 @@ func cancelsDeletion(r admin.Remedy) bool {
 }
 
 // intends reports whether a finding only describes what the operators want.
-func (m *model) intends(f doctor.Finding) bool {
+func (m *model) intends(f doctor.JSONFinding) bool {
 	if f.Level != doctor.Warn {
 		return f.Level == doctor.OK
 	}
@@ -71,12 +71,12 @@ func (m *model) intends(f doctor.Finding) bool {
 }
 
 // findings returns those of a report that the model does not intend.
-func (l *life) findings(j *job) []doctor.Finding {
-	var report doctor.Report
+func (l *life) findings(j *job) []doctor.JSONFinding {
+	var report doctor.JSONReport
 	if err := json.Unmarshal(j.stdout, &report); err != nil {
 		l.require(commandsWork, errors.Join(j.err, fmt.Errorf("got no report: %w", err)))
 	}
-	return slices.DeleteFunc(report.Findings, func(f doctor.Finding) bool { return l.intends(f) || l.describesOutdatedWait(f) })
+	return slices.DeleteFunc(report.Findings, func(f doctor.JSONFinding) bool { return l.intends(f) || l.describesOutdatedWait(f) })
 }
 
 // followDoctors follows the advice of every node, until none has any and all are ready. It reports
@@ -110,7 +110,7 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 				due[id] = true
 			}
 			if found || !onlyRemediable {
-				open = append(open, fmt.Errorf("%s, after %d rounds: %s: %s", node, o.rounds[id], f.Check, f.Describe("; remedy: ")))
+				open = append(open, fmt.Errorf("%s, after %d rounds: %s: %s; remedy: %s %v", node, o.rounds[id], f.Check, f.Text, f.Remedy, f.Remedies))
 			}
 		}
 		if len(due) == 0 {
@@ -130,7 +130,7 @@ func (o *operators) consult(nodes []string, onlyRemediable bool) error {
 
 // chooseOn is choose for a node's operator, who also follows doctor's referral to step 3 of "One node is lost" in
 // docs/recovery.md. The model answers that step's question, whether the keyset was deleted.
-func (m *model) chooseOn(node string, f doctor.Finding) (remedy admin.Remedy, found bool) {
+func (m *model) chooseOn(node string, f doctor.JSONFinding) (remedy admin.Remedy, found bool) {
 	if k := m.keysetOf(f); k == nil || k.state != erased || f.Remedy != doctor.DeletedRemedy {
 		return m.choose(f)
 	}
@@ -140,7 +140,7 @@ func (m *model) chooseOn(node string, f doctor.Finding) (remedy admin.Remedy, fo
 
 // needsNoRemedy reports whether a finding must pass by itself, since it can only come from a long wait
 // that nothing has upset. Its remedy would hide a false alarm.
-func (l *life) needsNoRemedy(f doctor.Finding) bool {
+func (l *life) needsNoRemedy(f doctor.JSONFinding) bool {
 	return l.longWaits && !l.upset && (l.keysetOf(f) != nil || f.Check == "backup" || f.Check == "members")
 }
 
@@ -151,7 +151,7 @@ func (l *life) followReports(jobs ...*job) {
 		for _, f := range l.findings(j) {
 			remedy, found := l.choose(f)
 			if !found {
-				l.require(adviceHeals, fmt.Errorf("no remedy agrees with the model: %s", f.Describe("; remedy: ")))
+				l.require(adviceHeals, fmt.Errorf("no remedy agrees with the model: %+v", f))
 			}
 			if id := strings.ReplaceAll(fmt.Sprint(remedy), "--dir DIR", "--dir node"); !followed[id] {
 				followed[id] = true

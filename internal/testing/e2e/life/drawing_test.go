@@ -254,7 +254,7 @@ func TestChoiceOfRemedy(t *testing.T) {
 		{"t2", nil, "", false},
 		{"t3", offered(admin.Undoes, admin.GivesUp), admin.GivesUp, false},
 	} {
-		f := doctor.Finding{Level: doctor.Warn, Check: "keyset " + nameOf(c.keyset), Remedies: c.remedies}
+		f := doctor.JSONFinding{Level: doctor.Warn, Check: "keyset " + nameOf(c.keyset), Remedies: c.remedies}
 		if got, _ := m.choose(f); got.Effect != c.want || m.intends(f) != c.intended {
 			t.Errorf("%+v: got %q, intended %v", c, got.Effect, m.intends(f))
 		}

@@ -31,7 +31,7 @@ func (l *life) scheduled(nodes ...string) (waits []outdatedWait) {
 }
 
 // followFinding follows the remedy of a node's finding, and records the outdated waits that this begins.
-func (l *life) followFinding(node string, f doctor.Finding, remedy admin.Remedy) {
+func (l *life) followFinding(node string, f doctor.JSONFinding, remedy admin.Remedy) {
 	ofFormerMember := f.Check == "members" || f.Check == "replacement"
 	if !l.longWaits || !ofFormerMember {
 		l.follow(remedy)
@@ -82,7 +82,7 @@ func explains(waits []outdatedWait, node string, k admin.KeysetExposure) bool {
 }
 
 // describesOutdatedWait reports whether a finding only warns of what outdated waits will end.
-func (l *life) describesOutdatedWait(f doctor.Finding) bool {
+func (l *life) describesOutdatedWait(f doctor.JSONFinding) bool {
 	ofFormerMember := f.Check == "replacement" || f.Check == "members" && strings.Contains(f.Text, "a former member had")
 	return f.Level == doctor.Warn && ofFormerMember && len(f.Remedies) == 0 && (l.awaitsWalkIns(f) || l.onlyOutdatedWaitsRemain())
 }
@@ -91,7 +91,7 @@ var exposedWalkIns = regexp.MustCompile(`valid keys of (tenant-w\d(, tenant-w\d)
 
 // awaitsWalkIns reports whether a finding advises waiting, and names only walk-ins for which a wait runs. The model
 // cannot know that an added node got their keys before it left, and another eviction may be open beside that.
-func (l *life) awaitsWalkIns(f doctor.Finding) bool {
+func (l *life) awaitsWalkIns(f doctor.JSONFinding) bool {
 	match := exposedWalkIns.FindStringSubmatch(f.Text)
 	if !l.longWaits || match == nil || !strings.HasPrefix(f.Remedy, "wait for the scheduled destructions") {
 		return false

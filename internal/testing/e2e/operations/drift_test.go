@@ -22,7 +22,7 @@ func findingsOnClients(s *e2e.Site, program string, args ...string) (checks []st
 	cmd := exec.CommandContext(s.Context(), filepath.Join(e2e.Bin, program), append([]string{"doctor", "--json"}, args...)...)
 	cmd.Dir = s.Dir
 	out, _ := cmd.Output() // the findings say more than the exit code
-	var report doctor.Report
+	var report doctor.JSONReport
 	s.Check(json.Unmarshal(out, &report))
 	for _, f := range report.Findings {
 		relevant := f.Check == "cluster file" || strings.HasPrefix(f.Check, "client")

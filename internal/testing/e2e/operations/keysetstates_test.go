@@ -67,6 +67,7 @@ func (r stateRow) name() string { return fmt.Sprintf("tenant-%s-%d", r.standing,
 
 const (
 	lateAdvice   = "have disabled or deleted it, but this node still serves it"
+	orderAdvice  = "other members have ordered its deletion for"
 	missedAdvice = "delete it here too"
 )
 
@@ -77,8 +78,8 @@ var stateRows = []stateRow{
 	{isDisabled, 3, "disabled", lateAdvice, ".+++!+", ".+++!+", "."},
 	{isDisabled, 4, "disabled", "disabled on this node", ".+++!+", ".+++!+", "."},
 	{isAwaiting, 1, "active", "", ".+++.+", ".+++!+", "+"},
-	{isAwaiting, 2, "active", lateAdvice, ".+++.+", ".+++!+", "!"},
-	{isAwaiting, 3, "disabled", lateAdvice, ".+++.+", ".+++!+", "."},
+	{isAwaiting, 2, "active", orderAdvice, ".+++.+", ".+++!+", "!"},
+	{isAwaiting, 3, "disabled", orderAdvice, ".+++.+", ".+++!+", "."},
 	{isAwaiting, 4, "disabled", "", ".+++.+", ".+++.+", "."},
 	{isHeld, 1, "active", "", ".+++!+", ".+++!+", "+"},
 	{isHeld, 2, "active", lateAdvice, ".+++!+", ".+++!+", "!"},
@@ -330,7 +331,7 @@ func (s stateSite) checkProbes() {
 
 func (s stateSite) checkAdvice() error {
 	printed, _, _ := s.node(s.dirs[3], "doctor --json")
-	var report doctor.Report
+	var report doctor.JSONReport
 	if err := json.Unmarshal([]byte(printed), &report); err != nil {
 		return err
 	}
@@ -340,7 +341,7 @@ func (s stateSite) checkAdvice() error {
 		for _, f := range report.Findings {
 			aboutService := strings.HasPrefix(f.Check, "keyset ") || f.Check == "quorum" || f.Check == "full checks"
 			if f.Level != doctor.OK && aboutService && strings.Contains(f.Check+f.Text, r.name()) {
-				advice += f.Describe("; ") + "\n"
+				advice += fmt.Sprintln(f.Text, f.Remedy, f.Remedies)
 			}
 		}
 		if !strings.Contains(advice, r.advice) || r.advice == "" && advice != "" || strings.Contains(advice, "repair") {

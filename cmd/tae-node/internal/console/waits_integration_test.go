@@ -1,0 +1,93 @@
+//go:build integration && unix
+
+package console
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/cluster/keystate"
+	"github.com/tae/tae/internal/node/admin"
+)
+
+// awaitEpoch waits until a node's entry for an epoch meets a condition.
+func (c cluster) awaitEpoch(t *testing.T, node int, keyset string, epoch uint16, what string, meets func(admin.KeysetInfo) bool) {
+	t.Helper()
+	eventually(t, func() error {
+		status, err := admin.Status(t.Context(), c.NodeDirs()[node-1])
+		matches := func(k admin.KeysetInfo) bool { return k.Name == keyset && k.Epoch == epoch && meets(k) }
+		if err == nil && !slices.ContainsFunc(status.Keysets, matches) {
+			err = fmt.Errorf("on n%d, epoch %d of %s is not %s", node, epoch, keyset, what)
+		}
+		return err
+	})
+}
+
+// Each command that a card offers to n1 is run, and must do what its label says.
+func TestIntegrationCardsOfWaits(t *testing.T) {
+	c := startCluster(t, 4)
+	everywhere := func(from int, args string) {
+		for node := from; node <= 4; node++ {
+			c.run(t, node, args)
+		}
+	}
+	awaitActive := func(keyset string, epoch uint16) {
+		for node := 1; node <= 4; node++ {
+			c.awaitEpoch(t, node, keyset, epoch, "active", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Active })
+		}
+	}
+	for _, keyset := range []string{"kept", "leaving", "orders", "spared", "tenant-1", "tenant-2"} {
+		c.run(t, 2, "keyset create "+keyset+" --threshold 2")
+		awaitActive(keyset, 1)
+	}
+	app, err := client.Open(t.Context(), client.WithConfigFile(c.ClientConfig()))
+	must(t, err)
+	defer app.Close()
+	forgotten, err := app.Keyset("orders").Encrypt(t.Context(), []byte("order"), nil)
+	must(t, err)
+	for _, keyset := range []string{"orders", "spared", "tenant-1", "tenant-2"} {
+		c.run(t, 2, "keyset rotate "+keyset)
+		awaitActive(keyset, 2)
+	}
+
+	everywhere(2, "keyset delete kept --after 7d --yes")
+	everywhere(2, "keyset destroy spared --epoch 1 --after 3d")
+	everywhere(1, "keyset destroy 'tenant-*' --epoch 1 --after 30d")
+	everywhere(1, "keyset destroy orders --epoch 1 --after 8s --ignore-stores")
+	if _, err := app.Keyset("orders").Decrypt(t.Context(), forgotten, nil); err == nil {
+		t.Fatal("a closed epoch decrypts")
+	}
+	address, _ := startConsole(t, "console", "--dir", c.NodeDirs()[0])
+	b := startBrowser(t)
+	b.signIn(t, address)
+	for _, text := range []string{"7 days left", "3 days left", "30 days left", "waiting on n2, n3, n4; no order on n1",
+		"waiting on n1, n2, n3, n4", "This concerns tenant-1, tenant-2", "on n1 (this node), n2, n3, n4"} {
+		b.sees(t, "#tasks", text)
+	}
+	b.checkLayout(t, "waits")
+
+	stoppedByN1 := func(d *admin.Destruction) bool { return d != nil && slices.Equal(d.CancelledBy, []string{"n1"}) }
+	b.runCopied(t, "keyset delete kept --cancel")
+	c.awaitEpoch(t, 3, "kept", 1, "kept", func(k admin.KeysetInfo) bool { return stoppedByN1(k.Deletion) })
+
+	b.runCopied(t, "keyset destroy spared --epoch 1 --cancel")
+	b.runCopied(t, "keyset destroy tenant-2 --epoch 1 --cancel")
+	for _, keyset := range []string{"spared", "tenant-1", "tenant-2"} {
+		c.awaitEpoch(t, 3, keyset, 1, "kept", func(k admin.KeysetInfo) bool { return stoppedByN1(k.Destruction) })
+	}
+
+	b.open(t, "keyset?name=orders")
+	b.sees(t, "#tasks", "reopen it on every member")
+	b.checkLayout(t, "held")
+	b.runCopied(t, "keyset close orders --epoch 1 --undo")
+	c.awaitEpoch(t, 1, "orders", 1, "open", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Retired })
+	b.runCopied(t, "keyset destroy orders")
+	c.awaitEpoch(t, 1, "orders", 1, "ordered again", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Closed })
+
+	everywhere(2, "keyset delete leaving --after 7d --yes")
+	b.open(t, "keyset?name=leaving")
+	b.runCopied(t, "keyset delete leaving --after")
+	c.awaitEpoch(t, 1, "leaving", 1, "awaiting its deletion", func(k admin.KeysetInfo) bool { return k.Deletion.Proceeds() })
+}
