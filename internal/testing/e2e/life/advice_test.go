@@ -181,7 +181,9 @@ func (l *life) follow(remedy admin.Remedy) {
 		default:
 			l.approveUntilDone(waiting, approvals)
 			l.await(adviceHeals, func() error {
-				err := l.failure(l.try(c.Node, line))
+				j := l.try(c.Node, line)
+				l.heedUnknownWriters(j)
+				err := l.failure(j)
 				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
 					return nil // the node was faster than its operator
 				}

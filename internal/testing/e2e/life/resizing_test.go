@@ -61,6 +61,7 @@ var demandedMinimum = regexp.MustCompile("first run `(tae-node cluster set-min-t
 func (l *life) grow(args []string) {
 	const heading = "## Grow"
 	newcomer := l.resized.newcomer
+	l.everResized = true
 	members, isListed := without(l.nodes, newcomer), l.processes[newcomer] != nil
 	if l.resized.threshold {
 		listed := slices.Concat(members, when(isListed, []string{newcomer}))
@@ -96,6 +97,7 @@ func (l *life) grow(args []string) {
 func (l *life) shrink(args []string) {
 	const heading = "## Shrink"
 	leaver := args[0]
+	l.everResized = true
 	listed := append(slices.Clone(l.nodes), leaver)
 	l.runAll(listed, l.page(resizingPage, heading, "set-min-threshold"))
 	if l.resized.threshold {
@@ -259,7 +261,6 @@ func (l *life) asked() []string {
 
 func (l *life) finishResizing() {
 	l.acknowledge(l.nodes...)
-	l.everResized = true
 	l.checkKept()
 	l.keepSchedule()
 	if len(l.keys) > 0 { // as after a replacement
