@@ -53,7 +53,7 @@ func (r *Report) othersDeletion(k *admin.KeysetInfo, s diagnosis.Suspension) {
 		r.offerCancellation(k, k.Waits.Earliest)
 		return
 	}
-	check.warn("ask their operators", "%s, but this node still serves it%s", k.OthersOrder(), lossTexts[s.Loss])
+	check.warn("ask their operators whether that is intended", "%s, but this node still serves it%s", k.OthersOrder(), lossTexts[s.Loss])
 	r.offerCancellation(k, k.Waits.Earliest)
 	r.offerHere(admin.GivesUp, "or, to delete it here too", "keyset", "delete", k.Name, "--after", r.site.wait())
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -29,8 +30,16 @@ type task struct {
 
 func (s *Server) tasks(now snapshot) []task {
 	tasks := slices.Concat(s.findings(now), s.approvals(now), s.expiries(now))
-	slices.SortStableFunc(tasks, func(a, b task) int { return mostUrgentFirst(a.Kind, b.Kind) })
+	slices.SortStableFunc(tasks, func(a, b task) int { return cmp.Or(mostUrgentFirst(a.Kind, b.Kind), soonestFirst(a, b)) })
 	return tasks
+}
+
+// soonestFirst puts the waits before other tasks, which can be put off without a loss.
+func soonestFirst(a, b task) int {
+	if a.Due.IsZero() != b.Due.IsZero() {
+		return b.Due.Compare(a.Due)
+	}
+	return a.Due.Compare(b.Due)
 }
 
 func (s *Server) findings(now snapshot) (tasks []task) {
