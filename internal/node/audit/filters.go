@@ -5,16 +5,22 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/base/wildcard"
 )
 
-// A mention is the text with which entries name the value of a filter.
+// A mention is the value of a filter, which entries should have in a field.
 type mention struct {
-	text    []byte
+	field   []byte // the text before the value
+	pattern string
 	warning string // if none has it
+}
+
+func (m mention) isIn(entry []byte) bool {
+	_, rest, found := bytes.Cut(entry, m.field)
+	name, _, _ := bytes.Cut(rest, []byte(`"`))
+	return found && wildcard.Match(m.pattern, string(name))
 }
 
 // CheckFilters returns a warning for each filter that could match nothing in these files, whatever was
@@ -26,26 +32,18 @@ func CheckFilters(files []string, q Query, now time.Time) (warnings []string, er
 	var unseen []mention
 	for _, client := range q.Clients {
 		warning := fmt.Sprintf("no entry of any kind names the client %.80q; give its exact name, as `tae-node client list` prints it", client)
-		unseen = append(unseen, mention{[]byte(`"client":"` + client + `"`), warning})
+		unseen = append(unseen, mention{[]byte(`"client":"`), client, warning})
 	}
 	for _, keyset := range q.Keysets {
-		if !config.IsKeysetPattern(keyset) {
-			warnings = append(warnings, fmt.Sprintf("--keyset %.80q is neither a keyset's name nor a prefix with a final *, so it matches nothing", keyset))
-			continue
-		}
-		text, isPrefix := strings.CutSuffix(`"keyset":"`+keyset, config.AnyKeyset)
-		if !isPrefix {
-			text += `"`
-		}
-		warning := fmt.Sprintf("no entry of any kind names the keyset %q; check it against `tae-node keyset list`", keyset)
-		unseen = append(unseen, mention{[]byte(text), warning})
+		warning := fmt.Sprintf("no entry of any kind names the keyset %.80q; check it against `tae-node keyset list`", keyset)
+		unseen = append(unseen, mention{[]byte(`"keyset":"`), keyset, warning})
 	}
 	for _, name := range distinct(files) {
 		if len(unseen) == 0 {
 			break
 		}
 		err := scanEntries(name, func(_ int, b []byte) error {
-			unseen = slices.DeleteFunc(unseen, func(m mention) bool { return bytes.Contains(b, m.text) })
+			unseen = slices.DeleteFunc(unseen, func(m mention) bool { return m.isIn(b) })
 			if len(unseen) == 0 {
 				return io.EOF
 			}

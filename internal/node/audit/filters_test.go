@@ -32,13 +32,14 @@ func TestFilters(t *testing.T) {
 		{clients: []string{"shop"}, keysets: []string{"orders"}, since: 5000},
 		{clients: []string{"sho"}, want: `the client "sho"`},
 		{clients: []string{"Shop"}, want: `the client "Shop"`},
-		{clients: []string{"sh*"}, want: `the client "sh*"`},
+		{clients: []string{"s*"}, matches: 2},
+		{clients: []string{"*shops*"}, want: `the client "*shops*"`},
 		{clients: []string{"quoted"}, want: `the client "quoted"`},
 		{clients: []string{","}, want: `the client ""`},
 		{clients: []string{"shop,rotatr"}, matches: 1, want: `the client "rotatr"`},
 		{keysets: []string{"order"}, want: `the keyset "order"`},
 		{keysets: []string{"tenants-*", "orders"}, matches: 1, want: `the keyset "tenants-*"`},
-		{keysets: []string{"*-a"}, want: "matches nothing"},
+		{keysets: []string{"*-a"}, matches: 1},
 		{since: 9001, want: "begins in the future"},
 	} {
 		q := Query{Clients: c.clients, Keysets: c.keysets}

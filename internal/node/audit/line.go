@@ -59,6 +59,8 @@ type Line struct {
 	Prev string `json:"prev"` // hash of the line before, in hexadecimal
 }
 
+func (l *Line) refused() bool { return l.Result != "" && l.Result != "ok" }
+
 // hashLine returns the hash of a line, without its line end, as the next line has it.
 func hashLine(b []byte) string {
 	// This is labelhash.New(labelLine).Var(b), with its state on the stack.

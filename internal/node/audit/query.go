@@ -37,6 +37,9 @@ func (q *Query) Complete(since, until string) (err error) {
 			return errors.New("--request cannot be combined with --object or --op")
 		}
 	}
+	if q.Refused && q.Objects != nil {
+		return errors.New("--object: the entry of a refused request names no object; search by client or keyset")
+	}
 	for _, op := range q.Ops {
 		if op != "decrypt" && op != "rotate" {
 			return fmt.Errorf("--op: %.64q is neither decrypt nor rotate", op)
@@ -78,4 +81,14 @@ func parseTimeFlag(flag, text string) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("%s: %.64q is not a time; use 2026-03-01T12:00:00Z, 2026-03-01 or 7d", flag, text)
 	}
 	return time.Now().Add(-age.Abs()), nil
+}
+
+// HasFilter reports whether q leaves out any entry.
+func (q *Query) HasFilter() bool {
+	return q.seeks() || len(q.Ops) > 0 || !q.Since.IsZero() || !q.Until.IsZero()
+}
+
+// seeks reports whether q has a filter other than the operation and the period.
+func (q *Query) seeks() bool {
+	return q.Refused || len(q.Objects)+len(q.Requests)+len(q.Clients)+len(q.Keys)+len(q.Keysets) > 0
 }

@@ -30,20 +30,29 @@ func parseRequests(lists []string) ([]string, error) {
 }
 
 // SearchRequests passes the entries of q.Requests to found, whatever their operation and result, in
-// the order of the files. It returns the hashes without a match. Like Search, it ignores damaged lines.
+// the order of the files. With q.Refused it passes only refusals, and needs no hashes. It returns the
+// hashes without a match. Like Search, it ignores damaged lines.
 func SearchRequests(files []string, q Query, found func(*Line) error) (missing []string, err error) {
 	matched := map[string]bool{}
 	for _, hash := range q.Requests {
 		matched[hash] = false
 	}
-	err = q.eachLineWith(files, `"request":"`, newCutoff(q.Since), func(l *Line) error {
-		if _, wanted := matched[l.Request]; !wanted || !q.Admits(l) {
+	field := `"request":"`
+	if q.Refused {
+		field = `"result":"` // the refusal of a client without any right has no hash
+	}
+	err = q.eachLineWith(files, field, newCutoff(q.Since), func(l *Line) error {
+		_, named := matched[l.Request]
+		wanted := named || q.Refused && len(q.Requests) == 0
+		if !wanted || !q.Admits(l) {
 			return nil
 		}
 		if !q.selectKey(l) {
 			return nil
 		}
-		matched[l.Request] = true
+		if named {
+			matched[l.Request] = true
+		}
 		return found(l)
 	})
 	return slices.DeleteFunc(slices.Clone(q.Requests), func(hash string) bool { return matched[hash] }), err

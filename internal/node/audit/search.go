@@ -5,16 +5,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tae/tae/internal/cluster/config"
+	"github.com/tae/tae/internal/base/wildcard"
 )
 
 // A Query selects decryptions and rotations of objects, or the entries of requests. Zero fields match everything.
 type Query struct {
-	Objects      []string // audit IDs; each also matches the object's IDs in other epochs
-	Requests     []string // hashes, for SearchRequests
-	Clients, Ops []string
-	Keysets      []string  // names or patterns
-	Since, Until time.Time // Since is inclusive, Until exclusive
+	Objects          []string // audit IDs; each also matches the object's IDs in other epochs
+	Requests         []string // hashes, for SearchRequests
+	Refused          bool     // only refused requests, for SearchRequests
+	Ops              []string
+	Clients, Keysets []string  // names or patterns
+	Since, Until     time.Time // Since is inclusive, Until exclusive
 
 	Keys []string // KeyIDs
 	// WithoutKey, if set, is called for each entry that is left out only because it names no key.
@@ -110,14 +111,16 @@ func (q *Query) matchesComputation(l *Line) bool {
 	return q.Admits(&asDecryption)
 }
 
-// Admits applies the filters that all searches have: time, keyset, operation and client.
+// Admits applies the filters that all searches have: time, result, keyset, operation and client.
 func (q *Query) Admits(l *Line) bool {
 	at, err := time.Parse(time.RFC3339Nano, l.Time)
 	if err == nil && (at.Before(q.Since) || !q.Until.IsZero() && !at.Before(q.Until)) {
 		return false
 	}
-	ofKeyset := len(q.Keysets) == 0 || config.AnyCovers(q.Keysets, l.Keyset)
-	return ofKeyset && passes(q.Ops, l.Op) && passes(q.Clients, l.Client)
+	if q.Refused && !l.refused() {
+		return false
+	}
+	return wildcard.Admits(q.Keysets, l.Keyset) && passes(q.Ops, l.Op) && wildcard.Admits(q.Clients, l.Client)
 }
 
 func passes(filter []string, value string) bool {
