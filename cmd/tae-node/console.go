@@ -21,7 +21,7 @@ func consoleCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "console --dir DIR",
 		Short: "Serve a read-only web console for this node",
-		Long: `Print a URL and serve the cluster's health, pending approvals, keysets, clients and recent
+		Long: `Print a URL and serve the cluster's health, pending approvals, keysets, clients and
 audit entries, as this node sees them, until SIGINT or SIGTERM. The console changes nothing
 and needs no passphrase. It listens on loopback only; the URL contains its access token.`,
 		Example: "  tae-node console --dir /var/lib/tae --listen 127.0.0.1:7800",

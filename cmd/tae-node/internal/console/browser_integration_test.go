@@ -254,7 +254,7 @@ func TestIntegrationConsole(t *testing.T) {
 		b.do(t, chromedp.SendKeys(chromedp.CSS("[name=keyset]"), "orders"+kb.Enter))
 		b.await(t, "location.search.slice(0, 22) + document.readyState", "keyset=orderscomplete")
 		// Other nodes may have served the reads, and one log gives no all-clear, so the exit code can be 20.
-		shell(t, b.copied(t, "audit find --keyset orders")+" 2>&1 | grep '^searched n1 '")
+		shell(t, b.copied(t, "*orders*")+" 2>&1 | grep '^searched n1 '")
 	})
 	step("a peer loses its keysets", func(t *testing.T) {
 		c.StopNode(4)
@@ -277,6 +277,7 @@ func TestIntegrationConsole(t *testing.T) {
 		stop()
 		b.sees(t, "#stale:not([hidden])", "Out of date")
 		b.sees(t, "h1", "Unknown")
+		b.sees(t, "title", "Unknown · n1")
 		b.checkLayout(t, "stale")
 	})
 	step("dev", func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/wildcard"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/setup"
 )
@@ -31,26 +32,27 @@ func grants(now snapshot) (list []grant) {
 		return nil
 	}
 	access := setup.Access{Cluster: now.Cluster, Policy: now.Policy}
-	for _, name := range slices.Sorted(maps.Keys(now.Cluster.Clients)) {
+	for _, name := range slices.SortedFunc(maps.Keys(now.Cluster.Clients), compareNames) {
 		client := access.Describe(name, now.At)
 		if len(client.Keysets)+len(client.Objects) == 0 {
 			list = append(list, grant{Client: &client})
 		}
-		for _, keyset := range slices.Sorted(maps.Keys(client.Keysets)) {
+		for _, keyset := range slices.SortedFunc(maps.Keys(client.Keysets), compareNames) {
 			list = append(list, grant{&client, keyset, client.Keysets[keyset]})
 		}
 	}
 	return list
 }
 
-// objectGrants returns the unexpired object grants whose client contains filter, or whose identity
+// objectGrants returns the unexpired object grants whose client matches filter, or whose identity
 // starts with it.
 func objectGrants(now snapshot, filter string) []setup.ObjectGrant {
 	if now.Config == nil {
 		return nil
 	}
+	patterns := namePatterns(filter)
 	return slices.DeleteFunc(now.Policy.AllObjectGrants(), func(g setup.ObjectGrant) bool {
-		return g.Expired(now.At) || !strings.Contains(g.Client, filter) && !strings.HasPrefix(g.Object.String(), filter)
+		return g.Expired(now.At) || !wildcard.Admits(patterns, g.Client) && !strings.HasPrefix(g.Object.String(), filter)
 	})
 }
 
@@ -63,8 +65,9 @@ type clientsPage struct {
 
 func (s *Server) clients(r *http.Request, now snapshot) clientsPage {
 	filter := strings.TrimSpace(r.FormValue("q"))
+	patterns := namePatterns(filter)
 	return clientsPage{
-		first(slices.DeleteFunc(grants(now), func(g grant) bool { return !strings.Contains(g.Client.Name, strings.ToLower(filter)) })),
+		first(slices.DeleteFunc(grants(now), func(g grant) bool { return !wildcard.Admits(patterns, g.Client.Name) })),
 		first(objectGrants(now, strings.ToLower(filter))),
 		slices.DeleteFunc(s.findings(now), func(t task) bool {
 			return t.Subject != "policy" && t.Subject != "process" && t.Subject != doctor.AccessCheck

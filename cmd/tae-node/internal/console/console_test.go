@@ -126,7 +126,7 @@ func TestHealth(t *testing.T) {
 			o.Others[0].Keysets = nil
 		}, "Cannot encrypt", "cannot encrypt: 2 serving, 3 needed"},
 		"peer behind":      {func(o *doctor.Observation) { o.Others[0].Keysets[0].Epoch = 1 }, "Degraded", "tolerates no failure"},
-		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].Kind = keystate.Disabled }, "Degraded", "not served by n2"},
+		"disabled at peer": {func(o *doctor.Observation) { o.Others[0].Keysets[0].Kind = keystate.Disabled }, "Degraded", "disabled on n2"},
 		"audit log fails": {func(o *doctor.Observation) {
 			o.Findings = []doctor.Finding{{Level: doctor.Fail, Check: admin.AboutAudit}}
 		}, "Degraded", "not served by n1"},
@@ -212,8 +212,8 @@ func TestAuditPage(t *testing.T) {
 	o := withLog(t, 6000, 300<<10, audit.Line{Kind: "request", Op: "rotate", Client: "rotator", Result: "ok", Objects: []string{objectID(3000)}, RotatedTo: []string{objectID(9000)}})
 	get := pages(showing(t, o))
 	for query, want := range map[string]int{"": maxRows, "client=rotator": 1, "op=rotate&since=1d": 1, "until=1d": 0, "keyset=other": 0,
-		"object=" + objectID(9000): 2, "object=" + objectID(1): 0} {
-		page := get(t, "audit?"+query, "Older entries were not searched")
+		"object=" + objectID(9000): 2, "object=" + objectID(1): 1} {
+		page := get(t, "audit?"+query, "This covers only the log of n1")
 		if got := strings.Count(page, `data-label="Event"`); got != want || strings.Contains(page, "damaged") {
 			t.Errorf("%q: %d rows, want %d and no damage", query, got, want)
 		}

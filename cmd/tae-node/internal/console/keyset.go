@@ -42,7 +42,8 @@ func (s *Server) keyset(r *http.Request, now snapshot) keysetPage {
 		return p
 	}
 	p.Keyset, p.Epochs, p.Command = &now.keysets[i], first(timeline(now, p.Name)), s.command("keyset", "usage", p.Name)
-	p.Tasks = slices.DeleteFunc(s.tasks(now), func(t task) bool { return t.Keyset != p.Name && t.Subject != "keyset "+p.Name })
+	subjects := subjectsOf(p.Keyset, now)
+	p.Tasks = slices.DeleteFunc(s.tasks(now), func(t task) bool { return t.Keyset != p.Name && !slices.Contains(subjects, t.Subject) })
 	if now.Status == nil {
 		p.Error = "no current data from the node"
 		return p
@@ -55,6 +56,19 @@ func (s *Server) keyset(r *http.Request, now snapshot) keysetPage {
 		p.Usage, p.Uses = u, first(uses(u))
 	}
 	return p
+}
+
+// subjectsOf returns the checks that concern a keyset: its own, and those that say why a member does not serve it.
+func subjectsOf(k *keysetRow, now snapshot) []string {
+	subjects := []string{"keyset " + k.Name}
+	for _, member := range k.Absent {
+		if member == now.Status.Node {
+			subjects = append(subjects, admin.AboutAudit)
+		} else {
+			subjects = append(subjects, "node "+member)
+		}
+	}
+	return subjects
 }
 
 func timeline(now snapshot, name string) (rows []epochRow) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tae/tae/internal/base/wildcard"
 	"github.com/tae/tae/internal/cli/doctor"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -30,7 +31,8 @@ type nodeMark struct {
 
 func (s *Server) overview(r *http.Request, now snapshot) overviewPage {
 	p := overviewPage{Nodes: nodeMarks(now), Tasks: first(mergeAlike(s.tasks(now))), Total: len(now.keysets), Filter: strings.TrimSpace(r.FormValue("q"))}
-	p.Keysets = first(slices.DeleteFunc(slices.Clone(now.keysets), func(k keysetRow) bool { return !strings.Contains(k.Name, strings.ToLower(p.Filter)) }))
+	patterns := namePatterns(p.Filter)
+	p.Keysets = first(slices.DeleteFunc(slices.Clone(now.keysets), func(k keysetRow) bool { return !wildcard.Admits(patterns, k.Name) }))
 	p.Unchecked = doctor.SlowChecks()
 	const rowHeight = 64
 	p.Height = max(len(p.Nodes)-1, 1) * rowHeight
