@@ -164,6 +164,21 @@ func TestArchivedEpoch(t *testing.T) {
 	pages(showing(t, o))(t, "keyset?name=orders", "archived by 1 member, here until 2030-01-02", "a recall needs 2", "recalled for shop")
 }
 
+func TestManyWaitsShareOneCard(t *testing.T) {
+	o := healthyNode(t)
+	for i, days := range []time.Duration{30, 7, 9} {
+		name := fmt.Sprint("tenant-", i)
+		cancel := admin.Remedy{Advice: "to keep the keys", Commands: []admin.Command{{Node: "n1", Line: "cancel " + name}}}
+		o.Findings = append(o.Findings, doctor.Finding{Level: doctor.OK, Check: "keyset " + name, Keyset: name, Fault: doctor.Fault{Kind: "wait"},
+			Due: time.Now().Add(days * 24 * time.Hour), Remedies: []doctor.Remedy{{Remedy: cancel}}})
+	}
+	page := pages(showing(t, o))(t, "", "Healthy, but keys are due to be erased", "3 keysets", "first those of tenant-1: 7 days left",
+		"Copy cancel tenant-1\ncancel tenant-2\ncancel tenant-0")
+	if got := strings.Count(page, "<li><h3>"); got != 1 {
+		t.Errorf("got %d cards, want 1", got)
+	}
+}
+
 func scripted(advice string, lines ...string) []doctor.Remedy {
 	return []doctor.Remedy{{Remedy: admin.Remedy{Advice: advice}, Script: lines}}
 }

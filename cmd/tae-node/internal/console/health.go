@@ -50,6 +50,8 @@ func health(now snapshot) badge {
 		return badge{doctor.Warn, "Degraded"}
 	case found(doctor.Warn):
 		return badge{doctor.Warn, "Serving, with warnings"}
+	case slices.ContainsFunc(now.Findings, func(f doctor.Finding) bool { return !f.Due.IsZero() }):
+		return badge{notice, "Healthy, but keys are due to be erased"}
 	case disabled > 0:
 		return badge{notice, "Serving, with " + count(disabled, "keyset") + " disabled"}
 	}
