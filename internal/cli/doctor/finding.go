@@ -146,13 +146,15 @@ func (f Finding) JSON() JSONFinding {
 	return out
 }
 
-// spellOut puts remedies on one line, with the commands of all members.
+// spellOut puts remedies on one line, with the commands of all members. It leaves out the pass that is only a placeholder.
 func spellOut(remedies []Remedy) string {
 	var texts []string
 	for _, remedy := range remedies {
 		text := remedy.Advice
 		for _, c := range remedy.Commands {
-			text += ", " + c.Who() + ": `" + c.Line + "`"
+			if c != anyPass {
+				text += ", " + c.Who() + ": `" + c.Line + "`"
+			}
 		}
 		texts = append(texts, text)
 	}

@@ -47,9 +47,14 @@ func (f *Finding) advise(node string, epoch uint16, obstacles []admin.Obstacle) 
 	if f.Advice() == seeHeld {
 		advice, script = seeHeld, nil
 	}
+	cancellation := slices.DeleteFunc(f.Remedies, func(r Remedy) bool { return r.Advice != keepAdvice })
 	f.Remedies = nil
 	for _, step := range steps {
 		f.Remedies = append(f.Remedies, Remedy{Remedy: afterPass(step)})
+	}
+	for _, r := range cancellation { // it stays out of the script, all of which an operator runs
+		f.Remedies = append(f.Remedies, r)
+		advice += "; or, " + r.Advice + ": `" + r.Commands[0].Line + "`"
 	}
 	f.sumUp(advice, script)
 }

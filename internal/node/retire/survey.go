@@ -81,6 +81,7 @@ func (k *Keeper) SurveyWaits(ctx context.Context, disabledElsewhere func(name st
 // that have deleted the keyset, and so have no listing.
 func tallyWaits(responses []response, deleters []int, epoch uint16, now time.Time) *admin.Waits {
 	w := &admin.Waits{Deletion: epoch == usage.AllEpochs}
+	var rests []time.Duration
 	for i, m := range responses {
 		if slices.Contains(deleters, i+1) {
 			w.Done = append(w.Done, m.name)
@@ -97,10 +98,7 @@ func tallyWaits(responses []response, deleters []int, epoch uint16, now time.Tim
 		}
 		switch listed := m.Listing.Waits[at]; listed.State {
 		case waitRuns:
-			end := now.Add(min(max(listed.Left, 0), longestWait)).Round(time.Second)
-			if len(w.Running) == 0 || end.Before(w.Earliest) {
-				w.Earliest = end
-			}
+			rests = append(rests, min(max(listed.Left, 0), longestWait))
 			w.Running = append(w.Running, m.name)
 		case waitHeld:
 			w.Held = append(w.Held, m.name)
@@ -115,6 +113,10 @@ func tallyWaits(responses []response, deleters []int, epoch uint16, now time.Tim
 	if len(w.Running) == 0 {
 		return nil
 	}
+	if w.Deletion && slices.Max(rests) > 0 {
+		rests = slices.DeleteFunc(rests, func(rest time.Duration) bool { return rest == 0 })
+	}
+	w.Earliest = now.Add(slices.Min(rests)).Truncate(time.Second)
 	return w
 }
 

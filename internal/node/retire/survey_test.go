@@ -39,3 +39,14 @@ func TestTallyWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletionIsDueAtTheNextEndOfAWait(t *testing.T) {
+	var responses []response
+	for _, left := range []time.Duration{0, 2 * time.Hour, time.Hour} {
+		responses = append(responses, response{observation: observation{Listing: &listing{Waits: []listedWait{{State: waitRuns, Left: left}}}}})
+	}
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	if got := tallyWaits(responses, nil, 0, now).Earliest.Sub(now); got != time.Hour {
+		t.Errorf("got %v, want an hour", got)
+	}
+}

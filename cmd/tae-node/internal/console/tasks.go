@@ -72,7 +72,7 @@ func (t task) TimeLeft() string {
 	if left := time.Until(t.Due); left > 0 {
 		return span(left) + " left, until " + utc(t.Due)
 	}
-	return "the wait has passed, so the keys can go at any moment"
+	return "a wait has passed, so they go as soon as nothing postpones that"
 }
 
 func (s *Server) approvals(now snapshot) (tasks []task) {

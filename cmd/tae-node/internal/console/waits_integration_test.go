@@ -71,6 +71,7 @@ func TestIntegrationCardsOfWaits(t *testing.T) {
 	stoppedByN1 := func(d *admin.Destruction) bool { return d != nil && slices.Equal(d.CancelledBy, []string{"n1"}) }
 	b.runCopied(t, "keyset delete kept --cancel")
 	c.awaitEpoch(t, 3, "kept", 1, "kept", func(k admin.KeysetInfo) bool { return stoppedByN1(k.Deletion) })
+	b.sees(t, "#tasks", "its deletion is cancelled on n1, but it stays disabled on n2, n3, n4")
 
 	b.runCopied(t, "keyset destroy spared --epoch 1 --cancel")
 	b.runCopied(t, "keyset destroy tenant-2 --epoch 1 --cancel")

@@ -38,11 +38,16 @@ func (m *model) choose(f doctor.JSONFinding) (remedy admin.Remedy, found bool) {
 		admin.Undoes:    cancelled || k != nil && k.state == active,
 		admin.GivesUp:   ending || f.Check == "backup", // no dump needs an archived epoch
 	}
-	i := slices.IndexFunc(f.Remedies, func(r admin.Remedy) bool { return agrees[r.Effect] && len(r.Commands) > 0 })
+	i := slices.IndexFunc(f.Remedies, func(r admin.Remedy) bool { return agrees[r.Effect] && len(r.Commands) > 0 && !cancelsOverdueWait(f, r) })
 	if i < 0 {
 		return admin.Remedy{}, false
 	}
 	return f.Remedies[i], true
+}
+
+// cancelsOverdueWait reports whether a remedy is the cancellation that every wait offers. It ends no obstacle.
+func cancelsOverdueWait(f doctor.JSONFinding, r admin.Remedy) bool {
+	return r.Advice == "to keep the keys" && strings.Contains(f.Text, " overdue")
 }
 
 func cancelsDeletion(r admin.Remedy) bool {
@@ -182,7 +187,7 @@ func (l *life) follow(remedy admin.Remedy) {
 			l.approveUntilDone(waiting, approvals)
 			l.await(adviceHeals, func() error {
 				j := l.try(c.Node, line)
-				l.heedUnknownWriters(j)
+				l.heedLostRecords(j)
 				err := l.failure(j)
 				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
 					return nil // the node was faster than its operator

@@ -396,7 +396,7 @@ func (l *life) destroy(nodes []string, command string) {
 		jobs := l.together(nodes, command)
 		for i, j := range jobs {
 			l.endCancellationHolds(nodes[i], j)
-			l.heedUnknownWriters(j)
+			l.heedLostRecords(j)
 		}
 		return failures(slices.DeleteFunc(jobs, skipped))
 	})
