@@ -26,24 +26,49 @@ func TestIntegrationReleasedDjangoValuesAreFound(t *testing.T) {
 	findDjangoRow(t, v090, "django_values.py", 6)
 }
 
+// Before format 3, the tokens do not show that a reindex has overtaken a search. It must fail instead of finding nothing.
+func TestIntegrationPythonSearchNoticesReindex(t *testing.T) {
+	t.Parallel()
+	for _, caller := range []string{"table", "statement"} {
+		t.Run(caller, func(t *testing.T) {
+			t.Parallel()
+			f := v0170.unpack(t)
+			f.start()
+
+			const want = "accounts.email was reindexed during the search; retry it\n1\n"
+			if got, err := f.python("overtaken_search.py", caller, filepath.Join(bin, "tae-client")); err != nil || got != want {
+				t.Errorf("got %q and %v, want %q", got, err, want)
+			}
+		})
+	}
+}
+
 func findDjangoRow(t *testing.T, first release, script string, searches int) {
 	first.onward(t, func(f fixture) {
 		f = f.within("evictions")
 		f.replacePorts()
 		f.startNodes()
 		f.serve("default", 1)
-		address := f.startAgent()
 
-		here, err := os.Getwd()
-		f.check(err)
-		python := exec.CommandContext(f.Context(), testtier.Program(f, "/usr/bin/python3"), "-B", filepath.Join(here, "testdata", script), "read")
-		python.Dir = f.dir
-		python.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(here, "../../../examples/columns"),
-			"VAULT_ADDR=http://"+address, "VAULT_TOKEN="+strings.TrimSpace(string(f.read("token"))))
-		if got, err := python.CombinedOutput(); err != nil || string(got) != strings.Repeat("ada@shop.test\n", searches) {
+		if got, err := f.python(script, "read"); err != nil || got != strings.Repeat("ada@shop.test\n", searches) {
 			f.Errorf("got %s and %v, want the row %d times", got, err, searches)
 		}
 	})
+}
+
+// python runs a script of testdata with today's module and a new agent, and returns both outputs.
+func (f fixture) python(script string, args ...string) (string, error) {
+	address := f.startAgent()
+	here, err := os.Getwd()
+	f.check(err)
+
+	args = append([]string{"-B", filepath.Join(here, "testdata", script)}, args...)
+	python := exec.CommandContext(f.Context(), testtier.Program(f, "/usr/bin/python3"), args...)
+	python.Dir = f.dir
+	python.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(here, "../../../examples/columns"), "TAE_CONFIG=cluster/client.yaml",
+		"VAULT_ADDR=http://"+address, "VAULT_TOKEN="+strings.TrimSpace(string(f.read("token"))))
+	out, err := python.CombinedOutput()
+	return string(out), err
 }
 
 // startAgent returns the address of an agent once it listens.

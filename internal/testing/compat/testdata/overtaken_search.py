@@ -1,0 +1,37 @@
+"""A reindex that keeps the tokens' name overtakes a search of columns.db: overtaken_search.py table|statement TAE_CLIENT"""
+
+import sqlite3
+import subprocess
+import sys
+
+from tae_columns import Statement, Table
+
+ADA = "ada@shop.test"
+connection = sqlite3.connect("columns.db", isolation_level=None)
+
+
+def reindex():
+    subprocess.run([sys.argv[2], "column", "reindex", "--db=sqlite:columns.db", "--table=accounts", "--column=email", "--keep-name"],
+                   check=True, capture_output=True)
+
+
+class Overtaken(Table):
+    def _select(self, *args):
+        self.__class__ = Table
+        reindex()
+        return self._select(*args)
+
+
+accounts = Table(connection, "accounts", {"id": "int"}, ["email"])
+assert accounts.find("email", "nobody@shop.test") == []  # which uses up the sample of the tokens
+try:
+    if sys.argv[1] == "table":
+        Overtaken(connection, "accounts", {"id": "int"}, ["email"]).find("email", ADA)
+    else:
+        statement = Statement(accounts)
+        statement.search_tokens("email", [ADA])
+        reindex()
+        statement.check_searches()
+except LookupError as error:
+    print(error)
+print(len(accounts.find("email", ADA)))
