@@ -29,6 +29,7 @@ settings.configure(
         "django.contrib.messages.context_processors.messages"]}}],
     ROOT_URLCONF="urls", SECRET_KEY="for tests", ALLOWED_HOSTS=["testserver"], STATIC_URL="/static/",
     DEFAULT_AUTO_FIELD="django.db.models.BigAutoField", USE_TZ=True, TIME_ZONE="Asia/Tokyo",
+    REST_FRAMEWORK={"DEFAULT_RENDERER_CLASSES": ["rest_framework.renderers.JSONRenderer"]},
 )
 django.setup()
 
