@@ -98,3 +98,7 @@
 - reason: A pass failed for months over objects that a lifecycle rule will delete. It now exits with 0, and keyset destroy skips their epoch.
 
 - reason: After --no-vacuum and another tool's VACUUM, column check passed while the files could hold the plaintext. It now needs --drop-plaintext again.
+
+- reason: In Django, save() writes every encrypted field, as it does plain ones. Skipping unchanged values kept a revoked token, and could mark an unconfirmed address as verified.
+
+- reason: The encrypted fields of a Django model must name one keyset. Only that of the first was used.
