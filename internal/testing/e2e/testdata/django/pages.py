@@ -95,7 +95,7 @@ class Admin(Pages):
             self.assertIn(f"{count} result", self.get(q=term))
         self.assertIn("At most a whole value matches", self.get())
         self.assertEqual(re.findall(r'href="\?o=-?(\d)', self.get()), ["1"])
-        page = self.get(o="-2.1")
+        page = self.get(o="-2.02.1")
         self.assertLess(page.index(">Bo<"), page.index(">Lovelace<"))
 
     def test_the_history_has_no_encrypted_value(self):
