@@ -79,9 +79,12 @@ def _prepare(connection: Connection, progress: columns.Progress, apps: Apps, pla
     changes = list(history.changes(loader, applied + planned))
     _check_conversions(connection, [change for change in changes if change.migration in planned])
     progress.kept.update(place for place, origin in _origins(connection, changes).items() if isinstance(origin, EncryptField))
-    _check_drops(connection, entries, _origins(connection, [change for change in changes if change.migration not in planned]))
+    done = [change for change in changes if change.migration not in planned]
+    _check_drops(connection, entries, _origins(connection, done))
+
+    reindexed = {_place(connection, change.new) for change in done if change.new and change.reindexes()}
     for field, entry in entries.items():
-        if _is_unfinished(connection, field, entry):
+        if _is_unfinished(connection, field, entry, columns.place(field) in reindexed):
             columns.order(connection, field, drop=columns.is_dropped(entry) or columns.drops(connection, field))
 
 
@@ -124,12 +127,11 @@ def _check_drops(connection: Connection, entries: dict[EncryptedField, columns.E
             raise CommandError(f"No migrate has finished encrypting {failed[0]}. For {field}, {columns.TWO_STEPS}")
 
 
-def _is_unfinished(connection: Connection, field: EncryptedField, entry: columns.Entry | None) -> bool:
+def _is_unfinished(connection: Connection, field: EncryptedField, entry: columns.Entry | None, reindexed: bool) -> bool:
     if entry is None or entry["state"] == "copying":
         return True
-    lacks_index = field.index == "equal" and entry["index_kind"] == "none"
-    lacks_folding = field.fold_case and not columns.folds_case(entry)
-    if lacks_index or lacks_folding:
+    # An index that no migration has changed is the operator's choice.
+    if reindexed and (entry["index_kind"] != field.index or field.fold_case and not columns.folds_case(entry)):
         return True
     return columns.awaits_vacuum(connection, field) if columns.is_dropped(entry) else columns.drops(connection, field)
 

@@ -42,6 +42,12 @@ class Change(NamedTuple):
         """Report whether the operation encrypts an existing plain column."""
         return self.old is not None and not storage.is_encrypted(self.old.field)
 
+    def reindexes(self) -> bool:
+        if self.old is None or self.new is None or self.converts() or self.refusal():
+            return False
+        old, new = self.old.field, self.new.field
+        return bool((old.index, old.fold_case) != (new.index, new.fold_case))
+
     def refusal(self) -> str | None:
         old, new = self.old, self.new
         if old is None or new is None or self.converts():

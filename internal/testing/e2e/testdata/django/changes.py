@@ -256,6 +256,13 @@ class Options(Changes):
         self.migrate("0001")
         self.assertEqual(sql(f"SELECT index_kind FROM tae_columns WHERE table_name = '{self.table}'"), [("none",)])
 
+    def test_a_failed_removal_of_an_index_is_resumed(self):
+        self.start(ENCRYPTED)
+        with failing_client(), self.assertRaises(CommandError):
+            self.deploy("email = EncryptedEmailField()")
+        self.migrate()
+        self.assertEqual(sql(f"SELECT index_kind FROM tae_columns WHERE table_name = '{self.table}'"), [("none",)])
+
     def test_an_index_of_the_plaintext_comes_and_goes(self):
         index = "class Meta:", f"    indexes = [models.Index(fields=['email'], name='{self.app}_email')]"
         self.start(PLAIN, *index)
