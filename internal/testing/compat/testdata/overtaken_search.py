@@ -15,18 +15,18 @@ def reindex():
                    check=True, capture_output=True)
 
 
-class Overtaken(Table):
-    def _select(self, *args):
-        self.__class__ = Table
-        reindex()
-        return self._select(*args)
+def select_after_reindex(*args):
+    del accounts._select
+    reindex()
+    return accounts._select(*args)
 
 
-accounts = Table(connection, "accounts", {"id": "int"}, ["email"])
+accounts = Table(connection, "accounts", {"login": "text", "site": "int"}, ["email"])
 assert accounts.find("email", "nobody@shop.test") == []  # which uses up the sample of the tokens
 try:
     if sys.argv[1] == "table":
-        Overtaken(connection, "accounts", {"id": "int"}, ["email"]).find("email", ADA)
+        accounts._select = select_after_reindex
+        accounts.find("email", ADA)
     else:
         statement = Statement(accounts)
         statement.search_tokens("email", [ADA])
