@@ -1,5 +1,6 @@
 """What migrations do to encrypted fields, and which of it is impossible. This reads neither a database nor rendered models."""
 
+import copy
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -78,9 +79,21 @@ def obstacle(old: EncryptedField, old_column: str, new: models.Field, new_column
     return None
 
 
+class _State(ProjectState):
+    """Django renames a field by changing those that refer to it. They belong to earlier migrations, which may still have to run."""
+
+    def rename_field(self, *args: str, **names: str) -> None:
+        for model in self.models.values():
+            model.fields |= {name: copy.deepcopy(field) for name, field in model.fields.items() if field.is_relation or field.primary_key}
+        super().rename_field(*args, **names)
+
+    def clone(self) -> "_State":
+        return _State({name: model.clone() for name, model in self.models.items()}, self.real_apps)
+
+
 def changes(loader: MigrationLoader, plan: Iterable[migrations.Migration]) -> Iterator[Change]:
     """Follow migrations, from the first one on."""
-    state = ProjectState(real_apps=loader.unmigrated_apps)
+    state = _State(real_apps=loader.unmigrated_apps)
     for migration in plan:
         for operation in migration.operations:
             yield from _apply(migration, operation, state)

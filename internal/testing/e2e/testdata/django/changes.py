@@ -310,6 +310,36 @@ class Options(Changes):
             self.assertEqual(self.rows.get().email, ADA)
 
 
+class PlainModels(Changes):
+    def test_a_new_database_follows_the_rename_of_a_referenced_field(self):
+        text = """
+            class Customer(models.Model):
+                {0} = models.TextField(unique=True)
+            class Order(models.Model):
+                customer = models.ForeignKey(Customer, models.CASCADE, to_field="{0}")
+        """
+        self.models(text.format("code"))
+        self.make()
+        self.models(text.format("slug"))
+        self.write_migration('migrations.RenameField("customer", "code", "slug")')
+        self.migrate()
+        self.assertEqual(self.model("Order").objects.create(customer=self.rows.create(slug="ada")).customer_id, "ada")
+
+    def test_a_key_can_be_of_any_class(self):
+        text = """
+            class Key(models.Field):
+                def get_internal_type(self):
+                    return "CharField"
+            class Customer(models.Model):
+                id = Key(primary_key=True, max_length={})
+        """
+        for length in 8, 9:
+            self.models(text.format(length))
+            self.make()
+            self.migrate()
+        self.assertEqual(self.applied(), 2)
+
+
 class Refusals(Changes):
     def test_makemigrations_refuses_what_migrate_would(self):
         price = "price = EncryptedDecimalField(max_digits=9, decimal_places=2)"
