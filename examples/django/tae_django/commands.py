@@ -6,13 +6,14 @@ from typing import Any
 
 from django.apps.registry import Apps
 from django.core.management.base import CommandError
-from django.core.management.commands import makemigrations
+from django.core.management.commands import makemigrations, migrate
 from django.db import connections, router
 from django.db.backends.base.base import BaseDatabaseWrapper as Connection
 from django.db.backends.utils import truncate_name
 from django.db.migrations import AddField, AlterField, Migration
 from django.db.migrations.loader import MigrationLoader
 from django.db.migrations.operations.base import Operation
+from django.db.migrations.state import ProjectState
 from django.db.models.signals import post_migrate, pre_migrate
 
 from . import columns, history, storage
@@ -51,6 +52,35 @@ def _conditions(change: history.Change) -> Iterator[str]:
         yield f"Unless its table is new, migrate will refuse {new.label}: {columns.new_keyset(old.field, new.field)}"
 
 
+def _handle(plain: Callable[..., None]) -> Callable[..., None]:
+    @wraps(plain)
+    def handle(command: migrate.Command, *args: Any, **options: Any) -> None:
+        plain(command, *args, **options)
+        if options.get("check_unapplied"):
+            _check_finished(connections[options["database"]])
+
+    return handle
+
+
+def _check_finished(connection: Connection) -> None:
+    """Fail migrate --check for the work that follows a recorded migration. A deployment that waits for it would start too early."""
+    loader = MigrationLoader(connection)
+    state = ProjectState(real_apps=loader.unmigrated_apps)
+    for migration in _applied(loader):
+        migration.mutate_state(state, preserve=False)
+
+    try:
+        _begin(connection.alias, state.apps, [])
+        if fields := [str(field) for field, _ in columns.progress(connection).orders.values()]:
+            raise CommandError(f"migrate has yet to finish {', '.join(fields)}")
+    finally:
+        connection.tae_progress = columns.Progress()
+
+
+def _applied(loader: MigrationLoader) -> list[Migration]:
+    return [migration for migration in history.in_order(loader) if (migration.app_label, migration.name) in loader.applied_migrations]
+
+
 def _begin(using: str, apps: Apps | None = None, plan: list[tuple[Migration, bool]] | None = None, **_: object) -> None:
     connection = connections[using]
     if apps is None or plan is None or columns.progress(connection).plan is plan:  # the signal comes once for each application
@@ -71,7 +101,7 @@ def _prepare(connection: Connection, progress: columns.Progress, apps: Apps, pla
     progress.plain.update(columns.place(field) for field, entry in entries.items() if entry is None)
 
     loader = MigrationLoader(connection)
-    applied = [migration for migration in history.in_order(loader) if (migration.app_label, migration.name) in loader.applied_migrations]
+    applied = _applied(loader)
     if not progress.goes_forwards():  # so a failing command cannot block the way back
         _decrypt_first(connection, list(history.changes(loader, applied)), planned)
         return
@@ -155,5 +185,6 @@ def _end(using: str, **_: object) -> None:
 
 def install() -> None:
     makemigrations.Command.write_migration_files = _write_migration_files(makemigrations.Command.write_migration_files)
+    migrate.Command.handle = _handle(migrate.Command.handle)
     pre_migrate.connect(_begin)
     post_migrate.connect(_end)

@@ -141,6 +141,19 @@ class TwoSteps(Changes):
         self.migrate("0001")
         self.assertEqual(sql(f"SELECT email FROM {self.table} ORDER BY id"), [(ADA,), (BO,)])
 
+    def test_migrate_check_fails_until_each_step_has_finished(self):
+        self.start(PLAIN)
+        for line in MIGRATING, ENCRYPTED:
+            with failing_client(), self.assertRaises(CommandError):
+                self.deploy(line)
+            before = self.columns()
+            with self.assertRaisesRegex(CommandError, "has yet to finish .*email"):
+                self.manage("migrate", self.app, check_unapplied=True)
+            self.assertEqual((self.columns(), columns.progress(connection).orders), (before, {}))
+
+            self.migrate()
+            self.manage("migrate", self.app, check_unapplied=True)
+
     def test_one_step_changes_nothing_unless_the_application_is_stopped(self):
         self.start(PLAIN)
         self.customer(PLAIN, "name = models.TextField(null=True)")
