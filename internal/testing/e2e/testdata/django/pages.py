@@ -160,7 +160,7 @@ class Rest(Pages):
         return type("Customers", (serializers.ModelSerializer,), {"Meta": meta})
 
     def serve_list(self, **options: object) -> None:
-        options |= {"queryset": self.rows, "serializer_class": self.serializer()}
+        options = {"queryset": self.rows, "serializer_class": self.serializer()} | options
         options["filter_backends"] = [filters.OrderingFilter, filters.SearchFilter]
         self.serve(path("customers/", type("List", (generics.ListCreateAPIView,), options).as_view()))
 
@@ -176,6 +176,24 @@ class Rest(Pages):
         for email in ADA, BO:
             self.assertEqual(Client().post("/customers/", {"email": email}).status_code, 201)
         self.assertEqual(Client().get("/customers/", {"search": BO, "ordering": "email"}).json(), [{"name": "", "email": BO, "note": None}])
+
+    def test_check_spares_the_fields_that_a_view_does_not_show(self):
+        self.install()
+
+        class Customers(serializers.ModelSerializer):
+            level = serializers.IntegerField(write_only=True)
+            email = serializers.SerializerMethodField()
+
+            class Meta:
+                model, fields, extra_kwargs = self.model(), "__all__", {"note": {"write_only": True}}
+
+            def get_email(self, customer):
+                return customer.email[0]
+
+        self.rows.create(email=ADA)
+        self.serve_list(serializer_class=Customers)
+        self.assertEqual(self.warnings(), [])
+        self.assertEqual(Client().get("/customers/", {"ordering": "level,email,note"}).json(), [{"id": 1, "name": "", "email": "a"}])
 
     def test_a_missing_agent_is_an_error_and_no_null(self):
         self.install()
