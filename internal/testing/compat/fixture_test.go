@@ -93,6 +93,9 @@ var releases = []release{v010, v020, v030, v040, v050, v060, v070, v080, v090, v
 // oldestOpened is where eachRelease and onward begin at the earliest. The tag system lowers it to the first release.
 var oldestOpened = releases[len(releases)-1]
 
+// opensOnlyEnds limits eachRelease and onward to the first release with a format, and the latest.
+var opensOnlyEnds bool
+
 // eachRelease tests the formats that all releases have.
 func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
 
@@ -100,7 +103,11 @@ func eachRelease(t *testing.T, test func(fixture)) { v010.onward(t, test) }
 func (first release) onward(t *testing.T, test func(fixture)) {
 	t.Parallel()
 	start := max(slices.Index(releases, first), slices.Index(releases, oldestOpened))
-	for _, r := range releases[start:] {
+	opened := releases[start:]
+	if opensOnlyEnds {
+		opened = slices.Compact([]release{opened[0], opened[len(opened)-1]})
+	}
+	for _, r := range opened {
 		t.Run(string(r), func(t *testing.T) {
 			t.Parallel()
 			test(r.unpack(t))
