@@ -41,7 +41,7 @@
 - reason: keyset destroy closed an epoch after one of its objects was rotated, and with a writer that no report covered. It now needs clean reports that cover every writer.
   scripts:
     - script: whole-object.txt
-      line: "tae-node keyset destroy default --epoch 1 --yes --dir $node"
+      line: "\ttae-node keyset destroy default --epoch 1 --yes --dir $node"
       instead: "tae-node keyset destroy default --epoch 1 --yes --ignore-stores --dir $node"
     - script: volume.txt
       line: "exec tae-node keyset destroy default --epoch 1 --yes --dir c/n1"
