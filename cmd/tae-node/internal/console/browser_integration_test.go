@@ -241,7 +241,9 @@ func TestIntegrationConsole(t *testing.T) {
 		sendReport(t) // makes the node review its schedules at once
 		b.sees(t, "#epochs", "Destruction held")
 		b.checkLayout(t, "keyset")
-		b.runCopied(t, "keyset destroy orders")
+		b.runCopied(t, "keyset close orders --epoch 1 --undo")
+		b.sees(t, "#epochs", "reopened by the operator")
+		b.runCopied(t, "keyset destroy orders --after")
 		b.sees(t, "#epochs", "Destruction postponed") // the report still has a store left behind
 	})
 	step("clients and audit", func(t *testing.T) {

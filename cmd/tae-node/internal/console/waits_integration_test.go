@@ -84,7 +84,7 @@ func TestIntegrationCardsOfWaits(t *testing.T) {
 	b.checkLayout(t, "held")
 	b.runCopied(t, "keyset close orders --epoch 1 --undo")
 	c.awaitEpoch(t, 1, "orders", 1, "open", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Retired })
-	b.runCopied(t, "keyset destroy orders")
+	b.runCopied(t, "keyset destroy orders --after")
 	c.awaitEpoch(t, 1, "orders", 1, "ordered again", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Closed })
 
 	everywhere(2, "keyset delete leaving --after 7d --yes")
