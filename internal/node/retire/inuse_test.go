@@ -126,6 +126,7 @@ func TestJudgeUse(t *testing.T) {
 	disabled := func(all []response) { all[2].Listing.Disabled = true }
 	restored := func(i int) func([]response) { return func(all []response) { all[i].Witness = usage.Witness{} } }
 	silent := func(i int) func([]response) { return func(all []response) { all[i] = response{err: errUnreachable} } }
+	lacksFirst := func(i int) func([]response) { return func(all []response) { all[i].Listing.Epochs = []uint16{2, 3} } }
 	namesWorker := func(all []response) { all[3].Listing.Rotators = []string{"billing"} }
 	vanished := func(all []response) { all[0].Listing.Stores[0].Vanished = true }
 	foundInSecond := func(all []response) {
@@ -174,6 +175,8 @@ func TestJudgeUse(t *testing.T) {
 		"a pass after two":               {steps{clean, restored(1), restored(2)}, "unvisited [1 2] []"},
 		"of which one is acknowledged":   {steps{clean, restored(1), restored(2), func(all []response) { all[2].FromEpoch = 1 }}, ""},
 		"one is lost, one silent":        {steps{clean, restored(1), silent(3)}, "unvisited [1 2] []"},
+		"two members lack the epoch":     {steps{lacksFirst(1), lacksFirst(2)}, "unvisited [1] [app]"},
+		"all others do":                  {steps{lacksFirst(1), lacksFirst(2), lacksFirst(3)}, ""},
 		"disabled without a pass":        {steps{disabled}, "unvisited [1] [app], suspended [1]"},
 		"disabled after an early pass":   {steps{disabled, reported(1, 0)}, "in use [1], suspended [1]"},
 		"disabled after a clean pass":    {steps{disabled, clean}, ""},
