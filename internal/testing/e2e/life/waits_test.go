@@ -206,10 +206,15 @@ func (l *life) destroyUnwitnessed() {
 		wait = " --after 7d"
 	}
 	states := l.erasures(l.running())
+	thresholds := map[string]int{} // the model already has that of the coming reshare
+	l.require(commandsWork, l.everyEpoch(l.running(), func(_ string, k admin.KeysetInfo) error {
+		thresholds[k.Name] = max(thresholds[k.Name], k.T)
+		return nil
+	}))
 	l.require(commandsWork, l.everyEpoch(l.running(), func(node string, k admin.KeysetInfo) error {
 		e := epoch{k.Name, k.Epoch}
 		unordered := k.Destruction == nil && strings.Contains(k.State, "or destroy the epoch if the other members have")
-		if state := states[e]; unordered && state != nil && state.begun && len(state.erasers) < l.threshold {
+		if state := states[e]; unordered && state != nil && state.begun && len(state.erasers) < thresholds[k.Name] {
 			l.Logf("following the advice of keyset list on %s: destroy %v", node, e)
 			return l.try(node, e.command()+wait).err
 		}
