@@ -127,6 +127,12 @@ func TestJudgeUse(t *testing.T) {
 	restored := func(i int) func([]response) { return func(all []response) { all[i].Witness = usage.Witness{} } }
 	silent := func(i int) func([]response) { return func(all []response) { all[i] = response{err: errUnreachable} } }
 	lacksFirst := func(i int) func([]response) { return func(all []response) { all[i].Listing.Epochs = []uint16{2, 3} } }
+	waits := func(i int, state waitState, ignored ...uint16) func([]response) {
+		return func(all []response) {
+			all[i].Listing.Waits = []listedWait{{Epoch: 1, State: state}}
+			all[i].Listing.IgnoreStores = ignored
+		}
+	}
 	namesWorker := func(all []response) { all[3].Listing.Rotators = []string{"billing"} }
 	vanished := func(all []response) { all[0].Listing.Stores[0].Vanished = true }
 	foundInSecond := func(all []response) {
@@ -146,41 +152,47 @@ func TestJudgeUse(t *testing.T) {
 		steps steps
 		want  string
 	}{
-		"no pass":                        {nil, "unvisited [1] [app]"},
-		"no pass, and no writer left":    {steps{func(all []response) { all[2].Writers = nil }}, "unvisited [1] []"},
-		"a rotation by hand":             {steps{atN4(usage.Entry{Epoch: 1, Client: "app", RotatedOut: one})}, "unvisited [1] [app]"},
-		"a rotation into the second":     {steps{atN4(usage.Entry{Epoch: 2, Client: "app", RotatedIn: one})}, "unvisited [1 2] [app]"},
-		"one record is lost":             {steps{restored(1)}, "unvisited [1] [app]"},
-		"two records are lost":           {steps{restored(1), restored(2)}, "unvisited [1 2] [app]"},
-		"a clean pass":                   {steps{clean}, ""},
-		"a pass before the last write":   {steps{reported(1, 0, 1, 2, 3)}, "in use [1]"},
-		"objects that no record shows":   {steps{clean, foundInSecond}, "in use [2]"},
-		"only this node has the report":  {steps{reported(3, 0)}, ""},
-		"t others have it":               {steps{reported(3, 1, 2)}, ""},
-		"one other has it":               {steps{reported(3, 3)}, "unvisited [1] [app]"},
-		"an unlisted writer":             {steps{clean, billing}, "unvisited [1] [billing]"},
-		"which was dismissed":            {steps{clean, billing, func(all []response) { all[3].Writers = nil }}, ""},
-		"which another reporter lists":   {steps{clean, billing, billingReports(3, false)}, ""},
-		"but before its last write":      {steps{clean, billing, billingReports(1, false)}, "unvisited [1] [billing]"},
-		"but only for a gone store":      {steps{clean, billing, billingReports(3, true)}, "unvisited [1] [billing]"},
-		"one of the active epoch":        {steps{clean, atN4(usage.Entry{Epoch: 3, Client: "billing", Encrypted: one})}, ""},
-		"one of a destroyed epoch":       {steps{clean, atN4(usage.Entry{Client: "billing", Encrypted: one})}, "unvisited [1] [billing]"},
-		"a transient writer":             {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "ci", Encrypted: one})}, ""},
-		"an unlisted rotator":            {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "billing", RotatedIn: one})}, "unvisited [1] [billing]"},
-		"a worker":                       {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "worker", RotatedIn: one})}, ""},
-		"one that one member names":      {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "billing", RotatedIn: one}), namesWorker}, "unvisited [1] [billing]"},
-		"one member is silent":           {steps{clean, silent(3)}, ""},
-		"t members are":                  {steps{clean, silent(1), silent(3)}, "unvisited [1 2] []"},
-		"a pass after one lost record":   {steps{clean, restored(1)}, ""},
-		"a pass after two":               {steps{clean, restored(1), restored(2)}, "unvisited [1 2] []"},
-		"of which one is acknowledged":   {steps{clean, restored(1), restored(2), func(all []response) { all[2].FromEpoch = 1 }}, ""},
-		"one is lost, one silent":        {steps{clean, restored(1), silent(3)}, "unvisited [1 2] []"},
-		"two members lack the epoch":     {steps{lacksFirst(1), lacksFirst(2)}, "unvisited [1] [app]"},
-		"all others do":                  {steps{lacksFirst(1), lacksFirst(2), lacksFirst(3)}, ""},
-		"disabled without a pass":        {steps{disabled}, "unvisited [1] [app], suspended [1]"},
-		"disabled after an early pass":   {steps{disabled, reported(1, 0)}, "in use [1], suspended [1]"},
-		"disabled after a clean pass":    {steps{disabled, clean}, ""},
-		"disabled, and objects vanished": {steps{disabled, clean, vanished}, "in use [1], suspended [1]"},
+		"no pass":                         {nil, "unvisited [1] [app]"},
+		"no pass, and no writer left":     {steps{func(all []response) { all[2].Writers = nil }}, "unvisited [1] []"},
+		"a rotation by hand":              {steps{atN4(usage.Entry{Epoch: 1, Client: "app", RotatedOut: one})}, "unvisited [1] [app]"},
+		"a rotation into the second":      {steps{atN4(usage.Entry{Epoch: 2, Client: "app", RotatedIn: one})}, "unvisited [1 2] [app]"},
+		"one record is lost":              {steps{restored(1)}, "unvisited [1] [app]"},
+		"two records are lost":            {steps{restored(1), restored(2)}, "unvisited [1 2] [app]"},
+		"a clean pass":                    {steps{clean}, ""},
+		"a pass before the last write":    {steps{reported(1, 0, 1, 2, 3)}, "in use [1]"},
+		"objects that no record shows":    {steps{clean, foundInSecond}, "in use [2]"},
+		"only this node has the report":   {steps{reported(3, 0)}, ""},
+		"t others have it":                {steps{reported(3, 1, 2)}, ""},
+		"one other has it":                {steps{reported(3, 3)}, "unvisited [1] [app]"},
+		"an unlisted writer":              {steps{clean, billing}, "unvisited [1] [billing]"},
+		"which was dismissed":             {steps{clean, billing, func(all []response) { all[3].Writers = nil }}, ""},
+		"which another reporter lists":    {steps{clean, billing, billingReports(3, false)}, ""},
+		"but before its last write":       {steps{clean, billing, billingReports(1, false)}, "unvisited [1] [billing]"},
+		"but only for a gone store":       {steps{clean, billing, billingReports(3, true)}, "unvisited [1] [billing]"},
+		"one of the active epoch":         {steps{clean, atN4(usage.Entry{Epoch: 3, Client: "billing", Encrypted: one})}, ""},
+		"one of a destroyed epoch":        {steps{clean, atN4(usage.Entry{Client: "billing", Encrypted: one})}, "unvisited [1] [billing]"},
+		"a transient writer":              {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "ci", Encrypted: one})}, ""},
+		"an unlisted rotator":             {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "billing", RotatedIn: one})}, "unvisited [1] [billing]"},
+		"a worker":                        {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "worker", RotatedIn: one})}, ""},
+		"one that one member names":       {steps{clean, atN4(usage.Entry{Epoch: 1, Client: "billing", RotatedIn: one}), namesWorker}, "unvisited [1] [billing]"},
+		"one member is silent":            {steps{clean, silent(3)}, ""},
+		"t members are":                   {steps{clean, silent(1), silent(3)}, "unvisited [1 2] []"},
+		"a pass after one lost record":    {steps{clean, restored(1)}, ""},
+		"a pass after two":                {steps{clean, restored(1), restored(2)}, "unvisited [1 2] []"},
+		"of which one is acknowledged":    {steps{clean, restored(1), restored(2), func(all []response) { all[2].FromEpoch = 1 }}, ""},
+		"one is lost, one silent":         {steps{clean, restored(1), silent(3)}, "unvisited [1 2] []"},
+		"two members lack the epoch":      {steps{lacksFirst(1), lacksFirst(2)}, "unvisited [1] [app]"},
+		"all others do":                   {steps{lacksFirst(1), lacksFirst(2), lacksFirst(3)}, ""},
+		"this node waits":                 {steps{waits(0, waitRuns)}, ""},
+		"t others wait":                   {steps{waits(1, waitRuns), waits(2, waitRuns)}, ""},
+		"one other waits":                 {steps{waits(1, waitRuns)}, "unvisited [1] [app]"},
+		"they have ignored the stores":    {steps{waits(1, waitRuns, 1), waits(2, waitRuns, 1)}, "unvisited [1] [app]"},
+		"their waits are held":            {steps{waits(1, waitHeld), waits(2, waitHeld)}, "unvisited [1] [app]"},
+		"they wait, but a store needs it": {steps{waits(1, waitRuns), waits(2, waitRuns), reported(1, 0, 1, 2, 3)}, "in use [1]"},
+		"disabled without a pass":         {steps{disabled}, "unvisited [1] [app], suspended [1]"},
+		"disabled after an early pass":    {steps{disabled, reported(1, 0)}, "in use [1], suspended [1]"},
+		"disabled after a clean pass":     {steps{disabled, clean}, ""},
+		"disabled, and objects vanished":  {steps{disabled, clean, vanished}, "in use [1], suspended [1]"},
 	} {
 		p := poll{n: 4, t: 2}
 		for i := range p.n {
