@@ -148,6 +148,9 @@ func (l *life) overtakeReshare(args []string, heading, proposer, flags string) (
 	if !isOvertaken(args) {
 		return nil
 	}
+	if l.lostRecords > 0 { // the reshare ends the witnesses that have stood in for those records
+		l.acknowledge(without(l.founders(), l.resized.newcomer)...)
+	}
 	l.overtake(func() {
 		first = l.try(proposer, l.page(resizingPage, heading, "keyset reshare", flags, l.termsFlags(), "--dir", "--no-wait --json --dir"))
 		l.require(commandsWork, first.err)
