@@ -62,9 +62,8 @@ func (r *Report) othersDeletion(k *admin.KeysetInfo, s diagnosis.Suspension) {
 		r.offerCancellation(k, k.Waits.Earliest)
 		return
 	}
-	check.warn("ask their operators whether that is intended", "%s, but this node still serves it%s", k.OthersOrder(), lossTexts[s.Loss])
+	check.warn("ask their operators whether that is intended; only if it is, repeat their order here", "%s, but this node still serves it%s", k.OthersOrder(), lossTexts[s.Loss])
 	r.offerCancellation(k, k.Waits.Earliest)
-	r.offerHere(admin.GivesUp, "or, to delete it here too", "keyset", "delete", k.Name, "--after", r.site.wait())
 }
 
 // offerCancellation marks the last finding as that of a wait that ends at due.

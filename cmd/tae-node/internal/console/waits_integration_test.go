@@ -38,7 +38,7 @@ func TestIntegrationCardsOfWaits(t *testing.T) {
 			c.awaitEpoch(t, node, keyset, epoch, "active", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Active })
 		}
 	}
-	for _, keyset := range []string{"kept", "leaving", "orders", "spared", "tenant-1", "tenant-2"} {
+	for _, keyset := range []string{"kept", "orders", "spared", "tenant-1", "tenant-2"} {
 		c.run(t, 2, "keyset create "+keyset+" --threshold 2")
 		awaitActive(keyset, 1)
 	}
@@ -86,9 +86,4 @@ func TestIntegrationCardsOfWaits(t *testing.T) {
 	c.awaitEpoch(t, 1, "orders", 1, "open", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Retired })
 	b.runCopied(t, "keyset destroy orders --after")
 	c.awaitEpoch(t, 1, "orders", 1, "ordered again", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Closed })
-
-	everywhere(2, "keyset delete leaving --after 7d --yes")
-	b.open(t, "keyset?name=leaving")
-	b.runCopied(t, "keyset delete leaving --after")
-	c.awaitEpoch(t, 1, "leaving", 1, "awaiting its deletion", func(k admin.KeysetInfo) bool { return k.Deletion.Proceeds() })
 }
