@@ -25,7 +25,7 @@ func (r *Report) cancelled(k *admin.KeysetInfo) {
 	check := r.keyset(k.Name).fault("cancelled", k.Deletion != nil).naming(d.CancelledBy...)
 	check.warn("agree with them on one of these", "%s stopped, since the operator of %s has cancelled it; this node refuses to decrypt meanwhile",
 		what, strings.Join(d.CancelledBy, " and "))
-	r.offerHere(admin.Undoes, "to keep the keys", append(order, "--cancel")...)
+	r.offerHere(admin.Undoes, keepAdvice, k.CancelArgs()...)
 	r.offer(afterPass(again))
 }
 

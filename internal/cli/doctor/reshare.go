@@ -118,7 +118,7 @@ func (r *Report) reshareOrders(x Reshare) {
 	inherited := map[string][]admin.KeysetInfo{} // by newcomer
 	for _, c := range x.Changes {
 		name, epochs := c.After.Name, entries[c.After.ID]
-		if slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return isUnderWay(k.Deletion) || isUnderWay(k.Destruction) }) {
+		if slices.ContainsFunc(epochs, func(k admin.KeysetInfo) bool { return k.Deletion.Runs() || k.Destruction.Runs() }) {
 			restarted = append(restarted, name)
 		}
 		if c.WeakensSuspension() {

@@ -26,13 +26,9 @@ func SchedulesOf(own []admin.KeysetInfo) Schedules {
 	return s
 }
 
-func running(d *admin.Destruction) bool {
-	return d != nil && d.State != admin.DestructionHeld && d.WaitSeconds > 0
-}
-
 // Stopped returns those of a keyset's epochs that have no running wait.
 func (s Schedules) Stopped(keyset string, epochs []uint16) []uint16 {
-	return slices.DeleteFunc(slices.Clone(epochs), func(epoch uint16) bool { return running(s[admin.Target{Keyset: keyset, Epoch: epoch}]) })
+	return slices.DeleteFunc(slices.Clone(epochs), func(epoch uint16) bool { return s[admin.Target{Keyset: keyset, Epoch: epoch}].Runs() })
 }
 
 // ConfirmRestart lists the holds that new waits would end, and asks unless yes is set. It does not ask
@@ -62,7 +58,7 @@ func (s Schedules) ConfirmShortening(t Terminal, targets []admin.Target, after t
 	var longest time.Duration
 	for _, target := range targets {
 		d := s[target]
-		if !running(d) {
+		if !d.Runs() {
 			continue
 		}
 		length := time.Duration(d.WaitSeconds * float64(time.Second))
