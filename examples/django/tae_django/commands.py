@@ -161,7 +161,7 @@ def _is_unfinished(connection: Connection, field: EncryptedField, entry: columns
     if entry is None or entry["state"] == "copying":
         return True
     # An index that no migration has changed is the operator's choice.
-    if reindexed and (entry["index_kind"] != field.index or field.fold_case and not columns.folds_case(entry)):
+    if reindexed and columns.has_other_index(entry, field):
         return True
     return columns.awaits_vacuum(connection, field) if columns.is_dropped(entry) else columns.drops(connection, field)
 
