@@ -22,14 +22,14 @@ import (
 	"github.com/tae/tae/protocol"
 )
 
-// installNode puts tae-node on PATH, where copied commands look for it. It builds the program
-// unless TEST_TAE_NODE has its path.
+// installNode puts tae-node and tae-client on PATH, where copied commands look for them. It builds the programs
+// unless TEST_TAE_NODE has the path of the first.
 func installNode(t testing.TB) string {
 	inputs.Declare(t)
 	program := os.Getenv("TEST_TAE_NODE")
 	if program == "" {
 		program = filepath.Join(t.TempDir(), "tae-node")
-		if err := workspace.Build(filepath.Dir(program), nil, "tae-node"); err != nil {
+		if err := workspace.Build(filepath.Dir(program), nil, "tae-node", "tae-client"); err != nil {
 			t.Fatal(err)
 		}
 	}

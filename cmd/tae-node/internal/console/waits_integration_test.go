@@ -4,10 +4,14 @@ package console
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tae/tae/client"
+	"github.com/tae/tae/internal/base/shellwords"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 )
@@ -72,6 +76,12 @@ func TestIntegrationCardsOfWaits(t *testing.T) {
 	b.runCopied(t, "keyset delete kept --cancel")
 	c.awaitEpoch(t, 3, "kept", 1, "kept", func(k admin.KeysetInfo) bool { return stoppedByN1(k.Deletion) })
 	b.sees(t, "#tasks", "its deletion is cancelled on n1, but it stays disabled on n2, n3, n4")
+	theirs := b.copied(t, "keyset delete kept --cancel --dir DIR")
+	for node := 2; node <= 4; node++ {
+		shell(t, strings.Replace(theirs, "DIR", shellwords.Join(c.NodeDirs()[node-1]), 1))
+		c.awaitEpoch(t, node, "kept", 1, "in use again", func(k admin.KeysetInfo) bool { return !k.Disabled })
+	}
+	shell(t, b.copied(t, "tae-node doctor")+" | grep '^warn  backup: '")
 
 	b.runCopied(t, "keyset destroy spared --epoch 1 --cancel")
 	b.runCopied(t, "keyset destroy tenant-2 --epoch 1 --cancel")
@@ -84,6 +94,18 @@ func TestIntegrationCardsOfWaits(t *testing.T) {
 	b.checkLayout(t, "held")
 	b.runCopied(t, "keyset close orders --epoch 1 --undo")
 	c.awaitEpoch(t, 1, "orders", 1, "open", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Retired })
+	shell(t, b.copied(t, "keyset usage orders")+" | grep '^n1 '")
+
+	store, inventory := t.TempDir(), filepath.Join(t.TempDir(), "stores.yaml")
+	must(t, os.WriteFile(filepath.Join(store, "order"), forgotten, 0o600))
+	must(t, os.WriteFile(inventory, fmt.Appendf(nil, "{version: 1, keyset: orders, stores: [{name: files, path: %q, writers: [dev]}]}", store), 0o600))
+	t.Setenv("TAE_CONFIG", c.ClientConfig())
+	shell(t, strings.Replace(b.copied(t, "rotate --stores FILE"), "FILE", shellwords.Join(inventory), 1))
+	rotated, err := os.ReadFile(filepath.Join(store, "order"))
+	must(t, err)
+	_, err = app.Keyset("orders").Decrypt(t.Context(), rotated, nil)
+	must(t, err)
+
 	b.runCopied(t, "keyset destroy orders --after")
 	c.awaitEpoch(t, 1, "orders", 1, "ordered again", func(k admin.KeysetInfo) bool { return k.Kind == keystate.Closed })
 }
