@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tae/tae/internal/cli/doctor"
+	"github.com/tae/tae/internal/node/admin"
 )
 
 func TestIntegrationConsoleOmitsOnlySlowChecks(t *testing.T) {
@@ -75,4 +76,13 @@ func TestIntegrationConsoleAcceptsDeletionThatTheNodeWillFollow(t *testing.T) {
 		c.run(t, node, "keyset delete disabled --after 30d")
 	}
 	await("ok disabled", "ok erased")
+
+	// Nor must the expectation outlast the operator's own cancellation.
+	c.run(t, 3, "keyset delete erased --cancel")
+	status, err := admin.ArchiveStatus(t.Context(), dir)
+	must(t, err)
+	following := admin.Names(status.Keysets, func(k admin.KeysetInfo) bool { return k.WillFollow })
+	if want := []string{"disabled"}; !slices.Equal(following, want) || !slices.Equal(status.WillFollow, want) {
+		t.Errorf("the node expects to follow %q, and marks %q; want %q", status.WillFollow, following, want)
+	}
 }
