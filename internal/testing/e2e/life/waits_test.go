@@ -186,13 +186,15 @@ func (l *life) useDuringWait(args []string) {
 }
 
 // repeatDestructions gives a restored node the orders for retired epochs that the other operators' nodes show.
+// Like keyset destroy, it leaves those of a keyset that awaits deletion to that deletion.
 func (l *life) repeatDestructions(node string) {
 	if !l.longWaits || node == l.retired.follower {
 		return
 	}
 	for e, state := range l.erasures(l.nodes) {
 		missed := slices.Contains(state.holders, node) && state.waits[node] == nil
-		if e.number > 0 && missed && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
+		deleting := slices.ContainsFunc(l.in(awaitsDeletion), func(word string) bool { return nameOf(word) == e.keyset })
+		if e.number > 0 && missed && !deleting && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
 			l.run(node, e.command()+" --after 30d")
 		}
 	}
