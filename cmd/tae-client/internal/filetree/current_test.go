@@ -154,7 +154,9 @@ func TestAnotherInputOfEqualSizeAndTimes(t *testing.T) {
 		expect(t, j, exit.OK, map[string]string{"in/a.tae": "->"})
 		info, err := os.Lstat("out/" + output)
 		check(t, err)
-		writeAttribute("out/"+output, stampAttribute, stampOf("on/a.tae")+j.stampSuffix(info))
+		other, err := os.Lstat("on/a.tae")
+		check(t, err)
+		writeAttribute("out/"+output, stampAttribute, stampOf(other)+j.stampSuffix(info))
 
 		j.Inputs, j.Overwrite = []string{"on"}, true
 		expect(t, j, exit.OK, map[string]string{"on/a.tae": "->"})

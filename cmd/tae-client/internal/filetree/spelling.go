@@ -4,13 +4,19 @@ import (
 	"os"
 	"path"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 )
 
 // fold gives the same result for names that some file system takes for one.
-func fold(name string) string { return cases.Fold().String(norm.NFD.String(name)) }
+func fold(name string) string {
+	if !strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return strings.ToLower(name) // the same result, several times as fast
+	}
+	return cases.Fold().String(norm.NFD.String(name))
+}
 
 // readOutputDir is os.ReadDir. Tests replace it, to imitate a file system that ignores case.
 var readOutputDir = os.ReadDir

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"unicode"
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/cli/exit"
@@ -35,4 +36,13 @@ func TestNameIsBoundAsTheOutputDirectorySpellsIt(t *testing.T) {
 	}
 	expect(t, j, exit.OK, map[string]string{"in/Invoices/a": "-> out/invoices/a.tae"})
 	wantContents(t, "out", map[string]string{"invoices/a.tae": "invoices/a.tae", "invoices/b.tae": "out/invoices/b.tae"})
+}
+
+// The shortcut for ASCII must agree with the names that fold to ASCII, such as one with the Kelvin sign.
+func TestFoldOfASCII(t *testing.T) {
+	for r := range rune(unicode.MaxASCII + 1) {
+		if got, want := fold(string(r)+"K"), fold(string(r)+"\u212a"); got != want {
+			t.Errorf("%q: got %q, want %q", r, got, want)
+		}
+	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // BenchmarkSmallFilesAgainstPrevious encrypts and decrypts 10,000 files of 1 KiB with --output-dir, and rotates them. It reports the
-// CPU time of the client and the nodes together. Each release runs on its own nodes, at 2 of 4 with full checks.
+// CPU time of the client and the nodes together, also for a second encryption with nothing changed. Each release runs on its own nodes, at 2 of 4 with full checks.
 // Run it with -benchtime 3x.
 func BenchmarkSmallFilesAgainstPrevious(b *testing.B) {
 	old := os.Getenv(e2e.PreviousVar)
@@ -33,10 +33,11 @@ func BenchmarkSmallFilesAgainstPrevious(b *testing.B) {
 		for _, rig := range order {
 			dir := b.TempDir()
 			objects := filepath.Join(dir, "objects")
-			rig.run(b, "encrypt", "--output-dir", objects, plain)
-			rig.run(b, "decrypt", "--output-dir", filepath.Join(dir, "back"), objects)
+			rig.run(b, "encrypt", "encrypt", "--output-dir", objects, plain)
+			rig.run(b, "unchanged", "encrypt", "--overwrite", "--output-dir", objects, plain)
+			rig.run(b, "decrypt", "decrypt", "--output-dir", filepath.Join(dir, "back"), objects)
 			e2e.NewEpoch(b, rig.cluster, "default")
-			rig.run(b, "rotate", objects)
+			rig.run(b, "rotate", "rotate", objects)
 			e2e.OrFatal(b, os.RemoveAll(dir))
 		}
 		slices.Reverse(order)
@@ -69,7 +70,7 @@ type treeRig struct {
 	programs string
 	env      []string
 	cluster  *devcluster.Cluster
-	seconds  map[string][]float64 // by command, for each round
+	seconds  map[string][]float64 // by label, for each round
 }
 
 func startTreeRig(b *testing.B, programs string) *treeRig {
@@ -78,14 +79,14 @@ func startTreeRig(b *testing.B, programs string) *treeRig {
 	return &treeRig{programs: programs, env: env, cluster: cluster, seconds: map[string][]float64{}}
 }
 
-func (r *treeRig) run(b *testing.B, command string, args ...string) {
-	cmd := exec.CommandContext(b.Context(), filepath.Join(r.programs, "tae-client"), append([]string{command}, args...)...)
+func (r *treeRig) run(b *testing.B, label string, args ...string) {
+	cmd := exec.CommandContext(b.Context(), filepath.Join(r.programs, "tae-client"), args...)
 	cmd.Env = append(os.Environ(), r.env...)
 	before := r.nodesCPU(b)
 	e2e.OrFatal(b, cmd.Run())
 
 	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime() + r.nodesCPU(b) - before
-	r.seconds[command] = append(r.seconds[command], used.Seconds())
+	r.seconds[label] = append(r.seconds[label], used.Seconds())
 }
 
 func (r *treeRig) nodesCPU(b *testing.B) (total time.Duration) {
