@@ -32,11 +32,13 @@ func TestIntegrationBackupGuide(t *testing.T) {
 	night := func() { follow("Dump a database", "Encrypt a directory", "Remove old dumps", "Mirror the backups") }
 
 	s.Shell("shop", "mkdir /srv/uploads/2026; echo invoice > /srv/uploads/2026/a.pdf; echo draft > /srv/uploads/b.txt")
+	follow("Create the directories")
 	night()
 	s.Shell("shop", `for days in 29 32; do
 		echo $days | tae-client encrypt --aad dumps/$days.sql -o /var/backups/shop/dumps/$days.sql.tae
 		touch -d "$days days ago" /var/backups/shop/dumps/$days.sql.tae
 	done`)
+	follow("Mirror the backups")
 	s.Shell("rotator", "tae-client init --name rotator --keyset orders ../n?/n?.pub")
 	s.AddClient("rotator", "orders: {rotate: true}")
 	s.Await("rotator", "tae-client status")
@@ -51,6 +53,13 @@ func TestIntegrationBackupGuide(t *testing.T) {
 	night()
 	s.Shell("shop", "test -e /mnt/mirror/shop/dumps/29.sql.tae; test ! -e /mnt/mirror/shop/dumps/32.sql.tae")
 	s.Shell("rotator", "tae-client rotate --stores stores.yaml")
+
+	// A new first disk must not cost the mirror its dumps.
+	s.Shell("shop", "rm -r /var/backups/shop")
+	follow("Create the directories")
+	night()
+	s.Shell("shop", "test -e /mnt/mirror/shop/dumps/29.sql.tae")
+
 	follow("Verify", "Restore")
 	s.Shell("shop", "grep -x Lyon shop.sql; diff -r restored /srv/uploads")
 }
