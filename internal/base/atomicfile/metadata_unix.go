@@ -15,7 +15,7 @@ func (f *File) copyMetadata(old fs.FileInfo) error {
 	if err != nil {
 		return f.pathError("stat", err)
 	}
-	if err := f.copyAttributes(); err != nil {
+	if err := f.copyAttributes(old); err != nil {
 		return err
 	}
 	if copied, err := f.copyACL(sameGroup); copied || err != nil {

@@ -2,6 +2,7 @@ package atomicfile
 
 import (
 	"io/fs"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -22,6 +23,25 @@ func TestOnlyARotationKeepsRecords(t *testing.T) {
 		must(t, WriteBytes(path, nil, opts))
 		if got, _ := attribute(path, name); string(got) != want {
 			t.Errorf("got the record %q, want %q", got, want)
+		}
+	}
+}
+
+// A rotation marks its result as finished, which would hide that cp has put another object into an output.
+func TestRotationDropsTheOriginOfAnOverwrittenFile(t *testing.T) {
+	for want, overwritten := range map[string]bool{"old": false, "": true} {
+		path := filepath.Join(t.TempDir(), "output")
+		must(t, WriteBytes(path, nil, Options{Finished: true}))
+		if err := unix.Setxattr(path, OriginAttribute, []byte("old"), 0); err != nil {
+			t.Skipf("the file system has no extended attributes: %v", err)
+		}
+		if overwritten {
+			must(t, os.WriteFile(path, []byte("another object"), 0))
+		}
+
+		must(t, WriteBytes(path, nil, Options{Finished: true, KeepRecords: true}))
+		if got, _ := attribute(path, OriginAttribute); string(got) != want {
+			t.Errorf("overwritten: %v; got the origin %q, want %q", overwritten, got, want)
 		}
 	}
 }

@@ -2,6 +2,8 @@
 
 package atomicfile
 
-func (f *File) copyAttributes() error { return nil }
+import "io/fs"
+
+func (f *File) copyAttributes(fs.FileInfo) error { return nil }
 
 func accessAttributes(string) string { return "" }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/tae/tae/internal/base/atomicfile"
 )
 
 // originAttribute holds an origin (docs/spec/outputs.md). It is apart from the stamp, which 0.18.0 compares as a whole.
-const originAttribute = "user.tae.origin"
+const originAttribute = atomicfile.OriginAttribute
 
 // The labels of an origin's tags, and their lengths in bytes.
 const (
