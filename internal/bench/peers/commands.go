@@ -39,13 +39,13 @@ type cluster struct {
 // command returns a command line of the client.
 func (c *cluster) command(args ...string) []string { return slices.Concat(c.client, args) }
 
-// startCluster starts 2 of 3 nodes with default settings.
+// startCluster starts the recommended cluster.
 func (c *comparison) startCluster(ctx context.Context, v version) (*cluster, error) {
 	dir, err := os.MkdirTemp(c.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: 3, Threshold: 2, Program: c.path(v, "tae-node")})
+	nodes, err := devcluster.Start(ctx, devcluster.Options{Dir: dir, Nodes: 4, Threshold: 2, RequireFullChecks: true, Program: c.path(v, "tae-node")})
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	rounds  = flag.Int("rounds", 7, "how often each row is measured")
+	rounds  = flag.Int("rounds", 5, "how often each row is measured")
 	release = flag.Bool("release", false, "compare with the latest release; its sections are "+releaseSections)
 	plot    = flag.String("svg", "", "file for the plot of the section layers: decryption rate against rotations")
 )

@@ -17,7 +17,12 @@ var operations = []string{"encrypt", "decrypt"}
 // results are the rows of one `tae-client bench`.
 type results []bench.Row
 
+// bench measures the recommended cluster.
 func (c *comparison) bench(ctx context.Context, v version, only string, args ...string) (results, error) {
+	return c.benchWith(ctx, v, only, append(args, "--nodes=4", "--threshold=2", "--full-checks")...)
+}
+
+func (c *comparison) benchWith(ctx context.Context, v version, only string, args ...string) (results, error) {
 	var out bytes.Buffer
 	command := append([]string{c.path(v, "tae-client"), "bench"}, args...)
 	if _, err := run(ctx, &out, append(command, "--json", "--reps=7", "--duration=100ms", "--only", only)...); err != nil {
@@ -80,7 +85,7 @@ func (c *comparison) againstDiSE(ctx context.Context) error {
 }
 
 func (c *comparison) bytes(ctx context.Context) error {
-	r, err := c.bench(ctx, now, "^tae1 decrypt, 128", "--n=10", "--t=6", "--inflight=1")
+	r, err := c.benchWith(ctx, now, "^tae1 decrypt, 128", "--n=10", "--t=6", "--inflight=1")
 	if err != nil {
 		return err
 	}
@@ -89,7 +94,7 @@ func (c *comparison) bytes(ctx context.Context) error {
 }
 
 func (c *comparison) tae3(ctx context.Context) error {
-	r, err := c.bench(ctx, now, "^tae3 (encrypt|decrypt, 128)|^scalar", "--suite=tae3", "--inflight=4")
+	r, err := c.benchWith(ctx, now, "^tae3 (encrypt|decrypt, 128)|^scalar", "--suite=tae3", "--inflight=4")
 	if err != nil {
 		return err
 	}

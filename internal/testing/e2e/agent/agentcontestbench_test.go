@@ -30,12 +30,12 @@ type contest struct {
 	previous *vaulttest.Server // the agent and nodes of TEST_TAE_E2E_OLD, if that is set
 }
 
-// startContest starts an agent with these settings, on a cluster with threshold 2.
-func startContest(b *testing.B, nodes int, settings string) *contest {
-	c := &contest{config: startConfigured(b, e2e.Bin, nodes, settings), vault: startAuditedVault(b), empty: startEmptyHandler(b)}
+// startContest starts an agent with these settings, on a cluster of 2 of 4.
+func startContest(b *testing.B, settings string) *contest {
+	c := &contest{config: startConfigured(b, e2e.Bin, 4, settings), vault: startAuditedVault(b), empty: startEmptyHandler(b)}
 	c.agent, c.pid = startLoopbackAgent(b, c.config)
 	if old := os.Getenv(e2e.PreviousVar); old != "" {
-		previous, _ := startAgentFrom(b, old, startConfigured(b, old, nodes, settings))
+		previous, _ := startAgentFrom(b, old, startConfigured(b, old, 4, settings))
 		c.previous = &previous
 	}
 	return c
@@ -94,7 +94,7 @@ func medianRatio(numerators, denominators []float64) float64 {
 // 4 with full checks. Unlike wrk's callers, they do not wait for a response before the next request,
 // so a group that waits for them only delays its members. Run it with -benchtime 5x.
 func BenchmarkAgentAtFixedRate(b *testing.B) {
-	c := startContest(b, 4, fullChecks)
+	c := startContest(b, fullChecks)
 	for _, perSecond := range []int{500, 2000, 4000, 8000} {
 		b.Run(fmt.Sprint("rate=", perSecond), func(b *testing.B) {
 			var now, previous []float64

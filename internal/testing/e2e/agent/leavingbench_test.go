@@ -33,7 +33,7 @@ type leavingBench struct {
 
 func newLeavingBench(b *testing.B) *leavingBench {
 	vault := vaulttest.Start(b)
-	s := &leavingBench{cluster: e2e.NewCluster(b, 3, 2), url: sqltest.StartPostgres(b).URL}
+	s := &leavingBench{cluster: e2e.NewRecommendedCluster(b), url: sqltest.StartPostgres(b).URL}
 	s.db = sqltest.Open(b, s.url)
 	s.env = append(vault.Env(b), "TAE_CONFIG="+s.cluster.ClientConfig())
 	s.vaults = vault.Post(b, "transit/encrypt/default", `{"plaintext":"NDExMSAxMTExIDExMTEgMTExMQ=="}`).Ciphertext

@@ -32,7 +32,7 @@ var (
 // BenchmarkPastCapacity offers the agent, at 2 of 4 with full checks, and Vault multiples of their own capacities.
 // The calls are batches, because single ones would cost this process as much as they cost the servers.
 func BenchmarkPastCapacity(b *testing.B) {
-	c := startContest(b, 4, fullChecks)
+	c := startContest(b, fullChecks)
 	servers := []struct {
 		name   string
 		server *vaulttest.Server
@@ -67,7 +67,7 @@ func BenchmarkPastCapacity(b *testing.B) {
 // BenchmarkOverloadAgainstPrevious offers the same overloads to the agent and to that of TEST_TAE_E2E_OLD. They take
 // turns, since the successes of a single run differ by a factor of two. Run it with -benchtime 6x.
 func BenchmarkOverloadAgainstPrevious(b *testing.B) {
-	c := startContest(b, 4, fullChecks)
+	c := startContest(b, fullChecks)
 	if c.previous == nil {
 		b.Skip("set", e2e.PreviousVar)
 	}

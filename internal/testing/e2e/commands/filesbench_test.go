@@ -23,7 +23,7 @@ func BenchmarkFilesAgainstPrevious(b *testing.B) {
 	if old == "" {
 		b.Skip("needs the programs of an earlier commit in " + e2e.PreviousVar)
 	}
-	nodes, plaintext := e2e.NewCluster(b, 3, 2), filepath.Join(b.TempDir(), "plaintext")
+	nodes, plaintext := e2e.NewRecommendedCluster(b), filepath.Join(b.TempDir(), "plaintext")
 	f, err := os.Create(plaintext)
 	e2e.OrFatal(b, err)
 	_, err = io.Copy(f, e2e.NewSource(256<<20))
