@@ -192,6 +192,9 @@ func (l *life) follow(remedy admin.Remedy) {
 				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
 					return nil // the node was faster than its operator
 				}
+				if err != nil && strings.Contains(err.Error(), "stays held (on another member)") {
+					return nil // that member's doctor must advise its operator, and this one's must then advise the command again
+				}
 				return err
 			})
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/cluster/keystate"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/usage"
@@ -186,16 +187,18 @@ func (l *life) useDuringWait(args []string) {
 }
 
 // repeatDestructions gives a restored node the orders for retired epochs that the other operators' nodes show.
-// Like keyset destroy, it leaves those of a keyset that awaits deletion to that deletion.
+// In a suspended keyset, the command may leave an epoch to the deletion, or to a pass once the keyset is enabled.
 func (l *life) repeatDestructions(node string) {
 	if !l.longWaits || node == l.retired.follower {
 		return
 	}
 	for e, state := range l.erasures(l.nodes) {
 		missed := slices.Contains(state.holders, node) && state.waits[node] == nil
-		deleting := slices.ContainsFunc(l.in(awaitsDeletion), func(word string) bool { return nameOf(word) == e.keyset })
-		if e.number > 0 && missed && !deleting && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
-			l.run(node, e.command()+" --after 30d")
+		if e.number > 0 && missed && !state.begun && slices.ContainsFunc(slices.Collect(maps.Values(state.waits)), (*admin.Destruction).Proceeds) {
+			j := l.try(node, e.command()+" --after 30d")
+			if j.exitCode != exit.Partial || l.standsFor(allEpochs, e) {
+				l.require(commandsWork, j.err)
+			}
 		}
 	}
 }
