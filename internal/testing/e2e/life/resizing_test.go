@@ -5,6 +5,7 @@ package life
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -195,17 +196,32 @@ func (m *model) termsFlags() string {
 	return "--members " + strings.Join(m.nodes, ",") + " " + m.thresholdFlag()
 }
 
-// reshareAll has one operator propose, and the others accept until that command returns.
+var leftOutSignUp = regexp.MustCompile(`left out keyset (\S+): proposed as new, with other terms`)
+
+// reshareAll has one operator propose, and the others accept until that command returns. As the guide says, they then
+// abort what that has left out.
 func (l *life) reshareAll(heading, verb, proposer string, terms ...string) *job {
 	l.destroyUnwitnessed()
 	proposal := l.begin(proposer, l.page(resizingPage, heading, verb, append(terms, "--dir", "--json --dir")...))
 	accept := l.page(resizingPage, heading, "keyset accept", append(terms, "--from n1", "--from "+proposer)...)
+	outdated := map[string]string{} // by node, a sign-up with the earlier terms
 	l.await(commandsWork, func() error {
 		if proposal.finished() {
 			return nil
 		}
-		return errors.Join(errors.New("the proposer still waits"), failures(l.together(l.asked(), accept)))
+		asked := l.asked()
+		jobs := l.together(asked, accept)
+		for i, j := range jobs {
+			if match := leftOutSignUp.FindSubmatch(j.stderr); match != nil {
+				outdated[asked[i]] = string(match[1])
+			}
+		}
+		return errors.Join(errors.New("the proposer still waits"), failures(jobs))
 	})
+	for _, node := range slices.Sorted(maps.Keys(outdated)) {
+		l.Logf("following the advice of keyset accept on %s: abort %s", node, outdated[node])
+		l.try(node, "tae-node keyset abort "+outdated[node]+" --dir node") // the first rejection may end it for all
+	}
 	if leftOut := proposal.exitCode == exit.Partial && len(l.suspended()) > 0; !leftOut {
 		l.require(commandsWork, proposal.err)
 	}
