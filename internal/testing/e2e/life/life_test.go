@@ -83,6 +83,7 @@ var givenLives = map[string]string{
 	"restores during unattended rotation":       "install:tenants:unattended epoch restore:n2:fresh weeks weeks restore:n3:fresh weeks weeks",
 	"restored wait from before a reshare":       "install:tenants:tae3:following yearly backup:n1 grow restore:n1:older",
 	"restore late in a period":                  "install:tenants:unattended weeks restore:n2:fresh weeks",
+	"restored deleter beside an added node":     "install:orders:following erase:t2:30d backup:n4 add restore:n3:fresh elapse:t2:operators restore:n4:older",
 	"higher threshold after a sign-up":          "install:tenants:tae3 grow add signup:t4 grow",
 }
 
@@ -98,7 +99,7 @@ var costlyLives = []string{
 	"outdated shares beside a restored member", "outdated shares below a new threshold", "one member left to report a deletion",
 	"leaver with only a disabled tenant", "leaver with only a leaving tenant", "restored wait of a suspended tenant", "restored wait of a leaving tenant",
 	"eviction beside a restored wait", "member that joined after a leaver", "follower of restored deleters", "higher threshold after a sign-up",
-	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period",
+	"restores during unattended rotation", "restored wait from before a reshare", "restore late in a period", "restored deleter beside an added node",
 }
 
 func TestLife(t *testing.T) {
