@@ -23,8 +23,7 @@ import (
 // A contest is an agent and the servers that it is compared with.
 type contest struct {
 	agent    vaulttest.Server
-	pid      int    // of the agent
-	config   string // of the agent
+	pid      int // of the agent
 	vault    vaulttest.Server
 	empty    vaulttest.Server
 	previous *vaulttest.Server // the agent and nodes of TEST_TAE_E2E_OLD, if that is set
@@ -32,8 +31,8 @@ type contest struct {
 
 // startContest starts an agent with these settings, on a cluster of 2 of 4.
 func startContest(b *testing.B, settings string) *contest {
-	c := &contest{config: startConfigured(b, e2e.Bin, 4, settings), vault: startAuditedVault(b), empty: startEmptyHandler(b)}
-	c.agent, c.pid = startLoopbackAgent(b, c.config)
+	c := &contest{vault: startAuditedVault(b), empty: startEmptyHandler(b)}
+	c.agent, c.pid = startLoopbackAgent(b, startConfigured(b, e2e.Bin, 4, settings))
 	if old := os.Getenv(e2e.PreviousVar); old != "" {
 		previous, _ := startAgentFrom(b, old, startConfigured(b, old, 4, settings))
 		c.previous = &previous
