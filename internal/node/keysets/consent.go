@@ -5,6 +5,8 @@ import (
 	"maps"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/tae/tae/internal/cluster/config"
 	"github.com/tae/tae/internal/cluster/creation"
 	"github.com/tae/tae/internal/node/admin"
@@ -67,10 +69,14 @@ func (c *Consents) Request(step creation.Step, name string) (creation.Terms, *pr
 	if c.m.table.pause.covers(terms) {
 		return creation.Terms{}, refuse(protocol.CodeNotServing, "a node is being replaced")
 	}
-	if step == creation.Consent {
-		return creation.TermsOf(terms), c.consent(rules, name)
+	if step == creation.Propose {
+		return creation.TermsOf(terms), c.proposeRequested(p)
 	}
-	return creation.TermsOf(terms), c.proposeRequested(p)
+	if refusal := c.consent(rules, name); refusal != nil {
+		return creation.Terms{}, refusal
+	}
+	c.rejectOtherTerms(name)
+	return creation.TermsOf(terms), nil
 }
 
 // consent writes nothing, so a first round that fails elsewhere leaves no trace. Callers hold mu.
@@ -117,12 +123,43 @@ func (c *Consents) whyNotRequested(rules *config.Policy, p *proposal) string {
 	switch {
 	case err != nil || len(compareTerms(c.m.roster, p.terms, want)) > 0:
 		return fmt.Sprintf("its terms are not those of keysets.%s in policy.yaml", rules.KeysetPattern(name))
+	}
+	return c.whyNotCovered(rules, p, want)
+}
+
+// whyNotCovered says why no consent lets this node store a file for a proposal, or returns "". want has the
+// terms of its policy. Callers hold mu.
+func (c *Consents) whyNotCovered(rules *config.Policy, p *proposal, want *protocol.Terms) string {
+	switch name := p.terms.Name; {
 	case !c.has(name) || c.m.roster.PlaceOf(offerOf(p).sender) != firstMember(c.m.roster, want):
 		return fmt.Sprintf("under %s, a node joins only at a client's request, and has none for this proposal", rules.KeysetPattern(name))
 	case p.terms.Attempt != 1 || c.m.table.knows(p.terms.Keyset): // the quotas count IDs
 		return "a client's request covers only the first attempt under a new ID"
 	}
 	return ""
+}
+
+// rejectOtherTerms spends the consent to a name on aborting a pending proposal with other terms than the
+// policy's. A change of the nodes or the policy during a sign-up leaves such a proposal, and its proposer
+// would keep the name taken until the operators act. Callers hold mu.
+func (c *Consents) rejectOtherTerms(name string) {
+	rules := c.m.cfg.Policy()
+	if !c.has(name) || rules.KeysetPattern(name) == "" {
+		return
+	}
+	want, err := c.policyTerms(rules, name)
+	if err != nil {
+		return
+	}
+	for _, p := range c.m.proposals.pending {
+		if p.terms.Name != name || p.base != nil || c.whyNotCovered(rules, p, want) != "" || len(compareTerms(c.m.roster, p.terms, want)) == 0 {
+			continue
+		}
+		c.m.log.Info("proposal rejected, since a client has requested the keyset on other terms", zap.String("keyset", name))
+		if _, err := c.m.reject(p); err != nil {
+			c.m.logOnce("cannot reject", p.statement.ID, err, zap.String("keyset", name))
+		}
+	}
 }
 
 // knows reports whether this node has a file of a keyset, or has recorded its deletion.

@@ -116,7 +116,9 @@ func (s shop) propose(from int, name string, change func(*protocol.Terms)) (join
 	change(terms)
 	s.SendStatement(s.t, from, keygen.Propose(terms, from, s.Nodes[from].Key), 2, 3)
 	for _, i := range []int{2, 3} {
-		if slices.ContainsFunc(s.Node(i).List(), func(k admin.KeysetInfo) bool { return k.ID == terms.Keyset.String() && k.Kind != keystate.Proposed }) {
+		if slices.ContainsFunc(s.Node(i).List(), func(k admin.KeysetInfo) bool {
+			return k.ID == terms.Keyset.String() && k.Kind != keystate.Proposed && !k.Kind.Aborted()
+		}) {
 			joined++
 		}
 	}
@@ -243,10 +245,67 @@ func TestGameOnlyOwnTerms(t *testing.T) {
 			if err := s.step(creation.Consent, name, 2, 3); err != nil || s.propose(1, name, change) > 0 {
 				s.t.Errorf("%s was joined: %v", name, err)
 			}
-			if s.propose(1, name, unchanged) != 2 {
-				s.t.Errorf("control: %s was not joined with the nodes' own terms", name)
+			if err := s.step(creation.Consent, name, 2, 3); err != nil || s.propose(1, name, unchanged) != 2 {
+				s.t.Errorf("control: %s was not joined with the nodes' own terms: %v", name, err)
 			}
 		}
+	})
+}
+
+func TestSignUpOutlivesChangeOfTerms(t *testing.T) {
+	t.Parallel()
+	for name, restarted := range map[string][]int{"the nodes still consent": nil, "they have restarted": {2, 3, 4}} {
+		t.Run(name, func(t *testing.T) {
+			shopTest(t, 10, func(s shop) {
+				raise := func(terms *config.KeysetTerms) { terms.Modes = []string{"sealed", "recrypt"} }
+				if err := s.step(creation.Consent, "tenant-a", allFour...); err != nil {
+					s.t.Fatal(err)
+				}
+				s.restart(restarted...)
+				s.editTerms(raise, 2, 3, 4)
+				if err := s.step(creation.Propose, "tenant-a", 1); err != nil {
+					s.t.Fatal(err)
+				}
+				time.Sleep(settle)
+				s.editTerms(raise, 1)
+
+				s.expect("tenant-a", nil)
+				time.Sleep(settle)
+				for _, i := range allFour {
+					var states []keystate.State
+					for _, k := range s.Node(i).List() {
+						states = append(states, k.Kind)
+						if k.Kind == keystate.Active && len(k.Modes) != 2 {
+							s.t.Errorf("n%d serves the modes %v of the earlier terms", i, k.Modes)
+						}
+					}
+					if len(states) != 2 || !slices.Contains(states, keystate.Active) || !slices.Contains(states, keystate.Abandoned) {
+						s.t.Errorf("n%d has %v, want one aborted attempt and one active", i, states)
+					}
+				}
+			}, taetest.WithManualAccept())
+		})
+	}
+}
+
+// A rejection leaves a file too, so it needs a consent like an approval.
+func TestGameConsentAdmitsOneRejection(t *testing.T) {
+	t.Parallel()
+	shopTest(t, 10, func(s shop) {
+		s.Stop(1)
+		higher := func(terms *protocol.Terms) { terms.T = 3 }
+		for range 3 {
+			s.propose(1, "tenant-a", higher)
+			s.propose(4, "tenant-b", higher)
+		}
+		s.Start(1)
+		s.wantFiles(0, 0, 0, 0)
+		if err := errors.Join(s.step(creation.Consent, "tenant-a", 2), s.step(creation.Consent, "tenant-b", 2)); err != nil {
+			s.t.Fatal(err)
+		}
+		s.wantFiles(0, 1, 0, 0) // the control; n4 is not the first member
+		s.propose(1, "tenant-a", higher)
+		s.wantFiles(0, 1, 0, 0)
 	})
 }
 
