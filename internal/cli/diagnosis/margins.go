@@ -23,11 +23,16 @@ func Approvers(nodes []string, keysets []admin.KeysetInfo) []string {
 func Rejected(keysets []admin.KeysetInfo, nodes, minimum int) (names []string, needed int) {
 	needed = minimum
 	for _, k := range keysets {
-		if k.N < nodes && k.T < minimum && k.T > 1 && !k.Leftover && k.Kind != keystate.NotServed {
+		if IsRejected(k, nodes, minimum) {
 			names, needed = append(names, k.Name), min(needed, k.T)
 		}
 	}
 	return names, needed
+}
+
+// IsRejected is Rejected for one keyset.
+func IsRejected(k admin.KeysetInfo, nodes, minimum int) bool {
+	return k.N < nodes && k.T < minimum && k.T > 1 && !k.Leftover && k.Kind != keystate.NotServed
 }
 
 // ExcessEpochs returns how many live epochs a replacement can carry in a keyset, and the oldest ones beyond that.

@@ -22,7 +22,7 @@ func (r *Report) membership(cluster *config.Cluster, own []admin.KeysetInfo, oth
 	names := func(match func(admin.KeysetInfo) bool) string { return bulk.Names(admin.Names(own, match)) }
 	if list := names(admin.Pending); list != "" {
 		r.warn(Approvals, "review them with `tae-node keyset list --pending`, then run `tae-node keyset accept` or `abort`", "proposals or repairs await this operator: %s", list)
-		r.offer(r.site.approval(own))
+		r.offer(r.site.approval(own, cluster.LeastThreshold()))
 	}
 	r.unlistedMembers(outdated)
 	r.leftoverEpochs(own)
@@ -81,12 +81,14 @@ func (r *Report) minThreshold(level Level, t int, advice, text string) {
 }
 
 // approval returns the remedy for the requests that await this operator. Proposals for deleted
-// keysets come first, since an approval of all would fail on them.
-func (s Site) approval(own []admin.KeysetInfo) admin.Remedy {
+// keysets come first, since an approval of all would fail on them. So do new keysets that clients
+// would reject under the minimum threshold least, such as a sign-up from before the cluster grew.
+func (s Site) approval(own []admin.KeysetInfo, least int) admin.Remedy {
 	deleted := admin.Names(own, func(k admin.KeysetInfo) bool { return k.Deleted })
-	rejection := admin.Remedy{Effect: admin.Completes, Advice: "reject those for deleted keysets, and check again"}
+	rejection := admin.Remedy{Effect: admin.Completes, Advice: "reject those for deleted keysets, and new keysets for which you would have to lower min_threshold; then check again"}
 	for _, k := range own {
-		if k.Kind == keystate.Proposed && slices.Contains(deleted, k.Name) {
+		useless := admin.ProposedAsNew(k) && diagnosis.IsRejected(k, len(s.Nodes), least)
+		if useless || k.Kind == keystate.Proposed && slices.Contains(deleted, k.Name) {
 			rejection.Commands = append(rejection.Commands, s.here("keyset", "abort", k.Name)...)
 		}
 	}

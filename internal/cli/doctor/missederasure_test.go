@@ -140,9 +140,27 @@ func TestProposalForDeletedKeysetIsAborted(t *testing.T) {
 		}
 	}
 	for want, k := range map[string]admin.KeysetInfo{"keyset abort k": deleted, "keyset accept --all --from n2": first} {
-		got := testSite.approval([]admin.KeysetInfo{k, next(keystate.Proposed)}).Commands
+		got := testSite.approval([]admin.KeysetInfo{k, next(keystate.Proposed)}, 2).Commands
 		if len(got) != 1 || !strings.Contains(got[0].Line, want) {
 			t.Errorf("another member, %v: got %v, want %q", k.Kind, got, want)
+		}
+	}
+}
+
+func TestNewKeysetThatClientsRejectIsAborted(t *testing.T) {
+	for name, c := range map[string]struct {
+		version        uint32
+		members, least int
+		want           string
+	}{
+		"from before the cluster grew": {1, len(testSite.Nodes) - 1, 3, "keyset abort k"},
+		"the threshold was kept":       {1, len(testSite.Nodes) - 1, 2, "keyset accept --all"},
+		"on all nodes":                 {1, len(testSite.Nodes), 3, "keyset accept --all"},
+		"a reshare":                    {2, len(testSite.Nodes) - 1, 3, "keyset accept --all"},
+	} {
+		k := admin.KeysetInfo{Name: "k", N: c.members, T: 2, Version: c.version, Epoch: 1, Kind: keystate.Proposed, Proposer: "n2"}
+		if got := testSite.approval([]admin.KeysetInfo{k}, c.least).Commands; len(got) != 1 || !strings.Contains(got[0].Line, c.want) {
+			t.Errorf("%s: got %v, want %q", name, got, c.want)
 		}
 	}
 }

@@ -28,6 +28,11 @@ func Pending(k KeysetInfo) bool {
 	return k.Kind == keystate.Proposed || len(k.RepairsAsked) > 0
 }
 
+// ProposedAsNew reports whether an entry is a new keyset that awaits this node's operator.
+func ProposedAsNew(k KeysetInfo) bool {
+	return k.Kind == keystate.Proposed && k.Epoch == 1 && k.Version == 1
+}
+
 // A Request awaits this node's operator.
 type Request struct {
 	Approval
