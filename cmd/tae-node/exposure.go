@@ -30,8 +30,8 @@ or a public key. Each keyset passes through these stages:
   archived      only backup directories have one
   none          the nodes know of none
 
-The stage is "unknown" while a member is silent, or if this node has not recorded the
-replacement. Exits with 20 unless every keyset is "archived" or "none".
+The stage is "unknown" while a member is silent, or if neither this node nor t other members
+have recorded what NODE had. Exits with 20 unless every keyset is "archived" or "none".
 
 The command also names the stores that may still need those epochs, and the keysets whose
 objects no pass has covered. It says if t blocked former members had the same epoch. No node

@@ -163,7 +163,7 @@ func (d Destruction) leaveRunningWaits(selected []selectedEpochs, waits Schedule
 }
 
 // AskExposureToRenew returns the keysets that match a valid pattern, and of which a node may have shares. Where
-// this node has no record of that, it takes the other members' word.
+// this node has no record of that, it takes a single member's word.
 func AskExposureToRenew(ctx context.Context, dir, node, pattern string) (*admin.Exposure, error) {
 	e, err := admin.AskExposureToRenew(ctx, dir, node)
 	return exposureOf(pattern, e, err)

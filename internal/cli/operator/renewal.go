@@ -217,7 +217,7 @@ func CheckRenewed(node string, k admin.KeysetExposure) error {
 	}
 	text := fmt.Sprintf("%s: %s; see `tae-node cluster exposure %[1]s`", node, StageText(k))
 	if k.Step == admin.StepAskElsewhere {
-		text += " on the keyset's oldest member; if that does not list the keyset, it needs no step"
+		text += " on another member; if that does not list the keyset, it needs no step"
 	}
 	return &admin.Error{Kind: admin.ErrUsage, Text: text}
 }

@@ -3,11 +3,9 @@ package archives
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"sync"
 
 	"github.com/tae/tae/internal/cluster/config"
-	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/former"
 	"github.com/tae/tae/internal/node/peer"
 	"github.com/tae/tae/protocol"
@@ -18,72 +16,64 @@ import (
 // maxNodeName bounds the name or key in such a request.
 const maxNodeName = 128
 
-// A hearsay is what members say of a former node.
+// A hearsay is what one member says of a former node.
 type hearsay struct {
 	Key config.PublicKey `json:"key"`
 	// Epochs has, by keyset ID, the last epoch that it had, or 0 if it never was a member.
 	Epochs map[string]uint16 `json:"epochs"`
 }
 
-// add keeps the higher epochs, so that one honest member suffices.
-func (h *hearsay) add(other hearsay) {
-	h.Key = other.Key
-	for id, epoch := range other.Epochs {
-		h.Epochs[id] = max(h.Epochs[id], epoch)
-	}
+// A testimony has the responses about one node.
+type testimony struct {
+	responses map[[32]byte]hearsay // by the key of their sender
+	toRenew   bool                 // see admin.AskExposureToRenew
 }
 
-// ExposureToRenew implements admin.AskExposureToRenew.
-func (b *Backups) ExposureToRenew(ctx context.Context, name string) (admin.Exposure, error) {
-	e, err := b.Exposure(ctx, name)
-	unrecorded := func(k admin.KeysetExposure) bool { return k.Step == admin.StepAskElsewhere }
-	if err != nil || !slices.ContainsFunc(e.Keysets, unrecorded) {
-		return e, err
+// about returns what the responses say of one keyset.
+func (t testimony) about(keyset protocol.KeysetID) former.Hearsay {
+	h, id := former.Hearsay{Epochs: map[[32]byte]uint16{}, OneSuffices: t.toRenew}, keyset.String()
+	for sender, response := range t.responses {
+		if epoch, ok := response.Epochs[id]; ok {
+			h.Epochs[sender] = epoch
+		}
 	}
-
-	node, found, err := b.keysets.NodeNamed(name)
-	if err != nil {
-		return admin.Exposure{}, err
-	}
-	if found {
-		name = node.Key.String()
-	}
-	heard := b.askAbout(ctx, name)
-	if len(heard.Epochs) == 0 {
-		return e, nil
-	}
-
-	node.Name = e.Node
-	e = b.assess([]former.Node{node}, heard.Epochs)[0]
-	if !found {
-		e.Key = heard.Key.String() // only now, so that no member can pass a present one off as the node
-	}
-	return e, nil
+	return h
 }
 
-// askAbout returns what the other nodes say of the node with this name or key.
-func (b *Backups) askAbout(ctx context.Context, name string) hearsay {
+// key returns the node's key according to any response that knows of it, or "".
+func (t testimony) key() string {
+	for _, response := range t.responses {
+		if len(response.Epochs) > 0 {
+			return response.Key.String()
+		}
+	}
+	return ""
+}
+
+// askAbout returns what the other nodes say of the node with this name or key, by their keys.
+func (b *Backups) askAbout(ctx context.Context, name string) map[[32]byte]hearsay {
 	ctx, cancel := context.WithTimeout(ctx, peer.ProbeTimeout)
 	defer cancel()
 	request := append([]byte{peer.Version, byte(OpCensus)}, name...)
 
 	var mu sync.Mutex
 	var group sync.WaitGroup
-	heard := hearsay{Epochs: map[string]uint16{}}
+	responses := map[[32]byte]hearsay{}
 	for _, place := range b.cfg.Roster.Others() {
 		group.Go(func() {
 			var response hearsay
-			body, err := b.keysets.Ask(ctx, b.cfg.Roster.Node(place).Key, request)
+			key := b.cfg.Roster.Node(place).Key
+			body, err := b.keysets.Ask(ctx, key, request)
 			if err != nil || json.Unmarshal(body, &response) != nil {
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			heard.add(response)
+			responses[key] = response
 		})
 	}
 	group.Wait()
-	return heard
+	return responses
 }
 
 // answerAbout tells a member what this node has recorded of another node, in the keysets that they share.
@@ -99,6 +89,9 @@ func (b *Backups) answerAbout(from protocol.Caller, name string) []byte {
 	response := hearsay{Key: node.Key, Epochs: map[string]uint16{}}
 	record := b.keysets.Former()
 	for _, h := range b.keysets.Holdings() {
+		if v, confirmed := b.keysets.View(h.Terms.Keyset); v.Lost() || !confirmed && !h.Deleted {
+			continue // this node may have missed a change of members
+		}
 		if had, known := record.Had(h.Terms, node); known && h.Terms.Position(from.Key) > 0 {
 			response.Epochs[h.Terms.Keyset.String()] = had.Epoch
 		}

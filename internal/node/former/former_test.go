@@ -156,17 +156,17 @@ func TestHeardEpochIsLimited(t *testing.T) {
 	for name, c := range map[string]struct {
 		record Record
 		active uint16
-		heard  *uint16
+		heard  uint16
 		want   admin.Stage
 	}{
-		"nobody knows":                 {joined, 2, nil, admin.StageUnknown},
-		"it had the active epoch":      {joined, 2, new(uint16(2)), admin.StageNoNewEpoch},
-		"it had an earlier one":        {joined, 2, new(uint16(1)), admin.StageNone},
-		"a liar names a later one":     {joined, 3, new(uint16(9)), admin.StageNone},
-		"the same, if nobody has left": {grown, 3, new(uint16(9)), admin.StageNone},
-		"the record is lost":           {Record{}, 3, new(uint16(3)), admin.StageNoNewEpoch},
+		"it had the active epoch":      {joined, 2, 2, admin.StageNoNewEpoch},
+		"it had an earlier one":        {joined, 2, 1, admin.StageNone},
+		"a liar names a later one":     {joined, 3, 9, admin.StageNone},
+		"the same, if nobody has left": {grown, 3, 9, admin.StageNone},
+		"the record is lost":           {Record{}, 3, 3, admin.StageNoNewEpoch},
 	} {
-		got, _ := c.record.Assess(Facts{Terms: termsOf(3, c.active, 6), Heard: c.heard}, nodeOf(4))
+		heard := Hearsay{Epochs: map[[32]byte]uint16{{1}: c.heard}, OneSuffices: true}
+		got, _ := c.record.Assess(Facts{Terms: termsOf(3, c.active, 6), Heard: heard}, nodeOf(4))
 		if got.Stage != c.want {
 			t.Errorf("%s: got %v, want %v", name, got.Stage, c.want)
 		}

@@ -394,14 +394,41 @@ func TestLaterMemberHearsOfFormerOne(t *testing.T) {
 			return e.Keysets[0].Stage
 		}
 
-		if own, heard := stageAt((*archives.Backups).Exposure), stageAt((*archives.Backups).ExposureToRenew); own != admin.StageUnknown || heard != admin.StageNoNewEpoch {
-			t.Errorf("got %v by its record and %v by the others', want %v and %v", own, heard, admin.StageUnknown, admin.StageNoNewEpoch)
+		if got := stageAt((*archives.Backups).Exposure); got != admin.StageNoNewEpoch {
+			t.Errorf("got %v by the word of t members, want %v", got, admin.StageNoNewEpoch)
 		}
+		c.Stop(4)
+		if shown, toRenew := stageAt((*archives.Backups).Exposure), stageAt((*archives.Backups).ExposureToRenew); shown != admin.StageUnknown || toRenew != admin.StageNoNewEpoch {
+			t.Errorf("got %v and %v by the word of one, want %v and %v", shown, toRenew, admin.StageUnknown, admin.StageNoNewEpoch)
+		}
+		c.Start(4)
 		_, err := c.Node(5).Rotate("default")
 		c.must(err)
 		c.must(c.AwaitEpoch(5, "default", 3, time.Minute))
 		if got := stageAt((*archives.Backups).ExposureToRenew); got != admin.StageHeld {
 			t.Errorf("after a new epoch: got %v, want %v", got, admin.StageHeld)
+		}
+	})
+}
+
+func TestLaterMemberHearsOfStranger(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newRetiring(t, 5, taetest.WithMembers(1, 2, 3), taetest.WithMinThreshold(2), taetest.WithTAE3())
+		c.Reshare("default", 2, 1, 2)
+		c.Reshare("default", 2, 1, 2, 4)
+		listed := func() []admin.KeysetExposure {
+			e, err := c.backupsOf(4).Exposure(t.Context(), "n5")
+			c.must(err)
+			return e.Keysets
+		}
+
+		if got := listed(); len(got) != 0 {
+			t.Errorf("got %+v, although t members know that n5 never had the keyset", got)
+		}
+		c.Stop(2)
+		if got := listed(); len(got) != 1 || got[0].Stage != admin.StageUnknown {
+			t.Errorf("got %+v by the word of one member, want the stage %v", got, admin.StageUnknown)
 		}
 	})
 }
