@@ -188,14 +188,13 @@ func (l *life) follow(remedy admin.Remedy) {
 			l.await(adviceHeals, func() error {
 				j := l.try(c.Node, line)
 				l.heedLostRecords(j)
-				err := l.failure(j)
-				if err != nil && l.following && strings.Contains(err.Error(), " is deleted") {
+				if j.err != nil && l.following && strings.Contains(j.err.Error(), " is deleted") {
 					return nil // the node was faster than its operator
 				}
-				if err != nil && strings.Contains(err.Error(), "stays held (on another member)") {
+				if j.failedOnly("stays held (on another member)") {
 					return nil // that member's doctor must advise its operator, and this one's must then advise the command again
 				}
-				return err
+				return j.err
 			})
 		}
 	}
@@ -217,7 +216,7 @@ func (l *life) approveUntilDone(waiting []*job, approvals []admin.Command) {
 			}
 			return fmt.Errorf("a command does not end, despite %v", approvals)
 		})
-		l.require(adviceHeals, l.failure(j))
+		l.require(adviceHeals, j.err)
 	}
 }
 

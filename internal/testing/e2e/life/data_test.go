@@ -389,9 +389,11 @@ func (l *life) newEpochs(pattern string) {
 
 // destroy schedules destructions, and waits for the end of the short ones. The command may skip a disabled keyset.
 func (l *life) destroy(nodes []string, command string) {
-	skipped := func(j *job) bool {
-		return j.exitCode == exit.Partial && len(l.in(disabled)) > 0 || l.failure(j) == nil
+	var skippable []string
+	for _, word := range l.in(disabled) {
+		skippable = append(skippable, nameOf(word), "the keyset is disabled") // a line about several omits their names
 	}
+	skipped := func(j *job) bool { return j.failedOnly(skippable...) }
 	l.await(commandsWork, func() error {
 		jobs := l.together(nodes, command)
 		for i, j := range jobs {

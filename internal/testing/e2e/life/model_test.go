@@ -17,8 +17,6 @@ type model struct {
 	keysets map[string]*keyset // by their word in a step
 	keys    []*key             // of the clients that steps have added, also the revoked ones
 
-	strangers []stranger
-
 	suites    suites
 	following bool // the nodes have order_approvals
 	longWaits bool // they also keep the week of destroy.min_wait, so that only the step elapse ends a wait
@@ -50,12 +48,6 @@ type model struct {
 	retired  retiredEpochs
 	reported bool // a pass has told the nodes of the stores
 	ended    bool
-}
-
-// A stranger is a removed node that a keyset may never have had as a member.
-type stranger struct {
-	node   string
-	keyset string // its name, or empty for any, since the model lacks the tenants that sign up during steps
 }
 
 // retiredEpochs has the long waits for the retired epochs of all keysets.
@@ -321,12 +313,6 @@ func (m *model) grow() {
 }
 
 func (m *model) shrink(leaver string) {
-	if leaver == m.added {
-		m.strangers = append(m.strangers, stranger{node: leaver})
-	}
-	for _, word := range m.leftover() { // such a keyset gains no members
-		m.strangers = append(m.strangers, stranger{leaver, nameOf(word)})
-	}
 	m.nodes, m.added = without(m.nodes, leaver), ""
 	delete(m.kept, leaver)
 	m.resized.hadKeys = slices.ContainsFunc(m.in(active, disabled), func(word string) bool { return slices.Contains(m.keysets[word].members, leaver) })

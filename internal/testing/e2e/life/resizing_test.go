@@ -5,8 +5,6 @@ package life
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -158,36 +156,6 @@ func (l *life) unfinishedSignUp() error {
 	})
 }
 
-// failedKeysets returns the lines with which a command that has exited with 20 reports its failures.
-func (j *job) failedKeysets() []string {
-	_, failed, _ := strings.Cut(strings.TrimSuffix(j.err.Error(), "\nexit status 20"), " failed:\n")
-	return strings.Split(failed, "\n")
-}
-
-var cannotTell = regexp.MustCompile(`^keyset (.*): (n\d+): this node has not recorded every change of members; .* it needs no step$`)
-
-// failure returns the error of a command, unless the guide announces it: a node that joined a keyset late
-// cannot tell that a removed node never had it.
-func (m *model) failure(j *job) error {
-	if j.exitCode != exit.Partial {
-		return j.err
-	}
-	for _, line := range j.failedKeysets() {
-		match := cannotTell.FindStringSubmatch(line)
-		announced := func(s stranger) bool { return s.node == match[2] && (s.keyset == "" || s.keyset == match[1]) }
-		if match == nil || !slices.ContainsFunc(m.strangers, announced) {
-			return j.err
-		}
-	}
-	return nil
-}
-
-// cannotTellOf is the same for `cluster exposure`, which gives that answer only when no other step is left.
-func (m *model) cannotTellOf(removed string, exposure *job) bool {
-	isStranger := slices.ContainsFunc(m.strangers, func(s stranger) bool { return s.node == removed })
-	return isStranger && strings.Contains(string(exposure.stdout), "next step: this node has no record of what "+removed)
-}
-
 func (l *life) refresh([]string) {
 	l.followNotes(l.reshareAll("## Refresh the shares", "keyset refresh", l.founders()[0]))
 }
@@ -196,32 +164,17 @@ func (m *model) termsFlags() string {
 	return "--members " + strings.Join(m.nodes, ",") + " " + m.thresholdFlag()
 }
 
-var leftOutSignUp = regexp.MustCompile(`left out keyset (\S+): proposed as new, with other terms`)
-
-// reshareAll has one operator propose, and the others accept until that command returns. As the guide says, they then
-// abort what that has left out.
+// reshareAll has one operator propose, and the others accept until that command returns.
 func (l *life) reshareAll(heading, verb, proposer string, terms ...string) *job {
 	l.destroyUnwitnessed()
 	proposal := l.begin(proposer, l.page(resizingPage, heading, verb, append(terms, "--dir", "--json --dir")...))
 	accept := l.page(resizingPage, heading, "keyset accept", append(terms, "--from n1", "--from "+proposer)...)
-	outdated := map[string]string{} // by node, a sign-up with the earlier terms
 	l.await(commandsWork, func() error {
 		if proposal.finished() {
 			return nil
 		}
-		asked := l.asked()
-		jobs := l.together(asked, accept)
-		for i, j := range jobs {
-			if match := leftOutSignUp.FindSubmatch(j.stderr); match != nil {
-				outdated[asked[i]] = string(match[1])
-			}
-		}
-		return errors.Join(errors.New("the proposer still waits"), failures(jobs))
+		return errors.Join(errors.New("the proposer still waits"), failures(l.together(l.asked(), accept)))
 	})
-	for _, node := range slices.Sorted(maps.Keys(outdated)) {
-		l.Logf("following the advice of keyset accept on %s: abort %s", node, outdated[node])
-		l.try(node, "tae-node keyset abort "+outdated[node]+" --dir node") // the first rejection may end it for all
-	}
 	if leftOut := proposal.exitCode == exit.Partial && len(l.suspended()) > 0; !leftOut {
 		l.require(commandsWork, proposal.err)
 	}

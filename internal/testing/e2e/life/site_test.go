@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/tae/tae/client"
 	"github.com/tae/tae/internal/base/loopback"
+	"github.com/tae/tae/internal/cli/exit"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/testing/e2e"
 )
@@ -158,6 +160,21 @@ func (l *life) begin(machine, script string) *job {
 		l.record(fmt.Sprintf("%s, %v, exit code %d: %s", began.Format(clock), time.Since(began).Round(time.Millisecond), j.exitCode, transcript))
 	}()
 	return j
+}
+
+// failedKeysets returns the lines with which a command that has exited with 20 reports its failures.
+func (j *job) failedKeysets() []string {
+	_, message, _ := strings.CutLast("\n"+string(j.stderr), "\ntae-node: ")
+	lines := strings.Split(strings.TrimSpace(message), "\n")
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, " failed:") })
+}
+
+// failedOnly reports whether a command has exited with 20, and each of its failures has one of some texts.
+func (j *job) failedOnly(texts ...string) bool {
+	isUnexpected := func(line string) bool {
+		return !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(line, text) })
+	}
+	return j.exitCode == exit.Partial && !slices.ContainsFunc(j.failedKeysets(), isUnexpected)
 }
 
 // clock is the format of times in the transcript.
