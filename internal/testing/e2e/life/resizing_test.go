@@ -81,6 +81,9 @@ func (l *life) grow(args []string) {
 	l.monitor.close(minimumIsLow, signUpClient)
 	l.confirmBackups(newcomer)
 	l.finishResizing()
+	if l.resized.threshold { // the guide's step for clients that run only now and then
+		l.giveClusterFile("rotator")
+	}
 }
 
 func (l *life) shrink(args []string) {
