@@ -120,8 +120,7 @@ func (c *Consents) proposeRequested(p *proposal) *protocol.Refusal {
 func (c *Consents) whyNotRequested(rules *config.Policy, p *proposal) string {
 	name := p.terms.Name
 	want, err := c.policyTerms(rules, name)
-	switch {
-	case err != nil || len(compareTerms(c.m.roster, p.terms, want)) > 0:
+	if err != nil || len(compareTerms(c.m.roster, p.terms, want)) > 0 {
 		return fmt.Sprintf("its terms are not those of keysets.%s in policy.yaml", rules.KeysetPattern(name))
 	}
 	return c.whyNotCovered(rules, p, want)
