@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/tae/tae/internal/disk"
 	"github.com/tae/tae/internal/secret"
@@ -18,42 +19,56 @@ const recordFile = "incarnation.tae"
 // is made, so that a crash does not make the directory look like a copy.
 var markFiles = [2]string{"incarnation.mark", "incarnation.next"}
 
-// readMark returns which mark the directory has, and the identity that the mark had when
-// it was made.
-func readMark(s *Sealer) (which int, id []byte, err error) {
-	b, err := s.Read(recordFile)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer b.Wipe()
-	if r := b.Expose(); len(r) > 0 && int(r[0]) < len(markFiles) {
-		return int(r[0]), append(id, r[1:]...), nil
-	}
-	return 0, nil, fmt.Errorf("%s: %w", recordFile, ErrDamaged)
+// unconfirmedBit is set in the record's first byte while a copy awaits the other members.
+const unconfirmedBit = 2
+
+// A markRecord is the content of recordFile.
+type markRecord struct {
+	which       int    // of markFiles
+	unconfirmed bool   // the mark was made by MarkCopy
+	identity    []byte // of the mark, when it was made
 }
 
-// Restored reports whether the directory is not the one that this node has marked: a
-// copy, or restored from a backup.
-func Restored(s *Sealer) (bool, error) {
-	which, want, err := readMark(s)
+func readMark(s *Sealer) (markRecord, error) {
+	b, err := s.Read(recordFile)
+	if err != nil {
+		return markRecord{}, err
+	}
+	defer b.Wipe()
+	r := b.Expose()
+	if len(r) == 0 || int(r[0]&^unconfirmedBit) >= len(markFiles) {
+		return markRecord{}, fmt.Errorf("%s: %w", recordFile, ErrDamaged)
+	}
+	return markRecord{which: int(r[0] &^ unconfirmedBit), unconfirmed: r[0]&unconfirmedBit != 0, identity: slices.Clone(r[1:])}, nil
+}
+
+// validMark returns the directory's record, and whether its mark is still the file that this node has made.
+func validMark(s *Sealer) (r markRecord, valid bool, err error) {
+	r, err = readMark(s)
 	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
+		return r, false, nil
 	}
 	if err != nil {
-		return true, err
+		return r, false, err
 	}
-	have, err := s.fs.Identity(markFiles[which])
+	have, err := s.fs.Identity(markFiles[r.which])
 	switch {
 	case errors.Is(err, disk.ErrIdentity):
-		return false, nil // this system cannot tell; strict_start helps there
+		return r, true, nil // this system cannot tell; strict_start helps there
 	case errors.Is(err, fs.ErrNotExist):
-		return true, nil
+		return r, false, nil
 	case err != nil:
-		return true, err
+		return r, false, err
 	}
 	// chown and chmod change the identity too. They cannot be excused: a backup that cp -a
 	// writes over the directory leaves the same trace, and brings back old decryption counts.
-	return string(have) != string(want), nil
+	return r, string(have) == string(r.identity), nil
+}
+
+// Restored reports whether the directory is a copy, or restored from a backup, and has not been confirmed since.
+func Restored(s *Sealer) (bool, error) {
+	r, valid, err := validMark(s)
+	return !valid || r.unconfirmed, err
 }
 
 // markContent tells the marks of versions that record usage from the empty ones of earlier
@@ -61,21 +76,27 @@ func Restored(s *Sealer) (bool, error) {
 const markContent = "usage\n"
 
 // Continuous reports whether the usage records and schedules of a directory are current:
-// it is no copy, and no version without them has run in it since they were written.
+// this node has marked it, and no version without them has run in it since they were written.
 func Continuous(s *Sealer) bool {
-	which, _, err := readMark(s)
-	if restored, _ := Restored(s); restored || err != nil {
+	r, valid, _ := validMark(s)
+	if !valid {
 		return false
 	}
-	content, err := s.fs.ReadFile(markFiles[which])
+	content, err := s.fs.ReadFile(markFiles[r.which])
 	return err == nil && string(content) == markContent
 }
 
 // Mark makes a new mark, by which the directory is this node's own. If a backup is later
 // copied over the directory, it brings back the record of an older mark. That is noticed
 // even if the copying leaves files alone that are the same in both.
-func Mark(s *Sealer) error {
-	last, _, err := readMark(s)
+func Mark(s *Sealer) error { return writeMark(s, false) }
+
+// MarkCopy makes a mark by which a copy is Continuous from now on, and stays Restored.
+func MarkCopy(s *Sealer) error { return writeMark(s, true) }
+
+func writeMark(s *Sealer, unconfirmed bool) error {
+	r, err := readMark(s)
+	last := r.which
 	if err != nil {
 		last = 1
 	}
@@ -87,7 +108,11 @@ func Mark(s *Sealer) error {
 	if err != nil && !errors.Is(err, disk.ErrIdentity) {
 		return err
 	}
-	if err := s.Write(recordFile, secret.New(append([]byte{byte(next)}, id...))); err != nil {
+	first := byte(next)
+	if unconfirmed {
+		first |= unconfirmedBit
+	}
+	if err := s.Write(recordFile, secret.New(append([]byte{first}, id...))); err != nil {
 		return err
 	}
 	if err := s.fs.Remove(markFiles[last]); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -98,10 +123,11 @@ func Mark(s *Sealer) error {
 
 // Renew replaces a valid mark, and leaves a copy a copy.
 func Renew(s *Sealer) error {
-	if restored, err := Restored(s); restored {
+	r, valid, err := validMark(s)
+	if !valid {
 		return err
 	}
-	return Mark(s)
+	return writeMark(s, r.unconfirmed)
 }
 
 // Unmark makes the node treat the directory as a copy at its next start.

@@ -109,3 +109,44 @@ func TestMarkOnRealDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestKindsOfMark(t *testing.T) {
+	d := disk.NewSim()
+	s, err := NewSealer(d, pass("right"), cheap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		name      string
+		change    func(*Sealer) error
+		firstByte byte
+		restored  bool
+	}{
+		{"a copy's first start", MarkCopy, 2, true},
+		{"an erasure in it", Renew, 3, true},
+		{"its confirmation", Mark, 0, false},
+		{"a later erasure", Renew, 1, false},
+	} {
+		if err := step.change(s); err != nil {
+			t.Fatal(err)
+		}
+		record, err := s.Read(recordFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := record.Expose()[0]; got != step.firstByte {
+			t.Errorf("%s: the record begins with %d, want %d", step.name, got, step.firstByte)
+		}
+		if restored, err := Restored(s); restored != step.restored || err != nil || !Continuous(s) {
+			t.Errorf("%s: restored: %v, %v; continuous: %v", step.name, restored, err, Continuous(s))
+		}
+
+		copied, err := OpenSealer(d.Copy(), pass("right"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if restored, _ := Restored(copied); !restored || Continuous(copied) {
+			t.Errorf("%s: a copy is restored: %v, and continuous: %v", step.name, restored, Continuous(copied))
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/tae/tae/internal/node"
 	"github.com/tae/tae/internal/node/admin"
 	"github.com/tae/tae/internal/node/keysets"
+	"github.com/tae/tae/internal/node/store"
 	"github.com/tae/tae/internal/testing/scenarios"
 	"github.com/tae/tae/netsim"
 	"github.com/tae/tae/taetest"
@@ -317,4 +318,35 @@ func TestOrderForLeftoverKeysetAfterDeparture(t *testing.T) {
 		c.orderDeletion(afterWait, 4)
 		c.wantHolders(followTime, 0)
 	})
+}
+
+// No member confirms a leftover keyset, so its node stays a copy until it erases that. Only another copy can have
+// missed a cancellation.
+func TestRestartBesideALeftoverKeysetHoldsNoDeletion(t *testing.T) {
+	t.Parallel()
+	for copiedAgain, want := range map[bool]admin.DestructionState{false: admin.DestructionScheduled, true: admin.DestructionHeld} {
+		retiringTest(t, 4, func(c *retiring) {
+			c.Create("other")
+			old := c.StoppedCopy(1)
+			c.orderDeletion(atOnce, 2, 3, 4)
+			c.Swap(1, old)
+			time.Sleep(time.Minute)
+			c.must(c.keeper(1).Delete(c.t.Context(), "other", afterWait))
+
+			if copiedAgain {
+				c.Swap(1, c.StoppedCopy(1))
+			}
+			c.restart(1)
+			time.Sleep(time.Minute)
+
+			if isCopy, err := store.Restored(c.sealer(1)); !isCopy || err != nil || !c.leftover(1) {
+				t.Errorf("counts as a copy: %v, %v; leftover: %v; want both", isCopy, err, c.leftover(1))
+			}
+			list := c.Node(1).List()
+			other := list[slices.IndexFunc(list, func(k admin.KeysetInfo) bool { return k.Name == "other" })]
+			if other.Deletion == nil || other.Deletion.State != want {
+				t.Errorf("copied again: %v; the deletion is %v, want it %s", copiedAgain, other.Deletion, want)
+			}
+		})
+	}
 }
