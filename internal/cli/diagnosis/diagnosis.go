@@ -15,7 +15,8 @@ import (
 // A Diagnosis is one round of statuses, prepared for questions about any number of keysets. Only
 // present responses count. The zero value knows no keyset.
 type Diagnosis struct {
-	own []admin.KeysetInfo
+	own    []admin.KeysetInfo
+	epochs map[string][]admin.KeysetInfo // the same, by keyset ID
 	// newest has, by keyset ID, the last epoch of which this node has keys. Only its threshold and members
 	// count: an earlier epoch may have had a lower threshold, and one member can make up a proposal.
 	newest map[string]admin.KeysetInfo
@@ -32,7 +33,7 @@ func (d Diagnosis) StatedTerms(name string) dprf.Params { return d.terms[name] }
 
 // New reads the statuses. auditFails says that this node cannot write its audit log, and so serves nothing.
 func New(own *admin.NodeStatus, auditFails bool, others []admin.NodeAnswer) Diagnosis {
-	d := Diagnosis{own: own.Keysets,
+	d := Diagnosis{own: own.Keysets, epochs: admin.ByKeyset(own.Keysets),
 		newest: map[string]admin.KeysetInfo{}, names: map[string]map[string]bool{}, complete: map[string]bool{}, terms: map[string]dprf.Params{}}
 	entries := make([]serving.Entry, len(own.Keysets))
 	for i, k := range own.Keysets {

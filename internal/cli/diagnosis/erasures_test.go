@@ -39,3 +39,34 @@ func TestLeftoverEpochNeedsNoWitness(t *testing.T) {
 		}
 	}
 }
+
+// The node's backup precedes a reshare and the destruction of epoch 1. The keyset has since grown from 2 of 3 to 3 of 5.
+func TestLaterMembersWitnessOnlyForAnOutdatedShare(t *testing.T) {
+	outdated, unconfirmed := keystate.NotServed.Because(admin.Outdated), keystate.NotServed.Because(admin.Unconfirmed)
+	member := func(name string, first ...keystate.State) admin.NodeAnswer {
+		n := admin.NodeAnswer{Name: name, Keysets: []admin.KeysetState{{ID: "01", Epoch: 2, Kind: keystate.Active}}}
+		for _, kind := range first {
+			n.Keysets = append(n.Keysets, admin.KeysetState{ID: "01", Epoch: 1, Kind: kind})
+		}
+		return n
+	}
+	destroyer := member("n2", keystate.DestroyedHere)
+	for name, c := range map[string]struct {
+		state  string
+		others []admin.NodeAnswer
+		want   int
+	}{
+		"two have joined later":     {outdated, []admin.NodeAnswer{destroyer, member("n3", keystate.NotServed), member("n4"), member("n5")}, 3},
+		"fewer than t":              {outdated, []admin.NodeAnswer{destroyer, member("n4")}, 0},
+		"a member still serves it":  {outdated, []admin.NodeAnswer{destroyer, member("n3", keystate.Retired), member("n4"), member("n5")}, 0},
+		"this share may be current": {unconfirmed, []admin.NodeAnswer{destroyer, member("n4"), member("n5")}, 0},
+	} {
+		own := []admin.KeysetInfo{
+			{ID: "01", Name: "k", Epoch: 1, N: 3, T: 2, Kind: keystate.NotServed, State: c.state, Members: []string{"n1", "n2", "n3"}},
+			{ID: "01", Name: "k", Epoch: 2, N: 5, T: 3, Kind: keystate.Active, Members: []string{"n1", "n2", "n3", "n4", "n5"}},
+		}
+		if got := diagnose(own, c.others).DestroyedBy(own[0]); len(got) != c.want {
+			t.Errorf("%s: got %q, want %d witnesses", name, got, c.want)
+		}
+	}
+}

@@ -98,13 +98,13 @@ func (d Diagnosis) ReshareNamed(name string, to admin.NewSharing) (r Resharing) 
 
 // ReshareMatching is for a pattern. It takes the zero value of to for a refresh, and passes over missed deletions.
 func (d Diagnosis) ReshareMatching(matches func(name string) bool, to admin.NewSharing) (r Resharing) {
-	entries, deleted := admin.ByKeyset(d.own), d.MissedDeletions()
+	deleted := d.MissedDeletions()
 	for _, k := range d.Keysets() {
 		if _, gone := deleted[k.Name]; gone || !matches(k.Name) {
 			continue
 		}
 		c := d.change(k, to)
-		running := slices.IndexFunc(entries[k.ID], func(e admin.KeysetInfo) bool {
+		running := slices.IndexFunc(d.epochs[k.ID], func(e admin.KeysetInfo) bool {
 			return e.Kind.Generating() && e.Epoch == k.Epoch && SameHolders(e, c.After)
 		})
 		switch {
@@ -113,7 +113,7 @@ func (d Diagnosis) ReshareMatching(matches func(name string) bool, to admin.NewS
 		case k.Suite != protocol.SuiteTAE3.String():
 			r.TAE1 = append(r.TAE1, k.Name)
 		case running >= 0:
-			c.Running = &entries[k.ID][running]
+			c.Running = &d.epochs[k.ID][running]
 			r.Changes = append(r.Changes, c)
 		case c.WeakensSuspension():
 			r.Suspended = append(r.Suspended, c)

@@ -77,7 +77,7 @@ func OnlyDisabled(u *admin.Usage) bool {
 // t members still serve it, or this node has disabled it and is not deleting it.
 func (d Diagnosis) PartlyDeleted() map[string][]string {
 	deleters := map[string][]string{}
-	for id, epochs := range admin.ByKeyset(d.own) {
+	for id, epochs := range d.epochs {
 		k, held := d.newest[id]
 		if !held {
 			k = epochs[len(epochs)-1]

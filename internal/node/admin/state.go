@@ -15,6 +15,14 @@ func AwaitsConfirmation(k KeysetInfo) bool {
 	return strings.HasPrefix(k.State, keystate.NotServed.Because(Unconfirmed))
 }
 
+// Outdated begins the reason why a node does not serve a retired epoch that it has from before a reshare.
+const Outdated = "this node's share is not of the current generation"
+
+// IsOutdated reports whether an epoch is not served for that reason.
+func IsOutdated(k KeysetInfo) bool {
+	return strings.HasPrefix(k.State, keystate.NotServed.Because(Outdated))
+}
+
 const awaitsApproval = "waits for `tae-node keyset accept "
 
 // AwaitsApproval is a member's refusal to help with a repair before its operator agrees.
