@@ -411,6 +411,35 @@ func TestLaterMemberHearsOfFormerOne(t *testing.T) {
 	})
 }
 
+// n1 and n2 are restored, and may have missed a time in which n5 had the keyset.
+func TestGameRestoredMembersClearFormerOne(t *testing.T) {
+	t.Parallel()
+	for _, control := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newRetiring(t, 5, taetest.WithMembers(1, 2, 3), taetest.WithMinThreshold(2), taetest.WithTAE3())
+			c.Reshare("default", 2, 1, 2)
+			c.Reshare("default", 2, 1, 2, 3, 4)
+			one, two := c.StoppedCopy(1), c.StoppedCopy(2)
+			c.Stop(3)
+			c.Swap(1, one)
+			c.Swap(2, two)
+			if control { // they rely on their own state
+				for _, i := range []int{1, 2} {
+					_, err := c.Node(i).Serve("default")
+					c.must(err)
+				}
+			}
+			time.Sleep(time.Minute)
+
+			e, err := c.backupsOf(4).Exposure(t.Context(), "n5")
+			c.must(err)
+			if cleared := len(e.Keysets) == 0; cleared != control {
+				t.Errorf("control %v: got %+v", control, e.Keysets)
+			}
+		})
+	}
+}
+
 func TestLaterMemberHearsOfStranger(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
